@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -15,6 +16,9 @@ func WithoutValues(text string, most int, strict bool) string {
 		return "..." // where its values end is not known
 	}
 	var b strings.Builder
+	options := len(toks) > 0 && !slices.ContainsFunc(aboutRows, func(word string) bool {
+		return toks[0].Is(text, word)
+	})
 	for i, t := range toks {
 		if b.Len() > most {
 			break
@@ -24,7 +28,8 @@ func WithoutValues(text string, most int, strict bool) string {
 		}
 		switch {
 		case t.Kind == String, t.Kind == Number, t.Kind == BitString,
-			t.Kind == QuotedIdentifier && strict && !inName(toks, i):
+			t.Kind == QuotedIdentifier && (strict || inFile(text, toks, i)) && !inName(toks, i),
+			options && isOptionValue(text, toks, i):
 			b.WriteByte('?')
 		default:
 			b.WriteString(t.Text(text))
@@ -43,4 +48,20 @@ func WithoutValues(text string, most int, strict bool) string {
 // inName reports whether a dot stands beside a token.
 func inName(toks []Token, i int) bool {
 	return i > 0 && toks[i-1].Kind == Dot || i+1 < len(toks) && toks[i+1].Kind == Dot
+}
+
+// aboutRows are the first words of statements without options, in which a name after = is a column.
+var aboutRows = []string{"SELECT", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE", "EXPLAIN"}
+
+// isOptionValue reports whether a token is a lone name after =. Options accept one as their value,
+// quoted or not, and that may be a secret.
+func isOptionValue(text string, toks []Token, i int) bool {
+	return (toks[i].Kind == Identifier || toks[i].Kind == QuotedIdentifier) &&
+		i > 0 && toks[i-1].Text(text) == "=" && !inName(toks, i) &&
+		(i+1 == len(toks) || toks[i+1].Kind != LeftParen)
+}
+
+// inFile reports whether a token is the argument of FILE, which accepts "x" for 'x'.
+func inFile(text string, toks []Token, i int) bool {
+	return i > 1 && toks[i-1].Kind == LeftParen && toks[i-2].Is(text, "FILE")
 }
