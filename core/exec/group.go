@@ -3,6 +3,7 @@ package exec
 import (
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
@@ -44,6 +45,9 @@ func (r *run) joined(s *reading.State) joined { return joined{groups{r.x.groups,
 
 // List implements result.Groups.
 func (j joined) List() (ids []ident.GroupID, err error) {
+	if role := j.run.id.Role; role == ident.RoleMonitor { // even if it is a member
+		return nil, fault.New(fault.PermissionDenied, "role %s may not read the rows of groups", role)
+	}
 	switch of := j.run.of; {
 	case of == nil:
 		err = j.Joined(j.view, j.run.id.User(), func(g ident.GroupID, _ time.Time) error {

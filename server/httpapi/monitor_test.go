@@ -108,3 +108,19 @@ func TestSessions(t *testing.T) {
 		t.Errorf("root sees %v", rows)
 	}
 }
+
+// TestRoleMonitor_inAGroup has the role count for more than a membership.
+func TestRoleMonitor_inAGroup(t *testing.T) {
+	s := servertest.WithMessages(t)
+	who := servertest.Bearer(newKey(t, s, "CREATE USER 'prometheus' WITH API KEY ROLE monitor"))
+	s.MustSQL(t, servertest.Root(), "CREATE GROUP 'g'; ALTER GROUP 'g' ADD MEMBER 'prometheus'")
+	for _, sql := range []string{
+		`SELECT * FROM chat."g".messages`, "SELECT * FROM chat.groups.messages",
+		"SELECT _owner, COUNT(*) FROM chat.groups.messages GROUP BY _owner",
+	} {
+		if status, a := s.SQL(t, who, wire.SQLRequest{SQL: sql}); a.Error == nil ||
+			a.Error.Code != fault.PermissionDenied {
+			t.Errorf("%s is %d %+v", sql, status, a.Error)
+		}
+	}
+}
