@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -29,6 +30,7 @@ import (
 func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sink) error {
 	if id.Role == ident.RoleUser {
 		if err := e.limits.Ask(id.Caller); err != nil {
+			e.exec.Refuse(fault.CodeOf(err))
 			return err
 		}
 	}

@@ -169,6 +169,10 @@ func (x *Executor) Counts() (statements, failures, conflicts int64) {
 	return statements, failures, x.Commits.Conflicts()
 }
 
+// Refuse counts a request as one failed statement. It is for requests that fail before any node
+// runs them.
+func (x *Executor) Refuse(code fault.Code) { x.Board.Refuse(code) }
+
 // Plans tells what the cache of plans has done.
 func (x *Executor) Plans() plan.Figures { return x.plans.Figures() }
 

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -180,8 +181,8 @@ func (r *Router) answer(
 		return refuse(fault.New(fault.NotLeader, "%v; send the request again", e))
 	}
 	if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
-		r.opts.Logger.Error("the request of another node failed", "trace_id", req.Trace.ID(),
-			"error", err)
+		r.opts.Logger.Error("the request of another node failed",
+			"request_id", cmp.Or(req.Called, req.RequestID), "trace_id", req.Trace.ID(), "error", err)
 	}
 	if err != nil && s.kept && !s.part.Last {
 		s.kept = false // what is left of a result that failed

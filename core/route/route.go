@@ -42,6 +42,11 @@ type Here interface {
 	Joined(u ident.UserID) (map[ident.GroupID]time.Time, error)
 }
 
+// refuser is a Here that also counts the requests which no node has answered.
+type refuser interface{ Refuse(fault.Code) }
+
+var _ refuser = (*exec.Executor)(nil)
+
 // Places tells where shards are. core/engine.Engine does.
 type Places interface {
 	// NodeID is this node.
@@ -170,10 +175,19 @@ func (r *Router) Run(
 	case e == nil:
 		return err
 	case req.Bind || req.Session != nil && req.Session.InTransaction():
-		return fault.New(fault.ForwardFailed, "%v, and this connection's transaction and bound "+
-			"rows stay on this node; send the statement outside of them", e)
+		return r.unanswered(fault.New(fault.ForwardFailed, "%v, and this connection's transaction "+
+			"and bound rows stay on this node; send the statement outside of them", e))
 	}
 	return (&trip{r: r, id: id, req: req, sink: sink}).run(ctx, e)
+}
+
+// unanswered counts a request that fails without an answer from any node, and returns err. All
+// other requests are counted by the node that runs them.
+func (r *Router) unanswered(err error) error {
+	if here, ok := r.opts.Here.(refuser); ok {
+		here.Refuse(fault.CodeOf(err))
+	}
+	return err
 }
 
 func elsewhere(err error) *replica.Elsewhere {
@@ -210,16 +224,16 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 			last = err
 		}
 		if e.Node != 0 {
-			return fault.New(fault.ForwardFailed, "node %d, which has what this is about, does not "+
-				"answer; what it had may be at another one now", e.Node)
+			return t.r.unanswered(fault.New(fault.ForwardFailed, "node %d, which has what this is "+
+				"about, does not answer; what it had may be at another one now", e.Node))
 		}
 		select {
 		case <-ctx.Done():
-			return fault.From(ctx.Err())
+			return t.r.unanswered(fault.From(ctx.Err()))
 		case <-time.After(againAfter):
 		}
 		if time.Now().After(until) {
-			return GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last)
+			return t.r.unanswered(GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last))
 		}
 		t.req.Shard = 0
 		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
@@ -266,9 +280,9 @@ func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool,
 			continue
 		case errors.As(err, &untouched):
 		case !repeatable(&t.req):
-			return true, fault.New(fault.ForwardFailed, "node %d went away with the request "+
-				"(%v), which may have happened; send writes with a request_id, which makes it safe to "+
-				"send them again", n.ID, err)
+			return true, t.r.unanswered(fault.New(fault.ForwardFailed, "node %d went away with the "+
+				"request (%v), which may have happened; send writes with a request_id, which makes it "+
+				"safe to send them again", n.ID, err))
 		default:
 			t.req.Retry = true
 		}

@@ -379,3 +379,41 @@ func TestRouter_AsksFormerNodesTheirWay(t *testing.T) {
 		t.Errorf("%d requests by the old way, %d by the new one", *f, s.calls)
 	}
 }
+
+// counting is a node that counts the requests which no node has run.
+type counting struct {
+	here
+	codes []fault.Code
+}
+
+func (c *counting) Refuse(code fault.Code) { c.codes = append(c.codes, code) }
+
+func TestRouter_CountsWhatNoNodeHasRun(t *testing.T) {
+	fails := func(session.Identity, exec.Request, exec.Sink) error {
+		return fault.New(fault.ForwardFailed, "node 2 has counted this")
+	}
+	for name, tt := range map[string]struct {
+		street street
+		where  error
+		bind   bool
+		want   []fault.Code
+	}{
+		"nobody leads":     {street{}, replica.NotLeading(4), false, []fault.Code{fault.NoQuorum}},
+		"its node is down": {street{}, replica.AtNode(3), false, []fault.Code{fault.ForwardFailed}},
+		"it can't be sent": {street{}, replica.NotHere(4), true, []fault.Code{fault.ForwardFailed}},
+		"its node dies": {
+			street{leader: 2, dies: 1}, replica.NotLeading(4), false, []fault.Code{fault.ForwardFailed},
+		},
+		"another node answers": {street{leader: 2}, replica.NotLeading(4), false, nil},
+	} {
+		s := &tt.street
+		s.second = remote.NewNodes(remote.Options{})
+		route.New(t.Context(), route.Options{Here: here(fails), Nodes: s.second})
+		first := &counting{here: func(session.Identity, exec.Request, exec.Sink) error { return tt.where }}
+		r := route.New(t.Context(), route.Options{Here: first, Places: s, Wire: s, Timeout: 1})
+		err := r.Run(t.Context(), session.Identity{}, exec.Request{SQL: "DELETE FROM t", Bind: tt.bind}, nil)
+		if err == nil || !slices.Equal(first.codes, tt.want) {
+			t.Errorf("%s: counted %v, want %v; error %v", name, first.codes, tt.want, err)
+		}
+	}
+}

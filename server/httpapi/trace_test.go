@@ -75,3 +75,15 @@ func TestAPI_countsAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestAPI_countsRateLimitedStatements(t *testing.T) {
+	s := servertest.Start(t, "KALAMDB_LIMITS_USER_REQUESTS=1")
+	servertest.Eventually(t, "a request over the limit", func() bool {
+		status, _ := s.SQL(t, user("alice"), wire.SQLRequest{SQL: "SELECT 1"})
+		return status == http.StatusTooManyRequests
+	})
+	const want = "\n" + `kalamdb_statement_errors_total{code="RATE_LIMIT_EXCEEDED"} 1` + "\n"
+	if _, body := s.Do(t, http.MethodGet, wire.PathMetrics, nil); !strings.Contains(string(body), want) {
+		t.Errorf("%q is not in the metrics", want)
+	}
+}
