@@ -79,6 +79,9 @@ func NewBoard(o Options) *Board {
 	return b
 }
 
+// Node returns the node whose statements these are, 0 for a single server.
+func (b *Board) Node() ident.NodeID { return b.opts.Node }
+
 func (b *Board) list(number int64) *list { return &b.lists[uint64(number)%lists] }
 
 // Enter adds a statement that begins.

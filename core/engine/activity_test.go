@@ -99,6 +99,10 @@ func TestEngine_KillQueryOfAnotherNode(t *testing.T) {
 				t.Fatalf("the other node than %d sees %v, %v", at, found.Rows, err)
 			}
 			kill := "KILL QUERY '" + found.Rows[0][0].Str() + "'"
+			_, err = other.Query(t.Context(), alice, "SELECT 1; "+kill)
+			if !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "on its own") {
+				t.Errorf("among other statements: %v", err)
+			}
 			if _, err = other.Query(t.Context(), alice, kill); err != nil {
 				t.Errorf("%s: %v", kill, err)
 			}
