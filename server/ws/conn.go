@@ -44,6 +44,7 @@ type conn struct {
 	blocked  atomic.Int64 // unix nanoseconds when the present write began, 0 for none
 	budget   *live.Budget // of the changes that wait for it
 	peer     string       // the client's address and port
+	called   string       // the request id of the upgrade
 	trace    trace.Context
 	number   int64        // of the connection, since the start
 	requests atomic.Int64 // with statements

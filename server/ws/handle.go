@@ -1,6 +1,7 @@
 package ws
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"runtime/debug"
@@ -27,14 +28,23 @@ func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.srv.opts.Logger.Error("panic in a websocket message",
-				"panic", p, "stack", string(debug.Stack()))
+				"request_id", c.called, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
 			c.send(c.speaks().appendError(nil, "",
 				fault.New(fault.Internal, "internal error; the server's log has the details")))
 		}
 	}()
 	c.unknown = nil
 	if id, err := c.handle(msg); err != nil {
+		c.logFailure(c.called, err)
 		c.send(c.speaks().appendError(nil, id, err, wire.Warnings(c.unknown)...))
+	}
+}
+
+// logFailure logs an error that is the server's fault: the client is not told its cause.
+func (c *conn) logFailure(requestID string, err error) {
+	if code := fault.CodeOf(err); code == fault.Internal || code == fault.Corruption {
+		c.srv.opts.Logger.Error("request failed", "path", wire.PathWS, "request_id", requestID,
+			"trace_id", c.trace.ID(), "error", err)
 	}
 }
 
@@ -277,6 +287,7 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 		enc.ForPublic()
 	}
 	err := c.execute(c.ctx, who, &m, enc)
+	c.logFailure(cmp.Or(m.RequestID, c.called), err)
 	outcome := sqljson.Outcome{Err: err, Took: sqljson.NoTook, RequestID: m.RequestID}
 	if c.srv.opts.IncludeTook {
 		outcome.Took = time.Since(start)
@@ -306,7 +317,7 @@ func (c *conn) execute(
 		SQL: m.SQL, Params: params, JSONParams: true, RequestID: m.RequestID,
 		Namespace: c.namespaceOf(m.NamespaceID),
 		Session:   c.session, Bind: m.Bind, Remote: caller.Address(c.peer),
-		Trace: c.trace.Next(),
+		Trace: c.trace.Next(), Called: cmp.Or(m.RequestID, c.called),
 	}
 	return c.srv.opts.Engine.Execute(ctx, who, req, func(res *engine.Result) error {
 		if res.Namespace != "" {

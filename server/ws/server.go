@@ -177,7 +177,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, err)
 		return
 	}
-	up := ws.HTTPUpgrader{Timeout: s.opts.WriteTimeout, Protocol: isOurs}
+	// The headers that are set by now name the request and its trace.
+	up := ws.HTTPUpgrader{Timeout: s.opts.WriteTimeout, Protocol: isOurs, Header: w.Header()}
 	netConn, rw, shake, err := up.Upgrade(r, w)
 	if err != nil {
 		s.opts.Logger.Debug("websocket upgrade failed", "peer", r.RemoteAddr, "error", err)
@@ -191,6 +192,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := newConn(s, netConn, leftover(rw.Reader))
 	c.peer = s.opts.Callers.Client(r)
+	c.called = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {
 		c.trace = given
 	} else {
