@@ -7,8 +7,11 @@ import (
 
 func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT COUNT(*) FROM system.tables WHERE kind <> 'SYSTEM'")
-	if err != nil || number(rows[0][0]) == 0 {
-		return nil, err // there is nothing to save
+	if err != nil {
+		return nil, err
+	}
+	if number(rows[0][0]) == 0 {
+		return nil, errNotApplicable // there is nothing to back up
 	}
 	rows, err = s.Query(ctx, "SELECT b.status, TIMESTAMPDIFF(HOUR, GREATEST(b.created_at, "+
 		"COALESCE(b.reaches, b.created_at)), NOW()), b.restorable, COALESCE(b.trial, ''), s.type, b.id "+
@@ -17,7 +20,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if err != nil {
 		return nil, err
 	}
-	const make = "Set backup.schedule and backup.storage: docs/backup.md."
+	const make = "Set backup.schedule and backup.storage. See docs/backup.md."
 	var last []string // that is there
 	for _, r := range rows {
 		if r[0] == "completed" {
@@ -32,7 +35,8 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if len(rows) > 0 && rows[0][0] == "failed" {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("The last backup, %s, failed.", rows[0][5]),
-			Do:   "SELECT error FROM system.jobs WHERE kind = 'backup' says why."})
+			Do:   "Find out why:",
+			SQL:  "SELECT finished_at, error FROM system.jobs WHERE kind = 'backup' AND status = 'failed'"})
 	}
 	if last == nil {
 		return found, nil
@@ -43,17 +47,19 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	switch {
 	case last[2] == "":
-		found = append(found, Finding{Urgency: Hint, What: "Nobody has tried to restore the last backup.",
-			Do: "RUN FLOW system.try_backups does it now, and backup.verify once a day."})
+		found = append(found, Finding{Urgency: Hint,
+			What: "The last backup hasn't been tested with a restore yet.",
+			Do:   "backup.verify sets how often the server tests it. To test it now:",
+			SQL:  "RUN FLOW system.try_backups"})
 	case !isTrue(last[2]):
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Backup %s can't be restored: %s", last[5], last[3]),
-			Do:   "Make another one, and see docs/backup.md."})
+			Do:   "Take a new backup. See docs/backup.md."})
 	}
 	if last[4] == "filesystem" {
 		found = append(found, Finding{Urgency: Hint,
-			What: "Backups go to a folder, which is lost with the machine unless it is elsewhere.",
-			Do:   "Copy them, or use a storage in a cloud: docs/backup.md."})
+			What: "Backups go to a folder. If it is on the server's own disk, you can lose both at once.",
+			Do:   "Copy them to another machine, or use cloud storage. See docs/backup.md."})
 	}
 	return found, nil
 }

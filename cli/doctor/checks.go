@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"strconv"
 	"strings"
@@ -26,7 +27,7 @@ var checks = []struct {
 	{"flows", flows},
 	{"clock", clocks},
 	{"settings", settings},
-	{"speed of the disk", diskSpeed},
+	{"disk speed", diskSpeed},
 	{"connections", connections},
 	{"logins", logins},
 	{"slow statements", slow},
@@ -46,8 +47,9 @@ func damage(ctx context.Context, s *Server) (found []Finding, err error) {
 	for _, r := range rows {
 		_, code, _ := strings.Cut(r[0], ".")
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("%s statements ended with %s since the start.", r[1], code),
-			Do:   "The log has the causes. See docs/monitoring.md#kalamdbfaults."})
+			What: fmt.Sprintf("%s failed with %s since the server started.",
+				count(number(r[1]), "statement"), code),
+			Do: "The server's log has the details. See docs/monitoring.md#kalamdbfaults."})
 	}
 	return found, err
 }
@@ -66,23 +68,29 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 		}
 		away++
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("Node %s (%s) does not answer.", r[0], r[4]),
-			Do:   "Start it, or replace it: docs/cluster.md#replacing-a-dead-node."})
+			What: fmt.Sprintf("Node %s (%s) is not responding.", r[0], r[4]),
+			Do:   "Start it, or replace it. See docs/cluster.md#replacing-a-dead-node."})
 	}
-	if spare := (len(rows) - 1) / 2; away > 0 && away == spare {
+	switch spare := (len(rows) - 1) / 2; {
+	case away > spare:
 		found = append(found, Finding{Urgency: Urgent,
-			What: "If one more node fails, nothing can be written.",
-			Do:   "Bring the nodes back that are away, and restart no other meanwhile."})
+			What: fmt.Sprintf("The cluster has no quorum: %d of its %d nodes can't be reached.",
+				away, len(rows)),
+			Do: "See docs/monitoring.md#kalamdbnoleader."})
+	case away > 0 && away == spare:
+		found = append(found, Finding{Urgency: Urgent,
+			What: "If one more node fails, the cluster loses its quorum.",
+			Do:   "Don't restart any other node until all nodes are back up."})
 	}
 	if len(versions) > 1 {
-		found = append(found, Finding{Urgency: Soon, What: "The nodes run different releases.",
-			Do: "Finish the upgrade: docs/cluster.md#rolling-upgrade."})
+		found = append(found, Finding{Urgency: Soon, What: "The nodes are running different releases.",
+			Do: "Finish the upgrade. See docs/cluster.md#rolling-upgrade."})
 	}
 	if len(rows)%2 == 0 {
 		found = append(found, Finding{Urgency: Hint,
-			What: fmt.Sprintf("The cluster has %d nodes, and stands no more failures than with %d.",
+			What: fmt.Sprintf("The cluster has %d nodes, but tolerates no more failures than with %d.",
 				len(rows), len(rows)-1),
-			Do: "Add a node, or take one away: docs/cluster.md."})
+			Do: "Add or remove a node to get an odd number. See docs/cluster.md."})
 	}
 	return found, nil
 }
@@ -94,18 +102,19 @@ func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if n := number(rows[0][0]); n > 0 {
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("%d shards have no leader; statements about them fail.", n),
+			What: fmt.Sprintf("Statements fail on %s without a leader.", count(n, "shard")),
 			Do:   "See docs/monitoring.md#kalamdbnoleader."})
 	}
 	if n := number(rows[0][1]); n > 0 {
 		found = append(found, Finding{Urgency: Hint,
-			What: fmt.Sprintf("%d shards are on their way to other nodes.", n),
-			Do:   "Wait until they are ready before you stop a node: SHOW CLUSTER."})
+			What: fmt.Sprintf("The cluster is moving %s between nodes.", count(n, "shard")),
+			Do:   "Don't stop a node until every shard is ready:",
+			SQL:  "SELECT shard, state FROM system.shards WHERE state <> 'ready'"})
 	}
 	return found, nil
 }
 
-// Parts of a disk that are free, below which it is time.
+// Fractions of free disk space below which there is a finding.
 const (
 	nearlyFull = 0.1
 	fillsUp    = 0.25
@@ -113,13 +122,17 @@ const (
 
 func disk(_ context.Context, s *Server) ([]Finding, error) {
 	free, all := s.Metrics["kalamdb_disk_free_bytes"], s.Metrics["kalamdb_disk_size_bytes"]
-	if all == 0 || free/all >= fillsUp {
+	switch {
+	case s.Metrics == nil:
+		return nil, errNoMetrics
+	case all == 0:
+		return nil, errNotApplicable
+	case free/all >= fillsUp:
 		return nil, nil
 	}
 	f := Finding{Urgency: Soon,
-		What: fmt.Sprintf("The disk of the data has %.0f %% free, which is %.1f GB.", 100*free/all,
-			free/1e9),
-		Do: "Make room before writes are refused: docs/monitoring.md#kalamdbdiskfills."}
+		What: fmt.Sprintf("The data disk has only %.1f GB (%.0f%%) free.", free/1e9, 100*free/all),
+		Do:   "Free up space; writes fail once it is full. See docs/monitoring.md#kalamdbdiskfills."}
 	if free/all < nearlyFull {
 		f.Urgency = Urgent
 	}
@@ -130,26 +143,35 @@ const day = 24 * time.Hour
 
 func certificate(_ context.Context, s *Server) ([]Finding, error) {
 	if s.Certificate == nil {
-		return nil, nil
+		return nil, errNotApplicable
 	}
-	left := s.Certificate.NotAfter.Sub(s.Now)
-	f := Finding{Urgency: Soon,
-		What: fmt.Sprintf("The certificate ends on %s.", s.Certificate.NotAfter.Format(time.DateOnly)),
-		Do:   "Replace its file; the server reads it by itself: docs/tls.md."}
+	return Expiry(s.Certificate, s.Now), nil
+}
+
+// Expiry returns a finding if a certificate has expired or soon will. It needs no login, which an
+// expired certificate prevents.
+func Expiry(c *x509.Certificate, now time.Time) []Finding {
+	left, date := c.NotAfter.Sub(now), c.NotAfter.Format(time.DateOnly)
+	f := Finding{Urgency: Urgent, About: "certificate",
+		What: "The certificate expires on " + date + ".",
+		Do: "Replace the file; no restart is needed. With tls.auto, check the log for why it wasn't " +
+			"renewed. See docs/tls.md."}
 	switch {
-	case left < 7*day:
-		f.Urgency = Urgent
 	case left >= 21*day:
-		return nil, nil
+		return nil
+	case left >= 7*day:
+		f.Urgency = Soon
+	case left < 0:
+		f.What = "The certificate expired on " + date + ", so clients can't connect."
 	}
-	return []Finding{f}, nil
+	return []Finding{f}
 }
 
 func storages(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT id, last_error FROM system.storages WHERE status = 'failing'")
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("Storage %s fails: %s", r[0], r[1]),
+			What: fmt.Sprintf("Storage %s is failing: %s", r[0], r[1]),
 			Do:   "See docs/cold-tier.md#when-a-storage-fails."})
 	}
 	return found, err
@@ -160,8 +182,9 @@ func jobs(ctx context.Context, s *Server) (found []Finding, err error) {
 		"status = 'failed' AND finished_at > DATE_SUB(NOW(), INTERVAL 1 DAY) GROUP BY kind ORDER BY kind")
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("Jobs failed today: %s %s, as with %s", r[1], r[0], r[2]),
-			Do:   "See docs/monitoring.md#kalamdbjobsfail."})
+			What: fmt.Sprintf("%s failed in the last 24 hours, for example with %s",
+				count(number(r[1]), r[0]+" job"), r[2]),
+			Do: "See docs/monitoring.md#kalamdbjobsfail."})
 	}
 	return found, err
 }
@@ -170,37 +193,10 @@ func schedule(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT name, last_error FROM system.schedules WHERE last_error <> ''")
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("Maintenance did not succeed last time: %s: %s", r[0], r[1]),
-			Do:   "It is tried again when it is due: see system.schedules."})
+			What: fmt.Sprintf("The last run of the maintenance task %q failed: %s", r[0], r[1]),
+			Do:   "It will be retried at its next scheduled time; see system.schedules."})
 	}
 	return found, err
-}
-
-func flows(ctx context.Context, s *Server) (found []Finding, err error) {
-	rows, err := s.Query(ctx, "SELECT name, message FROM system.flows WHERE status = 'stopped'")
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range rows {
-		found = append(found, Finding{Urgency: Soon, What: fmt.Sprintf("Flow %s stopped: %s", r[0], r[1]),
-			Do: "Mend what it says, then RESUME FLOW."})
-	}
-	for _, dead := range []struct{ table, what, do string }{
-		{"system.flow_dead_letters", "runs of flows were given up",
-			"SELECT * FROM system.flow_dead_letters says why; RETRY FLOW RUN runs one again."},
-		{"system.topic_dead_letters", "messages of topics were given up by their consumers",
-			"See docs/topics.md; RETRY TOPIC delivers them again."},
-	} {
-		rows, err := s.Query(ctx, "SELECT COUNT(*) FROM "+dead.table)
-		if err != nil {
-			return nil, err
-		}
-		if n := number(rows[0][0]); n > 0 {
-			found = append(found, Finding{Urgency: Soon, What: fmt.Sprintf("%d %s.", n, dead.what),
-				Do: dead.do})
-		}
-	}
-	return found, nil
 }
 
 // apart is how far a clock may be off before users notice it.
@@ -209,9 +205,9 @@ const apart = 5 * time.Second
 func clocks(_ context.Context, s *Server) (found []Finding, err error) {
 	if off := s.Clock.Abs(); off > apart {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("The clock of the server is %s from that of this machine.",
+			What: fmt.Sprintf("The server's clock differs from this machine's by %s.",
 				off.Round(time.Second)),
-			Do: "Mend the one that is wrong, as with chrony: rows have the server's time."})
+			Do: "Synchronize the clocks, for example with chrony. Timestamps come from the server."})
 	}
 	if ms := s.Metrics["kalamdb_cluster_clock_offset"]; ms > 250 {
 		found = append(found, Finding{Urgency: Soon,
@@ -222,15 +218,22 @@ func clocks(_ context.Context, s *Server) (found []Finding, err error) {
 }
 
 func diskSpeed(_ context.Context, s *Server) (found []Finding, err error) {
+	if s.Metrics == nil {
+		return nil, errNoMetrics
+	}
 	const name = "kalamdb_sync_duration_seconds"
 	if n := s.Metrics[name+"_count"]; n >= 100 && s.Metrics[name+"_sum"]/n > 0.03 {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("The disk takes %.0f ms to store a write.", 1000*s.Metrics[name+"_sum"]/n),
-			Do:   "See docs/monitoring.md#kalamdbdiskslow."})
+			What: fmt.Sprintf("A disk sync takes %.0f ms on average, and every write waits for one.",
+				1000*s.Metrics[name+"_sum"]/n),
+			Do: "See docs/monitoring.md#kalamdbdiskslow."})
 	}
 	if s.Metrics["kalamdb_store_top_files"] > 200 {
-		found = append(found, Finding{Urgency: Soon, What: "More is written than the disk can merge.",
+		found = append(found, Finding{Urgency: Soon, What: "Compaction can't keep up with writes.",
 			Do: "See docs/monitoring.md#kalamdbcompactionbehind."})
+	}
+	if _, timed := s.Metrics[name+"_count"]; !timed { // as on the nodes of a cluster
+		return found, errNotApplicable
 	}
 	return found, nil
 }
@@ -239,33 +242,41 @@ func diskSpeed(_ context.Context, s *Server) (found []Finding, err error) {
 const fewFiles = 10_000
 
 func connections(_ context.Context, s *Server) (found []Finding, err error) {
+	if s.Metrics == nil {
+		return nil, errNoMetrics
+	}
 	open, most := s.Metrics["kalamdb_connections"], s.Metrics["kalamdb_connections_limit"]
 	if most > 0 && open/most > 0.8 {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("%.0f of %.0f connections are in use; further clients wait.", open, most),
-			Do:   "See docs/monitoring.md#kalamdbconnectionsfull."})
+			What: fmt.Sprintf("%.0f of %.0f connections are in use. At the limit, new clients have to wait.",
+				open, most),
+			Do: "See docs/monitoring.md#kalamdbconnectionsfull."})
 	}
 	if files := s.Metrics["process_max_fds"]; files > 0 && files < fewFiles {
 		found = append(found, Finding{Urgency: Hint,
-			What: fmt.Sprintf("The server may open %.0f files, which bounds its connections.", files),
-			Do:   "Allow 65,536 by LimitNOFILE or ulimit -n: docs/running.md."})
+			What: fmt.Sprintf("The server can only open %.0f files, which limits its connections.", files),
+			Do:   "Raise the limit to 65536 with LimitNOFILE or ulimit -n. See docs/running.md."})
 	}
 	return found, nil
 }
 
 func logins(_ context.Context, s *Server) ([]Finding, error) {
+	if s.Metrics == nil {
+		return nil, errNoMetrics
+	}
 	failed, up := s.Metrics["kalamdb_logins_failed_total"], s.Metrics["kalamdb_uptime_seconds"]
 	if failed < 100 || failed/up < 0.1 {
 		return nil, nil
 	}
-	return []Finding{{Urgency: Soon, What: fmt.Sprintf("%.0f logins failed since the start.", failed),
-		Do: "See docs/monitoring.md#kalamdbfailedlogins."}}, nil
+	return []Finding{{Urgency: Soon,
+		What: fmt.Sprintf("%.0f logins have failed since the server started.", failed),
+		Do:   "See docs/monitoring.md#kalamdbfailedlogins."}}, nil
 }
 
 func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT statement, COUNT(*), MAX(milliseconds), COALESCE(acting_for, "+
 		"user_id), COALESCE(namespace, ''), DATE_FORMAT(MAX(started_at), '%H:%i'), "+
-		"SUM(outcome = 'STATEMENT_TIMEOUT') FROM system.slow_queries "+
+		"SUM(outcome = 'STATEMENT_TIMEOUT'), MAX(kind) FROM system.slow_queries "+
 		"WHERE started_at > DATE_SUB(NOW(), INTERVAL 1 DAY) "+
 		"GROUP BY statement, COALESCE(acting_for, user_id), COALESCE(namespace, '') "+
 		"ORDER BY SUM(milliseconds) DESC LIMIT 3")
@@ -274,14 +285,16 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 		if len(text) > mostShown {
 			text = append(text[:mostShown], '…')
 		}
-		f := Finding{Urgency: Hint,
-			What: fmt.Sprintf("A statement of %s was slow %s times today, %s ms at most, last at %s UTC: %s",
-				strings.TrimSuffix(r[3]+" in "+r[4], " in "), r[1], r[2], r[5], string(text)),
-			Do: fmt.Sprintf("kalam --as %s -c 'EXPLAIN ANALYZE ...' says what it reads: "+
-				"docs/monitoring.md#a-slow-statement.", r[3])}
-		if number(r[6]) > 0 {
-			f.Urgency = Soon
-			f.What = "Out of time " + r[6] + " times. " + f.What
+		f := Finding{Urgency: Hint, Do: "See docs/monitoring.md#a-slow-statement."}
+		timeouts := ""
+		if n := number(r[6]); n > 0 {
+			f.Urgency, timeouts = Soon, " and timed out "+count(n, "time")
+		}
+		f.What = fmt.Sprintf("A statement was slow %s%s in the last 24 hours "+
+			"(up to %s ms, last at %s UTC, run for %s): %s", count(number(r[1]), "time"), timeouts,
+			r[2], r[5], strings.TrimSuffix(r[3]+" in "+r[4], " in "), string(text))
+		if r[7] == "SELECT" { // nothing else can be explained
+			f.Do = "Run it with EXPLAIN ANALYZE to find out what it reads. " + f.Do
 		}
 		found = append(found, f)
 	}
@@ -290,6 +303,19 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 
 // mostShown is how much of a statement is shown, in characters.
 const mostShown = 200
+
+// count returns a number with a noun, as in "1 job" and "2 jobs".
+func count(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// literal returns text as an SQL string.
+func literal(text string) string {
+	return "'" + strings.NewReplacer("'", "''", `\`, `\\`).Replace(text) + "'"
+}
 
 func isTrue(text string) bool { return text == "true" || text == "1" }
 

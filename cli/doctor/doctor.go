@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -31,11 +33,12 @@ type Finding struct {
 	About   string // a word or two, as in Report.Fine
 	What    string // a sentence
 	Do      string // likewise, with a page of the manual
+	SQL     string // the statement that Do refers to, "" for none
 }
 
 // Server is what is looked at.
 type Server struct {
-	// Query returns the rows of a SELECT as text, NULL as "".
+	// Query returns the rows of a SELECT as text, NULL as "". It is called concurrently.
 	Query func(ctx context.Context, sql string) ([][]string, error)
 	// Metrics has what GET /metrics tells, the series of one name summed up; nil where it is off.
 	Metrics map[string]float64
@@ -49,29 +52,70 @@ type Server struct {
 // Report is what was found.
 type Report struct {
 	Findings []Finding // the most urgent first
-	Fine     []string  // what was looked at, and is in order
+	Fine     []string  // what was checked, and is in order
 }
 
-// Examine looks at all that there is. What the caller may not see is a hint.
+// A check returns one of these when it has nothing to go by. It is not reported as fine then.
+var (
+	errNotApplicable = errors.New("doctor: the check does not apply to this server")
+	errNoMetrics     = errors.New("doctor: the server has no metrics")
+)
+
+// Examine runs all checks. One that can't be done is a finding, too, so the only error is that of
+// ctx.
 func Examine(ctx context.Context, s *Server) (*Report, error) {
+	// They run at once because without a quorum each of them waits for its timeout.
+	found, errs := make([][]Finding, len(checks)), make([]error, len(checks))
+	var wg sync.WaitGroup
+	for i, c := range checks {
+		wg.Go(func() { found[i], errs[i] = c.look(ctx, s) })
+	}
+	wg.Wait()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	r := &Report{}
-	for _, c := range checks {
-		found, err := c.look(ctx, s)
-		switch {
-		case fault.Is(err, fault.PermissionDenied):
-			found = []Finding{{Hint, "", "You may not see this.", "Log in as a dba."}}
-		case err != nil:
-			return nil, err
-		case len(found) == 0:
-			r.Fine = append(r.Fine, c.about)
-		}
-		for _, f := range found {
+	var skipped []Finding // one for each reason
+	for i, c := range checks {
+		for _, f := range found[i] {
 			f.About = c.about
 			r.Findings = append(r.Findings, f)
 		}
+		switch err := errs[i]; {
+		case errors.Is(err, errNotApplicable):
+		case err != nil:
+			skipped = addSkipped(skipped, c.about, err)
+		case len(found[i]) == 0:
+			r.Fine = append(r.Fine, c.about)
+		}
 	}
+	r.Findings = append(r.Findings, skipped...)
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		return cmp.Compare(a.Urgency, b.Urgency)
 	})
 	return r, nil
+}
+
+// addSkipped adds a check that failed with err to the finding that has the same reason.
+func addSkipped(all []Finding, about string, err error) []Finding {
+	f := Finding{Urgency: Urgent, About: about,
+		What: "Not checked: " + fault.From(err).Message + ".",
+		Do:   "Look at the server's log, then run kalam doctor again."}
+	switch {
+	case errors.Is(err, errNoMetrics):
+		f.Urgency, f.What = Hint, "Not checked, because /metrics is not available."
+		f.Do = "Set metrics.enabled to true."
+	case fault.Is(err, fault.PermissionDenied):
+		f.Urgency, f.What = Hint, "Not checked, because your role doesn't have access."
+		f.Do = "Log in as a dba for a full report."
+	case fault.Is(err, fault.NoQuorum):
+		f.What = "Not checked, because the cluster has no quorum."
+		f.Do = "Start the nodes that are down, then run kalam doctor again."
+	}
+	at := slices.IndexFunc(all, func(other Finding) bool { return other.What == f.What })
+	if at < 0 {
+		return append(all, f)
+	}
+	all[at].About += ", " + about
+	return all
 }

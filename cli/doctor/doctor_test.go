@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +20,8 @@ var now = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 // patient is a server with one user table. The rows of a SELECT are those of the first key that it
 // has in it.
 func patient(rows map[string][][]string) *doctor.Server {
-	return &doctor.Server{Now: now, Query: func(_ context.Context, sql string) ([][]string, error) {
+	s := &doctor.Server{Now: now, Metrics: map[string]float64{}}
+	s.Query = func(_ context.Context, sql string) ([][]string, error) {
 		for part, r := range rows {
 			if strings.Contains(sql, part) {
 				return r, nil
@@ -33,11 +36,9 @@ func patient(rows map[string][][]string) *doctor.Server {
 		if strings.HasPrefix(sql, "SELECT COUNT(*) FROM system.tables") {
 			return [][]string{{"1"}}, nil
 		}
-		if strings.HasPrefix(sql, "SELECT COUNT(*)") {
-			return [][]string{{"0"}}, nil
-		}
 		return nil, nil
-	}}
+	}
+	return s
 }
 
 func examine(t *testing.T, s *doctor.Server) (lines []string) {
@@ -69,19 +70,25 @@ func TestExamine(t *testing.T) {
 		{name: "all is well"},
 		{name: "a full disk", metrics: map[string]float64{"kalamdb_disk_free_bytes": 4e9,
 			"kalamdb_disk_size_bytes": 100e9},
-			want: []string{"urgent disk: The disk of the data has 4 % free, which is 4.0 GB."}},
+			want: []string{"urgent disk: The data disk has only 4.0 GB (4%) free."}},
 		{name: "a disk that fills", metrics: map[string]float64{"kalamdb_disk_free_bytes": 20e9,
 			"kalamdb_disk_size_bytes": 100e9}, want: []string{"soon disk: "}},
 		{name: "a certificate", ends: 10 * 24 * time.Hour,
-			want: []string{"soon certificate: The certificate ends on 2026-05-11."}},
-		{name: "a certificate that has ended", ends: -time.Hour, want: []string{"urgent certificate: "}},
+			want: []string{"soon certificate: The certificate expires on 2026-05-11."}},
+		{name: "a certificate that has ended", ends: -time.Hour,
+			want: []string{"urgent certificate: The certificate expired on 2026-05-01"}},
+		{name: "one of three nodes", rows: map[string][][]string{"system.nodes": {
+			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "false", "v1")}},
+			want: []string{"urgent nodes: Node 2", "urgent nodes: Node 3",
+				"urgent nodes: The cluster has no quorum"}},
 		{name: "two of three nodes", rows: map[string][][]string{"system.nodes": {
 			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "true", "v1")}},
 			want: []string{"urgent nodes: Node 2 (db2)", "urgent nodes: If one more node fails"}},
 		{name: "four nodes of two releases", rows: map[string][][]string{"system.nodes": {
 			node("1", "true", "v1"), node("2", "true", "v2"), node("3", "true", "v1"),
 			node("4", "true", "v1")}},
-			want: []string{"soon nodes: The nodes run different releases", "hint nodes: The cluster has 4"}},
+			want: []string{"soon nodes: The nodes are running different releases",
+				"hint nodes: The cluster has 4"}},
 		{name: "no backup", rows: map[string][][]string{"system.backups": nil},
 			want: []string{"soon backups: There is no backup"}},
 		{name: "an old backup, and one that failed", rows: map[string][][]string{"system.backups": {
@@ -95,18 +102,18 @@ func TestExamine(t *testing.T) {
 		{name: "settings", rows: map[string][][]string{"system.settings": {
 			{"server.host", "0.0.0.0"}, {"storage.durability", "interval"}, {"storage.sync_interval", "1s"},
 			{"auth.allowed_origins", "*"}, {"metrics.public", "true"}, {"backup.storage", "safe"}}},
-			want: []string{"urgent settings: Backups are to go to storage safe, which there is not.",
-				"soon settings: A crash loses the writes of the last 1s",
-				"soon settings: Passwords and rows go over the network", "soon settings: Pages of any origin",
-				"hint settings: Anybody can read GET /metrics"}},
+			want: []string{"urgent settings: backup.storage is set to safe, but there is no such storage.",
+				"soon settings: A crash can lose up to 1s",
+				"soon settings: Passwords and data cross the network", "soon settings: Any website",
+				"hint settings: Anyone can read /metrics"}},
 		{name: "an open file limit, and a slow disk", metrics: map[string]float64{"process_max_fds": 1024,
 			"kalamdb_sync_duration_seconds_count": 1000, "kalamdb_sync_duration_seconds_sum": 50},
-			want: []string{"soon speed of the disk: The disk takes 50 ms",
-				"hint connections: The server may open 1024 files"}},
+			want: []string{"soon disk speed: A disk sync takes 50 ms",
+				"hint connections: The server can only open 1024 files"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := patient(tt.rows)
-			s.Metrics = tt.metrics
+			maps.Copy(s.Metrics, tt.metrics)
 			if tt.ends != 0 {
 				s.Certificate = &x509.Certificate{NotAfter: now.Add(tt.ends)}
 			}
@@ -141,7 +148,42 @@ func TestExamine_rights(t *testing.T) {
 		}
 		return query(ctx, sql)
 	}
-	if got := examine(t, s); len(got) != 1 || got[0] != "hint settings: You may not see this." {
+	const want = "hint settings: Not checked, because your role doesn't have access."
+	if got := examine(t, s); len(got) != 1 || got[0] != want {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestExamine_noQuorum reports what it can find out when the replicated tables can't be read.
+func TestExamine_noQuorum(t *testing.T) {
+	s := patient(map[string][][]string{"system.shards": {{"6", "0"}}})
+	query := s.Query
+	s.Query = func(ctx context.Context, sql string) ([][]string, error) {
+		if strings.Contains(sql, "system.jobs") || strings.Contains(sql, "system.flows") {
+			return nil, fault.New(fault.NoQuorum, "no")
+		}
+		return query(ctx, sql)
+	}
+	want := []string{"urgent shards: Statements fail on 6 shards without a leader.",
+		"urgent jobs, flows: Not checked, because the cluster has no quorum."}
+	if got := examine(t, s); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestExamine_uncheckedIsNotFine(t *testing.T) {
+	s := patient(nil)
+	s.Metrics = nil
+	r, err := doctor.Examine(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, about := range []string{"disk", "disk speed", "connections", "logins", "certificate"} {
+		if slices.Contains(r.Fine, about) {
+			t.Errorf("%s is said to be fine", about)
+		}
+	}
+	if len(r.Findings) != 1 || r.Findings[0].About != "disk, disk speed, connections, logins" {
+		t.Errorf("got %+v", r.Findings)
 	}
 }

@@ -24,40 +24,40 @@ func settings(ctx context.Context, s *Server) (found []Finding, err error) {
 		}
 		if !slices.ContainsFunc(there, func(r []string) bool { return r[0] == to }) {
 			found = append(found, Finding{Urgency: Urgent,
-				What: fmt.Sprintf("Backups are to go to storage %s, which there is not.", to),
-				Do:   "CREATE STORAGE " + to + " makes it: docs/backup.md."})
+				What: fmt.Sprintf("backup.storage is set to %s, but there is no such storage.", to),
+				Do:   "Create it as described in docs/backup.md, for example:",
+				SQL:  "CREATE STORAGE " + to + " TYPE filesystem WITH (uri = '/mnt/backups')"})
 		}
 	}
 	if is["storage.durability"] == "interval" {
 		found = append(found, Finding{Urgency: Soon,
-			What: "A crash loses the writes of the last " + is["storage.sync_interval"] +
-				", although clients were told that they are there.",
-			Do: "Set storage.durability to sync, unless that is what you want."})
+			What: "A crash can lose up to " + is["storage.sync_interval"] + " of acknowledged writes.",
+			Do:   "Set storage.durability to sync, unless you accept that risk."})
 	}
 	if is["storage.engine"] == "memory" {
 		found = append(found, Finding{Urgency: Soon,
-			What: "The data is in memory, and gone with the process.",
-			Do:   "Set storage.engine to pebble to keep it."})
+			What: "All data is kept in memory, and is lost when the server stops.",
+			Do:   "Set storage.engine to pebble to keep it on disk."})
 	}
 	open := !local(is["server.host"])
 	if open && s.Certificate == nil && is["server.trusted_proxies"] == "" {
 		found = append(found, Finding{Urgency: Soon,
-			What: "Passwords and rows go over the network as they are: the server listens on " +
+			What: "Passwords and data cross the network unencrypted: the server listens on " +
 				is["server.host"] + " without TLS.",
-			Do: "Set tls.cert or tls.auto, or put a proxy in front: docs/tls.md."})
+			Do: "Set tls.cert or tls.auto, or put a TLS proxy in front of it. See docs/tls.md."})
 	}
 	if strings.Contains(is["auth.allowed_origins"], "*") {
 		found = append(found, Finding{Urgency: Soon,
-			What: "Pages of any origin may call the server from browsers.",
-			Do:   "Name the origins of your applications in auth.allowed_origins."})
+			What: "Any website can call the server from a browser.",
+			Do:   "List only your applications' origins in auth.allowed_origins."})
 	}
 	if open && is["metrics.public"] == "true" {
-		found = append(found, Finding{Urgency: Hint, What: "Anybody can read GET /metrics.",
-			Do: "Use an API key of role monitor in place of metrics.public: docs/monitoring.md."})
+		found = append(found, Finding{Urgency: Hint, What: "Anyone can read /metrics without logging in.",
+			Do: "Turn off metrics.public and use an API key with the role monitor. See docs/monitoring.md."})
 	}
 	if is["backup.schedule"] != "" && is["backup.key"] == "" {
 		found = append(found, Finding{Urgency: Hint, What: "Backups are not encrypted.",
-			Do: "Set backup.key, and keep it in another place, too."})
+			Do: "Set backup.key, and keep a copy of the key somewhere else."})
 	}
 	return found, nil
 }

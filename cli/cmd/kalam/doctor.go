@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,7 +19,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/doctor"
+	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
 
@@ -27,11 +31,12 @@ func doctorCommand(started *bool) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "look at a running server and say what to do, most urgent first",
-		Long: "It looks at alarms, nodes, the disk, the certificate, backups, jobs, flows, clocks,\n" +
-			"settings and slow statements, and changes nothing. In a cluster ask each node for its\n" +
-			"own disk.\n" +
-			"Exit code 1 means that something is urgent.",
+		Short: "check a running server and say what to do, most urgent first",
+		Long: "Checks alarms, nodes, the disk, the certificate, backups, jobs, flows, clocks,\n" +
+			"settings and slow statements. It changes nothing. It needs the role dba, or monitor\n" +
+			"for a partial report. In a cluster, run it against every node, because each one only\n" +
+			"knows its own disk.\n" +
+			"The exit code is 1 if something is urgent.",
 		Example: "  kalam doctor\n  kalam doctor --url https://db1.example.com -u admin",
 		Args:    cobra.NoArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },
@@ -44,21 +49,16 @@ func doctorCommand(started *bool) *cobra.Command {
 }
 
 func (f *flags) examine(ctx context.Context, out io.Writer) error {
-	c, err := f.client(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close() // it has no subscriptions
-	s, err := f.patient(ctx, c)
-	if err != nil {
-		return err
-	}
-	r, err := doctor.Examine(ctx, s)
+	r, err := f.report(ctx)
 	if err != nil {
 		return err
 	}
 	for _, found := range r.Findings {
-		fmt.Fprintf(out, "%-7s %s: %s\n        %s\n", found.Urgency, found.About, found.What, found.Do)
+		fmt.Fprintf(out, "%-7s %s: %s\n        %s\n", found.Urgency, found.About,
+			shell.Printable(found.What), found.Do)
+		if found.SQL != "" {
+			fmt.Fprintf(out, "          %s\n", shell.Printable(found.SQL))
+		}
 	}
 	if len(r.Fine) > 0 {
 		fmt.Fprintf(out, "fine    %s\n", strings.Join(r.Fine, ", "))
@@ -67,6 +67,44 @@ func (f *flags) examine(ctx context.Context, out io.Writer) error {
 		return reported{fault.New(fault.Internal, "something is urgent")}
 	}
 	return nil
+}
+
+// doctorPatience is how long the server may take for one answer.
+const doctorPatience = 30 * time.Second
+
+// report logs in and runs the checks.
+func (f *flags) report(ctx context.Context) (*doctor.Report, error) {
+	login, err := f.client(ctx)
+	var invalid x509.CertificateInvalidError
+	if errors.As(err, &invalid) && time.Now().After(invalid.Cert.NotAfter) {
+		return &doctor.Report{Findings: doctor.Expiry(invalid.Cert, time.Now())}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer login.Close() // it has no subscriptions
+	// A failure is something to report, not to wait out.
+	c, err := login.Acting("", func(o *client.Options) {
+		o.MaxAttempts, o.RequestTimeout = 1, doctorPatience
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close() // likewise
+	me, err := c.Login(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if me.Role != ident.RoleDBA && me.Role != ident.RoleMonitor {
+		// Others see only their own jobs and flows, and no alarms: all would seem fine.
+		return nil, fault.New(fault.PermissionDenied,
+			"kalam doctor needs the role dba or monitor, but you have the role %s", me.Role)
+	}
+	s, err := f.patient(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return doctor.Examine(ctx, s)
 }
 
 // patient asks a server how it is.
@@ -96,7 +134,7 @@ func (f *flags) patient(ctx context.Context, c *client.Client) (*doctor.Server, 
 	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	defer transport.CloseIdleConnections()
 	get := func(path string, read func(*http.Response) error) error {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+		ctx, cancel := context.WithTimeout(ctx, doctorPatience)
 		defer cancel()
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL()+path, nil)
 		if err != nil {

@@ -1,6 +1,12 @@
 package main_test
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +34,9 @@ func TestKalam_doctor(t *testing.T) {
 			"WHERE system.backups.status = 'completed'").Strings()) == 1
 	})
 	out, errs, code := k.run("", "doctor", "--url", s.URL)
-	for _, want := range []string{"soon    flows: 1 runs of flows were given up.",
-		"hint    backups: Nobody has tried to restore the last backup.", "hint    backups: Backups go to",
+	for _, want := range []string{"soon    flows: Flow chat.wrong gave up on 1 run.",
+		"\n          RETRY FLOW RUN '",
+		"hint    backups: The last backup hasn't been tested", "hint    backups: Backups go to",
 		"hint    slow statements: A statement was slow", "\nfine    alarms, damage, "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s%s", want, out, errs)
@@ -41,5 +48,27 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(0, "ms,user_id,kind,statement,id", "", "", "-c", `\top`, "--format", "csv", "--url", s.URL)
 	testkit.Must(t, root, "CREATE USER 'm' WITH PASSWORD 'a-good-password' ROLE monitor")
 	k = newKalam(t, "KALAM_PASSWORD=a-good-password")
-	k.want(0, "You may not see this", "", "", "doctor", "--url", s.URL, "-u", "m")
+	k.want(0, "hint    backups, storages, jobs, flows, settings, slow statements: Not checked", "", "",
+		"doctor", "--url", s.URL, "-u", "m")
+	testkit.Must(t, root, "CREATE USER 'u' WITH PASSWORD 'a-good-password'")
+	k.want(1, "", "needs the role dba or monitor", "", "doctor", "--url", s.URL, "-u", "u")
+}
+
+func TestKalam_doctor_expiredCertificate(t *testing.T) {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := &x509.Certificate{NotAfter: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}
+	der, err := x509.CreateCertificate(rand.Reader, old, old, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := httptest.NewUnstartedServer(nil)
+	s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}
+	s.StartTLS()
+	defer s.Close()
+	newKalam(t, "KALAM_PASSWORD=any").want(1, "urgent  certificate: The certificate expired on 2020-01-02",
+		"", "", "doctor", "--url", s.URL)
 }
