@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
 // Figure is what a load came to.
@@ -40,14 +41,19 @@ func Run(ctx context.Context, o Options, report func(Figure) error) (err error) 
 	}
 	defer c.Close() // it has no subscriptions
 	ns := fmt.Sprintf("kalam_bench_%08x", rand.Uint32())
+	// This is not interrupted, so that it is known whether there is a namespace to drop.
+	if err := finish(ctx, c, "CREATE NAMESPACE "+ns); err != nil {
+		return err
+	}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		defer cancel()
-		_, dropped := c.Query(ctx, "DROP NAMESPACE IF EXISTS "+ns+" CASCADE")
-		err = errors.Join(err, dropped)
+		drop := "DROP NAMESPACE IF EXISTS " + ns + " CASCADE"
+		if failed := finish(ctx, c, drop); failed != nil {
+			err = fault.Wrap(fault.CodeOf(failed), errors.Join(failed, err),
+				"could not clean up (%s); run %s", fault.From(failed).Message, drop)
+		}
 	}()
 	b := &bench{Options: o, table: ns + ".messages"}
-	if err := b.fill(ctx, c, ns); err != nil {
+	if err := b.fill(ctx, c); err != nil {
 		return err
 	}
 	for _, l := range []struct {
@@ -55,11 +61,11 @@ func Run(ctx context.Context, o Options, report func(Figure) error) (err error) 
 		clients int
 		step    func(context.Context, *client.Client) error
 	}{
-		{"an INSERT", 1, b.insert},
-		{"an INSERT", 16, b.insert},
-		{"an INSERT", 64, b.insert},
-		{"a row by its key", 16, b.read},
-		{"the last 50 rows", 16, b.last},
+		{"insert a row", 1, b.insert},
+		{"insert a row", 16, b.insert},
+		{"insert a row", 64, b.insert},
+		{"read a row by an index", 16, b.read},
+		{"read the last 50 rows", 16, b.last},
 	} {
 		f, err := b.load(ctx, l.clients, l.step)
 		if err != nil {
@@ -77,14 +83,21 @@ func Run(ctx context.Context, o Options, report func(Figure) error) (err error) 
 	return report(f)
 }
 
+// finish runs a statement even if ctx has ended.
+func finish(ctx context.Context, c *client.Client, sql string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	_, err := c.Query(ctx, sql)
+	return err
+}
+
 type bench struct {
 	Options
 	table string
 }
 
-func (b *bench) fill(ctx context.Context, c *client.Client, ns string) error {
+func (b *bench) fill(ctx context.Context, c *client.Client) error {
 	for _, sql := range []string{
-		"CREATE NAMESPACE " + ns,
 		"CREATE TABLE " + b.table + " (id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT, text TEXT)",
 		"CREATE INDEX by_n ON " + b.table + " (n)",
 	} {
@@ -118,7 +131,7 @@ func (b *bench) insert(ctx context.Context, c *client.Client) error {
 func (b *bench) read(ctx context.Context, c *client.Client) error {
 	res, err := c.Query(ctx, "SELECT * FROM "+b.table+" WHERE n = $1", rand.N(rows))
 	if err == nil && len(res.Rows) != 1 {
-		err = fmt.Errorf("a row that was stored is there %d times", len(res.Rows))
+		err = fmt.Errorf("expected 1 row, but the query returned %d", len(res.Rows))
 	}
 	return err
 }
@@ -210,6 +223,6 @@ func (b *bench) live(ctx context.Context) (Figure, error) {
 		return err
 	})
 	f := figure(1, took, time.Since(began))
-	f.Name = "an INSERT until its subscriber has it"
+	f.Name = "insert and deliver to a subscriber"
 	return f, err
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,23 +23,25 @@ func benchCommand(started *bool) *cobra.Command {
 	var d time.Duration
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "measure how fast a server is on this machine",
-		Long: "It stores and reads rows in a namespace of its own, which it removes, and loads the\n" +
-			"server as much as it can: don't run it beside users. Where it runs on the server's machine\n" +
-			"both share the processors, as they did for docs/benchmarks.md.",
+		Short: "measure how fast a server is on your hardware",
+		Long: "Writes and reads rows in a new namespace, kalam_bench_*, and drops it afterwards,\n" +
+			"even if you press Ctrl-C. It needs the role dba. It puts the server under full load,\n" +
+			"so don't run it on one that is in use. If you run it on the server's machine, the two\n" +
+			"share the CPUs, as they did for docs/benchmarks.md.",
 		Args:   cobra.NoArgs,
 		PreRun: func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if d <= 0 {
-				return usageError{errors.New("--time has to be more than 0")}
+				return usageError{errors.New("--time must be greater than 0")}
 			}
-			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
+			// A closed pipe, as with "| head", must not end the process before it has cleaned up.
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGPIPE)
 			defer stop()
 			return f.bench(ctx, os.Stdout, d)
 		},
 	}
 	f.addLogin(cmd)
-	cmd.Flags().DurationVar(&d, "time", 3*time.Second, "how long each load runs")
+	cmd.Flags().DurationVar(&d, "time", 3*time.Second, "how long each measurement runs")
 	return cmd
 }
 
@@ -48,17 +51,9 @@ func (f *flags) bench(ctx context.Context, out io.Writer, d time.Duration) error
 		return err
 	}
 	defer c.Close() // it has no subscriptions
-	token, err := c.AccessToken(ctx, "")
-	if err != nil {
-		return err
-	}
-	roots, err := authorities(f.ca)
-	if err != nil {
-		return usageError{err}
-	}
-	fmt.Fprintf(out, "%-40s%8s%12s%10s%10s\n", "", "clients", "a second", "p50", "p99")
+	fmt.Fprintf(out, "%-40s%8s%12s%10s%10s\n", "", "clients", "per second", "p50", "p99")
 	o := bench.Options{Time: d, New: func() (*client.Client, error) {
-		return client.New(client.Options{URL: c.URL(), Token: token, RootCAs: roots})
+		return c.Acting("", nil) // shares the login, which is renewed during a long run
 	}}
 	return bench.Run(ctx, o, func(f bench.Figure) error {
 		_, err := fmt.Fprintf(out, "%-40s%8d%12.0f%10s%10s\n", f.Name, f.Clients, f.PerSecond,

@@ -1,6 +1,10 @@
 package main_test
 
 import (
+	"bufio"
+	"io"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -20,5 +24,35 @@ func TestKalam_bench(t *testing.T) {
 	k.env = append(k.env, "KALAM_URL="+s.URL)
 	k.want(0, "2", "", "", "-c", "SELECT 1 + 1")
 	k.want(2, "", "unknown flag: --no; see kalam bench --help", "", "bench", "--no")
-	k.want(2, "", "--time has to be more than 0", "", "bench", "--time", "0s", "--url", s.URL)
+	k.want(2, "", "--time must be greater than 0", "", "bench", "--time", "0s", "--url", s.URL)
+}
+
+// TestKalam_bench_interrupted ends a run after its first result, and finds nothing left behind.
+func TestKalam_bench_interrupted(t *testing.T) {
+	s := testkit.Start(t)
+	for name, interrupt := range map[string]func(*exec.Cmd, io.Closer) error{
+		"by Ctrl-C":        func(cmd *exec.Cmd, _ io.Closer) error { return cmd.Process.Signal(os.Interrupt) },
+		"by a closed pipe": func(_ *exec.Cmd, out io.Closer) error { return out.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), testkit.Binary(t, "kalam"),
+				"bench", "--time", "100ms", "--url", s.URL)
+			cmd.Env = []string{"HOME=" + t.TempDir(), "KALAM_PASSWORD=" + blackbox.RootPassword}
+			out, err := cmd.StdoutPipe()
+			if err == nil {
+				err = cmd.Start()
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if lines := bufio.NewScanner(out); !lines.Scan() || !lines.Scan() {
+				t.Error("no result was printed")
+			}
+			if err := interrupt(cmd, out); err != nil {
+				t.Error(err)
+			}
+			_ = cmd.Wait() // it was interrupted
+			testkit.WantRows(t, s.Root(), "SELECT name FROM system.namespaces WHERE name LIKE 'kalam_bench%'")
+		})
+	}
 }
