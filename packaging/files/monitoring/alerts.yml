@@ -9,7 +9,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} is not responding'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbdown
       - alert: KalamdbAlarm
         expr: 'kalamdb_alarm == 1'
@@ -17,7 +17,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} says {{ $labels.code }} {{ $labels.storage }}'
+          summary: '{{ $labels.instance }} reports {{ $labels.code }} {{ $labels.storage }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbalarm
       - alert: KalamdbFaults
         expr: >-
@@ -27,7 +27,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'statements on {{ $labels.instance }} end with {{ $labels.code }}'
+          summary: 'statements on {{ $labels.instance }} are failing with {{ $labels.code }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfaults
       - alert: KalamdbStatementsFail
         expr: >-
@@ -37,7 +37,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the statements on {{ $labels.instance }} fail'
+          summary: '{{ $value | humanizePercentage }} of the statements on {{ $labels.instance }} are failing'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbstatementsfail
       - alert: KalamdbSlow
         expr: >-
@@ -48,7 +48,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'one statement in a hundred on {{ $labels.instance }} takes longer than {{ $value | humanizeDuration }}'
+          summary: '1% of the statements on {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbslow
       - alert: KalamdbDiskSlow
         expr: >-
@@ -58,7 +58,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'the disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to store a write'
+          summary: '1% of the disk syncs on {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbdiskslow
       - alert: KalamdbDiskFills
         expr: >-
@@ -77,7 +77,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} writes more than its disk can merge'
+          summary: 'compaction on {{ $labels.instance }} can''t keep up with writes'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbcompactionbehind
       - alert: KalamdbConnectionsFull
         expr: 'kalamdb_connections / kalamdb_connections_limit > 0.9'
@@ -85,7 +85,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it takes'
+          summary: '{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its connection limit'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbconnectionsfull
       - alert: KalamdbFailedLogins
         expr: 'sum by (job, instance) (rate(kalamdb_logins_failed_total[10m])) > 0.5'
@@ -93,7 +93,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'somebody tries passwords at {{ $labels.instance }}'
+          summary: 'many logins are failing on {{ $labels.instance }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfailedlogins
       - alert: KalamdbJobsFail
         expr: 'increase(kalamdb_jobs_failed_total[1h]) > 0'
@@ -101,7 +101,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'jobs fail on {{ $labels.instance }}'
+          summary: 'jobs are failing on {{ $labels.instance }}'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbjobsfail
   - name: kalamdb-cluster
     rules:
@@ -111,7 +111,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} does not hear from {{ $value }} nodes'
+          summary: '{{ $labels.instance }} can''t reach {{ $value }} nodes'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnodeaway
       - alert: KalamdbNoLeader
         expr: 'kalamdb_cluster_shards_without_leader > 0'
@@ -127,7 +127,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} finds no majority for writes'
+          summary: '{{ $labels.instance }} can''t reach a quorum'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnoquorum
       - alert: KalamdbNodeBehind
         expr: 'kalamdb_cluster_entries_behind > 10000'
@@ -135,7 +135,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} can''t follow what is written'
+          summary: '{{ $labels.instance }} is falling behind the other nodes'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnodebehind
       - alert: KalamdbClocksApart
         expr: 'kalamdb_cluster_clock_offset > 250'
@@ -143,7 +143,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'a clock is {{ $value }} ms from that of {{ $labels.instance }}'
+          summary: 'the clock of {{ $labels.instance }} is {{ $value }} ms off that of another node'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbclocksapart
       - alert: KalamdbFilesMissing
         expr: 'kalamdb_cold_files_missing > 0'
@@ -151,5 +151,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} lacks {{ $value }} files that other nodes have'
+          summary: '{{ $labels.instance }} is missing {{ $value }} files that other nodes have'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfilesmissing
