@@ -2,18 +2,16 @@ package topics
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
-	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // taking asks for messages.
@@ -43,13 +41,6 @@ const (
 	mostOpen    = 10_000
 )
 
-// member is what this node remembers of a consumer group. It is right while its document has seq.
-type member struct {
-	turn  chan struct{} // has a token while somebody uses it
-	seq   clock.Seq
-	group *group
-}
-
 // take returns messages, and waits for some if it is to.
 func (p *partition) take(ctx context.Context, t *taking) (*topics.Batch, error) {
 	until := time.Now().Add(t.Wait)
@@ -63,6 +54,9 @@ func (p *partition) take(ctx context.Context, t *taking) (*topics.Batch, error) 
 	}
 	for {
 		news := p.listen()
+		if err := p.check(); err != nil {
+			return nil, err
+		}
 		var b *topics.Batch
 		var again time.Time // others' messages may be free then
 		var err error
@@ -87,9 +81,6 @@ func (p *partition) take(ctx context.Context, t *taking) (*topics.Batch, error) 
 		timer.Stop()
 		if ctx.Err() != nil {
 			return nil, fault.From(ctx.Err())
-		}
-		if err := p.check(); err != nil {
-			return nil, err
 		}
 	}
 }
@@ -129,152 +120,87 @@ func within(from, end int64) error {
 	return nil
 }
 
-// with has f change a consumer group, nobody else meanwhile. changed says that the group is to be
-// written, with other documents.
-func (p *partition) with(ctx context.Context, name string,
-	f func(g *group, exists bool) (changed bool, also []writeset.Write, err error),
-) error {
-	p.mu.Lock()
-	m := p.members[name]
-	if m == nil {
-		m = &member{turn: make(chan struct{}, 1)}
-		p.members[name] = m
-	}
-	p.mu.Unlock()
-	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
-	case <-ctx.Done():
-		return fault.From(ctx.Err())
-	}
-	return system.Retry(ctx, func() error {
-		if err := p.load(m, name); err != nil {
-			return err
-		}
-		changed, also, err := f(m.group, m.seq > 0)
-		if err != nil || !changed {
-			if err != nil {
-				m.group = nil
-			}
-			return err
-		}
-		g := m.group
-		m.group = nil // until it is known that this is what is stored
-		on := p.On(p.shard)
-		if err := on.Put(ctx, catalog.KeptTopicGroups, p.prefix()+name, g.doc(p.Now().UTC()), m.seq,
-			also...); err != nil {
-			return err
-		}
-		v := p.DB.View()
-		defer v.Release()
-		m.seq, err = catalog.KeptTopicGroups.On(p.shard).Seq(p.DB, v, p.prefix()+name)
-		m.group = g
-		return err
-	})
-}
-
-// load reads a group, unless it is as this node knows it.
-func (p *partition) load(m *member, name string) error {
-	v := p.DB.View()
-	defer v.Release()
-	k := catalog.KeptTopicGroups.On(p.shard)
-	seq, err := k.Seq(p.DB, v, p.prefix()+name)
-	if err != nil || m.group != nil && seq == m.seq {
-		return err
-	}
-	var d groupDoc
-	if m.seq, err = k.Get(p.DB, v, p.prefix()+name, &d); err != nil {
-		return err
-	}
-	g := d.group()
-	i := 0
-	for i < len(g.items) { // the messages between two that are far from each other are not read
-		from, last := i, g.items[i].offset
-		err := p.each(p.DB, v, catalog.KeptTopicMessages.On(p.shard), last,
-			func(offset int64, s *stored) bool {
-				for i < len(g.items) && g.items[i].offset < offset {
-					i++
-				}
-				if i == len(g.items) || g.items[i].offset > offset+batchMessages {
-					return false
-				}
-				if g.items[i].offset == offset {
-					g.items[i].key, g.items[i].size = s.keyHash(), len(s.Payload)
-				}
-				return true
-			})
-		if err != nil {
-			return err
-		}
-		if i == from {
-			i++
-		}
-	}
-	m.group = g
-	return nil
-}
-
 // keyHash says of which row a message is.
 func (m *stored) keyHash() uint64 {
 	return xxhash.Sum64String(m.Source + "\x00" + string(m.Owner) + "\x00" + m.Key)
 }
 
-// give returns messages for a consumer of a group. again is when others may be free.
+// give returns messages for a consumer of a group. If there are none, again is when the next claim
+// of another consumer ends.
 func (p *partition) give(ctx context.Context, t *taking) (
 	b *topics.Batch, again time.Time, err error,
 ) {
-	err = p.with(ctx, t.Group, func(g *group, exists bool) (bool, []writeset.Write, error) {
-		b = new(topics.Batch)
-		end, err := p.end()
+	for {
+		var r turn
+		err = p.with(ctx, t.Group, func(g *group, exists bool) (_ bool, _ []writeset.Write, err error) {
+			r, err = p.plan(g, exists, t)
+			return r.changed, r.letters, err
+		})
+		if err != nil || len(r.Messages) > 0 || !r.buried {
+			return &r.Batch, r.again, err
+		}
+	}
+}
+
+// turn is what one command does for a consumer.
+type turn struct {
+	topics.Batch
+	again   time.Time
+	changed bool // the group is to be written
+	buried  bool // messages were given up; there may be more than fit in the command
+	letters []writeset.Write
+}
+
+// plan claims messages of a group for a consumer.
+func (p *partition) plan(g *group, exists bool, t *taking) (r turn, err error) {
+	end, err := p.end()
+	if err != nil {
+		return r, err
+	}
+	if r.changed = !exists; !exists {
+		if err := within(t.From, end); err != nil {
+			return r, err
+		}
+		if g.next = max(t.From, 0); t.From == ast.TopicLatest {
+			g.next = end
+		}
+	}
+	now := p.Now()
+	if c := g.claims[g.endingAt(t.From)]; t.Alone && c != nil && now.Before(c.Until) {
+		r.Next, r.again = t.From, c.Until
+		return r, nil
+	}
+	for ahead := t.Limit; ; {
+		given, dead := g.give(now, now.Add(p.opts.Visibility), t.From, t.Limit, p.opts.Deliveries)
+		r.changed, r.buried = r.changed || len(given)+len(dead) > 0, len(dead) > 0
+		if r.letters, err = p.bury(t.Group, dead); err != nil {
+			return r, err
+		}
+		if r.Messages, err = p.fill(g, t.Group, given); err != nil {
+			return r, err
+		}
+		switch {
+		case len(r.Messages) > 0:
+			r.Next = r.Messages[len(r.Messages)-1].Offset + 1
+			r.More = g.next < end || len(g.items) > 0 && g.items[len(g.items)-1].claim == 0
+			return r, nil
+		case r.buried:
+			return r, nil
+		case len(given) > 0: // they are all gone
+			continue
+		case g.next >= end || len(g.items) >= mostOpen:
+			r.Next, r.again = g.resting(t.From), g.expires(now)
+			return r, nil
+		}
+		found, err := p.look(g, min(ahead, mostOpen-len(g.items)))
 		if err != nil {
-			return false, nil, err
+			return r, err
 		}
-		if !exists {
-			if err := within(t.From, end); err != nil {
-				return false, nil, err
-			}
-			if g.next = max(t.From, 0); t.From == ast.TopicLatest {
-				g.next = end
-			}
+		if !found { // the rest was erased, or is older than the retention
+			g.next, r.changed = end, true
 		}
-		now := p.Now()
-		if c := g.claims[g.endingAt(t.From)]; t.Alone && c != nil && now.Before(c.Until) {
-			b.Next, again = t.From, c.Until
-			return false, nil, nil
-		}
-		var also []writeset.Write
-		changed := !exists
-		for {
-			given, dead := g.give(now, now.Add(p.opts.Visibility), t.From, t.Limit, p.opts.Deliveries)
-			letters, err := p.bury(t.Group, dead)
-			if err != nil {
-				return false, nil, err
-			}
-			also = append(also, letters...)
-			changed = changed || len(given)+len(dead) > 0
-			lost, err := p.fill(b, t.Group, given)
-			if err != nil {
-				return false, nil, err
-			}
-			if len(lost) > 0 { // they were erased, or are older than the retention
-				g.remove(func(it *item) bool { return lost[it.offset] })
-			}
-			if len(b.Messages) > 0 {
-				break
-			}
-			if len(given) > 0 {
-				continue
-			}
-			if more, err := p.look(g, t.Limit); err != nil || !more {
-				b.Next, again = g.resting(t.From), g.expires(now)
-				return changed, also, err
-			}
-		}
-		b.Next = b.Messages[len(b.Messages)-1].Offset + 1
-		b.More = g.next < end || len(g.items) > 0 && g.items[len(g.items)-1].claim == 0
-		return true, also, nil
-	})
-	return b, again, err
+		ahead = min(2*ahead, mostOpen) // each round costs as much as the group has open
+	}
 }
 
 // resting returns where a consumer goes on who got nothing: at the end of what it has, or where no
@@ -286,110 +212,71 @@ func (g *group) resting(from int64) int64 {
 	return g.acked() + 1
 }
 
-// look has a group know of further messages. more is false when there are none for now.
-func (p *partition) look(g *group, limit int) (more bool, err error) {
-	if len(g.items) >= mostOpen {
-		return false, nil
-	}
+// look adds up to count further messages to a group, and reports whether it found any.
+func (p *partition) look(g *group, count int) (found bool, err error) {
 	v := p.DB.View()
 	defer v.Release()
-	left := limit
 	err = p.each(p.DB, v, catalog.KeptTopicMessages.On(p.shard), g.next,
 		func(offset int64, m *stored) bool {
 			g.look(offset, m.keyHash(), len(m.Payload))
-			left--
-			return left > 0
+			count, found = count-1, true
+			return count > 0
 		})
-	return left < limit, err
+	return found, err
 }
 
-// fill adds the messages of items to an answer, as far as it has room, and returns which of them
-// there are no more.
-func (p *partition) fill(b *topics.Batch, group string, given []item) (
-	lost map[int64]bool, err error,
-) {
-	v := p.DB.View()
-	defer v.Release()
-	lost = make(map[int64]bool)
-	for i := 0; i < len(given); {
-		from := i
-		err := p.each(p.DB, v, catalog.KeptTopicMessages.On(p.shard), given[i].offset,
+// visit calls f with those items, sorted by offset, whose messages are still there. It decodes each
+// batch once, and skips what lies between items that are far apart.
+func (p *partition) visit(v *store.View, items []item, f func(*item, *stored)) error {
+	for far := len(items) > 0; far; {
+		far = false
+		err := p.each(p.DB, v, catalog.KeptTopicMessages.On(p.shard), items[0].offset,
 			func(offset int64, m *stored) bool {
-				for i < len(given) && given[i].offset < offset {
-					lost[given[i].offset] = true
-					i++
+				for ; len(items) > 0 && items[0].offset <= offset; items = items[1:] {
+					if items[0].offset == offset {
+						f(&items[0], m)
+					}
 				}
-				if i == len(given) || given[i].offset > offset+batchMessages {
-					return false
-				}
-				if given[i].offset == offset {
-					b.Messages = append(b.Messages, m.message(offset))
-					i++
-				}
-				return i < len(given)
+				far = len(items) > 0 && items[0].offset > offset+batchMessages
+				return len(items) > 0 && !far
 			})
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if i == from {
-			lost[given[i].offset] = true
-			i++
-		}
+	}
+	return nil
+}
+
+// fill returns the messages of items. Those that were erased, or are older than the retention, are
+// removed from the group.
+func (p *partition) fill(g *group, name string, given []item) (list []topics.Message, err error) {
+	v := p.DB.View()
+	defer v.Release()
+	lost := offsetsOf(given)
+	err = p.visit(v, given, func(it *item, m *stored) {
+		delete(lost, it.offset)
+		list = append(list, m.message(it.offset))
+	})
+	if err != nil {
+		return nil, err
 	}
 	for i := range given {
 		if it := &given[i]; it.letter && lost[it.offset] {
 			var l letterDoc
-			seq, err := catalog.KeptTopicLetters.On(p.shard).Get(p.DB, v, p.letter(it.offset, group), &l)
+			seq, err := catalog.KeptTopicLetters.On(p.shard).Get(p.DB, v, p.letter(it.offset, name), &l)
 			if err != nil {
 				return nil, err
 			}
 			if seq > 0 {
 				delete(lost, it.offset)
-				b.Messages = append(b.Messages, l.message(it.offset))
+				list = append(list, l.message(it.offset))
 			}
 		}
 	}
-	return lost, nil
-}
-
-// bury returns the writes that keep messages as dead letters.
-func (p *partition) bury(group string, dead []item) (writes []writeset.Write, err error) {
-	if len(dead) == 0 {
-		return nil, nil
+	if len(lost) > 0 {
+		g.remove(func(it *item) bool { return lost[it.offset] })
 	}
-	v := p.DB.View()
-	defer v.Release()
-	letters := catalog.KeptTopicLetters.On(p.shard)
-	for i := range dead {
-		it := &dead[i]
-		name := p.letter(it.offset, group)
-		l := letterDoc{Group: group}
-		seq, err := letters.Get(p.DB, v, name, &l)
-		if err != nil {
-			return nil, err
-		}
-		found := seq > 0
-		err = p.each(p.DB, v, catalog.KeptTopicMessages.On(p.shard), it.offset,
-			func(offset int64, m *stored) bool {
-				if offset == it.offset {
-					l.stored, found = *m, true
-				}
-				return false
-			})
-		if err != nil {
-			return nil, err
-		}
-		if !found {
-			continue
-		}
-		l.Tries, l.At, l.Again = it.tries, p.Now().UTC(), false
-		w, err := letters.Put(name, l, seq)
-		if err != nil {
-			return nil, err
-		}
-		writes = append(writes, w)
-	}
-	return writes, nil
+	return list, nil
 }
 
 // ack notes that messages have been worked off.
@@ -422,41 +309,4 @@ func (p *partition) ack(ctx context.Context, a *acking) error {
 		p.tell() // what follows of the same rows is free
 	}
 	return err
-}
-
-// mostRetried is how many dead letters one request delivers again.
-const mostRetried = 1000
-
-// retry has dead letters of a group be delivered again.
-func (p *partition) retry(ctx context.Context, r *retried) (count int, err error) {
-	err = p.with(ctx, r.Group, func(g *group, _ bool) (bool, []writeset.Write, error) {
-		count = 0
-		var writes []writeset.Write
-		v := p.DB.View()
-		defer v.Release()
-		err := p.letters(v, func(name string, offset int64, seq clock.Seq, l *letterDoc) error {
-			if l.Group != r.Group || l.Again || r.Offset >= 0 && offset != r.Offset {
-				return nil
-			}
-			l.Again = true
-			w, err := catalog.KeptTopicLetters.Put(name, l, seq)
-			if err != nil {
-				return err
-			}
-			writes = append(writes, w)
-			g.restore(offset, l.keyHash())
-			if count++; count == mostRetried {
-				return errEnough
-			}
-			return nil
-		})
-		if errors.Is(err, errEnough) {
-			err = nil
-		}
-		return count > 0, writes, err
-	})
-	if err == nil {
-		p.tell()
-	}
-	return count, err
 }

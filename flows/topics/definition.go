@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -23,7 +24,7 @@ type Topic struct {
 	Sources    []Source     `json:"sources,omitempty"`
 	By         ident.UserID `json:"by"`
 	Created    time.Time    `json:"created"`
-	Message    string       `json:"message,omitempty"` // what an operator should know
+	Message    string       `json:"message,omitempty"` // notes about changes that were left out
 }
 
 // Source is a table that a topic has messages of.
@@ -42,18 +43,30 @@ func (t *Topic) follows(of *ddl.Table) bool {
 	return slices.ContainsFunc(t.Sources, func(s Source) bool { return s.table() == of.FullName() })
 }
 
-// conditionTable returns the table of a source with the source's condition as its constraint: so it
-// is compiled as those are.
+// has reports whether a topic has the source with a number.
+func (t *Topic) has(source int) bool {
+	return slices.ContainsFunc(t.Sources, func(s Source) bool { return s.ID == source })
+}
+
+// conditionTable returns the table of a source with the source's condition as its only constraint,
+// so that it is compiled like one. The table keeps its number, by which compiled constraints are
+// cached: a new table of the same name must not get those of the old one.
 func (s *Source) conditionTable(t *ddl.Table) *ddl.Table {
-	const ofSources = 3 << 30 // no other table has such a number
 	c := *t
-	c.ID = ident.TableID(ofSources | uint32(s.ID))
 	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + s.Where + ") IS TRUE"}}
 	return &c
 }
 
 // Do implements topics.Topics.
-func (s *Service) Do(ctx context.Context, c *statement.Call) (string, error) {
+func (s *Service) Do(ctx context.Context, c *statement.Call) (done string, err error) {
+	err = system.Retry(ctx, func() (err error) { // a feed may add a note meanwhile
+		done, err = s.do(ctx, c)
+		return err
+	})
+	return done, err
+}
+
+func (s *Service) do(ctx context.Context, c *statement.Call) (string, error) {
 	switch n := c.Statement.Node.(type) {
 	case *ast.CreateTopic:
 		return s.create(ctx, c, n)
@@ -86,7 +99,7 @@ func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateTo
 		return "", fault.New(fault.AlreadyExists, "topic %s exists already", n.Topic)
 	}
 	t := &Topic{Name: n.Topic, Partitions: n.Partitions, By: c.ID.User(), Created: s.Now().UTC()}
-	if t.ID, err = s.nextID(); err != nil {
+	if t.ID, err = s.nextID(ctx); err != nil {
 		return "", err
 	}
 	if err := s.Put(ctx, catalog.KeptTopics, t.Name, t, 0); err != nil {
@@ -95,21 +108,31 @@ func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateTo
 	return fmt.Sprintf("topic %s created", t.Name), s.Load()
 }
 
-// nextID returns a number that no topic and no source has.
-func (s *Service) nextID() (int, error) {
-	highest := 0
+// nextID returns a number that no topic or source has or had. What a dropped topic has left stays
+// under its number until the next Trim.
+func (s *Service) nextID(ctx context.Context) (int, error) {
+	var n numbersDoc
 	v := s.DB.View()
 	defer v.Release()
-	err := catalog.KeptTopics.Each(s.DB, v, func(decode func(any) error) error {
+	seq, err := catalog.KeptTopicEnds.Get(s.DB, v, numbersName, &n)
+	if err != nil {
+		return 0, err
+	}
+	// A restore brings topics without the counter.
+	err = catalog.KeptTopics.Each(s.DB, v, func(decode func(any) error) error {
 		var t Topic
 		err := decode(&t)
-		highest = max(highest, t.ID)
+		n.Last = max(n.Last, t.ID)
 		for i := range t.Sources {
-			highest = max(highest, t.Sources[i].ID)
+			n.Last = max(n.Last, t.Sources[i].ID)
 		}
 		return err
 	})
-	return max(highest, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1, err
+	if err != nil {
+		return 0, err
+	}
+	n.Last = max(n.Last, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1
+	return n.Last, s.Put(ctx, catalog.KeptTopicEnds, numbersName, n, seq)
 }
 
 func (s *Service) alter(ctx context.Context, c *statement.Call, n *ast.AlterTopic) (string, error) {
@@ -122,6 +145,7 @@ func (s *Service) alter(ctx context.Context, c *statement.Call, n *ast.AlterTopi
 		return "", err
 	}
 	done := ""
+	t.Message = ""
 	if n.Add != nil {
 		done, err = s.addSource(ctx, c, t, n.Add)
 	} else {
@@ -157,7 +181,7 @@ func (s *Service) addSource(
 	if err := c.Rights().CheckTable(table, "", false); err != nil {
 		return "", err
 	}
-	id, err := s.nextID()
+	id, err := s.nextID(ctx)
 	if err != nil {
 		return "", err
 	}

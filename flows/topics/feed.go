@@ -10,114 +10,125 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 )
 
-// Feed sends messages about the rows of a shard that this node leads. Who follows the journal of
-// the shard tells it what has changed, and stores how far it has come.
+// Feed sends messages about the rows of a shard that this node leads. Its owner follows the journal
+// of the shard, tells the Feed what has changed, and stores how far it has come.
 //
-// Each topic with something to send has a goroutine. All end with the context of the Feed, and who
-// opened that waits for them, and closes it.
+// Each topic with something to send has a goroutine. They end with the context of the Feed. The
+// owner closes the Feed and then waits for them.
+//
+// A partition takes a change for a duplicate once it has a later one of the same source. So a Feed
+// must not use a new source before it has gone back to where that source begins. That is why it
+// keeps its own copy of the definitions, which changes in the same step as the cursors.
 type Feed struct {
 	*Service
 	ctx     context.Context
 	shard   ident.ShardID
 	workers *sync.WaitGroup
+	opened  clock.Seq // seen, when the feed was opened
 
-	mu    sync.Mutex
-	seen  clock.Seq // up to there it is known which topics have something to send
-	known map[int]bool
-	tails map[int]*tail
+	mu     sync.Mutex // is taken before Service.mu
+	closed bool
+	seen   clock.Seq // up to there it is known which topics have something to send
+	defs   map[int]*Topic
+	tails  map[int]*tail
 }
 
-// tail is how far a topic has come in the shard.
+// tail is how far a topic has come in the shard. A topic without one has nothing to send.
 type tail struct {
 	read, target clock.Seq
-	busy         bool // a goroutine sends
+	busy         bool  // a goroutine sends
+	rewinds      int   // a page that was read before a rewind does not move the cursor
+	owes         bool  // read is where the topic really stopped, not just a safe place to begin
+	failure      error // of the last try
 }
 
-// Open returns the feed of a shard, which is closed after use. seen and stored are as Seen and
-// Cursors were when they were stored last.
+// Open returns the feed of a shard, which is closed after use. seen is the last seq that Changed
+// was given, and stored what Cursors returned, when the owner last stored them.
 func (s *Service) Open(ctx context.Context, shard ident.ShardID, workers *sync.WaitGroup,
 	seen clock.Seq, stored map[int]clock.Seq,
 ) *Feed {
-	f := &Feed{Service: s, ctx: ctx, shard: shard, workers: workers, seen: seen,
-		known: make(map[int]bool), tails: make(map[int]*tail)}
+	f := &Feed{Service: s, ctx: ctx, shard: shard, workers: workers, opened: seen, seen: seen,
+		tails: make(map[int]*tail)}
+	for id, at := range stored {
+		f.tails[id] = &tail{read: at, target: seen, owes: true}
+	}
 	s.mu.Lock()
 	s.feeds[f] = struct{}{}
 	s.mu.Unlock()
-	f.mu.Lock()
-	for id, at := range stored {
-		f.tails[id] = &tail{read: at, target: seen}
-	}
-	f.mu.Unlock()
 	f.renew()
 	return f
 }
 
-// Close has the feed hear of no further changes of topics.
+// Close makes sure that the feed starts no more goroutines.
 func (f *Feed) Close() {
+	f.mu.Lock()
+	f.closed = true
+	f.mu.Unlock()
 	f.Service.mu.Lock()
 	defer f.Service.mu.Unlock()
 	delete(f.feeds, f)
 }
 
-// lateSource is how long it may take until a node hears of a new source.
+// lateSource is how long the previous leader of a shard may have gone on without knowing of a new
+// source.
 const lateSource = 10 * time.Minute
 
-// renew looks which topics there are. Changes that came since a source was made, and before this
-// node knew of it, are read again.
+// renew takes over the definitions of the service. Changes that came after a source was added, but
+// before this node knew of it, are read again.
 func (f *Feed) renew() {
-	all := f.list()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, t := range all {
+	before := f.defs
+	f.defs = f.definitions()
+	for id, t := range f.defs {
 		for i := range t.Sources {
 			src := &t.Sources[i]
-			if f.known[src.ID] {
-				continue
-			}
-			f.known[src.ID] = true
-			if src.Begun < f.seen && f.seen.Time().Sub(src.Begun.Time()) < lateSource {
-				f.rewind(t.ID, src.Begun)
+			switch {
+			case before[id] != nil && before[id].has(src.ID):
+			case f.opened.Time().Sub(src.Begun.Time()) < lateSource:
+				f.rewindLocked(id, src.Begun)
+			default:
+				f.rewindLocked(id, f.opened)
 			}
 		}
-		if f.tails[t.ID] != nil {
-			f.serve(t.ID)
-		}
+	}
+	for id := range f.tails {
+		f.serveLocked(id)
 	}
 }
 
-// rewind has a topic read again what comes behind a seq. REQUIRES: f.mu is held.
-func (f *Feed) rewind(id int, to clock.Seq) {
-	t := f.tails[id]
-	if t == nil {
-		t = &tail{read: f.seen}
-		f.tails[id] = t
+// rewindLocked makes a topic read the changes after a seq again.
+func (f *Feed) rewindLocked(id int, to clock.Seq) {
+	if t := f.tails[id]; t != nil {
+		t.read, t.target = min(t.read, to), f.seen
+		t.rewinds++
+	} else if to < f.seen {
+		f.tails[id] = &tail{read: to, target: f.seen}
 	}
-	t.read, t.target = min(t.read, to), f.seen
 }
 
 // Changed says that rows of tables, called by namespace.table, have changed up to a seq.
 func (f *Feed) Changed(tables map[string]bool, upTo clock.Seq) {
-	all := f.list()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, t := range all {
+	for id, t := range f.defs {
 		if !slices.ContainsFunc(t.Sources, func(s Source) bool { return tables[s.table()] }) {
 			continue
 		}
-		if f.tails[t.ID] == nil {
-			f.tails[t.ID] = &tail{read: f.seen}
+		if f.tails[id] == nil {
+			f.tails[id] = &tail{read: f.seen}
 		}
-		f.tails[t.ID].target = upTo
-		f.serve(t.ID)
+		f.tails[id].target = upTo
+		f.serveLocked(id)
 	}
 	f.seen = upTo
 }
 
-// Cursors returns up to where the topics have sent what there was; the others have come to where
-// the last Changed said.
+// Cursors returns how far the topics have come that still have something to send. The others are
+// at the seq of the last Changed.
 func (f *Feed) Cursors() map[int]clock.Seq {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -128,10 +139,20 @@ func (f *Feed) Cursors() map[int]clock.Seq {
 	return at
 }
 
-// serve has somebody send what a topic is behind. REQUIRES: f.mu is held.
-func (f *Feed) serve(id int) {
+// failure returns why a topic can't go on in the shard, nil if it can.
+func (f *Feed) failure(id int) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if t := f.tails[id]; t != nil {
+		return t.failure
+	}
+	return nil
+}
+
+// serveLocked starts the goroutine of a tail, unless it runs.
+func (f *Feed) serveLocked(id int) {
 	t := f.tails[id]
-	if t.busy {
+	if t.busy || f.closed {
 		return
 	}
 	t.busy = true
@@ -145,76 +166,74 @@ const (
 	tellAfter  = 30 * time.Second
 )
 
-// follow sends what a topic is behind.
+// follow sends pages until the topic has caught up. It retries whatever fails.
 func (f *Feed) follow(id int, t *tail) {
 	pause, failing := firstPause, time.Time{}
 	for {
-		f.mu.Lock()
-		from, target := t.read, t.target
-		topic := f.topic(id)
-		if from >= target || topic == nil || len(topic.Sources) == 0 {
-			delete(f.tails, id)
-			f.mu.Unlock()
-			return
-		}
-		f.mu.Unlock()
-		next, err := f.page(topic, from)
+		done, err := f.step(id, t)
 		switch {
-		case f.ctx.Err() != nil:
+		case done || f.ctx.Err() != nil:
 			return
 		case err == nil:
 			pause, failing = firstPause, time.Time{}
+			continue
 		case failing.IsZero():
 			failing = time.Now()
 		case time.Since(failing) > tellAfter:
 			failing = time.Now()
-			f.Logger.Warn("messages of a topic wait", "topic", topic.Name, "shard", f.shard, "error", err)
+			f.Logger.Warn("messages of a topic wait", "topic", f.nameOf(id), "shard", f.shard, "error", err)
 		}
-		if err != nil {
-			sleep(f.ctx, pause)
-			pause = min(2*pause, mostPause)
-			continue
-		}
-		f.mu.Lock()
-		if t.read == from { // else it was told to begin again
-			t.read = max(next, from)
-			if next <= from {
-				t.read = t.target
-			}
-		}
-		f.mu.Unlock()
+		sleep(f.ctx, pause)
+		pause = min(2*pause, mostPause)
 	}
 }
 
-// read returns changes behind a cursor. Where a server has ended without warning, seqs were left
-// out: the journal does not know a cursor among them, and one from before does as well.
-func (f *Feed) read(t *Topic, from clock.Seq) (page feed.Page, err error) {
-	for _, earlier := range []time.Duration{0, time.Minute, lateSource} {
-		at := from
-		if earlier > 0 {
-			at = clock.SeqAt(from.Time().Add(-earlier))
+// step sends one page, or removes the tail if there is nothing left to send.
+func (f *Feed) step(id int, t *tail) (done bool, err error) {
+	f.mu.Lock()
+	was, topic := *t, f.defs[id]
+	done = was.read >= was.target || topic != nil && len(topic.Sources) == 0
+	if done {
+		delete(f.tails, id)
+	}
+	done = done || f.closed
+	f.mu.Unlock()
+	if done {
+		return true, nil
+	}
+	var next clock.Seq
+	if topic == nil { // it was dropped, or this node has not heard of it yet
+		next, err = was.read, f.refresh(f.ctx)
+		if err == nil && f.topic(id) == nil {
+			next = was.target
 		}
-		page, err = f.Feed.Read(f.ctx, f.shard, at, pageChanges, t.follows)
-		if !fault.Is(err, fault.CursorTooOld) {
-			return page, err
+	} else if next, err = f.page(topic, was.read); fault.Is(err, fault.CursorTooOld) {
+		next, err = f.skip(topic, was.owes)
+	} else {
+		was.owes = true
+		if next <= was.read { // the journal has nothing after it
+			next = was.target
 		}
 	}
-	return page, err
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t.owes, t.failure = was.owes, err
+	if err == nil && t.rewinds == was.rewinds {
+		t.read = next
+	}
+	return false, err
 }
 
 // pageChanges is how many changes are read at once.
 const pageChanges = 256
 
-// page sends some messages, and returns up to where all was sent.
+// page sends the messages of some changes after a cursor, and returns the next cursor.
 func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
-	page, err := f.read(t, from)
-	if fault.Is(err, fault.CursorTooOld) {
-		return f.skip(t)
-	}
+	page, err := f.Feed.Read(f.ctx, f.shard, from, pageChanges, t.follows)
 	if err != nil {
 		return 0, err
 	}
-	parts := make(map[int]*parcel)
+	parts := make(map[int][]sent)
 	for i := range page.Changes {
 		list, err := f.messages(t, &page.Changes[i])
 		if err != nil {
@@ -222,16 +241,54 @@ func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
 		}
 		for _, m := range list {
 			at := int(m.keyHash() % uint64(t.Partitions))
-			if parts[at] == nil {
-				parts[at] = &parcel{Shard: f.shard}
-			}
-			parts[at].Messages = append(parts[at].Messages, m)
+			parts[at] = append(parts[at], m)
 		}
 	}
 	for _, at := range slices.Sorted(maps.Keys(parts)) {
-		if err := f.send(t, at, parts[at].Messages); err != nil {
+		if err := f.send(t, at, parts[at]); err != nil {
 			return 0, err
 		}
 	}
 	return page.Next, nil
+}
+
+// skip returns where a topic goes on whose cursor is older than the journal. A shard that was idle
+// for that long has such a cursor too, but has missed nothing; lost tells the two apart.
+func (f *Feed) skip(t *Topic, lost bool) (clock.Seq, error) {
+	next, err := f.oldest()
+	if err != nil || !lost {
+		return next, err
+	}
+	f.Logger.Error("messages are missing in a topic: it was behind for longer than the history",
+		"topic", t.Name, "shard", f.shard)
+	return next, f.note(f.ctx, t, "changes before "+next.Time().Format(time.DateTime)+
+		" are missing: the topic was behind for longer than live.history_retention")
+}
+
+// oldest returns the oldest cursor that the journal of the shard accepts.
+func (f *Feed) oldest() (clock.Seq, error) {
+	j, err := f.Feed.Machine.Journal(f.shard)
+	if err != nil {
+		return 0, err
+	}
+	part, err := f.Feed.Machine.Partition(f.shard)
+	if err != nil {
+		return 0, err
+	}
+	v := f.DB.View()
+	defer v.Release()
+	hi, err := apply.AppliedSeq(v, part)
+	for lo := clock.Seq(0); lo < hi && err == nil; { // a journal does not say where it begins
+		mid := lo + (hi-lo)/2
+		var at clock.Seq
+		if at, err = apply.Settled(v, part, mid); err != nil {
+			break
+		}
+		if _, err = j.Read(f.ctx, v, at, 1); fault.Is(err, fault.CursorTooOld) {
+			lo, err = mid+1, nil
+		} else {
+			hi = mid
+		}
+	}
+	return hi, err
 }

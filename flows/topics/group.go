@@ -2,6 +2,7 @@ package topics
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -56,20 +57,22 @@ func (g *group) holder(it *item, now time.Time) *claim {
 }
 
 // give gives a consumer who goes on at an offset up to limit messages, and hides them until a
-// moment. It returns those that were given most times before, which nobody gets any more.
+// moment. It also returns those that were given most times before, which nobody gets any more: as
+// many as fit in one command.
 //
 // What comes again comes as it came: of one claim, and without new messages. So an offset means
 // the same to who had it first and is late, and to who has it now.
 func (g *group) give(now, until time.Time, from int64, limit, most int) (given, dead []item) {
-	own := make(map[int]bool)
 	prev := g.endingAt(from)
-	for _, id := range g.chain(prev) {
-		own[id] = true
+	// A consumer may be past a dead letter without ever having had it.
+	if slices.ContainsFunc(g.items, func(it item) bool { return it.letter && it.claim == prev }) {
+		prev = 0
 	}
+	own := g.chain(prev)
 	again := 0 // the claim whose messages come again
 	busy := make(map[uint64]bool)
 	var take []int
-	size := 0
+	size, deadSize := 0, 0
 	for i := range g.items {
 		it := &g.items[i]
 		holder := g.holder(it, now)
@@ -79,8 +82,13 @@ func (g *group) give(now, until time.Time, from int64, limit, most int) (given, 
 			busy[it.key] = !own[holder.ID]
 		case it.claim == 0 || len(take) == limit || size > answerBytes:
 			busy[it.key] = true
+		case it.tries >= most && (len(dead) == batchMessages || deadSize > answerBytes):
+			busy[it.key] = true
 		case it.tries >= most:
-			dead = append(dead, *it)
+			dead, deadSize = append(dead, *it), deadSize+it.size
+			if it.letter { // its size is not known once its message is gone
+				deadSize += answerBytes / 4
+			}
 		case again != 0 && again != it.claim:
 			busy[it.key] = true
 		default:
@@ -96,10 +104,18 @@ func (g *group) give(now, until time.Time, from int64, limit, most int) (given, 
 		given = g.claim(take, &claim{Prev: prev, Until: until,
 			Again: again != 0 || g.items[take[0]].letter})
 	}
-	g.remove(func(it *item) bool {
-		return slices.ContainsFunc(dead, func(d item) bool { return d.offset == it.offset })
-	})
+	if gone := offsetsOf(dead); len(gone) > 0 {
+		g.remove(func(it *item) bool { return gone[it.offset] })
+	}
 	return given, dead
+}
+
+func offsetsOf(items []item) map[int64]bool {
+	set := make(map[int64]bool, len(items))
+	for i := range items {
+		set[items[i].offset] = true
+	}
+	return set
 }
 
 // fresh returns the places of messages that nobody had.
@@ -158,9 +174,10 @@ func (g *group) endingAt(offset int64) (id int) {
 }
 
 // chain returns a claim, and those before it whose messages the same consumer is sure to have had.
-func (g *group) chain(id int) (ids []int) {
+func (g *group) chain(id int) map[int]bool {
+	ids := make(map[int]bool)
 	for c := g.claims[id]; c != nil; c = g.claims[c.Prev] {
-		ids = append(ids, c.ID)
+		ids[c.ID] = true
 		if c.Again { // who goes on here may be the one who had it first
 			break
 		}
@@ -181,7 +198,7 @@ func (g *group) ack(offset int64) (done []item, ok bool) {
 	}
 	covered := g.chain(g.items[i].claim)
 	g.remove(func(it *item) bool {
-		if it.offset > offset || !slices.Contains(covered, it.claim) {
+		if it.offset > offset || !covered[it.claim] {
 			return false
 		}
 		done = append(done, *it)
@@ -207,19 +224,15 @@ func (g *group) forget() {
 	for i := range g.items {
 		used[g.items[i].claim] = true
 	}
-	for id, c := range g.claims {
-		if used[id] {
-			continue
-		}
-		delete(g.claims, id)
-		for _, next := range g.claims {
-			if next.Prev == id {
-				if next.Prev = c.Prev; c.Again {
-					next.Prev = 0
-				}
+	for _, c := range g.claims {
+		for used[c.ID] && g.claims[c.Prev] != nil && !used[c.Prev] {
+			gone := g.claims[c.Prev]
+			if c.Prev = gone.Prev; gone.Again {
+				c.Prev = 0
 			}
 		}
 	}
+	maps.DeleteFunc(g.claims, func(id int, _ *claim) bool { return !used[id] })
 }
 
 // restore has a dead letter be delivered again.

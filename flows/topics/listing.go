@@ -34,15 +34,18 @@ type listed struct {
 	Letter    *letterDoc `json:"letter,omitempty"`
 }
 
-// mostListed bounds the rows that one shard tells.
-const mostListed = 10_000
+// Bounds of what one shard lists.
+const (
+	mostListed  = 10_000
+	listedBytes = 32 << 20 // of the payloads of dead letters
+)
 
 // Rows implements topics.Topics.
 func (s *Service) Rows(ctx context.Context, t system.Table) (rows [][]value.Value, err error) {
 	all := s.list()
 	if t == system.Topics {
 		for _, t := range all {
-			rows = append(rows, t.row())
+			rows = append(rows, t.row(s.trouble(ctx, t)))
 		}
 		return rows, nil
 	}
@@ -73,7 +76,7 @@ func (s *Service) Rows(ctx context.Context, t system.Table) (rows [][]value.Valu
 	return rows, nil
 }
 
-func (t *Topic) row() []value.Value {
+func (t *Topic) row(message string) []value.Value {
 	sources := make([]json.RawMessage, 0, len(t.Sources))
 	for i := range t.Sources {
 		src := &t.Sources[i]
@@ -92,7 +95,7 @@ func (t *Topic) row() []value.Value {
 		text = []byte("[]")
 	}
 	return []value.Value{result.Text(t.Name), value.NewInt(value.Int32, int64(t.Partitions)),
-		value.NewString(value.JSON, string(text)), result.TextOrNull(t.Message), result.Text(t.By),
+		value.NewString(value.JSON, string(text)), result.TextOrNull(message), result.Text(t.By),
 		result.Time(t.Created)}
 }
 
@@ -118,6 +121,7 @@ func (s *Service) listHere(on ident.ShardID, table string) (rows []listed, err e
 	v := s.DB.View()
 	defer v.Release()
 	if table == string(system.TopicLetters) {
+		size := 0
 		err = s.eachLetter(v, on, "", behindAll, func(name string, offset int64, _ clock.Seq,
 			l *letterDoc,
 		) error {
@@ -127,7 +131,7 @@ func (s *Service) listHere(on ident.ShardID, table string) (rows []listed, err e
 			}
 			rows = append(rows, listed{Topic: at.topic, Partition: at.partition, Group: l.Group,
 				Offset: offset, Letter: l})
-			if len(rows) == mostListed {
+			if size += len(l.Payload); len(rows) == mostListed || size > listedBytes {
 				return errEnough
 			}
 			return nil
@@ -169,13 +173,7 @@ func (s *Service) listHere(on ident.ShardID, table string) (rows []listed, err e
 // behindAll is greater than the names of all documents.
 const behindAll = ":"
 
-// letters calls f with the dead letters of a partition.
-func (p *partition) letters(v *store.View,
-	f func(name string, offset int64, seq clock.Seq, l *letterDoc) error,
-) error {
-	return p.eachLetter(v, p.shard, p.prefix(), behind(p.prefix()), f)
-}
-
+// eachLetter calls f with the dead letters whose names are from lo to below hi.
 func (s *Service) eachLetter(v *store.View, on ident.ShardID, lo, hi string,
 	f func(name string, offset int64, seq clock.Seq, l *letterDoc) error,
 ) error {

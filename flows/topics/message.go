@@ -2,16 +2,14 @@ package topics
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
-	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -55,14 +53,10 @@ func (f *Feed) messages(t *Topic, c *feed.Change) (list []sent, err error) {
 				continue // the history has no row of it any more
 			}
 		}
-		if src.Where != "" {
-			broken, err := f.Checks.Violates(f.ctx, src.conditionTable(c.Table), about)
-			if err != nil {
-				return nil, err
-			}
-			if broken != nil {
-				continue
-			}
+		if ok, err := f.matches(t, src, c, about); err != nil {
+			return nil, err
+		} else if !ok {
+			continue
 		}
 		m := sent{From: src.ID, stored: stored{Key: keyText(c.Table, about), Source: src.table(), Op: op,
 			Owner: c.Owner, Seq: c.Seq}}
@@ -72,6 +66,28 @@ func (f *Feed) messages(t *Topic, c *feed.Change) (list []sent, err error) {
 		list = append(list, m)
 	}
 	return list, nil
+}
+
+// matches reports whether the condition of a source is true for a row.
+//
+// If the condition fails on this row only, the row does not match: otherwise any user could stop
+// the topic for everybody. If it fails on all rows, the error makes the topic wait, which neither
+// loses changes nor lets through those that the condition was to keep out.
+func (f *Feed) matches(t *Topic, src *Source, c *feed.Change, vals []value.Value) (bool, error) {
+	if src.Where == "" {
+		return true, nil
+	}
+	broken, err := f.Checks.Violates(f.ctx, src.conditionTable(c.Table), vals)
+	if err == nil || fault.CodeOf(err).Info().Retryable {
+		return broken == nil, err
+	}
+	if err := f.checkCondition(f.ctx, src, c.Table); err != nil {
+		return false, err
+	}
+	// Only the code is kept: the text of the error may quote the row.
+	return false, f.note(f.ctx, t, fmt.Sprintf(
+		"rows were left out on which the condition of source %s failed with %s",
+		src.table(), fault.CodeOf(err)))
 }
 
 // values returns the columns of a record, nil for no record.
@@ -182,28 +198,4 @@ func cut(all []sent) (changed bool) {
 		}
 	}
 	return changed
-}
-
-// skip goes on with what comes from now on, where the history does not reach back any more.
-func (f *Feed) skip(t *Topic) (next clock.Seq, err error) {
-	part, err := f.Feed.Machine.Partition(f.shard)
-	if err != nil {
-		return 0, err
-	}
-	v := f.DB.View()
-	next, err = apply.AppliedSeq(v, part)
-	v.Release()
-	if err != nil {
-		return 0, err
-	}
-	f.Logger.Error("messages are missing in a topic: it was behind for longer than the history",
-		"topic", t.Name, "shard", f.shard)
-	missing := new(Topic)
-	seq, err := f.Get(catalog.KeptTopics, t.Name, missing)
-	if err != nil || seq == 0 || missing.ID != t.ID {
-		return next, err
-	}
-	missing.Message = "changes before " + f.Now().UTC().Format("2006-01-02 15:04:05") +
-		" are missing: the topic was behind for longer than live.history_retention"
-	return next, f.Put(f.ctx, catalog.KeptTopics, t.Name, missing, seq)
 }

@@ -2,6 +2,7 @@ package topics
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ type partition struct {
 	turn  chan struct{} // has a token while messages are written
 
 	mu      sync.Mutex
-	waiting []*arrival
+	waiting []*arrival    // one for each sender that waits
 	news    chan struct{} // closed when a consumer may get something
 	members map[string]*member
 }
@@ -64,6 +65,9 @@ func (p *partition) send(ctx context.Context, all *parcel) error {
 		return err
 	case p.turn <- struct{}{}:
 	case <-ctx.Done():
+		p.mu.Lock()
+		p.waiting = slices.DeleteFunc(p.waiting, func(other *arrival) bool { return other == a })
+		p.mu.Unlock()
 		return fault.From(ctx.Err()) // it may be written, and is left out when it comes again
 	}
 	defer func() { <-p.turn }()
@@ -95,6 +99,7 @@ func (p *partition) round() (round []*arrival) {
 			break
 		}
 		round = append(round, a)
+		p.waiting[0] = nil
 		p.waiting = p.waiting[1:]
 	}
 	return round
@@ -102,6 +107,9 @@ func (p *partition) round() (round []*arrival) {
 
 // write gives messages their offsets.
 func (p *partition) write(ctx context.Context, round []*arrival) error {
+	if err := p.check(); err != nil {
+		return err
+	}
 	v := p.DB.View()
 	defer v.Release()
 	ends := catalog.KeptTopicEnds.On(p.shard)
@@ -185,11 +193,13 @@ func (p *partition) forget(ctx context.Context, first int64, batch batchDoc) err
 		return nil
 	}
 	on := p.On(p.shard)
-	seq, err := on.Get(catalog.KeptTopicMessages, p.at(first), new(batchDoc))
-	if err != nil || seq == 0 {
-		return err
-	}
-	return on.Put(ctx, catalog.KeptTopicMessages, p.at(first), batch, seq)
+	return system.Retry(ctx, func() error {
+		seq, err := on.Get(catalog.KeptTopicMessages, p.at(first), new(batchDoc))
+		if err != nil || seq == 0 {
+			return err
+		}
+		return on.Put(ctx, catalog.KeptTopicMessages, p.at(first), batch, seq)
+	})
 }
 
 // tell wakes consumers who wait.
@@ -215,8 +225,11 @@ func (p *partition) end() (int64, error) {
 	return end.Next, err
 }
 
-// check refuses an answer of a node that leads the shard no more.
+// check returns an error if the topic was dropped, or if this node no longer leads the shard.
 func (p *partition) check() error {
+	if p.Service.topic(p.place.topic) == nil {
+		return errDropped
+	}
 	if !p.Leads(p.shard) {
 		return replica.NotLeading(p.shard)
 	}

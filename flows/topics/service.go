@@ -1,13 +1,16 @@
 // Package topics keeps messages about rows for workers outside the server.
 //
-// Who leads a shard of rows follows its journal with the flows, and sends messages to the nodes
-// that lead the shards of the topic's partitions; see Feed. There a message gets the next offset
-// of its partition, in the batch that notes up to which change of the source's shard the
-// partition has them: so each change is there once, whoever dies and sends again. A write pays
-// nothing for topics.
+// The leader of a shard of rows follows its journal, together with the flows, and sends messages to
+// the leaders of the topic's partitions; see Feed. There a message gets the next offset of its
+// partition. The same command records up to which change of the source's shard the partition is
+// complete, so each change is stored once, even if it is sent again. A write pays nothing for
+// topics.
 //
-// A partition's leader also has the consumer groups; see group. What it hands out it writes before,
-// on the condition that nobody else has written: one that leads no more hands out nothing.
+// The leader of a partition also keeps its consumer groups; see group. It stores what it hands out
+// before it answers.
+//
+// A node that has lost the lead may not know it yet. It does no harm: it reads after a barrier, and
+// each write is on the condition that the document is still as it was read.
 //
 // docs/format/topics.md has what is stored.
 package topics
@@ -16,7 +19,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -93,20 +98,36 @@ func (s *Service) Load() error {
 	}
 	s.mu.Lock()
 	s.topics = all
-	for at := range s.partitions {
+	var dropped []*partition
+	for at, p := range s.partitions {
 		if all[at.topic] == nil {
+			dropped = append(dropped, p)
 			delete(s.partitions, at)
 		}
 	}
-	feeds := make([]*Feed, 0, len(s.feeds))
-	for f := range s.feeds {
-		feeds = append(feeds, f)
-	}
 	s.mu.Unlock()
-	for _, f := range feeds {
+	for _, p := range dropped {
+		p.tell()
+	}
+	for _, f := range s.openFeeds() {
 		f.renew()
 	}
 	return nil
+}
+
+// refresh loads the definitions as the cluster has them now. Only after that may a topic that this
+// node does not know be taken for dropped.
+func (s *Service) refresh(ctx context.Context) error {
+	if err := s.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return err
+	}
+	return s.Load()
+}
+
+func (s *Service) openFeeds() []*Feed {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.feeds))
 }
 
 // None reports whether there are no topics.
@@ -116,26 +137,43 @@ func (s *Service) None() bool {
 	return len(s.topics) == 0
 }
 
+// definitions returns the topics by number. Nobody changes the map or the topics.
+func (s *Service) definitions() map[int]*Topic {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.topics
+}
+
 // list returns the topics by name.
 func (s *Service) list() []*Topic {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make([]*Topic, 0, len(s.topics))
-	for _, t := range s.topics {
-		all = append(all, t)
+	return slices.SortedFunc(maps.Values(s.definitions()),
+		func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+func (s *Service) topic(id int) *Topic { return s.definitions()[id] }
+
+// nameOf returns the name of a topic for the log, or its number if this node does not know it.
+func (s *Service) nameOf(id int) string {
+	if t := s.topic(id); t != nil {
+		return t.Name
 	}
-	slices.SortFunc(all, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
-	return all
+	return strconv.Itoa(id)
 }
 
-func (s *Service) topic(id int) *Topic {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.topics[id]
+// find is lookUp, also for a topic that was created on another node a moment ago.
+func (s *Service) find(ctx context.Context, name string, partition int) (*Topic, error) {
+	t, err := s.lookUp(name, partition)
+	if !fault.Is(err, fault.NotFound) {
+		return t, err
+	}
+	if err := s.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return nil, err
+	}
+	return s.lookUp(name, partition)
 }
 
-// find returns the topic of a name, and checks a partition of it.
-func (s *Service) find(name string, partition int) (*Topic, error) {
+// lookUp returns the topic of a name, and checks that it has a partition.
+func (s *Service) lookUp(name string, partition int) (*Topic, error) {
 	t := new(Topic)
 	seq, err := s.Get(catalog.KeptTopics, strings.ToLower(name), t)
 	switch {
@@ -183,7 +221,12 @@ type response struct {
 // ask has the node that leads a shard answer.
 func (s *Service) ask(ctx context.Context, on ident.ShardID, r *request) (a response, err error) {
 	if s.Leads(on) {
-		a, err := s.answer(ctx, on, r)
+		if r.Send == nil { // an old copy takes no message for a duplicate that is not one
+			err = s.Log.Barrier(ctx, on)
+		}
+		if err == nil {
+			a, err = s.answer(ctx, on, r)
+		}
 		lost := replica.IsElsewhere(err) || fault.CodeOf(err).Info().Retryable && !s.Leads(on)
 		if err == nil || !lost || ctx.Err() != nil {
 			return a, err
@@ -227,7 +270,7 @@ func (s *Service) answer(ctx context.Context, on ident.ShardID, r *request) (
 		a.Rows, err = s.listHere(on, r.List)
 		return a, err
 	}
-	p, err := s.partition(on, place{r.Topic, r.Partition})
+	p, err := s.partition(ctx, on, place{r.Topic, r.Partition})
 	if err != nil {
 		return a, err
 	}
@@ -246,8 +289,10 @@ func (s *Service) answer(ctx context.Context, on ident.ShardID, r *request) (
 	return a, err
 }
 
+var errDropped = fault.New(fault.NotFound, "the topic was dropped")
+
 // partition returns what this node has of a partition.
-func (s *Service) partition(on ident.ShardID, at place) (*partition, error) {
+func (s *Service) partition(ctx context.Context, on ident.ShardID, at place) (*partition, error) {
 	for again := false; ; again = true {
 		s.mu.Lock()
 		t, p := s.topics[at.topic], s.partitions[at]
@@ -261,106 +306,17 @@ func (s *Service) partition(on ident.ShardID, at place) (*partition, error) {
 		case t != nil:
 			return p, nil
 		case again:
-			return nil, fault.New(fault.NotFound, "the topic was dropped")
+			return nil, errDropped
 		}
-		if err := s.Load(); err != nil { // it was made just now, on another node
+		if err := s.refresh(ctx); err != nil { // it may have been made just now, on another node
 			return nil, err
 		}
-	}
-}
-
-// Consume implements topics.Topics.
-func (s *Service) Consume(ctx context.Context, n *ast.Consume) (*topics.Batch, error) {
-	t, err := s.find(n.Topic, n.Partition)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.Wait+answerWithin)
-	defer cancel()
-	until := time.Now().Add(n.Wait)
-	if n.Partition >= 0 {
-		return s.takeOf(ctx, t, n, n.Partition, n.Limit, n.Wait)
-	}
-	if t.Partitions == 1 {
-		return s.takeOf(ctx, t, n, 0, n.Limit, n.Wait)
-	}
-	for {
-		b, err := s.takeOfAll(ctx, t, n)
-		left := time.Until(until)
-		if err != nil || len(b.Messages) > 0 || left <= 0 {
-			return b, err
-		}
-		if !sleep(ctx, min(left, lookEvery)) {
-			return nil, fault.From(ctx.Err())
-		}
-	}
-}
-
-const (
-	answerWithin = 25 * time.Second       // beside the time that a consumer waits
-	lookEvery    = 100 * time.Millisecond // who waits for several partitions asks them all
-)
-
-// takeOfAll asks one partition after another, each time another one first.
-func (s *Service) takeOfAll(ctx context.Context, t *Topic, n *ast.Consume) (*topics.Batch, error) {
-	s.mu.Lock()
-	s.turn++
-	first := s.turn
-	s.mu.Unlock()
-	all := new(topics.Batch)
-	for i := range t.Partitions {
-		if len(all.Messages) == n.Limit {
-			all.More = true
-			break
-		}
-		b, err := s.takeOf(ctx, t, n, (first+i)%t.Partitions, n.Limit-len(all.Messages), 0)
-		if err != nil {
-			return nil, err
-		}
-		all.Messages = append(all.Messages,
-			b.Messages...)
-		all.More = all.More || b.More
-	}
-	slices.SortStableFunc(all.Messages, func(a, b topics.Message) int {
-		return a.Partition - b.Partition
-	})
-	return all, nil
-}
-
-// askedWait is how long another node is asked to wait: one that is silent for longer is taken for
-// dead.
-const askedWait = 2 * time.Second
-
-func (s *Service) takeOf(
-	ctx context.Context, t *Topic, n *ast.Consume, partition, limit int, wait time.Duration,
-) (*topics.Batch, error) {
-	on, until := topics.ShardOf(t.ID, partition, s.DB.Shards()), time.Now().Add(wait)
-	take := &taking{Group: n.Group, From: n.From, Limit: limit, Alone: n.Alone}
-	for {
-		if take.Wait = max(time.Until(until), 0); !s.Leads(on) {
-			take.Wait = min(take.Wait, askedWait)
-		}
-		a, err := s.ask(ctx, on, &request{Topic: t.ID, Partition: partition, Take: take})
-		if err != nil {
-			return nil, err
-		}
-		if len(a.Batch.Messages) == 0 && time.Now().Before(until) {
-			if take.From == ast.TopicLatest && take.Group == "" {
-				take.From = a.Batch.Next
-			}
-			continue
-		}
-		for i := range a.Batch.Messages {
-			m := &a.Batch.Messages[i]
-			m.Topic, m.Partition = t.Name, partition
-		}
-		return a.Batch, nil
 	}
 }
 
 // Ack implements topics.Topics.
 func (s *Service) Ack(ctx context.Context, n *ast.Ack) error {
-	t, err := s.find(n.Topic, n.Partition)
+	t, err := s.find(ctx, n.Topic, n.Partition)
 	if err != nil {
 		return err
 	}
@@ -372,7 +328,7 @@ func (s *Service) Ack(ctx context.Context, n *ast.Ack) error {
 
 // Retry implements topics.Topics.
 func (s *Service) Retry(ctx context.Context, n *ast.RetryTopic) (count int, err error) {
-	t, err := s.find(n.Topic, n.Partition)
+	t, err := s.find(ctx, n.Topic, n.Partition)
 	if err != nil {
 		return 0, err
 	}
@@ -397,7 +353,7 @@ func (s *Service) Retry(ctx context.Context, n *ast.RetryTopic) (count int, err 
 
 // Partitions implements topics.Topics.
 func (s *Service) Partitions(topic string) (int, error) {
-	t, err := s.find(topic, -1)
+	t, err := s.lookUp(topic, -1)
 	if err != nil {
 		return 0, err
 	}
@@ -406,7 +362,7 @@ func (s *Service) Partitions(topic string) (int, error) {
 
 // Next implements topics.Topics.
 func (s *Service) Next(ctx context.Context, topic string, partition int) (int64, error) {
-	t, err := s.find(topic, partition)
+	t, err := s.find(ctx, topic, partition)
 	if err != nil {
 		return 0, err
 	}

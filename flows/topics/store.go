@@ -33,6 +33,14 @@ func placeOf(name string) (at place, rest string, err error) {
 	return place{topic, partition}, rest, err
 }
 
+// numbersDoc has the last number that a topic or a source was given. KeptTopicEnds has it under
+// numbersName, on the shard of the system tables.
+type numbersDoc struct {
+	Last int `json:"last"`
+}
+
+const numbersName = "numbers"
+
 // endDoc says where a partition ends: KeptTopicEnds has it under the partition's prefix.
 type endDoc struct {
 	Next int64 `json:"next"` // offset of the next message

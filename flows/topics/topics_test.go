@@ -161,6 +161,9 @@ func TestTopic_again(t *testing.T) {
 		}
 		s = start(t, dir, o)
 	}
+	testkit.Eventually(t, 30*time.Second, "the last delivery to time out", func() bool {
+		return s.text("SELECT * FROM system.topic_offsets", "in_flight") == "0"
+	})
 	s.run(user("bob"), "INSERT INTO chat.messages VALUES (2, 'a', 'two')")
 	s.want("CONSUME FROM chat.news GROUP 'w' WAIT '30s'", "1|2", "offset", "key")
 	s.run(root, "ACK chat.news GROUP 'w' UPTO OFFSET 1")

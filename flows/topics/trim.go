@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -17,77 +18,77 @@ const (
 	trimChunk   = 500 // documents that one command removes
 )
 
-// Trim removes messages that are older than the retention, and what is left of topics that there
-// are no more, from the shards that this node leads.
-func (s *Service) Trim(ctx context.Context) error {
-	for n := 1; n <= s.DB.Shards(); n++ {
-		on := ident.ShardID(n)
-		if !s.Leads(on) {
-			continue
+// Trim removes messages and dead letters that are older than their retention, and what dropped
+// topics have left, from the shards that this node leads. It also frees the memory of consumer
+// groups, which are read again when they are needed.
+func (s *Service) Trim(ctx context.Context) (err error) {
+	s.dropCopies()
+	for n := 1; n <= s.DB.Shards() && ctx.Err() == nil; n++ {
+		if on := ident.ShardID(n); s.Leads(on) {
+			err = errors.Join(err, s.trimShard(ctx, on)) // one shard does not hold up the others
 		}
-		for {
-			left := 0
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+func (s *Service) trimShard(ctx context.Context, on ident.ShardID) error {
+	for _, k := range []*catalog.Kept{catalog.KeptTopicEnds, catalog.KeptTopicMessages,
+		catalog.KeptTopicGroups, catalog.KeptTopicLetters} {
+		for from := ""; from != behindAll; {
 			err := system.Retry(ctx, func() error {
-				old, err := s.old(on)
-				if left = len(old); err != nil || left == 0 {
-					return err
+				gone, next, err := s.old(ctx, on, k, from)
+				if err == nil && len(gone) > 0 {
+					err = s.On(on).Write(ctx, gone...)
 				}
-				return s.On(on).Write(ctx, old...)
+				if err == nil {
+					from = next
+				}
+				return err
 			})
 			if err != nil {
 				return err
-			}
-			if left < trimChunk {
-				break
 			}
 		}
 	}
 	return nil
 }
 
-// old returns the writes that remove what is to go, not all at once.
-func (s *Service) old(on ident.ShardID) (gone []writeset.Write, err error) {
+// old returns the writes that remove some documents from a name on, and the name to go on with.
+func (s *Service) old(ctx context.Context, on ident.ShardID, k *catalog.Kept, from string) (
+	gone []writeset.Write, next string, err error,
+) {
 	v := s.DB.View()
 	defer v.Release()
-	for _, k := range []*catalog.Kept{catalog.KeptTopicEnds, catalog.KeptTopicMessages,
-		catalog.KeptTopicGroups, catalog.KeptTopicLetters} {
-		for from := ""; len(gone) < trimChunk; { // one partition after another
-			next := ""
-			err := k.On(on).Between(s.DB, v, from, behindAll, false,
-				func(name string, seq clock.Seq, decode func(any) error) error {
-					at, _, err := placeOf(name)
-					if err != nil {
-						return err
-					}
-					is := s.topic(at.topic) == nil
-					if !is {
-						is, err = s.expired(k, decode)
-					}
-					if err != nil {
-						return err
-					}
-					if is {
-						gone = append(gone, k.Delete(name, seq))
-					}
-					if !is && k != catalog.KeptTopicLetters { // what follows in the partition is younger
-						next = behind(at.prefix())
-						return errEnough
-					}
-					if len(gone) == trimChunk {
-						return errEnough
-					}
-					return nil
-				})
-			if err != nil && !errors.Is(err, errEnough) {
-				return nil, err
+	next, fresh := behindAll, false
+	err = k.On(on).Between(s.DB, v, from, behindAll, false,
+		func(name string, seq clock.Seq, decode func(any) error) error {
+			if len(gone) == trimChunk {
+				next = name
+				return errEnough
 			}
-			if next == "" {
-				break
+			at, _, err := placeOf(name)
+			if err == nil && !fresh && s.topic(at.topic) == nil {
+				fresh, err = true, s.refresh(ctx) // after the view was taken, so it has all its topics
 			}
-			from = next
-		}
+			is := s.topic(at.topic) == nil
+			if err == nil && !is {
+				is, err = s.expired(k, decode)
+			}
+			switch {
+			case err != nil:
+				return err
+			case is:
+				gone = append(gone, k.Delete(name, seq))
+			case k != catalog.KeptTopicLetters: // what follows in the partition is younger
+				next = behind(at.prefix())
+				return errEnough
+			}
+			return nil
+		})
+	if errors.Is(err, errEnough) {
+		err = nil
 	}
-	return gone, nil
+	return gone, next, err
 }
 
 // expired reports whether a document of a topic that there is was kept for long enough.

@@ -1,0 +1,127 @@
+package topics
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// member is this node's copy of a consumer group. It is valid while the group's document has seq.
+type member struct {
+	users int           // requests that hold the turn or wait for it; guarded by partition.mu
+	turn  chan struct{} // has a token while a request uses the fields below
+	seq   clock.Seq
+	group *group
+}
+
+// with lets f change a consumer group, and nobody else meanwhile. If f reports a change, the group
+// is written, together with the other writes that f returns.
+func (p *partition) with(ctx context.Context, name string,
+	f func(g *group, exists bool) (changed bool, also []writeset.Write, err error),
+) error {
+	m := p.join(name)
+	defer p.leave(name, m)
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return fault.From(ctx.Err())
+	}
+	return system.Retry(ctx, func() error {
+		if err := p.check(); err != nil {
+			return err
+		}
+		if err := p.load(m, name); err != nil {
+			return err
+		}
+		g := m.group
+		m.group = nil // until it is known that this is what is stored
+		changed, writes, err := f(g, m.seq > 0)
+		if err != nil {
+			return err
+		}
+		if changed {
+			w, err := catalog.KeptTopicGroups.Put(p.prefix()+name, g.doc(p.Now().UTC()), m.seq)
+			if err != nil {
+				return err
+			}
+			// The outcome has the seq of the last write. The store may have a later one by now, from
+			// another node.
+			out, err := p.On(p.shard).Commit(ctx, nil, append(writes, w)...)
+			if err != nil {
+				return err
+			}
+			m.seq = out.Seq
+		}
+		m.group = g
+		return nil
+	})
+}
+
+func (p *partition) join(name string) *member {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m := p.members[name]
+	if m == nil {
+		m = &member{turn: make(chan struct{}, 1)}
+		p.members[name] = m
+	}
+	m.users++
+	return m
+}
+
+// leave keeps nothing of a group that does not exist: a request can name any.
+func (p *partition) leave(name string, m *member) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if m.users--; m.users == 0 && m.seq == 0 {
+		delete(p.members, name)
+	}
+}
+
+// dropCopies frees the copies of all groups that no request is using.
+func (s *Service) dropCopies() {
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.partitions))
+	s.mu.Unlock()
+	for _, p := range all {
+		p.mu.Lock()
+		maps.DeleteFunc(p.members, func(_ string, m *member) bool { return m.users == 0 })
+		p.mu.Unlock()
+	}
+}
+
+// load reads a group, unless this node's copy is valid.
+func (p *partition) load(m *member, name string) error {
+	v := p.DB.View()
+	defer v.Release()
+	k := catalog.KeptTopicGroups.On(p.shard)
+	seq, err := k.Seq(p.DB, v, p.prefix()+name)
+	if err != nil || m.group != nil && seq == m.seq {
+		return err
+	}
+	m.group = nil
+	var d groupDoc
+	if m.seq, err = k.Get(p.DB, v, p.prefix()+name, &d); err != nil {
+		return err
+	}
+	g := d.group()
+	lost := offsetsOf(g.items)
+	err = p.visit(v, g.items, func(it *item, s *stored) {
+		delete(lost, it.offset)
+		it.key, it.size = s.keyHash(), len(s.Payload)
+	})
+	if err != nil {
+		return err
+	}
+	// An item that was handed out stays: its offset may still be acknowledged, and covers others.
+	g.remove(func(it *item) bool { return lost[it.offset] && it.claim == 0 && !it.letter })
+	m.group = g
+	return nil
+}
