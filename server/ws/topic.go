@@ -2,9 +2,11 @@ package ws
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -28,23 +30,30 @@ import (
 // It has a goroutine for each partition, which Close waits for.
 type consumer struct {
 	of     topics.Topics
-	notify func() // that there is something to tell
+	may    func() error // refuses a client that may no longer consume
+	notify func()       // that there is something to tell
+	logger *slog.Logger
 	cancel context.CancelFunc
 	begun  clock.Seq // of the snapshot
 	wg     sync.WaitGroup
 
-	mu   sync.Mutex
-	told bool // the snapshot, which is empty
-	news []live.Message
-	room chan struct{} // closed when news are taken
-	last clock.Seq     // each row gets a later one, since clients pass over what is not
+	mu    sync.Mutex
+	told  bool           // the snapshot, which is empty
+	ended bool           // news has had its last message
+	news  []live.Message // one answer of each partition at most
+	room  chan struct{}  // closed when news are taken
+	last  clock.Seq      // each row gets a later one, since clients pass over what is not
 }
 
 var _ live.Follower = (*consumer)(nil)
 
 // consumes returns the statement when a subscription is to a topic, nil for a live query.
 func consumes(sql string) (*ast.Consume, error) {
-	if first, _, _ := strings.Cut(strings.TrimSpace(sql), " "); !strings.EqualFold(first, "CONSUME") {
+	first := strings.TrimSpace(sql)
+	if end := strings.IndexFunc(first, unicode.IsSpace); end >= 0 {
+		first = first[:end]
+	}
+	if !strings.EqualFold(first, "CONSUME") {
 		return nil, nil
 	}
 	stmts, err := dialect.Parse(sql, dialect.Limits{})
@@ -58,9 +67,13 @@ func consumes(sql string) (*ast.Consume, error) {
 	return n, nil
 }
 
+func mayConsume(who session.Identity) error {
+	return access.MayRun(who.Role, dialect.Consume, access.Makers, "")
+}
+
 // consume subscribes to a topic.
 func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
-	if err := access.MayRun(who.Role, dialect.Consume, access.Makers, ""); err != nil {
+	if err := mayConsume(who); err != nil {
 		return err
 	}
 	all := c.srv.opts.Topics
@@ -77,19 +90,57 @@ func (c *conn) consume(who session.Identity, s *sub, n *ast.Consume) error {
 	if err := c.reserve(s); err != nil {
 		return err
 	}
+	parts, err := beginTopic(c.ctx, all, n, count)
+	if err != nil {
+		c.forget(s)
+		return err
+	}
 	ctx, cancel := context.WithCancel(c.ctx)
-	f := &consumer{of: all, notify: func() { c.wake(s) }, cancel: cancel, room: make(chan struct{}),
-		begun: clock.SeqAt(time.Now())}
+	f := &consumer{of: all, notify: func() { c.wake(s) }, logger: c.srv.opts.Logger, cancel: cancel,
+		room: make(chan struct{}), begun: clock.SeqAt(time.Now())}
 	f.last = f.begun
-	for p := range count {
-		if n.Partition < 0 || n.Partition == p {
-			of := *n
-			of.Partition = p
-			f.wg.Go(func() { f.follow(ctx, of) })
+	f.may = func() error {
+		now, err := c.identity()
+		if err != nil {
+			return err
 		}
+		return mayConsume(now)
+	}
+	for _, p := range parts {
+		f.wg.Go(func() { f.follow(ctx, p) })
 	}
 	c.adopt(s, live.Via(f))
 	return nil
+}
+
+// topicPart is what a subscription takes from one partition.
+type topicPart struct {
+	ast.Consume
+	first []topics.Message // that were taken already
+}
+
+// beginTopic returns the partitions of a subscription. It fixes what LATEST stands for before the
+// client is told that it is subscribed, so that nothing written after that is missed.
+func beginTopic(ctx context.Context, of topics.Topics, n *ast.Consume, count int) (
+	[]topicPart, error,
+) {
+	var parts []topicPart
+	for i := range count {
+		if n.Partition >= 0 && n.Partition != i {
+			continue
+		}
+		p := topicPart{Consume: *n}
+		p.Partition, p.Alone, p.Wait = i, n.Group != "", 0
+		if n.From == ast.TopicLatest {
+			b, err := of.Consume(ctx, &p.Consume)
+			if err != nil {
+				return nil, err
+			}
+			p.From, p.first = b.Next, b.Messages
+		}
+		parts = append(parts, p)
+	}
+	return parts, nil
 }
 
 const (
@@ -98,57 +149,76 @@ const (
 )
 
 // follow takes the messages of a partition.
-func (f *consumer) follow(ctx context.Context, n ast.Consume) {
-	n.Alone, n.Wait = n.Group != "", pushWait
-	for ctx.Err() == nil {
-		b, err := f.of.Consume(ctx, &n)
+func (f *consumer) follow(ctx context.Context, p topicPart) {
+	f.tell(ctx, p.first)
+	p.first, p.Wait = nil, pushWait
+	for failing := false; ctx.Err() == nil; {
+		b, err := f.of.Consume(ctx, &p.Consume)
 		switch {
 		case ctx.Err() != nil:
-			return
-		case err != nil && fault.CodeOf(err).Info().Retryable:
+		case err == nil:
+			p.From, failing = b.Next, false
+			f.tell(ctx, b.Messages)
+		case fault.CodeOf(err).Info().Retryable:
+			if !failing {
+				f.logger.Warn("a subscription to a topic waits", "topic", p.Topic,
+					"partition", p.Partition, "error", err)
+			}
+			failing = true
 			pause := time.NewTimer(pushPause)
 			select {
 			case <-pause.C:
 			case <-ctx.Done():
 			}
 			pause.Stop()
-			continue
-		case err != nil:
-			f.tell(ctx, live.Ended{Reason: live.Failed, Err: err})
-			return
-		}
-		n.From = b.Next
-		if len(b.Messages) > 0 {
-			f.tell(ctx, f.rows(b.Messages)...)
+		default:
+			f.end(live.Ended{Reason: live.Failed, Err: err})
 		}
 	}
 }
 
-// rows returns messages as changes of a live query.
-func (f *consumer) rows(list []topics.Message) []live.Message {
+// tell hands messages to Poll as changes of a live query, and waits until they are taken.
+func (f *consumer) tell(ctx context.Context, list []topics.Message) {
+	if len(list) == 0 {
+		return
+	}
+	if f.may() != nil {
+		f.end(live.Ended{Reason: live.Revoked})
+		return
+	}
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	all := make([]live.Message, len(list))
-	for i := range list {
+	// They get their seqs and their places in one step, or two partitions could mix them up.
+	for i := 0; i < len(list) && !f.ended; i++ {
 		f.last = max(f.last+1, clock.SeqAt(time.Now()))
-		all[i] = live.Changed{Event: &live.Event{
+		f.news = append(f.news, live.Changed{Event: &live.Event{
 			Type: live.Insert, Columns: topics.Columns(), Rows: [][]value.Value{list[i].Row()},
 			Seq: f.last, Commit: true,
-		}}
+		}})
 	}
-	return all
-}
-
-// tell hands messages to who polls, and waits until they are taken.
-func (f *consumer) tell(ctx context.Context, list ...live.Message) {
-	f.mu.Lock()
-	f.news = append(f.news, list...)
 	room := f.room
 	f.mu.Unlock()
 	f.notify()
 	select {
 	case <-room:
 	case <-ctx.Done():
+	}
+}
+
+// end stops all partitions and queues the last message, unless there is one. Only after a failure
+// is the client still sent what was waiting.
+func (f *consumer) end(last live.Ended) {
+	f.cancel()
+	f.mu.Lock()
+	first := !f.ended
+	if first {
+		if last.Reason != live.Failed {
+			f.news = nil
+		}
+		f.ended, f.news = true, append(f.news, last)
+	}
+	f.mu.Unlock()
+	if first {
+		f.notify()
 	}
 }
 
@@ -176,8 +246,8 @@ func (f *consumer) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 }
 
 // Close implements live.Follower.
-func (f *consumer) Close(live.EndReason) {
-	f.cancel()
+func (f *consumer) Close(why live.EndReason) {
+	f.end(live.Ended{Reason: why})
 	f.wg.Wait()
 }
 

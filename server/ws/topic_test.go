@@ -3,7 +3,10 @@ package ws_test
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
+
+	"github.com/gobwas/ws"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
@@ -68,6 +71,66 @@ func bearerOf(user string) servertest.Header {
 	return func(h http.Header) {
 		for k, v := range bearer(user) {
 			h[k] = v
+		}
+	}
+}
+
+// worker returns a server with a topic, and a connection of root.
+func worker(t *testing.T, partitions int) (*servertest.Server, *client) {
+	s := servertest.WithMessages(t)
+	s.MustSQL(t, servertest.Root(), fmt.Sprint("CREATE TOPIC news PARTITIONS ", partitions))
+	s.MustSQL(t, servertest.Root(), "ALTER TOPIC news ADD SOURCE chat.messages ON INSERT")
+	c := dial(t, s, basic("root", servertest.RootPassword))
+	c.expect(wire.TypeAuthSuccess)
+	return s, c
+}
+
+func TestTopic_unsubscribe(t *testing.T) {
+	_, c := worker(t, 1)
+	c.subscribe("1", "CONSUME FROM news GROUP 'w'")
+	c.ready("1")
+	c.send(`{"type":"unsubscribe","subscription_id":"1"}`)
+	c.expect(wire.TypeUnsubscribed)
+}
+
+func TestTopic_statementOverLines(t *testing.T) {
+	_, c := worker(t, 1)
+	c.send(`{"type":"subscribe","subscription":{"id":"1","sql":"CONSUME\n\tFROM news"}}`)
+	c.expect(wire.TypeSubscriptionAck)
+}
+
+// LATEST is fixed before the subscription is confirmed, so nothing written after that is missed.
+func TestTopic_latest(t *testing.T) {
+	s, c := worker(t, 64)
+	c.subscribe("1", "CONSUME FROM news GROUP 'w' FROM LATEST")
+	got := s.MustSQL(t, servertest.Root(), "SELECT COUNT(*) FROM system.topic_offsets")
+	if text := fmt.Sprint(got[0].Rows); text != "[[64]]" {
+		t.Errorf("the group has begun in %s partitions", text)
+	}
+}
+
+// A new login on the same connection does not keep a subscription that its role may not have.
+func TestTopic_roleLost(t *testing.T) {
+	s, _ := worker(t, 1)
+	s.MustSQL(t, servertest.Root(), "CREATE USER 'sam' WITH PASSWORD 'secret-secret' ROLE service")
+	c := dial(t, s, basic("sam", "secret-secret"))
+	c.expect(wire.TypeAuthSuccess)
+	c.subscribe("1", "CONSUME FROM news")
+	c.ready("1")
+	s.MustSQL(t, servertest.Root(), "ALTER USER 'sam' SET ROLE user")
+	c.send(`{"type":"authenticate","method":"basic","username":"sam","password":"secret-secret"}`)
+	s.MustSQL(t, bearerOf("alice"), "INSERT INTO chat.messages VALUES (1, 'hi')")
+	for {
+		f, err := c.next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := string(f.Payload)
+		if strings.Contains(text, "alice") {
+			t.Fatalf("a user was sent %s", text)
+		}
+		if f.Header.OpCode == ws.OpClose || strings.Contains(text, "access_revoked") {
+			return
 		}
 	}
 }
