@@ -201,13 +201,7 @@ func (p *parser) tableName() {
 		p.failed = parts[0] == "dual" || unquoted && isReserved(parts[0])
 		return
 	case 3:
-		p.st.owner, p.st.ownerToken = ownerNamed, first+2
-		switch t := p.toks[first+2]; {
-		case t.Is(p.src, "USER"):
-			p.st.owner = ownerActing
-		case t.Is(p.src, "GROUPS") && t.Kind == dialect.Identifier:
-			p.st.owner = ownerEvery
-		}
+		p.st.owner, p.st.ownerToken = ownerFormOf(p.src, p.toks[first+2]), first+2
 	}
 	p.st.namespace = parts[0]
 }

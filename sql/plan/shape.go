@@ -35,14 +35,27 @@ func appendShape(dst []byte, t source) (shape []byte, literals bool) {
 	return dst, literals
 }
 
-// isOwner reports whether the token at i is the user in ns.user.t. The word
-// USER is none: it means the acting user.
+// isOwner reports whether the token at i is the id in ns.id.t, which a plan
+// reads from the text at each run.
 func isOwner(t source, i int) bool {
 	if i < 2 || i+2 >= len(t.toks) ||
 		t.toks[i-1].Kind != dialect.Dot || t.toks[i+1].Kind != dialect.Dot {
 		return false
 	}
-	return isName(t.toks[i]) && !t.toks[i].Is(t.src, "USER")
+	return isName(t.toks[i]) && ownerFormOf(t.src, t.toks[i]) == ownerNamed
+}
+
+// ownerFormOf returns what the middle part of ns.x.t means. Both the parser and
+// the shape use it, so that names of different forms never share a plan. A
+// quoted name is always an id.
+func ownerFormOf(src string, t dialect.Token) ownerForm {
+	switch {
+	case t.Is(src, "USER"):
+		return ownerActing
+	case t.Is(src, "GROUPS"):
+		return ownerEvery
+	}
+	return ownerNamed
 }
 
 func isName(t dialect.Token) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,13 +40,15 @@ type world struct {
 	engine *engine.Engine
 	plans  *plan.Cache // nil: the engine runs everything
 	seq    clock.Seq
+	groups memberships // of every caller
 }
 
 // caller is who runs a statement.
 type caller struct {
-	id   ident.UserID
-	role ident.Role
-	as   ident.UserID
+	id    ident.UserID
+	role  ident.Role
+	as    ident.UserID
+	group ident.GroupID
 }
 
 var alice = caller{id: "alice", role: ident.RoleUser}
@@ -87,7 +90,9 @@ func snapshot(tables ...*ddl.Table) *catalog.Snapshot {
 type rights struct{ caller }
 
 func (r rights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error {
+	_, ofGroup := owner.Group()
 	switch {
+	case ofGroup: // everybody is a member
 	case t.Kind == ddl.UserTable && owner != r.id && (r.as == "" || owner != r.as):
 		return fault.New(fault.PermissionDenied, "you may not act for another user")
 	case t.Kind == ddl.SharedTable && write && r.role == ident.RoleUser:
@@ -95,6 +100,12 @@ func (r rights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error {
 	}
 	return nil
 }
+
+// memberships are the groups that a caller belongs to.
+type memberships []ident.GroupID
+
+func (m memberships) List() ([]ident.GroupID, error)    { return m, nil }
+func (m memberships) Has(g ident.GroupID) (bool, error) { return slices.Contains(m, g), nil }
 
 type noSystem struct{}
 
@@ -113,7 +124,8 @@ type answer struct {
 func (w *world) env(c caller, params []value.Value) *result.Env {
 	return &result.Env{Catalog: w.snap, DB: w.db, View: w.db.View(), Rights: rights{c},
 		System: noSystem{}, Gen: clock.NewGenerator(func() time.Time { return now }, 1, 0), Now: now,
-		Caller: c.id, Role: c.role, User: c.as, Namespace: "chat", Params: params}
+		Caller: c.id, Role: c.role, User: c.as, Group: c.group, Groups: w.groups, Namespace: "chat",
+		Params: params}
 }
 
 // run executes a statement and gives back its writes without applying them.
