@@ -279,7 +279,10 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 			if req.Atomic && i > 0 {
 				s.endLocked(nil)
 			}
-			return locate(reading.Apart(err), &stmts[i], req.number(i))
+			if err = reading.Apart(err); req.Retry {
+				err = warnOfEarlier(err, stmts)
+			}
+			return locate(err, &stmts[i], req.number(i))
 		}
 	}
 	if req.Session == nil && s.tx != nil {

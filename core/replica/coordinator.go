@@ -139,7 +139,7 @@ func refused(prepared []apply.Outcome, errs []error) (outs []apply.Outcome, err 
 	}
 	for _, err := range errs {
 		if err != nil {
-			return nil, fault.Wrap(fault.NoQuorum, err, "prepare a transaction, which was not committed")
+			return nil, fault.Wrap(fault.NoQuorum, err, "this attempt did not commit the transaction")
 		}
 	}
 	return nil, nil
