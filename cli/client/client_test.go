@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -222,6 +223,24 @@ func TestClient_renews_tokens(t *testing.T) {
 		_, err := c.Login(soon(t))
 		wantCode(t, err, fault.InvalidCredentials)
 	})
+}
+
+func TestClient_Do_warns_when_the_server_goes_away_after_no_quorum(t *testing.T) {
+	s, c := open(t, func(o *client.Options) { o.MaxAttempts = 3 })
+	var answered atomic.Bool
+	s.Answer("INSERT", func(*http.Request, wire.SQLRequest) (*wire.SQLResponse, error) {
+		if answered.Swap(true) {
+			panic(http.ErrAbortHandler)
+		}
+		return nil, fault.New(fault.NoQuorum, "the write may still happen")
+	})
+	for _, warns := range []bool{true, false} {
+		_, err := c.Exec(soon(t), "INSERT")
+		if !errors.Is(err, client.ErrUnreachable) ||
+			strings.Contains(fault.From(err).Message, "may still commit") != warns {
+			t.Errorf("error %v, want a warning: %t", err, warns)
+		}
+	}
 }
 
 func TestClient_unreachable(t *testing.T) {

@@ -48,7 +48,8 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 	if err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "a parameter can't be sent as JSON")
 	}
-	rejected := "" // the access token that the server called expired
+	rejected := ""    // the access token that the server called expired
+	noQuorum := false // an attempt was answered with NO_QUORUM
 	start := time.Now()
 	for attempt := 1; ; attempt++ {
 		token, err := c.credentials(ctx, ca, rejected)
@@ -64,6 +65,10 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 			rejected = token
 			continue
 		}
+		noQuorum = noQuorum || fault.Is(err, fault.NoQuorum)
+		if noQuorum && errors.Is(err, ErrUnreachable) {
+			err = warnOfEarlier(err)
+		}
 		wait = max(wait, c.backoff(attempt))
 		if !ca.repeatable || !worthRetry(err) || wait > c.opts.MaxBackoff ||
 			!c.again(err, attempt, time.Since(start)+wait) {
@@ -73,6 +78,13 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 			return err
 		}
 	}
+}
+
+// warnOfEarlier adds what the server would say of a repeat, if it could still be reached.
+func warnOfEarlier(err error) error {
+	e := *fault.From(err)
+	e.Message += " (an earlier attempt failed with NO_QUORUM; if it was a write, it may still commit)"
+	return &e
 }
 
 // again reports whether a request that failed is sent once more.

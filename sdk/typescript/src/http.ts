@@ -60,6 +60,7 @@ export class Http {
     const timeout = call.brief ? Math.min(briefMs, requestTimeoutMs)
       : requestTimeoutMs + (call.size ?? 0) / slowest;
     let expired: string | undefined;
+    let noQuorum = false; // an attempt was answered with NO_QUORUM
     let spent = 0; // milliseconds of trying
     for (let attempt = 1; ; attempt++) {
       const token = call.anonymous ? undefined : await this.credentials.token(expired);
@@ -85,6 +86,8 @@ export class Http {
         expired = token;
         continue;
       }
+      noQuorum ||= failure.code === "NO_QUORUM";
+      if (noQuorum && failure.code === "UNREACHABLE") failure = warnOfEarlier(failure);
       wait = Math.max(wait, this.backoff.after(attempt));
       spent += Math.min(Date.now() - began, timeout) + wait; // a device that slept did not try
       if (!call.repeatable || !worthRetry(failure) || wait > this.settings.maxBackoffMs ||
@@ -172,6 +175,13 @@ export function worthRetry(e: KalamError): boolean {
 export function unreachable(url: string, cause: unknown): KalamError {
   return new KalamError("UNREACHABLE",
     `cannot connect to ${url}; is the server running, and is the address right?`, { cause });
+}
+
+/** Adds what the server would say of a repeat, if it could still be reached. */
+function warnOfEarlier(e: KalamError): KalamError {
+  return new KalamError(e.code,
+    `${e.message} (an earlier attempt failed with NO_QUORUM; if it was a write, it may still commit)`,
+    { cause: e.cause });
 }
 
 function silent(url: string, ms: number): KalamError {
