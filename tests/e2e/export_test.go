@@ -25,7 +25,8 @@ func TestExport_open(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), testkit.Binary(t, "kalam"), args...)
 		cmd.Dir, cmd.Env = home, []string{"HOME=" + home, "KALAM_PASSWORD=" + blackbox.RootPassword}
 		if args[0] == "open" {
-			cmd.Env = cmd.Env[:1] // its server has a password of its own
+			// These are for another server, and must be ignored.
+			cmd.Env = append(cmd.Env, "KALAM_PASSWORD=wrong", "KALAM_URL="+s.URL)
 		}
 		out, err := cmd.CombinedOutput()
 		if err != nil {

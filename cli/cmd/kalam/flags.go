@@ -25,6 +25,9 @@ type flags struct {
 	format              string
 	timing              bool
 	params              []string
+	// ownServer is set if this command started the server. The password in the environment and the
+	// authorities in the settings are then meant for another server.
+	ownServer bool
 }
 
 // addLogin adds the flags that say which server and who.
@@ -73,7 +76,9 @@ func (f *flags) settle(h *home) error {
 	}
 	f.user = cmp.Or(f.user, s.User, system.RootUser)
 	f.url = cmp.Or(f.url, os.Getenv(urlVariable), s.URL, client.DefaultURL)
-	f.ca = cmp.Or(f.ca, s.CA)
+	if !f.ownServer {
+		f.ca = cmp.Or(f.ca, s.CA)
+	}
 	f.format = cmp.Or(f.format, s.Format, string(shell.Table))
 	f.timing = f.timing || s.Timing
 	return nil

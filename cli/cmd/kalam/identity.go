@@ -120,6 +120,9 @@ func authorities(file string) (*x509.CertPool, error) {
 
 // password returns the password of --password-file or the environment.
 func (f *flags) password() (string, error) {
+	if f.ownServer {
+		return "", nil // localRoot finds it
+	}
 	if f.passwordFile == "" {
 		return os.Getenv(passwordVariable), nil
 	}

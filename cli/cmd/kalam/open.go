@@ -108,7 +108,7 @@ func (f *flags) open(ctx context.Context, name, folder string, hasCommand bool) 
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
-	f.url, f.user, f.as = s.url, "root", e.Owner
+	f.url, f.user, f.as, f.ownServer = s.url, "root", e.Owner, true
 	if err := f.fill(ctx, name, &e); err != nil {
 		return err
 	}
