@@ -123,10 +123,12 @@ func (l *Loaded) validateCluster() error {
 		{c.Secret == "" && (l.Auth.JWTSecret == "" || l.Storage.CredentialsKey == ""),
 			"cluster.cert_file without cluster.secret leaves nothing to encrypt shared secrets with; set " +
 				"cluster.secret too, or auth.jwt_secret and storage.credentials_key on every node"},
-		{l.Storage.Engine == EngineMemory, "storage.engine is memory, which a node of a cluster can't " +
-			"keep its part in; use pebble or badger"},
-		{l.Storage.Engine == EngineRedis, "storage.engine is redis, which one server uses alone; use " +
-			"pebble or badger in a cluster"},
+		{l.Storage.Engine == EngineMemory, "storage.engine is memory, which loses a node's data when " +
+			"it stops; use pebble in a cluster"},
+		{l.Storage.Engine == EngineRedis, "storage.engine is redis, which works only for a single " +
+			"server; use pebble in a cluster"},
+		{l.Storage.Engine == EngineBadger, "storage.engine is badger, which works only for a single " +
+			"server; use pebble in a cluster"},
 		{l.Storage.Durability == DurabilityInterval, "storage.durability is interval, and the log of a " +
 			"cluster is always synced; leave it at sync"},
 	})
