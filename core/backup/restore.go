@@ -93,7 +93,7 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	}
 	switch {
 	case r.VerifyOnly:
-		return run.verify(ctx)
+		return run.verifyOnly(ctx)
 	case r.Owner != "":
 		return run.ofOwner(ctx)
 	}

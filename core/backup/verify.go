@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -37,6 +38,11 @@ func (b *Backups) runTrial(ctx context.Context, w *job.Work) error {
 			err = run.verify(ctx)
 		}
 	}
+	return b.recordTrial(ctx, rec.ID, err)
+}
+
+// recordTrial stores the outcome of a trial restore, which is err, and returns it.
+func (b *Backups) recordTrial(ctx context.Context, id string, err error) error {
 	if err != nil && (ctx.Err() != nil || fault.CodeOf(err).Info().Retryable) {
 		return err // which says nothing of the backup
 	}
@@ -44,9 +50,30 @@ func (b *Backups) runTrial(ctx context.Context, w *job.Work) error {
 	if err != nil {
 		verdict = err.Error()
 	}
-	return errors.Join(err, b.change(ctx, rec.ID, func(r *Record) {
+	return errors.Join(err, b.change(ctx, id, func(r *Record) {
 		r.Tried, r.Trial, r.Failed = b.Now().UTC(), verdict, err != nil
 	}))
+}
+
+// verifyOnly runs RESTORE ... VERIFY ONLY. It counts as a trial of the chain's last backup if it
+// checks as much as runTrial would: the whole of that backup, against its digests, and not a copy
+// in another place.
+func (r *restoring) verifyOnly(ctx context.Context) error {
+	outcome := r.verify(ctx)
+	last := r.links[len(r.links)-1]
+	if last.Kind == Log || last.At.After(r.as) || last.Scope != r.Scope {
+		return outcome
+	}
+	rec, err := r.record(cmp.Or(last.Series, last.ID))
+	switch {
+	case fault.Is(err, fault.NotFound): // another database made it
+		return outcome
+	case err != nil:
+		return errors.Join(outcome, err)
+	case rec.Storage != r.place.Storage || rec.Folder != r.Folder:
+		return outcome
+	}
+	return r.recordTrial(ctx, rec.ID, outcome)
 }
 
 // sumKey is what an owner has in a table, as the backup knows it.
