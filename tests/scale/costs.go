@@ -16,75 +16,76 @@ const (
 	assumed = "assumed"
 )
 
-// What was measured. "Three processes" is told of in docs/scale.md.
+// Measured costs. docs/scale.md explains "three processes".
 var (
-	idleNode = cost{"memory of an idle node of 12 groups, with the binary", 101, "MB", "",
-		three + ", 93 to 117 MB"}
-	busyNode = cost{"memory of a node behind 36,000 requests", 385, "MB", "",
+	idleNode = cost{"memory of an idle node with 12 groups, including the binary", 101, "MB", "",
+		three + ": 93 to 117 MB"}
+	busyNode = cost{"memory of a node after 36,000 requests", 385, "MB", "",
 		"three processes, 102 groups"}
-	groupMemory = cost{"memory of one more group", 0.82, "MB", "",
-		"three processes: 302 groups 271 MB, 12 groups 33 MB, without the binary"}
-	groupCPU = cost{"processor of one more group of three, a node, idle", 280, "µs/s", "",
-		"three processes: 302 groups 9.6 %, 12 groups 1.6 % of a core"}
-	messageCPU = cost{"processor of a heartbeat, sent or answered, to a node that gets no other", 100,
-		"µs", "", three + ", idle: 1.6 % of a core for 160 a second"}
-	messageBytes = cost{"bytes of such a heartbeat or its answer", 148, "B", "",
-		three + ", idle: 71 KB/s for 480 a second"}
-	peerSockets = cost{"sockets between two nodes, both directions of the log and requests", 10,
+	groupMemory = cost{"memory per additional group", 0.82, "MB", "",
+		"three processes: 271 MB with 302 groups, 33 MB with 12, excluding the binary"}
+	groupCPU = cost{"idle CPU per additional group of three replicas, per node", 280, "µs/s", "",
+		"three processes: 9.6 % of a core with 302 groups, 1.6 % with 12"}
+	messageCPU = cost{"CPU to send or answer an unbatched heartbeat", 100, "µs", "",
+		three + ", idle: 1.6 % of a core for 160 per second"}
+	messageBytes = cost{"size of an unbatched heartbeat or its reply", 148, "B", "",
+		three + ", idle: 71 KB/s for 480 per second"}
+	peerSockets = cost{"sockets between two nodes, for the log and requests in both directions", 10,
 		"", "", three + ": 20 to 22 for two peers"}
-	nodeFiles = cost{"open files of a node besides", 27, "", "", three + ", and 25 with 302 groups"}
+	nodeFiles = cost{"other open files per node", 27, "", "", three + "; 25 with 302 groups"}
 
-	writeCPU = cost{"processor of a write, on all three nodes", 2560, "µs", "",
-		three + ", 3 clients: nothing to pack; 709 with 48 clients"}
-	writeBytes = cost{"bytes between nodes for a write of 200 bytes, in all", 2981, "B", "",
-		three + ", 3 clients; 1,821 with 48"}
-	writeDisk = cost{"bytes written by one node for a write, log and store", 2500, "B", "",
-		three + ", 48 clients: (9,320 - 1,821) / 3; files of both and their compaction"}
-	rowDisk = cost{"disk of a hot row of 200 bytes with its history, not compacted", 1067, "B", "",
-		"three processes, 102 groups: 17 MB of store behind 16,000 rows"}
-	readCPU = cost{"processor of a read by key with ReadIndex, on all three nodes", 521, "µs", "",
+	writeCPU = cost{"CPU per write, total for three nodes", 2560, "µs", "",
+		three + ", 3 clients, so no batching; 709 with 48 clients"}
+	writeBytes = cost{"total traffic between nodes per 200-byte write", 2981, "B", "",
+		three + ", 3 clients; 1,821 with 48 clients"}
+	writeDisk = cost{"bytes written to disk per write and node, log and store", 2500, "B", "",
+		three + ", 48 clients: (9,320 - 1,821) / 3, including compaction of both"}
+	rowDisk = cost{"disk space per 200-byte hot row with its history, before compaction", 1067, "B",
+		"", "three processes, 102 groups: a 17 MB store after 16,000 rows"}
+	readCPU = cost{"CPU per read by key with ReadIndex, total for three nodes", 521, "µs", "",
 		"three processes, 102 groups, 48 clients; 328 with 12 groups"}
-	readBytes = cost{"bytes between nodes for it, in all", 971, "B", "",
-		"the same; 752 with 12 groups"}
-	actBytes = cost{"an act for another user, in a command and kept, not compressed", 93, "B", "",
-		"`go test ./core/audit -run '^$' -bench Log/10`: 10 a second for a shard from each node"}
-	actCPU = cost{"processor of it, a node", 9, "µs", "", "three processes: reads for 20,000 users " +
-		"548 µs, for 200 users 521; a third of it"}
-	account = cost{"processor of CREATE USER with a password, where it runs", 35, "ms", "",
-		"three processes: 60 one after another"}
-	sync = cost{"fdatasync of 4,000 bytes where zeros stood", 0.136, "ms",
+	readBytes = cost{"total traffic between nodes per read by key", 971, "B", "",
+		"as above; 752 with 12 groups"}
+	actBytes = cost{"audit entry for acting as another user, sent and stored, uncompressed", 93, "B",
+		"", "`go test ./core/audit -run '^$' -bench Log/10`: 10 per second per shard from each node"}
+	actCPU = cost{"CPU per audit entry, per node", 9, "µs", "", "three processes: a third of the " +
+		"difference between reads for 20,000 users (548 µs) and for 200 users (521 µs)"}
+	account = cost{"CPU per CREATE USER with a password, on the node that runs it", 35, "ms", "",
+		"three processes: 60 in a row"}
+	sync = cost{"fdatasync of 4,000 bytes in a zero-filled file", 0.136, "ms",
 		"fdatasync of 4,000 bytes", ""}
-	subscriber = cost{"memory of a subscriber with its socket", 9.912, "KB",
+	subscriber = cost{"memory per subscriber, including its socket", 9.912, "KB",
 		"memory_per_idle_subscriber", ""}
-	notifyCPU = cost{"processor of telling a subscriber: notify less insert, of 16 clients", 65, "µs",
+	notifyCPU = cost{"CPU to notify a subscriber (notify minus insert, 16 clients)", 65, "µs",
 		"notify_cpu_server", ""}
-	resumes   = cost{"resumes a second, of 10,000 at once", 5618, "/s", "resume_all", ""}
-	resumeCPU = cost{"processor of a resume", 233, "µs", "resume_all_cpu_server", ""}
-	userRAM   = cost{"memory of an idle user with a row", 266, "B", "1,000,000 users with a row each",
-		"366 less 100 MB; 58 at a start"}
-	coldRow   = cost{"a cold row in its file", 37.3, "B", "bytes a row", ""}
-	smallFile = cost{"writing a file of 1,000 rows", 2.2, "ms", "a file of 1000 rows", ""}
-	logDisk   = cost{"bytes of the Raft log of a write, a node", 1072, "B", "",
-		"three processes, 102 groups: 17.2 MB behind 16,000 writes"}
-	snapshot = cost{"rows a second of a shard's snapshot, sent and installed", 110_000, "/s",
+	resumes   = cost{"resume rate when 10,000 clients resume at once", 5618, "/s", "resume_all", ""}
+	resumeCPU = cost{"CPU per resume", 233, "µs", "resume_all_cpu_server", ""}
+	userRAM   = cost{"memory per idle user with one row", 266, "B", "1,000,000 users with a row each",
+		"366 MB minus 100 MB; 58 at startup"}
+	coldRow   = cost{"size of a cold row in its file", 37.3, "B", "bytes a row", ""}
+	smallFile = cost{"time to write a file of 1,000 rows", 2.2, "ms", "a file of 1000 rows", ""}
+	logDisk   = cost{"Raft log size per write and node", 1072, "B", "",
+		"three processes, 102 groups: 17.2 MB after 16,000 writes"}
+	snapshot = cost{"rows sent and installed from a shard's snapshot", 110_000, "/s",
 		"110,000 rows a second", ""}
-	catchUp = cost{"rows a second of a node that catches up by the log", 31_000, "/s",
+	catchUp = cost{"rows applied by a node that catches up from the log", 31_000, "/s",
 		"31,000 rows a second", ""}
-	failover = cost{"failover of a shard, longest", 2.9, "s", "",
+	failover = cost{"longest failover of a shard", 2.9, "s", "",
 		"benchmarks.md, the log of a cluster"}
 )
 
-// What nobody measured.
+// Assumed costs.
 var (
-	keyDisk = cost{"what stays hot of a cold row", 60, "B", "",
+	keyDisk = cost{"local disk space per cold row", 60, "B", "",
 		assumed + `; cold-tier.md says "some tens of bytes"`}
-	accountDisk = cost{"an account in the system group", 300, "B", "", assumed}
-	forwardCPU  = cost{"processor of forwarding, both nodes", 200, "µs", "", assumed}
-	forwardSize = cost{"bytes of a forwarded request and its answer", 1500, "B", "", assumed}
-	keyWalk     = cost{"keys a second of a flush that looks who is due", 1e6, "/s", "", assumed}
-	putTime     = cost{"a PUT of the object store", 50, "ms", "", assumed}
-	putPrice    = cost{"price of 1,000,000 PUTs", 5, "USD", "", assumed + ", a public price"}
-	storePrice  = cost{"price of a TB for a month", 23, "USD", "", assumed + ", a public price"}
+	accountDisk = cost{"size of an account in the system group", 300, "B", "", assumed}
+	forwardCPU  = cost{"CPU to forward a request, total for both nodes", 200, "µs", "", assumed}
+	forwardSize = cost{"size of a forwarded request and its reply", 1500, "B", "", assumed}
+	keyWalk     = cost{"keys scanned to find rows that are due for a flush", 1e6, "/s", "", assumed}
+	putTime     = cost{"time per PUT to the object store", 50, "ms", "", assumed}
+	putPrice    = cost{"price of 1,000,000 PUTs", 5, "USD", "", assumed + ", from a list price"}
+	storePrice  = cost{"price of storing 1 TB for a month", 23, "USD", "",
+		assumed + ", from a list price"}
 )
 
 var costs = []cost{

@@ -37,7 +37,7 @@ type need struct {
 
 // Two of them by name.
 const (
-	processor = "processor of a node"
+	processor = "CPU"
 	files     = "open files and sockets"
 )
 
@@ -89,7 +89,7 @@ func (l load) processor() []need {
 	leader := (2*l.heartbeats() + systemEntries*(l.nodes-1)) * messageCPU.value
 	return []need{
 		{processor, µs / 1e6, node.cores, "cores"},
-		{"processor of the system group's leader, for its messages", leader / 1e6, node.cores, "cores"},
+		{"CPU for messages on the system group's leader", leader / 1e6, node.cores, "cores"},
 	}
 }
 
@@ -108,13 +108,13 @@ func (l load) bytes() []need {
 	written := (l.perNode((l.writes+l.actCommands())*l.replicas)+l.shared)*writeDisk.value +
 		2*l.actsTo(l.writes+l.reads)*actBytes.value
 	return []need{
-		{"network out of a node, data", data / 1e6, node.network / 1e6, "MB/s"},
-		{"network out of the leader of shared tables", l.shared * writeBytes.value / 2 *
+		{"outbound data traffic", data / 1e6, node.network / 1e6, "MB/s"},
+		{"outbound traffic on the leader of shared tables", l.shared * writeBytes.value / 2 *
 			(l.nodes - 1) / 1e6, node.network / 1e6, "MB/s"},
-		{"disk: keys of cold rows, and hot rows", disk / 1e9, node.disk / 1e9, "GB"},
-		{"disk: the audit log", acts / 1e9, node.disk / 1e9, "GB"},
-		{"disk: accounts", l.users * accountDisk.value / 1e9, node.disk / 1e9, "GB"},
-		{"disk: bytes written", written / 1e6, node.diskRate / 1e6, "MB/s"},
+		{"disk space for hot rows and keys of cold rows", disk / 1e9, node.disk / 1e9, "GB"},
+		{"disk space for the audit log", acts / 1e9, node.disk / 1e9, "GB"},
+		{"disk space for accounts", l.users * accountDisk.value / 1e9, node.disk / 1e9, "GB"},
+		{"disk writes", written / 1e6, node.diskRate / 1e6, "MB/s"},
 		{"memory", ram / 1e9, node.memory / 1e9, "GB"},
 	}
 }
@@ -138,10 +138,10 @@ func (l load) counts() []need {
 	syncs := (l.perNode((l.writes+l.actCommands())*l.replicas) + l.shared + systemEntries) *
 		sync.value / 1e3
 	return []need{
-		{"connections, by the limit, when a node has died", l.subscribers / (l.nodes - 1),
+		{"connections after one node fails", l.subscribers / (l.nodes - 1),
 			l.connections, "sockets"},
 		{files, open, node.files, ""},
-		{"syncs of the log, each write by itself", syncs, 1, "s/s"},
+		{"time spent syncing the log, without batching", syncs, 1, "s/s"},
 	}
 }
 
@@ -164,10 +164,10 @@ func (l load) single() []need {
 		walk *= 2 // it rests as long as it works while others write
 	}
 	return []need{
-		{"flush: uploads one after another, of two jobs", put + write, running, "jobs"},
-		{"flush: a walk over all keys, within an eighth of flush.max_age", walk / 3600,
+		{"flush jobs busy with sequential uploads", put + write, running, "jobs"},
+		{"time to scan all keys for a flush (limit: flush.max_age / 8)", walk / 3600,
 			every / 3600, "h"},
-		{"accounts: all made within 30 days", l.users / 30 / 86400 * account.value / 1e3,
+		{"CPU to create all accounts in 30 days", l.users / 30 / 86400 * account.value / 1e3,
 			node.cores, "cores"},
 	}
 }

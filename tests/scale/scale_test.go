@@ -83,11 +83,11 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 	}
 	quiet := base()
 	quiet.acts = 0
-	if n := ofName(t, quiet, "disk: the audit log"); n.need != 0 {
+	if n := ofName(t, quiet, "disk space for the audit log"); n.need != 0 {
 		t.Errorf("an audit log of %v GB without acts", n.need)
 	}
 	// 0.2 * 150,000 acts a second * 93 bytes for 90 days, three times on 100 nodes.
-	if n := ofName(t, base(), "disk: the audit log"); math.Abs(n.need-651) > 1 {
+	if n := ofName(t, base(), "disk space for the audit log"); math.Abs(n.need-651) > 1 {
 		t.Errorf("an audit log of %v GB, not 651", n.need)
 	}
 	near := base()

@@ -64,7 +64,7 @@ func costTable() string {
 		value := strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", c.value), "0"), ".")
 		lines = append(lines, c.what+"|"+source+"|"+strings.TrimSpace(value+" "+c.unit))
 	}
-	return rows(2, "what|from|value", lines...)
+	return rows(2, "cost|source|value", lines...)
 }
 
 func needTable() string {
@@ -73,7 +73,7 @@ func needTable() string {
 		lines = append(lines, fmt.Sprintf("%s|%s|%s|%s", n.what,
 			strings.TrimSpace(number(n.need)+" "+n.unit), number(n.has), percent(n.share())))
 	}
-	return rows(1, "on the node that is asked most|asked|there|of it", lines...)
+	return rows(1, "resource on the busiest node|needed|available|used", lines...)
 }
 
 // change is one step further from the task's settings.
@@ -83,12 +83,12 @@ type change struct {
 }
 
 var changes = []change{
-	{"as it is", func(*load) {}},
-	{"limits.connections = 20000", func(l *load) { l.connections = 20_000 }},
-	{"and one socket for the live queries between two nodes", func(l *load) { l.muxed = true }},
-	{"and clients go to a node that has their shard", func(l *load) { l.direct = true }},
-	{"but 5 replicas", func(l *load) { l.replicas = 5 }},
-	{"but 3 replicas and 10 years of rows", func(l *load) { l.replicas, l.years = 3, 10 }},
+	{"baseline", func(*load) {}},
+	{"set limits.connections = 20000", func(l *load) { l.connections = 20_000 }},
+	{"share one socket for live queries between two nodes", func(l *load) { l.muxed = true }},
+	{"send clients to a node that holds their shard", func(l *load) { l.direct = true }},
+	{"use 5 replicas", func(l *load) { l.replicas = 5 }},
+	{"go back to 3 replicas, and keep rows for 10 years", func(l *load) { l.replicas, l.years = 3, 10 }},
 }
 
 func changeTable() string {
@@ -107,7 +107,8 @@ func changeTable() string {
 		}
 		lines = append(lines, line)
 	}
-	return rows(3, "each line on top of the one before|scarcest|then|processor|files", lines...)
+	return rows(3, "change (cumulative)|tightest resource|next tightest|CPU used|open files used",
+		lines...)
 }
 
 func placementTable() string {
@@ -125,13 +126,14 @@ func placementTable() string {
 			few, many := c.span(c.replicas())
 			low, high := c.span(c.leads())
 			often, shards := c.together(2, 500)
-			lines = append(lines, fmt.Sprintf("%d|%d|%d|%d|%d, %d|%d to %d|%d to %d|%.1f %%: %.1f", dead,
+			lines = append(lines, fmt.Sprintf(
+				"%d|%d|%d|%d|%d, %d|%d to %d|%d to %d|%.1f %%, %.1f shards", dead,
 				all.copied, all.led, all.moved, last.from, last.to, few, many, low, high, often, shards))
 		}
 	}
-	return rows(0, "nodes dead|replicas copied|shards without leader|leaders moved besides|"+
-		"nodes copied from and to, the last time|replicas of a node|leaders of a node|"+
-		"two more at once", lines...)
+	return rows(0, "failed nodes|replicas copied|leaders lost|other leaders moved|"+
+		"source and target nodes in the last repair|replicas per node|leaders per node|"+
+		"if two more fail at once", lines...)
 }
 
 func togetherTable() string {
@@ -141,12 +143,12 @@ func togetherTable() string {
 		line := fmt.Sprint(k)
 		for _, c := range list {
 			often, shards := c.together(k, 500)
-			line += fmt.Sprintf("|%.1f %%: %.1f", often, shards)
+			line += fmt.Sprintf("|%.1f %%, %.1f shards", often, shards)
 		}
 		lines = append(lines, line)
 	}
-	return rows(0, "nodes gone at once|3 replicas, as founded|3 replicas at random|"+
-		"5 replicas, as founded", lines...)
+	return rows(0, "nodes failing at once|3 replicas, initial placement|"+
+		"3 replicas, random placement|5 replicas, initial placement", lines...)
 }
 
 func resumeTable() string {
@@ -160,14 +162,14 @@ func resumeTable() string {
 		what string
 		do   func(*storm)
 	}{
-		{"one node, back within a second", func(*storm) {}},
-		{"all at once", func(s *storm) { s.spread = 0 }},
-		{"all clients to the same node", func(s *storm) { s.unevenly = true }},
-		{"limits.connections as it is, 10,000", func(s *storm) { s.limit = 10_000 }},
-		{"limit 10,200", func(s *storm) { s.limit = 10_200 }},
-		{"10 nodes", func(s *storm) { s.dead = 10 }},
-		{"33 nodes, a third of all", func(s *storm) { s.dead = 33 }},
-		{"33 nodes, within 10 seconds", func(s *storm) { s.dead, s.spread = 33, 10 }},
+		{"1 node fails, clients reconnect within 1 s", func(*storm) {}},
+		{"1 node, all clients reconnect at once", func(s *storm) { s.spread = 0 }},
+		{"1 node, all clients reconnect to the same node", func(s *storm) { s.unevenly = true }},
+		{"1 node, limits.connections = 10000 (default)", func(s *storm) { s.limit = 10_000 }},
+		{"1 node, limits.connections = 10200", func(s *storm) { s.limit = 10_200 }},
+		{"10 nodes fail", func(s *storm) { s.dead = 10 }},
+		{"33 nodes fail, a third of the cluster", func(s *storm) { s.dead = 33 }},
+		{"33 nodes, clients reconnect within 10 s", func(s *storm) { s.dead, s.spread = 33, 10 }},
 	}
 	var lines []string
 	for _, c := range list {
@@ -177,7 +179,7 @@ func resumeTable() string {
 		lines = append(lines, fmt.Sprintf("%s|%.2f|%.2f|%.2f|%d|%d", c.what, o.p50, o.p99, o.worst,
 			o.queue, o.refused))
 	}
-	return rows(1, "what dies|p50, s|p99, s|worst, s|longest queue|not accepted", lines...)
+	return rows(1, "scenario|p50 (s)|p99 (s)|worst (s)|longest queue|clients refused", lines...)
 }
 
 func storeTable() string {
@@ -191,8 +193,8 @@ func storeTable() string {
 			number(l.puts()), number(l.puts()*86400*30/1e6*putPrice.value),
 			number(all*coldRow.value/1e12*storePrice.value), number(hot/1e9)))
 	}
-	return rows(0, "flush.min_rows|files a second|PUTs a second|USD a month for them|"+
-		"USD a month for a year of rows|GB of hot rows of a node", lines...)
+	return rows(0, "flush.min_rows|files per second|PUTs per second|cost of PUTs (USD/month)|"+
+		"cost of storing a year of rows (USD/month)|hot rows per node (GB)", lines...)
 }
 
 func shardTable() string {
@@ -205,8 +207,9 @@ func shardTable() string {
 			percent(l.groups()*groupCPU.value/1e6), number(l.groups()*groupMemory.value),
 			number(l.writes/shards), of/1e6, number(of/snapshot.value/60)))
 	}
-	return rows(0, "shards|groups of a node|of a core, idle|MB, idle|writes a second of one|"+
-		"million rows of one, a year|minutes to copy one", lines...)
+	return rows(0, "shards|groups per node|idle CPU (of one core)|idle memory (MB)|"+
+		"writes per second per shard|rows per shard per year (millions)|"+
+		"time to copy a shard (min)", lines...)
 }
 
 func awayTable() string {
@@ -217,9 +220,9 @@ func awayTable() string {
 		what           string
 		entries, bytes float64
 	}{
-		{"system tables, one account a second", systemEntries, systemEntries * logDisk.value},
-		{"a shard, busiest", shard, bytes},
-		{"a shard, on average", shard * l.average, bytes * l.average},
+		{"system tables, one new account per second", systemEntries, systemEntries * logDisk.value},
+		{"a shard at peak load", shard, bytes},
+		{"a shard at average load", shard * l.average, bytes * l.average},
 		{"shared tables", l.shared, l.shared * logDisk.value},
 	}
 	var lines []string
@@ -227,8 +230,8 @@ func awayTable() string {
 		lines = append(lines, fmt.Sprintf("%s|%s|%s|%s", g.what, number(g.entries),
 			number(g.bytes/1e6), number(away(g.entries, g.bytes))))
 	}
-	return rows(1, "group|entries a second|MB of log a second|seconds that a node may be away",
-		lines...)
+	return rows(1,
+		"group|entries per second|log growth (MB/s)|longest downtime without a snapshot (s)", lines...)
 }
 
 func electionTable() string {
@@ -237,9 +240,9 @@ func electionTable() string {
 		line := fmt.Sprint(voters)
 		for _, e := range []election{{voters, 0.001, 0.004}, {voters, 0.01, 0.04}, {voters, 0.02, 0.08}} {
 			p50, p99, rounds := e.run(1000)
-			line += fmt.Sprintf("|%.2f, %.2f s, %.1f", p50, p99, rounds)
+			line += fmt.Sprintf("|%.2f s, %.2f s, %.1f rounds", p50, p99, rounds)
 		}
 		lines = append(lines, line)
 	}
-	return rows(0, "voters|a message takes 1 to 5 ms|10 to 50 ms|20 to 100 ms", lines...)
+	return rows(0, "voters|message time 1 to 5 ms|10 to 50 ms|20 to 100 ms", lines...)
 }
