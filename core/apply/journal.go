@@ -240,6 +240,14 @@ type JournalPage struct {
 func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit int) (
 	page JournalPage, err error,
 ) {
+	return j.ReadOf(ctx, v, from, limit, func(Part) bool { return true })
+}
+
+// ReadOf is Read with only the wanted parts in Changed and Expired. It does not open the change
+// indexes of the others, which is most of what a page costs.
+func (j Journal) ReadOf(
+	ctx context.Context, v *store.View, from clock.Seq, limit int, wanted func(Part) bool,
+) (page JournalPage, err error) {
 	if page.Next, err = j.covers(v, from); err != nil {
 		return page, err
 	}
@@ -265,7 +273,9 @@ func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit 
 		seen[e] = struct{}{}
 		switch e.note {
 		case 0:
-			names = append(names, e.Part)
+			if wanted(e.Part) {
+				names = append(names, e.Part)
+			}
 		case noteFenced:
 			page.Fenced = append(page.Fenced, e.Table)
 		case noteErased:
@@ -278,24 +288,31 @@ func (j Journal) Read(ctx context.Context, v *store.View, from clock.Seq, limit 
 	return page, j.sort(ctx, v, from, names, &page)
 }
 
+// Earliest returns the oldest cursor that Read takes. It is UNSUPPORTED while the shard has no
+// journal.
+func (j Journal) Earliest(v *store.View) (clock.Seq, error) {
+	state, err := readJournal(v, j.part, j.writers)
+	if err == nil && !state.on {
+		err = fault.New(fault.Unsupported, "partition %s has no journal yet; where all nodes of "+
+			"the cluster run this release, CLUSTER UPGRADE begins it", j.part.Name)
+	}
+	return state.begun, err
+}
+
 // covers returns what the shard has applied. It refuses a cursor that does not tell what its
 // reader lacks.
 func (j Journal) covers(v *store.View, from clock.Seq) (applied clock.Seq, err error) {
-	state, err := readJournal(v, j.part, j.writers)
+	begun, err := j.Earliest(v)
 	if err != nil {
 		return 0, err
-	}
-	if !state.on {
-		return 0, fault.New(fault.Unsupported, "partition %s has no journal yet; where all nodes of "+
-			"the cluster run this release, CLUSTER UPGRADE begins it", j.part.Name)
 	}
 	if applied, err = AppliedSeq(v, j.part); err != nil {
 		return 0, err
 	}
 	lost, err := InGap(v, j.part, from)
-	if err == nil && (lost || from < state.begun || from > applied) {
+	if err == nil && (lost || from < begun || from > applied) {
 		err = fault.New(fault.CursorTooOld, "cursor %s is not in the journal of partition %s, which "+
-			"has %s to %s; read everything again", from, j.part.Name, state.begun, applied)
+			"has %s to %s; read everything again", from, j.part.Name, begun, applied)
 	}
 	return applied, err
 }

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/binary"
+	"math"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -86,6 +87,30 @@ func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq)
 	return Outcome{Seq: rec.seq, Repeat: true, Result: rec.result}, true, nil
 }
 
+// RequestFrom returns the first recorded request of a shard whose last write is at seq or later,
+// and its result. last is 0 when there is none.
+func RequestFrom(v *store.View, p store.Partition, seq clock.Seq) (
+	last clock.Seq, result []byte, err error,
+) {
+	it := v.Scan(p, store.Range{Lo: expiryKey(seq, ""), Hi: expiryKey(math.MaxInt64, "")})
+	defer it.Close()
+	if !it.Next() {
+		return 0, nil, it.Err()
+	}
+	const head = len(keyExpiry) + 8
+	if len(it.Key()) < head {
+		return 0, nil, errRequest
+	}
+	val, found, err := v.Get(p, requestKey(string(it.Key()[head:])))
+	if err != nil || !found {
+		return 0, nil, err
+	}
+	rec, err := parseRequest(val)
+	return rec.seq, rec.result, err
+}
+
+var errRequest = fault.New(fault.Corruption, "a request record is damaged")
+
 type requestRecord struct {
 	seq    clock.Seq
 	hash   uint64
@@ -98,7 +123,7 @@ func (r requestRecord) expired(now clock.Seq) bool {
 
 func parseRequest(b []byte) (requestRecord, error) {
 	if len(b) < 16 {
-		return requestRecord{}, fault.New(fault.Corruption, "a request record is damaged")
+		return requestRecord{}, errRequest
 	}
 	return requestRecord{
 		seq:  clock.Seq(binary.BigEndian.Uint64(b)),

@@ -55,6 +55,13 @@ const names = 4096
 func (r *Reader) Read(ctx context.Context, s ident.ShardID, from clock.Seq, limit int,
 	wanted func(*ddl.Table) bool,
 ) (page Page, err error) {
+	return r.ReadOf(ctx, s, from, limit, func(t *ddl.Table, _ ident.UserID) bool { return wanted(t) })
+}
+
+// ReadOf is Read for the rows of some owners only.
+func (r *Reader) ReadOf(ctx context.Context, s ident.ShardID, from clock.Seq, limit int,
+	wanted func(*ddl.Table, ident.UserID) bool,
+) (page Page, err error) {
 	j, err := r.Machine.Journal(s)
 	if err != nil {
 		return page, err
@@ -68,19 +75,19 @@ func (r *Reader) Read(ctx context.Context, s ident.ShardID, from clock.Seq, limi
 	if from, err = apply.Settled(v, p, from); err != nil {
 		return page, err
 	}
-	told, err := j.Read(ctx, v, from, names)
+	cat := r.Catalog.Snapshot()
+	told, err := j.ReadOf(ctx, v, from, names, func(p apply.Part) bool {
+		t := Definition(cat, p.Table)
+		return t != nil && wanted(t, p.Owner)
+	})
 	if err != nil {
 		return page, err
 	}
 	page.Next = told.Next
 	page.Expired = len(told.Expired)
 	found := oldest{limit: limit}
-	cat := r.Catalog.Snapshot()
 	for _, p := range told.Changed {
-		t := definition(cat, p.Table)
-		if t == nil || !wanted(t) {
-			continue
-		}
+		t := Definition(cat, p.Table)
 		part, ok := r.DB.Partition(t.Partition(s))
 		if !ok {
 			continue // it was dropped
@@ -104,8 +111,8 @@ func (r *Reader) Read(ctx context.Context, s ident.ShardID, from clock.Seq, limi
 	return page, nil
 }
 
-// definition returns a table, one of the system's among them.
-func definition(cat *catalog.Snapshot, id ident.TableID) *ddl.Table {
+// Definition returns a table, the stored system tables included; nil for one that was dropped.
+func Definition(cat *catalog.Snapshot, id ident.TableID) *ddl.Table {
 	if t, ok := cat.TableByID(id); ok {
 		return t
 	}
