@@ -13,6 +13,8 @@ import (
 
 // outcome is what a repeated request is answered with.
 type outcome struct {
+	origin // comes first, which DepthAt relies on
+
 	Affected int64         `json:"affected"`
 	Shard    ident.ShardID `json:"shard"`
 	Empty    bool          `json:"empty,omitempty"` // nothing was written
@@ -73,8 +75,10 @@ func recordRows(planned *result.Result, writes, room int) (*returned, error) {
 
 // record returns the outcome of one statement in at most command.MaxResult
 // bytes.
-func record(planned *result.Result, shard ident.ShardID, writes int) (b []byte, err error) {
-	o := outcome{Affected: planned.Affected, Shard: shard, Empty: writes == 0}
+func record(planned *result.Result, shard ident.ShardID, writes int, from origin) (
+	b []byte, err error,
+) {
+	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0}
 	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}

@@ -126,6 +126,13 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		return 0, Answer{}, err
 	}
 	c.Writes = slices.Concat(c.Writes, checks, conditions, notes, stored, st.Beside)
+	if st.Request != nil {
+		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c))
+		if err != nil {
+			return 0, Answer{}, err
+		}
+		c.Request = st.Request.with(recorded)
+	}
 	if err := w.admit(ctx, slices.Concat(writes, files)); err != nil {
 		return 0, Answer{}, err
 	}
@@ -230,15 +237,10 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 	if err := w.indexWrites(st.View, writes, c.Writes); err != nil {
 		return nil, err
 	}
-	if st.Request == nil {
-		return c, nil
-	}
-	if len(writes) == 0 {
+	if len(writes) == 0 { // only the request is recorded
 		c.Shard = keyspace.ShardOf(st.Owner, w.DB.Shards())
 	}
-	recorded, err := record(st.Planned, c.Shard, len(writes))
-	c.Request = st.Request.with(recorded)
-	return c, err
+	return c, nil
 }
 
 // contested returns the row at which another statement was faster.

@@ -19,13 +19,15 @@ import (
 type Request struct {
 	id   string
 	hash uint64
+	// Depth is how many flows led to the request; 0 for a client's. See DepthAt.
+	Depth int
 }
 
 // NewRequest returns the request of an id, which is to mean the same text each time.
 func NewRequest(id string, text []byte) *Request {
 	h := fnv.New64a()
 	h.Write(text) // a hash never returns an error
-	return &Request{id, h.Sum64()}
+	return &Request{id: id, hash: h.Sum64()}
 }
 
 // Command returns the request as a command has it that is not of a Writer.

@@ -31,7 +31,9 @@ func (r *run) request() (*commit.Request, error) {
 	buf = append(buf, r.id.Group...)
 	// A byte 0 can't stand in a user id, so the parts never run together.
 	id := fmt.Sprintf("%s\x00%s\x00%d\x00%s", r.id.Caller, r.id.As, r.number, r.req.RequestID)
-	return commit.NewRequest(id, buf), nil
+	request := commit.NewRequest(id, buf)
+	request.Depth = r.req.Depth
+	return request, nil
 }
 
 // identifying returns the text of the statement, or what it is about where the text may

@@ -1,0 +1,43 @@
+package commit
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// origin is what the record of a flow's statement says about its changes. It is written in their
+// batch, so every replica has it, also after a crash.
+type origin struct {
+	Depth   int `json:"depth,omitempty"`
+	Changes int `json:"changes,omitempty"` // their seqs end with that of the record
+}
+
+func (r *Request) origin(c *command.Command) origin {
+	if r.Depth == 0 {
+		return origin{}
+	}
+	return origin{r.Depth, changes(c.Writes)}
+}
+
+// DepthAt returns how many flows, one after another, led to the change that a shard has at seq.
+// It is 0 for a client's change, and for one whose request is no longer remembered.
+func DepthAt(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
+	last, result, err := apply.RequestFrom(v, shard, seq)
+	if err != nil || !bytes.HasPrefix(result, []byte(`{"depth":`)) {
+		return 0, err
+	}
+	var o origin
+	if err := json.Unmarshal(result, &o); err != nil {
+		return 0, fault.Wrap(fault.Corruption, err, "read the recorded result of a request")
+	}
+	if seq <= last-clock.Seq(o.Changes) {
+		return 0, nil
+	}
+	return o.Depth, nil
+}
