@@ -1,8 +1,6 @@
 package flows
 
 import (
-	"time"
-
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/action"
 	"github.com/kalamdb/kalamdb-go/core/audit"
@@ -85,13 +83,4 @@ func (f *Flow) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 func (r *run) action() (a action.Action, ok bool) {
 	return action.Action{Name: action.Flow, Object: r.Name, Outcome: string(r.State), Detail: r.ID},
 		r.State.ended() && r.Event.Action != action.Flow && r.Event.Depth < mostDepth
-}
-
-// next returns the first time behind one at which a schedule is due; zero for none.
-func (f *Flow) next(after time.Time) time.Time {
-	times, err := f.times()
-	if err != nil || f.Paused || f.Stopped != "" {
-		return time.Time{}
-	}
-	return times.Next(after)
 }

@@ -11,6 +11,7 @@ import (
 // TestFlow_actions hears of a flow that failed, and of a storage that fails and works again.
 // system.actions has them, also after a restart.
 func TestFlow_actions(t *testing.T) {
+	t.Parallel()
 	dir, folder := t.TempDir(), filepath.Join(t.TempDir(), "cold")
 	s := start(t, dir, flows.Options{})
 	s.schema()

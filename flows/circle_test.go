@@ -1,7 +1,9 @@
 package flows_test
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows"
@@ -32,4 +34,25 @@ func TestFlow_dropNamespace(t *testing.T) {
 	s.run(root, "DROP NAMESPACE other CASCADE")
 	s.eventually(root, "SELECT COUNT(*) FROM system.topics", "0")
 	s.eventually(root, "SELECT COUNT(*) FROM system.flows WHERE name LIKE 'other%'", "0")
+}
+
+// TestFlow_circleOverRestarts counts on where the server restarts at each turn of a circle, and does
+// not count a client's change that lies between those of the flow.
+func TestFlow_circleOverRestarts(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, "CREATE FLOW shop.loop ON INSERT OF shop.orders WHEN NEW.n > 0 DO (WAIT '1h'; "+
+		"INSERT INTO shop.orders (id, n) VALUES (NEW.id + 1, 1), (-NEW.id, 0))")
+	s.run(user("alice"), "INSERT INTO shop.orders (id, n) VALUES (1, 1)")
+	for turn := range 16 {
+		s.eventually(root, "SELECT COUNT(*), SUM(status = 'waiting') FROM system.flow_runs",
+			fmt.Sprintf("%d|1", turn+1))
+		s.pass(time.Hour)
+		s.restart()
+		if turn == 15 {
+			s.run(user("alice"), "INSERT INTO shop.orders (id, n) VALUES (100, 1)")
+		}
+	}
+	s.eventually(root, "SELECT status, COUNT(*) FROM system.flow_runs GROUP BY status ORDER BY status",
+		"completed|16 failed|1 waiting|1")
 }

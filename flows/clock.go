@@ -2,117 +2,157 @@ package flows
 
 import (
 	"context"
+	"maps"
+	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// timed is a flow with a schedule, and up to when its times were looked at.
-type timed struct {
-	of        *Flow
-	from, due time.Time
+const (
+	clockEvery = 200 * time.Millisecond
+	// grace is how late a time may be found without counting as missed: a quick restart or another
+	// leader loses no run.
+	grace = 30 * time.Second
+)
+
+// lastTime is the last time of a schedule that had a run, as catalog.KeptCursors has it. It is
+// written together with that run, so each time has one run at most, whichever node finds it.
+type lastTime struct {
+	At  time.Time `json:"at"`
+	Run string    `json:"run"`
 }
 
-// clock begins the runs of flows with schedules. Each time is one run, whoever begins it: its id
-// is made of the time.
+const lastTimePrefix = "schedule/"
+
+func lastTimeName(flow int) string { return lastTimePrefix + strconv.Itoa(flow) }
+
+// timed is a flow with a schedule.
+type timed struct {
+	of    *Flow
+	times schedule.Times
+	from  time.Time // times up to here are dealt with
+	due   time.Time // zero for never
+}
+
+// clock starts the runs of flows with schedules, on the leader of the system tables.
 func (s *Service) clock(ctx context.Context) {
+	select {
+	case <-s.needed:
+	case <-ctx.Done():
+	}
 	known := make(map[int]*timed)
-	var seen []*Flow
-	var soonest time.Time // when the first of them is due
-	for sleep(ctx, 200*time.Millisecond) {
+	var seen *definitions
+	var soonest time.Time
+	for sleep(ctx, clockEvery) {
 		if !s.Leads(ident.SystemShard) {
 			clear(known)
 			seen = nil
 			continue
 		}
-		now := s.Now()
-		s.mu.Lock()
-		list := s.about[""] // another one after each change
-		s.mu.Unlock()
-		if len(list) == 0 || len(seen) > 0 && &seen[0] == &list[0] && now.Before(soonest) {
+		now, defs := s.Now(), s.defs.Load()
+		if defs == seen && now.Before(soonest) {
 			continue
 		}
-		seen, soonest = list, now.Add(time.Hour)
-		for _, f := range list {
+		seen, soonest = defs, now.Add(time.Hour)
+		maps.DeleteFunc(known, func(id int, _ *timed) bool { return defs.byID[id] == nil })
+		for _, f := range defs.scheduled {
 			if known[f.ID] == nil {
 				known[f.ID] = new(timed)
 			}
-			due, err := s.beginDue(ctx, known[f.ID], f, now)
-			if err != nil {
-				s.Logger.Warn("a scheduled flow is begun again soon", "flow", f.FullName(), "error", err)
-				due = now
+			t := known[f.ID]
+			next := now.Add(time.Second)
+			if err := s.startDue(ctx, t, f, now); err == nil {
+				next = t.due
+			} else if ctx.Err() == nil {
+				s.Logger.Warn("a scheduled flow can't start yet", "flow", f.FullName(), "error", err)
 			}
-			if !due.IsZero() && due.Before(soonest) {
-				soonest = due
+			if !next.IsZero() && next.Before(soonest) {
+				soonest = next
 			}
 		}
 	}
 }
 
-// beginDue begins the run of a flow that is due, and returns when the next one is; zero for never.
-func (s *Service) beginDue(ctx context.Context, t *timed, f *Flow, now time.Time) (
-	next time.Time, err error,
-) {
-	if t.from.IsZero() {
-		from := now
-		if f.CatchUp {
-			if from, err = s.lastRun(f); err != nil {
-				return next, err
-			}
-		}
-		t.from = from
-	}
+// startDue starts the run of a flow whose time has come. Of several such times it takes the last.
+func (s *Service) startDue(ctx context.Context, t *timed, f *Flow, now time.Time) error {
 	if t.of != f {
-		t.of, t.due = f, f.next(t.from)
+		if err := s.plan(t, f, now); err != nil {
+			return err
+		}
 	}
 	if t.due.IsZero() || t.due.After(now) {
-		return t.due, nil
+		return nil
 	}
-	due := t.due // of those that were missed, the last one is run
-	for next := f.next(due); !next.IsZero() && !next.After(now); next = f.next(next) {
-		due = next
+	for next := t.times.Next(t.due); !next.IsZero() && !next.After(now); next = t.times.Next(next) {
+		t.due = next
 	}
-	if err := s.schedule(ctx, f, due); err != nil {
-		return next, err
-	}
-	t.from, t.due = due, f.next(due)
-	return t.due, nil
-}
-
-// lastRun returns when a flow was due last, or was made.
-func (s *Service) lastRun(f *Flow) (time.Time, error) {
-	last := f.Created
-	v := s.DB.View()
-	defer v.Release()
-	for _, k := range []*catalog.Kept{catalog.KeptRuns, catalog.KeptOpenRuns} {
-		err := k.Each(s.DB, v, func(decode func(any) error) error {
-			var r run
-			if err := decode(&r); err != nil {
-				return err
-			}
-			if r.Flow == f.ID && r.Event.Action == scheduleAction && r.Event.Time.After(last) {
-				last = r.Event.Time
-			}
-			return nil
-		})
-		if err != nil {
-			return last, err
-		}
-	}
-	return last, nil
-}
-
-// schedule begins the run of a time. Who leads the shard finds it.
-func (s *Service) schedule(ctx context.Context, f *Flow, at time.Time) error {
-	seq := clock.SeqAt(at)
-	r := f.run(runID(f, ident.SystemShard, seq), event{Seq: seq, Action: scheduleAction,
-		Time: at.UTC()})
-	err := s.Put(ctx, catalog.KeptOpenRuns, r.ID, r, 0)
-	if fault.Is(err, fault.DuplicateKey) { // somebody else was faster
-		err = nil
+	later, err := s.startAt(ctx, f, t.due)
+	if err == nil && !later {
+		t.from, t.due = t.due, t.times.Next(t.due)
 	}
 	return err
+}
+
+// plan finds when a flow is due that is new to this node, or has changed.
+func (s *Service) plan(t *timed, f *Flow, now time.Time) (err error) {
+	if t.times, err = f.times(); err != nil {
+		return err
+	}
+	var last lastTime
+	if _, err := s.Get(catalog.KeptCursors, lastTimeName(f.ID), &last); err != nil {
+		return err
+	}
+	for _, at := range []time.Time{last.At, f.Scheduled} {
+		if at.After(t.from) {
+			t.from = at
+		}
+	}
+	if since := now.Add(-grace); t.of == nil && !f.CatchUp && t.times.Next(t.from).Before(since) {
+		t.from = since
+	}
+	if t.of, t.due = f, t.times.Next(t.from); f.Paused {
+		t.due = time.Time{}
+	}
+	return nil
+}
+
+// startAt queues the run of a time, unless the flow's condition or its rule for overlaps leaves
+// the time out. later says that the run has to wait for the previous one.
+func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later bool, err error) {
+	var last lastTime
+	seq, err := s.Get(catalog.KeptCursors, lastTimeName(f.ID), &last)
+	if err != nil || !last.At.Before(at) { // another node was faster
+		return false, err
+	}
+	if f.Overlap != ast.OverlapAllow {
+		var previous run
+		open, err := s.Get(catalog.KeptOpenRuns, last.Run, &previous)
+		if err != nil || open > 0 && previous.State != Failed {
+			return f.Overlap == ast.OverlapQueue, err
+		}
+	}
+	e := event{Seq: clock.SeqAt(at), Action: scheduleAction, Time: at.UTC()}
+	r := f.run(runID(f, ident.SystemShard, e.Seq), e)
+	if f.When != "" {
+		condition, err := f.conditionTable(&f.Version, nil)
+		holds := false
+		if err == nil {
+			holds, err = s.holds(ctx, condition, &e, nil)
+		}
+		if err != nil {
+			r.fail(s.Now(), errCondition(err))
+		} else if !holds {
+			return false, nil
+		}
+	}
+	w, err := catalog.KeptOpenRuns.Put(r.ID, r, 0)
+	if err != nil {
+		return false, err
+	}
+	return false, s.Put(ctx, catalog.KeptCursors, lastTimeName(f.ID), lastTime{at, r.ID}, seq, w)
 }

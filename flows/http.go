@@ -60,8 +60,21 @@ func (s *Service) mayCall(address string) error {
 	return nil
 }
 
-// client returns what calls allowed hosts, for each hop of a redirect as well.
-func (s *Service) client() *http.Client {
+// sharedSpace is the addresses that carriers and clouds use inside their networks (RFC 6598).
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// reachable reports whether steps may connect to an address. named says that Options.Hosts has
+// its host without a star.
+func reachable(ip netip.Addr, named bool) bool {
+	if ip.IsLinkLocalUnicast() || ip.IsMulticast() || ip.IsUnspecified() {
+		return false
+	}
+	return named || !ip.IsPrivate() && !ip.IsLoopback() && !sharedSpace.Contains(ip)
+}
+
+// client returns what calls allowed hosts, for each hop of a redirect as well. The step's own
+// headers, which may hold secrets, go to the first host only.
+func (s *Service) client(headers map[string]string) *http.Client {
 	transport := &http.Transport{DisableKeepAlives: true, Proxy: nil,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			_, named := s.opts.allows(&url.URL{Host: ctx.Value(hostKey{}).(string)})
@@ -70,9 +83,7 @@ func (s *Service) client() *http.Client {
 				if err != nil {
 					return err
 				}
-				ip := at.Addr().Unmap()
-				if ip.IsLinkLocalUnicast() || ip.IsMulticast() || ip.IsUnspecified() ||
-					!named && (ip.IsPrivate() || ip.IsLoopback()) {
+				if ip := at.Addr().Unmap(); !reachable(ip, named) {
 					return fault.New(fault.PermissionDenied, "flows may not call %s, an address of this network; "+
 						"name the host itself in flows.hosts", ip)
 				}
@@ -85,6 +96,15 @@ func (s *Service) client() *http.Client {
 	) error {
 		if len(via) > mostHops {
 			return fault.New(fault.InvalidParameter, "the address redirects too often")
+		}
+		if r.Method != via[0].Method { // net/http would drop the body, and the step would succeed
+			return fault.New(fault.InvalidParameter, "the address redirects the %s to a GET of %s; "+
+				"call that address, or have it answer 307", via[0].Method, r.URL.Redacted())
+		}
+		if r.URL.Host != via[0].URL.Host || r.URL.Scheme != via[0].URL.Scheme {
+			for name := range headers {
+				r.Header.Del(name)
+			}
 		}
 		return s.mayCall(r.URL.String())
 	}}
@@ -141,7 +161,7 @@ func (s *Service) call(ctx context.Context, r *run, id session.Identity, step *a
 		return nil, err
 	}
 	s.sign(req, cmp.Or(secret, s.opts.Secret), r.ID+"-"+step.Name, body)
-	client := s.client()
+	client := s.client(c.Headers)
 	defer client.CloseIdleConnections()
 	res, err := client.Do(req)
 	if err != nil {
@@ -154,7 +174,7 @@ func (s *Service) call(ctx context.Context, r *run, id session.Identity, step *a
 		return nil, fault.Wrap(fault.ForwardFailed, err, "read the answer of %s", c.URL)
 	case len(answer) > mostAnswer:
 		return nil, fault.New(fault.PayloadTooLarge, "%s answers more than %d bytes", c.URL, mostAnswer)
-	case res.StatusCode >= http.StatusBadRequest:
+	case res.StatusCode >= http.StatusMultipleChoices:
 		return nil, fault.New(fault.ForwardFailed, "%s answers %s: %.200s", c.URL, res.Status,
 			strings.ToValidUTF8(string(answer), "?"))
 	}

@@ -1,13 +1,15 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -34,76 +36,75 @@ func (f *Flow) run(id string, e event) *run {
 	return &run{ID: id, Flow: f.ID, Name: f.FullName(), Version: f.Number, State: Queued, Event: e}
 }
 
-// other does a step that runs another flow, and waits for its end. The id of that run is made of
-// this one's, so there is one however often the step is tried.
-func (s *Service) other(ctx context.Context, r *run, id session.Identity, n *ast.RunFlow) (
+// other does a step that runs another flow, and waits for its end.
+func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.RunFlow) (
 	record, error,
 ) {
-	ns := n.Namespace
-	if ns == "" {
-		ns = r.namespace()
+	name := r.nameOf(n)
+	if strings.HasPrefix(name, system.Namespace+".") { // maintenance, which is core's
+		return t.sql(ctx, r, id, "RUN FLOW "+name)
 	}
-	name := string(ns) + "." + n.Flow
-	if ns == system.Namespace { // maintenance, which is core's
-		out, err := s.sql(ctx, r, id, "RUN FLOW "+name)
-		if out == nil {
-			out = record{}
-		}
-		return out, err
+	f, err := t.find(session.Identity{Caller: id.Caller, Role: id.Role}, name)
+	if err == nil {
+		err = f.runnable()
 	}
-	var f *Flow
-	for _, one := range s.list() {
-		if one.FullName() == name && s.sees(session.Identity{Caller: id.Caller, Role: id.Role}, one) {
-			f = one
-		}
-	}
-	if f == nil {
-		return nil, fault.New(fault.NotFound, "there is no flow %s; see SHOW FLOWS", name)
-	}
-	if err := f.runnable(); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if r.Event.Depth+1 >= mostDepth {
-		return nil, errStuck{inCircles}
+		return nil, errCircle
 	}
-	shard, _, err := parseRunID(r.ID)
+	child, err := t.readRun(t.id, r.childID(f, t.id))
+	switch {
+	case err != nil:
+		return nil, err
+	case child == nil:
+		err = t.startChild(ctx, r, id, f, n.Args)
+	case child.State == Completed:
+		return child.outcome(), nil
+	case child.State == Failed:
+		err = errStuck{fmt.Sprintf("run %s of %s failed: %s; RETRY FLOW RUN '%[1]s', and then this one",
+			child.ID, name, child.Error)}
+	}
 	if err != nil {
 		return nil, err
 	}
+	return nil, errWait{t.Now().Add(time.Minute)} // or until the child hurries it
+}
+
+// nameOf returns the full name of the flow that a step runs.
+func (r *run) nameOf(n *ast.RunFlow) string {
+	return string(cmp.Or(n.Namespace, r.namespace())) + "." + n.Flow
+}
+
+// childID returns the id of the run of f that a run's present step starts. It is made of the
+// run's own, so there is one such run however often the step is tried.
+func (r *run) childID(f *Flow, s ident.ShardID) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", r.ID, r.Step))
-	seq := r.Event.Seq
-	begun := f.run(fmt.Sprintf("%d-%d-%d-%s", f.ID, shard, seq, hex.EncodeToString(sum[:8])),
-		event{Seq: seq, Owner: r.Event.Owner, Action: runAction, Time: s.Now().UTC(),
-			Depth: r.Event.Depth + 1})
-	is := new(run)
-	on := s.On(shard)
-	open, err := on.Get(catalog.KeptOpenRuns, begun.ID, is) // before it is among those that have ended
-	if err != nil {
-		return nil, err
-	}
-	if open == 0 {
-		ended, err := on.Get(catalog.KeptRuns, begun.docName(), is)
-		if err != nil {
-			return nil, err
-		}
-		if ended > 0 {
-			return is.outcome(), nil
-		}
-		if n.Args != "" {
-			if begun.Event.About, err = s.sql(ctx, r, id, "SELECT "+n.Args); err != nil {
-				return nil, err
-			}
-		}
-		if err := on.Put(ctx, catalog.KeptOpenRuns, begun.ID, begun, 0); err != nil {
-			return nil, err
+	return fmt.Sprintf("%d-%d-%d-%x", f.ID, s, r.Event.Seq, sum[:8])
+}
+
+// startChild queues the run of f that a step waits for.
+func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f *Flow, args string,
+) (err error) {
+	child := f.run(r.childID(f, t.id), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
+		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1})
+	child.Parent = r.ID
+	if args != "" {
+		if child.Event.About, err = t.sql(ctx, r, id, "SELECT "+args); err != nil {
+			return err
 		}
 	}
-	if is.State == Failed {
-		return nil,
-			errStuck{fmt.Sprintf("run %s of %s failed: %s; RETRY FLOW RUN '%[1]s', and then this one",
-				is.ID, name, is.Error)}
+	if t.flow(f.ID) == nil { // the shard adopts runs of the flows that this node knows
+		if err := t.reload(f); err != nil {
+			return err
+		}
 	}
-	return nil, errWait{s.Now().Add(min(max(s.Now().Sub(r.Since)/4, keepEvery), time.Minute))}
+	w, err := catalog.KeptOpenRuns.Put(child.ID, child, 0)
+	if err == nil {
+		_, err = t.write(w)
+	}
+	return err
 }
 
 // outcome returns what the last step has come to.

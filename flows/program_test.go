@@ -69,8 +69,7 @@ func TestRegister(t *testing.T) {
 	}
 	s = start(t, dir, flows.Options{})
 	id := s.text(root, "SELECT run_id FROM system.flow_runs")
-	s.eventually(root, "EXPLAIN FLOW RUN '"+id+"'",
-		"it waits for the program whose steps it has to call flows.Register for shop.bill")
+	s.explains(id, "step 1 has been waiting since TIME for a program to call flows.Register for shop.bill")
 	before := tries.Load()
 	register(s, false)
 	s.eventually(root, "SELECT status, version FROM system.flow_runs", "completed|1")
@@ -84,6 +83,29 @@ func TestRegister(t *testing.T) {
 		`rate|{"value":"1.5"}` {
 		t.Errorf("the step is shown as %s", got)
 	}
+}
+
+// TestRegister_mistakes fails the run, and not the process, where a program panics or has one step
+// within another.
+func TestRegister_mistakes(t *testing.T) {
+	s := start(t, t.TempDir(), flows.Options{})
+	s.schema()
+	err := flows.Register(t.Context(), s.Engine, root, flows.Definition{Name: "shop.x", On: "INSERT OF shop.orders"},
+		func(ctx context.Context, r *flows.Run, e flows.Event[order]) error {
+			if e.New.ID == 1 {
+				panic("out of paper")
+			}
+			_, err := flows.Step(ctx, r, "outer", func(ctx context.Context) (int, error) {
+				return 0, r.SQL(ctx, "inner", "SELECT 1")
+			})
+			return err
+		})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1), (2)")
+	s.eventually(root, "SELECT error FROM system.flow_dead_letters ORDER BY run_id",
+		"the program panicked: out of paper step inner began while another was at work; do one after another")
 }
 
 // TestRegister_refuses what can't be run.

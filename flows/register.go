@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -34,10 +36,12 @@ type Event[Row any] struct {
 
 // Run is one run of a flow whose steps stand in a program. What Step, Query, SQL and Wait have done
 // once is not done again when the run is tried anew, after an error or a crash. So each has a
-// name of its own, and all else that a flow does has to come to the same each time.
+// name of its own, they follow one another, and all else that a flow does has to give the same
+// result each time.
 type Run struct {
 	stream *stream
 	run    *run
+	busy   atomic.Bool // a step is at work
 }
 
 // ID returns the id of the run, which each try has.
@@ -158,6 +162,10 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	do func(context.Context) (any, error),
 ) error {
 	t, run := r.stream, r.run
+	if !r.busy.CompareAndSwap(false, true) {
+		return errStuck{"step " + name + " began while another was at work; do one after another"}
+	}
+	defer r.busy.Store(false)
 	t.mu.Lock()
 	was, ok := run.Outputs[name]
 	t.mu.Unlock()
@@ -181,11 +189,11 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	}
 	input := make([]string, len(params))
 	for i, p := range params {
-		input[i] = clip(fmt.Sprint(p))
+		input[i] = clip(fmt.Sprint(p), mostShownInput)
 	}
 	kept := string(text)
 	t.done(run, name, record{valueColumn: cell{value.JSON, &kept}}, input, from)
-	if err := t.record(ctx, run); err != nil {
+	if err := t.record(run); err != nil {
 		return err
 	}
 	return json.Unmarshal(text, out)
@@ -221,11 +229,19 @@ func (s *Service) programOf(name string) (program, <-chan struct{}) {
 }
 
 // program does the steps of a flow that stand in this program, once it has registered them.
-func (t *stream) program(ctx context.Context, r *run) error {
+// A panic there fails the run.
+func (t *stream) program(r *run) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			t.Logger.Error("a flow panicked", "flow", r.Name, "run", r.ID, "stack", string(debug.Stack()))
+			err = errStuck{fmt.Sprint("the program panicked: ", p)}
+		}
+	}()
+	ctx := t.ctx
 	for {
 		do, changed := t.programOf(r.Name)
 		if do != nil {
-			return do(ctx, &Run{t, r})
+			return do(ctx, &Run{stream: t, run: r})
 		}
 		select {
 		case <-changed:

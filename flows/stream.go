@@ -1,60 +1,57 @@
 package flows
 
 import (
-	"cmp"
+	"container/heap"
 	"context"
-	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/writeset"
-	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Bounds of what a flow has in memory of one shard.
+// Bounds of what a flow has in memory of one shard. At a bound it reads no further changes, which
+// stay in the history meanwhile.
 const (
-	mostRuns  = 2000   // that have begun, or wait for their turn
-	mostOpen  = 50_000 // that wait for a time or a condition
-	pageRuns  = 256    // read at once, and kept by one command
-	keepEvery = 50 * time.Millisecond
+	mostRuns    = 2000     // that are under way, or wait for their turn
+	mostBytes   = 32 << 20 // of the rows that they are about
+	mostWaiting = 250_000  // that wait for a time or a condition, which take some 150 bytes each
+	pageRuns    = 256      // read at once, and written by one command
 )
 
-// stream is a flow in one shard: what it has read of the journal, and what has not ended of it.
-// Runs of one owner follow each other; one that fails is tried again before the next.
+// stream is a flow in one shard. Its goroutine turns changes and due documents into runs, hands
+// them to workers, and writes what has become of them.
 type stream struct {
-	*Service
-	shard ident.ShardID
-	wake  chan struct{} // has a token when there is something to do
-	// Events up to horizon may have been worked off before this node came to lead the shard.
-	horizon clock.Seq
+	*shard
+	flowID int
+	ctx    context.Context // ends when the flow is dropped, too
+	cancel context.CancelFunc
+	wake   chan struct{} // has a token when there is something to do
+	served bool          // it has its goroutine; belongs to the shard's
 
-	mu     sync.Mutex
-	flow   *Flow
-	read   clock.Seq // up to there events have become runs
-	target clock.Seq // up to there is something to read
-	runs   map[string]*run
-	open   int // of them those that have a document
-	owners map[ident.UserID][]*run
-
-	serving bool // guarded by the shard's mu
+	mu      sync.Mutex
+	read    clock.Seq // up to here changes have become runs
+	target  clock.Seq // up to here there is something to read
+	runs    map[string]*run
+	bytes   int // of runs
+	lanes   map[string]*lane
+	waiting alarms // runs that have a document and are not in memory
+	settled []*run // runs that workers are done with, to be written
+	keepAt  time.Time
+	trouble error // why the last turn failed
 }
 
-// current returns the flow as it is defined now.
-func (t *stream) current() *Flow {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.flow
+func newStream(sh *shard, flow int) *stream {
+	t := &stream{shard: sh, flowID: flow, wake: make(chan struct{}, 1), read: sh.seen,
+		target: sh.seen, runs: make(map[string]*run), lanes: make(map[string]*lane)}
+	t.ctx, t.cancel = context.WithCancel(sh.ctx)
+	return t
 }
 
-// kick has the stream look what there is to do.
+// kick has the stream's goroutine take a turn.
 func (t *stream) kick() {
 	select {
 	case t.wake <- struct{}{}:
@@ -62,417 +59,212 @@ func (t *stream) kick() {
 	}
 }
 
-// serve works until ctx ends, or there is nothing to do for a while.
-func (t *stream) serve(ctx context.Context, rest func() bool) {
-	tick := time.NewTicker(keepEvery)
-	defer tick.Stop()
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	t.due(ctx, &workers) // what had begun before a crash goes before what came later
-	for quiet := 0; ; {
-		more, err := t.fill(ctx, &workers)
-		if err == nil {
-			err = t.keep(ctx)
-		}
-		switch {
-		case ctx.Err() != nil:
-			return
-		case fault.Is(err, fault.CursorTooOld):
-			f := t.current()
-			t.halt(ctx, f.ID, "it was paused, or too slow, for longer than the history; REPLAY FLOW "+
-				f.FullName()+" FROM 'earliest' goes on with what there is")
-			more = false
-		case err != nil:
-			t.Logger.Warn("a flow goes on soon", "flow", t.current().FullName(), "shard", t.shard,
-				"error", err)
-			more = false
-		}
-		if more {
-			continue
-		}
-		select {
-		case <-t.wake:
-			quiet = 0
-		case <-tick.C:
-			t.due(ctx, &workers)
-			if quiet++; quiet > int(time.Second/keepEvery) && rest() {
-				return
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// idle reports whether there is nothing to do now.
-func (t *stream) idle() bool {
+// extend says that the flow has changes after from, up to upTo, and none between its last ones
+// and from.
+func (t *stream) extend(from, upTo clock.Seq) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.runs) == 0 && (t.read >= t.target || t.flow.Paused || t.flow.Stopped != "")
+	if t.read >= t.target {
+		t.read = max(t.read, from)
+	}
+	t.target = max(t.target, upTo)
 }
 
-// behind reports whether something is left to do, also where the flow is paused.
-func (t *stream) behind() bool {
+// rewind has the flow read the changes after from again, up to upTo.
+func (t *stream) rewind(from, upTo clock.Seq) {
+	t.extend(upTo, upTo)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.runs) > 0 || t.read < t.target
+	t.read = min(t.read, from)
 }
 
-// at returns up to where all events are worked off, or kept.
-func (t *stream) at() clock.Seq {
+// expect has a run that has a document go on when it is due.
+func (t *stream) expect(r *run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := t.read
-	for _, r := range t.runs {
-		if r.kept == 0 {
-			at = min(at, r.Event.Seq-1)
-		}
-	}
-	return at
+	t.waiting.set(r)
 }
 
-// fill reads events while there is room for runs. more says that there are further ones.
-func (t *stream) fill(ctx context.Context, workers *sync.WaitGroup) (more bool, err error) {
-	t.mu.Lock()
-	f, from, target := t.flow, t.read, t.target
-	room := len(t.runs)-t.open < mostRuns && t.open < mostOpen
-	t.mu.Unlock()
-	if f.Paused || f.Stopped != "" || !room || from >= target {
-		return false, nil
-	}
-	page, err := t.Feed.Read(ctx, t.shard, from, pageRuns, f.follows)
-	if err != nil {
-		return false, err
-	}
-	for i := range page.Changes {
-		r, err := t.event(ctx, f, &page.Changes[i])
-		if err != nil {
-			return false, err
-		}
-		if r == nil {
-			continue
-		}
-		if err := t.add(ctx, workers, r); err != nil {
-			return false, err
-		}
-	}
+// hurry has a waiting run look at what it waits for now.
+func (t *stream) hurry(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.read = max(page.Next, from)
-	return page.Next > from && t.read < t.target, nil
-}
-
-// event returns the run that a change begins, nil for none.
-func (t *stream) event(ctx context.Context, f *Flow, c *feed.Change) (*run, error) {
-	if !f.hears(c.Seq) {
-		return nil, nil
-	}
-	v := f.at(c.Seq)
-	if kept := catalog.KeptByID(c.Table.ID); kept != nil {
-		e, ok := f.actionOf(kept, c)
-		if !ok || !v.hears(e.Action) {
-			return nil, nil
-		}
-		return t.begin(ctx, f, v, nil, e, nil)
-	}
-	action := map[row.Op]string{row.Insert: "INSERT", row.Delete: "DELETE"}[c.Op]
-	if action == "" {
-		action = "UPDATE"
-	}
-	if v.Stream && action == "DELETE" || !v.Stream && !slices.Contains(v.Ops, action) ||
-		v.ownRows(t.Service) && c.Owner != v.By {
-		return nil, nil
-	}
-	e := event{Shard: t.shard, Seq: c.Seq, Owner: c.Owner, Action: action, Time: c.Seq.Time().UTC(),
-		Depth: t.depths.at(ctx, t.shard, c)}
-	rows := [2][]value.Value{}
-	for i, rec := range []*row.Record{c.New, c.Old} {
-		vals := make([]value.Value, len(c.Table.Columns))
-		rows[i] = vals
-		if rec == nil {
-			continue
-		}
-		reader, err := t.Catalog.Snapshot().Reader(c.Table, rec.Schema)
-		if err == nil {
-			err = reader.Read(*rec, vals)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if i == 0 {
-			e.New = recordOf(c.Table, vals)
-		} else {
-			e.Old = recordOf(c.Table, vals)
-		}
-	}
-	return t.begin(ctx, f, v, c.Table, e, slices.Concat(rows[0], rows[1]))
-}
-
-// begin returns the run of an event, nil where the condition does not hold.
-func (t *stream) begin(ctx context.Context, f *Flow, v *Version, of *ddl.Table, e event,
-	rows []value.Value,
-) (*run, error) {
-	if v.When != "" {
-		c, err := f.conditionTable(v, of)
-		if err != nil {
-			return nil, err
-		}
-		vals := make([]value.Value, 0, len(c.Columns))
-		about := e.columns()
-		for _, col := range eventColumns {
-			val, err := about[col.name].value()
-			if err != nil {
-				return nil, err
-			}
-			vals = append(vals, val)
-		}
-		broken, err := t.Checks.Violates(ctx, c, append(vals, rows...))
-		if err != nil || broken != nil {
-			return nil, err
-		}
-	}
-	return &run{ID: runID(f, t.shard, e.Seq), Flow: f.ID, Name: f.FullName(), Version: v.Number,
-		Event: e,
-		State: Queued, of: v}, nil
-}
-
-// add has a run be done behind those of its owner, unless it was before.
-func (t *stream) add(ctx context.Context, workers *sync.WaitGroup, r *run) error {
-	if r.Event.Seq <= t.horizon {
-		seq, err := t.On(t.shard).Get(catalog.KeptRuns, r.docName(), &run{})
-		if err != nil || seq > 0 {
-			return err
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.runs[r.ID] != nil {
-		return nil
-	}
-	t.runs[r.ID] = r
-	if r.Event.Depth >= mostDepth {
-		r.fail(t.Now(), inCircles)
-		return nil
-	}
-	t.queue(ctx, workers, r)
-	return nil
-}
-
-// fail ends a run until somebody has it run again.
-func (r *run) fail(now time.Time, why string) {
-	r.State, r.Ended, r.Error, r.dirty = Failed, now.UTC(), why, true
-}
-
-// queue has somebody work off the runs of an owner. REQUIRES: t.mu is held.
-func (t *stream) queue(ctx context.Context, workers *sync.WaitGroup, r *run) {
-	owner := r.Event.Owner
-	t.owners[owner] = append(t.owners[owner], r)
-	if len(t.owners[owner]) == 1 {
-		workers.Go(func() { t.work(ctx, owner) })
-	}
-}
-
-// work does the runs of an owner, one after another.
-func (t *stream) work(ctx context.Context, owner ident.UserID) {
-	places := t.places(t.current())
-	for {
-		t.mu.Lock()
-		list := t.owners[owner]
-		if len(list) == 0 {
-			delete(t.owners, owner)
-			t.mu.Unlock()
-			return
-		}
-		r := list[0]
-		r.State = Running
-		t.mu.Unlock()
-		select {
-		case places <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-		err := t.attempt(ctx, r)
-		<-places
-		if ctx.Err() != nil {
-			return
-		}
-		if again := t.judge(r, err); again > 0 {
-			if !sleep(ctx, again) {
-				return
-			}
-			continue
-		}
-		t.mu.Lock()
-		t.owners[owner] = t.owners[owner][1:]
-		t.mu.Unlock()
+	if r := t.runs[id]; r != nil {
+		r.hurried = true
+	} else if t.waiting.move(id, time.Time{}) {
 		t.kick()
 	}
 }
 
-// attempt does what is left of a run, unless it is about somebody who was erased, before or
-// meanwhile.
-func (t *stream) attempt(ctx context.Context, r *run) error {
-	gone, err := t.erased(&r.Event)
-	if err == nil && !gone {
-		err = t.steps(ctx, r)
-		var failed error
-		if gone, failed = t.erased(&r.Event); failed != nil {
-			return failed
-		}
-	}
-	t.mu.Lock()
-	r.gone = gone
-	t.mu.Unlock()
-	return err
-}
-
-// judge says what becomes of a run after work on it. again is how long to wait before the next
-// try; the runs behind wait as well.
-func (t *stream) judge(r *run, err error) (again time.Duration) {
+// position returns up to where all changes are done with or have a document, and whether there
+// are any after that.
+func (t *stream) position() (at clock.Seq, behind bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.dirty = true
-	var wait errWait
-	switch {
-	case r.gone:
-		return 0
-	case err == nil:
-		r.State, r.Ended, r.Next = Completed, t.Now().UTC(), time.Time{}
-		return 0
-	case errors.As(err, &wait):
-		r.State, r.Next = Waiting, wait.until.UTC()
-		return 0
+	at, behind = t.read, t.read < t.target
+	for _, r := range t.runs {
+		if r.kept == 0 {
+			at, behind = min(at, r.Event.Seq-1), true
+		}
 	}
-	r.Attempts++
-	var stuck errStuck
-	if r.Attempts > r.of.Retries || fault.Is(err, fault.InvalidSQL) || errors.As(err, &stuck) {
-		r.fail(t.Now(), err.Error())
-		return 0
-	}
-	again = min(max(r.of.Backoff, time.Millisecond)<<min(r.Attempts-1, 20), mostBackoff)
-	r.State, r.Error, r.Next = Retrying, err.Error(), t.Now().Add(again).UTC()
-	return again
+	return at, behind
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
+// full reports whether there is no room for further runs. REQUIRES: t.mu is held.
+func (t *stream) full() bool { return len(t.runs) >= mostRuns || t.bytes >= mostBytes }
+
+// serve takes turns until the flow is dropped or the lease ends.
+func (t *stream) serve() {
+	timer := time.NewTimer(0)
 	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
+	for {
+		more, trouble := t.turn()
+		if err := t.keep(); err != nil {
+			t.abort(err)
+		}
+		if t.ctx.Err() != nil {
+			return
+		}
+		t.mu.Lock()
+		first := t.trouble == nil
+		t.trouble = trouble
+		t.mu.Unlock()
+		if trouble != nil && first {
+			t.Logger.Warn("a flow can't continue for now", "flow", t.flowID, "shard", t.id,
+				"error", trouble)
+		}
+		if more {
+			continue
+		}
+		timer.Stop()
+		if d, ok := t.nextTurn(); ok {
+			timer.Reset(d)
+		}
+		select {
+		case <-t.wake:
+		case <-timer.C:
+		case <-t.ctx.Done():
+			return
+		}
 	}
 }
 
-// due goes on with runs whose time has come.
-func (t *stream) due(ctx context.Context, workers *sync.WaitGroup) {
+// nextTurn returns how soon there is something to do that nobody will wake the stream for.
+func (t *stream) nextTurn() (d time.Duration, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.open == 0 {
-		return
+	d, ok = time.Second, t.trouble != nil // at most: the clock may be set
+	if f := t.flow(t.flowID); !ok && f != nil && !f.Paused && !t.full() && t.waiting.Len() > 0 {
+		d, ok = min(d, t.waiting.first().at.Sub(t.Now())), true
 	}
-	now := t.Now()
-	var list []*run
-	for _, r := range t.runs {
-		if r.dirty || r.kept == 0 {
-			continue
-		}
-		if r.State == Queued || r.State == Waiting && !r.Next.After(now) {
-			list = append(list, r)
-		}
+	if len(t.settled) > 0 {
+		d, ok = min(d, time.Until(t.keepAt)), true
 	}
-	slices.SortFunc(list, func(a, b *run) int { return cmp.Compare(a.Event.Seq, b.Event.Seq) })
-	for _, r := range list {
-		r.State = Running
-		t.queue(ctx, workers, r)
-	}
+	return d, ok
 }
 
-// keep writes what has become of runs.
-func (t *stream) keep(ctx context.Context) error {
-	t.mu.Lock()
-	var list []keeping
-	var writes []writeset.Write
-	var err error
-	for _, r := range t.runs {
-		if !r.dirty || !r.gone && (r.State == Running || r.State == Retrying && r.kept == 0 &&
-			len(t.runs) < mostRuns) {
-			continue
-		}
-		if len(list) == pageRuns {
-			break
-		}
-		list = append(list, keeping{r, r.gone || r.State.ended()})
-		r.dirty = false
-		if r.gone {
-			if r.kept > 0 {
-				writes = append(writes, catalog.KeptOpenRuns.Delete(r.ID, r.kept))
-			}
-			continue
-		}
-		var w writeset.Write
-		if r.State == Completed {
-			w, err = catalog.KeptRuns.Put(r.docName(), r, 0)
-			if r.kept > 0 {
-				writes = append(writes, catalog.KeptOpenRuns.Delete(r.ID, r.kept))
-			}
-		} else {
-			w, err = catalog.KeptOpenRuns.Put(r.ID, r, r.kept)
-		}
-		if err != nil {
-			r.dirty = true
-			break
-		}
-		writes = append(writes, w)
+// turn starts the runs that are due, and then those of new changes: what had begun before a crash
+// goes first. more says that another turn would start further ones.
+func (t *stream) turn() (more bool, err error) {
+	f := t.flow(t.flowID)
+	if f == nil || f.Paused {
+		return false, nil
 	}
+	if more, err = t.due(f); more || err != nil || f.Stopped != "" {
+		return more, err
+	}
+	return t.fill(f)
+}
+
+// due reads the documents of runs whose time has come, and queues the runs.
+func (t *stream) due(f *Flow) (more bool, err error) {
+	for range pageRuns {
+		t.mu.Lock()
+		if t.full() || t.waiting.Len() == 0 || t.waiting.first().at.After(t.Now()) {
+			t.mu.Unlock()
+			return false, nil
+		}
+		a := heap.Pop(&t.waiting).(*alarm)
+		t.mu.Unlock()
+		r := new(run)
+		if r.kept, err = t.On(t.id).Get(catalog.KeptOpenRuns, a.run, r); err != nil {
+			t.expect(&run{ID: a.run, Event: event{Seq: a.seq}})
+			return false, err
+		}
+		if r.kept == 0 || r.State == Failed { // its owner was erased, or it has had its turn
+			continue
+		}
+		if r.Version > f.Number {
+			if f, err = t.latest(t.ctx, t.flowID); f == nil || err != nil {
+				t.expect(r)
+				return false, err
+			}
+		}
+		r.unchanged = r.State == Waiting
+		if r.of = f.version(r.Version); r.of == nil {
+			r.fail(t.Now(), errForgotten)
+		}
+		t.add(r)
+	}
+	return true, nil
+}
+
+// fill turns the next page of changes into runs, if there is room.
+func (t *stream) fill(f *Flow) (more bool, err error) {
+	t.mu.Lock()
+	from := t.read
+	rests := from >= t.target || t.full() || t.waiting.Len() >= mostWaiting
 	t.mu.Unlock()
-	if err != nil || len(list) == 0 {
-		return err
+	if rests {
+		return false, nil
 	}
-	var failed error
-	if len(writes) > 0 {
-		failed = t.On(t.shard).Write(ctx, writes...)
-	}
-	v := t.DB.View()
-	defer v.Release()
-	open := catalog.KeptOpenRuns.On(t.shard)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, r := range list {
-		switch {
-		case failed != nil:
-			r.dirty = true
-			if r.kept == 0 {
-				continue
-			}
-			seq, err := open.Seq(t.DB, v, r.ID)
-			if err != nil {
-				return err
-			}
-			if seq == 0 { // who erased its owner has removed it
-				t.open--
-				delete(t.runs, r.ID)
-			}
-		case r.ended:
-			if r.kept > 0 {
-				t.open--
-			}
-			delete(t.runs, r.ID)
-		default:
-			if r.kept == 0 {
-				t.open++
-			}
-			if r.kept, err = open.Seq(t.DB, v, r.ID); err != nil {
-				return err
-			}
+	page, err := t.Feed.ReadOf(t.ctx, t.id, from, pageRuns, f.follows(from))
+	if fault.Is(err, fault.CursorTooOld) {
+		if page.Next, err = t.afterGap(f, from); page.Next == 0 {
+			return false, err
 		}
 	}
-	return failed
+	if err != nil {
+		return false, err
+	}
+	if now, err := t.latest(t.ctx, t.flowID); now != f || err != nil {
+		return err == nil, err // and read again, as it is defined now
+	}
+	events := events{stream: t, flow: f, conditions: make(map[*Version]*ddl.Table)}
+	if err := events.start(page.Changes); err != nil {
+		return false, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.read == from { // and was not rewound meanwhile
+		t.read = max(page.Next, from)
+	}
+	return t.read != from && t.read < t.target, nil
 }
 
-// keeping is a run as it was when it was written.
-type keeping struct {
-	*run
-	ended bool
+// afterGap returns where a flow goes on whose cursor is older than the history. A replay begins
+// with what there is. Any other flow would lose changes, so it is stopped, and the answer is 0.
+func (t *stream) afterGap(f *Flow, from clock.Seq) (clock.Seq, error) {
+	earliest, err := t.earliest(t.id)
+	if err != nil {
+		return 0, err
+	}
+	if next := max(earliest, f.Replayed); f.Replay > 0 && from <= f.Replayed && next > from {
+		return next, nil
+	}
+	return 0, t.halt(t.ctx, f, "it was paused, or too slow, for longer than the history is kept; "+
+		"REPLAY FLOW "+f.FullName()+" FROM 'earliest' continues with the changes that are left")
+}
+
+// streamIn returns a flow's part in a shard that this node leads, nil for none.
+func (s *Service) streamIn(id ident.ShardID, flow int) *stream {
+	s.mu.Lock()
+	sh := s.shards[id]
+	s.mu.Unlock()
+	if sh == nil {
+		return nil
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return sh.streams[flow]
 }

@@ -1,14 +1,16 @@
 package flows
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -17,80 +19,107 @@ import (
 const (
 	keepCompleted = 24 * time.Hour
 	keepFailed    = 30 * 24 * time.Hour
-	trimChunk     = 1000 // documents that one command removes
+	sweepEvery    = time.Hour // for failed runs, which takes reading all that have not ended
+	trimChunk     = 1000      // documents that one command removes
 )
 
-// Trim implements flows.Flows: it removes runs that ended long ago, and those of flows that there
-// are no more, from the shards that this node leads.
+// Trim implements flows.Flows: it removes runs that ended long ago, and what is left of dropped
+// flows, from the shards that this node leads.
 func (s *Service) Trim(ctx context.Context) error {
-	for n := ident.SystemShard; n <= keyspace.SharedShard(s.DB.Shards()); n++ {
+	sweep := s.Now().Sub(time.Unix(s.sweptFailed.Load(), 0)) >= sweepEvery
+	for _, n := range s.allShards() {
 		if !s.Leads(n) {
 			continue
 		}
-		if err := s.trim(ctx, n, s.completedBefore); err != nil {
+		if err := s.trimCompleted(ctx, n); err != nil {
 			return err
 		}
-		if err := s.trim(ctx, n, s.givenUpBefore); err != nil {
+		err := system.Retry(ctx, func() error {
+			old, err := s.leftOver(ctx, n, sweep)
+			for chunk := range slices.Chunk(old, trimChunk) {
+				if err == nil {
+					err = s.On(n).Write(ctx, chunk...)
+				}
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
+	}
+	if sweep {
+		s.sweptFailed.Store(s.Now().Unix())
 	}
 	return s.topics.Trim(ctx)
 }
 
-// trim removes what find finds, chunk by chunk.
-func (s *Service) trim(ctx context.Context, n ident.ShardID,
-	find func(ident.ShardID) ([]writeset.Write, error),
-) error {
-	for {
-		left := trimChunk
+func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
+	keep := s.opts.Keep
+	if keep <= 0 {
+		keep = keepCompleted
+	}
+	below := docName(clock.SeqAt(s.Now().Add(-keep)), "")
+	for left := trimChunk; left == trimChunk; {
 		err := system.Retry(ctx, func() error {
-			old, err := find(n)
+			v := s.DB.View()
+			old, err := catalog.KeptRuns.On(n).Below(s.DB, v, below, trimChunk)
+			v.Release()
 			if left = len(old); err != nil || left == 0 {
 				return err
 			}
 			return s.On(n).Write(ctx, old...)
 		})
-		if err != nil || left < trimChunk {
+		if err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
-func (s *Service) completedBefore(n ident.ShardID) ([]writeset.Write, error) {
-	keep := s.opts.Keep
-	if keep <= 0 {
-		keep = keepCompleted
+// leftOver returns the writes that remove the documents of dropped flows from a shard and, with
+// sweep, the runs that failed long ago.
+func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
+	old []writeset.Write, err error,
+) {
+	v := s.DB.View()
+	defer v.Release()
+	// A flow that this node does not know may be a new one, so it asks before it removes anything.
+	reload := sync.OnceValue(func() error {
+		return cmp.Or(s.Log.Barrier(ctx, ident.SystemShard), s.load())
+	})
+	var unknown error
+	dropped := func(flow int) bool {
+		if s.flow(flow) == nil {
+			unknown = reload()
+		}
+		return s.flow(flow) == nil
 	}
-	v := s.DB.View()
-	defer v.Release()
-	below := fmt.Sprintf("%019d", int64(clock.SeqAt(s.Now().Add(-keep))))
-	return catalog.KeptRuns.On(n).Below(s.DB, v, below, trimChunk)
-}
-
-func (s *Service) givenUpBefore(n ident.ShardID) (old []writeset.Write, err error) {
-	s.mu.Lock()
-	known := s.flows
-	s.mu.Unlock()
-	v := s.DB.View()
-	defer v.Release()
 	err = catalog.KeptOpenRuns.On(n).EachNamed(s.DB, v, func(_ ident.UserID, name string,
-		seq clock.Seq,
-		decode func(any) error,
+		seq clock.Seq, decode func(any) error,
 	) error {
+		flow, _, _, _ := parseRunID(name)
 		var r run
-		if err := decode(&r); err != nil {
-			return err
+		if sweep {
+			if err := decode(&r); err != nil {
+				return err
+			}
 		}
-		if known[r.Flow] == nil || r.State == Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
+		if dropped(flow) || r.State == Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
 			old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
-		}
-		if len(old) == trimChunk {
-			return errEnough
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) {
-		err = nil
+	if err != nil {
+		return nil, err
 	}
-	return old, err
+	err = catalog.KeptCursors.On(n).EachNamed(s.DB, v, func(_ ident.UserID, name string,
+		seq clock.Seq, _ func(any) error,
+	) error {
+		text, isSchedule := strings.CutPrefix(name, lastTimePrefix)
+		if flow, err := strconv.Atoi(text); isSchedule && err == nil && dropped(flow) {
+			old = append(old, catalog.KeptCursors.Delete(name, seq))
+		}
+		return nil
+	})
+	return old, cmp.Or(err, unknown)
 }

@@ -100,6 +100,15 @@ func recordOf(t *ddl.Table, vals []value.Value) record {
 	return r
 }
 
+func (r record) size() (n int) {
+	for _, c := range r {
+		if c.Text != nil {
+			n += len(*c.Text)
+		}
+	}
+	return n
+}
+
 // event is what has happened.
 type event struct {
 	Shard  ident.ShardID `json:"shard"`

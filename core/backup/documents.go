@@ -160,7 +160,7 @@ func (r *restoring) anew(text json.RawMessage, gone func(ident.UserID) bool) (
 		return nil, false, err
 	}
 	flow["begun"], flow["from"] = now, now
-	for _, past := range []string{"past", "replay", "replayed"} {
+	for _, past := range []string{"past", "replay", "replayed", "replayed_at"} {
 		delete(flow, past)
 	}
 	left, err = json.Marshal(flow)

@@ -100,7 +100,12 @@ func (e *Engine) Owners() *owner.Owners { return e.owners }
 func (e *Engine) Backups() *backup.Backups { return e.backups }
 
 // Flows returns what runs flows, nil for none.
-func (e *Engine) Flows() flows.Flows { return e.flows }
+func (e *Engine) Flows() flows.Flows {
+	if f := e.flows.Load(); f != nil {
+		return *f
+	}
+	return nil
+}
 
 // Files returns the files of users and groups.
 func (e *Engine) Files() *files.Files { return e.files }

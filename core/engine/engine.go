@@ -146,8 +146,8 @@ func (e *Engine) Close() error {
 			e.stop()
 		}
 		e.room.Close() // a write that waits for room would wait for ever
-		if e.flows != nil {
-			e.flows.Close()
+		if f := e.Flows(); f != nil {
+			f.Close()
 		}
 		if e.schedule != nil {
 			e.schedule.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -34,6 +35,9 @@ type Host struct {
 	Unseal func(sealed []byte, of string) (string, error)
 	// ErasedUpTo returns the seq up to which nothing belongs to who has an id now.
 	ErasedUpTo func(ident.UserID) (clock.Seq, error)
+	// AskFlows has the nodes that lead shards answer by Flows.Serve, and returns the answers.
+	AskFlows func(ctx context.Context, shards []ident.ShardID, args json.RawMessage) (
+		map[ident.ShardID][]json.RawMessage, error)
 	// AskTopics has the node that leads a shard answer by Topics.Serve, and gives take the answer.
 	AskTopics func(ctx context.Context, s ident.ShardID, args json.RawMessage,
 		take func(json.RawMessage) error) error
@@ -56,8 +60,8 @@ func (e *Engine) follow() error {
 	if err == nil {
 		err = e.upkeep.Follow()
 	}
-	if e.flows != nil && err == nil {
-		err = e.flows.Follow()
+	if f := e.Flows(); f != nil && err == nil {
+		err = f.Follow()
 	}
 	return err
 }
@@ -73,7 +77,7 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		Run:  e.route.Run, Leads: e.Leads,
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
-		Logger: e.opts.Logger,
+		Logger: e.opts.Logger, AskFlows: e.askFlows.List,
 		AskTopics: func(ctx context.Context, s ident.ShardID, args json.RawMessage,
 			take func(json.RawMessage) error,
 		) error {
@@ -84,19 +88,30 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 	if err != nil || f == nil {
 		return err
 	}
-	e.flows = f
-	if t := f.Topics(); t != nil {
-		e.topics.Store(&t)
-	}
+	e.flows.Store(&f)
 	return nil
 }
 
 // Topics keeps messages about rows for workers; nil in a program without the module flows.
 func (e *Engine) Topics() topics.Topics {
-	if t := e.topics.Load(); t != nil {
-		return *t
+	if f := e.Flows(); f != nil {
+		return f.Topics()
 	}
 	return nil
+}
+
+// serveFlows answers other nodes about the runs of flows.
+func (e *Engine) serveFlows(
+	ctx context.Context, s ident.ShardID, args json.RawMessage, emit func(json.RawMessage) error,
+) error {
+	f := e.Flows()
+	switch {
+	case f != nil:
+		return f.Serve(ctx, s, args, emit)
+	case e.opts.Flows == nil:
+		return flows.Missing()
+	}
+	return replica.NotLeading(s) // this node is starting
 }
 
 // serveTopics answers other nodes about topics.

@@ -45,7 +45,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/all"
 	"github.com/kalamdb/kalamdb-go/core/statement/checks"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
-	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -94,8 +93,8 @@ type Engine struct {
 	parts       *job.Parts
 	erasures    *erasure.Register
 	backups     *backup.Backups
-	flows       flows.Flows // nil for none
-	topics      atomic.Pointer[topics.Topics]
+	flows       atomic.Pointer[flows.Flows] // nil for none
+	askFlows    *remote.Func[json.RawMessage, json.RawMessage]
 	askTopics   *remote.Func[json.RawMessage, json.RawMessage]
 	limits      *limit.Keeper // nil for none
 	sessions    *activity.Sessions
@@ -236,6 +235,7 @@ func (e *Engine) openNodes(context.Context) error {
 		}
 	}
 	e.nodes = remote.NewNodes(o)
+	e.askFlows = remote.New(e.nodes, "flows", e.serveFlows)
 	e.askTopics = remote.New(e.nodes, "topics", e.serveTopics)
 	e.tables.Log = replica.Roomy(e.log, e.room.Admit)
 	if e.InCluster() {
@@ -347,10 +347,10 @@ func (e *Engine) openJobs(context.Context) (err error) {
 		Storages: e.storages, Copies: e.copies, EvictEvery: e.opts.EvictInterval,
 		FlushEvery: e.opts.FlushCheck, FlushTimes: policy.Times,
 		Flows: func(ctx context.Context) error {
-			if e.flows == nil {
-				return nil
+			if f := e.Flows(); f != nil {
+				return f.Trim(ctx)
 			}
-			return e.flows.Trim(ctx)
+			return nil
 		},
 	}
 	e.schedule = schedule.New(context.Background(), schedule.Options{

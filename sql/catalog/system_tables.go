@@ -107,7 +107,8 @@ var systemTables = []*ddl.Table{
 		columnDef{"error", value.Text, "why it failed last"},
 		columnDef{"failed_at", value.Timestamp, "when that was"}),
 	systemTable(system.FlowRuns,
-		"Runs of flows: those that have not ended, and the last ended ones.", 1,
+		"Runs of flows: up to 10,000 of each shard that are unfinished or failed, and its last 1,000 "+
+			"completed ones.", 1,
 		columnDef{"run_id", value.Text, "id of the run: number of the flow, shard, seq of the event"},
 		columnDef{"flow", value.Text, "its flow"},
 		columnDef{"version", value.Int32, "version of the flow"},
@@ -132,9 +133,9 @@ var systemTables = []*ddl.Table{
 		columnDef{"version", value.Int32, "raised by CREATE OR REPLACE"},
 		columnDef{"source", value.Text, "what it listens to"},
 		columnDef{"status", value.Text, "active, paused, or stopped"},
-		columnDef{"message", value.Text, "why it was stopped; of the server's own why the last " +
-			"run failed"},
-		columnDef{"lag", value.Int64, "changes that it has read and not worked off, on this node"},
+		columnDef{"message", value.Text, "what keeps it from going on; for the server's own, why the " +
+			"last run failed"},
+		columnDef{"lag", value.Int64, "runs that have not ended, in the shards that this node leads"},
 		columnDef{"created_by", value.Text, "who made it"},
 		columnDef{"created_at", value.Timestamp, "when"},
 		columnDef{"definition", value.Text, "the statement that made it; of the server's own what " +

@@ -82,8 +82,13 @@ func (p *parser) createFlow(replace bool) (Kind, Node, error) {
 		return 0, nil, err
 	}
 	if p.accept(wordWith) {
-		if _, err := p.flowOptions(&n.FlowOptions); err != nil {
+		cron, err := p.flowOptions(&n.FlowOptions)
+		if err != nil {
 			return 0, nil, err
+		}
+		if cron != nil {
+			return 0, nil, p.fail(fault.InvalidSQL,
+				"schedule is an option of ALTER FLOW; here write ON SCHEDULE 'cron'")
 		}
 	}
 	return p.complete(CreateFlow, n)
@@ -322,6 +327,15 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 			o.Retries, err = number(1000)
 		case "concurrency":
 			o.Concurrency, err = number(1000)
+		case "owner_concurrency":
+			o.OwnerConcurrency, err = number(1000)
+		case "overlap":
+			switch rule := ast.Overlap(value); rule {
+			case ast.OverlapSkip, ast.OverlapQueue, ast.OverlapAllow:
+				o.Overlap = &rule
+			default:
+				err = fault.New(fault.InvalidParameter, "overlap is 'skip', 'queue' or 'allow'")
+			}
 		case "backoff":
 			o.Backoff, err = length()
 		case "timeout":
@@ -336,7 +350,8 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 			cron = &value
 		default:
 			err = fault.New(fault.InvalidSQL, "a flow has no option %s; it has retries, backoff, timeout, "+
-				"concurrency, start, missed, schedule and secret_...", clip(g.name))
+				"concurrency, owner_concurrency, start, missed, overlap, schedule and secret_...",
+				clip(g.name))
 		}
 		if err != nil {
 			return nil, p.at(g.at, err)

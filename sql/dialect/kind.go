@@ -350,7 +350,9 @@ var kinds = [kindEnd]KindInfo{
 			"DO ([STEP name] statement | WAIT '10m' | WAIT UNTIL SELECT ... [TIMEOUT '1h'] | " +
 			"HTTP POST 'url' [HEADERS (k = 'v', ...)] [BODY value] | RUN FLOW g " +
 			"[WITH (name = value, ...)]; ...) [WITH (retries = n, " +
-			"backoff = 's', timeout = 's', concurrency = n, start = 'now' | 'earliest' | seq)]",
+			"backoff = 's', timeout = 's', concurrency = n, owner_concurrency = n, " +
+			"start = 'now' | 'earliest' | seq, missed = 'skip' | 'run', " +
+			"overlap = 'skip' | 'queue' | 'allow')]",
 		Example: "CREATE FLOW chat.welcome ON INSERT OF chat.users WHEN NEW.age > 17 " +
 			"DO (INSERT INTO chat.messages (content) VALUES (NEW.name))"},
 	AlterFlow: {Area: areaFlow, Text: "ALTER FLOW", Class: Schema, Who: whoFlows,

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -37,4 +38,51 @@ func TestCluster_Flows(t *testing.T) {
 			return err == nil && fmt.Sprint(got.Strings()[0]) == want
 		})
 	}
+}
+
+// TestCluster_FlowsAcrossNodes has two flows trigger each other in shards that different nodes lead.
+// They stop at the same depth as on one server, and every node lists, explains and retries the runs.
+func TestCluster_FlowsAcrossNodes(t *testing.T) {
+	c := cluster.Start(t, 3)
+	root := c.Root(1)
+	testkit.Must(t, root, "CREATE NAMESPACE shop")
+	testkit.Must(t, root, "CREATE TABLE shop.balls (n INT PRIMARY KEY)")
+	players, leader := [2]string{}, [2]string{}
+	for u := 0; players[1] == ""; u++ {
+		if u == 100 {
+			t.Fatal("one node leads the shards of all users")
+		}
+		name := fmt.Sprint("u", u)
+		seq := testkit.Must(t, root, "INSERT INTO shop."+name+".balls VALUES (-1)").Seq
+		shard, _, _ := strings.Cut(seq, ":")
+		node := testkit.Must(t, root, "SELECT leader FROM system.shards WHERE shard = "+shard).Strings()[0][0]
+		if players[0] == "" {
+			players[0], leader[0] = name, node
+		} else if node != leader[0] {
+			players[1], leader[1] = name, node
+		}
+	}
+	for i, name := range players {
+		testkit.Must(t, root, fmt.Sprintf("CREATE FLOW shop.%s ON INSERT OF shop.balls WHEN EVENT.owner = '%[1]s' "+
+			"AS USER '%s' DO (INSERT INTO shop.balls VALUES (NEW.n + 1))", name, players[1-i]))
+	}
+	testkit.Must(t, c.Root(3), "INSERT INTO shop."+players[0]+".balls VALUES (0)")
+	states := func(node int, want string) {
+		t.Helper()
+		testkit.Eventually(t, patience, "the runs to be "+want, func() bool {
+			got, err := c.Root(node).SQL(t.Context(),
+				"SELECT status, COUNT(*) FROM system.flow_runs GROUP BY status ORDER BY status")
+			return err == nil && fmt.Sprint(got.Strings()) == want
+		})
+	}
+	for node := 1; node <= 3; node++ {
+		states(node, fmt.Sprintf("[[completed %d] [failed 1]]", 15+node))
+		id := testkit.Must(t, c.Root(node), "SELECT run_id FROM system.flow_dead_letters").Strings()[0][0]
+		line := testkit.Must(t, c.Root(node), "EXPLAIN FLOW RUN '"+id+"'").Strings()[0][0]
+		if !strings.Contains(line, "triggered itself") {
+			t.Errorf("node %d explains: %s", node, line)
+		}
+		testkit.Must(t, c.Root(node), "RETRY FLOW RUN '"+id+"'")
+	}
+	states(1, "[[completed 19] [failed 1]]")
 }

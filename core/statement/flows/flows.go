@@ -4,8 +4,10 @@ package flows
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -20,6 +22,9 @@ type Flows interface {
 	Do(ctx context.Context, c *statement.Call) (*statement.Answer, error)
 	// Rows returns the rows of a system table about flows that somebody may see.
 	Rows(ctx context.Context, t system.Table, id session.Identity) ([][]value.Value, error)
+	// Serve answers a question about the runs in a shard that this node leads.
+	Serve(ctx context.Context, s ident.ShardID, args json.RawMessage,
+		emit func(json.RawMessage) error) error
 	// Follow reads the definitions again, which other nodes may have changed.
 	Follow() error
 	// Topics keeps messages for workers.
@@ -28,6 +33,12 @@ type Flows interface {
 	Trim(ctx context.Context) error
 	// Close ends all runs, which go on when the database is opened again.
 	Close()
+}
+
+// Missing returns the error of a program that runs no flows.
+func Missing() error {
+	return fault.New(fault.Unsupported,
+		"this program runs no flows; it was opened without the module flows")
 }
 
 // Statements returns the statements about flows. Everybody may have flows on their own rows; those
@@ -39,8 +50,7 @@ func Statements(of func() Flows, own *System) statement.Table {
 		}
 		f := of()
 		if f == nil {
-			return nil, fault.New(fault.Unsupported, "this program runs no flows; it was opened without "+
-				"the module flows")
+			return nil, Missing()
 		}
 		return f.Do(ctx, c)
 	}

@@ -75,11 +75,24 @@ type FlowOptions struct {
 	Backoff     *time.Duration
 	Timeout     *time.Duration
 	Concurrency *int
-	Start       *string // now, earliest, or a seq
-	Missed      *string // of a schedule: skip or run
+	// OwnerConcurrency is how many runs of one owner may be at work at once.
+	OwnerConcurrency *int
+	Overlap          *Overlap
+	Start            *string // now, earliest, or a seq
+	Missed           *string // of a schedule: skip or run
 	// Secrets are sealed and never shown; an empty one is forgotten.
 	Secrets map[string]string
 }
+
+// Overlap says what a schedule does when its previous run has not ended.
+type Overlap string
+
+// The rules for overlapping runs.
+const (
+	OverlapSkip  Overlap = "skip"  // leave this time out
+	OverlapQueue Overlap = "queue" // start when the previous run has ended
+	OverlapAllow Overlap = "allow" // start beside it
+)
 
 // AlterFlow is ALTER FLOW f PAUSE | RESUME | SET (...).
 type AlterFlow struct {

@@ -1,0 +1,86 @@
+package flows
+
+import (
+	"container/heap"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+)
+
+// alarm says when a run that has a document goes on.
+type alarm struct {
+	at    time.Time // zero for at once
+	seq   clock.Seq
+	run   string
+	index int // in the heap
+}
+
+// alarms has one alarm for each run that is not in memory: the earliest first, and among equals
+// that of the oldest event. The zero value has none.
+type alarms struct {
+	heap  []*alarm
+	byRun map[string]*alarm
+}
+
+// set has a run go on when its state says.
+func (h *alarms) set(r *run) {
+	var at time.Time
+	if r.State == Waiting && !r.hurried {
+		at = r.Next
+	}
+	if !h.move(r.ID, at) {
+		heap.Push(h, &alarm{at: at, seq: r.Event.Seq, run: r.ID})
+	}
+}
+
+// move changes the time of a run's alarm, and reports whether it has one.
+func (h *alarms) move(run string, to time.Time) bool {
+	a := h.byRun[run]
+	if a != nil {
+		a.at = to
+		heap.Fix(h, a.index)
+	}
+	return a != nil
+}
+
+// first returns the earliest alarm, nil for none.
+func (h *alarms) first() *alarm {
+	if len(h.heap) == 0 {
+		return nil
+	}
+	return h.heap[0]
+}
+
+// Len implements heap.Interface.
+func (h *alarms) Len() int { return len(h.heap) }
+
+// Less implements heap.Interface.
+func (h *alarms) Less(i, j int) bool {
+	a, b := h.heap[i], h.heap[j]
+	return a.at.Before(b.at) || a.at.Equal(b.at) && a.seq < b.seq
+}
+
+// Swap implements heap.Interface.
+func (h *alarms) Swap(i, j int) {
+	h.heap[i], h.heap[j] = h.heap[j], h.heap[i]
+	h.heap[i].index, h.heap[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (h *alarms) Push(x any) {
+	a := x.(*alarm)
+	if h.byRun == nil {
+		h.byRun = make(map[string]*alarm)
+	}
+	a.index, h.byRun[a.run] = len(h.heap), a
+	h.heap = append(h.heap, a)
+}
+
+// Pop implements heap.Interface.
+func (h *alarms) Pop() any {
+	last := len(h.heap) - 1
+	a := h.heap[last]
+	h.heap[last], h.heap = nil, h.heap[:last]
+	delete(h.byRun, a.run)
+	return a
+}

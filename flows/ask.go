@@ -1,0 +1,164 @@
+package flows
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// question is what the leader of a shard is asked, which alone has the runs that are in memory.
+// One of Table, Explain and Retry is set; see docs/format/flows.md.
+type question struct {
+	Table   system.Table `json:"table,omitempty"`   // whose runs are to be listed
+	Flows   []int        `json:"flows,omitempty"`   // of which; none for all
+	Explain string       `json:"explain,omitempty"` // the id of a run
+	Retry   string       `json:"retry,omitempty"`
+}
+
+// Serve implements flows.Flows.
+func (s *Service) Serve(ctx context.Context, id ident.ShardID, args json.RawMessage,
+	emit func(json.RawMessage) error,
+) error {
+	var q question
+	if err := json.Unmarshal(args, &q); err != nil {
+		return fault.Wrap(fault.MalformedRequest, err, "read a question about flows")
+	}
+	var answer any
+	var err error
+	switch {
+	case q.Explain != "":
+		answer, err = s.explainHere(id, q.Explain)
+	case q.Retry != "":
+		answer, err = s.retryHere(ctx, id, q.Retry)
+	default:
+		answer, err = s.runsHere(ctx, id, &q)
+	}
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(answer)
+	if err != nil {
+		return err
+	}
+	return emit(text)
+}
+
+// ask returns the answers of the leaders of shards.
+func ask[A any](ctx context.Context, s *Service, shards []ident.ShardID, q question) ([]A, error) {
+	args, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	texts, err := s.AskFlows(ctx, shards, args)
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]A, len(shards))
+	for i, id := range shards {
+		for _, text := range texts[id] {
+			if err := json.Unmarshal(text, &answers[i]); err != nil {
+				return nil, fault.Wrap(fault.Internal, err, "read an answer about flows")
+			}
+		}
+	}
+	return answers, nil
+}
+
+// askAbout returns the line with which the leader of a run's shard answers, if somebody may see
+// the run.
+func (s *Service) askAbout(ctx context.Context, by session.Identity, run string, q question) (
+	string, error,
+) {
+	flow, shard, _, ok := parseRunID(run)
+	if !ok || int(shard) >= len(s.allShards()) {
+		return "", fault.New(fault.InvalidParameter, "%.60q is not the id of a run; see SHOW FLOW RUNS",
+			run)
+	}
+	if f := s.flow(flow); f == nil || !sees(by, f) {
+		return "", errNoRun(run)
+	}
+	lines, err := ask[string](ctx, s, []ident.ShardID{shard}, q)
+	if err != nil {
+		return "", err
+	}
+	return lines[0], nil
+}
+
+func errNoRun(id string) error {
+	return fault.New(fault.NotFound, "there is no run %.60q any more; see SHOW FLOW RUNS", id)
+}
+
+// readRun reads the document of a run, nil for none.
+func (s *Service) readRun(shard ident.ShardID, id string) (r *run, err error) {
+	v := s.DB.View()
+	defer v.Release()
+	r = new(run)
+	if r.kept, err = catalog.KeptOpenRuns.On(shard).Get(s.DB, v, id, r); err != nil || r.kept > 0 {
+		return r, err
+	}
+	_, _, seq, _ := parseRunID(id)
+	found, err := catalog.KeptRuns.On(shard).Get(s.DB, v, docName(seq, id), r)
+	if err != nil || found == 0 {
+		return nil, err
+	}
+	return r, nil
+}
+
+// one returns a run of a shard that this node leads, and its flow.
+func (s *Service) one(shard ident.ShardID, id string) (r *run, f *Flow, err error) {
+	flow, _, _, _ := parseRunID(id)
+	if f = s.flow(flow); f == nil {
+		return nil, nil, errNoRun(id)
+	}
+	if t := s.streamIn(shard, flow); t != nil {
+		t.mu.Lock()
+		if now := t.runs[id]; now != nil {
+			r = now.held(false)
+		}
+		t.mu.Unlock()
+	}
+	if r == nil {
+		if r, err = s.readRun(shard, id); err != nil {
+			return nil, nil, err
+		}
+	}
+	if r == nil {
+		return nil, nil, errNoRun(id)
+	}
+	gone, err := s.erased(&r.Event)
+	if gone {
+		err = errNoRun(id)
+	}
+	r.of = f.version(r.Version)
+	return r, f, err
+}
+
+func (s *Service) retry(ctx context.Context, c *statement.Call, n *ast.RetryFlowRun) (
+	*statement.Answer, error,
+) {
+	line, err := s.askAbout(ctx, c.ID, n.ID, question{Retry: n.ID})
+	return said("%s", line), err
+}
+
+// retryHere has a failed run go on with the step that failed.
+func (s *Service) retryHere(ctx context.Context, shard ident.ShardID, id string) (string, error) {
+	r, _, err := s.one(shard, id)
+	if err != nil {
+		return "", err
+	}
+	if r.State != Failed {
+		return "", fault.New(fault.InvalidParameter, "run %s is %s; only failed runs can be retried",
+			id, r.State)
+	}
+	r.State, r.Attempts, r.Error, r.Ended = Queued, 0, "", time.Time{}
+	return "run " + id + " continues at step " + r.stepName(),
+		s.On(shard).Put(ctx, catalog.KeptOpenRuns, id, r, r.kept)
+}

@@ -1,0 +1,179 @@
+package flows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// Events of flows on tables have the row before and after.
+const (
+	oldRow   = "old"
+	newRow   = "new"
+	eventRow = "event"
+)
+
+// Columns of an event itself.
+var eventColumns = []struct {
+	name string
+	kind value.Kind
+}{
+	{"seq", value.Int64}, {"owner", value.Text}, {"action", value.Text}, {"time", value.Timestamp},
+	{"object", value.Text}, {"outcome", value.Text}, {"detail", value.Text},
+}
+
+// conditionTable returns a table whose columns are what a condition may name, with the condition
+// as its constraint: so it is compiled as those are.
+func (f *Flow) conditionTable(v *Version, t *ddl.Table) (*ddl.Table, error) {
+	c := &ddl.Table{ID: ident.TableID(1<<31 | uint32(f.ID)), Namespace: f.Namespace,
+		Name: ident.TableName(f.Name), Kind: ddl.SharedTable, State: ddl.Ready,
+		Version: ident.SchemaVersion(v.Number), PrimaryKey: []int{0}}
+	add := func(prefix, name string, of ddl.Type) {
+		c.Columns = append(c.Columns, ddl.Column{ID: ident.ColumnID(len(c.Columns) + 1),
+			Name: prefix + "_" + name, Type: of})
+	}
+	for _, e := range eventColumns {
+		add(eventRow, e.name, ddl.Type{Kind: e.kind})
+	}
+	if t != nil {
+		c.Version = ident.SchemaVersion(v.Number)<<16 | t.Version
+		for _, row := range []string{newRow, oldRow} {
+			for i := range t.Columns {
+				add(row, t.Columns[i].Name, t.Columns[i].Type)
+			}
+		}
+	}
+	text, err := rewrite(v.When, func(of string, path []string) (string, error) {
+		if of == runRow || of == stepRow || len(path) != 1 {
+			return "", fault.New(fault.InvalidSQL, "a condition can't use %s; it has NEW, OLD and EVENT",
+				strings.ToUpper(of))
+		}
+		return "`" + of + "_" + strings.ToLower(path[0]) + "`", nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + text + ") IS TRUE"}}
+	return c, nil
+}
+
+// check refuses a version that can't be run.
+func (s *Service) check(ctx context.Context, f *Flow, v *Version) (*ddl.Table, error) {
+	var t *ddl.Table
+	var err error
+	switch {
+	case v.Cron != "":
+		if _, err = v.times(); err != nil {
+			return nil, err
+		}
+	case v.Run && v.When != "":
+		return nil, fault.New(fault.InvalidSQL,
+			"a flow ON RUN has no condition; put it into the WHERE of its steps")
+	case v.Run:
+	case v.Action != "":
+		if !slices.Contains(actionNames(), v.Action) {
+			return nil, fault.New(fault.InvalidParameter, "there is no action %.60q; there are %s", v.Action,
+				strings.Join(actionNames(), ", "))
+		}
+	default:
+		if t, err = s.Catalog.Snapshot().Table(v.Table.Namespace, string(v.Table.Name)); err != nil {
+			return nil, err
+		}
+		if v.Stream != (t.Kind == ddl.StreamTable) {
+			return nil, fault.New(fault.InvalidParameter, "%s is a %s table; write ON STREAM for streams, "+
+				"and ON INSERT, UPDATE, DELETE OF for others", t.FullName(), t.Kind)
+		}
+		if t.Kind == ddl.SystemTable {
+			return nil, fault.New(fault.Unsupported, "a flow can't follow system tables; see ON ACTION")
+		}
+	}
+	if v.When != "" {
+		c, err := f.conditionTable(v, t)
+		if err == nil {
+			err = s.Checks.CompileChecks(ctx, c)
+		}
+		if err != nil {
+			return nil, fault.Wrap(fault.CodeOf(err), err, "the condition of flow %s", f.FullName())
+		}
+	}
+	names := make(map[string]bool)
+	for i := range v.Steps {
+		step := &v.Steps[i]
+		if step.Name == "" {
+			step.Name = fmt.Sprint(i + 1)
+		}
+		if names[step.Name] {
+			return nil, fault.New(fault.InvalidSQL,
+				"two steps are called %s; give one another name", step.Name)
+		}
+		if err := s.checkStep(f, v, t, i, names); err != nil {
+			return nil, fault.Wrap(fault.CodeOf(err), err, "step %s", step.Name)
+		}
+		names[step.Name] = true
+	}
+	return t, nil
+}
+
+// checkStep refuses a step that can't be run: one that does not parse, or names what there is not.
+func (s *Service) checkStep(f *Flow, v *Version, t *ddl.Table, n int,
+	before map[string]bool) error {
+	step := &v.Steps[n]
+	for _, text := range []string{step.SQL, step.Until} {
+		if text == "" {
+			continue
+		}
+		if err := checkValues(text, t, before); err != nil {
+			return err
+		}
+		sql, err := rewrite(text, func(string, []string) (string, error) { return "$1", nil })
+		if err != nil {
+			return err
+		}
+		all, err := dialect.Parse(sql, dialect.Limits{})
+		if err != nil {
+			return err
+		}
+		if len(all) != 1 || all[0].Kind.Info().Class == dialect.Transaction {
+			return fault.New(fault.Unsupported, "a step is one statement, which is a transaction by itself")
+		}
+	}
+	if do, _ := s.programOf(f.FullName()); step.Program && (len(v.Steps) > 1 || do == nil) {
+		return fault.New(fault.InvalidSQL, "PROGRAM is the only step of a flow that a program registers "+
+			"by flows.Register; write a statement")
+	}
+	if step.Run != nil && step.Run.Args != "" {
+		return checkValues("SELECT "+step.Run.Args, t, before)
+	}
+	if c := step.HTTP; c != nil {
+		if err := s.mayCall(c.URL); err != nil {
+			return err
+		}
+		if c.Body != "" {
+			return checkValues(c.Body, t, before)
+		}
+	}
+	return nil
+}
+
+// checkValues refuses columns that the event's table has not, and steps that are not before.
+func checkValues(text string, t *ddl.Table, before map[string]bool) error {
+	_, err := rewrite(text, func(of string, path []string) (string, error) {
+		name := strings.ToLower(path[0])
+		switch {
+		case of == stepRow && (len(path) != 2 || !before[name]):
+			return "", fault.New(fault.InvalidSQL, "STEP.%s is no step before this one; write "+
+				"STEP.name.column", strings.Join(path, "."))
+		case (of == newRow || of == oldRow) && (t == nil || t.Column(name) < 0):
+			return "", fault.New(fault.ColumnNotFound, "there is no %s.%s here", strings.ToUpper(of), name)
+		}
+		return "NULL", nil
+	})
+	return err
+}

@@ -1,0 +1,142 @@
+package flows
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// mostOwn is how many flows somebody may have who is not a dba.
+const mostOwn = 100
+
+func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateFlow) (
+	a *statement.Answer, err error,
+) {
+	f, err := s.define(c, n)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.journals(ctx); err != nil {
+		return nil, err
+	}
+	err = s.change(ctx, func() error {
+		a, err = s.put(ctx, c, n, f)
+		return err
+	})
+	return a, err
+}
+
+// define returns the flow that a statement describes, if the caller may have such a one.
+func (s *Service) define(c *statement.Call, n *ast.CreateFlow) (*Flow, error) {
+	ns, err := c.In(n.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := s.Catalog.Snapshot().Namespace(ns); !ok {
+		return nil, statement.NoNamespace(ns)
+	}
+	by, _, err := s.Accounts.Account(c.ID.User())
+	switch {
+	case err != nil:
+		return nil, err
+	case !manages(c.ID) && (n.Cron != "" || n.Action != "" || n.As != ""):
+		return nil, fault.New(fault.PermissionDenied,
+			"you may have flows on your own rows only; ask a dba")
+	case !manages(c.ID) &&
+		slices.ContainsFunc(n.Steps, func(s ast.FlowStep) bool { return s.HTTP != nil }):
+		return nil, errCalls
+	case by == nil:
+		return nil, fault.New(fault.UserNotFound, "a flow runs with the rights of its creator's "+
+			"account, and %s has none; CREATE USER first", c.ID.User())
+	case len(n.Secrets) > 0:
+		return nil, fault.New(fault.InvalidSQL, "a definition can be read; set secrets with "+
+			"ALTER FLOW %s.%s SET (secret_name = '...')", ns, n.Flow)
+	}
+	now := s.Now().UTC()
+	f := &Flow{Namespace: ns, Name: n.Flow, Created: now, Scheduled: now, Version: Version{
+		Number: 1, By: by.ID, Own: by.Role == ident.RoleUser, Text: n.Text, FlowSource: n.FlowSource,
+		When: n.When, As: ident.UserID(n.As), Steps: n.Steps, Retries: defaultRetries,
+		Backoff: defaultBackoff, Timeout: defaultTimeout, Concurrency: defaultConcurrency,
+	}}
+	if f.Cron == "" && f.Action == "" && !f.Run {
+		if f.Table.Namespace, err = c.In(f.Table.Namespace); err != nil {
+			return nil, err
+		}
+	}
+	return f, f.set(&n.FlowOptions)
+}
+
+// put stores a flow as a new one, or as the next version of the one that has its name.
+func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow, f *Flow) (
+	*statement.Answer, error,
+) {
+	name := f.FullName()
+	old, err := s.read(name)
+	if err != nil {
+		return nil, err
+	}
+	f.From = s.Clock.Now()
+	var also []writeset.Write
+	switch {
+	case old == nil && !manages(c.ID) && s.countOf(f.By) >= mostOwn:
+		return nil, fault.New(fault.PermissionDenied,
+			"you may have %d flows; drop one, or ask a dba for one flow for all users", mostOwn)
+	case old == nil:
+		f.Begun, also = f.From, make([]writeset.Write, 1)
+		if f.ID, also[0], err = s.nextID(); err != nil {
+			return nil, err
+		}
+	case !n.Replace:
+		return nil, fault.New(fault.AlreadyExists,
+			"flow %s exists already; use CREATE OR REPLACE FLOW", name)
+	case !sees(c.ID, old):
+		return nil, fault.New(fault.PermissionDenied,
+			"flow %s belongs to somebody else; use another name", name)
+	default:
+		f = old.replacedBy(f)
+	}
+	t, err := s.check(ctx, f, &f.Version)
+	if err == nil && t != nil {
+		err = c.Rights().CheckTable(t, "", false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// A program may define its flows at each start, which must not replay them each time.
+	if old != nil && f.is(&old.Version) {
+		return said("flow %s is as it was, version %d", name, old.Number), nil
+	}
+	if n.Start != nil && *n.Start != startNow {
+		if err := f.rewind(*n.Start, f.From); err != nil {
+			return nil, err
+		}
+	}
+	return said("flow %s created, version %d", name, f.Number), s.save(ctx, f, also...)
+}
+
+// replacedBy returns the flow with the version that a new definition has.
+func (f *Flow) replacedBy(defined *Flow) *Flow {
+	next, last := *f, f.Version
+	last.Text = ""
+	next.Past = append(slices.Clone(f.Past[max(0, len(f.Past)+1-mostPast):]), last)
+	next.Version = defined.Version
+	next.Number = f.Number + 1
+	if next.Cron != f.Cron || next.Zone != f.Zone {
+		next.Scheduled = defined.Scheduled
+	}
+	return &next
+}
+
+func (s *Service) countOf(by ident.UserID) (n int) {
+	for _, f := range s.defs.Load().byID {
+		if f.By == by {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,185 @@
+package flows
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// mostDepth is how many flows may lead to one another: one that triggers itself stops there.
+const mostDepth = 16
+
+var errCircle = errStuck{"the flow triggered itself, directly or through other flows, 16 times " +
+	"in a row; check its condition"}
+
+// events turns one page of changes into the runs of a flow.
+type events struct {
+	stream     *stream
+	flow       *Flow
+	view       *store.View
+	conditions map[*Version]*ddl.Table
+}
+
+// start queues a run for each change that the flow listens to, unless the change has had one.
+func (p *events) start(changes []feed.Change) error {
+	t := p.stream
+	p.view = t.DB.View() // runs leave memory on this goroutine only, so it has all the others
+	defer p.view.Release()
+	for i := range changes {
+		r, err := p.runOf(&changes[i])
+		if err != nil {
+			return err
+		}
+		if r == nil {
+			continue
+		}
+		open, err := catalog.KeptOpenRuns.On(t.id).Seq(t.DB, p.view, r.ID)
+		if err != nil {
+			return err
+		}
+		ended, err := catalog.KeptRuns.On(t.id).Seq(t.DB, p.view, r.docName())
+		if err != nil {
+			return err
+		}
+		if open == 0 && ended == 0 {
+			t.add(r)
+		}
+	}
+	return nil
+}
+
+// runOf returns the run that a change starts, nil for none. Where the condition has no answer, or
+// flows go in a circle, the run has failed already.
+func (p *events) runOf(c *feed.Change) (*run, error) {
+	t, f := p.stream, p.flow
+	v := f.at(c.Seq)
+	if v == nil || !v.follows(c.Table, c.Owner) {
+		return nil, nil
+	}
+	var e event
+	var of *ddl.Table
+	var rows []value.Value
+	var ok bool
+	var err error
+	if kept := catalog.KeptByID(c.Table.ID); kept != nil {
+		e, ok = f.actionOf(kept, c)
+		ok = ok && v.hears(e.Action)
+	} else if ok, err = t.concerns(v, c); ok {
+		of = c.Table
+		e, rows, err = p.eventOf(c)
+	}
+	if err != nil || !ok {
+		return nil, err
+	}
+	r := f.run(runID(f, t.id, e.Seq), e)
+	r.Version, r.of = v.Number, v
+	if v.When != "" {
+		if p.conditions[v] == nil {
+			p.conditions[v], err = f.conditionTable(v, of)
+		}
+		if err == nil {
+			ok, err = t.holds(t.ctx, p.conditions[v], &e, rows)
+		}
+	}
+	switch {
+	case t.ctx.Err() != nil:
+		return nil, t.ctx.Err()
+	case err != nil:
+		r.fail(t.Now(), errCondition(err))
+	case !ok:
+		return nil, nil
+	case e.Depth >= mostDepth:
+		r.fail(t.Now(), errCircle)
+	}
+	return r, nil
+}
+
+func errCondition(err error) error {
+	return fmt.Errorf("the WHEN condition failed, and a retry runs the steps without it: %w", err)
+}
+
+// actionOn returns INSERT, UPDATE or DELETE.
+func actionOn(op row.Op) string {
+	switch op {
+	case row.Insert:
+		return "INSERT"
+	case row.Delete:
+		return "DELETE"
+	}
+	return "UPDATE"
+}
+
+// concerns reports whether a version listens to a change of its table, and its creator may still
+// read the row.
+func (s *Service) concerns(v *Version, c *feed.Change) (bool, error) {
+	if v.Stream && c.Op == row.Delete || !v.Stream && !slices.Contains(v.Ops, actionOn(c.Op)) {
+		return false, nil
+	}
+	by, _, err := s.Accounts.Account(v.By)
+	if err != nil || by == nil || by.Role == ident.RoleUser && c.Owner != by.ID {
+		return false, err
+	}
+	return s.mayRead(by, c.Table), nil
+}
+
+func (s *Service) mayRead(u *ddl.User, t *ddl.Table) bool {
+	rights := access.Rights{ID: session.Identity{Caller: u.ID, Role: u.Role},
+		Catalog: s.Catalog.Snapshot()}
+	return rights.CheckTable(t, "", false) == nil
+}
+
+// eventOf returns the event of a row's change, and the values of the new row and then the old one.
+func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error) {
+	t := p.stream
+	e = event{Shard: t.id, Seq: c.Seq, Owner: c.Owner, Action: actionOn(c.Op),
+		Time: c.Seq.Time().UTC()}
+	part, err := t.Feed.Machine.Partition(t.id)
+	if err == nil {
+		e.Depth, err = commit.DepthAt(p.view, part, c.Seq)
+	}
+	n := len(c.Table.Columns)
+	rows = make([]value.Value, 2*n)
+	read := func(rec *row.Record, vals []value.Value) (record, error) {
+		if rec == nil {
+			return nil, nil
+		}
+		reader, err := t.Catalog.Snapshot().Reader(c.Table, rec.Schema)
+		if err == nil {
+			err = reader.Read(*rec, vals)
+		}
+		return recordOf(c.Table, vals), err
+	}
+	var ofNew, ofOld error
+	e.New, ofNew = read(c.New, rows[:n])
+	e.Old, ofOld = read(c.Old, rows[n:])
+	return e, rows, cmp.Or(err, ofNew, ofOld)
+}
+
+// holds evaluates a condition, as conditionTable returns it, for an event and its rows.
+func (s *Service) holds(ctx context.Context, condition *ddl.Table, e *event, rows []value.Value) (
+	bool, error,
+) {
+	vals := make([]value.Value, 0, len(condition.Columns))
+	about := e.columns()
+	for _, col := range eventColumns {
+		val, err := about[col.name].value()
+		if err != nil {
+			return false, err
+		}
+		vals = append(vals, val)
+	}
+	broken, err := s.Checks.Violates(ctx, condition, append(vals, rows...))
+	return broken == nil, err
+}

@@ -1,0 +1,118 @@
+package flows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+func (s *Service) explain(ctx context.Context, c *statement.Call, n *ast.ExplainFlowRun) (
+	*statement.Answer, error,
+) {
+	line, err := s.askAbout(ctx, c.ID, n.ID, question{Explain: n.ID})
+	return oneText("explanation", line), err
+}
+
+// explainHere says in one line what a run waits for, since when, and what would end it.
+func (s *Service) explainHere(shard ident.ShardID, id string) (string, error) {
+	r, f, err := s.one(shard, id)
+	if err != nil {
+		return "", err
+	}
+	line, err := s.reason(shard, r, f)
+	return strings.Join(strings.Fields(line), " "), err
+}
+
+func shownTime(t time.Time) string { return t.UTC().Format(time.DateTime) }
+
+func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
+	since := r.Since
+	if since.IsZero() {
+		since = r.Event.Time
+	}
+	waits := fmt.Sprintf("step %s has been waiting since %s ", r.stepName(), shownTime(since))
+	step := r.step()
+	do, _ := s.programOf(r.Name)
+	switch {
+	case r.State == Completed:
+		return "the run completed at " + shownTime(r.Ended), nil
+	case r.State == Failed:
+		return fmt.Sprintf("step %s failed at %s (attempts: %d): %s; RETRY FLOW RUN '%s' tries it again",
+			r.stepName(), shownTime(r.Ended), r.Attempts, r.Error, r.ID), nil
+	case step == nil:
+		return waits + "for a version of the flow that is no longer kept, and will fail", nil
+	case step.Program && do == nil:
+		return waits + "for a program to call flows.Register for " + r.Name, nil
+	case r.State == Running && r.of.Timeout == 0:
+		return fmt.Sprintf("step %s has been running since %s; the flow has no timeout", r.stepName(),
+			shownTime(since)), nil
+	case r.State == Running:
+		return fmt.Sprintf("step %s has been running since %s; each attempt ends after %s at the latest",
+			r.stepName(), shownTime(since), r.of.Timeout), nil
+	case f.Paused:
+		return waits + "and the flow is paused; ALTER FLOW " + r.Name + " RESUME continues it", nil
+	case r.State == Retrying:
+		return fmt.Sprintf("step %s has been failing since %s (attempts: %d of %d), last with: %s; "+
+			"the next attempt is at %s", r.stepName(), shownTime(since), r.Attempts, r.of.Retries+1,
+			r.Error, shownTime(r.Next)), nil
+	case r.State == Queued:
+		if ahead := s.ahead(shard, r); ahead != "" {
+			return waits + "for run '" + ahead + "' of the same owner to end or to wait", nil
+		}
+		return fmt.Sprintf("%sfor other runs to end; the flow's concurrency is %d", waits,
+			f.Concurrency), nil
+	case step.Until != "" && step.Timeout > 0:
+		return waits + "for a row from " + step.Until + "; without one it goes on at " +
+			shownTime(since.Add(step.Timeout)), nil
+	case step.Until != "":
+		return waits + "for a row from " + step.Until + "; it has no timeout", nil
+	case step.Run != nil:
+		other, err := s.read(r.nameOf(step.Run))
+		if err != nil || other == nil {
+			return waits + "for flow " + r.nameOf(step.Run) + ", which was dropped, and will fail", err
+		}
+		return waits + "for run '" + r.childID(other, shard) + "' of " + other.FullName() + " to end", nil
+	}
+	return waits + "until " + shownTime(r.Next), nil
+}
+
+// ahead returns the id of the run that a queued one waits for in its lane, "" for none.
+func (s *Service) ahead(shard ident.ShardID, r *run) string {
+	t := s.streamIn(shard, r.Flow)
+	if t == nil {
+		return ""
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.lanes[r.laneName()]
+	if l == nil || len(l.working) == 0 ||
+		slices.ContainsFunc(l.working, func(w *run) bool { return w.ID == r.ID }) {
+		return ""
+	}
+	return l.working[0].ID
+}
+
+// step returns the step that a run is at, nil where its version is no longer kept.
+func (r *run) step() *ast.FlowStep {
+	if r.of == nil {
+		return nil
+	}
+	return &r.of.Steps[min(r.Step, len(r.of.Steps)-1)]
+}
+
+func (r *run) stepName() string {
+	switch step := r.step(); {
+	case r.State == Completed:
+		return ""
+	case step != nil:
+		return step.Name
+	}
+	return strconv.Itoa(r.Step + 1)
+}

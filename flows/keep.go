@@ -1,0 +1,134 @@
+package flows
+
+import (
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+const (
+	keepAfter = 20 * time.Millisecond // how long a settled run waits for others to be written with
+	keepBytes = 4 << 20               // of the documents in one command, beside the last one
+)
+
+// keep writes the runs that have settled, if they are many or have waited long enough.
+func (t *stream) keep() error {
+	t.mu.Lock()
+	batch := t.settled[:min(len(t.settled), pageRuns)] // no worker has them any more
+	early := len(batch) < pageRuns && time.Now().Before(t.keepAt)
+	t.mu.Unlock()
+	if len(batch) == 0 || early {
+		return nil
+	}
+	var writes []writeset.Write
+	for i, size := 0, 0; i < len(batch); i++ {
+		if size > keepBytes {
+			batch = batch[:i]
+			break
+		}
+		of, err := t.writesOf(batch[i])
+		if err != nil {
+			return err
+		}
+		for _, w := range of {
+			writes, size = append(writes, w), size+len(w.Payload)
+		}
+	}
+	if len(writes) > 0 {
+		if _, err := t.write(writes...); err != nil {
+			return err
+		}
+	}
+	for _, r := range batch {
+		if flow, _, _, ok := parseRunID(r.Parent); ok && r.State.ended() {
+			if of := t.streamIn(t.id, flow); of != nil {
+				of.hurry(r.Parent)
+			}
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range batch {
+		t.forget(r)
+	}
+	t.settled = append([]*run(nil), t.settled[len(batch):]...)
+	t.kick() // there is room again
+	return nil
+}
+
+// writesOf returns the writes that store what has become of a settled run.
+func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
+	gone, err := t.erased(&r.Event)
+	if err != nil {
+		return nil, err
+	}
+	if !gone && r.State != Completed {
+		w, err := catalog.KeptOpenRuns.Put(r.ID, r, r.kept)
+		return []writeset.Write{w}, err
+	}
+	v := t.DB.View()
+	defer v.Release()
+	if gone { // nothing is to be left of it
+		seq, err := catalog.KeptOpenRuns.On(t.id).Seq(t.DB, v, r.ID)
+		if seq > 0 {
+			writes = append(writes, catalog.KeptOpenRuns.Delete(r.ID, seq))
+		}
+		return writes, err
+	}
+	if r.kept > 0 {
+		writes = append(writes, catalog.KeptOpenRuns.Delete(r.ID, r.kept))
+	}
+	earlier, err := catalog.KeptRuns.On(t.id).Seq(t.DB, v, r.docName())
+	if err != nil {
+		return nil, err
+	}
+	t.mu.Lock() // for hurry
+	ended := *r
+	t.mu.Unlock()
+	ended.Event.New, ended.Event.Old = nil, nil // no step will ask for them
+	w, err := catalog.KeptRuns.Put(r.docName(), &ended, earlier)
+	return append(writes, w), err
+}
+
+// record writes what a run has done so far, so that none of it is done again. It is called by the
+// run's worker.
+func (t *stream) record(r *run) error {
+	if err := t.checkErased(r); err != nil {
+		return err
+	}
+	w, err := catalog.KeptOpenRuns.Put(r.ID, r, r.kept)
+	if err != nil {
+		return err
+	}
+	seq, err := t.write(w)
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.kept, r.guessed = seq, false
+	return nil
+}
+
+// checkErased ends a run that is about somebody who was erased.
+func (s *Service) checkErased(r *run) error {
+	gone, err := s.erased(&r.Event)
+	if gone {
+		return errStuck{"the owner of the row was erased"}
+	}
+	return err
+}
+
+// erased reports whether an event is about somebody who was erased.
+func (s *Service) erased(e *event) (bool, error) {
+	if e.Owner == "" {
+		return false, nil
+	}
+	u, _, err := s.Accounts.Account(e.Owner)
+	if err != nil || u != nil && u.Erasure != "" {
+		return err == nil, err
+	}
+	upTo, err := s.ErasedUpTo(e.Owner)
+	return err == nil && e.Seq <= upTo, err
+}

@@ -1,0 +1,327 @@
+package flows
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/flows/topics"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// shard is the work on the flows of one shard under one lease. Its goroutine reads the journal
+// once for all flows, and wakes those that have something to do.
+type shard struct {
+	*Service
+	id      ident.ShardID
+	ctx     context.Context // ends with the lease
+	abort   context.CancelCauseFunc
+	lease   lease
+	fence   writeset.Write // the condition that the lease is still this one
+	workers sync.WaitGroup
+	feed    *topics.Feed
+
+	// These belong to the shard's goroutine.
+	known    *definitions // that the streams have been told of
+	seen     clock.Seq    // up to here it is known which flows have something to do
+	adopted  clock.Seq    // up to here the runs that others have queued are known
+	replays  map[int]int  // the last replay of each flow that has begun here
+	stored   positions
+	storedAt clock.Seq // of the row that has stored
+	woken    bool      // a stream was woken since then
+
+	mu      sync.Mutex // only the shard's goroutine changes streams
+	streams map[int]*stream
+}
+
+// positions is how far flows and topics have come in a shard, as catalog.KeptCursors has it. Those
+// that are not named are at Seen.
+type positions struct {
+	Seen    clock.Seq         `json:"seen"`
+	Flows   map[int]clock.Seq `json:"flows,omitempty"`
+	Topics  map[int]clock.Seq `json:"topics,omitempty"`
+	Replays map[int]int       `json:"replays,omitempty"`
+}
+
+const (
+	positionsName = "positions"
+	storeEvery    = time.Second
+	storeIdle     = time.Minute // how far Seen may lag while no flow has anything to do
+	// lateFlow is how long an earlier leader may have gone on without knowing of a definition.
+	lateFlow = 30 * time.Second
+)
+
+// begin reads how far the flows have come, and the runs that have not ended.
+func (sh *shard) begin() error {
+	part, err := sh.Feed.Machine.Partition(sh.id)
+	if err != nil {
+		return err
+	}
+	v := sh.DB.View()
+	defer v.Release()
+	if sh.adopted, err = apply.AppliedSeq(v, part); err != nil {
+		return err
+	}
+	sh.storedAt, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, positionsName, &sh.stored)
+	if err != nil {
+		return err
+	}
+	// Nothing from before the oldest flow is anybody's, unless topics have yet to see it.
+	defs := sh.defs.Load()
+	sh.seen = sh.adopted
+	for _, f := range defs.byID {
+		sh.seen = min(sh.seen, f.Begun)
+	}
+	if sh.storedAt > 0 && (sh.stored.Seen > sh.seen || !sh.topics.None()) {
+		sh.seen = sh.stored.Seen
+	}
+	sh.replays = make(map[int]int)
+	maps.Copy(sh.replays, sh.stored.Replays)
+	for id, at := range sh.stored.Flows {
+		sh.stream(id).rewind(at, sh.seen)
+	}
+	err = catalog.KeptOpenRuns.On(sh.id).EachNamed(sh.DB, v, func(_ ident.UserID, _ string,
+		_ clock.Seq, decode func(any) error,
+	) error {
+		var r run
+		err := decode(&r)
+		if err == nil && r.State != Failed {
+			sh.stream(r.Flow).expect(&r)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, f := range defs.byID {
+		for _, from := range []clock.Seq{f.Begun, f.From} {
+			if sh.seen.Time().Sub(from.Time()) < lateFlow {
+				sh.catchUp(f, from)
+			}
+		}
+	}
+	sh.known = defs
+	sh.renew(defs)
+	sh.feed = sh.topics.Open(sh.ctx, sh.id, &sh.workers, sh.seen, sh.stored.Topics)
+	return nil
+}
+
+// follow reads the journal as it grows, until the lease ends.
+func (sh *shard) follow() error {
+	for stored := time.Now(); sh.leads(); {
+		waiting, cancel := context.WithTimeout(sh.ctx, storeEvery)
+		forget := context.AfterFunc(sh.known.current, cancel)
+		err := sh.Log.Await(waiting, sh.id, sh.seen+1)
+		quiet := err != nil && waiting.Err() != nil
+		forget()
+		cancel()
+		if sh.ctx.Err() != nil {
+			return context.Cause(sh.ctx)
+		}
+		if defs := sh.defs.Load(); defs != sh.known {
+			sh.renew(defs)
+		}
+		if err == nil {
+			err = sh.look()
+		}
+		if err != nil && !quiet {
+			return err
+		}
+		if time.Since(stored) >= storeEvery {
+			stored = time.Now()
+			if err := sh.store(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stream returns a flow's part in the shard. It rests until it is woken.
+func (sh *shard) stream(id int) *stream {
+	t := sh.streams[id]
+	if t == nil {
+		t = newStream(sh, id)
+		sh.mu.Lock()
+		sh.streams[id] = t
+		sh.mu.Unlock()
+	}
+	return t
+}
+
+// wake has a stream look at what there is to do.
+func (sh *shard) wake(t *stream) {
+	if sh.woken = true; !t.served {
+		t.served = true
+		sh.workers.Go(t.serve)
+	}
+	t.kick()
+}
+
+// catchUp has a flow or version that began at from read what the shard passed before it knew.
+func (sh *shard) catchUp(f *Flow, from clock.Seq) {
+	if from < sh.seen && len(f.sources()) > 0 {
+		sh.stream(f.ID).rewind(from, sh.seen)
+	}
+}
+
+// renew acts on what has changed in the definitions.
+func (sh *shard) renew(defs *definitions) {
+	for id, f := range defs.byID {
+		if old := sh.known.byID[id]; old == nil {
+			sh.catchUp(f, f.Begun)
+		} else if next := f.version(old.Number + 1); next != nil {
+			sh.catchUp(f, next.From)
+		}
+		if f.Replay > sh.replays[id] {
+			sh.replays[id] = f.Replay
+			sh.stream(id).rewind(f.Replayed, sh.seen)
+		}
+	}
+	maps.DeleteFunc(sh.replays, func(id, _ int) bool { return defs.byID[id] == nil })
+	for id, t := range sh.streams {
+		switch f := defs.byID[id]; {
+		case f == nil:
+			t.cancel()
+			sh.mu.Lock()
+			delete(sh.streams, id)
+			sh.mu.Unlock()
+		case f != sh.known.byID[id] || !t.served:
+			sh.wake(t)
+		}
+	}
+	sh.known = defs
+}
+
+// look reads the next page of the journal, and wakes the flows and topics that it concerns.
+func (sh *shard) look() error {
+	cat, forTopics := sh.Catalog.Snapshot(), !sh.topics.None()
+	tables := make(map[ident.TableID]string) // the names of those that were met
+	page, err := sh.page(func(p apply.Part) bool {
+		name, met := tables[p.Table]
+		if !met {
+			if t := feed.Definition(cat, p.Table); t != nil {
+				name = t.FullName()
+			}
+			tables[p.Table] = name
+		}
+		return forTopics && catalog.KeptByID(p.Table) == nil || p.Table == openRuns.ID ||
+			sh.known.following[source{name, ""}] != nil || sh.known.following[source{name, p.Owner}] != nil
+	})
+	if err != nil {
+		return err
+	}
+	changed, sources := make(map[string]bool), make(map[source]bool)
+	for _, p := range page.Changed {
+		name := tables[p.Table]
+		changed[name], sources[source{name, ""}], sources[source{name, p.Owner}] = true, true, true
+	}
+	for src := range sources {
+		for _, f := range sh.known.following[src] {
+			t := sh.stream(f.ID)
+			t.extend(sh.seen, page.Next)
+			sh.wake(t)
+		}
+	}
+	sh.feed.Changed(changed, page.Next)
+	sh.adopted, sh.seen = max(sh.adopted, sh.seen), page.Next
+	if changed[openRuns.FullName()] {
+		return sh.adopt()
+	}
+	return nil
+}
+
+var openRuns = catalog.KeptOpenRuns.Table()
+
+// page returns the page of the journal that follows what was seen.
+func (sh *shard) page(wanted func(apply.Part) bool) (page apply.JournalPage, err error) {
+	j, err := sh.Feed.Machine.Journal(sh.id)
+	if err != nil {
+		return page, err
+	}
+	part, err := sh.Feed.Machine.Partition(sh.id)
+	if err != nil {
+		return page, err
+	}
+	v := sh.DB.View()
+	defer v.Release()
+	from, err := apply.Settled(v, part, sh.seen)
+	if err != nil {
+		return page, err
+	}
+	page, err = j.ReadOf(sh.ctx, v, from, 1, wanted)
+	if fault.Is(err, fault.CursorTooOld) { // there were no flows for so long, or no server ran
+		page.Next, err = j.Earliest(v)
+		sh.Logger.Warn("flows and topics continue with the oldest change in the history; if the server "+
+			"crashed before a long stop, they have missed its last second", "shard", sh.id)
+	}
+	return page, err
+}
+
+// adopt finds the runs that were queued by writing their documents: by schedules, RUN FLOW and
+// RETRY FLOW RUN.
+func (sh *shard) adopt() error {
+	for sh.adopted < sh.seen {
+		page, err := sh.Feed.Read(sh.ctx, sh.id, sh.adopted, pageRuns,
+			func(t *ddl.Table) bool { return t.ID == openRuns.ID })
+		if err != nil {
+			return err
+		}
+		for _, c := range page.Changes {
+			if c.New == nil {
+				continue
+			}
+			var r run
+			if err := catalog.KeptOpenRuns.Decode(*c.New, &r); err != nil {
+				return err
+			}
+			if r.State != Queued {
+				continue
+			}
+			if defs := sh.defs.Load(); defs != sh.known { // its flow may be new
+				sh.renew(defs)
+			}
+			if sh.known.byID[r.Flow] != nil {
+				t := sh.stream(r.Flow)
+				t.expect(&r)
+				sh.wake(t)
+			}
+		}
+		if page.Next <= sh.adopted {
+			break
+		}
+		sh.adopted = page.Next
+	}
+	return nil
+}
+
+// store writes how far the flows and topics have come, if that has changed.
+func (sh *shard) store() error {
+	now := positions{Seen: sh.seen, Flows: make(map[int]clock.Seq), Topics: sh.feed.Cursors(),
+		Replays: maps.Clone(sh.replays)}
+	for id, t := range sh.streams {
+		if at, behind := t.position(); behind {
+			now.Flows[id] = at
+		}
+	}
+	same := sh.storedAt > 0 && !sh.woken && now.Seen.Time().Sub(sh.stored.Seen.Time()) < storeIdle &&
+		maps.Equal(now.Flows, sh.stored.Flows) && maps.Equal(now.Topics, sh.stored.Topics)
+	if same || sh.none() {
+		return nil
+	}
+	w, err := catalog.KeptCursors.Put(positionsName, now, sh.storedAt)
+	if err != nil {
+		return err
+	}
+	sh.stored, sh.woken = now, false
+	sh.storedAt, err = sh.write(w)
+	return err
+}

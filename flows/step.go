@@ -1,0 +1,250 @@
+package flows
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// steps does what is left of a run. It returns an errWait where that takes a while.
+func (t *stream) steps(r *run) error {
+	if err := t.checkErased(r); err != nil {
+		return err
+	}
+	for r.Step < len(r.of.Steps) {
+		if err := t.ctx.Err(); err != nil {
+			return err
+		}
+		step := &r.of.Steps[r.Step]
+		if err := t.do(r, step); err != nil {
+			return err
+		}
+		t.mu.Lock()
+		r.Step++
+		t.mu.Unlock()
+		// A statement is remembered by the shard of its effect. These are remembered by nothing else.
+		if (step.HTTP != nil || step.Until != "" || step.Run != nil) && r.Step < len(r.of.Steps) {
+			if err := t.record(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// do does one step, and notes what it has come to.
+func (t *stream) do(r *run, step *ast.FlowStep) error {
+	if step.Program {
+		return t.program(r)
+	}
+	if r.guessed && usesSteps(step) { // so that a second try has the same values
+		if err := t.record(r); err != nil {
+			return err
+		}
+	}
+	from := t.from(r)
+	out, err := t.step(r, step)
+	if err == nil {
+		t.done(r, step.Name, out, r.input(step), from)
+	}
+	return err
+}
+
+// usesSteps reports whether a step may have values of earlier ones.
+func usesSteps(s *ast.FlowStep) bool {
+	return strings.Contains(strings.ToLower(textOf(s)), stepRow+".")
+}
+
+// textOf returns the part of a step that has values.
+func textOf(s *ast.FlowStep) string {
+	switch {
+	case s.HTTP != nil:
+		return s.HTTP.Body
+	case s.Run != nil:
+		return s.Run.Args
+	}
+	return s.SQL + s.Until
+}
+
+// from notes since when the next step is under way, and returns the time of this try.
+func (t *stream) from(r *run) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.Now()
+	if r.Since.IsZero() {
+		r.Since = now.UTC()
+	}
+	return now
+}
+
+// done notes what a step has come to.
+func (t *stream) done(r *run, name string, out record, input []string, from time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.Outputs == nil {
+		r.Outputs = make(map[string]record)
+	}
+	r.Outputs[name] = out
+	now := t.Now()
+	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
+	r.Attempts, r.Error, r.Since = 0, "", time.Time{}
+	r.guessed, r.unchanged = r.guessed || len(out) > 0, false
+}
+
+// input returns the values that a step has taken, for people.
+func (r *run) input(step *ast.FlowStep) (list []string) {
+	_, params, err := r.bind(textOf(step))
+	if err != nil { // the step has said so
+		return nil
+	}
+	for _, v := range params {
+		s := "NULL"
+		if !v.IsNull() {
+			s = v.Text()
+		}
+		list = append(list, clip(s, mostShownInput))
+	}
+	return list
+}
+
+// mostShownInput is how much of a value is kept to be shown.
+const mostShownInput = 200
+
+func clip(s string, most int) string {
+	if len(s) > most {
+		s = strings.ToValidUTF8(s[:most], "") + "…"
+	}
+	return s
+}
+
+func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
+	if step.Wait > 0 {
+		if until := r.Since.Add(step.Wait); t.Now().Before(until) {
+			return nil, errWait{until}
+		}
+		return record{}, nil
+	}
+	ctx, cancel := r.limited(t.ctx)
+	defer cancel()
+	id, err := t.identity(r)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case step.Run != nil:
+		return t.other(ctx, r, id, step.Run)
+	case step.HTTP != nil:
+		return t.call(ctx, r, id, step)
+	case step.Until != "":
+		out, err := t.sql(ctx, r, id, step.Until)
+		if err != nil || out != nil {
+			return out, err
+		}
+		if step.Timeout > 0 && t.Now().Sub(r.Since) >= step.Timeout {
+			return record{}, nil // it goes on all the same; STEP.name has no row
+		}
+		// The longer it has waited the more rarely it looks, but once a minute at least.
+		wait := errWait{t.Now().Add(min(max(t.Now().Sub(r.Since)/4, time.Second), time.Minute))}
+		if end := r.Since.Add(step.Timeout); step.Timeout > 0 && end.Before(wait.until) {
+			wait.until = end
+		}
+		return nil, wait
+	}
+	out, err := t.sql(ctx, r, id, step.SQL)
+	if out == nil {
+		out = record{}
+	}
+	return out, err
+}
+
+// limited returns a context for one step.
+func (r *run) limited(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.of.Timeout > 0 {
+		return context.WithTimeout(ctx, r.of.Timeout)
+	}
+	return ctx, func() {}
+}
+
+// firstOf returns the first row of a result, nil for none.
+func firstOf(ctx context.Context, res *exec.Result) (record, error) {
+	all, err := res.Whole(ctx)
+	if err != nil || len(all.Rows) == 0 {
+		return nil, err
+	}
+	first := make(record, len(all.Columns))
+	for i := range all.Columns {
+		first[strings.ToLower(all.Columns[i].Name)] = cellOf(all.Rows[0][i])
+	}
+	return first, nil
+}
+
+// sql runs a statement, and returns its first row, nil for none. The shard remembers the id of the
+// request in the command of the effect, so that a further try answers what the first one did.
+func (s *Service) sql(ctx context.Context, r *run, id session.Identity, text string) (
+	first record, err error,
+) {
+	sql, params, err := r.bind(text)
+	if err != nil {
+		return nil, err
+	}
+	err = s.execute(ctx, r, id, strconv.Itoa(r.Step), sql, params, func(res *exec.Result) error {
+		first, err = firstOf(ctx, res)
+		return err
+	})
+	return first, err
+}
+
+// execute runs a statement of a step. sink gets a result that has rows.
+func (s *Service) execute(ctx context.Context, r *run, id session.Identity, step, sql string,
+	params []value.Value, sink exec.Sink,
+) error {
+	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
+		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1}
+	return s.Run(ctx, id, req, func(res *exec.Result) error {
+		if res.Rows == nil {
+			return nil
+		}
+		return sink(res)
+	})
+}
+
+func (r *run) namespace() ident.NamespaceID {
+	ns, _, _ := strings.Cut(r.Name, ".")
+	return ident.NamespaceID(ns)
+}
+
+// identity returns who runs the steps: whoever made the flow, with the rights that they have now,
+// for the owner of the row or for AS USER.
+func (s *Service) identity(r *run) (id session.Identity, err error) {
+	by, _, err := s.Accounts.Account(r.of.By)
+	if err != nil {
+		return id, err
+	}
+	if by == nil || by.Deleted != nil {
+		return id, fault.New(fault.PermissionDenied, "%s", noCreator(r.of.By))
+	}
+	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch}
+	group, ofGroup := r.Event.Owner.Group()
+	switch {
+	case r.of.As != "":
+		id.As = r.of.As
+	case ofGroup:
+		id.Group = group
+	case r.Event.Owner != "" && r.Event.Owner != by.ID:
+		id.As = r.Event.Owner
+	}
+	return id, nil
+}
+
+func noCreator(by ident.UserID) string {
+	return "its creator " + string(by) + " no longer has an account; CREATE OR REPLACE the flow as " +
+		"somebody else"
+}

@@ -1,0 +1,197 @@
+package flows
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// lane is the runs of one owner, which start in their order. A run keeps its place while it is
+// retried, and gives it up when it ends or waits.
+type lane struct {
+	working []*run // each has a goroutine
+	queue   []*run
+}
+
+// laneName returns the name of a run's lane.
+func (r *run) laneName() string {
+	if r.of.Overlap == ast.OverlapAllow {
+		return r.ID
+	}
+	return string(r.Event.Owner)
+}
+
+// add takes a run into memory, unless it is there, and queues it after those of its owner.
+func (t *stream) add(r *run) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.runs[r.ID] != nil {
+		return
+	}
+	r.bytes = r.size()
+	t.runs[r.ID], t.bytes = r, t.bytes+r.bytes
+	if r.State == Failed {
+		t.settle(r)
+		return
+	}
+	r.State = Queued
+	name := r.laneName()
+	if t.lanes[name] == nil {
+		t.lanes[name] = new(lane)
+	}
+	t.lanes[name].queue = append(t.lanes[name].queue, r)
+	t.start(name)
+}
+
+// next takes the run that may start in a lane, nil for none. REQUIRES: t.mu is held.
+func (t *stream) next(name string) *run {
+	l := t.lanes[name]
+	switch {
+	case l == nil:
+		return nil
+	case len(l.queue)+len(l.working) == 0:
+		delete(t.lanes, name)
+		return nil
+	case len(l.queue) == 0 || len(l.working) >= max(l.queue[0].of.OwnerConcurrency, 1):
+		return nil
+	}
+	r := l.queue[0]
+	l.queue[0], l.queue, l.working = nil, l.queue[1:], append(l.working, r)
+	return r
+}
+
+// start gives a goroutine to each run that may start in a lane. REQUIRES: t.mu is held.
+func (t *stream) start(name string) {
+	for r := t.next(name); r != nil; r = t.next(name) {
+		t.workers.Go(func() { t.work(name, r) })
+	}
+}
+
+// work does a run, and then further ones of its lane.
+func (t *stream) work(name string, r *run) {
+	for r != nil && t.finish(r) {
+		t.mu.Lock()
+		l := t.lanes[name]
+		l.working = slices.DeleteFunc(l.working, func(other *run) bool { return other == r })
+		t.settle(r)
+		r = t.next(name)
+		t.start(name)
+		t.mu.Unlock()
+	}
+}
+
+// finish tries a run until it ends or waits. It returns false if the stream ended first.
+func (t *stream) finish(r *run) bool {
+	for {
+		places := t.takePlace()
+		if places == nil {
+			return false
+		}
+		t.mu.Lock()
+		r.State = Running
+		t.mu.Unlock()
+		err := t.steps(r)
+		<-places
+		if t.ctx.Err() != nil {
+			return false
+		}
+		again := t.judge(r, err)
+		if again == 0 {
+			return true
+		}
+		// An error of record is not lost: either the stream has ended, or the owner was erased,
+		// which the next try finds.
+		if t.record(r) == nil {
+			sleep(t.ctx, again)
+		}
+	}
+}
+
+// takePlace waits until the flow is not paused and has fewer runs at work on this node than its
+// concurrency. It returns where to give the place back, nil if the stream ended first.
+func (t *stream) takePlace() chan struct{} {
+	for t.ctx.Err() == nil {
+		defs := t.defs.Load()
+		var places chan struct{} // nil has no room
+		if f := defs.byID[t.flowID]; f != nil && !f.Paused {
+			places = t.places(f)
+		}
+		select {
+		case places <- struct{}{}:
+			if t.defs.Load().byID[t.flowID] == defs.byID[t.flowID] {
+				return places
+			}
+			<-places
+		case <-defs.current.Done():
+		case <-t.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// places returns the tokens of the runs of a flow that are at work.
+func (s *Service) places(f *Flow) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.running[f.ID]
+	if cap(c) != f.Concurrency {
+		c = make(chan struct{}, f.Concurrency)
+		s.running[f.ID] = c
+	}
+	return c
+}
+
+// judge notes what a try has come to. again is how long to wait before the next, 0 for none.
+func (t *stream) judge(r *run, err error) (again time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var wait errWait
+	switch {
+	case err == nil:
+		r.State, r.Ended, r.Next = Completed, t.Now().UTC(), time.Time{}
+		return 0
+	case errors.As(err, &wait):
+		r.State, r.Next, r.Attempts, r.Error = Waiting, wait.until.UTC(), 0, ""
+		return 0
+	}
+	r.unchanged = false
+	if f := t.flow(t.flowID); f != nil && f.Number == r.Version {
+		r.of = &f.Version // with what ALTER FLOW has set meanwhile
+	}
+	r.Attempts++
+	if r.Attempts > r.of.Retries || fault.Is(err, fault.InvalidSQL) || errors.As(err, new(errStuck)) {
+		r.fail(t.Now(), err)
+		return 0
+	}
+	again = min(max(r.of.Backoff, time.Millisecond), mostBackoff)
+	again = min(again<<min(r.Attempts-1, 20), mostBackoff)
+	r.State, r.Error, r.Next = Retrying, err.Error(), t.Now().Add(again).UTC()
+	return again
+}
+
+// settle hands a run that has ended or waits to the stream's goroutine. REQUIRES: t.mu is held.
+func (t *stream) settle(r *run) {
+	if r.State == Waiting && r.unchanged { // its document says so already
+		t.forget(r)
+		t.kick()
+		return
+	}
+	if t.settled = append(t.settled, r); len(t.settled) == 1 {
+		t.keepAt = time.Now().Add(keepAfter)
+	}
+	if len(t.settled) == 1 || len(t.settled) == pageRuns {
+		t.kick()
+	}
+}
+
+// forget takes a run whose document is written out of memory. REQUIRES: t.mu is held.
+func (t *stream) forget(r *run) {
+	delete(t.runs, r.ID)
+	t.bytes -= r.bytes
+	if r.State == Waiting {
+		t.waiting.set(r)
+	}
+}
