@@ -78,11 +78,16 @@ func TestConsume_onePartitionFails(t *testing.T) {
 		}
 		return nil
 	}}).install)
-	got, err := n.Consume(t.Context(), consuming("spread"))
-	b.must(err)
-	b.want("SELECT SUM(in_flight) AS n FROM system.topic_offsets", fmt.Sprint(len(got.Messages)), "n")
-	if _, err := n.Consume(t.Context(), consuming("spread")); !fault.Is(err, fault.NoQuorum) {
-		t.Errorf("with nothing else to deliver: %v", err)
+	for delivered := 0; ; { // an answer ends at the first partition that fails
+		got, err := n.Consume(t.Context(), consuming("spread"))
+		if fault.Is(err, fault.NoQuorum) && delivered > 0 {
+			b.want("SELECT SUM(in_flight) AS n FROM system.topic_offsets", fmt.Sprint(delivered), "n")
+			return
+		}
+		if err != nil || len(got.Messages) == 0 {
+			t.Fatalf("after %d messages, with nothing else to deliver: %v", delivered, err)
+		}
+		delivered += len(got.Messages)
 	}
 }
 

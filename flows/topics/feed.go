@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/apply"
 )
 
 // Feed sends messages about the rows of a shard that this node leads. Its owner follows the journal
@@ -271,24 +270,7 @@ func (f *Feed) oldest() (clock.Seq, error) {
 	if err != nil {
 		return 0, err
 	}
-	part, err := f.Feed.Machine.Partition(f.shard)
-	if err != nil {
-		return 0, err
-	}
 	v := f.DB.View()
 	defer v.Release()
-	hi, err := apply.AppliedSeq(v, part)
-	for lo := clock.Seq(0); lo < hi && err == nil; { // a journal does not say where it begins
-		mid := lo + (hi-lo)/2
-		var at clock.Seq
-		if at, err = apply.Settled(v, part, mid); err != nil {
-			break
-		}
-		if _, err = j.Read(f.ctx, v, at, 1); fault.Is(err, fault.CursorTooOld) {
-			lo, err = mid+1, nil
-		} else {
-			hi = mid
-		}
-	}
-	return hi, err
+	return j.Earliest(v)
 }
