@@ -25,7 +25,7 @@ func TestExamine_advisesValidSQL(t *testing.T) {
 		"system.flows":              {{"chat.welcome", "its table is gone"}},
 		"system.flow_dead_letters":  {{"chat.welcome", "2", "7-3-922597592561352704"}},
 		"system.topic_dead_letters": {{"chat.news", `it's\`, "1"}},
-		"system.slow_queries":       {{"DELETE FROM t", "1", "2000", "alice", "", "12:00", "0", "DELETE"}},
+		"system.slow_queries":       {{"DELETE FROM t", "1", "2000", "alice", "", "12:00", "0", "DELETE", "root", ""}},
 	}))
 	if err != nil {
 		t.Fatal(err)

@@ -275,10 +275,11 @@ func logins(_ context.Context, s *Server) ([]Finding, error) {
 
 func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT statement, COUNT(*), MAX(milliseconds), COALESCE(acting_for, "+
-		"user_id), COALESCE(namespace, ''), DATE_FORMAT(MAX(started_at), '%H:%i'), "+
-		"SUM(outcome = 'STATEMENT_TIMEOUT'), MAX(kind) FROM system.slow_queries "+
+		"''), COALESCE(namespace, ''), DATE_FORMAT(MAX(started_at), '%H:%i'), "+
+		"SUM(outcome = 'STATEMENT_TIMEOUT'), MAX(kind), user_id, "+
+		"COALESCE(MAX(remote_address), '') FROM system.slow_queries "+
 		"WHERE started_at > DATE_SUB(NOW(), INTERVAL 1 DAY) "+
-		"GROUP BY statement, COALESCE(acting_for, user_id), COALESCE(namespace, '') "+
+		"GROUP BY statement, user_id, COALESCE(acting_for, ''), COALESCE(namespace, '') "+
 		"ORDER BY SUM(milliseconds) DESC LIMIT 3")
 	for _, r := range rows {
 		text := []rune(strings.Join(strings.Fields(r[0]), " "))
@@ -290,9 +291,15 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 		if n := number(r[6]); n > 0 {
 			f.Urgency, timeouts = Soon, " and timed out "+count(n, "time")
 		}
+		sender := r[8]
+		for _, part := range [][2]string{{" from ", r[9]}, {" for ", r[3]}, {" in ", r[4]}} {
+			if part[1] != "" {
+				sender += part[0] + part[1]
+			}
+		}
 		f.What = fmt.Sprintf("A statement was slow %s%s in the last 24 hours "+
-			"(up to %s ms, last at %s UTC, run for %s): %s", count(number(r[1]), "time"), timeouts,
-			r[2], r[5], strings.TrimSuffix(r[3]+" in "+r[4], " in "), string(text))
+			"(up to %s ms, last at %s UTC, sent by %s): %s", count(number(r[1]), "time"), timeouts,
+			r[2], r[5], sender, string(text))
 		if r[7] == "SELECT" { // nothing else can be explained
 			f.Do = "Run it with EXPLAIN ANALYZE to find out what it reads. " + f.Do
 		}

@@ -37,7 +37,8 @@ func TestKalam_doctor(t *testing.T) {
 	for _, want := range []string{"soon    flows: Flow chat.wrong gave up on 1 run.",
 		"\n          RETRY FLOW RUN '",
 		"hint    backups: The last backup hasn't been tested", "hint    backups: Backups go to",
-		"hint    slow statements: A statement was slow", "\nfine    alarms, damage, "} {
+		"hint    slow statements: A statement was slow", "sent by root from 127.0.0.1",
+		"\nfine    alarms, damage, "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s%s", want, out, errs)
 		}
