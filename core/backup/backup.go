@@ -262,19 +262,20 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 			return err
 		}
 		if base == nil {
-			about.Kind, note = Full, "; there was none to go on from, so it has all"
+			about.Kind, note = Full, "; it is a full one, because there was none to build on"
 		}
 	}
 	done, rows, size, err := b.take(ctx, at, about, base, false)
 	if fault.Is(err, fault.CursorTooOld) {
-		about.Kind, note = Full, "; the last one is older than the history, so it has all"
+		about.Kind, note = Full, "; it is a full one, because the last is older than the history"
 		done, rows, size, err = b.take(ctx, at, about, nil, false)
 	}
 	if err != nil {
 		return err
 	}
 	w.Wrote(rows, size)
-	w.Say("%s backup of %s: %d rows, %d bytes%s", done.Kind, r.Scope, rows, size, note)
+	w.Say("%s backup of %s: %d rows, those of system tables included, in %d bytes%s", done.Kind,
+		r.Scope, rows, size, note)
 	return b.change(ctx, r.ID, func(r *Record) {
 		r.Kind, r.Base, r.At, r.Rows, r.Bytes = done.Kind, done.Base, done.At, rows, size
 	})

@@ -26,6 +26,7 @@ import (
 // documents restores what system tables have beside tables: accounts, groups, the audit log, and
 // which files rows refer to. What is here already stays as it is.
 func (r *restoring) documents(ctx context.Context) error {
+	r.added = make(map[*catalog.Kept]int)
 	for _, k := range r.systemTables() {
 		if k == catalog.KeptNamespaces || k == catalog.KeptTables {
 			continue
@@ -202,6 +203,7 @@ func (r *restoring) writeDocuments(
 			if err != nil {
 				return err
 			}
+			r.added[k] += len(free)
 			break
 		}
 	}

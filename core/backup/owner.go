@@ -70,7 +70,7 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.w.Say("%s is as at %s: %d rows written, %d deleted; what there was until now is export %s",
+	r.w.Say("%s restored as of %s: %d rows written, %d deleted; the previous state is export %s",
 		r.Scope, clip(r.as), all.written, all.deleted, had.ID)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -105,8 +106,9 @@ type restoring struct {
 	*Backups
 	*chain
 	Restore
-	w    *job.Work
-	gone gone
+	w     *job.Work
+	gone  gone
+	added map[*catalog.Kept]int // documents of system tables
 }
 
 // erased reports whether an owner was erased since the full backup. Increments may come from after
@@ -182,14 +184,19 @@ func (r *restoring) whole(ctx context.Context) error {
 	}
 	note := ""
 	if len(elsewhere) > 0 {
-		note = "; storages that are not here: " + strings.Join(elsewhere, ", ") + " are in local"
+		note = "; these tables use the storage local, because theirs is missing: " +
+			strings.Join(elsewhere, ", ")
 	}
 	if lost > 0 {
 		note += fmt.Sprintf("; %d files are left out, whose content was replaced before a backup had it",
 			lost)
 	}
-	r.w.Say("%s restored as of %s: %d tables, %d rows, deleted ones and changes among them%s",
-		r.Scope, clip(r.as), len(is), r.w.Rows(), note)
+	if n := r.added; n[catalog.KeptUsers]+n[catalog.KeptGroups]+n[catalog.KeptFlows] > 0 {
+		note = fmt.Sprintf(", %d accounts, %d groups, %d flows", n[catalog.KeptUsers],
+			n[catalog.KeptGroups], n[catalog.KeptFlows]) + note
+	}
+	r.w.Say("%s restored as of %s: %d tables with %d row versions%s", r.Scope, clip(r.as), len(is),
+		r.w.Rows(), note)
 	return nil
 }
 

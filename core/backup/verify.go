@@ -159,12 +159,12 @@ func (r *restoring) verify(ctx context.Context) error {
 				s.rows, k.owner.Shown(), k.table)
 		}
 	}
-	how := "each row read, and compared with what each owner had"
+	how := "every row was read, and each part matches its digest"
 	if !known {
-		how = "each row read; the last seconds have no digests to compare with"
+		how = "every row was read; the last seconds have no digests to compare with"
 	}
-	r.w.Say("%s as of %s can be restored: %d rows in %d tables, in %d parts of owners; %s", r.Scope,
-		clip(r.as), r.w.Rows(), len(is), owners, how)
+	r.w.Say("%s as of %s can be restored: %d tables with %d row versions, in %d parts by owner; %s",
+		r.Scope, clip(r.as), len(is), r.w.Rows(), owners, how)
 	return nil
 }
 

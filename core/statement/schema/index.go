@@ -96,7 +96,7 @@ func (s *Schema) addIndexes(ctx context.Context, c *statement.Call, n *ast.Alter
 		return "", errors.Join(err, undo)
 	}
 	return s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
-		return message, in.completeIndexes(ctx, t)
+		return message + "; the index is built and in use", in.completeIndexes(ctx, t)
 	})
 }
 
