@@ -100,7 +100,7 @@ func (b *Board) End(p *Process, code fault.Code) {
 	b.Leave(p)
 	took := time.Since(p.Began)
 	b.count(p.Statement.Kind, took, code)
-	if b.opts.Slow > 0 && took > b.opts.Slow {
+	if b.opts.Slow > 0 && took > b.opts.Slow && !waits(p.Statement) {
 		b.noteSlow(p, took, code)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/activity"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 func process(n int64, user ident.UserID, cancel context.CancelFunc) *activity.Process {
@@ -114,6 +115,33 @@ func TestBoard_Slow(t *testing.T) {
 	}
 	if list = b.Slow(""); len(list) != 1000 || list[0].ID != "query-2503" {
 		t.Errorf("%d are kept, the first is %+v", len(list), list[0])
+	}
+}
+
+func TestBoard_Slow_waiting(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		dialect.Statement
+		slow bool
+	}{
+		{"WAIT FOR JOB is not slow", dialect.Statement{Kind: dialect.WaitForJob}, false},
+		{"CONSUME with WAIT is not slow",
+			dialect.Statement{Kind: dialect.Consume, Node: &ast.Consume{Wait: time.Minute}}, false},
+		{"CONSUME without WAIT can be slow",
+			dialect.Statement{Kind: dialect.Consume, Node: &ast.Consume{}}, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var log bytes.Buffer
+			b := activity.NewBoard(activity.Options{
+				Slow: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			})
+			p := &activity.Process{Statement: &tt.Statement, Began: time.Now().Add(-time.Minute)}
+			b.Enter(p)
+			b.End(p, "")
+			if listed, logged := len(b.Slow("")) > 0, log.Len() > 0; listed != tt.slow || logged != tt.slow {
+				t.Errorf("listed %t, logged %t", listed, logged)
+			}
+		})
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 // Took is what is told of a statement that took long.
@@ -39,12 +40,17 @@ func (s *slow) add(t Took) {
 	s.next = (s.next + 1) % keptSlow
 }
 
+// waits reports whether a statement was asked to wait. Such a statement never counts as slow.
+func waits(s *dialect.Statement) bool {
+	if n, ok := s.Node.(*ast.Consume); ok {
+		return n.Wait > 0
+	}
+	return s.Kind == dialect.WaitForJob
+}
+
 // noteSlow remembers a statement that took long, and logs it: both without its values, which are
 // data of users.
 func (b *Board) noteSlow(p *Process, took time.Duration, code fault.Code) {
-	if p.Statement.Kind == dialect.WaitForJob { // which was asked to wait
-		return
-	}
 	t := Took{b.running(p), took, "success"}
 	if code != "" {
 		t.Text = dialect.WithoutValues(p.Statement.Text, maxText, true)
