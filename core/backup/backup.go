@@ -273,6 +273,13 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	if err != nil {
 		return err
 	}
+	if b.opts.Key != "" {
+		note += "; it is encrypted"
+	}
+	if r.Continuous {
+		note += "; it is continuous: the server keeps shipping changes, and the column reaches of " +
+			"SHOW BACKUPS has the time of the last shipment"
+	}
 	w.Wrote(rows, size)
 	w.Say("%s backup of %s: %d rows, those of system tables included, in %d bytes%s", done.Kind,
 		r.Scope, rows, size, note)

@@ -16,7 +16,7 @@ type Found struct {
 	Own     bool // of this database
 	First   time.Time
 	Reaches time.Time // the latest moment that can be restored
-	Backups int
+	Backups int       // a continuous backup counts once
 }
 
 // In returns what a storage has, also of databases that are no more, by path.
@@ -56,7 +56,9 @@ func (b *Backups) In(ctx context.Context, id ident.StorageID) (all []Found, err 
 					Own: one.Database == b.Database, First: one.At})
 			}
 			all[i].Reaches = one.At
-			all[i].Backups++
+			if one.Series == "" { // not a later piece of a continuous backup
+				all[i].Backups++
+			}
 		}
 	}
 	return all, nil

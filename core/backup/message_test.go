@@ -1,0 +1,43 @@
+package backup_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/core/backup"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func TestBackup_saysWhatItIs(t *testing.T) {
+	plain := start(t, t.TempDir(), engine.Options{})
+	_, message := plain.job("BACKUP DATABASE TO STORAGE safe")
+	if strings.Contains(message, "encrypted") || strings.Contains(message, "continuous") {
+		t.Errorf("a plain backup says %q", message)
+	}
+	s := start(t, t.TempDir(), engine.Options{Backups: backup.Options{Key: strings.Repeat("ab", 32)}})
+	_, message = s.job("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
+	if !strings.Contains(message, "is encrypted") || !strings.Contains(message, "keeps shipping") {
+		t.Errorf("an encrypted, continuous backup says %q", message)
+	}
+}
+
+func TestBackups_In_countsAContinuousBackupOnce(t *testing.T) {
+	s := start(t, t.TempDir(), engine.Options{})
+	s.job("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
+	s.run(root, "CREATE NAMESPACE chat")
+	const first, reaches, backups = 2, 3, 4 // columns
+	show := func() engine.Table { return s.run(root, "SHOW BACKUPS IN STORAGE safe") }
+	testkit.Eventually(t, time.Minute, "a change is shipped", func() bool {
+		row := show().Rows[0]
+		return row[reaches].Text() != row[first].Text()
+	})
+	if got := show().Rows[0][backups].Text(); got != "1" {
+		t.Errorf("one continuous backup counts as %s", got)
+	}
+	s.job("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
+	if got := show().Rows[0][backups].Text(); got != "2" {
+		t.Errorf("two backups count as %s", got)
+	}
+}
