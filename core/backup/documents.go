@@ -95,6 +95,8 @@ func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte
 		take = r.anew
 	case catalog.KeptTopics:
 		take = r.following
+	case catalog.KeptTopicGroups:
+		take = withoutMessages
 	case catalog.KeptGroups, catalog.KeptMembers:
 	default:
 		return rec.Payload, nil
@@ -140,6 +142,20 @@ func (r *restoring) following(text json.RawMessage, gone func(ident.UserID) bool
 		return nil, false, fault.Wrap(fault.Corruption, err, "read the sources of a topic of the backup")
 	}
 	left, err = json.Marshal(topic)
+	return left, true, err
+}
+
+// withoutMessages returns a consumer group that holds no messages, because a backup has none.
+func withoutMessages(text json.RawMessage, _ func(ident.UserID) bool) (
+	left json.RawMessage, changed bool, err error,
+) {
+	group := make(map[string]json.RawMessage)
+	if err := json.Unmarshal(text, &group); err != nil {
+		return nil, false, fault.Wrap(fault.Corruption, err, "read a consumer group of the backup")
+	}
+	delete(group, "open")
+	delete(group, "claims")
+	left, err = json.Marshal(group)
 	return left, true, err
 }
 

@@ -195,6 +195,12 @@ func (r *restoring) whole(ctx context.Context) error {
 		note = fmt.Sprintf(", %d accounts, %d groups, %d flows", n[catalog.KeptUsers],
 			n[catalog.KeptGroups], n[catalog.KeptFlows]) + note
 	}
+	if r.added[catalog.KeptFlows] > 0 {
+		note += "; flows are restored without their unfinished runs and dead letters"
+	}
+	if r.added[catalog.KeptTopics] > 0 {
+		note += "; topics are restored without their dead letters and messages, even unacknowledged ones"
+	}
 	r.w.Say("%s restored as of %s: %d tables with %d row versions%s", r.Scope, clip(r.as), len(is),
 		r.w.Rows(), note)
 	return nil

@@ -1,0 +1,44 @@
+package main_test
+
+import (
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func TestKalam_restore_saysWhatIsLeftOut(t *testing.T) {
+	first, second := testkit.Start(t), testkit.Start(t)
+	k := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword)
+	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
+	for _, sql := range []string{
+		storage,
+		"CREATE NAMESPACE chat",
+		"CREATE TABLE chat.rooms (id INT PRIMARY KEY)",
+		"CREATE FLOW chat.later ON INSERT OF chat.rooms DO (WAIT '24h'; DELETE FROM chat.rooms)",
+		"CREATE TOPIC chat.news",
+		"ALTER TOPIC chat.news ADD SOURCE chat.rooms ON INSERT",
+		"INSERT INTO chat.rooms VALUES (1)",
+		"CONSUME FROM chat.news GROUP 'w' WAIT '30s'",
+	} {
+		testkit.Must(t, first.Root(), sql)
+	}
+	inFlight := func(s *testkit.Server, want string) {
+		t.Helper()
+		k.want(0, "in_flight\r\n"+want+"\r\n", "", "", "--url", s.URL, "--format", "csv",
+			"-c", "SELECT in_flight FROM system.topic_offsets")
+	}
+	inFlight(first, "1")
+	k.want(0, "full backup", "", "", "backup", "safe", "--url", first.URL)
+
+	testkit.Must(t, second.Root(), storage)
+	k.want(0, "flows are restored without their unfinished runs and dead letters; "+
+		"topics are restored without their dead letters and messages", "", "",
+		"restore", "safe", "--url", second.URL)
+	inFlight(second, "0")
+
+	// The consumer group continues with the next message.
+	testkit.Must(t, second.Root(), "INSERT INTO chat.rooms VALUES (2)")
+	k.want(0, "\nchat.news,0,1,2,", "", "", "--url", second.URL, "--format", "csv",
+		"-c", "CONSUME FROM chat.news GROUP 'w' WAIT '30s'")
+}
