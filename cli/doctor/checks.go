@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -301,11 +302,48 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 			"(up to %s ms, last at %s UTC, sent by %s): %s", count(number(r[1]), "time"), timeouts,
 			r[2], r[5], sender, string(text))
 		if r[7] == "SELECT" { // nothing else can be explained
-			f.Do = "Run it with EXPLAIN ANALYZE to find out what it reads. " + f.Do
+			command, err := explainCommand(ctx, s, r[8], r[3], r[4])
+			if err != nil {
+				return found, err
+			}
+			f.Do = "To find out what it reads, run " + command + ". " + f.Do
 		}
 		found = append(found, f)
 	}
 	return found, err
+}
+
+// explainCommand returns the command that explains a statement on the rows that it read: those of
+// the user or group that it was for, or else those of its sender.
+func explainCommand(ctx context.Context, s *Server, sender, actingFor, namespace string) (
+	string, error,
+) {
+	flag, owner := "--as", sender
+	if actingFor != "" {
+		owner = actingFor
+		groups, err := s.Query(ctx, "SELECT id FROM system.groups WHERE id = "+literal(owner))
+		if err != nil {
+			return "", err
+		}
+		if len(groups) > 0 {
+			flag = "--group"
+		}
+	}
+	use := ""
+	if namespace != "" {
+		use = "USE " + namespace + "; "
+	}
+	return fmt.Sprintf(`kalam %s %s -c "%sEXPLAIN ANALYZE ..."`, flag, shellWord(owner), use), nil
+}
+
+var plainWord = regexp.MustCompile(`^[\w@.:-]+$`)
+
+// shellWord quotes text for a shell, if it needs quotes.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // mostShown is how much of a statement is shown, in characters.

@@ -130,6 +130,27 @@ func TestExamine(t *testing.T) {
 	}
 }
 
+func TestExamine_saysHowToExplainASlowSelect(t *testing.T) {
+	for _, tt := range []struct{ actingFor, namespace, want string }{
+		{"", "", `kalam --as web -c "EXPLAIN ANALYZE ..."`},
+		{"alice", "shop", `kalam --as alice -c "USE shop; EXPLAIN ANALYZE ..."`},
+		{"room-1", "", `kalam --group room-1 -c "EXPLAIN ANALYZE ..."`},
+		{"o'brien", "", `kalam --as 'o'\''brien' -c "EXPLAIN ANALYZE ..."`},
+	} {
+		r, err := doctor.Examine(t.Context(), patient(map[string][][]string{
+			"system.groups WHERE id = 'room-1'": {{"room-1"}},
+			"system.slow_queries": {
+				{"SELECT ?", "1", "2000", tt.actingFor, tt.namespace, "12:00", "0", "SELECT", "web", ""}},
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Do, tt.want) {
+			t.Errorf("got %+v, want %s", r.Findings, tt.want)
+		}
+	}
+}
+
 func TestExamine_alarmsComeFirst(t *testing.T) {
 	s := patient(map[string][][]string{"system.backups": nil})
 	s.Alarms = []wire.Alarm{{Code: "STORAGE_FULL", Message: "the disk is full"}}
