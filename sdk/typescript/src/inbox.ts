@@ -43,6 +43,11 @@ export class Inbox<T = Row> {
     private readonly onChange: OnConversations<T>,
     private readonly options: InboxOptions,
   ) {
+    if (typeof table !== "string") throw missing('the name of the table of messages, such as "chat.messages"');
+    if (typeof onChange !== "function") throw missing("a function as its second argument, to receive the conversations");
+    if (typeof options?.marks !== "string") {
+      throw missing('the option "marks", the table of read marks, as in { marks: "chat.read_marks" }');
+    }
     const space = options.namespace ?? connection.settings.namespace;
     const [namespace, name] = tableName(table, space);
     this.marks = tableName(options.marks, space).map(quoted).join(".");
@@ -149,4 +154,8 @@ export class Inbox<T = Row> {
     }
     this.listing = false;
   }
+}
+
+function missing(what: string): KalamError {
+  return new KalamError("INVALID_PARAMETER", `an inbox needs ${what}`);
 }

@@ -141,6 +141,17 @@ test("an inbox", async (t) => {
   });
 });
 
+test("an inbox names the argument that is missing", () => {
+  const db = createClient({ url: "http://127.0.0.1:18599" }); // never connects
+  const [show, marks] = [() => undefined, "team.read_marks"];
+  for (const [args, message] of [
+    [["team.messages", show, {}], /option "marks"/],
+    [["team.messages", show], /option "marks"/],
+    [["team.messages", { marks }], /a function/],
+    [[undefined, show, { marks }], /table of messages/],
+  ]) assert.throws(() => db.inbox(...args), { code: "INVALID_PARAMETER", message });
+});
+
 test("the README's component of conversations", { skip: noBrowser }, async (t) => {
   const { outputFiles } = await build({ bundle: true, format: "esm", jsx: "automatic", write: false, stdin: {
     resolveDir: import.meta.dirname, loader: "tsx", contents: `${block("inbox.tsx")}
