@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -22,7 +24,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 			return nil, fault.New(fault.InvalidParameter,
 				"atomic goes with a list of statements; put BEGIN and COMMIT around a text of several")
 		}
-		return x.plans.Parse(req.SQL)
+		return x.parseOne(req.SQL, &req.Params)
 	}
 	if req.SQL != "" || len(req.Params) > 0 {
 		return nil, fault.New(fault.InvalidParameter, "a request has one text or a list of statements; "+
@@ -34,8 +36,9 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 			"send it in parts", len(req.Batch), limits.MaxStatements)
 	}
 	stmts, size := make([]dialect.Statement, 0, len(req.Batch)+2), 0
-	add := func(text string) error {
-		list, err := x.plans.Parse(text)
+	req.Batch = slices.Clone(req.Batch) // the caller's stays as it is
+	add := func(text string, params *[]value.Value) error {
+		list, err := x.parseOne(text, params)
 		if err == nil && len(list) != 1 {
 			err = fault.New(fault.InvalidParameter,
 				"an entry of the list has %d statements; give each one of its own", len(list))
@@ -44,7 +47,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 		return err
 	}
 	if req.Atomic {
-		if err := add("BEGIN"); err != nil {
+		if err := add("BEGIN", nil); err != nil {
 			return nil, err
 		}
 	}
@@ -53,7 +56,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 			return nil, fault.New(fault.PayloadTooLarge,
 				"the statements have more than %d bytes; send them in parts", limits.MaxBytes).At(i+1, 0)
 		}
-		if err := add(q.SQL); err != nil {
+		if err := add(q.SQL, &req.Batch[i].Params); err != nil {
 			e := fault.From(err)
 			return nil, e.At(i+1, e.Position)
 		}
@@ -63,11 +66,26 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 		}
 	}
 	if req.Atomic {
-		if err := add("COMMIT"); err != nil {
+		if err := add("COMMIT", nil); err != nil {
 			return nil, err
 		}
 	}
 	return stmts, nil
+}
+
+// parseOne returns the statements of a text. Where the parameters become part of the statement it
+// takes them away, so that no hash of a password is kept with the request.
+func (x *Executor) parseOne(text string, params *[]value.Value) ([]dialect.Statement, error) {
+	list, refused := x.plans.Parse(text)
+	if !fault.Is(refused, fault.Unsupported) || params == nil || len(*params) == 0 {
+		return list, refused
+	}
+	whole, ok, err := dialect.Inline(text, *params, x.limits.SQL)
+	if err != nil || !ok {
+		return nil, cmp.Or(err, refused)
+	}
+	*params = nil
+	return dialect.Parse(whole, x.limits.SQL)
 }
 
 // number returns the client's number of the statement at i: BEGIN counts as the first

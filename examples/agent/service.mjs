@@ -43,13 +43,12 @@ async function bodyOf(request, most) {
 }
 
 /**
- * Makes an account. Its statement takes no parameters, so what somebody typed is quoted here.
+ * Creates an account.
  * @param {Request} request
  */
 async function signUp(request) {
-  const [user, password] = JSON.parse(await bodyOf(request, 1000))
-    .map((/** @type {string} */ typed) => `'${typed.replace(/['\\]/g, "\\$&")}'`);
-  await root.query(`CREATE USER ${user} WITH PASSWORD ${password} ROLE user`);
+  const [user, password] = JSON.parse(await bodyOf(request, 1000));
+  await root.query("CREATE USER $1 WITH PASSWORD $2 ROLE user", [user, password]);
 }
 
 /**

@@ -11,9 +11,7 @@ const read = (path) => readFileSync(new URL(path, import.meta.url), "utf8");
 const root = createClient({ url, auth: { user: "root", password: read("../../bin/data/root_password").trim() } });
 
 async function signUp({ name, password }) {
-  // This statement takes no parameters, so what somebody typed is quoted here.
-  const quote = (text) => `'${text.replace(/['\\]/g, "\\$&")}'`;
-  await root.query(`CREATE USER ${quote(name)} WITH PASSWORD ${quote(password)} ROLE user`);
+  await root.query("CREATE USER $1 WITH PASSWORD $2 ROLE user", [name, password]);
 }
 
 async function answer({ id, tokens }) {

@@ -25,15 +25,15 @@ function file(name) {
   return readdirSync(new URL("page", import.meta.url)).includes(name) ? read(`page/${name}`) : undefined;
 }
 
-/** Makes an account. Its statement takes no parameters, so what somebody typed is quoted here. */
+/** Creates an account. */
 async function signUp(request) {
   let text = "";
   for await (const part of request) {
     text += part;
     if (text.length > 1000) throw new Error("that is too long");
   }
-  const [user, password] = JSON.parse(text).map((typed) => `'${typed.replace(/['\\]/g, "\\$&")}'`);
-  await root.query(`CREATE USER ${user} WITH PASSWORD ${password} ROLE user`);
+  const [user, password] = JSON.parse(text);
+  await root.query("CREATE USER $1 WITH PASSWORD $2 ROLE user", [user, password]);
 }
 
 createServer(async (request, response) => {

@@ -295,3 +295,18 @@ func TestTopic_restored(t *testing.T) {
 	second.want("CONSUME FROM chat.news GROUP 'w' WAIT '30s'", "1|2", "offset", "key")
 	second.want("CONSUME FROM chat.news FROM EARLIEST", "1|2", "offset", "key")
 }
+
+// TestTopic_parameters takes an offset as a number, or as the text that JSON has for a BIGINT.
+func TestTopic_parameters(t *testing.T) {
+	s := start(t, t.TempDir(), topics.Options{})
+	s.schema()
+	for i, offset := range []any{0, "1"} {
+		s.run(user("alice"), fmt.Sprintf("INSERT INTO chat.messages VALUES (%d, 'a', 'one')", i))
+		_, taken := s.Query(t.Context(), root, "CONSUME FROM chat.news GROUP $1 LIMIT $2 WAIT $3", "w", 1, "30s")
+		_, acked := s.Query(t.Context(), root, "ACK chat.news GROUP 'w' UPTO OFFSET $1", offset)
+		if taken != nil || acked != nil {
+			t.Fatal(taken, acked)
+		}
+		s.want("SELECT * FROM system.topic_offsets", fmt.Sprint(offset), "last_acked_offset")
+	}
+}

@@ -148,7 +148,7 @@ func (p *parser) failExpected(what string) error {
 	case 0:
 		return p.fail(fault.InvalidSQL, "expected %s, found the end of the statement", what)
 	case Parameter:
-		return p.unsupported("parameters can't stand here; write %s out", what)
+		return p.unsupported("parameters can't be used here; write %s", what)
 	default:
 		return p.fail(fault.InvalidSQL, "expected %s, found %q", what, clip(t.Text(p.src)))
 	}

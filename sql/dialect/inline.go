@@ -1,0 +1,77 @@
+package dialect
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+)
+
+// Inline returns a statement about an account, a group or a topic's messages with its parameters
+// written out as literals. Such statements carry what people have typed, and are parsed with their
+// values. ok is false for any other text.
+func Inline(text string, params []value.Value, lim Limits) (whole string, ok bool, err error) {
+	toks, err := Lex(text, lim.WithDefaults())
+	if err != nil {
+		return "", false, err
+	}
+	toks, rest := cut(text, toks)
+	if len(rest) > 0 || !inlines(text, toks) {
+		return "", false, nil
+	}
+	var b strings.Builder
+	last, marks, used := int32(0), 0, 0
+	for i, t := range toks {
+		if t.Kind != Parameter {
+			continue
+		}
+		marks++
+		n := marks
+		if digits, numbered := strings.CutPrefix(t.Text(text), "$"); numbered {
+			n, err = strconv.Atoi(digits)
+		}
+		if err != nil || n < 1 || n > len(params) {
+			return "", true, fault.New(fault.InvalidParameter,
+				"there is no value for %s; the request has %d", clip(t.Text(text)), len(params))
+		}
+		counts := slices.ContainsFunc([]string{"OFFSET", "FROM", "LIMIT", "PARTITION"},
+			func(word string) bool { return toks[i-1].Is(text, word) })
+		literal, err := literalOf(params[n-1], n, counts)
+		if err != nil {
+			return "", true, err
+		}
+		// The spaces keep it apart from a literal next to it.
+		b.WriteString(text[last:t.Start] + " " + literal + " ")
+		last, used = t.End, max(used, n)
+	}
+	if marks > 0 && used < len(params) {
+		return "", true, fault.New(fault.InvalidParameter,
+			"the statement takes %d parameters, and the request has %d", used, len(params))
+	}
+	return b.String() + text[last:], marks > 0, nil
+}
+
+// inlines reports whether tokens are a statement that Inline is for.
+func inlines(text string, toks []Token) bool {
+	is := func(i int, words ...string) bool {
+		return i < len(toks) &&
+			slices.ContainsFunc(words, func(w string) bool { return toks[i].Is(text, w) })
+	}
+	return is(0, "ACK", "CONSUME") || is(0, "SHOW") && is(1, "MEMBERS") ||
+		is(0, wordCreate, "ALTER", "DROP") && is(1, wordUser, "GROUP") && !is(2, "TABLE")
+}
+
+// literalOf returns parameter number n as a literal. counts says that a number stands there, which
+// clients send as text where it is a BIGINT.
+func literalOf(v value.Value, n int, counts bool) (string, error) {
+	if v.IsNull() {
+		return "", fault.New(fault.InvalidParameter, "parameter %d is NULL; send a text or a number", n)
+	}
+	if _, err := strconv.ParseUint(v.Text(), 10, 63); counts && err == nil {
+		return v.Text(), nil
+	}
+	return quote.String(v.Text()), nil
+}
