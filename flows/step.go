@@ -222,7 +222,7 @@ func (r *run) namespace() ident.NamespaceID {
 }
 
 // identity returns who runs the steps: whoever made the flow, with the rights that they have now,
-// for the owner of the row or for AS USER.
+// for the owner of the row or for AS USER. The steps of a group's row stay in that group.
 func (s *Service) identity(r *run) (id session.Identity, err error) {
 	by, _, err := s.Accounts.Account(r.of.By)
 	if err != nil {
@@ -234,10 +234,10 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch}
 	group, ofGroup := r.Event.Owner.Group()
 	switch {
+	case ofGroup:
+		id.As, id.Group = r.of.As, group
 	case r.of.As != "":
 		id.As = r.of.As
-	case ofGroup:
-		id.Group = group
 	case r.Event.Owner != "" && r.Event.Owner != by.ID:
 		id.As = r.Event.Owner
 	}

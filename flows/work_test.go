@@ -329,3 +329,20 @@ func TestFlow_redirects(t *testing.T) {
 		"shop.far|completed shop.forbidden|failed shop.get|failed shop.near|completed")
 	s.eventually(root, "SELECT text FROM shop.mails ORDER BY text", "POST 3 [] POST 3 [k]")
 }
+
+// TestFlow_group answers in the group of the row, as the creator or as the member that AS USER names.
+func TestFlow_group(t *testing.T) {
+	s := openShop(t, flows.Options{})
+	s.run(root, "ALTER TABLE shop.mails SET (AUTHOR = 'text')")
+	s.run(root, "CREATE GROUP 'room'")
+	s.run(root, "ALTER GROUP 'room' ADD MEMBER 'alice'")
+	s.run(root, "ALTER GROUP 'room' ADD MEMBER 'bob'")
+	for name, as := range map[string]string{"creator": "", "member": "AS USER 'bob'", "stranger": "AS USER 'eve'"} {
+		s.run(root, "CREATE FLOW shop."+name+" ON INSERT OF shop.orders "+as+
+			" DO (INSERT INTO shop.mails (about) VALUES (NEW.id)) WITH (retries = 0)")
+	}
+	s.run(user("alice"), "INSERT INTO shop.room.orders (id) VALUES (1)")
+	s.eventually(root, "SELECT flow, status FROM system.flow_runs ORDER BY flow",
+		"shop.creator|completed shop.member|completed shop.stranger|failed")
+	s.eventually(user("alice"), "SELECT text FROM shop.room.mails ORDER BY text", "bob root")
+}
