@@ -167,8 +167,10 @@ oracle: ## compare random statements with SQLite, then with MariaDB, for ORACLE_
 bench: build ## print figures as lines of JSON
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME)
 
-bench-docs: build ## take the figures of docs/benchmarks-full.md anew, for some minutes in which nothing else runs
-	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -table > $(BIN)/benchmarks-full.md
+# All parts but those that need other programs, or 10 GB.
+BENCH_DOCS := ^(start|kalamdb|postgres|mariadb|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
+bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 20 minutes in which nothing else may run
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -only '$(BENCH_DOCS)' -table > $(BIN)/benchmarks-full.md
 	mv $(BIN)/benchmarks-full.md docs/benchmarks-full.md
 
 demo: build ## load real messages into a server of its own, with a live query running

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -73,13 +74,58 @@ func (b *bench) flows(ctx context.Context) (err error) {
 	if err := b.firstStep(ctx, s); err != nil {
 		return err
 	}
-	if err := b.backlog(ctx, s); err != nil {
+	if err := b.dbos(ctx); err != nil {
+		return err
+	}
+	if err := b.besideFailing(ctx, s); err != nil {
 		return err
 	}
 	if err := b.idleFlows(ctx, s); err != nil {
 		return err
 	}
-	return b.dbos(ctx)
+	return b.backlog(ctx, s)
+}
+
+// besideFailing compares inserts that feed a failing flow with inserts that no flow follows, in
+// turn.
+func (b *bench) besideFailing(ctx context.Context, s *server) error {
+	const writers, rounds, unpaced = 16, 3, 1_000_000
+	tables := []string{"alone", "feeding"}
+	for _, sql := range []string{
+		"CREATE TABLE bench.alone (id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT)",
+		"CREATE TABLE bench.feeding (id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT)",
+		"CREATE FLOW bench.failing ON INSERT OF bench.feeding DO " +
+			"(INSERT INTO bench.feeding (id) VALUES (NEW.id)) WITH (retries = 1000)",
+	} {
+		if _, err := s.root().SQL(ctx, sql); err != nil {
+			return err
+		}
+	}
+	var sent [2]atomic.Int64
+	for round := range 2 * rounds {
+		var wg sync.WaitGroup
+		errs := make([]error, writers)
+		for w := range writers {
+			wg.Go(func() {
+				var n int
+				n, errs[w] = s.pace(ctx, b.duration, unpaced, func(n int) []byte {
+					return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.%s (n) VALUES (1)"}`,
+						(n*writers+w)%flowOwners, tables[round%2])
+				})
+				sent[round%2].Add(int64(n))
+			})
+		}
+		wg.Wait()
+		if err := errors.Join(errs...); err != nil {
+			return err
+		}
+	}
+	if _, err := s.root().SQL(ctx, "DROP FLOW bench.failing"); err != nil {
+		return err
+	}
+	return b.report(Figure{Name: "insert_feeding_failing_flow", Unit: "%", Clients: writers,
+		Value: 100 * float64(sent[1].Load()) / float64(sent[0].Load()), Durability: "sync",
+		Conditions: "of the rate of inserts into a table that no flow follows, measured in turn"})
 }
 
 // firstStep measures how long after a commit the first step of its run writes, at half the load
@@ -159,7 +205,7 @@ func (s *server) mailed(ctx context.Context, u int, want string) error {
 		if time.Since(from) > 30*time.Minute {
 			return fmt.Errorf("owner %d has %s of %s runs", u, got.Strings()[0][0], r.Strings()[0][0])
 		}
-		if err := wait(ctx, 20*time.Millisecond); err != nil {
+		if err := wait(ctx, min(20*time.Millisecond+time.Since(from)/10, time.Second)); err != nil {
 			return err
 		}
 	}
@@ -169,7 +215,7 @@ func (s *server) mailed(ctx context.Context, u int, want string) error {
 func (b *bench) backlog(ctx context.Context, s *server) error {
 	for _, sql := range []string{"ALTER FLOW bench.follow PAUSE",
 		"CREATE TABLE bench.many (id INT PRIMARY KEY)", "CREATE FLOW bench.all ON INSERT OF bench.many " +
-			"WHEN NEW.id % 1000 = 0 DO (INSERT INTO bench.mails VALUES (-1 - NEW.id))",
+			"DO (INSERT INTO bench.mails VALUES (-1 - NEW.id))",
 		"ALTER FLOW bench.all PAUSE"} {
 		if _, err := s.root().SQL(ctx, sql); err != nil {
 			return err
@@ -198,7 +244,7 @@ func (b *bench) backlog(ctx context.Context, s *server) error {
 	}
 	for u := range flowOwners {
 		err := s.mailed(ctx, u, fmt.Sprintf("SELECT (SELECT COUNT(*) FROM bench.u%[1]d.orders) + "+
-			"(SELECT COUNT(*) FROM bench.u%[1]d.many WHERE id %% 1000 = 0)", u))
+			"(SELECT COUNT(*) FROM bench.u%[1]d.many)", u))
 		if err != nil {
 			return err
 		}
@@ -208,7 +254,7 @@ func (b *bench) backlog(ctx context.Context, s *server) error {
 	if err != nil {
 		return err
 	}
-	conditions := fmt.Sprintf("%d changes wait for a flow that runs for one of %d", b.million, batch)
+	conditions := fmt.Sprintf("%d changes wait for a flow that runs an INSERT for each", b.million)
 	return errors.Join(
 		b.report(Figure{Name: "flow_backlog", Value: float64(b.million) / took.Seconds(),
 			Unit:       "changes/s",

@@ -34,8 +34,8 @@ type Figure struct {
 
 // page is how docs/benchmarks-full.md begins.
 const page = "# Benchmarks in full\n\n" +
-	"Written by `make bench-docs`, on 2 cores (AMD EPYC, shared host) with nothing else running. " +
-	"The conditions say\nwhat a figure is; [benchmarks](benchmarks.md) has what counts.\n\n"
+	"Written by `make bench-docs`, on 2 cores of a shared host with nothing else running. " +
+	"The conditions say\nwhat each figure is; [benchmarks](benchmarks.md) has the summary.\n\n"
 
 // bench is one run: what to measure, for how long, and where figures go.
 type bench struct {
@@ -97,6 +97,8 @@ func (b *bench) run(ctx context.Context) error {
 	}{
 		{"start", b.start, false},
 		{"kalamdb", b.kalamdb, false},
+		{"postgres", b.postgres, false}, // right after, since a machine's speed drifts
+		{"mariadb", b.mariadb, false},
 		{"notify", b.notify, false},
 		{"append", b.appended, false},
 		{"stalled", b.stalled, false},
@@ -116,8 +118,6 @@ func (b *bench) run(ctx context.Context) error {
 		{"uploads", b.uploads, true},
 		{"rescue", b.rescue, true},
 		{"flows", b.flows, true},
-		{"postgres", b.postgres, false},
-		{"mariadb", b.mariadb, false},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {
