@@ -10,10 +10,10 @@ import { binaries, password } from "./server.mjs";
 const root = resolve(import.meta.dirname, "..");
 const read = (name) => readFileSync(join(root, name), "utf8");
 
-/** Returns a block of the README by what stands behind its language. */
-export function block(name) {
-  const found = new RegExp(`\`\`\`\\w+ ${name}\\n([^]*?)\`\`\``).exec(read("README.md"));
-  if (!found) throw new Error(`the README has no block ${name}`);
+/** Returns a block of a page, by the name that follows its language. */
+export function block(name, page = "README.md") {
+  const found = new RegExp(`\`\`\`\\w+ ${name}\\n([^]*?)\`\`\``).exec(read(page));
+  if (!found) throw new Error(`${page} has no block ${name}`);
   return found[1];
 }
 
