@@ -3,6 +3,7 @@ package flows
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,8 +54,12 @@ type positions struct {
 
 const (
 	positionsName = "positions"
-	storeEvery    = time.Second
-	storeIdle     = time.Minute // how far Seen may lag while no flow has anything to do
+	// The pause after a page of the journal: a short one if somebody was waiting for it. A busy
+	// shard would otherwise be read once for each commit, which takes processor time from writes.
+	lookSoon   = 2 * time.Millisecond
+	lookLater  = 10 * time.Millisecond
+	storeEvery = time.Second
+	storeIdle  = time.Minute // how far Seen may lag while no flow has anything to do
 	// lateFlow is how long an earlier leader may have gone on without knowing of a definition.
 	lateFlow = 30 * time.Second
 )
@@ -130,7 +135,10 @@ func (sh *shard) follow() error {
 			sh.renew(defs)
 		}
 		if err == nil {
-			err = sh.look()
+			var pause time.Duration
+			if pause, err = sh.look(); sh.Now().Sub(sh.seen.Time()) < storeEvery { // not catching up
+				sleep(sh.ctx, pause)
+			}
 		}
 		if err != nil && !quiet {
 			return err
@@ -201,10 +209,22 @@ func (sh *shard) renew(defs *definitions) {
 	sh.known = defs
 }
 
-// look reads the next page of the journal, and wakes the flows and topics that it concerns.
-func (sh *shard) look() error {
+// look reads the next page of the journal, and wakes the flows and topics that it concerns. It
+// returns how long the next page may wait.
+func (sh *shard) look() (pause time.Duration, err error) {
 	cat, forTopics := sh.Catalog.Snapshot(), !sh.topics.None()
 	tables := make(map[ident.TableID]string) // the names of those that were met
+	// The journal names more than has changed. To find out takes a seek, which is saved where all
+	// flows are behind anyway: they are woken, and see for themselves when they get there.
+	waited, woken := make(map[source]bool), make(map[source]bool)
+	waitedFor := func(src source) bool {
+		is, met := waited[src]
+		if followers := sh.known.following[src]; !met && followers != nil {
+			is = slices.ContainsFunc(followers, func(f *Flow) bool { return sh.streams[f.ID].caughtUp() })
+			waited[src], woken[src] = is, !is
+		}
+		return is
+	}
 	page, err := sh.page(func(p apply.Part) bool {
 		name, met := tables[p.Table]
 		if !met {
@@ -213,18 +233,23 @@ func (sh *shard) look() error {
 			}
 			tables[p.Table] = name
 		}
-		return forTopics && catalog.KeptByID(p.Table) == nil || p.Table == openRuns.ID ||
-			sh.known.following[source{name, ""}] != nil || sh.known.following[source{name, p.Owner}] != nil
+		ofAll, ofOwner := waitedFor(source{name, ""}), waitedFor(source{name, p.Owner})
+		return ofAll || ofOwner || p.Table == openRuns.ID ||
+			forTopics && catalog.KeptByID(p.Table) == nil
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
-	changed, sources := make(map[string]bool), make(map[source]bool)
+	changed, pause := make(map[string]bool), lookLater
 	for _, p := range page.Changed {
 		name := tables[p.Table]
-		changed[name], sources[source{name, ""}], sources[source{name, p.Owner}] = true, true, true
+		changed[name], woken[source{name, ""}], woken[source{name, p.Owner}] = true, true, true
+		pause = lookSoon
 	}
-	for src := range sources {
+	for src, is := range woken {
+		if !is {
+			continue
+		}
 		for _, f := range sh.known.following[src] {
 			t := sh.stream(f.ID)
 			t.extend(sh.seen, page.Next)
@@ -234,9 +259,9 @@ func (sh *shard) look() error {
 	sh.feed.Changed(changed, page.Next)
 	sh.adopted, sh.seen = max(sh.adopted, sh.seen), page.Next
 	if changed[openRuns.FullName()] {
-		return sh.adopt()
+		err = sh.adopt()
 	}
-	return nil
+	return pause, err
 }
 
 var openRuns = catalog.KeptOpenRuns.Table()

@@ -70,6 +70,16 @@ func (t *stream) extend(from, upTo clock.Seq) {
 	t.target = max(t.target, upTo)
 }
 
+// caughtUp reports whether the flow has read all changes that it was told of. A nil stream has.
+func (t *stream) caughtUp() bool {
+	if t == nil {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.read >= t.target
+}
+
 // rewind has the flow read the changes after from again, up to upTo.
 func (t *stream) rewind(from, upTo clock.Seq) {
 	t.extend(upTo, upTo)
