@@ -53,17 +53,17 @@ var (
 	account = cost{"CPU per CREATE USER with a password, on the node that runs it", 35, "ms", "",
 		"three processes: 60 in a row"}
 	sync = cost{"fdatasync of 4,000 bytes in a zero-filled file", 0.136, "ms",
-		"fdatasync of 4,000 bytes", ""}
-	subscriber = cost{"memory per subscriber, including its socket", 9.912, "KB",
+		"", "the slowest of 90 to 136 µs"}
+	subscriber = cost{"memory per subscriber, including its socket", 11.392, "KB",
 		"memory_per_idle_subscriber", ""}
-	notifyCPU = cost{"CPU to notify a subscriber (notify minus insert, 16 clients)", 65, "µs",
+	notifyCPU = cost{"CPU to notify a subscriber (notify minus insert, 16 clients)", 125, "µs",
 		"notify_cpu_server", ""}
-	resumes   = cost{"resume rate when 10,000 clients resume at once", 5618, "/s", "resume_all", ""}
-	resumeCPU = cost{"CPU per resume", 233, "µs", "resume_all_cpu_server", ""}
-	userRAM   = cost{"memory per idle user with one row", 266, "B", "1,000,000 users with a row each",
-		"366 MB minus 100 MB; 58 at startup"}
-	coldRow   = cost{"size of a cold row in its file", 37.3, "B", "bytes a row", ""}
-	smallFile = cost{"time to write a file of 1,000 rows", 2.2, "ms", "a file of 1000 rows", ""}
+	resumes   = cost{"resume rate when 10,000 clients resume at once", 2999, "/s", "resume_all", ""}
+	resumeCPU = cost{"CPU per resume", 480, "µs", "resume_all_cpu_server", ""}
+	userRAM   = cost{"memory per idle user with one row", 190, "B", "1,000,000 users with a row each",
+		"294 MB minus 104 MB; 45 at startup"}
+	coldRow   = cost{"size of a cold row in its file", 37.3, "B", "size of a cold row", ""}
+	smallFile = cost{"time to write a file of 1,000 rows", 2.2, "ms", "a file of 1,000 rows", ""}
 	logDisk   = cost{"Raft log size per write and node", 1072, "B", "",
 		"three processes, 102 groups: 17.2 MB after 16,000 writes"}
 	snapshot = cost{"rows sent and installed from a shard's snapshot", 110_000, "/s",
@@ -71,7 +71,7 @@ var (
 	catchUp = cost{"rows applied by a node that catches up from the log", 31_000, "/s",
 		"31,000 rows a second", ""}
 	failover = cost{"longest failover of a shard", 2.9, "s", "",
-		"benchmarks.md, the log of a cluster"}
+		"`go test ./core/raft -run '^$' -bench RaftFailover`"}
 )
 
 // Assumed costs.
