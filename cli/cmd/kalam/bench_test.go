@@ -45,8 +45,11 @@ func TestKalam_bench_interrupted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if lines := bufio.NewScanner(out); !lines.Scan() || !lines.Scan() {
-				t.Error("no result was printed")
+			lines := bufio.NewScanner(out)
+			for range 2 { // the heading, and the first result
+				if !lines.Scan() {
+					t.Error("no result was printed")
+				}
 			}
 			if err := interrupt(cmd, out); err != nil {
 				t.Error(err)
