@@ -186,7 +186,7 @@ func TestBackup_database(t *testing.T) {
 
 			other := start(t, place, o)
 			_, message = other.job("RESTORE DATABASE FROM STORAGE 'safe' VERIFY ONLY")
-			if !strings.Contains(message, "compared with what each owner had") {
+			if !strings.Contains(message, "each part matches its digest") {
 				t.Errorf("the trial: %s", message)
 			}
 			other.job("RESTORE DATABASE FROM STORAGE 'safe'")
