@@ -76,7 +76,7 @@ func (c *Client) BindRow(
 	select {
 	case <-b.written:
 	case <-ctx.Done():
-		_ = b.Close() // never fails
+		b.end() // its goroutine deletes what it may have written
 		return nil, fault.From(ctx.Err())
 	}
 	if err := b.Err(); err != nil {
@@ -119,11 +119,15 @@ func (b *BoundRow) Err() error {
 // Close deletes the row. It waits for the server, for 10 seconds at most; after
 // that the row goes with the connection.
 func (b *BoundRow) Close() error {
-	b.l.mu.Lock()
-	b.endLocked(closedError("the bound row was closed"))
-	b.l.mu.Unlock()
+	b.end()
 	<-b.done
 	return nil
+}
+
+func (b *BoundRow) end() {
+	b.l.mu.Lock()
+	defer b.l.mu.Unlock()
+	b.endLocked(closedError("the bound row was closed"))
 }
 
 func (b *BoundRow) wakeUp() {
@@ -218,7 +222,7 @@ func (b *BoundRow) write(ctx context.Context) error {
 		}
 	}
 	b.last = values
-	if b.every > 0 {
+	if b.every > 0 || ctx.Err() != nil {
 		return nil
 	}
 	ttl, err := b.ttl(ctx)

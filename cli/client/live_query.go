@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
@@ -33,21 +35,49 @@ func (l *live) query(ctx context.Context, q wire.Query) (*Result, error) {
 	l.asked[q.ID] = answered
 	l.writeLocked(q)
 	l.mu.Unlock()
+	var r *queryResult
 	select {
-	case r := <-answered:
-		switch {
-		case r == nil:
-			return nil, errLost
-		case r.Error != nil:
-			return nil, r.Error.Fault()
-		}
-		return r.results("").Results[0], nil
+	case r = <-answered:
 	case <-ctx.Done():
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.asked, q.ID)
-		return nil, fault.From(ctx.Err())
+		if r = l.giveUp(ctx, q.ID, answered); r == nil {
+			return nil, fault.From(ctx.Err())
+		}
 	}
+	switch {
+	case r == nil:
+		return nil, errLost
+	case r.Error != nil:
+		return nil, r.Error.Fault()
+	}
+	return r.results("").Results[0], nil
+}
+
+// giveUp ends a query whose context has ended. One that was cancelled after it was sent may have
+// written a row that is to be deleted, so giveUp waits a while for its answer. It returns nil
+// without one.
+func (l *live) giveUp(ctx context.Context, id string, answered <-chan *queryResult) *queryResult {
+	l.mu.Lock()
+	unsent := slices.IndexFunc(l.out, func(m any) bool {
+		q, ok := m.(wire.Query)
+		return ok && q.ID == id
+	})
+	if unsent >= 0 {
+		l.out = slices.Delete(l.out, unsent, unsent+1)
+	}
+	l.mu.Unlock()
+	if unsent < 0 && errors.Is(ctx.Err(), context.Canceled) {
+		late := time.NewTimer(writeTimeout)
+		defer late.Stop()
+		select {
+		case r := <-answered:
+			return r
+		case <-late.C:
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.asked, id)
+	return nil
 }
 
 // answerLocked takes the answer to a query.

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -83,4 +84,34 @@ func TestClient_bound_rows(t *testing.T) {
 			t.Errorf("%s: %v, want %s", table, err, code)
 		}
 	}
+}
+
+// A row that is closed after the server has written it, and before the client knows, is deleted too.
+func TestClient_bound_row_closedInFlight(t *testing.T) {
+	n := newNetwork(t)
+	testkit.Must(t, n.server.Root(), "CREATE STREAM TABLE "+n.ns+".typing (room INT PRIMARY KEY) WITH (TTL = '2d')")
+	rooms := func(want string) {
+		t.Helper()
+		testkit.Eventually(t, time.Minute, "the rooms to be "+want, func() bool {
+			return fmt.Sprint(testkit.Must(t, n.direct, "SELECT room FROM "+n.ns+".typing").Strings()) == want
+		})
+	}
+	c := n.client(func(o *client.Options) { o.Namespace = n.ns })
+	if _, err := c.BindRow(t.Context(), "typing", client.Values{"room": 1}, client.BindOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	n.proxy.Stall(true)
+	ctx, cancel := context.WithCancel(t.Context())
+	bound := make(chan error)
+	go func() {
+		_, err := c.BindRow(ctx, "typing", client.Values{"room": 2}, client.BindOptions{})
+		bound <- err
+	}()
+	rooms("[[1] [2]]")
+	cancel()
+	if err := <-bound; !fault.Is(err, fault.Cancelled) {
+		t.Errorf("BindRow: %v", err)
+	}
+	n.proxy.Stall(false)
+	rooms("[[1]]")
 }
