@@ -39,9 +39,9 @@ test("all groups of a user", async (t) => {
   const last = follow("SELECT _owner, id FROM app.groups.t", { lastRows: 1 });
   const counts = follow("SELECT _owner, COUNT(*) AS n, MAX(id) AS newest FROM app.groups.t GROUP BY _owner");
   const cut = async (meanwhile) => {
-    const lost = new Promise((done) => c.onConnection((open) => open || done()));
-    proxy.cut();
-    await lost;
+    let lost = false;
+    c.onConnection((open) => (lost ||= !open));
+    await until(() => lost || proxy.cut(), "a lost connection"); // there may be none to cut just now
     await meanwhile?.();
   };
 
