@@ -34,6 +34,7 @@ type shard struct {
 	known    *definitions // that the streams have been told of
 	seen     clock.Seq    // up to here it is known which flows have something to do
 	adopted  clock.Seq    // up to here the runs that others have queued are known
+	awaited  time.Time    // when a page last had changes that somebody was waiting for
 	replays  map[int]int  // the last replay of each flow that has begun here
 	stored   positions
 	storedAt clock.Seq // of the row that has stored
@@ -54,8 +55,9 @@ type positions struct {
 
 const (
 	positionsName = "positions"
-	// The pause after a page of the journal: a short one if somebody was waiting for it. A busy
-	// shard would otherwise be read once for each commit, which takes processor time from writes.
+	// The pause after a page of the journal: a short one if somebody was waiting for a page of the
+	// last second. A busy shard would otherwise be read once for each commit, which takes processor
+	// time from writes.
 	lookSoon   = 2 * time.Millisecond
 	lookLater  = 10 * time.Millisecond
 	storeEvery = time.Second
@@ -240,11 +242,16 @@ func (sh *shard) look() (pause time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
-	changed, pause := make(map[string]bool), lookLater
+	if len(page.Changed) > 0 {
+		sh.awaited = time.Now()
+	}
+	if pause = lookLater; time.Since(sh.awaited) < time.Second {
+		pause = lookSoon
+	}
+	changed := make(map[string]bool)
 	for _, p := range page.Changed {
 		name := tables[p.Table]
 		changed[name], woken[source{name, ""}], woken[source{name, p.Owner}] = true, true, true
-		pause = lookSoon
 	}
 	for src, is := range woken {
 		if !is {
