@@ -135,10 +135,12 @@ func TestRaft_ANodeJoinsAndLeavesAndJoinsAgain(t *testing.T) {
 }
 
 // TestRaft_AFounderLeaves has a node start again that has left a group which it founded.
+// It led the group, so the next request of the others may go to a leader that is gone.
 func TestRaft_AFounderLeaves(t *testing.T) {
 	c := startCluster(t, 3)
 	check(t, c.nodes[1].propose(&command.Command{Shard: 1, Fences: []command.Fence{c.fence(1)}}).Err)
 	c.nodes[1].fill(1, 0, 3)
+	check(t, c.nodes[1].log.TransferLeader(t.Context(), 1, 3))
 	check(t, c.nodes[1].log.RemoveReplica(t.Context(), 1, 3))
 	check(t, c.nodes[3].log.StopGroup(t.Context(), 1))
 	for range 2 {

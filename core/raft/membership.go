@@ -17,26 +17,32 @@ import (
 // Members returns the members of a group, as the group has them now.
 func (r *Log) Members(ctx context.Context, s ident.ShardID) (m replica.Membership, err error) {
 	err = r.change(ctx, s, func(ctx context.Context) error {
-		got, err := r.host.SyncGetShardMembership(ctx, raftShard(s))
-		if err != nil {
-			return err
-		}
-		m = replica.Membership{
-			Voting: map[replica.ReplicaID]string{}, NonVoting: map[replica.ReplicaID]string{},
-			Removed: map[replica.ReplicaID]bool{},
-		}
-		for id, addr := range got.Nodes {
-			m.Voting[replica.ReplicaID(id)] = addr
-		}
-		for id, addr := range got.NonVotings {
-			m.NonVoting[replica.ReplicaID(id)] = addr
-		}
-		for id := range got.Removed {
-			m.Removed[replica.ReplicaID(id)] = true
-		}
-		return nil
+		m, err = r.members(ctx, s)
+		return err
 	})
 	return m, err
+}
+
+// members is one attempt of Members.
+func (r *Log) members(ctx context.Context, s ident.ShardID) (m replica.Membership, err error) {
+	got, err := r.host.SyncGetShardMembership(ctx, raftShard(s))
+	if err != nil {
+		return m, err
+	}
+	m = replica.Membership{
+		Voting: map[replica.ReplicaID]string{}, NonVoting: map[replica.ReplicaID]string{},
+		Removed: map[replica.ReplicaID]bool{},
+	}
+	for id, addr := range got.Nodes {
+		m.Voting[replica.ReplicaID(id)] = addr
+	}
+	for id, addr := range got.NonVotings {
+		m.NonVoting[replica.ReplicaID(id)] = addr
+	}
+	for id := range got.Removed {
+		m.Removed[replica.ReplicaID(id)] = true
+	}
+	return m, nil
 }
 
 // AddReplica makes a node a voting member of a group and returns its replica, which
@@ -60,7 +66,7 @@ func (r *Log) add(
 	ctx context.Context, s ident.ShardID, n ident.NodeID, addr string, votes bool,
 ) (id replica.ReplicaID, err error) {
 	err = r.change(ctx, s, func(ctx context.Context) error {
-		m, err := r.Members(ctx, s)
+		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -83,7 +89,7 @@ func (r *Log) add(
 // changes nothing for a node that is no member.
 func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
 	return r.change(ctx, s, func(ctx context.Context) error {
-		m, err := r.Members(ctx, s)
+		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -102,7 +108,7 @@ func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID
 // TransferLeader asks a node to lead a group and returns once it does.
 func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
 	return r.change(ctx, s, func(ctx context.Context) error {
-		m, err := r.Members(ctx, s)
+		m, err := r.members(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -205,7 +211,9 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 	return nil
 }
 
-// change runs f, with a deadline, until it succeeds or fails for good.
+// change runs f until it succeeds, fails for good or runs out of time. A request to a leader that
+// has just gone is lost without an answer, so one attempt does not get all the time: f looks at
+// the members first, which makes it safe to repeat.
 func (r *Log) change(
 	ctx context.Context, s ident.ShardID, f func(context.Context) error,
 ) error {
@@ -214,18 +222,23 @@ func (r *Log) change(
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
 	defer cancel()
-	for {
-		err := f(ctx)
+	for wait := r.opts.Again; ; {
+		attempt, end := context.WithTimeout(ctx, wait)
+		err := f(attempt)
+		late := attempt.Err() != nil || errors.Is(err, dragonboat.ErrTimeout) ||
+			errors.Is(err, dragonboat.ErrTimeoutTooSmall) || errors.Is(err, dragonboat.ErrInvalidDeadline)
+		end()
 		var ours *fault.Error
 		switch {
 		case err == nil:
 			return nil
 		case errors.As(err, &ours), replica.IsElsewhere(err):
 			return err
-		case ctx.Err() != nil, errors.Is(err, dragonboat.ErrTimeoutTooSmall),
-			errors.Is(err, dragonboat.ErrInvalidDeadline): // too little is left of it
+		case ctx.Err() != nil:
 			return fault.New(fault.NoQuorum,
 				"too few nodes of shard %d answer; the change may still happen, look before it is repeated", s)
+		case late:
+			wait = min(2*wait, mostAttempts)
 		case errors.Is(err, dragonboat.ErrShardNotFound):
 			return replica.NotHere(s)
 		case errors.Is(err, dragonboat.ErrClosed):
