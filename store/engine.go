@@ -74,7 +74,7 @@ type Work struct {
 type Rewriter interface {
 	Engine
 	// Rewrite has no file hold anything of what was deleted from ranges, each from a first key to
-	// one behind it. It calls settled once, which returns when no snapshot is older than the call.
+	// one behind it. Each call of settled returns when no snapshot is older than that call.
 	// It returns how many files that took, and may run beside Apply, and beside itself.
 	Rewrite(ctx context.Context, ranges [][2][]byte, settled func() error) (files int, err error)
 }

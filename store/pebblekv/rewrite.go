@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -18,12 +18,12 @@ import (
 
 var _ store.Rewriter = (*Engine)(nil)
 
-// Rewrite implements store.Rewriter. A compaction leaves out what was deleted, but pebble has no
-// reason to write a table of the last level again. So a key that nobody has is deleted in each
-// table that has some of the ranges, which takes the table into the compaction of that.
+// Rewrite implements store.Rewriter. It compacts tables until none has remains of deleted data in
+// the ranges. It reads the tables to find out, because pebble's own compactions run at the same
+// time and copy whatever a snapshot still needs into new tables.
 //
-// What was deleted is also in logs, which pebble keeps to use them again, and the list of files
-// names first and last keys. Both are begun anew until the old ones are gone.
+// Deleted data is also in the logs that pebble keeps for reuse, and the manifest names the first
+// and last key of each table. Both are rotated until the old files are gone.
 func (e *Engine) Rewrite(
 	ctx context.Context, ranges [][2][]byte, settled func() error,
 ) (files int, err error) {
@@ -32,41 +32,31 @@ func (e *Engine) Rewrite(
 	if err := e.flush(); err != nil {
 		return 0, err
 	}
-	held := make(map[string]bool) // tables that may have something
-	for try := 0; ; try++ {
-		t, err := e.touch(ranges, held)
+	s, err := e.newSearch(ranges)
+	if err != nil {
+		return 0, err
+	}
+	rewritten := make(map[string]bool)
+	for round := range mostRounds {
+		found, err := s.tables(ctx, round)
 		if err != nil {
 			return 0, err
 		}
-		if try > 0 && t.left == 0 {
-			old, err := e.journals()
-			if err != nil {
-				return 0, err
-			}
-			return len(held), e.renew(ctx, old, held, t.all)
+		if round > 0 && len(found) == 0 {
+			return len(rewritten), e.renew(ctx)
 		}
-		if try == mostTries {
-			return 0, errRead
+		for _, t := range found {
+			rewritten[t.name] = true
 		}
-		if try == 0 {
-			err = settled()
-		}
-		if err == nil {
-			err = e.flush()
-		}
-		for _, s := range t.spans {
-			if err == nil {
-				err = mapError(e.db.Compact(ctx, s[0], s[1], false), "rewrite files")
-			}
-		}
-		if err != nil {
+		if err := e.compact(ctx, found, settled); err != nil {
 			return 0, err
 		}
 	}
+	return 0, errRead
 }
 
-// mostTries bounds the compactions of one table: one may only move it to another level.
-const mostTries = 8
+// mostRounds leaves room for a table that each compaction only moves down by one level.
+const mostRounds = 12
 
 var errRead = fault.New(fault.StorageUnavailable,
 	"files of the store are still used that have to be written anew; it is tried again")
@@ -75,68 +65,46 @@ func (e *Engine) flush() error {
 	return e.write("flush", func() error { return e.db.Flush() })
 }
 
-// journals returns the logs and the lists of files that there are.
-func (e *Engine) journals() (names []string, err error) {
-	all, err := e.fs.List(e.dir)
-	for _, name := range all {
-		if strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") {
-			names = append(names, name)
-		}
-	}
-	return names, mapError(err, "list the files of pebble")
-}
-
 // never ends keys that nobody has: the keys of a partition don't begin with one another.
 var never = []byte{0, 0xFF, 0, 0xFF}
 
-// touched tells of the tables that overlap ranges.
-type touched struct {
-	spans [][2][]byte // cover them
-	left  int         // of those that were there at the first look
-	all   int         // tables that there are
-}
-
-// touch deletes something in each table of the last level that overlaps ranges, and was there when
-// held was empty: held has their files then.
-func (e *Engine) touch(ranges [][2][]byte, held map[string]bool) (t touched, err error) {
-	levels, err := e.db.SSTables()
-	if err != nil {
-		return t, mapError(err, "list the tables of pebble")
-	}
-	first := len(held) == 0
+// compact has pebble compact tables. It has no reason to write a table of the last level again,
+// so a key that nobody has is deleted in each of these, which pulls it into the compaction.
+func (e *Engine) compact(ctx context.Context, tables []table, settled func() error) error {
+	var spans [][2][]byte
 	b := e.db.NewBatch()
-	for n, level := range levels {
-		t.all += len(level)
-		for i := range level {
-			lo, hi := level[i].Smallest.UserKey, level[i].Largest.UserKey
-			name := fmt.Sprintf("%06d.sst", uint64(level[i].BackingSSTNum))
-			if !slices.ContainsFunc(ranges, func(r [2][]byte) bool {
-				return bytes.Compare(r[0], hi) <= 0 && bytes.Compare(lo, r[1]) < 0
-			}) || !first && !held[name] {
-				continue
+	for _, t := range tables {
+		keys, span := inside(t.lo, t.hi)
+		spans = append(spans, span)
+		if !t.last {
+			continue
+		}
+		for _, key := range keys {
+			_, found, err := e.Get(key)
+			if err == nil && !found {
+				err = b.Delete(key, nil)
 			}
-			held[name] = true
-			t.left++
-			keys, span := inside(lo, hi)
-			t.spans = append(t.spans, span)
-			if n < len(levels)-1 {
-				continue
-			}
-			for _, key := range keys {
-				_, found, err := e.Get(key)
-				if err == nil && !found {
-					err = b.Delete(key, nil)
-				}
-				if err != nil {
-					return t, mapError(err, "rewrite files")
-				}
+			if err != nil {
+				return mapError(err, "rewrite files")
 			}
 		}
 	}
-	t.spans = merged(t.spans)
-	return t, e.write("rewrite files", func() error {
-		return errors.Join(e.db.Apply(b, pebble.NoSync), b.Close())
+	err := e.write("rewrite files", func() error {
+		return errors.Join(e.db.Apply(b, pebble.NoSync), b.Close(), e.db.Flush())
 	})
+	if err != nil {
+		return err
+	}
+	// The keys just deleted begin with real ones, so no snapshot may keep them either.
+	if err := settled(); err != nil {
+		return err
+	}
+	for _, s := range merged(spans) {
+		if err := e.db.Compact(ctx, s[0], s[1], false); err != nil {
+			return mapError(err, "rewrite files")
+		}
+	}
+	return nil
 }
 
 // inside returns keys that nobody has, such that a table with them overlaps one from lo to hi, and
@@ -175,10 +143,15 @@ var renewalKey = []byte{0xFF, 'r'}
 // again.
 const filePause = 5 * time.Millisecond
 
-// renew begins logs and lists of files until old ones are gone, and tables too. A list is begun
-// when as many tables have come and gone as there are.
-func (e *Engine) renew(ctx context.Context, old []string, held map[string]bool, tables int) error {
-	for range 50 + 4*tables {
+// renew rotates the log and the manifest until the present ones are gone, along with the tables
+// that are no longer in use. A new manifest is begun when as many tables have come and gone as
+// there are.
+func (e *Engine) renew(ctx context.Context) error {
+	old, err := e.fs.List(e.dir)
+	if err != nil {
+		return mapError(err, "list the files of pebble")
+	}
+	for range 50 + 4*len(old) {
 		err := e.write("begin a log", func() error {
 			return errors.Join(e.db.Set(renewalKey, nil, pebble.NoSync), e.db.Flush())
 		})
@@ -192,33 +165,49 @@ func (e *Engine) renew(ctx context.Context, old []string, held map[string]bool, 
 			t.Stop()
 			return fault.From(ctx.Err())
 		}
-		there, err := e.fs.List(e.dir)
-		if err != nil {
-			return mapError(err, "list the files of pebble")
-		}
-		list := ""
-		for _, name := range there {
-			if strings.HasPrefix(name, "MANIFEST-") {
-				list = max(list, name) // the one in use
-			}
-		}
-		left := 0
-		for _, name := range there {
-			if !held[name] && !slices.Contains(old, name) {
-				continue
-			}
-			left++
-			// Pebble keeps the last list of files for whoever looks for an error.
-			if strings.HasPrefix(name, "MANIFEST-") && name != list {
-				err := e.fs.Remove(e.fs.PathJoin(e.dir, name))
-				if err != nil && !errors.Is(err, fs.ErrNotExist) {
-					return mapError(err, "remove an old list of files")
-				}
-			}
-		}
-		if left == 0 {
-			return nil
+		if old, err = e.lingering(old); err != nil || len(old) == 0 {
+			return err
 		}
 	}
 	return errRead
 }
+
+// lingering returns those of some files that still have to go.
+func (e *Engine) lingering(names []string) (left []string, err error) {
+	all, err := e.fs.List(e.dir)
+	if err != nil {
+		return nil, mapError(err, "list the files of pebble")
+	}
+	there, manifest := make(map[string]bool), ""
+	for _, name := range all {
+		there[name] = true
+		if strings.HasPrefix(name, manifestPrefix) && (len(name) > len(manifest) ||
+			len(name) == len(manifest) && name > manifest) {
+			manifest = name // the one in use
+		}
+	}
+	tables, err := e.tables()
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range tables {
+		delete(there, t.name) // it was searched, or made of tables that were
+	}
+	for _, name := range names {
+		isManifest := strings.HasPrefix(name, manifestPrefix)
+		if ext := path.Ext(name); !there[name] || !isManifest && ext != ".log" && ext != ".sst" {
+			continue
+		}
+		left = append(left, name)
+		// Pebble keeps the previous manifest for debugging.
+		if isManifest && name != manifest {
+			err := e.fs.Remove(e.fs.PathJoin(e.dir, name))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, mapError(err, "remove an old list of files")
+			}
+		}
+	}
+	return left, nil
+}
+
+const manifestPrefix = "MANIFEST-"
