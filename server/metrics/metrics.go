@@ -34,7 +34,7 @@ const prefix = "kalamdb_"
 func Handler(source Source, version, revision string, others ...Counts) http.Handler {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: prefix + "build_info", Help: "1, with what the server was built from.",
+		Name: prefix + "build_info", Help: "Always 1. The labels give the server's version and revision.",
 		ConstLabels: prometheus.Labels{"version": version, "revision": revision},
 	})
 	build.Set(1)
@@ -65,7 +65,8 @@ func (f *figures) Collect(out chan<- prometheus.Metric) {
 			out <- spread(&s)
 		}
 	}
-	alarm := prometheus.NewDesc(prefix+"alarm", "1 for each thing that an operator should look at.",
+	alarm := prometheus.NewDesc(prefix+"alarm",
+		"1 for each active alarm that needs an operator's attention.",
 		[]string{"storage", "code"}, nil)
 	for _, a := range f.source.Alarms() {
 		out <- metric(alarm, prometheus.GaugeValue, 1, string(a.Storage), string(a.Code))
@@ -84,8 +85,8 @@ func figure(n *engine.Figure) prometheus.Metric {
 	if n.Storage != "" {
 		labels, values = append(labels, "storage"), append(values, n.Storage)
 	}
-	return metric(prometheus.NewDesc(name, "In "+n.Unit+", as in system.stats.", labels, nil),
-		kind, float64(n.Value), values...)
+	help := "Server statistic from system.stats. Unit: " + n.Unit + "."
+	return metric(prometheus.NewDesc(name, help, labels, nil), kind, float64(n.Value), values...)
 }
 
 func split(all []engine.Label) (names, values []string) {
@@ -98,7 +99,7 @@ func split(all []engine.Label) (names, values []string) {
 // spread returns a histogram, whose buckets have what is in those before them, too.
 func spread(s *engine.Spread) prometheus.Metric {
 	names, values := split(s.Labels)
-	d := prometheus.NewDesc(prefix+s.Name+"_seconds", "How long it took.", names, nil)
+	d := prometheus.NewDesc(prefix+s.Name+"_seconds", "Duration in seconds.", names, nil)
 	buckets, sum := make(map[float64]uint64, len(histogram.Bounds)), uint64(0)
 	for i, bound := range histogram.Bounds {
 		sum += uint64(s.Buckets[i])
