@@ -18,8 +18,8 @@ type scope struct{ namespace, owner, path string }
 
 func (s *scope) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.namespace, "namespace", "", "only this namespace")
-	cmd.Flags().StringVar(&s.owner, "for", "", "only what this user or group has")
-	cmd.Flags().StringVar(&s.path, "path", "", "folder in the storage (default backups)")
+	cmd.Flags().StringVar(&s.owner, "for", "", "only the data of this user or group")
+	cmd.Flags().StringVar(&s.path, "path", "", "directory within the storage (default backups)")
 }
 
 // sql returns the scope as statements have it, and where the backups are.
@@ -48,7 +48,7 @@ func backupCommand(started *bool) *cobra.Command {
 	var incremental, continuous bool
 	cmd := &cobra.Command{
 		Use:   "backup STORAGE",
-		Short: "make a backup in a storage of the server, and wait for it",
+		Short: "back up to one of the server's storages and wait until it is done",
 		Example: "  kalam backup archive\n  kalam backup archive --incremental\n" +
 			"  kalam backup archive --namespace chat --path chat",
 		Args:   cobra.ExactArgs(1),
@@ -72,9 +72,10 @@ func backupCommand(started *bool) *cobra.Command {
 	}
 	f.addLogin(cmd)
 	s.add(cmd)
-	cmd.Flags().BoolVar(&incremental, "incremental", false, "only what has changed since the last one")
+	cmd.Flags().BoolVar(&incremental, "incremental", false,
+		"back up only changes since the last backup")
 	cmd.Flags().BoolVar(&continuous, "continuous", false,
-		"all, and from then on each change as it comes")
+		"take a full backup, then back up each change as it happens")
 	return cmd
 }
 
@@ -86,10 +87,11 @@ func restoreCommand(started *bool) *cobra.Command {
 	var verify bool
 	cmd := &cobra.Command{
 		Use:   "restore STORAGE",
-		Short: "restore from the backups in a storage of the server",
-		Long: "Restores the newest state that the backups have, or that of a moment. Namespaces come\n" +
-			"back only where there are none of their names; --as gives one another name. What a user\n" +
-			"or group has is made as it was, and what they had until then is kept as an export.",
+		Short: "restore from backups in one of the server's storages",
+		Long: "Restores the latest state in the backups, or the state at a point in time. A\n" +
+			"namespace is restored only if none with that name exists; use --as to restore it\n" +
+			"under another name. Restoring a user or group replaces their data, and saves the\n" +
+			"replaced data as an export.",
 		Example: "  kalam restore archive\n  kalam restore archive --namespace chat --as chat_before " +
 			"--until '2026-07-01 12:00'\n  kalam restore archive --for alice\n" +
 			"  kalam restore archive --verify",
@@ -118,9 +120,10 @@ func restoreCommand(started *bool) *cobra.Command {
 	}
 	f.addLogin(cmd)
 	s.add(cmd)
-	cmd.Flags().StringVar(&as, "as", "", "name of the namespace from now on")
-	cmd.Flags().StringVar(&until, "until", "", "the moment, in UTC or with an offset")
-	cmd.Flags().BoolVar(&verify, "verify", false, "try it, compare, and leave everything as it is")
+	cmd.Flags().StringVar(&as, "as", "", "restore the namespace under this name")
+	cmd.Flags().StringVar(&until, "until", "", "point in time to restore, in UTC or with an offset")
+	cmd.Flags().BoolVar(&verify, "verify", false,
+		"test the restore and compare, without changing anything")
 	return cmd
 }
 

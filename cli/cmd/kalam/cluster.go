@@ -15,9 +15,10 @@ import (
 func clusterCommand(started *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "look after a cluster: status, members, leaders, upgrades and logs",
-		Long: "Each command is a statement, sent to any node. A node is written as number=host:port\n" +
-			"with the port of its log; see docs/cluster.md. The role has to be dba.",
+		Short: "manage a cluster: status, members, leaders, upgrades and logs",
+		Long: "Each command sends a SQL statement, which any node accepts. Write a node as\n" +
+			"number=host:port, with its log replication port; see docs/cluster.md. These\n" +
+			"commands need the role dba.",
 		Example: "  kalam cluster status --url http://db1:8080\n" +
 			"  kalam cluster replace 2 4=db4:7001",
 		Args: cobra.NoArgs, RunE: showHelp,
@@ -27,17 +28,18 @@ func clusterCommand(started *bool) *cobra.Command {
 		args       cobra.PositionalArgs
 		sql        func(args []string) (string, error)
 	}{
-		{"status", "show nodes, shards and who leads", cobra.NoArgs, fixed("SHOW CLUSTER")},
-		{"join NODE...", "have nodes join that were started with cluster.join",
+		{"status", "show nodes, shards and leaders", cobra.NoArgs, fixed("SHOW CLUSTER")},
+		{"join NODE...", "add nodes that were started with cluster.join",
 			cobra.MinimumNArgs(1), joinSQL},
-		{"leave NUMBER", "move what a node has to others, and let it go", cobra.ExactArgs(1), leaveSQL},
-		{"replace NUMBER NODE", "put a node in place of one that is lost", cobra.ExactArgs(2), replaceSQL},
-		{"transfer SHARD NUMBER", "have a node lead a shard", cobra.ExactArgs(2), transferSQL},
-		{"rebalance", "spread shards and leaders over the nodes", cobra.NoArgs,
+		{"leave NUMBER", "move a node's shards to other nodes and remove it",
+			cobra.ExactArgs(1), leaveSQL},
+		{"replace NUMBER NODE", "replace a lost node with a new one", cobra.ExactArgs(2), replaceSQL},
+		{"transfer SHARD NUMBER", "make a node the leader of a shard", cobra.ExactArgs(2), transferSQL},
+		{"rebalance", "spread shards and leaders across the nodes", cobra.NoArgs,
 			fixed("CLUSTER REBALANCE")},
-		{"upgrade", "end a rolling upgrade: use what is new in all nodes", cobra.NoArgs,
+		{"upgrade", "finish a rolling upgrade and enable the new features", cobra.NoArgs,
 			fixed("CLUSTER UPGRADE")},
-		{"snapshot", "cut the logs of all shards", cobra.NoArgs, fixed("CLUSTER SNAPSHOT")},
+		{"snapshot", "truncate the logs of all shards", cobra.NoArgs, fixed("CLUSTER SNAPSHOT")},
 	} {
 		f := &flags{}
 		sub := &cobra.Command{

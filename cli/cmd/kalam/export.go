@@ -21,10 +21,10 @@ func exportCommand(started *bool) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "export [FILE]",
-		Short: "write all that a user or group has into a zip",
-		Long: "Writes the rows of all tables, and all files, into FILE, by default a name made of the\n" +
-			"user and the day; - is standard output. kalam open looks into it, and IMPORT USER DATA\n" +
-			"puts it into a server.",
+		Short: "export all data of a user or group to a zip file",
+		Long: "Writes the rows of all tables, and all files, to FILE. The default name is made\n" +
+			"from the user and the date; use - for standard output. Query the export with\n" +
+			"kalam open, or load it into a server with IMPORT USER DATA.",
 		Example: "  kalam export -u alice\n  kalam export --for alice alice.zip",
 		Args:    cobra.MaximumNArgs(1),
 		PreRun:  func(*cobra.Command, []string) { *started = true },
@@ -40,8 +40,8 @@ func exportCommand(started *bool) *cobra.Command {
 	}
 	f.addLogin(cmd)
 	f.addOwner(cmd)
-	cmd.Flags().StringVar(&of, "for", "", "user or group whose data is meant, if you may have it")
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace a file that is there")
+	cmd.Flags().StringVar(&of, "for", "", "user or group to export, if you have permission")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "overwrite an existing file")
 	return cmd
 }
 

@@ -28,9 +28,9 @@ type filesFlags struct {
 func filesCommand(started *bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "files",
-		Short: "store, read, list and remove files",
-		Long: "A file of the server is written as NAMESPACE/PATH. Each user has files of their own,\n" +
-			"and so does each group: see --group.",
+		Short: "upload, download, list and remove files",
+		Long: "Refer to a file on the server as NAMESPACE/PATH. Each user has their own files,\n" +
+			"and so does each group (see --group).",
 		Example: "  kalam files put report.pdf chat/reports/2026.pdf\n" +
 			"  kalam files get chat/reports/2026.pdf\n" +
 			"  kalam files put -r photos chat/photos && kalam files ls chat/photos",
@@ -43,20 +43,21 @@ func filesCommand(started *bool) *cobra.Command {
 		recursive        string // what -r does; "" for none
 		force            bool
 	}{
-		{use: "put SOURCE NAMESPACE/PATH", short: "store a file, - for standard input",
-			long: "Stores a file in place of one that is there. With a slash at its end, the path is the\n" +
-				"folder to put it in. What was interrupted goes on when it is repeated within a day.",
+		{use: "put SOURCE NAMESPACE/PATH", short: "upload a file (- for standard input)",
+			long: "Uploads a file, replacing any existing one. If the path ends with a slash, it is\n" +
+				"the directory to upload into. To resume an interrupted upload, repeat the command\n" +
+				"within a day.",
 			args: cobra.ExactArgs(2), run: putFiles,
-			recursive: "store what is in a folder, but for files that are there already"},
-		{use: "get NAMESPACE/PATH [TARGET]", short: "read a file, to - for standard output",
-			long: "Writes a file into the working folder, into the folder TARGET, or as TARGET. A file\n" +
-				"that is there is replaced with --force only.",
+			recursive: "upload a directory's contents, skipping files that are already there"},
+		{use: "get NAMESPACE/PATH [TARGET]", short: "download a file (- for standard output)",
+			long: "Downloads a file to the working directory, into the directory TARGET, or to the\n" +
+				"file TARGET. An existing file is overwritten only with --force.",
 			args: cobra.RangeArgs(1, 2), run: getFiles, force: true,
-			recursive: "read all files below a path into the folder TARGET"},
-		{use: "ls NAMESPACE[/PATH]", short: "list files whose paths begin so",
+			recursive: "download all files under a path into the directory TARGET"},
+		{use: "ls NAMESPACE[/PATH]", short: "list files whose paths start with PATH",
 			args: cobra.ExactArgs(1), run: listFiles},
 		{use: "rm NAMESPACE/PATH...", short: "remove files", args: cobra.MinimumNArgs(1),
-			run: removeFiles, recursive: "remove all files below a path"},
+			run: removeFiles, recursive: "remove all files under a path"},
 	} {
 		f := &filesFlags{}
 		sub := &cobra.Command{
@@ -71,12 +72,12 @@ func filesCommand(started *bool) *cobra.Command {
 		f.addLogin(sub)
 		set := sub.Flags()
 		set.StringVar(&f.as, "as", "", "user to act for, if your role allows it")
-		set.StringVar(&f.group, "group", "", "group whose files are meant")
+		set.StringVar(&f.group, "group", "", "group whose files to use")
 		if c.recursive != "" {
 			set.BoolVarP(&f.recursive, "recursive", "r", false, c.recursive)
 		}
 		if c.force {
-			set.BoolVarP(&f.force, "force", "f", false, "replace files that are there")
+			set.BoolVarP(&f.force, "force", "f", false, "overwrite existing files")
 		}
 		if c.use[:2] == "ls" {
 			f.addFormat(sub)

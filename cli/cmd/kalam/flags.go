@@ -36,32 +36,33 @@ func (f *flags) addLogin(cmd *cobra.Command) {
 	set.StringVarP(&f.user, "user", "u", "", "user to log in as (default "+system.RootUser+")")
 	set.StringVar(&f.url, "url", "", "address of the server (default "+urlVariable+", or "+
 		client.DefaultURL+")")
-	set.StringVar(&f.token, "token", "", "access token to use instead of a login")
-	set.StringVar(&f.passwordFile, "password-file", "", "file with the password")
-	set.StringVar(&f.ca, "ca", "", "file with certificates of authorities to trust for https")
+	set.StringVar(&f.token, "token", "", "access token to use instead of logging in")
+	set.StringVar(&f.passwordFile, "password-file", "", "file to read the password from")
+	set.StringVar(&f.ca, "ca", "", "file with CA certificates to trust for HTTPS")
 }
 
 // addOwner adds the flags that say whose rows are meant.
 func (f *flags) addOwner(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.as, "as", "", "user to act for, if your role allows it")
-	cmd.Flags().StringVar(&f.group, "group", "", "group whose rows plain table names mean")
+	cmd.Flags().StringVar(&f.group, "group", "", "group whose rows plain table names refer to")
 }
 
 func (f *flags) add(cmd *cobra.Command) {
 	f.addLogin(cmd)
 	f.addOwner(cmd)
 	set := cmd.Flags()
-	set.StringVarP(&f.command, "command", "c", "", "run these statements and leave")
-	set.StringVarP(&f.file, "file", "f", "", "run the statements of a file and leave")
+	set.StringVarP(&f.command, "command", "c", "", "run these statements and exit")
+	set.StringVarP(&f.file, "file", "f", "", "run the statements in a file and exit")
 	set.StringArrayVar(&f.params, "param", nil,
-		"text for $1 of the statements; again for $2 and so on")
+		"text value for $1 in the statements; repeat for $2 and so on")
 	f.addFormat(cmd)
 	set.BoolVar(&f.timing, "timing", false, "show how long statements take")
 }
 
 // addFormat adds the flag that says how rows are written.
 func (f *flags) addFormat(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.format, "format", "", "table, json, ndjson or csv (default table)")
+	cmd.Flags().StringVar(&f.format, "format", "",
+		"output format: table, json, ndjson or csv (default table)")
 	// Registering fails for an unknown flag alone.
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{
 		string(shell.Table), string(shell.JSON), string(shell.NDJSON), string(shell.CSV),

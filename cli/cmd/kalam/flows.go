@@ -21,9 +21,10 @@ func flowsCommand(started *bool) *cobra.Command {
 	var once bool
 	cmd := &cobra.Command{
 		Use:   "flows [FLOW]",
-		Short: "show what flows do, a line for each change of a run, until Ctrl-C",
-		Example: "  kalam flows\n  kalam flows chat.welcome\n" +
-			"  kalam flows --once   # what there is now, and back",
+		Short: "watch flow runs, printing a line for each change, until Ctrl-C",
+		Example: "  kalam flows\n" +
+			"  kalam flows chat.welcome\n" +
+			"  kalam flows --once   # show the current state and exit",
 		Args:   cobra.MaximumNArgs(1),
 		PreRun: func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +52,7 @@ func flowsCommand(started *bool) *cobra.Command {
 		},
 	}
 	f.addLogin(cmd)
-	cmd.Flags().BoolVar(&once, "once", false, "show the last runs and end")
+	cmd.Flags().BoolVar(&once, "once", false, "show the latest runs and exit")
 	return cmd
 }
 

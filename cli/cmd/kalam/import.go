@@ -40,12 +40,12 @@ func importCommand(started *bool) *cobra.Command {
 	i := &importFlags{}
 	cmd := &cobra.Command{
 		Use:   "import TABLE FILE",
-		Short: "bring files of rows, or chats of ChatGPT and Slack, into tables",
-		Long: "Reads CSV as spreadsheets and people save it, objects of JSON, and Parquet; - is\n" +
-			"standard input. All rows are checked before the first is sent. After a cut the same\n" +
-			"command goes on where it was, and doubles no row.\n\n" +
-			"An export of ChatGPT or Slack, as zip or folder, goes into the tables of the example\n" +
-			"group-chat: each conversation becomes a group.",
+		Short: "import data files, or ChatGPT and Slack chats, into tables",
+		Long: "Reads CSV (from a spreadsheet or written by hand), JSON objects and Parquet; use -\n" +
+			"for standard input. All rows are checked before any is sent. If an import is\n" +
+			"interrupted, repeat the command to resume it without duplicating rows.\n\n" +
+			"A ChatGPT or Slack export, as a zip file or a directory, is imported into the tables\n" +
+			"of the group-chat example. Each conversation becomes a group.",
 		Example: "  kalam import chat.messages messages.csv --as alice\n" +
 			"  zcat events.ndjson.gz | kalam import app.events - --format ndjson\n" +
 			"  kalam import chat.messages chatgpt-export.zip --as alice",
@@ -64,9 +64,10 @@ func importCommand(started *bool) *cobra.Command {
 	i.addReading(cmd)
 	set := cmd.Flags()
 	set.StringVar(&i.o.SkipErrors, "skip-errors", "",
-		"leave out rows that do not fit, and write them to this file")
-	set.BoolVar(&i.o.SkipExisting, "skip-existing", false, "leave out rows whose key is in the table")
-	set.Int64Var(&i.o.From, "from", 0, "begin at this row of the file, from 1, whatever was imported")
+		"skip invalid rows and write them to this file")
+	set.BoolVar(&i.o.SkipExisting, "skip-existing", false,
+		"skip rows whose key is already in the table")
+	set.Int64Var(&i.o.From, "from", 0, "start at this row (the first is 1), ignoring earlier progress")
 	return cmd
 }
 
@@ -78,11 +79,11 @@ func (i *importFlags) addReading(cmd *cobra.Command) {
 		name, what string
 		values     []string
 	}{
-		{&i.format, "format", "csv, ndjson, parquet, chatgpt or slack (default by the file)",
+		{&i.format, "format", "csv, ndjson, parquet, chatgpt or slack (detected by default)",
 			[]string{string(importer.CSV), string(importer.NDJSON), string(importer.Parquet),
 				string(chats.ChatGPT), string(chats.Slack)}},
-		{&i.o.Decimal, "decimal", "decimal sign, point or comma", []string{"point", "comma"}},
-		{&i.o.Dates, "dates", "order of dates such as 03/04/2026: dmy, mdy or ymd",
+		{&i.o.Decimal, "decimal", "decimal separator: point or comma", []string{"point", "comma"}},
+		{&i.o.Dates, "dates", "field order in dates such as 03/04/2026: dmy, mdy or ymd",
 			[]string{"dmy", "mdy", "ymd"}},
 	} {
 		set.StringVar(choice.to, choice.name, "", choice.what)
@@ -93,10 +94,10 @@ func (i *importFlags) addReading(cmd *cobra.Command) {
 	set.StringVar(&i.o.Encoding, "encoding", "", "encoding of the file, such as windows-1250")
 	set.StringVar(&i.separator, "separator", "", `character between values, \t for a tab`)
 	set.StringSliceVar(&i.o.Header, "header", nil,
-		"columns of a file that does not name them: id,text")
+		"column names for a file without a header, such as id,text")
 	set.StringArrayVar(&i.columns, "column", nil,
-		"column for a field of another name, as FIELD=COLUMN; FIELD= leaves it out")
-	set.StringVar(&i.null, "null", "", "text that stands for NULL besides an empty field")
+		"map a field to a column, as FIELD=COLUMN; FIELD= skips the field")
+	set.StringVar(&i.null, "null", "", "text to read as NULL, in addition to an empty field")
 }
 
 func (i *importFlags) run(ctx context.Context) error {

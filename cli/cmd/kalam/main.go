@@ -49,12 +49,13 @@ func run(args []string) int {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "kalam",
-		Short: "SQL shell of KalamDB",
-		Long: "SQL shell of KalamDB. Without -c and -f it reads statements from standard\n" +
-			"input, at a prompt when that is a terminal.\n\n" +
+		Short: "SQL shell for KalamDB",
+		Long: "SQL shell for KalamDB. Without -c or -f, it reads statements from standard\n" +
+			"input, and shows a prompt if that is a terminal.\n\n" +
 			"The password comes from --password-file, KALAM_PASSWORD, an earlier login or\n" +
-			"a prompt; root's generated password is found when the server runs here.\n" +
-			"Exit codes: 0 done, 1 statement failed, 2 usage, 3 cannot connect.",
+			"a prompt. If the server runs on this machine, kalam finds root's generated\n" +
+			"password automatically.\n" +
+			"Exit codes: 0 success, 1 statement failed, 2 usage error, 3 cannot connect.",
 		Example:       `  kalam -u alice -c "SELECT * FROM chat.messages" --format json`,
 		Version:       build(),
 		Args:          cobra.NoArgs,

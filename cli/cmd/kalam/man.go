@@ -13,7 +13,7 @@ import (
 func manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man FOLDER",
-		Short:  "write the manual pages of kalam and its commands into a folder",
+		Short:  "write the manual pages for kalam and its commands to a directory",
 		Args:   cobra.ExactArgs(1),
 		Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

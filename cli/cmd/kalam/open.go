@@ -35,9 +35,10 @@ func openCommand(started *bool) *cobra.Command {
 	var folder string
 	cmd := &cobra.Command{
 		Use:   "open FILE.zip",
-		Short: "look into an export with SQL",
-		Long: "Starts a kalamdb-server of its own on this machine with what is in an export, and the\n" +
-			"shell for it. Both end together, and nothing is left unless --keep names a folder.",
+		Short: "query an export with SQL",
+		Long: "Starts a temporary kalamdb-server on this machine, loads the export into it and opens\n" +
+			"a shell. When you exit, the server stops and its data is deleted, unless you name a\n" +
+			"directory with --keep.",
 		Example: "  kalam open alice.zip\n" +
 			"  kalam open alice.zip -c \"SELECT * FROM chat.messages\" --format csv",
 		Args:   cobra.ExactArgs(1),
@@ -46,8 +47,8 @@ func openCommand(started *bool) *cobra.Command {
 			return f.open(cmd.Context(), args[0], folder, cmd.Flags().Changed("command"))
 		},
 	}
-	cmd.Flags().StringVarP(&f.command, "command", "c", "", "run these statements and leave")
-	cmd.Flags().StringVar(&folder, "keep", "", "folder for the data, which stays")
+	cmd.Flags().StringVarP(&f.command, "command", "c", "", "run these statements and exit")
+	cmd.Flags().StringVar(&folder, "keep", "", "directory in which to keep the data after exit")
 	f.addFormat(cmd)
 	return cmd
 }

@@ -22,10 +22,10 @@ func receiptCommand(started *bool) *cobra.Command {
 	key := ""
 	cmd := &cobra.Command{
 		Use:   "receipt FILE",
-		Short: "check a receipt of ERASE USER",
-		Long: "Checks the signature of a receipt, which system.erasures has, and prints what it\n" +
-			"says. It asks no server. Whoever has another key can sign another receipt, so\n" +
-			"compare the key with that of your database, or give it with --key.",
+		Short: "verify a receipt from ERASE USER",
+		Long: "Verifies the signature of a receipt from system.erasures and prints its contents,\n" +
+			"without contacting a server. Anyone can sign a receipt with a key of their own, so\n" +
+			"compare the key with your database's key, or pass that key with --key.",
 		Example: "  kalam receipt receipt.json --key 'oXm…='",
 		Args:    cobra.ExactArgs(1),
 		PreRun:  func(*cobra.Command, []string) { *started = true },
@@ -54,7 +54,7 @@ func receiptCommand(started *bool) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&key, "key", "", "public_key that the database has in its receipts")
+	cmd.Flags().StringVar(&key, "key", "", "expected public_key, as in your database's receipts")
 	return cmd
 }
 

@@ -18,9 +18,9 @@ func schemaCommand(started *bool) *cobra.Command {
 	var namespace, out string
 	ts := &cobra.Command{
 		Use:   "ts",
-		Short: "write TypeScript types of the tables, for the client @kalamdb/client",
-		Long: "Writes an interface for the rows of each table, and one for new rows. BIGINT and\n" +
-			"DECIMAL are strings, as the client returns them.",
+		Short: "generate TypeScript types for tables, for use with @kalamdb/client",
+		Long: "Generates two interfaces for each table: one for its rows and one for new rows. BIGINT\n" +
+			"and DECIMAL are strings, because the client returns them that way.",
 		Example: "  kalam schema ts --namespace chat --out chat.ts",
 		Args:    cobra.NoArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },
@@ -39,9 +39,9 @@ func schemaCommand(started *bool) *cobra.Command {
 	}
 	login.addLogin(ts)
 	ts.Flags().StringVar(&namespace, "namespace", "",
-		"only the tables of this one; without it, names of types begin with the namespace")
+		"only tables in this namespace; if omitted, type names start with the namespace")
 	ts.Flags().StringVar(&out, "out", "", "file to write (default standard output)")
-	cmd := &cobra.Command{Use: "schema", Short: "write the tables of a server as types",
+	cmd := &cobra.Command{Use: "schema", Short: "generate types from a server's tables",
 		Args: cobra.NoArgs, RunE: showHelp}
 	cmd.AddCommand(ts)
 	return cmd

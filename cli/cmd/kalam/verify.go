@@ -31,11 +31,11 @@ func verifyCommand(started *bool) *cobra.Command {
 	v := &verifyFlags{}
 	cmd := &cobra.Command{
 		Use:   "verify-live",
-		Short: "prove that live queries lose, repeat, mix up and mistake nothing",
-		Long: "Writes with known effects and follows them over sockets that are broken and\n" +
-			"stalled, in a namespace of its own that is dropped at the end. Reports lost,\n" +
+		Short: "check that live queries never lose, repeat, reorder or corrupt changes",
+		Long: "Makes writes with known effects and follows them over connections that it breaks and\n" +
+			"stalls on purpose, in a temporary namespace that it drops afterwards. Reports lost,\n" +
 			"duplicated, out-of-order and wrongly filtered events, wrong values and rows, and\n" +
-			"latencies. Exits with 1 when there is any fault. The role has to be dba.",
+			"latencies. The exit code is 1 if it finds a fault. It needs the role dba.",
 		Example: `  kalam verify-live --duration 5m --kill-sockets 1s --stall 2
   kalam verify-live --restart 'systemctl kill -s KILL kalamdb; systemctl start kalamdb'`,
 		Args:   cobra.NoArgs,
@@ -45,17 +45,19 @@ func verifyCommand(started *bool) *cobra.Command {
 	v.login.addLogin(cmd)
 	set := cmd.Flags()
 	set.DurationVar(&v.o.Duration, "duration", time.Minute, "how long to write")
-	set.Int64Var(&v.o.Changes, "changes", 0, "end earlier, after so many changed rows")
-	set.IntVar(&v.o.Users, "users", 16, "users with rows of their own")
-	set.IntVar(&v.o.Subscribers, "subscribers", 16, "sockets, each with four live queries of a user")
-	set.IntVar(&v.o.Writers, "writers", 4, "statements at once")
-	set.Float64Var(&v.o.Rate, "rate", 0, "statements a second, 0 for as many as go")
+	set.Int64Var(&v.o.Changes, "changes", 0, "stop early after this many changed rows")
+	set.IntVar(&v.o.Users, "users", 16, "number of users, each with their own rows")
+	set.IntVar(&v.o.Subscribers, "subscribers", 16,
+		"number of connections, each with four live queries for one user")
+	set.IntVar(&v.o.Writers, "writers", 4, "number of concurrent statements")
+	set.Float64Var(&v.o.Rate, "rate", 0, "statements per second, 0 for no limit")
 	set.DurationVar(&v.o.KillSockets, "kill-sockets", time.Second,
-		"how often a connection is broken, 0 for never")
-	set.IntVar(&v.o.Stall, "stall", 1, "sockets that do not read, in turns")
-	set.StringVar(&v.restart, "restart", "", "shell command that kills and starts the server")
-	set.DurationVar(&v.o.RestartEvery, "restart-every", 20*time.Second, "how often it is run")
-	set.Uint64Var(&v.o.Seed, "seed", 0, "repeat the statements of an earlier run")
+		"how often to break a connection, 0 for never")
+	set.IntVar(&v.o.Stall, "stall", 1, "number of connections that stop reading, taking turns")
+	set.StringVar(&v.restart, "restart", "", "shell command that kills and restarts the server")
+	set.DurationVar(&v.o.RestartEvery, "restart-every", 20*time.Second,
+		"how often to run the --restart command")
+	set.Uint64Var(&v.o.Seed, "seed", 0, "random seed, to repeat the statements of an earlier run")
 	return cmd
 }
 

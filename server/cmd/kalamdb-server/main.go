@@ -73,8 +73,9 @@ func command(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("kalamdb-server", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	flags.Usage = func() { usage(flags) }
-	file := flags.String("config", "", "`file` to read instead of kalamdb.toml next to the binary")
-	dev := flags.Bool("dev", false, "callers on this host need no credentials")
+	file := flags.String("config", "", "config `file` to read instead of kalamdb.toml next to the "+
+		"binary")
+	dev := flags.Bool("dev", false, "let clients on this host connect without credentials")
 	showVersion := flags.Bool("version", false, "print the version and exit")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -114,8 +115,9 @@ func usage(flags *flag.FlagSet) {
 `)
 	flags.PrintDefaults()
 	fmt.Fprint(flags.Output(), `
-Each setting is a variable, too, such as KALAMDB_SERVER_PORT=9000 and
-KALAMDB_STORAGE_DATA_DIR=/srv/kalamdb; "config reference" lists them.
+You can override any setting with an environment variable, such as
+KALAMDB_SERVER_PORT=9000 or KALAMDB_STORAGE_DATA_DIR=/srv/kalamdb.
+Run "kalamdb-server config reference" to list them all.
 `)
 }
 
