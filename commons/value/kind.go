@@ -62,43 +62,44 @@ var kinds = []KindInfo{
 		Uint64, "UnsignedBigInt", "BIGINT UNSIGNED", nil, true, true,
 		"0 to 18446744073709551615; a string in JSON",
 	},
-	{Float32, "Float", "FLOAT", []string{"REAL"}, false, true, "32 bits; no NaN, no infinities"},
-	{Float64, "Double", "DOUBLE", nil, false, true, "64 bits; no NaN, no infinities"},
+	{Float32, "Float", "FLOAT", []string{"REAL"}, false, true, "32 bits; NaN and infinity are not " +
+		"allowed"},
+	{Float64, "Double", "DOUBLE", nil, false, true, "64 bits; NaN and infinity are not allowed"},
 	{
 		Decimal, "Decimal", "DECIMAL", []string{"NUMERIC"}, false, true,
-		"(p, s): p of 1 to 65 digits, s of them, 0 to 30, behind the point; (10, 0) by " +
-			"itself; rounded to s; a string in JSON",
+		"(p, s): p digits in total (1 to 65), s of them after the decimal point (0 to 30); the default " +
+			"is (10, 0); values are rounded to s decimal places; a string in JSON",
 	},
 	{
 		Text, "Text", "TEXT", []string{"VARCHAR", "STRING", "CHAR"}, true, true,
-		"UTF-8; (n): at most n characters, 1 to 16777216",
+		"UTF-8; (n): at most n characters, where n is 1 to 16777216",
 	},
 	{
 		Bytes, "Bytes", "BYTES", []string{"BLOB", "VARBINARY", "BINARY", "BYTEA"}, false, true,
-		"(n): at most n bytes, 1 to 16777216; base64 in JSON",
+		"(n): at most n bytes, where n is 1 to 16777216; base64 in JSON",
 	},
 	{
 		JSON, "Json", "JSON", []string{"JSONB"}, false, true,
-		"nested at most 50 deep; any JSON value",
+		"any JSON value, nested at most 50 levels deep",
 	},
 	{Date, "Date", "DATE", nil, true, true, "0001-01-01 to 9999-12-31"},
 	{Time, "Time", "TIME", nil, false, true, "-838:59:59.999999 to 838:59:59.999999"},
-	{DateTime, "DateTime", "DATETIME", nil, true, true, "years 1 to 9999, microseconds, UTC"},
+	{DateTime, "DateTime", "DATETIME", nil, true, true, "years 1 to 9999, microsecond precision, UTC"},
 	{
 		Timestamp, "Timestamp", "TIMESTAMP", []string{"TIMESTAMPTZ"}, true, true,
-		"years 1 to 9999, microseconds, UTC",
+		"years 1 to 9999, microsecond precision, UTC",
 	},
 	{UUID, "Uuid", "UUID", nil, true, true, "with or without dashes"},
 	{
 		Enum, "Enum", "ENUM", nil, false, true,
-		"('a', 'b', ...): 1 to 4096 labels of 1 to 255 characters, case counts; stored as " +
-			"the position; ordered, grouped, MIN and MAX by position, compared with texts as " +
-			"text, with numbers as position; MODIFY COLUMN may add labels at the end",
+		"('a', 'b', ...): 1 to 4096 case-sensitive labels of 1 to 255 characters; a value is stored as " +
+			"its label's position; ORDER BY, GROUP BY, MIN and MAX use the position; comparisons use the " +
+			"label against text and the position against numbers; MODIFY COLUMN can append labels",
 	},
 	{
 		Embedding, "Embedding", "EMBEDDING", []string{"VECTOR"}, false, true,
-		"(n): n numbers of 32 bits, 1 to 8192; no NaN, no infinities; a JSON array, also as " +
-			"text",
+		"(n): n 32-bit floats, where n is 1 to 8192; NaN and infinity are not allowed; a JSON array, " +
+			"or text that contains one",
 	},
 	{File, "File", "FILE", nil, false, false, ""},
 }

@@ -18,41 +18,41 @@ type Auth struct {
 
 var authSettings = []Setting{
 	{Section: "auth", Key: "root_password", Secret: true,
-		Doc: "Password of root, set at every start. Empty: generated once and written " +
-			"to root_password in the data folder.",
+		Doc: "Password for root, applied at every start. If empty, the server generates one once " +
+			"and writes it to the file root_password in the data directory.",
 		field: func(c *Config) any { return &c.Auth.RootPassword }},
 	{Section: "auth", Key: "jwt_secret", Secret: true,
-		Doc: "Secret that signs tokens, 16 bytes or more, better 32. Empty: generated once and kept " +
-			"in the data folder.",
+		Doc: "Secret used to sign tokens: at least 16 bytes, preferably 32. If empty, the server " +
+			"generates one and saves it in the data directory.",
 		field: func(c *Config) any { return &c.Auth.JWTSecret }},
 	{Section: "auth", Key: "former_jwt_secrets", Secret: true,
-		Doc: "Other secrets whose tokens are good: former ones until their tokens have expired, and " +
-			"the next one while the nodes of a cluster are restarted one by one.",
+		Doc: "Additional secrets whose tokens are accepted. List an old secret until its tokens " +
+			"have expired, and the next secret during a rolling restart of a cluster.",
 		field: func(c *Config) any { return &c.Auth.FormerJWTSecrets }},
 	{Section: "auth", Key: "audience",
-		Doc: "Name of this server in the claim aud. A token that has aud without it is refused. " +
-			"Empty: aud does not matter.",
+		Doc: "This server's name in the aud claim. A token whose aud claim doesn't include this " +
+			"name is rejected; a token without the claim is accepted. If empty, aud is not checked.",
 		field: func(c *Config) any { return &c.Auth.Audience }},
 	{Section: "auth", Key: "access_ttl", Default: "1h", Min: second,
-		Doc:   "Life of an access token.",
+		Doc:   "Lifetime of an access token.",
 		field: func(c *Config) any { return &c.Auth.AccessTTL }},
 	{Section: "auth", Key: "refresh_ttl", Default: "720h", Min: second,
-		Doc:   "Life of a refresh token.",
+		Doc:   "Lifetime of a refresh token.",
 		field: func(c *Config) any { return &c.Auth.RefreshTTL }},
 	{Section: "auth", Key: "rotate_refresh_tokens", Default: "false",
-		Doc: "Whether a refresh token ends a minute after its first use, which gives the next one. Its " +
-			"login ends when it is used again later.",
+		Doc: "Whether each refresh returns a new refresh token. The old token stays valid for a " +
+			"minute after its first use. Using it after that ends the login.",
 		field: func(c *Config) any { return &c.Auth.RotateRefresh }},
 	{Section: "auth", Key: "trusted_user_header", Default: "false",
-		Doc: "Whether a reverse proxy on this host may name the user by X-USER-ID " +
-			"without credentials. Only loopback peers are trusted.",
+		Doc: "Whether a reverse proxy on the same host can identify the user with the X-USER-ID " +
+			"header, without credentials. Only loopback connections are trusted.",
 		field: func(c *Config) any { return &c.Auth.TrustedUserHeader }},
 	{Section: "auth", Key: "allowed_origins",
-		Doc: "Web origins, such as https://app.example.com, that browsers may call from " +
-			"besides the server's own.",
+		Doc: "Origins, such as https://app.example.com, from which browsers may call the server. " +
+			"The server's own origin is always allowed.",
 		field: func(c *Config) any { return &c.Auth.AllowedOrigins }},
 	{Section: "auth", Key: "user_groups", Default: "false",
-		Doc: "Whether users may create groups, under ids that the server makes. Services and dbas " +
-			"always may.",
+		Doc: "Whether ordinary users can create groups, with ids that the server generates. The " +
+			"roles service and dba can always create groups.",
 		field: func(c *Config) any { return &c.Auth.UserGroups }},
 }

@@ -17,23 +17,24 @@ type Backup struct {
 
 var backupSettings = []Setting{
 	{Section: "backup", Key: "key", Secret: true, Default: "",
-		Doc: "Encrypts backups; empty: they are not encrypted. Keep it elsewhere, too: without it they " +
-			"can't be restored.",
+		Doc: "Key used to encrypt backups. If empty, backups are not encrypted. Keep a copy " +
+			"somewhere else: you can't restore the backups without it.",
 		field: func(c *Config) any { return &c.Backup.Key }},
 	{Section: "backup", Key: "schedule", Default: "",
-		Doc: "When everything is backed up into storage without being asked: a cron expression, and " +
-			"the time zone if it is not UTC, as `0 3 * * * Europe/Berlin`; empty: never. The last time " +
-			"at which no server ran is made up for.",
+		Doc: "When to back up the whole database to backup.storage: a cron expression, optionally " +
+			"followed by a time zone (UTC by default), such as `0 3 * * * Europe/Berlin`. If empty, no " +
+			"backups are scheduled. If runs were missed while no server was running, the server takes one " +
+			"backup to catch up.",
 		field: func(c *Config) any { return &c.Backup.Schedule }},
 	{Section: "backup", Key: "storage", Default: "",
-		Doc:   "Storage for the backups of schedule, which CREATE STORAGE makes.",
+		Doc:   "Storage for scheduled backups. Create it with CREATE STORAGE.",
 		field: func(c *Config) any { return &c.Backup.Storage }},
 	{Section: "backup", Key: "keep", Default: "720h",
-		Doc: "How old backups of schedule are when they are dropped; 0: never. The newest good one " +
-			"stays.",
+		Doc: "How long scheduled backups are kept. 0 keeps them forever. The newest good backup is " +
+			"never dropped.",
 		field: func(c *Config) any { return &c.Backup.Keep }},
 	{Section: "backup", Key: "verify", Default: "24h",
-		Doc: "How often the newest backup of each path is tried by a restore into tables that nobody " +
-			"sees, which system.backups tells of; 0: never.",
+		Doc: "How often the server tests the newest backup in each path by restoring it into hidden " +
+			"tables. system.backups shows the result. 0 disables the test.",
 		field: func(c *Config) any { return &c.Backup.Verify }},
 }

@@ -16,25 +16,26 @@ type UserLimits struct {
 
 var filesSettings = []Setting{
 	{Section: "files", Key: "max_size", Default: "5GiB", Min: 1,
-		Doc:   "Largest file that is stored.",
+		Doc:   "Maximum size of a stored file.",
 		field: func(c *Config) any { return &c.Files.MaxSize }},
 	{Section: "files", Key: "quota", Default: "0",
-		Doc: "What the files of one user or group may take together, equal contents counted once; " +
-			"0: any.",
+		Doc: "Maximum total size of the files of one user or group. Identical contents count once. " +
+			"0 means no limit.",
 		field: func(c *Config) any { return &c.Files.Quota }},
 
 	{Section: "limits.user", Key: "rows", Default: "0",
-		Doc: "Rows that a user or group may have in all tables together; 0: any. It may be passed for " +
-			"some minutes where several nodes write.",
+		Doc: "Maximum number of rows per user or group, across all tables. 0 means no limit. When " +
+			"several nodes accept writes, the limit can be exceeded for a few minutes.",
 		field: func(c *Config) any { return &c.UserLimits.Rows }},
 	{Section: "limits.user", Key: "bytes", Default: "0",
-		Doc:   "Bytes of these rows; 0: any. Files have files.quota.",
+		Doc: "Maximum total size of the rows of one user or group. 0 means no limit. Files count " +
+			"against files.quota instead.",
 		field: func(c *Config) any { return &c.UserLimits.Size }},
 	{Section: "limits.user", Key: "files", Default: "0",
-		Doc:   "Files that a user or group may have; 0: any.",
+		Doc:   "Maximum number of files per user or group. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.Files }},
 	{Section: "limits.user", Key: "requests", Default: "0",
-		Doc: "Requests with statements that a user of role user may send to a node in a second; 0: " +
-			"any. Statements of a WebSocket count as well.",
+		Doc: "Maximum number of SQL requests per second that a user with the role user can send to " +
+			"one node, including statements sent over a WebSocket. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.Requests }},
 }

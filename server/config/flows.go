@@ -8,11 +8,12 @@ type Flows struct {
 
 var flowSettings = []Setting{
 	{Section: "flows", Key: "hosts", Default: "",
-		Doc: "Hosts that steps of flows may call over HTTP, with commas between them: api.example.com, " +
-			"*.example.com, localhost:8080; empty: none.",
+		Doc: "Comma-separated list of hosts that flow steps may call over HTTP, such as " +
+			"api.example.com, *.example.com, localhost:8080. If empty, no calls are allowed.",
 		field: func(c *Config) any { return &c.Flows.Hosts }},
 	{Section: "flows", Key: "secret", Secret: true, Default: "",
-		Doc: "Signs these calls as webhooks (standardwebhooks.com), so that who is called knows the " +
-			"sender: whsec_ and at least 24 bytes in base64; empty: they are not signed.",
+		Doc: "Secret used to sign the HTTP calls of flows as webhooks (standardwebhooks.com), so " +
+			"that the receiver can verify the sender. The format is whsec_ followed by at least 24 bytes " +
+			"in base64. If empty, calls are not signed.",
 		field: func(c *Config) any { return &c.Flows.Secret }},
 }

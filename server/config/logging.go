@@ -28,35 +28,35 @@ const (
 var loggingSettings = []Setting{
 	{Section: "logging", Key: "level", Default: "info",
 		Values: []string{"debug", "info", "warn", "error"},
-		Doc:    "Least level that is logged. SIGHUP has it read again.",
+		Doc:    "Minimum level of messages to log. The server reloads this setting on SIGHUP.",
 		field:  func(c *Config) any { return &c.Logging.Level }},
 	{Section: "logging", Key: "format", Default: FormatText,
 		Values: []string{FormatText, FormatJSON},
-		Doc:    "Form of the log.",
+		Doc:    "Log format.",
 		field:  func(c *Config) any { return &c.Logging.Format }},
 	{Section: "logging", Key: "file", Path: true,
-		Doc: "File that gets the log besides standard error. Empty: none. SIGHUP opens it anew, for " +
-			"programs that rotate logs.",
+		Doc: "File to log to, in addition to standard error. If empty, no file is written. The " +
+			"server reopens the file on SIGHUP, for external log rotation tools.",
 		field: func(c *Config) any { return &c.Logging.File }},
 	{Section: "logging", Key: "max_size", Default: "100MiB", Min: int64(MiB),
-		Doc:   "Size at which the file is set aside and a new one begun.",
+		Doc:   "Size at which the log file is rotated.",
 		field: func(c *Config) any { return &c.Logging.MaxSize }},
 	{Section: "logging", Key: "max_files", Default: "5", Min: 1,
-		Doc:   "Files set aside that are kept.",
+		Doc:   "Number of rotated log files to keep.",
 		field: func(c *Config) any { return &c.Logging.MaxFiles }},
 	{Section: "logging", Key: "size_interval", Default: "10m", Min: second,
-		Doc:   "How often the size of the data on disk is logged.",
+		Doc:   "How often the server logs the size of its data on disk.",
 		field: func(c *Config) any { return &c.Logging.SizeInterval }},
 	{Section: "logging", Key: "slow_statements", Default: "1s",
-		Doc: "Statements that take longer are logged, with ? in place of their values, and are in " +
-			"system.slow_queries. 0s: none.",
+		Doc: "Statements that take longer than this are logged, with their values replaced by ?, " +
+			"and listed in system.slow_queries. 0s disables this.",
 		field: func(c *Config) any { return &c.Logging.Slow }},
 
 	{Section: "metrics", Key: "enabled", Default: "true",
-		Doc:   "Whether GET /metrics answers.",
+		Doc:   "Whether the server serves GET /metrics.",
 		field: func(c *Config) any { return &c.Metrics.Enabled }},
 	{Section: "metrics", Key: "public", Default: "false",
-		Doc: "Whether GET /metrics answers everybody. Else it answers callers on this host " +
-			"and those with the credentials of a dba or of role monitor.",
+		Doc: "Whether anyone can read GET /metrics. If false, only clients on the same host and " +
+			"accounts with the role dba or monitor can.",
 		field: func(c *Config) any { return &c.Metrics.Public }},
 }

@@ -18,27 +18,27 @@ type API struct {
 
 var serverSettings = []Setting{
 	{Section: "server", Key: "host", Default: "127.0.0.1",
-		Doc:   "Address to listen on. 0.0.0.0 listens on all.",
+		Doc:   "Address to listen on. Use 0.0.0.0 to listen on all interfaces.",
 		field: func(c *Config) any { return &c.Server.Host }},
 	{Section: "server", Key: "port", Default: "8080", Min: 0, Max: 65535,
-		Doc:   "TCP port for HTTP and WebSocket, or for https. 0 takes a free one.",
+		Doc: "TCP port for HTTP and WebSocket connections, or for HTTPS if TLS is on. 0 picks a " +
+			"free port.",
 		field: func(c *Config) any { return &c.Server.Port }},
 	{Section: "server", Key: "shutdown_timeout", Default: "10s", Max: 10 * minute,
-		Doc:   "How long a stop waits for requests in flight before it cuts them.",
+		Doc:   "How long the server waits at shutdown for running requests before it aborts them.",
 		field: func(c *Config) any { return &c.Server.ShutdownTimeout }},
 	{Section: "server", Key: "idle_timeout", Default: "2m", Min: second,
-		Doc:   "How long an HTTP connection without a request is kept.",
+		Doc:   "How long an idle HTTP connection stays open.",
 		field: func(c *Config) any { return &c.Server.IdleTimeout }},
 	{Section: "server", Key: "trusted_proxies",
-		Doc: "Addresses and networks such as 10.0.0.0/8 of reverse proxies. The address of a client " +
-			"behind them is taken from X-Forwarded-For or Forwarded.",
+		Doc: "Addresses or networks of your reverse proxies, such as 10.0.0.0/8. For requests from " +
+			"them, the server takes the client's address from the X-Forwarded-For or Forwarded header.",
 		field: func(c *Config) any { return &c.TrustedProxies }},
 
 	{Section: "api", Key: "include_took", Default: "true",
-		Doc:   "Whether answers carry took, their time in milliseconds.",
+		Doc:   "Whether responses include the field took, the elapsed time in milliseconds.",
 		field: func(c *Config) any { return &c.API.IncludeTook }},
 	{Section: "api", Key: "stream_write_timeout", Default: "30s", Min: second / 10,
-		Doc: "How long a client may take none of the rows that are streamed to it before it " +
-			"is cut off.",
+		Doc:   "How long a client may stop reading a streamed result before the server disconnects it.",
 		field: func(c *Config) any { return &c.API.StreamWriteTimeout }},
 }

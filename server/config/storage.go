@@ -63,69 +63,74 @@ const (
 
 var storageSettings = []Setting{
 	{Section: "storage", Key: "data_dir", Default: "data", Path: true,
-		Doc: "Folder of the data. The default is next to the binary; a relative path " +
-			"is relative to the config file, in the environment to the working folder.",
+		Doc: "Data directory. The default is next to the binary. A relative path is resolved " +
+			"against the config file's directory, or against the working directory if it comes from the " +
+			"environment variable.",
 		field: func(c *Config) any { return &c.Storage.DataDir }},
 	{Section: "storage", Key: "engine", Default: EnginePebble,
 		Values: []string{EnginePebble, EngineBadger, EngineMemory, EngineRedis},
-		Doc: "Storage engine. Fixed when the data folder is made. With redis the data is in memory " +
-			"and in a Redis server, see docs/redis.md; memory keeps nothing.",
+		Doc: "Storage engine. It can't be changed after the data directory is created. redis keeps " +
+			"the data both in memory and in a Redis server (see docs/redis.md). memory loses all data " +
+			"when the server stops.",
 		field: func(c *Config) any { return &c.Storage.Engine }},
 	{Section: "storage", Key: "durability", Default: DurabilitySync,
 		Values: []string{DurabilitySync, DurabilityInterval},
-		Doc: "When a write is acknowledged: sync waits for the disk, interval trades " +
-			"the writes of the last sync_interval for speed.",
+		Doc: "When a write is acknowledged. sync waits until it is on disk. interval is faster, but " +
+			"a crash can lose the writes of the last sync_interval.",
 		field: func(c *Config) any { return &c.Storage.Durability }},
 	{Section: "storage", Key: "sync_interval", Default: "100ms", Max: minute,
-		Doc:   "Time between syncs when durability is interval.",
+		Doc:   "Time between disk syncs when durability is interval.",
 		field: func(c *Config) any { return &c.Storage.SyncInterval }},
 	{Section: "storage", Key: "shards", Default: "10", Min: 1, Max: 1024,
-		Doc:   "Number of shards of users. Fixed when the data folder is made.",
+		Doc: "Number of shards that users are spread across. It can't be changed after the data " +
+			"directory is created.",
 		field: func(c *Config) any { return &c.Storage.Shards }},
 	{Section: "storage", Key: "reserve", Default: "64MiB",
-		Doc: "Size of a file in the data folder that is removed when the disk is full, so that " +
-			"deletes and what makes room still work. At most a sixteenth of the disk; 0 for none.",
+		Doc: "Size of a reserve file in the data directory. The server deletes the file when the " +
+			"disk is full, so that deletes and other operations that free space still work. It is capped " +
+			"at a sixteenth of the disk. 0 disables it.",
 		field: func(c *Config) any { return &c.Storage.Reserve }},
 	{Section: "storage", Key: "credentials_key", Secret: true,
-		Doc: "Secret that encrypts the credentials of storages, 16 bytes or more, better 32. Empty: " +
-			"generated once and kept in the data folder.",
+		Doc: "Secret used to encrypt the credentials of storages: at least 16 bytes, preferably 32. " +
+			"If empty, the server generates one and saves it in the data directory.",
 		field: func(c *Config) any { return &c.Storage.CredentialsKey }},
 	{Section: "storage", Key: "object_timeout", Default: "30s", Min: second / 10,
-		Doc: "How long a storage of the cold tier may not answer, or not move a byte, before a " +
-			"request to it fails.",
+		Doc: "How long a request to a cold-tier storage may go without a response, or without " +
+			"transferring any data, before it fails.",
 		field: func(c *Config) any { return &c.Storage.ObjectTimeout }},
 	{Section: "storage", Key: "cold_cache_size", Default: "32MiB", Min: int64(MiB),
-		Doc:   "Memory for rows of the cold tier that were read.",
+		Doc:   "Size of the memory cache for rows read from the cold tier.",
 		field: func(c *Config) any { return &c.Storage.ColdCacheSize }},
 	{Section: "storage", Key: "cold_files_size", Default: "32MiB", Min: int64(MiB),
-		Doc:   "Memory for what is kept of open files of the cold tier, some KiB each.",
+		Doc:   "Memory for open cold-tier files. Each open file takes a few KiB.",
 		field: func(c *Config) any { return &c.Storage.ColdFilesSize }},
 	{Section: "storage.pebble", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
-		Doc:   "Block cache of pebble.",
+		Doc:   "Size of pebble's block cache.",
 		field: func(c *Config) any { return &c.Storage.Pebble.CacheSize }},
 	{Section: "storage.badger", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
-		Doc:   "Block cache of badger.",
+		Doc:   "Size of badger's block cache.",
 		field: func(c *Config) any { return &c.Storage.Badger.CacheSize }},
 	{Section: "storage.redis", Key: "url",
-		Doc: "Redis server of the engine redis: redis://host:6379/0, rediss:// for TLS or " +
-			"unix:///path, with user@ in front of the host if there is one, and no password.",
+		Doc: "URL of the Redis server for the redis engine: redis://host:6379/0, rediss:// for TLS, " +
+			"or unix:///path. To log in as a user, put user@ before the host. Don't include the password.",
 		field: func(c *Config) any { return &c.Storage.Redis.URL }},
 	{Section: "storage.redis", Key: "password", Secret: true,
-		Doc:   "Password of the Redis server.",
+		Doc:   "Password for the Redis server.",
 		field: func(c *Config) any { return &c.Storage.Redis.Password }},
 	{Section: "storage.redis", Key: "prefix", Default: "kalamdb",
-		Doc:   "What the keys in Redis begin with, different for each KalamDB that uses it.",
+		Doc: "Prefix for all keys in Redis. Each KalamDB database that shares a Redis server " +
+			"needs its own.",
 		field: func(c *Config) any { return &c.Storage.Redis.Prefix }},
 	{Section: "storage.redis", Key: "max_memory", Default: "1GiB", Min: int64(MiB),
-		Doc: "Size of the data beyond which writes that add to it get STORAGE_FULL. The server and " +
-			"Redis each need about twice as much memory.",
+		Doc: "Maximum size of the data. Above it, writes that add data fail with STORAGE_FULL. The " +
+			"server and Redis each need about twice this much memory.",
 		field: func(c *Config) any { return &c.Storage.Redis.MaxMemory }},
 	{Section: "storage.redis", Key: "lease", Default: "10s", Min: second, Max: 10 * minute,
-		Doc: "How long a server that has crashed keeps another one, or itself, from starting on the " +
-			"same data.",
+		Doc: "How long the data stays locked after a server crashes. Until then, no server can " +
+			"start on it, including the one that crashed.",
 		field: func(c *Config) any { return &c.Storage.Redis.Lease }},
 	{Section: "storage.redis", Key: "unchecked", Default: "false",
-		Doc: "Don't ask Redis for its configuration, for services that forbid it. You see to it then " +
-			"that each write is synced and no key evicted.",
+		Doc: "Whether to skip checking the Redis configuration, for hosted services that don't " +
+			"allow reading it. You must then make sure that Redis syncs every write and never evicts keys.",
 		field: func(c *Config) any { return &c.Storage.Redis.Unchecked }},
 }

@@ -22,23 +22,25 @@ func (t *TLS) On() bool { return t.Cert != "" || len(t.Auto) > 0 }
 
 var tlsSettings = []Setting{
 	{Section: "tls", Key: "cert", Path: true,
-		Doc: "File of the certificate, in PEM, with those of the authorities behind it. Empty, and " +
-			"nothing in auto: server.port speaks http. It is read again when it changes.",
+		Doc: "PEM file with the server's certificate, followed by any intermediate certificates. " +
+			"The server reloads it when it changes. If both cert and auto are empty, server.port serves " +
+			"plain HTTP.",
 		field: func(c *Config) any { return &c.TLS.Cert }},
 	{Section: "tls", Key: "key", Path: true,
-		Doc:   "File of the certificate's key, in PEM.",
+		Doc:   "PEM file with the certificate's private key.",
 		field: func(c *Config) any { return &c.TLS.Key }},
 	{Section: "tls", Key: "auto",
-		Doc: "Domains, such as db.example.com, whose certificates the server gets and renews by " +
-			"itself, in place of cert and key. Who names one agrees to the terms of the authority.",
+		Doc: "Domains, such as db.example.com, for which the server obtains and renews certificates " +
+			"automatically. Use it instead of cert and key. By setting it, you accept the certificate " +
+			"authority's terms of service.",
 		field: func(c *Config) any { return &c.TLS.Auto }},
 	{Section: "tls", Key: "directory", Default: "https://acme-v02.api.letsencrypt.org/directory",
-		Doc: "Address of the ACME directory of the authority that auto asks. The default is that of " +
+		Doc: "ACME directory URL of the certificate authority that tls.auto uses. The default is " +
 			"Let's Encrypt.",
 		field: func(c *Config) any { return &c.TLS.Directory }},
 	{Section: "tls", Key: "http_port", Default: "0", Max: 65535,
-		Doc: "Port that sends http to https, and by which the authority may check the domains of auto " +
-			"when it is 80. 0 for none.",
+		Doc: "Port that redirects HTTP to HTTPS. If it is 80, the certificate authority can also " +
+			"use it to validate the domains in tls.auto. 0 disables it.",
 		field: func(c *Config) any { return &c.TLS.HTTPPort }},
 }
 

@@ -153,18 +153,18 @@ const (
 
 // Who may run a statement, in the words of the documentation.
 const (
-	whoAll      = "all"
+	whoAll      = "any user"
 	whoDBA      = "dba"
-	whoReaders  = "who may read the tables"
-	whoWriters  = "who may write the table"
+	whoReaders  = "anyone who can read the tables"
+	whoWriters  = "anyone who can write to the table"
 	whoCreators = "dba; service for USER and STREAM tables"
 	whoMakers   = "dba, service"
-	whoSelf     = "dba; own password"
-	whoOwn      = "own; dba all"
-	whoAdmins   = "admins of the group; dba, service"
-	whoFlows    = "dba; users for flows on own rows"
-	whoJobs     = "own; service and dba all"
-	whoOwnData  = "own; who may act for the user; admins of the group"
+	whoSelf     = "dba; any user for their own password"
+	whoOwn      = "any user for their own; dba for all"
+	whoAdmins   = "group admins, dba, service"
+	whoFlows    = "dba; users for flows on their own rows"
+	whoJobs     = "any user for their own; service and dba for all"
+	whoOwnData  = "the user, anyone who can act for the user, or the group's admins"
 )
 
 // What ends the statements that change rows.
@@ -296,10 +296,11 @@ var kinds = [kindEnd]KindInfo{
 		Form: "SHOW USERS", Example: "SHOW USERS"},
 
 	CreateGroup: {Area: areaGroup, Text: "CREATE GROUP", Class: Account,
-		Who:     "dba, service; without an id all, where auth.user_groups allows it",
+		Who:     "dba, service; any user if auth.user_groups is on and no id is given",
 		Form:    "CREATE GROUP [IF NOT EXISTS] ['id'] [WITH (name = 's')]",
 		Example: "CREATE GROUP 'room-42' WITH (name = 'Holidays')"},
-	AlterGroup: {Area: areaGroup, Text: "ALTER GROUP", Who: whoAdmins + "; who leaves", Class: Account,
+	AlterGroup: {Area: areaGroup, Text: "ALTER GROUP", Class: Account,
+		Who: whoAdmins + "; any member, to leave",
 		Form: "ALTER GROUP 'id' ADD MEMBER 'user' [ROLE reader | writer | admin] | " +
 			"SET MEMBER 'user' ROLE r | DROP MEMBER 'user' | SET (name = 's')",
 		Example: "ALTER GROUP 'room-42' ADD MEMBER 'alice' ROLE writer"},
@@ -307,7 +308,8 @@ var kinds = [kindEnd]KindInfo{
 		Form: "DROP GROUP [IF EXISTS] 'id'", Example: "DROP GROUP IF EXISTS 'room-42'"},
 	ShowGroups: {Area: areaGroup, Text: "SHOW GROUPS", Who: whoJobs, Class: Session,
 		Form: "SHOW GROUPS", Example: "SHOW GROUPS"},
-	ShowMembers: {Area: areaGroup, Text: "SHOW MEMBERS", Who: "members; dba, service", Class: Session,
+	ShowMembers: {Area: areaGroup, Text: "SHOW MEMBERS", Class: Session,
+		Who:  "group members, dba, service",
 		Form: "SHOW MEMBERS OF 'id'", Example: "SHOW MEMBERS OF 'room-42'"},
 
 	ExportUserData: {Area: areaOwner, Text: "EXPORT USER DATA", Class: Work, Who: whoOwnData,

@@ -95,23 +95,26 @@ const spatialPrefix = "st_"
 
 // own are our functions, with their arguments and what they return.
 var own = map[string][2]string{
-	"cosine_distance": {"a, b", "1 minus the cosine of the angle between two embeddings: 0 for " +
-		"the same direction, 2 for the opposite; NULL when one is NULL or all zeros"},
-	"l2_distance": {"a, b", "the length of the difference of two embeddings; NULL when one is NULL. " +
-		"Both take EMBEDDING columns, parameters and texts such as '[1, 0.5]'; two lengths are " +
-		"VALUE_OUT_OF_RANGE. NULL comes first in ORDER BY: leave such rows out in the WHERE"},
-	"current_namespace": {"", "the namespace in use"},
-	"current_role":      {"", "the role of the caller"},
-	"current_user":      {"", "as CURRENT_USER_ID()"},
-	"current_user_id": {"", "who reads or writes, in a group as well; who is acted for, where " +
-		"somebody does"},
-	"last_insert_id": {"", "the AUTO_INCREMENT value of the first row that the session's " +
-		"last INSERT has added, 0 without one. A request without a session of its own is one"},
-	"snowflake_id": {"", "a new BIGINT, ascending in time"},
-	"ulid":         {"", "a new ULID as text, ascending in time"},
-	"version": {"", "the version of MySQL whose SQL is the model, and the name of this database: " +
+	"cosine_distance": {"a, b", "the cosine distance between two embeddings (1 minus the cosine of " +
+		"their angle): 0 for the same direction, 2 for opposite directions; NULL if either is NULL or " +
+		"all zeros"},
+	"l2_distance": {"a, b", "the Euclidean distance between two embeddings; NULL if either is NULL. " +
+		"Both distance functions accept EMBEDDING columns, parameters and text such as '[1, 0.5]'. " +
+		"Embeddings of different lengths fail with VALUE_OUT_OF_RANGE. NULL sorts first in ORDER BY, " +
+		"so filter out such rows with WHERE"},
+	"current_namespace": {"", "the current namespace"},
+	"current_role":      {"", "the caller's role"},
+	"current_user":      {"", "the same as CURRENT_USER_ID()"},
+	"current_user_id": {"", "the caller's user id, even in a group; if the caller acts on behalf of " +
+		"another user, that user's id"},
+	"last_insert_id": {"", "the AUTO_INCREMENT value of the first row added by the session's last " +
+		"INSERT, or 0 if there is none. A request that is not part of a session counts as its own " +
+		"session"},
+	"snowflake_id": {"", "a new time-ordered BIGINT"},
+	"ulid":         {"", "a new time-ordered ULID, as text"},
+	"version": {"", "the MySQL version that the SQL dialect follows, and the name of this database: " +
 		"8.0.40-KalamDB"},
-	"uuid_v7": {"", "a new UUID of version 7, ascending in time"},
+	"uuid_v7": {"", "a new time-ordered UUID (version 7)"},
 }
 
 var functionTable = func() map[string]Use {

@@ -25,8 +25,8 @@ func pages() ([]page, error) {
 }
 
 func rightsOf(rows []rights.Row) page {
-	p := page{file: "rights.md", title: "Rights", intro: "What every caller hears, as a test tries " +
-		"it on a server.\n\n" + strings.Join(rights.Legend(), "\n\n")}
+	p := page{file: "rights.md", title: "Rights", intro: "Who can run which statements. A test " +
+		"checks every row against a running server.\n\n" + strings.Join(rights.Legend(), "\n\n")}
 	for _, r := range rows {
 		if len(p.parts) == 0 || p.parts[len(p.parts)-1].heading != r.Kind {
 			p.parts = append(p.parts, table{heading: r.Kind,
@@ -51,11 +51,12 @@ func rightsOf(rows []rights.Row) page {
 
 func statements() page {
 	p := page{file: "statements.md", title: "Statements",
-		intro: "Every kind of statement, by area. The same table is `system.statements`."}
+		intro: "All statements, grouped by area. You can also query this list as " +
+			"`system.statements`. \"Any user\" excludes the role monitor, which can only run SELECT."}
 	for _, k := range dialect.Kinds() {
 		if len(p.parts) == 0 || p.parts[len(p.parts)-1].heading != k.Area {
 			p.parts = append(p.parts, table{heading: k.Area,
-				columns: []string{"statement", "form", "example", "who"}})
+				columns: []string{"statement", "syntax", "example", "who can run it"}})
 		}
 		last := &p.parts[len(p.parts)-1]
 		last.rows = append(last.rows, []string{k.Text, code(k.Form), code(k.Example), k.Who})
@@ -65,10 +66,11 @@ func statements() page {
 
 func functions() page {
 	p := page{file: "functions.md", title: "Functions",
-		intro: "Functions that SQL may call. *Live-safe* ones depend on their arguments only and " +
-			"may stand in a live query too. A function that is not listed is refused."}
+		intro: "The functions that you can call in SQL. *Live-safe* functions depend only on their " +
+			"arguments, so you can also use them in live queries. *Allowed* functions work in other " +
+			"statements. *Refused* functions, and any not listed here, are rejected."}
 	names := map[engine.Use][]string{}
-	own := table{heading: "Of KalamDB itself", columns: []string{"function", "returns"}}
+	own := table{heading: "KalamDB functions", columns: []string{"function", "returns"}}
 	for _, f := range engine.Functions() {
 		if f.Own {
 			own.rows = append(own.rows, []string{code(f.Name + "(" + f.Args + ")"), f.About})
@@ -77,7 +79,7 @@ func functions() page {
 		names[f.Use] = append(names[f.Use], f.Name)
 	}
 	p.parts = append(p.parts, own)
-	all := table{heading: "All others", columns: []string{"use", "functions"}}
+	all := table{heading: "Other functions", columns: []string{"availability", "functions"}}
 	for _, use := range []engine.Use{engine.LiveSafe, engine.Allowed, engine.Refused} {
 		all.rows = append(all.rows, []string{use.String(), strings.Join(names[use], ", ")})
 	}
@@ -86,8 +88,8 @@ func functions() page {
 }
 
 func dataTypes() page {
-	t := table{columns: []string{"type", "also written", "`data_type` in results", "in a primary key",
-		"arguments and range"}}
+	t := table{columns: []string{"type", "aliases", "`data_type` in results",
+		"allowed in a primary key", "arguments and range"}}
 	for _, k := range value.Kinds() {
 		if !k.Column {
 			continue
@@ -96,15 +98,15 @@ func dataTypes() page {
 			code(k.SQL), strings.Join(k.Alias, ", "), code(k.Name), yes(k.Key), k.Limits})
 	}
 	return page{file: "data-types.md", title: "Data types", parts: []table{t},
-		intro: "The types of columns. The same table is `system.data_types`."}
+		intro: "The available column types. You can also query this list as `system.data_types`."}
 }
 
 func systemTables() page {
 	p := page{file: "system-tables.md", title: "System tables",
-		intro: "The tables of the namespace `system`. They are read with SELECT and never written."}
+		intro: "The tables in the namespace `system`. They are read-only: query them with SELECT."}
 	for _, t := range catalog.SystemTables() {
 		part := table{heading: "system." + string(t.Name), intro: t.Comment,
-			columns: []string{"column", "type", "key", "what"}}
+			columns: []string{"column", "type", "key", "description"}}
 		for i, c := range t.Columns {
 			part.rows = append(part.rows, []string{
 				code(c.Name), c.Type.Kind.SQL(), yes(t.IsKey(i)), c.Comment})
@@ -116,12 +118,13 @@ func systemTables() page {
 
 func settings() page {
 	p := page{file: "settings.md", title: "Settings",
-		intro: "The keys of `kalamdb.toml`. Each has an environment variable that wins over the " +
-			"file. `kalamdb-server config reference` prints the same as a file to start from."}
+		intro: "The settings in `kalamdb.toml`. Each has an environment variable that overrides the " +
+			"file. `kalamdb-server config reference` prints this reference as a config file that you can " +
+			"use as a starting point."}
 	for _, s := range config.Settings() {
 		if len(p.parts) == 0 || p.parts[len(p.parts)-1].heading != "["+s.Section+"]" {
 			p.parts = append(p.parts, table{heading: "[" + s.Section + "]",
-				columns: []string{"key", "type", "default", "environment", "what"}})
+				columns: []string{"key", "type", "default", "environment variable", "description"}})
 		}
 		last := &p.parts[len(p.parts)-1]
 		kind := s.Type()
@@ -135,12 +138,14 @@ func settings() page {
 }
 
 func errorCodes() page {
-	t := table{columns: []string{"code", "HTTP", "WebSocket close", "try again", "what it means"}}
+	t := table{columns: []string{"code", "HTTP status", "WebSocket close code", "retryable",
+		"description"}}
 	for _, c := range fault.Table() {
 		t.rows = append(t.rows, []string{code(string(c.Code)), strconv.Itoa(c.HTTP),
 			strconv.Itoa(c.Close), yes(c.Retryable), c.Summary})
 	}
 	return page{file: "error-codes.md", title: "Error codes", parts: []table{t},
-		intro: "The `code` of every error, over HTTP, on the WebSocket and in the library. " +
-			"The same table is `system.error_codes`."}
+		intro: "Every error has one of these codes in its `code` field, whether it arrives over " +
+			"HTTP, over a WebSocket or from the library. You can also query this list as " +
+			"`system.error_codes`."}
 }
