@@ -15,10 +15,8 @@ type load struct {
 	acts                                        float64 // share of requests for another user
 	auditDays                                   float64
 	connections                                 float64 // limits.connections
-	// one socket for the live queries between two nodes, not one for each
-	muxed   bool
-	direct  bool    // clients go to a node with their shard
-	minRows float64 // flush.min_rows
+	direct                                      bool    // clients go to a node with their shard
+	minRows                                     float64 // flush.min_rows
 }
 
 // base is the task, with the defaults of the settings.
@@ -130,10 +128,8 @@ func away(entries, bytes float64) float64 {
 
 func (l load) counts() []need {
 	own := l.perNode(l.subscribers)
-	proxied := 2 * own * l.elsewhere() // asked for here, and asked for by others
-	if l.muxed {
-		proxied = 2 * (l.nodes - 1) * min(1, l.elsewhere())
-	}
+	// Live queries between two nodes share a socket: one for each direction.
+	proxied := 2 * (l.nodes - 1) * min(1, l.elsewhere())
 	open := own + proxied + (l.nodes-1)*peerSockets.value + nodeFiles.value
 	syncs := (l.perNode((l.writes+l.actCommands())*l.replicas) + l.shared + systemEntries) *
 		sync.value / 1e3

@@ -92,7 +92,9 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 	}
 	near := base()
 	near.direct = true
-	if far, near := ofName(t, base(), files), ofName(t, near, files); near.need >= far.need-19_000 {
+	// Live queries take a socket to and from each of 99 nodes, which hold 97 % of the shards.
+	far := ofName(t, base(), files)
+	if near := ofName(t, near, files); math.Abs(far.need-near.need-2*99*0.97) > 1 {
 		t.Errorf("%v files where clients go to their shard, %v elsewhere", near.need, far.need)
 	}
 }

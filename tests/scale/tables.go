@@ -85,7 +85,6 @@ type change struct {
 var changes = []change{
 	{"baseline", func(*load) {}},
 	{"set limits.connections = 20000", func(l *load) { l.connections = 20_000 }},
-	{"share one socket for live queries between two nodes", func(l *load) { l.muxed = true }},
 	{"send clients to a node that holds their shard", func(l *load) { l.direct = true }},
 	{"use 5 replicas", func(l *load) { l.replicas = 5 }},
 	{"go back to 3 replicas, and keep rows for 10 years", func(l *load) { l.replicas, l.years = 3, 10 }},
