@@ -233,7 +233,7 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 		case <-time.After(againAfter):
 		}
 		if time.Now().After(until) {
-			return t.r.unanswered(GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last))
+			return t.r.unanswered(t.gaveUp(e, last))
 		}
 		t.req.Shard = 0
 		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
@@ -241,6 +241,17 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 			return err
 		}
 	}
+}
+
+// gaveUp is GaveUp, with a warning where a node may have run a write before it went away.
+func (t *trip) gaveUp(e *replica.Elsewhere, last error) error {
+	err := GaveUp(t.r.opts.Places, t.r.opts.Timeout, e, last)
+	if !t.req.Retry || t.req.RequestID == "" {
+		return err
+	}
+	f := fault.From(err)
+	return fault.New(f.Code, "%s with the same request_id, since an earlier attempt may have "+
+		"committed", f.Message)
 }
 
 // GaveUp returns what a client is told when no node took a request in time. last is why the

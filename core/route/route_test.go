@@ -331,6 +331,16 @@ func TestRouter_GivesUp(t *testing.T) {
 	}
 }
 
+func TestRouter_WarnsOfAnAttemptThatMayHaveCommitted(t *testing.T) {
+	r := (&street{leader: 2, dies: 1}).router(away,
+		func(_ session.Identity, _ exec.Request, sink exec.Sink) error { return sink(&exec.Result{}) }, nil)
+	err := r.Run(t.Context(), session.Identity{}, exec.Request{SQL: "DELETE FROM t", RequestID: "r"},
+		func(*exec.Result) error { return nil })
+	if !fault.Is(err, fault.ForwardFailed) || !strings.Contains(err.Error(), "the same request_id") {
+		t.Errorf("err = %v", err)
+	}
+}
+
 // formers counts what nodes of the former release are asked for.
 type formers int
 
