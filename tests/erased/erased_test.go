@@ -182,7 +182,13 @@ func TestErase_cluster(t *testing.T) {
 		t.Fatalf("it is in %q before", before)
 	}
 	c.Node(3).Kill() // until it is back the job is tried again
-	erasure := p.run(p.root, "ERASE USER '"+p.id+"'").Strings()[0][0]
+	// That node may have been the leader, and only a request with an id is sent on to the next one.
+	a, err := p.root.Do(t.Context(),
+		blackbox.Request{SQL: "ERASE USER '" + p.id + "'", RequestID: "erase"})
+	if err != nil || a.Error != nil {
+		t.Fatalf("ERASE USER: %+v, %v", a, err)
+	}
+	erasure := a.Results[0].Strings()[0][0]
 	testkit.Eventually(t, time.Minute, "the job to miss the node", func() bool {
 		r, err := p.root.SQL(t.Context(), "SELECT error FROM system.jobs WHERE kind = 'erase'")
 		return err == nil && len(r.Strings()) == 1 && r.Strings()[0][0] != "NULL"
