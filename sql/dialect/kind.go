@@ -164,6 +164,7 @@ const (
 	whoAdmins   = "group admins, dba, service"
 	whoFlows    = "dba; users for flows on their own rows"
 	whoJobs     = "any user for their own; service and dba for all"
+	whoOwnRows  = "the user, or anyone who can act for the user"
 	whoOwnData  = "the user, anyone who can act for the user, or the group's admins"
 )
 
@@ -413,7 +414,7 @@ var kinds = [kindEnd]KindInfo{
 		Example: "TRACE DELIVERY 'live-7' FOR (42, 'a')"},
 	ShowStreams: {Area: areaLive, Text: "SHOW STREAMS", Who: whoAll, Class: Session,
 		Form: "SHOW STREAMS", Example: "SHOW STREAMS"},
-	Subscribe: {Area: areaLive, Text: "SUBSCRIBE", Who: whoOwn, Class: Session,
+	Subscribe: {Area: areaLive, Text: "SUBSCRIBE", Who: whoOwnRows, Class: Session,
 		Form: "SUBSCRIBE TO [ns.]t | SELECT ... " +
 			"[OPTIONS (last_rows = n, from = seq, batch_size = n, " +
 			"policy = 'replay' | 'conflate' | 'disconnect')]",

@@ -33,6 +33,7 @@ func TestStatements_haveOneRow(t *testing.T) {
 		"group admins, dba, service":                                          access.All,
 		"group members, dba, service":                                         access.All,
 		"the user, anyone who can act for the user, or the group's admins":    access.All,
+		"the user, or anyone who can act for the user":                        access.All,
 		"dba; users for flows on their own rows":                              access.All,
 	}
 	tables := &system.Tables{}
