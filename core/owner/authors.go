@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -17,7 +16,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -39,10 +37,7 @@ type authored struct {
 
 // authors replaces the user as the author of rows of groups.
 func (x *erasing) authors(ctx context.Context) error {
-	shards := make([]ident.ShardID, x.DB.Shards())
-	for i := range shards {
-		shards[i] = ident.ShardID(i + 1)
-	}
+	shards := x.userShards()
 	var found []ident.UserID
 	err := x.written.Each(ctx, shards, authoring{User: x.user},
 		func(_ ident.ShardID, a authored) error {
@@ -73,6 +68,14 @@ func (x *erasing) authors(ctx context.Context) error {
 		return err
 	}
 	return x.note(ctx, "rows of groups, which have another author", rows)
+}
+
+func (o *Owners) userShards() []ident.ShardID {
+	shards := make([]ident.ShardID, o.DB.Shards())
+	for i := range shards {
+		shards[i] = ident.ShardID(i + 1)
+	}
+	return shards
 }
 
 // writtenHere does it for the groups of a shard that this node leads.
@@ -162,10 +165,7 @@ func (w *writtenBy) replace(ctx context.Context) (n int64, err error) {
 		}
 		old = old[len(some):]
 	}
-	if w.t.HasColdTier() {
-		err = w.segments(ctx)
-	}
-	return n, err
+	return n, nil
 }
 
 // versionsAtOnce bounds the records of one command.
@@ -215,26 +215,4 @@ func (w *writtenBy) renamed(b []byte, isRow bool) ([]byte, error) {
 		return nil, err
 	}
 	return row.AppendRecord(nil, rec), nil
-}
-
-// segments writes the cold rows of the group anew, and deletes the files that had them.
-func (w *writtenBy) segments(ctx context.Context) error {
-	_, err := w.Tier.CompactTable(ctx, w.t.Namespace, w.t.Name, w.group)
-	for err == nil {
-		if _, _, err = w.Tier.Sweep(ctx, w.t, w.shard); err != nil {
-			break
-		}
-		dying := false
-		v := w.DB.View()
-		err = manifest.Of(v, w.part, w.group, func(e *manifest.Entry) error {
-			dying = dying || e.State != manifest.There
-			return nil
-		})
-		v.Release()
-		if err != nil || !dying {
-			break
-		}
-		err = pause(ctx, time.Second) // for readers
-	}
-	return err
 }

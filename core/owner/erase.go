@@ -203,21 +203,8 @@ type erasing struct {
 }
 
 func (x *erasing) run(ctx context.Context) error {
-	for {
-		left, err := x.pass(ctx)
-		if err == nil && left == "" {
-			left, err = x.left(ctx)
-		}
-		if err != nil {
-			return err
-		}
-		if left == "" {
-			break
-		}
-		x.w.Say("waiting for %s", left)
-		if err := pause(ctx, time.Second); err != nil {
-			return err
-		}
+	if err := x.remove(ctx); err != nil {
+		return err
 	}
 	if err := x.authors(ctx); err != nil {
 		return err
@@ -227,6 +214,16 @@ func (x *erasing) run(ctx context.Context) error {
 		err = x.note(ctx, "documents of system.audit_log", n)
 	}
 	if err != nil {
+		return err
+	}
+	// A flush or compaction that has read the rows may still write them into a new segment.
+	if _, err := x.catchUp(ctx); err != nil {
+		return err
+	}
+	if err := x.remove(ctx); err != nil {
+		return err
+	}
+	if err := x.groupSegments(ctx); err != nil {
 		return err
 	}
 	all := []ident.ShardID{ident.SystemShard}
@@ -251,6 +248,23 @@ func (x *erasing) run(ctx context.Context) error {
 		return err
 	}
 	return x.forget(ctx)
+}
+
+// remove removes what the user owns, until nothing is left.
+func (x *erasing) remove(ctx context.Context) error {
+	for {
+		left, err := x.pass(ctx)
+		if err == nil && left == "" {
+			left, err = x.left(ctx)
+		}
+		if err != nil || left == "" {
+			return err
+		}
+		x.w.Say("waiting for %s", left)
+		if err := pause(ctx, time.Second); err != nil {
+			return err
+		}
+	}
 }
 
 func pause(ctx context.Context, d time.Duration) error {

@@ -71,6 +71,7 @@ type Owners struct {
 	lefts   *remote.Func[ident.UserID, string]
 
 	rewrites *remote.Func[rewriting, rewritten]
+	compacts *remote.Func[ident.UserID, struct{}]
 	written  *remote.Func[authoring, authored]
 }
 
@@ -82,6 +83,7 @@ func New(p Parts) *Owners {
 	o.imports = remote.New(p.Nodes, "import", o.importHere)
 	o.lefts = remote.New(p.Nodes, "left of owner", o.leftHere)
 	o.rewrites = remote.New(p.Nodes, "rewrite", o.rewriteHere)
+	o.compacts = remote.New(p.Nodes, "group segments", o.groupSegmentsHere)
 	o.written = remote.New(p.Nodes, "authors", o.writtenHere)
 	return o
 }

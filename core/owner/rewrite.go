@@ -27,8 +27,8 @@ type Renewer interface {
 type rewriting struct {
 	// Owners are those whose rows are gone, or have changed; none where only system tables have.
 	Owners []ident.UserID `json:"owners,omitempty"`
-	// Reached is up to where all nodes have applied the logs. Without it the node only says up to
-	// where it has.
+	// Reached is up to where all nodes have applied the logs. Without it the node only catches
+	// up, and says how far it is.
 	Reached map[ident.ShardID]uint64 `json:"reached,omitempty"`
 }
 
@@ -41,21 +41,26 @@ type rewritten struct {
 func (o *Owners) rewrite(ctx context.Context, owners ...ident.UserID) (
 	places []receipt.Place, err error,
 ) {
-	nodes := append(o.others(), o.Log.Node())
-	ask := func(node ident.NodeID, what rewriting) (r rewritten, err error) {
-		list, err := o.rewrites.On(ctx, node, what)
-		if err != nil {
-			return r, fault.Wrap(fault.StorageUnavailable, err, "node %d has to write its files anew; "+
-				"start it, or take it out by CLUSTER LEAVE", node)
-		}
-		if len(list) == 1 {
-			r = list[0]
-		}
-		return r, nil
+	reached, err := o.catchUp(ctx)
+	if err != nil {
+		return nil, err
 	}
+	for _, node := range append(o.others(), o.Log.Node()) {
+		r, err := o.ask(ctx, node, rewriting{Owners: owners, Reached: reached})
+		if err != nil {
+			return places, err
+		}
+		places = append(places, r.Places...)
+	}
+	return places, nil
+}
+
+// catchUp waits until every node has applied all that was answered, and nobody there reads an
+// earlier state. It returns up to where all nodes have applied the logs.
+func (o *Owners) catchUp(ctx context.Context) (map[ident.ShardID]uint64, error) {
 	reached := map[ident.ShardID]uint64{ident.SystemShard: 0}
-	for _, node := range nodes {
-		r, err := ask(node, rewriting{})
+	for _, node := range append(o.others(), o.Log.Node()) {
+		r, err := o.ask(ctx, node, rewriting{})
 		if err != nil {
 			return nil, err
 		}
@@ -65,14 +70,19 @@ func (o *Owners) rewrite(ctx context.Context, owners ...ident.UserID) (
 			}
 		}
 	}
-	for _, node := range nodes {
-		r, err := ask(node, rewriting{Owners: owners, Reached: reached})
-		if err != nil {
-			return places, err
-		}
-		places = append(places, r.Places...)
+	return reached, nil
+}
+
+func (o *Owners) ask(ctx context.Context, node ident.NodeID, what rewriting) (rewritten, error) {
+	list, err := o.rewrites.On(ctx, node, what)
+	if err != nil {
+		return rewritten{}, fault.Wrap(fault.StorageUnavailable, err, "node %d has to write its files "+
+			"anew; start it, or take it out by CLUSTER LEAVE", node)
 	}
-	return places, nil
+	if len(list) != 1 {
+		return rewritten{}, nil
+	}
+	return list[0], nil
 }
 
 func (o *Owners) others() []ident.NodeID {
@@ -89,6 +99,11 @@ func (o *Owners) rewriteHere(
 	if what.Reached == nil {
 		if o.Renew != nil {
 			r.Reached, err = o.Renew.Reached(ctx)
+		}
+		if err == nil {
+			v := o.DB.View()
+			err = o.DB.WaitOlder(ctx, v)
+			v.Release()
 		}
 		if err != nil {
 			return err
