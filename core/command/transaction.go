@@ -59,8 +59,11 @@ type Resolve struct {
 // there for a while, so that these can be compared.
 type Mark struct{ ID uint64 } // random
 
-// Alone reports whether c is applied in a batch of its own.
-func (c *Command) Alone() bool { return c.Trim != nil || c.Mark != nil || c.Journal != nil }
+// Alone reports whether c is applied in a batch of its own. A command that scans keys must be: a
+// scan does not see the open batch, and each replica ends its batches at different entries.
+func (c *Command) Alone() bool {
+	return c.Trim != nil || c.Erase != nil || c.Mark != nil || c.Journal != nil
+}
 
 // The kinds of step, as they are encoded.
 const (

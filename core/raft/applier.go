@@ -2,6 +2,7 @@ package raft
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -143,11 +144,12 @@ func (r *Log) applyAll(list []*portion) error {
 // applyBytes bounds a batch.
 const applyBytes = 4 << 20
 
-// applyEntry adds an entry to the open batch. A trim reads the state before its batch
-// only, so the batch is its own; what is visible behind a mark is what all replicas have
-// there, so that one has its own too.
+// applyEntry adds an entry to the open batch. A trim or an erasure reads the state before
+// its batch only, so the batch is its own; what is visible behind a mark is what all replicas
+// have there, so that one has its own too.
 func (r *Log) applyEntry(g *group, e indexed) error {
-	alone := len(e.commands) > 0 && e.commands[0].Alone()
+	// Release 0.1 packs an erasure behind other commands.
+	alone := slices.ContainsFunc(e.commands, (*command.Command).Alone)
 	if r.open != nil && (alone || r.open.batch.Bytes() > applyBytes) {
 		if err := r.flush(); err != nil {
 			return err

@@ -150,7 +150,7 @@ func (g *group) proposeLoop() {
 }
 
 // pack makes an entry of the first proposal and those that wait behind it, within
-// the bounds. A trim, which is applied in a batch of its own, is an entry of its own:
+// the bounds. A command that is applied in a batch of its own is an entry of its own:
 // one that is met behind others is returned. c is nil when all were withdrawn.
 func (g *group) pack(first *proposal) (c *carriage, next *proposal) {
 	c = &carriage{g: g, done: make(chan struct{})}

@@ -56,16 +56,16 @@ func (l *Local) take() (p *proposal, ok bool) {
 
 // fill applies the first proposal and those behind it, within the batch's
 // bounds, until nothing waits and there is room for the batch, which it takes.
-// A trim reads the state before its batch only, so it is a batch of its own.
+// Some commands need a batch of their own; see command.Command.Alone.
 func (l *Local) fill(f *flight, first *proposal) {
 	l.add(f, first)
 	bytes, roomy := first.size(), false
-	for !first.trims() && len(f.group) < l.opts.BatchCommands && bytes < l.opts.BatchBytes {
+	for !first.alone() && len(f.group) < l.opts.BatchCommands && bytes < l.opts.BatchBytes {
 		p := l.next(&roomy)
 		if p == nil {
 			break
 		}
-		if p.trims() {
+		if p.alone() {
 			l.held = p
 			break
 		}

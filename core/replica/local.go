@@ -123,7 +123,7 @@ func (p *proposal) size() (n int) {
 	return n
 }
 
-func (p *proposal) trims() bool { return p.cs[0].Alone() }
+func (p *proposal) alone() bool { return p.cs[0].Alone() }
 
 // NewClock returns the node's clock, which stands above every seq that any
 // earlier run may have given.

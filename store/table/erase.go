@@ -47,7 +47,7 @@ func ErasedKey(u ident.UserID) []byte { return noteKey(noteErased, u) }
 // Erase stages the removal of a piece of what a user has from up to e.UpTo: changes,
 // rows and tombstones, versions that no row is left of; then entries of indexes
 // that no row is left of. The segments that held the rows are left to their end:
-// nothing points to them. Everything is read over b, v being the view below it.
+// nothing points to them. Keys are found in v alone, so b must not hold writes of the user.
 //
 // Between the first piece and the last the user's entries are without rows: who
 // erases sees to it that nobody reads the user's rows.
