@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -83,15 +82,7 @@ func (ns *nodes) each(f func(ident.NodeID)) {
 
 func (ns *nodes) address(id ident.NodeID) cluster.Node {
 	ns.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		ns.t.Fatal(err)
-	}
-	defer l.Close()
-	raft := l.Addr().String()
-	if slices.ContainsFunc(ns.list, func(n cluster.Node) bool { return n.Raft == raft }) {
-		return ns.address(id) // a port that is free again may be given twice
-	}
+	raft := testkit.FreeAddress(ns.t)
 	ns.dirs[id] = ns.t.TempDir()
 	return cluster.Node{ID: id, Raft: raft, API: fmt.Sprintf("127.0.0.1:%d", id)}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -95,7 +96,7 @@ func measure(b *testing.B, clients int, f func(client int)) {
 func bareCluster(b *testing.B) (hosts []*dragonboat.NodeHost) {
 	dir, members := b.TempDir(), map[uint64]string{}
 	for i := range uint64(3) {
-		members[i+1] = freeAddress(b)
+		members[i+1] = testkit.FreeAddress(b)
 	}
 	for i := range uint64(3) {
 		host, err := dragonboat.NewNodeHost(raft.HostConfig(raft.Options{

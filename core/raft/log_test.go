@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -78,20 +77,11 @@ func write(op row.Op, user, pk, payload string, expect clock.Seq) command.Write 
 
 const testShards = 2 // of users; groups 0 to 3
 
-// freeAddress returns an address of this machine that nobody listens at.
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	check(t, l.Close())
-	return l.Addr().String()
-}
-
 func newCluster(t testing.TB, nodes int) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), members: raft.Members{}, nodes: map[ident.NodeID]*node{},
 		shards: testShards}
 	for i := range nodes {
-		c.members[ident.NodeID(i+1)] = freeAddress(t)
+		c.members[ident.NodeID(i+1)] = testkit.FreeAddress(t)
 	}
 	t.Cleanup(c.stop)
 	return c

@@ -19,6 +19,7 @@ import (
 	certs "github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 // received is what came to the transport of a node.
@@ -70,7 +71,7 @@ func TestTransport(t *testing.T) {
 			address := free.Addr().String()
 			check(t, free.Close())
 			to := newReceiver(t, address, tt.to)
-			from := newReceiver(t, freeAddress(t), tt.from)
+			from := newReceiver(t, testkit.FreeAddress(t), tt.from)
 
 			c, err := from.GetConnection(t.Context(), address)
 			check(t, err)
@@ -103,7 +104,7 @@ func TestTransport(t *testing.T) {
 
 // TestTransport_WhatIsWrongEndsTheConnection sends what no node sends.
 func TestTransport_WhatIsWrongEndsTheConnection(t *testing.T) {
-	address := freeAddress(t)
+	address := testkit.FreeAddress(t)
 	to := newReceiver(t, address, raft.TLS{})
 	last := raftpb.Chunk{ChunkId: 99}
 	raw, err := last.Marshal()
@@ -129,7 +130,7 @@ func TestTransport_WhatIsWrongEndsTheConnection(t *testing.T) {
 			}
 		})
 	}
-	from := newReceiver(t, freeAddress(t), raft.TLS{})
+	from := newReceiver(t, testkit.FreeAddress(t), raft.TLS{})
 	c, err := from.GetConnection(t.Context(), address)
 	check(t, err)
 	defer c.Close()
@@ -151,7 +152,7 @@ func frame(kind byte, payload []byte) []byte {
 func TestTransport_AStrangerIsRefused(t *testing.T) {
 	two, err := certs.FromSecret("a secret of all nodes", 2, "127.0.0.1", time.Now())
 	check(t, err)
-	address := freeAddress(t)
+	address := testkit.FreeAddress(t)
 	newReceiver(t, address, raft.TLS{Server: two.Server(), Client: two.ClientAt})
 	c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
 	if err == nil { // TLS 1.3 tells it with the first read
@@ -168,7 +169,7 @@ func TestTransport_AWriteEndsWithItsContext(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer l.Close()
-	from := newReceiver(t, freeAddress(t), raft.TLS{})
+	from := newReceiver(t, testkit.FreeAddress(t), raft.TLS{})
 	ctx, cancel := context.WithCancel(t.Context())
 	c, err := from.GetConnection(ctx, l.Addr().String())
 	check(t, err)
@@ -191,13 +192,13 @@ func TestTransport_AWriteEndsWithItsContext(t *testing.T) {
 // takes longer for it than a node may be silent.
 func TestTransport_ASlowLinkGetsOn(t *testing.T) {
 	const size, rate = 28 << 20, 4 << 20
-	address := freeAddress(t)
+	address := testkit.FreeAddress(t)
 	to := newReceiver(t, address, raft.TLS{})
 	link, err := blackbox.NewProxy("http://" + address)
 	check(t, err)
 	defer link.Close()
 	link.Slow(rate)
-	from := newReceiver(t, freeAddress(t), raft.TLS{})
+	from := newReceiver(t, testkit.FreeAddress(t), raft.TLS{})
 	c, err := from.GetConnection(t.Context(), strings.TrimPrefix(link.URL, "http://"))
 	check(t, err)
 	defer c.Close()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
@@ -47,7 +48,7 @@ func TestProxies(t *testing.T) {
 				Config: servertest.Config(t, "KALAMDB_SERVER_TRUSTED_PROXIES=127.0.0.1")})
 			_, text, _ := strings.Cut(string(page), "```"+p.program+"\n")
 			text, _, _ = strings.Cut(text, "```")
-			front, dir := freeAddress(t), t.TempDir()
+			front, dir := testkit.FreeAddress(t), t.TempDir()
 			text = strings.NewReplacer("127.0.0.1:8080", s.Addr, "listen 80", "listen "+front,
 				"bind :80", "bind "+front).Replace(text)
 			config := filepath.Join(dir, "proxy.conf")
@@ -59,16 +60,6 @@ func TestProxies(t *testing.T) {
 			checkProxy(t, front, s)
 		})
 	}
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // run starts a proxy, waits until it listens, and stops it at the end of the test.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
@@ -47,8 +48,8 @@ func (p *pebble) certified(t *testing.T, s *servertest.Server, other string) (se
 }
 
 func TestAuto_KeepsItsCertificate(t *testing.T) {
-	port := freePort(t)
-	p := startPebble(t, port, freePort(t), time.Hour)
+	port := testkit.FreePort(t)
+	p := startPebble(t, port, testkit.FreePort(t), time.Hour)
 	data := filepath.Join(t.TempDir(), "data")
 	env := auto(p, port, "KALAMDB_STORAGE_ENGINE=pebble", "KALAMDB_STORAGE_DATA_DIR="+data)
 	s := servertest.Start(t, env...)
@@ -82,8 +83,8 @@ func TestAuto_KeepsItsCertificate(t *testing.T) {
 }
 
 func TestAuto_RenewsByHTTP(t *testing.T) {
-	port, plain := freePort(t), freePort(t)
-	p := startPebble(t, freePort(t), plain, 12*time.Second) // nothing listens for TLS-ALPN-01
+	port, plain := testkit.FreePort(t), testkit.FreePort(t)
+	p := startPebble(t, testkit.FreePort(t), plain, 12*time.Second) // nothing listens for TLS-ALPN-01
 	retry := make(chan os.Signal, 1)
 	s := servertest.StartWith(t, app.Options{
 		Config: servertest.Config(t, auto(p, port, fmt.Sprintf("KALAMDB_TLS_HTTP_PORT=%d", plain))...),
@@ -126,8 +127,8 @@ func TestAuto_RenewsByHTTP(t *testing.T) {
 // TestAuto_TellsWhyThereIsNone has the authority look for the server where it is not, and
 // the server stop while it still tries.
 func TestAuto_TellsWhyThereIsNone(t *testing.T) {
-	p := startPebble(t, freePort(t), freePort(t), time.Hour)
-	s := servertest.Start(t, auto(p, freePort(t))...)
+	p := startPebble(t, testkit.FreePort(t), testkit.FreePort(t), time.Hour)
+	s := servertest.Start(t, auto(p, testkit.FreePort(t))...)
 	servertest.Eventually(t, "the log tells why", func() bool {
 		return strings.Contains(s.Log.String(), "Failed to connect to 127.0.0.1")
 	})

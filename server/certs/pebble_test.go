@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -79,8 +77,8 @@ func startPebble(t *testing.T, https, http int, valid time.Duration) *pebble {
 		t.Skipf("no ACME server: %v", err)
 	}
 	ours.Do(func() { servertest.NewAuthority(t).Write(t, &ours.Pair, time.Now().Add(time.Hour)) })
-	address := func() string { return "127.0.0.1:" + strconv.Itoa(freePort(t)) }
-	listen, manage, dns := address(), address(), address()
+	address := func() string { return testkit.FreeAddress(t) }
+	listen, manage, dns := address(), address(), address() // pebble asks DNS over TCP
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress": listen, "managementListenAddress": manage,
 		"certificate": ours.Cert, "privateKey": ours.Key, "httpPort": http, "tlsPort": https,
@@ -146,14 +144,4 @@ func run(t *testing.T, c *exec.Cmd) {
 			t.Error(err)
 		}
 	})
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }

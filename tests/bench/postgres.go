@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 )
 
 // postgres measures the same writes and reads on a PostgreSQL of its own, with
@@ -114,7 +115,7 @@ func (pg *cluster) start(ctx context.Context, bin string) error {
 	if out, err := initdb.CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb: %w: %s", err, out)
 	}
-	port, err := freePort()
+	port, err := blackbox.FreePort()
 	if err != nil {
 		return err
 	}
@@ -151,14 +152,6 @@ func (pg *cluster) owner() (*syscall.SysProcAttr, error) {
 }
 
 func (pg *cluster) pid() int { return pg.cmd.Process.Pid }
-
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	return l.Addr().(*net.TCPAddr).Port, l.Close()
-}
 
 func (pg *cluster) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)

@@ -138,14 +138,11 @@ func (b *bench) tusd(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := blackbox.FreePort()
 	if err != nil {
 		return err
 	}
-	address := l.Addr().(*net.TCPAddr)
-	if err := l.Close(); err != nil {
-		return err
-	}
+	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
 	cmd := exec.CommandContext(ctx, program, "-host", address.IP.String(), "-port",
 		strconv.Itoa(address.Port), "-upload-dir", filepath.Join(dir, "files"))
 	if err := cmd.Start(); err != nil {

@@ -7,7 +7,6 @@ package cluster
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,7 +43,10 @@ func New(t testing.TB, n int, more ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
 	dir := t.TempDir()
-	ports := freePorts(t, 3*n)
+	ports := make([]int, 3*n)
+	for i := range ports {
+		ports[i] = testkit.FreePort(t)
+	}
 	var list []string
 	for i := range n {
 		node := &Node{
@@ -222,19 +224,4 @@ func (n *Node) Told(lines int) string {
 		return strings.Contains(line, "the Raft library says")
 	})
 	return strings.Join(kept[max(0, len(kept)-lines):], "\n")
-}
-
-// freePorts returns ports of this host that nobody uses now.
-func freePorts(t testing.TB, n int) []int {
-	t.Helper()
-	ports := make([]int, n)
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // after all are known, so that none is given twice
-		ports[i] = l.Addr().(*net.TCPAddr).Port
-	}
-	return ports
 }

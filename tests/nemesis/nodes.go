@@ -104,19 +104,12 @@ func (n *node) configFile() string { return filepath.Join(n.dir, "kalamdb.toml")
 func (n *node) logFile() string { return filepath.Join(n.dir, "server.log") }
 
 // freePorts returns ports of this host that nobody uses now.
-func freePorts(n int) ([]int, error) {
-	ports := make([]int, n)
+func freePorts(n int) (ports []int, err error) {
+	ports = make([]int, n)
 	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, fmt.Errorf("find a free port: %w", err)
+		if ports[i], err = blackbox.FreePort(); err != nil {
+			return nil, err
 		}
-		defer l.Close() // after all are known, so that none is given twice
-		addr, ok := l.Addr().(*net.TCPAddr)
-		if !ok {
-			return nil, fmt.Errorf("no TCP address: %v", l.Addr())
-		}
-		ports[i] = addr.Port
 	}
 	return ports, nil
 }

@@ -5,7 +5,6 @@ package quickstart
 import (
 	"bytes"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,12 +43,7 @@ func (p Place) Tell(t *testing.T, what string) {
 // FreePort returns a port that nobody listens on.
 func FreePort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
+	return fmt.Sprint(testkit.FreePort(t))
 }
 
 // Serve starts a server and waits until it is healthy. stop ends it, at the latest when the

@@ -14,15 +14,20 @@ export const binaries = resolve(process.env.KALAM_TEST_BINARIES ?? join(here, ".
 
 export const patience = 60_000;
 
-export function freePort() {
-  return new Promise((done, fail) => {
-    const s = createServer();
-    s.once("error", fail);
-    s.listen(0, "127.0.0.1", () => {
-      const { port } = s.address();
-      s.close(() => done(port));
+const given = new Set();
+
+export async function freePort() {
+  for (;;) {
+    // Below the ports that the system gives to connections, and those of the tests in Go.
+    const port = 12000 + Math.floor(Math.random() * 8000);
+    const free = !given.has(port) && await new Promise((done, fail) => {
+      const s = createServer();
+      s.once("error", (e) => e.code === "EADDRINUSE" ? done(false) : fail(e));
+      s.listen(port, "127.0.0.1", () => s.close(() => done(true)));
     });
-  });
+    given.add(port);
+    if (free) return port;
+  }
 }
 
 export function wait(ms) {
