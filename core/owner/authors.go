@@ -37,7 +37,10 @@ type authored struct {
 
 // authors replaces the user as the author of rows of groups.
 func (x *erasing) authors(ctx context.Context) error {
-	shards := x.userShards()
+	shards := make([]ident.ShardID, x.DB.Shards())
+	for i := range shards {
+		shards[i] = ident.ShardID(i + 1)
+	}
 	var found []ident.UserID
 	err := x.written.Each(ctx, shards, authoring{User: x.user},
 		func(_ ident.ShardID, a authored) error {
@@ -68,14 +71,6 @@ func (x *erasing) authors(ctx context.Context) error {
 		return err
 	}
 	return x.note(ctx, "rows of groups, which have another author", rows)
-}
-
-func (o *Owners) userShards() []ident.ShardID {
-	shards := make([]ident.ShardID, o.DB.Shards())
-	for i := range shards {
-		shards[i] = ident.ShardID(i + 1)
-	}
-	return shards
 }
 
 // writtenHere does it for the groups of a shard that this node leads.
