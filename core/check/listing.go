@@ -159,8 +159,21 @@ func (c *shard) folder(v *store.View, l *listing) (map[string]manifest.Entry, er
 	return all, err
 }
 
-// readListing reads the listing of a folder.
+// listingReads is how often a listing must read as damaged to be reported.
+const listingReads = 4
+
+// readListing reads the listing of a folder. A flush may replace the file after its size is known
+// and before it is read, which looks like damage once.
 func readListing(ctx context.Context, b object.Bucket, l *listing) (*segment.Listing, error) {
+	for reads := 1; ; reads++ {
+		is, err := readListingOnce(ctx, b, l)
+		if reads == listingReads || !fault.Is(err, fault.Corruption) {
+			return is, err
+		}
+	}
+}
+
+func readListingOnce(ctx context.Context, b object.Bucket, l *listing) (*segment.Listing, error) {
 	text, err := object.ReadAll(ctx, b, l.path, segment.MaxListing)
 	switch {
 	case fault.Is(err, fault.NotFound):
