@@ -18,6 +18,7 @@ type table struct {
 	lo, hi []byte // its first and last key
 	newest pebble.SeqNum
 	last   bool // it is in the last level
+	void   bool // it is there and has nothing but deletions; set by a search
 }
 
 func (e *Engine) tables() (all []table, err error) {
@@ -71,7 +72,7 @@ func (s *search) tables(ctx context.Context, round int) (found []table, err erro
 		}
 		has := round == 0 && !t.last
 		if !has {
-			has, err = s.hasRemains(ctx, t, ranges, round < 2)
+			has, err = s.hasRemains(ctx, &t, ranges, round < 2)
 		}
 		// A table that has just been compacted counts, so that its successors are searched.
 		if gone := errors.Is(err, fs.ErrNotExist); err != nil && !gone {
@@ -86,13 +87,18 @@ func (s *search) tables(ctx context.Context, round int) (found []table, err erro
 // hasRemains reads the ranges of a table. Above the last level every old entry counts, since it
 // may hide one further down; in the last level, deletions and hidden values do.
 func (s *search) hasRemains(
-	ctx context.Context, t table, ranges [][2][]byte, allHidden bool,
+	ctx context.Context, t *table, ranges [][2][]byte, allHidden bool,
 ) (has bool, err error) {
 	r, err := s.e.openTable(ctx, t.name)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+	props, err := r.ReadPropertiesBlock(ctx, nil)
+	if err != nil {
+		return false, err
+	}
+	t.void = t.last && props.NumDeletions == props.NumEntries
 	if has, err := s.deletesRange(ctx, r); has || err != nil {
 		return has, err
 	}

@@ -45,7 +45,9 @@ func (e *Engine) Rewrite(
 		if round > 0 && len(found) == 0 {
 			return len(rewritten), e.renew(ctx)
 		}
-		for _, t := range found {
+		for i := range found {
+			t := &found[i]
+			t.void = t.void && !rewritten[t.name] // pebble had its turn, and did not drop it
 			rewritten[t.name] = true
 		}
 		if err := e.compact(ctx, found, settled); err != nil {
@@ -70,13 +72,16 @@ var never = []byte{0, 0xFF, 0, 0xFF}
 
 // compact has pebble compact tables. It has no reason to write a table of the last level again,
 // so a key that nobody has is deleted in each of these, which pulls it into the compaction.
+//
+// Void tables are left to pebble, which may drop them at any moment. A deletion aimed at one would
+// then overlap nothing, and be moved to the last level as a new void table.
 func (e *Engine) compact(ctx context.Context, tables []table, settled func() error) error {
 	var spans [][2][]byte
 	b := e.db.NewBatch()
 	for _, t := range tables {
 		keys, span := inside(t.lo, t.hi)
 		spans = append(spans, span)
-		if !t.last {
+		if !t.last || t.void {
 			continue
 		}
 		for _, key := range keys {
@@ -90,18 +95,43 @@ func (e *Engine) compact(ctx context.Context, tables []table, settled func() err
 		}
 	}
 	err := e.write("rewrite files", func() error {
-		return errors.Join(e.db.Apply(b, pebble.NoSync), b.Close(), e.db.Flush())
+		return errors.Join(e.db.Apply(b, pebble.NoSync), b.Close())
 	})
 	if err != nil {
 		return err
 	}
-	// The keys just deleted begin with real ones, so no snapshot may keep them either.
+	// The keys just deleted begin with real ones, so no snapshot may keep them either. That has to
+	// hold before the flush, since pebble starts a compaction of its own right after it.
 	if err := settled(); err != nil {
+		return err
+	}
+	if err := e.flush(); err != nil {
 		return err
 	}
 	for _, s := range merged(spans) {
 		if err := e.db.Compact(ctx, s[0], s[1], false); err != nil {
 			return mapError(err, "rewrite files")
+		}
+	}
+	return e.awaitDrop(ctx, tables)
+}
+
+// dropLooks is how often awaitDrop looks, with filePause in between.
+const dropLooks = 200
+
+// awaitDrop gives pebble some time to drop the void ones of some tables.
+func (e *Engine) awaitDrop(ctx context.Context, tables []table) error {
+	void := make(map[string]bool)
+	for _, t := range tables {
+		void[t.name] = t.void
+	}
+	for range dropLooks {
+		all, err := e.tables()
+		if err != nil || !slices.ContainsFunc(all, func(t table) bool { return void[t.name] }) {
+			return err
+		}
+		if err := pause(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -143,6 +173,15 @@ var renewalKey = []byte{0xFF, 'r'}
 // again.
 const filePause = 5 * time.Millisecond
 
+func pause(ctx context.Context) error {
+	select {
+	case <-time.After(filePause):
+		return nil
+	case <-ctx.Done():
+		return fault.From(ctx.Err())
+	}
+}
+
 // renew rotates the log and the manifest until the present ones are gone, along with the tables
 // that are no longer in use. A new manifest is begun when as many tables have come and gone as
 // there are.
@@ -158,12 +197,8 @@ func (e *Engine) renew(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		t := time.NewTimer(filePause)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return fault.From(ctx.Err())
+		if err := pause(ctx); err != nil {
+			return err
 		}
 		if old, err = e.lingering(old); err != nil || len(old) == 0 {
 			return err

@@ -9,8 +9,10 @@ import (
 	mrand "math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -130,6 +132,48 @@ func TestEngine_Rewrite_busy(t *testing.T) {
 	}
 }
 
+// TestEngine_Rewrite_ends starts from tables where the deletions that Rewrite itself writes can
+// stay behind in every round, because one of pebble's own compactions is faster.
+func TestEngine_Rewrite_ends(t *testing.T) {
+	marker := []byte(rand.Text())
+	own := slices.Concat([]byte("m"), marker)
+	tests := map[string]func(w *workload){
+		"a table with nothing but a deletion": func(*workload) {},
+		"a table that starts inside the range": func(w *workload) {
+			for i := range 100 {
+				w.must(w.e.db.Set(hotKey(i), nil, pebble.NoSync))
+			}
+			w.must(w.e.db.Set([]byte("m"), nil, pebble.NoSync))
+		},
+	}
+	for name, fill := range tests {
+		t.Run(name, func(t *testing.T) {
+			w := &workload{t: t, dir: t.TempDir()}
+			var err error
+			w.e, err = Open(w.dir, Options{MemTableBytes: 256 << 10})
+			w.must(err)
+			defer func() { w.must(w.e.Close()) }()
+			fill(w)
+			w.snapshots = append(w.snapshots, w.e.db.NewSnapshot())
+			w.must(w.e.db.Delete(own, pebble.NoSync))
+			w.must(w.e.db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+			_, err = w.e.Rewrite(t.Context(), [][2][]byte{{[]byte("m"), []byte("o")}}, func() error {
+				w.waitForCompactions()
+				now := w.e.db.NewSnapshot()
+				w.closeSnapshots()
+				w.snapshots = append(w.snapshots, now)
+				w.waitForCompactions()
+				return nil
+			})
+			w.closeSnapshots()
+			w.must(err)
+			if names := filesWith(t, w.dir, marker); len(names) > 0 {
+				t.Errorf("it is still in %v", names)
+			}
+		})
+	}
+}
+
 // workload is what else goes on in an engine.
 type workload struct {
 	t         *testing.T
@@ -178,6 +222,12 @@ func (w *workload) settle() error {
 		return nil
 	}
 	return w.e.db.Set(hotKey(0), nil, pebble.NoSync)
+}
+
+func (w *workload) waitForCompactions() {
+	testkit.Eventually(w.t, time.Minute, "pebble has ended its compactions", func() bool {
+		return w.e.db.Metrics().Compact.NumInProgress == 0
+	})
 }
 
 func (w *workload) closeSnapshots() {
