@@ -230,6 +230,9 @@ func (c *carriage) answer(outs []apply.Outcome, err error) {
 const (
 	firstAttempt = time.Second
 	mostAttempts = 4 * time.Second
+	// bytesPerAttempt is how much of an entry adds the time of a first attempt to its own. On a
+	// slow link, a copy sent too early delays the entries behind it.
+	bytesPerAttempt = 200 << 10
 )
 
 // carry proposes an entry until it is applied here, or its time is over.
@@ -237,7 +240,8 @@ func (c *carriage) carry() {
 	defer func() { <-c.g.room }()
 	deadline := time.NewTimer(c.g.r.opts.Timeout)
 	defer deadline.Stop()
-	wait, sent := c.g.r.opts.Again, false
+	first := min(c.g.r.opts.Again*time.Duration(1+len(c.bytes)/bytesPerAttempt), mostAttempts)
+	wait, sent := first, false
 	for {
 		began, changed := time.Now(), c.g.changed()
 		given, ended := c.attempt(changed, wait, deadline.C)
@@ -260,7 +264,7 @@ func (c *carriage) carry() {
 		default:
 		}
 		if time.Since(began) < wait { // it was refused, or another node leads: nobody is slow
-			wait = c.g.r.opts.Again
+			wait = first
 		} else {
 			wait = min(2*wait, mostAttempts)
 		}
