@@ -209,8 +209,25 @@ func (s *Self) Answers(n ident.NodeID) bool { return s.Watch == nil || s.Watch.H
 // CaughtUp reports whether this node has what the leaders of its shards have, or did within the
 // time that a statement waits for one; and whether it hears of the leader of the system group.
 // It asks, and waits for up to a second. A server alone always has.
+//
+// A shard that has lost its majority does not count: no other node could serve it either.
 func (s *Self) CaughtUp(ctx context.Context) bool {
-	return s.Log == nil || caughtUp(ctx, s.Log, s.Log.Follows(), s.QuorumTimeout)
+	if s.Log == nil {
+		return true
+	}
+	follows := slices.DeleteFunc(s.Log.Follows(), s.lostMajority)
+	return caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
+}
+
+// lostMajority reports whether half or more of the nodes that have a shard give no answer.
+func (s *Self) lostMajority(shard ident.ShardID) bool {
+	holders, away := s.Holders(shard), 0
+	for _, n := range holders {
+		if !s.Answers(n.ID) {
+			away++
+		}
+	}
+	return 2*away >= len(holders)
 }
 
 // OnLeader has f told, until cancel is called, when another node leads a shard. f is not to

@@ -33,8 +33,8 @@ func (r *Log) Figures(s ident.ShardID) (f replica.GroupFigures) {
 	return f
 }
 
-// Follows returns the shards that another node leads, as far as this one knows, and of which it
-// has a replica with a vote: it is to have what the leader has.
+// Follows returns the shards in which this node has a vote and that it does not lead: it is to have
+// what the leader has. It may know of no leader, since heartbeats wait behind rows on a slow link.
 func (r *Log) Follows() (list []ident.ShardID) {
 	r.using.RLock()
 	defer r.using.RUnlock()
@@ -43,8 +43,7 @@ func (r *Log) Follows() (list []ident.ShardID) {
 	}
 	info := r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
 	for _, s := range info.ShardInfoList {
-		leader := nodeOf(s.LeaderID)
-		if !s.IsNonVoting && leader != 0 && leader != r.opts.Node {
+		if !s.Pending && !s.IsNonVoting && nodeOf(s.LeaderID) != r.opts.Node {
 			list = append(list, ident.ShardID(s.ShardID-1))
 		}
 	}

@@ -47,10 +47,7 @@ func TestCluster_FlowsAcrossNodes(t *testing.T) {
 	root := c.Root(1)
 	testkit.Must(t, root, "CREATE NAMESPACE shop")
 	testkit.Must(t, root, "CREATE TABLE shop.balls (n INT PRIMARY KEY)")
-	testkit.Eventually(t, patience, "the leaders to be spread over the nodes", func() bool {
-		return testkit.Must(t, root, "SELECT COUNT(*) FROM system.shards "+
-			"WHERE leader IS NULL OR leader <> wanted_leader").Strings()[0][0] == "0"
-	})
+	awaitLeaders(t, root)
 	players, leader := [2]string{}, [2]string{}
 	for u := 0; players[1] == ""; u++ {
 		if u == 100 {
