@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -191,8 +191,7 @@ func (a *altered) check() {
 }
 
 func TestEngine_RandomAlterations(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	a := &altered{bench: open(t, t.TempDir(), engine.Options{}),
 		r: rand.New(rand.NewPCG(seed, 0)), rows: make(map[int]map[int]string)}
 	a.run(root, "CREATE NAMESPACE app")

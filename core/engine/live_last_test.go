@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -65,8 +65,7 @@ func TestLive_LastRows(t *testing.T) {
 // Random writes, with readers that fall behind: what is shown is as it is stored, and
 // has all that is new.
 func TestLive_LastRowsModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	rnd := rand.New(rand.NewPCG(seed, 9))
 	b := messages(t, 20, live.Options{QueueEvents: 4})
 	views := []*viewer{b.viewLast(5, live.Replay), b.viewLast(5, live.Conflate), b.viewLast(0, live.Replay)}

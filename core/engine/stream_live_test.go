@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -148,8 +149,7 @@ func TestStream_LiveExpiryInHistory(t *testing.T) {
 // connections: each has what a SELECT gives once what has expired is removed, and is never
 // told of a row that it lacks, or twice of one.
 func TestStream_LiveModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	rnd := rand.New(rand.NewPCG(seed, 7))
 	for range 12 {
 		s := newStreamsLive(t, "", engine.Memory, live.Options{

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 // client runs statements in a session of its own.
@@ -235,8 +236,7 @@ func TestTransaction_RepeatedRequests(t *testing.T) {
 // TestTransaction_Transfers moves money between accounts of several tables
 // from many clients at once, some of which give up: the total never changes.
 func TestTransaction_Transfers(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	b := accounts(t, engine.Options{Storage: engine.Memory})
 	b.run(root, "INSERT INTO bank.s VALUES (1, 100), (2, 100), (3, 100)")
 	b.run(root, "INSERT INTO bank.a VALUES (1, 100), (2, 100), (3, 100)")

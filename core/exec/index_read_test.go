@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 // questions makes statements about two tables with the same rows, app.t with
@@ -153,8 +153,7 @@ func TestExecutor_IndexesAnswerLikeScans(t *testing.T) {
 	for _, planAll := range []bool{false, true} {
 		t.Run(fmt.Sprintf("all planned %v", planAll), func(t *testing.T) {
 			p := inMemoryPlanning(t, planAll)
-			seed := uint64(time.Now().UnixNano())
-			t.Logf("seed %d", seed)
+			seed := testkit.Seed(t)
 			q := asked
 			q.r = rand.New(rand.NewPCG(seed, 1))
 			p.run(root, "CREATE NAMESPACE app")

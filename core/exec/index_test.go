@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
@@ -213,8 +213,7 @@ func TestExecutor_IndexesHoldWhatRowsHave(t *testing.T) {
 	for _, kind := range []string{"USER", "SHARED"} {
 		t.Run(kind, func(t *testing.T) {
 			p := inMemory(t)
-			seed := uint64(time.Now().UnixNano())
-			t.Logf("seed %d", seed)
+			seed := testkit.Seed(t)
 			s := statements{rand.New(rand.NewPCG(seed, 1))}
 			p.run(root, "CREATE NAMESPACE app")
 			p.run(root, "CREATE "+kind+" TABLE app.t (id INT PRIMARY KEY, u TEXT UNIQUE, a TEXT, "+
@@ -266,8 +265,7 @@ func TestExecutor_BuildsIndexesUnderLoad(t *testing.T) {
 	}
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	for w := range 4 {
 		wg.Go(func() {
 			s := statements{rand.New(rand.NewPCG(seed, uint64(w)))}

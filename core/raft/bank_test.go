@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/replica/replicatest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -101,8 +102,7 @@ func (n *node) move(ctx context.Context, r *rand.Rand) (done bool, err error) {
 func TestRaft_Bank(t *testing.T) {
 	const moves = 12 // of each node
 	c := startCluster(t, 3)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	for s := ident.ShardID(1); s <= 3; s++ {
 		check(t, c.any().propose(on(s, write(row.Insert, "u", "account", "1000", 0))).Err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -296,8 +297,7 @@ func (m *model) hurt(r *rand.Rand) {
 // replicas come and go. What it read and was answered has to have an order; what was
 // acknowledged has to be there, once; and all replicas have to have the same.
 func TestRaft_Model(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	m := &model{cluster: newCluster(t, 3), engines: map[ident.NodeID]*lossy{}}
 	m.h.began, m.h.inserts = time.Now(), map[string]ident.ShardID{}
 	for id := range m.members {

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/replica/replicatest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -66,8 +67,7 @@ type committing func(cs []*command.Command) ([]apply.Outcome, error)
 // at the sum all the time.
 func TestTransactions_Bank(t *testing.T) {
 	b := &bank{groups: newGroups(t)}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	for s := ident.ShardID(1); s <= groupShards; s++ {
 		check(t, b.one(&command.Command{Shard: s, Writes: []command.Write{
 			write(row.Insert, "u", "account", strconv.Itoa(opening), 0)}}).Err)

@@ -381,8 +381,7 @@ func TestLocal_CloseAndCancel(t *testing.T) {
 
 // TestLocal_Model runs random commands against a map.
 func TestLocal_Model(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	b := newBench(t)
 	type state struct {
