@@ -113,9 +113,13 @@ func (b *Book) Holders(id ident.ShardID) (list []Node, err error) {
 	return list, nil
 }
 
-// change stores what f makes of the documents, on the condition that they have not
-// changed meanwhile.
+// change stores what f makes of the documents. The agents of all nodes write them too, so f is
+// called again when they have changed meanwhile.
 func (b *Book) change(ctx context.Context, f func(*state) error) error {
+	return system.Retry(ctx, func() error { return b.changeOnce(ctx, f) })
+}
+
+func (b *Book) changeOnce(ctx context.Context, f func(*state) error) error {
 	st, err := b.read()
 	if err != nil {
 		return err
