@@ -32,6 +32,7 @@ test("the manual's group chat", { skip: noBrowser }, async (t) => {
   const open = await browser(t);
   async function logIn(name) {
     const page = await open(url);
+    await until(() => page.run(() => !!document.getElementById("login")?.onsubmit), "the page's script");
     await page.type("Name", name);
     await enter(page, "Password", `password of ${name}`);
     await page.sees("New room");
