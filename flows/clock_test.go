@@ -38,20 +38,20 @@ func TestFlow_missed(t *testing.T) {
 		s.run(root, "CREATE FLOW shop."+flow+" ON SCHEDULE '0 9 * * *' DO (SELECT 1) "+
 			"WITH (missed = '"+missed+"')")
 	}
-	restart := func() {
+	restartOn := func(n int64) {
 		t.Helper()
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
+		day.Store(n)
 		s = open()
 	}
-	day.Store(4)
-	restart()
+	restartOn(4)
 	ran(s, "some", "4")
 	day.Store(5) // while it runs
 	ran(s, "some", "4 5")
 	ran(s, "none", "5")
-	restart()
+	restartOn(5)
 	day.Store(6)
 	ran(s, "some", "4 5 6")
 }

@@ -269,7 +269,7 @@ func TestCluster_AuditsActsForOthers(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	const users = 9
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'moving'", "[0 ]")
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
 	for id := range ns.open {
 		ns.until(id, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'",
 			fmt.Sprintf("[%d ]", command.Newest))

@@ -60,8 +60,11 @@ func (w wires) PutFile(ctx context.Context, to cluster.Node, c cold.Copy, r io.R
 	if e == nil {
 		return errAway(to)
 	}
-	return e.AcceptFile(ctx, c, r)
+	return e.AcceptFile(context.WithValue(ctx, sentFile{}, true), c, r)
 }
+
+// sentFile marks the context in which a node takes a file from another one.
+type sentFile struct{}
 
 // GetFile implements engine.Files.
 func (w wires) GetFile(ctx context.Context, from cluster.Node, c cold.Copy) (

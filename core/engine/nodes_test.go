@@ -343,7 +343,7 @@ func TestCluster_Handover(t *testing.T) {
 // has not all of their shards, and statements run where their shard is.
 func TestCluster_MoreNodesThanReplicas(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'moving'", "[0 ]")
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(2, root, "CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
 	for i := range 9 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -158,28 +159,33 @@ type stuck struct {
 }
 
 type sticking struct {
-	node         chan ident.NodeID // holds who is stuck
-	begun, ended chan struct{}
+	node    atomic.Uint32 // that is stuck
+	waiting atomic.Int32  // its calls
 }
 
-// Bucket implements cold.Storages.
+// Bucket implements cold.Storages. Files that other nodes send do get through.
 func (s stuck) Bucket(ctx context.Context, id ident.StorageID) (object.Bucket, error) {
-	node := <-s.s.node
-	s.s.node <- node
-	if node != s.id {
+	if s.s.node.Load() != uint32(s.id) || ctx.Value(sentFile{}) != nil {
 		return s.Storages.Bucket(ctx, id)
 	}
-	s.s.begun <- struct{}{}
+	s.s.waiting.Add(1)
+	defer s.s.waiting.Add(-1)
 	<-ctx.Done()
-	s.s.ended <- struct{}{}
 	return nil, ctx.Err()
+}
+
+// await waits until the node is stuck in a call, or in none.
+func (s *sticking) await(t *testing.T, stuck bool) {
+	t.Helper()
+	testkit.Eventually(t, testkit.Patience, fmt.Sprint("stuck is ", stuck), func() bool {
+		return s.waiting.Load() > 0 == stuck
+	})
 }
 
 // TestSpread_Ends has a job end that another node works for, and go on elsewhere when
 // that node does.
 func TestSpread_Ends(t *testing.T) {
-	s := &sticking{make(chan ident.NodeID, 1), make(chan struct{}, 1), make(chan struct{}, 1)}
-	s.node <- 0
+	s := new(sticking)
 	ns := withPeople(t, 3, func(id ident.NodeID, o *engine.Options) {
 		o.WrapStorages = func(all cold.Storages) cold.Storages { return stuck{all, id, s} }
 	})
@@ -188,19 +194,18 @@ func TestSpread_Ends(t *testing.T) {
 	ns.must(leader, root, fmt.Sprintf("CLUSTER TRANSFER LEADER OF 1 TO %d", worker))
 	ns.until(leader, root, "SELECT leader FROM system.shards WHERE shard = 1",
 		fmt.Sprintf("[%d ]", worker))
-	<-s.node
-	s.node <- worker
+	s.node.Store(uint32(worker))
 
 	id := ns.job(leader, "FLUSH TABLE app.t")
-	<-s.begun
+	s.await(t, true)
 	ns.must(leader, root, "KILL JOB '"+id+"'")
-	<-s.ended
+	s.await(t, false)
 	ns.ends(leader, id, "cancelled")
 
 	id = ns.job(leader, "FLUSH TABLE app.t")
-	<-s.begun
+	s.await(t, true)
 	ns.stop(worker)
-	<-s.ended
+	s.await(t, false)
 	ns.ends(leader, id, "completed")
 	ns.wantAll("SELECT COUNT(*), SUM(n), MAX(v) FROM app.t", "[5 10 d ]")
 	const cold = "SELECT SUM(live_rows) FROM system.manifest"

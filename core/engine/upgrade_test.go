@@ -104,9 +104,9 @@ func TestCluster_Ready(t *testing.T) {
 	ns := newNodes(t, 3)
 	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.QuorumTimeout = time.Second }
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	if !ns.engine(3).CaughtUp(t.Context()) {
-		t.Error("a node with a majority is not ready")
-	}
+	testkit.Eventually(t, time.Minute, "a node with a majority is ready", func() bool {
+		return ns.engine(3).CaughtUp(t.Context()) // once all shards have elected a leader
+	})
 	ns.stop(1)
 	ns.stop(2)
 	testkit.Eventually(t, time.Minute, "a node without a majority is not ready", func() bool {

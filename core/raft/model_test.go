@@ -275,6 +275,9 @@ func (m *model) hurt(r *rand.Rand) {
 			other.log.TransferLeader(context.Background(), s, id))
 	default: // it leaves a shard and joins it again
 		err := other.log.RemoveReplica(context.Background(), s, id)
+		for n := 0; n < 20 && fault.Is(err, fault.NoQuorum); n++ { // it may have happened
+			err = other.log.RemoveReplica(context.Background(), s, id)
+		}
 		m.t.Logf("node %d leaves shard %d: %v", id, s, err)
 		if err != nil {
 			return

@@ -221,6 +221,7 @@ func killEach(t *testing.T, c *cluster.Cluster) {
 // twoOfThree writes to all shards while one node is gone. It was to lead some of them: no
 // write may wait for it until too few nodes seem to answer.
 func twoOfThree(t *testing.T, c *cluster.Cluster) {
+	awaitLeaders(t, c.Root(1))
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE two; CREATE USER TABLE two.t (id BIGINT PRIMARY KEY)")
 	c.Node(3).Kill()
 	for i, began := 0, time.Now(); time.Since(began) < 4*time.Second; i++ {

@@ -30,6 +30,7 @@ func get(t *testing.T, n *cluster.Node, path string) []byte {
 func operate(t *testing.T, c *cluster.Cluster) {
 	one, dead := c.Node(1), c.Node(3)
 	root := c.Root(1)
+	awaitLeaders(t, root)
 	testkit.Must(t, root, "CREATE NAMESPACE watched")
 	testkit.Must(t, root, "CREATE SHARED TABLE watched.t (id BIGINT PRIMARY KEY)")
 	testkit.Must(t, root, "INSERT INTO watched.t VALUES (1), (2)")

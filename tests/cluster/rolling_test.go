@@ -53,6 +53,7 @@ func TestRolling(t *testing.T) {
 		}
 		placed()
 	}
+	awaitLeaders(t, c.Root(1))
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE app")
 	for _, n := range c.Nodes { // the leader of the system tables is one of them
 		table := fmt.Sprintf("app.t%d", n.ID)

@@ -88,7 +88,8 @@ func behindProxies(t *testing.T, c *cluster.Cluster) map[int]*blackbox.Proxy {
 }
 
 // awaitLeaders waits until each shard is led by the node that should lead it. A new cluster starts
-// with whichever nodes win the first elections.
+// with whichever nodes win the first elections, and a restarted node takes its shards back, which
+// ends a change of the schema that is under way.
 func awaitLeaders(t *testing.T, root *blackbox.Client) {
 	t.Helper()
 	testkit.Eventually(t, patience, "the leaders to be spread over the nodes", func() bool {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/store/segment"
@@ -29,7 +28,7 @@ import (
 func Find(ctx context.Context, dir string, texts ...string) (found []string, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return err
+			return unlessGone(err, path != dir)
 		}
 		name, err := filepath.Rel(dir, path)
 		if err != nil {
@@ -43,7 +42,7 @@ func Find(ctx context.Context, dir string, texts ...string) (found []string, err
 			return nil
 		}
 		if f.raw, err = os.ReadFile(path); err != nil {
-			return err
+			return unlessGone(err, true)
 		}
 		has, err := f.decoded(ctx)
 		switch {
@@ -57,6 +56,14 @@ func Find(ctx context.Context, dir string, texts ...string) (found []string, err
 		return nil
 	})
 	return found, err
+}
+
+// unlessGone drops the error about a file that a running server may have removed meanwhile.
+func unlessGone(err error, may bool) error {
+	if may && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 type file struct {
@@ -81,7 +88,7 @@ func (f *file) decoded(ctx context.Context) (bool, error) {
 	name := filepath.Base(f.path)
 	switch {
 	case strings.HasSuffix(name, ".sst"):
-		return f.table(ctx)
+		return f.table()
 	case strings.HasSuffix(name, ".log"), strings.HasPrefix(name, "MANIFEST-"):
 		return f.log()
 	case bytes.HasPrefix(f.raw, []byte("PK\x03\x04")):
@@ -93,18 +100,16 @@ func (f *file) decoded(ctx context.Context) (bool, error) {
 }
 
 // table reads each version of each key in a table of pebble, of either major version.
-func (f *file) table(ctx context.Context) (found bool, err error) {
-	of, err := vfs.Default.Open(f.path)
+func (f *file) table() (found bool, err error) {
+	r, err := sstable.NewMemReader(f.raw, sstable.ReaderOptions{})
 	if err != nil {
+		// A table that is being written, or was when the server was killed, has no footer. It is
+		// searched as it is.
+		if text := err.Error(); strings.Contains(text, "bad magic number") ||
+			strings.Contains(text, "file size is too small") {
+			return false, nil
+		}
 		return false, err
-	}
-	readable, err := sstable.NewSimpleReadable(of)
-	if err != nil {
-		return false, err
-	}
-	r, err := sstable.NewReader(ctx, readable, sstable.ReaderOptions{})
-	if err != nil {
-		return false, errors.Join(err, readable.Close())
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	it, err := r.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
