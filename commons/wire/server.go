@@ -46,9 +46,10 @@ var PlainJSON = Protocol{Serialization: "json", Compression: "none"}
 
 // AuthError answers an Authenticate that failed; the connection is closed.
 type AuthError struct {
-	Type    Type       `json:"type"`
-	Code    fault.Code `json:"code"`
-	Message string     `json:"message"`
+	Type      Type       `json:"type"`
+	Code      fault.Code `json:"code"`
+	Message   string     `json:"message"`
+	Retryable bool       `json:"retryable,omitempty"` // the same may succeed later
 }
 
 // AuthExpiring warns that the token ends soon; authenticate again.
@@ -189,6 +190,7 @@ type Unsubscribed struct {
 	Type           Type      `json:"type"`
 	SubscriptionID string    `json:"subscription_id"`
 	Reason         string    `json:"reason"`
+	Seq            *Seq      `json:"seq,omitempty"`    // to resume from; nil if there is none
 	Cursor         string    `json:"cursor,omitempty"` // as of Progress
 	Warnings       *[]string `json:"warnings,omitempty"`
 }
