@@ -1,10 +1,9 @@
 // Package figures counts what a running database does: the rows of system.stats, which
 // are the server's metrics, too. The numbers are those of the parts; here they get their
-// names and units. It owns no goroutine.
+// names, units and descriptions. It owns no goroutine.
 package figures
 
 import (
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +28,7 @@ type Figure struct {
 	Name  string // lower case, with underscores
 	Value int64
 	Unit  string
+	Help  string // one sentence that says what is counted
 	// Counter says that the number only grows, from the start on.
 	Counter bool
 	// Storage is the storage that the figure is about, "" when it is about none.
@@ -44,6 +44,7 @@ type Label struct{ Name, Value string }
 // Spread tells how long things of one kind took since the start.
 type Spread struct {
 	Name   string // lower case, with underscores, and without a unit
+	Help   string // one sentence that says what is timed
 	Labels []Label
 	histogram.Counts
 }
@@ -69,15 +70,8 @@ type Sources struct {
 
 // All returns the figures, by name.
 func (s *Sources) All() []Figure {
-	all := s.process()
-	all = append(all, s.statements()...)
-	all = append(all, s.stored()...)
-	all = append(all, s.engine()...)
-	all = append(all, s.shards()...)
-	all = append(all, s.cluster()...)
-	all = append(all, coldRows(s.Tier.Figures())...)
-	all = append(all, jobs(s.Jobs.Figures())...)
-	all = append(all, storages(s.Storages.Figures())...)
+	all := slices.Concat(s.process(), s.statements(), s.stored(), s.shards(), s.cluster(),
+		coldTier(s.Tier.Figures(), s.Copies.Missing()), jobs(s.Jobs.Figures()), s.storages())
 	slices.SortStableFunc(all, func(a, b Figure) int { return strings.Compare(a.full(), b.full()) })
 	return all
 }
@@ -102,69 +96,4 @@ func (f *Figure) full() string {
 		name += "." + f.Label.Value
 	}
 	return name
-}
-
-// now returns a figure that goes up and down, and count one that only grows.
-func now(name string, n int64, unit string) Figure {
-	return Figure{Name: name, Value: n, Unit: unit}
-}
-
-func count(name string, n int64, unit string) Figure {
-	return Figure{Name: name, Value: n, Unit: unit, Counter: true}
-}
-
-func (s *Sources) process() []Figure {
-	var mem runtime.MemStats
-	runtime.ReadMemStats(&mem)
-	return []Figure{
-		now("goroutines", int64(runtime.NumGoroutine()), "goroutines"),
-		now("heap_bytes", int64(mem.HeapAlloc), "bytes"),
-		now("uptime_seconds", int64(s.Now().Sub(s.Started)/time.Second), "seconds"),
-	}
-}
-
-func (s *Sources) statements() []Figure {
-	plans := s.Exec.Plans()
-	statements, failures, conflicts := s.Exec.Counts()
-	failed, refused := s.Auth.FailedLogins()
-	all := []Figure{
-		count("plan_cache_hits", plans.Hits, "statements"),
-		count("plan_cache_misses", plans.Misses, "statements"),
-		now("plan_cache_entries", plans.Entries, "statements"),
-		count("statements", statements, "statements"),
-		count("statements_failed", failures, "statements"),
-		count("statements_planned_again", conflicts, "statements"),
-		count("logins_failed", failed, "logins"),
-		count("logins_refused", refused, "logins"),
-		now("live_queries", int64(s.Hub.Len()), "subscriptions"),
-		now("live_queued_bytes", s.Hub.Total().Used(), "bytes"),
-	}
-	for code, n := range s.Exec.Board.Failed() {
-		f := count("statement_errors", n, "statements")
-		f.Label = Label{"code", string(code)}
-		all = append(all, f)
-	}
-	return all
-}
-
-func (s *Sources) stored() []Figure {
-	all := []Figure{
-		now("open_views", int64(s.DB.OpenViews()), "views"),
-		now("partitions", int64(len(s.DB.Partitions())), "partitions"),
-		now("cold_files_missing", s.Copies.Missing(), "files"),
-	}
-	if size, err := s.DB.Size(); err == nil {
-		all = append(all, now("size_bytes", size, "bytes"))
-	}
-	if s.Disk != nil {
-		all = append(all, now("disk_free_bytes", s.Disk.Free(), "bytes"),
-			now("disk_size_bytes", s.Disk.Total(), "bytes"))
-	}
-	if counts, ok := s.Log.(interface{ Figures() replica.Figures }); ok {
-		log := counts.Figures()
-		all = append(all, count("commit_batches", log.Batches, "batches"),
-			count("commit_commands", log.Commands, "commands"), count("commit_syncs", log.Syncs, "syncs"),
-			now("commit_queue", log.Queued, "commands"))
-	}
-	return all
 }

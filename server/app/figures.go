@@ -1,18 +1,19 @@
 package app
 
-import "github.com/kalamdb/kalamdb-go/core/engine"
+import (
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/server/metrics"
+)
 
 // figures are those of the server around the engine.
 type figures struct{ s *server }
 
 // Figures implements metrics.Counts.
 func (f figures) Figures() []engine.Figure {
-	return []engine.Figure{
-		{Name: "connections", Value: int64(f.s.listener.open()), Unit: "connections"},
-		{Name: "connections_limit", Value: int64(f.s.listener.most()), Unit: "connections"},
-		{Name: "websockets", Value: int64(f.s.connections()), Unit: "connections"},
-		{Name: "requests_in_flight", Value: int64(f.s.api.InFlight()), Unit: "requests"},
-	}
+	return metrics.Clients{
+		Connections: f.s.listener.open(), ConnectionsLimit: f.s.listener.most(),
+		WebSockets: f.s.connections(), Requests: f.s.api.InFlight(),
+	}.Figures()
 }
 
 // Spreads implements metrics.Counts.

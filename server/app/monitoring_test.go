@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/server/metrics"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -45,9 +46,9 @@ func queries(t *testing.T) (all []string) {
 	return all
 }
 
-// TestMonitoring_namesMetricsThatExist compares the alert rules and the dashboard with what servers
-// say: one alone, whose storage fails, and a node of a cluster.
-func TestMonitoring_namesMetricsThatExist(t *testing.T) {
+// scrape returns the metrics of two servers: one alone, whose storage fails, and a node of a cluster.
+func scrape(t *testing.T) (texts []string) {
+	t.Helper()
 	alone := servertest.Start(t, "KALAMDB_STORAGE_ENGINE=pebble")
 	cold := filepath.Join(t.TempDir(), "cold")
 	alone.MustSQL(t, servertest.Root(),
@@ -56,13 +57,68 @@ func TestMonitoring_namesMetricsThatExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	alone.SQL(t, servertest.Root(), wire.SQLRequest{SQL: "CHECK STORAGE archive"})
-	there := map[string]bool{"up": true} // which Prometheus makes itself
-	sample := regexp.MustCompile(`(?m)^[a-z_]+`)
 	for _, s := range []*servertest.Server{alone, servertest.StartNodes(t, 1)[0]} {
 		status, text := get(t, s.URL+wire.PathMetrics, nil)
 		if status != 200 {
 			t.Fatalf("metrics are %d %s", status, text)
 		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+// TestMonitoring_describesEachMetric compares what servers say with the reference.
+func TestMonitoring_describesEachMetric(t *testing.T) {
+	listed, described := map[string]metrics.Metric{}, map[string]string{}
+	for _, s := range metrics.Reference() {
+		for _, m := range s.Metrics {
+			if _, twice := listed[m.Name]; twice {
+				t.Errorf("%s is in the reference twice", m.Name)
+			}
+			if !strings.HasSuffix(m.Help, ".") {
+				t.Errorf("%s needs a sentence that describes it, and has %q", m.Name, m.Help)
+			} else if other, same := described[m.Help]; same {
+				t.Errorf("%s has the same description as %s", m.Name, other)
+			}
+			listed[m.Name], described[m.Help] = m, m.Name
+		}
+	}
+	family := regexp.MustCompile(`(?m)^# TYPE (kalamdb_\w+) (\w+)\n(.+)`) // with its first sample
+	label := regexp.MustCompile(`(\w+)="`)
+	for _, text := range scrape(t) {
+		served := family.FindAllStringSubmatch(text, -1)
+		if len(served) == 0 {
+			t.Fatalf("no metrics are in\n%s", text)
+		}
+		for _, f := range served {
+			name, kind := f[1], f[2]
+			m, ok := listed[name]
+			if !ok {
+				t.Errorf("%s is served, but is not in the reference", name)
+				continue
+			}
+			if !strings.Contains(text, "# HELP "+name+" "+m.Help+"\n") {
+				t.Errorf("%s is served without its description %q", name, m.Help)
+			}
+			var labels []string
+			for _, l := range label.FindAllStringSubmatch(f[3], -1) {
+				if l[1] != "le" {
+					labels = append(labels, l[1])
+				}
+			}
+			if kind != m.Type || !slices.Equal(labels, slices.Sorted(slices.Values(m.Labels))) {
+				t.Errorf("%s is a %s with %v, and the reference has %+v", name, kind, labels, m)
+			}
+		}
+	}
+}
+
+// TestMonitoring_namesMetricsThatExist compares the alert rules and the dashboard with what servers
+// say.
+func TestMonitoring_namesMetricsThatExist(t *testing.T) {
+	there := map[string]bool{"up": true} // which Prometheus makes itself
+	sample := regexp.MustCompile(`(?m)^[a-z_]+`)
+	for _, text := range scrape(t) {
 		for _, name := range sample.FindAllString(text, -1) {
 			there[name] = true
 		}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/server/metrics"
 )
 
 // answer is the answer to a request, of which it knows what is counted and logged.
@@ -119,12 +119,7 @@ func (a *API) Spreads() (all []engine.Spread) {
 	for _, r := range a.counted {
 		for status := range r.took {
 			if d := r.took[status].Load(); d != nil {
-				all = append(all, engine.Spread{
-					Name: "http_request_duration", Counts: d.Counts(),
-					Labels: []engine.Label{
-						{Name: "route", Value: r.path}, {Name: "status", Value: strconv.Itoa(status)},
-					},
-				})
+				all = append(all, metrics.RequestDuration(r.path, status, d.Counts()))
 			}
 		}
 	}

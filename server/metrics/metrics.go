@@ -33,30 +33,28 @@ const prefix = "kalamdb_"
 // Handler returns what answers GET with the metrics: of the source, and of others beside it.
 func Handler(source Source, version, revision string, others ...Counts) http.Handler {
 	registry := prometheus.NewRegistry()
-	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: prefix + "build_info", Help: "Always 1. The labels give the server's version and revision.",
-		ConstLabels: prometheus.Labels{"version": version, "revision": revision},
-	})
-	build.Set(1)
-	all := &figures{source, append([]Counts{source}, others...)}
-	registry.MustRegister(build, all, collectors.NewGoCollector(),
+	build := metric(buildInfo.desc(), prometheus.GaugeValue, 1, version, revision)
+	all := &collector{build, source, append([]Counts{source}, others...)}
+	registry.MustRegister(all, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(registry,
 		promhttp.HandlerOpts{ErrorHandling: promhttp.HTTPErrorOnError})
 }
 
-// figures collects the figures of a source.
-type figures struct {
+// collector collects the figures of a source.
+type collector struct {
+	build  prometheus.Metric
 	source Source
 	counts []Counts // that of the source among them
 }
 
 // Describe implements prometheus.Collector. Storages come and go, so it promises
 // nothing, which the library allows.
-func (f *figures) Describe(chan<- *prometheus.Desc) {}
+func (f *collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (f *figures) Collect(out chan<- prometheus.Metric) {
+func (f *collector) Collect(out chan<- prometheus.Metric) {
+	out <- f.build
 	for _, c := range f.counts {
 		for _, n := range c.Figures() {
 			out <- figure(&n)
@@ -65,41 +63,26 @@ func (f *figures) Collect(out chan<- prometheus.Metric) {
 			out <- spread(&s)
 		}
 	}
-	alarm := prometheus.NewDesc(prefix+"alarm",
-		"1 for each active alarm that needs an operator's attention.",
-		[]string{"storage", "code"}, nil)
 	for _, a := range f.source.Alarms() {
-		out <- metric(alarm, prometheus.GaugeValue, 1, string(a.Storage), string(a.Code))
+		out <- metric(alarm.desc(), prometheus.GaugeValue, 1, string(a.Storage), string(a.Code))
 	}
 }
+
+func (m Metric) desc() *prometheus.Desc { return prometheus.NewDesc(m.Name, m.Help, m.Labels, nil) }
 
 func figure(n *engine.Figure) prometheus.Metric {
-	name, kind := prefix+n.Name, prometheus.GaugeValue
+	m, values := ofFigure(n)
+	kind := prometheus.GaugeValue
 	if n.Counter {
-		name, kind = name+"_total", prometheus.CounterValue
+		kind = prometheus.CounterValue
 	}
-	var labels, values []string
-	if n.Label.Name != "" {
-		labels, values = split([]engine.Label{n.Label})
-	}
-	if n.Storage != "" {
-		labels, values = append(labels, "storage"), append(values, n.Storage)
-	}
-	help := "Server statistic from system.stats. Unit: " + n.Unit + "."
-	return metric(prometheus.NewDesc(name, help, labels, nil), kind, float64(n.Value), values...)
-}
-
-func split(all []engine.Label) (names, values []string) {
-	for _, l := range all {
-		names, values = append(names, l.Name), append(values, l.Value)
-	}
-	return names, values
+	return metric(m.desc(), kind, float64(n.Value), values...)
 }
 
 // spread returns a histogram, whose buckets have what is in those before them, too.
 func spread(s *engine.Spread) prometheus.Metric {
-	names, values := split(s.Labels)
-	d := prometheus.NewDesc(prefix+s.Name+"_seconds", "Duration in seconds.", names, nil)
+	about, values := ofSpread(s)
+	d := about.desc()
 	buckets, sum := make(map[float64]uint64, len(histogram.Bounds)), uint64(0)
 	for i, bound := range histogram.Bounds {
 		sum += uint64(s.Buckets[i])

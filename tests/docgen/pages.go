@@ -1,12 +1,14 @@
 package main
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/server/config"
+	"github.com/kalamdb/kalamdb-go/server/metrics"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/engine"
@@ -21,6 +23,7 @@ func pages() ([]page, error) {
 	}
 	return []page{
 		statements(), rightsOf(rows), functions(), dataTypes(), systemTables(), settings(), errorCodes(),
+		allMetrics(),
 	}, nil
 }
 
@@ -148,4 +151,23 @@ func errorCodes() page {
 		intro: "Every error has one of these codes in its `code` field, whether it arrives over " +
 			"HTTP, over a WebSocket or from the library. You can also query this list as " +
 			"`system.error_codes`."}
+}
+
+func allMetrics() page {
+	p := page{file: "metrics.md", title: "Metrics",
+		intro: "The metrics that `GET /metrics` serves, besides the standard `go_` and `process_` " +
+			"ones. Counters and histograms start at zero when the server starts. " +
+			"[Monitoring](../monitoring.md) explains which ones to watch.\n\n" +
+			"`system.stats` has the same counters and gauges, without the prefix `kalamdb_` and the " +
+			"suffix `_total`. A label's value follows the name after a dot, as in `shard_changes.0`."}
+	for _, s := range metrics.Reference() {
+		t := table{heading: s.Title, intro: s.Note,
+			columns: []string{"name", "type", "labels", "description"}}
+		for _, m := range s.Metrics {
+			labels := code(strings.Join(slices.Sorted(slices.Values(m.Labels)), "`, `"))
+			t.rows = append(t.rows, []string{code(m.Name), m.Type, labels, m.Help})
+		}
+		p.parts = append(p.parts, t)
+	}
+	return p
 }

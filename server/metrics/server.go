@@ -1,0 +1,41 @@
+package metrics
+
+import (
+	"strconv"
+
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/histogram"
+)
+
+// Clients are the current numbers of the server's connections and requests.
+type Clients struct {
+	Connections, ConnectionsLimit, WebSockets, Requests int
+}
+
+// Figures returns the numbers with their names, units and descriptions.
+func (c Clients) Figures() []engine.Figure {
+	now := func(name string, n int, unit, help string) engine.Figure {
+		return engine.Figure{Name: name, Value: int64(n), Unit: unit, Help: help}
+	}
+	return []engine.Figure{
+		now("connections", c.Connections, "connections",
+			"Client connections currently open, including WebSockets."),
+		now("connections_limit", c.ConnectionsLimit, "connections",
+			"Maximum number of client connections that can be open at once."),
+		now("websockets", c.WebSockets, "connections",
+			"WebSocket connections currently open."),
+		now("requests_in_flight", c.Requests, "requests",
+			"HTTP requests currently being served."),
+	}
+}
+
+// RequestDuration returns the histogram of the HTTP requests with one route and status.
+func RequestDuration(route string, status int, c histogram.Counts) engine.Spread {
+	return engine.Spread{
+		Name: "http_request_duration", Counts: c,
+		Help: "How long the server took to answer HTTP requests, by route and status code.",
+		Labels: []engine.Label{
+			{Name: "route", Value: route}, {Name: "status", Value: strconv.Itoa(status)},
+		},
+	}
+}
