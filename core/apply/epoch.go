@@ -57,6 +57,10 @@ func (m *Machine) Limit(v command.Version) error {
 // shard has it here. It is safe for concurrent use.
 func (m *Machine) Barrier() command.Version { return command.Version(m.barrier.Load()) }
 
+// ForgetEpoch removes the epoch from the partition of a shard whose cluster is no more. The terms
+// of a new cluster start again at 1, and would be refused.
+func ForgetEpoch(b *store.Batch, shard store.Partition) { b.Delete(shard, []byte(keyEpoch)) }
+
 // loadEpoch reads a shard's epoch and, of the system shard, the barrier.
 func (m *Machine) loadEpoch(v *store.View, s *shard) error {
 	val, found, err := v.Get(s.part, []byte(keyEpoch))

@@ -2,7 +2,9 @@ package raft
 
 import (
 	"context"
+	"errors"
 
+	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
@@ -11,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -97,9 +98,12 @@ func agree(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 	var whole []ident.ShardID
 	for _, g := range r.groups {
-		if id := replica.ReplicaID(g.replica.Load()); id != 0 && g.members()[id] != "" {
+		switch votes, err := g.votes(); {
+		case err != nil:
+			return nil, fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
+		case votes:
 			whole = append(whole, g.shard)
-		} else {
+		default:
 			without = append(without, g.shard)
 		}
 	}
@@ -122,6 +126,45 @@ func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 	}
 }
 
+// entriesAtOnce bounds, in bytes, how much of a log votes reads at a time.
+const entriesAtOnce = 16 << 20
+
+// votes reports whether this node's replica had a vote when it was started. It reads the committed
+// changes of members itself: after a start, the library's list lacks them for a while.
+func (g *group) votes() (votes bool, err error) {
+	id := g.replica.Load()
+	if id == 0 {
+		return false, nil
+	}
+	log, err := g.r.host.GetLogReader(raftShard(g.shard))
+	if errors.Is(err, dragonboat.ErrLogDBNotCreatedOrClosed) { // it has stopped: it was removed
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	state, atSnapshot := log.NodeState()
+	_, votes = atSnapshot.Addresses[id]
+	for next, _ := log.GetRange(); next <= state.Commit; {
+		entries, err := log.Entries(next, state.Commit+1, entriesAtOnce)
+		if err != nil {
+			return false, err
+		}
+		for _, e := range entries {
+			if next = e.Index + 1; e.Type != raftpb.ConfigChangeEntry {
+				continue
+			}
+			var change raftpb.ConfigChange
+			if err := change.Unmarshal(e.Cmd); err != nil {
+				return false, err
+			}
+			if change.ReplicaID == id && change.Type != raftpb.AddNonVoting {
+				votes = change.Type == raftpb.AddNode
+			}
+		}
+	}
+	return votes, nil
+}
+
 // standing reports whether a part of a transaction over several shards is in the middle.
 func (r *Log) standing(shards []ident.ShardID) (bool, error) {
 	v := r.db.View()
@@ -135,7 +178,7 @@ func (r *Log) standing(shards []ident.ShardID) (bool, error) {
 }
 
 // Forget removes from a store what it knows of a Raft log that is there no more, so that it
-// is one of a server alone. It may be called again.
+// is one of a server alone. It may be called again. The machine is not used afterwards.
 func Forget(db *store.DB, m *apply.Machine) error {
 	var b store.Batch
 	for s := ident.SystemShard; s <= keyspace.SharedShard(db.Shards()); s++ {
@@ -144,6 +187,7 @@ func Forget(db *store.DB, m *apply.Machine) error {
 			return err
 		}
 		b.Delete(p, []byte(keyIndex))
+		apply.ForgetEpoch(&b, p)
 	}
 	node, err := db.CreatePartition(keyspace.Node)
 	if err != nil {

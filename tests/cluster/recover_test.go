@@ -29,6 +29,12 @@ func TestCluster_RecoverAlone(t *testing.T) {
 	})
 	testkit.Must(t, root, "CREATE USER 'ann' WITH PASSWORD 'a-password-of-tests' ROLE user")
 	token := login(t, last, "ann", "a-password-of-tests")
+	// The old cluster gets to a later term than the new one will.
+	for _, to := range []int{1, 2, 3} {
+		testkit.Must(t, root, fmt.Sprint("CLUSTER TRANSFER LEADER OF 0 TO ", to))
+		awaitLeaders(t, root)
+	}
+	testkit.Must(t, root, "CREATE NAMESPACE late")
 	c.Node(1).Kill()
 	// What is answered from here on the third node has, too, maybe without knowing that it is
 	// to be applied.
@@ -55,7 +61,7 @@ func TestCluster_RecoverAlone(t *testing.T) {
 		t.Errorf("without the settings of the cluster: %v\n%s", err, out)
 	}
 	last.Configure(t, member...)
-	if out, err := recoverAlone(); err != nil {
+	if out, err := recoverAlone(); err != nil || strings.Contains(out, "rows are missing") {
 		t.Fatalf("recover: %v\n%s", err, out)
 	}
 	if out, err := recoverAlone(); err == nil || !strings.Contains(out, "belongs to no cluster") {
@@ -95,6 +101,12 @@ func TestCluster_RecoverAlone(t *testing.T) {
 	last.Configure(t, member...)
 	c.Restart(3)
 	whole()
+	testkit.Must(t, root, "CREATE SHARED TABLE late.s (id BIGINT PRIMARY KEY)")
+	testkit.Must(t, root, "FLUSH TABLE kept.s")
+	testkit.Eventually(t, patience, "the new cluster runs jobs", func() bool {
+		got := testkit.Must(t, root, "SELECT status FROM system.jobs WHERE kind = 'flush'")
+		return fmt.Sprint(got.Rows) == "[[completed] [completed]]"
+	})
 	old := c.Node(2)
 	if err := old.Restart(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("a node of the old cluster: err = %v", err)
