@@ -332,6 +332,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 	o := e.opts.Jobs
 	o.NewID = func() ident.JobID { return ident.JobID(e.gen.ULID()) }
 	o.Now, o.Logger, o.Resting = e.opts.Now, e.opts.Logger, e.InCluster()
+	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
 	kept := job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}
 	e.jobs, err = job.Open(context.Background(), kept, append(kinds, e.opts.JobKinds...), o)
 	if err != nil {

@@ -35,6 +35,9 @@ type Options struct {
 	// Resting opens the Manager at rest, where the jobs are another node's until
 	// TakeUp.
 	Resting bool
+	// Leads reports whether the jobs are this node's turn, so that TakeUp is on its way; nil
+	// means never.
+	Leads func() bool
 
 	NewID  func() ident.JobID // ids sort by time; required
 	Now    func() time.Time   // nil means time.Now
@@ -175,6 +178,7 @@ func (m *Manager) StartIn(ctx context.Context, s Store, r Request) (Record, erro
 	a := newActor(m, kind, Record{
 		ID: m.opts.NewID(), Request: r, State: New, Created: m.opts.Now().UTC(),
 	})
+	m.awaitShift(ctx)
 	if other, err := m.admit(a); err != nil || other != nil {
 		if err != nil {
 			return Record{}, err

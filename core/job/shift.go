@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/thejerf/suture/v4"
 
@@ -82,6 +83,30 @@ func (m *Manager) TakeUp(ctx context.Context) error {
 		return errors.Join(err, m.Rest())
 	}
 	return nil
+}
+
+// How long a new job waits for TakeUp, and how often it looks.
+const (
+	takeUpTime = 5 * time.Second
+	takeUpLook = 5 * time.Millisecond
+)
+
+// awaitShift waits while this node leads but still rests. A new leader gets statements at once, and
+// takes up the jobs a moment later.
+func (m *Manager) awaitShift(ctx context.Context) {
+	for end := time.Now().Add(takeUpTime); time.Now().Before(end); {
+		m.mu.Lock()
+		rests := m.resting && !m.ended
+		m.mu.Unlock()
+		if !rests || m.opts.Leads == nil || !m.opts.Leads() {
+			return
+		}
+		select {
+		case <-time.After(takeUpLook):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Rest cuts the jobs that run and leaves all of them to another node. They have not

@@ -2,6 +2,8 @@ package job_test
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,5 +146,26 @@ func TestManager_InShift(t *testing.T) {
 	}
 	if err := m.InShift(t.Context(), fails); !fault.Is(err, fault.Internal) {
 		t.Errorf("in the next shift: %v", err)
+	}
+}
+
+// TestManager_startsAsItComesToLead gets a job between the election and TakeUp.
+func TestManager_startsAsItComesToLead(t *testing.T) {
+	asked := make(chan struct{})
+	ask := sync.OnceFunc(func() { close(asked) })
+	m := open(t, newMemory(), job.Options{Resting: true, Leads: func() bool { ask(); return true }},
+		job.Kind{Name: "k", Run: func(context.Context, *job.Work) error { return nil }})
+	started := make(chan error, 1)
+	go func() {
+		_, err := m.Start(t.Context(), job.Request{Kind: "k"})
+		started <- err
+	}()
+	select {
+	case err := <-started:
+		t.Fatalf("it has not waited: %v", err)
+	case <-asked:
+	}
+	if err := errors.Join(m.TakeUp(t.Context()), <-started); err != nil {
+		t.Error(err)
 	}
 }
