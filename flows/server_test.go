@@ -73,7 +73,7 @@ func (s *server) refuses(id engine.Identity, sql string, want fault.Code) {
 // runWhere waits for a run of which a condition holds, and returns its id.
 func (s *server) runWhere(condition string) (id string) {
 	s.t.Helper()
-	testkit.Eventually(s.t, time.Minute, "a run where "+condition, func() bool {
+	testkit.Eventually(s.t, testkit.Patience, "a run where "+condition, func() bool {
 		id = s.text(root, "SELECT run_id FROM system.flow_runs WHERE "+condition+" LIMIT 1")
 		return id != ""
 	})

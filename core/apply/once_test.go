@@ -48,7 +48,9 @@ func TestOnce_Model(t *testing.T) {
 		case 0:
 			run, number = run+1, 1+uint64(x.r.IntN(5))
 		case 1:
-			run--
+			if n.highest > 0 { // the shard knows a run only once it has had an entry of it
+				run--
+			}
 		case 2:
 			number += uint64(x.r.IntN(3000))
 		default:

@@ -8,17 +8,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// Seed returns a random source for a test and logs what reproduces it.
+// Seed returns a random source for a test and logs what reproduces it. The environment variable
+// KALAM_SEED names another seed, or is "new".
 func Seed(t testing.TB) *rand.Rand {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(testkit.Seed(t), 0))
 }
 
 // model is the simplest thing that could be an engine.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -393,9 +394,7 @@ func testConcurrent(t *testing.T, b object.Bucket) {
 
 // testRandom compares with a map.
 func testRandom(t *testing.T, b object.Bucket) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	model := make(map[string][]byte)
 	for range 200 {
 		path := fmt.Sprintf("%d/%d/%d", r.IntN(2), r.IntN(2), r.IntN(3))
