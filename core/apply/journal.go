@@ -115,6 +115,27 @@ func (m *Machine) BeginJournals(b *store.Batch, v *store.View, whole bool) error
 	return nil
 }
 
+// HandJournals has a server alone go on with the journals of a cluster, or a cluster with those of
+// a server alone. Journals that were not kept up are removed. Reload follows the commit of b.
+func (m *Machine) HandJournals(b *store.Batch, v *store.View, toAlone bool) error {
+	from, to := writtenAlone, writtenTogether
+	if toAlone {
+		from, to = to, from
+	}
+	for _, s := range m.shards {
+		if err := s.loadJournal(v, from); err != nil {
+			return err
+		}
+		if s.journal.on {
+			s.putJournal(b, to)
+		} else if s.journal.found {
+			b.DeleteRange(s.part, []byte(keyName), []byte(keyJournal))
+			b.Delete(s.part, []byte(keyJournal))
+		}
+	}
+	return nil
+}
+
 func (m *Machine) writers() byte {
 	if m.alone {
 		return writtenAlone

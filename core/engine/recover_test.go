@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -75,5 +76,46 @@ func TestRecoverAlone_storages(t *testing.T) {
 			t.Fatal(err)
 		}
 		serve()
+	}
+}
+
+// TestRecoverAlone_someShards goes on with a node that had given up most shards of users. All users
+// can write again, and the cluster that is made from it keeps their rows.
+func TestRecoverAlone_someShards(t *testing.T) {
+	t.Parallel() // most of it is waiting
+	ns := startNodesWith(t, 3, 1)
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE held", "[3 ]")
+	ns.must(1, root, "CREATE NAMESPACE a")
+	ns.must(1, root, "CREATE TABLE a.t (id INT PRIMARY KEY, n INT, INDEX by_n (n))")
+	ns.until(1, root, "SELECT COUNT(*) FROM a.t", "[0 ]")
+	ns.each(ns.stop)
+
+	sealer, err := cluster.NewSealer(clusterSecret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	done, err := engine.RecoverAlone(t.Context(), ns.dirs[1], engine.Options{
+		Shards: ns.shards, Cluster: &engine.Cluster{Node: 1, Nodes: ns.list, Sealer: sealer},
+	})
+	if err != nil || len(done.Without) != 2 {
+		t.Fatalf("%+v, %v", done, err)
+	}
+	users := make([]engine.Identity, 9)
+	b := open(t, ns.dirs[1], engine.Options{Shards: ns.shards})
+	for i := range users {
+		users[i] = engine.Identity{Caller: ident.UserID(fmt.Sprint("u", i)), Role: ident.RoleUser}
+		b.run(users[i], "INSERT INTO a.t VALUES (1, 7)")
+	}
+	b.close()
+
+	ns.list = ns.list[:1]
+	if ns.start(1, ns.list, false); t.Failed() {
+		return
+	}
+	for _, user := range users {
+		if got := ns.must(1, user, "SELECT id FROM a.t WHERE n = 7"); got != "[1 ]" {
+			t.Errorf("%s has %s", user.Caller, got)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -193,8 +194,11 @@ func Forget(db *store.DB, m *apply.Machine) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range []string{keyInherited, keyInstalling, keyNonVoting} {
+	for _, key := range []string{keyInherited, keyInstalling, keyLeft, keyNonVoting} {
 		b.DeleteRange(node, []byte(key), []byte(key+"\xff\xff\xff"))
 	}
-	return db.Commit(&b, true)
+	if err := db.Commit(&b, true); err != nil {
+		return err
+	}
+	return replica.JournalsFromCluster(db, m)
 }

@@ -143,6 +143,9 @@ func Open(
 	if r.node, err = db.CreatePartition(keyspace.Node); err != nil {
 		return nil, err
 	}
+	if err := replica.JournalsToCluster(db, m); err != nil {
+		return nil, err
+	}
 	if err := r.nextRun(); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -108,6 +109,10 @@ func (l *leftover) finish(ctx context.Context, old string) (without []ident.Shar
 	defer func() { err = errors.Join(err, log.Close()) }()
 	if without, err = log.Finish(ctx); err != nil {
 		return nil, err
+	}
+	if slices.Contains(without, ident.SystemShard) {
+		return nil, fault.New(fault.InvalidParameter, "node %d had not finished joining its cluster, "+
+			"and lacks the system tables; recover another node, or restore a backup", l.node.Node)
 	}
 	l.secrets.Tables = &system.Tables{DB: l.DB, Log: log, Clock: l.clock}
 	if err := l.secrets.Unshare(ctx); err != nil {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"encoding/binary"
 	"log/slog"
 	"slices"
@@ -22,25 +21,6 @@ const (
 	keyEntered = "entered" // -> the ceiling, and the last start of a cluster's log
 	keyRun     = "run"     // -> number of that start; core/raft writes it
 )
-
-// Releases without journals raise the ceiling too, and clusters count their starts, but
-// neither notes keyEntered. So that tells whether the journals lack something.
-
-// entered reports whether all that was written to the store is in its journals.
-func (l *Local) entered(v *store.View) (bool, error) {
-	run, _, err := v.Get(l.node, []byte(keyRun))
-	if err != nil {
-		return false, err
-	}
-	l.run = bytes.Clone(run)
-	ceiling, _, err := v.Get(l.node, []byte(keyCeiling))
-	if err != nil {
-		return false, err
-	}
-	want := slices.Concat(ceiling, l.run)
-	val, found, err := v.Get(l.node, []byte(keyEntered))
-	return found && bytes.Equal(val, want), err
-}
 
 // TellAhead has the logger told when the clock is ahead of that of the machine.
 func TellAhead(ck *clock.Clock, logger *slog.Logger) {

@@ -243,6 +243,7 @@ func TestMove(t *testing.T) {
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE moved")
 	testkit.Must(t, c.Root(1), "CREATE USER TABLE moved.t (id BIGINT PRIMARY KEY)")
 	testkit.Must(t, c.User(1, "alice"), "INSERT INTO moved.t VALUES (1), (2)")
+	resume := pausedFlow(t, c.Root(1))
 	if err := one.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -269,6 +270,7 @@ func TestMove(t *testing.T) {
 		testkit.WantRows(t, c.User(n.ID, "alice"), "SELECT COUNT(*) FROM moved.t", []string{"2"})
 		testkit.Must(t, c.Root(n.ID), fmt.Sprintf("CREATE NAMESPACE of%d", n.ID))
 	}
+	resume(c.Root(2))
 }
 
 // strangers tries to start nodes that don't belong: each says why and ends.

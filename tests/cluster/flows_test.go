@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
@@ -86,4 +87,26 @@ func TestCluster_FlowsAcrossNodes(t *testing.T) {
 		testkit.Must(t, c.Root(node), "RETRY FLOW RUN '"+id+"'")
 	}
 	states(1, "[[completed 19] [failed 1]]")
+}
+
+// pausedFlow makes a flow that has a change still to work off. The function that it returns resumes
+// the flow, and waits for the effect of that change.
+func pausedFlow(t *testing.T, root *blackbox.Client) (resume func(root *blackbox.Client)) {
+	for _, sql := range []string{
+		"CREATE NAMESPACE owed",
+		"CREATE TABLE owed.orders (id INT PRIMARY KEY)",
+		"CREATE TABLE owed.done (id INT PRIMARY KEY)",
+		"CREATE FLOW owed.f ON INSERT OF owed.orders DO (INSERT INTO owed.done VALUES (NEW.id))",
+		"ALTER FLOW owed.f PAUSE",
+		"INSERT INTO owed.bob.orders VALUES (1)",
+	} {
+		testkit.Must(t, root, sql)
+	}
+	return func(root *blackbox.Client) {
+		testkit.WantRows(t, root, "SELECT COUNT(*) FROM owed.bob.done", []string{"0"})
+		testkit.Must(t, root, "ALTER FLOW owed.f RESUME")
+		testkit.Eventually(t, patience, "the flow has caught up", func() bool {
+			return len(testkit.Must(t, root, "SELECT id FROM owed.bob.done").Rows) == 1
+		})
+	}
 }

@@ -35,6 +35,7 @@ func TestCluster_RecoverAlone(t *testing.T) {
 		awaitLeaders(t, root)
 	}
 	testkit.Must(t, root, "CREATE NAMESPACE late")
+	resume := pausedFlow(t, root)
 	c.Node(1).Kill()
 	// What is answered from here on the third node has, too, maybe without knowing that it is
 	// to be applied.
@@ -85,6 +86,7 @@ func TestCluster_RecoverAlone(t *testing.T) {
 	last.Configure(t, member[:2]...)
 	c.Restart(3)
 	whole()
+	resume(root)
 	testkit.Must(t, root, "INSERT INTO kept.s VALUES (1000, 'alone')")
 	testkit.Must(t, root, "DELETE FROM kept.s WHERE id = 1000")
 	if err := last.Stop(); err != nil {

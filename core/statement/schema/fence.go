@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -48,6 +49,34 @@ func (s *steps) fence(ctx context.Context, t *ddl.Table, dropped bool) (
 		}
 	}
 	return slices.Max(seqs), nil
+}
+
+// tellMissing fences a table on a server alone if one of its shards does not know it. A node that
+// was taken out of its cluster has such shards: those that only other nodes had.
+func (s *steps) tellMissing(ctx context.Context, t *ddl.Table) error {
+	if !s.Reader.Alone() {
+		return nil
+	}
+	missing, err := s.untold(t)
+	if missing {
+		_, err = s.fence(ctx, t, false)
+	}
+	return err
+}
+
+func (s *steps) untold(t *ddl.Table) (bool, error) {
+	v := s.DB.View()
+	defer v.Release()
+	for _, shard := range t.Shards(s.DB.Shards()) {
+		p, err := s.Reader.Machine.Partition(shard)
+		if err != nil {
+			return false, err
+		}
+		if _, told, err := apply.Told(v, p, t.ID); !told || err != nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // fencedIndexes is what a fence says of the indexes of t.

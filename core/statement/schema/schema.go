@@ -218,7 +218,9 @@ func (s *Schema) Recover(ctx context.Context) error {
 		}
 		var err error
 		if t.State == ddl.Ready {
-			err = in.settle(ctx, t)
+			if err = in.tellMissing(ctx, t); err == nil {
+				err = in.settle(ctx, t)
+			}
 		} else {
 			err = in.finishDrop(ctx, t)
 		}
