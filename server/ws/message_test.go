@@ -36,11 +36,11 @@ func TestAppendLive_endIsReadByWire(t *testing.T) {
 		{live.Ended{Reason: "killed", Cursor: 9}, &nine},
 		{live.Ended{Reason: "killed"}, nil},
 	} {
-		f, err := ws.ReadFrame(bytes.NewReader(own.appendLive(nil, "s", nil, test.ended)))
-		if err != nil {
+		frame := bytes.NewBuffer(own.appendLive(nil, "s", nil, test.ended))
+		if _, err := ws.ReadHeader(frame); err != nil {
 			t.Fatal(err)
 		}
-		wantParsed(t, f.Payload, &wire.Unsubscribed{
+		wantParsed(t, frame.Bytes(), &wire.Unsubscribed{
 			Type: wire.TypeUnsubscribed, SubscriptionID: "s", Reason: "killed", Seq: test.seq,
 		})
 	}
