@@ -126,7 +126,8 @@ func (m *Machine) HandJournals(b *store.Batch, v *store.View, toAlone bool) erro
 		if err := s.loadJournal(v, from); err != nil {
 			return err
 		}
-		if s.journal.on {
+		// Other nodes get an untouched shard from its log alone, which knows of no journal.
+		if s.journal.on && (toAlone || s.last > 0) {
 			s.putJournal(b, to)
 		} else if s.journal.found {
 			b.DeleteRange(s.part, []byte(keyName), []byte(keyJournal))

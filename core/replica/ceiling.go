@@ -45,9 +45,13 @@ func readCeiling(db *store.DB, p store.Partition) (ceiling clock.Seq, clean bool
 }
 
 func (l *Local) putCeiling(b *store.Batch, s clock.Seq, clean byte) {
+	putCeiling(b, l.node, s, clean, l.run)
+}
+
+func putCeiling(b *store.Batch, node store.Partition, s clock.Seq, clean byte, run []byte) {
 	val := append(binary.BigEndian.AppendUint64(nil, uint64(s)), clean)
-	b.Put(l.node, []byte(keyCeiling), val)
-	b.Put(l.node, []byte(keyEntered), slices.Concat(val, l.run))
+	b.Put(node, []byte(keyCeiling), val)
+	b.Put(node, []byte(keyEntered), slices.Concat(val, run))
 }
 
 // raiseCeiling makes a ceiling durable that is ahead of used, with what else is

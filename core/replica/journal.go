@@ -54,7 +54,7 @@ func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
 	if err != nil {
 		return err
 	}
-	_, clean, err := readCeiling(db, node)
+	ceiling, clean, err := readCeiling(db, node)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func handJournals(db *store.DB, m *apply.Machine, toAlone bool) error {
 	var b store.Batch
 	switch {
 	case toAlone && !n.whole():
-		b.Put(node, []byte(keyEntered), slices.Concat(n.ceiling, n.run))
+		putCeiling(&b, node, max(ceiling, m.Last()), 1, n.run) // as if it had run alone, and stopped
 	case !toAlone && n.whole() && clean:
 		b.Delete(node, []byte(keyEntered))
 	default:

@@ -89,3 +89,44 @@ func TestLocal_JournalOverGaps(t *testing.T) {
 		t.Errorf("%d of %d owners were found", len(found), crashes)
 	}
 }
+
+// TestJournals_handedOver has the journals pass between a server alone and a cluster, also without
+// a server that runs in between.
+func TestJournals_handedOver(t *testing.T) {
+	b := newBench(t)
+	before := b.propose(one(write(row.Insert, "a", "1", "x", 0))).Seq
+	b.propose(one(write(row.Insert, "b", "1", "x", 0)))
+	check(t, b.log.Close())
+	node, _ := b.db.Partition(keyspace.Node)
+	asNode := func(when string) {
+		t.Helper()
+		m, err := apply.Open(b.db)
+		check(t, err)
+		check(t, replica.JournalsToCluster(b.db, m))
+		v := b.db.View()
+		defer v.Release()
+		j, err := m.Journal(shard)
+		check(t, err)
+		if page, err := j.Read(t.Context(), v, before, 10); err != nil || len(page.Changed) != 1 {
+			t.Errorf("%s: %+v %v", when, page, err)
+		}
+		// Other nodes would not get it, since the log of that shard has all from its start.
+		j, err = m.Journal(keyspace.SharedShard(b.db.Shards()))
+		check(t, err)
+		if _, err := j.Earliest(v); !fault.Is(err, fault.Unsupported) {
+			t.Errorf("%s, an untouched shard has a journal: %v", when, err)
+		}
+	}
+	asNode("in the first cluster")
+
+	var member store.Batch // as in a node that never ran alone
+	member.Delete(node, []byte("ceiling"))
+	member.Put(node, []byte("run"), binary.BigEndian.AppendUint64(nil, 7))
+	check(t, b.db.Commit(&member, true))
+	for range 2 {
+		m, err := apply.Open(b.db)
+		check(t, err)
+		check(t, replica.JournalsFromCluster(b.db, m))
+	}
+	asNode("in the next cluster")
+}

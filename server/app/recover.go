@@ -36,8 +36,9 @@ func RecoverAlone(ctx context.Context, opts Options, out io.Writer) (err error) 
 		return err
 	}
 	if len(done.Without) > 0 {
-		fmt.Fprintf(out, "node %d had no whole replica of the shards %v: rows are missing there\n",
-			n.self.ID, done.Without)
+		fmt.Fprintf(out, "node %d had no whole replica of the shards %v: rows are missing there.\n"+
+			"Start it once as a single server before it begins a new cluster, so that these shards get "+
+			"their tables.\n", n.self.ID, done.Without)
 	}
 	_, err = fmt.Fprintf(out, `%s has left cluster %s, and has all that node %d had of it.
 Start the server without the settings of the section cluster, or as the only node of a new

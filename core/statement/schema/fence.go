@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -20,7 +21,12 @@ import (
 func (s *steps) fence(ctx context.Context, t *ddl.Table, dropped bool) (
 	last clock.Seq, err error,
 ) {
-	shards := t.Shards(s.DB.Shards())
+	return s.fenceOn(ctx, t.Shards(s.DB.Shards()), t, dropped)
+}
+
+func (s *steps) fenceOn(ctx context.Context, shards []ident.ShardID, t *ddl.Table, dropped bool) (
+	last clock.Seq, err error,
+) {
 	errs := make([]error, len(shards))
 	seqs := make([]clock.Seq, len(shards))
 	var indexes []command.Index
@@ -51,32 +57,36 @@ func (s *steps) fence(ctx context.Context, t *ddl.Table, dropped bool) (
 	return slices.Max(seqs), nil
 }
 
-// tellMissing fences a table on a server alone if one of its shards does not know it. A node that
-// was taken out of its cluster has such shards: those that only other nodes had.
+// tellMissing tells a table to those shards of a server alone that don't know it. A node that was
+// taken out of its cluster has such shards: those that only other nodes had.
 func (s *steps) tellMissing(ctx context.Context, t *ddl.Table) error {
 	if !s.Reader.Alone() {
 		return nil
 	}
-	missing, err := s.untold(t)
-	if missing {
-		_, err = s.fence(ctx, t, false)
+	shards, err := s.untold(t)
+	if len(shards) > 0 {
+		_, err = s.fenceOn(ctx, shards, t, false)
 	}
 	return err
 }
 
-func (s *steps) untold(t *ddl.Table) (bool, error) {
+func (s *steps) untold(t *ddl.Table) (shards []ident.ShardID, err error) {
 	v := s.DB.View()
 	defer v.Release()
 	for _, shard := range t.Shards(s.DB.Shards()) {
 		p, err := s.Reader.Machine.Partition(shard)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		if _, told, err := apply.Told(v, p, t.ID); !told || err != nil {
-			return err == nil, err
+		_, told, err := apply.Told(v, p, t.ID)
+		if err != nil {
+			return nil, err
+		}
+		if !told {
+			shards = append(shards, shard)
 		}
 	}
-	return false, nil
+	return shards, nil
 }
 
 // fencedIndexes is what a fence says of the indexes of t.
