@@ -16,8 +16,10 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
@@ -250,7 +252,11 @@ func (r *run) live(ctx context.Context, n int, point failpoint.Point) error {
 			r.pass()
 		}
 		r.process.SetEnv(r.env(fmt.Sprintf("FAILPOINT=%s:%d", point, 1+r.rand.IntN(4)))...)
-		if err := r.process.Restart(ctx); err != nil {
+		switch err := r.process.Restart(ctx); {
+		case killed(err): // work that begins with the start has come to the step already
+			r.report.Ended[point]++
+			return nil
+		case err != nil:
 			return err
 		}
 	}
@@ -290,6 +296,16 @@ func (r *run) live(ctx context.Context, n int, point failpoint.Point) error {
 	wg.Wait()
 	r.report.Ended[point]++
 	return nil
+}
+
+// killed reports whether an error is that of a process that ended by SIGKILL.
+func killed(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
 }
 
 // wait returns after d, or when ctx ends.
