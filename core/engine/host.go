@@ -29,6 +29,10 @@ type Host struct {
 	Checks   Checks           // evaluates conditions on rows
 	// Run runs statements on the node that has their rows.
 	Run func(context.Context, Identity, Request, Sink) error
+	// Charge counts one run of a user's own flow against limits.user.requests, without
+	// blocking. It returns 0 if the run may start; otherwise it counts nothing and returns
+	// how long to wait before calling it again. Call it only for the role user.
+	Charge func(ident.UserID) (wait time.Duration)
 	// BeginJournal starts the journal of a shard that this node leads, unless it
 	// already has one.
 	BeginJournal func(context.Context, ident.ShardID) error
@@ -81,7 +85,7 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 	f, err := e.opts.Flows(ctx, Host{
 		Tables: e.tables, Catalog: e.catalog, Accounts: e.accounts, Gen: e.gen, Checks: e.sql,
 		Feed: &feed.Reader{DB: e.db, Machine: e.machine, Catalog: e.catalog, Cold: e.cold},
-		Run:  e.route.Run, Leads: e.Leads,
+		Run:  e.route.Run, Leads: e.Leads, Charge: e.limits.Charge,
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List,

@@ -36,10 +36,10 @@ type Keeper struct {
 	count  Count
 	now    func() time.Time
 	owners *lru.Cache[ident.UserID, *owner]
-	users  *lru.Cache[ident.UserID, *bucket]
+	rate   *rate
 }
 
-// How many owners and users are remembered, and for how long what was counted holds.
+// How many owners are remembered, and for how long what was counted holds.
 const (
 	most      = 100_000
 	countTime = 5 * time.Minute
@@ -54,7 +54,7 @@ func New(l Limits, count Count, now func() time.Time) (*Keeper, error) {
 	k := &Keeper{limits: l, count: count, now: now}
 	var err error
 	if k.owners, err = lru.New[ident.UserID, *owner](most); err == nil {
-		k.users, err = lru.New[ident.UserID, *bucket](most)
+		k.rate, err = newRate(l.Requests, now)
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "keep limits")
@@ -111,38 +111,5 @@ func (k *Keeper) exceeded(has, more Has) error {
 				l.has, l.name, l.most, l.more, l.name)
 		}
 	}
-	return nil
-}
-
-// bucket has the requests that a user may send now.
-type bucket struct {
-	mu   sync.Mutex
-	left float64
-	at   time.Time
-}
-
-// Ask refuses a request of a user who has sent too many in the last second.
-func (k *Keeper) Ask(user ident.UserID) error {
-	if k == nil || k.limits.Requests == 0 {
-		return nil
-	}
-	most, now := float64(k.limits.Requests), k.now()
-	b := &bucket{left: most, at: now}
-	if old, found, _ := k.users.PeekOrAdd(user, b); found {
-		b = old
-	}
-	k.users.Get(user) // it was used
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.left = min(most, b.left+max(0, now.Sub(b.at).Seconds())*most)
-	b.at = now
-	if b.left < 1 {
-		err := fault.New(fault.RateLimitExceeded,
-			"more than %d requests per second; reduce the request rate",
-			k.limits.Requests)
-		err.RetryAfter = time.Duration((1 - b.left) / most * float64(time.Second))
-		return err
-	}
-	b.left--
 	return nil
 }
