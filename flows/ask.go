@@ -21,6 +21,7 @@ type question struct {
 	Flows   []int        `json:"flows,omitempty"`   // of which; none for all
 	Explain string       `json:"explain,omitempty"` // the id of a run
 	Retry   string       `json:"retry,omitempty"`
+	Viewer  ident.UserID `json:"viewer,omitempty"` // who asks, unless it is a dba; see mayInspect
 }
 
 // Serve answers another node's request to list, explain or retry runs in a shard that
@@ -31,6 +32,9 @@ func (s *Service) Serve(ctx context.Context, id ident.ShardID, args json.RawMess
 	var q question
 	if err := json.Unmarshal(args, &q); err != nil {
 		return fault.Wrap(fault.MalformedRequest, err, "decode flow request")
+	}
+	if err := s.checkViewer(id, &q); err != nil {
+		return err
 	}
 	var answer any
 	var err error
@@ -87,6 +91,7 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 	if f := s.flow(flow); f == nil || !sees(by, f) {
 		return "", errNoRun(run)
 	}
+	q.Viewer = viewerOf(by)
 	lines, err := ask[string](ctx, s, []ident.ShardID{shard}, q)
 	if err != nil {
 		return "", err

@@ -131,6 +131,9 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	if err != nil || !last.At.Before(at) { // another node was faster
 		return false, err
 	}
+	if suspended, err := s.suspended(f); suspended || err != nil {
+		return f.CatchUp, err
+	}
 	if f.Overlap != ast.OverlapAllow {
 		var previous run
 		open, err := s.Get(catalog.KeptOpenRuns, last.Run, &previous)

@@ -62,6 +62,7 @@ func (s *Service) define(c *statement.Call, n *ast.CreateFlow) (*Flow, error) {
 		Number: 1, By: by.ID, Own: by.Role == ident.RoleUser, Text: n.Text, FlowSource: n.FlowSource,
 		When: n.When, As: ident.UserID(n.As), Steps: n.Steps, Retries: defaultRetries,
 		Backoff: defaultBackoff, Timeout: defaultTimeout, Concurrency: defaultConcurrency,
+		Role: by.Role, Account: by.Reused,
 	}}
 	if f.Cron == "" && f.Action == "" && !f.Run {
 		if f.Table.Namespace, err = c.In(f.Table.Namespace); err != nil {
@@ -110,7 +111,9 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 	}
 	// A program may define its flows at each start, which must not replay them each time.
 	if old != nil && f.is(&old.Version) {
-		return said("flow %s is unchanged, version %d", name, old.Number), nil
+		if intact, err := s.rightsIntact(&old.Version); intact || err != nil {
+			return said("flow %s is unchanged, version %d", name, old.Number), err
+		}
 	}
 	if n.Start != nil && *n.Start != startNow {
 		if err := f.rewind(*n.Start, f.From); err != nil {

@@ -61,6 +61,13 @@ type Version struct {
 	CatchUp          bool           `json:"catch_up,omitempty"`          // missed = 'run'
 	Overlap          ast.Overlap    `json:"overlap,omitempty"`           // "" means OverlapSkip
 	OwnerConcurrency int            `json:"owner_concurrency,omitempty"` // 0 means 1
+
+	// Role and Account are the role and the value of Reused that By's account had when the
+	// version was created. Release 0.2 did not record them.
+	Role    ident.Role `json:"role,omitempty"`
+	Account clock.Seq  `json:"account,omitempty"`
+	// NeedsRole is set once a step or a row was refused because By has a lower role than Role.
+	NeedsRole bool `json:"needs_role,omitempty"`
 }
 
 // What a flow does unless it says otherwise.
@@ -187,7 +194,7 @@ func (v *Version) set(o *ast.FlowOptions) error {
 
 // is reports whether two versions do the same for the same creator.
 func (v Version) is(w *Version) bool {
-	v.Number, v.From = w.Number, w.From
+	v.Number, v.From, v.Role, v.NeedsRole = w.Number, w.From, w.Role, w.NeedsRole
 	a, err := json.Marshal(v)
 	b, failed := json.Marshal(w)
 	return err == nil && failed == nil && bytes.Equal(a, b)

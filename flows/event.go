@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
-	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -64,19 +61,18 @@ func (p *events) start(changes []feed.Change) error {
 // flows go in a circle, the run has failed already.
 func (p *events) runOf(c *feed.Change) (*run, error) {
 	t, f := p.stream, p.flow
-	v := f.at(c.Seq)
-	if v == nil || !v.follows(c.Table, c.Owner) {
-		return nil, nil
+	v, err := t.versionFor(f, c)
+	if v == nil {
+		return nil, err
 	}
 	var e event
 	var of *ddl.Table
 	var rows []value.Value
 	var ok bool
-	var err error
 	if kept := catalog.KeptByID(c.Table.ID); kept != nil {
 		e, ok = f.actionOf(kept, c)
 		ok = ok && v.hears(e.Action)
-	} else if ok, err = t.concerns(v, c); ok {
+	} else if ok = v.listensTo(c); ok {
 		of = c.Table
 		e, rows, err = p.eventOf(c)
 	}
@@ -122,23 +118,12 @@ func actionOn(op row.Op) string {
 	return "UPDATE"
 }
 
-// concerns reports whether a version listens to a change of its table, and its creator may still
-// read the row.
-func (s *Service) concerns(v *Version, c *feed.Change) (bool, error) {
-	if v.Stream && c.Op == row.Delete || !v.Stream && !slices.Contains(v.Ops, actionOn(c.Op)) {
-		return false, nil
+// listensTo reports whether a change of a version's table is of a kind that triggers it.
+func (v *Version) listensTo(c *feed.Change) bool {
+	if v.Stream {
+		return c.Op != row.Delete
 	}
-	by, _, err := s.Accounts.Account(v.By)
-	if err != nil || by == nil || by.Role == ident.RoleUser && c.Owner != by.ID {
-		return false, err
-	}
-	return s.mayRead(by, c.Table), nil
-}
-
-func (s *Service) mayRead(u *ddl.User, t *ddl.Table) bool {
-	rights := access.Rights{ID: session.Identity{Caller: u.ID, Role: u.Role},
-		Catalog: s.Catalog.Snapshot()}
-	return rights.CheckTable(t, "", false) == nil
+	return slices.Contains(v.Ops, actionOn(c.Op))
 }
 
 // eventOf returns the event of a row's change, and the values of the new row and then the old one.

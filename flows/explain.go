@@ -40,13 +40,18 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 	waits := fmt.Sprintf("step %s has been waiting since %s ", r.stepName(), shownTime(since))
 	step := r.step()
 	do, _ := s.programOf(r.Name)
+	_, suspended, err := s.creatorOf(&f.Version)
 	switch {
+	case err != nil:
+		return "", err
 	case r.State == Completed:
 		return "the run completed at " + shownTime(r.Ended), nil
 	case r.State == Failed:
 		return fmt.Sprintf(
 			"step %s failed at %s (attempts: %d): %s; use RETRY FLOW RUN '%s' to try again",
 			r.stepName(), shownTime(r.Ended), r.Attempts, r.Error, r.ID), nil
+	case suspended != "":
+		return waits + "and the flow is stopped: " + suspended, nil
 	case step == nil:
 		return waits + "for a version of the flow that is no longer stored, and will fail", nil
 	case step.Program && do == nil:

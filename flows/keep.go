@@ -125,13 +125,14 @@ func (s *Service) checkErased(r *run) error {
 	return err
 }
 
-// erased reports whether an event is about somebody who was erased.
+// erased reports whether an event is about somebody who was erased, or who was dropped and can't
+// be restored any more.
 func (s *Service) erased(e *event) (bool, error) {
 	if e.Owner == "" {
 		return false, nil
 	}
 	u, _, err := s.Accounts.Account(e.Owner)
-	if err != nil || u != nil && u.Erasure != "" {
+	if err != nil || u != nil && (u.Erasure != "" || u.Erasing != nil || e.Seq <= u.Reused) {
 		return err == nil, err
 	}
 	upTo, err := s.ErasedUpTo(e.Owner)

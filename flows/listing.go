@@ -40,7 +40,7 @@ func (s *Service) Rows(ctx context.Context, t system.Table, id session.Identity)
 	if len(visible) == 0 {
 		return nil, nil
 	}
-	q := question{Table: t}
+	q := question{Table: t, Viewer: viewerOf(id)}
 	if !manages(id) {
 		for _, f := range visible {
 			q.Flows = append(q.Flows, f.ID)
@@ -66,23 +66,24 @@ func (s *Service) showRuns(ctx context.Context, c *statement.Call, n *ast.ShowFl
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.runRows(ctx, question{Table: system.FlowRuns, Flows: []int{f.ID}})
+	rows, err := s.runRows(ctx,
+		question{Table: system.FlowRuns, Flows: []int{f.ID}, Viewer: viewerOf(c.ID)})
 	return &statement.Answer{Columns: statement.Columns(t), Rows: result.Given(rows)}, err
 }
 
 func (s *Service) flowRows(flows []*Flow) (rows [][]value.Value, err error) {
 	shards := s.allShards()
 	for _, f := range flows {
+		message, stopped, err := s.obstacle(f)
+		if err != nil {
+			return nil, err
+		}
 		status := "active"
 		switch {
-		case f.Stopped != "":
+		case stopped:
 			status = "stopped"
 		case f.Paused:
 			status = "paused"
-		}
-		message, err := s.obstacle(f)
-		if err != nil {
-			return nil, err
 		}
 		lag := 0
 		for _, id := range shards {
@@ -100,22 +101,15 @@ func (s *Service) flowRows(flows []*Flow) (rows [][]value.Value, err error) {
 }
 
 // obstacle returns why a flow has no runs in any shard, "" if nothing is in its way.
-func (s *Service) obstacle(f *Flow) (string, error) {
-	by, _, err := s.Accounts.Account(f.By)
-	switch {
-	case err != nil || f.Stopped != "":
-		return f.Stopped, err
-	case by == nil || by.Deleted != nil:
-		return noCreator(f.By), nil
-	case f.Table.Name == "":
-		return "", nil
+func (s *Service) obstacle(f *Flow) (message string, stopped bool, err error) {
+	_, suspended, err := s.creatorOf(&f.Version)
+	if message = cmp.Or(suspended, f.Stopped); message != "" || err != nil || f.Table.Name == "" {
+		return message, message != "", err
 	}
-	t, err := s.Catalog.Snapshot().Table(f.Table.Namespace, string(f.Table.Name))
-	if err != nil || !s.mayRead(by, t) {
-		return "table " + f.tableName() +
-			" does not exist, or " + string(f.By) + " is not allowed to read it", nil
+	if _, err := s.Catalog.Snapshot().Table(f.Table.Namespace, string(f.Table.Name)); err != nil {
+		message = unreadableSource(&f.Version)
 	}
-	return "", nil
+	return message, false, nil
 }
 
 // status returns how many runs have not ended, and why no further ones start, if that is so.
@@ -124,6 +118,7 @@ func (t *stream) status() (runs int, trouble string) {
 	defer t.mu.Unlock()
 	runs = len(t.runs) + t.waiting.Len()
 	switch {
+	case errors.Is(t.trouble, errSuspended): // obstacle has the reason, while there is one
 	case t.trouble != nil:
 		trouble = fmt.Sprintf("temporarily blocked in shard %d: %v", t.id, t.trouble)
 	case t.read < t.target && (t.full() || t.waiting.Len() >= mostWaiting):
@@ -146,7 +141,13 @@ func (s *Service) runRows(ctx context.Context, q question) (rows [][]value.Value
 		if f == nil {
 			continue
 		}
-		r.of = f.version(r.Version)
+		if r.of = f.version(r.Version); q.Viewer != "" {
+			if ok, err := s.mayInspect(q.Viewer, r); err != nil {
+				return nil, err
+			} else if !ok {
+				continue
+			}
+		}
 		owner, step := result.TextOrNull(r.Event.Owner.Shown()), result.TextOrNull(r.stepName())
 		attempts := value.NewInt(value.Int32, int64(r.Attempts))
 		switch q.Table {

@@ -23,6 +23,9 @@ func (t *stream) steps(r *run) error {
 		if err := t.ctx.Err(); err != nil {
 			return err
 		}
+		if _, err := t.authorize(r); err != nil {
+			return err
+		}
 		step := &r.of.Steps[r.Step]
 		if err := t.do(r, step); err != nil {
 			return err
@@ -217,12 +220,9 @@ func (r *run) namespace() ident.NamespaceID {
 // identity returns who runs the steps: whoever made the flow, with the rights that they have now,
 // for the owner of the row or for AS USER. The steps of a group's row stay in that group.
 func (s *Service) identity(r *run) (id session.Identity, err error) {
-	by, _, err := s.Accounts.Account(r.of.By)
+	by, err := s.authorize(r)
 	if err != nil {
 		return id, err
-	}
-	if by == nil || by.Deleted != nil {
-		return id, fault.New(fault.PermissionDenied, "%s", noCreator(r.of.By))
 	}
 	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch}
 	group, ofGroup := r.Event.Owner.Group()
@@ -235,10 +235,4 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 		id.As = r.Event.Owner
 	}
 	return id, nil
-}
-
-func noCreator(by ident.UserID) string {
-	return "the flow's " +
-		"creator " + string(by) +
-		" no longer has an account; run CREATE OR REPLACE FLOW as another user"
 }

@@ -181,6 +181,9 @@ func (t *stream) turn() (more bool, err error) {
 	if f == nil || f.Paused {
 		return false, nil
 	}
+	if err := t.checkSuspended(f); err != nil {
+		return false, err
+	}
 	if more, err = t.due(f); more || err != nil || f.Stopped != "" {
 		return more, err
 	}

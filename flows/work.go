@@ -96,8 +96,12 @@ func (t *stream) finish(r *run) bool {
 		t.mu.Unlock()
 		err := t.steps(r)
 		<-places
+		held, err := t.holdIfSuspended(r, err)
 		if t.ctx.Err() != nil {
 			return false
+		}
+		if held {
+			continue
 		}
 		again := t.judge(r, err)
 		if again == 0 {

@@ -290,6 +290,9 @@ type User struct {
 	// Erasure is the ID of the ERASE USER request that is removing the account and its
 	// rows. It is "" for a user who was only dropped.
 	Erasure string `json:"erasure,omitempty"`
+	// Reused is the seq at which the id was cleared for a new account, or 0 if it never
+	// belonged to a dropped user. Nothing up to that seq belongs to this account.
+	Reused clock.Seq `json:"reused,omitempty"`
 	// Storage is where the user's rows are flushed in tables with USE_USER_STORAGE. If
 	// it is "", the table's storage is used.
 	Storage ident.StorageID `json:"storage,omitempty"`

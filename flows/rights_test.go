@@ -1,0 +1,179 @@
+package flows_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/flows"
+)
+
+// account creates a user with a role.
+func (s *server) account(id string, role ident.Role) engine.Identity {
+	s.t.Helper()
+	s.run(root, "CREATE USER '"+id+"' WITH PASSWORD 'long enough' ROLE "+string(role))
+	return engine.Identity{Caller: ident.UserID(id), Role: role}
+}
+
+// stoppedBecause waits until a flow is stopped with a message that contains reason.
+func (s *server) stoppedBecause(flow, reason string) {
+	s.t.Helper()
+	s.eventually(root, "SELECT status FROM system.flows WHERE name = '"+flow+"' AND message LIKE '%"+reason+"%'", "stopped")
+}
+
+const (
+	mailOrder = "INSERT INTO shop.mails (about) VALUES (NEW.id)"
+	allMails  = "SELECT about FROM shop.mails ORDER BY id"
+)
+
+func TestRights_ownerOutOfReach(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	app, dana := s.account("app", ident.RoleService), s.account("dana", ident.RoleDBA)
+	s.run(app, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.state AS state; WAIT '1h'; "+mailOrder+")")
+	s.run(dana, "INSERT INTO shop.orders VALUES (1, 1, 'private')")
+	s.run(user("alice"), "INSERT INTO shop.orders VALUES (2, 2, 'of alice')")
+	s.run(user("bob"), "INSERT INTO shop.orders VALUES (3, 3, 'of bob')")
+	const runs = "SELECT owner_id, status FROM system.flow_runs ORDER BY owner_id"
+	s.eventually(app, runs, "alice|waiting bob|waiting")
+
+	s.run(root, "ALTER USER 'alice' SET ROLE dba; ALTER FLOW shop.f SET (retries = 0)")
+	s.pass(2 * time.Hour)
+	s.eventually(root, runs, "alice|failed bob|completed")
+	s.eventually(app, runs, "bob|completed")
+	failed := s.runWhere("error LIKE '%may not act on behalf of user alice%'")
+	s.refuses(app, "EXPLAIN FLOW RUN '"+failed+"'", fault.NotFound)
+	s.refuses(app, "RETRY FLOW RUN '"+failed+"'", fault.NotFound)
+	if steps := s.text(app, "SELECT * FROM system.flow_steps"); strings.Contains(steps, "alice") || !strings.Contains(steps, "of bob") {
+		t.Errorf("the service sees the steps %s", steps)
+	}
+	s.run(root, "ALTER USER 'alice' SET ROLE user")
+	s.run(app, "RETRY FLOW RUN '"+failed+"'")
+	s.eventually(user("alice"), allMails, "2")
+	s.eventually(root, runs, "alice|completed bob|completed")
+}
+
+func TestRights_lostAndBack(t *testing.T) {
+	t.Parallel()
+	const create = "FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.state AS state; WAIT '1h'; " + mailOrder + ")"
+	for name, c := range map[string]struct{ lose, reason, regain string }{
+		"the role comes back":     {"ALTER USER 'ops' SET ROLE user", "needs the role service", "ALTER USER 'ops' SET ROLE service"},
+		"the creator is restored": {"DROP USER 'ops'", "no longer has an account", "RESTORE USER 'ops'"},
+		"a dba takes it over":     {"ALTER USER 'ops' SET ROLE monitor", "role monitor", "CREATE OR REPLACE " + create},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := openShop(t, flows.Options{})
+			s.run(s.account("ops", ident.RoleDBA), "CREATE "+create)
+			s.run(user("alice"), "INSERT INTO shop.orders VALUES (1, 1, 'private')")
+			s.runWhere("status = 'waiting'")
+			s.run(root, c.lose)
+			s.run(user("alice"), "INSERT INTO shop.orders VALUES (2, 2, 'private')")
+			s.pass(2 * time.Hour)
+			s.restart()
+			s.stoppedBecause("shop.f", c.reason)
+			s.eventually(user("ops"), "SELECT COUNT(*) FROM system.flow_steps", "0")
+			s.eventually(user("alice"), allMails, "")
+
+			s.run(root, c.regain)
+			s.eventually(root, "SELECT status FROM system.flow_runs ORDER BY status", "completed waiting")
+			s.pass(2 * time.Hour)
+			s.eventually(user("alice"), allMails, "1 2")
+			s.eventually(root, "SELECT status, message FROM system.flows WHERE name = 'shop.f'", "active|")
+		})
+	}
+}
+
+// The steps of the old version must not run with the rights of the user who replaced it.
+func TestRights_replacedWithOtherSteps(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(s.account("ops", ident.RoleDBA), "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT 1; WAIT '1h'; DELETE FROM shop.orders)")
+	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
+	s.runWhere("status = 'waiting'")
+	s.run(root, "ALTER USER 'ops' SET ROLE user")
+	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (2)")
+	s.run(root, "CREATE OR REPLACE FLOW shop.f ON INSERT OF shop.orders DO ("+mailOrder+")")
+	s.pass(2 * time.Hour)
+	s.eventually(root, "SELECT version, status FROM system.flow_runs ORDER BY version", "1|failed 2|completed")
+	s.eventually(user("alice"), allMails, "2")
+	s.eventually(user("alice"), "SELECT COUNT(*) FROM shop.orders", "2")
+}
+
+// A dba who is now a service keeps the flow until it needs more than a service may do.
+func TestRights_demotedToService(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		owner engine.Identity
+		step  string
+	}{
+		"a row of a dba":          {root, "SELECT 1"},
+		"a private table":         {user("alice"), "SELECT * FROM shop.private"},
+		"a step that names a dba": {user("alice"), "EXECUTE AS USER 'root' (SELECT * FROM shop.orders)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := openShop(t, flows.Options{})
+			s.run(root, "CREATE SHARED TABLE shop.private (id INT PRIMARY KEY)")
+			ops := s.account("ops", ident.RoleDBA)
+			s.run(ops, "CREATE FLOW shop.f ON INSERT OF shop.orders DO ("+c.step+"; "+mailOrder+") WITH (retries = 0)")
+			s.run(ops, "CREATE FLOW shop.modest ON INSERT OF shop.sums DO ("+mailOrder+")")
+			s.run(root, "ALTER USER 'ops' SET ROLE service; INSERT INTO shop.sums VALUES (7, 7)")
+			s.run(c.owner, "INSERT INTO shop.orders (id) VALUES (1), (2), (3)")
+			s.stoppedBecause("shop.f", "needs the role dba")
+			s.eventually(ops, allMails, "7")
+			s.run(root, "ALTER USER 'ops' SET ROLE dba")
+			s.eventually(c.owner, allMails, "1 2 3")
+		})
+	}
+}
+
+func TestRights_sourceBecomesPrivate(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	app := s.account("app", ident.RoleService)
+	s.run(app, "CREATE FLOW shop.f ON INSERT OF shop.sums DO ("+mailOrder+")")
+	s.run(root, "ALTER TABLE shop.sums SET (ACCESS = 'private'); INSERT INTO shop.sums VALUES (1, 1)")
+	s.stoppedBecause("shop.f", "not allowed to read")
+	s.run(root, "ALTER TABLE shop.sums SET (ACCESS = 'restricted')")
+	s.eventually(app, allMails, "1")
+}
+
+func TestRights_needsDBA(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	ops := s.account("ops", ident.RoleDBA)
+	sources := map[string]string{"shop.timed": "SCHEDULE '@every 1h' ", "shop.action": "ACTION 'flow'", "shop.acting": "RUN AS USER 'alice'"}
+	for name, source := range sources {
+		s.run(ops, "CREATE FLOW "+name+" ON "+source+" DO (SELECT 1)")
+	}
+	s.run(root, "ALTER USER 'ops' SET ROLE user")
+	s.run(user("ops"), "RUN FLOW shop.acting")
+	s.pass(time.Hour)
+	s.run(root, "CREATE FLOW shop.witness ON RUN DO (SELECT 1); RUN FLOW shop.witness")
+	for name := range sources {
+		s.stoppedBecause(name, "needs the role dba")
+	}
+	s.eventually(root, "SELECT flow, status FROM system.flow_runs ORDER BY flow", "shop.acting|queued shop.witness|completed")
+	s.run(root, "ALTER USER 'ops' SET ROLE dba")
+	s.runWhere("flow = 'shop.acting' AND status = 'completed'")
+	s.runWhere("flow = 'shop.action' AND status = 'completed'")
+}
+
+func TestRights_flowOfAnotherCreator(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(user("bob"), "CREATE FLOW shop.notify ON RUN DO "+
+		"(SELECT EVENT.state AS given, MAX(state) AS found FROM shop.orders) WITH (retries = 0)")
+	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (RUN FLOW shop.notify WITH (state = NEW.state))")
+	s.run(user("alice"), "INSERT INTO shop.orders VALUES (1, 1, 'private')")
+	s.run(user("bob"), "INSERT INTO shop.orders VALUES (1, 1, 'his own')")
+	s.eventually(root, "SELECT owner_id, status FROM system.flow_runs WHERE flow = 'shop.f' ORDER BY owner_id", "alice|failed bob|completed")
+	s.eventually(user("bob"), "SELECT owner_id FROM system.flow_runs", "bob")
+	if steps := s.text(root, "SELECT * FROM system.flow_steps"); strings.Contains(steps, "private") {
+		t.Errorf("a step ran for alice: %s", steps)
+	}
+}
