@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -72,7 +73,7 @@ func (s *Service) redactRun(d *catalog.Document, e erasedUser) (bool, error) {
 		d.Text = nil
 		return true, nil
 	}
-	if !e.id.NamedInJSON(d.Text) {
+	if !e.id.NamedInJSON(d.Text) && !r.hasBase64() {
 		return false, nil
 	}
 	before, err := json.Marshal(&r)
@@ -82,6 +83,15 @@ func (s *Service) redactRun(d *catalog.Document, e erasedUser) (bool, error) {
 	r.erased = []erasedUser{e}
 	d.Text, err = json.Marshal(s.redacted(&r))
 	return !bytes.Equal(before, d.Text), err
+}
+
+// hasBase64 reports whether a run has values that a search of its document can't see.
+func (r run) hasBase64() (found bool) {
+	r.mapValues(func(c cell) cell {
+		found = found || c.Kind >= base64Kind
+		return c
+	})
+	return found
 }
 
 // belongsTo reports whether a run may hold the user's own data: a row of the user triggered it, or
@@ -144,19 +154,18 @@ func (s *Service) redacted(r *run) *run {
 
 // redactValues replaces the texts that are the id or, with anywhere, contain it.
 func (e erasedUser) redactValues(values record, anywhere bool) record {
-	values = maps.Clone(values)
-	for name, c := range values {
+	return values.mapped(func(c cell) cell {
+		kind, text, err := c.decoded()
 		switch {
-		case c.Text == nil:
-		case c.Kind == value.Text && (anywhere || *c.Text == string(e.id)):
-			values[name] = cell{Kind: c.Kind, Text: new(e.id.ReplaceIn(*c.Text, e.alias))}
-		case c.Kind == value.JSON && anywhere:
+		case err != nil: // it has no readable value
+		case (kind == value.Text || kind == value.Bytes) && (anywhere || text == string(e.id)):
+			return textCell(kind, e.id.ReplaceIn(text, e.alias))
+		case kind == value.JSON && anywhere:
 			id, alias := value.AppendJSONString(nil, string(e.id)), value.AppendJSONString(nil, e.alias)
-			doc := bytes.ReplaceAll([]byte(*c.Text), id, alias)
-			values[name] = cell{Kind: c.Kind, Text: new(string(doc))}
+			return textCell(kind, strings.ReplaceAll(text, string(id), string(alias)))
 		}
-	}
-	return values
+		return c
+	})
 }
 
 // redactRow replaces the user as the author of the group's row that triggered a run.

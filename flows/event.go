@@ -99,6 +99,9 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	case e.Depth >= mostDepth:
 		r.fail(t.Now(), errCircle)
 	}
+	if r.dropUnusedColumns(); r.size() > maxRunBytes {
+		t.dropLargeValues(r)
+	}
 	return r, nil
 }
 

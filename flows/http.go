@@ -142,9 +142,11 @@ func (s *Service) call(ctx context.Context, r *run, id session.Identity, step *a
 		if err != nil {
 			return nil, err
 		}
-		if t := out["body"].Text; t != nil {
-			body = []byte(*t)
+		_, text, err := out["body"].decoded()
+		if err != nil {
+			return nil, err
 		}
+		body = []byte(text)
 	}
 	req, err := http.NewRequestWithContext(ctx, c.Method, c.URL, bytes.NewReader(body))
 	if err != nil {

@@ -3,6 +3,7 @@ package flows
 import (
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -21,25 +22,11 @@ func (t *stream) keep() error {
 	if len(batch) == 0 || early {
 		return nil
 	}
-	var writes []writeset.Write
-	for i, size := 0, 0; i < len(batch); i++ {
-		if size > keepBytes {
-			batch = batch[:i]
-			break
-		}
-		of, err := t.writesOf(batch[i])
-		if err != nil {
-			return err
-		}
-		for _, w := range of {
-			writes, size = append(writes, w), size+len(w.Payload)
-		}
+	stored, err := t.storeRuns(batch)
+	if err != nil {
+		return err
 	}
-	if len(writes) > 0 {
-		if _, err := t.write(writes...); err != nil {
-			return err
-		}
-	}
+	batch = batch[:stored]
 	for _, r := range batch {
 		if flow, _, _, ok := parseRunID(r.Parent); ok && r.State.ended() {
 			if of := t.streamIn(t.id, flow); of != nil {
@@ -55,6 +42,32 @@ func (t *stream) keep() error {
 	t.settled = append([]*run(nil), t.settled[len(batch):]...)
 	t.kick() // there is room again
 	return nil
+}
+
+// storeRuns writes the first n runs of a batch in one command, at least one of them.
+func (t *stream) storeRuns(batch []*run) (n int, err error) {
+	var writes []writeset.Write
+	for size := 0; n < len(batch) && size <= keepBytes; n++ {
+		of, err := t.writesOf(batch[n])
+		if err != nil {
+			return 0, err
+		}
+		for _, w := range of {
+			writes, size = append(writes, w), size+len(w.Payload)
+		}
+	}
+	if len(writes) > 0 {
+		_, err = t.write(writes...)
+	}
+	switch {
+	case !fault.Is(err, fault.PayloadTooLarge) || n == 1 && batch[0].shrunk:
+		return n, err
+	case n == 1:
+		t.mu.Lock()
+		t.dropLargeValues(batch[0])
+		t.mu.Unlock()
+	}
+	return t.storeRuns(batch[:max(n/2, 1)])
 }
 
 // writesOf returns the writes that store what has become of a settled run.
@@ -84,7 +97,7 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 	if err != nil {
 		return nil, err
 	}
-	doc.Event.New, doc.Event.Old = nil, nil // no step will ask for them
+	doc.dropFinishedValues()
 	w, err := catalog.KeptRuns.Put(r.docName(), doc, earlier)
 	return append(writes, w), err
 }
@@ -107,12 +120,15 @@ func (t *stream) record(r *run) error {
 		return err
 	}
 	seq, err := t.write(w)
+	if fault.Is(err, fault.PayloadTooLarge) {
+		return errTooLarge(r.size())
+	}
 	if err != nil {
 		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.kept, r.guessed = seq, false
+	r.kept, r.unsavedRead = seq, false
 	return nil
 }
 

@@ -120,10 +120,11 @@ func (sh *shard) leads() bool {
 }
 
 // write commits writes under the lease, and returns the seq of the last one. An error ends the
-// work on the shard.
+// work on the shard, except for PAYLOAD_TOO_LARGE, after which it is certain that nothing was
+// written.
 func (sh *shard) write(writes ...writeset.Write) (clock.Seq, error) {
 	out, err := sh.On(sh.id).Commit(sh.ctx, nil, append(writes, sh.fence)...)
-	if err != nil {
+	if err != nil && !fault.Is(err, fault.PayloadTooLarge) {
 		sh.abort(err)
 	}
 	return out.Seq, err

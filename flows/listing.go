@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -182,13 +181,7 @@ func (r *run) shown(steps bool) *run {
 	}
 	c.Steps, c.Outputs = slices.Clone(r.Steps), make(map[string]record, len(r.Outputs))
 	for name, out := range r.Outputs {
-		c.Outputs[name] = make(record, len(out))
-		for column, v := range out {
-			if v.Text != nil {
-				v.Text = new(fault.Excerpt(*v.Text, mostShownOutput))
-			}
-			c.Outputs[name][column] = v
-		}
+		c.Outputs[name] = out.shown()
 	}
 	return &c
 }

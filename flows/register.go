@@ -135,6 +135,9 @@ func Query[Row any](ctx context.Context, r *Run, name, sql string, params ...any
 	err = r.step(ctx, name, params, &rows, func(ctx context.Context) (any, error) {
 		all := []json.RawMessage{}
 		err := r.execute(ctx, name, sql, params, func(res *exec.Result) error {
+			if lostRows(res) {
+				return errStuck{lostRowsReason}
+			}
 			whole, err := res.Whole(ctx)
 			if err != nil {
 				return err
@@ -199,7 +202,16 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	was, ok := run.Outputs[name]
 	t.mu.Unlock()
 	if ok {
-		return json.Unmarshal([]byte(*was[valueColumn].Text), out)
+		_, text, err := was[valueColumn].decoded()
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal([]byte(text), out)
+	}
+	if run.unsavedRead { // the program has ignored the error of an earlier step
+		if err := t.record(run); err != nil {
+			return err
+		}
 	}
 	from := t.from(run)
 	limited, cancel := run.limited(ctx)
@@ -220,8 +232,10 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 	for i, p := range params {
 		input[i] = fault.Excerpt(fmt.Sprint(p), mostShownInput)
 	}
-	kept := string(text)
-	t.done(run, name, record{valueColumn: cell{value.JSON, &kept}}, input, from)
+	result := record{valueColumn: textCell(value.JSON, string(text))}
+	if err := t.done(run, name, result, input, from); err != nil {
+		return err
+	}
 	if err := t.record(run); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
@@ -47,20 +48,22 @@ type run struct {
 	Steps    []done            `json:"steps,omitempty"`
 
 	of *Version
-	// guessed says that steps have read values that may be different the next time, and that these
-	// are not written yet.
-	guessed   bool
-	unchanged bool      // it waited when its document was read, and has not got any further
-	hurried   bool      // what it waits for may have come while it was in memory
-	kept      clock.Seq // of its document in catalog.KeptOpenRuns; 0 for none
-	bytes     int       // its size when it came into memory
+	// unsavedRead is set while the run has a result that its document lacks, and that may be
+	// different if the step is repeated. See stream.do.
+	unsavedRead bool
+	shrunk      bool      // it has lost its large values, since it could not be stored
+	unchanged   bool      // it waited when its document was read, and has not got any further
+	hurried     bool      // what it waits for may have come while it was in memory
+	kept        clock.Seq // of its document in catalog.KeptOpenRuns; 0 for none
+	bytes       int       // its size when it came into memory
 	// erased are the users who were erased while it was in memory. Guarded by the stream's lock.
 	erased []erasedUser
 }
 
 // fail ends a run until somebody retries it.
 func (r *run) fail(now time.Time, why error) {
-	r.State, r.Ended, r.Next, r.Error = Failed, now.UTC(), time.Time{}, why.Error()
+	r.State, r.Ended, r.Next = Failed, now.UTC(), time.Time{}
+	r.Error = fault.Excerpt(why.Error(), maxErrorBytes)
 }
 
 // size returns how many bytes of values a run holds.

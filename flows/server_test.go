@@ -21,6 +21,7 @@ type shop struct {
 	*server
 	dir   string
 	opts  flows.Options
+	base  engine.Options
 	ahead atomic.Int64 // of noon on the first of July
 	began time.Time
 }
@@ -36,8 +37,13 @@ func openShop(t *testing.T, o flows.Options) *shop {
 func (s *shop) open() {
 	s.t.Helper()
 	noon := time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
-	db, err := engine.Open(s.dir, engine.Options{RootPassword: "root-password", Flows: flows.Open(s.opts),
-		Now: func() time.Time { return noon.Add(time.Since(s.began) + time.Duration(s.ahead.Load())) }})
+	o := s.base
+	o.RootPassword = "root-password"
+	o.Now = func() time.Time { return noon.Add(time.Since(s.began) + time.Duration(s.ahead.Load())) }
+	if o.Flows == nil {
+		o.Flows = flows.Open(s.opts)
+	}
+	db, err := engine.Open(s.dir, o)
 	if err != nil {
 		s.t.Fatal(err)
 	}

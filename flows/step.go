@@ -2,6 +2,8 @@ package flows
 
 import (
 	"context"
+	"errors"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -43,27 +45,35 @@ func (t *stream) steps(r *run) error {
 	return nil
 }
 
-// do does one step, and notes what it has come to.
+// do executes one step, and adds its result to the run.
+//
+// After a crash, a run is repeated from its document, or from its change if it has none. Writes are
+// safe to repeat, since their shard recognizes the request id. Reads are not: by then they would
+// see the effects of later steps. So whatever was read, including that there was no row, is stored
+// before the run's next effect, and before the owner's next run starts (see stream.attempt). A run
+// that only writes is stored once, at its end.
 func (t *stream) do(r *run, step *ast.FlowStep) error {
 	if step.Program {
 		return t.program(r)
 	}
-	if r.guessed && usesSteps(step) { // so that a second try has the same values
+	if r.unsavedRead && hasEffect(step) {
 		if err := t.record(r); err != nil {
 			return err
 		}
 	}
 	from := t.from(r)
 	out, err := t.step(r, step)
-	if err == nil {
-		t.done(r, step.Name, out, r.input(step), from)
+	if err != nil {
+		return err
 	}
-	return err
+	return t.done(r, step.Name, out, r.input(step), from)
 }
 
-// usesSteps reports whether a step may have values of earlier ones.
-func usesSteps(s *ast.FlowStep) bool {
-	return strings.Contains(strings.ToLower(textOf(s)), stepRow+".")
+// hasEffect reports whether a step may change anything.
+func hasEffect(s *ast.FlowStep) bool {
+	const query = "SELECT"
+	isQuery := len(s.SQL) > len(query) && strings.EqualFold(s.SQL[:len(query)], query)
+	return !isQuery && s.Wait == 0 && s.Until == ""
 }
 
 // textOf returns the part of a step that has values.
@@ -88,18 +98,25 @@ func (t *stream) from(r *run) time.Time {
 	return now
 }
 
-// done notes what a step has come to.
-func (t *stream) done(r *run, name string, out record, input []string, from time.Time) {
+// done adds the result of a step to its run. out is nil for a step that never returns rows.
+func (t *stream) done(r *run, name string, out record, input []string, from time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if out == nil {
+		out = record{}
+	} else if size := r.size() + out.size(); size > maxRunBytes {
+		return errTooLarge(size)
+	} else {
+		r.unsavedRead = true
+	}
 	if r.Outputs == nil {
 		r.Outputs = make(map[string]record)
 	}
 	r.Outputs[name] = out
 	now := t.Now()
 	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
-	r.Attempts, r.Error, r.Since = 0, "", time.Time{}
-	r.guessed, r.unchanged = r.guessed || len(out) > 0, false
+	r.Attempts, r.Error, r.Since, r.unchanged = 0, "", time.Time{}, false
+	return nil
 }
 
 // input returns the values that a step has taken, for people.
@@ -121,12 +138,13 @@ func (r *run) input(step *ast.FlowStep) (list []string) {
 // mostShownInput is how much of a value is kept to be shown.
 const mostShownInput = 200
 
+// step executes a step. The result is empty if it found no row, and nil if it never returns rows.
 func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 	if step.Wait > 0 {
 		if until := r.Since.Add(step.Wait); t.Now().Before(until) {
 			return nil, errWait{until}
 		}
-		return record{}, nil
+		return nil, nil
 	}
 	ctx, cancel := r.limited(t.ctx)
 	defer cancel()
@@ -141,7 +159,7 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 		return t.call(ctx, r, id, step)
 	case step.Until != "":
 		out, err := t.sql(ctx, r, id, step.Until)
-		if err != nil || out != nil {
+		if err != nil || len(out) > 0 {
 			return out, err
 		}
 		if step.Timeout > 0 && t.Now().Sub(r.Since) >= step.Timeout {
@@ -154,11 +172,7 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 		}
 		return nil, wait
 	}
-	out, err := t.sql(ctx, r, id, step.SQL)
-	if out == nil {
-		out = record{}
-	}
-	return out, err
+	return t.sql(ctx, r, id, step.SQL)
 }
 
 // limited returns a context for one step.
@@ -169,21 +183,42 @@ func (r *run) limited(ctx context.Context) (context.Context, context.CancelFunc)
 	return ctx, func() {}
 }
 
-// firstOf returns the first row of a result, nil for none.
+// firstOf returns the first row of a result, or an empty record if there is none.
 func firstOf(ctx context.Context, res *exec.Result) (record, error) {
-	all, err := res.Whole(ctx)
-	if err != nil || len(all.Rows) == 0 {
-		return nil, err
+	first := make(record, len(res.Columns))
+	for res.Rows != nil { // to the end, since a later row may fail the statement
+		row, err := res.Rows.Next(ctx)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(first) == 0 {
+			for i := range res.Columns {
+				first[strings.ToLower(res.Columns[i].Name)] = cellOf(row[i])
+			}
+		}
 	}
-	first := make(record, len(all.Columns))
-	for i := range all.Columns {
-		first[strings.ToLower(all.Columns[i].Name)] = cellOf(all.Rows[0][i])
+	if len(first) == 0 && lostRows(res) {
+		for i := range res.Columns {
+			first[strings.ToLower(res.Columns[i].Name)] = droppedCell(lostRowsReason)
+		}
 	}
 	return first, nil
 }
 
-// sql runs a statement, and returns its first row, nil for none. The shard remembers the id of the
-// request in the command of the effect, so that a further try answers what the first one did.
+const lostRowsReason = "a write was repeated after a crash or an error, and its RETURNING rows " +
+	"were over the 64 KiB that are saved with it; read large values with SELECT"
+
+// lostRows reports whether res answers a repeated write whose RETURNING rows were not all saved.
+// Only the message says so, since it is all that nodes of release 0.2 pass on.
+func lostRows(res *exec.Result) bool {
+	return strings.Contains(res.Message, "RETURNING rows were too large")
+}
+
+// sql runs a statement and returns its first row as firstOf does, or nil for a statement that never
+// returns rows. The shard stores the request id with the effect, so a repeat gets the same answer.
 func (s *Service) sql(ctx context.Context, r *run, id session.Identity, text string) (
 	first record, err error,
 ) {

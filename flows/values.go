@@ -1,7 +1,6 @@
 package flows
 
 import (
-	"encoding/json"
 	"strconv"
 	"strings"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -60,53 +58,6 @@ func rewrite(text string, with func(of string, path []string) (string, error)) (
 	}
 	b.WriteString(text[last:])
 	return b.String(), nil
-}
-
-// cell is a value as it is kept. Its text is what value.Parse reads.
-type cell struct {
-	Kind value.Kind `json:"k,omitempty"`
-	Text *string    `json:"t,omitempty"` // nil for NULL
-}
-
-func cellOf(v value.Value) cell {
-	if v.IsNull() {
-		return cell{}
-	}
-	kind, text := v.Kind(), v.Text()
-	if kind == value.Enum { // which only its type reads
-		kind = value.Text
-	}
-	if kind == value.Bytes {
-		text = v.Str()
-	}
-	return cell{kind, &text}
-}
-
-func (c cell) value() (value.Value, error) {
-	if c.Text == nil {
-		return value.NullValue, nil
-	}
-	return value.Parse(c.Kind, *c.Text)
-}
-
-// record is a row by the names of its columns.
-type record map[string]cell
-
-func recordOf(t *ddl.Table, vals []value.Value) record {
-	r := make(record, len(vals))
-	for i := range t.Columns {
-		r[t.Columns[i].Name] = cellOf(vals[i])
-	}
-	return r
-}
-
-func (r record) size() (n int) {
-	for _, c := range r {
-		if c.Text != nil {
-			n += len(*c.Text)
-		}
-	}
-	return n
 }
 
 // event is what has happened.
@@ -177,20 +128,4 @@ func (r *run) lookup(of string, path []string) (cell, error) {
 	return cell{}, fault.New(fault.ColumnNotFound, "%s.%s does not exist in this run; check the "+
 		"name, and if the column was dropped or renamed, update the flow with CREATE OR REPLACE FLOW",
 		strings.ToUpper(of), strings.Join(path, "."))
-}
-
-// jsonOf returns a record for people.
-func (r record) jsonOf() value.Value {
-	if r == nil {
-		return value.NullValue
-	}
-	plain := make(map[string]*string, len(r))
-	for name, c := range r {
-		plain[name] = c.Text
-	}
-	text, err := json.Marshal(plain)
-	if err != nil {
-		return value.NullValue
-	}
-	return value.NewString(value.JSON, string(text))
 }

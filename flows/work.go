@@ -94,7 +94,7 @@ func (t *stream) finish(r *run) bool {
 		t.mu.Lock()
 		r.State = Running
 		t.mu.Unlock()
-		err := t.steps(r)
+		err := t.attempt(r)
 		<-places
 		held, err := t.holdIfSuspended(r, err)
 		if t.ctx.Err() != nil {
@@ -107,12 +107,24 @@ func (t *stream) finish(r *run) bool {
 		if again == 0 {
 			return true
 		}
-		// An error of record is not lost: either the stream has ended, or the owner was erased,
-		// which the next try finds.
-		if t.record(r) == nil {
+		if err := t.record(r); err == nil {
 			_ = retry.Sleep(t.ctx, again) // the next round checks the context
+		} else if t.ctx.Err() == nil && t.judge(r, err) == 0 {
+			return true
 		}
 	}
+}
+
+// attempt executes the remaining steps of a run, up to the first that fails or waits. The owner's
+// next run may start then, so anything that was read and may still be used is stored first.
+func (t *stream) attempt(r *run) error {
+	err := t.steps(r)
+	if r.unsavedRead && (err != nil || r.Parent != "") && t.ctx.Err() == nil {
+		if err := t.record(r); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // takePlace waits until the flow is not paused and has fewer runs at work on this node than its
@@ -173,7 +185,8 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 	}
 	backoff := retry.Backoff{Min: max(r.of.Backoff, time.Millisecond), Max: mostBackoff}
 	again = backoff.Delay(r.Attempts)
-	r.State, r.Error, r.Next = Retrying, err.Error(), t.Now().Add(again).UTC()
+	r.State, r.Next = Retrying, t.Now().Add(again).UTC()
+	r.Error = fault.Excerpt(err.Error(), maxErrorBytes)
 	return again
 }
 

@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -26,7 +27,7 @@ type outcome struct {
 type returned struct {
 	Columns []result.Column `json:"columns"`
 	Rows    [][]cell        `json:"rows,omitempty"`
-	Dropped bool            `json:"dropped,omitempty"` // the rows were too large
+	Dropped bool            `json:"dropped,omitempty"` // the rows were too large; see record
 	Writes  int             `json:"writes,omitempty"`  // of the command
 	Written []int           `json:"written,omitempty"`
 	Seq     []int           `json:"seq,omitempty"`
@@ -82,14 +83,44 @@ func record(planned *result.Result, shard ident.ShardID, writes int, from origin
 	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}
-	if b, err = json.Marshal(o); err == nil && len(b) > command.MaxResult && o.Returned != nil {
+	b, err = o.encode()
+	tooLarge := func() bool { return err == nil && len(b) > command.MaxResult && o.Returned != nil }
+	if from.Depth > 0 && o.Returned != nil && (o.Returned.Dropped || tooLarge()) {
+		// The later steps of a flow use only the first row.
+		if o.Returned, err = recordRows(firstRow(planned), writes, command.MaxResult); err != nil {
+			return nil, err
+		}
+		o.Returned.Dropped = true
+		b, err = o.encode()
+	}
+	if tooLarge() {
 		o.Returned = &returned{Columns: planned.Columns, Dropped: true}
-		b, err = json.Marshal(o)
+		b, err = o.encode()
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "record the result of a request")
 	}
 	return b, nil
+}
+
+// firstRow returns a result with only the first row of its RETURNING clause.
+func firstRow(planned *result.Result) *result.Result {
+	first := *planned.Returned
+	first.Rows = first.Rows[:min(len(first.Rows), 1)]
+	first.Written = first.Written[:min(len(first.Written), 1)]
+	return &result.Result{Columns: planned.Columns, Returned: &first}
+}
+
+// encode returns the outcome as JSON. Unlike json.Marshal, it keeps the text of JSON values.
+func (o *outcome) encode() ([]byte, error) {
+	if o.Returned == nil {
+		return json.Marshal(o)
+	}
+	var b bytes.Buffer
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(o)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
 // open returns the recorded rows. last is the seq of the command's last write.
@@ -99,6 +130,10 @@ func (r *returned) open(last clock.Seq) (result.Rows, error) {
 		vals := make([]value.Value, len(row))
 		for i, c := range row {
 			if c.Kind == value.Null {
+				continue
+			}
+			if c.Kind == value.JSON { // FromJSON would turn JSON's null into NULL
+				vals[i] = value.NewString(value.JSON, string(c.Value))
 				continue
 			}
 			var err error

@@ -1,0 +1,78 @@
+package flows
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// A run's document must fit in one command. Storage engines and the Raft log have different limits
+// for that, so the write itself is the test: PAYLOAD_TOO_LARGE means that nothing was written, and
+// fails that run only. maxRunBytes is the limit that applies everywhere.
+
+const (
+	maxRunBytes   = 64 << 20 // of the values of one run
+	largeValue    = 4096     // bytes from which an unused column is left out of a run
+	droppedValue  = 256      // bytes from which a run that can't be stored loses a value
+	maxErrorBytes = 4096
+)
+
+// errTooLarge fails a run whose values take more than maxRunBytes, or than one command holds.
+func errTooLarge(bytes int) error {
+	return errStuck{fmt.Sprintf("the run is too large to be stored: its row and the results of "+
+		"its steps take %d bytes, and the limit is %d or the largest write that the storage "+
+		"accepts; read large values by key in the statement that needs them", bytes, maxRunBytes)}
+}
+
+// dropUnusedColumns removes the large values of NEW and OLD that no step can refer to. It looks
+// for the column's name anywhere in the text, so it may keep too much but never too little.
+func (r *run) dropUnusedColumns() {
+	unused := func(column string, c cell) bool {
+		return c.Text != nil && len(*c.Text) > largeValue &&
+			!slices.ContainsFunc(r.of.Steps, func(s ast.FlowStep) bool {
+				return s.Program || strings.Contains(strings.ToLower(textOf(&s)), column)
+			})
+	}
+	maps.DeleteFunc(r.Event.New, unused)
+	maps.DeleteFunc(r.Event.Old, unused)
+}
+
+// dropLargeValues makes a run small enough to be stored. Unless it has completed, it becomes a dead
+// letter; RETRY FLOW RUN helps if the remaining steps use none of the dropped values. If the run is
+// in memory, the lock of its stream must be held.
+func (s *Service) dropLargeValues(r *run) {
+	if !r.State.ended() {
+		r.fail(s.Now(), errTooLarge(r.size()))
+	}
+	r.mapValues(func(c cell) cell {
+		if c.Text != nil && len(*c.Text) > droppedValue {
+			return droppedCell("the run was too large")
+		}
+		return c
+	})
+	r.shrunk = true
+}
+
+// mapValues replaces each value of a run. It does not change the maps, which copies may share.
+func (r *run) mapValues(f func(cell) cell) {
+	e := &r.Event
+	e.New, e.Old, e.About = e.New.mapped(f), e.Old.mapped(f), e.About.mapped(f)
+	r.Outputs = maps.Clone(r.Outputs)
+	for name, out := range r.Outputs {
+		r.Outputs[name] = out.mapped(f)
+	}
+}
+
+// dropFinishedValues reduces a completed run to what system.flow_steps shows of it, and the result
+// that its parent waits for.
+func (r *run) dropFinishedValues() {
+	outcome := r.outcome()
+	r.Event.New, r.Event.Old = nil, nil
+	r.mapValues(func(c cell) cell { return c.excerpt(mostShownOutput) })
+	if r.Parent != "" && len(r.Steps) > 0 {
+		r.Outputs[r.Steps[len(r.Steps)-1].Name] = outcome
+	}
+}
