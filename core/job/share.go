@@ -1,0 +1,93 @@
+package job
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+)
+
+// reservedPlaces is the number of an operator's backups and restores that may wait in addition
+// to Options.Queue.
+const reservedPlaces = 8
+
+// roleOf returns the role of the statement that starts a job, or "" if no statement does.
+func roleOf(ctx context.Context) ident.Role {
+	_, role, _ := fair.Caller(ctx)
+	return role
+}
+
+// ordinary reports whether a statement of a user or a service started the job. The role is not
+// stored, so a job that is resumed after a restart is not ordinary.
+func (a *actor) ordinary() bool { return a.role == ident.RoleUser || a.role == ident.RoleService }
+
+// reserved reports whether the job may use the capacity that is reserved for operators.
+func (a *actor) reserved() bool {
+	return !a.ordinary() && (a.kind.Name == Backup || a.kind.Name == Restore)
+}
+
+// checkRoomLocked refuses a new job if the queue, or its owner's share of it, is full.
+func (m *Manager) checkRoomLocked(a *actor) error {
+	var own, ownWaiting int
+	for _, other := range m.actors {
+		if other.rec.Owner == a.rec.Owner && !other.retired {
+			own++
+			if !other.holding {
+				ownWaiting++
+			}
+		}
+	}
+	waiting := len(m.actors) - m.running
+	free := m.opts.Queue - waiting
+	if a.reserved() {
+		free += reservedPlaces
+	}
+	switch {
+	case free <= 0:
+		return fault.New(fault.RateLimitExceeded,
+			"the job queue is full, with %d jobs waiting (jobs.queue); try again later", waiting)
+	case !a.ordinary() || a.rec.Owner == "":
+	case a.role == ident.RoleUser && m.opts.PerUser > 0 && own >= m.opts.PerUser:
+		return fault.New(fault.RateLimitExceeded, "you already have %d unfinished jobs "+
+			"(limits.user.jobs); wait for one to finish, or end one with KILL JOB", own)
+	case !fair.Allows(ownWaiting, free):
+		return fault.New(fault.RateLimitExceeded, "you already have %d jobs waiting, which is "+
+			"your share of jobs.queue; wait for one to start, or end one with KILL JOB", ownWaiting)
+	}
+	return nil
+}
+
+// mayRunLocked reports whether there is a turn for a job. A user leaves one turn to the others,
+// and an operator's backup or restore does not wait for ordinary jobs.
+func (m *Manager) mayRunLocked(a *actor) bool {
+	if m.running >= m.opts.Running && !a.reserved() {
+		return false
+	}
+	var own, ordinary int
+	for _, other := range m.owners {
+		if other.holding && other.rec.Owner == a.rec.Owner {
+			own++
+		}
+		if other.holding && other.ordinary() {
+			ordinary++
+		}
+	}
+	if m.running >= m.opts.Running {
+		return m.running == m.opts.Running && ordinary > 0
+	}
+	return a.role != ident.RoleUser || own < max(1, m.opts.Running-1)
+}
+
+// rotateLocked moves an owner's waiting jobs to the end of the queue, in their order.
+func (m *Manager) rotateLocked(owner ident.UserID) {
+	var own []*actor
+	m.queue = slices.DeleteFunc(m.queue, func(a *actor) bool {
+		if a.rec.Owner == owner {
+			own = append(own, a)
+		}
+		return a.rec.Owner == owner
+	})
+	m.queue = append(m.queue, own...)
+}
