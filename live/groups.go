@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -229,7 +230,7 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 	im := images{source: g.hub.opts.Source, owner: g.user}
 	most := k.rows + g.hub.opts.ScanRows
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
 		if n > most {
@@ -274,7 +275,7 @@ func (g *glance) each(ctx context.Context, visit func(vals []value.Value) error)
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	var decoded []value.Value
 	for n := 1; rows.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
 			return ctx.Err()
 		}
 		match := false

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -20,8 +21,8 @@ type Hub struct {
 	total *Budget        // of the events that wait for anybody
 	reads sync.WaitGroup // Polls that hold a view
 
-	// computing has room for those who may compute a result at a time.
-	computing chan struct{}
+	computing *fair.Slots // bounds the results that are being computed
+	scheduler *fair.Scheduler
 
 	mu struct {
 		sync.RWMutex
@@ -35,11 +36,17 @@ type Hub struct {
 	}
 }
 
+// computingPerProcessor bounds the results that are computed at once. They take turns on the
+// processors, so that a slow one does not hold up the others.
+const computingPerProcessor = 16
+
 // New returns a Hub that reads from opts.Source.
 func New(opts Options) *Hub {
 	h := &Hub{opts: opts.withDefaults()}
 	h.total = h.opts.Total
-	h.computing = make(chan struct{}, runtime.GOMAXPROCS(0))
+	procs := runtime.GOMAXPROCS(0)
+	h.computing = fair.NewSlots(fair.Limits{Shared: computingPerProcessor * procs, PerUser: procs})
+	h.scheduler = fair.NewScheduler()
 	h.mu.subs = make(map[ident.LiveID]*Subscription)
 	h.mu.owners, h.mu.asked = make(map[ident.UserID]int), make(map[ident.UserID]time.Time)
 	h.mu.shards = make(map[ident.ShardID]*shard)
@@ -63,6 +70,10 @@ func (h *Hub) Expire(context.Context, time.Time) error { return nil }
 
 // Total returns the budget for the events queued for all subscribers; see [Options].
 func (h *Hub) Total() *Budget { return h.total }
+
+// Scheduler returns the scheduler that shares processor time between live queries. The engine
+// runs its statements on the same one; programs don't need it.
+func (h *Hub) Scheduler() *fair.Scheduler { return h.scheduler }
 
 // enter counts a reader that Close waits for, unless the hub is closed.
 func (h *Hub) enter() bool {
@@ -115,12 +126,16 @@ func (h *Hub) register(s *Subscription, id ident.ShardID) error {
 	case s.part:
 	case h.mu.owners[s.owner] >= h.opts.MaxPerUser:
 		return fault.New(fault.SubscriptionLimit,
-			"the limit on live queries per user (%d) has been reached; close one first",
-			h.opts.MaxPerUser)
+			"the limit of %d live queries per user (live.subscriptions_per_user) has been "+
+				"reached; close one first", h.opts.MaxPerUser)
 	case len(h.mu.subs)-h.mu.parts >= h.opts.MaxTotal:
 		return fault.New(fault.SubscriptionLimit,
-			"the server's limit on live queries (%d) has been reached; try again later",
-			h.opts.MaxTotal)
+			"the server's limit of %d live queries (live.subscriptions) has been reached; try "+
+				"again later", h.opts.MaxTotal)
+	case !fair.Allows(h.mu.owners[s.owner], h.opts.MaxTotal-(len(h.mu.subs)-h.mu.parts)):
+		return fault.New(fault.SubscriptionLimit,
+			"you have %d live queries, which is your share of live.subscriptions; close one first",
+			h.mu.owners[s.owner])
 	}
 	if h.mu.shards[id] == nil {
 		h.mu.shards[id] = newShard(id)

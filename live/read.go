@@ -49,6 +49,8 @@ func (s *Subscription) read(ctx context.Context, now state, most int) error {
 		return nil
 	}
 	defer s.hub.reads.Done()
+	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
+	defer task.Pause()
 	return s.failed(ctx, s.readState(ctx, now, most))
 }
 

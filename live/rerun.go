@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -22,16 +23,22 @@ type rerun struct {
 // entryOverhead is the memory of an entry apart from its values.
 const entryOverhead = 160
 
+// rerunStretch bounds the time of a run, including its waits for a processor, as a multiple of
+// Options.RerunTimeout.
+const rerunStretch = 5
+
 // keep implements keeper.
 func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
 	run := &running{query: g.query, hub: g.hub, before: k.entries, now: make(map[string]*entry)}
-	limited, cancel := context.WithTimeout(ctx, g.hub.opts.RerunTimeout)
+	timeout := g.hub.opts.RerunTimeout
+	limited, cancel := fair.WithRunTimeout(ctx, timeout, rerunStretch*timeout)
 	defer cancel()
 	columns, err := g.query.Rerun.Run(limited, g.view, run.add)
 	switch {
-	case err != nil && ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded):
+	case err != nil && ctx.Err() == nil && errors.Is(context.Cause(limited), context.DeadlineExceeded):
 		return nil, false, fault.New(fault.StatementTimeout,
-			"re-evaluating the live query took longer than %s", g.hub.opts.RerunTimeout)
+			"re-evaluating the live query took longer than %s (live.rerun_timeout); simplify it",
+			timeout)
 	case err != nil:
 		return nil, false, err
 	case !sameColumns(columns, g.query.Columns):

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -135,7 +136,9 @@ type answer struct {
 // next brings the result up to date and tells the difference to what a
 // subscription of size rows has, nil for nothing. most is how many rows it
 // wants to be kept from now on.
-func (r *keptResult) next(ctx context.Context, told *version, size, most int) (answer, error) {
+func (r *keptResult) next(
+	ctx context.Context, owner ident.UserID, told *version, size, most int,
+) (answer, error) {
 	select {
 	case r.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -147,7 +150,7 @@ func (r *keptResult) next(ctx context.Context, told *version, size, most int) (a
 		r.most = r.bound(most)
 	}
 	if larger || !r.rests() {
-		if err := r.refresh(ctx); err != nil {
+		if err := r.refresh(ctx, owner); err != nil {
 			return answer{}, err
 		}
 	}
@@ -168,14 +171,15 @@ func (r *keptResult) rests() bool {
 	return r.cur != nil && (r.resting || r.touched <= r.pos)
 }
 
-// refresh makes the version of the present view.
-func (r *keptResult) refresh(ctx context.Context) error {
-	select {
-	case r.hub.computing <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
+// refresh makes the version of the present view. The subscriber owner is charged for the time.
+func (r *keptResult) refresh(ctx context.Context, owner ident.UserID) error {
+	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: owner, Role: ident.RoleUser})
+	if err != nil {
+		return err
 	}
-	defer func() { <-r.hub.computing }()
+	defer slot.Release()
+	ctx, task := r.hub.scheduler.Start(ctx, owner)
+	defer task.Pause()
 	g, err := r.open()
 	if err != nil {
 		return err

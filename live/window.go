@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -90,7 +91,7 @@ func (g *glance) changed(ctx context.Context, since clock.Seq, most int) (
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	pks = make(map[string]bool)
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
 		if n > most {
@@ -190,7 +191,7 @@ func (w *window) fill(ctx context.Context, g *glance) (err error) {
 	}
 	var vals []value.Value
 	for n := 1; rows.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
 			return ctx.Err()
 		}
 		rec := rows.Record()

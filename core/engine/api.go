@@ -31,8 +31,8 @@ import (
 // *fault.Error has the number of the failed statement. In a cluster, statements are
 // forwarded to a node that can run them.
 func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sink) error {
-	if id.Role == ident.RoleUser {
-		if err := e.limits.Ask(id.Caller); err != nil {
+	if req.Attached == nil { // a form was counted as an upload
+		if err := e.CountRequest(id); err != nil {
 			e.exec.Refuse(fault.CodeOf(err))
 			return err
 		}
@@ -41,6 +41,16 @@ func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sin
 		e.sessions.Heard(id, req.Remote)
 	}
 	return e.route.Run(ctx, id, req, sink)
+}
+
+// CountRequest counts one request against UserLimits.Requests, or refuses it with
+// RATE_LIMIT_EXCEEDED. Only the role user is limited. Execute and Subscribe call it; call it
+// yourself before accepting an upload.
+func (e *Engine) CountRequest(id Identity) error {
+	if id.Role != ident.RoleUser {
+		return nil
+	}
+	return e.limits.Ask(id.Caller)
 }
 
 // Sockets registers a function that returns the open WebSocket connections.
@@ -59,6 +69,9 @@ func (e *Engine) NewSession() *Session { return e.exec.NewSession() }
 func (e *Engine) Subscribe(ctx context.Context, id Identity, sub Subscription) (
 	*live.Subscription, error,
 ) {
+	if err := e.CountRequest(id); err != nil {
+		return nil, err
+	}
 	return e.route.Subscribe(ctx, id, sub)
 }
 

@@ -30,6 +30,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -266,13 +267,25 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	var task *fair.Task // one for all statements, so that many short ones take turns as well
+	defer func() {
+		if task != nil {
+			task.Pause()
+		}
+	}()
 	for i := range stmts {
 		both := &begun{run: run{
 			x: x, id: id, req: req.of(i), session: s, st: &stmts[i], number: i + 1, rest: stmts[i+1:],
 		}}
 		one := &both.run
 		one.process = &both.process
-		if err := one.do(ctx, req.told(i, sink)); err != nil {
+		if i == 0 {
+			task = &both.task
+			task.Init(x.Hub.Scheduler(), id.Caller, id.Role)
+		} else {
+			task.Yield(ctx)
+		}
+		if err := one.do(both.ctx.With(ctx, task), req.told(i, sink)); err != nil {
 			if i == 0 && replica.IsElsewhere(err) {
 				return err
 			}
@@ -367,6 +380,8 @@ type run struct {
 type begun struct {
 	run     run
 	process activity.Process
+	task    fair.Task // used in the first statement of a request only
+	ctx     fair.Context
 }
 
 func (r *run) do(ctx context.Context, sink Sink) (err error) {

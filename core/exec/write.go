@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -129,6 +130,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 			return nil, err
 		}
 	}
+	fair.Pause(ctx) // waiting for the log is not running time
 	outcome, answer, err := r.x.Commits.Write(ctx, &st)
 	switch {
 	case err != nil:

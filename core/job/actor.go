@@ -23,6 +23,7 @@ type actor struct {
 	m    *Manager
 	kind Kind
 	key  key
+	role ident.Role // of the statement that started it; "" if unknown
 
 	mail    chan kill     // one is enough: the second has nothing to add
 	granted chan struct{} // the manager says that it is the job's turn

@@ -18,7 +18,8 @@
 //     for while another waits that does the same is that other one; one that is
 //     asked for while another runs waits behind it.
 //  2. At most Options.Running jobs run at once, and at most Options.Queue wait.
-//     What is asked for beyond is refused with RATE_LIMIT_EXCEEDED.
+//     What is asked for beyond is refused with RATE_LIMIT_EXCEEDED. Users get
+//     a share of both, and operators' backups and restores have a small reserve.
 //  3. A job that was told to the caller is found after a restart: taken up
 //     again, or failed with the reason.
 //

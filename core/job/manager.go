@@ -19,6 +19,7 @@ import (
 type Options struct {
 	Running  int // jobs that run at once; 2
 	Queue    int // jobs that wait, those that are tried again included; 1000
+	PerUser  int // unfinished jobs of one user with the role user; 0 for no fixed limit
 	Attempts int // how often one is tried; 10
 
 	// Backoff is the wait behind the first attempt, which doubles up to
@@ -178,6 +179,7 @@ func (m *Manager) StartIn(ctx context.Context, s Store, r Request) (Record, erro
 	a := newActor(m, kind, Record{
 		ID: m.opts.NewID(), Request: r, State: New, Created: m.opts.Now().UTC(),
 	})
+	a.role = roleOf(ctx)
 	m.awaitShift(ctx)
 	if other, err := m.admit(a); err != nil || other != nil {
 		if err != nil {
@@ -228,9 +230,8 @@ func (m *Manager) admit(a *actor) (*actor, error) {
 			return other, nil
 		}
 	}
-	if waiting := len(m.actors) - m.running; waiting >= m.opts.Queue {
-		return nil, fault.New(fault.RateLimitExceeded,
-			"the job queue is full, with %d jobs waiting; try again later", waiting)
+	if err := m.checkRoomLocked(a); err != nil {
+		return nil, err
 	}
 	m.actors[a.rec.ID] = a
 	m.enqueueLocked(a)

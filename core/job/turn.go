@@ -1,9 +1,9 @@
 package job
 
 // The turns of jobs. A job that waits gets its turn when fewer than
-// Options.Running hold one and none of its key is at work; the first that asked
-// comes first. It keeps its key while it pauses before another attempt, but not
-// its turn.
+// Options.Running hold one and none of its key is at work; see share.go for the
+// exceptions. Owners are served in rotation, and each owner's jobs in order. A job
+// keeps its key while it pauses before another attempt, but not its turn.
 
 // wait has a job stand in the queue, unless it does.
 func (m *Manager) wait(a *actor) {
@@ -29,7 +29,7 @@ func (m *Manager) dispatchLocked() {
 	rest := m.queue[:0]
 	for _, a := range m.queue {
 		owner := m.owners[a.key]
-		if m.running >= m.opts.Running || owner != nil && owner != a {
+		if owner != nil && owner != a || !m.mayRunLocked(a) {
 			rest = append(rest, a)
 			continue
 		}
@@ -64,6 +64,7 @@ func (m *Manager) releaseLocked(a *actor) {
 	}
 	a.holding = false
 	m.running--
+	m.rotateLocked(a.rec.Owner)
 	select { // a turn that was not taken up
 	case <-a.granted:
 	default:

@@ -8,6 +8,7 @@ import (
 	"io"
 	"runtime/debug"
 	"sync"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -16,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -154,6 +156,18 @@ func (s *sender) result(ctx context.Context, res *exec.Result) error {
 	return nil
 }
 
+const (
+	// reservedSlots is the number of extra forwarded requests for operators.
+	reservedSlots = 16
+	// slotWait is how long a forwarded request waits for a slot. After that its sender tries the
+	// other replicas, and then this node again.
+	slotWait = time.Second
+)
+
+var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is running too many "+
+	"forwarded requests (limits.requests_in_flight, shared between users); send fewer at once, or "+
+	"try again")
+
 // answer runs a request of another node, which is not sent on; it is a remote.Handler.
 func (r *Router) answer(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
@@ -166,13 +180,11 @@ func (r *Router) answer(
 	if err != nil {
 		return err
 	}
-	select {
-	case r.places <- struct{}{}:
-		defer func() { <-r.places }()
-	default:
-		return refuse(fault.New(fault.RateLimitExceeded,
-			"the node is running too many forwarded requests; try again"))
+	slot, err := r.slots.Acquire(ctx, fair.Claim{User: id.Caller, Role: id.Role})
+	if err != nil {
+		return refuse(err)
 	}
+	defer slot.Release()
 	s := &sender{send: send}
 	err = r.guarded(func() error {
 		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })

@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -91,8 +92,8 @@ type Options struct {
 // Router runs requests where their rows are. It is safe for concurrent use.
 type Router struct {
 	opts    Options
-	places  chan struct{} // a token for each request of another node
-	formers sync.Map      // of lacking: until when a node is taken for one of the former release
+	slots   *fair.Slots // for the requests of other nodes
+	formers sync.Map    // of lacking: until when a node is taken for one of the former release
 
 	sent, failed atomic.Int64
 
@@ -120,7 +121,9 @@ func New(ctx context.Context, o Options) *Router {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Router{opts: o, places: make(chan struct{}, o.AtOnce)}
+	r := &Router{opts: o, slots: fair.NewSlots(fair.Limits{
+		Shared: o.AtOnce, Reserved: reservedSlots, Wait: slotWait, ErrShared: errBusy,
+	})}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
@@ -263,6 +266,8 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 	case leader == 0:
 		return fault.New(fault.NoQuorum, "shard %d has no known leader after %s; start the nodes "+
 			"that are down, and send the request again", e.Shard, timeout)
+	case fault.Is(last, fault.RateLimitExceeded):
+		return fault.From(last)
 	case last == nil:
 		return fault.New(fault.NotLeader, "the leader of shard %d, node %d, did not accept the "+
 			"request within %s; send it again", e.Shard, leader, timeout)
@@ -289,7 +294,9 @@ func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool,
 		case ctx.Err() != nil:
 			return true, fault.From(ctx.Err())
 		case refusal(err):
-			last = nil
+			if last = nil; fault.Is(err, fault.RateLimitExceeded) {
+				last = err // names the limit
+			}
 			continue
 		case errors.As(err, &untouched):
 		case !repeatable(&t.req):

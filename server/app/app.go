@@ -173,7 +173,8 @@ func newServer(
 			MaxBodyBytes:     int64(c.Limits.BodySize),
 			MaxResultBytes:   int(c.Limits.ResultSize),
 			RequestsInFlight: c.Limits.RequestsInFlight, StreamWriteTimeout: c.API.StreamWriteTimeout,
-			PublicMetrics: c.Metrics.Public, PublicClients: c.Live.PublicClients,
+			UserStatements: c.UserLimits.Statements,
+			PublicMetrics:  c.Metrics.Public, PublicClients: c.Live.PublicClients,
 			Version: opts.Build.Version, Revision: opts.Build.Revision,
 		}),
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -262,28 +263,33 @@ func TestRun_RefusesRequestsOverTheLimit(t *testing.T) {
 	const long = "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 1000) " +
 		"SELECT COUNT(*) FROM n a, n b, n c WHERE a.i + b.i = c.i * 7 + 3"
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for ctx.Err() == nil { // until it is the one that is served
-			body := strings.NewReader(`{"sql":"` + long + `"}`)
-			req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+wire.PathSQL, body)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			servertest.Root()(req.Header)
-			if res, err := http.DefaultClient.Do(req); err == nil {
-				res.Body.Close()
-			}
+	alice := servertest.Bearer(servertest.Token("alice", time.Hour))
+	answered := make(chan *http.Response, 3)
+	var senders sync.WaitGroup
+	send := func() {
+		body := strings.NewReader(`{"sql":"` + long + `"}`)
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+wire.PathSQL, body)
+		if err != nil {
+			t.Error(err)
+			return
 		}
-	}()
-	defer func() { cancel(); <-ended }()
-	servertest.Eventually(t, "a further request is refused", func() bool {
-		res, _ := s.Do(t, http.MethodPost, wire.PathSQL, strings.NewReader(`{"sql":"SELECT 1"}`),
-			servertest.Root())
-		return res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") != ""
-	})
+		alice(req.Header)
+		if res, err := http.DefaultClient.Do(req); err == nil {
+			res.Body.Close()
+			answered <- res
+		}
+	}
+	for range 3 { // one runs, one waits, and one is refused
+		senders.Go(send)
+	}
+	defer func() { cancel(); senders.Wait() }()
+	if res := <-answered; res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Retry-After") == "" {
+		t.Errorf("a further request: %d %v", res.StatusCode, res.Header)
+	}
+	s.MustSQL(t, servertest.Root(), "SHOW PROCESSLIST")
+	if res, _ := s.Do(t, http.MethodGet, wire.PathMetrics, nil); res.StatusCode != 200 {
+		t.Errorf("metrics: %d", res.StatusCode)
+	}
 	if res, _ := s.Do(t, http.MethodGet, wire.PathHealth, nil); res.StatusCode != 200 {
 		t.Errorf("health: %d", res.StatusCode)
 	}

@@ -60,6 +60,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			Running: c.Jobs.Running, Queue: c.Jobs.Queue, Attempts: c.Jobs.Attempts,
 			Backoff: c.Jobs.Backoff, MaxBackoff: c.Jobs.MaxBackoff,
 			ProgressInterval: c.Jobs.ProgressInterval, Retention: c.Retention.Jobs,
+			PerUser: c.UserLimits.Jobs,
 		},
 		SlowStatements: c.Logging.Slow,
 		Limits: exec.Limits{

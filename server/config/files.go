@@ -8,10 +8,12 @@ type Files struct {
 
 // UserLimits bounds what one user or group has; 0 is no limit.
 type UserLimits struct {
-	Rows     int
-	Size     Size
-	Files    int
-	Requests int
+	Rows       int
+	Size       Size
+	Files      int
+	Requests   int
+	Statements int
+	Jobs       int
 }
 
 var filesSettings = []Setting{
@@ -35,7 +37,17 @@ var filesSettings = []Setting{
 		Doc:   "Maximum number of files per user or group. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.Files }},
 	{Section: "limits.user", Key: "requests", Default: "0",
-		Doc: "Maximum number of SQL requests per second that a user with the role user can send to " +
-			"one node, including statements sent over a WebSocket. 0 means no limit.",
+		Doc: "Maximum number of requests per second that a user with the role user can send to one " +
+			"node. SQL requests, uploads, new live queries and runs of the user's own flows count. 0 " +
+			"means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.Requests }},
+	{Section: "limits.user", Key: "statements", Default: "256",
+		Doc: "Maximum number of statements that a user with the role user can run at once on one " +
+			"node, over HTTP and WebSockets together. Further ones wait for up to 10 seconds. 0 leaves " +
+			"only the user's share of limits.requests_in_flight.",
+		field: func(c *Config) any { return &c.UserLimits.Statements }},
+	{Section: "limits.user", Key: "jobs", Default: "0",
+		Doc: "Maximum number of unfinished jobs, such as exports, of a user with the role user. 0 " +
+			"leaves only the user's share of jobs.queue.",
+		field: func(c *Config) any { return &c.UserLimits.Jobs }},
 }

@@ -61,7 +61,8 @@ var limitsSettings = []Setting{
 			"for the store.",
 		field: func(c *Config) any { return &c.Limits.Connections }},
 	{Section: "limits", Key: "requests_in_flight", Default: "512", Min: 1,
-		Doc: "Maximum number of concurrent requests. A request counts once its body has arrived. " +
-			"Further requests get a 503 response.",
+		Doc: "Maximum number of concurrent HTTP requests, of which one user gets at most three " +
+			"quarters. A request counts once its body has arrived. Further requests wait for up to 10 " +
+			"seconds, and then get a 503 response. The roles dba and monitor have 16 more.",
 		field: func(c *Config) any { return &c.Limits.RequestsInFlight }},
 }

@@ -97,7 +97,9 @@ var tiersSettings = []Setting{
 		Doc:   "Maximum number of jobs that run at the same time.",
 		field: func(c *Config) any { return &c.Jobs.Running }},
 	{Section: "jobs", Key: "queue", Default: "1000", Min: 1,
-		Doc:   "Maximum number of queued jobs. When the queue is full, new jobs are rejected.",
+		Doc: "Maximum number of queued jobs, of which one user or service gets at most three " +
+			"quarters. When the queue is full, new jobs are rejected, except for a dba's backups and " +
+			"restores.",
 		field: func(c *Config) any { return &c.Jobs.Queue }},
 	{Section: "jobs", Key: "attempts", Default: "10", Min: 1, Max: 1000,
 		Doc: "Maximum number of attempts for a job that fails with a temporary error, such as an " +

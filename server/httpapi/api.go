@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/former"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -60,6 +61,9 @@ type Options struct {
 	MaxBodyBytes     int64 // of a request; 16 MiB
 	MaxResultBytes   int   // of an answer's results; 64 MiB
 	RequestsInFlight int   // at once; 512
+	// UserStatements is the maximum number of requests and WebSocket statements that one user
+	// with the role user runs at once. 0 means no fixed limit.
+	UserStatements int
 	// StreamWriteTimeout is how long a client may take none of the rows that
 	// are streamed to it; 30 seconds.
 	StreamWriteTimeout time.Duration
@@ -110,14 +114,13 @@ type Parts struct {
 
 // API is an http.Handler. It is safe for concurrent use.
 type API struct {
-	opts   Options
-	mux    *http.ServeMux
-	parts  atomic.Pointer[Parts] // nil until Ready
-	health atomic.Pointer[wire.Health]
-	open   chan struct{} // a token for each request that is there, its body maybe not
-	flight chan struct{} // a token for each whose body has come
-	// transfers has a token for each file that comes or goes.
-	transfers chan struct{}
+	opts      Options
+	mux       *http.ServeMux
+	parts     atomic.Pointer[Parts] // nil until Ready
+	health    atomic.Pointer[wire.Health]
+	open      chan struct{} // a token for each request that is there, its body maybe not
+	requests  *fair.Slots   // for requests whose body has arrived
+	transfers *fair.Slots   // for uploads and downloads
 	files     http.HandlerFunc
 	counted   []*route
 	stop      sync.Once
@@ -131,8 +134,7 @@ const maxOpen = 1 << 17
 func New(opts Options) *API {
 	a := &API{opts: opts.withDefaults(), mux: http.NewServeMux(), stopping: make(chan struct{})}
 	a.open = make(chan struct{}, maxOpen)
-	a.flight = make(chan struct{}, a.opts.RequestsInFlight)
-	a.transfers = make(chan struct{}, maxTransfers)
+	a.requests, a.transfers = newRequestSlots(a.opts), newTransferSlots()
 	a.setHealth(wire.Starting)
 	a.routes()
 	return a
@@ -173,37 +175,11 @@ type exchange struct {
 
 	unknown []wire.Unknown // members of the body
 
-	flight chan struct{} // of the API
-	begun  bool          // has a token of flight
+	requests    *fair.Slots // of the API
+	claim       fair.Claim  // whose share it uses; empty until the caller is known
+	slot        fair.Slot   // of requests
+	beginsLater bool        // withBody leaves begin to its caller
 }
-
-// begin counts the request among those in flight, once. One whose body has not come yet
-// is none of them: whoever sends half of one takes nobody's place.
-func (x *exchange) begin() error {
-	if x.begun {
-		return nil
-	}
-	select {
-	case x.flight <- struct{}{}:
-		x.begun = true
-		return nil
-	default:
-		x.w.Header().Set("Retry-After", "1")
-		former.Unrun(x.w, x.r)
-		return errBusy
-	}
-}
-
-func (x *exchange) end() {
-	if x.begun {
-		<-x.flight
-		x.begun = false
-	}
-}
-
-// errBusy is answered with 503.
-var errBusy = fault.New(fault.RateLimitExceeded,
-	"the server has too many requests in flight; try again")
 
 // endpoint serves one method of a path. An error that it returns is answered.
 type endpoint func(*exchange) error
@@ -211,15 +187,12 @@ type endpoint func(*exchange) error
 func (a *API) routes() {
 	a.route(wire.PathSQL, map[string]endpoint{http.MethodPost: a.sql})
 	a.route(wire.PathLogin, map[string]endpoint{http.MethodPost: a.login})
-	a.route(wire.PathRefresh, map[string]endpoint{http.MethodPost: a.refresh})
-	a.route(wire.PathLogout, map[string]endpoint{http.MethodPost: a.logout})
+	a.route(wire.PathRefresh, map[string]endpoint{http.MethodPost: byAddress(a.refresh)})
+	a.route(wire.PathLogout, map[string]endpoint{http.MethodPost: byAddress(a.logout)})
 	a.route(wire.PathSetup, map[string]endpoint{http.MethodPost: a.setup})
-	a.route(wire.PathMe, map[string]endpoint{http.MethodGet: a.me})
-	a.route(wire.PathStatus, map[string]endpoint{http.MethodGet: a.status})
-	a.route(wire.PathWS, map[string]endpoint{http.MethodGet: func(x *exchange) error {
-		x.Socket.ServeHTTP(x.w, x.r)
-		return nil
-	}})
+	a.route(wire.PathMe, map[string]endpoint{http.MethodGet: byAddress(a.me)})
+	a.route(wire.PathStatus, map[string]endpoint{http.MethodGet: byAddress(a.status)})
+	a.route(wire.PathWS, map[string]endpoint{http.MethodGet: byAddress(a.socket)})
 	a.files = a.handler(wire.PathFiles, map[string]endpoint{
 		http.MethodGet: a.file, http.MethodHead: a.file, http.MethodPut: a.putFile,
 		http.MethodDelete: a.deleteFile,
@@ -237,7 +210,7 @@ func (a *API) routes() {
 	a.route(wire.PathConsume, map[string]endpoint{http.MethodPost: a.topic(a.consume)})
 	a.route(wire.PathAck, map[string]endpoint{http.MethodPost: a.topic(a.ack)})
 	a.route(wire.PathOffsets, map[string]endpoint{http.MethodPost: a.topic(a.latestOffsets)})
-	a.route(wire.PathCluster, map[string]endpoint{http.MethodGet: a.cluster})
+	a.route(wire.PathCluster, map[string]endpoint{http.MethodGet: byAddress(a.cluster)})
 	a.route(wire.PathMetrics, map[string]endpoint{http.MethodGet: a.metrics})
 	for _, path := range []string{wire.PathHealth, wire.PathLive, wire.PathReady} {
 		a.mux.HandleFunc(path, a.count(path, a.healthcheck))
@@ -323,15 +296,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, f endpoint, allow st
 			"the server is shutting down; reconnect"), a.took(start))
 		return
 	}
-	x := &exchange{Parts: a.parts.Load(), w: w, r: r, start: start, flight: a.flight}
+	x := &exchange{Parts: a.parts.Load(), w: w, r: r, start: start, requests: a.requests}
 	defer x.end()
-	if r.ContentLength == 0 {
-		err = x.begin()
-	}
-	if err == nil {
-		err = f(x)
-	}
-	if err != nil {
+	if err := f(x); err != nil {
 		a.fail(w, r, 0, err, a.took(start))
 	}
 }
@@ -413,7 +380,7 @@ func statusOf(w http.ResponseWriter, err error) int {
 	switch err {
 	case errType:
 		return http.StatusUnsupportedMediaType
-	case errBusy:
+	case errBusy, errTransfers:
 		return http.StatusServiceUnavailable
 	}
 	return status

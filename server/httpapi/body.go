@@ -72,8 +72,10 @@ func withBody(x *exchange, limit int64, read func(body []byte) error) error {
 			return notWhole(err)
 		}
 	}
-	if err := x.begin(); err != nil {
-		return err
+	if !x.beginsLater {
+		if err := x.begin(); err != nil {
+			return err
+		}
 	}
 	return read(buf.Bytes())
 }

@@ -26,23 +26,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
-// maxTransfers bounds the files that come and go at once. They are none of the requests in flight,
-// since each may take hours.
-const maxTransfers = 512
-
-// transfer has the exchange count as a transfer instead of a request in flight. done ends it.
-func (a *API) transfer(x *exchange) (done func(), err error) {
-	select {
-	case a.transfers <- struct{}{}:
-		x.end()
-		x.begun = false
-		return func() { <-a.transfers }, nil
-	default:
-		x.w.Header().Set("Retry-After", "1")
-		return nil, errBusy
-	}
-}
-
 // fileOf returns who asks, and for which file. Its path is "" where a namespace alone is named.
 func fileOf(x *exchange) (id session.Identity, ref files.Ref, err error) {
 	if id, err = x.identify(); err != nil {

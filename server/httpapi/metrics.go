@@ -13,10 +13,14 @@ func (a *API) metrics(x *exchange) error {
 	if x.Metrics == nil {
 		return fault.New(fault.NotFound, "metrics are disabled; set metrics.enabled = true")
 	}
-	if !a.opts.PublicMetrics && !caller.Local(x.r) {
-		if err := x.operator(); err != nil {
-			return err
-		}
+	if caller.Local(x.r) {
+		x.claim.Role = ident.RoleMonitor
+	} else if err := x.operator(); err != nil && !a.opts.PublicMetrics {
+		return err
+	}
+	x.claim.User = x.payer().User + "\x00metrics" // apart from the caller's other requests
+	if err := x.begin(); err != nil {
+		return err
 	}
 	x.Metrics.ServeHTTP(x.w, x.r)
 	return nil
@@ -30,15 +34,23 @@ func (x *exchange) operator() error {
 		err = fault.New(fault.PermissionDenied, "role %s can't use this endpoint; it "+
 			"requires the role dba or monitor, without acting for another user", id.Role)
 	}
+	if err == nil {
+		x.chargeTo(id)
+	}
 	return err
 }
 
 // identify returns who sends a request about data of users, which role monitor has none of.
+// The request uses that caller's share of the requests in flight.
 func (x *exchange) identify() (session.Identity, error) {
 	id, err := x.Callers.Identify(x.r)
 	if err == nil && id.Role == ident.RoleMonitor {
 		err = fault.New(fault.PermissionDenied,
 			"role %s can only read monitoring data, not user data", id.Role)
 	}
-	return id, err
+	if err != nil {
+		return id, err
+	}
+	x.chargeTo(id)
+	return id, x.beginWithoutBody()
 }

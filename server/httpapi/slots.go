@@ -74,7 +74,7 @@ func (x *exchange) begin() (err error) {
 
 // beginWithoutBody calls begin if the request has no body to wait for.
 func (x *exchange) beginWithoutBody() error {
-	if x.r.ContentLength != 0 {
+	if x.r.ContentLength != 0 && sendsBody(x.r.Method) {
 		return nil
 	}
 	return x.begin()
@@ -120,7 +120,7 @@ type rateLimiter interface {
 // done is called. An upload also counts against the user's rate limit.
 func (a *API) transfer(x *exchange) (done func(), err error) {
 	x.end()
-	if limiter, ok := x.Engine.(rateLimiter); ok && isUpload(x.r.Method) {
+	if limiter, ok := x.Engine.(rateLimiter); ok && sendsBody(x.r.Method) {
 		err := limiter.CountRequest(session.Identity{Caller: x.claim.User, Role: x.claim.Role})
 		if err != nil {
 			return nil, err
@@ -133,6 +133,6 @@ func (a *API) transfer(x *exchange) (done func(), err error) {
 	return slot.Release, nil
 }
 
-func isUpload(method string) bool {
+func sendsBody(method string) bool {
 	return method == http.MethodPut || method == http.MethodPost || method == http.MethodPatch
 }

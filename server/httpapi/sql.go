@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/former"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -72,6 +73,8 @@ func (a *API) readSQL(x *exchange) (
 	} else {
 		req.Remote = caller.Address(x.Callers.Client(x.r))
 	}
+	x.chargeTo(id)
+	x.beginsLater = fair.Operator(id.Role)
 	if w, ok := x.w.(*answer); ok {
 		req.Trace, req.Called = w.trace, w.id
 	}
@@ -85,6 +88,9 @@ func (a *API) readSQL(x *exchange) (
 			body, err = sqljson.ReadRequest(text)
 			return err
 		})
+	}
+	if err == nil && x.beginsLater {
+		err = x.beginSQL(body.SQL)
 	}
 	if err != nil {
 		return id, req, body.Warnings, err

@@ -123,6 +123,7 @@ func (a *API) topic(f endpoint) endpoint {
 	return func(x *exchange) error {
 		id, err := x.Callers.Identify(x.r)
 		if err == nil {
+			x.chargeTo(id)
 			err = access.MayRun(id.Role, dialect.Consume, access.Makers, "")
 		}
 		if err == nil && x.Topics == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -43,6 +44,7 @@ type conn struct {
 	lastRead atomic.Int64 // unix nanoseconds of the last complete frame
 	blocked  atomic.Int64 // unix nanoseconds when the present write began, 0 for none
 	budget   *live.Budget // of the changes that wait for it
+	slots    *fair.Slots  // limits the statements of a user; nil for no limit
 	peer     string       // the client's address and port
 	called   string       // the request id of the upgrade
 	trace    trace.Context

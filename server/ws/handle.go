@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
@@ -309,6 +310,11 @@ func (c *conn) execute(
 	if who.Group, err = caller.NamedGroup(m.Group); err != nil {
 		return err
 	}
+	slot, err := c.acquire(who)
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
 	c.requests.Add(1)
 	if c.session == nil {
 		c.session = c.srv.opts.Engine.NewSession()
@@ -325,6 +331,15 @@ func (c *conn) execute(
 		}
 		return enc.Add(ctx, res)
 	})
+}
+
+// acquire waits until the user may run another statement. A connection runs one at a time, so
+// limits.connections bounds them all, and they take no share of limits.requests_in_flight.
+func (c *conn) acquire(who session.Identity) (fair.Slot, error) {
+	if c.slots == nil {
+		return fair.Slot{}, nil
+	}
+	return c.slots.Acquire(c.ctx, fair.Claim{User: who.Caller, Role: who.Role, Unshared: true})
 }
 
 // namespaceOf returns the namespace for table names without one: the one that a message

@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -192,6 +193,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"peer", r.RemoteAddr, "error", err)
 	}
 	c := newConn(s, netConn, leftover(rw.Reader))
+	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
 	c.called = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {

@@ -63,6 +63,11 @@ func (c *conn) follow(
 	if spec.Params, err = sqljson.Params(params); err != nil {
 		return err
 	}
+	slot, err := c.acquire(who)
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
 	if err := c.reserve(s); err != nil {
 		return err
 	}
@@ -116,7 +121,8 @@ func (c *conn) reserve(s *sub) error {
 	}
 	if most := c.srv.opts.SubscriptionsPerSocket; len(c.subs) >= most {
 		return fault.New(fault.SubscriptionLimit,
-			"a connection can have at most %d subscriptions; unsubscribe from one first", most)
+			"a connection can have at most %d subscriptions (live.subscriptions_per_socket); "+
+				"unsubscribe from one first", most)
 	}
 	if c.subs == nil {
 		c.subs = make(map[string]*sub)

@@ -12,6 +12,7 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/types"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
 // sizer returns an upper bound of the bytes that a call with these arguments
@@ -161,6 +162,9 @@ func (g *guarded) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 			return nil, err
 		}
 		vals[i], literals[i] = v, expression.NewLiteral(v, a.Type(ctx))
+	}
+	if err := fair.Yield(ctx); err != nil { // one call can take as long as many rows
+		return nil, err
 	}
 	if err := allow(ctx, g.name, g.bound(vals), g.limit); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/rowexec"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
 // charge counts bytes that the statement holds.
@@ -205,7 +206,7 @@ type meterIter struct {
 // Next implements gms.RowIter.
 func (it *meterIter) Next(ctx *gms.Context) (gms.Row, error) {
 	if it.steps++; it.steps%checkEvery == 0 {
-		if err := ctx.Err(); err != nil {
+		if err := fair.Yield(ctx); err != nil {
 			return nil, err
 		}
 	}

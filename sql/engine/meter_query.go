@@ -5,6 +5,8 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/plan"
 	"github.com/dolthub/go-mysql-server/sql/rowexec"
 	"github.com/dolthub/go-mysql-server/sql/transform"
+
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
 // meterQueries has the subqueries of a plan give back what they charged when
@@ -52,7 +54,7 @@ func (b *queryBuilder) Build(ctx *gms.Context, n gms.Node, r gms.Row) (gms.RowIt
 	if run == nil {
 		return b.base.Build(ctx, n, r)
 	}
-	if err := ctx.Err(); err != nil {
+	if err := fair.Yield(ctx); err != nil {
 		return nil, err
 	}
 	it := &queryIter{run: run, before: run.used.Load(), keep: b.keep}

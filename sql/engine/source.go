@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -253,7 +254,7 @@ func (c *cursor) next(ctx context.Context, dst []value.Value) (ok bool, err erro
 	}
 	for {
 		if c.steps%checkEvery == 0 {
-			if err := ctx.Err(); err != nil {
+			if err := fair.Yield(ctx); err != nil {
 				return false, err
 			}
 		}

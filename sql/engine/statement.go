@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -122,7 +123,7 @@ func (r *rows) Next(ctx context.Context) (vals []value.Value, err error) {
 			err = r.run.fault(err)
 		}
 	}()
-	if err := ctx.Err(); err != nil {
+	if err := fair.Yield(ctx); err != nil {
 		return nil, err
 	}
 	row, err := r.iter.Next(r.ctx)

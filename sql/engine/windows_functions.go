@@ -8,6 +8,7 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/types"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/window"
 )
 
@@ -220,7 +221,7 @@ func slide[T any](
 		}
 	}
 	return window.Slide(spans, items, merge, func(i int, all T) error {
-		if i%checkEvery == 0 && p.ctx.Err() != nil {
+		if i%checkEvery == 0 && fair.Yield(p.ctx) != nil {
 			return p.ctx.Err()
 		}
 		v, err := result(all)

@@ -10,6 +10,7 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/plan"
 	"github.com/dolthub/go-mysql-server/sql/rowexec"
 
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/window"
 )
 
@@ -119,7 +120,7 @@ const cellSize = 24 // bytes of a value in a row, without what it points to
 // eachRow calls f for each of n rows, and looks at the context on the way.
 func eachRow(ctx *gms.Context, n int, f func(i int) error) error {
 	for i := range n {
-		if i%checkEvery == 0 && ctx.Err() != nil {
+		if i%checkEvery == 0 && fair.Yield(ctx) != nil {
 			return ctx.Err()
 		}
 		if err := f(i); err != nil {

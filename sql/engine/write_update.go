@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -140,7 +141,7 @@ func (w *writer) find(
 	}
 	seen := make(map[string]bool)
 	for chunk := range slices.Chunk(found, loadRows) {
-		if ctx.Err() != nil {
+		if fair.Yield(ctx) != nil {
 			return ctx.Err()
 		}
 		if err := w.findChunk(chunk, seen, f); err != nil {

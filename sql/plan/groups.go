@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/exact"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -197,7 +198,7 @@ func (g *groups) compare(a, b *group) int {
 
 // Next implements result.Rows.
 func (g *groups) Next(ctx context.Context) ([]value.Value, error) {
-	if g.at%checkEvery == 0 && ctx.Err() != nil {
+	if g.at%checkEvery == 0 && fair.Yield(ctx) != nil {
 		return nil, fault.From(ctx.Err())
 	}
 	if g.at >= len(g.list) {

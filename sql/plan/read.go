@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -211,7 +212,7 @@ func (r *rows) advance(ctx context.Context) (bool, error) {
 // step walks to the next live row of the scan.
 func (r *rows) step(ctx context.Context) (ok bool, err error) {
 	for {
-		if r.steps%checkEvery == 0 && ctx.Err() != nil {
+		if r.steps%checkEvery == 0 && fair.Yield(ctx) != nil {
 			return false, ctx.Err()
 		}
 		r.steps++

@@ -1,0 +1,113 @@
+package fair
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+// In these tests a sleep on the fake clock stands for computing.
+
+func busy() int { return 0 }
+
+func newTask(ctx context.Context, s *Scheduler, user ident.UserID) (context.Context, *Task) {
+	t := new(Task)
+	t.Init(s, user, ident.RoleUser)
+	return new(Context).With(ctx, t), t
+}
+
+func TestScheduler_sharesByUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduler(1, busy)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var many, one atomic.Int64
+		var wg sync.WaitGroup
+		compute := func(user ident.UserID, steps *atomic.Int64) {
+			ctx, task := newTask(ctx, s, user)
+			defer task.Pause()
+			for Yield(ctx) == nil {
+				time.Sleep(time.Millisecond)
+				steps.Add(1)
+			}
+		}
+		for range 10 {
+			wg.Go(func() { compute("many", &many) })
+		}
+		wg.Go(func() { compute("one", &one) })
+		wg.Wait()
+		if many.Load()+one.Load() > 1100 || one.Load() < 300 {
+			t.Errorf("in 1000 ms on one slot, ten tasks of a user ran %d ms and another user's task %d ms", many.Load(), one.Load())
+		}
+		if len(s.holders)+len(s.queues)+s.turns.Len() != 0 {
+			t.Error("ended tasks are still known")
+		}
+	})
+}
+
+func TestScheduler_shortTasksNeverWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduler(1, busy)
+		s.Start(t.Context(), "heavy")
+		ctx, task := newTask(t.Context(), s, "quiet")
+		for range 4 {
+			task.Yield(ctx)
+			time.Sleep(time.Millisecond)
+			Pause(ctx)
+			time.Sleep(10 * time.Millisecond) // waits for the log
+		}
+		if task.scheduled.Load() {
+			t.Error("the task asked for a slot")
+		}
+	})
+}
+
+func TestScheduler_takesSlotsBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		idleFrom, want time.Duration
+	}{
+		"from a task that blocks":       {10*time.Millisecond - 1, 10 * time.Millisecond},
+		"from a task that never yields": {time.Hour, lease},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				s := newScheduler(1, func() int { return min(1, int(time.Since(began)/c.idleFrom)) })
+				s.Start(t.Context(), "a")
+				s.Start(t.Context(), "b")
+				if waited := time.Since(began); waited != c.want {
+					t.Errorf("the next task waited for %s, want %s", waited, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestWithRunTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for waited, want := range map[time.Duration]time.Duration{0: time.Second, time.Second: 2 * time.Second, time.Hour: 5 * time.Second} {
+			ctx, task := newTask(t.Context(), newScheduler(1, busy), "a")
+			began := time.Now()
+			ctx, cancel := WithRunTimeout(ctx, time.Second, 5*time.Second)
+			task.waited.Add(int64(waited))
+			<-ctx.Done()
+			cancel()
+			if took := time.Since(began); took != want || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+				t.Errorf("after waiting %s it ended at %s with %v", waited, took, context.Cause(ctx))
+			}
+		}
+	})
+}
+
+// The runtime must know the metrics; reading an unknown one panics.
+func TestIdleProcessors(t *testing.T) {
+	if n := idleProcessors(); n < 0 {
+		t.Errorf("%d processors are idle", n)
+	}
+}
