@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// In these tests a sleep on the fake clock stands for computing.
+// In these tests a wait on the fake clock stands for computing.
 
 func busy() int { return 0 }
 
@@ -33,7 +33,7 @@ func TestScheduler_sharesByUser(t *testing.T) {
 			ctx, task := newTask(ctx, s, user)
 			defer task.Pause()
 			for Yield(ctx) == nil {
-				time.Sleep(time.Millisecond)
+				<-time.After(time.Millisecond)
 				steps.Add(1)
 			}
 		}
@@ -58,9 +58,9 @@ func TestScheduler_shortTasksNeverWait(t *testing.T) {
 		ctx, task := newTask(t.Context(), s, "quiet")
 		for range 4 {
 			task.Yield(ctx)
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 			Pause(ctx)
-			time.Sleep(10 * time.Millisecond) // waits for the log
+			<-time.After(10 * time.Millisecond) // waits for the log
 		}
 		if task.scheduled.Load() {
 			t.Error("the task asked for a slot")

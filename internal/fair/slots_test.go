@@ -21,7 +21,9 @@ var (
 )
 
 func newSlots(shared, perUser int) *fair.Slots {
-	return fair.NewSlots(fair.Limits{Shared: shared, PerUser: perUser, Reserved: 4, Wait: time.Second, ErrShared: errShared, ErrPerUser: errPerUser})
+	return fair.NewSlots(fair.Limits{
+		Shared: shared, PerUser: perUser, Reserved: 4, Wait: time.Second, ErrShared: errShared, ErrPerUser: errPerUser,
+	})
 }
 
 func user(id ident.UserID) fair.Claim { return fair.Claim{User: id, Role: ident.RoleUser} }
@@ -93,7 +95,7 @@ func TestSlots_waitsInsteadOfRefusing(t *testing.T) {
 					if err != nil {
 						t.Error(err)
 					}
-					time.Sleep(100 * time.Millisecond)
+					<-time.After(100 * time.Millisecond)
 					slot.Release()
 				}
 			})
