@@ -12,25 +12,27 @@ type alarm struct {
 	at    time.Time // zero for at once
 	seq   clock.Seq
 	run   string
+	owner ownerKey
+	bytes int // that the run takes in memory
 	index int // in the heap
 }
+
+// alarmOf returns the alarm that a run's state asks for.
+func alarmOf(r *run) *alarm {
+	a := &alarm{seq: r.Event.Seq, run: r.ID, owner: keyOf(r.Event.Owner), bytes: r.size()}
+	if r.State == Waiting && !r.hurried {
+		a.at = r.Next
+	}
+	return a
+}
+
+func (a *alarm) usage() usage { return usage{waiting: 1, waitingBytes: a.bytes} }
 
 // alarms has one alarm for each run that is not in memory: the earliest first, and among equals
 // that of the oldest event. The zero value has none.
 type alarms struct {
 	heap  []*alarm
 	byRun map[string]*alarm
-}
-
-// set has a run go on when its state says.
-func (h *alarms) set(r *run) {
-	var at time.Time
-	if r.State == Waiting && !r.hurried {
-		at = r.Next
-	}
-	if !h.move(r.ID, at) {
-		heap.Push(h, &alarm{at: at, seq: r.Event.Seq, run: r.ID})
-	}
 }
 
 // move changes the time of a run's alarm, and reports whether it has one.

@@ -166,6 +166,10 @@ func (s *Service) retryHere(ctx context.Context, shard ident.ShardID, id string)
 		return "", fault.New(fault.InvalidParameter, "run %s is %s; only failed runs can be retried",
 			id, r.State)
 	}
+	if r.Event.Action == gapAction {
+		return "", fault.New(fault.InvalidParameter, "run %s stands for changes that are no longer "+
+			"in the history, so it can't be retried; write the rows again to trigger the flow", id)
+	}
 	r.State, r.Attempts, r.Error, r.Ended = Queued, 0, "", time.Time{}
 	return "run " + id + " continues at step " + r.stepName(),
 		s.On(shard).Put(ctx, catalog.KeptOpenRuns, id, r, r.kept)

@@ -21,7 +21,8 @@
 // The leader of a shard takes its lease (lead.go) and reads its journal (shard.go).
 // Each flow with work in that shard has a stream (stream.go), which turns changes into
 // runs (event.go), hands them to workers (work.go, step.go) and stores the outcomes
-// (keep.go).
+// (keep.go). A stream divides its memory among the owners of the rows (share.go,
+// backlog.go), and the flows of one ordinary user share a budget (budget.go).
 //
 // See docs/flows.md, docs/format/flows.md and docs/adr/0030-flows.md.
 package flows

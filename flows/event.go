@@ -29,32 +29,46 @@ type events struct {
 	conditions map[*Version]*ddl.Table
 }
 
-// start queues a run for each change that the flow listens to, unless the change has had one.
-func (p *events) start(changes []feed.Change) error {
-	t := p.stream
+// startRuns queues a run for each change that the flow listens to, unless the change has had one.
+// It returns the owners who had no room: their changes from there on stay unread.
+func (t *stream) startRuns(f *Flow, changes []feed.Change) (refused map[ownerKey]bool, err error) {
+	p := &events{stream: t, flow: f, conditions: make(map[*Version]*ddl.Table)}
 	p.view = t.DB.View() // runs leave memory on this goroutine only, so it has all the others
 	defer p.view.Release()
+	refused = make(map[ownerKey]bool)
 	for i := range changes {
-		r, err := p.runOf(&changes[i])
-		if err != nil {
-			return err
-		}
-		if r == nil {
+		c := &changes[i]
+		if refused[keyOf(c.Owner)] {
 			continue
 		}
-		open, err := catalog.KeptOpenRuns.On(t.id).Seq(t.DB, p.view, r.ID)
-		if err != nil {
-			return err
+		r, err := p.runOf(c)
+		if r != nil {
+			r, err = p.unlessStarted(r)
 		}
-		ended, err := catalog.KeptRuns.On(t.id).Seq(t.DB, p.view, r.docName())
-		if err != nil {
-			return err
-		}
-		if open == 0 && ended == 0 {
+		switch {
+		case err != nil:
+			return nil, err
+		case r == nil:
+		case t.admits(c.Owner, c.Seq, r.size()):
 			t.add(r)
+		default:
+			refused[keyOf(c.Owner)] = true
 		}
 	}
-	return nil
+	return refused, nil
+}
+
+// unlessStarted returns r, or nil if a run with its id is stored.
+func (p *events) unlessStarted(r *run) (*run, error) {
+	t := p.stream
+	seq, err := catalog.KeptOpenRuns.On(t.id).Seq(t.DB, p.view, r.ID)
+	if err == nil && seq == 0 {
+		seq, err = catalog.KeptRuns.On(t.id).Seq(t.DB, p.view, r.docName())
+	}
+	if err != nil || seq > 0 {
+		return nil, err
+	}
+	return r, nil
 }
 
 // runOf returns the run that a change starts, nil for none. Where the condition has no answer, or

@@ -54,6 +54,7 @@ func (t *stream) storeRuns(batch []*run) (n int, err error) {
 		}
 		for _, w := range of {
 			writes, size = append(writes, w), size+len(w.Payload)
+			t.unpaid.Add(int64(len(w.Payload) / bytesPerRequest))
 		}
 	}
 	if len(writes) > 0 {
@@ -119,6 +120,7 @@ func (t *stream) record(r *run) error {
 	if err != nil {
 		return err
 	}
+	t.unpaid.Add(int64(len(w.Payload) / bytesPerRequest))
 	seq, err := t.write(w)
 	if fault.Is(err, fault.PayloadTooLarge) {
 		return errTooLarge(r.size())

@@ -115,15 +115,13 @@ func (s *Service) obstacle(f *Flow) (message string, stopped bool, err error) {
 func (t *stream) status() (runs int, trouble string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	runs = len(t.runs) + t.waiting.Len()
+	runs = t.used.runs + t.used.waiting
 	switch {
 	case errors.Is(t.trouble, errSuspended): // obstacle has the reason, while there is one
 	case t.trouble != nil:
 		trouble = fmt.Sprintf("temporarily blocked in shard %d: %v", t.id, t.trouble)
-	case t.read < t.target && (t.full() || t.waiting.Len() >= mostWaiting):
-		trouble = fmt.Sprintf("shard %d has no capacity for more runs: changes since %s will be "+
-			"processed when some of its %d runs finish", t.id,
-			shownTime(t.read.Time()), runs)
+	default:
+		trouble = t.lagMessage()
 	}
 	return runs, trouble
 }

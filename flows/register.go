@@ -213,6 +213,9 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 			return err
 		}
 	}
+	if err := t.pay(run); err != nil {
+		return err
+	}
 	from := t.from(run)
 	limited, cancel := run.limited(ctx)
 	defer cancel()

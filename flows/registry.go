@@ -16,6 +16,7 @@ type definitions struct {
 	byID      map[int]*Flow
 	following map[source][]*Flow
 	scheduled []*Flow
+	budgets   map[ident.UserID]*userBudget
 	// current ends when there are newer definitions.
 	current context.Context
 	outdate context.CancelFunc
@@ -98,6 +99,7 @@ func (s *Service) install(all map[int]*Flow) {
 	if all == nil {
 		d.byID = make(map[int]*Flow)
 	}
+	d.budgets = budgetsOf(all, s.defs.Load())
 	d.current, d.outdate = context.WithCancel(s.life)
 	for _, f := range all {
 		if f.Cron != "" {
@@ -128,6 +130,9 @@ func (s *Service) change(ctx context.Context, do func() error) error {
 
 // save stores a definition, unless somebody else has changed it since it was read.
 func (s *Service) save(ctx context.Context, f *Flow, also ...writeset.Write) error {
+	if err := s.checkDefinitionSize(f); err != nil {
+		return err
+	}
 	if err := s.Put(ctx, catalog.KeptFlows, f.FullName(), f, f.stored, also...); err != nil {
 		return err
 	}

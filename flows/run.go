@@ -55,7 +55,10 @@ type run struct {
 	unchanged   bool      // it waited when its document was read, and has not got any further
 	hurried     bool      // what it waits for may have come while it was in memory
 	kept        clock.Seq // of its document in catalog.KeptOpenRuns; 0 for none
-	bytes       int       // its size when it came into memory
+	share       *share    // of its owner, while it is in memory
+	used        usage     // what is counted for it there
+	written     int64     // rows that its present step has written
+	refusals    int       // attempts of its present step that met a busy server
 	// erased are the users who were erased while it was in memory. Guarded by the stream's lock.
 	erased []erasedUser
 }
@@ -66,9 +69,12 @@ func (r *run) fail(now time.Time, why error) {
 	r.Error = fault.Excerpt(why.Error(), maxErrorBytes)
 }
 
-// size returns how many bytes of values a run holds.
+// runOverhead is about what a run takes in memory, without its values.
+const runOverhead = 1024
+
+// size returns about how many bytes a run takes.
 func (r *run) size() int {
-	n := r.Event.New.size() + r.Event.Old.size() + r.Event.About.size()
+	n := runOverhead + r.Event.New.size() + r.Event.Old.size() + r.Event.About.size()
 	for _, out := range r.Outputs {
 		n += out.size()
 	}

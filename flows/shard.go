@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -52,6 +53,8 @@ type positions struct {
 	Flows   map[int]clock.Seq `json:"flows,omitempty"`
 	Topics  map[int]clock.Seq `json:"topics,omitempty"`
 	Replays map[int]int       `json:"replays,omitempty"`
+	// Backlogs refines Flows, which has the oldest cursor of each flow for release 0.2.
+	Backlogs map[int]backlog `json:"backlogs,omitempty"`
 }
 
 const (
@@ -94,7 +97,11 @@ func (sh *shard) begin() error {
 	sh.replays = make(map[int]int)
 	maps.Copy(sh.replays, sh.stored.Replays)
 	for id, at := range sh.stored.Flows {
-		sh.stream(id).rewind(at, sh.seen)
+		b, refined := sh.stored.Backlogs[id]
+		if !refined {
+			b.Read = at
+		}
+		sh.stream(id).resume(b, sh.seen)
 	}
 	err = catalog.KeptOpenRuns.On(sh.id).EachNamed(sh.DB, v, func(_ ident.UserID, _ string,
 		_ clock.Seq, decode func(any) error,
@@ -310,7 +317,9 @@ func (sh *shard) adopt() error {
 			return err
 		}
 		for _, c := range page.Changes {
-			if c.New == nil {
+			// Decoding each large run would hold up all flows of the shard.
+			if c.New == nil || len(c.New.Payload) > largeValue &&
+				!bytes.Contains(c.New.Payload, []byte(`"state":"`+Queued+`"`)) {
 				continue
 			}
 			var r run
@@ -340,14 +349,21 @@ func (sh *shard) adopt() error {
 // store writes how far the flows and topics have come, if that has changed.
 func (sh *shard) store() error {
 	now := positions{Seen: sh.seen, Flows: make(map[int]clock.Seq), Topics: sh.feed.Cursors(),
-		Replays: maps.Clone(sh.replays)}
+		Replays: maps.Clone(sh.replays), Backlogs: make(map[int]backlog)}
 	for id, t := range sh.streams {
-		if at, behind := t.position(); behind {
-			now.Flows[id] = at
+		b, behind := t.position(sh.seen)
+		if behind {
+			now.Flows[id] = b.oldest()
+		}
+		if len(b.Owners) > 0 {
+			now.Backlogs[id] = b
 		}
 	}
 	same := sh.storedAt > 0 && !sh.woken && now.Seen.Time().Sub(sh.stored.Seen.Time()) < storeIdle &&
-		maps.Equal(now.Flows, sh.stored.Flows) && maps.Equal(now.Topics, sh.stored.Topics)
+		maps.Equal(now.Flows, sh.stored.Flows) && maps.Equal(now.Topics, sh.stored.Topics) &&
+		maps.EqualFunc(now.Backlogs, sh.stored.Backlogs, func(a, b backlog) bool {
+			return maps.Equal(a.Owners, b.Owners)
+		})
 	if same || sh.none() {
 		return nil
 	}

@@ -27,7 +27,7 @@ func errTooLarge(bytes int) error {
 		"accepts; read large values by key in the statement that needs them", bytes, maxRunBytes)}
 }
 
-// dropUnusedColumns removes the large values of NEW and OLD that no step can refer to. It looks
+// dropUnusedColumns drops the large values of NEW and OLD that no step can refer to. It looks
 // for the column's name anywhere in the text, so it may keep too much but never too little.
 func (r *run) dropUnusedColumns() {
 	unused := func(column string, c cell) bool {
@@ -36,8 +36,13 @@ func (r *run) dropUnusedColumns() {
 				return s.Program || strings.Contains(strings.ToLower(textOf(&s)), column)
 			})
 	}
-	maps.DeleteFunc(r.Event.New, unused)
-	maps.DeleteFunc(r.Event.Old, unused)
+	for _, row := range []record{r.Event.New, r.Event.Old} {
+		for column, c := range row {
+			if unused(column, c) { // the run may yet move to another version; see stream.release
+				row[column] = droppedCell("the version of the flow that began the run did not use it")
+			}
+		}
+	}
 }
 
 // dropLargeValues makes a run small enough to be stored. Unless it has completed, it becomes a dead

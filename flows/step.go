@@ -61,6 +61,11 @@ func (t *stream) do(r *run, step *ast.FlowStep) error {
 			return err
 		}
 	}
+	if step.Wait == 0 || r.Since.IsZero() { // the end of a wait is free
+		if err := t.pay(r); err != nil {
+			return err
+		}
+	}
 	from := t.from(r)
 	out, err := t.step(r, step)
 	if err != nil {
@@ -102,10 +107,11 @@ func (t *stream) from(r *run) time.Time {
 func (t *stream) done(r *run, name string, out record, input []string, from time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if out == nil {
+	t.unpaid.Add(r.written / rowsPerRequest)
+	if r.written = 0; out == nil {
 		out = record{}
-	} else if size := r.size() + out.size(); size > maxRunBytes {
-		return errTooLarge(size)
+	} else if err := t.grow(r, out.size()); err != nil {
+		return err
 	} else {
 		r.unsavedRead = true
 	}
@@ -115,7 +121,7 @@ func (t *stream) done(r *run, name string, out record, input []string, from time
 	r.Outputs[name] = out
 	now := t.Now()
 	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
-	r.Attempts, r.Error, r.Since, r.unchanged = 0, "", time.Time{}, false
+	r.Attempts, r.refusals, r.Error, r.Since, r.unchanged = 0, 0, "", time.Time{}, false
 	return nil
 }
 
@@ -240,7 +246,7 @@ func (s *Service) execute(ctx context.Context, r *run, id session.Identity, step
 	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
 		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1}
 	return s.Run(ctx, id, req, func(res *exec.Result) error {
-		if res.Rows == nil {
+		if r.written = res.Affected; res.Rows == nil {
 			return nil
 		}
 		return sink(res)

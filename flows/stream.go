@@ -1,25 +1,26 @@
 package flows
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// Bounds of what a flow has in memory of one shard. At a bound it reads no further changes, which
-// stay in the history meanwhile.
 const (
-	mostRuns    = 2000     // that are under way, or wait for their turn
-	mostBytes   = 32 << 20 // of the rows that they are about
-	mostWaiting = 250_000  // that wait for a time or a condition, which take some 150 bytes each
-	pageRuns    = 256      // read at once, and written by one command
+	pageRuns = 256 // read at once, and written by one command
+	// budgetPoll is how often a stream checks whether its user's other flows have made room.
+	budgetPoll = 100 * time.Millisecond
 )
 
 // stream is a flow in one shard. Its goroutine turns changes and due documents into runs, hands
@@ -31,12 +32,16 @@ type stream struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // has a token when there is something to do
 	served bool          // it has its goroutine; belongs to the shard's
+	unpaid atomic.Int64  // requests that the flow's next step has to pay for
 
 	mu      sync.Mutex
 	read    clock.Seq // up to here changes have become runs
 	target  clock.Seq // up to here there is something to read
 	runs    map[string]*run
-	bytes   int // of runs
+	used    usage
+	budget  *userBudget // that used is counted in
+	shares  map[ownerKey]*share
+	lagging map[ownerKey]*share // those with unread changes or due runs
 	lanes   map[string]*lane
 	waiting alarms // runs that have a document and are not in memory
 	settled []*run // runs that workers are done with, to be written
@@ -46,7 +51,8 @@ type stream struct {
 
 func newStream(sh *shard, flow int) *stream {
 	t := &stream{shard: sh, flowID: flow, wake: make(chan struct{}, 1), read: sh.seen,
-		target: sh.seen, runs: make(map[string]*run), lanes: make(map[string]*lane)}
+		target: sh.seen, runs: make(map[string]*run), lanes: make(map[string]*lane),
+		shares: make(map[ownerKey]*share), lagging: make(map[ownerKey]*share)}
 	t.ctx, t.cancel = context.WithCancel(sh.ctx)
 	return t
 }
@@ -92,7 +98,15 @@ func (t *stream) rewind(from, upTo clock.Seq) {
 func (t *stream) expect(r *run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.waiting.set(r)
+	t.setAlarm(alarmOf(r))
+}
+
+// setAlarm adds an alarm, or moves the one that its run has. REQUIRES: t.mu is held.
+func (t *stream) setAlarm(a *alarm) {
+	if !t.waiting.move(a.run, a.at) {
+		heap.Push(&t.waiting, a)
+		t.count(t.shareOf(a.owner), a.usage(), 1)
+	}
 }
 
 // hurry has a waiting run look at what it waits for now.
@@ -106,27 +120,11 @@ func (t *stream) hurry(id string) {
 	}
 }
 
-// position returns up to where all changes are done with or have a document, and whether there
-// are any after that.
-func (t *stream) position() (at clock.Seq, behind bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	at, behind = t.read, t.read < t.target
-	for _, r := range t.runs {
-		if r.kept == 0 {
-			at, behind = min(at, r.Event.Seq-1), true
-		}
-	}
-	return at, behind
-}
-
-// full reports whether there is no room for further runs. REQUIRES: t.mu is held.
-func (t *stream) full() bool { return len(t.runs) >= mostRuns || t.bytes >= mostBytes }
-
 // serve takes turns until the flow is dropped or the lease ends.
 func (t *stream) serve() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	defer t.useBudget(nil)
 	for {
 		more, trouble := t.turn()
 		if err := t.keep(); err != nil {
@@ -168,6 +166,9 @@ func (t *stream) nextTurn() (d time.Duration, ok bool) {
 	if f := t.flow(t.flowID); !ok && f != nil && !f.Paused && !t.full() && t.waiting.Len() > 0 {
 		d, ok = min(d, t.waiting.first().at.Sub(t.Now())), true
 	}
+	if t.budget != nil && len(t.lagging) > 0 {
+		d, ok = min(d, budgetPoll), true
+	}
 	if len(t.settled) > 0 {
 		d, ok = min(d, time.Until(t.keepAt)), true
 	}
@@ -177,20 +178,42 @@ func (t *stream) nextTurn() (d time.Duration, ok bool) {
 // turn starts the runs that are due, and then those of new changes: what had begun before a crash
 // goes first. more says that another turn would start further ones.
 func (t *stream) turn() (more bool, err error) {
-	f := t.flow(t.flowID)
-	if f == nil || f.Paused {
+	defs := t.defs.Load()
+	f, budget := defs.byID[t.flowID], defs.budgetOf(t.flowID)
+	if t.useBudget(budget); f == nil || f.Paused {
 		return false, nil
 	}
 	if err := t.checkSuspended(f); err != nil {
 		return false, err
 	}
-	if more, err = t.due(f); more || err != nil || f.Stopped != "" {
+	if budget != nil {
+		select {
+		case budget.reading <- struct{}{}:
+			defer func() { <-budget.reading }()
+		case <-t.ctx.Done():
+			return false, t.ctx.Err()
+		}
+	}
+	if more, err = t.due(f); more || err != nil {
 		return more, err
 	}
-	return t.fill(f)
+	// Decided first, so that lagging owners can't take all the room of an overloaded stream.
+	t.mu.Lock()
+	fills := f.Stopped == "" && !t.overloaded()
+	t.mu.Unlock()
+	more, err = t.serveLagging(f)
+	if fills {
+		filled, failed := t.fill(f)
+		more, err = more || filled, cmp.Or(err, failed)
+	}
+	if errors.Is(err, errRedefined) {
+		return true, nil
+	}
+	return more, err
 }
 
-// due reads the documents of runs whose time has come, and queues the runs.
+// due queues the stored runs whose time has come, or parks them in the share of an owner who has no
+// room.
 func (t *stream) due(f *Flow) (more bool, err error) {
 	for range pageRuns {
 		t.mu.Lock()
@@ -199,53 +222,67 @@ func (t *stream) due(f *Flow) (more bool, err error) {
 			return false, nil
 		}
 		a := heap.Pop(&t.waiting).(*alarm)
-		t.mu.Unlock()
-		r := new(run)
-		if r.kept, err = t.On(t.id).Get(catalog.KeptOpenRuns, a.run, r); err != nil {
-			t.expect(&run{ID: a.run, Event: event{Seq: a.seq}})
-			return false, err
-		}
-		if r.kept == 0 || r.State == Failed { // its owner was erased, or it has had its turn
+		s := t.shareOf(a.owner)
+		if len(s.due) > 0 || t.room(s, a.bytes) <= 0 {
+			s.due = append(s.due, a)
+			t.tidy(s)
+			t.mu.Unlock()
 			continue
 		}
-		if r.Version > f.Number {
-			if f, err = t.latest(t.ctx, t.flowID); f == nil || err != nil {
-				t.expect(r)
-				return false, err
-			}
+		t.count(s, a.usage(), -1)
+		t.mu.Unlock()
+		if err := t.loadRun(f, a); err != nil {
+			return false, err
 		}
-		r.unchanged = r.State == Waiting
-		if r.of = f.version(r.Version); r.of == nil {
-			r.fail(t.Now(), errForgotten)
-		}
-		t.add(r)
 	}
 	return true, nil
 }
 
-// fill turns the next page of changes into runs, if there is room.
+// loadRun reads the document of a run that is due, and queues the run. After an error the alarm is
+// set again.
+func (t *stream) loadRun(f *Flow, a *alarm) (err error) {
+	r := new(run)
+	r.kept, err = t.On(t.id).Get(catalog.KeptOpenRuns, a.run, r)
+	if err == nil && r.Version > f.Number {
+		f, err = t.latest(t.ctx, t.flowID)
+	}
+	if err != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.setAlarm(a)
+		return err
+	}
+	if f == nil || r.kept == 0 || r.State == Failed { // dropped, erased, or it has had its turn
+		return nil
+	}
+	r.unchanged = r.State == Waiting
+	if r.of = f.version(r.Version); r.of == nil {
+		r.fail(t.Now(), errForgotten)
+	}
+	t.add(r)
+	return nil
+}
+
+// fill turns the next page of changes into runs, except those of lagging owners.
 func (t *stream) fill(f *Flow) (more bool, err error) {
 	t.mu.Lock()
 	from := t.read
-	rests := from >= t.target || t.full() || t.waiting.Len() >= mostWaiting
-	t.mu.Unlock()
-	if rests {
+	if from >= t.target {
+		t.mu.Unlock()
 		return false, nil
 	}
-	page, err := t.Feed.ReadOf(t.ctx, t.id, from, pageRuns, f.follows(from))
+	unread := t.unreadOwners()
+	t.mu.Unlock()
+	page, err := t.readPage(f, from, pageRuns, func(key ownerKey) bool { return !unread[key] })
 	if fault.Is(err, fault.CursorTooOld) {
 		if page.Next, err = t.afterGap(f, from); page.Next == 0 {
 			return false, err
 		}
 	}
+	if err == nil {
+		_, err = t.startRuns(f, page.Changes)
+	}
 	if err != nil {
-		return false, err
-	}
-	if now, err := t.latest(t.ctx, t.flowID); now != f || err != nil {
-		return err == nil, err // and read again, as it is defined now
-	}
-	events := events{stream: t, flow: f, conditions: make(map[*Version]*ddl.Table)}
-	if err := events.start(page.Changes); err != nil {
 		return false, err
 	}
 	t.mu.Lock()
@@ -253,7 +290,27 @@ func (t *stream) fill(f *Flow) (more bool, err error) {
 	if t.read == from { // and was not rewound meanwhile
 		t.read = max(page.Next, from)
 	}
-	return t.read != from && t.read < t.target, nil
+	return t.read != from && (t.read < t.target || len(t.lagging) > 0), nil
+}
+
+// errRedefined ends a turn that has read changes with an outdated definition.
+var errRedefined = errors.New("the flow was changed meanwhile")
+
+// readPage returns the flow's next changes of some owners.
+func (t *stream) readPage(f *Flow, from clock.Seq, limit int, wanted func(ownerKey) bool) (
+	feed.Page, error,
+) {
+	follows := f.follows(from)
+	page, err := t.Feed.ReadOf(t.ctx, t.id, from, limit, func(of *ddl.Table, u ident.UserID) bool {
+		return follows(of, u) && wanted(keyOf(u))
+	})
+	if err != nil && !fault.Is(err, fault.CursorTooOld) {
+		return page, err
+	}
+	if now, err := t.latest(t.ctx, t.flowID); now != f || err != nil {
+		return page, cmp.Or(err, errRedefined)
+	}
+	return page, err
 }
 
 // afterGap returns where a flow goes on whose cursor is older than the history. A replay begins

@@ -32,8 +32,11 @@ func (t *stream) add(r *run) {
 	if t.runs[r.ID] != nil {
 		return
 	}
-	r.bytes = r.size()
-	t.runs[r.ID], t.bytes = r, t.bytes+r.bytes
+	t.runs[r.ID] = r
+	r.share, r.used = t.shareOf(keyOf(r.Event.Owner)), usage{runs: 1, bytes: r.size()}
+	if t.count(r.share, r.used, 1); r.share.turnstile == nil {
+		r.share.turnstile = make(chan struct{}, 1)
+	}
 	if r.State == Failed {
 		t.settle(r)
 		return
@@ -87,15 +90,15 @@ func (t *stream) work(name string, r *run) {
 // finish tries a run until it ends or waits. It returns false if the stream ended first.
 func (t *stream) finish(r *run) bool {
 	for {
-		places := t.takePlace()
-		if places == nil {
+		place, ok := t.takePlace(r)
+		if !ok {
 			return false
 		}
 		t.mu.Lock()
 		r.State = Running
 		t.mu.Unlock()
 		err := t.attempt(r)
-		<-places
+		place.release()
 		held, err := t.holdIfSuspended(r, err)
 		if t.ctx.Err() != nil {
 			return false
@@ -127,26 +130,59 @@ func (t *stream) attempt(r *run) error {
 	return err
 }
 
-// takePlace waits until the flow is not paused and has fewer runs at work on this node than its
-// concurrency. It returns where to give the place back, nil if the stream ended first.
-func (t *stream) takePlace() chan struct{} {
-	for t.ctx.Err() == nil {
-		defs := t.defs.Load()
-		var places chan struct{} // nil has no room
-		if f := defs.byID[t.flowID]; f != nil && !f.Paused {
-			places = t.places(f)
-		}
-		select {
-		case places <- struct{}{}:
-			if t.defs.Load().byID[t.flowID] == defs.byID[t.flowID] {
-				return places
-			}
-			<-places
-		case <-defs.current.Done():
-		case <-t.ctx.Done():
+// place is the right to execute steps: a token of the flow and, for a user's own flow, of the user.
+type place struct{ ofFlow, ofUser chan struct{} }
+
+func (p place) release() {
+	for _, tokens := range []chan struct{}{p.ofUser, p.ofFlow} {
+		if tokens != nil {
+			<-tokens
 		}
 	}
-	return nil
+}
+
+// takePlace waits until the flow is not paused, and both the flow and its user may have another run
+// at work on this node. ok is false if the stream ended first.
+func (t *stream) takePlace(r *run) (p place, ok bool) {
+	select {
+	case r.share.turnstile <- struct{}{}:
+		defer func() { <-r.share.turnstile }()
+	case <-t.ctx.Done():
+		return p, false
+	}
+	for t.ctx.Err() == nil {
+		defs := t.defs.Load()
+		var tokens chan struct{} // nil has no room
+		if f := defs.byID[t.flowID]; f != nil && !f.Paused {
+			tokens = t.places(f)
+		}
+		if !t.takeToken(defs, tokens) {
+			continue
+		}
+		p, ok = place{ofFlow: tokens}, true
+		// A program's steps are the embedding program's own code, which may block on one another.
+		if b := defs.budgetOf(t.flowID); b != nil && !r.of.Steps[0].Program {
+			if ok = t.takeToken(defs, b.working); ok {
+				p.ofUser = b.working
+			}
+		}
+		if ok && t.flow(t.flowID) == defs.byID[t.flowID] {
+			return p, true
+		}
+		p.release()
+	}
+	return place{}, false
+}
+
+// takeToken adds a token, unless the definitions are replaced or the stream ends first.
+func (t *stream) takeToken(defs *definitions, tokens chan struct{}) bool {
+	select {
+	case tokens <- struct{}{}:
+		return true
+	case <-defs.current.Done():
+	case <-t.ctx.Done():
+	}
+	return false
 }
 
 // places returns the tokens of the runs of a flow that are at work.
@@ -178,16 +214,31 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 	if f := t.flow(t.flowID); f != nil && f.Number == r.Version {
 		r.of = &f.Version // with what ALTER FLOW has set meanwhile
 	}
+	if fault.Is(err, fault.RateLimitExceeded) && r.refusals < freeRefusals {
+		r.refusals++
+		return t.retryAfter(r, busyBackoff.Delay(r.refusals), err)
+	}
 	r.Attempts++
 	if r.Attempts > r.of.Retries || fault.Is(err, fault.InvalidSQL) || errors.As(err, new(errStuck)) {
 		r.fail(t.Now(), err)
 		return 0
 	}
 	backoff := retry.Backoff{Min: max(r.of.Backoff, time.Millisecond), Max: mostBackoff}
-	again = backoff.Delay(r.Attempts)
-	r.State, r.Next = Retrying, t.Now().Add(again).UTC()
+	return t.retryAfter(r, backoff.Delay(r.Attempts), err)
+}
+
+// freeRefusals is how often a busy server may refuse a step before that uses up the flow's retries,
+// which are meant for the step's own errors. They are not endless, because a statement that needs
+// more than the memory budget is refused every time.
+const freeRefusals = 10
+
+var busyBackoff = retry.Backoff{Min: 100 * time.Millisecond, Max: 15 * time.Second}
+
+// retryAfter marks a run for another attempt, and returns the delay. REQUIRES: t.mu is held.
+func (t *stream) retryAfter(r *run, delay time.Duration, err error) time.Duration {
+	r.State, r.Next = Retrying, t.Now().Add(delay).UTC()
 	r.Error = fault.Excerpt(err.Error(), maxErrorBytes)
-	return again
+	return delay
 }
 
 // settle hands a run that has ended or waits to the stream's goroutine. REQUIRES: t.mu is held.
@@ -208,8 +259,8 @@ func (t *stream) settle(r *run) {
 // forget takes a run whose document is written out of memory. REQUIRES: t.mu is held.
 func (t *stream) forget(r *run) {
 	delete(t.runs, r.ID)
-	t.bytes -= r.bytes
 	if r.State == Waiting {
-		t.waiting.set(r)
+		t.setAlarm(alarmOf(r))
 	}
+	t.count(r.share, r.used, -1)
 }

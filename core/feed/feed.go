@@ -49,8 +49,12 @@ type Reader struct {
 // names is how many names of the journal one page reads at least.
 const names = 4096
 
+// pageBytes is the size of its rows at which a page ends, however few changes it has.
+const pageBytes = 4 << 20
+
 // Read returns the next changes of a shard behind a cursor, limit at most, of the tables that are
-// wanted. The cursor is any seq up to which the reader has had all changes. One that is too old is
+// wanted. A page with fewer changes need not be the last.
+// The cursor is any seq up to which the reader has had all changes. One that is too old is
 // CURSOR_TOO_OLD.
 func (r *Reader) Read(ctx context.Context, s ident.ShardID, from clock.Seq, limit int,
 	wanted func(*ddl.Table) bool,
@@ -101,12 +105,21 @@ func (r *Reader) ReadOf(ctx context.Context, s ident.ShardID, from clock.Seq, li
 		page.Next = found.list[0].Seq
 	}
 	slices.SortFunc(found.list, func(a, b spot) int { return int(a.Seq - b.Seq) })
-	for i := range found.list {
+	for i, size := 0, 0; i < len(found.list); i++ {
+		if size >= pageBytes {
+			page.Next = found.list[i-1].Seq
+			break
+		}
 		c, err := found.list[i].change(ctx, v)
 		if err != nil {
 			return page, err
 		}
 		page.Changes = append(page.Changes, c)
+		for _, image := range []*row.Record{c.Old, c.New} {
+			if image != nil {
+				size += len(image.Payload)
+			}
+		}
 	}
 	return page, nil
 }

@@ -130,12 +130,16 @@ func (m *stored) keyHash() uint64 {
 func (p *partition) give(ctx context.Context, t *taking) (
 	b *topics.Batch, again time.Time, err error,
 ) {
-	for {
+	for shorten := false; ; {
 		var r turn
 		err = p.with(ctx, t.Group, func(g *group, exists bool) (_ bool, _ []writeset.Write, err error) {
-			r, err = p.plan(g, exists, t)
+			r, err = p.plan(g, exists, t, shorten)
 			return r.changed, r.letters, err
 		})
+		// A message may fit in a command while its dead letter does not. That must not block the group.
+		if shorten = !shorten && r.buried && fault.Is(err, fault.PayloadTooLarge); shorten {
+			continue
+		}
 		if err != nil || len(r.Messages) > 0 || !r.buried {
 			return &r.Batch, r.again, err
 		}
@@ -151,8 +155,8 @@ type turn struct {
 	letters []writeset.Write
 }
 
-// plan claims messages of a group for a consumer.
-func (p *partition) plan(g *group, exists bool, t *taking) (r turn, err error) {
+// plan claims messages of a group for a consumer. shorten is passed to bury.
+func (p *partition) plan(g *group, exists bool, t *taking, shorten bool) (r turn, err error) {
 	end, err := p.end()
 	if err != nil {
 		return r, err
@@ -173,7 +177,7 @@ func (p *partition) plan(g *group, exists bool, t *taking) (r turn, err error) {
 	for ahead := t.Limit; ; {
 		given, dead := g.give(now, now.Add(p.opts.Visibility), t.From, t.Limit, p.opts.Deliveries)
 		r.changed, r.buried = r.changed || len(given)+len(dead) > 0, len(dead) > 0
-		if r.letters, err = p.bury(t.Group, dead); err != nil {
+		if r.letters, err = p.bury(t.Group, dead, shorten); err != nil {
 			return r, err
 		}
 		if r.Messages, err = p.fill(g, t.Group, given); err != nil {

@@ -10,8 +10,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// bury returns the writes that keep messages as dead letters.
-func (p *partition) bury(group string, dead []item) (writes []writeset.Write, err error) {
+// bury returns the writes that keep messages as dead letters, with shorten without their
+// large payloads.
+func (p *partition) bury(group string, dead []item, shorten bool) (
+	writes []writeset.Write, err error,
+) {
 	if len(dead) == 0 {
 		return nil, nil
 	}
@@ -36,6 +39,9 @@ func (p *partition) bury(group string, dead []item) (writes []writeset.Write, er
 		}
 		if gone || l.Seq == 0 {
 			continue
+		}
+		if shorten {
+			l.cut()
 		}
 		l.Tries, l.At, l.Again = it.tries, p.Now().UTC(), false
 		w, err := letters.Put(name, l, seq)

@@ -170,8 +170,8 @@ func (o *object) add(name string, v value.Value) {
 func (f *Feed) send(t *Topic, partition int, all []sent) error {
 	for len(all) > 0 {
 		n, size := 0, 0
-		for n < len(all) && (n == 0 || size+len(all[n].Payload) <= batchBytes) {
-			size += len(all[n].Payload)
+		for n < len(all) && (n == 0 || size+all[n].size() <= batchBytes) {
+			size += all[n].size()
 			n++
 		}
 		_, err := f.ask(f.ctx, topics.ShardOf(t.ID, partition, f.DB.Shards()), &request{
@@ -188,14 +188,25 @@ func (f *Feed) send(t *Topic, partition int, all []sent) error {
 	return nil
 }
 
-// cut replaces payloads that are too large for the log by one that says so. The consumer reads the
-// row by its key.
+func (m *stored) size() int { return len(m.Key) + len(m.Payload) }
+
+// cut shortens the messages that may be too large for the log.
 func cut(all []sent) (changed bool) {
-	const large = 64 << 10
 	for i := range all {
-		if len(all[i].Payload) > large {
-			all[i].Payload, changed = []byte(`{"`+cutMember+`":true}`), true
-		}
+		changed = all[i].cut() || changed
 	}
 	return changed
+}
+
+// cut replaces a large payload by one that says so; the consumer reads the row by its key. A
+// primary key can be as large as a row, so it may have to be shortened too.
+func (m *stored) cut() (changed bool) {
+	const large = 64 << 10
+	if len(m.Key) > large {
+		m.Key = fault.Excerpt(m.Key, large/2)
+	} else if len(m.Payload) <= large {
+		return false
+	}
+	m.Payload = []byte(`{"` + cutMember + `":true}`)
+	return true
 }

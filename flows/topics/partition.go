@@ -93,7 +93,7 @@ func (p *partition) round() (round []*arrival) {
 	for len(p.waiting) > 0 {
 		a := p.waiting[0]
 		for i := range a.Messages {
-			size += len(a.Messages[i].Payload)
+			size += a.Messages[i].size()
 		}
 		if count += len(a.Messages); len(round) > 0 && (count > batchMessages || size > batchBytes) {
 			break
