@@ -176,7 +176,9 @@ func (g *gate) selects(s *ast.Select, outer *scope) error {
 		g.top = &selection{stmt: s, sc: sc}
 	}
 	if !g.live || g.depth > 1 {
-		showDeleted(sc, s.Where)
+		if err := showDeleted(sc, s.Where); err != nil {
+			return err
+		}
 	}
 	setOrder(s, sc)
 	g.sieve(s, sc)

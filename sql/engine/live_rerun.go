@@ -43,7 +43,7 @@ func (run *execution) liveRerun(
 		return nil, "", err
 	}
 	r.One = g.top.isTotal()
-	text := run.textAgain(s, r.Reads)
+	text := run.textAgain(s, r.Reads) + run.redactedTables()
 	if _, ok := owner.Group(); ok { // each member runs it with rights and functions of their own
 		text += fmt.Sprintf(" /* by %q for %q */", run.env.Caller, run.env.User)
 	}

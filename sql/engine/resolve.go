@@ -73,9 +73,9 @@ const deletedMark = "!"
 
 // showDeleted makes deleted rows visible in the tables of sc whose _deleted
 // the WHERE names.
-func showDeleted(sc *scope, w *ast.Where) {
+func showDeleted(sc *scope, w *ast.Where) error {
 	if w == nil {
-		return
+		return nil
 	}
 	named := map[string]bool{}
 	depth := func(n ast.SQLNode) (bool, error) {
@@ -88,9 +88,12 @@ func showDeleted(sc *scope, w *ast.Where) {
 	_ = ast.Walk(depth, w.Expr) // depth returns no error
 	for _, s := range sc.sources {
 		if s.target != nil && (named[""] || named[s.name]) {
-			s.reveal()
+			if err := s.reveal(); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }
 
 // publish gives the target to the library under a name of its own, and writes
@@ -105,14 +108,18 @@ func (s *source) publish() {
 
 // reveal makes deleted rows visible, but those of streams: they are kept for
 // no time that is told.
-func (s *source) reveal() {
+func (s *source) reveal() error {
 	if s.target.def.Kind == ddl.StreamTable {
-		return
+		return nil
 	}
 	t := *s.target
 	t.deleted, t.known = true, nil
+	if err := t.restrictDeleted(); err != nil {
+		return err
+	}
 	s.target, s.db = &t, s.db+deletedMark
 	s.publish()
+	return nil
 }
 
 // What ends the database name of targets with an order.

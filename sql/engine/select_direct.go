@@ -93,7 +93,7 @@ func (d *direct) project(c *compiler) bool {
 		if def := c.src.target.def; i < len(def.Columns) {
 			out.Declare(def.Columns[i].Type)
 			out.Key = def.IsKey(i)
-			out.NotNull = out.Key || def.Columns[i].NotNull
+			out.NotNull = c.src.target.notNull(i)
 		}
 		d.columns, d.picks = append(d.columns, out), append(d.picks, i)
 	}

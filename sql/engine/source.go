@@ -24,6 +24,7 @@ type target struct {
 	def     *ddl.Table
 	owner   ident.UserID // "" unless the table is per user
 	deleted bool
+	redacts bool // the contents of deleted rows are hidden; see deleted.go
 	store   table.Table
 	expired clock.Seq       // rows with a lower seq have expired
 	given   [][]value.Value // the rows, when the statement holds them in memory
@@ -281,6 +282,9 @@ func (c *cursor) next(ctx context.Context, dst []value.Value) (ok bool, err erro
 		if err := c.decoder.decode(rec, dst); err != nil {
 			return false, err
 		}
+		if rec.Deleted && c.t.redacts {
+			c.t.redact(dst)
+		}
 		if c.judged || c.need.Filter == nil || !c.t.sieve.excludes(dst) {
 			return true, nil
 		}
@@ -325,6 +329,9 @@ func (c *cursor) begin() {
 		for _, i := range s.columns() {
 			c.wants(i)
 		}
+	}
+	if author := c.t.def.AuthorColumn(); c.t.deleted && author >= 0 {
+		c.wants(author) // for redact
 	}
 	c.decoder.only(c.need.Columns)
 }

@@ -96,11 +96,12 @@ var (
 )
 
 func newTable(db string, t *target) (*relation, error) {
-	s, err := schemaOf(db, t.def)
+	s, err := schemaOf(db, t)
 	return &relation{db: db, target: t, schema: s}, err
 }
 
-func schemaOf(db string, def *ddl.Table) (gms.Schema, error) {
+func schemaOf(db string, t *target) (gms.Schema, error) {
+	def := t.def
 	s := make(gms.Schema, 0, len(def.Columns)+len(system.Columns))
 	add := func(name string, typ gms.Type, key, null bool) {
 		s = append(s, &gms.Column{Name: name, Type: typ, Source: string(def.Name),
@@ -112,8 +113,7 @@ func schemaOf(db string, def *ddl.Table) (gms.Schema, error) {
 		if err != nil {
 			return nil, fault.Wrap(fault.Internal, err, "type of column %s", c.Name)
 		}
-		key := def.IsKey(i)
-		add(c.Name, typ, key, !key && !c.NotNull)
+		add(c.Name, typ, def.IsKey(i), !t.notNull(i))
 	}
 	null := def.Kind == ddl.SystemTable
 	add(system.ColSeq, types.Int64, false, null)
