@@ -22,6 +22,8 @@ type Import struct {
 	Archive files.Kept   `json:"archive"`
 	// ID identifies the import across the attempts of its job.
 	ID string `json:"id,omitempty"`
+	// Author is the only AUTHOR that added rows may have, or "" if they keep the archive's.
+	Author ident.UserID `json:"author,omitempty"`
 }
 
 // imported is what was taken in so far.
@@ -38,6 +40,9 @@ const importOf = "import"
 
 // copyTo is the parameter of the jobs that copy: who gets it.
 const copyTo = "to"
+
+// copyAuthor is the parameter of a copy that holds Import.Author, if there is one.
+const copyAuthor = "author"
 
 // Exported returns the archive of an export.
 func (o *Owners) Exported(ctx context.Context, id session.Identity, export string) (
@@ -75,7 +80,8 @@ func (o *Owners) Uploaded(ctx context.Context, id session.Identity, name string)
 func (o *Owners) Import(
 	ctx context.Context, id session.Identity, to ident.UserID, from files.Kept,
 ) (job.Record, error) {
-	i := Import{Owner: to, By: id.Caller, Archive: from, ID: o.Gen.ULID()}
+	i := Import{Owner: to, By: id.Caller, Archive: from, ID: o.Gen.ULID(),
+		Author: requiredAuthor(id, to)}
 	doc, err := json.Marshal(i)
 	if err != nil {
 		return job.Record{}, fault.Wrap(fault.Internal, err, "start an import")
@@ -101,8 +107,11 @@ func (o *Owners) Copy(ctx context.Context, id session.Identity, from, to ident.U
 		return Export{}, fault.New(fault.InvalidParameter,
 			"can't copy %s to itself; specify a different owner after TO", to.Shown())
 	}
-	return o.export(ctx, id, from, job.Request{Kind: job.Copy,
-		Params: map[string]string{copyTo: string(to)}})
+	params := map[string]string{copyTo: string(to)}
+	if author := requiredAuthor(id, to); author != "" {
+		params[copyAuthor] = string(author)
+	}
+	return o.export(ctx, id, from, job.Request{Kind: job.Copy, Params: params})
 }
 
 func (o *Owners) runCopy(ctx context.Context, w *job.Work) error {
@@ -111,7 +120,7 @@ func (o *Owners) runCopy(ctx context.Context, w *job.Work) error {
 		return err
 	}
 	return o.take(ctx, w, Import{Owner: ident.UserID(w.Params[copyTo]), By: w.Owner,
-		Archive: archive, ID: w.Params[exportID]})
+		Archive: archive, ID: w.Params[exportID], Author: ident.UserID(w.Params[copyAuthor])})
 }
 
 func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {

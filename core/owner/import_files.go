@@ -173,7 +173,7 @@ func (m *fileImport) put(ctx context.Context, f *importedFile) error {
 	if f.existing != nil {
 		sent.IfSum = f.existing.Sum
 	}
-	if _, err := m.Files.Put(ctx, As(m.from.Owner), sent, f.Size, content); err != nil {
+	if _, err := m.Files.Put(ctx, importer(m.from), sent, f.Size, content); err != nil {
 		return err
 	}
 	return m.from.Progress(0, 0, 1)

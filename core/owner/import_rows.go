@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"slices"
@@ -172,6 +173,7 @@ func sizeOf(vals []value.Value) (n int) {
 // translate replaces the ids of files with the ids that they get here, and, in a group's rows, an
 // author who was erased after the export with their alias.
 func (m *tableImport) translate(vals []value.Value) (err error) {
+	m.adoptAuthor(vals)
 	_, ofGroup := m.from.Owner.Group()
 	for i, c := range m.columns {
 		switch {
@@ -222,7 +224,7 @@ func (m *tableImport) check(ctx context.Context) error {
 				return err
 			}
 			old, ok := stored[keyOf(r, m.key)]
-			if m.present = append(m.present, ok); ok && !slices.Equal(old.vals, r) {
+			if m.present = append(m.present, ok); ok && !m.sameRow(old.vals, r) {
 				return fault.New(fault.DuplicateKey, "table %s already has a different row with "+
 					"the key %s; delete that row, or import as another user",
 					m.t.FullName(), shown(r, m.key))
@@ -230,7 +232,7 @@ func (m *tableImport) check(ctx context.Context) error {
 			if ok {
 				continue
 			}
-			if err := checkFiles(r); err != nil {
+			if err := cmp.Or(m.checkAuthor(r), checkFiles(r)); err != nil {
 				return err
 			}
 			missing = append(missing, r)
@@ -295,7 +297,7 @@ func (m *tableImport) tryInsert(ctx context.Context, rows [][]value.Value) error
 		return nil
 	}
 	req := exec.Request{Batch: []exec.Query{{SQL: "BEGIN"}, m.insertOf(rows), {SQL: "ROLLBACK"}}}
-	err := m.Run(ctx, As(m.from.Owner), req, func(*exec.Result) error { return nil })
+	err := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 	// These two come after the constraints: the files are not stored yet, and the real INSERT is
 	// not subject to the limits of a transaction.
 	if err == nil || fault.Is(err, fault.FileNotFound) || fault.Is(err, fault.PayloadTooLarge) {
@@ -315,7 +317,9 @@ func (m *tableImport) insert(ctx context.Context) error {
 		}
 		if present = present[len(rows):]; len(missing) > 0 {
 			q := m.insertOf(missing)
-			if _, err := m.query(ctx, m.from.Owner, q.SQL, q.Params...); err != nil {
+			err := m.Run(ctx, importer(m.from), exec.Request{SQL: q.SQL, Params: q.Params},
+				func(*exec.Result) error { return nil })
+			if err != nil {
 				return err
 			}
 		}
@@ -336,7 +340,7 @@ func (m *tableImport) remove(ctx context.Context) error {
 		}
 		rows = slices.DeleteFunc(rows, func(r []value.Value) bool {
 			now := stored[keyOf(r, m.key)]
-			return now.seq <= m.from.Began || !slices.Equal(now.vals, r)
+			return now.seq <= m.from.Began || !m.sameRow(now.vals, r)
 		})
 		if err != nil || len(rows) == 0 {
 			return err

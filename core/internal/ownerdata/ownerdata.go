@@ -92,6 +92,8 @@ type Import struct {
 	Owner    ident.UserID
 	Archive  *Reader
 	Manifest any // as in Export
+	// Author is the only AUTHOR that added rows may have, or "" if they keep the archive's.
+	Author ident.UserID
 	// Began and BeganAt are the shard's seq and the time just before the first write. They are zero
 	// until then, unless an interrupted attempt has written something.
 	Began   clock.Seq

@@ -1,0 +1,70 @@
+package owner
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/session"
+)
+
+// Anybody can edit an archive, so its AUTHOR values prove nothing. An ordinary user's import adds
+// rows and files only under that user's name, as an INSERT would.
+
+// requiredAuthor returns the only author that a caller may import for an owner, or "" for any.
+func requiredAuthor(id session.Identity, to ident.UserID) ident.UserID {
+	if _, ofGroup := to.Group(); ofGroup || id.Role == ident.RoleUser {
+		return id.Acting()
+	}
+	return ""
+}
+
+// importer returns the identity that adds the rows and files of an import. It is the author of
+// those that name none.
+func importer(from *ownerdata.Import) session.Identity {
+	id := As(from.Owner)
+	if id.Group != "" {
+		id.As = from.Author
+	}
+	return id
+}
+
+// authorInFile returns the position of the AUTHOR column in the archive's rows, or -1.
+func (m *tableImport) authorInFile() int { return slices.Index(m.columns, m.t.AuthorColumn()) }
+
+// adoptAuthor makes the importing user the author of a row that the exported user wrote, so that
+// users can move their data to another id.
+func (m *tableImport) adoptAuthor(row []value.Value) {
+	i, manifest := m.authorInFile(), manifestOf(m.from.Manifest)
+	if i >= 0 && m.from.Author != "" && !manifest.Group && row[i] == text(manifest.Owner) {
+		row[i] = text(string(m.from.Author))
+	}
+}
+
+// checkAuthor refuses to add a row under another user's name.
+func (m *tableImport) checkAuthor(row []value.Value) error {
+	i := m.authorInFile()
+	if i < 0 || m.from.Author == "" || row[i].IsNull() || row[i] == text(string(m.from.Author)) {
+		return nil
+	}
+	return fault.New(fault.PermissionDenied, "the row of table %s with the key %s has the AUTHOR "+
+		"%.100q, but you may only add rows as %s; ask a service or dba to import the data",
+		m.t.FullName(), shown(row, m.key), row[i].Str(), m.from.Author)
+}
+
+// sameRow reports whether a stored row is a row of the archive, as it was exported or as an import
+// writes it: INSERT fills in a missing author.
+func (m *tableImport) sameRow(stored, row []value.Value) bool {
+	if slices.Equal(stored, row) {
+		return true
+	}
+	i := m.authorInFile()
+	if i < 0 || !row[i].IsNull() {
+		return false
+	}
+	row = slices.Clone(row)
+	row[i] = text(string(importer(m.from).User()))
+	return slices.Equal(stored, row)
+}
