@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // A bound row of a stream vanishes with the session that bound it last, whoever
@@ -28,6 +29,9 @@ import (
 // start finds and removes the rows of a process that died. A document of a row
 // that was not inserted after all does no harm: what it says to delete was
 // absent when the document was written.
+//
+// In a group, another member may reuse the key after the row was deleted or has
+// expired. So a binding records the row's AUTHOR, and removes only a row of that author.
 
 // key names a bound row.
 type key struct {
@@ -41,6 +45,8 @@ type stored struct {
 	key
 	// Node has the session; 0 was stored by a release without clusters.
 	Node ident.NodeID `json:"node,omitempty"`
+	// Author is as in binding. Release 0.2 did not store it.
+	Author ident.UserID `json:"author,omitempty"`
 }
 
 // OwnerOf returns the owner of the row that a document of catalog.KeptBound describes.
@@ -48,6 +54,14 @@ func OwnerOf(doc json.RawMessage) (ident.UserID, error) {
 	var row stored
 	err := json.Unmarshal(doc, &row)
 	return row.User, err
+}
+
+// AuthorOf returns the author of the group's row that a document of catalog.KeptBound describes,
+// or "" if there is none.
+func AuthorOf(doc json.RawMessage) (ident.UserID, error) {
+	var row stored
+	err := json.Unmarshal(doc, &row)
+	return row.Author, err
 }
 
 func (k key) name() string {
@@ -58,6 +72,7 @@ func (k key) name() string {
 // that is done.
 type binding struct {
 	session *Session
+	author  ident.UserID // of a group's row when it was bound; "" for none
 	gone    chan struct{}
 }
 
@@ -116,6 +131,7 @@ const unbindTimeout = 30 * time.Second
 func (s *Session) Bind(ctx context.Context, writes []writeset.Write) (undo func(), err error) {
 	x := s.all
 	keys := make([]key, len(writes))
+	authors := make(map[key]ident.UserID)
 	for i := range writes {
 		w := &writes[i]
 		if w.Table.Kind != ddl.StreamTable {
@@ -124,25 +140,44 @@ func (s *Session) Bind(ctx context.Context, writes []writeset.Write) (undo func(
 				w.Table.FullName())
 		}
 		keys[i] = key{w.Table.ID, w.User, hex.EncodeToString(w.PK)}
+		if authors[keys[i]], err = x.author(w); err != nil {
+			return nil, err
+		}
 	}
 	before := make(map[key]*binding, len(keys))
 	undo = func() { x.rebind(keys, s, before) }
 	for _, k := range keys {
-		if before[k], err = x.take(ctx, k, s); err != nil {
+		if before[k], err = x.take(ctx, k, s, authors[k]); err != nil {
 			undo()
 			return nil, err
 		}
 	}
-	if err := x.store(ctx, keys); err != nil {
+	if err := x.store(ctx, keys, authors); err != nil {
 		undo()
 		return nil, err
 	}
 	return undo, nil
 }
 
+// author returns the AUTHOR of a written row of a group, or "" if it has none.
+func (x *Rows) author(w *writeset.Write) (ident.UserID, error) {
+	i := w.Table.AuthorColumn()
+	if _, ofGroup := w.User.Group(); !ofGroup || i < 0 || len(w.Payload) == 0 {
+		return "", nil
+	}
+	vals := make([]value.Value, len(w.Table.Columns))
+	rec := row.Record{Schema: w.Table.Version, Codec: w.Table.Codec, Payload: w.Payload}
+	if err := w.Table.Schema().Decode(rec, vals); err != nil || vals[i].IsNull() {
+		return "", err
+	}
+	return ident.UserID(vals[i].Str()), nil
+}
+
 // take makes a row the session's and returns whose it was. It waits while the
 // row is being removed.
-func (x *Rows) take(ctx context.Context, k key, s *Session) (*binding, error) {
+func (x *Rows) take(
+	ctx context.Context, k key, s *Session, author ident.UserID,
+) (*binding, error) {
 	for {
 		x.mu.Lock()
 		old := x.rows[k]
@@ -152,7 +187,7 @@ func (x *Rows) take(ctx context.Context, k key, s *Session) (*binding, error) {
 				return nil, fault.New(fault.QuotaExceeded,
 					"the connection already has the maximum of %d bound rows", len(s.bound))
 			}
-			x.give(k, &binding{session: s})
+			x.give(k, &binding{session: s, author: author})
 			return old, nil
 		}
 		x.mu.Unlock()
@@ -177,8 +212,8 @@ func (x *Rows) rebind(keys []key, s *Session, before map[key]*binding) {
 	}
 }
 
-// store stores documents of rows that have none.
-func (x *Rows) store(ctx context.Context, keys []key) error {
+// store stores documents of rows that have none, or an outdated one.
+func (x *Rows) store(ctx context.Context, keys []key, authors map[key]ident.UserID) error {
 	var writes []writeset.Write
 	for _, k := range keys {
 		var old stored
@@ -186,10 +221,10 @@ func (x *Rows) store(ctx context.Context, keys []key) error {
 		if err != nil {
 			return err
 		}
-		if seq > 0 && old.Node == x.Log.Node() {
+		if seq > 0 && old.Node == x.Log.Node() && old.Author == authors[k] {
 			continue
 		}
-		w, err := catalog.KeptBound.Put(k.name(), stored{k, x.Log.Node()}, seq)
+		w, err := catalog.KeptBound.Put(k.name(), stored{k, x.Log.Node(), authors[k]}, seq)
 		if err != nil {
 			return err
 		}
@@ -200,7 +235,7 @@ func (x *Rows) store(ctx context.Context, keys []key) error {
 	}
 	err := x.Write(ctx, writes...)
 	if fault.Is(err, fault.DuplicateKey) || fault.Is(err, fault.TransactionConflict) {
-		return x.store(ctx, keys) // another session bound one of them meanwhile
+		return x.store(ctx, keys, authors) // another session bound one of them meanwhile
 	}
 	return err
 }
@@ -212,14 +247,14 @@ func (s *Session) Unbind(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, unbindTimeout)
 	defer cancel()
 	x.mu.Lock()
-	var keys []key
+	authors := make(map[key]ident.UserID, len(s.bound))
 	for k := range s.bound {
 		x.rows[k].gone = make(chan struct{})
-		keys = append(keys, k)
+		authors[k] = x.rows[k].author
 	}
 	x.mu.Unlock()
-	for _, k := range keys {
-		err = errors.Join(err, x.remove(ctx, k))
+	for k, author := range authors {
+		err = errors.Join(err, x.remove(ctx, k, author))
 		x.mu.Lock()
 		close(x.rows[k].gone)
 		x.give(k, nil)
@@ -234,12 +269,12 @@ func (x *Rows) Recover(ctx context.Context) error {
 	node := x.Log.Node()
 	v := x.DB.View()
 	defer v.Release()
-	var keys []key
+	var keys []stored
 	err := catalog.KeptBound.Each(x.DB, v, func(decode func(any) error) error {
 		var k stored
 		err := decode(&k)
 		if k.Node == node || k.Node == 0 {
-			keys = append(keys, k.key)
+			keys = append(keys, k)
 		}
 		return err
 	})
@@ -249,8 +284,8 @@ func (x *Rows) Recover(ctx context.Context) error {
 	before := x.Session() // which had them
 	x.mu.Lock()
 	for _, k := range keys {
-		if x.rows[k] == nil { // else it was bound again
-			x.give(k, &binding{session: &before})
+		if x.rows[k.key] == nil { // else it was bound again
+			x.give(k.key, &binding{session: &before, author: k.Author})
 		}
 	}
 	x.mu.Unlock()
@@ -259,14 +294,15 @@ func (x *Rows) Recover(ctx context.Context) error {
 
 // remove deletes a bound row as its owner would, and its document. One that a
 // session of another node has bound since is left to that.
-func (x *Rows) remove(ctx context.Context, k key) error {
+func (x *Rows) remove(ctx context.Context, k key, author ident.UserID) error {
 	var row stored
 	seq, err := x.Get(catalog.KeptBound, k.name(), &row)
 	if err != nil || seq != 0 && row.Node != 0 && row.Node != x.Log.Node() {
 		return err
 	}
 	if t, ok := x.Catalog.Snapshot().TableByID(k.Table); ok && t.State == ddl.Ready {
-		if err := x.deleteRow(ctx, t, k); err != nil && !fault.Is(err, fault.TableNotFound) {
+		err := x.deleteRow(ctx, t, k, author)
+		if err != nil && !fault.Is(err, fault.TableNotFound) {
 			return err
 		}
 	}
@@ -280,7 +316,7 @@ func (x *Rows) remove(ctx context.Context, k key) error {
 	return err
 }
 
-func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key) error {
+func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key, author ident.UserID) error {
 	pk, err := hex.DecodeString(k.PK)
 	if err != nil {
 		return err
@@ -295,6 +331,14 @@ func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key) error {
 		}
 		where = append(where, quoteName(c.Name)+" = ?")
 		params = append(params, v)
+	}
+	if _, ofGroup := k.User.Group(); ofGroup && t.AuthorColumn() >= 0 {
+		column := quoteName(t.Columns[t.AuthorColumn()].Name)
+		if author == "" {
+			where = append(where, column+" IS NULL")
+		} else {
+			where, params = append(where, column+" = ?"), append(params, value.NewText(string(author)))
+		}
 	}
 	owner := k.User
 	if owner == "" {

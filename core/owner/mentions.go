@@ -2,6 +2,7 @@ package owner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -33,8 +34,9 @@ func (o *Owners) documentStores() []*ownerdata.Documents {
 		o.newDocuments("bound rows", "records of rows bound to connections", ownerdata.RedactorFunc(
 			func(user ident.UserID, _ *catalog.Kept, d *catalog.Document) (bool, error) {
 				owner, err := bound.OwnerOf(d.Text)
+				author, failed := bound.AuthorOf(d.Text)
 				d.Text = nil
-				return owner == user, err
+				return owner == user || author == user, cmp.Or(err, failed)
 			}), catalog.KeptBound),
 	}
 }
