@@ -176,6 +176,11 @@ func (k *kept) resume(ctx context.Context, s *Subscription) error {
 	if err != nil {
 		return err
 	}
+	if ok, err := s.allowsCursor(from); err != nil {
+		return err
+	} else if !ok {
+		why = CursorUnknown
+	}
 	if why != "" {
 		s.out = append(s.out, Resync{Reason: why})
 		k.told, s.opts.From = nil, nil

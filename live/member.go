@@ -1,6 +1,7 @@
 package live
 
 import (
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
@@ -54,6 +55,14 @@ func (s *Subscription) Settle() bool {
 		s.finish(Failed, fault.From(err))
 	}
 	return false
+}
+
+// allowsCursor reports whether the subscriber may resume after a cursor; see Spec.MayResume.
+func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
+	if s.mayResume == nil {
+		return true, nil
+	}
+	return s.mayResume(cursor)
 }
 
 // Regroup notifies a user's subscriptions over all groups that the user has joined or

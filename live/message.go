@@ -22,6 +22,7 @@ type Ack struct {
 	Warnings      []string // warnings about the query
 	SchemaVersion ident.SchemaVersion
 	BatchSize     int // maximum number of rows in a Batch
+	OmittedGroups int // as in Progress
 }
 
 // Schema is the first message of a subscription that continues an earlier one. If the
@@ -65,6 +66,9 @@ type Progress struct {
 	// Regrouped reports that the set of groups has changed, even if the groups involved
 	// have no rows.
 	Regrouped bool
+	// OmittedGroups is the number of the user's groups that a subscription over all groups
+	// does not follow at present; see Options.MaxGroups.
+	OmittedGroups int
 }
 
 // ResyncReason is the reason why a subscription restarts with a new snapshot.
@@ -76,7 +80,7 @@ const (
 	// the row versions that a slow snapshot still needed.
 	HistoryTrimmed ResyncReason = "history_trimmed"
 	// CursorUnknown means that the cursor does not belong to this history: it is in the
-	// future, or in a gap left by a crash.
+	// future, in a gap left by a crash, or from before the subscriber joined the group.
 	CursorUnknown ResyncReason = "cursor_unknown"
 	// RowsChanged means that a schema change or TRUNCATE invalidated rows that were
 	// already delivered.

@@ -80,8 +80,8 @@ type Options struct {
 	// MaxTotal is the maximum number of subscriptions on the hub. Default 100,000.
 	MaxTotal int
 	// MaxGroups is the maximum number of groups in a subscription over all of a user's
-	// groups. It is enforced not by the hub but by the code that combines the
-	// subscription's parts. Default 1000.
+	// groups; further ones are omitted. It is enforced not by the hub but by the code that
+	// combines the subscription's parts. Default 1000.
 	MaxGroups int
 	// BatchSize is the number of rows per snapshot batch, unless the subscriber chooses
 	// another. Default 1000.
@@ -204,6 +204,9 @@ type Spec struct {
 	// as new as any that the subscription has read. A nil May always allows access.
 	Member ident.UserID
 	May    func() error
+	// MayResume, if not nil, reports whether the subscriber may receive the changes after
+	// a cursor. If not, the subscriber gets a [Resync] and a new snapshot instead.
+	MayResume func(cursor clock.Seq) (bool, error)
 	// OfGroups marks a query over all of the owner's groups. Such a subscription
 	// delivers no rows itself. It represents the query in limits and system tables,
 	// receives the events that end it, and reports membership changes through

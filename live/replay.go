@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -206,6 +207,9 @@ func (r *reading) resume(ctx context.Context) error {
 	}
 	if err := r.heard(from); err != nil {
 		return err
+	}
+	if ok, err := s.allowsCursor(from); !ok {
+		return cmp.Or(err, errCursor)
 	}
 	if start == from {
 		if start, err = r.commitStart(ctx, from); err != nil {

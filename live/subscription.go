@@ -73,6 +73,8 @@ type Subscription struct {
 	ask     func() // see Spec
 	created time.Time
 
+	mayResume func(clock.Seq) (bool, error) // see Spec
+
 	// Of the goroutine that polls.
 	polling atomic.Bool
 	quiet   bool      // resumes for a subscriber who knows the cursor
@@ -105,7 +107,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		member: spec.Member, may: spec.May, groups: spec.OfGroups, part: spec.Part,
 		sql: spec.SQL, table: spec.Query.Table.ID, opts: spec.Options, budget: spec.Budget,
 		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1,
-		state: loading, snap: newSnapshot(spec.Options.LastRows),
+		state: loading, snap: newSnapshot(spec.Options.LastRows), mayResume: spec.MayResume,
 	}
 	if spec.Options.From != nil {
 		s.state = resuming

@@ -145,6 +145,7 @@ type frame struct {
 	OldValues      []map[string]json.RawMessage `json:"old_values"`
 	Seq            wire.Seq                     `json:"seq"`
 	Cursor         string                       `json:"cursor"`
+	OmittedGroups  int                          `json:"omitted_groups"`
 	Commit         bool                         `json:"commit"`
 	Position       *int                         `json:"position"`
 	Append         *Append                      `json:"append"`

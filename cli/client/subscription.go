@@ -86,6 +86,7 @@ type Subscription struct {
 	notBefore time.Time
 	wasAcked  bool
 	warnings  []string
+	omitted   int // see OmittedGroups
 
 	layout  layout
 	version uint32 // of the schema
@@ -203,6 +204,15 @@ func (s *Subscription) Warnings() []string {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
 	return s.warnings
+}
+
+// OmittedGroups returns the number of the user's groups that a query over all groups does
+// not follow at present. It is 0 unless the user has more groups than the server's setting
+// live.groups, or the query has failed on the rows of a group.
+func (s *Subscription) OmittedGroups() int {
+	s.l.mu.Lock()
+	defer s.l.mu.Unlock()
+	return s.omitted
 }
 
 // Err returns the error that ended the subscription, or nil if it is still active.

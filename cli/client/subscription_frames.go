@@ -67,7 +67,7 @@ func (s *Subscription) handleLocked(f *frame) {
 	switch f.Type {
 	case wire.TypeSubscriptionAck:
 		s.failures = 0
-		s.warnings = f.Warnings
+		s.warnings, s.omitted = f.Warnings, f.OmittedGroups
 		s.schemaLocked(f)
 		s.ackLocked()
 	case wire.TypeInitialData:
@@ -75,6 +75,7 @@ func (s *Subscription) handleLocked(f *frame) {
 	case wire.TypeChange:
 		s.changeLocked(f)
 	case wire.TypeProgress:
+		s.omitted = f.OmittedGroups
 		s.progressLocked(f)
 	case wire.TypeSchema:
 		s.schemaLocked(f)

@@ -76,6 +76,8 @@ type SubscriptionAck struct {
 	// Warnings lists request fields that were ignored, and tables whose changes do not
 	// update the result.
 	Warnings []string `json:"warnings,omitempty"`
+	// OmittedGroups is as in Progress.
+	OmittedGroups int `json:"omitted_groups,omitempty"`
 }
 
 // BatchStatus is the progress of a snapshot.
@@ -171,6 +173,9 @@ type Progress struct {
 	// Regrouped reports that the user has joined or left groups, even if those groups
 	// have no rows.
 	Regrouped bool `json:"regrouped,omitempty"`
+	// OmittedGroups is the number of the user's groups that a live query over all groups
+	// does not follow at present.
+	OmittedGroups int `json:"omitted_groups,omitempty"`
 }
 
 // Schema reports that a live query's columns have changed.

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -72,8 +70,8 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if k == catalog.KeptGroups {
-			if err := r.uncountErasedMembers(docs); err != nil {
+		if k == catalog.KeptGroups || k == catalog.KeptMembers {
+			if err := r.applyMemberChanges(k, docs); err != nil {
 				return err
 			}
 		}
@@ -99,40 +97,6 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 		}
 	}
 	return nil
-}
-
-// uncountErasedMembers takes the members who are not restored out of the counts of their groups.
-func (r *restoring) uncountErasedMembers(groups map[docKey]row.Record) error {
-	members, err := r.docs(catalog.KeptMembers)
-	if err != nil {
-		return err
-	}
-	erased := make(map[ident.UserID][]group.Member)
-	for key, rec := range members {
-		var m group.Member
-		if !r.restores(catalog.KeptMembers, key, rec.Seq) {
-			err = errors.Join(err, catalog.KeptMembers.Decode(rec, &m))
-			erased[key.owner] = append(erased[key.owner], m)
-		}
-	}
-	for key, rec := range groups {
-		var g group.Group
-		if len(erased[key.owner]) == 0 {
-			continue
-		}
-		if err := catalog.KeptGroups.Decode(rec, &g); err != nil {
-			return err
-		}
-		for _, m := range erased[key.owner] {
-			if g.Members--; m.Role == ident.Admin {
-				g.Admins--
-			}
-		}
-		w, failed := catalog.KeptGroups.Put(nameOf(key.pk), g, 0)
-		rec.Payload, err = w.Payload, errors.Join(err, failed)
-		groups[key] = rec
-	}
-	return err
 }
 
 // shardOfDocument returns the shard of a document, and the group that it defines, if any.

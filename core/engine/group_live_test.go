@@ -24,6 +24,9 @@ type inbox struct {
 	place string               // the cursor
 	seen  map[string]clock.Seq // the last commit that was told of each group
 	again int                  // resyncs
+
+	omitted int // groups, as last reported
+	leaves  int // of whole groups
 }
 
 func (b *bench) inbox(who engine.Identity, sql string, o live.SubscribeOptions) *inbox {
@@ -66,12 +69,15 @@ func (in *inbox) poll(most int) (more bool) {
 			}
 			err = in.take(m)
 		case live.Progress:
-			in.place = m.Groups
+			in.place, in.omitted = m.Groups, m.OmittedGroups
+		case live.Ack:
+			in.omitted, err = m.OmittedGroups, in.take(m)
 		case live.Changed:
 			in.part = !m.Commit
 			owner := ownerIn(m.Event)
 			if in.left(m.Event) {
 				delete(in.seen, owner)
+				in.leaves++
 				break
 			}
 			if m.Seq != 0 && m.Seq <= in.seen[owner] {
@@ -253,8 +259,5 @@ func TestEngine_groupsTable(t *testing.T) {
 		t.Errorf("%d live queries are listed, not 1", n)
 	}
 	b.Run(root, "ALTER GROUP 'c' ADD MEMBER 'alice' ROLE reader")
-	_, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: in.sql})
-	if !fault.Is(err, fault.ResultTooLarge) {
-		t.Errorf("three groups where two may be followed: %v", err)
-	}
+	b.Want(alice, "6", "SELECT COUNT(*) FROM chat.groups.notes") // live.groups does not limit a SELECT
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -365,7 +366,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 	e.maintenance = &maintenance.Work{
 		Audit: e.audit, Retention: e.retention, Flushes: flushes, Cleaner: e.cleaner, Jobs: e.jobs,
 		Storages: e.storages, Copies: e.copies, EvictEvery: e.opts.EvictInterval,
-		FlushEvery: e.opts.FlushCheck, FlushTimes: policy.Times,
+		FlushEvery: e.opts.FlushCheck, FlushTimes: policy.Times, Groups: e.groups,
 		Flows: func(ctx context.Context) error {
 			if f := e.Flows(); f != nil {
 				return f.Trim(ctx)
@@ -488,6 +489,7 @@ func (e *Engine) openRoute() {
 	o := route.Options{
 		Here: e.exec, Places: e, Nodes: e.nodes, Total: e.hub.Total(), Logger: e.opts.Logger,
 		Shards: e.db.Shards(), Groups: e.opts.Live.MaxGroups,
+		Inbox: inbox.NewInspector(e.db, e.catalog, e.nodes),
 	}
 	if c := e.opts.Cluster; c != nil {
 		o.Wire, o.Former, o.Timeout, o.AtOnce = c.Calls, c.Former, c.ForwardTimeout, c.RequestsAtOnce

@@ -3,6 +3,7 @@ package exec
 import (
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -80,7 +81,7 @@ func (x *Executor) Joined(u ident.UserID) (map[ident.GroupID]time.Time, error) {
 }
 
 // asMember has a live query over the rows of a group end when who runs r may not read them any
-// more.
+// more, and keeps it from replaying changes from before they joined.
 func (r *run) asMember(spec *live.Spec) {
 	g, ok := spec.User.Group()
 	if !ok {
@@ -89,6 +90,13 @@ func (r *run) asMember(spec *live.Spec) {
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
 		spec.Member = id.User()
+	}
+	if member := spec.Member; member != "" {
+		spec.MayResume = func(cursor clock.Seq) (bool, error) {
+			v := x.Env.DB.View()
+			defer v.Release()
+			return x.groups.MemberSince(v, g, member, cursor)
+		}
 	}
 	spec.May = func() error {
 		v := x.Env.DB.View()

@@ -28,7 +28,7 @@ const (
 	Remove Kind = "remove" // a member
 	Rename Kind = "rename"
 	Drop   Kind = "drop"
-	// Forget removes a member whose account was dropped, and who may be the last admin.
+	// Forget removes a member whose account was dropped, also the last admin, who gets a successor.
 	Forget Kind = "forget"
 )
 
@@ -271,13 +271,19 @@ func (g *Groups) member(v *store.View, c *Change, group *Group, seq clock.Seq) (
 	}
 	group.count(old.Role, -1)
 	group.count(c.Role, +1)
+	var promotion []writeset.Write
+	if old.Role == ident.Admin {
+		if promotion, err = g.promoteSuccessor(v, group, c.Member); err != nil {
+			return plan{}, err
+		}
+	}
 	about, err := g.kept(catalog.KeptGroups, c.Group.Owner()).Put(about, group, seq)
 	if err != nil {
 		return plan{}, err
 	}
 	members := g.kept(catalog.KeptMembers, c.Group.Owner())
 	if c.Role == "" {
-		p := done([]writeset.Write{members.Delete(string(c.Member), old.Seq), about},
+		p := done(append(promotion, members.Delete(string(c.Member), old.Seq), about),
 			"user %s is no longer a member of group %s", c.Member, c.Group)
 		p.leaves = hintOf(c.Group, old)
 		p.leaves.Gone = true
@@ -288,7 +294,7 @@ func (g *Groups) member(v *store.View, c *Change, group *Group, seq clock.Seq) (
 		next.Since = old.Since
 	}
 	w, err := members.Put(string(c.Member), next, old.Seq)
-	p := done([]writeset.Write{w, about}, "user %s now has role %s in group %s",
+	p := done(append(promotion, w, about), "user %s now has role %s in group %s",
 		c.Member, c.Role, c.Group)
 	if !is {
 		p.joins = hintOf(c.Group, next)

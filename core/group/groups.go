@@ -35,8 +35,11 @@ type Groups struct {
 	joined  *remote.Func[ident.UserID, []ident.GroupID]
 	lists   *remote.Func[listing, Listed]
 	leaving *remote.Func[struct{}, ident.GroupID]
-	turns   turns // of groups, where they are changed
-	ids     turns // that accounts and groups are about to take
+	// successions promote members in groups whose admins were dropped.
+	successions *remote.Func[[]ident.GroupID, struct{}]
+
+	turns turns // of groups, where they are changed
+	ids   turns // that accounts and groups are about to take
 }
 
 // New returns Groups, which other nodes may ask, too.
@@ -47,6 +50,7 @@ func New(p Parts) *Groups {
 	g.joined = remote.New(p.Nodes, "joined groups", g.joinedHere)
 	g.lists = remote.New(p.Nodes, "groups", g.listHere)
 	g.leaving = remote.New(p.Nodes, "dropped groups", g.droppedHere)
+	g.successions = remote.New(p.Nodes, "group successions", g.keepAdminsHere)
 	return g
 }
 

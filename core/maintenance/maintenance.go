@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
+	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
@@ -24,6 +25,7 @@ type Work struct {
 	Retention *retention.Keeper
 	Flushes   *flush.Scheduler
 	Cleaner   *cleanup.Cleaner
+	Groups    *group.Groups
 	Jobs      *job.Manager
 	Storages  *storage.Registry
 	Copies    *cold.Copies
@@ -69,6 +71,11 @@ func (w *Work) Entries() []schedule.Entry {
 			Run: func(ctx context.Context) error { w.Storages.Probe(ctx); return nil }},
 		{Name: "remove abandoned uploads", Times: schedule.Every(time.Hour), First: schedule.AtOnce,
 			Run: func(ctx context.Context) error { w.Storages.SweepUploads(ctx); return nil }},
+	}
+	if w.Groups != nil {
+		all = append(all, schedule.Entry{Name: "replace dropped admins of groups",
+			Times: schedule.Every(soon), First: schedule.AtOnce, Place: schedule.SystemLeader,
+			Run: w.Groups.ReplaceDroppedAdmins})
 	}
 	if !w.FlushTimes.IsZero() {
 		all = append(all, schedule.Entry{Name: "flush at set times", Flow: "flush_at_set_times",

@@ -24,6 +24,7 @@ import (
 //   - Each row of a group that the user has joined since is an Insert with reason Enter.
 //   - A group that the user has left is told by one Delete with reason Leave, which names the group
 //     and no more: all of its rows are meant. So is a group that begins anew.
+//   - Past Options.Groups it omits groups, which count as left; see groups_limit.go.
 //   - The cursor is a text; see place. It comes once all is told that was waiting.
 //
 // It is served where the shard of its user is, which has the list of groups. It is the source of
@@ -50,6 +51,9 @@ type groupsOf struct {
 	unread int // parts of which the snapshot is not taken
 	known  live.Known
 
+	omitted      int                         // groups of the user that are not followed
+	failedGroups map[ident.GroupID]time.Time // omitted by omitFailed, with the times of joining
+
 	// Of who polls.
 	first     []live.Message // what comes first
 	snapshot  bool           // is told, until all groups have been read that there were
@@ -60,6 +64,8 @@ type groupsOf struct {
 	held      []*followed // that are due behind the snapshot
 	amid      *followed   // is in the middle of a commit, which is told first
 	regrouped bool        // the cursor is to be told, of other groups than before
+
+	reportedOmitted int // the last value of omitted that the subscriber was sent
 }
 
 var _ live.Follower = (*groupsOf)(nil)
@@ -89,16 +95,17 @@ func (f *follower) ofGroups(
 	id, _ := anchor.Info().User.Group()
 	g := &groupsOf{f: f, sub: sub, user: ident.UserID(id), anchor: anchor,
 		parts: make(map[ident.GroupID]*followed), snapshot: true, opening: true,
-		batch: cmp.Or(sub.Options.BatchSize, defaultBatch)}
+		batch:        cmp.Or(sub.Options.BatchSize, defaultBatch),
+		failedGroups: make(map[ident.GroupID]time.Time)}
 	if sub.Known != nil {
 		g.known = *sub.Known
 	}
-	joined, err := g.joined()
+	chosen, err := g.selectGroups(ctx)
 	if err == nil {
 		var from *place
-		if from, err = g.begin(ctx, joined); err == nil {
+		if from, err = g.begin(ctx, chosen.joined); err == nil {
 			g.ctx, g.cancel = context.WithCancel(f.life())
-			if f.r.begin(func() { g.open(joined, from) }) {
+			if f.r.begin(func() { g.open(chosen, from) }) {
 				return g, nil
 			}
 			g.cancel()
@@ -135,26 +142,17 @@ func (g *groupsOf) begin(ctx context.Context, joined map[ident.GroupID]time.Time
 	return nil, nil
 }
 
-// joined returns the groups that the user may belong to.
-func (g *groupsOf) joined() (map[ident.GroupID]time.Time, error) {
-	all, err := g.f.r.opts.Here.Joined(g.user)
-	if most := g.f.r.opts.Groups; err == nil && len(all) > most {
-		err = fault.New(fault.ResultTooLarge, "you belong to %d groups, but a live query can "+
-			"cover at most %d; subscribe to each group separately", len(all), most)
-	}
-	return all, err
-}
-
 // joinTime is how long who is being added to a group is waited for to be a member: the list of
 // the user has the group a moment earlier.
 const joinTime = 10 * time.Second
 
-// open opens the parts of groups that have none, until the list of groups does not change. from
-// is where the first of them go on, nil for nowhere.
-func (g *groupsOf) open(joined map[ident.GroupID]time.Time, from *place) {
+// open opens the parts of groups that have none, until the list of groups does not change and is
+// within the limit. from is where the first of them go on, nil for nowhere.
+func (g *groupsOf) open(chosen selection, from *place) {
 	for {
 		late := false
-		for id, since := range joined {
+		g.closeOmitted(chosen)
+		for id, since := range chosen.joined {
 			switch err := g.join(id, since, from); {
 			case err == nil:
 			case fault.Is(err, fault.GroupNotFound):
@@ -172,22 +170,36 @@ func (g *groupsOf) open(joined map[ident.GroupID]time.Time, from *place) {
 			}
 		}
 		g.mu.Lock()
-		goOn := (late || g.again) && g.ctx.Err() == nil
+		goOn := (late || g.again || chosen.pause > 0) && g.ctx.Err() == nil
 		g.opened, g.opening, g.again = true, goOn, false
 		g.mu.Unlock()
 		g.f.notify()
 		if !goOn {
 			return
 		}
-		if late {
-			_ = retry.Sleep(g.ctx, seekStep) // closing the query only ends the wait early
+		if late || chosen.pause > 0 {
+			_ = retry.Sleep(g.ctx, max(seekStep, chosen.pause)) // closing only ends the wait early
 		}
-		var err error
-		if joined, err = g.joined(); err != nil {
-			g.fail(err)
+		var ok bool
+		if chosen, ok = g.reselect(); !ok {
 			return
 		}
 		from = nil
+	}
+}
+
+// reselect selects the groups again, and retries while a shard is unavailable. The open parts go on
+// meanwhile. It returns false if the live query has failed or was closed.
+func (g *groupsOf) reselect() (selection, bool) {
+	for {
+		chosen, err := g.selectGroups(g.ctx)
+		if err == nil {
+			return chosen, true
+		}
+		if !fault.CodeOf(err).Info().Retryable || retry.Sleep(g.ctx, minChoicePause) != nil {
+			g.fail(err)
+			return selection{}, false
+		}
 	}
 }
 
@@ -238,12 +250,9 @@ func (g *groupsOf) regroup() {
 		return
 	}
 	g.opening = g.f.r.begin(func() {
-		joined, err := g.joined()
-		if err != nil {
-			g.fail(err)
-			return
+		if chosen, ok := g.reselect(); ok {
+			g.open(chosen, nil)
 		}
-		g.open(joined, nil)
 	})
 }
 

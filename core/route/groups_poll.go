@@ -64,8 +64,9 @@ func (g *groupsOf) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 		return append(msgs, *end), false, nil
 	}
 	g.mu.Lock()
-	read := g.unread == 0
+	read, omitted := g.unread == 0, g.omitted
 	g.mu.Unlock()
+	g.regrouped = g.regrouped || omitted != g.reportedOmitted
 	more = g.more()
 	switch {
 	case waiting:
@@ -73,8 +74,9 @@ func (g *groupsOf) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 	case g.snapshot && (read || g.full()):
 		return append(msgs, g.nextBatch(read)), !g.snapshot, nil
 	case !g.snapshot && !more && g.amid == nil && (len(msgs) > before || g.regrouped):
-		msgs = append(msgs, live.Progress{Groups: g.tell(), Regrouped: g.regrouped})
-		g.regrouped = false
+		msgs = append(msgs, live.Progress{Groups: g.tell(), Regrouped: g.regrouped,
+			OmittedGroups: omitted})
+		g.regrouped, g.reportedOmitted = false, omitted
 	}
 	return msgs, more, nil
 }
@@ -97,7 +99,7 @@ func (g *groupsOf) pollAnchor(ctx context.Context) (
 			switch m := m.(type) {
 			case live.Ack:
 				g.batch = m.BatchSize
-				msgs = append(msgs, m)
+				msgs = append(msgs, g.withOmitted(m))
 			case live.Schema:
 				msgs = append(msgs, m)
 			case live.Ended:
@@ -194,7 +196,7 @@ func (g *groupsOf) take(p *followed, m live.Message, msgs []live.Message) (
 			if len(m.Rows) > 0 && !p.loaded && p.last == nil && !p.entering {
 				// Who has a part of the group only learns so first.
 				p.entering = true
-				msgs = append(msgs, live.Progress{Groups: g.tell()})
+				msgs = append(msgs, live.Progress{Groups: g.tell(), OmittedGroups: g.omittedGroups()})
 			}
 			msgs = p.enter(m, msgs)
 		}
@@ -215,7 +217,7 @@ func (g *groupsOf) take(p *followed, m live.Message, msgs []live.Message) (
 		}
 	case live.Ended:
 		left := m.Reason == live.Revoked || fault.Is(m.Err, fault.GroupNotFound)
-		if !left && m.Reason != live.Unsubscribed {
+		if !left && m.Reason != live.Unsubscribed && !g.omitFailed(p, m) {
 			return msgs, &live.Ended{Reason: m.Reason, Err: m.Err}
 		}
 		msgs = g.left(p, msgs)
@@ -342,7 +344,7 @@ func (g *groupsOf) Progress() (live.Progress, bool) {
 		return live.Progress{}, false
 	}
 	cursor := g.tell()
-	return live.Progress{Groups: cursor}, cursor != before
+	return live.Progress{Groups: cursor, OmittedGroups: g.omittedGroups()}, cursor != before
 }
 
 // NextBatch implements live.Follower.

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -81,6 +82,8 @@ type Options struct {
 	Former Former        // nil when all nodes are of this release
 	Shards int           // of users
 	Groups int           // most that a live query over ns.groups.t follows; 1000
+	// Inbox describes the groups of a user who has more; with nil, the oldest are followed.
+	Inbox *inbox.Inspector
 	// Timeout is how long a request is tried where no node takes it; 10 seconds.
 	Timeout time.Duration
 	// AtOnce is how many requests of other nodes are run at once; 512.

@@ -69,6 +69,8 @@ type told struct {
 
 	Seq    clock.Seq `json:"seq,omitempty"`    // the cursor, of a change its own
 	Groups string    `json:"groups,omitempty"` // the cursor where all groups are followed
+	// Omitted is OmittedGroups of live.Ack and live.Progress.
+	Omitted int `json:"omitted_groups,omitempty"`
 	// Regrouped is as in live.Progress.
 	Regrouped bool        `json:"regrouped,omitempty"`
 	Reason    string      `json:"reason,omitempty"` // of a change, a resync or the end
@@ -111,7 +113,7 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 	switch m := m.(type) {
 	case live.Ack:
 		s = told{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
-			BatchSize: m.BatchSize}
+			BatchSize: m.BatchSize, Omitted: m.OmittedGroups}
 		t.rows(&s, m.Columns, nil)
 	case live.Schema:
 		s = told{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
@@ -135,7 +137,8 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 			t.values(m.Old)
 		}
 	case live.Progress:
-		s = told{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped}
+		s = told{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
+			Omitted: m.OmittedGroups}
 	case live.Resync:
 		s = told{Kind: kindResync, Reason: string(m.Reason)}
 	case live.Ended:
@@ -192,7 +195,7 @@ func (h *hearer) message(s *told) (live.Message, error) {
 	switch s.Kind {
 	case kindAck:
 		return live.Ack{Columns: h.columns, Key: s.Key, Warnings: s.Warnings,
-			SchemaVersion: s.Version, BatchSize: s.BatchSize}, nil
+			SchemaVersion: s.Version, BatchSize: s.BatchSize, OmittedGroups: s.Omitted}, nil
 	case kindSchema:
 		return live.Schema{Columns: h.columns, Key: s.Key, SchemaVersion: s.Version}, nil
 	case kindBatch:
@@ -201,7 +204,8 @@ func (h *hearer) message(s *told) (live.Message, error) {
 	case kindChange:
 		return h.change(s, rows)
 	case kindProgress:
-		return live.Progress{Seq: s.Seq, Groups: s.Groups, Regrouped: s.Regrouped}, nil
+		return live.Progress{Seq: s.Seq, Groups: s.Groups, Regrouped: s.Regrouped,
+			OmittedGroups: s.Omitted}, nil
 	case kindResync:
 		return live.Resync{Reason: live.ResyncReason(s.Reason)}, nil
 	case kindEnded:

@@ -39,7 +39,8 @@ var liveSettings = []Setting{
 		Doc:   "Maximum number of live queries across all users.",
 		field: func(c *Config) any { return &c.Live.Subscriptions }},
 	{Section: "live", Key: "groups", Default: "1000", Min: 1,
-		Doc:   "Maximum number of groups that a live query over all of a user's groups can cover.",
+		Doc: "Maximum number of groups that a live query over all of a user's groups follows. " +
+			"Past it, the query follows those that were active last.",
 		field: func(c *Config) any { return &c.Live.Groups }},
 	{Section: "live", Key: "bound_rows", Default: "1000", Min: 1,
 		Doc: "Maximum number of stream rows bound to one WebSocket. Bound rows disappear when the " +

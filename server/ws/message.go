@@ -46,7 +46,7 @@ func (d liveDialect) appendLive(
 		if m.Regrouped {
 			body = append(body, `,"regrouped":true`...)
 		}
-		body = append(body, '}')
+		body = append(appendOmittedGroups(body, m.OmittedGroups), '}')
 	case live.Resync:
 		body = appendReason(begin(body, wire.TypeResync, id), string(m.Reason))
 	case live.Ended:
@@ -91,6 +91,14 @@ func appendCursor(dst []byte, cursor string) []byte {
 	return value.AppendJSONString(append(dst, `,"cursor":`...), cursor)
 }
 
+// appendOmittedGroups appends the number of groups that a live query omits, unless it is 0.
+func appendOmittedGroups(dst []byte, n int) []byte {
+	if n == 0 {
+		return dst
+	}
+	return strconv.AppendInt(append(dst, `,"omitted_groups":`...), int64(n), 10)
+}
+
 func (d liveDialect) appendSchema(dst []byte, m live.Schema) []byte {
 	dst = append(dst, `,"schema":`...)
 	dst = d.appendColumns(dst, m.Columns)
@@ -119,7 +127,7 @@ func (d liveDialect) appendAck(dst []byte, m live.Ack, warnings []string) []byte
 	dst = appendTexts(dst, "warnings", slices.Concat(m.Warnings, warnings))
 	dst = append(dst, `,"total_rows":0`...) // they are not counted before they are read
 	dst = appendControl(dst, live.Batch{HasMore: true, Status: live.Loading})
-	return append(dst, '}')
+	return append(appendOmittedGroups(dst, m.OmittedGroups), '}')
 }
 
 func (d liveDialect) appendBatch(

@@ -218,7 +218,7 @@ func (a *accounts) drop(ctx context.Context, c *statement.Call, n *ast.DropUser)
 	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("user %s dropped", n.ID), nil
+	return fmt.Sprintf("user %s dropped%s", n.ID, a.keepAdmins(ctx, n.ID)), nil
 }
 
 // restore undoes DROP USER, while the rows are there. Tokens from before stay
@@ -243,7 +243,7 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("user %s restored", n.ID), nil
+	return fmt.Sprintf("user %s restored%s", n.ID, a.keepAdmins(ctx, n.ID)), nil
 }
 
 // erased returns the account of a dropped user once all that the user had is

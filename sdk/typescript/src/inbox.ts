@@ -21,6 +21,8 @@ export interface InboxOptions extends Pick<SubscribeOptions, "namespace" | "as" 
    * Defaults to 20.
    */
   last?: number;
+  /** Called whenever the inbox's `omittedGroups` changes. */
+  onOmittedGroups?: (groups: number) => void;
 }
 
 /** Receives the user's conversations, newest first, whenever they change. */
@@ -70,8 +72,17 @@ export class Inbox<T = Row> {
       if (anew || left !== undefined) this.conversations.leave(left);
       void this.list(namespace, name);
     };
+    this.messages.sub.onOmitted = (groups) => connection.call(() => options.onOmittedGroups?.(groups));
     this.marked = new Live(connection, `SELECT group_id, id FROM ${this.marks}`,
       (rows) => this.take(() => this.conversations.mark(rows)), follow);
+  }
+
+  /**
+   * The number of groups whose messages the inbox does not follow at present, usually because the
+   * user has more than the server's setting `live.groups`. They appear as empty conversations.
+   */
+  get omittedGroups(): number {
+    return this.messages.sub.omittedGroups;
   }
 
   /**

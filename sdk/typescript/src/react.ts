@@ -100,12 +100,14 @@ export interface InboxResult<T = Row> {
   error: KalamError | undefined;
   /** True until the first conversations arrive or the inbox fails. */
   loading: boolean;
+  /** The number of groups whose messages the inbox does not follow at present; see {@link Inbox}. */
+  omittedGroups: number;
   /** Marks a group's messages as read up to `id`, or up to the newest message by default. */
   markRead: Inbox["markRead"];
 }
 
 /** Options for {@link useInbox}. */
-export type UseInboxOptions = Omit<InboxOptions, "onWait" | "onError">;
+export type UseInboxOptions = Omit<InboxOptions, "onWait" | "onError" | "onOmittedGroups">;
 
 /** Like `useInbox(table, options)`, but uses the given client instead of a `KalamProvider`. */
 export function useInbox<T = Row>(client: Client, table: string, options: UseInboxOptions): InboxResult<T>;
@@ -204,11 +206,15 @@ function liveQuery<T>(client: Client, sql: string, options: LiveOptions): Mounte
 function mountedInbox<T>(client: Client, table: string, options: UseInboxOptions): Mounted<InboxResult<T>> {
   let inbox: Inbox<T> | undefined;
   return new Mounted<InboxResult<T>>({
-    conversations: [], error: undefined, loading: true,
+    conversations: [], error: undefined, loading: true, omittedGroups: 0,
     markRead: (group, id) => inbox?.markRead(group, id) ?? notRunning(),
   }, (m) => {
-    inbox = client.inbox<T>(table, (conversations) => m.show({ conversations }),
-      { ...options, onWait: m.wait, onError: m.fail });
+    const onOmittedGroups = (omittedGroups: number) => {
+      if (!m.current().loading) m.show({ omittedGroups });
+    };
+    inbox = client.inbox<T>(table,
+      (conversations) => m.show({ conversations, omittedGroups: inbox?.omittedGroups ?? 0 }),
+      { ...options, onWait: m.wait, onError: m.fail, onOmittedGroups });
     return () => {
       inbox?.close();
       inbox = undefined;

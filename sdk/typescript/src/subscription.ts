@@ -20,6 +20,8 @@ export class Subscription implements Tenant {
    * `anew`, with the group that was left, and when a cursor comes behind no change, as of groups without rows.
    */
   onGroups: (anew: boolean, left?: string) => void = () => undefined;
+  /** @internal Called when `omittedGroups` changes. */
+  onOmitted: (groups: number) => void = () => undefined;
 
   // idle: to be sent when notBefore has passed; active: sent on this connection
   private phase: "idle" | "active" | "ended" = "idle";
@@ -29,6 +31,7 @@ export class Subscription implements Tenant {
   private schema: Column[] = [];
   private keyColumns: string[] | undefined;
   private noted: string[] = [];
+  private omitted = 0;
   private version = -1;
   private decoders = new Map<string, (v: Json) => Value>();
   private pending: Change[] = [];
@@ -70,6 +73,14 @@ export class Subscription implements Tenant {
    */
   get warnings(): string[] {
     return this.noted;
+  }
+
+  /**
+   * The number of the user's groups that a query over all groups does not follow at present,
+   * usually because there are more than the server's setting `live.groups`.
+   */
+  get omittedGroups(): number {
+    return this.omitted;
   }
 
   /** Whether the subscription has ended. */
@@ -162,6 +173,7 @@ export class Subscription implements Tenant {
       case "subscription_ack":
         this.failures = 0;
         this.noted = f.warnings ?? [];
+        this.noteOmitted(f);
         this.adopt(f);
         break;
       case "schema":
@@ -175,6 +187,7 @@ export class Subscription implements Tenant {
         break;
       case "progress":
         if (this.ready && this.pending.length === 0) this.place.reach(f.cursor, f.seq);
+        this.noteOmitted(f);
         if (f.regrouped) this.onGroups(false);
         break;
       case "resync":
@@ -188,6 +201,12 @@ export class Subscription implements Tenant {
         this.refused(f.code ?? "INTERNAL", f.message ?? "");
         break;
     }
+  }
+
+  private noteOmitted({ omitted_groups: groups = 0 }: Frame): void {
+    if (groups === this.omitted) return;
+    this.omitted = groups;
+    this.onOmitted(groups);
   }
 
   private leave(): void {

@@ -77,6 +77,7 @@ export interface Frame {
   /** Of a query over all groups, in place of a seq. */
   cursor?: string;
   regrouped?: boolean;
+  omitted_groups?: number;
   commit?: boolean;
   position?: number;
   append?: Append;

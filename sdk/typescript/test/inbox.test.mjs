@@ -186,3 +186,21 @@ test("the README's component of conversations", { skip: noBrowser }, async (t) =
   await say("click");
   await until(() => shown.includes("open a") && shown.includes("Holidays: click"), "all was read");
 });
+
+test("an inbox with more groups than live.groups", async (t) => {
+  const server = await Server.start(t, { KALAMDB_LIVE_GROUPS: "1" });
+  await Consumer.linked(t).kalam(server, block("table") + block("inbox"));
+  for (const g of ["a", "b"]) await server.sql(`CREATE GROUP '${g}'; ALTER GROUP '${g}' ADD MEMBER 'alice'`);
+  const alice = createClient({ url: server.url, auth: { getToken: () => tokenOf("alice") }, namespace: "chat" });
+  t.after(() => alice.close());
+  let conversations = [];
+  const omitted = [];
+  const inbox = alice.inbox("messages", (c) => (conversations = c), { marks: "read_marks", onOmittedGroups: (n) => omitted.push(n) });
+  await until(() => conversations.length === 2, "both groups are listed");
+  assert.equal(inbox.omittedGroups, 1);
+  await alice.query("INSERT INTO messages (content) VALUES ('hello')", [], { group: "a" });
+  await until(() => conversations[0].last?.content === "hello", "the active group is followed");
+  await alice.query("ALTER GROUP 'b' DROP MEMBER 'alice'");
+  await until(() => inbox.omittedGroups === 0, "no group is omitted");
+  assert.deepEqual(omitted, [1, 0]);
+});

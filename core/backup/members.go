@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/succession"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// memberChange is how a restored group differs from the backup, because members were erased since.
+type memberChange struct {
+	members, admins int          // to add to the group's counts
+	successor       ident.UserID // replaces the erased admins; "" for nobody
+}
+
+// memberChanges returns the changes of the groups that have erased members, by owner.
+func (r *restoring) memberChanges() (map[ident.UserID]memberChange, error) {
+	members, err := r.docs(catalog.KeptMembers)
+	if err != nil {
+		return nil, err
+	}
+	changes := make(map[ident.UserID]memberChange)
+	choices := make(map[ident.UserID]succession.Choice)
+	for key, rec := range members {
+		var m group.Member
+		if err := catalog.KeptMembers.Decode(rec, &m); err != nil {
+			return nil, err
+		}
+		if r.restores(catalog.KeptMembers, key, rec.Seq) {
+			// If the successor is a dropped user, group.ReplaceDroppedAdmins appoints another.
+			choice := choices[key.owner]
+			choice.Add(m.User, m.Role, m.Since, false)
+			choices[key.owner] = choice
+			continue
+		}
+		c := changes[key.owner]
+		if c.members--; m.Role == ident.Admin {
+			c.admins--
+		}
+		changes[key.owner] = c
+	}
+	for owner, c := range changes {
+		if choice := choices[owner]; c.admins < 0 && choice.Successor() != "" {
+			c.successor, c.admins = choice.Successor(), c.admins+1
+			changes[owner] = c
+		}
+	}
+	return changes, nil
+}
+
+// applyMemberChanges corrects the documents of catalog.KeptGroups or catalog.KeptMembers.
+func (r *restoring) applyMemberChanges(k *catalog.Kept, docs map[docKey]row.Record) error {
+	changes, err := r.memberChanges()
+	if err != nil {
+		return err
+	}
+	for key, rec := range docs {
+		var doc any
+		switch c, changed := changes[key.owner]; {
+		case changed && k == catalog.KeptGroups:
+			var g group.Group
+			err = k.Decode(rec, &g)
+			g.Members, g.Admins = g.Members+c.members, g.Admins+c.admins
+			doc = g
+		case changed && ident.UserID(nameOf(key.pk)) == c.successor:
+			var m group.Member
+			err = k.Decode(rec, &m)
+			m.Role = ident.Admin
+			doc = m
+		default:
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		w, err := k.Put(nameOf(key.pk), doc, 0)
+		if err != nil {
+			return err
+		}
+		rec.Payload = w.Payload
+		docs[key] = rec
+	}
+	return nil
+}

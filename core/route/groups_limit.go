@@ -1,0 +1,139 @@
+package route
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
+	"github.com/kalamdb/kalamdb-go/live"
+)
+
+// Other users decide which groups a user belongs to and what is in them, so neither may end the
+// user's live query over all groups. It omits groups instead, and reports how many.
+
+const (
+	// While the user has too many groups, the choice is repeated so that a group with new messages
+	// can enter. The pause in between is at least minChoicePause, and choicePauseFactor times as
+	// long as choosing took, which bounds the processor time that a flood of groups can cost.
+	minChoicePause    = time.Second
+	choicePauseFactor = 20
+
+	trustTimeout = 5 * time.Second // for the lookup in omitFailed
+)
+
+// selection is the set of groups that a live query follows.
+type selection struct {
+	joined map[ident.GroupID]time.Time // the groups, and since when the user belongs to each
+	// pause is the time until the next choice, or 0 if the user is within the limit.
+	pause time.Duration
+}
+
+// selectGroups returns the groups to follow, and updates the number of omitted ones.
+func (g *groupsOf) selectGroups(ctx context.Context) (selection, error) {
+	began, opts := time.Now(), &g.f.r.opts
+	all, err := opts.Here.Joined(g.user)
+	if err != nil {
+		return selection{}, err
+	}
+	g.mu.Lock()
+	maps.DeleteFunc(g.failedGroups, func(id ident.GroupID, since time.Time) bool {
+		return !all[id].Equal(since) // the user has left it
+	})
+	for id := range g.failedGroups {
+		delete(all, id)
+	}
+	omitted := len(g.failedGroups)
+	g.mu.Unlock()
+	s := selection{joined: all}
+	if len(all) > opts.Groups {
+		groups, err := g.inspect(ctx, all)
+		if err != nil {
+			return selection{}, err
+		}
+		s.joined = make(map[ident.GroupID]time.Time, opts.Groups)
+		for _, id := range inbox.Choose(groups, opts.Groups) {
+			s.joined[id] = all[id]
+		}
+		omitted += len(groups) - len(s.joined)
+		s.pause = max(minChoicePause, choicePauseFactor*time.Since(began))
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.omitted = omitted
+	return s, nil
+}
+
+// inspect describes groups. Without an Inspector, only the times of joining are known.
+func (g *groupsOf) inspect(ctx context.Context, joined map[ident.GroupID]time.Time) (
+	groups []inbox.Group, err error,
+) {
+	if in := g.f.r.opts.Inbox; in != nil {
+		return in.Inspect(ctx, g.user, g.anchor.Info().Table, joined)
+	}
+	for id, since := range joined {
+		groups = append(groups, inbox.Group{ID: id, Joined: since, Inviter: id.Owner()})
+	}
+	return groups, nil
+}
+
+// closeOmitted closes the parts that are not in s. To the subscriber, the user has left them.
+func (g *groupsOf) closeOmitted(s selection) {
+	if s.pause == 0 {
+		return // the part of a group that was left ends by itself
+	}
+	var omitted []*followed
+	g.mu.Lock()
+	for id, p := range g.parts {
+		if _, ok := s.joined[id]; !ok {
+			omitted = append(omitted, p)
+		}
+	}
+	g.mu.Unlock()
+	for _, p := range omitted {
+		p.source.Close(live.Unsubscribed)
+	}
+}
+
+// omitFailed omits a group whose rows made the query fail, such as by exceeding the size of a
+// result, and reports whether it did. A failure in a group that the user trusts, or of the server
+// itself, is not hidden: it ends the whole query.
+func (g *groupsOf) omitFailed(p *followed, end live.Ended) bool {
+	code := fault.CodeOf(end.Err)
+	if end.Reason != live.Failed || code.Info().Retryable || code == fault.Internal ||
+		code == fault.Corruption {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(g.ctx, trustTimeout)
+	defer cancel()
+	groups, err := g.inspect(ctx, map[ident.GroupID]time.Time{p.group: p.since})
+	if err != nil || len(groups) == 1 && groups[0].Trusted {
+		return false // the subscriber gets the part's error
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.failedGroups[p.group] = p.since
+	return true
+}
+
+// omittedGroups returns the number of the user's groups that are not followed.
+func (g *groupsOf) omittedGroups() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.omitted
+}
+
+// withOmitted adds the number of omitted groups to an Ack, and a warning for clients that don't
+// know that field.
+func (g *groupsOf) withOmitted(ack live.Ack) live.Ack {
+	g.reportedOmitted = g.omittedGroups()
+	if ack.OmittedGroups = g.reportedOmitted; ack.OmittedGroups > 0 {
+		ack.Warnings = append(ack.Warnings, fmt.Sprintf("this live query follows the %d groups "+
+			"that were active last (live.groups) and omits %d more; leave groups that you don't "+
+			"use, or subscribe to them separately", g.f.r.opts.Groups, ack.OmittedGroups))
+	}
+	return ack
+}
