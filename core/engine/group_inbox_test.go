@@ -191,6 +191,10 @@ func TestEngine_cursorFromBeforeJoining(t *testing.T) {
 				in.agree()
 			}
 			in.reconnect()
+			for range 3 {
+				synctest.Wait()
+				in.agree()
+			}
 			b.say(root, "room", "later")
 			if in.agree(); in.again+in.leaves != 0 {
 				t.Errorf("%s: resuming gave %d snapshots, and loaded %d groups again", sql, in.again, in.leaves)

@@ -54,8 +54,17 @@ func (m *tableImport) checkAuthor(row []value.Value) error {
 		m.t.FullName(), shown(row, m.key), row[i].Str(), m.from.Author)
 }
 
+// sign fills in the author of a row that an ordinary user adds without one.
+func (m *tableImport) sign(row []value.Value) []value.Value {
+	if i := m.authorInFile(); i >= 0 && m.from.Author != "" && row[i].IsNull() {
+		row = slices.Clone(row)
+		row[i] = text(string(m.from.Author))
+	}
+	return row
+}
+
 // sameRow reports whether a stored row is a row of the archive, as it was exported or as an import
-// writes it: INSERT fills in a missing author.
+// writes it, with a missing author filled in.
 func (m *tableImport) sameRow(stored, row []value.Value) bool {
 	if slices.Equal(stored, row) {
 		return true

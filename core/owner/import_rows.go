@@ -235,7 +235,7 @@ func (m *tableImport) check(ctx context.Context) error {
 			if err := cmp.Or(m.checkAuthor(r), checkFiles(r)); err != nil {
 				return err
 			}
-			missing = append(missing, r)
+			missing = append(missing, m.sign(r))
 			m.from.Growth.Rows++
 			m.from.Growth.Bytes += int64(sizeOf(r))
 		}
@@ -312,7 +312,7 @@ func (m *tableImport) insert(ctx context.Context) error {
 		var missing [][]value.Value
 		for i, r := range rows {
 			if !present[i] {
-				missing = append(missing, r)
+				missing = append(missing, m.sign(r))
 			}
 		}
 		if present = present[len(rows):]; len(missing) > 0 {
