@@ -100,14 +100,16 @@ func TestRights_SeesDeleted(t *testing.T) {
 			forBob.As = "bob"
 			const shared = "SELECT c.id, COALESCE(n.body, '-') FROM chat.copy c JOIN chat.news n ON n.id = c.id WHERE n._deleted"
 			const group = "SELECT id, COALESCE(body, '-') FROM (SELECT id, body FROM chat.m WHERE _deleted) d"
-			got := []string{snapshotOf(f, forBob, shared), snapshotOf(f, enginetest.Bob, shared), snapshotOf(f, boss, group), snapshotOf(f, ben, group)}
+			got := []string{snapshotOf(f, forBob, shared), snapshotOf(f, enginetest.Bob, shared),
+				snapshotOf(f, boss, group), snapshotOf(f, ben, group)}
 			f.Run(root, "ALTER GROUP 'room' SET MEMBER 'ann' ROLE admin; ALTER GROUP 'room' SET MEMBER 'boss' ROLE reader")
 			got = append(got, snapshotOf(f, boss, group))
 			if want := []string{"2;retracted;", "2;-;", "2;secret;3;mine;", "2;-;3;mine;", "2;-;3;-;"}; !slices.Equal(got, want) {
 				t.Errorf("live queries have %q, want %q", got, want)
 			}
 
-			f.Want(ben, "new ben", "INSERT INTO chat.m (id, body) VALUES (2, 'new') ON DUPLICATE KEY UPDATE body = CONCAT(body, '!') RETURNING body, sender")
+			f.Want(ben, "new ben", "INSERT INTO chat.m (id, body) VALUES (2, 'new') "+
+				"ON DUPLICATE KEY UPDATE body = CONCAT(body, '!') RETURNING body, sender")
 		})
 	}
 }

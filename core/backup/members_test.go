@@ -17,7 +17,8 @@ func TestBackup_restoredGroupKeepsAnAdmin(t *testing.T) {
 
 	fresh := start(t, place, engine.Options{})
 	fresh.job("RESTORE DATABASE FROM STORAGE 'safe' PATH 'before'")
-	got := fresh.run(root, "SELECT CONCAT_WS(' ', user_id, members, admins) FROM system.group_members m, system.groups WHERE m.role = 'admin'").Rows
+	got := fresh.run(root, "SELECT CONCAT_WS(' ', user_id, members, admins) "+
+		"FROM system.group_members m, system.groups WHERE m.role = 'admin'").Rows
 	if len(got) != 1 || got[0][0].Str() != "ann 2 1" {
 		t.Errorf("the admins, with the group's counts, are %v", got)
 	}

@@ -145,7 +145,8 @@ func TestEngine_cursorFromBeforeJoining(t *testing.T) {
 			return clock.Seq(b.Run(root, `SELECT MAX(_seq) FROM chat."room".m`).Rows[0][0].Int())
 		}
 		resume := func(who engine.Identity, from clock.Seq) (resync bool, changes int) {
-			sub, err := b.DB.Subscribe(t.Context(), who, engine.Subscription{SQL: `SELECT * FROM chat."room".m`, Options: live.SubscribeOptions{From: &from}})
+			sub, err := b.DB.Subscribe(t.Context(), who, engine.Subscription{SQL: `SELECT * FROM chat."room".m`,
+				Options: live.SubscribeOptions{From: &from}})
 			for more := true; more && err == nil; {
 				var msgs []live.Message
 				msgs, more, err = sub.Poll(t.Context(), 100)

@@ -19,7 +19,8 @@ func TestOwner_usersImportOnlyTheirOwnName(t *testing.T) {
 	b.Run(root, "ALTER TABLE a.t SET (AUTHOR = 'who')")
 	inUnsigned := alice
 	inUnsigned.Group = "unsigned"
-	if _, err := b.DB.Files().Put(t.Context(), inUnsigned, files.Sent{Ref: files.Ref{Namespace: "a", Path: "f.txt"}}, 1, strings.NewReader("x")); err != nil {
+	sent := files.Sent{Ref: files.Ref{Namespace: "a", Path: "f.txt"}}
+	if _, err := b.DB.Files().Put(t.Context(), inUnsigned, sent, 1, strings.NewReader("x")); err != nil {
 		t.Fatal(err)
 	}
 	run := func(who engine.Identity, sql, status string) {
