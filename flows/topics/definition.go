@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -46,6 +48,36 @@ func (t *Topic) follows(of *ddl.Table) bool {
 // has reports whether a topic has the source with a number.
 func (t *Topic) has(source int) bool {
 	return slices.ContainsFunc(t.Sources, func(s Source) bool { return s.ID == source })
+}
+
+// signature is equal for sources that make the same message from a change that both select. It
+// ignores spacing, comments and the case of unquoted words in the condition.
+func (s *Source) signature() string {
+	parts := []string{s.table(), s.Payload}
+	toks, err := dialect.Lex(s.Where, dialect.Limits{})
+	if err != nil { // longer than the default limit
+		return strings.Join(append(parts, s.Where), " ")
+	}
+	for _, t := range toks {
+		text := t.Text(s.Where)
+		if t.Kind == dialect.Identifier {
+			text = strings.ToLower(text)
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, " ")
+}
+
+// covers reports whether the topic's sources already make every message that src would.
+func (t *Topic) covers(src *Source) bool {
+	signature, missing := src.signature(), slices.Clone(src.Ops)
+	for i := range t.Sources {
+		if old := &t.Sources[i]; old.signature() == signature {
+			missing = slices.DeleteFunc(missing,
+				func(op string) bool { return slices.Contains(old.Ops, op) })
+		}
+	}
+	return len(missing) == 0
 }
 
 // conditionTable returns the table of a source with the source's condition as its only constraint,
@@ -167,11 +199,6 @@ const mostSources = 100
 func (s *Service) addSource(
 	ctx context.Context, c *statement.Call, t *Topic, from *ast.TopicSource,
 ) (string, error) {
-	if len(t.Sources) == mostSources {
-		return "", fault.New(fault.InvalidParameter,
-			"topic %s has reached the limit of %d sources; create another topic",
-			t.Name, mostSources)
-	}
 	table, err := c.Table(&from.Table)
 	if err != nil {
 		return "", err
@@ -183,12 +210,20 @@ func (s *Service) addSource(
 	if err := c.Rights().CheckTable(table, "", false); err != nil {
 		return "", err
 	}
-	id, err := s.nextID(ctx)
-	if err != nil {
+	src := Source{TopicSource: *from}
+	src.Table.Namespace = table.Namespace
+	if t.covers(&src) {
+		return fmt.Sprintf("topic %s already receives these changes from %s", t.Name,
+			table.FullName()), nil
+	}
+	if len(t.Sources) == mostSources {
+		return "", fault.New(fault.InvalidParameter,
+			"topic %s has reached the limit of %d sources; create another topic",
+			t.Name, mostSources)
+	}
+	if src.ID, err = s.nextID(ctx); err != nil {
 		return "", err
 	}
-	src := Source{ID: id, TopicSource: *from}
-	src.Table.Namespace = table.Namespace
 	if src.Where != "" {
 		if err := s.Checks.CompileChecks(ctx, src.conditionTable(table)); err != nil {
 			return "", fault.Wrap(fault.CodeOf(err), err, "invalid WHERE condition for the source")

@@ -235,9 +235,13 @@ func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
 	if err != nil {
 		return 0, err
 	}
+	signatures := make([]string, len(t.Sources))
+	for i := range t.Sources {
+		signatures[i] = t.Sources[i].signature()
+	}
 	parts := make(map[int][]sent)
 	for i := range page.Changes {
-		list, err := f.messages(t, &page.Changes[i])
+		list, err := f.messages(t, signatures, &page.Changes[i])
 		if err != nil {
 			return 0, err
 		}

@@ -27,18 +27,26 @@ const (
 	diffPayload = "diff"
 )
 
-// messages returns what a change is to the sources of a topic.
-func (f *Feed) messages(t *Topic, c *feed.Change) (list []sent, err error) {
+// messages returns the messages of a change. signatures has that of each source of the topic.
+//
+// Of sources with the same signature, only the oldest that selects the change makes a message. It
+// must be the same one each time the change is read, since partitions detect repeats per source.
+func (f *Feed) messages(t *Topic, signatures []string, c *feed.Change) (list []sent, err error) {
 	op := map[row.Op]string{row.Insert: "INSERT", row.Delete: "DELETE"}[c.Op]
 	if op == "" {
 		op = "UPDATE"
 	}
 	var now, before []value.Value
+	var seen []string
 	for i := range t.Sources {
 		src := &t.Sources[i]
 		if src.table() != c.Table.FullName() || !slices.Contains(src.Ops, op) || c.Seq <= src.Begun {
 			continue
 		}
+		if slices.Contains(seen, signatures[i]) {
+			continue
+		}
+		seen = append(seen, signatures[i])
 		if now == nil && before == nil {
 			if now, err = f.values(c.Table, c.New); err != nil {
 				return nil, err
