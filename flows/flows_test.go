@@ -297,6 +297,7 @@ func TestFlow_http(t *testing.T) {
 func TestFlow_secrets(t *testing.T) {
 	t.Parallel()
 	const mine = "secret-of-the-flow"
+	encoded := base64.StdEncoding.EncodeToString([]byte(mine))
 	var mu sync.Mutex
 	var got []string
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -316,7 +317,7 @@ func TestFlow_secrets(t *testing.T) {
 	s.run(root, "RUN FLOW shop.hook")
 	s.eventually(root, "SELECT error FROM system.flow_runs",
 		"the flow has no secret token; set it with ALTER FLOW ... SET (secret_token = '...')")
-	s.run(root, "ALTER FLOW shop.hook SET (secret_token = 'abc', secret_webhook = '"+mine+"')")
+	s.run(root, "ALTER FLOW shop.hook SET (secret_token = 'abc', secret_webhook = 'whsec_"+encoded+"')")
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -330,7 +331,7 @@ func TestFlow_secrets(t *testing.T) {
 	}
 	for _, sql := range []string{"SHOW FLOWS", "SELECT * FROM system.flow_steps", "SHOW FLOW RUNS",
 		"SELECT * FROM system.audit_log"} {
-		if text := s.text(root, sql); strings.Contains(text, "abc") || strings.Contains(text, mine) {
+		if text := s.text(root, sql); strings.Contains(text, "abc") || strings.Contains(text, encoded) {
 			t.Errorf("%s shows a secret: %s", sql, text)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -204,11 +205,9 @@ func (s *Service) sign(r *http.Request, secret, id string, body []byte) {
 	if secret == "" {
 		return
 	}
-	key := []byte(secret)
-	if text, ok := strings.CutPrefix(secret, "whsec_"); ok {
-		if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
-			key = raw
-		}
+	key, ok := webhook.Key(secret)
+	if !ok { // stored by a release that accepted any text, and receivers may rely on it
+		key = []byte(secret)
 	}
 	h := hmac.New(sha256.New, key)
 	fmt.Fprintf(h, "%s.%s.%s", id, at, body)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/webhook"
 )
 
 // webhookSecret is the name of the secret that signs the calls of a flow, in place of
@@ -26,6 +27,10 @@ func (s *Service) seal(f *Flow, secrets map[string]string) error {
 		if text == "" {
 			delete(kept, name)
 			continue
+		}
+		if _, ok := webhook.Key(text); name == webhookSecret && !ok {
+			return fault.New(fault.InvalidParameter, "secret_webhook is not valid base64; %s",
+				webhook.Advice)
 		}
 		sealed, err := s.Seal(text, f.labelOf(name))
 		if err != nil {

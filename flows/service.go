@@ -7,12 +7,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	statements "github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
+	"github.com/kalamdb/kalamdb-go/internal/webhook"
 )
 
 // Options configures flows and topics. The zero value is valid, and allows no HTTP
@@ -22,8 +24,8 @@ type Options struct {
 	// "*.example.com". Include the port if the URL has one.
 	Hosts []string
 	// Secret is the key that signs HTTP calls, following the Standard Webhooks
-	// specification. If it is empty, calls are signed only by flows that have their own
-	// secret_webhook.
+	// specification: base64 after an optional "whsec_". If it is empty, calls are signed
+	// only by flows that have their own secret_webhook.
 	Secret string
 	// Keep is how long completed runs are retained. The default is one day. Failed runs
 	// are retained for 30 days, unless they are retried.
@@ -67,6 +69,10 @@ var _ flows.Flows = (*Service)(nil)
 // Open returns the value for engine.Options.Flows that enables flows and topics.
 func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 	return func(ctx context.Context, h engine.Host) (flows.Flows, error) {
+		if _, ok := webhook.Key(o.Secret); o.Secret != "" && !ok {
+			return nil, fault.New(fault.InvalidParameter,
+				"flows.Options.Secret is not valid base64; %s", webhook.Advice)
+		}
 		ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 		s := &Service{Host: h, opts: o, life: ctx, stop: stop, needed: make(chan struct{}),
 			changing: make(chan struct{}, 1), running: make(map[int]chan struct{}),

@@ -1,9 +1,16 @@
 package config
 
+import "github.com/kalamdb/kalamdb-go/internal/webhook"
+
 // Flows is about the calls that flows make.
 type Flows struct {
 	Hosts  []string
 	Secret string
+}
+
+func (f *Flows) secretDecodes() bool {
+	_, ok := webhook.Key(f.Secret)
+	return ok
 }
 
 var flowSettings = []Setting{
@@ -14,6 +21,6 @@ var flowSettings = []Setting{
 	{Section: "flows", Key: "secret", Secret: true, Default: "",
 		Doc: "Secret used to sign the HTTP calls of flows as webhooks (standardwebhooks.com), so " +
 			"that the receiver can verify the sender. The format is whsec_ followed by at least 24 bytes " +
-			"in base64. If empty, calls are not signed.",
+			"in base64; the prefix and padding are optional. If empty, calls are not signed.",
 		field: func(c *Config) any { return &c.Flows.Secret }},
 }

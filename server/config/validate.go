@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 
@@ -72,6 +73,9 @@ func (l *Loaded) validate(in Input) error {
 		{c.Flows.Secret != "" && len(c.Flows.Secret) < minSecretBytes,
 			"flows.secret is shorter than 16 bytes; use whsec_ followed by 32 random bytes in " +
 				"base64, or leave it empty"},
+		{c.Flows.Secret != "" && !c.Flows.secretDecodes(),
+			"flows.secret is not valid base64; " + webhook.Advice + ", or keep the present key " +
+				"by encoding its text in base64"},
 		{c.Auth.AccessTTL > c.Auth.RefreshTTL,
 			"auth.access_ttl must not be longer than auth.refresh_ttl"},
 		{c.Limits.SQLSize > c.Limits.BodySize,

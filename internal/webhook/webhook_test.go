@@ -1,0 +1,21 @@
+package webhook_test
+
+import (
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/webhook"
+)
+
+func TestKey(t *testing.T) {
+	const key = "\xfb\xff\xfe\x01"
+	for _, secret := range []string{"whsec_+//+AQ==", "whsec_+//+AQ", "+//+AQ==", "+//+AQ", "whsec_+//+AQ==\n"} {
+		if got, ok := webhook.Key(secret); !ok || string(got) != key {
+			t.Errorf("Key(%q) = %q, %t; want %q", secret, got, ok, key)
+		}
+	}
+	for _, secret := range []string{"", "whsec_", "whsec_==", "whsec_-__-AQ", "a pass phrase", "whsec_AAAAA", "WHSEC_AAAA", "AA==AA=="} {
+		if got, ok := webhook.Key(secret); ok {
+			t.Errorf("Key(%q) = %q, want a refusal", secret, got)
+		}
+	}
+}
