@@ -50,13 +50,14 @@ func (f *Flow) conditionTable(v *Version, t *ddl.Table) (*ddl.Table, error) {
 			}
 		}
 	}
-	text, err := rewrite(v.When, func(of string, path []string) (string, error) {
+	names := nameResolver{version: v, inSource: hasColumn(t)}
+	text, err := names.rewrite(v.When, func(of string, path []string) (string, error) {
 		if of == runRow || of == stepRow || len(path) != 1 {
 			return "", fault.New(fault.InvalidSQL,
 				"a WHEN condition can't use %s; only NEW, OLD and EVENT are available",
 				strings.ToUpper(of))
 		}
-		return "`" + of + "_" + strings.ToLower(path[0]) + "`", nil
+		return dialect.QuoteIdent(of + "_" + strings.ToLower(path[0])), nil
 	})
 	if err != nil {
 		return nil, err
@@ -131,14 +132,16 @@ func (s *Service) check(ctx context.Context, f *Flow, v *Version) (*ddl.Table, e
 func (s *Service) checkStep(f *Flow, v *Version, t *ddl.Table, n int,
 	before map[string]bool) error {
 	step := &v.Steps[n]
+	names := &nameResolver{service: s, version: v, namespace: f.Namespace, step: n,
+		inSource: hasColumn(t), skipMissing: true}
 	for _, text := range []string{step.SQL, step.Until} {
 		if text == "" {
 			continue
 		}
-		if err := checkValues(text, t, before); err != nil {
+		if err := checkValues(names, text, before); err != nil {
 			return err
 		}
-		sql, err := rewrite(text, func(string, []string) (string, error) { return "$1", nil })
+		sql, err := names.rewrite(text, func(string, []string) (string, error) { return "$1", nil })
 		if err != nil {
 			return err
 		}
@@ -156,28 +159,28 @@ func (s *Service) checkStep(f *Flow, v *Version, t *ddl.Table, n int,
 			"with flows.Register; use a SQL statement instead")
 	}
 	if step.Run != nil && step.Run.Args != "" {
-		return checkValues("SELECT "+step.Run.Args, t, before)
+		return checkValues(names, "SELECT "+step.Run.Args, before)
 	}
 	if c := step.HTTP; c != nil {
 		if err := s.mayCall(c.URL); err != nil {
 			return err
 		}
 		if c.Body != "" {
-			return checkValues(c.Body, t, before)
+			return checkValues(names, "SELECT "+c.Body, before)
 		}
 	}
 	return nil
 }
 
 // checkValues refuses columns that the event's table has not, and steps that are not before.
-func checkValues(text string, t *ddl.Table, before map[string]bool) error {
-	_, err := rewrite(text, func(of string, path []string) (string, error) {
+func checkValues(names *nameResolver, text string, before map[string]bool) error {
+	_, err := names.rewrite(text, func(of string, path []string) (string, error) {
 		name := strings.ToLower(path[0])
 		switch {
 		case of == stepRow && (len(path) != 2 || !before[name]):
 			return "", fault.New(fault.InvalidSQL, "STEP.%s does not refer to a column of an "+
 				"earlier step; use STEP.name.column", strings.Join(path, "."))
-		case (of == newRow || of == oldRow) && (t == nil || t.Column(name) < 0):
+		case (of == newRow || of == oldRow) && !names.inSource(name):
 			return "", fault.New(fault.ColumnNotFound,
 				"column %s.%s does not exist in the source of this flow", strings.ToUpper(of), name)
 		}

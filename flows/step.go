@@ -21,6 +21,9 @@ func (t *stream) steps(r *run) error {
 	if err := t.checkErased(r); err != nil {
 		return err
 	}
+	if err := t.checkNames(r); err != nil {
+		return err
+	}
 	for r.Step < len(r.of.Steps) {
 		if err := t.ctx.Err(); err != nil {
 			return err
@@ -71,7 +74,7 @@ func (t *stream) do(r *run, step *ast.FlowStep) error {
 	if err != nil {
 		return err
 	}
-	return t.done(r, step.Name, out, r.input(step), from)
+	return t.done(r, step.Name, out, t.input(r, step), from)
 }
 
 // hasEffect reports whether a step may change anything.
@@ -126,17 +129,17 @@ func (t *stream) done(r *run, name string, out record, input []string, from time
 }
 
 // input returns the values that a step has taken, for people.
-func (r *run) input(step *ast.FlowStep) (list []string) {
-	_, params, err := r.bind(textOf(step))
+func (s *Service) input(r *run, step *ast.FlowStep) (list []string) {
+	_, params, err := s.bind(r, textOf(step))
 	if err != nil { // the step has said so
 		return nil
 	}
 	for _, v := range params {
-		s := "NULL"
+		text := "NULL"
 		if !v.IsNull() {
-			s = v.Text()
+			text = v.Text()
 		}
-		list = append(list, fault.Excerpt(s, mostShownInput))
+		list = append(list, fault.Excerpt(text, mostShownInput))
 	}
 	return list
 }
@@ -228,7 +231,7 @@ func lostRows(res *exec.Result) bool {
 func (s *Service) sql(ctx context.Context, r *run, id session.Identity, text string) (
 	first record, err error,
 ) {
-	sql, params, err := r.bind(text)
+	sql, params, err := s.bind(r, text)
 	if err != nil {
 		return nil, err
 	}

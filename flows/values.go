@@ -1,7 +1,6 @@
 package flows
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
@@ -9,56 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
-
-// Names of values beside those of the event.
-const (
-	runRow  = "run"  // RUN.id
-	stepRow = "step" // STEP.name.column
-)
-
-// rewrite replaces NEW.column and its like in a text of SQL by what with returns.
-func rewrite(text string, with func(of string, path []string) (string, error)) (string, error) {
-	toks, err := dialect.Lex(text, dialect.Limits{})
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
-	last := int32(0)
-	for i := 0; i < len(toks); i++ {
-		of := strings.ToLower(toks[i].Text(text))
-		switch of {
-		case newRow, oldRow, eventRow, runRow, stepRow:
-		default:
-			continue
-		}
-		if i > 0 && toks[i-1].Kind == dialect.Dot {
-			continue
-		}
-		var path []string
-		end := i
-		for end+2 < len(toks) && toks[end+1].Kind == dialect.Dot && toks[end+2].Name(text) != "" {
-			path = append(path, toks[end+2].Name(text))
-			end += 2
-			if of != stepRow || len(path) == 2 {
-				break
-			}
-		}
-		if len(path) == 0 {
-			continue
-		}
-		put, err := with(of, path)
-		if err != nil {
-			return "", err
-		}
-		b.WriteString(text[last:toks[i].Start])
-		b.WriteString(put)
-		last, i = toks[end].End, end
-	}
-	b.WriteString(text[last:])
-	return b.String(), nil
-}
 
 // event is what has happened.
 type event struct {
@@ -83,23 +33,6 @@ func (e *event) columns() record {
 		r[name] = c
 	}
 	return r
-}
-
-// bind returns a text of SQL with parameters in the place of the run's values.
-func (r *run) bind(text string) (sql string, params []value.Value, err error) {
-	sql, err = rewrite(text, func(of string, path []string) (string, error) {
-		c, err := r.lookup(of, path)
-		if err != nil {
-			return "", err
-		}
-		v, err := c.value()
-		if err != nil {
-			return "", err
-		}
-		params = append(params, v)
-		return "$" + strconv.Itoa(len(params)), nil
-	})
-	return sql, params, err
 }
 
 // lookup returns a value of the run.

@@ -1,0 +1,230 @@
+package flows
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/flows/internal/qualified"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// A step names the values of its run as NEW.x, OLD.x, EVENT.x, RUN.id and STEP.name.x. A table or
+// alias can have the same names, so each such name is resolved:
+//
+//   - It is the flow's value if no relation of that name is visible at that place.
+//   - Otherwise it belongs to whichever of the two has the column.
+//   - If both have it, it is ambiguous. CREATE FLOW refuses it. Tables can change, and earlier
+//     releases stored such flows, so every run checks again and fails instead of guessing.
+//
+// Neither meaning can take precedence: in DELETE FROM event, the conditions event.time < x and
+// time = EVENT.time each match every row under the wrong one.
+
+// Names of values beside those of the event.
+const (
+	runRow  = "run"  // RUN.id
+	stepRow = "step" // STEP.name.column
+)
+
+// nameResolver resolves the qualified names in the steps of one version of a flow.
+type nameResolver struct {
+	service   *Service // nil for a WHEN condition, which can't read tables
+	version   *Version
+	namespace ident.NamespaceID
+	step      int                      // index of the step that has the text
+	inSource  func(column string) bool // reports whether NEW and OLD have a column
+	// skipMissing treats tables that don't exist as having no columns. An earlier step, or a later
+	// statement of a schema file, may create them.
+	skipMissing bool
+}
+
+// resolverOf returns the resolver for the next step of a run.
+func (s *Service) resolverOf(r *run) *nameResolver {
+	return &nameResolver{service: s, version: r.of, namespace: r.namespace(), step: r.Step,
+		inSource: func(column string) bool {
+			_, inNew := r.Event.New[column]
+			_, inOld := r.Event.Old[column]
+			return inNew || inOld
+		}}
+}
+
+// rewrite replaces the flow's values in a text of SQL with the results of replace. Its arguments
+// for STEP.a.b are "step" and {"a", "b"}.
+func (n *nameResolver) rewrite(text string, replace func(of string, path []string) (string, error),
+) (string, error) {
+	names, err := qualified.Find(text)
+	if err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	last := 0
+	for i := range names {
+		name := &names[i]
+		isValue, err := n.isValue(name)
+		if err != nil {
+			return "", err
+		}
+		if !isValue {
+			continue
+		}
+		put, err := replace(strings.ToLower(name.Parts[0]), name.Parts[1:])
+		if err != nil {
+			return "", err
+		}
+		b.WriteString(text[last:name.Start])
+		b.WriteString(put)
+		last = name.End
+	}
+	b.WriteString(text[last:])
+	return b.String(), nil
+}
+
+// isValue reports whether a name is one of the flow's values.
+func (n *nameResolver) isValue(name *qualified.Name) (bool, error) {
+	of := strings.ToLower(name.Parts[0])
+	var relations []qualified.Relation
+	switch {
+	case !slices.Contains([]string{newRow, oldRow, eventRow, runRow, stepRow}, of):
+		return false, nil
+	case len(name.Parts) == 2:
+		relations = name.Relations(of)
+	case len(name.Parts) == 3 && of == stepRow: // or namespace.table.column
+		relations = slices.DeleteFunc(name.Relations(name.Parts[1]), func(r qualified.Relation) bool {
+			return r.Table == nil || n.namespaceOf(r.Table) != stepRow
+		})
+	default:
+		return false, nil
+	}
+	if len(relations) == 0 {
+		return true, nil
+	}
+	if !n.flowHas(of, name.Parts[1:]) {
+		return false, nil
+	}
+	column := strings.ToLower(name.Parts[len(name.Parts)-1])
+	for i := range relations {
+		has, err := n.relationHas(&relations[i], column)
+		if err != nil {
+			return false, err
+		}
+		if has {
+			return false, ambiguous(name.Parts)
+		}
+	}
+	return true, nil
+}
+
+func ambiguous(parts []string) error {
+	for i := range parts {
+		parts[i] = fault.Excerpt(parts[i], 64)
+	}
+	rest := strings.Join(parts[1:], ".")
+	return fault.New(fault.InvalidSQL, "%s.%s is ambiguous: it can be a value of the flow or a "+
+		"column of %s; for the column write %s.%[2]s, and for the flow's value give the table "+
+		"another alias, then define the flow again with CREATE OR REPLACE FLOW", parts[0], rest,
+		strings.ToLower(strings.Join(parts[:len(parts)-1], ".")),
+		dialect.QuoteIdent(strings.ToLower(parts[0])))
+}
+
+// flowHas reports whether the flow can have a value.
+func (n *nameResolver) flowHas(of string, path []string) bool {
+	name := strings.ToLower(path[0])
+	switch of {
+	case runRow:
+		return name == "id"
+	case stepRow:
+		return len(path) == 2 && slices.ContainsFunc(n.version.Steps[:n.step],
+			func(s ast.FlowStep) bool { return s.Name == name })
+	case eventRow:
+		_, always := new(event).columns()[name]
+		return always || n.version.Run || n.version.Cron != "" // RUN FLOW can pass any name
+	}
+	return n.inSource(name)
+}
+
+// relationHas reports whether a relation can have a column. A table that the flow's creator may not
+// know of counts as missing.
+func (n *nameResolver) relationHas(r *qualified.Relation, column string) (bool, error) {
+	if n.service == nil {
+		return false, fault.New(fault.Unsupported,
+			"a WHEN condition can't read tables; put the subquery in a step")
+	}
+	if r.Table == nil {
+		return r.MayHave(column), nil
+	}
+	by, _, err := n.service.Accounts.Account(n.version.By)
+	if err != nil {
+		return false, err
+	}
+	rights := access.Rights{ID: session.Identity{Caller: n.version.By, Role: ident.RoleUser},
+		Catalog: n.service.Catalog.Snapshot()}
+	if by != nil {
+		rights.ID.Role = by.Role
+	}
+	ns, name := n.namespaceOf(r.Table), r.Table[len(r.Table)-1]
+	t, err := rights.Catalog.Table(ns, name)
+	if err == nil && !rights.MaySee(t) {
+		err = rights.Catalog.Missing(ns, name)
+	}
+	switch {
+	case err == nil:
+		return t.Column(column) >= 0, nil
+	case n.skipMissing:
+		return false, nil
+	}
+	return false, err
+}
+
+func (n *nameResolver) namespaceOf(table []string) ident.NamespaceID {
+	if len(table) > 1 {
+		return ident.NamespaceID(table[0])
+	}
+	return n.namespace
+}
+
+// hasColumn returns a nameResolver.inSource for a flow's table, which may be nil.
+func hasColumn(t *ddl.Table) func(string) bool {
+	return func(column string) bool { return t != nil && t.Column(column) >= 0 }
+}
+
+// checkNames fails a run with an ambiguous name in any step before its first step has an effect, so
+// that the corrected flow can replay the change.
+func (s *Service) checkNames(r *run) error {
+	if r.Step > 0 || len(r.of.Steps) == 1 { // bind checks each step when it runs
+		return nil
+	}
+	n := s.resolverOf(r)
+	n.skipMissing = true
+	for n.step = range r.of.Steps {
+		_, err := n.rewrite(textOf(&r.of.Steps[n.step]),
+			func(string, []string) (string, error) { return "", nil })
+		if fault.Is(err, fault.InvalidSQL) {
+			return err
+		}
+	}
+	return nil
+}
+
+// bind returns a text of a run's next step with parameters in place of the run's values.
+func (s *Service) bind(r *run, text string) (sql string, params []value.Value, err error) {
+	sql, err = s.resolverOf(r).rewrite(text, func(of string, path []string) (string, error) {
+		c, err := r.lookup(of, path)
+		if err != nil {
+			return "", err
+		}
+		v, err := c.value()
+		if err != nil {
+			return "", err
+		}
+		params = append(params, v)
+		return "$" + strconv.Itoa(len(params)), nil
+	})
+	return sql, params, err
+}
