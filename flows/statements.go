@@ -7,10 +7,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -170,31 +168,6 @@ func (s *Service) drop(ctx context.Context, c *statement.Call, n *ast.DropFlow) 
 		return said("flow %s does not exist", n.Flow), nil
 	}
 	return a, err
-}
-
-func (s *Service) runNow(ctx context.Context, c *statement.Call, n *ast.RunFlow) (
-	*statement.Answer, error,
-) {
-	f, err := s.named(c, &n.FlowRef)
-	if err == nil {
-		err = f.runnable()
-	}
-	if err != nil {
-		return nil, err
-	}
-	e := event{Seq: s.Clock.Now(), Action: runAction, Time: s.Now().UTC()}
-	if n.Args != "" {
-		err := s.Run(ctx, c.ID, exec.Request{SQL: "SELECT " + n.Args, Namespace: c.Namespace},
-			func(res *exec.Result) (err error) { e.About, err = firstOf(ctx, res); return err })
-		if err != nil {
-			return nil, err
-		}
-	}
-	r := f.run(runID(f, ident.SystemShard, e.Seq), e)
-	if err := s.Put(ctx, catalog.KeptOpenRuns, r.ID, r, 0); err != nil {
-		return nil, err
-	}
-	return oneText("run_id", r.ID), nil
 }
 
 func oneText(column, text string) *statement.Answer {

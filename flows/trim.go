@@ -50,7 +50,7 @@ func (s *Service) Trim(ctx context.Context) error {
 	if sweep {
 		s.sweptFailed.Store(s.Now().Unix())
 	}
-	return s.topics.Trim(ctx)
+	return cmp.Or(s.trimReceipts(ctx), s.topics.Trim(ctx))
 }
 
 func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
@@ -112,14 +112,13 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	if err != nil {
 		return nil, err
 	}
-	err = catalog.KeptCursors.On(n).EachNamed(s.DB, v, func(_ ident.UserID, name string,
-		seq clock.Seq, _ func(any) error,
-	) error {
-		text, isSchedule := strings.CutPrefix(name, lastTimePrefix)
-		if flow, err := strconv.Atoi(text); isSchedule && err == nil && dropped(flow) {
-			old = append(old, catalog.KeptCursors.Delete(name, seq))
-		}
-		return nil
-	})
+	err = catalog.KeptCursors.On(n).Between(s.DB, v, lastTimePrefix, lastTimePrefix+"~", false,
+		func(name string, seq clock.Seq, _ func(any) error) error {
+			flow, err := strconv.Atoi(strings.TrimPrefix(name, lastTimePrefix))
+			if err == nil && dropped(flow) {
+				old = append(old, catalog.KeptCursors.Delete(name, seq))
+			}
+			return nil
+		})
 	return old, cmp.Or(err, unknown)
 }

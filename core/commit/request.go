@@ -127,6 +127,7 @@ func (w *Writer) Conclude(
 	shards := w.DB.Shards()
 	for _, s := range []ident.ShardID{
 		keyspace.ShardOf(owner, shards), keyspace.SharedShard(shards),
+		ident.SystemShard, // where a transaction with RUN FLOW records its request
 	} {
 		if !w.Log.Holds(s) {
 			continue

@@ -69,6 +69,8 @@ type transaction struct {
 	started time.Time
 	reads   *reading.Frozen
 	expiry  *time.Timer
+
+	afterCommit []func() error // see runner.Write
 }
 
 // endLocked closes the open transaction without committing it. why is told to
@@ -199,6 +201,11 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 	seqs, err := r.x.Commits.Commit(ctx, tx.reads.View, tx.Transaction, r.commitRequest(r.number))
 	if err != nil {
 		return err
+	}
+	for _, notify := range tx.afterCommit {
+		if err := notify(); err != nil {
+			return err
+		}
 	}
 	return emit(&Result{Message: committed, Seq: seqs})
 }

@@ -53,7 +53,7 @@ type Place uint8
 const (
 	Usual    Place = iota // for the class; else where the rows of the acting user are
 	Leader                // of the system tables
-	Anywhere              // since no more than the session changes
+	Anywhere              // since it needs only the session or the system tables
 )
 
 // Answer is what a statement is answered with.

@@ -63,10 +63,11 @@ func Statements(of func() Flows, own *System) statement.Table {
 	}
 	return statement.Table{
 		dialect.CreateFlow: {Change: change}, dialect.AlterFlow: {Change: change},
-		dialect.DropFlow: {Change: change}, dialect.RunFlow: {Run: run}, dialect.ReplayFlow: {Run: run},
+		dialect.DropFlow: {Change: change}, dialect.ReplayFlow: {Change: change},
+		dialect.RunFlow:        {Run: run, Place: statement.Anywhere},
 		dialect.ShowFlows:      {Run: statement.RowsOf(system.Flows)},
 		dialect.ShowFlowRuns:   {Run: run},
 		dialect.ExplainFlowRun: {Run: run},
-		dialect.RetryFlowRun:   {Run: run},
+		dialect.RetryFlowRun:   {Change: change},
 	}
 }

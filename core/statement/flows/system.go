@@ -12,12 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // System has the server's maintenance read as flows in the namespace system. What people change of
@@ -91,7 +94,7 @@ func (s *System) do(ctx context.Context, c *statement.Call, r *ast.FlowRef) (
 		}
 		return said(
 			"flow %s started; see system.schedules for its outcome and system.jobs for its jobs",
-			name), s.change(ctx, r.Flow, func(c *schedule.Change) { c.Runs++ })
+			name), s.run(ctx, c, r.Flow)
 	case *ast.DropFlow:
 		return nil, fault.New(fault.Unsupported, "flow %s is a system flow and can't be dropped; "+
 			"use ALTER FLOW to change its schedule", name)
@@ -102,6 +105,37 @@ func (s *System) do(ctx context.Context, c *statement.Call, r *ast.FlowRef) (
 
 func said(format string, args ...any) *statement.Answer {
 	return &statement.Answer{Message: fmt.Sprintf(format, args...)}
+}
+
+// statementWriter is the part of core/exec's statement.Runner that writes once per request id, and
+// in the statement's transaction.
+type statementWriter interface {
+	Write(ctx context.Context, plan func(*command.Request) (*result.Result, error),
+		committed func() error) (result.Rows, error)
+}
+
+// run requests a run of an entry by incrementing its counter, which all nodes watch.
+func (s *System) run(ctx context.Context, c *statement.Call, name string) error {
+	w, ok := c.Runner.(statementWriter)
+	if !ok {
+		return fault.New(fault.Internal, "RUN FLOW must be run by the engine")
+	}
+	_, err := w.Write(ctx, func(*command.Request) (*result.Result, error) {
+		var change schedule.Change
+		seq, err := s.Get(catalog.KeptSchedules, name, &change)
+		if err != nil {
+			return nil, err
+		}
+		change.Runs++
+		put, err := catalog.KeptSchedules.Put(name, change, seq)
+		if err != nil {
+			return nil, err
+		}
+		planned := &result.Result{Writes: new(writeset.Set)}
+		planned.Writes.Add(put)
+		return planned, nil
+	}, s.Follow)
+	return err
 }
 
 // usual is the schedule that an entry was made with.
