@@ -273,8 +273,9 @@ crash: $(BIN)/kalamdb-server-failpoint ## kill the server 200 times while rows m
 crash-files: build $(BIN)/kalamdb-server-failpoint ## kill the server while 10,000 files are stored and deleted, and look for what is lost or left
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFiles$$' -count=1 -v -file-operations 10000
 
-crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times while a flow has 100,000 runs of five steps, and look for what is lost or done twice
+crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times while a flow has 100,000 runs of five steps, then 200 times under random flows, and look for what is lost, wrong or done twice
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
 NEMESIS ?= -duration 10m
 nemesis: $(BIN)/kalamdb-server-failpoint ## have three servers form a cluster under faults for 10 minutes, and judge what clients were told
