@@ -47,7 +47,8 @@ func TestFlow_ambiguousNamesAreRefused(t *testing.T) {
 		}
 	}
 	s.refuses(root, "CREATE FLOW shop.f ON RUN DO (DELETE FROM event WHERE id = EVENT.id)", fault.InvalidSQL)
-	s.refuses(root, "CREATE FLOW shop.f ON INSERT OF shop.orders WHEN EXISTS (SELECT 1 FROM run WHERE run.id = 'r') DO (SELECT 1)", fault.Unsupported)
+	s.refuses(root, "CREATE FLOW shop.f ON INSERT OF shop.orders WHEN EXISTS (SELECT 1 FROM run WHERE run.id = 'r') DO (SELECT 1)",
+		fault.Unsupported)
 	// A refusal would reveal the columns of a table that alice can't read.
 	s.run(root, "ALTER TABLE shop.event SET (ACCESS = 'private')")
 	s.run(user("alice"), "CREATE FLOW shop.f ON RUN DO (DELETE FROM event WHERE event.time IS NULL)")
@@ -75,7 +76,8 @@ func TestFlow_namesOfTablesAndValues(t *testing.T) {
 	}
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO ("+strings.Join(steps, "; ")+
 		"; INSERT INTO event VALUES (NEW.id, EVENT.time)) WITH (retries = 0)")
-	s.run(root, "CREATE FLOW shop.g ON INSERT OF shop.event WHEN EVENT.time > NEW.time AND NEW.id = 8 DO (INSERT INTO event.log VALUES (99, NEW.id))")
+	s.run(root, "CREATE FLOW shop.g ON INSERT OF shop.event WHEN EVENT.time > NEW.time AND NEW.id = 8 "+
+		"DO (INSERT INTO event.log VALUES (99, NEW.id))")
 	s.run(user("alice"), "INSERT INTO shop.orders VALUES (7, 20, 'new')")
 	s.eventually(root, "SELECT status FROM system.flow_runs WHERE flow = 'shop.f'", "completed")
 	s.run(root, "INSERT INTO shop.event VALUES (8, '2001-01-01')")

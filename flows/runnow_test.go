@@ -58,9 +58,12 @@ func (s *shop) logged(want string) {
 func TestRunFlow_parameters(t *testing.T) {
 	t.Parallel()
 	s := openLoggingShop(t)
-	s.run(root, `CREATE SHARED TABLE shop.typed (id INT PRIMARY KEY, big BIGINT, f DOUBLE, ok BOOLEAN, at TIMESTAMP, b BYTES, t TEXT, none INT);
-		CREATE FLOW shop.typed ON RUN DO (INSERT INTO shop.typed VALUES (1, EVENT.big, EVENT.f, EVENT.ok, EVENT.at, EVENT.b, EVENT.t, EVENT.none))`)
-	params := []any{int64(1<<62 + 1), 0.1, true, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC), []byte("a\x00b"), "it's NEW.id $1", nil}
+	s.run(root, `CREATE SHARED TABLE shop.typed (id INT PRIMARY KEY, big BIGINT, f DOUBLE, ok BOOLEAN, at TIMESTAMP, b BYTES,
+			t TEXT, none INT);
+		CREATE FLOW shop.typed ON RUN DO (
+			INSERT INTO shop.typed VALUES (1, EVENT.big, EVENT.f, EVENT.ok, EVENT.at, EVENT.b, EVENT.t, EVENT.none))`)
+	params := []any{int64(1<<62 + 1), 0.1, true, time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC),
+		[]byte("a\x00b"), "it's NEW.id $1", nil}
 	for _, sql := range []string{
 		"RUN FLOW shop.typed WITH (big = $1, f = $2, ok = $3, at = $4, b = $5, t = $6, none = $7)",
 		"INSERT INTO shop.typed VALUES (2, ?, ?, ?, ?, ?, ?, ?)",
@@ -72,7 +75,8 @@ func TestRunFlow_parameters(t *testing.T) {
 	const row = "SELECT big, f, ok, at, b, t, none FROM shop.typed WHERE id = "
 	s.eventually(root, row+"1", s.text(root, row+"2"))
 
-	s.send(engine.Request{SQL: "RUN FLOW shop.note WITH (v = CONCAT(?, '-', ?))", Params: []value.Value{value.NewText("a"), value.NewBigInt(2)}})
+	s.send(engine.Request{SQL: "RUN FLOW shop.note WITH (v = CONCAT(?, '-', ?))",
+		Params: []value.Value{value.NewText("a"), value.NewBigInt(2)}})
 	s.refuses(root, "RUN FLOW shop.note WITH (v = $1)", fault.InvalidParameter)
 	s.logged("a-2")
 }

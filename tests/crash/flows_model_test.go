@@ -135,7 +135,8 @@ func newRandomFlow(r *rand.Rand, ns string, number int) *randomFlow {
 	b.move()
 	b.add(fmt.Sprintf("INSERT INTO booked (flow, tag, step, n, %s) SELECT flow, tag, %d, n, %[1]s FROM state%[3]s",
 		eachColumn(columnName), finalStep, b.ownRow()), func(run *modelRun) { run.booked[finalStep] = run.state })
-	b.sql = fmt.Sprintf("CREATE FLOW %s.f%d ON %s OF %[1]s.source%[4]s DO (\n%s\n) WITH (retries = 8, backoff = '10ms', owner_concurrency = %d)",
+	b.sql = fmt.Sprintf("CREATE FLOW %s.f%d ON %s OF %[1]s.source%[4]s DO (\n%s\n) "+
+		"WITH (retries = 8, backoff = '10ms', owner_concurrency = %d)",
 		ns, number, strings.Join(b.ops, ", "), when, strings.Join(b.steps, ";\n"), 1+3*r.IntN(2))
 	return b.randomFlow
 }
