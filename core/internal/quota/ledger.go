@@ -1,0 +1,280 @@
+// Package quota tracks how much each user or group stores, and refuses growth past the limits. It
+// does not know what a row or a file is: its callers measure changes and count the stored data.
+//
+// A Ledger lives in the memory of one node. It counts a payer's data on first use, and then follows
+// it by the changes that pass through it: a write reserves its growth before it is proposed, and
+// settles the reservation when the outcome is known. Concurrent writes therefore can't share the
+// same free space, a failed write costs nothing, and a delete frees its space before it is answered.
+//
+// Some changes bypass the ledger: expiry, flushes, restores, and writes on other nodes. So it counts
+// again every few minutes, and before it refuses a write, but then only if space may have been freed
+// or the last count is some seconds old. Where it is unsure, it errs on the high side.
+//
+// Counters that apply maintains in the store would be exact, but every write would pay for them,
+// with or without quotas, and all nodes of a cluster would have to agree on their format.
+//
+// The package starts no goroutines, and holds no lock while it counts.
+package quota
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+const (
+	maxAccounts   = 100_000
+	defaultMaxAge = 5 * time.Minute
+	// A payer whose writes are refused is counted again after retryAge, or after retryFactor times
+	// the duration of the last count if that is longer.
+	retryAge    = 2 * time.Second
+	retryFactor = 50
+)
+
+// Ledgers are the quotas of a node. Each is nil if its limits are not set.
+type Ledgers struct {
+	Rows   *Ledger // Amount.Rows, Bytes and Files
+	Files  *Ledger // Amount.FileBytes
+	Groups *Ledger // Amount.Groups
+	// Payers is nil unless groups are charged to their creators.
+	Payers Payers
+}
+
+// Payers maps groups to the users who are charged for them.
+type Payers interface {
+	// Payer returns who is charged for an owner, which may be the owner itself. This node must hold
+	// the shard of a group.
+	Payer(owner ident.UserID) (ident.UserID, error)
+	// Groups returns the groups for which Payer returns the user, as owners.
+	Groups(ctx context.Context, user ident.UserID) ([]ident.UserID, error)
+}
+
+// Options configure a Ledger. Limits, Count and Now are required.
+type Options struct {
+	Limits Amount
+	// Count returns what one owner stores.
+	Count func(ctx context.Context, owner ident.UserID) (Amount, error)
+	Now   func() time.Time
+	// Payers is nil if every owner is charged for itself.
+	Payers Payers
+	// Version returns a number that changes when anyone's data may have been removed, as by TRUNCATE.
+	// It is called for every write.
+	Version func() uint64
+	// MaxAge is how long a count is relied on, unless it was slow; 0 means 5 minutes.
+	MaxAge time.Duration
+}
+
+// Ledger enforces limits. It is safe for concurrent use. A nil Ledger admits everything.
+type Ledger struct {
+	opts     Options
+	accounts *lru.Cache[ident.UserID, *account]
+	epoch    atomic.Uint64 // see InvalidateAll
+}
+
+// New returns a Ledger, or nil if no limit is set.
+func New(o Options) *Ledger {
+	if o.Limits == (Amount{}) {
+		return nil
+	}
+	if o.MaxAge == 0 {
+		o.MaxAge = defaultMaxAge
+	}
+	accounts, _ := lru.New[ident.UserID, *account](maxAccounts) // fails only for a size below 1
+	return &Ledger{opts: o, accounts: accounts}
+}
+
+// account is the usage of one payer.
+type account struct {
+	mu       sync.Mutex
+	used     Amount // the last count, plus the changes settled since
+	reserved Amount // growth of the writes in flight
+	inflated bool   // used may be too high
+
+	counts    int // completed so far
+	countedAt time.Time
+	took      time.Duration
+	version   uint64
+	running   *count // nil unless a count is running
+}
+
+// count is a running count of an account.
+type count struct {
+	done  chan struct{}
+	grown Amount // settled meanwhile, which the count may miss
+}
+
+func (l *Ledger) account(payer ident.UserID) *account {
+	if a, ok := l.accounts.Get(payer); ok {
+		return a
+	}
+	a := new(account)
+	if other, found, _ := l.accounts.PeekOrAdd(payer, a); found {
+		return other
+	}
+	return a
+}
+
+// Payer returns who is charged for an owner.
+func (l *Ledger) Payer(owner ident.UserID) (ident.UserID, error) {
+	if l == nil || l.opts.Payers == nil {
+		return owner, nil
+	}
+	return l.opts.Payers.Payer(owner)
+}
+
+func (l *Ledger) version() uint64 {
+	if l.opts.Version == nil {
+		return l.epoch.Load()
+	}
+	return l.epoch.Load() + l.opts.Version()
+}
+
+type exemptKey struct{}
+
+// Exempt returns a context whose writes on this node are charged but never refused. It is for work
+// that a full quota must not prevent, such as an erasure.
+func Exempt(ctx context.Context) context.Context {
+	return context.WithValue(ctx, exemptKey{}, true)
+}
+
+// Reserve sets aside room for a change of an owner's usage, or returns QUOTA_EXCEEDED. A change
+// that adds nothing is never refused. The caller must settle the reservation exactly once.
+func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount) (
+	Reservation, error,
+) {
+	if l == nil || change == (Amount{}) {
+		return Reservation{}, nil
+	}
+	payer, err := l.Payer(owner)
+	if err != nil {
+		return Reservation{}, err
+	}
+	growth := change.growth()
+	checked := growth != (Amount{}) && ctx.Value(exemptKey{}) == nil
+	if e, over := exceeded(l.opts.Limits, Amount{}, growth); over && checked {
+		return Reservation{}, e.refusal(false)
+	}
+	a := l.account(payer)
+	for counted := false; ; {
+		now, version := l.opts.Now(), l.version()
+		a.mu.Lock()
+		e, over := exceeded(l.opts.Limits, a.used.Plus(a.reserved), growth)
+		switch {
+		case checked && !counted && a.needsCount(now, l.opts.MaxAge, over, version):
+			if counted, err = l.countAndUnlock(ctx, payer, a); err != nil {
+				return Reservation{}, err
+			}
+		case checked && over:
+			a.mu.Unlock()
+			return Reservation{}, e.refusal(payer != owner)
+		default:
+			a.reserved = a.reserved.Plus(growth)
+			r := Reservation{a, change, a.counts}
+			a.mu.Unlock()
+			return r, nil
+		}
+	}
+}
+
+// needsCount reports whether a write has to wait for a count. over says that it would be refused.
+func (a *account) needsCount(now time.Time, maxAge time.Duration, over bool, version uint64) bool {
+	age := now.Sub(a.countedAt)
+	switch {
+	case a.counts == 0:
+		return true
+	case over:
+		return a.running != nil || a.inflated || version != a.version ||
+			age > max(retryAge, retryFactor*a.took)
+	}
+	return a.running == nil && age > max(maxAge, retryFactor*a.took)
+}
+
+// countAndUnlock counts a payer's data, or waits for the count that is already running. It reports
+// whether this call did the counting. REQUIRES: a.mu is held.
+func (l *Ledger) countAndUnlock(ctx context.Context, payer ident.UserID, a *account) (
+	counted bool, err error,
+) {
+	if c := a.running; c != nil {
+		a.mu.Unlock()
+		select {
+		case <-c.done:
+			return false, nil
+		case <-ctx.Done():
+			return false, fault.From(ctx.Err())
+		}
+	}
+	c := &count{done: make(chan struct{})}
+	a.running, a.inflated = c, false
+	a.mu.Unlock()
+
+	var used Amount
+	var version uint64
+	began := time.Now()
+	defer func() { // also after a panic, which would otherwise leave the payer waiting for ever
+		now := l.opts.Now()
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if counted {
+			a.used, a.version = used.Plus(c.grown), version
+			a.counts, a.countedAt, a.took = a.counts+1, now, time.Since(began)
+		} else {
+			a.inflated = true
+		}
+		a.running = nil
+		close(c.done)
+	}()
+	version = l.version()
+	used, err = l.count(ctx, payer)
+	return err == nil, err
+}
+
+// count returns what a payer stores, including the groups that are charged to them.
+func (l *Ledger) count(ctx context.Context, payer ident.UserID) (sum Amount, err error) {
+	var groups []ident.UserID
+	if l.opts.Payers != nil {
+		if groups, err = l.opts.Payers.Groups(ctx, payer); err != nil {
+			return sum, err
+		}
+	}
+	for _, owner := range append(groups, payer) {
+		used, err := l.opts.Count(ctx, owner)
+		if err != nil {
+			return sum, err
+		}
+		sum = sum.Plus(used)
+	}
+	return sum, nil
+}
+
+// Check returns the error that Reserve would, and reserves nothing.
+func (l *Ledger) Check(ctx context.Context, owner ident.UserID, change Amount) error {
+	r, err := l.Reserve(ctx, owner, change)
+	r.Cancel()
+	return err
+}
+
+// Invalidate notes that a payer has freed an unknown amount, so that the next write that seems to
+// exceed a limit counts first. It does not block.
+func (l *Ledger) Invalidate(payer ident.UserID) {
+	if l == nil {
+		return
+	}
+	if a, ok := l.accounts.Peek(payer); ok {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.inflated = true
+	}
+}
+
+// InvalidateAll is Invalidate for every payer.
+func (l *Ledger) InvalidateAll() {
+	if l != nil {
+		l.epoch.Add(1)
+	}
+}
