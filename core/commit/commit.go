@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -38,8 +39,10 @@ type Parts struct {
 	Cold    table.Cold // reads the cold rows of tables; nil where there are none
 	// MemberRole returns what a user may do in a group, "" for who is no member.
 	MemberRole func(v *store.View, g ident.GroupID, user ident.UserID) (ident.MemberRole, error)
-	// Limits are those of users and groups; nil for none.
+	// Limits are those of users and groups; nil for none. Quotas.Rows takes precedence.
 	Limits *limit.Keeper
+	// Quotas are charged for the writes.
+	Quotas quota.Ledgers
 }
 
 // Writer takes writes through the log. It is safe for concurrent use.
@@ -52,7 +55,12 @@ type Writer struct {
 }
 
 // New returns a Writer.
-func New(p Parts) *Writer { return &Writer{Parts: p} }
+func New(p Parts) *Writer {
+	if p.Quotas.Rows == nil {
+		p.Quotas.Rows = p.Limits.Ledger()
+	}
+	return &Writer{Parts: p}
+}
 
 // Conflicts tells how often others were faster.
 func (w *Writer) Conflicts() int64 { return w.conflicts.Load() }
@@ -133,18 +141,21 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		}
 		c.Request = st.Request.with(recorded)
 	}
-	if err := w.admit(ctx, slices.Concat(writes, files)); err != nil {
+	charged, err := w.charge(ctx, st.View, writes, files)
+	if err != nil {
 		return 0, Answer{}, err
 	}
 	undo := func() {}
 	if st.Before != nil && len(writes) > 0 {
 		if undo, err = st.Before(ctx, writes); err != nil {
+			charged.cancel()
 			return 0, Answer{}, err
 		}
 	}
 	began := time.Now()
 	out, err := replica.Propose(ctx, w.Log, c)
 	w.took.Observe(time.Since(began))
+	charged.settle(err, out)
 	if err != nil || out.Err != nil || out.Repeat || out.Stale {
 		undo()
 	}
@@ -152,30 +163,6 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		return 0, Answer{}, err
 	}
 	return w.judge(st, c, len(writes), out)
-}
-
-// admit refuses further rows of a user or group that has too many.
-func (w *Writer) admit(ctx context.Context, writes []writeset.Write) error {
-	if w.Limits == nil {
-		return nil
-	}
-	more := make(map[ident.UserID]limit.Has)
-	for i := range writes {
-		if one := &writes[i]; one.Op == row.Insert && one.Table.PerUser() {
-			has := more[one.User]
-			has.Rows, has.Bytes = has.Rows+1, has.Bytes+int64(len(one.PK)+len(one.Payload))
-			if one.Table.ListsFiles() {
-				has.Files++
-			}
-			more[one.User] = has
-		}
-	}
-	for owner, has := range more {
-		if err := w.Limits.Admit(ctx, owner, has); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // judge says what the outcome of a command means for its statement, which has so many writes.

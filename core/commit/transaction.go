@@ -181,9 +181,6 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 		return tx.replay.Seq, nil
 	}
 	cs, err := w.commands(v, tx)
-	if err == nil {
-		err = w.admit(ctx, tx.set.Writes())
-	}
 	if err != nil || len(cs) == 0 {
 		return "", err
 	}
@@ -194,12 +191,19 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 		}
 		cs[0].Request = request.with(recorded)
 	}
+	var charged *charges
+	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // Writes copies the list
+		if charged, err = w.charge(ctx, v, tx.set.Writes()); err != nil {
+			return "", err
+		}
+	}
 	began := time.Now()
 	outs, err := replica.ProposeAll(ctx, w.Log, cs)
 	w.took.Observe(time.Since(began))
 	if err == nil && slices.ContainsFunc(outs, func(o apply.Outcome) bool { return o.Reread }) {
 		outs, err = w.commitThawed(ctx, v, cs)
 	}
+	charged.settle(err, outs...)
 	if err != nil {
 		return "", err
 	}

@@ -99,6 +99,7 @@ type Engine struct {
 	askFlows    *remote.Func[json.RawMessage, json.RawMessage]
 	askTopics   *remote.Func[json.RawMessage, json.RawMessage]
 	limits      *limit.Keeper // nil for none
+	quotas      quotaState
 	sessions    *activity.Sessions
 	figures     *figures.Sources
 
@@ -131,7 +132,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	e.source = &reading.Live{DB: e.db, Machine: e.machine, Logger: e.opts.Logger}
 	o.Source, o.Cold, o.Now, o.Node = e.source, e.source, e.clock.Time, e.self.Node
 	e.hub = live.New(o)
-	publish := group.Publisher(e.hub)
+	publish := e.indexCreators(group.Publisher(e.hub))
 	if !e.InCluster() {
 		log, err := replica.NewLocal(e.db, e.machine, e.clock, replica.Options{
 			SyncInterval: e.opts.SyncInterval, Publish: publish, Logger: e.opts.Logger,
@@ -396,6 +397,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	quotas := e.openQuotas()
 	e.sql = sqlengine.New(e.opts.SQL)
 	if e.sessions, err = activity.NewSessions(e.self.Node); err != nil {
 		return err
@@ -411,7 +413,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		UserGroups: e.groups, UsersCreate: e.opts.UserGroups, MakeFiles: e.makeFiles,
 		Attached: e.attached, Upgraded: e.upgraded,
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows,
-		Upkeep: e.upkeep, Limits: e.limits, Board: board,
+		Upkeep: e.upkeep, Quotas: quotas, Board: board,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{
 			DB: e.db, Log: e.tables.Log, Catalog: e.catalog, Audit: e.audit, Jobs: e.jobs, Groups: e.groups,
 			Schedule: e.schedule, Storages: e.storages, Hub: e.hub, Members: e.self.Book,
@@ -432,7 +434,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.files = files.New(files.Parts{
 		Tables: e.tables, Catalog: e.catalog, Exec: e.exec.Executor, Storages: e.storages,
 		Nodes: e.nodes, Run: e.route.Run, Gen: e.gen, Tier: e.cold, Spread: e.spread,
-		Now: e.opts.Now,
+		Now: e.opts.Now, Quota: quotas.Files,
 	}, e.opts.Files)
 	owners := owner.Parts{
 		Tables: e.tables, Catalog: e.catalog, Nodes: e.nodes, Tier: e.cold, Files: e.files,
@@ -441,7 +443,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Work: e.parts, Audit: e.audit, Erasures: e.erasures, Copies: e.copies,
 		Tell: func(ctx context.Context) error { return e.backups.TellErased(ctx) },
 
-		Limits: e.opts.UserLimits, Board: board, Sessions: e.sessions, Logger: e.opts.Logger,
+		Quotas: quotas, Board: board, Sessions: e.sessions, Logger: e.opts.Logger,
 		Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
 	}
 	if e.InCluster() {

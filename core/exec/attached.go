@@ -26,6 +26,8 @@ type NewFile struct {
 	// Plan returns the statement that writes its row, and what goes beside, as of now. again says
 	// that an earlier file of the command has the same content.
 	Plan func(again bool) (row Query, beside []command.Write, err error)
+	// Release frees the content unless it has become a file. It may be nil.
+	Release func(context.Context)
 }
 
 // Attached returns a file that came with a request of id's under a name of the server's, to be
@@ -173,11 +175,21 @@ func (r *run) storeAttached(
 		}
 		stored[m.Name], err = r.x.Attached(ctx, asked, r.req.Attached[m.Name], who, first.Table)
 		if err != nil {
+			releaseFiles(ctx, stored)
 			return err
 		}
 	}
 	r.files = stored
 	return nil
+}
+
+// releaseFiles frees the contents that a statement has not stored.
+func releaseFiles(ctx context.Context, files map[string]*NewFile) {
+	for _, f := range files {
+		if f != nil && f.Release != nil {
+			f.Release(ctx)
+		}
+	}
 }
 
 // planFiles plans the rows of the files that the statement stores, on the state that it reads.

@@ -457,6 +457,9 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 			ran, err = r.once(ctx, emit)
 		}
 	}
+	if r.files != nil {
+		releaseFiles(ctx, r.files)
+	}
 	if err != nil && !told && !replica.IsElsewhere(err) && ctx.Err() == nil && r.concludes(err) {
 		err = r.conclude(ctx, emit, err)
 	}

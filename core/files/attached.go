@@ -7,6 +7,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -20,6 +21,20 @@ import (
 // the same command as rows of t that refer to it, or never. Its path begins with the table's name.
 func (f *Files) Attach(
 	ctx context.Context, id session.Identity, t *ddl.Table, name, kind string, size int64, r io.Reader,
+) (*exec.NewFile, error) {
+	return f.attach(ctx, id, t, name, kind, size, r, "")
+}
+
+// AttachKept is Attach for a content that Take has stored for the owner from. The bytes need room in
+// a quota only once, so the caller must Drop that content if the call succeeds.
+func (f *Files) AttachKept(ctx context.Context, id session.Identity, t *ddl.Table,
+	name, kind string, from ident.UserID, k Kept,
+) (*exec.NewFile, error) {
+	return f.attach(ctx, id, t, name, kind, k.Size, f.Read(ctx, k), from)
+}
+
+func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, name, kind string,
+	size int64, r io.Reader, paidBy ident.UserID,
 ) (*exec.NewFile, error) {
 	if CheckPath(name) != nil || path.Base(name) != name {
 		name = "file"
@@ -37,12 +52,15 @@ func (f *Files) Attach(
 	file := f.Gen.ULID()
 	sent := Sent{Ref: Ref{Namespace: t.Namespace, Path: folder + "/" + file + "/" + name}, Type: kind,
 		Keep: file}
-	c, err := f.bring(ctx, id, sent, size, r)
+	c, err := f.bring(ctx, id, sent, size, r, paidBy)
 	if err != nil {
 		return nil, err
 	}
 	plan := func(again bool) (exec.Query, []command.Write, error) { return f.attached(&c, again) }
-	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan}, nil
+	release := func(ctx context.Context) {
+		f.abandon(ctx, id.Owner(), c.Draft) // does nothing if the content became a file
+	}
+	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan, Release: release}, nil
 }
 
 // attached returns what makes a content a file: the statement for its row, and what goes beside. It

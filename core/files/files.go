@@ -15,6 +15,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -38,7 +40,7 @@ type Limits struct {
 	Quota int64 // of all files of an owner; 0 for none
 }
 
-// Parts are what Files work with. All are required.
+// Parts are what Files work with. All but Quota are required.
 type Parts struct {
 	*system.Tables
 	Catalog  *catalog.Catalog
@@ -52,6 +54,8 @@ type Parts struct {
 	Spread func() bool // whether all nodes know of files
 	Now    func() time.Time
 	Logger *slog.Logger
+	// Quota enforces Limits.Quota. If it is nil, New makes a ledger that charges each owner.
+	Quota *quota.Ledger
 }
 
 // Files stores and reads files. It is safe for concurrent use and owns no goroutine but those of
@@ -59,9 +63,9 @@ type Parts struct {
 type Files struct {
 	Parts
 	limits  Limits
-	holds   atomic.Int32       // of those who need contents that no row has any more
-	clouds  chan struct{}      // a token for each upload to a cloud
-	equal   [256]chan struct{} // a token for contents whose sums begin alike
+	holds   atomic.Int32  // of those who need contents that no row has any more
+	clouds  chan struct{} // a token for each upload to a cloud
+	storing sync.Map      // by contentKey: a channel that is closed when the content is stored
 	begins  *remote.Func[beginning, draft]
 	renews  *remote.Func[renewal, struct{}]
 	stores  *remote.Func[storing, Stored]
@@ -69,6 +73,7 @@ type Files struct {
 	uploads *remote.Func[advance, draft]
 	deletes *remote.Func[objects, struct{}]
 	erases  *remote.Func[erasing, Erased]
+	usages  *remote.Func[ident.UserID, Usage]
 	joiner  joiner
 }
 
@@ -84,9 +89,14 @@ func New(p Parts, l Limits) *Files {
 		l.Size = defaultSize
 	}
 	f := &Files{Parts: p, limits: l, clouds: make(chan struct{}, inClouds)}
-	for i := range f.equal {
-		f.equal[i] = make(chan struct{}, 1)
+	if f.Quota == nil {
+		f.Quota = quota.New(quota.Options{Limits: quota.Amount{FileBytes: l.Quota}, Now: p.Now,
+			Count: func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {
+				usage, err := f.Usage(ctx, owner)
+				return quota.Amount{FileBytes: usage.Total()}, err
+			}})
 	}
+	f.usages = remote.New(p.Nodes, "file usage", f.usageHere)
 	f.begins = remote.New(p.Nodes, "begin file", f.beginHere)
 	f.renews = remote.New(p.Nodes, "renew file", f.renewHere)
 	f.stores = remote.New(p.Nodes, "store file", f.storeHere)

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -23,11 +25,18 @@ func (f *Files) Stat(ctx context.Context, owner ident.UserID, ref Ref) (*File, e
 
 // CheckRoom returns an error if an owner can't store total more bytes, in files of which the
 // largest has the given size.
+//
+// Deprecated: It counts only stored contents. Use CheckImport.
 func (f *Files) CheckRoom(owner ident.UserID, largest, total int64) error {
-	if err := f.checkSize(largest); err != nil {
+	if err := f.checkSize(largest); err != nil || f.limits.Quota == 0 {
 		return err
 	}
-	return f.checkQuota(owner, total)
+	used, err := f.Used(owner)
+	if err == nil && used+total > f.limits.Quota {
+		err = fault.New(fault.QuotaExceeded, "existing files use %d of the %d bytes allowed, and "+
+			"this needs %d more; delete some files, or raise files.quota", used, f.limits.Quota, total)
+	}
+	return err
 }
 
 // Revert restores a file to a state that Stat returned. The caller must have called Hold before the
@@ -40,7 +49,8 @@ func (f *Files) Revert(
 		return err
 	}
 	contents := catalog.KeptContents.Of(owner)
-	return system.Retry(ctx, func() error {
+	ctx = quota.Exempt(ctx)
+	revert := func() error {
 		var c Content
 		seq, err := f.On(f.shard(owner)).Get(contents, old.Sum, &c)
 		if err != nil {
@@ -59,7 +69,9 @@ func (f *Files) Revert(
 		_, err = f.Exec.StoreFile(ctx, asOwner(owner), []exec.Query{update},
 			system.Planned([]writeset.Write{put}))
 		return err
-	})
+	}
+	err = f.charged(ctx, owner, old.Size, func() error { return system.Retry(ctx, revert) })
+	return cmp.Or(err, f.freed(owner))
 }
 
 // An import's checkpoint is a draft without objects. As a draft it moves with the owner's shard, is

@@ -180,7 +180,8 @@ func (f *Files) copyPieces(ctx context.Context, owner ident.UserID, c Content, d
 			if b.ended() {
 				break
 			}
-			if _, err := on(ctx, f.renews, f.shard(owner), renewal{owner, d.ID}); err != nil {
+			r := renewal{Owner: owner, ID: d.ID}
+			if _, err := on(ctx, f.renews, f.shard(owner), r); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -28,24 +32,97 @@ const maxKept = 1 << 50
 const keptFolder = "exports/"
 
 // Keep stores what write writes under an id, for an owner whose shard this node leads, and has it
-// swept after life.
+// swept after life. It does not count against the owner's quota.
 func (f *Files) Keep(ctx context.Context, owner ident.UserID, id string, life time.Duration,
 	write func(io.Writer) error,
 ) (Kept, error) {
-	s := f.shard(owner)
+	return f.keep(ctx, owner, draft{ID: id}, life, write)
+}
+
+// KeepExport is Keep for an archive that counts against the owner's quota. An owner's only archive
+// is never refused, so that owners with a full quota can still take their data away.
+func (f *Files) KeepExport(ctx context.Context, owner ident.UserID, id string, life time.Duration,
+	write func(io.Writer) error,
+) (Kept, error) {
+	return f.keep(ctx, owner, draft{ID: id, Export: true}, life, write)
+}
+
+func (f *Files) keep(ctx context.Context, owner ident.UserID, d draft, life time.Duration,
+	write func(io.Writer) error,
+) (_ Kept, err error) {
+	s, uploads := f.shard(owner), catalog.KeptUploads.Of(owner)
 	if err := f.Tier.Room(false); err != nil {
 		return Kept{}, err
 	}
-	uploads := catalog.KeptUploads.Of(owner)
-	d := draft{ID: id, Until: f.Now().UTC().Add(draftTime),
-		objects: objects{Storage: ident.LocalStorage, Base: keptFolder + id}}
+	d.Until = f.Now().UTC().Add(draftTime)
+	d.objects = objects{Storage: ident.LocalStorage, Base: keptFolder + d.ID}
 	var old draft
-	seq, err := f.On(s).Get(uploads, id, &old) // of an earlier try
+	seq, err := f.On(s).Get(uploads, d.ID, &old) // of an earlier try
 	if err != nil {
 		return Kept{}, err
 	}
-	if err := f.On(s).Put(ctx, uploads, id, d, seq); err != nil {
+	if err := f.charged(ctx, owner, -old.charge(f.Now()), func() error {
+		return f.On(s).Put(ctx, uploads, d.ID, d, seq)
+	}); err != nil {
 		return Kept{}, err
+	}
+	defer func() {
+		if err != nil {
+			f.release(ctx, owner, &d)
+		}
+	}()
+	b, err := f.receiveWritten(ctx, owner, &d, write)
+	if err != nil {
+		return Kept{}, err
+	}
+	var current draft
+	if seq, err = f.On(s).Get(uploads, d.ID, &current); err == nil && seq == 0 {
+		err = errLate
+	}
+	if err != nil {
+		return Kept{}, err
+	}
+	now := f.Now().UTC()
+	if d.Until, d.Dead = now.Add(life), true; d.Export {
+		d.Reserved = b.size
+	}
+	return Kept{Content{Sum: b.hex(), Size: b.size, objects: d.objects}},
+		f.charged(quota.Exempt(ctx), owner, d.Reserved-current.charge(now), func() error {
+			return f.On(s).Put(ctx, uploads, d.ID, d, seq)
+		})
+}
+
+// release deletes the objects of an archive that has failed, and frees its quota. The draft stays
+// until it expires: a sweep now could delete the objects of the job's next attempt.
+func (f *Files) release(ctx context.Context, owner ident.UserID, d *draft) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTime)
+	defer cancel()
+	tables, uploads := f.On(f.shard(owner)), catalog.KeptUploads.Of(owner)
+	var current draft
+	seq, err := tables.Get(uploads, d.ID, &current)
+	if err != nil || seq == 0 || current.Dead || !replica.Leads(f.Log, f.shard(owner)) {
+		return // the draft expires by itself, or belongs to the next attempt
+	}
+	released := current.charge(f.Now())
+	current.Reserved, current.Export = 0, false
+	put := func() error { return tables.Put(ctx, uploads, d.ID, current, seq) }
+	if f.charged(ctx, owner, -released, put) == nil {
+		f.discard(ctx, d)
+	}
+}
+
+// receiveWritten stores what write writes as the objects of a draft.
+func (f *Files) receiveWritten(
+	ctx context.Context, owner ident.UserID, d *draft, write func(io.Writer) error,
+) (*body, error) {
+	if d.Export && f.Quota != nil {
+		only, err := f.onlyExport(owner, d.ID)
+		if err != nil {
+			return nil, err
+		}
+		if only {
+			ctx = quota.Exempt(ctx)
+		}
 	}
 	from, to := io.Pipe()
 	written := make(chan error, 1)
@@ -54,45 +131,55 @@ func (f *Files) Keep(ctx context.Context, owner ident.UserID, id string, life ti
 		to.CloseWithError(err)
 		written <- err
 	}()
-	b := bodyOf(from)
-	err = f.receive(ctx, owner, &d, b, maxKept)
+	m, b := f.meter(ctx, owner, d, 0, from), bodyOf(from)
+	if d.Export {
+		b = bodyOf(m)
+	}
+	err := f.receive(ctx, owner, d, b, maxKept)
 	from.CloseWithError(io.ErrClosedPipe)
-	if failed := <-written; err == nil {
-		err = failed
-	}
-	if err == nil {
-		err = b.cut()
-	}
-	if err != nil {
-		return Kept{}, err
-	}
-	if seq, err = f.On(s).Get(uploads, id, &old); err == nil && seq == 0 {
-		err = errLate
-	}
-	if err != nil {
-		return Kept{}, err
-	}
-	d.Until, d.Dead = f.Now().UTC().Add(life), true
-	return Kept{Content{Sum: b.hex(), Size: b.size, objects: d.objects}},
-		f.On(s).Put(ctx, uploads, id, d, seq)
+	return b, cmp.Or(err, m.err, <-written, b.cut())
+}
+
+// onlyExport reports whether no other export of an owner is stored or being written. Of those that
+// start together, the oldest is the only one.
+func (f *Files) onlyExport(owner ident.UserID, id string) (only bool, err error) {
+	v := f.DB.View()
+	defer v.Release()
+	only, now := true, f.Now()
+	err = f.eachDraft(v, owner, func(d *draft) {
+		if d.Export && d.ID != id && d.Until.After(now) && (d.Reserved > 0 || d.ID < id) {
+			only = false
+		}
+	})
+	return only, err
 }
 
 // TakenLife is how long a content is kept that Take has stored.
 const TakenLife = time.Hour
 
-// Take keeps a content that somebody sends, who may be at any node, for an hour.
+// Take keeps a content that somebody sends, who may be at any node, for an hour. It counts against
+// the quota of the identity's owner.
 func (f *Files) Take(ctx context.Context, id session.Identity, r io.Reader) (Kept, error) {
 	d, err := on(ctx, f.begins, f.shard(id.Owner()), beginning{Who: who(id), Keep: true})
 	if err != nil {
 		return Kept{}, err
 	}
-	b := bodyOf(r)
-	if err := f.receive(ctx, id.Owner(), &d, b, maxKept); err != nil {
-		return Kept{}, err
+	m := f.meter(ctx, id.Owner(), &d, 0, r)
+	b := bodyOf(m)
+	err = f.receive(ctx, id.Owner(), &d, b, maxKept)
+	switch {
+	case err != nil:
+	case m.err != nil:
+		err = m.err
+	case b.cut() != nil:
+		err = fault.Wrap(fault.MalformedRequest, b.cut(), "the file was not received completely")
+	default:
+		err = m.trim()
 	}
-	if err := b.cut(); err != nil {
-		return Kept{}, fault.Wrap(fault.MalformedRequest, err,
-			"the file was not received completely")
+	if err != nil {
+		f.discard(ctx, &d)
+		f.abandon(ctx, id.Owner(), d.ID)
+		return Kept{}, err
 	}
 	return Kept{Content{Sum: b.hex(), Size: b.size, objects: d.objects}}, nil
 }
@@ -101,6 +188,9 @@ func (f *Files) Take(ctx context.Context, id session.Identity, r io.Reader) (Kep
 func (f *Files) keepHere(
 	ctx context.Context, s ident.ShardID, b beginning, emit func(draft) error,
 ) error {
+	if err := f.mayKeep(b.Who); err != nil {
+		return err
+	}
 	if err := f.Tier.Room(false); err != nil {
 		return err
 	}
@@ -113,14 +203,40 @@ func (f *Files) keepHere(
 	return emit(d)
 }
 
+// mayKeep returns an error if an identity names a group to which it may not write.
+func (f *Files) mayKeep(id session.Identity) error {
+	if id.Group == "" {
+		return nil
+	}
+	v := f.DB.View()
+	defer v.Release()
+	groups := group.Reader{DB: f.DB}
+	if id.Acting() == "" {
+		if found, err := groups.Find(v, id.Group); found != nil || err != nil {
+			return err
+		}
+		return group.NotFound(id.Group)
+	}
+	role, err := groups.Role(v, id.Group, id.Acting())
+	switch {
+	case err != nil || role.Writes():
+		return err
+	case role == "":
+		return group.NotFound(id.Group)
+	}
+	return fault.New(fault.PermissionDenied, "you are a %s of group %s, and can't send files for "+
+		"it; ask one of its admins for the role writer", role, id.Group)
+}
+
 // Read returns what reads a content under ctx.
 func (f *Files) Read(ctx context.Context, k Kept) *Reader {
 	return &Reader{ctx: ctx, f: f, c: k.Content}
 }
 
-// Drop has a content that was kept be swept.
+// Drop has a content that was kept be swept, and frees its quota.
 func (f *Files) Drop(ctx context.Context, owner ident.UserID, id string) error {
-	return f.giveUp(ctx, f.shard(owner), owner, id)
+	_, err := on(ctx, f.renews, f.shard(owner), renewal{Owner: owner, ID: id, End: true})
+	return err
 }
 
 // Kept returns the content that r reads.
@@ -202,7 +318,7 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 			return err
 		}
 	}
-	leave, err := f.alone(ctx, sum)
+	leave, err := f.alone(ctx, owner, sum)
 	if err != nil {
 		return err
 	}

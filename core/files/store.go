@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
@@ -44,6 +44,10 @@ type draft struct {
 	Upload *Upload `json:"upload,omitempty"` // nil for a content that comes in one request
 	// Ended is an upload that is a file now, for a sender who has not heard of it.
 	Ended *Upload `json:"ended,omitempty"`
+	// Reserved is the bytes of files.quota that are set aside for the content; see quota.go.
+	Reserved int64 `json:"reserved,omitempty"`
+	// Export marks the archive of an export that counts against the quota.
+	Export bool `json:"export,omitempty"`
 }
 
 // How long a draft is kept that nobody renews, and how often who writes it does that.
@@ -61,6 +65,8 @@ type beginning struct {
 	Size      int64             `json:"size"` // 0 where that is not known
 	Upload    *Upload           `json:"upload,omitempty"`
 	Keep      bool              `json:"keep,omitempty"` // it is no file; see Take
+	// PaidBy is the owner who is already charged for a copy of the content, which is about to go.
+	PaidBy ident.UserID `json:"paid_by,omitempty"`
 }
 
 // begin makes a draft for a file of an identity's owner.
@@ -96,10 +102,8 @@ func (f *Files) beginHere(
 	if err := f.Exec.MayUse(b.Who, t, true); err != nil {
 		return err
 	}
-	if err := f.checkQuota(owner, b.Size); err != nil {
-		return err
-	}
-	d := draft{ID: f.Gen.ULID(), Until: f.Now().UTC().Add(draftTime), Upload: b.Upload}
+	d := draft{ID: f.Gen.ULID(), Until: f.Now().UTC().Add(draftTime), Upload: b.Upload,
+		Reserved: b.Size}
 	if d.Storage, err = f.Storages.For(t, owner); err != nil {
 		return err
 	}
@@ -119,37 +123,37 @@ func (f *Files) beginHere(
 	if err := f.On(s).Tell(ctx, catalog.KeptContents); err != nil {
 		return err
 	}
-	if err := f.On(s).Put(ctx, catalog.KeptUploads.Of(owner), d.ID, d, 0); err != nil {
+	payer, err := f.Quota.Payer(owner)
+	if err != nil {
 		return err
 	}
-	if d.Upload != nil {
-		if err := f.listUpload(ctx, b.Who, &d); err != nil {
-			return err
-		}
+	admit := ctx
+	if b.PaidBy == owner || b.PaidBy == payer {
+		admit = quota.Exempt(ctx)
+	}
+	if err := f.charged(admit, owner, b.Size, func() error {
+		return f.putDraft(ctx, s, b.Who, &d)
+	}); err != nil {
+		return err
 	}
 	return emit(d)
 }
 
-// checkQuota refuses a further content of a size where an owner has too much then.
-func (f *Files) checkQuota(owner ident.UserID, more int64) error {
-	if f.limits.Quota == 0 {
-		return nil
+// putDraft stores a new draft, and the row of an upload.
+func (f *Files) putDraft(ctx context.Context, s ident.ShardID, id session.Identity, d *draft) error {
+	err := f.On(s).Put(ctx, catalog.KeptUploads.Of(id.Owner()), d.ID, d, 0)
+	if err != nil || d.Upload == nil {
+		return err
 	}
-	used, err := f.Used(owner)
-	switch {
-	case err != nil:
-	case more > f.limits.Quota:
-		err = fault.New(fault.QuotaExceeded, "this file needs %d bytes, but the whole quota is %d; "+
-			"use a smaller file, or raise files.quota", more, f.limits.Quota)
-	case used+more > f.limits.Quota:
-		err = fault.New(fault.QuotaExceeded, "existing files use %d of the %d bytes allowed, and "+
-			"this file needs %d more; delete some files, or raise files.quota",
-			used, f.limits.Quota, more)
+	err = f.listUpload(ctx, id, d)
+	if fault.Is(err, fault.QuotaExceeded) {
+		return cmp.Or(f.giveUp(ctx, s, id.Owner(), d.ID), err)
 	}
 	return err
 }
 
-// Used returns how many bytes the contents of an owner have, whose shard is here.
+// Used returns how many bytes the contents of an owner have, whose shard is here. Unlike Usage, it
+// includes the contents of deleted files until they are swept.
 func (f *Files) Used(owner ident.UserID) (used int64, err error) {
 	v := f.DB.View()
 	defer v.Release()
@@ -167,24 +171,41 @@ func (f *Files) Used(owner ident.UserID) (used int64, err error) {
 type renewal struct {
 	Owner ident.UserID `json:"owner"`
 	ID    string       `json:"id"`
+	// Reserve, if not nil, is the new value of draft.Reserved.
+	Reserve *int64 `json:"reserve,omitempty"`
+	// End gives the draft up instead. Release 0.2 ignores it, and sweeps the draft when it expires.
+	End bool `json:"end,omitempty"`
 }
 
 func (f *Files) renewHere(
 	ctx context.Context, s ident.ShardID, r renewal, emit func(struct{}) error,
 ) error {
+	if r.End {
+		return errors.Join(f.giveUp(ctx, s, r.Owner, r.ID), emit(struct{}{}))
+	}
 	var d draft
-	seq, err := f.On(s).Get(catalog.KeptUploads.Of(r.Owner), r.ID, &d)
+	uploads := catalog.KeptUploads.Of(r.Owner)
+	seq, err := f.On(s).Get(uploads, r.ID, &d)
 	if err == nil && (seq == 0 || d.Dead) {
 		err = errLate
 	}
 	if err != nil {
 		return err
 	}
-	if until := f.Now().UTC().Add(draftTime); until.After(d.Until) {
+	now := f.Now().UTC()
+	before := d.charge(now)
+	if until := now.Add(draftTime); until.After(d.Until) {
 		d.Until = until
 	}
-	return errors.Join(f.On(s).Put(ctx, catalog.KeptUploads.Of(r.Owner), r.ID, d, seq),
-		emit(struct{}{}))
+	if r.Reserve != nil {
+		d.Reserved = *r.Reserve
+	}
+	change := d.charge(now) - before
+	put := func() error { return f.On(s).Put(ctx, uploads, r.ID, d, seq) }
+	if change < 0 && d.Upload != nil { // its row may be gone, and then it no longer counts
+		return errors.Join(put(), f.freed(r.Owner), emit(struct{}{}))
+	}
+	return cmp.Or(f.charged(ctx, r.Owner, change, put), emit(struct{}{}))
 }
 
 var errLate = fault.New(fault.TransactionConflict,
@@ -211,30 +232,38 @@ type Stored struct {
 func (f *Files) Put(
 	ctx context.Context, id session.Identity, sent Sent, size int64, r io.Reader,
 ) (Stored, error) {
-	c, err := f.bring(ctx, id, sent, size, r)
+	c, err := f.bring(ctx, id, sent, size, r, "")
 	if err != nil {
 		return Stored{}, err
 	}
 	failpoint.Here(failpoint.FileReceived)
-	return on(ctx, f.stores, f.shard(c.Who.Owner()), c)
+	stored, err := on(ctx, f.stores, f.shard(c.Who.Owner()), c)
+	if err != nil {
+		f.abandon(ctx, c.Who.Owner(), c.Draft)
+	}
+	return stored, err
 }
 
-// bring stores a content that no file has yet.
+// bring stores a content that no file has yet. paidBy is that of beginning.
 func (f *Files) bring(
-	ctx context.Context, id session.Identity, sent Sent, size int64, r io.Reader,
+	ctx context.Context, id session.Identity, sent Sent, size int64, r io.Reader, paidBy ident.UserID,
 ) (storing, error) {
 	if err := CheckPath(sent.Path); err != nil {
 		return storing{}, err
 	}
 	id = who(id)
-	d, err := f.begin(ctx, beginning{Who: id, Namespace: sent.Namespace, Size: max(size, 0)})
+	d, err := f.begin(ctx, beginning{Who: id, Namespace: sent.Namespace, Size: max(size, 0),
+		PaidBy: paidBy})
 	if err != nil {
 		return storing{}, err
 	}
-	b := bodyOf(r)
+	m := f.meter(ctx, id.Owner(), &d, 0, r)
+	b := bodyOf(m)
 	err = f.receive(ctx, id.Owner(), &d, b, f.limits.Size)
 	switch {
 	case err != nil:
+	case m.err != nil:
+		err = m.err
 	case b.cut() != nil:
 		err = fault.Wrap(fault.MalformedRequest, b.cut(), "the content was not received completely")
 	case size >= 0 && b.size != size:
@@ -243,6 +272,7 @@ func (f *Files) bring(
 	}
 	if err != nil {
 		f.discard(ctx, &d)
+		f.abandon(ctx, id.Owner(), d.ID)
 		return storing{}, err
 	}
 	return storing{Who: id, Sent: sent, Draft: d.ID,
@@ -255,6 +285,15 @@ func (f *Files) discard(ctx context.Context, d *draft) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTime)
 	defer cancel()
 	_ = f.delete(ctx, &d.objects) // what is left is swept later
+}
+
+// abandon releases the quota of a draft and has it swept, also after ctx has ended. That is safe
+// even if the command that stores its file is still in flight, because only one of the two changes
+// of the draft is applied.
+func (f *Files) abandon(ctx context.Context, owner ident.UserID, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTime)
+	defer cancel()
+	_ = f.Drop(ctx, owner, id) // otherwise the draft expires by itself
 }
 
 // receive takes a body of most bytes whole into the objects of a draft, which it renews.
@@ -278,7 +317,8 @@ func (f *Files) receive(
 		if time.Since(renewed) < renewEvery || b.ended() {
 			continue
 		}
-		if _, err := on(ctx, f.renews, f.shard(owner), renewal{owner, d.ID}); err != nil {
+		r := renewal{Owner: owner, ID: d.ID}
+		if _, err := on(ctx, f.renews, f.shard(owner), r); err != nil {
 			return err
 		}
 		renewed = time.Now()
@@ -319,20 +359,28 @@ func (f *Files) enter(ctx context.Context, id ident.StorageID) (leave func(), er
 	}
 }
 
-// alone waits until nobody else stores a content of a sum. Equal ones of an owner change one
-// document, so that of many who try at once all but one would have to begin anew.
-func (f *Files) alone(ctx context.Context, sum string) (leave func(), err error) {
-	first, err := hex.DecodeString(sum[:min(2, len(sum))])
-	if err != nil || len(first) == 0 {
-		return nil, fault.New(fault.Internal, "%q is not a valid content checksum",
-			fault.Excerpt(sum, maxExcerpt))
-	}
-	token := f.equal[first[0]]
-	select {
-	case token <- struct{}{}:
-		return func() { <-token }, nil
-	case <-ctx.Done():
-		return nil, fault.From(ctx.Err())
+// contentKey identifies a content.
+type contentKey struct {
+	owner ident.UserID
+	sum   string
+}
+
+// alone waits until nobody else stores an owner's content of a sum. Equal ones change one document,
+// so that of many who try at once all but one would have to begin anew.
+func (f *Files) alone(ctx context.Context, owner ident.UserID, sum string) (
+	leave func(), err error,
+) {
+	key, mine := contentKey{owner, sum}, make(chan struct{})
+	for {
+		other, taken := f.storing.LoadOrStore(key, mine)
+		if !taken {
+			return func() { f.storing.Delete(key); close(mine) }, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, fault.From(ctx.Err())
+		}
 	}
 }
 
@@ -343,23 +391,32 @@ func (f *Files) storeHere(
 	if err != nil {
 		return err
 	}
-	if err := f.checkQuota(c.Who.Owner(), c.Size); err != nil {
-		return err
-	}
-	leave, err := f.alone(ctx, c.Sum)
+	owner := c.Who.Owner()
+	var d draft
+	seq, err := f.On(s).Get(catalog.KeptUploads.Of(owner), c.Draft, &d)
 	if err != nil {
 		return err
+	}
+	var unreserved int64 // a node of release 0.2 reserves nothing while it receives
+	if seq > 0 && !d.Dead {
+		unreserved = max(0, c.Size-d.charge(f.Now()))
 	}
 	var out Stored
-	err = system.Retry(ctx, func() (err error) {
-		out, err = f.tryStore(ctx, s, t, &c)
-		return err
-	})
-	leave()
-	if err != nil {
+	if err := f.charged(ctx, owner, unreserved, func() error {
+		leave, err := f.alone(ctx, owner, c.Sum)
+		if err != nil {
+			return err
+		}
+		defer leave()
+		return system.Retry(ctx, func() (err error) {
+			out, err = f.tryStore(ctx, s, t, &c)
+			return err
+		})
+	}); err != nil {
 		return err
 	}
-	return emit(out)
+	// The owner may already have had the content, or has lost the one that it replaces.
+	return errors.Join(f.freed(owner), emit(out))
 }
 
 // tryStore writes the row of a file and its content in one command.
@@ -475,8 +532,17 @@ func (f *Files) contentOf(s ident.ShardID, c *storing) (
 	if err != nil {
 		return nil, "", err
 	}
+	writes = []writeset.Write{put}
+	if seq > 0 && c.Ended != nil { // the record of an upload stays for a day, its duplicate need not
+		id := f.Gen.ULID()
+		duplicate, err := uploads.Put(id, dead(id, c.objects, f.Now()), 0)
+		if err != nil {
+			return nil, "", err
+		}
+		writes, next.objects = append(writes, duplicate), objects{}
+	}
 	end, err := uploads.Put(c.Draft, next, draftSeq)
-	return []writeset.Write{put, end}, is.Storage, err
+	return append(writes, end), is.Storage, err
 }
 
 // dead returns a draft that only waits to be swept, from a time on.

@@ -148,15 +148,21 @@ func (f *Files) sweep(ctx context.Context, s ident.ShardID, n *note) error {
 	return f.On(s).Write(ctx, uploads.Delete(n.name, n.seq))
 }
 
-// giveUp has a draft be swept, if it is there.
+// giveUp has a draft be swept, if it is there, and releases its quota.
 func (f *Files) giveUp(ctx context.Context, s ident.ShardID, owner ident.UserID, id string) error {
 	var d draft
-	uploads := catalog.KeptUploads.Of(owner)
+	uploads, now := catalog.KeptUploads.Of(owner), f.Now()
 	seq, err := f.On(s).Get(uploads, id, &d)
-	if err != nil || seq == 0 {
+	if err != nil || seq == 0 || d.Dead && !d.Until.After(now) {
 		return err
 	}
-	return f.On(s).Put(ctx, uploads, id, dead(id, d.objects, f.Now()), seq)
+	var released int64
+	if d.Upload == nil { // an upload is released with its row
+		released = d.charge(now)
+	}
+	return f.charged(ctx, owner, -released, func() error {
+		return f.On(s).Put(ctx, uploads, id, dead(id, d.objects, now), seq)
+	})
 }
 
 // loosen takes a content away from its owner unless a row has it. Whoever gives it to a row

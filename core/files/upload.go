@@ -1,11 +1,13 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"encoding"
 	"io"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -180,7 +182,7 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 	if err := f.Exec.MayUse(a.Who, t, true); err != nil {
 		return draft{}, err
 	}
-	declares := a.Size != 0 || a.Empty
+	declares, before := a.Size != 0 || a.Empty, d.charge(f.Now())
 	switch {
 	case d.Ended != nil:
 		d.Upload = u
@@ -202,26 +204,35 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 		u.Offset, u.Sum = u.Offset+a.Part.Size, a.Sum
 		d.Parts = append(d.Parts, a.Part)
 	}
-	now := f.Now().UTC()
+	return d, f.charged(ctx, a.Who.Owner(), d.charge(f.Now())-before, func() error {
+		return f.saveUpload(ctx, a.Who, &d, seq)
+	})
+}
+
+// saveUpload writes an upload's progress to its draft, which has the given seq, and to its row.
+func (f *Files) saveUpload(
+	ctx context.Context, id session.Identity, d *draft, seq clock.Seq,
+) error {
+	u, now := d.Upload, f.Now().UTC()
 	d.Until = now.Add(uploadTime)
-	put, err := uploads.Put(a.ID, d, seq)
+	put, err := catalog.KeptUploads.Of(id.Owner()).Put(d.ID, d, seq)
 	if err != nil {
-		return draft{}, err
+		return err
 	}
 	size := value.NullValue
 	if u.Size != unknownSize {
 		size = value.NewBigInt(u.Size)
 	}
-	done, err := f.Exec.StoreFile(ctx, a.Who, []exec.Query{{
+	done, err := f.Exec.StoreFile(ctx, id, []exec.Query{{
 		SQL: "UPDATE " + tableOf(u.Namespace) + " SET uploaded = $2, size = $3, updated_at = $4 " +
 			"WHERE id = $1",
-		Params: []value.Value{value.NewText(a.ID), value.NewBigInt(u.Offset), size,
+		Params: []value.Value{value.NewText(d.ID), value.NewBigInt(u.Offset), size,
 			value.NewTimestamp(now)},
 	}}, system.Planned([]writeset.Write{put}))
 	if err == nil && done[0].Affected == 0 {
 		err = errUpload
 	}
-	return d, err
+	return err
 }
 
 // finish has an upload that is whole be a file.
@@ -251,7 +262,9 @@ func (f *Files) Append(
 		return 0, fault.New(fault.InUse,
 			"the upload is at offset %d, not %d; resume from its current offset", u.Offset, offset)
 	}
-	b := bodyOf(r)
+	m := f.meter(ctx, id.Owner(), &d, offset, r)
+	defer func() { err = cmp.Or(err, m.err, m.trim()) }()
+	b := bodyOf(m)
 	if err := b.resume(u); err != nil {
 		return 0, fault.Wrap(fault.Corruption, err, "read the state of the upload")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -138,6 +139,7 @@ type writtenBy struct {
 
 // liveRows returns the number of the user's live rows. With a Name they get it.
 func (w *writtenBy) liveRows(ctx context.Context) (int64, error) {
+	ctx = quota.Exempt(ctx) // the alias may be longer than the user's id
 	column := quote.Ident(w.t.Columns[w.t.AuthorColumn()].Name)
 	where, user := " WHERE "+column+" = $1", text(string(w.User))
 	switch {

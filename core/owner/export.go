@@ -1,8 +1,11 @@
 package owner
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -34,6 +37,9 @@ type Export struct {
 	Type string `json:"type,omitempty"`
 	// OwnOnly leaves out the rows that a user wrote in groups.
 	OwnOnly bool `json:"own_only,omitempty"`
+	// Uncharged says that the archive does not count against the owner's quota, because a service or
+	// an administrator requested it and the owner can't delete it.
+	Uncharged bool `json:"uncharged,omitempty"`
 }
 
 // exportLife is how long an archive can be fetched.
@@ -80,7 +86,7 @@ func (o *Owners) Keep(ctx context.Context, id session.Identity, owner ident.User
 ) {
 	now := o.Now().UTC()
 	e := Export{ID: o.Gen.ULID(), Owner: owner, By: id.User(), Created: now,
-		Expires: now.Add(exportLife), OwnOnly: true}
+		Expires: now.Add(exportLife), OwnOnly: true, Uncharged: true}
 	if err := o.Put(ctx, catalog.KeptExports, e.ID, e, 0); err != nil {
 		return e, err
 	}
@@ -94,7 +100,7 @@ func (o *Owners) export(
 ) (Export, error) {
 	now := o.Now().UTC()
 	e := Export{ID: o.Gen.ULID(), Owner: owner, By: id.User(), Created: now,
-		Expires: now.Add(exportLife), OwnOnly: req.Kind == job.Copy}
+		Expires: now.Add(exportLife), OwnOnly: req.Kind == job.Copy, Uncharged: id.Acting() == ""}
 	req.Owner, req.Params[exportID] = id.Caller, e.ID
 	if err := o.Put(ctx, catalog.KeptExports, e.ID, e, 0); err != nil {
 		return e, err
@@ -102,6 +108,9 @@ func (o *Owners) export(
 	rec, err := o.Jobs.Start(ctx, req)
 	e.Job = rec.ID
 	if err != nil {
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		_ = o.DeleteExport(cleanup, id, e.ID) // otherwise the record expires by itself
 		return e, err
 	}
 	return e, o.change(ctx, e.ID, func(e *Export) { e.Job = rec.ID })
@@ -112,11 +121,20 @@ func (o *Owners) Attach(ctx context.Context, id session.Identity, r io.Reader) (
 	return o.AttachFile(ctx, id, "", "", r)
 }
 
+// maxLabel bounds the name and the type of an attached file, which no quota counts.
+const maxLabel = 4096
+
 // AttachFile keeps a file that comes with a statement, with its name and type, "" where its sender
 // has said none.
 func (o *Owners) AttachFile(
 	ctx context.Context, id session.Identity, name, kind string, r io.Reader,
 ) (Export, error) {
+	if len(name) > maxLabel {
+		name = "file"
+	}
+	if len(kind) > maxLabel {
+		kind = ""
+	}
 	kept, err := o.Files.Take(ctx, id, r)
 	if err != nil {
 		return Export{}, err
@@ -124,8 +142,17 @@ func (o *Owners) AttachFile(
 	now := o.Now().UTC()
 	e := Export{ID: o.Gen.ULID(), Owner: id.Owner(), By: id.User(), Created: now,
 		Expires: now.Add(files.TakenLife), Archive: &kept, Name: name, Type: kind}
-	return e, o.Put(ctx, catalog.KeptExports, e.ID, e, 0)
+	if err := o.Put(ctx, catalog.KeptExports, e.ID, e, 0); err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		_ = o.Files.Drop(ctx, e.Owner, kept.ID()) // otherwise it expires by itself
+		return e, err
+	}
+	return e, nil
 }
+
+// cleanupTimeout bounds the removal of what a request has left, after that request has ended.
+const cleanupTimeout = 10 * time.Second
 
 // Attached has a file that came with a statement be one of who's owner, once rows of t refer to it.
 // export is what AttachFile has returned to id, and is gone then.
@@ -136,20 +163,66 @@ func (o *Owners) Attached(
 	if err != nil {
 		return nil, err
 	}
-	r, err := o.Fetch(ctx, &e)
+	if e.Archive == nil {
+		return nil, errExport
+	}
+	file, err := o.Files.AttachKept(ctx, who, t, e.Name, e.Type, e.Owner, *e.Archive)
 	if err != nil {
 		return nil, err
 	}
-	file, err := o.Files.Attach(ctx, who, t, e.Name, e.Type, e.Archive.Size, r)
-	if err != nil {
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	if err := o.remove(cleanup, &e, seq); err != nil {
+		file.Release(ctx)
 		return nil, err
 	}
-	if e.Owner == who.Owner() { // whose shard is here; else it is swept in time
-		if err := o.Files.Drop(ctx, e.Owner, e.Archive.ID()); err != nil {
-			return nil, err
+	return file, nil
+}
+
+// Detach removes the files that came with a request and that no statement has stored. exports are
+// the ids that AttachFile returned. It also works after ctx has ended.
+func (o *Owners) Detach(ctx context.Context, id session.Identity, exports []string) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	for _, export := range exports {
+		// In a cluster, this node may not have seen yet that a statement has taken the file.
+		failed := o.DeleteExport(ctx, id, export)
+		if !fault.Is(failed, fault.NotFound) && !fault.Is(failed, fault.TransactionConflict) {
+			err = errors.Join(err, failed)
 		}
 	}
-	return file, o.Tables.Write(ctx, catalog.KeptExports.Delete(export, seq))
+	return err
+}
+
+// DeleteExport removes an export that the caller requested, or an archive that they sent, and frees
+// its quota.
+func (o *Owners) DeleteExport(ctx context.Context, id session.Identity, export string) error {
+	e, seq, err := o.by(id, export)
+	if err != nil {
+		return err
+	}
+	if e.Job != "" {
+		rec, err := o.Jobs.Get(e.Job)
+		if err != nil && !fault.Is(err, fault.CodeOf(job.NotFound(e.Job))) {
+			return err
+		}
+		// An export job has nothing left to do once the archive is there, but a copy reads it.
+		if err == nil && !rec.State.Ended() && (e.Archive == nil || rec.Kind == job.Copy) {
+			return fault.New(fault.InUse, "job %s is still using the export; wait for the job or "+
+				"kill it, then delete the export", e.Job)
+		}
+	}
+	return o.remove(ctx, &e, seq)
+}
+
+// remove deletes an export's archive and its record, which has the given seq.
+func (o *Owners) remove(ctx context.Context, e *Export, seq clock.Seq) error {
+	if e.Archive != nil {
+		if err := o.Files.Drop(ctx, e.Owner, e.Archive.ID()); err != nil {
+			return err
+		}
+	}
+	return o.Tables.Write(ctx, catalog.KeptExports.Delete(e.ID, seq))
 }
 
 // change changes what is kept of an export.
@@ -204,7 +277,11 @@ func (o *Owners) archive(ctx context.Context, export string) (archive files.Kept
 func (o *Owners) exportHere(
 	ctx context.Context, _ ident.ShardID, e Export, emit func(files.Kept) error,
 ) error {
-	kept, err := o.Files.Keep(ctx, e.Owner, e.ID, e.Expires.Sub(o.Now()), func(w io.Writer) error {
+	keep := o.Files.KeepExport
+	if e.Uncharged {
+		keep = o.Files.Keep
+	}
+	kept, err := keep(ctx, e.Owner, e.ID, e.Expires.Sub(o.Now()), func(w io.Writer) error {
 		return o.write(ctx, e.Owner, !e.OwnOnly, w)
 	})
 	if err != nil {
@@ -223,7 +300,8 @@ func (o *Owners) Exports(id session.Identity) (rows [][]value.Value, err error) 
 		if err := decode(&e); err != nil {
 			return err
 		}
-		if e.Name == "" && (all || e.By == id.User()) {
+		// A form part is shown only where it takes up quota, so that its sender can delete it.
+		if (e.Name == "" || o.Files.Quota != nil) && (all || e.By == id.User()) {
 			rows = append(rows, o.row(&e))
 		}
 		return nil
@@ -255,7 +333,24 @@ func (o *Owners) Find(id session.Identity, export string) (Export, error) {
 	if err == nil {
 		err = o.May(id, e.Owner)
 	}
+	if err == nil && e.Archive == nil {
+		err = o.failure(&e)
+	}
 	return e, err
+}
+
+// failure returns why an export will never have an archive, or nil if it still may.
+func (o *Owners) failure(e *Export) error {
+	rec, err := o.Jobs.Get(e.Job)
+	if err != nil || rec.State != job.Failed && rec.State != job.Cancelled {
+		return nil //nolint:nilerr // the job may not be recorded yet
+	}
+	code := fault.NotFound
+	if strings.Contains(rec.Error, string(fault.QuotaExceeded)) {
+		code = fault.QuotaExceeded
+	}
+	return fault.New(code, "the export has no archive, because job %s ended as %s: %s",
+		e.Job, rec.State, cmp.Or(rec.Error, "request a new export"))
 }
 
 // by returns an export that somebody has asked for, or a file that they have sent.

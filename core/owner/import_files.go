@@ -135,7 +135,7 @@ func (m *fileImport) check(ctx context.Context) error {
 	if total == 0 {
 		return nil
 	}
-	return m.Files.CheckRoom(m.from.Owner, largest, total)
+	return m.Files.CheckImport(ctx, m.from.Owner, largest, total)
 }
 
 // checkContent compares a file's entry with the manifest.

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 )
 
@@ -166,15 +167,16 @@ func (r *importRun) apply(ctx context.Context) (err error) {
 
 // checkLimits refuses an import that would take the owner over [limits.user].
 func (r *importRun) checkLimits(ctx context.Context) error {
-	if r.Limits == (limit.Limits{Requests: r.Limits.Requests}) {
-		return nil
+	ledger := r.Quotas.Rows
+	if ledger == nil {
+		k, err := limit.New(r.Limits, r.Has, r.Now)
+		if err != nil {
+			return err
+		}
+		ledger = k.Ledger()
 	}
-	// A separate keeper, because Admit counts the growth, and the writes will count it again.
-	k, err := limit.New(r.Limits, r.Has, r.Now)
-	if err != nil {
-		return err
-	}
-	return k.Admit(ctx, r.Owner, r.Growth)
+	g := r.Growth
+	return ledger.Check(ctx, r.Owner, quota.Amount{Rows: g.Rows, Bytes: g.Bytes, Files: g.Files})
 }
 
 func (r *importRun) undo(ctx context.Context) (err error) {

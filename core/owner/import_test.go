@@ -136,7 +136,7 @@ func TestImport_checksBeforeWriting(t *testing.T) {
 		"a taken unique value": {table: table("id INT PRIMARY KEY, n INT UNIQUE, v TEXT"),
 			setup: "INSERT INTO a.last VALUES (1000, 250, 'x')", want: "rejects a row"},
 		"the row limit":   {table: lastTable, options: engine.Options{UserLimits: limit.Limits{Rows: 400}}, want: "QUOTA_EXCEEDED"},
-		"the file quota":  {table: lastTable, options: engine.Options{Files: files.Limits{Quota: 40}}, want: "QUOTA_EXCEEDED"},
+		"the file quota":  {table: lastTable, options: engine.Options{Files: files.Limits{Quota: int64(len(archive)) + 40}}, want: "QUOTA_EXCEEDED"},
 		"the file size":   {table: lastTable, options: engine.Options{Files: files.Limits{Size: 15}}, want: "FILE_TOO_LARGE"},
 		"a damaged table": {table: lastTable, archive: damaged, want: "CORRUPTION"},
 	} {

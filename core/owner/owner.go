@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -66,7 +67,8 @@ type Parts struct {
 	Tell func(context.Context) error
 
 	// The rest is optional.
-	Limits   limit.Limits // of each owner, which an import checks in advance
+	Limits   limit.Limits  // of each owner, which an import checks in advance
+	Quotas   quota.Ledgers // take precedence over Limits
 	Logger   *slog.Logger
 	Board    *activity.Board
 	Sessions *activity.Sessions

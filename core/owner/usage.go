@@ -5,9 +5,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -24,7 +28,7 @@ type Usage struct {
 	Table     ident.TableName   `json:"table"`
 	Rows      int64             `json:"rows"`
 	Hot       int64             `json:"hot,omitempty"`   // bytes of rows in the store
-	Cold      int64             `json:"cold,omitempty"`  // bytes of segments
+	Cold      int64             `json:"cold,omitempty"`  // the rows' share of their segments
 	Files     int64             `json:"files,omitempty"` // bytes of contents that the rows name
 }
 
@@ -63,6 +67,39 @@ func (o *Owners) Usage(ctx context.Context, owner ident.UserID) (all []Usage, er
 	return all, err
 }
 
+// Charged returns everything that counts against an owner's quotas. In addition to Usage, that is
+// the groups that are charged to a user, and, where files.quota is set, the temporary files, which
+// are shown as the table system.exports. For "" it is Usage.
+func (o *Owners) Charged(ctx context.Context, owner ident.UserID) (all []Usage, err error) {
+	if owner == "" {
+		return o.Usage(ctx, owner)
+	}
+	var groups []ident.UserID
+	if o.Quotas.Payers != nil {
+		if groups, err = o.Quotas.Payers.Groups(ctx, owner); err != nil {
+			return nil, err
+		}
+	}
+	for _, of := range slices.Insert(groups, 0, owner) {
+		tables, err := o.Usage(ctx, of)
+		if err != nil {
+			return nil, err
+		}
+		if all = append(all, tables...); o.Files.Quota == nil {
+			continue
+		}
+		files, err := o.Files.Usage(ctx, of)
+		if err != nil && !fault.Is(err, fault.Unsupported) { // release 0.2 charges no temporary files
+			return nil, err
+		}
+		if files.Temporary > 0 {
+			all = append(all, Usage{Owner: of, Namespace: names.Namespace,
+				Table: ident.TableName(names.Exports), Files: files.Temporary})
+		}
+	}
+	return all, nil
+}
+
 // Has returns how much an owner has in all.
 func (o *Owners) Has(ctx context.Context, owner ident.UserID) (has limit.Has, err error) {
 	all, err := o.Usage(ctx, owner)
@@ -88,7 +125,7 @@ func (o *Owners) UsageFor(ctx context.Context, id session.Identity) ([][]value.V
 	if err != nil {
 		return nil, err
 	}
-	all, err := o.Usage(ctx, owner)
+	all, err := o.Charged(ctx, owner)
 	all = slices.DeleteFunc(all, func(u Usage) bool { return leaving[u.Owner] })
 	return UsageRows(all), err
 }
@@ -129,7 +166,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 ) (err error) {
 	cold := make(map[ident.UserID]int64)
 	add := func(u ident.UserID, e *manifest.Entry) error {
-		cold[u] += e.Bytes
+		cold[u] += quota.SegmentShare(e, e.Live)
 		return ctx.Err()
 	}
 	if owner == "" {
@@ -153,14 +190,16 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 			return nil
 		}
 		if t.ListsFiles() {
-			var err error
-			if u.Files, err = o.Files.Used(u.Owner); err != nil {
+			files, err := o.Files.Usage(ctx, u.Owner)
+			if err != nil {
 				return err
 			}
+			u.Files = files.Tables[t.ID]
 		}
 		return emit(u)
 	}
 	var rec row.Record
+	expired := clock.ExpiredBelow(o.Clock.Time(), t.TTL)
 	for n := 0; it.Next(); n++ {
 		of, _, err := row.SplitKey(it.Key())
 		if err != nil {
@@ -175,7 +214,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 		if err := rec.Parse(it.Value()); err != nil {
 			return err
 		}
-		if rec.Deleted {
+		if rec.Deleted || rec.Seq < expired {
 			continue
 		}
 		u.Rows++

@@ -100,6 +100,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 		UserLimits: limit.Limits{
 			Rows: int64(c.UserLimits.Rows), Bytes: int64(c.UserLimits.Size),
 			Files: int64(c.UserLimits.Files), Requests: c.UserLimits.Requests,
+			Groups: int64(c.UserLimits.Groups), ChargeGroups: c.UserLimits.ChargeGroups,
 		},
 		Settings: func() [][]value.Value { return settingRows(c) },
 		Logger:   log,

@@ -14,6 +14,9 @@ type UserLimits struct {
 	Requests   int
 	Statements int
 	Jobs       int
+	Groups     int
+	// ChargeGroups counts a group's rows and files against its creator.
+	ChargeGroups bool
 }
 
 var filesSettings = []Setting{
@@ -21,8 +24,8 @@ var filesSettings = []Setting{
 		Doc:   "Maximum size of a stored file.",
 		field: func(c *Config) any { return &c.Files.MaxSize }},
 	{Section: "files", Key: "quota", Default: "0",
-		Doc: "Maximum total size of the files of one user or group. Identical contents count once. " +
-			"0 means no limit.",
+		Doc: "Maximum total size of the files, unfinished uploads, uploaded archives and exports of " +
+			"one user or group. Identical files count once. 0 means no limit.",
 		field: func(c *Config) any { return &c.Files.Quota }},
 
 	{Section: "limits.user", Key: "rows", Default: "0",
@@ -36,6 +39,15 @@ var filesSettings = []Setting{
 	{Section: "limits.user", Key: "files", Default: "0",
 		Doc:   "Maximum number of files per user or group. 0 means no limit.",
 		field: func(c *Config) any { return &c.UserLimits.Files }},
+	{Section: "limits.user", Key: "groups", Default: "0",
+		Doc: "Maximum number of existing groups that one user has created. 0 means no limit. In a " +
+			"cluster, set it only after all nodes run a release that knows it.",
+		field: func(c *Config) any { return &c.UserLimits.Groups }},
+	{Section: "limits.user", Key: "charge_groups", Default: "false",
+		Doc: "Whether the rows and files of a group count against the quotas of the user who " +
+			"created it, instead of quotas of its own. In a cluster, set it only after all nodes " +
+			"run a release that knows it.",
+		field: func(c *Config) any { return &c.UserLimits.ChargeGroups }},
 	{Section: "limits.user", Key: "requests", Default: "0",
 		Doc: "Maximum number of requests per second that a user with the role user can send to one " +
 			"node. SQL requests, uploads, new live queries and runs of the user's own flows count. 0 " +

@@ -200,6 +200,7 @@ func (a *API) routes() {
 	a.route(wire.PathExports, map[string]endpoint{http.MethodPost: a.export})
 	a.route(wire.PathExports+"/", map[string]endpoint{
 		http.MethodGet: a.fetchExport, http.MethodHead: a.fetchExport,
+		http.MethodDelete: a.deleteExport,
 	})
 	for _, path := range []string{wire.PathUploads, wire.PathUploads + "/"} {
 		a.route(path, map[string]endpoint{

@@ -3,18 +3,22 @@ package httpapi
 import (
 	"errors"
 	"io"
+	"maps"
 	"mime"
 	"mime/multipart"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 )
 
@@ -120,6 +124,20 @@ func (a *API) fetchExport(x *exchange) error {
 	return nil
 }
 
+// deleteExport removes an export or an uploaded archive.
+func (a *API) deleteExport(x *exchange) error {
+	id, err := a.owner(x)
+	if err != nil {
+		return err
+	}
+	export := strings.TrimPrefix(x.r.URL.Path, wire.PathExports+"/")
+	if err := x.Owners.DeleteExport(x.r.Context(), id, export); err != nil {
+		return err
+	}
+	x.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
 func exportName(e *owner.Export) string {
 	return e.Owner.Shown() + "-" + e.Created.Format("2006-01-02") + ".zip"
 }
@@ -135,7 +153,7 @@ const maxFiles = 100
 
 // readForm reads statements with the files that they name by FILE('name'): the parts sql, params
 // and others that SQL requests have, and file:name for each file, or name alone where that is no
-// part of requests. Files are kept for an hour.
+// part of requests. The caller must call detach, also after an error.
 func (a *API) readForm(x *exchange, id session.Identity) (
 	body sqljson.Request, attached map[string]string, err error,
 ) {
@@ -165,14 +183,35 @@ func (a *API) readForm(x *exchange, id session.Identity) (
 			if !errors.As(err, &own) {
 				err = notWhole(err)
 			}
-			return body, nil, err
+			return body, attached, err
 		}
 	}
 	if err := errors.Join(in.ended(), x.begin()); err != nil {
-		return body, nil, err
+		return body, attached, err
 	}
 	body, err = sqljson.ReadRequest(append(text, '}'))
 	return body, attached, err
+}
+
+// detach removes the files of a form that its statements have not stored, which frees their quota.
+// An import reads its archive after the request has ended, so the files of one stay for an hour.
+func (a *API) detach(x *exchange, id session.Identity, req *engine.Request) {
+	if len(req.Attached) == 0 || imports(req.Text()) {
+		return
+	}
+	err := x.Owners.Detach(x.r.Context(), id, slices.Collect(maps.Values(req.Attached)))
+	if err != nil {
+		a.logFailure(x.w, x.r, err)
+	}
+}
+
+// imports reports whether SQL text may start an import.
+func imports(sql string) bool {
+	statements, err := dialect.Parse(sql, dialect.Limits{})
+	return fault.Is(err, fault.PayloadTooLarge) || // the server's limits may be higher
+		slices.ContainsFunc(statements, func(s dialect.Statement) bool {
+			return s.Kind == dialect.ImportUserData
+		})
 }
 
 // typeOfPart returns the type of a file, "" for one that its sender did not know.
@@ -195,7 +234,13 @@ func (a *API) readPart(x *exchange, id session.Identity, part *multipart.Part, t
 			return nil, fault.New(fault.PayloadTooLarge, "the request has more than %d files", maxFiles)
 		}
 		e, err := x.Owners.AttachFile(x.r.Context(), id, part.FileName(), typeOfPart(part), part)
-		attached[file] = e.ID
+		if err != nil {
+			return nil, err
+		}
+		replaced := attached[file]
+		if attached[file] = e.ID; replaced != "" {
+			err = x.Owners.Detach(x.r.Context(), id, []string{replaced})
+		}
 		return text, err
 	}
 	value, err := io.ReadAll(io.LimitReader(part, a.opts.MaxBodyBytes+1))

@@ -40,6 +40,7 @@ func (a *API) sql(x *exchange) error {
 			return enc.Add(ctx, res)
 		})
 	}
+	a.detach(x, id, &req)
 	status := http.StatusOK
 	if err != nil {
 		a.logFailure(x.w, x.r, err)

@@ -18,6 +18,7 @@ func Streams(h http.Header) bool { return rowform.Choose(h["Accept"]) != nil }
 // reading is cut off after the write timeout, and with it the statement.
 func (a *API) stream(x *exchange, form *rowform.Form) error {
 	id, req, _, err := a.readSQL(x)
+	defer a.detach(x, id, &req)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/indexing"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -105,6 +106,7 @@ type Parts struct {
 	Upkeep *flows.System
 	Board  *activity.Board // of what runs here; nil for one of its own
 	Limits *limit.Keeper   // of users and groups; nil for none
+	Quotas quota.Ledgers   // take precedence over the quotas of Limits
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
 	// PlanAll leaves every statement to the query engine; for comparing.
@@ -142,7 +144,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 	x.Executor = exec.New(exec.Parts{
 		Reader: reader, Commits: commit.New(commit.Parts{
 			Tables: p.Tables, Machine: p.Machine, Catalog: p.Catalog, Cold: p.Cold,
-			MemberRole: group.Reader{DB: p.DB}.Role, Limits: p.Limits,
+			MemberRole: group.Reader{DB: p.DB}.Role, Limits: p.Limits, Quotas: p.Quotas,
 		}),
 		Accounts: p.Auth, Statements: guard(p.Upgraded, p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
@@ -162,6 +164,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		}),
 		groups.Statements(groups.Parts{
 			Groups: p.UserGroups, Accounts: p.Accounts, Jobs: p.Jobs, Now: p.Now, Users: p.UsersCreate,
+			Quota: p.Quotas.Groups,
 		}),
 		checks.Statements(checks.Parts{
 			Tables: p.Tables, Catalog: p.Catalog, Storages: p.Storages, Nodes: p.Nodes,

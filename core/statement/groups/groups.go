@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -33,6 +34,8 @@ type Parts struct {
 	Now      func() time.Time
 	// Users says whether users may create groups.
 	Users bool
+	// Quota limits the groups that a user creates; nil for no limit.
+	Quota *quota.Ledger
 }
 
 // Statements returns the statements about groups. Who may depends on the group.
@@ -90,7 +93,7 @@ func (g *groups) create(ctx context.Context, c *statement.Call, n *ast.CreateGro
 	if n.ID == "" {
 		change.Group = idFrom(change.ID)
 	}
-	out, err := g.createAs(ctx, c, change)
+	out, err := g.createWithinQuota(ctx, c, change)
 	if err != nil {
 		return "", err
 	}
@@ -198,6 +201,7 @@ func (g *groups) drop(ctx context.Context, c *statement.Call, n *ast.DropGroup) 
 	case err != nil:
 		return "", err
 	}
+	g.Quota.InvalidateAll() // the creator is not known here, and groups are cheap to count
 	// Where the job can't be started now, it is from time to time.
 	if rec, err := g.erase(ctx, c, n.ID); err == nil {
 		return fmt.Sprintf("%s; job %s is removing its rows", out.Message, rec.ID), nil

@@ -117,7 +117,7 @@ func (s owners) usage(ctx context.Context, c *statement.Call, n *ast.ShowUsage) 
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.of().Usage(ctx, of)
+	all, err := s.of().Charged(ctx, of)
 	if err != nil {
 		return nil, err
 	}

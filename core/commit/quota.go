@@ -1,0 +1,166 @@
+package commit
+
+import (
+	"context"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/manifest"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// charges are the effects of one proposal on quotas. A nil *charges has none.
+type charges struct {
+	rows []quota.Reservation
+	// The payers in freed gain or lose a file. Only a count shows whether another has its content.
+	files *quota.Ledger
+	freed []ident.UserID
+}
+
+// ownerChange is what writes change of one owner's usage.
+type ownerChange struct {
+	owner      ident.UserID
+	amount     quota.Amount
+	freesFiles bool
+}
+
+// charge reserves quota for writes that were planned on v, or refuses them. The sizes are those that
+// SHOW USAGE reports. The caller must settle the result.
+func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.Write) (
+	*charges, error,
+) {
+	rows, files := w.Quotas.Rows, w.Quotas.Files
+	if rows == nil && files == nil {
+		return nil, nil //nolint:nilnil // nothing to settle
+	}
+	changes, err := w.measure(v, lists)
+	if err != nil {
+		return nil, err
+	}
+	c := &charges{files: files}
+	for _, change := range changes {
+		r, err := rows.Reserve(ctx, change.owner, change.amount)
+		c.rows = append(c.rows, r)
+		if err == nil && change.freesFiles {
+			var payer ident.UserID
+			payer, err = files.Payer(change.owner)
+			c.freed = append(c.freed, payer)
+		}
+		if err != nil {
+			c.cancel()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+func (c *charges) cancel() {
+	if c == nil {
+		return
+	}
+	for _, r := range c.rows {
+		r.Cancel()
+	}
+}
+
+// settle records the outcome of the proposal. After an error the log may still apply it.
+func (c *charges) settle(err error, outs ...apply.Outcome) {
+	if c == nil {
+		return
+	}
+	for i := range outs {
+		if out := &outs[i]; err == nil && (out.Err != nil || out.Repeat || out.Stale) {
+			c.cancel()
+			return
+		}
+	}
+	for _, r := range c.rows {
+		r.Settle(err)
+	}
+	for _, payer := range c.freed {
+		c.files.Invalidate(payer)
+	}
+}
+
+// measure sums up the writes by owner.
+func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerChange, err error) {
+	positions := make(map[ident.UserID]int)
+	for _, writes := range lists {
+		for i := range writes {
+			one := &writes[i]
+			if !one.Table.PerUser() {
+				continue
+			}
+			at, ok := positions[one.User]
+			if !ok {
+				at, all = len(all), append(all, ownerChange{owner: one.User})
+				positions[one.User] = at
+			}
+			c := &all[at]
+			c.freesFiles = c.freesFiles || one.Op != row.Update && one.Table.ListsFiles()
+			if w.Quotas.Rows == nil {
+				continue
+			}
+			change, err := w.changeOf(v, one)
+			if err != nil {
+				return nil, err
+			}
+			c.amount = c.amount.Plus(change)
+		}
+	}
+	return all, nil
+}
+
+// changeOf returns what one write changes of its owner's usage.
+func (w *Writer) changeOf(v *store.View, one *writeset.Write) (c quota.Amount, err error) {
+	switch one.Op {
+	case row.Append:
+		return quota.Amount{Bytes: int64(len(one.Payload))}, nil
+	case row.Insert:
+		c.Rows = 1
+	case row.Delete:
+		c.Rows = -1
+	}
+	if one.Table.ListsFiles() {
+		c.Files = c.Rows
+	}
+	if one.Op != row.Delete {
+		c.Bytes = storedSize(one, row.Record{Schema: one.Table.Version, Payload: one.Payload})
+	}
+	if one.Op == row.Insert {
+		return c, nil
+	}
+	old, err := w.currentSize(v, one)
+	c.Bytes -= old
+	return c, err
+}
+
+// currentSize returns the size of the row that a write replaces or deletes.
+func (w *Writer) currentSize(v *store.View, one *writeset.Write) (int64, error) {
+	part, ok := w.DB.Partition(one.Table.Partition(w.shardOf(one.User)))
+	if !ok {
+		return 0, nil // the write will be refused
+	}
+	rec, found, err := table.Table{Part: part}.Peek(v, one.User, one.PK)
+	if err != nil || !found || rec.Deleted {
+		return 0, err
+	}
+	size := storedSize(one, rec)
+	if !rec.Cold {
+		return size, nil
+	}
+	segment, _, err := manifest.Get(v, nil, part, one.User, rec.Place().Segment)
+	return size + quota.SegmentShare(&segment, 1), err
+}
+
+// storedSize returns the bytes of a record and its key in the store.
+func storedSize(one *writeset.Write, rec row.Record) int64 {
+	payload := len(rec.Payload)
+	rec.Payload = nil
+	var header [32]byte
+	return int64(len(row.Key(one.User, one.PK)) + len(row.AppendRecord(header[:0], rec)) + payload)
+}

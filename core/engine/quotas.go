@@ -1,0 +1,113 @@
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/creators"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
+
+// quotaState is what the engine holds for quotas.
+type quotaState struct {
+	ledgers atomic.Pointer[quota.Ledgers] // nil until openQuotas; the log publishes before that
+	index   creators.Index
+	tables  atomic.Pointer[tableSet]
+}
+
+// tableSet identifies the tables of a catalogue snapshot.
+type tableSet struct {
+	snapshot *catalog.Snapshot
+	hash     uint64
+}
+
+// sharedCountAge is how long a count is relied on when several nodes charge the same user.
+const sharedCountAge = 10 * time.Second
+
+type publisher = func(ident.ShardID, clock.Seq, []live.Change)
+
+// indexCreators returns a publisher that also keeps the index of the groups' creators up to date.
+func (e *Engine) indexCreators(next publisher) publisher {
+	x := &e.quotas.index
+	x.Now, x.Version = e.opts.Now, e.tablesVersion
+	x.Dropped = func(creator ident.UserID) {
+		if l := e.quotas.ledgers.Load(); l != nil && l.Payers != nil {
+			l.Rows.Invalidate(creator)
+			l.Files.Invalidate(creator)
+		}
+	}
+	if l := e.opts.UserLimits; l.Groups == 0 && !l.ChargeGroups {
+		// The index is not followed, so it is valid only for a moment. Another node may ask anyway.
+		var calls atomic.Uint64
+		x.Version = func() uint64 { return calls.Add(1) }
+		return next
+	}
+	return func(s ident.ShardID, applied clock.Seq, changes []live.Change) {
+		x.Publish(s, changes)
+		next(s, applied, changes)
+	}
+}
+
+// openQuotas returns the ledgers of the quotas that are set.
+func (e *Engine) openQuotas() quota.Ledgers {
+	limits := e.opts.UserLimits
+	created := creators.New(creators.Parts{
+		DB: e.db, Accounts: e.accounts, Nodes: e.nodes, Index: &e.quotas.index,
+	})
+	var l quota.Ledgers
+	o := quota.Options{Now: e.opts.Now, Version: e.tablesVersion}
+	if limits.ChargeGroups {
+		l.Payers, o.Payers = created, created
+		if e.InCluster() {
+			o.MaxAge = sharedCountAge
+		}
+	}
+
+	o.Limits = quota.Amount{Rows: limits.Rows, Bytes: limits.Bytes, Files: limits.Files}
+	o.Count = func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {
+		has, err := e.owners.Has(ctx, owner)
+		return quota.Amount{Rows: has.Rows, Bytes: has.Bytes, Files: has.Files}, err
+	}
+	l.Rows = quota.New(o)
+
+	o.Limits = quota.Amount{FileBytes: e.opts.Files.Quota}
+	o.Count = func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {
+		usage, err := e.files.Usage(ctx, owner)
+		return quota.Amount{FileBytes: usage.Total()}, err
+	}
+	l.Files = quota.New(o)
+
+	o.Limits, o.Payers = quota.Amount{Groups: limits.Groups}, nil
+	o.Count = func(ctx context.Context, user ident.UserID) (quota.Amount, error) {
+		groups, err := created.Groups(ctx, user)
+		return quota.Amount{Groups: int64(len(groups))}, err
+	}
+	l.Groups = quota.New(o)
+
+	e.quotas.ledgers.Store(&l)
+	return l
+}
+
+// tablesVersion returns a number that changes when a table is created, truncated, dropped or
+// restored. A truncated table gets a new id.
+func (e *Engine) tablesVersion() uint64 {
+	snapshot := e.catalog.Snapshot()
+	if known := e.quotas.tables.Load(); known != nil && known.snapshot == snapshot {
+		return known.hash
+	}
+	const prime = 1099511628211 // of the hash function FNV
+	var hash uint64
+	for _, t := range snapshot.All() {
+		if t.State == ddl.Ready {
+			hash = (hash ^ uint64(t.ID)) * prime
+		}
+	}
+	e.quotas.tables.Store(&tableSet{snapshot, hash})
+	return hash
+}
