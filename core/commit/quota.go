@@ -28,8 +28,8 @@ type ownerChange struct {
 	freesFiles bool
 }
 
-// charge reserves quota for writes that were planned on v, or refuses them. The sizes are those that
-// SHOW USAGE reports. The caller must settle the result.
+// charge reserves quota for writes that were planned on v, or refuses them. The sizes are those
+// that SHOW USAGE reports. The caller must settle the result.
 func (w *Writer) charge(ctx context.Context, v *store.View, lists ...[]writeset.Write) (
 	*charges, error,
 ) {

@@ -25,8 +25,8 @@ func (f *Files) Attach(
 	return f.attach(ctx, id, t, name, kind, size, r, "")
 }
 
-// AttachKept is Attach for a content that Take has stored for the owner from. The bytes need room in
-// a quota only once, so the caller must Drop that content if the call succeeds.
+// AttachKept is Attach for a content that Take has stored for the owner from. The bytes need room
+// in a quota only once, so the caller must Drop that content if the call succeeds.
 func (f *Files) AttachKept(ctx context.Context, id session.Identity, t *ddl.Table,
 	name, kind string, from ident.UserID, k Kept,
 ) (*exec.NewFile, error) {

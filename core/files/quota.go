@@ -207,8 +207,8 @@ func (m *meter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// reserve raises the reservation to at least need. Each call costs a write, so it asks for a quarter
-// more, and for less when the quota is nearly full.
+// reserve raises the reservation to at least need. Each call costs a write, so it asks for a
+// quarter more, and for less when the quota is nearly full.
 func (m *meter) reserve(need int64) error {
 	for headroom := max(minHeadroom, need/4); ; headroom /= 8 {
 		err := m.resize(m.ctx, need+headroom)

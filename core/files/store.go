@@ -140,7 +140,9 @@ func (f *Files) beginHere(
 }
 
 // putDraft stores a new draft, and the row of an upload.
-func (f *Files) putDraft(ctx context.Context, s ident.ShardID, id session.Identity, d *draft) error {
+func (f *Files) putDraft(
+	ctx context.Context, s ident.ShardID, id session.Identity, d *draft,
+) error {
 	err := f.On(s).Put(ctx, catalog.KeptUploads.Of(id.Owner()), d.ID, d, 0)
 	if err != nil || d.Upload == nil {
 		return err

@@ -118,7 +118,7 @@ func TestImport_overExistingFiles(t *testing.T) {
 func TestImport_checksBeforeWriting(t *testing.T) {
 	t.Parallel()
 	archive := sampleExport(t)
-	damaged := bytes.Clone(archive)
+	damaged, archiveSize := bytes.Clone(archive), int64(len(archive))
 	damaged[bytes.LastIndex(damaged[:bytes.Index(damaged, []byte("a/last.sql"))], []byte("a/last.parquet"))+60] ^= 1
 	table := func(columns string) string { return "CREATE TABLE a.last (" + columns + ")" }
 	for name, c := range map[string]struct {
@@ -136,7 +136,7 @@ func TestImport_checksBeforeWriting(t *testing.T) {
 		"a taken unique value": {table: table("id INT PRIMARY KEY, n INT UNIQUE, v TEXT"),
 			setup: "INSERT INTO a.last VALUES (1000, 250, 'x')", want: "rejects a row"},
 		"the row limit":   {table: lastTable, options: engine.Options{UserLimits: limit.Limits{Rows: 400}}, want: "QUOTA_EXCEEDED"},
-		"the file quota":  {table: lastTable, options: engine.Options{Files: files.Limits{Quota: int64(len(archive)) + 40}}, want: "QUOTA_EXCEEDED"},
+		"the file quota":  {table: lastTable, options: engine.Options{Files: files.Limits{Quota: archiveSize + 40}}, want: "QUOTA_EXCEEDED"},
 		"the file size":   {table: lastTable, options: engine.Options{Files: files.Limits{Size: 15}}, want: "FILE_TOO_LARGE"},
 		"a damaged table": {table: lastTable, archive: damaged, want: "CORRUPTION"},
 	} {

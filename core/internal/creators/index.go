@@ -16,8 +16,8 @@ import (
 // snapshot from another node.
 const maxIndexAge = 5 * time.Minute
 
-// Index maps creators to groups, with one entry for each group that a user has created in the shards
-// that were asked about. It is safe for concurrent use.
+// Index maps creators to groups, with one entry for each group that a user has created in the
+// shards that were asked about. It is safe for concurrent use.
 type Index struct {
 	Now func() time.Time
 	// Version changes when groups may have been restored.
@@ -84,8 +84,8 @@ func (x *Index) note(s ident.ShardID, g *group.Group) {
 	}
 }
 
-// lookup returns the groups of a shard that a user may have created. If the shard's index is missing
-// or outdated, it first builds one with scan, without holding the lock.
+// lookup returns the groups of a shard that a user may have created. If the shard's index is
+// missing or outdated, it first builds one with scan, without holding the lock.
 func (x *Index) lookup(s ident.ShardID, user ident.UserID, scan func(add func(*group.Group)) error,
 ) (groups []ident.GroupID, err error) {
 	now, version := x.Now(), x.Version()

@@ -70,8 +70,8 @@ func (e excess) refusal(ofCreator bool) error {
 		"%d; %s, or ask for %s to be raised", e.used, e.limit, e.unit, e.more, e.remedy, e.setting)
 }
 
-// SegmentShare returns the bytes that are charged for some rows of a segment. All rows have an equal
-// share, so that deleting a cold row frees space before the segment is compacted.
+// SegmentShare returns the bytes that are charged for some rows of a segment. All rows have an
+// equal share, so that deleting a cold row frees space before the segment is compacted.
 func SegmentShare(e *manifest.Entry, rows uint32) int64 {
 	if e.Rows == 0 {
 		return 0

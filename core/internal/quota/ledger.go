@@ -4,11 +4,11 @@
 // A Ledger lives in the memory of one node. It counts a payer's data on first use, and then follows
 // it by the changes that pass through it: a write reserves its growth before it is proposed, and
 // settles the reservation when the outcome is known. Concurrent writes therefore can't share the
-// same free space, a failed write costs nothing, and a delete frees its space before it is answered.
+// same free space, a failed write costs nothing, and a delete frees its space at once.
 //
-// Some changes bypass the ledger: expiry, flushes, restores, and writes on other nodes. So it counts
-// again every few minutes, and before it refuses a write, but then only if space may have been freed
-// or the last count is some seconds old. Where it is unsure, it errs on the high side.
+// Some changes bypass the ledger: expiry, flushes, restores, and writes on other nodes. So it
+// counts again every few minutes, and before it refuses a write, but then only if space may have
+// been freed or the last count is some seconds old. Where it is unsure, it errs on the high side.
 //
 // Counters that apply maintains in the store would be exact, but every write would pay for them,
 // with or without quotas, and all nodes of a cluster would have to agree on their format.
