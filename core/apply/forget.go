@@ -80,6 +80,24 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 	return keys, err
 }
 
+// RequestsOf returns the keys of a shard's own partition that hold the results of requests sent by
+// or for a user. A command.Forget may remove them.
+func RequestsOf(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte, err error) {
+	collect := func(idOffset int) func(key, _ []byte) error {
+		return func(key, _ []byte) error {
+			if sentBy(string(key[min(idOffset, len(key)):]), user) {
+				keys = append(keys, append([]byte(nil), key...))
+			}
+			return nil
+		}
+	}
+	if err := each(v, p, keyRequest, collect(len(keyRequest))); err != nil {
+		return nil, err
+	}
+	err = each(v, p, keyExpiry, collect(len(keyExpiry)+8))
+	return keys, err
+}
+
 // sentBy reports whether the id of a request begins with a user: caller, or whom they act for.
 func sentBy(id string, user ident.UserID) bool {
 	caller, rest, _ := strings.Cut(id, "\x00")

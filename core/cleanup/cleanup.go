@@ -41,6 +41,8 @@ type Cleaner struct {
 	// EraseDocuments removes a user from the flows, topics and other documents of a shard. Forget
 	// calls it before it removes their old versions.
 	EraseDocuments func(context.Context, ident.ShardID, ident.UserID) error
+	// Disown removes what a dropped user had besides rows, before the id is reused; see ForReuse.
+	Disown func(ctx context.Context, user ident.UserID, alias string) error
 }
 
 // Accounts keeps the accounts of users; see system.Accounts.
@@ -88,6 +90,9 @@ func (c *Cleaner) run(ctx context.Context, w *job.Work) error {
 	if owner, ok := job.OwnerOf(w.Request.Params); ok {
 		if _, ok := owner.Group(); ok {
 			return c.group(ctx, w, owner)
+		}
+		if w.Request.Params[reuseParam] != "" {
+			return c.reuse(ctx, w, owner)
 		}
 		return c.user(ctx, w, owner)
 	}

@@ -116,9 +116,9 @@ func TestErase_refusesReads(t *testing.T) {
 			b.Run(root, "CREATE USER 'app' WITH PASSWORD 'app-password' ROLE service")
 			b.Run(alice, "INSERT INTO chat.messages VALUES (1, 1, 'from alice')")
 			b.Run(bob, "INSERT INTO chat.messages VALUES (1, 1, 'from bob')")
-			signed := func(age time.Duration) string {
+			signed := func() string {
 				token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
-					"sub": "alice", "exp": time.Now().Add(time.Hour).Unix(), "iat": time.Now().Add(-age).Unix(),
+					"sub": "alice", "exp": time.Now().Add(time.Hour).Unix(), "iat": time.Now().Unix(),
 				}).SignedString([]byte(secret))
 				if err != nil {
 					t.Fatal(err)
@@ -134,7 +134,7 @@ func TestErase_refusesReads(t *testing.T) {
 				}
 				token = login.AccessToken
 			} else {
-				token = signed(time.Minute)
+				token = signed()
 			}
 			ref := files.Ref{Namespace: "chat", Path: "photo.png"}
 			_, err := b.DB.Files().Put(t.Context(), alice, files.Sent{Ref: ref}, -1, strings.NewReader("photo"))
@@ -152,7 +152,7 @@ func TestErase_refusesReads(t *testing.T) {
 			begun := b.Run(root, "ERASE USER 'alice'")
 			refused := func(when string) {
 				t.Helper()
-				for _, token := range []string{token, signed(0)} {
+				for _, token := range []string{token, signed()} {
 					if _, err := b.DB.Auth().Verify(t.Context(), token); !fault.Is(err, fault.InvalidCredentials) {
 						t.Errorf("%s: her token: %v", when, err)
 					}

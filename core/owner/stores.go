@@ -32,20 +32,25 @@ type stores struct {
 	documents []*ownerdata.Documents
 	// traces are erased last, because the earlier steps add to them.
 	traces []ownerdata.Store
+	// reuse clears a dropped user's id for a new account. It covers all documents; a new store of
+	// another kind that users can read must be added to it.
+	reuse *idReuse
 }
 
 func (o *Owners) newStores() stores {
 	rows := rowStore{o, ownerdata.PerShard(o.Nodes, "count rows", o.countRows)}
+	contents := fileStore{o, ownerdata.PerShard(o.Nodes, "count files", o.countFiles)}
+	activity := o.newActivityStore()
 	return stores{
 		owned: []ownerdata.Store{
-			exportStore{o: o}, jobStore{o: o}, rows,
-			fileStore{o, ownerdata.PerShard(o.Nodes, "count files", o.countFiles)},
+			exportStore{o: o}, jobStore{o: o}, rows, contents,
 			segmentStore{o: o, counts: ownerdata.PerShard(o.Nodes, "count segments", o.countSegments)},
 		},
 		rows:      rows,
 		authors:   authorStore{Owners: o},
 		documents: o.documentStores(),
-		traces:    []ownerdata.Store{o.newAuditStore(), o.newActivityStore(), o.newHistoryStore()},
+		traces:    []ownerdata.Store{o.newAuditStore(), activity, o.newHistoryStore()},
+		reuse:     o.newIDReuse(contents, activity),
 	}
 }
 

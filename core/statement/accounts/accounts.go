@@ -84,7 +84,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	u := &ddl.User{ID: n.ID, Role: n.Role, Email: n.Email, Created: a.Now().UTC()}
 	if old != nil {
 		// Tokens of the dropped account stay void.
-		u.Epoch = old.Epoch
+		u.Epoch, u.Reused = old.Epoch, old.Reused
 		auth.EndLogins(u, u.Created)
 		auth.RevokeThrough(u, *old.Deleted)
 		if err := a.Auth.AwaitNewTokens(ctx, u); err != nil {
@@ -166,6 +166,9 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 		return "", fault.New(fault.UserNotFound, "user %s does not exist", n.ID)
 	case n.ID == system.RootUser && n.Role != nil && *n.Role != ident.RoleDBA:
 		return "", fault.New(fault.InvalidParameter, "root must keep the role dba")
+	case n.Password != nil && !maySetPassword(c, u):
+		return "", fault.New(fault.PermissionDenied, "user %s has no password, and an account can't "+
+			"give itself its first one; ask a dba to run ALTER USER ... SET PASSWORD", n.ID)
 	}
 	if err := a.supported(n.APIKey, n.Role); err != nil {
 		return "", err
@@ -197,6 +200,16 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 		return "", err
 	}
 	return fmt.Sprintf("user %s changed", n.ID), nil
+}
+
+// maySetPassword refuses an account its own first password. The caller then holds only an API key
+// or a token of the application, or is a flow created with one, and a password would keep working
+// after the key is replaced or the application has locked the user out.
+//
+// The exception is root without any credentials, as in development mode or an embedded database.
+func maySetPassword(c *statement.Call, u *ddl.User) bool {
+	return u.Secret != "" || u.ID != c.ID.Caller ||
+		u.ID == system.RootUser && c.ID.Login == "" && u.APIKey == ""
 }
 
 func (a *accounts) drop(ctx context.Context, c *statement.Call, n *ast.DropUser) (string, error) {
@@ -252,14 +265,14 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, seq clock.Seq) (
 	*ddl.User, clock.Seq, error,
 ) {
-	if u.Erased != nil {
+	if isCleared(u) {
 		return u, seq, nil
 	}
 	if u.Erasure != "" {
 		return nil, 0, fault.New(fault.InUse, "user %s is being erased; create the user once "+
 			"system.erasures shows that %s has completed", u.ID, u.Erasure)
 	}
-	request := cleanup.OfOwner(u.ID)
+	request := cleanup.ForReuse(u.ID)
 	request.Owner = c.ID.Caller
 	rec, err := a.Jobs.Start(ctx, request)
 	if err != nil {
@@ -267,16 +280,19 @@ func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, s
 	}
 	if rec, err = a.Jobs.Wait(ctx, rec.ID); err != nil {
 		return nil, 0, fault.Wrap(fault.CodeOf(err), err,
-			"the rows of the dropped user %s are being removed by job %s; create the user when "+
+			"the data of the dropped user %s is being removed by job %s; create the user when "+
 				"the job has finished", u.ID, rec.ID)
 	}
 	u, seq, err = a.Accounts.Account(u.ID)
-	if err == nil && (u == nil || u.Erased == nil) {
-		err = fault.New(fault.TransactionConflict, "the rows of the dropped user could not be removed: "+
+	if err == nil && (u == nil || !isCleared(u)) {
+		err = fault.New(fault.TransactionConflict, "the data of the dropped user could not be removed: "+
 			"job %s is %s; see SHOW JOBS and run the statement again", rec.ID, rec.State)
 	}
 	return u, seq, err
 }
+
+// isCleared reports whether nothing is left of a dropped user that a new account could claim.
+func isCleared(u *ddl.User) bool { return u.Erased != nil && (u.Erasure != "" || u.Reused != 0) }
 
 // put stores an account. One that names a storage is stored while none is dropped.
 func (a *accounts) put(ctx context.Context, u *ddl.User, seq clock.Seq) error {

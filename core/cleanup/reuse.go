@@ -1,0 +1,51 @@
+package cleanup
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/job"
+)
+
+// reuseParam marks a cleanup job that prepares a dropped user's id for a new account.
+const reuseParam = "reuse"
+
+// ForReuse returns the request that prepares a dropped user's id for a new account. It removes the
+// user's rows like OfOwner, and then everything else that the new account could claim. When it has
+// succeeded, the dropped account has Erased and Reused set.
+func ForReuse(user ident.UserID) job.Request {
+	r := OfOwner(user)
+	r.Params[reuseParam] = "true"
+	return r
+}
+
+// reuse runs the job of ForReuse. Every step can be repeated, and the account is marked last, so an
+// interrupted job leaves the id unusable and starts over.
+func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error {
+	u, _, err := c.Accounts.Account(id)
+	switch {
+	case err != nil:
+		return err
+	case u == nil || u.Deleted == nil || u.Erased == nil || u.Erasure != "":
+		if err := c.user(ctx, w, id); err != nil { // it skips all but dropped users
+			return err
+		}
+	}
+	u, seq, err := c.Accounts.Account(id)
+	switch {
+	case err != nil:
+		return err
+	case u == nil || u.Erased == nil || u.Reused != 0:
+		return job.Skip("the id %s has already been cleared", id)
+	}
+	cleared := *u
+	cleared.Reused = c.Clock.Now()
+	if c.Disown != nil {
+		if err := c.Disown(ctx, id, "dropped-"+strings.ToLower(rand.Text()[:8])); err != nil {
+			return err
+		}
+	}
+	return c.Accounts.PutAccount(ctx, &cleared, seq)
+}
