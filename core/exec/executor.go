@@ -440,6 +440,9 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		if r.st.Warnings != nil {
 			res.Warnings = *r.st.Warnings
 		}
+		if r.st.Kind == dialect.TruncateTable {
+			warnOfTruncate(r.id, res)
+		}
 		told = true
 		return sink(res)
 	}
