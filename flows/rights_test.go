@@ -177,3 +177,62 @@ func TestRights_flowOfAnotherCreator(t *testing.T) {
 		t.Errorf("a step ran for alice: %s", steps)
 	}
 }
+
+func TestRights_noFirstPasswordThroughAFlow(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, "CREATE USER 'worker' WITH API KEY ROLE service")
+	s.run(engine.Identity{Caller: "worker", Role: ident.RoleService},
+		"CREATE FLOW shop.f ON RUN DO (ALTER USER 'worker' SET PASSWORD 'long enough') WITH (retries = 0); RUN FLOW shop.f")
+	s.runWhere("status = 'failed' AND error LIKE '%has no password%'")
+}
+
+func TestRights_reusedID(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	kim := s.account("kim", ident.RoleDBA)
+	s.run(kim, "CREATE FLOW shop.hers ON INSERT OF shop.orders DO (SELECT NEW.state AS state)")
+	s.run(root, "CREATE FLOW shop.waits ON INSERT OF shop.orders DO (WAIT '1h'; "+mailOrder+")")
+	s.run(root, "CREATE FLOW shop.paused ON INSERT OF shop.orders DO ("+mailOrder+"); ALTER FLOW shop.paused PAUSE")
+	s.run(root, "CREATE TOPIC shop.news; ALTER TOPIC shop.news ADD SOURCE shop.orders ON INSERT")
+	s.run(kim, "INSERT INTO shop.orders VALUES (1, 1, 'of the first kim')")
+	s.run(user("alice"), "INSERT INTO shop.orders VALUES (2, 2, 'of alice')")
+	s.eventually(root, "SELECT status FROM system.flow_runs ORDER BY status", "completed completed waiting waiting")
+	messages := func() string { return s.text(root, "CONSUME FROM shop.news FROM EARLIEST") }
+	s.await("both messages", func() bool { return strings.Count(messages(), "INSERT") == 2 })
+
+	s.run(root, "DROP USER 'kim'")
+	s.restart()
+	kim = s.account("kim", ident.RoleUser)
+	s.eventually(kim, "SELECT COUNT(*) FROM system.flows", "0")
+	s.eventually(root, "SELECT flow, owner_id FROM system.flow_runs", "shop.waits|alice")
+	if got := messages(); strings.Contains(got, "kim") || !strings.Contains(got, "of alice") {
+		t.Errorf("the messages are %s", got)
+	}
+	s.pass(2 * time.Hour)
+	s.run(root, "ALTER FLOW shop.paused RESUME")
+	s.run(kim, "CREATE FLOW shop.hers ON INSERT OF shop.orders DO ("+mailOrder+"); INSERT INTO shop.orders (id) VALUES (3)")
+	s.eventually(user("alice"), allMails, "2 2")
+	s.eventually(kim, allMails, "3 3")
+}
+
+func TestRights_topicOfAService(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	app := s.account("app", ident.RoleService)
+	s.run(app, "CREATE TOPIC shop.news; ALTER TOPIC shop.news ADD SOURCE shop.orders ON INSERT")
+	s.run(app, "ALTER TOPIC shop.news ADD SOURCE shop.sums ON INSERT")
+	s.run(root, "ALTER TABLE shop.sums SET (ACCESS = 'private'); INSERT INTO shop.sums VALUES (1, 4711)")
+	s.eventually(root, "SELECT COUNT(*) FROM system.topics WHERE message LIKE '%may no longer read%'", "1")
+	messages := func() string { return s.text(app, "CONSUME FROM shop.news FROM EARLIEST") }
+	if got := messages(); got != "" {
+		t.Errorf("the messages are %s", got)
+	}
+	s.run(root, "ALTER TABLE shop.sums SET (ACCESS = 'restricted'); INSERT INTO shop.orders VALUES (1, 1, 'of root')")
+	s.run(user("alice"), "INSERT INTO shop.orders VALUES (1, 1, 'of alice')")
+	s.eventually(root, "SELECT COUNT(*) FROM system.topics WHERE message LIKE '%rows of dba accounts were skipped%'", "1")
+	s.await("both messages", func() bool { return strings.Count(messages(), "INSERT") == 2 })
+	if got := messages(); strings.Contains(got, "of root") || !strings.Contains(got, `"n":4711`) {
+		t.Errorf("the messages are %s", got)
+	}
+}

@@ -34,6 +34,8 @@ type Source struct {
 	ID int `json:"id"` // as of topics, with which it shares the numbers
 	ast.TopicSource
 	Begun clock.Seq `json:"begun"` // changes behind it are told
+	// ByService limits the source to the rows that a service may read; see Feed.permits.
+	ByService bool `json:"by_service,omitempty"`
 }
 
 func (s *Source) table() string {
@@ -72,7 +74,7 @@ func (s *Source) signature() string {
 func (t *Topic) covers(src *Source) bool {
 	signature, missing := src.signature(), slices.Clone(src.Ops)
 	for i := range t.Sources {
-		if old := &t.Sources[i]; old.signature() == signature {
+		if old := &t.Sources[i]; old.signature() == signature && (src.ByService || !old.ByService) {
 			missing = slices.DeleteFunc(missing,
 				func(op string) bool { return slices.Contains(old.Ops, op) })
 		}
@@ -210,7 +212,7 @@ func (s *Service) addSource(
 	if err := c.Rights().CheckTable(table, "", false); err != nil {
 		return "", err
 	}
-	src := Source{TopicSource: *from}
+	src := Source{TopicSource: *from, ByService: c.ID.Role == ident.RoleService}
 	src.Table.Namespace = table.Namespace
 	if t.covers(&src) {
 		return fmt.Sprintf("topic %s already receives these changes from %s", t.Name,

@@ -43,7 +43,9 @@ func (f *Feed) messages(t *Topic, signatures []string, c *feed.Change) (list []s
 		if src.table() != c.Table.FullName() || !slices.Contains(src.Ops, op) || c.Seq <= src.Begun {
 			continue
 		}
-		if slices.Contains(seen, signatures[i]) {
+		if ok, err := f.permits(t, src, c); err != nil {
+			return nil, err
+		} else if !ok || slices.Contains(seen, signatures[i]) {
 			continue
 		}
 		seen = append(seen, signatures[i])
