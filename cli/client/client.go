@@ -72,6 +72,11 @@ type Options struct {
 	Password string
 	Basic    bool
 
+	// ForgetPassword discards Password once the client has tokens. When the login ends, for
+	// example by a logout everywhere, requests then fail instead of logging in again. Set it
+	// for a password that a person has typed. It has no effect with Basic.
+	ForgetPassword bool
+
 	// Token is an access token that you obtained elsewhere. The client sends it
 	// unchanged and cannot refresh it. It takes precedence over User and Password.
 	Token string

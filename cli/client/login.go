@@ -18,6 +18,8 @@ const renewAhead = 30 * time.Second
 // them renews it and the others wait.
 type login struct {
 	c *Client
+	// password is used only by the goroutine that leads the running renewal.
+	password string
 
 	mu      sync.Mutex
 	tokens  Tokens
@@ -32,7 +34,10 @@ type renewal struct {
 }
 
 func newLogin(c *Client) *login {
-	l := &login{c: c}
+	l := &login{c: c, password: c.opts.Password}
+	if c.opts.ForgetPassword && !c.opts.Basic {
+		c.opts.Password = ""
+	}
 	if s := c.opts.Saved; s != nil && c.opts.TokenSource == nil {
 		l.tokens, l.renewAt = *s, s.ExpiresAt
 	}
@@ -89,6 +94,9 @@ func (l *login) lead(ctx context.Context, r *renewal) (string, error) {
 	l.mu.Unlock()
 
 	t, err := l.renew(ctx, old)
+	if err == nil && l.c.opts.ForgetPassword {
+		l.password = ""
+	}
 
 	l.mu.Lock()
 	if err == nil {
@@ -131,14 +139,14 @@ func (l *login) renew(ctx context.Context, old Tokens) (Tokens, error) {
 		if t.RefreshToken == "" {
 			t.RefreshToken = refresh
 		}
-		if err == nil || o.Password == "" || fault.From(err).Code.Info().HTTP != 401 {
+		if err == nil || l.password == "" || fault.From(err).Code.Info().HTTP != 401 {
 			return t, err
 		}
 	}
-	if o.Password == "" {
+	if l.password == "" {
 		return Tokens{}, fault.New(fault.AuthRequired, "no password was given for user %q", o.User)
 	}
-	return l.post(ctx, wire.PathLogin, wire.LoginRequest{User: o.User, Password: o.Password})
+	return l.post(ctx, wire.PathLogin, wire.LoginRequest{User: o.User, Password: l.password})
 }
 
 func (l *login) post(ctx context.Context, path string, body any) (Tokens, error) {

@@ -72,6 +72,15 @@ class TestClient(unittest.TestCase):
         with self.assertRaisesRegex(RuntimeError, "wrong user or password"):
             next(Client(self.server.url, "ann", "another").live("SELECT * FROM chat.messages"))
 
+    def test_a_logout_everywhere_holds(self) -> None:
+        self.ann.sql("SELECT 1")
+        url = self.server.url + "/v1/api/auth/logout"
+        requests.post(url, auth=("ann", "a password of ann"), timeout=30).raise_for_status()
+        with self.assertRaisesRegex(RuntimeError, "log in again"):
+            self.ann.sql("SELECT 1")
+        with self.assertRaisesRegex(RuntimeError, "log in again"):
+            next(self.ann.live("SELECT * FROM chat.messages"))
+
     def test_a_live_query_goes_on_after_a_crash(self) -> None:
         self.ann.sql("INSERT INTO chat.messages VALUES (1, 'one'), (2, $1)", "é" * 500)
         other = Client(self.server.url, "ann", "a password of ann")

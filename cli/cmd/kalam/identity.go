@@ -273,7 +273,7 @@ func (id *identity) asked(_ context.Context, o client.Options) (client.Options, 
 	if err != nil {
 		return o, fault.Wrap(fault.AuthRequired, err, "cannot read the password from the terminal")
 	}
-	o.Password = string(p)
+	o.Password, o.ForgetPassword = string(p), true
 	o.OnTokens = id.keep(o)
 	return o, nil
 }

@@ -40,7 +40,7 @@ export class Login implements Credentials {
 
   async login(user: string, password: string): Promise<User> {
     const t = await this.post("login", { user, password });
-    this.auth = { user, password };
+    this.auth = { tokens: t }; // with the password it would undo a logout everywhere
     this.store(t);
     return t.user;
   }

@@ -238,7 +238,10 @@ export class Client {
     return this.connection.bind(table, values, options);
   }
 
-  /** Logs in. If the user changes, live queries restart with the new user's rows. */
+  /**
+   * Logs in, and keeps only the tokens: once the login has ended, call this again. If the user
+   * changes, live queries restart with the new user's rows.
+   */
   async login(user: string, password: string): Promise<User> {
     const u = await this.auth.login(user, password);
     if (this.user !== undefined && this.user !== u.id) this.connection.restart("user_changed");

@@ -82,6 +82,19 @@ test("SQL over HTTP", async (t) => {
     assert.equal((await c.me()).id, "carol");
   });
 
+  await t.test("a logout everywhere holds after login(), while a password in the options logs in again", async () => {
+    const auth = { user: "carol", password: "a-password-of-tests" };
+    const page = client({ auth }), program = client({ auth });
+    await page.login(auth.user, auth.password);
+    await program.me();
+    const answer = await fetch(`${server.url}/v1/api/auth/logout`,
+      { method: "POST", headers: { Authorization: `Basic ${btoa(`${auth.user}:${auth.password}`)}` } });
+    assert.equal(answer.status, 200);
+    await until(() => program.me().catch(() => false), "the program to log in again");
+    // The page's token is older than the program's, so it is due for renewal too.
+    await assert.rejects(page.me(), { code: "INVALID_CREDENTIALS" });
+  });
+
   await t.test("tokens are kept and taken up again, or come from elsewhere", async () => {
     let kept;
     const first = client({ auth: { user: "carol", password: "a-password-of-tests" },
