@@ -3,6 +3,7 @@
 package accounts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -286,7 +287,8 @@ func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, s
 	u, seq, err = a.Accounts.Account(u.ID)
 	if err == nil && (u == nil || !isCleared(u)) {
 		err = fault.New(fault.TransactionConflict, "the data of the dropped user could not be removed: "+
-			"job %s is %s; see SHOW JOBS and run the statement again", rec.ID, rec.State)
+			"job %s is %s (%s); see SHOW JOBS and run the statement again", rec.ID, rec.State,
+			cmp.Or(rec.Error, rec.Message))
 	}
 	return u, seq, err
 }
