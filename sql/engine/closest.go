@@ -8,34 +8,23 @@ import (
 	"slices"
 
 	gms "github.com/dolthub/go-mysql-server/sql"
+	"github.com/dolthub/go-mysql-server/sql/expression"
 	"github.com/dolthub/go-mysql-server/sql/plan"
 	"github.com/dolthub/go-mysql-server/sql/rowexec"
 	"github.com/dolthub/go-mysql-server/sql/types"
 )
 
-// byDistance reports whether a sort computes distances of embeddings.
-func byDistance(ctx *gms.Context, fields gms.SortConditions) bool {
-	found := false
-	for _, f := range fields {
-		gms.Inspect(ctx, f.Expr, func(_ *gms.Context, e gms.Expression) bool {
-			_, is := e.(*distance)
-			found = found || is
-			return !found
-		})
-	}
-	return found
-}
-
-// closest are the first rows of an order by distance, or of one with a high
-// LIMIT, for all of which the library would make room at once. It also computes
-// what it orders by for both rows of each comparison, which for distances is
-// most of the work; here it is computed once a row. Rows that are equal in the
-// order come as they were read.
+// closest returns the first rows of a sort with LIMIT, and charges the statement for the rows that
+// it holds. The library's own sort charges nothing, allocates room for the whole LIMIT at once,
+// and computes the sort keys of both rows for each comparison; here they are computed once per
+// row. Rows that compare equal are returned in the order in which they were read.
 type closest struct {
 	fields gms.SortConditions
 	types  []gms.Type
 	child  gms.RowIter
 	limit  int64
+	run    *execution
+	held   int64      // bytes charged for top
 	top    rankedRows // a heap with the last of the first rows on top, then all in order
 	read   bool
 	ctx    context.Context // of the reading, while it goes on
@@ -48,8 +37,12 @@ var _ gms.RowIter = (*closest)(nil)
 type ranked struct {
 	row  gms.Row
 	keys []any
-	n    int // which row it was
+	n    int   // which row it was
+	size int64 // bytes charged for it
 }
+
+// rankedBytes is the memory of a ranked in a slice that grew.
+const rankedBytes = 96
 
 func newClosest(
 	ctx *gms.Context, b *rowexec.BaseBuilder, n *plan.TopN, r gms.Row,
@@ -66,7 +59,7 @@ func newClosest(
 	if err != nil {
 		return nil, err
 	}
-	it := &closest{fields: n.SortConditions, child: child}
+	it := &closest{fields: n.SortConditions, child: child, run: of(ctx)}
 	it.limit, _ = whole.(int64)
 	it.top.it = it
 	for _, f := range n.SortConditions {
@@ -116,15 +109,30 @@ func (it *closest) add(ctx *gms.Context, r ranked) error {
 		if err != nil {
 			return err
 		}
+		if _, unparsed := unparsedJSON(v); unparsed { // comparing parses it
+			r.size += parsedRowSize(gms.Row{v})
+		} else if _, column := f.Expr.(*expression.GetField); !column {
+			r.size += valueSize(v)
+		}
 		r.keys[i] = v
 	}
+	r.size += rankedBytes + 24*int64(len(r.keys)) + rowSize(r.row)
+	it.held += r.size
+	if err := it.run.charge(r.size); err != nil {
+		return err
+	}
+	var dropped int64
 	switch {
 	case int64(len(it.top.list)) < it.limit:
 		heap.Push(&it.top, r)
 	case it.limit > 0 && it.compare(r, it.top.list[0]) < 0:
-		it.top.list[0] = r
+		dropped, it.top.list[0] = it.top.list[0].size, r
 		heap.Fix(&it.top, 0)
+	default:
+		dropped = r.size
 	}
+	it.held -= dropped
+	it.run.release(dropped)
 	return it.err
 }
 
@@ -163,7 +171,8 @@ func (it *closest) compareKey(i int, f gms.SortCondition, a, b any) int {
 
 // Close implements gms.RowIter.
 func (it *closest) Close(ctx *gms.Context) error {
-	it.top.list = nil
+	it.run.release(it.held)
+	it.top.list, it.held = nil, 0
 	return it.child.Close(ctx)
 }
 

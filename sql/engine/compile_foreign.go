@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -95,13 +96,14 @@ func (c *compiler) position(name string) int {
 	return -1
 }
 
-func (f *foreign) eval(row []value.Value) (value.Value, error) {
+func (f *foreign) eval(row []value.Value) (_ value.Value, err error) {
 	run := &execution{engine: f.engine, env: &result.Env{}}
 	ctx, release, err := f.engine.acquire(context.Background(), run)
 	if err != nil {
 		return value.Value{}, err
 	}
 	defer release()
+	defer func() { err = cmp.Or(run.refused(), err) }()
 	r := make(gms.Row, f.width)
 	for _, i := range f.columns {
 		r[i] = toEngine(row[i])

@@ -156,8 +156,13 @@ func (g *guarded) WithChildren(
 func (g *guarded) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 	vals := make([]any, len(g.args))
 	literals := make([]gms.Expression, len(g.args))
+	var held int64
 	for i, a := range g.args {
 		v, err := a.Eval(ctx, r)
+		if err == nil && isComputed(a) {
+			held += valueSize(v)
+			err = chargeBuilt(ctx, g, held)
+		}
 		if err != nil {
 			return nil, err
 		}

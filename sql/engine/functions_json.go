@@ -104,6 +104,9 @@ func (f *jsonFunction) WithChildren(
 // Eval implements gms.Expression: NULL where an argument is.
 func (f *jsonFunction) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 	v, err := f.ChildExpressions[0].Eval(ctx, r)
+	if err == nil {
+		err = chargeParsing(ctx, f, v)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -121,6 +124,11 @@ func (f *jsonFunction) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 			return nil, err
 		}
 		paths = append(paths, path.(string))
+	}
+	if f.name == "json_contains" { // its second argument is a document too
+		if err := chargeParsing(ctx, &f.ChildExpressions[1], paths[0]); err != nil {
+			return nil, err
+		}
 	}
 	return f.eval(doc, paths)
 }
@@ -305,6 +313,9 @@ func (s *searched) WithChildren(
 // Eval implements gms.Expression.
 func (s *searched) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 	v, err := s.Child.Eval(ctx, r)
+	if err == nil {
+		err = chargeParsing(ctx, s, v)
+	}
 	if err != nil {
 		return nil, err
 	}

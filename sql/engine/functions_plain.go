@@ -125,8 +125,13 @@ func (p *plainCall) WithChildren(
 // Eval implements gms.Expression.
 func (p *plainCall) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 	args := make([]value.Value, len(p.ChildExpressions))
+	var held int64
 	for i, e := range p.ChildExpressions {
 		x, err := e.Eval(ctx, r)
+		if err == nil && isComputed(e) {
+			held += valueSize(x)
+			err = chargeBuilt(ctx, p, held)
+		}
 		if err != nil {
 			return nil, err
 		}

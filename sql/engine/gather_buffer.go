@@ -83,6 +83,9 @@ func (b *gatherBuffer) Eval(ctx *gms.Context) (any, error) {
 			"the result of GROUP_CONCAT is %d bytes long, but the limit is %d; narrow the WHERE "+
 				"clause or group by more columns", size, most)
 	}
+	if err := chargeBuilt(ctx, b.gathered, int64(size)); err != nil {
+		return nil, err
+	}
 	b.by.ctx = ctx
 	slices.SortStableFunc(order, func(x, y int) int { return b.by.compare(x, y, 0, len(b.desc)) })
 	var out strings.Builder
@@ -101,6 +104,6 @@ func (b *gatherBuffer) Dispose(*gms.Context) {
 	if b.seen != nil {
 		b.seen.release()
 	}
-	b.run.used.Add(-b.held)
+	b.run.release(b.held)
 	b.held, b.texts = 0, nil
 }

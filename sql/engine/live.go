@@ -140,7 +140,7 @@ func (run *execution) liveSelect(
 			return nil, "", err
 		}
 	}
-	run.engine.live.put(key, q, run.engine.opts.MaxLiveQueries)
+	run.engine.cacheLive(key, q)
 	run.remember(name, key)
 	return q, owner, nil
 }

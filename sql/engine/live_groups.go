@@ -70,7 +70,7 @@ func (run *execution) liveGroups(
 	}
 	c.shield(q, nil, match)
 	q.Project = nil
-	run.engine.live.put(key, q, run.engine.opts.MaxLiveQueries)
+	run.engine.cacheLive(key, q)
 	return q, owner, nil
 }
 

@@ -61,6 +61,14 @@ type liveMeaning struct {
 // parameters.
 const maxKnownText = 4 << 10
 
+// cacheLive caches a compiled query, unless its text is long: the cache is bounded by the number
+// of its entries, and nobody is charged for them.
+func (e *Engine) cacheLive(key liveKey, q *predicate.Query) {
+	if len(key.text) <= maxKnownText {
+		e.live.put(key, q, e.opts.MaxLiveQueries)
+	}
+}
+
 // followed returns the name of the table that a SELECT follows.
 //
 // REQUIRES: liveTable(s) has not failed.

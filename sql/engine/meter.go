@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"sync"
 
 	gms "github.com/dolthub/go-mysql-server/sql"
@@ -8,17 +9,49 @@ import (
 	"github.com/dolthub/go-mysql-server/sql/expression/function/aggregation"
 	"github.com/dolthub/go-mysql-server/sql/plan"
 	"github.com/dolthub/go-mysql-server/sql/rowexec"
+	"github.com/dolthub/go-mysql-server/sql/types"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
-// charge counts bytes that the statement holds.
+// charge counts bytes that the statement holds, against its own limit and the server's budget.
 func (run *execution) charge(n int64) error {
-	if run.used.Add(n) > run.engine.opts.MaxMemoryBytes {
+	if err := run.checkLimit(run.used.Add(n) + run.parsed.Load()); err != nil {
+		return run.noteRefusal(err)
+	}
+	return run.noteRefusal(run.env.Memory.Grow(n))
+}
+
+// noteRefusal remembers the error of a charge, if any, and returns it. The library ignores some
+// errors: JSON_VALID returns false if its argument fails, which would be a wrong answer.
+func (run *execution) noteRefusal(err error) error {
+	if err != nil {
+		first := err
+		run.refusal.CompareAndSwap(nil, &first)
+	}
+	return err
+}
+
+// refused returns the error of the first charge that failed, or nil.
+func (run *execution) refused() error {
+	if err := run.refusal.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// release takes back a charge.
+func (run *execution) release(n int64) {
+	run.used.Add(-n)
+	run.env.Memory.Shrink(n)
+}
+
+func (run *execution) checkLimit(used int64) error {
+	if used > run.engine.opts.MaxMemoryBytes {
 		return fault.New(fault.ResultTooLarge,
-			"the statement needs more than %d bytes of memory; add a LIMIT or narrow the WHERE "+
-				"clause",
+			"the statement needs more than %d bytes of memory (limits.statement_memory); add a "+
+				"LIMIT or narrow the WHERE clause",
 			run.engine.opts.MaxMemoryBytes)
 	}
 	return nil
@@ -52,16 +85,13 @@ func (m *meter) Build(ctx *gms.Context, n gms.Node, r gms.Row) (gms.RowIter, err
 		if len(n.GroupByExprs) == 0 && !retains(ctx, n.SelectDeps) {
 			return nil, nil
 		}
-	case *plan.TopN:
-		switch {
-		case !small(n.Limit):
-		case byDistance(ctx, n.SortConditions) && !n.CalcFoundRows:
-			return newClosest(ctx, m.base, n, r)
-		default:
-			return nil, nil
+	case *plan.Project:
+		if metered := meterProjection(n); metered != nil {
+			return m.base.Build(ctx, metered, r)
 		}
+		return nil, nil
 	case *plan.Sort, *plan.Window, *plan.HashLookup, *plan.CachedResults, *plan.RangeHeap,
-		*plan.JoinNode:
+		*plan.JoinNode, *plan.TopN:
 	default:
 		return nil, nil
 	}
@@ -70,24 +100,12 @@ func (m *meter) Build(ctx *gms.Context, n gms.Node, r gms.Row) (gms.RowIter, err
 		return nil, err
 	}
 	switch n := inside.(type) {
-	case *plan.TopN: // the library makes room for the LIMIT, however high
+	case *plan.TopN:
 		return newClosest(ctx, m.base, n, r)
 	case *plan.Window:
 		return run.buildWindows(ctx, m.base, n, r)
 	}
 	return m.base.Build(ctx, inside, r)
-}
-
-const smallTop = 10_000
-
-// small reports whether a LIMIT is low enough for its rows not to matter.
-func small(e gms.Expression) bool {
-	lit, ok := e.(*expression.Literal)
-	if !ok {
-		return false
-	}
-	n, ok := lit.Value().(int64)
-	return ok && n <= smallTop
 }
 
 // retains reports whether an aggregate keeps what it has seen.
@@ -111,7 +129,9 @@ func retains(ctx *gms.Context, list []gms.Expression) bool {
 type meters struct {
 	mu     sync.Mutex
 	nodes  map[gms.Node]gms.Node
-	passed gms.Node // is built as usual the next time
+	peaks  map[any]int64  // see chargePeak
+	built  []*meteredNode // whose rows are charged, in the order in which they were built
+	passed gms.Node       // is built as usual the next time
 }
 
 // inside returns n with meters below it; done reports that it has them.
@@ -127,7 +147,7 @@ func (ms *meters) inside(ctx *gms.Context, n gms.Node) (_ gms.Node, done bool, e
 		if _, is := c.(*meteredNode); is {
 			return n, true, nil
 		}
-		metered[i] = &meteredNode{Node: c, free: !keeps(n, i)}
+		metered[i] = &meteredNode{Node: c, free: !keeps(n), parsed: parsesJSON(ctx, n)}
 	}
 	out, err := n.WithChildren(ctx, metered...)
 	if err != nil {
@@ -140,11 +160,35 @@ func (ms *meters) inside(ctx *gms.Context, n gms.Node) (_ gms.Node, done bool, e
 	return out, false, nil
 }
 
-// keeps reports whether n holds the rows of its child i. A join reads its
-// children row by row and only has to notice the end of its context.
-func keeps(n gms.Node, _ int) bool {
-	_, join := n.(*plan.JoinNode)
-	return !join
+// keeps reports whether n holds all rows of its children. A join reads them row by row, and a
+// sort with LIMIT charges for the rows that it selects; both only have to notice the end of their
+// context.
+func keeps(n gms.Node) bool {
+	switch n.(type) {
+	case *plan.JoinNode, *plan.TopN:
+		return false
+	}
+	return true
+}
+
+// parsesJSON reports whether n parses the JSON values of the rows that it holds, to compare or
+// aggregate them.
+func parsesJSON(ctx *gms.Context, n gms.Node) bool {
+	var held []gms.Expression
+	switch n := n.(type) {
+	case *plan.Sort:
+		for _, c := range n.SortConditions {
+			if _, column := c.Expr.(*expression.GetField); column && types.IsJSON(c.Expr.Type(ctx)) {
+				return true
+			}
+		}
+	case *plan.GroupBy:
+		held = n.SelectDeps
+	}
+	return slices.ContainsFunc(held, func(e gms.Expression) bool {
+		_, aggregate := e.(gms.Aggregation)
+		return aggregate && types.IsJSON(e.Type(ctx))
+	})
 }
 
 // around builds n as usual with a meter above it.
@@ -169,8 +213,10 @@ func (ms *meters) around(
 // meteredNode is a node whose rows are charged, unless free.
 type meteredNode struct {
 	gms.Node
-	free bool
-	held int64 // charged for the rows of the present iterator
+	free   bool
+	parsed bool  // its rows are charged with their JSON values parsed
+	listed bool  // it is in meters.built
+	held   int64 // charged for the rows of the present iterator
 }
 
 var _ gms.ExecBuilderNode = (*meteredNode)(nil)
@@ -178,7 +224,7 @@ var _ gms.ExecBuilderNode = (*meteredNode)(nil)
 // WithChildren implements gms.Node.
 func (n *meteredNode) WithChildren(ctx *gms.Context, children ...gms.Node) (gms.Node, error) {
 	c, err := n.Node.WithChildren(ctx, children...)
-	return &meteredNode{Node: c, free: n.free}, err
+	return &meteredNode{Node: c, free: n.free, parsed: n.parsed}, err
 }
 
 // BuildRowIter implements gms.ExecBuilderNode. An iterator made again replaces
@@ -190,11 +236,40 @@ func (n *meteredNode) BuildRowIter(
 	if err != nil {
 		return nil, err
 	}
-	if run := of(ctx); run != nil {
-		run.used.Add(-n.held)
+	if run := of(ctx); run != nil && !n.free {
+		run.release(n.held)
+		run.meters.list(n)
 	}
 	n.held = 0
 	return &meterIter{RowIter: it, node: n}, nil
+}
+
+// list notes that n's rows are charged.
+func (ms *meters) list(n *meteredNode) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if !n.listed {
+		n.listed, ms.built = true, append(ms.built, n)
+	}
+}
+
+// mark returns the position from which forget forgets.
+func (ms *meters) mark() int {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	return len(ms.built)
+}
+
+// forget notes that the rows of the nodes that were listed since mark are no longer charged, so
+// that they are not released a second time when the nodes are built again.
+func (ms *meters) forget(mark int) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	mark = min(mark, len(ms.built))
+	for _, n := range ms.built[mark:] {
+		n.held, n.listed = 0, false
+	}
+	ms.built = ms.built[:mark]
 }
 
 type meterIter struct {
@@ -219,6 +294,9 @@ func (it *meterIter) Next(ctx *gms.Context) (gms.Row, error) {
 		return r, nil
 	}
 	size := rowSize(r)
+	if it.node.parsed {
+		size += parsedRowSize(r)
+	}
 	it.node.held += size
 	return r, run.charge(size)
 }
@@ -234,7 +312,7 @@ func rowSize(r gms.Row) int64 {
 		case []byte:
 			n += len(x)
 		case gms.JSONWrapper:
-			n += jsonSize(x, maxJSONSteps)
+			n += max(jsonSize(x, maxJSONSteps), int(valueSize(x)))
 		}
 	}
 	return int64(n)

@@ -57,7 +57,7 @@ func (b *queryBuilder) Build(ctx *gms.Context, n gms.Node, r gms.Row) (gms.RowIt
 	if err := fair.Yield(ctx); err != nil {
 		return nil, err
 	}
-	it := &queryIter{run: run, before: run.used.Load(), keep: b.keep}
+	it := &queryIter{run: run, before: run.used.Load(), mark: run.meters.mark(), keep: b.keep}
 	var err error
 	it.RowIter, err = b.base.Build(ctx, n, r)
 	return it, err
@@ -68,6 +68,7 @@ type queryIter struct {
 	run    *execution
 	before int64 // what the statement held when the subquery began
 	held   int64 // the rows that it returned
+	mark   int   // of the statement's meters at that time
 	keep   bool
 	closed bool
 }
@@ -85,13 +86,15 @@ func (it *queryIter) Next(ctx *gms.Context) (gms.Row, error) {
 
 // Close implements gms.RowIter.
 func (it *queryIter) Close(ctx *gms.Context) error {
+	err := it.RowIter.Close(ctx) // first, because some iterators release their own charges
 	if !it.closed {
 		it.closed = true
 		now := it.before
 		if it.keep {
 			now += it.held
 		}
-		it.run.used.Store(now)
+		it.run.release(max(it.run.used.Load()-now, 0))
+		it.run.meters.forget(it.mark)
 	}
-	return it.RowIter.Close(ctx)
+	return err
 }

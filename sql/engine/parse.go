@@ -45,6 +45,10 @@ func (e *Engine) parse(text string, env *result.Env) (st *parsed, err error) {
 	if err != nil {
 		return nil, err
 	}
+	tree := planBytesPerToken*int64(len(r.tokens)+len(env.Params)) + planBytesPerByte*int64(len(text))
+	if err := env.Memory.Grow(tree); err != nil {
+		return nil, err
+	}
 	if st, err = r.parse(p); err == nil || !r.quoteNames() {
 		return st, err
 	}

@@ -66,7 +66,9 @@ type execution struct {
 	elements []value.Value // of arrays in IN lists; they are numbered after env.Params
 	tables   map[tableKey]*target
 	rowsRead atomic.Int64
-	used     atomic.Int64 // bytes, see meter.go
+	used     atomic.Int64          // bytes, see meter.go
+	parsed   atomic.Int64          // bytes of JSON that expressions hold, see meter_json.go
+	refusal  atomic.Pointer[error] // the first charge that failed
 	meters   meters
 	cursors  cursors
 	windows  []*over // its window functions

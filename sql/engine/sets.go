@@ -74,7 +74,7 @@ func (k *rowKeys) take(ctx *gms.Context, r gms.Row) (bool, error) {
 
 // release gives back what was charged.
 func (k *rowKeys) release() {
-	k.run.used.Add(-k.held)
+	k.run.release(k.held)
 	k.held, k.counts = 0, nil
 }
 

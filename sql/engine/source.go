@@ -176,6 +176,7 @@ type cursor struct {
 	system  [][]value.Value // the rows of a system table
 	given   int             // how many rows of target.given were read
 	loaded  bool
+	held    int64   // bytes charged for the largest row so far
 	owners  *owners // whose rows are read, of ns.groups.t; else nil
 }
 
@@ -278,6 +279,9 @@ func (c *cursor) next(ctx context.Context, dst []value.Value) (ok bool, err erro
 		}
 		if !rec.Deleted {
 			c.t.run.lock(c.t, c.rows.PK(), rec.Seq)
+		}
+		if err := c.t.run.env.Memory.Raise(&c.held, 2*int64(len(rec.Payload))); err != nil {
+			return false, c.t.run.noteRefusal(err)
 		}
 		if err := c.decoder.decode(rec, dst); err != nil {
 			return false, err
@@ -389,7 +393,8 @@ func (c *cursor) stop() {
 		c.rows.Close()
 		c.rows = nil
 	}
-	c.spans = nil
+	c.t.run.env.Memory.Shrink(c.held)
+	c.spans, c.held = nil, 0
 }
 
 // merge sorts spans and joins those that touch, in place.

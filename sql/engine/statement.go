@@ -127,6 +127,9 @@ func (r *rows) Next(ctx context.Context) (vals []value.Value, err error) {
 		return nil, err
 	}
 	row, err := r.iter.Next(r.ctx)
+	if refusal := r.run.refused(); refusal != nil {
+		return nil, refusal
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -110,7 +110,7 @@ func tameExpr(ctx *gms.Context, e gms.Expression) (gms.Expression, transform.Tre
 	same := transform.SameTree
 	for _, replace := range []transform.ExprFunc{
 		positioned, strictly, numbered, readInUTC, asVectors, shown, ownLike, exactQuotient,
-		compareExactly, exactBits,
+		compareExactly, exactBits, meterJSON,
 	} {
 		out, kept, err := replace(ctx, e)
 		if err != nil {
@@ -222,6 +222,9 @@ func (c *checked) Eval(ctx *gms.Context, r gms.Row) (any, error) {
 	}
 	text := v
 	if doc, ok := v.(gms.JSONWrapper); ok {
+		if err := chargeParsing(ctx, c, v); err != nil {
+			return nil, err
+		}
 		if text, err = doc.ToInterface(ctx); err != nil {
 			return nil, err
 		}

@@ -57,7 +57,7 @@ func (it *windowRows) Next(ctx *gms.Context) (gms.Row, error) {
 
 // Close implements gms.RowIter.
 func (it *windowRows) Close(ctx *gms.Context) error {
-	it.run.used.Add(-it.held)
+	it.run.release(it.held)
 	it.rows, it.orders, it.held = nil, nil, 0
 	return it.child.Close(ctx)
 }

@@ -64,6 +64,7 @@ func (x *execution) groupRows(ctx context.Context, s table.Span, empty bool) (bo
 		g.last = g.add(nil)
 	}
 	vals := make([]value.Value, len(x.def.Columns))
+	var charged int64
 	err := x.eachOwner(func() error {
 		if x.owner == ownerEvery {
 			vals[0] = value.NewText(x.user.Shown())
@@ -76,7 +77,7 @@ func (x *execution) groupRows(ctx context.Context, s table.Span, empty bool) (bo
 			if g.bytes > maxGroups {
 				return errTooLarge
 			}
-			return nil
+			return x.env.Memory.Raise(&charged, int64(g.bytes))
 		})
 	})
 	switch {

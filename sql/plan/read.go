@@ -151,6 +151,9 @@ func (x *execution) decodeWanted(rec *row.Record, dst []value.Value) error {
 	if len(x.wanted) == 0 {
 		return nil
 	}
+	if err := x.env.Memory.Raise(&x.rowMemory, int64(len(rec.Payload))); err != nil {
+		return err
+	}
 	if rec.Schema == x.schema.Version && len(x.wanted) < len(dst) {
 		return x.schema.DecodeColumns(rec, x.wanted, dst)
 	}

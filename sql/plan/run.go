@@ -21,15 +21,16 @@ import (
 // statement. It is used by one goroutine.
 type execution struct {
 	*plan
-	text   source
-	env    *result.Env
-	user   ident.UserID
-	users  []ident.UserID // whose rows are read one after another, of ns.groups.t
-	store  table.Table
-	reader *row.Reader // of the last record of an earlier schema version
-	read   int64
-	result result.Result
-	rows   rows
+	text      source
+	env       *result.Env
+	user      ident.UserID
+	users     []ident.UserID // whose rows are read one after another, of ns.groups.t
+	store     table.Table
+	reader    *row.Reader // of the last record of an earlier schema version
+	read      int64
+	rowMemory int64 // bytes charged for the largest row so far
+	result    result.Result
+	rows      rows
 }
 
 // run executes p. It returns false when the engine has to, which it does for

@@ -13,6 +13,9 @@ import (
 // engine runs, which counts the memory of each statement.
 const maxWrite = 16 << 20
 
+// writeBytes is the memory of a write apart from its key and values.
+const writeBytes = 240
+
 // insert makes the writes of an INSERT. It reads nothing: that the keys are
 // free is checked when the writes are applied, so to look here as well would
 // cost each row twice.
@@ -140,7 +143,8 @@ func (x *execution) change(
 	return f(set, span.Lo, rec)
 }
 
-// add puts a write over the record old into the set; false when it gets too large for this path.
+// add puts a write over the record old into the set; false when it gets too large for this path or
+// for the memory budget.
 func (x *execution) add(
 	set *writeset.Set, op row.Op, pk []byte, vals []value.Value, old row.Record,
 ) bool {
@@ -165,6 +169,7 @@ func (x *execution) add(
 			}
 		}
 	}
+	before := set.Bytes()
 	set.Add(w)
-	return set.Bytes() <= maxWrite
+	return set.Bytes() <= maxWrite && x.env.Memory.Grow(int64(set.Bytes()-before+writeBytes)) == nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -53,6 +54,9 @@ type Env struct {
 	Params []value.Value
 	// JSONParams says that Params came as JSON; see ParamFor.
 	JSONParams bool
+	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
+	// releases what is still charged when the execution ends.
+	Memory *memory.Account
 }
 
 // Rights decides whether the caller may use a table. owner is whose rows, ""
