@@ -177,6 +177,13 @@ func (k *groups) count(vals []value.Value, in bool) {
 	}
 }
 
+// add puts a row into its group, and charges for the group and its entry if they are new.
+func (k *groups) add(g *glance, vals []value.Value) error {
+	before := k.bytes
+	k.count(vals, true)
+	return g.memory.Grow(2 * int64(k.bytes-before))
+}
+
 // build reads all rows.
 func (k *groups) build(ctx context.Context, g *glance) error {
 	k.found, k.list, k.rows, k.bytes = make(map[string]*bucket), nil, 0, 0
@@ -184,7 +191,9 @@ func (k *groups) build(ctx context.Context, g *glance) error {
 		k.of(nil)
 	}
 	return g.each(ctx, func(vals []value.Value) error {
-		k.count(vals, true)
+		if err := k.add(g, vals); err != nil {
+			return err
+		}
 		return k.tooLarge(g.hub)
 	})
 }
@@ -264,7 +273,7 @@ func (k *groups) take(g *glance, changes *table.Changes, im *images) error {
 		k.count(im.before, false)
 	}
 	if is {
-		k.count(im.after, true)
+		return k.add(g, im.after)
 	}
 	return nil
 }

@@ -98,9 +98,15 @@ func (h *Hub) Subscribe(spec Spec) (*Subscription, error) {
 	if err := h.checkSpec(&spec); err != nil {
 		return nil, err
 	}
+	account, err := h.chargeQuery(&spec)
+	if err != nil {
+		return nil, err
+	}
 	s := newSubscription(h, spec)
+	s.memory = account
 	sh := h.opts.Source.Shard(spec.Query.Table, spec.User)
 	if err := h.register(s, sh); err != nil {
+		account.Close()
 		if fault.Is(err, fault.SubscriptionLimit) {
 			h.askClients(s.owner)
 		}
@@ -174,6 +180,7 @@ func (h *Hub) askClients(owner ident.UserID) {
 
 // forget takes an ended subscription out of listings and limits.
 func (h *Hub) forget(s *Subscription) {
+	s.memory.Close()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.mu.subs[s.id] != s {

@@ -73,7 +73,7 @@ func (k *kept) follow(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
 	size, older := k.size, k.older
 	s.shard.mu.Unlock()
-	a, err := k.result.next(ctx, s.owner, k.told, size, grown(size, older))
+	a, err := k.result.next(ctx, s, k.told, size, grown(size, older))
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (k *kept) load(ctx context.Context, s *Subscription) error {
 	size, pos := k.size, k.pos
 	s.shard.mu.Unlock()
 	if k.told == nil {
-		a, err := k.result.next(ctx, s.owner, nil, size, size)
+		a, err := k.result.next(ctx, s, nil, size, size)
 		if err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (k *kept) settle(s *Subscription, next state, pos clock.Seq, again bool) {
 // resume goes on behind a cursor when nothing has changed since. Otherwise the
 // subscriber begins again: what the result was at the cursor is not kept.
 func (k *kept) resume(ctx context.Context, s *Subscription) error {
-	a, err := k.result.next(ctx, s.owner, nil, k.size, k.size)
+	a, err := k.result.next(ctx, s, nil, k.size, k.size)
 	if err != nil {
 		return err
 	}

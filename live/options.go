@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -72,6 +73,8 @@ type Options struct {
 	// subscriber with more catches up from history or is disconnected, depending on its
 	// [Policy]. Default 64 MiB.
 	Total *Budget
+	// Memory is charged for materialized results and large queries. It may be nil.
+	Memory *memory.Budget
 	// TakeBytes limits the in-memory size of the events that one Poll takes from the
 	// queue. Poll always takes at least one. Default 8 KiB.
 	TakeBytes int
@@ -231,6 +234,8 @@ type Spec struct {
 	// typically those of one socket. The subscription that exceeds it is handled
 	// according to its Policy.
 	Budget *Budget
+	// Payer is whose share of Options.Memory the subscription draws from.
+	Payer memory.Payer
 	// Notify, if not nil, is called when an idle subscriber should call Poll again. It
 	// is called with no lock held, possibly on a committing goroutine, so it must not
 	// block or call the subscription's methods. It may be called spuriously.

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -30,6 +31,7 @@ const rerunStretch = 5
 // keep implements keeper.
 func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
 	run := &running{query: g.query, hub: g.hub, before: k.entries, now: make(map[string]*entry)}
+	run.memory = g.memory
 	timeout := g.hub.opts.RerunTimeout
 	limited, cancel := fair.WithRunTimeout(ctx, timeout, rerunStretch*timeout)
 	defer cancel()
@@ -59,6 +61,7 @@ func sameColumns(a, b []result.Column) bool {
 type running struct {
 	query       *predicate.Query
 	hub         *Hub
+	memory      *memory.Account
 	before, now map[string]*entry
 	entries     []*entry
 	bytes       int
@@ -78,6 +81,9 @@ func (r *running) add(row []value.Value) error {
 	if e == nil || !equal(e.row, row) {
 		e = &entry{id: string(r.id), row: slices.Clone(row)}
 		e.key = keyValues(r.query.Columns, e.row)
+		if err := r.memory.Grow(e.size()); err != nil {
+			return err
+		}
 	}
 	r.now[e.id] = e
 	r.entries = append(r.entries, e)

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -44,6 +45,8 @@ type entry struct {
 	key  []value.Value // of differ.key
 	seq  clock.Seq     // of the stored row; 0 when it is not one
 	text value.Value   // that its last change appended to; NULL for none
+
+	sweep uint64 // the last keptResult.sweep that counted it; guarded by keptResult.turn
 }
 
 func (e *entry) same(o *entry) bool { return e == o || e.id == o.id && equal(e.row, o.row) }
@@ -79,6 +82,8 @@ type keptResult struct {
 	skip  int // entries before those that are shown
 	size  int // entries that are shown to those who did not ask for more
 
+	memory memory.Account // see memory.go; closed when the last subscription ends
+
 	// turn is held by who brings the result up to date, and guards these.
 	turn   chan struct{}
 	keeper keeper
@@ -88,6 +93,7 @@ type keptResult struct {
 	cur    *version
 	made   time.Time // when cur was found to be the result at pos
 	step   []*Event  // from prev to cur, nil until somebody asks
+	sweep  uint64    // number of calls of retainedSize
 
 	// Guarded by shard.mu.
 	pos     clock.Seq // cur is the result at it; 0 for no cur
@@ -102,6 +108,7 @@ func newResult(h *Hub, sh *shard, g *group) *keptResult {
 	if w := g.query.Window; w != nil {
 		r.skip, r.size = w.Offset, w.Limit
 	}
+	r.memory.OpenLive(h.opts.Memory, memory.Payer{})
 	r.most = r.bound(r.size)
 	r.keeper = r.newKeeper()
 	return r
@@ -137,7 +144,7 @@ type answer struct {
 // subscription of size rows has, nil for nothing. most is how many rows it
 // wants to be kept from now on.
 func (r *keptResult) next(
-	ctx context.Context, owner ident.UserID, told *version, size, most int,
+	ctx context.Context, s *Subscription, told *version, size, most int,
 ) (answer, error) {
 	select {
 	case r.turn <- struct{}{}:
@@ -150,7 +157,8 @@ func (r *keptResult) next(
 		r.most = r.bound(most)
 	}
 	if larger || !r.rests() {
-		if err := r.refresh(ctx, owner); err != nil {
+		r.memory.Transfer(s.payer)
+		if err := r.refresh(ctx, s.owner); err != nil {
 			return answer{}, err
 		}
 	}
@@ -188,10 +196,12 @@ func (r *keptResult) refresh(ctx context.Context, owner ident.UserID) error {
 	entries, more, err := r.keeper.keep(ctx, g, r.since, r.most)
 	if err != nil {
 		r.keeper, r.since = r.newKeeper(), 0
+		r.memory.Set(r.retainedSize())
 		return err
 	}
 	r.since, r.made = g.applied, r.hub.opts.Now()
 	r.become(g.applied, entries, more)
+	r.memory.Set(r.retainedSize())
 	return nil
 }
 
@@ -283,8 +293,9 @@ type glance struct {
 	user    ident.UserID
 	rows    table.Table // of query.Table
 	view    *store.View
-	applied clock.Seq // what the view holds of the shard
-	expired clock.Seq // rows of query.Table with a lower seq have expired
+	applied clock.Seq       // what the view holds of the shard
+	expired clock.Seq       // rows of query.Table with a lower seq have expired
+	memory  *memory.Account // of the result
 }
 
 func (r *keptResult) open() (*glance, error) {
@@ -293,7 +304,7 @@ func (r *keptResult) open() (*glance, error) {
 	if !ok {
 		return nil, errGone
 	}
-	g := &glance{hub: r.hub, query: r.query, user: r.user,
+	g := &glance{hub: r.hub, query: r.query, user: r.user, memory: &r.memory,
 		rows: table.Table{Part: part, Cold: r.hub.opts.Cold}}
 	g.view, g.applied = source.View(r.shard.id)
 	g.expired = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)

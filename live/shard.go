@@ -134,6 +134,9 @@ func (sh *shard) removeLocked(s *Subscription) {
 	g.subs = g.subs[:last]
 	s.slot = -1
 	if last > 0 {
+		if g.kept != nil { // s may have been the one who paid
+			g.kept.memory.Transfer(g.subs[0].payer)
+		}
 		return
 	}
 	f := sh.feeds[g.key.feed]

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -69,6 +70,8 @@ type Subscription struct {
 	table   ident.TableID
 	opts    SubscribeOptions
 	budget  *Budget // of its socket
+	payer   memory.Payer
+	memory  *memory.Account // of a large query; nil for a small one
 	wakeup  func()
 	ask     func() // see Spec
 	created time.Time
@@ -106,7 +109,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		hub: h, id: spec.ID, owner: spec.Owner, user: spec.User, peer: spec.Peer,
 		member: spec.Member, may: spec.May, groups: spec.OfGroups, part: spec.Part,
 		sql: spec.SQL, table: spec.Query.Table.ID, opts: spec.Options, budget: spec.Budget,
-		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1,
+		wakeup: spec.Notify, ask: spec.Ask, created: h.opts.Now(), slot: -1, payer: spec.Payer,
 		state: loading, snap: newSnapshot(spec.Options.LastRows), mayResume: spec.MayResume,
 	}
 	if spec.Options.From != nil {

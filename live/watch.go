@@ -30,6 +30,7 @@ func (sh *shard) unwatch(g *group) {
 	if g.kept == nil {
 		return
 	}
+	g.kept.memory.Close()
 	if g.kept.rest != nil {
 		g.kept.rest.Stop()
 	}

@@ -75,7 +75,7 @@ func (w *window) update(ctx context.Context, g *glance, since clock.Seq) (bool, 
 			return false, err
 		}
 	}
-	w.cut()
+	w.cut(g)
 	return true, nil
 }
 
@@ -128,15 +128,18 @@ func (w *window) offer(g *glance, pk []byte, rec row.Record, decoded []value.Val
 	}
 	e, err := newEntry(g.query, pk, sort, rec, vals)
 	if err == nil {
-		w.rows = slices.Insert(w.rows, at, e)
+		w.rows, err = slices.Insert(w.rows, at, e), g.memory.Grow(e.size())
 	}
 	return decoded, err
 }
 
 func bySort(e *entry, sort string) int { return strings.Compare(e.sort, sort) }
 
-func (w *window) cut() {
+func (w *window) cut(g *glance) {
 	if len(w.rows) > w.full {
+		for _, e := range w.rows[w.full:] {
+			g.memory.Shrink(e.size())
+		}
 		w.rows, w.whole = slices.Delete(w.rows, w.full, len(w.rows)), false
 	}
 }
@@ -204,12 +207,12 @@ func (w *window) fill(ctx context.Context, g *glance) (err error) {
 		if len(w.rows) <= w.full+slack {
 			continue
 		}
-		w.order()
+		w.order(g)
 		if inOrder {
 			return nil
 		}
 	}
-	w.order()
+	w.order(g)
 	return rows.Err()
 }
 
@@ -231,13 +234,13 @@ func (w *window) collect(g *glance, pk []byte, rec row.Record, decoded []value.V
 	}
 	e, err := newEntry(g.query, pk, sort, rec, vals)
 	if err == nil {
-		w.rows = append(w.rows, e)
+		w.rows, err = append(w.rows, e), g.memory.Grow(e.size())
 	}
 	return decoded, err
 }
 
 // order sorts what was collected and cuts what is beyond the window.
-func (w *window) order() {
+func (w *window) order(g *glance) {
 	slices.SortFunc(w.rows, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
-	w.cut()
+	w.cut(g)
 }

@@ -1,0 +1,83 @@
+package live
+
+import "github.com/kalamdb/kalamdb-go/internal/memory"
+
+// A materialized result has one account. While the result is computed, the keeper charges each
+// new entry, so that a refusal comes before the memory is taken. Afterwards the account is set to
+// what is still referenced. The subscriber who caused the latest computation pays.
+
+// resultOverhead is the memory of a materialized result apart from its entries.
+const resultOverhead = 1 << 10
+
+// size returns the memory of an entry.
+func (e *entry) size() int64 {
+	return int64(entryOverhead + len(e.id) + len(e.sort) + rowSize(e.row))
+}
+
+// retainedSize returns the memory that the result keeps alive: the keeper's state, the current and
+// previous versions, and older versions that slow subscribers still have. Entries that several of
+// them share count once.
+//
+// REQUIRES: the caller holds r.turn.
+func (r *keptResult) retainedSize() int64 {
+	r.sweep++
+	count := func(entries []*entry) (n int64) {
+		for _, e := range entries {
+			if e.sweep != r.sweep {
+				e.sweep, n = r.sweep, n+e.size()
+			}
+		}
+		return n
+	}
+	total := int64(resultOverhead)
+	if r.prev != nil {
+		// The events from prev to cur hold an encoded copy of each changed row.
+		total += count(r.prev.entries)
+		total += 2 * count(r.cur.entries)
+	} else if r.cur != nil {
+		total += count(r.cur.entries)
+	}
+	for v := range r.olderVersions() {
+		total += count(v.entries) + 8*int64(len(v.entries))
+	}
+	switch k := r.keeper.(type) {
+	case *window:
+		total += count(k.rows)
+	case *groups:
+		total += int64(k.bytes)
+	}
+	return total
+}
+
+// olderVersions returns the versions before prev that subscribers still have.
+func (r *keptResult) olderVersions() (older map[*version]bool) {
+	r.shard.mu.Lock()
+	defer r.shard.mu.Unlock()
+	for _, s := range r.group.subs {
+		if v := s.kept.seen; v != nil && v != r.cur && v != r.prev {
+			if older == nil {
+				older = make(map[*version]bool)
+			}
+			older[v] = true
+		}
+	}
+	return older
+}
+
+// A compiled query takes about compiledBytes per byte of its text. Texts up to smallQuery bytes
+// are not charged; the limits on the number of subscriptions bound them.
+const (
+	compiledBytes = 16
+	smallQuery    = 1 << 10
+)
+
+// chargeQuery charges a subscription for its compiled query. It returns nil for a small one.
+func (h *Hub) chargeQuery(spec *Spec) (*memory.Account, error) {
+	length := max(len(spec.SQL), len(spec.Query.Text))
+	if length <= smallQuery {
+		return nil, nil
+	}
+	account := new(memory.Account)
+	account.OpenLive(h.opts.Memory, spec.Payer)
+	return account, account.Grow(compiledBytes * int64(length))
+}
