@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -133,6 +134,9 @@ func (e *Engine) Files() *files.Files { return e.files }
 
 // Hub returns the hub that delivers changes to this node's live queries.
 func (e *Engine) Hub() *live.Hub { return e.hub }
+
+// MemoryBudget returns the budget that the server's protocols charge for their buffers.
+func (e *Engine) MemoryBudget() *memory.Budget { return e.memory }
 
 // Dir returns the data directory, or "" if the storage engine has none.
 func (e *Engine) Dir() string { return e.db.Dir() }

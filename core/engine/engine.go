@@ -35,6 +35,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/figures"
 	"github.com/kalamdb/kalamdb-go/core/recovery"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
 )
 
@@ -57,6 +58,9 @@ type (
 	Session = exec.Session
 	// SQLOptions configures the query engine. It is the type of Options.SQL.
 	SQLOptions = sqlengine.Options
+	// MemoryLimits has the fields Total, User and UserLive: the bytes of memory for all users, for
+	// one user, and for one user's live queries. 0 means no limit.
+	MemoryLimits = memory.Limits
 )
 
 // Table is the entire result of a statement, as returned by [Engine.Query].
@@ -87,6 +91,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{opts: opts, db: s.DB, disk: s.Disk, room: s.Room, flowsOpen: make(chan struct{})}
+	e.memory = memory.NewBudget(opts.MemoryLimits)
 	if err := e.start(); err != nil {
 		return nil, errors.Join(err, e.Close())
 	}

@@ -133,6 +133,9 @@ type Options struct {
 
 	// Limits sets the limits of statements and transactions.
 	Limits exec.Limits
+	// MemoryLimits sets the memory budget of statements, transactions, live queries and uploads.
+	// The zero value has no limits.
+	MemoryLimits MemoryLimits
 	// Files sets the limits of uploaded files.
 	Files files.Limits
 	// UserLimits sets the quotas of each user and group.

@@ -48,6 +48,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -59,6 +60,7 @@ type Engine struct {
 	db          *store.DB
 	disk        *store.Disk // nil for Memory and Redis
 	room        backend.Room
+	memory      *memory.Budget
 	machine     *apply.Machine
 	log         replica.Log
 	clock       *clock.Clock
@@ -131,6 +133,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	o := e.opts.Live
 	e.source = &reading.Live{DB: e.db, Machine: e.machine, Logger: e.opts.Logger}
 	o.Source, o.Cold, o.Now, o.Node = e.source, e.source, e.clock.Time, e.self.Node
+	o.Memory = e.memory
 	e.hub = live.New(o)
 	publish := e.indexCreators(group.Publisher(e.hub))
 	if !e.InCluster() {
@@ -411,7 +414,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Gen: e.gen, Audit: e.audit, Jobs: e.jobs, Work: e.parts, Storages: e.storages, Nodes: e.nodes,
 		Members: e.self.Book, Watch: e.self.Watch, Cold: e.cold, Auth: e.auth, Hub: e.hub,
 		UserGroups: e.groups, UsersCreate: e.opts.UserGroups, MakeFiles: e.makeFiles,
-		Attached: e.attached, Upgraded: e.upgraded,
+		Attached: e.attached, Upgraded: e.upgraded, Memory: e.memory,
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{

@@ -31,6 +31,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -79,6 +80,7 @@ type Parts struct {
 	Attached  Attached // nil has no files stored with rows
 	// PlanAll leaves every statement to the query engine; for comparing.
 	PlanAll bool
+	Memory  *memory.Budget // that statements and transactions draw from; nil for none
 }
 
 // Executor runs statements.
@@ -363,6 +365,8 @@ type run struct {
 
 	assumed bool // a plan assumed what was not so: the engine plans it
 
+	memory memory.Account // open while the statement runs
+
 	acted []act // for other users
 
 	told *statement.Answer // see statement.Call.Once
@@ -390,6 +394,7 @@ func (r *run) do(ctx context.Context, sink Sink) (err error) {
 	if r.req.Depth > 0 {
 		ctx = job.WithDepth(ctx, r.req.Depth)
 	}
+	defer r.memory.Close()
 	r.enter(cancel)
 	err = errPanic // unless the statement ends
 	defer func() { r.leave(err) }()
@@ -480,6 +485,8 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
 		return false, err
 	}
+	r.memory.Close() // of an earlier attempt
+	r.memory.Open(r.x.Memory, payerOf(r.id))
 	if err := r.session.checkLocked(r.id); err != nil {
 		return false, err
 	}
@@ -566,7 +573,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
-	env.Inserted = r.session.inserted.Write
+	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
 	if tx := r.session.tx; tx != nil {
 		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.reads.At
 	}
@@ -593,11 +600,11 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 		return err
 	}
 	defer s.Release()
-	err = emit(&Result{Columns: res.Columns, Rows: &timed{res.Rows, ctx, r.process}})
+	err = emit(&Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r}})
 	if closing := res.Rows.Close(); err == nil {
 		err = closing
 	}
-	return err
+	return cmp.Or(r.chargeLocks(), err)
 }
 
 // timed are rows that are read under the time of their statement, which ends
@@ -605,15 +612,23 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 type timed struct {
 	result.Rows
 	ctx     context.Context
-	process *activity.Process
+	run     *run
+	charged int64 // bytes, for the largest row so far
 }
 
 // Next implements result.Rows.
 func (t *timed) Next(context.Context) ([]value.Value, error) {
-	if t.process.Killed() { // rows that are there already don't look at their time
+	if t.run.process.Killed() { // rows that are there already don't look at their time
 		return nil, errKilled
 	}
-	return t.Rows.Next(t.ctx)
+	row, err := t.Rows.Next(t.ctx)
+	if err == nil {
+		err = t.run.memory.Raise(&t.charged, rowCopySize(row))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return row, nil
 }
 
 // onState has plan read a state that has all that was answered before, and returns it; the
@@ -640,10 +655,15 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 // there is one, else by the query engine. The caller keeps s.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
 	env := r.env(s)
+	text := tokenBytes * int64(len(r.st.Text))
+	if err := r.memory.Resize(text); err != nil { // an earlier plan is gone
+		return nil, err
+	}
 	if env.Pending == nil && !r.x.PlanAll && !r.assumed {
 		if res, handled, err := r.x.plans.Run(ctx, r.st, env); handled {
 			return res, err
 		}
+		r.memory.Set(text)
 	}
 	if err := s.Parse(); err != nil {
 		return nil, err

@@ -91,6 +91,8 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if r.id, err = x.named(ctx, id, r.st); err != nil {
 		return nil, err
 	}
+	r.memory.Open(x.Memory, payerOf(r.id))
+	defer r.memory.Close()
 	spec, err := r.compileLive(ctx, query)
 	if replica.IsElsewhere(err) {
 		return nil, err
@@ -116,6 +118,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
 	spec.Budget, spec.Peer, spec.Ask = sub.Budget, sub.Peer, sub.Ask
+	spec.Payer = payerOf(r.id)
 	if spec.OfGroups && sub.Known != nil {
 		spec.Known = &live.Known{Version: sub.Known.Version}
 	}
@@ -212,6 +215,8 @@ func (a *again) run(ctx context.Context, v *store.View, visit func([]value.Value
 ) {
 	req := a.req
 	r := &run{x: a.x, id: a.id, req: &req, session: a.x.NewSession(), st: &a.st}
+	r.memory.Open(a.x.Memory, payerOf(a.id))
+	defer r.memory.Close()
 	res, err := r.plan(ctx, a.x.Reader.On(v))
 	if err != nil {
 		return nil, err

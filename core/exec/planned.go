@@ -98,6 +98,10 @@ func (r *run) tryPlanned(ctx context.Context, plan func(*command.Request) (*resu
 		identified = request.Command()
 	}
 	planned, err := plan(identified)
+	if err == nil {
+		r.memory.Set(0) // of an earlier attempt
+		err = r.chargeWrites(planned)
+	}
 	if err != nil {
 		return 0, commit.Answer{}, err
 	}
@@ -119,9 +123,13 @@ func (r *run) addPlanned(ctx context.Context, plan func(*command.Request) (*resu
 		return a, err
 	}
 	planned, err := plan(nil)
+	if err == nil {
+		err = r.chargePending(planned)
+	}
 	if err != nil {
 		return commit.Answer{}, err
 	}
+	defer func() { tx.memory.Set(tx.memorySize()) }()
 	a, err := r.x.Commits.Add(ctx, tx.Transaction,
 		&commit.Statement{View: tx.reads.View, Planned: planned}, r.req.RequestID != "")
 	if err == nil && committed != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -69,6 +70,7 @@ type transaction struct {
 	started time.Time
 	reads   *reading.Frozen
 	expiry  *time.Timer
+	memory  memory.Account
 
 	afterCommit []func() error // see runner.Write
 }
@@ -81,6 +83,7 @@ func (s *Session) endLocked(why *fault.Error) {
 	}
 	s.tx.expiry.Stop()
 	s.tx.reads.Release()
+	s.tx.memory.Close()
 	s.x.transactions.Delete(s.tx)
 	s.tx, s.lost = nil, why
 }
@@ -133,6 +136,7 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 			Rows: limits.TransactionRows, Bytes: limits.TransactionBytes,
 		}),
 	}
+	tx.memory.Open(r.x.Memory, payerOf(r.id))
 	tx.expiry = time.AfterFunc(limits.TransactionTimeout, func() { s.expire(tx) })
 	s.tx = tx
 	r.x.transactions.Store(tx, struct{}{})
@@ -182,6 +186,10 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	if r.req.storing != nil {
 		st.Stores, st.Beside = true, r.req.storing.beside
 	}
+	if err := r.chargePending(planned); err != nil {
+		return err
+	}
+	defer func() { tx.memory.Set(tx.memorySize()) }()
 	a, err := r.x.Commits.Add(ctx, tx.Transaction, &st, r.req.RequestID != "")
 	if err != nil {
 		return err

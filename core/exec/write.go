@@ -115,6 +115,9 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 		return r.replyAgain(first)
 	}
 	defer planned.Rows.Close()
+	if err := r.chargeWrites(planned); err != nil {
+		return nil, err
+	}
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
 		User: r.id.Acting(),

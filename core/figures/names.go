@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -44,6 +45,19 @@ func process(goroutines, heap int64, up time.Duration) []Figure {
 			"Bytes allocated on the Go heap, including garbage that has not been collected yet."),
 		now("uptime_seconds", int64(up/time.Second), "seconds",
 			"Seconds since the database was opened."),
+	}
+}
+
+func memoryBudget(s memory.Stats) []Figure {
+	return []Figure{
+		now("memory_limit_bytes", s.Limit, "bytes",
+			"Size of the memory budget, limits.memory; 0 if there is no limit."),
+		now("memory_used_bytes", s.Used, "bytes",
+			"Bytes of the memory budget that are in use."),
+		now("memory_live_bytes", s.Live, "bytes",
+			"Bytes of the memory budget that live queries use."),
+		count("memory_refusals", s.Refusals, "refusals",
+			"Times that memory was refused because the budget or a user's share was used up."),
 	}
 }
 

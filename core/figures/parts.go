@@ -17,6 +17,7 @@ func (s *Sources) process() []Figure {
 
 func (s *Sources) statements() []Figure {
 	all := slices.Concat(plans(s.Exec.Plans()), statements(s.Exec.Counts()),
+		memoryBudget(s.Exec.Memory.Stats()),
 		logins(s.Auth.FailedLogins()), liveQueries(int64(s.Hub.Len()), s.Hub.Total().Used()))
 	for code, n := range s.Exec.Board.Failed() {
 		all = append(all, statementErrors(code, n)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -28,6 +29,7 @@ func Reference() []Section {
 	var none histogram.Counts
 	return []Section{
 		{Title: "Process", Figures: process(0, 0, 0)},
+		{Title: "Memory budget", Figures: memoryBudget(memory.Stats{})},
 		{
 			Title:   "Statements",
 			Figures: slices.Concat(statements(0, 0, 0), statementErrors("", 0), plans(plan.Figures{})),

@@ -336,6 +336,9 @@ func (f *Files) take(
 	if err != nil {
 		return err
 	}
+	if bucket, err = f.chargeMemory(bucket, o.Storage, owner); err != nil {
+		return err
+	}
 	if of.summed, err = f.Tier.Own(o.Storage); err != nil {
 		return err
 	}

@@ -45,6 +45,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -111,6 +112,7 @@ type Parts struct {
 	Upgraded func() bool
 	// PlanAll leaves every statement to the query engine; for comparing.
 	PlanAll bool
+	Memory  *memory.Budget // nil for none
 }
 
 // Executor runs all statements that there are. It is safe for concurrent use.
@@ -149,7 +151,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Accounts: p.Auth, Statements: guard(p.Upgraded, p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
 		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
-		Attached: p.Attached, Board: p.Board,
+		Attached: p.Attached, Board: p.Board, Memory: p.Memory,
 	}, limits)
 	return x
 }
