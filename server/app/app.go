@@ -70,7 +70,6 @@ func Run(ctx context.Context, opts Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, logs.close()) }()
 	log := logs.Logger
-	respectMemoryLimit(log)
 	listener, err := listen(ctx, &opts.Config.Config)
 	if err != nil {
 		return err
@@ -198,6 +197,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	start := time.Now()
 	engineOpts := engineOptions(opts.Config, s.log)
 	engineOpts.JobKinds, engineOpts.Release = opts.JobKinds, s.build.Version
+	engineOpts.MemoryLimits = planMemory(s.config, s.log)
 	engineOpts.Cluster = s.node.engine(&s.config.Cluster, s.build.Version, stop)
 	db, err := engine.Open(dataDir(s.config), engineOpts)
 	if err != nil {
@@ -221,6 +221,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		MaxResultBytes:         int(s.config.Limits.ResultSize),
 		MaxOutboxBytes:         int(s.config.Live.SocketSize),
 		Total:                  db.Hub().Total(),
+		Memory:                 db.MemoryBudget(),
 		SubscriptionsPerSocket: s.config.Live.SubscriptionsPerSocket,
 		WriteTimeout:           s.config.Live.WriteTimeout,
 		PingInterval:           s.config.Live.PingInterval,
@@ -237,7 +238,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	parts := httpapi.Parts{
 		Engine: db, Accounts: db.Auth(), Callers: callers, Socket: s.sockets,
 		Files: db.Files(), Uploads: resumable, Owners: db.Owners(),
-		Topics: db.Topics(), Alarms: monitored.Alarms,
+		Topics: db.Topics(), Alarms: monitored.Alarms, Memory: db.MemoryBudget(),
 	}
 	if s.node != nil {
 		parts.Cluster = func() wire.ClusterHealth { return clusterHealth(s.requests, db) }

@@ -1,11 +1,9 @@
 package app
 
 import (
-	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strconv"
 	"strings"
 )
@@ -23,23 +21,6 @@ func connectionsFor(want int, files uint64) int {
 	}
 	room := int(files) - min(descriptorReserve, int(files)/2)
 	return max(1, min(want, room))
-}
-
-// memoryShare is the part of the memory of a container that Go's heap aims at. The rest
-// is for caches of the store that Go does not count, and for bursts.
-const memoryShare = 0.8
-
-// respectMemoryLimit has the garbage collector aim below the limit of the control group,
-// unless GOMEMLIMIT says what to aim at.
-func respectMemoryLimit(log *slog.Logger) {
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return
-	}
-	if limit := groupMemory("/sys/fs/cgroup", "/proc/self/cgroup"); limit > 0 {
-		debug.SetMemoryLimit(int64(float64(limit) * memoryShare))
-		log.Info("memory", "limit", readable(limit), "heap_aims_below",
-			readable(int64(float64(limit)*memoryShare)))
-	}
 }
 
 // groupMemory returns the memory limit of the control group of the process, 0 for none.

@@ -17,6 +17,8 @@ type UserLimits struct {
 	Groups     int
 	// ChargeGroups counts a group's rows and files against its creator.
 	ChargeGroups bool
+
+	Memory, LiveMemory Size // 0 is a share of Limits.Memory
 }
 
 var filesSettings = []Setting{

@@ -14,6 +14,7 @@ type Limits struct {
 	TransactionRows    int
 	TransactionSize    Size
 
+	Memory           Size
 	StatementMemory  Size
 	ResultSize       Size
 	FrameSize        Size

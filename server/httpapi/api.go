@@ -30,6 +30,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/former"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -110,6 +111,8 @@ type Parts struct {
 	CaughtUp func(context.Context) bool
 	// Alarms tells what an operator should look at; nil for nothing ever.
 	Alarms func() []storage.Alarm
+	// Memory is charged for large bodies and answers; nil for none.
+	Memory *memory.Budget
 }
 
 // API is an http.Handler. It is safe for concurrent use.
@@ -174,6 +177,7 @@ type exchange struct {
 	start time.Time
 
 	unknown []wire.Unknown // members of the body
+	memory  memory.Account // of the body of a request for statements
 
 	requests    *fair.Slots // of the API
 	claim       fair.Claim  // whose share it uses; empty until the caller is known

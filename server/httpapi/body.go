@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 )
 
 // maxPooledBody is the largest buffer that is kept for another request.
@@ -53,17 +54,23 @@ func withBody(x *exchange, limit int64, read func(body []byte) error) error {
 		}
 	}()
 	if n := x.r.ContentLength; n > 0 {
-		buf.Grow(int(min(n, maxPooledBody)) + bytes.MinRead)
+		buf.Grow(int(min(n, memory.Allowance)) + bytes.MinRead)
 	}
 	bounded, err := x.waitForBody(limit)
 	if err != nil {
 		return err
 	}
-	_, err = buf.ReadFrom(http.MaxBytesReader(x.w, x.r.Body, limit))
+	var from io.Reader = http.MaxBytesReader(x.w, x.r.Body, limit)
+	if n := x.r.ContentLength; n < 0 || n > smallBody {
+		from = &chargedReader{from, &x.memory}
+	}
+	_, err = buf.ReadFrom(from)
 	var over *http.MaxBytesError
 	switch {
 	case errors.As(err, &over):
 		return tooLarge(limit)
+	case fault.Is(err, fault.RateLimitExceeded):
+		return err
 	case err != nil:
 		return notWhole(err)
 	}

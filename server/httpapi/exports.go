@@ -189,7 +189,7 @@ func (a *API) readForm(x *exchange, id session.Identity) (
 	if err := errors.Join(in.ended(), x.begin()); err != nil {
 		return body, attached, err
 	}
-	body, err = sqljson.ReadRequest(append(text, '}'))
+	body, err = x.decodeRequest(append(text, '}'))
 	return body, attached, err
 }
 
@@ -243,7 +243,7 @@ func (a *API) readPart(x *exchange, id session.Identity, part *multipart.Part, t
 		}
 		return text, err
 	}
-	value, err := io.ReadAll(io.LimitReader(part, a.opts.MaxBodyBytes+1))
+	value, err := io.ReadAll(&chargedReader{io.LimitReader(part, a.opts.MaxBodyBytes+1), &x.memory})
 	switch {
 	case err != nil:
 		return nil, err

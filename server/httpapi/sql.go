@@ -29,8 +29,10 @@ func (a *API) sql(x *exchange) error {
 	if a.forPublic(x.r) {
 		enc.ForPublic()
 	}
+	defer x.memory.Close()
 	id, req, warnings, err := a.readSQL(x)
 	if err == nil {
+		enc.Charge(x.Memory, payerOf(id))
 		ctx := x.r.Context()
 		err = x.Engine.Execute(ctx, id, req, func(res *engine.Result) error {
 			if req.Atomic && res.Kind == dialect.Commit {
@@ -79,6 +81,7 @@ func (a *API) readSQL(x *exchange) (
 	if w, ok := x.w.(*answer); ok {
 		req.Trace, req.Called = w.trace, w.id
 	}
+	x.memory.Open(x.Memory, payerOf(id))
 	var body sqljson.Request
 	if isForm(x.r) {
 		if id.Group, err = caller.Group(x.r, id.Group, ""); err == nil {
@@ -86,7 +89,7 @@ func (a *API) readSQL(x *exchange) (
 		}
 	} else {
 		err = withBody(x, a.opts.MaxBodyBytes, func(text []byte) (err error) {
-			body, err = sqljson.ReadRequest(text)
+			body, err = x.decodeRequest(text)
 			return err
 		})
 	}

@@ -17,6 +17,7 @@ func Streams(h http.Header) bool { return rowform.Choose(h["Accept"]) != nil }
 // before the first bytes is answered like any other error. A client that stops
 // reading is cut off after the write timeout, and with it the statement.
 func (a *API) stream(x *exchange, form *rowform.Form) error {
+	defer x.memory.Close()
 	id, req, _, err := a.readSQL(x)
 	defer a.detach(x, id, &req)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -40,6 +41,11 @@ type Encoder struct {
 	limit   int
 	results int
 	public  bool // as of ForPublic
+
+	memory memory.Account // of buf; see Charge
+	// committed is set while the result of a write is added. A retryable error would make the
+	// client write again, so memory is not refused.
+	committed bool
 }
 
 // NewEncoder returns an Encoder for an answer whose results take at most limit
@@ -48,6 +54,7 @@ type Encoder struct {
 func NewEncoder(prefix string, limit int) *Encoder {
 	e := pool.Get().(*Encoder)
 	e.limit, e.results, e.prefix, e.public = limit, 0, len(prefix), false
+	e.memory.Open(nil, memory.Payer{})
 	e.buf = append(e.buf[:0], '{')
 	e.buf = append(e.buf, prefix...)
 	e.buf = append(e.buf, make([]byte, headRoom)...)
@@ -59,6 +66,7 @@ func (e *Encoder) ForPublic() { e.public = true }
 
 // Release gives the buffer back. What Finish returned must not be used after.
 func (e *Encoder) Release() {
+	e.memory.Close()
 	if cap(e.buf) <= maxPooled {
 		pool.Put(e)
 	}
@@ -69,6 +77,8 @@ func (e *Encoder) Release() {
 // under ctx and does not close them.
 func (e *Encoder) Add(ctx context.Context, res *engine.Result) error {
 	start := len(e.buf)
+	class := res.Kind.Info().Class
+	e.committed = class != dialect.Read && class != dialect.Session
 	if e.results > 0 {
 		e.buf = append(e.buf, ',')
 	}
@@ -153,7 +163,13 @@ func (e *Encoder) row(row []value.Value) (err error) {
 		if i > 0 {
 			e.buf = append(e.buf, ',')
 		}
+		if err = e.reserve(encodedSize(v)); err != nil {
+			return err
+		}
 		if e.buf, err = write(e.buf, v); err != nil {
+			return err
+		}
+		if err = e.checkLimit(); err != nil {
 			return err
 		}
 	}

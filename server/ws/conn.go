@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -51,6 +52,8 @@ type conn struct {
 	number   int64        // of the connection, since the start
 	requests atomic.Int64 // with statements
 
+	incoming *memory.Account // of a large message that is being read; the reader's
+
 	namespace ident.NamespaceID // of the last USE; the worker's
 	session   *engine.Session   // of its queries, nil before the first; the worker's
 	unknown   []wire.Unknown    // members of the message that is handled; the worker's
@@ -72,11 +75,12 @@ type conn struct {
 	inboxBytes int
 	working    bool // the worker runs
 
-	outbox   []byte // complete frames
-	writing  bool   // the writer runs
-	ready    []*sub // have something to tell, oldest first
-	progress bool   // cursors are to be moved
-	subs     map[string]*sub
+	outbox       []byte            // complete frames
+	outboxMemory []*memory.Account // of the large answers in outbox
+	writing      bool              // the writer runs
+	ready        []*sub            // have something to tell, oldest first
+	progress     bool              // cursors are to be moved
+	subs         map[string]*sub
 
 	farewell []byte // the last frame; nothing follows it. nil while open
 	gone     bool   // nothing can be written any more
@@ -149,7 +153,8 @@ func (c *conn) finish(err error) {
 	}
 	c.dropReadyLocked()
 	c.srv.opts.Total.Add(-len(c.outbox))
-	c.outbox = nil
+	closeAccounts(c.outboxMemory)
+	c.outbox, c.outboxMemory = nil, nil
 	c.mu.Unlock()
 	c.depart(c.id) // nobody else is left who uses it
 	if err != nil && !errors.Is(err, errBroken) {
@@ -280,11 +285,15 @@ func (c *conn) send(payload []byte) { c.sendFrame(ws.OpText, payload) }
 func (c *conn) sendFrame(op ws.OpCode, payload []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.openLocked() && len(c.outbox) > 0 &&
-		len(c.outbox)+len(payload) > c.srv.opts.MaxOutboxBytes {
+	c.awaitRoomLocked(len(payload))
+	c.queueLocked(op, payload)
+}
+
+// awaitRoomLocked waits until the outbox is empty or has room for n bytes.
+func (c *conn) awaitRoomLocked(n int) {
+	for c.openLocked() && len(c.outbox) > 0 && len(c.outbox)+n > c.srv.opts.MaxOutboxBytes {
 		c.changed.Wait()
 	}
-	c.queueLocked(op, payload)
 }
 
 // queueLocked puts a frame into the outbox, however full.

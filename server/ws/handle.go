@@ -287,13 +287,18 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	if c.speaks() != own {
 		enc.ForPublic()
 	}
-	err := c.execute(c.ctx, who, &m, enc)
+	enc.Charge(c.srv.opts.Memory, payerOf(who))
+	account, err := c.chargeMessage(who, msg)
+	defer account.Close()
+	if err == nil {
+		err = c.execute(c.ctx, who, &m, enc)
+	}
 	c.logFailure(cmp.Or(m.RequestID, c.called), err)
 	outcome := sqljson.Outcome{Err: err, Took: sqljson.NoTook, RequestID: m.RequestID}
 	if c.srv.opts.IncludeTook {
 		outcome.Took = time.Since(start)
 	}
-	c.send(enc.Finish(outcome))
+	c.sendResult(who, enc.Finish(outcome))
 	return nil
 }
 

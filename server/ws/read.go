@@ -50,10 +50,13 @@ var errBroken = errors.New("ws: connection lost")
 func (c *conn) readMessages() error {
 	for {
 		msg, err := c.readMessage()
-		if err != nil {
+		if err == nil {
+			c.receive(msg)
+		}
+		c.incoming.Close()
+		if c.incoming = nil; err != nil {
 			return err
 		}
-		c.receive(msg)
 		if c.in.Buffered() == 0 {
 			return nil
 		}
@@ -120,6 +123,9 @@ func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
 	start, left := len(msg), int(h.Length)
 	for left > 0 {
 		step := min(left, max(readStep, len(msg)-start))
+		if err := c.chargeIncoming(len(msg) + step); err != nil {
+			return nil, err
+		}
 		msg = slices.Grow(msg, step)
 		n, err := io.ReadFull(c.in, msg[len(msg):len(msg)+step])
 		if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -50,15 +51,16 @@ type Options struct {
 	// KalamDB expect it, unless an authenticate message asks for something else.
 	PublicClients bool
 
-	IncludeTook            bool          // answers to queries carry their time
-	MaxMessageBytes        int           // of a message from the client; 1 MiB
-	MaxResultBytes         int           // of the results of a query; 64 MiB
-	MaxOutboxBytes         int           // that wait for one connection; 4 MiB
-	Total                  *live.Budget  // of what waits for all; nil for no limit
-	SubscriptionsPerSocket int           // 1000
-	WriteTimeout           time.Duration // without a byte taken; 10 s
-	PingInterval           time.Duration // 30 s
-	AuthTimeout            time.Duration // until the first credentials; 10 s
+	IncludeTook            bool           // answers to queries carry their time
+	MaxMessageBytes        int            // of a message from the client; 1 MiB
+	MaxResultBytes         int            // of the results of a query; 64 MiB
+	MaxOutboxBytes         int            // that wait for one connection; 4 MiB
+	Total                  *live.Budget   // of what waits for all; nil for no limit
+	Memory                 *memory.Budget // charged for large messages and answers; nil for none
+	SubscriptionsPerSocket int            // 1000
+	WriteTimeout           time.Duration  // without a byte taken; 10 s
+	PingInterval           time.Duration  // 30 s
+	AuthTimeout            time.Duration  // until the first credentials; 10 s
 }
 
 func (o Options) withDefaults() Options {

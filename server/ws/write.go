@@ -10,6 +10,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -71,7 +72,8 @@ func frameEnd(frames []byte, n int) int {
 
 // job is the next thing that the writer does; one field is set.
 type job struct {
-	frames   []byte // to write
+	frames   []byte            // to write
+	memory   []*memory.Account // of frames
 	poll     *sub
 	source   *live.Subscription // poll's
 	progress []followed
@@ -134,8 +136,8 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	switch {
 	case c.gone:
 	case len(c.outbox) > 0:
-		j := job{frames: c.outbox}
-		c.outbox = nil
+		j := job{frames: c.outbox, memory: c.outboxMemory}
+		c.outbox, c.outboxMemory = nil, nil
 		c.changed.Broadcast()
 		return j, true
 	case c.farewell != nil:
@@ -173,6 +175,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
 		defer c.srv.opts.Total.Add(-len(j.frames))
+		defer closeAccounts(j.memory)
 	}
 	switch {
 	case failed != nil:
@@ -318,6 +321,10 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 		buf = getBuffer()
 	}
 	for _, m := range msgs {
+		account, refused := c.chargeBatch(m)
+		if refused != nil {
+			m = live.Ended{Reason: live.Failed, Err: refused}
+		}
 		if e, ok := m.(live.Ended); ok {
 			more = false
 			c.forget(s)
@@ -326,9 +333,12 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 			}
 		}
 		if m = s.dialect.says(m); m == nil {
+			account.Close()
 			continue
 		}
-		if buf, err = c.tell(buf, s, source, m); err != nil {
+		buf, err = c.tell(buf, s, source, m)
+		account.Close()
+		if err != nil {
 			return buf, err
 		}
 		if _, ended := m.(live.Ended); ended {
@@ -363,7 +373,7 @@ func (c *conn) tell(
 	if len(buf) < writePiece {
 		return buf, nil
 	}
-	return buf[:0], c.writeCounted(buf)
+	return getBuffer(), c.writeCounted(buf) // a large buffer is not kept
 }
 
 // writeCounted writes frames that are part of what waits for all connections

@@ -1,0 +1,96 @@
+package ws
+
+import (
+	"github.com/gobwas/ws"
+
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/server/sqljson"
+)
+
+// smallMessage is the largest message that is decoded without being charged.
+const smallMessage = 4 << 10
+
+func payerOf(id session.Identity) memory.Payer {
+	return memory.PayerOf(id.Caller, id.Role, id.Acting())
+}
+
+// openAccount returns a new account for a user, which the caller closes.
+func (c *conn) openAccount(who session.Identity) *memory.Account {
+	account := new(memory.Account)
+	account.Open(c.srv.opts.Memory, payerOf(who))
+	return account
+}
+
+func closeAccounts(accounts []*memory.Account) {
+	for _, a := range accounts {
+		a.Close()
+	}
+}
+
+// chargeIncoming charges for a message that has grown to n bytes, until it enters the inbox. The
+// rest of a refused message is not read, so the refusal ends the connection.
+func (c *conn) chargeIncoming(n int) error {
+	if n <= memory.Allowance {
+		return nil
+	}
+	if c.incoming == nil {
+		c.incoming = c.openAccount(c.lastIdentity())
+	}
+	return c.incoming.Resize(int64(n))
+}
+
+// lastIdentity returns who the client was when it last authenticated, even if that has expired.
+func (c *conn) lastIdentity() session.Identity {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.id
+}
+
+// chargeMessage charges for a query message and its parameters. It returns nil for a small one.
+func (c *conn) chargeMessage(who session.Identity, msg []byte) (*memory.Account, error) {
+	if len(msg) <= smallMessage {
+		return nil, nil
+	}
+	account := c.openAccount(who)
+	return account, account.Grow(int64(len(msg)) + sqljson.DecodedSize(msg))
+}
+
+// sendResult is send for the answer to a query. The outbox's copy of a large answer stays charged
+// until it is written. It takes over from the encoder's buffer, so it is not refused.
+func (c *conn) sendResult(who session.Identity, payload []byte) {
+	if len(payload) <= memory.Allowance {
+		c.send(payload)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awaitRoomLocked(len(payload))
+	if c.openLocked() {
+		account := c.openAccount(who)
+		account.Force(int64(len(payload)))
+		c.outboxMemory = append(c.outboxMemory, account)
+		c.queueLocked(ws.OpText, payload)
+	}
+}
+
+// chargeBatch charges for a snapshot batch and its encoding, which a client that does not read
+// keeps alive. It returns nil for a small batch and for any other message.
+func (c *conn) chargeBatch(m live.Message) (*memory.Account, error) {
+	batch, ok := m.(live.Batch)
+	if !ok {
+		return nil, nil
+	}
+	var size int64
+	for _, row := range batch.Rows {
+		for _, v := range row {
+			size += 2 * int64(v.Size())
+		}
+	}
+	if size <= memory.Allowance {
+		return nil, nil
+	}
+	account := c.openAccount(c.lastIdentity())
+	return account, account.Grow(size)
+}
