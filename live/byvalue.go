@@ -149,7 +149,9 @@ func (j *job) findLocked() {
 	}
 	found := make(map[*group]*groupJob)
 	j.touched = make([][]*groupJob, len(j.changes))
+	matches := 0
 	take := func(i int, groups map[*group]struct{}) {
+		matches += len(groups)
 		for g := range groups {
 			if g.live == 0 {
 				continue
@@ -164,6 +166,15 @@ func (j *job) findLocked() {
 		}
 	}
 	for _, l := range j.looked {
+		if matches > publishMatches { // any group may be concerned by the remaining changes
+			for _, x := range j.indexes {
+				for _, groups := range x.groups {
+					take(l.change, groups)
+				}
+			}
+			j.postponed = true
+			break
+		}
 		if l.all {
 			for _, groups := range l.index.groups {
 				take(l.change, groups)

@@ -13,6 +13,8 @@ type job struct {
 	indexes []*valueIndex
 	looked  []lookup
 	touched [][]*groupJob // the other groups that each change may concern
+	// postponed means that the job costs too much for the commit path; see publish_limit.go.
+	postponed bool
 }
 
 // groupJob is what one Publish has to tell the subscriptions of one query.
@@ -45,7 +47,7 @@ func (h *Hub) Publish(shard ident.ShardID, applied clock.Seq, changes []Change) 
 	}
 	sh.find(jobs)
 	for _, j := range jobs {
-		j.compose(&im)
+		j.postponed = j.postponed || !j.compose(&im)
 	}
 	wake, over := sh.deliver(applied, jobs)
 	wake = sh.stir(applied, changes, wake)
@@ -111,8 +113,9 @@ func (sh *shard) find(jobs []*job) {
 }
 
 // compose builds each group's events. A change is decoded once for all groups
-// of one schema version.
-func (j *job) compose(im *images) {
+// of one schema version. It reports false if it ran out of time.
+func (j *job) compose(im *images) bool {
+	var timer publishTimer
 	scans := j.groups[:j.scans]
 	var open []*groupJob // of the present commit
 	for i, c := range j.changes {
@@ -120,10 +123,16 @@ func (j *job) compose(im *images) {
 		im.set(c.Seq, c.Old, c.New)
 		im.pk, im.expired = c.PK, c.Expired
 		for _, g := range scans {
+			if timer.expired() {
+				return false
+			}
 			g.add(im, c.Last)
 		}
 		if j.touched != nil {
 			for _, g := range j.touched[i] {
+				if timer.expired() {
+					return false
+				}
 				g.add(im, false)
 			}
 			open = append(open, j.touched[i]...)
@@ -138,6 +147,7 @@ func (j *job) compose(im *images) {
 	for _, g := range j.groups {
 		g.flush()
 	}
+	return true
 }
 
 func (g *groupJob) add(im *images, last bool) {
@@ -159,6 +169,10 @@ func (sh *shard) deliver(applied clock.Seq, jobs []*job) (wake, over []*Subscrip
 	defer sh.mu.Unlock()
 	sh.told = max(sh.told, applied)
 	for _, j := range jobs {
+		if j.postponed {
+			wake = j.postponeLocked(wake)
+			continue
+		}
 		for _, g := range j.groups {
 			wake = g.deliverLocked(wake)
 		}

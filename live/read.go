@@ -28,6 +28,10 @@ var errGone error = &GoneError{TableDropped}
 // errTrimmed stops a reading because history does not reach back to it.
 var errTrimmed = errors.New("live: the required history has been trimmed")
 
+// yieldEvery is how many rows a snapshot or replay filters between two calls of fair.Yield. It is
+// low because a filter can be slow.
+const yieldEvery = 8
+
 // errCursor stops a resumption because its cursor is not of this history.
 var errCursor = errors.New("live: the cursor does not belong to this history")
 

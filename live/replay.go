@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -77,7 +78,7 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 	}()
 	bytes := 0
 	for n := 1; changes.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return ctx.Err()
 		}
 		seq := changes.Entry().Seq

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -168,7 +169,7 @@ func (r *reading) walk(ctx context.Context, span table.Span,
 	}()
 	var decoded []value.Value
 	for n := 1; rows.Next(); n++ {
-		if n%ctxEvery == 0 && ctx.Err() != nil {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
 		goOn := true
