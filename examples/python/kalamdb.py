@@ -41,8 +41,8 @@ class Client:
         for attempt in range(6):  # under the same id nothing is done twice
             time.sleep(attempt)
             try:
-                self.http.headers["Authorization"] = f"Bearer {self.token()}"
-                answer = self.http.post(f"{self.url}/v1/api/sql", json=body, timeout=30).json()
+                url, login = f"{self.url}/v1/api/sql", {"Authorization": f"Bearer {self.token()}"}
+                answer = self.http.post(url, json=body, headers=login, timeout=30).json()
             except (requests.ConnectionError, requests.Timeout):
                 continue
             if answer["status"] == "success":
