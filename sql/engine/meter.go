@@ -102,6 +102,8 @@ func (m *meter) Build(ctx *gms.Context, n gms.Node, r gms.Row) (gms.RowIter, err
 	switch n := inside.(type) {
 	case *plan.TopN:
 		return newClosest(ctx, m.base, n, r)
+	case *plan.GroupBy:
+		return m.base.Build(ctx, meterGroups(ctx, n), r)
 	case *plan.Window:
 		return run.buildWindows(ctx, m.base, n, r)
 	}
