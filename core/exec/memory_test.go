@@ -90,7 +90,6 @@ func TestMemory_userLimit(t *testing.T) {
 		"SELECT ROW_NUMBER() OVER (ORDER BY a.content) FROM chat.messages a, chat.messages b",
 		"SELECT GROUP_CONCAT(a.content) FROM chat.messages a, chat.messages b",
 		"SELECT a.id, b.id, MAX(a.id + 1), MAX(a.id + 2), MAX(a.id + 3) FROM chat.messages a, chat.messages b GROUP BY a.id, b.id",
-		"SELECT " + repeated("id + 1", 1000) + " FROM chat.messages LIMIT 1",
 		"SELECT REPEAT('x', 8000000)",
 		"SELECT " + repeated("content", 500) + " FROM chat.messages",
 		"SELECT COUNT(*) FROM (SELECT CONCAT(" + repeated("UPPER(content)", 500) + ") FROM chat.messages LIMIT 1) d",

@@ -6,7 +6,6 @@ import (
 	gms "github.com/dolthub/go-mysql-server/sql"
 	"github.com/dolthub/go-mysql-server/sql/expression"
 	"github.com/dolthub/go-mysql-server/sql/plan"
-	ast "github.com/dolthub/vitess/go/vt/sqlparser"
 )
 
 // One row can be huge without any large value in it: a select list or a call may have thousands
@@ -21,19 +20,6 @@ const (
 	planBytesPerToken = 512
 	planBytesPerByte  = 6
 )
-
-// chargeSelectLists charges for planning long select lists, for which the library needs memory
-// that grows with the square of their length: 200 MB for 5,000 columns.
-func (run *execution) chargeSelectLists(s ast.Statement) error {
-	const shortText, bytesPerPair = 1 << 10, 8
-	if len(run.text) < shortText {
-		return nil
-	}
-	return ast.Walk(func(n ast.SQLNode) (bool, error) {
-		list, _ := n.(ast.SelectExprs)
-		return true, run.env.Memory.Grow(bytesPerPair * int64(len(list)) * int64(len(list)))
-	}, s)
-}
 
 // chargePeak raises the charge of the expression that key identifies to n bytes. The charge always
 // counts against the server's budget, and if limited is set, against the statement's limit too.

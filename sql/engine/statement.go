@@ -93,9 +93,6 @@ func (run *execution) query(ctx context.Context, s ast.Statement, top *selection
 
 // analyze has the library plan a query that has passed the gate.
 func (run *execution) analyze(c *gms.Context, s ast.Statement) (gms.Node, error) {
-	if err := run.chargeSelectLists(s); err != nil {
-		return nil, err
-	}
 	b := planbuilder.New(c, run.engine.analyzer.Catalog, nil)
 	if params := run.bindings(); params != nil {
 		b.SetBindingsWithExpr(params)
