@@ -87,10 +87,12 @@ func (r *rewriter) join(first, last int) string {
 
 func (r *rewriter) joined(first, last int, text func(i int) string) string {
 	var b strings.Builder
-	b.Grow(len(r.src) + 16)
 	end := 0
 	if first > 0 {
 		end = int(r.tokens[first-1].End)
+	}
+	if last > first { // only this range: each column name keeps its buffer
+		b.Grow(int(r.tokens[last-1].End) - end + 16)
 	}
 	for i := first; i < last; i++ {
 		t := r.tokens[i]
