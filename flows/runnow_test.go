@@ -49,6 +49,14 @@ func (s *shop) logged(want string) {
 	s.t.Helper()
 	s.run(root, "RUN FLOW shop.note WITH (v = 'end')")
 	s.eventually(root, "SELECT COUNT(*) FROM shop.log WHERE v = 'end'", "1")
+	// A run whose end is not stored yet repeats its statement if the server is then down for days.
+	s.await("the runs to be stored as completed", func() bool {
+		db := s.Flows().(*flows.Service).DB
+		v := db.View()
+		defer v.Release()
+		open, err := catalog.KeptOpenRuns.Documents(db, v, nil)
+		return err == nil && len(open) == 0
+	})
 	s.run(root, "DELETE FROM shop.log WHERE v = 'end'")
 	if got := s.text(root, "SELECT v FROM shop.log ORDER BY v"); got != want {
 		s.t.Errorf("the runs logged %q, want %q", got, want)
