@@ -78,6 +78,18 @@ func (b *userBudget) mayStore(of usage) bool {
 		of.waiting < assuredOwnWait && of.waitingBytes < assuredBytes
 }
 
+// checkPending refuses RUN FLOW for a user who has too many stored runs. Unlike a change, the
+// statement can't wait in the history.
+func (s *Service) checkPending(f *Flow) error {
+	u := s.defs.Load().budgetOf(f.ID).usage()
+	if u.waiting < userWaiting && u.waitingBytes < userWaitingBytes {
+		return nil
+	}
+	return fault.New(fault.RateLimitExceeded, "the flows of %s have reached the limit of %d pending "+
+		"runs or %d bytes; try again when some have ended, or use DROP FLOW",
+		f.By, userWaiting, userWaitingBytes)
+}
+
 // useBudget moves the stream's runs to a budget; nil releases them.
 func (t *stream) useBudget(b *userBudget) {
 	t.mu.Lock()

@@ -318,3 +318,14 @@ func TestFlow_tooLarge(t *testing.T) {
 		})
 	}
 }
+
+// TestFlow_tooLargeForCluster_system keeps a write away from a log that would accept it, but then time out.
+func TestFlow_tooLargeForCluster_system(t *testing.T) {
+	t.Parallel()
+	s := openShopOn(t, engine.Options{}, func(h *engine.Host) { // any log but the local one is a cluster's
+		h.Tables = h.Tables.Over(hookedLog{h.Log, func(context.Context, *command.Command) error { return nil }})
+	})
+	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.state AS a; WAIT '1ms')")
+	s.run(user("alice"), `INSERT INTO shop.orders VALUES (1, 0, REPEAT('"', 7000000)), (2, 0, 'x')`)
+	s.eventually(root, "SELECT status FROM system.flow_runs ORDER BY run_id", "failed completed")
+}

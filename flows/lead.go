@@ -67,7 +67,8 @@ func (s *Service) lead(ctx context.Context, id ident.ShardID) error {
 		return nil
 	}
 	ctx, abort := context.WithCancelCause(ctx)
-	sh := &shard{Service: s, id: id, ctx: ctx, abort: abort, streams: make(map[int]*stream)}
+	sh := &shard{Service: s, id: id, ctx: ctx, abort: abort, streams: make(map[int]*stream),
+		writingLarge: make(chan struct{}, 1)}
 	defer sh.workers.Wait()
 	defer abort(nil)
 	if err := sh.claim(); err != nil || !sh.leads() {
@@ -123,6 +124,11 @@ func (sh *shard) leads() bool {
 // work on the shard, except for PAYLOAD_TOO_LARGE, after which it is certain that nothing was
 // written.
 func (sh *shard) write(writes ...writeset.Write) (clock.Seq, error) {
+	release, err := sh.admitWrite(writes)
+	if err != nil {
+		return 0, err
+	}
+	defer release()
 	out, err := sh.On(sh.id).Commit(sh.ctx, nil, append(writes, sh.fence)...)
 	if err != nil && !fault.Is(err, fault.PayloadTooLarge) {
 		sh.abort(err)

@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -65,7 +66,7 @@ func (s *Service) newRun(ctx context.Context, c *statement.Call, w statementWrit
 ) (*run, error) {
 	f, err := s.named(c, &n.FlowRef)
 	if err == nil {
-		err = f.runnable()
+		err = cmp.Or(f.runnable(), s.checkPending(f))
 	}
 	if err != nil {
 		return nil, err

@@ -32,6 +32,8 @@ type shard struct {
 	workers sync.WaitGroup
 	feed    *topics.Feed
 
+	writingLarge chan struct{} // has a token during a large write; see admitWrite
+
 	// These belong to the shard's goroutine.
 	known    *definitions // that the streams have been told of
 	seen     clock.Seq    // up to here it is known which flows have something to do

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // A run's document must fit in one command. Storage engines and the Raft log have different limits
@@ -20,11 +23,41 @@ const (
 	maxErrorBytes = 4096
 )
 
+// The Raft log holds 64 MiB that are not applied yet. Writes that come close to that are not
+// refused, but time out and block the shard's other writes.
+const (
+	maxClusterWrite = 24 << 20
+	largeWrite      = 1 << 20
+)
+
+// admitWrite refuses a write that is too large for a cluster, and lets one large write of a shard's
+// flows proceed at a time. The caller calls release after the write.
+func (sh *shard) admitWrite(writes []writeset.Write) (release func(), err error) {
+	size := 0
+	for i := range writes {
+		size += len(writes[i].Payload)
+	}
+	if _, standalone := sh.Log.(*replica.Local); standalone || size < largeWrite {
+		return func() {}, nil
+	}
+	if size > maxClusterWrite {
+		return nil, fault.New(fault.PayloadTooLarge, "a run of %d bytes is over the limit of %d in a "+
+			"cluster; read large values by key in the statement that needs them", size, maxClusterWrite)
+	}
+	select {
+	case sh.writingLarge <- struct{}{}:
+		return func() { <-sh.writingLarge }, nil
+	case <-sh.ctx.Done():
+		return nil, sh.ctx.Err()
+	}
+}
+
 // errTooLarge fails a run whose values take more than maxRunBytes, or than one command holds.
 func errTooLarge(bytes int) error {
 	return errStuck{fmt.Sprintf("the run is too large to be stored: its row and the results of "+
-		"its steps take %d bytes, and the limit is %d or the largest write that the storage "+
-		"accepts; read large values by key in the statement that needs them", bytes, maxRunBytes)}
+		"its steps take %d bytes, and the limit is %d (%d as JSON in a cluster) or the largest "+
+		"write that the storage accepts; read large values by key in the statement that needs them",
+		bytes, maxRunBytes, maxClusterWrite)}
 }
 
 // dropUnusedColumns drops the large values of NEW and OLD that no step can refer to. It looks
