@@ -96,6 +96,7 @@ func TestFlow_backlogOfOthers(t *testing.T) {
 	t.Parallel()
 	s, slow := openSlowShop(t)
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.id) WITH (timeout = '1h')")
+	s.pass(time.Minute) // a restart reads a newer flow from its beginning
 	busy := map[string]int{"alice": 2500, "carol": 1200, "dave": 300}
 	for u, n := range busy {
 		s.insertOrders(u, n, "NULL")
