@@ -49,7 +49,7 @@ CHECKS := fmt vet lint static eslint api tidy work docs
 
 .PHONY: help run build small test test-system test-packages go-system go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
-        release test-release rolling dist test-dist minutes clean FORCE \
+        release test-release rolling dist dist-native test-dist minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 help: ## list the targets
@@ -110,7 +110,7 @@ test-packages: ## run the tests with archives, other languages, browsers and out
 	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "Python client" python3 $(MAKE) python
 	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
-	@.ci/suite "archives and packages" xz $(MAKE) dist test-dist PLATFORMS=$$(go env GOOS)/$$(go env GOARCH)
+	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
 	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
 
 go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
@@ -165,10 +165,10 @@ ESLINT := $(ESLINT_DIR)/node_modules/.bin/eslint --config $(ESLINT_DIR)/eslint.c
 $(ESLINT_DIR)/node_modules: $(ESLINT_DIR)/package-lock.json
 	cd $(ESLINT_DIR) && npm ci --no-fund --no-audit --loglevel=error && touch node_modules
 verify-eslint:
-	@if ! command -v npm > /dev/null; then echo "skipped: ESLint (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then .ci/skip "ESLint (npm is not installed)"; exit 0; fi; \
 	$(MAKE) -s $(ESLINT_DIR)/node_modules && $(ESLINT) --max-warnings 0 .
 fix-eslint:
-	@if ! command -v npm > /dev/null; then echo "skipped: ESLint (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then .ci/skip "ESLint (npm is not installed)"; exit 0; fi; \
 	$(MAKE) -s $(ESLINT_DIR)/node_modules && $(ESLINT) --fix --prune-suppressions .
 
 verify-api: $(APIDIFF)
@@ -182,7 +182,7 @@ verify-tidy:
 	    if out=$$(go -C $$m mod tidy -diff 2>&1); then continue; fi; \
 	    case "$$out" in \
 	    *"diff current/"*) echo "$$m is not tidy (make fix-tidy):"; echo "$$out"; bad=1;; \
-	    *) echo "skipped: tidy of $$m: $$out" | tail -n 1;; \
+	    *) .ci/skip "tidy of $$m ($$(echo "$$out" | tail -n 1))";; \
 	    esac; \
 	done; exit $$bad
 # First all modules ask for the versions that the workspace takes, so that who gets one of
@@ -229,10 +229,10 @@ S3_SERVER := .cache/versitygw
 $(S3_SERVER): internal/tools/s3/go.mod
 	@mkdir -p $(@D)
 	@GOWORK=off go -C internal/tools/s3 build -o ../../../$@ \
-	    github.com/versity/versitygw/cmd/versitygw || echo "skipped: the S3 server could not be built"
+	    github.com/versity/versitygw/cmd/versitygw || echo "the S3 server could not be built"
 
 s3: $(S3_SERVER) ## run the suites of storages on a real S3 server (built on first use: 1.5 minutes)
-	@if [ ! -x $(S3_SERVER) ]; then echo "skipped: suites on a real S3 server"; exit 0; fi; \
+	@if [ ! -x $(S3_SERVER) ]; then .ci/skip "suites on a real S3 server (it could not be built)"; exit 0; fi; \
 	go test -count=1 -timeout 15m ./store/object/... && \
 	go test -count=1 -timeout 15m -run TestS3 ./core/engine && \
 	$(MAKE) slow-bucket SLOW_BUCKET="-objects 300 -duration 15s"
@@ -303,7 +303,7 @@ $(FORMER_SERVER):
 
 rolling: build ## test a cluster that mixes this release with the previous one, or with commit FORMER=
 	@if ! git cat-file -e '$(FORMER)^{commit}' 2> /dev/null; then \
-	    echo "skipped: a cluster of mixed releases (this clone lacks commit $(FORMER))"; exit 0; fi; \
+	    .ci/skip "a cluster of mixed releases (this clone lacks commit $(FORMER))"; exit 0; fi; \
 	$(MAKE) $(FORMER_SERVER) && \
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(FORMER_SERVER)) \
 	    go test -count=1 -vet=off -run TestRolling ./tests/cluster
@@ -350,6 +350,9 @@ dist: ## build archives, Debian packages, container images and the npm package i
 	GOWORK=off go -C packaging/dist build -o ../../.cache/dist .
 	.cache/dist -out $(BIN)/dist -version $(VERSION) -revision $(REVISION) \
 	    -time $$(git log -1 --format=%ct) -platforms "$(PLATFORMS)" -servers "$(SERVERS)"
+
+dist-native:
+	@$(MAKE) dist PLATFORMS=$$(go env GOOS)/$$(go env GOARCH)
 
 test-dist: ## install the packages of bin/dist elsewhere and try the README's commands (root does all of it)
 	GOWORK=off go -C packaging/dist test ./...
