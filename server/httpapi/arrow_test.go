@@ -114,19 +114,12 @@ func TestArrow_FailuresBeforeTheFirstRow(t *testing.T) {
 }
 
 func TestArrow_FailureInTheMiddleCutsTheAnswerOff(t *testing.T) {
-	s := servertest.WithMessages(t, "KALAMDB_LIMITS_STATEMENT_TIMEOUT=300ms")
+	t.Parallel()
+	s := servertest.WithMessages(t)
 	fill(t, s, 500)
-	conn := begin(t, s, endless, arrowType)
-	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := arrowiotest.Read(res.Body)
+	got, err := arrowiotest.Read(killedInTheMiddle(t, s, arrowType))
 	if err == nil {
 		t.Fatalf("a stream of %d rows reads as whole", len(got.Rows))
-	}
-	if res.StatusCode != http.StatusOK {
-		t.Errorf("status %d", res.StatusCode)
 	}
 }
 

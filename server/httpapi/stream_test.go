@@ -139,28 +139,44 @@ func TestStream_HasNoLimitOfSize(t *testing.T) {
 	}
 }
 
+// killedInTheMiddle starts an endless query, kills it once 100 KB of its rows have arrived, and returns the whole body.
+func killedInTheMiddle(t *testing.T, s *servertest.Server, accept string) io.Reader {
+	t.Helper()
+	res, err := http.ReadResponse(bufio.NewReader(begin(t, s, endless, accept)), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	start := make([]byte, 100_000)
+	if _, err := io.ReadFull(res.Body, start); err != nil || res.StatusCode != http.StatusOK {
+		t.Fatalf("status %d, %v", res.StatusCode, err)
+	}
+	for _, row := range s.MustSQL(t, servertest.Root(), "SELECT id FROM system.processes WHERE user_id = 'alice'")[0].Rows {
+		s.MustSQL(t, servertest.Root(), fmt.Sprintf("KILL QUERY '%v'", row[0]))
+	}
+	return io.MultiReader(bytes.NewReader(start), res.Body)
+}
+
 func TestStream_FailureInTheMiddle(t *testing.T) {
-	s := servertest.WithMessages(t, "KALAMDB_LIMITS_STATEMENT_TIMEOUT=300ms")
+	t.Parallel()
+	s := servertest.WithMessages(t)
 	fill(t, s, 500)
 	t.Run("NDJSON ends with a line that tells", func(t *testing.T) {
-		_, body := post(t, s, endless, user("alice"), acceptNDJSON)
+		body, err := io.ReadAll(killedInTheMiddle(t, s, "application/x-ndjson"))
+		if err != nil {
+			t.Fatal(err)
+		}
 		lines := bytes.Split(bytes.TrimSuffix(body, []byte("\n")), []byte("\n"))
 		var last struct{ Error *wire.Error }
 		if err := json.Unmarshal(lines[len(lines)-1], &last); err != nil {
 			t.Fatal(err)
 		}
-		if len(lines) < 1000 || last.Error == nil || last.Error.Code != fault.StatementTimeout ||
+		if len(lines) < 1000 || last.Error == nil || last.Error.Code != fault.QueryKilled ||
 			last.Error.Statement != 1 {
 			t.Errorf("%d lines, the last %s", len(lines), lines[len(lines)-1])
 		}
 	})
 	t.Run("CSV is cut off", func(t *testing.T) {
-		conn := begin(t, s, endless, "text/csv")
-		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n, err := io.Copy(io.Discard, res.Body)
+		n, err := io.Copy(io.Discard, killedInTheMiddle(t, s, "text/csv"))
 		if n == 0 || err == nil {
 			t.Errorf("%d bytes and a whole answer", n)
 		}
