@@ -28,7 +28,7 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 # Tests come in three tiers; docs/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
 SYSTEM_PKGS   := tests/cluster tests/e2e tests/crash core/raft tests/releases tests/erased \
-                 tests/model tests/demo tests/foreign/folder cli/cmd/kalam
+                 tests/model tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
 PACKAGES_PKGS := tests/bucket tests/official tests/packages tests/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2).
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
@@ -49,7 +49,7 @@ CHECKS := fmt vet lint static eslint api tidy work docs
 
 .PHONY: help run build small test test-system test-packages go-system go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
-        release test-release rolling dist dist-native test-dist minutes clean FORCE \
+        release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 help: ## list the targets
@@ -244,6 +244,10 @@ slow-bucket: build $(S3_SERVER) ## measure the lag of a continuous backup to a s
 MODEL ?= -duration 1m
 model: build ## compare restores with a model in random sequences, for a minute or MODEL="-sequences 10000"; KALAM_SEED=new tries new ones
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/model -vet=off -count=1 -v -timeout 0 $(MODEL)
+
+NOISY ?= -duration 10m
+noisy: build ## measure quiet users while ten others send the most expensive requests, for 10 minutes
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
 
 oracle: ## compare random statements with SQLite, then with MariaDB, for ORACLE_TIME each (default 10m)
 	ORACLE_TIME=$(ORACLE_TIME) go test -count=1 -timeout 0 -v -run '_(system|packages)$$' ./tests/oracle
