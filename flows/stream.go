@@ -193,6 +193,8 @@ func (t *stream) turn() (more bool, err error) {
 		case <-t.ctx.Done():
 			return false, t.ctx.Err()
 		}
+		_, task := t.Scheduler.Start(t.ctx, f.By)
+		defer task.Pause()
 	}
 	if more, err = t.due(f); more || err != nil {
 		return more, err

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -33,6 +34,8 @@ type Host struct {
 	// blocking. It returns 0 if the run may start; otherwise it counts nothing and returns
 	// how long to wait before calling it again. Call it only for the role user.
 	Charge func(ident.UserID) (wait time.Duration)
+	// Scheduler shares the processors between users.
+	Scheduler *fair.Scheduler
 	// BeginJournal starts the journal of a shard that this node leads, unless it
 	// already has one.
 	BeginJournal func(context.Context, ident.ShardID) error
@@ -85,7 +88,7 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 	f, err := e.opts.Flows(ctx, Host{
 		Tables: e.tables, Catalog: e.catalog, Accounts: e.accounts, Gen: e.gen, Checks: e.sql,
 		Feed: &feed.Reader{DB: e.db, Machine: e.machine, Catalog: e.catalog, Cold: e.cold},
-		Run:  e.route.Run, Leads: e.Leads, Charge: e.limits.Charge,
+		Run:  e.route.Run, Leads: e.Leads, Charge: e.limits.Charge, Scheduler: e.hub.Scheduler(),
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List,

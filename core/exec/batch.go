@@ -34,7 +34,8 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 	limits := x.limits.SQL.WithDefaults()
 	if len(req.Batch) > limits.MaxStatements {
 		return nil, fault.New(fault.PayloadTooLarge, "the request has %d statements, but the "+
-			"limit is %d; split it into several requests", len(req.Batch), limits.MaxStatements)
+			"limit is %d (limits.statements); split it into several requests",
+			len(req.Batch), limits.MaxStatements)
 	}
 	stmts, size := make([]dialect.Statement, 0, len(req.Batch)+2), 0
 	req.Batch = slices.Clone(req.Batch) // the caller's stays as it is
@@ -56,8 +57,8 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 	for i, q := range req.Batch {
 		if size += len(q.SQL); size > limits.MaxBytes {
 			return nil, fault.New(fault.PayloadTooLarge,
-				"the statements are larger than %d bytes in total; split them into several "+
-					"requests", limits.MaxBytes).At(i+1, 0)
+				"the statements are larger than %d bytes in total (limits.sql_size); split "+
+					"them into several requests", limits.MaxBytes).At(i+1, 0)
 		}
 		if err := add(q.SQL, &req.Batch[i].Params); err != nil {
 			e := fault.From(err)
@@ -90,6 +91,15 @@ func (x *Executor) parseOne(text string, params *[]value.Value) ([]dialect.State
 	}
 	*params = nil
 	return dialect.Parse(whole, x.limits.SQL)
+}
+
+// textSize returns the number of bytes of SQL in the request.
+func (req *Request) textSize() int {
+	size := len(req.SQL)
+	for i := range req.Batch {
+		size += len(req.Batch[i].SQL)
+	}
+	return size
 }
 
 // number returns the client's number of the statement at i: BEGIN counts as the first

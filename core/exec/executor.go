@@ -9,6 +9,8 @@ package exec
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -250,10 +252,20 @@ type Sink func(*Result) error
 
 const maxRequestID = 256 // bytes
 
+// longText is the size of SQL in bytes whose parsing and planning take some milliseconds.
+const longText = 8 << 10
+
 // Run runs the statements of a request one after another. When one fails, those
 // before it stay done, and the *fault.Error names its number and, where known,
 // the position in the text.
 func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, sink Sink) error {
+	both := new(begun)
+	task := &both.task // one for all statements, so that many short ones take turns as well
+	task.Init(x.Hub.Scheduler(), id.Caller, id.Role)
+	defer task.Pause()
+	if req.textSize() > longText || task.UserIsWaiting() { // parsing and planning don't yield
+		task.TakeTurn(ctx)
+	}
 	stmts, err := x.admit(ctx, id, &req)
 	if err != nil {
 		if !replica.IsElsewhere(err) {
@@ -269,24 +281,16 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var task *fair.Task // one for all statements, so that many short ones take turns as well
-	defer func() {
-		if task != nil {
-			task.Pause()
-		}
-	}()
 	for i := range stmts {
-		both := &begun{run: run{
-			x: x, id: id, req: req.of(i), session: s, st: &stmts[i], number: i + 1, rest: stmts[i+1:],
-		}}
-		one := &both.run
-		one.process = &both.process
-		if i == 0 {
-			task = &both.task
-			task.Init(x.Hub.Scheduler(), id.Caller, id.Role)
-		} else {
+		if i > 0 {
+			both = new(begun)
 			task.Yield(ctx)
 		}
+		both.run = run{
+			x: x, id: id, req: req.of(i), session: s, st: &stmts[i], number: i + 1, rest: stmts[i+1:],
+		}
+		one := &both.run
+		one.process = &both.process
 		if err := one.do(both.ctx.With(ctx, task), req.told(i, sink)); err != nil {
 			if i == 0 && replica.IsElsewhere(err) {
 				return err
@@ -294,7 +298,7 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 			if req.Atomic && i > 0 {
 				s.endLocked(nil)
 			}
-			if err = reading.Apart(err); req.Retry {
+			if err = one.nameTimeout(ctx, reading.Apart(err)); req.Retry {
 				err = warnOfEarlier(err, stmts)
 			}
 			return locate(err, &stmts[i], req.number(i))
@@ -562,6 +566,21 @@ func (r *run) timeout() time.Duration {
 		}
 	}
 	return r.x.limits.StatementTimeout
+}
+
+// nameTimeout names the setting in the error of a statement that exceeded the default timeout.
+// ctx is that of the request.
+func (r *run) nameTimeout(ctx context.Context, err error) error {
+	limit := r.x.limits.StatementTimeout
+	if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil || r.timeout() != limit {
+		return err
+	}
+	e := *fault.From(err)
+	if e.Code != fault.StatementTimeout {
+		return err
+	}
+	e.Message += fmt.Sprintf(" (limits.statement_timeout is %s)", limit)
+	return &e
 }
 
 // env is what package sql sees of the run, on a state that the caller keeps.

@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -39,6 +40,8 @@ type Scheduler struct {
 	slots int
 	epoch time.Time
 	idle  func() int // returns the number of idle processors
+
+	waitingUsers atomic.Int32 // len(queues), for reading without mu
 
 	mu      sync.Mutex
 	holders []*Task // in the order in which they got their slots
@@ -81,11 +84,13 @@ func (s *Scheduler) now() int64 { return int64(time.Since(s.epoch)) + 1 }
 // takeTurn gives up the task's slot, if it has one, and waits for the next or until ctx ends.
 func (s *Scheduler) takeTurn(ctx context.Context, t *Task) {
 	began := s.now()
-	t.scheduled.Store(true)
+	// A short request can use up its grace period merely because the machine is busy, and
+	// should not then wait for a whole round.
+	first := !t.scheduled.Swap(true) && t.due.Load() != 0
 	s.mu.Lock()
 	if t.ready == nil { // else another goroutine of the task has queued it
 		s.dropLocked(t)
-		s.enqueueLocked(t)
+		s.enqueueLocked(t, first)
 		s.dispatchLocked()
 	}
 	ready := t.ready
@@ -120,11 +125,17 @@ func (s *Scheduler) dropLocked(t *Task) {
 	}
 }
 
-func (s *Scheduler) enqueueLocked(t *Task) {
+// enqueueLocked adds a task to its user's queue. If the user had none, it is served last, or next
+// if first is set.
+func (s *Scheduler) enqueueLocked(t *Task, first bool) {
 	q := s.queues[t.user]
 	if q == nil {
 		q = new(taskQueue)
 		q.turn, s.queues[t.user] = s.turns.PushBack(q), q
+		s.waitingUsers.Add(1)
+		if first {
+			s.turns.MoveToFront(q.turn)
+		}
 	}
 	t.ready, t.element = make(chan struct{}), q.tasks.PushBack(t)
 }
@@ -136,6 +147,7 @@ func (s *Scheduler) dequeueLocked(t *Task) {
 	if q.tasks.Len() == 0 {
 		s.turns.Remove(q.turn)
 		delete(s.queues, t.user)
+		s.waitingUsers.Add(-1)
 	}
 	close(t.ready)
 	t.ready, t.element = nil, nil

@@ -111,3 +111,49 @@ func TestIdleProcessors(t *testing.T) {
 		t.Errorf("%d processors are idle", n)
 	}
 }
+
+func TestTask_UserIsWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduler(1, busy)
+		_, holder := s.Start(t.Context(), "a")
+		ctx, long := newTask(t.Context(), s, "b")
+		go long.TakeTurn(ctx)
+		synctest.Wait()
+		_, ofB := newTask(t.Context(), s, "b")
+		_, ofC := newTask(t.Context(), s, "c")
+		if !ofB.UserIsWaiting() || ofC.UserIsWaiting() {
+			t.Errorf("while b waits: b %t, c %t", ofB.UserIsWaiting(), ofC.UserIsWaiting())
+		}
+		holder.Pause()
+		if ofB.UserIsWaiting() {
+			t.Error("b still waits although the slot was freed")
+		}
+	})
+}
+
+func TestScheduler_firstTurnAfterTheGracePeriodComesNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScheduler(1, busy)
+		_, holder := s.Start(t.Context(), "a")
+		served := make(chan string, 2)
+		go func() {
+			_, task := s.Start(t.Context(), "heavy")
+			served <- "heavy"
+			task.Pause()
+		}()
+		go func() {
+			ctx, task := newTask(t.Context(), s, "quiet")
+			for range 3 {
+				task.Yield(ctx)
+				<-time.After(grace)
+			}
+			served <- "quiet"
+			task.Pause()
+		}()
+		<-time.After(3 * grace)
+		holder.Pause()
+		if first, second := <-served, <-served; first != "quiet" {
+			t.Errorf("%s was served before %s", first, second)
+		}
+	})
+}

@@ -46,10 +46,31 @@ func (s *Scheduler) Start(ctx context.Context, user ident.UserID) (context.Conte
 	})
 	t := &both.task
 	t.Init(s, user, "")
+	t.TakeTurn(ctx)
+	return both.ctx.With(ctx, t), t
+}
+
+// TakeTurn ends the task's grace period, and waits for a slot or until ctx ends. Call it before
+// work that is known to be long and can't yield, such as parsing a large text.
+func (t *Task) TakeTurn(ctx context.Context) {
+	if t.role == ident.RoleSystem {
+		return
+	}
 	t.checked.Store(true)
 	t.used.Store(int64(grace))
-	s.takeTurn(ctx, t)
-	return both.ctx.With(ctx, t), t
+	t.scheduler.takeTurn(ctx, t)
+}
+
+// UserIsWaiting reports whether the task belongs to an ordinary user whose other tasks are
+// waiting for slots. Such a user should get no more grace periods.
+func (t *Task) UserIsWaiting() bool {
+	s := t.scheduler
+	if t.role != ident.RoleUser || s.waitingUsers.Load() == 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queues[t.user] != nil
 }
 
 // Yield waits for the task's turn if it has used up its time, or until ctx ends.

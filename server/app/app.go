@@ -239,6 +239,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		Engine: db, Accounts: db.Auth(), Callers: callers, Socket: s.sockets,
 		Files: db.Files(), Uploads: resumable, Owners: db.Owners(),
 		Topics: db.Topics(), Alarms: monitored.Alarms, Memory: db.MemoryBudget(),
+		Scheduler: db.Hub().Scheduler(),
 	}
 	if s.node != nil {
 		parts.Cluster = func() wire.ClusterHealth { return clusterHealth(s.requests, db) }

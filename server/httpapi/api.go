@@ -113,6 +113,8 @@ type Parts struct {
 	Alarms func() []storage.Alarm
 	// Memory is charged for large bodies and answers; nil for none.
 	Memory *memory.Budget
+	// Scheduler shares the processors between uploads, large bodies and statements; nil for none.
+	Scheduler *fair.Scheduler
 }
 
 // API is an http.Handler. It is safe for concurrent use.

@@ -84,6 +84,11 @@ func withBody(x *exchange, limit int64, read func(body []byte) error) error {
 			return err
 		}
 	}
+	if buf.Len() > memory.Allowance && x.Scheduler != nil { // decoding does not yield
+		task := x.newTask()
+		task.TakeTurn(x.r.Context())
+		defer task.Pause()
+	}
 	return read(buf.Bytes())
 }
 
@@ -125,8 +130,12 @@ func cause(err error) string {
 }
 
 func tooLarge(limit int64) error {
+	setting := " (limits.body_size)"
+	if limit == maxLoginBytes {
+		setting = ""
+	}
 	return fault.New(fault.PayloadTooLarge,
-		"the request body is larger than %d bytes; split it into several requests", limit)
+		"the request body is larger than %d bytes%s; split it into several requests", limit, setting)
 }
 
 // errType is answered with 415.

@@ -157,17 +157,17 @@ const maxFiles = 100
 func (a *API) readForm(x *exchange, id session.Identity) (
 	body sqljson.Request, attached map[string]string, err error,
 ) {
+	done, err := a.transfer(x)
+	if err != nil {
+		return body, nil, err
+	}
+	defer done()
 	in := a.incoming(x)
 	x.r.Body = io.NopCloser(in) // the server closes the one that it made
 	form, err := x.r.MultipartReader()
 	if err != nil {
 		return body, nil, fault.New(fault.MalformedRequest, "invalid multipart form: %v", err)
 	}
-	done, err := a.transfer(x)
-	if err != nil {
-		return body, nil, err
-	}
-	defer done()
 	attached = make(map[string]string)
 	text := []byte{'{'}
 	for {

@@ -180,6 +180,7 @@ func (a *API) upload(x *exchange) error {
 		return err
 	}
 	defer done()
+	r.Body = x.r.Body
 	x.Uploads.ServeHTTP(x.w, r)
 	return nil
 }

@@ -117,7 +117,8 @@ type rateLimiter interface {
 }
 
 // transfer counts the exchange as an upload or download instead of a request in flight, until
-// done is called. An upload also counts against the user's rate limit.
+// done is called. An upload also counts against the user's rate limit, and x.r.Body is replaced
+// by a reader that shares the processors with other users.
 func (a *API) transfer(x *exchange) (done func(), err error) {
 	x.end()
 	if limiter, ok := x.Engine.(rateLimiter); ok && sendsBody(x.r.Method) {
@@ -130,7 +131,22 @@ func (a *API) transfer(x *exchange) (done func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	return slot.Release, nil
+	if x.Scheduler == nil || !sendsBody(x.r.Method) {
+		return slot.Release, nil
+	}
+	task := x.newTask()
+	x.r.Body = task.Reader(x.r.Context(), x.r.Body)
+	return func() {
+		task.Pause()
+		slot.Release()
+	}, nil
+}
+
+// newTask returns a task for work on the request's body. x.Scheduler must not be nil.
+func (x *exchange) newTask() *fair.Task {
+	task, payer := new(fair.Task), x.payer()
+	task.Init(x.Scheduler, payer.User, payer.Role)
+	return task
 }
 
 func sendsBody(method string) bool {
