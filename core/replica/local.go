@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -77,6 +79,7 @@ type Local struct {
 	apart   *Coordinator // nil when commands of several shards share a batch
 
 	queue   chan *proposal
+	large   *semaphore.Weighted // see admitLarge
 	closing chan struct{}
 	once    sync.Once
 	wg      sync.WaitGroup // committer, finisher and syncer
@@ -147,7 +150,7 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 		db: db, machine: m, clock: ck, opts: opts,
 		queue: make(chan *proposal, opts.Queue), closing: make(chan struct{}),
 		room: make(chan struct{}, batchesSyncing), flights: make(chan *flight, batchesSyncing),
-		audience: NewAudience(db, opts.Publish),
+		audience: NewAudience(db, opts.Publish), large: semaphore.NewWeighted(maxLargeCost),
 	}
 	if opts.Apart {
 		l.apart = NewCoordinator(db, m, ck, l)
@@ -203,6 +206,11 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 		return l.apart.Commit(ctx, cs)
 	}
 	p := &proposal{cs: cs, done: make(chan struct{})}
+	if cost, err := l.admitLarge(ctx, p); err != nil {
+		return nil, err
+	} else if cost > 0 {
+		defer l.large.Release(cost)
+	}
 	if err := l.enqueue(ctx, p); err != nil {
 		return nil, err
 	}

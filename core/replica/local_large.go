@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+)
+
+// The committer applies proposals in order, so a small write waits for all that are queued before
+// it. To keep that wait short, the large proposals of ordinary users wait outside of the queue
+// until those inside cost little. Costs are in bytes.
+const (
+	rowCost      = 256      // applying a row takes about as long as applying this many bytes
+	largeCost    = 32 << 10 // a proposal that costs more is large
+	maxLargeCost = 1 << 20  // of all large proposals in the queue; a larger one is there alone
+)
+
+// admitLarge waits until the queue has room for p, if p is a large proposal of an ordinary user.
+// It returns the cost that the caller must release from l.large once p is done.
+func (l *Local) admitLarge(ctx context.Context, p *proposal) (int64, error) {
+	cost := p.size()
+	for _, c := range p.cs {
+		cost += rowCost * len(c.Writes)
+	}
+	if cost <= largeCost {
+		return 0, nil
+	}
+	if _, role, _ := fair.Caller(ctx); role != ident.RoleUser {
+		return 0, nil
+	}
+	held := int64(min(cost, maxLargeCost))
+	if err := l.large.Acquire(ctx, held); err != nil {
+		return 0, fault.From(err)
+	}
+	return held, nil
+}
