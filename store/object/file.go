@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
@@ -36,6 +38,8 @@ type folder struct {
 	next atomic.Uint64 // number of the next draft
 	// sync makes a file or folder durable; a test counts it.
 	sync func(*os.File) error
+	// syncing counts the bytes that are being synced.
+	syncing *semaphore.Weighted
 }
 
 var _ Bucket = (*folder)(nil)
@@ -58,7 +62,9 @@ func openFolder(dir string) (*folder, error) {
 	return f, f.in(func(*os.Root) error { return nil })
 }
 
-func newFolder(dir string) *folder { return &folder{dir: dir, sync: (*os.File).Sync} }
+func newFolder(dir string) *folder {
+	return &folder{dir: dir, sync: (*os.File).Sync, syncing: semaphore.NewWeighted(maxSyncing)}
+}
 
 // in calls do with the folder.
 func (f *folder) in(do func(root *os.Root) error) error {
@@ -103,13 +109,13 @@ func (f *folder) draft(ctx context.Context, root *os.Root, draft string,
 	if err != nil {
 		return f.fault(err, "create a file in %s", f.dir)
 	}
-	w := &fileWriter{ctx: ctx, file: file}
+	w := &fileWriter{ctx: ctx, folder: f, file: file}
 	err = write(w)
 	switch {
 	case w.err != nil:
 		err = f.fault(w.err, "write a file in %s", f.dir)
 	case err == nil:
-		if err = f.sync(file); err != nil {
+		if err = w.sync(); err != nil {
 			err = f.fault(err, "sync a file in %s", f.dir)
 		}
 	}
@@ -119,11 +125,20 @@ func (f *folder) draft(ctx context.Context, root *os.Root, draft string,
 	return err
 }
 
+// A folder is often on the same disk as the database's log, whose sync waits for all writes that
+// the disk was given before. So a file is synced in pieces, and only a few pieces at a time.
+const (
+	syncEvery  = 1 << 20 // bytes
+	maxSyncing = 4 << 20 // bytes of all files of the folder
+)
+
 // fileWriter tells errors of the file from those of whoever writes to it.
 type fileWriter struct {
-	ctx  context.Context
-	file *os.File
-	err  error
+	ctx      context.Context
+	folder   *folder
+	file     *os.File
+	unsynced int64 // bytes
+	err      error
 }
 
 // Write implements io.Writer.
@@ -133,8 +148,23 @@ func (w *fileWriter) Write(p []byte) (n int, err error) {
 	}
 	if w.err == nil {
 		n, w.err = w.file.Write(p)
+		w.unsynced += int64(n)
+	}
+	if w.err == nil && w.unsynced >= syncEvery {
+		w.err = w.sync()
 	}
 	return n, w.err
+}
+
+// sync makes the bytes written so far durable.
+func (w *fileWriter) sync() error {
+	n := min(w.unsynced, maxSyncing)
+	if err := w.folder.syncing.Acquire(w.ctx, n); err != nil {
+		return fault.From(err)
+	}
+	defer w.folder.syncing.Release(n)
+	w.unsynced = 0
+	return w.folder.sync(w.file)
 }
 
 // place renames a draft into its place and makes that durable. All folders above
