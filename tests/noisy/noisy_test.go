@@ -26,6 +26,7 @@ var (
 
 const (
 	noisyUsers = 10
+	quietUsers = 8
 	memoryCap  = 1_000_000_000
 	// heapTarget is the GOMEMLIMIT that the server sets for itself in a cgroup of memoryCap. The
 	// test sets it, so that it needs no cgroup, and compares the peak resident memory with the cap.
@@ -50,7 +51,10 @@ func TestNoisyNeighbours(t *testing.T) {
 	for i := range noisyUsers {
 		users = append(users, newNoisyUser(t, server, fmt.Sprint("noisy", i), results))
 	}
-	quiet := []*quietUser{newQuietUser(t, server.User(t, "ana")), newQuietUser(t, server.User(t, "ben"))}
+	var quiet []*quietUser
+	for i := range quietUsers {
+		quiet = append(quiet, newQuietUser(t, server.User(t, fmt.Sprint("quiet", i))))
+	}
 
 	selected := slices.DeleteFunc(phases(), func(p phase) bool { return !regexp.MustCompile(*only).MatchString(p.name) })
 	if len(selected) == 0 {
@@ -96,7 +100,7 @@ func runPhase(t *testing.T, p phase, length time.Duration, users []*noisyUser, q
 	}
 	measured := make([]latencies, len(quiet))
 	for i, q := range quiet {
-		wg.Go(func() { measured[i] = q.measure(t, length) })
+		wg.Go(func() { measured[i] = q.measure(t, insertEvery*time.Duration(i)/quietUsers, length) })
 	}
 	wg.Go(func() { watchAsOperator(ctx, t, root) })
 	wg.Wait()

@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-const insertEvery = 100 * time.Millisecond
+const insertEvery = 400 * time.Millisecond
 
 // quietUser inserts small rows at a steady rate, and subscribes to them.
 type quietUser struct {
@@ -36,12 +36,12 @@ func newQuietUser(t *testing.T, c *blackbox.Client) *quietUser {
 	return q
 }
 
-// measure inserts rows for the given time. A latency counts from when the insert was due, so a
-// stall counts for every insert that it delays. No request of a quiet user may fail.
-func (q *quietUser) measure(t *testing.T, length time.Duration) (l latencies) {
+// measure inserts rows for the given time, starting after offset. A latency counts from when the
+// insert was due, so a stall counts for every insert that it delays. No request of a quiet user may fail.
+func (q *quietUser) measure(t *testing.T, offset, length time.Duration) (l latencies) {
 	ctx, cancel := context.WithTimeout(t.Context(), length+testkit.Patience)
 	defer cancel()
-	start, count, first := time.Now(), int(length/insertEvery), q.sent
+	start, count, first := time.Now().Add(offset), int(length/insertEvery), q.sent
 	due := func(i int) time.Time { return start.Add(time.Duration(i) * insertEvery) }
 	received := make(chan []time.Duration)
 	go func() {

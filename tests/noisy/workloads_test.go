@@ -92,7 +92,7 @@ func memoryWorkloads() []workload {
 	return []workload{
 		statement("sort with LIMIT", 2, "SELECT REPEAT(a.v, 8000) AS s, REPEAT(b.v, 8001) FROM app.small a, app.small b ORDER BY s LIMIT 10000"),
 		statement("sort", 2, "SELECT a.id, b.id, CONCAT(a.v, b.v) AS s FROM app.small a, app.small b ORDER BY s"),
-		statement("groups", 2, "SELECT COUNT(DISTINCT CONCAT(w.v, s.id)), GROUP_CONCAT(w.v) FROM app.wide w, app.small s GROUP BY s.id"),
+		statement("groups", 2, "SELECT COUNT(DISTINCT CONCAT(w.id, LEFT(w.v, 10000))), GROUP_CONCAT(w.v) FROM app.wide w, app.small s GROUP BY s.id"),
 		statement("window", 2, "SELECT MAX(n) FROM (SELECT ROW_NUMBER() OVER (ORDER BY CONCAT(a.v, b.v)) AS n FROM app.small a, app.small b) x"),
 		statement("JSON", 2, `SELECT JSON_LENGTH(CONCAT('[', REPEAT('{"a":1},', 2000000), '1]'))`),
 		statement("long strings", 2, "SELECT LENGTH(REVERSE(REPEAT(v, 150))), LENGTH(HEX(REPEAT(v, 70))) FROM app.wide"),
@@ -100,9 +100,10 @@ func memoryWorkloads() []workload {
 }
 
 func resultWorkloads() []workload {
-	body := encodeSQL("SELECT w.v FROM app.wide w, app.small s WHERE s.id < 6")
+	body := encodeSQL("SELECT v FROM app.wide WHERE id < 70") // fits a user's share, but not the buffers of a socket
 	return []workload{
-		statement("large result", 2, "SELECT v FROM app.wide"),
+		statement("huge result", 1, "SELECT w.v FROM app.wide w, app.small s"),
+		statement("large result", 2, "SELECT v FROM app.wide WHERE id < 20"),
 		{name: "unread result", workers: 8, mayBeCut: true, run: func(ctx context.Context, u *noisyUser) error {
 			r := sqlRequest(body)
 			r.stall = 8 * time.Second
@@ -152,12 +153,16 @@ func writeWorkloads() []workload {
 			return u.sql(ctx, "DELETE FROM app.scratch WHERE id >= %d AND id < %d", first, first+1_000_000)
 		}}
 	}
+	copies := func(n int) string {
+		return fmt.Sprintf("INSERT INTO app.scratch SELECT %%d + a.id * 1000 + b.id, b.v "+
+			"FROM (SELECT id FROM app.small ORDER BY id LIMIT %d) a, app.small b", n)
+	}
 	rewrite := statement("rewrite rows", 2, "UPDATE app.wide SET v = CONCAT(SUBSTRING(v, 37), UUID())")
 	rewrite.expected = conflicts
 	return []workload{
 		rewrite,
-		churn("many rows", "INSERT INTO app.scratch SELECT %d + a.id * 1000 + b.id, b.v FROM app.small a, app.small b WHERE a.id < 90"),
-		churn("some rows", "INSERT INTO app.scratch SELECT %d + a.id * 1000 + b.id, b.v FROM app.small a, app.small b WHERE a.id < 9"),
+		churn("many rows", copies(90)),
+		churn("some rows", copies(9)),
 		churn("large rows", "INSERT INTO app.scratch SELECT %d + id, v FROM app.wide"),
 		churn("some large rows", "INSERT INTO app.scratch SELECT %d + id, v FROM app.wide WHERE id < 15"),
 	}
@@ -209,8 +214,8 @@ func liveWorkloads() []workload {
 	change.pause, change.expected = 100*time.Millisecond, []string{"TRANSACTION_CONFLICT"}
 	return []workload{
 		change,
-		hoard("large live result", "SELECT DISTINCT id, CONCAT(v, '%d') AS v FROM app.wide WHERE id < 30"),
-		hoard("large live window", "SELECT id, v FROM app.wide WHERE id < 1000 + %d ORDER BY v LIMIT 30"),
+		hoard("large live result", "SELECT DISTINCT id, CONCAT(v, '%d') AS v FROM app.wide WHERE id < 10"),
+		hoard("large live window", "SELECT id, v FROM app.wide WHERE id < 1000 + %d ORDER BY v LIMIT 10"),
 		hoard("slow live query", "SELECT COUNT(*) + %d FROM app.small a, app.small b WHERE a.id < 100 AND a.v <> b.v"),
 		hoard("unread live query", "SELECT * FROM app.wide WHERE id = 1 OR id = -%d"),
 	}
@@ -279,8 +284,8 @@ func flowWorkloads() []workload {
 	flow := func(name, table, steps string) workload {
 		return workload{name: name, workers: 1, pause: time.Second, run: func(ctx context.Context, u *noisyUser) error {
 			id := fmt.Sprintf("%s_%s_%d", u.name, strings.ReplaceAll(name, " ", "_"), u.next()%10)
-			return u.sql(ctx, "CREATE FLOW IF NOT EXISTS app.%s ON INSERT OF app.%s DO (%s) WITH (owner_concurrency = 16, retries = 20); "+
-				"INSERT INTO app.%[2]s (v) SELECT v FROM app.wide WHERE id < 3", id, table, steps)
+			return u.sql(ctx, "CREATE OR REPLACE FLOW app.%s ON INSERT OF app.%s DO (%s) WITH (owner_concurrency = 16, retries = 20); "+
+				"INSERT INTO app.%[2]s (v) SELECT v FROM app.wide ORDER BY id LIMIT 3", id, table, steps)
 		}}
 	}
 	return []workload{
