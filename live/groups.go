@@ -66,8 +66,8 @@ func (k *groups) tooLarge(h *Hub) error {
 		return nil
 	}
 	return fault.New(fault.ResultTooLarge,
-		"the live query's GROUP BY result exceeds the limit of %d groups or %d bytes; narrow the "+
-			"query with WHERE",
+		"the live query's GROUP BY result exceeds the limit of %d groups or %d bytes "+
+			"(live.result_rows, live.result_size); narrow the query with WHERE",
 		h.opts.ResultRows, h.opts.ResultBytes)
 }
 

@@ -73,8 +73,9 @@ func (r *running) add(row []value.Value) error {
 	r.bytes += entryOverhead + rowSize(row)
 	if len(r.entries) >= opts.ResultRows || r.bytes > opts.ResultBytes {
 		return fault.New(fault.ResultTooLarge,
-			"the result of the re-evaluated live query exceeds the limit of %d rows or %d bytes; "+
-				"narrow the query with WHERE or LIMIT", opts.ResultRows, opts.ResultBytes)
+			"the result of the re-evaluated live query exceeds the limit of %d rows or %d bytes "+
+				"(live.result_rows, live.result_size); narrow the query with WHERE or LIMIT",
+			opts.ResultRows, opts.ResultBytes)
 	}
 	r.identify(row)
 	e := r.before[string(r.id)]

@@ -185,7 +185,7 @@ func (x *Rows) take(
 			defer x.mu.Unlock()
 			if _, mine := s.bound[k]; !mine && len(s.bound) >= x.Most {
 				return nil, fault.New(fault.QuotaExceeded,
-					"the connection already has the maximum of %d bound rows", len(s.bound))
+					"the connection already has the maximum of %d bound rows (live.bound_rows)", len(s.bound))
 			}
 			x.give(k, &binding{session: s, author: author})
 			return old, nil

@@ -134,7 +134,8 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 		if rows > tx.most.Rows || bytes > tx.most.Bytes {
 			return Answer{}, fault.New(fault.PayloadTooLarge,
 				"the transaction would have %d rows and %d bytes, but the limits are %d rows and "+
-					"%d bytes; split it into smaller transactions",
+					"%d bytes (limits.transaction_rows, limits.transaction_size); split it into "+
+					"smaller transactions",
 				rows, bytes, tx.most.Rows, tx.most.Bytes)
 		}
 		tx.set.Merge(planned.Writes)

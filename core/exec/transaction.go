@@ -94,7 +94,8 @@ func (s *Session) expire(tx *transaction) {
 	defer s.mu.Unlock()
 	if s.tx == tx {
 		s.endLocked(fault.New(fault.StatementTimeout,
-			"the transaction was open for more than %s and was rolled back; begin it again",
+			"the transaction was open for more than %s (limits.transaction_timeout) and was "+
+				"rolled back; begin it again",
 			s.x.limits.TransactionTimeout))
 	}
 }

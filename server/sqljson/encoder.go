@@ -180,7 +180,8 @@ func (e *Encoder) row(row []value.Value) (err error) {
 func (e *Encoder) checkLimit() error {
 	if len(e.buf)-e.prefix-headRoom > e.limit {
 		return fault.New(fault.ResultTooLarge,
-			"the results are larger than %d bytes; add a LIMIT or select fewer columns", e.limit)
+			"the results are larger than %d bytes (limits.result_size); add a LIMIT or select fewer "+
+				"columns", e.limit)
 	}
 	return nil
 }

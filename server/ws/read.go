@@ -112,13 +112,13 @@ func headerError(err error) error {
 
 // readPayload appends a frame's payload to msg.
 func (c *conn) readPayload(msg []byte, h ws.Header) ([]byte, error) {
-	limit := int64(c.srv.opts.MaxMessageBytes)
-	if _, err := c.identity(); err != nil {
-		limit = min(limit, maxStrangerBytes)
+	limit, name := int64(c.srv.opts.MaxMessageBytes), "limits.frame_size"
+	if _, err := c.identity(); err != nil && limit > maxStrangerBytes {
+		limit, name = maxStrangerBytes, "the limit before authentication"
 	}
 	if int64(len(msg))+h.Length > limit {
 		return nil, protocolFault(ws.StatusMessageTooBig, fault.PayloadTooLarge,
-			"a message is larger than %d bytes", limit)
+			"a message is larger than %d bytes (%s)", limit, name)
 	}
 	start, left := len(msg), int(h.Length)
 	for left > 0 {

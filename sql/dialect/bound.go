@@ -13,7 +13,8 @@ import "github.com/kalamdb/kalamdb-go/commons/fault"
 func bound(src string, toks []Token, lim Limits) error {
 	if len(toks) > lim.MaxTokens {
 		return fault.New(fault.PayloadTooLarge,
-			"the statement has more than %d tokens; split it into smaller statements",
+			"the statement has more than %d tokens (limits.sql_tokens); split it into smaller "+
+				"statements",
 			lim.MaxTokens)
 	}
 	b := bounder{src: src, lim: lim, levels: make([]level, 1, 8)}

@@ -18,7 +18,8 @@ func Lex(text string, lim Limits) ([]Token, error) {
 	lim = lim.WithDefaults()
 	if len(text) > lim.MaxBytes {
 		return nil, fault.New(fault.PayloadTooLarge,
-			"the SQL text is %d bytes long, but the limit is %d; split it into several requests",
+			"the SQL text is %d bytes long, but the limit is %d (limits.sql_size); split it into "+
+				"several requests",
 			len(text), lim.MaxBytes)
 	}
 	if err := checkText(text); err != nil {

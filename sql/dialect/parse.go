@@ -25,7 +25,8 @@ func Parse(text string, lim Limits) ([]Statement, error) {
 		}
 		if len(all) == lim.MaxStatements {
 			return all, fault.New(fault.PayloadTooLarge,
-				"the SQL text has more than %d statements; split it into several requests",
+				"the SQL text has more than %d statements (limits.statements); split it into "+
+					"several requests",
 				lim.MaxStatements).
 				At(len(all)+1, int(one[0].Start)+1)
 		}

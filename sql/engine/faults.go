@@ -76,7 +76,8 @@ func (run *execution) classify(err error) *fault.Error {
 			run.blame(quoted(err.Error()))
 			return &fault.Error{Code: k.code, Err: err, Message: ambiguous(clean(err.Error()))}
 		}
-		return &fault.Error{Code: k.code, Message: clean(err.Error()), Err: err}
+		// The library quotes values whole, however long they are.
+		return &fault.Error{Code: k.code, Message: fault.Excerpt(clean(err.Error()), 1000), Err: err}
 	}
 	for _, m := range unplanned {
 		if strings.Contains(err.Error(), m) {
