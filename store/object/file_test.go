@@ -216,3 +216,27 @@ func TestFolder_SweepsNoDraftOfItsOwn(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFolder_syncsALargeFileInPieces(t *testing.T) {
+	f, _ := madeFolder(t)
+	var sizes []int64
+	f.sync = func(file *os.File) error {
+		info, err := file.Stat()
+		if err == nil && !info.IsDir() {
+			sizes = append(sizes, info.Size())
+		}
+		return err
+	}
+	err := f.Put(t.Context(), "x", func(w io.Writer) (err error) {
+		for i := 0; i < 5 && err == nil; i++ {
+			_, err = w.Write(make([]byte, syncEvery/2))
+		}
+		return err
+	})
+	if want := []int64{syncEvery, 2 * syncEvery, 5 * syncEvery / 2}; err != nil || !slices.Equal(sizes, want) {
+		t.Errorf("synced at %v bytes, want %v: %v", sizes, want, err)
+	}
+	if !f.syncing.TryAcquire(maxSyncing) {
+		t.Error("bytes are still counted as being synced")
+	}
+}
