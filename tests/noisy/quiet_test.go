@@ -62,7 +62,7 @@ func (q *quietUser) measure(t *testing.T, offset, length time.Duration) (l laten
 		received <- delays
 	}()
 	for i := range count {
-		time.Sleep(time.Until(due(i))) // sets the rate
+		wait(ctx, time.Until(due(i))) // sets the rate
 		if _, err := q.client.SQL(ctx, "INSERT INTO app.notes VALUES ($1, 'hello')", q.sent); err != nil {
 			t.Errorf("a quiet user's insert failed: %v", err)
 			cancel()

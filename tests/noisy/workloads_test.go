@@ -92,7 +92,8 @@ func memoryWorkloads() []workload {
 	return []workload{
 		statement("sort with LIMIT", 2, "SELECT REPEAT(a.v, 8000) AS s, REPEAT(b.v, 8001) FROM app.small a, app.small b ORDER BY s LIMIT 10000"),
 		statement("sort", 2, "SELECT a.id, b.id, CONCAT(a.v, b.v) AS s FROM app.small a, app.small b ORDER BY s"),
-		statement("groups", 2, "SELECT COUNT(DISTINCT CONCAT(w.id, LEFT(w.v, 10000))), GROUP_CONCAT(w.v) FROM app.wide w, app.small s GROUP BY s.id"),
+		statement("groups", 2, "SELECT COUNT(DISTINCT CONCAT(w.id, LEFT(w.v, 10000))), GROUP_CONCAT(w.v) "+
+			"FROM app.wide w, app.small s GROUP BY s.id"),
 		statement("window", 2, "SELECT MAX(n) FROM (SELECT ROW_NUMBER() OVER (ORDER BY CONCAT(a.v, b.v)) AS n FROM app.small a, app.small b) x"),
 		statement("JSON", 2, `SELECT JSON_LENGTH(CONCAT('[', REPEAT('{"a":1},', 2000000), '1]'))`),
 		statement("long strings", 2, "SELECT LENGTH(REVERSE(REPEAT(v, 150))), LENGTH(HEX(REPEAT(v, 70))) FROM app.wide"),
