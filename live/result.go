@@ -161,6 +161,9 @@ func (r *keptResult) next(
 		if err := r.refresh(ctx, s.owner); err != nil {
 			return answer{}, err
 		}
+		if err := r.memory.CheckUntrusted(s.payer); err != nil {
+			return answer{}, err
+		}
 	}
 	a := answer{version: r.cur, made: r.made}
 	r.shard.mu.Lock()

@@ -122,11 +122,11 @@ func (sh *shard) add(s *Subscription, q *predicate.Query, u ident.UserID) {
 }
 
 // removeLocked takes s, which has ended, out of its group, and the group away
-// with its last one.
-func (sh *shard) removeLocked(s *Subscription) {
+// with its last one. It returns who pays for the group's result from now on, if anybody.
+func (sh *shard) removeLocked(s *Subscription) (heir *Subscription) {
 	g := s.group
 	if g == nil || s.slot < 0 {
-		return
+		return nil
 	}
 	last := len(g.subs) - 1
 	g.swap(s.slot, last)
@@ -135,9 +135,10 @@ func (sh *shard) removeLocked(s *Subscription) {
 	s.slot = -1
 	if last > 0 {
 		if g.kept != nil { // s may have been the one who paid
-			g.kept.memory.Transfer(g.subs[0].payer)
+			heir = g.subs[0]
+			g.kept.memory.Transfer(heir.payer)
 		}
-		return
+		return heir
 	}
 	f := sh.feeds[g.key.feed]
 	f.remove(g)
@@ -146,6 +147,7 @@ func (sh *shard) removeLocked(s *Subscription) {
 	if f.groups == 0 {
 		delete(sh.feeds, g.key.feed)
 	}
+	return nil
 }
 
 // liveGroups returns the groups that look at every change and have somebody to

@@ -389,13 +389,19 @@ func (s *Subscription) Close(why EndReason) {
 func (s *Subscription) finish(why EndReason, err error) {
 	s.shard.mu.Lock()
 	first := s.endLocked(why, err)
+	var heir *Subscription
 	if first {
-		s.shard.removeLocked(s)
+		heir = s.shard.removeLocked(s)
 	}
 	s.shard.mu.Unlock()
 	if first {
 		s.hub.forget(s)
 		s.notify()
+	}
+	if heir != nil { // a stranger must not leave a large result at another member's expense
+		if err := heir.kept.result.memory.CheckUntrusted(heir.payer); err != nil {
+			heir.finish(Failed, err)
+		}
 	}
 }
 

@@ -43,6 +43,8 @@ type Subscription struct {
 	// Of is the one group whose rows ns.groups.t means here, "" for those of no group: the live
 	// query over all of them is made of one for each group, by package route.
 	Of ident.GroupID
+	// Untrusted limits the memory for that group, because a stranger may have added the user to it.
+	Untrusted bool
 	// GoesOn has package route open the live query again when its table has got another schema or
 	// was truncated, where else it ends. Who tells it who follows then; nil for who does now.
 	GoesOn bool
@@ -118,7 +120,9 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
 	spec.Budget, spec.Peer, spec.Ask = sub.Budget, sub.Peer, sub.Ask
-	spec.Payer = payerOf(r.id)
+	if spec.Payer = payerOf(r.id); sub.Untrusted {
+		spec.Payer = spec.Payer.Untrusted()
+	}
 	if spec.OfGroups && sub.Known != nil {
 		spec.Known = &live.Known{Version: sub.Known.Version}
 	}

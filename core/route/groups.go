@@ -77,6 +77,8 @@ type followed struct {
 	queued bool      // is in due
 	source *live.Subscription
 
+	untrusted bool // when it was opened; see exec.Subscription
+
 	// Of who polls.
 	msgs   []live.Message // polled, and not taken yet
 	known  live.Known     // of what was taken
@@ -152,11 +154,18 @@ func (g *groupsOf) open(chosen selection, from *place) {
 	for {
 		late := false
 		g.closeOmitted(chosen)
+		trusted := g.trustedAmongNew(chosen)
 		for id, since := range chosen.joined {
-			switch err := g.join(id, since, from); {
+			err := g.join(id, since, from, trusted[id])
+			omit := !trusted[id] && fault.Is(err, fault.SubscriptionLimit)
+			if omit {
+				g.omit(id, since)
+			}
+			switch {
 			case err == nil:
-			case fault.Is(err, fault.GroupNotFound):
-				late = late || time.Since(since) < joinTime
+			case omit, fault.Is(err, fault.GroupNotFound):
+				// The next selection counts the group as omitted.
+				late = late || omit || time.Since(since) < joinTime
 				if from != nil { // the subscriber may have rows of it
 					g.mu.Lock()
 					g.gone = append(g.gone, id)
@@ -204,15 +213,16 @@ func (g *groupsOf) reselect() (selection, bool) {
 }
 
 // join opens the part of a group, unless there is one.
-func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place) error {
+func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted bool) error {
 	g.mu.Lock()
 	known := g.parts[id] != nil
 	g.mu.Unlock()
 	if known || g.ctx.Err() != nil {
 		return nil
 	}
-	p := &followed{group: id, since: since}
+	p := &followed{group: id, since: since, untrusted: !trusted}
 	sub := g.sub
+	sub.Untrusted = p.untrusted
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
 	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
 	if from != nil {

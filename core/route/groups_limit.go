@@ -22,7 +22,7 @@ const (
 	minChoicePause    = time.Second
 	choicePauseFactor = 20
 
-	trustTimeout = 5 * time.Second // for the lookup in omitFailed
+	trustTimeout = 5 * time.Second // for looking up whether groups are trusted
 )
 
 // selection is the set of groups that a live query follows.
@@ -98,25 +98,57 @@ func (g *groupsOf) closeOmitted(s selection) {
 	}
 }
 
+// trustedAmongNew returns the trusted groups among those of s that have no part yet. If the lookup
+// fails, none is trusted for now: omitFailed asks again before it omits one.
+func (g *groupsOf) trustedAmongNew(s selection) map[ident.GroupID]bool {
+	unopened := maps.Clone(s.joined)
+	g.mu.Lock()
+	for id := range g.parts {
+		delete(unopened, id)
+	}
+	g.mu.Unlock()
+	ctx, cancel := context.WithTimeout(g.ctx, trustTimeout)
+	defer cancel()
+	groups, err := g.inspect(ctx, unopened)
+	if err != nil {
+		g.f.r.opts.Logger.Debug("can't tell which groups of an inbox are trusted", "error", err)
+	}
+	trusted := make(map[ident.GroupID]bool)
+	for _, group := range groups {
+		trusted[group.ID] = group.Trusted
+	}
+	return trusted
+}
+
 // omitFailed omits a group whose rows made the query fail, such as by exceeding the size of a
-// result, and reports whether it did. A failure in a group that the user trusts, or of the server
-// itself, is not hidden: it ends the whole query.
+// result or the user's memory, and reports whether the query goes on. A failure in a group that
+// the user trusts, or of the server itself, is not hidden: it ends the whole query.
 func (g *groupsOf) omitFailed(p *followed, end live.Ended) bool {
 	code := fault.CodeOf(end.Err)
-	if end.Reason != live.Failed || code.Info().Retryable || code == fault.Internal ||
+	noMemory := code == fault.SubscriptionLimit
+	if end.Reason != live.Failed || code.Info().Retryable && !noMemory || code == fault.Internal ||
 		code == fault.Corruption {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, trustTimeout)
 	defer cancel()
 	groups, err := g.inspect(ctx, map[ident.GroupID]time.Time{p.group: p.since})
-	if err != nil || len(groups) == 1 && groups[0].Trusted {
+	if err != nil {
 		return false // the subscriber gets the part's error
 	}
+	if len(groups) == 1 && groups[0].Trusted {
+		// A group that has become trusted is opened again, with the user's whole share.
+		return noMemory && p.untrusted
+	}
+	g.omit(p.group, p.since)
+	return true
+}
+
+// omit leaves a group out of later selections, for as long as this membership lasts.
+func (g *groupsOf) omit(id ident.GroupID, since time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.failedGroups[p.group] = p.since
-	return true
+	g.failedGroups[id] = since
 }
 
 // omittedGroups returns the number of the user's groups that are not followed.

@@ -30,6 +30,8 @@ type following struct {
 	Whole   bool                  `json:"whole,omitempty"`
 	Known   *live.Known           `json:"known,omitempty"`
 	Of      ident.GroupID         `json:"of,omitempty"` // as of exec.Subscription
+
+	Untrusted bool `json:"untrusted,omitempty"`
 }
 
 // wanted are the arguments of funcMore: the next batch, or rows behind a window.
@@ -44,6 +46,7 @@ func callOfSubscription(id session.Identity, sub *exec.Subscription) (*remote.Ca
 			Identity: id, Remote: sub.Remote, Namespace: sub.Namespace, JSONParams: sub.JSONParams,
 		},
 		Peer: sub.Peer, Options: sub.Options, Whole: sub.Whole, Known: sub.Known, Of: sub.Of,
+		Untrusted: sub.Untrusted,
 	})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "open a live query on another node")
@@ -66,7 +69,7 @@ func readSubscription(c *remote.Call) (id session.Identity, sub exec.Subscriptio
 	return id, exec.Subscription{
 		SQL: req.SQL, Params: req.Params, JSONParams: req.JSONParams, Namespace: req.Namespace,
 		Remote: req.Remote, Peer: a.Peer, Options: a.Options, Whole: a.Whole, Known: a.Known,
-		Of: a.Of,
+		Of: a.Of, Untrusted: a.Untrusted,
 	}, nil
 }
 

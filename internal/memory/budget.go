@@ -29,6 +29,8 @@ type Limits struct {
 type Payer struct {
 	user  ident.UserID
 	class payerClass
+
+	untrusted bool // see untrusted.go
 }
 
 type payerClass uint8
@@ -79,10 +81,13 @@ type Budget struct {
 	refusals int64
 }
 
-// usage is reserved memory in bytes. live is a part of all.
-type usage struct{ all, live int64 }
+// usage is reserved memory in bytes. live is a part of all, and untrusted a part of live.
+type usage struct{ all, live, untrusted int64 }
 
-func (u usage) plus(n int64, live bool) usage {
+func (u usage) plus(n int64, live, untrusted bool) usage {
+	if untrusted {
+		u.untrusted += n
+	}
 	if u.all += n; live {
 		u.live += n
 	}
@@ -112,11 +117,11 @@ func (b *Budget) Stats() Stats {
 
 // addLocked changes a payer's reservations by n bytes, without checking the limits.
 func (b *Budget) addLocked(p Payer, n int64, live bool) {
-	b.total = b.total.plus(n, live)
-	if own := b.payers[p].plus(n, live); own == (usage{}) {
-		delete(b.payers, p)
+	b.total = b.total.plus(n, live, p.untrusted)
+	if own := b.payers[p.whole()].plus(n, live, p.untrusted); own == (usage{}) {
+		delete(b.payers, p.whole())
 	} else {
-		b.payers[p] = own
+		b.payers[p.whole()] = own
 	}
 }
 
@@ -127,18 +132,27 @@ const (
 	noLimit limitKind = iota
 	userLimit
 	userLiveLimit
+	untrustedLimit
 	totalLimit
 )
 
 // exceededLocked returns the limit that stops a from reserving n more bytes.
 func (b *Budget) exceededLocked(a *Account, n int64) limitKind {
 	l := b.limits
-	own, total := b.payers[a.payer].plus(n, a.live), b.total.plus(n, a.live)
+	own := b.payers[a.payer.whole()].plus(n, a.live, a.payer.untrusted)
+	total := b.total.plus(n, a.live, a.payer.untrusted)
 	if a.payer.class == ordinaryUser {
+		var excess int64 // is about to be released, and must not fail the user's other work
+		if l.UserLive > 0 {
+			excess = max(own.untrusted-l.UserLive/untrustedShare, 0)
+		}
 		switch {
-		case a.live && l.UserLive > 0 && own.live > l.UserLive:
+		case a.payer.untrusted && l.UserLive > 0 &&
+			own.untrusted > l.untrustedCeiling(a.reserved.Load()+n):
+			return untrustedLimit
+		case a.live && l.UserLive > 0 && own.live-excess > l.UserLive:
 			return userLiveLimit
-		case l.User > 0 && own.all > l.User:
+		case l.User > 0 && own.all-excess > l.User:
 			return userLimit
 		}
 	}
@@ -170,6 +184,8 @@ func (b *Budget) refusal(exceeded limitKind, live bool) error {
 		code, advice = fault.SubscriptionLimit, "close other live queries, or narrow this one"
 	}
 	switch exceeded {
+	case untrustedLimit:
+		return b.untrustedRefusal()
 	case userLiveLimit:
 		return fault.New(code, "the user's live queries need more memory than "+
 			"limits.user.live_memory (%s) allows; %s", formatSize(b.limits.UserLive), advice)

@@ -1,0 +1,103 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/live"
+)
+
+const (
+	inboxMemory = 1 << 20
+	previewSQL  = "SELECT _owner, MAX(body), COUNT(*) FROM chat.groups.m GROUP BY _owner"
+)
+
+func inboxMemoryBench(t *testing.T) *bench {
+	b := open(t, "", engine.Options{Storage: engine.Memory, UserGroups: true,
+		MemoryLimits: engine.MemoryLimits{User: 3 * inboxMemory, UserLive: inboxMemory}})
+	b.Run(root, "CREATE NAMESPACE chat")
+	b.Run(root, "CREATE TABLE chat.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, body TEXT, sender TEXT) WITH (AUTHOR = 'sender')")
+	return b
+}
+
+func TestEngine_inboxLimitsTheMemoryOfStrangers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		family := b.invite(root, "family")
+		in := b.inbox(alice, previewSQL, live.SubscribeOptions{})
+		for range 20 {
+			b.invite(plainUser("stranger"), strings.Repeat("x", 200_000))
+		}
+		in.shows(19, "1 1")
+		if used := b.DB.MemoryBudget().Stats().Live; used > inboxMemory/3 {
+			t.Errorf("the inbox holds %d bytes", used)
+		}
+		b.invite(bob, "a small group still fits")
+		b.say(root, family, strings.Repeat("y", 300_000))
+		in.shows(19, "1 1 2")
+		in.sub.Close(live.Unsubscribed)
+		b.inbox(alice, previewSQL, live.SubscribeOptions{}).shows(19, "1 1 2")
+	})
+}
+
+func TestEngine_inboxDoesNotInheritLargeResults(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		b.invite(root, "family")
+		b.invite(bob, strings.Repeat("x", 600_000))
+		first := b.inbox(bob, previewSQL, live.SubscribeOptions{})
+		first.shows(0, "1")
+		in := b.inbox(alice, previewSQL, live.SubscribeOptions{})
+		in.shows(0, "1 1")
+		first.sub.Close(live.Unsubscribed)
+		in.shows(1, "1")
+	})
+}
+
+func TestEngine_inboxKeepsAGroupThatBecameTrusted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		friend := b.invite(bob, "hi")
+		in := b.inbox(alice, previewSQL, live.SubscribeOptions{})
+		in.shows(0, "1")
+		b.say(alice, friend, strings.Repeat("x", 300_000))
+		in.shows(0, "2")
+	})
+}
+
+func TestEngine_inboxLimitsCopiesOfALargeQuery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		in := b.inbox(alice, inboxSQL+" WHERE body <> '"+strings.Repeat("x", 10_000)+"'", live.SubscribeOptions{})
+		for range 8 {
+			b.invite(bob, "spam")
+		}
+		b.invite(root, "family")
+		in.shows(7, "family spam")
+	})
+}
+
+// These are the ways around a stranger's large rows that docs/groups.md recommends.
+func TestEngine_selectAroundLargeGroups(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := inboxMemoryBench(t)
+		family := b.invite(root, "family")
+		for range 20 {
+			b.invite(bob, strings.Repeat("x", 200_000))
+		}
+		const order = " ORDER BY id DESC LIMIT 50"
+		if _, err := b.DB.Query(t.Context(), alice, inboxSQL+order); !fault.Is(err, fault.RateLimitExceeded) {
+			t.Errorf("selecting whole rows gives %v", err)
+		}
+		b.Run(alice, inboxSQL+" WHERE _owner IN ('"+family+"')"+order)
+		b.Run(alice, inboxSQL+" WHERE LENGTH(body) <= 10000"+order)
+	})
+}
