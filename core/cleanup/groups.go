@@ -43,5 +43,10 @@ func (c *Cleaner) groupShard(ctx context.Context, p *job.Part, g ident.GroupID) 
 	if err := c.erase(ctx, p, g.Owner()); err != nil {
 		return err
 	}
+	if c.RemoveExports != nil {
+		if err := c.RemoveExports(ctx, g); err != nil {
+			return err
+		}
+	}
 	return free(ctx)
 }

@@ -455,6 +455,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.owners = owner.New(owners)
 	e.cleaner.EraseDocuments = e.owners.EraseDocuments
 	e.cleaner.Disown = e.owners.Disown
+	e.cleaner.RemoveExports = e.owners.RemoveGroupExports
 	e.backups = backup.New(backup.Parts{
 		Tables: e.tables, Catalog: e.catalog, Machine: e.machine, Storages: e.storages, Tier: e.cold,
 		Files: e.files, Owners: e.owners, Jobs: e.jobs, Gen: e.gen, Adopt: e.exec.Adopt,

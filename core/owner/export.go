@@ -271,7 +271,15 @@ func (o *Owners) archive(ctx context.Context, export string) (archive files.Kept
 	if err != nil {
 		return archive, err
 	}
-	return archive, o.change(ctx, e.ID, func(e *Export) { e.Archive = &archive })
+	if err := o.change(ctx, e.ID, func(e *Export) { e.Archive = &archive }); err != nil {
+		return archive, err
+	}
+	if seq, err = o.Get(catalog.KeptExports, export, new(Export)); err != nil || seq != 0 {
+		return archive, err
+	}
+	// The export was removed while its archive was written, for example with its group.
+	return archive, cmp.Or(o.Files.Drop(ctx, e.Owner, archive.ID()),
+		job.Skip("the export was deleted"))
 }
 
 func (o *Owners) exportHere(

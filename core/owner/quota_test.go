@@ -315,3 +315,34 @@ func TestQuota_doesNotStopAnErasure(t *testing.T) {
 	b.erased(b.Run(root, "ERASE USER 'alice'"))
 	b.Want(root, "0", "SELECT COUNT(*) FROM a.room.t WHERE who = 'alice'")
 }
+
+func TestQuota_exportsOfADroppedGroup(t *testing.T) {
+	t.Parallel()
+	b, move := withQuotas(t, limit.Limits{Groups: 2, ChargeGroups: true}, 100_000)
+	export := func(id engine.Identity, group string) string {
+		started := b.Run(id, "EXPORT USER DATA FOR '"+group+"'").Rows[0]
+		b.wantJob(started[1].Str(), "completed")
+		return started[0].Str()
+	}
+	dropped, other := b.Run(alice, "CREATE GROUP").Rows[0][0].Str(), b.Run(alice, "CREATE GROUP").Rows[0][0].Str()
+	ofRoot, ofOther := export(root, dropped), export(alice, other)
+	removed, err := b.DB.Owners().Find(alice, export(alice, dropped))
+	b.must(err)
+	_, err = b.DB.Owners().Attach(t.Context(), inGroup(alice, ident.GroupID(dropped)), strings.NewReader("PK"))
+	b.must(err)
+
+	b.Run(alice, "DROP GROUP '"+dropped+"'")
+	b.Run(root, "CREATE GROUP '"+dropped+"'") // waits for the cleanup
+	b.Want(alice, ofOther, "SELECT id FROM system.exports")
+	b.wantUsageAgrees(alice, 0, 100_000)
+
+	move(time.Hour)
+	b.must(b.DB.Files().Sweep(t.Context()))
+	if _, err := io.ReadAll(b.DB.Files().Read(t.Context(), *removed.Archive)); err == nil {
+		t.Error("the archive of the dropped group is still stored")
+	}
+	kept, err := b.DB.Owners().Find(root, ofRoot)
+	b.must(err)
+	_, err = io.ReadAll(b.DB.Files().Read(t.Context(), *kept.Archive))
+	b.must(err)
+}
