@@ -67,36 +67,36 @@ func (f *Flow) conditionTable(v *Version, t *ddl.Table) (*ddl.Table, error) {
 }
 
 // check refuses a version that can't be run.
-func (s *Service) check(ctx context.Context, f *Flow, v *Version) (*ddl.Table, error) {
+func (s *Service) check(ctx context.Context, f *Flow, v *Version) error {
 	var t *ddl.Table
 	var err error
 	switch {
 	case v.Cron != "":
 		if _, err = v.times(); err != nil {
-			return nil, err
+			return err
 		}
 	case v.Run && v.When != "":
-		return nil, fault.New(fault.InvalidSQL,
+		return fault.New(fault.InvalidSQL,
 			"an ON RUN flow can't have a WHEN condition; put the condition in the WHERE clause "+
 				"of its steps")
 	case v.Run:
 	case v.Action != "":
 		if !slices.Contains(actionNames(), v.Action) {
-			return nil, fault.New(fault.InvalidParameter,
+			return fault.New(fault.InvalidParameter,
 				"unknown action %.60q; the actions are %s", v.Action,
 				strings.Join(actionNames(), ", "))
 		}
 	default:
 		if t, err = s.Catalog.Snapshot().Table(v.Table.Namespace, string(v.Table.Name)); err != nil {
-			return nil, err
+			return err
 		}
 		if v.Stream != (t.Kind == ddl.StreamTable) {
-			return nil, fault.New(fault.InvalidParameter, "%s is a %s table; use ON STREAM for "+
+			return fault.New(fault.InvalidParameter, "%s is a %s table; use ON STREAM for "+
 				"STREAM tables, and ON INSERT, UPDATE, DELETE OF for all others",
 				t.FullName(), t.Kind)
 		}
 		if t.Kind == ddl.SystemTable {
-			return nil, fault.New(fault.Unsupported,
+			return fault.New(fault.Unsupported,
 				"system tables can't trigger a flow; use ON ACTION to react to server actions")
 		}
 	}
@@ -106,7 +106,7 @@ func (s *Service) check(ctx context.Context, f *Flow, v *Version) (*ddl.Table, e
 			err = s.Checks.CompileChecks(ctx, c)
 		}
 		if err != nil {
-			return nil, fault.Wrap(fault.CodeOf(err), err, "invalid WHEN condition in flow %s",
+			return fault.Wrap(fault.CodeOf(err), err, "invalid WHEN condition in flow %s",
 				f.FullName())
 		}
 	}
@@ -117,15 +117,15 @@ func (s *Service) check(ctx context.Context, f *Flow, v *Version) (*ddl.Table, e
 			step.Name = fmt.Sprint(i + 1)
 		}
 		if names[step.Name] {
-			return nil, fault.New(fault.InvalidSQL,
+			return fault.New(fault.InvalidSQL,
 				"duplicate step name %s; give each step its own name", step.Name)
 		}
 		if err := s.checkStep(f, v, t, i, names); err != nil {
-			return nil, fault.Wrap(fault.CodeOf(err), err, "step %s", step.Name)
+			return fault.Wrap(fault.CodeOf(err), err, "step %s", step.Name)
 		}
 		names[step.Name] = true
 	}
-	return t, nil
+	return nil
 }
 
 // checkStep refuses a step that can't be run: one that does not parse, or names what there is not.

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -102,11 +103,10 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 	default:
 		f = old.replacedBy(f)
 	}
-	t, err := s.check(ctx, f, &f.Version)
-	if err == nil && t != nil {
-		err = c.Rights().CheckTable(t, "", false)
+	if err := s.checkSourceRight(c, &f.Version); err != nil {
+		return nil, err
 	}
-	if err != nil {
+	if err := s.check(ctx, f, &f.Version); err != nil {
 		return nil, err
 	}
 	// A program may define its flows at each start, which must not replay them each time.
@@ -121,6 +121,19 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 		}
 	}
 	return said("flow %s created, version %d", name, f.Number), s.save(ctx, f, also...)
+}
+
+// checkSourceRight refuses a table that the caller may not read. It comes before check, whose
+// errors reveal the table's kind and columns.
+func (s *Service) checkSourceRight(c *statement.Call, v *Version) error {
+	if v.Table.Name == "" {
+		return nil
+	}
+	t, err := s.Catalog.Snapshot().Table(v.Table.Namespace, string(v.Table.Name))
+	if err != nil || t.Kind == ddl.SystemTable { // check refuses those for everybody
+		return err
+	}
+	return c.Rights().CheckTable(t, "", false)
 }
 
 // replacedBy returns the flow with the version that a new definition has.

@@ -236,3 +236,50 @@ func TestRights_topicOfAService(t *testing.T) {
 		t.Errorf("the messages are %s", got)
 	}
 }
+
+func TestRights_createRevealsNoPrivateTable(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	kim := s.account("kim", ident.RoleUser)
+	answers := func() (all string) {
+		for _, definition := range []string{
+			"ON INSERT OF shop.private WHEN NEW.hidden = 'x' DO (SELECT 1)",
+			"ON INSERT OF shop.private WHEN NEW.nope = 'x' DO (SELECT 1)",
+			"ON INSERT OF shop.private DO (SELECT NEW.nope)",
+			"ON INSERT OF shop.private DO (SELECT STEP.nope.x)",
+			"ON STREAM shop.private DO (SELECT 1)",
+		} {
+			_, err := s.Query(t.Context(), kim, "CREATE FLOW shop.f "+definition)
+			if !fault.Is(err, fault.TableNotFound) {
+				t.Fatalf("%s: %v", definition, err)
+			}
+			all += err.Error() + "\n"
+		}
+		return all
+	}
+	missing := answers()
+	s.run(root, "CREATE SHARED TABLE shop.private (id INT PRIMARY KEY, hidden TEXT) WITH (ACCESS = 'private')")
+	if private := answers(); private != missing {
+		t.Errorf("a private table gives\n%sbut a missing one\n%s", private, missing)
+	}
+}
+
+func TestRights_reusedIDHasNoRequestIDs(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	req := engine.Request{SQL: "RUN FLOW shop.mail", RequestID: "first"}
+	for _, end := range []string{"DROP", "ERASE", ""} {
+		kim := s.account("kim", ident.RoleUser)
+		s.run(kim, "CREATE FLOW shop.mail ON RUN DO (INSERT INTO shop.mails (about) VALUES (7))")
+		if _, err := s.runIDs(kim, req); err != nil {
+			t.Fatal(err)
+		}
+		s.eventually(kim, allMails, "7")
+		switch end {
+		case "DROP":
+			s.run(root, "DROP USER 'kim'")
+		case "ERASE":
+			s.run(root, "WAIT FOR JOB '"+s.run(root, "ERASE USER 'kim'").Rows[0][1].Str()+"'")
+		}
+	}
+}

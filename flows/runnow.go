@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -43,14 +44,18 @@ func (s *Service) runNow(ctx context.Context, c *statement.Call, n *ast.RunFlow)
 		return nil, fault.New(fault.Internal, "RUN FLOW must be run by the engine")
 	}
 	rows, err := w.Write(ctx, func(request *command.Request) (*result.Result, error) {
-		if id, err := s.requestedRun(request); err != nil || id != "" {
+		receipt, err := s.receiptOf(c.ID, request)
+		if err != nil {
+			return nil, err
+		}
+		if id, err := s.requestedRun(receipt); err != nil || id != "" {
 			return runIDResult(id, nil), err
 		}
 		r, err := s.newRun(ctx, c, w, n)
 		if err != nil {
 			return nil, err
 		}
-		writes, err := s.queueWrites(r, request)
+		writes, err := s.queueWrites(r, receipt)
 		return runIDResult(r.ID, writes), err
 	}, nil)
 	return &statement.Answer{Columns: runIDColumns, Rows: rows}, err
@@ -89,16 +94,16 @@ func (s *Service) newRun(ctx context.Context, c *statement.Call, w statementWrit
 	return f.run(id, e), nil
 }
 
-// queueWrites returns the writes that queue a run and, unless request is nil, store its receipt.
-func (s *Service) queueWrites(r *run, request *command.Request) (*writeset.Set, error) {
+// queueWrites returns the writes that queue a run and, unless it is "", store its receipt.
+func (s *Service) queueWrites(r *run, receipt string) (*writeset.Set, error) {
 	writes := new(writeset.Set)
 	w, err := catalog.KeptOpenRuns.Put(r.ID, r, 0)
 	if err != nil {
 		return nil, err
 	}
 	writes.Add(w)
-	if request != nil {
-		if w, err = catalog.KeptCursors.Put(receiptName(s.Now(), request), r.ID, 0); err != nil {
+	if receipt != "" {
+		if w, err = catalog.KeptCursors.Put(receiptName(s.Now(), receipt), r.ID, 0); err != nil {
 			return nil, err
 		}
 		writes.Add(w)
@@ -116,19 +121,38 @@ const (
 
 func receiptDay(t time.Time) string { return receiptPrefix + t.UTC().Format(time.DateOnly) }
 
-func receiptName(t time.Time, request *command.Request) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d/%s", request.Hash, request.ID))
-	return fmt.Sprintf("%s/%x", receiptDay(t), sum[:16])
+func receiptName(t time.Time, receipt string) string { return receiptDay(t) + "/" + receipt }
+
+// receiptOf returns the hash that identifies a request, or "" for nil. It covers the creation times
+// of the accounts, so that a new account with a former user's id does not find that user's runs.
+func (s *Service) receiptOf(id session.Identity, request *command.Request) (string, error) {
+	if request == nil {
+		return "", nil
+	}
+	var text []byte
+	for _, user := range []ident.UserID{id.Caller, id.User()} {
+		u, _, err := s.Accounts.Account(user)
+		if err != nil {
+			return "", err
+		}
+		var created int64
+		if u != nil {
+			created = u.Created.UnixMicro()
+		}
+		text = fmt.Appendf(text, "%d/", created)
+	}
+	sum := sha256.Sum256(fmt.Appendf(text, "%d/%s", request.Hash, request.ID))
+	return fmt.Sprintf("%x", sum[:16]), nil
 }
 
 // requestedRun returns the id of the run that an earlier copy of a request started, or "".
-func (s *Service) requestedRun(request *command.Request) (id string, err error) {
-	if request == nil {
+func (s *Service) requestedRun(receipt string) (id string, err error) {
+	if receipt == "" {
 		return "", nil
 	}
 	now := s.Now().UTC()
 	for age := 0; age <= receiptDays && id == "" && err == nil; age++ {
-		_, err = s.Get(catalog.KeptCursors, receiptName(now.AddDate(0, 0, -age), request), &id)
+		_, err = s.Get(catalog.KeptCursors, receiptName(now.AddDate(0, 0, -age), receipt), &id)
 	}
 	return id, err
 }
