@@ -20,6 +20,14 @@ func (r *restoring) memberChanges() (map[ident.UserID]memberChange, error) {
 	if err != nil {
 		return nil, err
 	}
+	accounts, err := r.docs(catalog.KeptUsers)
+	if err != nil {
+		return nil, err
+	}
+	hasAccount := make(map[ident.UserID]bool, len(accounts))
+	for key := range accounts {
+		hasAccount[ident.UserID(nameOf(key.pk))] = true
+	}
 	changes := make(map[ident.UserID]memberChange)
 	choices := make(map[ident.UserID]succession.Choice)
 	for key, rec := range members {
@@ -29,8 +37,11 @@ func (r *restoring) memberChanges() (map[ident.UserID]memberChange, error) {
 		}
 		if r.restores(catalog.KeptMembers, key, rec.Seq) {
 			// If the successor is a dropped user, group.ReplaceDroppedAdmins appoints another.
-			choice := choices[key.owner]
-			choice.Add(m.User, m.Role, m.Since, false)
+			choice, account := choices[key.owner], succession.Missing
+			if hasAccount[m.User] {
+				account = succession.Active
+			}
+			choice.Add(m.User, m.Role, m.Since, account)
 			choices[key.owner] = choice
 			continue
 		}

@@ -11,7 +11,10 @@ func TestBackup_restoredGroupKeepsAnAdmin(t *testing.T) {
 	place := t.TempDir()
 	s := start(t, place, engine.Options{})
 	s.run(root, "CREATE NAMESPACE app; CREATE GROUP 'g'; ALTER GROUP 'g' ADD MEMBER 'boss' ROLE admin")
-	s.run(root, "ALTER GROUP 'g' ADD MEMBER 'ann'; ALTER GROUP 'g' ADD MEMBER 'ben'")
+	s.run(root, "ALTER GROUP 'g' ADD MEMBER 'absent'") // has no account
+	for _, id := range []string{"ann", "ben"} {
+		s.run(root, "CREATE USER '"+id+"' WITH PASSWORD 'long enough'; ALTER GROUP 'g' ADD MEMBER '"+id+"'")
+	}
 	s.job("BACKUP DATABASE TO STORAGE 'safe' PATH 'before'")
 	s.run(root, "WAIT FOR JOB '"+s.run(root, "ERASE USER 'boss'").Rows[0][1].Str()+"' TIMEOUT '120s'")
 
@@ -19,7 +22,7 @@ func TestBackup_restoredGroupKeepsAnAdmin(t *testing.T) {
 	fresh.job("RESTORE DATABASE FROM STORAGE 'safe' PATH 'before'")
 	got := fresh.run(root, "SELECT CONCAT_WS(' ', user_id, members, admins) "+
 		"FROM system.group_members m, system.groups WHERE m.role = 'admin'").Rows
-	if len(got) != 1 || got[0][0].Str() != "ann 2 1" {
+	if len(got) != 1 || got[0][0].Str() != "ann 3 1" {
 		t.Errorf("the admins, with the group's counts, are %v", got)
 	}
 }

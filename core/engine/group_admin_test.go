@@ -20,6 +20,10 @@ func TestEngine_groupKeepsAnAdmin(t *testing.T) {
 		{"another admin remains", "ALTER GROUP 'g' SET MEMBER 'amy' ROLE admin; ERASE USER 'boss'", "amy"},
 		{"the only admin who can sign in leaves", "DROP USER 'boss'; ALTER GROUP 'g' DROP MEMBER 'zoe'", "amy\nboss"},
 		{"a member of an abandoned group is restored", "DROP USER 'amy'; DROP USER 'zoe'; DROP USER 'boss'; RESTORE USER 'amy'", "amy\nboss"},
+		{"a member without an account is passed over", "ALTER GROUP 'g' DROP MEMBER 'zoe'; ALTER GROUP 'g' DROP MEMBER 'amy'; " +
+			"ALTER GROUP 'g' ADD MEMBER 'absent'; ALTER GROUP 'g' ADD MEMBER 'zoe'; ERASE USER 'boss'", "zoe"},
+		{"no account is better than a dropped one",
+			"ALTER GROUP 'g' ADD MEMBER 'guest'; DROP USER 'amy'; DROP USER 'zoe'; ERASE USER 'boss'", "guest"},
 		{"only dropped members remain", "DROP USER 'amy'; DROP USER 'zoe'; ERASE USER 'boss'", "zoe"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -112,10 +112,17 @@ func (g *Groups) promoteSuccessor(v *store.View, group *Group, leaving ident.Use
 			return err
 		}
 		var account ddl.User
-		if _, err := catalog.KeptUsers.Get(g.DB, v, string(m.User), &account); err != nil {
+		seq, err := catalog.KeptUsers.Get(g.DB, v, string(m.User), &account)
+		state := succession.Active
+		switch {
+		case err != nil:
 			return err
+		case seq == 0:
+			state = succession.Missing
+		case account.Deleted != nil:
+			state = succession.Dropped
 		}
-		if !choice.Add(m.User, m.Role, m.Since, account.Deleted != nil) {
+		if !choice.Add(m.User, m.Role, m.Since, state) {
 			return errEnough
 		}
 		return nil

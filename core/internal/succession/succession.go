@@ -14,40 +14,50 @@ type Choice struct {
 	hasActiveAdmin, hasAnyAdmin bool
 }
 
+// Account is the state of a member's account. Earlier states are preferred.
+type Account int
+
+// The states of an account.
+const (
+	Active Account = iota
+	// Missing may be a user who signs in with the app's own tokens, but also an invitation or a typo.
+	Missing
+	Dropped
+)
+
 type candidate struct {
 	user    ident.UserID
 	since   time.Time
-	dropped bool
+	account Account
 }
 
 func (c candidate) before(other candidate) bool {
 	switch {
-	case c.dropped != other.dropped:
-		return other.dropped
+	case c.account != other.account:
+		return c.account < other.account
 	case !c.since.Equal(other.since):
 		return c.since.Before(other.since)
 	}
 	return c.user < other.user
 }
 
-// Add considers a member; dropped is the state of their account. It returns false once further
-// members can't change the result.
+// Add considers a member. It returns false once further members can't change the result.
 func (c *Choice) Add(
-	user ident.UserID, role ident.MemberRole, since time.Time, dropped bool,
+	user ident.UserID, role ident.MemberRole, since time.Time, account Account,
 ) bool {
 	if role == ident.Admin {
-		c.hasAnyAdmin, c.hasActiveAdmin = true, c.hasActiveAdmin || !dropped
-	} else if m := (candidate{user, since, dropped}); c.best.user == "" || m.before(c.best) {
+		c.hasAnyAdmin, c.hasActiveAdmin = true, c.hasActiveAdmin || account != Dropped
+	} else if m := (candidate{user, since, account}); c.best.user == "" || m.before(c.best) {
 		c.best = m
 	}
 	return !c.hasActiveAdmin
 }
 
-// Successor returns the longest-standing member, or "" if the group has an admin who can sign in,
-// or no other member. A dropped user succeeds only if the group would have no admin at all, since
-// the user may yet be restored.
+// Successor returns the longest-standing member among those with the best Account, or "" if the
+// group has an admin who can sign in, or no other member. A dropped user succeeds only if the group
+// would have no admin at all, since the user may yet be restored.
 func (c *Choice) Successor() ident.UserID {
-	if c.hasActiveAdmin || c.hasAnyAdmin && c.best.dropped {
+	if c.hasActiveAdmin || c.hasAnyAdmin && c.best.account == Dropped {
 		return ""
 	}
 	return c.best.user
