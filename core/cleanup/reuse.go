@@ -24,6 +24,11 @@ func ForReuse(user ident.UserID) job.Request {
 // reuse runs the job of ForReuse. Every step can be repeated, and the account is marked last, so an
 // interrupted job leaves the id unusable and starts over.
 func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error {
+	if c.CanDisown != nil { // first, so that the user can still be restored after a refusal
+		if err := c.CanDisown(ctx); err != nil {
+			return err
+		}
+	}
 	u, _, err := c.Accounts.Account(id)
 	switch {
 	case err != nil:

@@ -454,7 +454,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	}
 	e.owners = owner.New(owners)
 	e.cleaner.EraseDocuments = e.owners.EraseDocuments
-	e.cleaner.Disown = e.owners.Disown
+	e.cleaner.Disown, e.cleaner.CanDisown = e.owners.Disown, e.owners.CanDisown
 	e.cleaner.RemoveExports = e.owners.RemoveGroupExports
 	e.backups = backup.New(backup.Parts{
 		Tables: e.tables, Catalog: e.catalog, Machine: e.machine, Storages: e.storages, Tier: e.cold,

@@ -25,6 +25,7 @@ type idReuse struct {
 	activity activityStore
 	creators *ownerdata.Documents
 	requests shardCounter
+	probes   shardCounter // does nothing; see CanDisown
 }
 
 func (o *Owners) newIDReuse(files fileStore, activity activityStore) *idReuse {
@@ -39,16 +40,33 @@ func (o *Owners) newIDReuse(files fileStore, activity activityStore) *idReuse {
 		creators: o.newDocuments("creators of groups", "creators of groups",
 			ownerdata.RedactorFunc(unsign), catalog.KeptGroups),
 		requests: ownerdata.PerShard(o.Nodes, "forget requests", o.forgetRequests),
+		probes: ownerdata.PerShard(o.Nodes, "reuse ids",
+			func(context.Context, ident.ShardID, ownerdata.Subject) (int64, error) { return 0, nil }),
 	}
+}
+
+// CanDisown returns an error if a shard's leader runs a release that can't take part in Disown. It
+// is for cleanup.Cleaner.
+func (o *Owners) CanDisown(ctx context.Context) error {
+	if o.Barrier == nil { // not a cluster
+		return nil
+	}
+	if o.Barrier() < command.Forgets {
+		return fault.New(fault.Unsupported, "the cluster may have nodes whose release can't reuse "+
+			"the id of a dropped user; upgrade all nodes and run CLUSTER UPGRADE")
+	}
+	// Release 0.2 has the same barrier, so ask the leaders.
+	_, err := ownerdata.Sum(ctx, o.stores.reuse.probes, ownerdata.Subject{},
+		ownerdata.AllShards(o.DB.Shards())...)
+	if fault.Is(err, fault.Unsupported) {
+		return fault.Wrap(fault.Unsupported, err, "upgrade all nodes to reuse the id of a dropped user")
+	}
+	return err
 }
 
 // Disown prepares the id of a dropped user, whose rows are gone, for a new account. alias replaces
 // the id in data that belongs to others. It is for cleanup.Cleaner, and may be repeated.
 func (o *Owners) Disown(ctx context.Context, user ident.UserID, alias string) error {
-	if o.Barrier != nil && o.Barrier() < command.Forgets {
-		return fault.New(fault.Unsupported, "the cluster may have nodes whose release can't reuse "+
-			"the id of a dropped user; upgrade all nodes and run CLUSTER UPGRADE")
-	}
 	r, of := o.stores.reuse, ownerdata.Subject{User: user, Alias: alias}
 	if err := r.removeJobs(ctx, user); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
@@ -118,4 +119,19 @@ func TestReuse_restoredUserKeepsEverything(t *testing.T) {
 	b.insertOnce(t)
 	b.Want(alice, had.job, "SELECT job_id FROM system.jobs")
 	b.Want(alice, "alice", "SELECT who FROM chat.room.posts")
+}
+
+func TestReuse_refusedBeforeAnythingIsRemoved(t *testing.T) {
+	t.Parallel()
+	b := open(t, t.TempDir(), engine.Options{})
+	b.Chat()
+	b.Run(root, createAlice)
+	b.Run(alice, "INSERT INTO chat.messages VALUES (1, 1, 'keep')")
+	b.Run(root, "DROP USER 'alice'")
+	b.DB.Owners().Barrier = func() command.Version { return command.Forgets - 1 }
+	if _, err := b.DB.Query(t.Context(), root, createAlice); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
+		t.Fatalf("in a cluster that is not upgraded: %v", err)
+	}
+	b.Run(root, "RESTORE USER 'alice'")
+	b.Want(alice, "1", "SELECT COUNT(*) FROM chat.messages")
 }
