@@ -194,10 +194,20 @@ func (o *Owners) Detach(ctx context.Context, id session.Identity, exports []stri
 	return err
 }
 
-// DeleteExport removes an export that the caller requested, or an archive that they sent, and frees
-// its quota.
+// DeleteExport removes an export that the caller requested, an archive that they sent, or one that
+// counts against the quota of a group that they manage, and frees its quota.
 func (o *Owners) DeleteExport(ctx context.Context, id session.Identity, export string) error {
 	e, seq, err := o.by(id, export)
+	if errors.Is(err, errExport) && seq != 0 && !o.Now().After(e.Expires) {
+		var manages bool
+		manages, err = managesQuotaOf(id, &e,
+			func(id session.Identity, g ident.GroupID) (ident.MemberRole, error) {
+				return o.remoteRole(ctx, id, g)
+			})
+		if err == nil && !manages {
+			err = errExport
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -213,6 +223,17 @@ func (o *Owners) DeleteExport(ctx context.Context, id session.Identity, export s
 		}
 	}
 	return o.remove(ctx, &e, seq)
+}
+
+// managesQuotaOf reports whether an export counts against a group of which the caller is an admin.
+// Admins may list and delete such an export, because the member who made it may be gone.
+func managesQuotaOf(id session.Identity, e *Export, roleIn roleFunc) (bool, error) {
+	g, ok := e.Owner.Group()
+	if !ok || e.Uncharged {
+		return false, nil
+	}
+	role, err := roleIn(id, g)
+	return role == ident.Admin, err
 }
 
 // remove deletes an export's archive and its record, which has the given seq.
@@ -309,10 +330,18 @@ func (o *Owners) Exports(id session.Identity) (rows [][]value.Value, err error) 
 			return err
 		}
 		// A form part is shown only where it takes up quota, so that its sender can delete it.
-		if (e.Name == "" || o.Files.Quota != nil) && (all || e.By == id.User()) {
+		if e.Name != "" && o.Files.Quota == nil {
+			return nil
+		}
+		var err error
+		shown := all || e.By == id.User()
+		if !shown {
+			shown, err = managesQuotaOf(id, &e, o.localRole)
+		}
+		if shown {
 			rows = append(rows, o.row(&e))
 		}
-		return nil
+		return err
 	})
 	return rows, err
 }

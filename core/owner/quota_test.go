@@ -346,3 +346,33 @@ func TestQuota_exportsOfADroppedGroup(t *testing.T) {
 	_, err = io.ReadAll(b.DB.Files().Read(t.Context(), *kept.Archive))
 	b.must(err)
 }
+
+func TestQuota_adminsFreeTheExportsOfAGroup(t *testing.T) {
+	t.Parallel()
+	b, _ := withQuotas(t, limit.Limits{ChargeGroups: true}, 100_000)
+	ctx, o := t.Context(), b.DB.Owners()
+	g := b.Run(alice, "CREATE GROUP").Rows[0][0].Str()
+	export := func(id engine.Identity) string {
+		started := b.Run(id, "EXPORT USER DATA FOR '"+g+"'").Rows[0]
+		b.wantJob(started[1].Str(), "completed")
+		return started[0].Str()
+	}
+	b.Run(alice, "ALTER GROUP '"+g+"' ADD MEMBER 'bob' ROLE admin")
+	first, second, ofRoot, ofAlice := export(bob), export(bob), export(root), export(alice)
+	b.Run(alice, "ALTER GROUP '"+g+"' SET MEMBER 'bob' ROLE writer")
+	for id, e := range map[engine.Identity]string{bob: ofAlice, alice: ofRoot} {
+		if err := o.DeleteExport(ctx, id, e); !fault.Is(err, fault.NotFound) {
+			t.Errorf("%s deletes another's export: %v", id.Caller, err)
+		}
+	}
+	b.Want(bob, "2", "SELECT COUNT(*) FROM system.exports")
+	b.Run(alice, "ALTER GROUP '"+g+"' DROP MEMBER 'bob'")
+	b.Want(alice, "3", "SELECT COUNT(*) FROM system.exports")
+	if _, err := o.Find(alice, first); !fault.Is(err, fault.NotFound) {
+		t.Errorf("an admin downloads another's export: %v", err)
+	}
+	b.must(o.DeleteExport(ctx, alice, first))
+	b.must(o.DeleteExport(ctx, root, second))
+	b.must(o.DeleteExport(ctx, alice, ofAlice))
+	b.must(b.tryPut(alice, "all", noise(1, 100_000)))
+}
