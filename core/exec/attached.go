@@ -217,7 +217,8 @@ func (r *run) planFile(ctx context.Context, s *reading.State, f *NewFile, row Qu
 	if err != nil {
 		return nil, err
 	}
-	one := *r
+	one := r.nested()
+	defer one.memory.Close()
 	one.id, one.st, one.req = f.Who, &stmts[0], &Request{Params: row.Params}
 	planned, err := one.plan(ctx, s)
 	if err != nil {

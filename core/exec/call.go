@@ -89,7 +89,8 @@ func (c *runner) Follow(ctx context.Context, query string) (live.Spec, error) {
 
 // Explain implements statement.Runner.
 func (c *runner) Explain(ctx context.Context, query string, analyze bool) ([]result.Step, error) {
-	r := run(*c)
+	r := (*run)(c).nested()
+	defer r.memory.Close()
 	r.st = &dialect.Statement{Kind: dialect.Select, Text: query}
 	var steps []result.Step
 	s, err := r.onState(ctx, func(s *reading.State) (err error) {

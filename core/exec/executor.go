@@ -384,6 +384,17 @@ type run struct {
 	of *ident.GroupID
 }
 
+// nested returns a copy of r for a statement that is part of r's. The caller must close its memory
+// account.
+func (r *run) nested() *run {
+	n := &run{
+		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session, rest: r.rest,
+		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
+	}
+	n.memory.Open(r.x.Memory, payerOf(r.id))
+	return n
+}
+
 // begun is a run and its process, which stay together in memory.
 type begun struct {
 	run     run

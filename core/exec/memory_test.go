@@ -106,6 +106,12 @@ func TestMemory_userLimit(t *testing.T) {
 
 const sortedMessages = "SELECT * FROM chat.messages ORDER BY content"
 
+func TestMemory_explainAnalyzeReleasesEverything(t *testing.T) {
+	f := newMemoryFixture(t, engine.MemoryLimits{}, 0)
+	f.Run(enginetest.Alice, "EXPLAIN ANALYZE "+sortedMessages)
+	f.wantEmpty("EXPLAIN ANALYZE")
+}
+
 func TestMemory_statementsReleaseEverything(t *testing.T) {
 	f := newMemoryFixture(t, engine.MemoryLimits{}, 0)
 	f.Run(enginetest.Alice, sortedMessages)
