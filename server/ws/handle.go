@@ -289,8 +289,8 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 	}
 	enc.Charge(c.srv.opts.Memory, payerOf(who))
 	account, err := c.chargeMessage(who, msg)
-	defer account.Close()
 	if err == nil {
+		defer account.Close()
 		err = c.execute(c.ctx, who, &m, enc)
 	}
 	c.logFailure(cmp.Or(m.RequestID, c.called), err)

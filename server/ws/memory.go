@@ -54,7 +54,11 @@ func (c *conn) chargeMessage(who session.Identity, msg []byte) (*memory.Account,
 		return nil, nil
 	}
 	account := c.openAccount(who)
-	return account, account.Grow(int64(len(msg)) + sqljson.DecodedSize(msg))
+	if err := account.Grow(int64(len(msg)) + sqljson.DecodedSize(msg)); err != nil {
+		account.Close()
+		return nil, err
+	}
+	return account, nil
 }
 
 // sendResult is send for the answer to a query. The outbox's copy of a large answer stays charged
