@@ -42,6 +42,7 @@ QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(
 RACE ?= -short
 RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/... ./core/raft/... ./live/... \
              ./core/apply/... ./core/audit ./core/backup ./core/group ./core/remote ./core/route ./core/schedule \
+             ./internal/fair ./internal/memory ./core/internal/quota \
              ./store/memkv/... ./commons/... ./cli/client/... ./cli/verify/...
 
 # Checks of `verify`, each with a twin of the same name under `fix`.
