@@ -5,12 +5,18 @@ import (
 	"crypto/rand"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
 
 // reuseParam marks a cleanup job that prepares a dropped user's id for a new account.
 const reuseParam = "reuse"
+
+// OnlyRowsRemoved is the message of a ForReuse job in a cluster with nodes of an older release.
+const OnlyRowsRemoved = "warning: the cluster is not fully upgraded, so the dropped user's " +
+	"exports, jobs, flows and authorship in groups were not removed; to remove them, drop and " +
+	"create the user again after the upgrade"
 
 // ForReuse returns the request that prepares a dropped user's id for a new account. It removes the
 // user's rows like OfOwner, and then everything else that the new account could claim. When it has
@@ -24,8 +30,12 @@ func ForReuse(user ident.UserID) job.Request {
 // reuse runs the job of ForReuse. Every step can be repeated, and the account is marked last, so an
 // interrupted job leaves the id unusable and starts over.
 func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error {
-	if c.CanDisown != nil { // first, so that the user can still be restored after a refusal
-		if err := c.CanDisown(ctx); err != nil {
+	disown := c.Disown
+	if c.CanDisown != nil { // first, so that the user can still be restored after a failure
+		if err := c.CanDisown(ctx); fault.Is(err, fault.Unsupported) {
+			disown = nil // older releases allow the reuse, so a rolling upgrade must too
+			defer w.Say("%s", OnlyRowsRemoved)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -47,8 +57,8 @@ func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error
 	}
 	cleared := *u
 	cleared.Reused = c.Clock.Now()
-	if c.Disown != nil {
-		if err := c.Disown(ctx, id, "dropped-"+strings.ToLower(rand.Text()[:8])); err != nil {
+	if disown != nil {
+		if err := disown(ctx, id, "dropped-"+strings.ToLower(rand.Text()[:8])); err != nil {
 			return err
 		}
 	}

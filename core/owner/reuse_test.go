@@ -121,7 +121,7 @@ func TestReuse_restoredUserKeepsEverything(t *testing.T) {
 	b.Want(alice, "alice", "SELECT who FROM chat.room.posts")
 }
 
-func TestReuse_refusedBeforeAnythingIsRemoved(t *testing.T) {
+func TestReuse_warnsDuringARollingUpgrade(t *testing.T) {
 	t.Parallel()
 	b := open(t, t.TempDir(), engine.Options{})
 	b.Chat()
@@ -129,9 +129,13 @@ func TestReuse_refusedBeforeAnythingIsRemoved(t *testing.T) {
 	b.Run(alice, "INSERT INTO chat.messages VALUES (1, 1, 'keep')")
 	b.Run(root, "DROP USER 'alice'")
 	b.DB.Owners().Barrier = func() command.Version { return command.Forgets - 1 }
-	if _, err := b.DB.Query(t.Context(), root, createAlice); err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
-		t.Fatalf("in a cluster that is not upgraded: %v", err)
+	var message string
+	err := b.DB.Execute(t.Context(), root, engine.Request{SQL: createAlice}, func(r *engine.Result) error {
+		message = r.Message
+		return nil
+	})
+	if err != nil || !strings.Contains(message, "not fully upgraded") {
+		t.Fatalf("in a cluster that is not upgraded: %q, %v", message, err)
 	}
-	b.Run(root, "RESTORE USER 'alice'")
-	b.Want(alice, "1", "SELECT COUNT(*) FROM chat.messages")
+	b.Want(alice, "0", "SELECT COUNT(*) FROM chat.messages")
 }

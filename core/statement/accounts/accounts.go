@@ -77,8 +77,9 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	if err := a.supported(n.APIKey, &n.Role); err != nil {
 		return "", err
 	}
+	var warning string
 	if old != nil {
-		if old, seq, err = a.erased(ctx, c, old, seq); err != nil {
+		if old, seq, warning, err = a.erased(ctx, c, old, seq); err != nil {
 			return "", err
 		}
 	}
@@ -112,7 +113,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 		return "", err
 	}
 	err = a.put(ctx, u, seq)
-	return fmt.Sprintf("user %s created", n.ID), err
+	return fmt.Sprintf("user %s created%s", n.ID, warning), err
 }
 
 // supported refuses an API key and the role monitor until every node knows them. role may be nil.
@@ -264,23 +265,23 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 // removed, so that who is created under the id finds none of it. Where that is not
 // so it has it done and waits.
 func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, seq clock.Seq) (
-	*ddl.User, clock.Seq, error,
+	_ *ddl.User, _ clock.Seq, warning string, _ error,
 ) {
 	if isCleared(u) {
-		return u, seq, nil
+		return u, seq, "", nil
 	}
 	if u.Erasure != "" {
-		return nil, 0, fault.New(fault.InUse, "user %s is being erased; create the user once "+
+		return nil, 0, "", fault.New(fault.InUse, "user %s is being erased; create the user once "+
 			"system.erasures shows that %s has completed", u.ID, u.Erasure)
 	}
 	request := cleanup.ForReuse(u.ID)
 	request.Owner = c.ID.Caller
 	rec, err := a.Jobs.Start(ctx, request)
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, "", err
 	}
 	if rec, err = a.Jobs.Wait(ctx, rec.ID); err != nil {
-		return nil, 0, fault.Wrap(fault.CodeOf(err), err,
+		return nil, 0, "", fault.Wrap(fault.CodeOf(err), err,
 			"the data of the dropped user %s is being removed by job %s; create the user when "+
 				"the job has finished", u.ID, rec.ID)
 	}
@@ -290,7 +291,10 @@ func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, s
 			"job %s is %s (%s); see SHOW JOBS and run the statement again", rec.ID, rec.State,
 			cmp.Or(rec.Error, rec.Message))
 	}
-	return u, seq, err
+	if rec.Message == cleanup.OnlyRowsRemoved {
+		warning = "; " + rec.Message
+	}
+	return u, seq, warning, err
 }
 
 // isCleared reports whether nothing is left of a dropped user that a new account could claim.
