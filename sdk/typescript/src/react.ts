@@ -171,12 +171,17 @@ export function usePresence<T>(...args: unknown[]): LiveResult<T> {
   useEffect(() => {
     if (row) own.current?.set(row);
   }, [row && JSON.stringify(Object.entries(row).map(([name, v]) => [name, encodeParam(v)]))]);
+  const loaded = useRef(false);
   useEffect(() => {
+    // The first rows may be older than the write of the own row, which then follows as a change.
+    const first = !loaded.current;
+    loaded.current = !live.loading;
+    if (first) return;
     // Another page of the user that has the same key takes the row along when it is closed.
     const key = Object.entries(own.current?.key ?? {});
     const there = live.rows.some((r) => key.every(([name, v]) => String((r as Row)[name]) === String(v)));
     if (key.length > 0 && !there) own.current?.renew();
-  }, [live.rows]);
+  }, [live.rows, live.loading]);
   return useMemo(() => (present && error ? { ...live, error } : live), [live, present, error]);
 }
 
