@@ -81,7 +81,7 @@ func (t tree) tar(at time.Time) ([]byte, error) {
 // filter, which is not so for the one of arm64.
 var (
 	small    = []string{"-9"}
-	smallX86 = []string{"--x86", "--lzma2=preset=9,dict=192MiB,lc=4"}
+	smallX86 = []string{"--x86", "--lzma2=preset=9,dict=192MiB,lc=4,nice=273"}
 	quick    = []string{"-1"}
 )
 
