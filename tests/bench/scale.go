@@ -172,7 +172,9 @@ func (b *bench) delivery(
 
 // subscriptions measures how long it takes to open very many live queries.
 func (b *bench) subscriptions(ctx context.Context) (err error) {
-	s, err := b.setUp(ctx, []string{"CREATE USER TABLE bench.written " + schema})
+	// The last places of live.subscriptions go only to users who have few live queries.
+	s, err := b.setUp(ctx, []string{"CREATE USER TABLE bench.written " + schema},
+		"KALAMDB_LIVE_SUBSCRIPTIONS=110000")
 	if err != nil {
 		return err
 	}
