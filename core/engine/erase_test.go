@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -211,6 +212,18 @@ func TestEngine_createsUsersAnew(t *testing.T) {
 // the tables are not said to be damaged.
 func TestEngine_goesOnErasingAfterARestart(t *testing.T) {
 	t.Parallel()
+	// Nothing can hold the job back, so on a fast disk it may end before the first restart.
+	for rows := 6000; rows <= 192_000; rows *= 2 {
+		if eraseWithRestarts(t, rows) > 0 {
+			return
+		}
+	}
+	t.Error("the removal was never cut off")
+}
+
+// eraseWithRestarts removes a dropped user who has n rows, restarts the engine whenever the removal
+// has made progress, and checks the result. It returns the number of restarts.
+func eraseWithRestarts(t *testing.T, n int) (cuts int) {
 	dir := t.TempDir()
 	now, move := enginetest.Clock(time.Now())
 	b := open(t, dir, engine.Options{RootPassword: "a password", Now: now, Shards: 1,
@@ -218,18 +231,20 @@ func TestEngine_goesOnErasingAfterARestart(t *testing.T) {
 		Jobs: job.Options{Attempts: 1000}}) // every restart counts as an attempt
 	b.tables()
 	var rows []string
-	for i := range 6000 {
+	for i := range n {
 		rows = append(rows, fmt.Sprintf("(%d, 'n%d', 'c')", i+10, i))
 	}
-	b.Run(alice, "INSERT INTO chat.tags VALUES "+strings.Join(rows, ", "))
+	for chunk := range slices.Chunk(rows, 6000) {
+		b.Run(alice, "INSERT INTO chat.tags VALUES "+strings.Join(chunk, ", "))
+	}
 	b.account(alice, 10)
 	b.account(bob, 10)
 	b.Run(root, "DROP USER 'alice'")
-	move(8 * 24 * time.Hour)
 	left := func() string {
 		return b.Rows(root, "SELECT SUM(`rows`) FROM system.partitions WHERE table_name = 'tags'")
 	}
-	all, cuts := left(), 0
+	all := left()
+	move(8 * 24 * time.Hour)
 	for range 200 {
 		testkit.Eventually(t, 2*time.Minute, "the removal to go on", func() bool {
 			now := left()
@@ -245,9 +260,6 @@ func TestEngine_goesOnErasingAfterARestart(t *testing.T) {
 		b.undamaged()
 		b.Fails(root, fault.UserNotFound, "RESTORE USER 'alice'")
 	}
-	if cuts == 0 {
-		t.Error("the removal was never cut off")
-	}
 	testkit.Eventually(t, 2*time.Minute, "the removal to end", func() bool {
 		return b.Rows(root, "SELECT status FROM system.jobs WHERE kind = 'cleanup'") == "completed"
 	})
@@ -259,4 +271,5 @@ func TestEngine_goesOnErasingAfterARestart(t *testing.T) {
 			t.Errorf("left is %s", key)
 		}
 	}
+	return cuts
 }
