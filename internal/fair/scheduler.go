@@ -56,8 +56,12 @@ type taskQueue struct {
 	turn  *list.Element
 }
 
+// processors is how many goroutines really run at once. It is read at startup, when GOMAXPROCS
+// reflects the cgroup's limit, because the server later raises GOMAXPROCS to several times that.
+var processors = min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+
 // NewScheduler returns a Scheduler with one run slot per processor.
-func NewScheduler() *Scheduler { return newScheduler(runtime.GOMAXPROCS(0), idleProcessors) }
+func NewScheduler() *Scheduler { return newScheduler(processors, idleProcessors) }
 
 func newScheduler(slots int, idle func() int) *Scheduler {
 	return &Scheduler{
@@ -69,13 +73,12 @@ func newScheduler(slots int, idle func() int) *Scheduler {
 // goroutine blocked.
 func idleProcessors() int {
 	samples := []metrics.Sample{
-		{Name: "/sched/gomaxprocs:threads"},
 		{Name: "/sched/goroutines/running:goroutines"},
 		{Name: "/sched/goroutines/runnable:goroutines"},
 	}
 	metrics.Read(samples)
 	count := func(i int) int { return int(samples[i].Value.Uint64()) }
-	return max(0, count(0)-(count(1)-1)-count(2))
+	return max(0, processors-(count(0)-1)-count(1))
 }
 
 // now returns the time in nanoseconds on the Scheduler's clock. It is always positive.
