@@ -31,7 +31,7 @@ const Name = "pebble"
 // Options configures [Open]. The zero value suits a server with little memory.
 type Options struct {
 	// CacheBytes is the size of the block cache, which fills as data is read. The
-	// default is 32 MiB. Space for two memtables is added to it.
+	// default is 32 MiB. Memtables don't count against it.
 	CacheBytes int64
 	// MemTableBytes is the size of one memtable. The default is 16 MiB. Under load
 	// there are two to four memtables. A batch larger than half a memtable is still
@@ -84,6 +84,9 @@ type Engine struct {
 	renewed *atomic.Int32 // see zeroFill
 	reader
 
+	keeper     *cacheKeeper
+	stopKeeper func()
+
 	mu     sync.Mutex
 	broken error // of the first write that failed
 }
@@ -104,14 +107,12 @@ func Opener(o Options) func(dir string) (store.Engine, error) {
 // Open opens the database in dir, creating it if necessary.
 func Open(dir string, o Options) (*Engine, error) {
 	o = o.withDefaults()
-	// Pebble takes what its memtables hold out of the cache: without room for
-	// them nothing is left for blocks while rows are written.
-	cache := pebble.NewCache(o.CacheBytes + 2*int64(o.MemTableBytes))
+	keeper := newCacheKeeper(o)
 	room := &roomFS{FS: o.fs, disk: o.Disk, opening: make(chan struct{}, 1)}
 	renewed := new(atomic.Int32)
 	po := &pebble.Options{
 		FS:                          zeroFill{room, renewed},
-		Cache:                       cache,
+		Cache:                       keeper.cache,
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2,
@@ -123,6 +124,7 @@ func Open(dir string, o Options) (*Engine, error) {
 		EventListener: &pebble.EventListener{
 			// The default ends the process; the read that met it reports it too.
 			DataCorruption: func(i pebble.DataCorruptionInfo) { logger{o.Log}.Errorf("%s", i) },
+			WALCreated:     keeper.walCreated,
 		},
 	}
 	for i := range po.Levels {
@@ -135,7 +137,9 @@ func Open(dir string, o Options) (*Engine, error) {
 			strings.Contains(err.Error(), sizeMismatch)
 		return nil, store.EngineFault(err, corrupt, "open pebble")
 	}
-	return &Engine{db: db, dir: dir, fs: room, renewed: renewed, reader: reader{db}}, nil
+	go keeper.run(db)
+	return &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
+		stopKeeper: sync.OnceFunc(func() { close(keeper.stop) }), reader: reader{db}}, nil
 }
 
 // Work implements store.Meter.
@@ -261,12 +265,14 @@ func (e *Engine) RangeSize(lo, hi []byte) (int64, error) {
 // Close syncs outstanding writes and releases all resources. After a failed write it
 // returns nil, since that error has already been reported.
 func (e *Engine) Close() error {
+	e.stopKeeper()
 	e.mu.Lock()
 	broken := e.broken != nil
 	e.mu.Unlock()
 	if broken {
 		return nil
 	}
+	<-e.keeper.done // not after a failed write, when it may wait for Pebble's lock for ever
 	return mapError(guard(e.db.Close), "close pebble")
 }
 
