@@ -56,7 +56,8 @@ func (l *Local) take() (p *proposal, ok bool) {
 
 // fill applies the first proposal and those behind it, within the batch's
 // bounds, until nothing waits and there is room for the batch, which it takes.
-// Some commands need a batch of their own; see command.Command.Alone.
+// Some commands need a batch of their own; see command.Command.Alone. A large
+// proposal does not join small ones, which would have to wait for it.
 func (l *Local) fill(f *flight, first *proposal) {
 	l.add(f, first)
 	bytes, roomy := first.size(), false
@@ -65,7 +66,7 @@ func (l *Local) fill(f *flight, first *proposal) {
 		if p == nil {
 			break
 		}
-		if p.alone() {
+		if p.alone() || p.large && !first.large {
 			l.held = p
 			break
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -113,6 +114,7 @@ const (
 
 type proposal struct {
 	cs    []*command.Command // which happen together
+	large bool               // see admitLarge
 	state atomic.Int32
 	done  chan struct{}
 	outs  []apply.Outcome // in the order of cs
@@ -209,7 +211,9 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 	if cost, err := l.admitLarge(ctx, p); err != nil {
 		return nil, err
 	} else if cost > 0 {
+		p.large = true
 		defer l.large.Release(cost)
+		defer fair.Lend(ctx)() // to the committer
 	}
 	if err := l.enqueue(ctx, p); err != nil {
 		return nil, err

@@ -45,6 +45,7 @@ type Scheduler struct {
 
 	mu      sync.Mutex
 	holders []*Task // in the order in which they got their slots
+	lenders int     // while there are any, one slot stays empty; see Lend
 	queues  map[ident.UserID]*taskQueue
 	turns   list.List // of *taskQueue, the next to be served first
 	polling bool      // a call of poll is pending
@@ -158,7 +159,11 @@ func (s *Scheduler) dequeueLocked(t *Task) {
 
 // dispatchLocked fills the free slots, and schedules a poll if tasks still wait.
 func (s *Scheduler) dispatchLocked() {
-	for len(s.holders) < s.slots && s.turns.Len() > 0 {
+	slots := s.slots
+	if s.lenders > 0 && slots > 1 {
+		slots--
+	}
+	for len(s.holders) < slots && s.turns.Len() > 0 {
 		turn := s.turns.Front()
 		s.turns.MoveToBack(turn)
 		t := turn.Value.(*taskQueue).tasks.Front().Value.(*Task)
@@ -170,6 +175,14 @@ func (s *Scheduler) dispatchLocked() {
 		s.polling = true
 		time.AfterFunc(pollEvery, s.poll)
 	}
+}
+
+// lend adds n to the number of lenders.
+func (s *Scheduler) lend(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lenders += n
+	s.dispatchLocked()
 }
 
 func (s *Scheduler) poll() {

@@ -3,6 +3,7 @@ package fair
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -86,6 +87,44 @@ func TestScheduler_takesSlotsBack(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestLend(t *testing.T) {
+	for slots, want := range map[int]int{1: 1, 2: 1, 4: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScheduler(slots, busy)
+			ctx, _ := newTask(t.Context(), s, "writer")
+			endFirst, endSecond := Lend(ctx), Lend(ctx)
+			var running atomic.Int32
+			for range slots {
+				go func() {
+					s.Start(t.Context(), "reader")
+					running.Add(1)
+				}()
+			}
+			for _, end := range []func(){endFirst, endSecond} {
+				if synctest.Wait(); int(running.Load()) != want {
+					t.Errorf("%d tasks run on %d slots, want %d", running.Load(), slots, want)
+				}
+				end()
+			}
+			if synctest.Wait(); int(running.Load()) != slots {
+				t.Errorf("%d tasks run on %d slots after the loan", running.Load(), slots)
+			}
+			<-time.After(pollEvery) // lets the last poll end
+		})
+	}
+}
+
+// The server raises GOMAXPROCS far above the number of processors.
+func TestNewScheduler_ignoresExtraThreads(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4 * runtime.NumCPU()))
+	if slots := NewScheduler().slots; slots > runtime.NumCPU() {
+		t.Errorf("%d slots on %d processors", slots, runtime.NumCPU())
+	}
+	if idle := idleProcessors(); idle > runtime.NumCPU() {
+		t.Errorf("%d of %d processors are idle", idle, runtime.NumCPU())
 	}
 }
 

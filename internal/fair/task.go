@@ -152,6 +152,19 @@ func Pause(ctx context.Context) {
 	}
 }
 
+// Lend keeps one processor free of tasks until end is called, unless it is the last one. Call it
+// while the committer does long work for the task in ctx, since other users wait for that work.
+// Concurrent calls share the one processor.
+func Lend(ctx context.Context) (end func()) {
+	t := taskOf(ctx)
+	if t == nil {
+		return func() {}
+	}
+	t.Pause()
+	t.scheduler.lend(1)
+	return func() { t.scheduler.lend(-1) }
+}
+
 // Caller returns the user whose task ctx carries, or false if it carries none.
 func Caller(ctx context.Context) (ident.UserID, ident.Role, bool) {
 	if t := taskOf(ctx); t != nil {
