@@ -1,0 +1,354 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/activity"
+	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// run is one statement of a request being run.
+type run struct {
+	x      *Executor
+	id     session.Identity
+	req    *Request
+	st     *dialect.Statement
+	number int
+
+	session *Session            // whose mu is held
+	rest    []dialect.Statement // of the request, behind st
+
+	assumed bool // a plan assumed what was not so: the engine plans it
+
+	memory   memory.Account  // open while the statement runs
+	deadline deadlineContext // unused in a nested run
+
+	acted []act // for other users
+
+	told *statement.Answer // see statement.Call.Once
+
+	process *activity.Process // of the Board; nil for what is none of its own
+
+	files map[string]*NewFile // that the statement stores, by the names in it
+
+	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
+	// in that query itself; nil elsewhere.
+	of *ident.GroupID
+}
+
+// nested returns a copy of r for a statement that is part of r's. The caller must close its memory
+// account.
+func (r *run) nested() *run {
+	n := &run{
+		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session, rest: r.rest,
+		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
+	}
+	n.memory.Open(r.x.Memory, payerOf(r.id))
+	return n
+}
+
+// begun is a run and its process, which stay together in memory.
+type begun struct {
+	run     run
+	process activity.Process
+	task    fair.Task // used in the first statement of a request only
+	ctx     fair.Context
+}
+
+func (r *run) do(ctx context.Context, sink Sink) (err error) {
+	began := time.Now()
+	r.deadline.init(ctx, began.Add(r.timeout()))
+	defer r.deadline.cancel()
+	ctx = &r.deadline
+	if r.req.Depth > 0 {
+		ctx = job.WithDepth(ctx, r.req.Depth)
+	}
+	defer r.memory.Close()
+	r.enter(began)
+	err = errPanic // unless the statement ends
+	defer func() { r.leave(err) }()
+	return r.ended(ctx, r.doWithin(ctx, sink))
+}
+
+var errPanic = fault.New(fault.Internal, "the statement panicked")
+
+func (r *run) leave(err error) {
+	if err != nil && r.number == 1 && replica.IsElsewhere(err) { // it is run by another node
+		r.x.Board.Leave(r.process)
+		return
+	}
+	r.x.Board.End(r.process, fault.CodeOf(err))
+}
+
+// enter shows the statement to those who look what runs.
+func (r *run) enter(began time.Time) {
+	p := r.process
+	p.Number = r.x.numbers.Add(1)
+	p.ID, p.Statement, p.Namespace = r.id, r.st, r.req.Namespace
+	p.Remote, p.Trace = r.req.Remote, r.req.Trace
+	p.RequestID = cmp.Or(r.req.Called, r.req.RequestID)
+	p.Began, p.Cancel = began, r.deadline.cancel
+	r.x.Board.Enter(p)
+}
+
+// ended returns what the client is told of an error. That of a statement which was killed says so,
+// unless it says more: what a log has taken is waited for, so that nothing was written.
+func (r *run) ended(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil || !r.process.Killed() {
+		return err
+	}
+	switch fault.CodeOf(err) {
+	case fault.Cancelled, fault.StatementTimeout, fault.Internal:
+		return errKilled
+	}
+	return err
+}
+
+var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KILL QUERY")
+
+// doWithin runs the statement in the time that ctx gives.
+func (r *run) doWithin(ctx context.Context, sink Sink) error {
+	asked, told := r.id, false
+	emit := func(res *Result) error {
+		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
+		if r.st.Warnings != nil {
+			res.Warnings = *r.st.Warnings
+		}
+		if r.st.Kind == dialect.TruncateTable {
+			warnOfTruncate(r.id, res)
+		}
+		told = true
+		return sink(res)
+	}
+	ran, err := r.once(ctx, emit)
+	if !told && err != nil {
+		var made bool
+		if made, err = r.x.makesFiles(ctx, r.st.Kind.Info().Class, err); made && err == nil {
+			r.id = asked
+			ran, err = r.once(ctx, emit)
+		}
+	}
+	if !told && r.x.Reader.Doubts(err) {
+		if err = r.x.Reader.CatchUp(ctx); err == nil {
+			r.id = asked
+			ran, err = r.once(ctx, emit)
+		}
+	}
+	if r.files != nil {
+		releaseFiles(ctx, r.files)
+	}
+	if err != nil && !told && !replica.IsElsewhere(err) && ctx.Err() == nil && r.concludes(err) {
+		err = r.conclude(ctx, emit, err)
+	}
+	if !ran || replica.IsElsewhere(err) {
+		return err
+	}
+	if kept := r.audit(ctx, r.st.Kind.Info().Class, err); err == nil {
+		err = kept
+	}
+	return err
+}
+
+// once runs the statement. ran is false when it was refused before.
+func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
+	if r.id, err = r.x.named(ctx, r.id, r.st); err != nil {
+		return false, err
+	}
+	r.memory.Close() // of an earlier attempt
+	r.memory.Open(r.x.Memory, payerOf(r.id))
+	if err := r.session.checkLocked(r.id); err != nil {
+		return false, err
+	}
+	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
+		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
+	}
+	class := r.st.Kind.Info().Class
+	if r.session.tx != nil && (class == dialect.Schema || class == dialect.Account) {
+		return false, fault.New(fault.Unsupported,
+			"%s can't run in a transaction; end the transaction with COMMIT or ROLLBACK first",
+			r.st.Kind)
+	}
+	return true, r.dispatch(ctx, emit)
+}
+
+// named returns who runs a statement: EXECUTE may name a user and a group.
+func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.Statement) (
+	session.Identity, error,
+) {
+	if st.Group != "" {
+		id.Group = st.Group
+	}
+	if st.As == "" {
+		return id, nil
+	}
+	return x.Accounts.ActAs(ctx, id, string(st.As))
+}
+
+func (r *run) dispatch(ctx context.Context, emit Sink) error {
+	s := r.x.row(r.st)
+	leads := r.x.leads(r.st)
+	if leads {
+		if err := r.x.Reader.Lead(ctx); err != nil {
+			return err
+		}
+	}
+	if s.Change != nil {
+		return r.change(ctx, emit, func(ctx context.Context) (string, error) {
+			c := r.call()
+			if err := c.MayRun(&s.Row); err != nil {
+				return "", err
+			}
+			message, err := s.Change(ctx, c)
+			r.told = c.Once
+			return message, err
+		})
+	}
+	if s.Who != access.All {
+		if err := r.call().MayRun(&s.Row); err != nil {
+			return err
+		}
+	}
+	if r.st.Kind.Info().Class == dialect.Session && !leads && !s.Local {
+		if err := r.x.Reader.CatchUpTo(ctx, r.staleness()); err != nil {
+			return err
+		}
+	}
+	if s.own != nil {
+		return s.own(r, ctx, emit)
+	}
+	a, err := s.Run(ctx, r.call())
+	if err != nil {
+		return err
+	}
+	return r.answer(emit, a)
+}
+
+// env is what package sql sees of the run, on a state that the caller keeps.
+func (r *run) env(s *reading.State) *result.Env {
+	env, rights := r.x.Env, r.rights(s)
+	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
+	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
+	env.Rights, env.System = rights, r.x.System(rights, s)
+	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
+	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
+	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
+	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
+	if tx := r.session.tx; tx != nil {
+		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.reads.At
+	}
+	return &env
+}
+
+func (r *run) rights(s *reading.State) *access.Rights {
+	rights := &access.Rights{
+		ID: r.id, Catalog: s.Catalog, Lookup: r.x.Accounts.Target, Groups: groups{r.x.groups, s.View},
+	}
+	if r.id.Role != ident.RoleUser { // who can act for nobody
+		rights.Seen = r.seen
+	}
+	return rights
+}
+
+func (r *run) read(ctx context.Context, emit Sink) error {
+	var res *result.Result
+	s, err := r.onState(ctx, func(s *reading.State) (err error) {
+		res, err = r.plan(ctx, s)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer s.Release()
+	err = emit(&Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r}})
+	if closing := res.Rows.Close(); err == nil {
+		err = closing
+	}
+	return cmp.Or(r.chargeLocks(), err)
+}
+
+// timed are rows that are read under the time of their statement, which ends
+// no later than the request that the caller of Next has.
+type timed struct {
+	result.Rows
+	ctx     context.Context
+	run     *run
+	charged int64 // bytes, for the largest row so far
+}
+
+// Next implements result.Rows.
+func (t *timed) Next(context.Context) ([]value.Value, error) {
+	if t.run.process.Killed() { // rows that are there already don't look at their time
+		return nil, errKilled
+	}
+	row, err := t.Rows.Next(t.ctx)
+	if err == nil {
+		err = t.run.memory.Raise(&t.charged, rowCopySize(row))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return row, nil
+}
+
+// onState has plan read a state that has all that was answered before, and returns it; the
+// caller releases it. plan may be called several times: what it has done before counts for
+// nothing.
+func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
+	*reading.State, error,
+) {
+	st := reading.Statement{
+		Owner: r.id.Owner(), Namespace: r.req.Namespace, Text: r.st.Text, Age: r.staleness(),
+		Inserts: r.x.row(r.st).inserts,
+	}
+	if tx := r.session.tx; tx != nil {
+		st.Frozen = tx.reads
+	}
+	acted := len(r.acted)
+	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
+		r.acted = r.acted[:acted]
+		return plan(s)
+	})
+}
+
+// plan has package sql run the statement on s: by a plan that is kept where
+// there is one, else by the query engine. The caller keeps s.
+func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
+	env := r.env(s)
+	text := tokenBytes * int64(len(r.st.Text))
+	if err := r.memory.Resize(text); err != nil { // an earlier plan is gone
+		return nil, err
+	}
+	if env.Pending == nil && !r.x.PlanAll && !r.assumed {
+		if res, handled, err := r.x.plans.Run(ctx, r.st, env); handled {
+			return res, err
+		}
+		r.memory.Set(text)
+	}
+	if err := s.Parse(); err != nil {
+		return nil, err
+	}
+	res, err := r.x.SQL.Run(ctx, r.st, env)
+	if fault.Is(err, fault.TransactionConflict) { // a table went meanwhile
+		switch renewed, failed := s.Renew(); {
+		case failed != nil:
+			return nil, failed
+		case renewed:
+			return r.x.SQL.Run(ctx, r.st, r.env(s))
+		}
+	}
+	return res, err
+}
