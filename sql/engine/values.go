@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/apd/v3"
@@ -65,11 +66,30 @@ func textToEngine(v value.Value) any {
 	case value.Bytes, value.Embedding:
 		return []byte(v.Str())
 	case value.JSON, value.File:
-		return types.NewLazyJSONDocument([]byte(v.Str()))
+		return jsonToEngine(v.Str())
 	case value.UUID:
 		return v.Text()
 	}
 	return v.Str()
+}
+
+// largeJSON is a document that is formatted only once. The library formats a parameter each time
+// it names or compares an expression, and can't be interrupted meanwhile.
+type largeJSON struct {
+	*types.LazyJSONDocument
+	text func() string
+}
+
+// String implements fmt.Stringer.
+func (j *largeJSON) String() string { return j.text() }
+
+func jsonToEngine(text string) any {
+	const large = 32 << 10
+	doc := types.NewLazyJSONDocument([]byte(text))
+	if lazy, ok := doc.(*types.LazyJSONDocument); ok && len(text) > large {
+		return &largeJSON{lazy, sync.OnceValue(lazy.String)}
+	}
+	return doc
 }
 
 // fromEngine returns what the library computed as a value of kind k. A nil
