@@ -1,7 +1,6 @@
 package front
 
 import (
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -78,8 +77,7 @@ func (r *response) finish() bool {
 	return r.keep
 }
 
-// most is how large an answer may be to be sent as one piece. Below it copying
-// costs less than a list of pieces.
+// most is how large an answer may be to be sent as one piece.
 const most = 64 << 10
 
 var pieces = sync.Pool{New: func() any { return new([]byte) }}
@@ -97,14 +95,33 @@ func (r *response) send(body []byte) error {
 	out := r.appendHead((*piece)[:0], body)
 	if len(body) > most {
 		*piece = out
-		parts := net.Buffers{out, body}
-		_, err := parts.WriteTo(r.conn.rwc)
+		err := r.sendLarge(out, body)
+		r.keep = r.keep && err == nil
 		return err
 	}
 	out = append(out, body...)
 	*piece = out
 	_, err := r.conn.rwc.Write(out)
 	return err
+}
+
+// sendLarge writes a body in pieces, each of which the client must take within the write timeout.
+func (r *response) sendLarge(head, body []byte) error {
+	to, timeout := r.conn.rwc, r.conn.server.opts.WriteTimeout
+	for piece := range slices.Chunk(body, most) {
+		if timeout > 0 {
+			if err := to.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+				return err
+			}
+		}
+		if head != nil {
+			piece, head = append(head, piece...), nil
+		}
+		if _, err := to.Write(piece); err != nil {
+			return err
+		}
+	}
+	return to.SetWriteDeadline(time.Time{})
 }
 
 // appendHead appends status and headers.

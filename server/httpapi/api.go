@@ -65,8 +65,8 @@ type Options struct {
 	// UserStatements is the maximum number of requests and WebSocket statements that one user
 	// with the role user runs at once. 0 means no fixed limit.
 	UserStatements int
-	// StreamWriteTimeout is how long a client may take none of the rows that
-	// are streamed to it; 30 seconds.
+	// StreamWriteTimeout is how long a client may read nothing of a
+	// result; 30 seconds.
 	StreamWriteTimeout time.Duration
 	PublicMetrics      bool // metrics are told to everybody
 	PublicClients      bool // results name types as the public KalamDB does
@@ -119,17 +119,18 @@ type Parts struct {
 
 // API is an http.Handler. It is safe for concurrent use.
 type API struct {
-	opts      Options
-	mux       *http.ServeMux
-	parts     atomic.Pointer[Parts] // nil until Ready
-	health    atomic.Pointer[wire.Health]
-	open      chan struct{} // a token for each request that is there, its body maybe not
-	requests  *fair.Slots   // for requests whose body has arrived
-	transfers *fair.Slots   // for uploads and downloads
-	files     http.HandlerFunc
-	counted   []*route
-	stop      sync.Once
-	stopping  chan struct{} // closed by Stopping
+	opts       Options
+	mux        *http.ServeMux
+	parts      atomic.Pointer[Parts] // nil until Ready
+	health     atomic.Pointer[wire.Health]
+	open       chan struct{} // a token for each request that is there, its body maybe not
+	requests   *fair.Slots   // for requests whose body has arrived
+	transfers  *fair.Slots   // for uploads and downloads
+	statements http.HandlerFunc
+	files      http.HandlerFunc
+	counted    []*route
+	stop       sync.Once
+	stopping   chan struct{} // closed by Stopping
 }
 
 // maxOpen bounds the requests of all connections, of which there are fewer.
@@ -191,7 +192,8 @@ type exchange struct {
 type endpoint func(*exchange) error
 
 func (a *API) routes() {
-	a.route(wire.PathSQL, map[string]endpoint{http.MethodPost: a.sql})
+	a.statements = a.handler(wire.PathSQL, map[string]endpoint{http.MethodPost: a.sql})
+	a.mux.HandleFunc(wire.PathSQL, a.statements)
 	a.route(wire.PathLogin, map[string]endpoint{http.MethodPost: a.login})
 	a.route(wire.PathRefresh, map[string]endpoint{http.MethodPost: byAddress(a.refresh)})
 	a.route(wire.PathLogout, map[string]endpoint{http.MethodPost: byAddress(a.logout)})
@@ -274,11 +276,14 @@ func (a *API) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 			fault.New(fault.Internal, "internal error; see the server's log for details"),
 			reply.NoTook)
 	}()
-	if strings.HasPrefix(r.URL.Path, wire.PathFiles) { // whose paths the mux would clean
+	switch {
+	case r.URL.Path == wire.PathSQL && r.URL.RawPath == "": // saves the mux's time
+		a.statements(w, r)
+	case strings.HasPrefix(r.URL.Path, wire.PathFiles): // whose paths the mux would clean
 		a.files(w, r)
-		return
+	default:
+		a.mux.ServeHTTP(w, r)
 	}
-	a.mux.ServeHTTP(w, r)
 }
 
 func (a *API) serve(w http.ResponseWriter, r *http.Request, f endpoint, allow string,

@@ -144,7 +144,11 @@ func exportName(e *owner.Export) string {
 
 // isForm reports whether a request is a form with files.
 func isForm(r *http.Request) bool {
-	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	header := r.Header.Get("Content-Type")
+	if header == "application/json" { // saves parsing it
+		return false
+	}
+	kind, _, err := mime.ParseMediaType(header)
 	return err == nil && kind == "multipart/form-data"
 }
 
@@ -194,15 +198,23 @@ func (a *API) readForm(x *exchange, id session.Identity) (
 }
 
 // detach removes the files of a form that its statements have not stored, which frees their quota.
-// An import reads its archive after the request has ended, so the files of one stay for an hour.
 func (a *API) detach(x *exchange, id session.Identity, req *engine.Request) {
-	if len(req.Attached) == 0 || imports(req.Text()) {
+	if len(req.Attached) == 0 {
 		return
 	}
 	err := x.Owners.Detach(x.r.Context(), id, slices.Collect(maps.Values(req.Attached)))
 	if err != nil {
 		a.logFailure(x.w, x.r, err)
 	}
+}
+
+// isRefusal reports whether err proves that a statement has started no job. A timeout, for example,
+// does not.
+func isRefusal(err error) bool {
+	return err != nil && slices.Contains([]fault.Code{
+		fault.PermissionDenied, fault.InvalidSQL, fault.InvalidParameter, fault.QuotaExceeded,
+		fault.UserNotFound, fault.GroupNotFound,
+	}, fault.CodeOf(err))
 }
 
 // imports reports whether SQL text may start an import.

@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -31,10 +34,12 @@ func (a *API) sql(x *exchange) error {
 	}
 	defer x.memory.Close()
 	id, req, warnings, err := a.readSQL(x)
+	answered := false
 	if err == nil {
 		enc.Charge(x.Memory, payerOf(id))
 		ctx := x.r.Context()
 		err = x.Engine.Execute(ctx, id, req, func(res *engine.Result) error {
+			answered = true
 			if req.Atomic && res.Kind == dialect.Commit {
 				enc.SetSeq(res.Seq)
 				return nil
@@ -42,16 +47,49 @@ func (a *API) sql(x *exchange) error {
 			return enc.Add(ctx, res)
 		})
 	}
-	a.detach(x, id, &req)
+	// An import reads its archive after the request has ended, so the files of one stay for an hour.
+	if len(req.Attached) > 0 && (!answered && isRefusal(err) || !imports(req.Text())) {
+		a.detach(x, id, &req)
+	}
 	status := http.StatusOK
 	if err != nil {
 		a.logFailure(x.w, x.r, err)
 		status = statusOf(x.w, err)
 	}
-	a.sent(x.r, reply.Body(x.w, status, enc.Finish(sqljson.Outcome{
+	a.sent(x.r, a.writeResults(x.w, status, enc.Finish(sqljson.Outcome{
 		Err: err, Took: a.took(x.start), RequestID: req.RequestID, Warnings: warnings,
 	})))
 	return nil
+}
+
+// resultPiece is how much of a large answer a client must read within the write timeout.
+const resultPiece = 64 << 10
+
+// writeResults writes an answer. A client that stops reading a large one is cut off, so that it
+// does not keep the memory and the request's slot.
+func (a *API) writeResults(w http.ResponseWriter, status int, body []byte) error {
+	if len(body) > resultPiece {
+		// Package front does not support deadlines, and applies the timeout itself.
+		err := http.NewResponseController(w).SetWriteDeadline(time.Time{})
+		if !errors.Is(err, http.ErrNotSupported) {
+			w = inPieces{&paced{ResponseWriter: w, timeout: a.opts.StreamWriteTimeout}}
+		}
+	}
+	return reply.Body(w, status, body)
+}
+
+// inPieces splits writes, so that each piece gets a deadline of its own.
+type inPieces struct{ *paced }
+
+// Write implements io.Writer.
+func (w inPieces) Write(p []byte) (written int, err error) {
+	for piece := range slices.Chunk(p, resultPiece) {
+		n, err := w.paced.Write(piece)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }
 
 // forPublic reports whether results are for a client of the public KalamDB.

@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"encoding/csv"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -256,6 +258,27 @@ func TestStream_ClientThatStopsReadingIsCutOff(t *testing.T) {
 		t.Errorf("the connection is still open: %v", err)
 	}
 	s.MustSQL(t, user("alice"), "SELECT 1")
+}
+
+// Package front reads the request with a short body, and net/http the one with a long body.
+func TestSQL_clientThatStopsReadingIsCutOff(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=300ms")
+	fill(t, s, 30)
+	for _, padding := range []int{0, 300_000} {
+		conn := begin(t, s, "SELECT REPEAT('x', 1000000) FROM chat.messages"+strings.Repeat(" ", padding), "application/json")
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil || res.StatusCode != http.StatusOK {
+			t.Fatalf("%+v, %v", res, err)
+		}
+		servertest.Eventually(t, "the answer's memory is released", func() bool {
+			_, metrics := s.Do(t, http.MethodGet, wire.PathMetrics, nil, servertest.Root())
+			return bytes.Contains(metrics, []byte("\nkalamdb_memory_used_bytes 0\n"))
+		})
+		if _, err := io.Copy(io.Discard, res.Body); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the connection was not closed: %v", err)
+		}
+	}
 }
 
 func TestStream_ConnectionIsUsedAgain(t *testing.T) {
