@@ -25,6 +25,9 @@ type groups struct {
 	rows  int       // that match
 	bytes int
 	key   []byte
+
+	// extremes is the size of the values of MIN and MAX. Entries share them with the tallies.
+	extremes int
 }
 
 // bucket is a group of rows, and what is known of them.
@@ -172,21 +175,24 @@ func (k *groups) count(vals []value.Value, in bool) {
 		case c.From < 0:
 			t.n += int64(by)
 		case !vals[c.From].IsNull():
+			k.extremes -= len(t.most.Str())
 			t.count(c, vals[c.From], in)
+			k.extremes += len(t.most.Str())
 		}
 	}
 }
 
-// add puts a row into its group, and charges for the group and its entry if they are new.
+// add puts a row into its group, and charges for what is new: the group, its entry and extremes.
 func (k *groups) add(g *glance, vals []value.Value) error {
-	before := k.bytes
+	before := 2*k.bytes + k.extremes
 	k.count(vals, true)
-	return g.memory.Grow(2 * int64(k.bytes-before))
+	return g.memory.Grow(int64(2*k.bytes + k.extremes - before))
 }
 
 // build reads all rows.
 func (k *groups) build(ctx context.Context, g *glance) error {
 	k.found, k.list, k.rows, k.bytes = make(map[string]*bucket), nil, 0, 0
+	k.extremes = 0
 	if len(g.query.Groups.Keys) == 0 {
 		k.of(nil)
 	}
@@ -204,18 +210,21 @@ func (k *groups) search(ctx context.Context, g *glance) error {
 	for _, one := range k.list {
 		for i := range one.tallies {
 			if t := &one.tallies[i]; t.lost {
+				k.extremes -= len(t.most.Str())
 				t.most, t.alike = value.NullValue, 0
 			}
 		}
 	}
 	err := g.each(ctx, func(vals []value.Value) error {
-		one := k.of(vals)
+		one, before := k.of(vals), k.extremes
 		for i := range one.tallies {
 			if t := &one.tallies[i]; t.lost && !vals[cells[i].From].IsNull() {
+				k.extremes -= len(t.most.Str())
 				t.rank(cells[i], vals[cells[i].From])
+				k.extremes += len(t.most.Str())
 			}
 		}
-		return nil
+		return g.memory.Grow(int64(k.extremes - before))
 	})
 	if err != nil {
 		return err

@@ -127,6 +127,11 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	if err != nil {
 		return err
 	}
+	if !r.VerifyOnly { // a restore writes past the quotas
+		defer b.Owners.Quotas.Rows.Reset()
+		defer b.Owners.Quotas.Files.Reset()
+		defer b.Owners.Quotas.Groups.Reset()
+	}
 	switch {
 	case r.VerifyOnly:
 		err = run.verify(ctx)

@@ -220,6 +220,14 @@ func TestMemory_liveQueries(t *testing.T) {
 	f.wantEmpty("the shutdown")
 }
 
+func TestMemory_liveExtremes(t *testing.T) {
+	f := newMemoryFixture(t, engine.MemoryLimits{UserLive: 512 << 10}, 0)
+	const sql = "SELECT id, MAX(content) FROM chat.messages GROUP BY id"
+	_, err := f.subscribe(sql)
+	f.wantRefusal(err, fault.SubscriptionLimit, "limits.user.live_memory", sql)
+	f.wantEmpty(sql)
+}
+
 func TestMemory_stalledSubscribersPayForTheirVersions(t *testing.T) {
 	f := newMemoryFixture(t, engine.MemoryLimits{UserLive: 16 << 20}, 0)
 	var err error

@@ -278,3 +278,10 @@ func (l *Ledger) InvalidateAll() {
 		l.epoch.Add(1)
 	}
 }
+
+// Reset drops all counts. Call it after data was added without a reservation, as by a restore.
+func (l *Ledger) Reset() {
+	if l != nil {
+		l.accounts.Purge()
+	}
+}
