@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -25,14 +26,16 @@ type cacheKeeper struct {
 	headroom int64
 	release  func() // ends the present reservation
 
-	grown chan struct{} // has a token when there is a new memtable
-	stop  chan struct{}
-	done  chan struct{}
+	grown   chan struct{} // has a token when there is a new memtable
+	stopped chan struct{}
+	stop    func()
+	done    chan struct{}
 }
 
 func newCacheKeeper(o Options) *cacheKeeper {
 	k := &cacheKeeper{usual: 2 * int64(o.MemTableBytes), grown: make(chan struct{}, 1),
-		stop: make(chan struct{}), done: make(chan struct{})}
+		stopped: make(chan struct{}), done: make(chan struct{})}
+	k.stop = sync.OnceFunc(func() { close(k.stopped) })
 	k.headroom = o.CacheBytes + k.usual
 	k.cache = pebble.NewCache(2 * k.headroom)
 	k.release = k.cache.Reserve(int(k.headroom))
@@ -47,7 +50,7 @@ func (k *cacheKeeper) walCreated(pebble.WALCreateInfo) {
 	}
 }
 
-// run adjusts the reservation until k.stop is closed.
+// run adjusts the reservation until k.stop is called.
 func (k *cacheKeeper) run(db *pebble.DB) {
 	defer close(k.done)
 	var poll <-chan time.Time
@@ -55,7 +58,7 @@ func (k *cacheKeeper) run(db *pebble.DB) {
 		select {
 		case <-k.grown:
 		case <-poll:
-		case <-k.stop:
+		case <-k.stopped:
 			return
 		}
 		m := db.Metrics().MemTable

@@ -84,8 +84,7 @@ type Engine struct {
 	renewed *atomic.Int32 // see zeroFill
 	reader
 
-	keeper     *cacheKeeper
-	stopKeeper func()
+	keeper *cacheKeeper
 
 	mu     sync.Mutex
 	broken error // of the first write that failed
@@ -139,7 +138,7 @@ func Open(dir string, o Options) (*Engine, error) {
 	}
 	go keeper.run(db)
 	return &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
-		stopKeeper: sync.OnceFunc(func() { close(keeper.stop) }), reader: reader{db}}, nil
+		reader: reader{db}}, nil
 }
 
 // Work implements store.Meter.
@@ -265,7 +264,7 @@ func (e *Engine) RangeSize(lo, hi []byte) (int64, error) {
 // Close syncs outstanding writes and releases all resources. After a failed write it
 // returns nil, since that error has already been reported.
 func (e *Engine) Close() error {
-	e.stopKeeper()
+	e.keeper.stop()
 	e.mu.Lock()
 	broken := e.broken != nil
 	e.mu.Unlock()
