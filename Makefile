@@ -48,7 +48,7 @@ RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/.
 # Checks of `verify`, each with a twin of the same name under `fix`.
 CHECKS := fmt vet lint static eslint api tidy work docs
 
-.PHONY: help run build small test test-system test-packages go-system go-packages test-repeat slowest \
+.PHONY: help run build small test test-system test-packages test-deployment test-clients go-system go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
         release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
@@ -103,16 +103,22 @@ test-system: ## run the tests with server processes, clusters, crashes and the r
 	@.ci/suite "a cluster under faults" "" $(MAKE) nemesis NEMESIS="-duration 1m"
 
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
+	@$(MAKE) test-deployment
+	@$(MAKE) test-clients
+
+test-deployment: ## the part of test-packages with archives and outside servers
 	@.ci/suite "Go tests with outside programs" "" $(MAKE) go-packages
 	@.ci/suite "a real S3 server" "" $(MAKE) s3
 	@.ci/suite "go get and go install" "" $(MAKE) test-release
+	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
+	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
+
+test-clients: ## the part of test-packages with other languages and browsers
 	@.ci/suite "TypeScript client" npm $(MAKE) sdk
 	@.ci/suite "example apps in a browser" npm $(MAKE) example
 	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "Python client" python3 $(MAKE) python
 	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
-	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
-	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
 
 go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
 	@$(call gotest,system-whole) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
