@@ -18,7 +18,8 @@ import (
 // TestKalam_doctor examines a real server, on which some things are not as they should be.
 func TestKalam_doctor(t *testing.T) {
 	t.Parallel()
-	s := testkit.Start(t, "KALAMDB_LOGGING_SLOW_STATEMENTS=1ns")
+	// Without a data directory, the result does not depend on how full this machine's disk is.
+	s := testkit.Start(t, "KALAMDB_LOGGING_SLOW_STATEMENTS=1ns", "KALAMDB_STORAGE_ENGINE=memory")
 	k := newKalam(t, "KALAM_PASSWORD="+blackbox.RootPassword)
 	root := s.Root()
 	testkit.Must(t, root, "CREATE NAMESPACE chat")
