@@ -128,9 +128,7 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 		return err
 	}
 	if !r.VerifyOnly { // a restore writes past the quotas
-		defer b.Owners.Quotas.Rows.Reset()
-		defer b.Owners.Quotas.Files.Reset()
-		defer b.Owners.Quotas.Groups.Reset()
+		defer b.Owners.Quotas.Reset()
 	}
 	switch {
 	case r.VerifyOnly:

@@ -38,10 +38,11 @@ func TestQuota_agreesWithAModel(t *testing.T) {
 	b, move := withQuotas(t, limit.Limits{Rows: modelQuota, ChargeGroups: true}, 0)
 	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
 	m := &quotaModel{bench: b, rand: rand.New(rand.NewPCG(testkit.Seed(t), 0)), move: move, rows: map[modelRow]bool{}}
+	b.Run(root, "CREATE USER 'alice' WITH API KEY ROLE user")
 	m.createGroup()
 	operations := []func(){
 		m.insert, m.insert, m.insert, m.insert, m.insert, m.delete, m.delete, m.rewrite, m.flush, m.removeTable,
-		m.dropGroup, m.backUp, m.restore, m.restart,
+		m.dropGroup, m.backUp, m.restore, m.restart, m.writeWhileNotCharged,
 	}
 	for step := range 200 {
 		n := m.rand.IntN(len(operations))
@@ -152,6 +153,22 @@ func (m *quotaModel) restore() {
 			m.rows[r] = true
 		}
 	}
+}
+
+// writeWhileNotCharged adds a row to the group while it has a quota of its own.
+func (m *quotaModel) writeWhileNotCharged() {
+	if len(m.rows) >= modelQuota {
+		return
+	}
+	steps := [][2]string{
+		{"DROP USER 'alice'", "RESTORE USER 'alice'"},
+		{"ALTER USER 'alice' SET ROLE service", "ALTER USER 'alice' SET ROLE user"},
+	}[m.rand.IntN(2)]
+	m.last++
+	m.Run(root, steps[0])
+	m.Run(inGroup(bob, m.group), "INSERT INTO a.t VALUES ($1, 'x')", m.last)
+	m.Run(root, steps[1])
+	m.rows[modelRow{true, m.last}] = true
 }
 
 func (m *quotaModel) restart() {

@@ -279,9 +279,12 @@ func (l *Ledger) InvalidateAll() {
 	}
 }
 
-// Reset drops all counts. Call it after data was added without a reservation, as by a restore.
-func (l *Ledger) Reset() {
-	if l != nil {
-		l.accounts.Purge()
+// Reset drops all counts. Call it when a payer's usage may have grown without a reservation: after
+// a restore, or when groups have changed their payer. Only an administrator may cause it.
+func (l Ledgers) Reset() {
+	for _, one := range []*Ledger{l.Rows, l.Files, l.Groups} {
+		if one != nil {
+			one.accounts.Purge()
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -46,6 +47,8 @@ type Parts struct {
 	Now      func() time.Time
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
+	// Quotas charge groups to their creator only while that is an active account with the role user.
+	Quotas quota.Ledgers
 }
 
 // Statements returns the statements about accounts. Everybody may change their own password.
@@ -201,6 +204,9 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 	if err := a.put(ctx, u, seq); err != nil {
 		return "", err
 	}
+	if n.Role != nil {
+		a.payerChanged()
+	}
 	return fmt.Sprintf("user %s changed", n.ID), nil
 }
 
@@ -233,7 +239,15 @@ func (a *accounts) drop(ctx context.Context, c *statement.Call, n *ast.DropUser)
 	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
 		return "", err
 	}
+	a.payerChanged()
 	return fmt.Sprintf("user %s dropped%s", n.ID, a.keepAdmins(ctx, n.ID)), nil
+}
+
+// payerChanged is called when a user's groups may have begun or ceased to count for that user.
+func (a *accounts) payerChanged() {
+	if a.Quotas.Payers != nil {
+		a.Quotas.Reset()
+	}
 }
 
 // restore undoes DROP USER, while the rows are there. Tokens from before stay
@@ -258,6 +272,7 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 	if err := a.Accounts.PutAccount(ctx, u, seq); err != nil {
 		return "", err
 	}
+	a.payerChanged()
 	return fmt.Sprintf("user %s restored%s", n.ID, a.keepAdmins(ctx, n.ID)), nil
 }
 

@@ -163,6 +163,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
+			Quotas: p.Quotas,
 		}),
 		groups.Statements(groups.Parts{
 			Groups: p.UserGroups, Accounts: p.Accounts, Jobs: p.Jobs, Now: p.Now, Users: p.UsersCreate,
