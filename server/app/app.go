@@ -187,7 +187,7 @@ func newServer(
 	}
 	s.front = front.New(s.requests, front.Options{
 		Path: wire.PathSQL, HTTP: other, Logger: log, Foreign: httpapi.Streams,
-		BodyTime: httpapi.BodyTime, WriteTimeout: c.API.StreamWriteTimeout, TLS: secure.config(),
+		BodyTime: httpapi.BodyTime, TLS: secure.config(),
 	})
 	return s
 }

@@ -39,6 +39,7 @@ var serverSettings = []Setting{
 		Doc:   "Whether responses include the field took, the elapsed time in milliseconds.",
 		field: func(c *Config) any { return &c.API.IncludeTook }},
 	{Section: "api", Key: "stream_write_timeout", Default: "30s", Min: second / 10,
-		Doc:   "How long a client may stop reading a result before the server disconnects it.",
+		Doc: "How long a client may stop reading a streamed result before the server disconnects it. " +
+			"For a JSON answer, a client gets this time once, and again for every 512 KiB.",
 		field: func(c *Config) any { return &c.API.StreamWriteTimeout }},
 }

@@ -41,8 +41,6 @@ type Options struct {
 	Foreign func(http.Header) bool
 	// BodyTime returns how long a body of a size may take to come; nil is ever.
 	BodyTime func(size int64) time.Duration
-	// WriteTimeout is how long a client may read nothing of a large answer; 0 means no limit.
-	WriteTimeout time.Duration
 	// TLS has the certificates; nil for plain connections.
 	TLS    *tls.Config
 	Logger *slog.Logger // nil discards

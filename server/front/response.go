@@ -1,6 +1,7 @@
 package front
 
 import (
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -20,13 +21,14 @@ type response struct {
 	held   []byte // of the body
 	sent   bool
 	keep   bool // once sent: the connection goes on
+	timed  bool // the handler has set a write deadline
 }
 
 var _ http.ResponseWriter = (*response)(nil)
 
 func (r *response) reset() {
 	clear(r.header)
-	r.status, r.held, r.sent, r.keep = 0, nil, false, false
+	r.status, r.held, r.sent, r.keep, r.timed = 0, nil, false, false, false
 }
 
 // Header implements http.ResponseWriter.
@@ -34,6 +36,12 @@ func (r *response) Header() http.Header { return r.header }
 
 // SetReadDeadline says that handlers need not bound the time of a body: see Options.BodyTime.
 func (r *response) SetReadDeadline(time.Time) error { return http.ErrNotSupported }
+
+// SetWriteDeadline limits the time for sending this response.
+func (r *response) SetWriteDeadline(t time.Time) error {
+	r.timed = true
+	return r.conn.rwc.SetWriteDeadline(t)
+}
 
 // WriteHeader implements http.ResponseWriter.
 func (r *response) WriteHeader(status int) {
@@ -49,6 +57,7 @@ func (r *response) Write(p []byte) (int, error) {
 		return 0, http.ErrContentLength
 	case r.held == nil && r.declared() == len(p):
 		if err := r.send(p); err != nil {
+			r.keep = false
 			return 0, err
 		}
 		return len(p), nil
@@ -74,10 +83,11 @@ func (r *response) finish() bool {
 			return false
 		}
 	}
-	return r.keep
+	return r.keep && (!r.timed || r.conn.rwc.SetWriteDeadline(time.Time{}) == nil)
 }
 
-// most is how large an answer may be to be sent as one piece.
+// most is how large an answer may be to be sent as one piece. Below it copying
+// costs less than a list of pieces.
 const most = 64 << 10
 
 var pieces = sync.Pool{New: func() any { return new([]byte) }}
@@ -95,33 +105,14 @@ func (r *response) send(body []byte) error {
 	out := r.appendHead((*piece)[:0], body)
 	if len(body) > most {
 		*piece = out
-		err := r.sendLarge(out, body)
-		r.keep = r.keep && err == nil
+		parts := net.Buffers{out, body}
+		_, err := parts.WriteTo(r.conn.rwc)
 		return err
 	}
 	out = append(out, body...)
 	*piece = out
 	_, err := r.conn.rwc.Write(out)
 	return err
-}
-
-// sendLarge writes a body in pieces, each of which the client must take within the write timeout.
-func (r *response) sendLarge(head, body []byte) error {
-	to, timeout := r.conn.rwc, r.conn.server.opts.WriteTimeout
-	for piece := range slices.Chunk(body, most) {
-		if timeout > 0 {
-			if err := to.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-				return err
-			}
-		}
-		if head != nil {
-			piece, head = append(head, piece...), nil
-		}
-		if _, err := to.Write(piece); err != nil {
-			return err
-		}
-	}
-	return to.SetWriteDeadline(time.Time{})
 }
 
 // appendHead appends status and headers.

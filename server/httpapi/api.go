@@ -66,7 +66,7 @@ type Options struct {
 	// with the role user runs at once. 0 means no fixed limit.
 	UserStatements int
 	// StreamWriteTimeout is how long a client may read nothing of a
-	// result; 30 seconds.
+	// streamed result, and its time for each 512 KiB of any other; 30 seconds.
 	StreamWriteTimeout time.Duration
 	PublicMetrics      bool // metrics are told to everybody
 	PublicClients      bool // results name types as the public KalamDB does

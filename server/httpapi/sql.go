@@ -3,7 +3,6 @@ package httpapi
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -62,34 +61,25 @@ func (a *API) sql(x *exchange) error {
 	return nil
 }
 
-// resultPiece is how much of a large answer a client must read within the write timeout.
-const resultPiece = 64 << 10
+// A client gets one write timeout for a large answer, and another for each bytesPerTimeout of it:
+// about 17 KiB a second by default. A timeout on each write would cut off slow readers, because the
+// system wakes a blocked writer only after megabytes have drained.
+const (
+	largeAnswer     = 64 << 10
+	bytesPerTimeout = 512 << 10
+)
 
 // writeResults writes an answer. A client that stops reading a large one is cut off, so that it
 // does not keep the memory and the request's slot.
 func (a *API) writeResults(w http.ResponseWriter, status int, body []byte) error {
-	if len(body) > resultPiece {
-		// Package front does not support deadlines, and applies the timeout itself.
-		err := http.NewResponseController(w).SetWriteDeadline(time.Time{})
-		if !errors.Is(err, http.ErrNotSupported) {
-			w = inPieces{&paced{ResponseWriter: w, timeout: a.opts.StreamWriteTimeout}}
+	if len(body) > largeAnswer {
+		allowed := a.opts.StreamWriteTimeout * time.Duration(1+len(body)/bytesPerTimeout)
+		err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(allowed))
+		if err != nil && !errors.Is(err, http.ErrNotSupported) {
+			return err
 		}
 	}
 	return reply.Body(w, status, body)
-}
-
-// inPieces splits writes, so that each piece gets a deadline of its own.
-type inPieces struct{ *paced }
-
-// Write implements io.Writer.
-func (w inPieces) Write(p []byte) (written int, err error) {
-	for piece := range slices.Chunk(p, resultPiece) {
-		n, err := w.paced.Write(piece)
-		if written += n; err != nil {
-			return written, err
-		}
-	}
-	return written, nil
 }
 
 // forPublic reports whether results are for a client of the public KalamDB.

@@ -263,8 +263,8 @@ func TestStream_ClientThatStopsReadingIsCutOff(t *testing.T) {
 // Package front reads the request with a short body, and net/http the one with a long body.
 func TestSQL_clientThatStopsReadingIsCutOff(t *testing.T) {
 	t.Parallel()
-	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=300ms")
-	fill(t, s, 30)
+	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=100ms")
+	fill(t, s, 20)
 	for _, padding := range []int{0, 300_000} {
 		conn := begin(t, s, "SELECT REPEAT('x', 1000000) FROM chat.messages"+strings.Repeat(" ", padding), "application/json")
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -279,6 +279,30 @@ func TestSQL_clientThatStopsReadingIsCutOff(t *testing.T) {
 			t.Errorf("the connection was not closed: %v", err)
 		}
 	}
+}
+
+func TestSQL_deadlineEndsWithItsAnswer(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=2s")
+	conn := begin(t, s, "SELECT REPEAT('x', 70000)", "application/json")
+	buf := bufio.NewReader(conn)
+	read := func() {
+		t.Helper()
+		res, err := http.ReadResponse(buf, nil)
+		if err == nil {
+			_, err = io.Copy(io.Discard, res.Body)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	read()
+	sent := time.Now()
+	servertest.Eventually(t, "the deadline to pass", func() bool { return time.Since(sent) > 2*time.Second })
+	if _, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}", wire.PathSQL); err != nil {
+		t.Fatal(err)
+	}
+	read()
 }
 
 func TestStream_ConnectionIsUsedAgain(t *testing.T) {
