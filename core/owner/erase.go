@@ -124,12 +124,27 @@ func (o *Owners) beginErasing(ctx context.Context, user ident.UserID) (erasure.E
 	return e, o.Accounts.PutWith(ctx, &next, seq, write)
 }
 
-// keepErasing starts the job of an erasure, unless there is one that goes on.
+// keepErasing starts the job of an erasure, unless one is running or the erasure has ended. ERASE
+// USER and GoOnErasing may both call it for a new erasure, so they take turns and read it again.
 func (o *Owners) keepErasing(ctx context.Context, e erasure.Erasure) (erasure.Erasure, error) {
+	select {
+	case o.startingErasure <- struct{}{}:
+		defer func() { <-o.startingErasure }()
+	case <-ctx.Done():
+		return e, fault.From(ctx.Err())
+	}
+	e, _, err := o.Erasures.Get(e.Name())
+	if err != nil {
+		return e, err
+	}
 	if e.Job != "" {
 		if rec, err := o.Jobs.Get(e.Job); err == nil && !rec.State.Ended() {
 			return e, nil
 		}
+		e, _, err = o.Erasures.Get(e.Name()) // the job may have completed it just now
+	}
+	if err != nil || e.Ended != nil {
+		return e, err
 	}
 	rec, err := o.Jobs.Start(ctx, job.Request{Kind: job.Erase,
 		Params: map[string]string{erasureName: e.Name()}})

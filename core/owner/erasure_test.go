@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -238,4 +239,31 @@ func TestErase_badger(t *testing.T) {
 		t.Errorf("the places are %s", places)
 	}
 	b.Want(root, "", "SELECT * FROM system.usage")
+}
+
+// The server looks for erasures without a job at its start and periodically.
+func TestErase_hasOneJobWhileTheServerResumesErasures(t *testing.T) {
+	t.Parallel()
+	const users = 10
+	b := inMemory(t)
+	done := make(chan struct{})
+	var resuming sync.WaitGroup
+	defer resuming.Wait()
+	defer close(done)
+	resuming.Go(func() {
+		for {
+			if err := b.DB.Owners().GoOnErasing(t.Context()); err != nil {
+				t.Error(err)
+			}
+			select {
+			case <-done:
+				return
+			default:
+			}
+		}
+	})
+	for i := range users {
+		b.erased(b.Run(root, fmt.Sprintf("ERASE USER 'user%d'", i)))
+	}
+	b.Want(root, fmt.Sprint(users), "SELECT COUNT(*) FROM system.jobs WHERE kind = 'erase'")
 }

@@ -90,6 +90,8 @@ type Owners struct {
 	importUndos  *remote.Func[Import, struct{}]
 	groupExports *remote.Func[groupRequest, groupChunk]
 
+	startingErasure chan struct{} // has a token while the job of an erasure is being started
+
 	rewrites *remote.Func[rewriting, rewritten]
 	compacts *remote.Func[ident.UserID, struct{}]
 	written  *remote.Func[authoring, authored]
@@ -97,7 +99,7 @@ type Owners struct {
 
 // New returns Owners.
 func New(p Parts) *Owners {
-	o := &Owners{Parts: p}
+	o := &Owners{Parts: p, startingErasure: make(chan struct{}, 1)}
 	o.usages = remote.New(p.Nodes, "usage", o.usageHere)
 	o.writes = remote.New(p.Nodes, "export", o.exportHere)
 	o.imports = remote.New(p.Nodes, "import", o.importHere)
