@@ -73,7 +73,8 @@ const (
 // does not keep the memory and the request's slot.
 func (a *API) writeResults(w http.ResponseWriter, status int, body []byte) error {
 	if len(body) > largeAnswer {
-		allowed := a.opts.StreamWriteTimeout * time.Duration(1+len(body)/bytesPerTimeout)
+		timeout := min(a.opts.StreamWriteTimeout, 24*time.Hour) // so that the product can't overflow
+		allowed := timeout * time.Duration(1+len(body)/bytesPerTimeout)
 		err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(allowed))
 		if err != nil && !errors.Is(err, http.ErrNotSupported) {
 			return err

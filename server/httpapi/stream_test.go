@@ -281,6 +281,19 @@ func TestSQL_clientThatStopsReadingIsCutOff(t *testing.T) {
 	}
 }
 
+func TestSQL_veryLongWriteTimeout(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=876000h") // three times this overflows
+	conn := begin(t, s, "SELECT REPEAT('x', 1100000)", "application/json")
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := io.Copy(io.Discard, res.Body); err != nil || n < 1100000 {
+		t.Errorf("read %d bytes: %v", n, err)
+	}
+}
+
 func TestSQL_deadlineEndsWithItsAnswer(t *testing.T) {
 	t.Parallel()
 	s := servertest.WithMessages(t, "KALAMDB_API_STREAM_WRITE_TIMEOUT=2s")
