@@ -16,6 +16,8 @@ type Rerun struct {
 	Reads   []*ddl.Table // SHARED tables whose changes do not
 	Ordered bool         // the rows have an order that is to be kept
 	One     bool         // there is one row, whatever its values
+	// Incremental is nil if every change requires a run of the whole statement.
+	Incremental *Incremental
 	// Run gives visit each row of the result in v, in a slice that is used
 	// again, and returns the columns. What it reads of the catalogue is the
 	// present state.

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -57,6 +58,14 @@ type Env struct {
 	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account
+
+	// Verify makes a write look up every key that it would otherwise assume; see Result.Assumed.
+	Verify bool
+	// Part, if set, selects the part of a live query's result to compute; see
+	// predicate.Incremental.
+	Part *predicate.Part
+	// Analyze makes EXPLAIN run the statement and report what each step cost.
+	Analyze bool
 }
 
 // Rights decides whether the caller may use a table. owner is whose rows, ""
