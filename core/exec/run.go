@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -48,6 +49,8 @@ type run struct {
 	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
 	// in that query itself; nil elsewhere.
 	of *ident.GroupID
+
+	part *predicate.Part // of a live query's result to compute; nil elsewhere
 }
 
 // nested returns a copy of r for a statement that is part of r's. The caller must close its memory
@@ -247,6 +250,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
+	env.Part = r.part
 	if tx := r.session.tx; tx != nil {
 		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.reads.At
 	}
