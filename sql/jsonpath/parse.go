@@ -7,13 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
-// ErrSyntax says that a text is no path.
+// ErrSyntax is returned for text that is not a valid path.
 var ErrSyntax = errors.New("invalid syntax")
 
-// Parse reads a path.
+// Parse parses a path. Its errors wrap ErrSyntax.
 func Parse(text string) (Path, error) {
 	r := &reader{text: text}
 	var p Path
@@ -35,7 +34,7 @@ func Parse(text string) (Path, error) {
 	return p, nil
 }
 
-// reader reads a path from its begin to its end.
+// reader holds the state of parsing a path.
 type reader struct {
 	text string
 	at   int
@@ -51,7 +50,7 @@ func (r *reader) space() {
 	}
 }
 
-// take passes what comes next, behind spaces, when it is s.
+// take skips whitespace, then skips s and returns true if s comes next.
 func (r *reader) take(s string) bool {
 	r.space()
 	if !strings.HasPrefix(r.text[r.at:], s) {
@@ -81,14 +80,7 @@ func (r *reader) key() (string, error) {
 	r.space()
 	rest := r.text[r.at:]
 	if !strings.HasPrefix(rest, `"`) {
-		n := 0
-		for i, c := range rest {
-			if c == utf8.RuneError || c != '_' && c != '$' && !unicode.IsLetter(c) &&
-				(i == 0 || !unicode.IsDigit(c)) {
-				break
-			}
-			n = i + utf8.RuneLen(c)
-		}
+		n := identifierLength(rest)
 		if n == 0 {
 			return "", r.fail("a key that is not an identifier must be in double quotes")
 		}
@@ -109,6 +101,16 @@ func (r *reader) key() (string, error) {
 		}
 	}
 	return "", r.fail("the key has no closing quote")
+}
+
+// identifierLength returns the length of the longest prefix of s that is a valid unquoted key.
+func identifierLength(s string) int {
+	for i, c := range s {
+		if c != '_' && c != '$' && !unicode.IsLetter(c) && (i == 0 || !unicode.IsDigit(c)) {
+			return i
+		}
+	}
+	return len(s)
 }
 
 func (r *reader) brackets() (l leg, err error) {

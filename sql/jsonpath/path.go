@@ -1,23 +1,23 @@
-// Package jsonpath finds the parts of JSON values that a path of MySQL names, as
-// $.key, $[0], $[last-1], $[0 to 2], $.*, $[*] and $**.key. Values are what
-// encoding/json makes of a text. A Path is not changed once it is parsed, and safe for
-// concurrent use.
+// Package jsonpath finds and modifies parts of JSON documents with MySQL's path syntax: $.key,
+// $[0], $[last-1], $[0 to 2], $.*, $[*] and $**.key. Documents use encoding/json's model. A Path
+// is immutable and safe for concurrent use.
 package jsonpath
 
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 )
 
 // maxLegs bounds the legs of a path, as MySQL does.
 const maxLegs = 100
 
-// ErrTooMany says that a path names more parts than can be given.
+// ErrTooMany is returned when a path selects more parts than the limit allows.
 var ErrTooMany = errors.New("too many matches")
 
-// A Path names parts of a JSON value.
+// A Path selects parts of a JSON document. The zero Path is $.
 type Path struct{ legs []leg }
 
 type legKind uint8
@@ -37,7 +37,7 @@ type leg struct {
 	from, to index
 }
 
-// index is a place in an array, counted from its end when last is set.
+// index is a position in an array, counted from its end when last is set.
 type index struct {
 	n    int
 	last bool
@@ -50,13 +50,13 @@ func (i index) in(length int) int {
 	return i.n
 }
 
-// Wild reports whether a path may name several parts of a value.
+// Wild reports whether a path may select several parts of a value.
 func (p Path) Wild() bool {
 	return slices.ContainsFunc(p.legs, func(l leg) bool { return l.kind != member && l.kind != cell })
 }
 
-// Find returns the parts of doc that the path names, in the order of the document, at
-// most as many as most. The parts belong to doc.
+// Find returns the parts of doc that the path selects, in document order, or ErrTooMany if
+// there are more than most. The parts share memory with doc.
 func (p Path) Find(doc any, most int) ([]any, error) {
 	found := []any{doc}
 	for _, l := range p.legs {
@@ -72,7 +72,7 @@ func (p Path) Find(doc any, most int) ([]any, error) {
 	return found, nil
 }
 
-// step appends what the leg names in v. It may stop above most.
+// step appends the parts of v that the leg selects. It may stop once there are more than most.
 func (l leg) step(dst []any, v any, most int) []any {
 	switch l.kind {
 	case member:
@@ -83,7 +83,7 @@ func (l leg) step(dst []any, v any, most int) []any {
 		}
 	case anyMember:
 		if o, ok := v.(map[string]any); ok {
-			for _, k := range keys(o) {
+			for _, k := range jsondoc.Keys(o) {
 				dst = append(dst, o[k])
 			}
 		}
@@ -99,12 +99,9 @@ func (l leg) step(dst []any, v any, most int) []any {
 	return dst
 }
 
-// span appends the elements that the leg names. What is no array is as one of it alone.
+// span appends the elements that the leg selects. Any other value counts as an array of one.
 func (l leg) span(dst []any, v any) []any {
-	a, ok := v.([]any)
-	if !ok {
-		a = []any{v}
-	}
+	a := asArray(v)
 	from, to := l.from.in(len(a)), l.to.in(len(a))
 	if l.kind == cells {
 		from, to = max(from, 0), min(to, len(a)-1)
@@ -115,12 +112,12 @@ func (l leg) span(dst []any, v any) []any {
 	return append(dst, a[from:to+1]...)
 }
 
-// within appends v and all that is in it.
+// within appends v and everything nested in it.
 func within(dst []any, v any, most int) []any {
 	dst = append(dst, v)
 	switch v := v.(type) {
 	case map[string]any:
-		for _, k := range keys(v) {
+		for _, k := range jsondoc.Keys(v) {
 			if len(dst) > most {
 				break
 			}
@@ -135,17 +132,4 @@ func within(dst []any, v any, most int) []any {
 		}
 	}
 	return dst
-}
-
-// keys returns the keys of an object in MySQL's order: short ones first.
-func keys(o map[string]any) []string {
-	return slices.SortedFunc(maps.Keys(o), func(a, b string) int {
-		if len(a) != len(b) {
-			return len(a) - len(b)
-		}
-		if a < b {
-			return -1
-		}
-		return 1
-	})
 }
