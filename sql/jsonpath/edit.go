@@ -1,6 +1,10 @@
 package jsonpath
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
+)
 
 // The methods in this file implement MySQL's functions that modify documents. Each may change doc
 // in place, and returns the new document. A path that is Wild changes nothing.
@@ -42,7 +46,7 @@ func (p Path) Insert(doc, v any) any {
 		if last.kind != cell {
 			return parent
 		}
-		list := asArray(parent)
+		list := jsondoc.AsArray(parent)
 		switch i := last.from.in(len(list)); {
 		case i < 0:
 			return slices.Insert(list, 0, v)
@@ -74,7 +78,7 @@ func (p Path) Remove(doc any) any {
 // ArrayAppend appends v to the array at the path. Any other value is first wrapped in an array.
 // It may modify doc, and returns the new document.
 func (p Path) ArrayAppend(doc, v any) any {
-	return update(doc, p.legs, func(old any) any { return append(asArray(old), v) })
+	return update(doc, p.legs, func(old any) any { return append(jsondoc.AsArray(old), v) })
 }
 
 // ArrayInsert inserts v into an array at the index with which the path ends, and moves later
@@ -119,11 +123,4 @@ func update(doc any, legs []leg, change func(any) any) any {
 		}
 	}
 	return doc
-}
-
-func asArray(v any) []any {
-	if list, ok := v.([]any); ok {
-		return list
-	}
-	return []any{v}
 }

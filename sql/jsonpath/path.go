@@ -101,7 +101,7 @@ func (l leg) step(dst []any, v any, most int) []any {
 
 // span appends the elements that the leg selects. Any other value counts as an array of one.
 func (l leg) span(dst []any, v any) []any {
-	a := asArray(v)
+	a := jsondoc.AsArray(v)
 	from, to := l.from.in(len(a)), l.to.in(len(a))
 	if l.kind == cells {
 		from, to = max(from, 0), min(to, len(a)-1)
