@@ -59,6 +59,10 @@ type iterator struct {
 	started bool
 	closed  bool
 	err     error
+
+	// State of Find.
+	limit              []byte
+	backoff, seeksLeft int
 }
 
 func (i *iterator) Next() bool {

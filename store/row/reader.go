@@ -78,20 +78,11 @@ func (r *Reader) Read(rec Record, dst []value.Value) error {
 
 func (r *Reader) arrange(dst, vals []value.Value) error {
 	for i := range r.columns {
-		c := &r.columns[i]
-		switch {
-		case c.from < 0:
-			dst[i] = c.fill
-		case c.kind == value.Null:
-			dst[i] = vals[c.from]
-		default:
-			v, err := value.Convert(c.kind, vals[c.from])
-			if err != nil {
-				return fault.New(fault.Corruption, "read column %d of schema version %d: %v",
-					c.from+1, r.stored.Version, err)
-			}
-			dst[i] = v
+		v, err := r.columns[i].of(vals)
+		if err != nil {
+			return r.unreadable(i, err)
 		}
+		dst[i] = v
 	}
 	return nil
 }

@@ -25,6 +25,8 @@ func RunDB(t *testing.T, name string, o Opener) {
 	t.Run("views are taken and given back by many", d.testManyViews)
 	t.Run("close waits for readers", d.testClose)
 	t.Run("a new handle reads nothing of a dropped name", d.testDrop)
+	t.Run("a cursor agrees with a model", d.testCursor)
+	t.Run("a cursor holds its view", d.testCursorView)
 }
 
 type dbSuite struct{ opts store.Options }

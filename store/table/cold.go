@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -137,16 +138,17 @@ func (a *ahead) fetch(ctx context.Context, t Table, v *store.View, u ident.UserI
 // Keyed walks the rows of some keys of a user, in the order in which they are
 // given. It is used by one goroutine and must be closed.
 type Keyed struct {
-	ctx   context.Context
-	table Table
-	view  *store.View
-	user  ident.UserID
-	need  Need
-	pks   [][]byte // to come
-	pk    []byte
-	rec   row.Record
-	ahead *ahead
-	err   error
+	ctx     context.Context
+	table   Table
+	view    *store.View
+	user    ident.UserID
+	need    Need
+	records Finder
+	pks     [][]byte // to come
+	pk      []byte
+	rec     row.Record
+	ahead   *ahead
+	err     error
 }
 
 // RowsByKey walks the rows that entries of an index name, as Indexed reads
@@ -154,7 +156,8 @@ type Keyed struct {
 func (t Table) RowsByKey(
 	ctx context.Context, v *store.View, u ident.UserID, pks [][]byte, n Need,
 ) *Keyed {
-	return &Keyed{ctx: ctx, table: t, view: v, user: u, pks: pks, need: n}
+	return &Keyed{ctx: ctx, table: t, view: v, user: u, pks: pks, need: n,
+		records: t.Finder(v, u)}
 }
 
 // Next moves to the next row, the first one on the first call.
@@ -197,7 +200,8 @@ func (k *Keyed) step() (it item, ok bool, err error) {
 		return item{}, false, nil
 	}
 	it.key, k.pks = k.pks[0], k.pks[1:]
-	it.rec, err = k.table.named(k.view, k.user, it.key)
+	err = k.records.indexed(it.key, &it.rec)
+	it.rec.Payload = bytes.Clone(it.rec.Payload)
 	return it, err == nil, err
 }
 
@@ -213,5 +217,8 @@ func (k *Keyed) Err() error { return k.err }
 // Close ends the walk and returns Err's error. It may be called twice.
 func (k *Keyed) Close() error {
 	k.pks, k.ahead = nil, nil
+	if err := k.records.Close(); k.err == nil {
+		k.err = err
+	}
 	return k.err
 }

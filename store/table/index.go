@@ -123,8 +123,7 @@ func (t Table) DropIndex(b *store.Batch, x ident.IndexID) {
 // Entries walks the entries of a user in an index. It is used by one goroutine
 // and must be closed.
 type Entries struct {
-	it          store.Iterator
-	prefix      int
+	it          store.Cursor
 	key         []byte
 	columns, pk []byte
 	err         error
@@ -134,23 +133,20 @@ type Entries struct {
 // are within s, in that order. Only a prefix of the columns may bound s where
 // the index is unique, since its entries end with their columns.
 func (t Table) ScanIndex(v *store.View, u ident.UserID, x ident.IndexID, s Span) *Entries {
-	prefix := row.IndexPrefix(u, x, 0)
-	r := store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix), Reverse: s.Reverse}
-	if s.Lo != nil {
-		r.Lo = append(row.IndexPrefix(u, x, len(s.Lo)), s.Lo...)
-	}
-	if s.Hi != nil {
-		r.Hi = append(row.IndexPrefix(u, x, len(s.Hi)), s.Hi...)
-	}
-	return &Entries{it: v.Scan(t.Part, r), prefix: len(prefix)}
+	e := &Entries{it: v.Cursor(t.Part, row.IndexPrefix(u, x, 0))}
+	e.Seek(s)
+	return e
 }
+
+// Seek restarts the walk over another span, which costs less than a new walk.
+func (e *Entries) Seek(s Span) { e.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse}) }
 
 // Next moves to the next entry, the first one on the first call.
 func (e *Entries) Next() bool {
 	if e.err != nil || !e.it.Next() {
 		return false
 	}
-	e.key = e.it.Key()[e.prefix:]
+	e.key = e.it.Key()
 	e.columns, e.pk, e.err = row.SplitEntry(e.key, e.it.Value())
 	return e.err == nil
 }
@@ -195,6 +191,7 @@ type Indexed struct {
 
 	headers bool
 	need    Need
+	records Finder
 }
 
 // RowsByIndex is ScanIndex with the rows. ctx ends the reading of cold ones. The
@@ -203,7 +200,21 @@ func (t Table) RowsByIndex(
 	ctx context.Context, v *store.View, u ident.UserID, x ident.IndexID, s Span,
 ) *Indexed {
 	return &Indexed{Entries: t.ScanIndex(v, u, x, s), ctx: ctx, table: t, view: v, user: u,
-		headers: s.Headers}
+		headers: s.Headers, records: t.Finder(v, u)}
+}
+
+// Seek is Rows.Seek.
+func (r *Indexed) Seek(s Span) {
+	r.ahead, r.headers = nil, s.Headers
+	r.Entries.Seek(s)
+}
+
+// Close frees the iterators and returns Err's error. It may be called twice.
+func (r *Indexed) Close() error {
+	if err := r.records.Close(); r.err == nil {
+		r.err = err
+	}
+	return r.Entries.Close()
 }
 
 // Need is Rows.Need.
@@ -220,7 +231,7 @@ func (r *Indexed) Next() bool {
 		return false
 	}
 	r.read++
-	if r.rec, r.err = r.table.named(r.view, r.user, r.pk); r.err != nil {
+	if r.err = r.records.indexed(r.pk, &r.rec); r.err != nil {
 		return false
 	}
 	if r.rec.Cold && !r.headers {
@@ -253,11 +264,9 @@ func (r *Indexed) lookAhead() bool {
 		if !r.Entries.Next() {
 			return item{}, false, r.Entries.Err()
 		}
-		rec, err := r.table.named(r.view, r.user, r.pk)
-		if err != nil {
+		if err := r.records.indexed(r.pk, &r.rec); err != nil {
 			return item{}, false, err
 		}
-		r.rec = rec
 		return r.standsOn(), true, nil
 	})
 	return r.takeAhead()
@@ -265,28 +274,25 @@ func (r *Indexed) lookAhead() bool {
 
 // standsOn returns the row that the iterator is at.
 func (r *Indexed) standsOn() item {
-	return item{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
+	it := item{key: bytes.Clone(r.key), value: bytes.Clone(r.it.Value()), rec: r.rec}
+	it.rec.Payload = bytes.Clone(r.rec.Payload)
+	return it
 }
 
 // Indexed returns the row that an entry of an index names.
 func (t Table) Indexed(ctx context.Context, v *store.View, u ident.UserID, pk []byte) (
 	row.Record, error,
 ) {
-	rec, err := t.named(v, u, pk)
-	if rec.Cold {
-		return t.thaw(ctx, v, u, rec)
+	rec, found, err := t.Get(ctx, v, u, pk)
+	if err == nil && (!found || rec.Deleted) {
+		err = t.errDanglingEntry()
 	}
 	return rec, err
 }
 
-// named is Indexed without fetching the row.
-func (t Table) named(v *store.View, u ident.UserID, pk []byte) (row.Record, error) {
-	rec, found, err := t.Peek(v, u, pk)
-	if err == nil && (!found || rec.Deleted) {
-		err = fault.New(fault.Corruption, "an index of partition %s has an entry without a row; "+
-			"drop the index and create it again", t.Part.Name)
-	}
-	return rec, err
+func (t Table) errDanglingEntry() error {
+	return fault.New(fault.Corruption, "an index of partition %s has an entry without a row; "+
+		"drop the index and create it again", t.Part.Name)
 }
 
 // Record returns the present row. Its payload is valid until Next or Close.

@@ -31,6 +31,12 @@ type Need struct {
 	// Values says that records may have Values in place of a payload, which lets a
 	// long walk scan.
 	Values bool
+	// ColdFilter, if set, returns a filter that replaces Filter. It is called only when the
+	// first cold row is met, so reads of hot rows don't pay for building it.
+	ColdFilter func() *row.Filter
+	// Batches lets a forward walk return whole batches. The caller then needs no PK for those
+	// rows. See [Rows.Batch].
+	Batches bool
 }
 
 // Rows walks the records of one user, tombstones included. It is used by one
@@ -39,11 +45,10 @@ type Need struct {
 //	for rows.Next() { use(rows.PK(), rows.Record()) }
 //	err := rows.Close()
 type Rows struct {
-	it     store.Iterator
-	prefix int // bytes before the primary key in a key
-	rec    row.Record
-	read   int
-	err    error
+	it   store.Cursor
+	rec  row.Record
+	read int
+	err  error
 
 	headers bool
 	ctx     context.Context
@@ -74,16 +79,18 @@ func (t Table) Scan(ctx context.Context, v *store.View, user ident.UserID, s Spa
 }
 
 func (t Table) scan(v *store.View, user ident.UserID, s Span) *Rows {
-	prefix := row.UserPrefix(user, 0)
-	r := store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix), Reverse: s.Reverse}
-	if s.Lo != nil {
-		r.Lo = row.Key(user, s.Lo)
-	}
-	if s.Hi != nil {
-		r.Hi = row.Key(user, s.Hi)
-	}
-	return &Rows{it: v.Scan(t.Part, r), prefix: len(prefix), headers: s.Headers,
-		table: t, view: v, user: user, lo: r.Lo, hi: r.Hi, reverse: s.Reverse}
+	rows := &Rows{it: v.Cursor(t.Part, row.UserPrefix(user, 0)), table: t, view: v, user: user}
+	rows.Seek(s)
+	return rows
+}
+
+// Seek restarts the walk over another span, which costs less than a new walk. The keys of s
+// must not change until the next Seek.
+func (r *Rows) Seek(s Span) {
+	r.scan.close()
+	r.scan, r.ahead, r.key = scanner{}, nil, nil
+	r.lo, r.hi, r.reverse, r.headers = s.Lo, s.Hi, s.Reverse, s.Headers
+	r.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse})
 }
 
 // Need says what is needed of the rows, before the first Next. It is no part of the
@@ -137,12 +144,11 @@ const checkEvery = 1024
 
 // wanted is what is left to be read, for a scan.
 func (r *Rows) wanted() Wanted {
-	w := Wanted{Part: r.table.Part, User: r.user, Lo: r.lo[r.prefix:], Columns: r.need.Columns,
-		Filter: r.need.Filter, Reverse: r.reverse}
-	if end := row.PrefixEnd(r.lo[:r.prefix]); !bytes.Equal(r.hi, end) {
-		w.Hi = r.hi[r.prefix:]
+	if r.need.ColdFilter != nil {
+		r.need.Filter, r.need.ColdFilter = r.need.ColdFilter(), nil
 	}
-	return w
+	return Wanted{Part: r.table.Part, User: r.user, Lo: r.lo, Hi: r.hi, Columns: r.need.Columns,
+		Filter: r.need.Filter, Reverse: r.reverse}
 }
 
 // takeAhead moves to a row that was read ahead, if there is one.
@@ -181,7 +187,7 @@ func (r *Rows) lookAhead() bool {
 
 // standsOn returns the row that the iterator is at.
 func (r *Rows) standsOn() (it item, err error) {
-	it.key, it.value = bytes.Clone(r.it.Key()[r.prefix:]), bytes.Clone(r.it.Value())
+	it.key, it.value = bytes.Clone(r.it.Key()), bytes.Clone(r.it.Value())
 	err = it.rec.Parse(it.value)
 	return it, err
 }
@@ -198,7 +204,7 @@ func (r *Rows) PK() []byte {
 	if r.key != nil {
 		return r.key
 	}
-	return r.it.Key()[r.prefix:]
+	return r.it.Key()
 }
 
 // Read returns how many rows were read so far.

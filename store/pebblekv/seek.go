@@ -1,0 +1,74 @@
+package pebblekv
+
+import (
+	"bytes"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+var _ store.Seeker = (*iterator)(nil)
+
+// Reset implements store.Seeker.
+func (i *iterator) Reset(lo, hi []byte, reverse bool) {
+	if !i.closed {
+		i.it.SetBounds(lo, hi)
+		i.reverse, i.started = reverse, false
+	}
+}
+
+// A step costs about a tenth of a seek. Find therefore first steps towards the key. If that
+// does not reach it, Find seeks right away for a number of keys that doubles each time.
+const (
+	maxSteps   = 6
+	maxBackoff = 64
+)
+
+// Find implements store.Seeker.
+func (i *iterator) Find(key []byte) ([]byte, bool) {
+	if i.closed || i.err != nil {
+		return nil, false
+	}
+	// The limit keeps Pebble from skipping a long run of deleted keys beyond key.
+	i.limit = append(append(i.limit[:0], key...), 0)
+	found, decided := i.stepTo(key)
+	if !decided {
+		found = i.it.SeekGEWithLimit(key, i.limit) == pebble.IterValid &&
+			bytes.Equal(i.it.Key(), key)
+	}
+	if !found {
+		i.err = mapError(i.it.Error(), "read a key")
+		return nil, false
+	}
+	return i.Value(), i.err == nil
+}
+
+// stepTo tries to reach key in a few steps. decided is false if it is farther away.
+func (i *iterator) stepTo(key []byte) (found, decided bool) {
+	if i.seeksLeft > 0 || !i.it.Valid() {
+		i.seeksLeft = max(i.seeksLeft-1, 0)
+		return false, false
+	}
+	direction := bytes.Compare(key, i.it.Key())
+	side := direction
+	for steps := 0; side != 0 && side == direction; steps++ {
+		if steps == maxSteps {
+			i.backoff = min(2*i.backoff+1, maxBackoff)
+			i.seeksLeft = i.backoff - 1
+			return false, false
+		}
+		var state pebble.IterValidityState
+		if direction > 0 {
+			state = i.it.NextWithLimit(i.limit)
+		} else {
+			state = i.it.PrevWithLimit(key)
+		}
+		if state != pebble.IterValid {
+			return false, true
+		}
+		side = bytes.Compare(key, i.it.Key())
+	}
+	i.backoff = 0
+	return side == 0, true
+}

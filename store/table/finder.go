@@ -1,0 +1,43 @@
+package table
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// Finder reads records of one owner by primary key through one iterator. For keys in
+// ascending or descending order that costs a fraction of a [Table.Peek] for each. It is
+// used by one goroutine, must not be copied once it is used, and must be closed.
+type Finder struct {
+	table  Table
+	cursor store.Cursor
+}
+
+// Finder returns a Finder of a user's records.
+func (t Table) Finder(v *store.View, user ident.UserID) Finder {
+	return Finder{table: t, cursor: v.Cursor(t.Part, row.UserPrefix(user, 0))}
+}
+
+// Peek is like [Table.Peek], but reads the record into rec. Its payload is valid until the
+// next call.
+func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
+	raw, found, err := f.cursor.Get(pk)
+	if err != nil || !found {
+		return false, err
+	}
+	err = rec.Parse(raw)
+	return err == nil, err
+}
+
+// indexed is Peek for a key that an index entry refers to, whose row must exist.
+func (f *Finder) indexed(pk []byte, rec *row.Record) error {
+	found, err := f.Peek(pk, rec)
+	if err == nil && (!found || rec.Deleted) {
+		return f.table.errDanglingEntry()
+	}
+	return err
+}
+
+// Close frees the iterator. It may be called twice.
+func (f *Finder) Close() error { return f.cursor.Close() }
