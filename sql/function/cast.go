@@ -46,6 +46,9 @@ func Unsigned(v value.Value) value.Value {
 	if signed(v.Kind()) {
 		return value.NewUint(value.Uint64, uint64(v.Int()))
 	}
+	if v.Kind().Form() == value.FormFloat {
+		v = value.NewFloat(value.Float64, math.RoundToEven(v.Float()))
+	}
 	d := wholeText(v)
 	if d == nil {
 		d = Number(v)

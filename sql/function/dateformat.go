@@ -1,76 +1,175 @@
 package function
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
-// dateFormat writes a day with its time by a format of MySQL.
+// dateFormat is DATE_FORMAT.
 func dateFormat(a []value.Value) (value.Value, error) {
 	t, ok := moment(a[0])
 	if !ok {
 		return value.NullValue, nil
 	}
-	format := Text(a[1])
-	var b strings.Builder
+	return value.NewText(FormatDate(t, Text(a[1]))), nil
+}
+
+func formattedSize(a []value.Value) int64 { return FormattedSize(Text(a[1])) }
+
+// FormattedSize returns an upper bound for the length of the result of FormatDate or FormatTime.
+func FormattedSize(format string) int64 {
+	return int64(len(format) + strings.Count(format, "%")*len("12:00:00 AM"))
+}
+
+// FormatDate formats t with the specifiers of DATE_FORMAT.
+func FormatDate(t time.Time, format string) string {
+	c := calendar{t: t, micros: t.Nanosecond() / 1000}
+	c.year, c.month, c.day = t.Date()
+	c.hour, c.minute, c.second = t.Clock()
+	return c.format("", format)
+}
+
+// FormatTime is TIME_FORMAT. ok is false if v is not a time, or if the format needs a date.
+// Numeric parts of a date are zero.
+func FormatTime(v value.Value, format string) (s string, ok bool) {
+	d, ok := span(v)
+	for i := 0; ok && i+1 < len(format); i++ {
+		if format[i] == '%' {
+			i++
+			ok = strings.IndexByte("abDjMUuVvWwXx", format[i]) < 0
+		}
+	}
+	if !ok {
+		return "", false
+	}
+	sign := ""
+	if d < 0 {
+		sign, d = "-", -d
+	}
+	c := calendar{hour: int(d / time.Hour), minute: int(d / time.Minute % 60),
+		second: int(d / time.Second % 60), micros: int(d % time.Second / time.Microsecond)}
+	return c.format(sign, format), true
+}
+
+// calendar is a point in time, split into its fields.
+type calendar struct {
+	t                            time.Time
+	year, day                    int
+	month                        time.Month
+	hour, minute, second, micros int
+}
+
+func (c *calendar) format(prefix, format string) string {
+	var buf [64]byte
+	out := append(buf[:0], prefix...)
 	for i := 0; i < len(format); i++ {
 		if format[i] != '%' || i+1 == len(format) {
-			b.WriteByte(format[i])
+			out = append(out, format[i])
 			continue
 		}
 		i++
-		if layout := layouts[format[i]]; layout != "" {
-			b.WriteString(t.Format(layout))
+		if n, width := c.number(format[i]); width > 0 {
+			out = appendPadded(out, n, width)
 		} else {
-			b.WriteString(written(t, format[i]))
+			out = c.appendText(out, format[i])
 		}
 	}
-	return value.NewText(b.String()), nil
+	return string(out)
 }
 
-// layouts are Go's forms of the signs that have one.
-var layouts = map[byte]string{
-	'a': "Mon", 'b': "Jan", 'c': "1", 'd': "02", 'e': "2", 'H': "15", 'h': "03", 'I': "03",
-	'i': "04", 'l': "3", 'M': "January", 'm': "01", 'p': "PM", 'r': "03:04:05 PM", 'S': "05",
-	's': "05", 'T': "15:04:05", 'W': "Monday", 'Y': "2006", 'y': "06",
-}
-
-// written writes what else a sign names, and any other character as it is.
-func written(t time.Time, c byte) string {
-	switch c {
-	case 'D':
-		return fmt.Sprint(t.Day(), ordinal(t.Day()))
-	case 'f':
-		return fmt.Sprintf("%06d", t.Nanosecond()/1000)
-	case 'j':
-		return fmt.Sprintf("%03d", t.YearDay())
+// number returns the value and the minimum width of a numeric specifier; the width is 0 for any
+// other specifier.
+func (c *calendar) number(specifier byte) (n, width int) {
+	switch specifier {
+	case 'Y':
+		return c.year, 4
+	case 'y':
+		return c.year % 100, 2
+	case 'm':
+		return int(c.month), 2
+	case 'c':
+		return int(c.month), 1
+	case 'd':
+		return c.day, 2
+	case 'e':
+		return c.day, 1
+	case 'H':
+		return c.hour, 2
 	case 'k':
-		return fmt.Sprint(t.Hour())
-	case 'U':
-		_, n := weekOf(t, 0)
-		return fmt.Sprintf("%02d", n)
-	case 'u':
-		_, n := weekOf(t, 1)
-		return fmt.Sprintf("%02d", n)
-	case 'V':
-		_, n := weekOf(t, 2)
-		return fmt.Sprintf("%02d", n)
-	case 'v':
-		_, n := weekOf(t, 3)
-		return fmt.Sprintf("%02d", n)
+		return c.hour, 1
+	case 'h', 'I':
+		return c.hour12(), 2
+	case 'l':
+		return c.hour12(), 1
+	case 'i':
+		return c.minute, 2
+	case 'S', 's':
+		return c.second, 2
+	case 'f':
+		return c.micros, 6
+	case 'j':
+		return c.t.YearDay(), 3
 	case 'w':
-		return fmt.Sprint(int(t.Weekday()))
-	case 'X':
-		year, _ := weekOf(t, 2)
-		return fmt.Sprintf("%04d", year)
-	case 'x':
-		year, _ := weekOf(t, 3)
-		return fmt.Sprintf("%04d", year)
+		return int(c.t.Weekday()), 1
+	case 'U', 'u', 'V', 'v': // modes 0 to 3 of WEEK
+		_, week := WeekOf(c.t, int64(strings.IndexByte("UuVv", specifier)))
+		return week, 2
+	case 'X', 'x': // the years of %V and %v
+		year, _ := WeekOf(c.t, 2+int64(strings.IndexByte("Xx", specifier)))
+		return year, 4
 	}
-	return string([]byte{c})
+	return 0, 0
+}
+
+func (c *calendar) hour12() int { return (c.hour+11)%12 + 1 }
+
+// appendText appends a specifier that is not a plain number. An unknown one stands for itself.
+func (c *calendar) appendText(out []byte, specifier byte) []byte {
+	switch specifier {
+	case 'a':
+		return append(out, c.t.Weekday().String()[:3]...)
+	case 'W':
+		return append(out, c.t.Weekday().String()...)
+	case 'b':
+		return append(out, c.month.String()[:3]...)
+	case 'M':
+		return append(out, c.month.String()...)
+	case 'D':
+		return append(appendPadded(out, c.day, 1), ordinal(c.day)...)
+	case 'p':
+		return append(out, c.meridiem()...)
+	case 'r':
+		return append(append(c.appendClock(out, c.hour12()), ' '), c.meridiem()...)
+	case 'T':
+		return c.appendClock(out, c.hour)
+	}
+	return append(out, specifier)
+}
+
+func (c *calendar) meridiem() string {
+	if c.hour%24 < 12 {
+		return "AM"
+	}
+	return "PM"
+}
+
+func (c *calendar) appendClock(out []byte, hour int) []byte {
+	out = append(appendPadded(out, hour, 2), ':')
+	out = append(appendPadded(out, c.minute, 2), ':')
+	return appendPadded(out, c.second, 2)
+}
+
+// appendPadded appends n with leading zeros, so that it has at least width digits.
+func appendPadded(out []byte, n, width int) []byte {
+	for limit := 10; width > 1; width, limit = width-1, limit*10 {
+		if n < limit {
+			out = append(out, '0')
+		}
+	}
+	return strconv.AppendInt(out, int64(n), 10)
 }
 
 func ordinal(day int) string {

@@ -25,7 +25,27 @@ type Function struct {
 	Call func(args []value.Value) (value.Value, error)
 	// Nulls says that Call takes NULL among the arguments.
 	Nulls bool
+	// Size returns an upper bound for the length of Call's result, without computing it. It is
+	// nil unless the result can be much longer than the arguments.
+	Size func(args []value.Value) int64
+	// Limited is like Call, but observes limits while it runs. It is set for the functions whose
+	// time or result cannot be estimated in advance.
+	Limited func(args []value.Value, limits Limits) (value.Value, error)
 }
+
+// Limits lets a caller stop a function. If a method returns false, the function returns at once,
+// and its result is meaningless.
+type Limits interface {
+	// Tick is called regularly, and reports whether to continue.
+	Tick() bool
+	// Fits reports whether the result may grow to n bytes.
+	Fits(n int64) bool
+}
+
+type unlimited struct{}
+
+func (unlimited) Tick() bool      { return true }
+func (unlimited) Fits(int64) bool { return true }
 
 // All returns the functions by name.
 func All() []Function {

@@ -38,6 +38,9 @@ func read(v value.Value) (r reading, ok bool) {
 // space and an offset from UTC behind it, [-][days ]hours:minutes[:seconds[.fraction]], and
 // digits alone: YYYYMMDD, YYMMDD, YYYYMMDDHHMMSS, and HHMMSS for a time.
 func readText(s string) (r reading, ok bool) {
+	if strings.Count(s, "/") == 2 {
+		s = strings.ReplaceAll(s, "/", "-")
+	}
 	if strings.Count(s, "-") >= 2 && !strings.HasPrefix(s, "-") {
 		return readDay(s)
 	}
@@ -239,6 +242,13 @@ func dayOf(year, month, day int) (time.Time, bool) {
 func moment(v value.Value) (time.Time, bool) {
 	r, ok := read(v)
 	return r.at, ok && r.day
+}
+
+// Moment returns the point in time that v represents, in UTC. For a date without a time, that is
+// midnight, and hasTime is false. ok is false if v does not contain a valid date.
+func Moment(v value.Value) (t time.Time, hasTime, ok bool) {
+	r, ok := read(v)
+	return r.at, r.clock, ok && r.day
 }
 
 // span returns the time of the day, or a TIME as it is.

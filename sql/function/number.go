@@ -125,15 +125,46 @@ func scaled(d *apd.Decimal, scale int64, by apd.Rounder) (*apd.Decimal, bool) {
 	return out, true
 }
 
-// Integer reads v as a whole number, rounded, and cut to the range of BIGINT.
+// Integer converts v to the nearest BIGINT. As in MySQL, a floating-point number that lies halfway
+// between two integers is rounded to the even one, and any other number away from zero.
 func Integer(v value.Value) int64 {
 	switch k := v.Kind(); {
 	case signed(k):
 		return v.Int()
 	case unsigned(k):
 		return int64(min(v.Uint(), math.MaxInt64))
+	case k.Form() == value.FormFloat:
+		return nearestInteger(v.Float())
 	}
 	return wholeOf(Number(v))
+}
+
+func nearestInteger(f float64) int64 {
+	switch f = math.RoundToEven(f); {
+	case f >= math.MaxInt64:
+		return math.MaxInt64
+	case f <= math.MinInt64:
+		return math.MinInt64
+	}
+	return int64(f)
+}
+
+// RoundFloat is ROUND for a floating-point number: it rounds f to a number of decimal places,
+// which may be negative, and rounds halves to even.
+func RoundFloat(f float64, places int64) float64 {
+	const maxExponent = 308
+	switch {
+	case places < -maxExponent:
+		return 0
+	case places < 0:
+		unit := math.Pow10(int(-places))
+		return math.RoundToEven(f/unit) * unit
+	}
+	unit := math.Pow10(int(min(places, maxExponent)))
+	if math.Abs(f*unit) >= 1<<53 { // f has no digits beyond that place
+		return f
+	}
+	return math.RoundToEven(f*unit) / unit
 }
 
 func signed(k value.Kind) bool   { return k >= value.Int8 && k <= value.Int64 }
@@ -170,6 +201,9 @@ func round(by apd.Rounder) func([]value.Value) (value.Value, error) {
 			scale = min(Integer(a[1]), maxScale)
 		}
 		kind := asNumber([]value.Kind{a[0].Kind()})
+		if by == apd.RoundHalfUp && a[0].Kind().Form() == value.FormFloat {
+			return value.CheckedFloat(kind, RoundFloat(a[0].Float(), scale))
+		}
 		d := Number(a[0])
 		if kind == value.Float64 && scale > 0 && -int64(d.Exponent) <= scale {
 			return value.CheckedFloat(kind, floatOf(a[0], d))

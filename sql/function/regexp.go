@@ -1,285 +1,213 @@
 package function
 
 import (
-	"errors"
-	"regexp"
-	"regexp/syntax"
 	"strings"
-	"sync"
-	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/pattern"
 )
 
-// patterns find regular expressions in the language of Go's package regexp, whose time
-// grows with the text and not with the pattern's choices.
+// patterns are the functions on regular expressions.
 var patterns = []Function{
-	{Name: "regexp_like", Least: 2, Most: 3, Kind: always(value.Bool), Call: regexpLike},
-	{Name: "regexp_instr", Least: 2, Most: 6, Kind: always(value.Int32), Call: regexpInstr},
-	{Name: "regexp_substr", Least: 2, Most: 5, Kind: always(value.Text), Call: regexpSubstr},
-	{Name: "regexp_replace", Least: 3, Most: 6, Kind: always(value.Text), Call: regexpReplace},
+	limited("regexp_like", 2, 3, value.Bool, regexpLike),
+	limited("regexp_instr", 2, 6, value.Int32, regexpInstr),
+	limited("regexp_substr", 2, 5, value.Text, regexpSubstr),
+	limited("regexp_replace", 3, 6, value.Text, regexpReplace),
 }
 
-func lower(r rune) rune { return unicode.ToLower(r) }
-
-// compiled keeps the expressions that calls name row by row.
-var compiled struct {
-	sync.Mutex
-	byText map[string]*regexp.Regexp
+func limited(
+	name string, least, most int, k value.Kind, f func([]value.Value, Limits) (value.Value, error),
+) Function {
+	return Function{Name: name, Least: least, Most: most, Kind: always(k), Limited: f,
+		Call: func(a []value.Value) (value.Value, error) { return f(a, unlimited{}) }}
 }
 
-const (
-	maxCompiled = 256
-	maxKept     = 1 << 10 // bytes of a pattern: one that is longer is compiled each time
-)
-
-// expression compiles a pattern; i makes letters of either case equal, m has ^ and $
-// match at lines, n has . match the ends of lines.
-func expression(pattern, match string) (*regexp.Regexp, error) {
-	if pattern == "" {
-		return nil, invalid("a regular expression must not be empty")
+// compile compiles the pattern in a[1], with the match type in a[matchType] if there is one.
+func compile(a []value.Value, matchType int) (*pattern.Regexp, error) {
+	if len(a) > matchType {
+		return pattern.CompileRegexp(Text(a[1]), Text(a[matchType]))
 	}
-	flags := map[rune]bool{}
-	for _, f := range match {
-		switch f {
-		case 'c':
-			delete(flags, 'i')
-		case 'i', 'm':
-			flags[f] = true
-		case 'n':
-			flags['s'] = true
-		case 'u':
-		default:
-			return nil, invalid("invalid match type %q; use only the letters c, i, m, n and u",
-				match)
-		}
-	}
-	text := ""
-	for f := range flags {
-		text += string(f)
-	}
-	if text != "" {
-		text = "(?" + text + ")"
-	}
-	text += pattern
-	compiled.Lock()
-	re := compiled.byText[text]
-	compiled.Unlock()
-	if re != nil {
-		return re, nil
-	}
-	re, err := regexp.Compile(text)
-	if err != nil {
-		return nil, patternFault(pattern, err)
-	}
-	if len(text) > maxKept {
-		return re, nil
-	}
-	compiled.Lock()
-	defer compiled.Unlock()
-	if compiled.byText == nil || len(compiled.byText) >= maxCompiled {
-		compiled.byText = make(map[string]*regexp.Regexp)
-	}
-	compiled.byText[text] = re
-	return re, nil
+	return pattern.CompileRegexp(Text(a[1]), "")
 }
 
-func patternFault(pattern string, err error) error {
-	var s *syntax.Error
-	if !errors.As(err, &s) {
-		return invalid("invalid regular expression: %v", err)
-	}
-	if s.Code == syntax.ErrInvalidPerlOp || s.Code == syntax.ErrInvalidEscape ||
-		s.Code == syntax.ErrMissingRepeatArgument && strings.Contains(pattern, "(?") {
-		return invalid("the regular expression contains %s; look-ahead, look-behind, "+
-			"back-references and possessive quantifiers are not supported, so use a broader "+
-			"pattern and add another condition",
-			s.Expr)
-	}
-	return invalid("invalid regular expression: %s: %s", s.Code, s.Expr)
-}
-
-// search are the arguments that the functions on regular expressions share.
+// search holds the arguments that the functions on regular expressions share.
 type search struct {
-	re    *regexp.Regexp
-	text  string
-	start int   // where it begins, in bytes
-	nth   int64 // occurrence, from 1; 0 for all
+	re *pattern.Regexp
+	// The text is split at the start position. For ^, it begins there.
+	skipped, text string
+	occurrence    int64 // from 1; 0 for all
 }
 
-// searching reads a text, a pattern, and from args[at] on a position, an occurrence and, behind
-// skip others, a match type.
-func searching(name string, a []value.Value, at, skip int, nth int64) (s search, err error) {
-	match := ""
-	if i := at + 2 + skip; len(a) > i {
-		match = Text(a[i])
-	}
-	s = search{text: Text(a[0]), nth: nth}
-	if s.re, err = expression(Text(a[1]), match); err != nil {
+// newSearch reads the text, the pattern, and the optional arguments: the start position in
+// a[position], the occurrence after it, and the match type.
+func newSearch(name string, a []value.Value, position, matchType int) (s search, err error) {
+	s.text = Text(a[0])
+	if s.re, err = compile(a, matchType); err != nil {
 		return s, err
 	}
-	if len(a) > at {
-		n := Integer(a[at])
+	if len(a) > position {
+		n := Integer(a[position])
 		if n < 1 || n > length(a[0], s.text)+1 {
-			return s, invalid("%s: start position %d is outside the text",
-				strings.ToUpper(name), n)
+			return s, invalid("%s: start position %d is outside the text", name, n)
 		}
-		s.start = offset(a[0], s.text, n-1)
+		start := offset(a[0], s.text, n-1)
+		s.skipped, s.text = s.text[:start], s.text[start:]
 	}
-	if len(a) > at+1 {
-		s.nth = max(Integer(a[at+1]), nth)
+	if len(a) > position+1 {
+		s.occurrence = max(Integer(a[position+1]), 0)
 	}
 	return s, nil
 }
 
-// find returns the occurrence that is looked for, nil for none.
-func (s search) find() []int {
-	if s.nth == 1 && s.start == 0 {
-		return s.re.FindStringIndex(s.text)
-	}
-	if s.nth > int64(len(s.text))+1 {
-		return nil
-	}
-	all := s.all(int(s.nth))
-	if int64(len(all)) < s.nth {
-		return nil
-	}
-	return all[s.nth-1]
-}
-
-// all returns up to n occurrences behind the start, with the places of their groups.
-// For ^ the text begins at the start.
-func (s search) all(n int) [][]int {
-	if s.start == 0 {
-		return s.re.FindAllStringSubmatchIndex(s.text, n)
-	}
-	all := s.re.FindAllStringSubmatchIndex(s.text[s.start:], n)
-	for _, m := range all {
-		for i := range m {
-			if m[i] >= 0 {
-				m[i] += s.start
-			}
+// find returns the offsets in s.text of the wanted occurrence, or -1 if there is none.
+func (s search) find(limits Limits) (start, end int, err error) {
+	start, end = -1, -1
+	seen := int64(0)
+	err = s.re.Each(s.text, 0, limits.Tick, func(match []int) bool {
+		if seen++; seen >= s.occurrence {
+			start, end = match[0], match[1]
 		}
-	}
-	return all
+		return start < 0
+	})
+	return start, end, err
 }
 
-func regexpLike(a []value.Value) (value.Value, error) {
-	match := ""
-	if len(a) == 3 {
-		match = Text(a[2])
-	}
-	re, err := expression(Text(a[1]), match)
+func regexpLike(a []value.Value, limits Limits) (value.Value, error) {
+	re, err := compile(a, 2)
 	if err != nil {
 		return value.NullValue, err
 	}
-	return value.NewBool(re.MatchString(Text(a[0]))), nil
+	return value.NewBool(re.Match(Text(a[0]), limits.Tick)), nil
 }
 
-func regexpInstr(a []value.Value) (value.Value, error) {
-	s, err := searching("regexp_instr", a, 2, 1, 1)
+func regexpInstr(a []value.Value, limits Limits) (value.Value, error) {
+	s, err := newSearch("REGEXP_INSTR", a, 2, 5)
 	if err != nil {
 		return value.NullValue, err
 	}
-	m := s.find()
-	if m == nil {
-		return value.NewInt(value.Int32, 0), nil
+	at, end, err := s.find(limits)
+	if at < 0 {
+		return value.NewInt(value.Int32, 0), err
 	}
-	at := m[0]
 	if len(a) > 4 && Integer(a[4]) == 1 {
-		at = m[1]
+		at = end
 	}
-	return value.NewInt(value.Int32, length(a[0], s.text[:at])+1), nil
+	return value.NewInt(value.Int32, length(a[0], s.skipped)+length(a[0], s.text[:at])+1), nil
 }
 
-func regexpSubstr(a []value.Value) (value.Value, error) {
-	s, err := searching("regexp_substr", a, 2, 0, 1)
+func regexpSubstr(a []value.Value, limits Limits) (value.Value, error) {
+	s, err := newSearch("REGEXP_SUBSTR", a, 2, 4)
 	if err != nil {
 		return value.NullValue, err
 	}
-	m := s.find()
-	if m == nil {
-		return value.NullValue, nil
+	start, end, err := s.find(limits)
+	if start < 0 {
+		return value.NullValue, err
 	}
-	return value.NewText(s.text[m[0]:m[1]]), nil
+	return value.NewText(s.text[start:end]), nil
 }
 
-// regexpReplace replaces all occurrences, or one. $1 in the new text stands for the
-// first group, and \$ for the sign.
-func regexpReplace(a []value.Value) (value.Value, error) {
-	s, err := searching("regexp_replace", a, 3, 0, 0)
+// regexpReplace replaces all occurrences, or one.
+func regexpReplace(a []value.Value, limits Limits) (value.Value, error) {
+	s, err := newSearch("REGEXP_REPLACE", a, 3, 5)
 	if err != nil {
 		return value.NullValue, err
 	}
-	most := -1
-	if s.nth > 0 {
-		most = int(min(s.nth, int64(len(s.text))+2))
-	}
-	found := s.all(most)
-	if s.nth > 0 {
-		if int64(len(found)) < s.nth {
-			found = nil
-		} else {
-			found = found[s.nth-1:]
-		}
-	}
-	by, err := replacementOf(Text(a[2]), s.re.NumSubexp())
+	by := replacement{template: Text(a[2]), groups: s.re.Groups()}
+	highest, err := by.highestGroup()
 	if err != nil {
 		return value.NullValue, err
 	}
-	var out strings.Builder
-	end := 0
-	for _, m := range found {
-		out.WriteString(s.text[end:m[0]])
-		for _, part := range by {
-			if part.group < 0 {
-				out.WriteString(part.text)
-			} else if from := m[2*part.group]; from >= 0 {
-				out.WriteString(s.text[from:m[2*part.group+1]])
-			}
+	out := boundedText{limits: limits}
+	out.write(s.skipped)
+	end, seen := 0, int64(0)
+	err = s.re.Each(s.text, highest, limits.Tick, func(match []int) bool {
+		if seen++; seen < s.occurrence {
+			return true
 		}
-		end = m[1]
-	}
-	out.WriteString(s.text[end:])
-	return value.NewText(out.String()), nil
+		out.write(s.text[end:match[0]])
+		by.expand(&out, s.text, match)
+		end = match[1]
+		return s.occurrence == 0 && !out.stopped
+	})
+	out.write(s.text[end:])
+	return value.NewText(out.text.String()), err
 }
 
-// piece is a text, or the number of a group.
-type piece struct {
-	text  string
-	group int // -1 for a text
+// boundedText builds a result within limits.
+type boundedText struct {
+	text    strings.Builder
+	limits  Limits
+	stopped bool
 }
 
-// replacementOf reads the new text of REGEXP_REPLACE, as ICU does: the digits behind $
-// name the highest group that there is.
-func replacementOf(s string, groups int) (out []piece, err error) {
-	text := ""
-	for i := 0; i < len(s); i++ {
-		switch {
-		case s[i] == '\\' && i+1 < len(s):
-			i++
-			text += s[i : i+1]
-			continue
-		case s[i] != '$':
-			text += s[i : i+1]
-			continue
-		}
-		n, digits := 0, 0
-		for i+1 < len(s) && s[i+1] >= '0' && s[i+1] <= '9' {
-			next := n*10 + int(s[i+1]-'0')
-			if digits > 0 && next > groups {
-				break
-			}
-			n = next
-			digits++
-			i++
-		}
-		if digits == 0 || n > groups {
-			return nil, invalid("$ in the replacement of REGEXP_REPLACE must be followed by a "+
-				"group number from 0 to %d; use \\\\$ for a literal dollar sign", groups)
-		}
-		out = append(out, piece{text: text, group: -1}, piece{group: n})
-		text = ""
+func (b *boundedText) write(s string) {
+	b.stopped = b.stopped || !b.limits.Tick() || !b.limits.Fits(int64(b.text.Len()+len(s)))
+	if !b.stopped {
+		b.text.WriteString(s)
 	}
-	return append(out, piece{text: text, group: -1}), nil
+}
+
+// replacement is the third argument of REGEXP_REPLACE. In it, $1 stands for the first group, and
+// a backslash makes the next character literal.
+type replacement struct {
+	template string
+	groups   int // of the pattern
+}
+
+// Results of replacement.cut that are not the number of a group.
+const (
+	noGroup      = -1
+	invalidGroup = -2
+)
+
+// cut removes literal text or a reference to a group from the start of s. As in MySQL, a
+// reference takes as many digits as still name a group.
+func (r replacement) cut(s string) (literal string, group int, rest string) {
+	switch {
+	case s[0] == '\\' && len(s) > 1:
+		return s[1:2], noGroup, s[2:]
+	case s[0] != '$':
+		if n := strings.IndexAny(s[1:], `\$`); n >= 0 {
+			return s[:n+1], noGroup, s[n+1:]
+		}
+		return s, noGroup, ""
+	}
+	n := 1
+	for ; n < len(s) && s[n] >= '0' && s[n] <= '9'; n++ {
+		next := group*10 + int(s[n]-'0')
+		if next > r.groups {
+			break
+		}
+		group = next
+	}
+	if n == 1 {
+		group = invalidGroup
+	}
+	return "", group, s[n:]
+}
+
+// highestGroup checks the references to groups, and returns the highest.
+func (r replacement) highestGroup() (highest int, err error) {
+	for s := r.template; s != ""; {
+		var group int
+		if _, group, s = r.cut(s); group == invalidGroup {
+			return 0, invalid("$ in the replacement of REGEXP_REPLACE must be followed by a "+
+				"group number from 0 to %d; use \\\\$ for a literal dollar sign", r.groups)
+		}
+		highest = max(highest, group)
+	}
+	return highest, nil
+}
+
+// expand writes the replacement for a match in text.
+func (r replacement) expand(out *boundedText, text string, match []int) {
+	for s := r.template; s != "" && !out.stopped; {
+		var part string
+		var group int
+		if part, group, s = r.cut(s); group >= 0 && match[2*group] >= 0 {
+			part = text[match[2*group]:match[2*group+1]]
+		}
+		out.write(part)
+	}
 }

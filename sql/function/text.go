@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -11,17 +12,19 @@ import (
 
 // texts count characters in texts and bytes in bytes.
 var texts = []Function{
-	{Name: "quote", Least: 1, Most: 1, Kind: always(value.Text), Call: quote, Nulls: true},
+	{Name: "quote", Least: 1, Most: 1, Kind: always(value.Text), Call: quote, Nulls: true,
+		Size: quotedSize},
 	{Name: "left", Least: 2, Most: 2, Kind: always(value.Text), Call: left},
 	{Name: "right", Least: 2, Most: 2, Kind: always(value.Text), Call: right},
 	{Name: "substring", Least: 2, Most: 3, Kind: asFirst, Call: substring},
 	{Name: "substr", Least: 2, Most: 3, Kind: asFirst, Call: substring},
 	{Name: "mid", Least: 2, Most: 3, Kind: asFirst, Call: substring},
-	{Name: "insert", Least: 4, Most: 4, Kind: always(value.Text), Call: insert},
-	{Name: "lpad", Least: 3, Most: 3, Kind: always(value.Text), Call: lpad},
-	{Name: "rpad", Least: 3, Most: 3, Kind: always(value.Text), Call: rpad},
-	{Name: "repeat", Least: 2, Most: 2, Kind: always(value.Text), Call: repeat},
-	{Name: "space", Least: 1, Most: 1, Kind: always(value.Text), Call: space},
+	{Name: "insert", Least: 4, Most: 4, Kind: always(value.Text), Call: insert,
+		Size: insertedSize},
+	{Name: "lpad", Least: 3, Most: 3, Kind: always(value.Text), Call: lpad, Size: paddedSize},
+	{Name: "rpad", Least: 3, Most: 3, Kind: always(value.Text), Call: rpad, Size: paddedSize},
+	{Name: "repeat", Least: 2, Most: 2, Kind: always(value.Text), Call: repeat, Size: repeatedSize},
+	{Name: "space", Least: 1, Most: 1, Kind: always(value.Text), Call: space, Size: spaceSize},
 	{Name: "reverse", Least: 1, Most: 1, Kind: asFirst, Call: reverse},
 	{Name: "instr", Least: 2, Most: 2, Kind: always(value.Int64), Call: instr},
 	{Name: "locate", Least: 2, Most: 3, Kind: always(value.Int32), Call: locate},
@@ -181,7 +184,7 @@ func locate(a []value.Value) (value.Value, error) {
 	}
 	in = in[offset(a[1], in, from-1):]
 	if a[0].Kind() != value.Bytes && a[1].Kind() != value.Bytes {
-		part, in = strings.Map(lower, part), strings.Map(lower, in)
+		part, in = strings.Map(unicode.ToLower, part), strings.Map(unicode.ToLower, in)
 	}
 	at := strings.Index(in, part)
 	if at < 0 {

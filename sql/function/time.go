@@ -3,7 +3,6 @@ package function
 import (
 	"strings"
 	"time"
-	_ "time/tzdata" // the machine may have no zones of its own
 
 	clocks "github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -12,7 +11,8 @@ import (
 var times = []Function{
 	{Name: "convert_tz", Least: 3, Most: 3, Kind: always(value.DateTime), Call: convertTZ},
 	{Name: "str_to_date", Least: 2, Most: 2, Kind: always(value.DateTime), Call: strToDate},
-	{Name: "date_format", Least: 2, Most: 2, Kind: always(value.Text), Call: dateFormat},
+	{Name: "date_format", Least: 2, Most: 2, Kind: always(value.Text), Call: dateFormat,
+		Size: formattedSize},
 	{Name: "hour", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Hour, 0)},
 	{Name: "minute", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Minute, 60)},
 	{Name: "second", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Second, 60)},
@@ -40,27 +40,15 @@ func convertTZ(a []value.Value) (value.Value, error) {
 	if !ok || !known || !also {
 		return value.NullValue, nil
 	}
-	t := clocks.InZone(at, from)
+	t := at
+	if from != time.UTC {
+		t = clocks.InZone(at, from)
+	}
 	if t.Unix() < 0 {
 		return instant(at)
 	}
 	_, offset := t.In(to).Zone()
 	return instant(t.Add(time.Duration(offset) * time.Second))
-}
-
-// zone finds a zone by its name, or as an offset such as +02:00.
-func zone(name string) (*time.Location, bool) {
-	if d, ok := offsetOf(name); ok && strings.Contains(name, ":") {
-		return time.FixedZone("", int(d/time.Second)), true
-	}
-	switch {
-	case strings.EqualFold(name, "SYSTEM"), strings.EqualFold(name, "UTC"):
-		return time.UTC, true
-	case name == "", strings.EqualFold(name, "local"):
-		return nil, false
-	}
-	l, err := time.LoadLocation(name)
-	return l, err == nil
 }
 
 // part returns how many units a time has beside whole ones of the next, of which it has

@@ -19,12 +19,12 @@ func week(a []value.Value) (value.Value, error) {
 	if len(a) > 1 {
 		mode = Integer(a[1])
 	}
-	_, n := weekOf(at, mode)
+	_, n := WeekOf(at, mode)
 	return value.NewInt(value.Int32, int64(n)), nil
 }
 
-// weekOf returns the week of a day by a mode of WEEK, and the year that it counts to.
-func weekOf(at time.Time, mode int64) (year, n int) {
+// WeekOf returns the week of a date for a mode of WEEK, and the year to which that week belongs.
+func WeekOf(at time.Time, mode int64) (year, n int) {
 	day := time.Date(at.Year(), at.Month(), at.Day(), 0, 0, 0, 0, time.UTC)
 	year = at.Year()
 	first := firstWeek(year, mode)
