@@ -59,6 +59,23 @@
 // Intermediate states are not delivered. Resuming from a cursor results in a
 // Resync, unless nothing relevant to the query has changed since.
 //
+// # Incremental updates
+//
+// A re-evaluated query with a [predicate.Incremental] is usually not run in full.
+// The hub reads the changes from history, and ignores those to rows that the
+// query filters out and to columns that it does not read. For the others, it
+// recomputes only the result rows with the affected keys, and delivers the
+// difference at once. With ORDER BY and LIMIT, it stores a reserve of rows after
+// the window, and [Subscription.LoadOlder] works as for any other window.
+//
+// The whole statement is run, followed by a pause of Options.RerunInterval, if:
+//
+//   - a change may affect any row of the result;
+//   - there are too many changes or keys, or history has been trimmed;
+//   - the reserve of a window is used up, or OFFSET exceeds Options.WindowRows;
+//   - a followed table has a TTL; or
+//   - a SHARED table that the query reads has changed since the last update.
+//
 // # Implementation
 //
 // The package runs no goroutines, except for the timers that end the interval

@@ -262,12 +262,7 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 }
 
 func (k *groups) take(g *glance, changes *table.Changes, im *images) error {
-	before, after, err := changes.Images()
-	if err != nil {
-		return err
-	}
-	im.set(changes.Entry().Seq, present(before), present(after))
-	if err := im.load(g.query.Table); err != nil {
+	if err := im.loadChange(changes, g.query.Table); err != nil {
 		return err
 	}
 	was, err := matches(g.query, im.old, im.before)

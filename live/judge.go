@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // systemColumns is the number of values behind a table's own columns in the
@@ -95,6 +96,16 @@ func (im *images) load(t *ddl.Table) (err error) {
 	}
 	im.before, im.after = asRead(t, im.decoded[0]), asRead(t, im.decoded[1])
 	return nil
+}
+
+// loadChange decodes the current change of t's history.
+func (im *images) loadChange(changes *table.Changes, t *ddl.Table) error {
+	before, after, err := changes.Images()
+	if err != nil {
+		return err
+	}
+	im.set(changes.Entry().Seq, present(before), present(after))
+	return im.load(t)
 }
 
 // composer turns the changes of whole commits into the events of one query. It

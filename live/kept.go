@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -251,7 +252,7 @@ func (g *glance) unchanged(
 		if n%ctxEvery == 0 && ctx.Err() != nil {
 			return "", ctx.Err()
 		}
-		concerns, err := g.concerns(changes, &im)
+		concerns, err := g.concerns(changes, t, &im)
 		if err != nil || concerns || n >= g.hub.opts.ScanRows {
 			return StateNotKept, err
 		}
@@ -259,17 +260,18 @@ func (g *glance) unchanged(
 	return "", changes.Err()
 }
 
-func (g *glance) concerns(changes *table.Changes, im *images) (bool, error) {
-	if g.query.Match == nil {
+// concerns reports whether the current change of t's history may have changed the result.
+func (g *glance) concerns(changes *table.Changes, t *ddl.Table, im *images) (bool, error) {
+	// Any change makes a query pick up the changes to the SHARED tables that it reads.
+	if r := g.query.Rerun; r != nil && (r.Incremental == nil || len(r.Reads) > 0) {
 		return true, nil
 	}
-	before, after, err := changes.Images()
-	if err != nil {
+	if err := im.loadChange(changes, t); err != nil {
 		return false, err
 	}
-	im.set(changes.Entry().Seq, present(before), present(after))
-	if err := im.load(g.query.Table); err != nil {
-		return false, err
+	if plan := incrementalPlan(g.query); plan != nil {
+		_, affects := relevance(plan, t, im)
+		return affects, nil
 	}
 	was, err := matches(g.query, im.old, im.before)
 	if was || err != nil {
@@ -296,6 +298,17 @@ func (k *kept) idleLocked(s *Subscription) bool {
 		k.result.touched <= k.pos
 }
 
+// windowOffset returns the OFFSET of a query with ORDER BY and LIMIT, and false for other queries.
+func windowOffset(q *predicate.Query) (offset int, windowed bool) {
+	if q.Window != nil {
+		return q.Window.Offset, true
+	}
+	if plan := incrementalPlan(q); plan != nil && plan.Windowed {
+		return plan.Offset, true
+	}
+	return 0, false
+}
+
 // LoadOlder extends the window of a query with ORDER BY and LIMIT by the next count
 // rows, and calls Notify. The rows arrive as a [Batch], and their changes are delivered
 // from then on. It returns LIVE_UNSUPPORTED_QUERY if the query has no window, and
@@ -306,13 +319,17 @@ func (s *Subscription) LoadOlder(count int) error {
 		return s.via.LoadOlder(count)
 	}
 	k := s.kept
-	if k == nil || k.result.query.Window == nil {
+	offset, windowed := 0, false
+	if k != nil {
+		offset, windowed = windowOffset(k.result.query)
+	}
+	if !windowed {
 		return fault.New(fault.LiveUnsupportedQuery,
 			"load_older needs a live query with ORDER BY and LIMIT")
 	}
 	s.shard.mu.Lock()
 	most := s.hub.opts.WindowRows
-	room := most - k.result.bound(k.size) - k.older
+	room := most - min(addSaturating(offset, k.size), most) - k.older
 	ok := count >= 1 && count <= room
 	if ok {
 		k.older += count

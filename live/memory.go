@@ -11,7 +11,7 @@ const resultOverhead = 1 << 10
 
 // size returns the memory of an entry.
 func (e *entry) size() int64 {
-	return int64(entryOverhead + len(e.id) + len(e.sort) + rowSize(e.row))
+	return int64(entryOverhead + len(e.id) + len(e.sort) + rowSize(e.row) + rowSize(e.routeKeys))
 }
 
 // retainedSize returns the memory that the result keeps alive: the keeper's state, the current and
@@ -42,6 +42,8 @@ func (r *keptResult) retainedSize() int64 {
 	}
 	switch k := r.keeper.(type) {
 	case *window:
+		total += count(k.rows)
+	case *incremental:
 		total += count(k.rows)
 	case *groups:
 		total += int64(k.bytes)

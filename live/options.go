@@ -105,11 +105,14 @@ type Options struct {
 	// Default 10,000 rows and 16 MiB.
 	ResultRows  int
 	ResultBytes int
-	// RerunInterval is the minimum time between two runs of a re-evaluated query for
-	// one user. Changes made in between are delivered together. A negative value
-	// disables the limit. Default 100 ms.
+	// RerunInterval is the minimum time between a run of the whole statement of a
+	// re-evaluated query and the next update of its result for that user. Changes made
+	// in between are delivered together. There is no such pause after an incremental
+	// update. A negative value disables the limit. Default 100 ms.
 	RerunInterval time.Duration
-	// RerunTimeout limits one run of a re-evaluated query. Default 10 s.
+	// RerunTimeout limits one run of a re-evaluated query. It also limits the runs of one
+	// incremental update together; if they exceed it, the whole statement is run instead.
+	// Default 10 s.
 	RerunTimeout time.Duration
 	// Node is included in the subscription ids that the hub generates. It is 0 for a
 	// standalone server.

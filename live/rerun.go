@@ -32,22 +32,56 @@ const rerunStretch = 5
 func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
 	run := &running{query: g.query, hub: g.hub, before: k.entries, now: make(map[string]*entry)}
 	run.memory = g.memory
-	timeout := g.hub.opts.RerunTimeout
-	limited, cancel := fair.WithRunTimeout(ctx, timeout, rerunStretch*timeout)
+	limited, cancel := g.hub.withRerunTimeout(ctx)
 	defer cancel()
 	columns, err := g.query.Rerun.Run(limited, g.view, run.add)
 	switch {
-	case err != nil && ctx.Err() == nil && errors.Is(context.Cause(limited), context.DeadlineExceeded):
-		return nil, false, fault.New(fault.StatementTimeout,
-			"re-evaluating the live query took longer than %s (live.rerun_timeout); simplify it",
-			timeout)
 	case err != nil:
-		return nil, false, err
+		return nil, false, g.hub.rerunError(ctx, limited, err)
 	case !sameColumns(columns, g.query.Columns):
 		return nil, false, errSchema
 	}
 	k.entries = run.now
 	return run.entries, false, nil
+}
+
+// withRerunTimeout returns a context that ends after Options.RerunTimeout.
+func (h *Hub) withRerunTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return fair.WithRunTimeout(ctx, h.opts.RerunTimeout, rerunStretch*h.opts.RerunTimeout)
+}
+
+// timedOut reports whether limited, which withRerunTimeout derived from ctx, has run out of time.
+func timedOut(ctx, limited context.Context) bool {
+	return ctx.Err() == nil && errors.Is(context.Cause(limited), context.DeadlineExceeded)
+}
+
+// rerunError returns the error to report for a run that failed with err.
+func (h *Hub) rerunError(ctx, limited context.Context, err error) error {
+	if !timedOut(ctx, limited) {
+		return err
+	}
+	return fault.New(fault.StatementTimeout,
+		"re-evaluating the live query took longer than %s (live.rerun_timeout); simplify it",
+		h.opts.RerunTimeout)
+}
+
+// resultSize measures rows for Options.ResultRows and Options.ResultBytes.
+type resultSize struct{ rows, bytes int }
+
+func (s *resultSize) add(row []value.Value) {
+	s.rows++
+	s.bytes += entryOverhead + rowSize(row)
+}
+
+func (s *resultSize) exceeds(opts *Options) bool {
+	return s.rows > opts.ResultRows || s.bytes > opts.ResultBytes
+}
+
+func resultTooLarge(opts *Options) error {
+	return fault.New(fault.ResultTooLarge,
+		"the result of the re-evaluated live query exceeds the limit of %d rows or %d bytes "+
+			"(live.result_rows, live.result_size); narrow the query with WHERE or LIMIT",
+		opts.ResultRows, opts.ResultBytes)
 }
 
 // sameColumns reports whether a run gave the columns that were announced.
@@ -64,18 +98,13 @@ type running struct {
 	memory      *memory.Account
 	before, now map[string]*entry
 	entries     []*entry
-	bytes       int
+	size        resultSize
 	id          []byte
 }
 
 func (r *running) add(row []value.Value) error {
-	opts := &r.hub.opts
-	r.bytes += entryOverhead + rowSize(row)
-	if len(r.entries) >= opts.ResultRows || r.bytes > opts.ResultBytes {
-		return fault.New(fault.ResultTooLarge,
-			"the result of the re-evaluated live query exceeds the limit of %d rows or %d bytes "+
-				"(live.result_rows, live.result_size); narrow the query with WHERE or LIMIT",
-			opts.ResultRows, opts.ResultBytes)
+	if r.size.add(row); r.size.exceeds(&r.hub.opts) {
+		return resultTooLarge(&r.hub.opts)
 	}
 	r.identify(row)
 	e := r.before[string(r.id)]
@@ -104,17 +133,22 @@ func keyValues(columns []result.Column, row []value.Value) (key []value.Value) {
 // identify writes what tells a row from the others: its key, or all of it, and
 // a number where there are several alike.
 func (r *running) identify(row []value.Value) {
-	keyed := slices.ContainsFunc(r.query.Columns, func(c result.Column) bool { return c.Key })
-	r.id = r.id[:0]
-	for i, c := range r.query.Columns {
-		if c.Key || !keyed && !r.query.Rerun.One {
-			r.id = appendIdentity(r.id, row[i])
+	r.id = appendRowIdentity(r.id[:0], r.query, row)
+	n := len(r.id)
+	for repeat := 1; r.now[string(r.id)] != nil; repeat++ {
+		r.id = appendRepeat(r.id[:n], repeat)
+	}
+}
+
+// appendRowIdentity appends the key columns of a row, or all columns if the result has no key.
+func appendRowIdentity(dst []byte, q *predicate.Query, row []value.Value) []byte {
+	keyed := slices.ContainsFunc(q.Columns, func(c result.Column) bool { return c.Key })
+	for i, c := range q.Columns {
+		if c.Key || !keyed && !q.Rerun.One {
+			dst = appendIdentity(dst, row[i])
 		}
 	}
-	n := len(r.id)
-	for again := uint64(1); r.now[string(r.id)] != nil; again++ {
-		r.id = binary.BigEndian.AppendUint64(r.id[:n], again)
-	}
+	return dst
 }
 
 // appendIdentity appends an encoding that no other value has.

@@ -40,11 +40,15 @@ type version struct {
 // entry is a row of a result. It is immutable, and shared by versions.
 type entry struct {
 	id   string        // tells it from the others of its version
-	sort string        // of a window: what it is ordered by
+	sort string        // sort key, in a window or an incremental result
 	row  []value.Value // projected
 	key  []value.Value // of differ.key
 	seq  clock.Seq     // of the stored row; 0 when it is not one
 	text value.Value   // that its last change appended to; NULL for none
+
+	// Used only in incremental results.
+	routeKeys []value.Value // the encoded key for each route
+	repeat    int           // number of earlier entries with the same identity
 
 	sweep uint64 // the last keptResult.sweep that counted it; guarded by keptResult.turn
 }
@@ -105,12 +109,14 @@ type keptResult struct {
 func newResult(h *Hub, sh *shard, g *group) *keptResult {
 	r := &keptResult{hub: h, shard: sh, group: g, query: g.query, user: g.key.feed.user, size: all,
 		turn: make(chan struct{}, 1), diff: newDiffer(g.query)}
+	r.keeper = r.newKeeper()
 	if w := g.query.Window; w != nil {
 		r.skip, r.size = w.Offset, w.Limit
+	} else if k, ok := r.keeper.(*incremental); ok {
+		r.skip, r.size = k.skip, k.limit
 	}
 	r.memory.OpenLive(h.opts.Memory, memory.Payer{})
 	r.most = r.bound(r.size)
-	r.keeper = r.newKeeper()
 	return r
 }
 
@@ -121,16 +127,14 @@ func (r *keptResult) newKeeper() keeper {
 	case predicate.Aggregates:
 		return &groups{}
 	}
+	if incrementalPlan(r.query) != nil {
+		return newIncremental(r.query, &r.hub.opts)
+	}
 	return &rerun{}
 }
 
 // bound returns the entries that are needed to show size of them.
-func (r *keptResult) bound(size int) int {
-	if size == all {
-		return all
-	}
-	return r.skip + size
-}
+func (r *keptResult) bound(size int) int { return addSaturating(r.skip, size) }
 
 // answer is what a subscription is given of a result.
 type answer struct {
@@ -152,13 +156,9 @@ func (r *keptResult) next(
 		return answer{}, ctx.Err()
 	}
 	defer func() { <-r.turn }()
-	larger := r.bound(most) > r.most
-	if larger {
-		r.most = r.bound(most)
-	}
-	if larger || !r.rests() {
+	if most = max(r.bound(most), r.most); most > r.most || !r.rests() {
 		r.memory.Transfer(s.payer)
-		if err := r.refresh(ctx, s.owner); err != nil {
+		if err := r.refresh(ctx, s.owner, most); err != nil {
 			return answer{}, err
 		}
 		if err := r.memory.CheckUntrusted(s.payer); err != nil {
@@ -182,8 +182,9 @@ func (r *keptResult) rests() bool {
 	return r.cur != nil && (r.resting || r.touched <= r.pos)
 }
 
-// refresh makes the version of the present view. The subscriber owner is charged for the time.
-func (r *keptResult) refresh(ctx context.Context, owner ident.UserID) error {
+// refresh makes the version of the present view, with up to most entries. The subscriber owner is
+// charged for the time.
+func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int) error {
 	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: owner, Role: ident.RoleUser})
 	if err != nil {
 		return err
@@ -191,35 +192,50 @@ func (r *keptResult) refresh(ctx context.Context, owner ident.UserID) error {
 	defer slot.Release()
 	ctx, task := r.hub.scheduler.Start(ctx, owner)
 	defer task.Pause()
+	if k, ok := r.keeper.(*incremental); ok {
+		k.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
+	}
 	g, err := r.open()
 	if err != nil {
 		return err
 	}
 	defer g.view.Release()
-	entries, more, err := r.keeper.keep(ctx, g, r.since, r.most)
+	entries, more, err := r.keeper.keep(ctx, g, r.since, most)
 	if err != nil {
 		r.keeper, r.since = r.newKeeper(), 0
 		r.memory.Set(r.retainedSize())
 		return err
 	}
-	r.since, r.made = g.applied, r.hub.opts.Now()
+	r.since, r.most, r.made = g.applied, most, r.hub.opts.Now()
 	r.become(g.applied, entries, more)
 	r.memory.Set(r.retainedSize())
 	return nil
 }
 
 func (r *keptResult) become(seq clock.Seq, entries []*entry, more bool) {
-	if r.cur == nil || r.cur.more != more || !slices.EqualFunc(r.cur.entries, entries, (*entry).same) {
+	if r.cur == nil || r.cur.more != more ||
+		!slices.EqualFunc(r.cur.entries, entries, (*entry).same) {
 		r.prev, r.step = r.cur, nil
 		r.cur = &version{seq: seq, entries: entries, more: more}
 	}
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	r.pos = seq
-	if r.query.Rerun != nil && r.hub.opts.RerunInterval > 0 && len(r.group.subs) > 0 {
+	if r.ranWhole() && r.hub.opts.RerunInterval > 0 && len(r.group.subs) > 0 {
+		if r.rest != nil { // LoadOlder does not wait for the previous rest to end
+			r.rest.Stop()
+		}
 		r.resting = true
 		r.rest = time.AfterFunc(r.hub.opts.RerunInterval, r.wakeUp)
 	}
+}
+
+// ranWhole reports whether the last refresh ran the whole statement of a re-evaluated query.
+func (r *keptResult) ranWhole() bool {
+	if k, ok := r.keeper.(*incremental); ok {
+		return k.ranWhole
+	}
+	return r.query.Rerun != nil
 }
 
 // wakeUp ends the rest after a run. What happened meanwhile is told now.
@@ -294,6 +310,7 @@ type glance struct {
 	hub     *Hub
 	query   *predicate.Query
 	user    ident.UserID
+	shard   ident.ShardID
 	rows    table.Table // of query.Table
 	view    *store.View
 	applied clock.Seq       // what the view holds of the shard
@@ -307,7 +324,7 @@ func (r *keptResult) open() (*glance, error) {
 	if !ok {
 		return nil, errGone
 	}
-	g := &glance{hub: r.hub, query: r.query, user: r.user, memory: &r.memory,
+	g := &glance{hub: r.hub, query: r.query, user: r.user, shard: r.shard.id, memory: &r.memory,
 		rows: table.Table{Part: part, Cold: r.hub.opts.Cold}}
 	g.view, g.applied = source.View(r.shard.id)
 	g.expired = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)

@@ -137,6 +137,19 @@ func (r *keptResult) entryOf(pk []byte, vals []value.Value) string {
 // the row's next change, 0 for none.
 func (t *tracer) judgeKept(step *Step, next clock.Seq) error {
 	k := t.sub.kept
+	if plan := incrementalPlan(t.query); plan != nil {
+		if err := t.im.load(t.query.Table); err != nil {
+			return err
+		}
+		switch matches, affects := relevance(plan, t.query.Table, &t.im); {
+		case !matches:
+			step.Outcome = Filtered
+			return nil
+		case !affects:
+			step.Outcome = Unchanged
+			return nil
+		}
+	}
 	ids, concerns, err := t.concerned()
 	if err != nil || !concerns {
 		step.Outcome = Filtered

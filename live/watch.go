@@ -3,6 +3,7 @@ package live
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -91,9 +92,28 @@ func compiled(q *predicate.Query) bool {
 	case q == nil:
 		return false
 	case q.Rerun != nil:
-		return q.Rerun.Run != nil && len(q.Rerun.Follows) > 0
+		return q.Rerun.Run != nil && len(q.Rerun.Follows) > 0 &&
+			(q.Rerun.Incremental == nil || validIncremental(q.Rerun))
 	}
 	return q.Match != nil && (q.Project != nil || q.Groups != nil)
+}
+
+// validIncremental reports whether r.Incremental is complete. A followed table without a source,
+// for example, would have its changes ignored.
+func validIncremental(r *predicate.Rerun) bool {
+	plan := r.Incremental
+	for _, t := range r.Follows {
+		ofTable := func(s predicate.Source) bool { return s.Table == t.ID }
+		if !slices.ContainsFunc(plan.Sources, ofTable) {
+			return false
+		}
+	}
+	for _, s := range plan.Sources {
+		if s.Route >= plan.Routes || s.Route >= 0 && s.Key == nil {
+			return false
+		}
+	}
+	return plan.Run != nil && plan.Routes >= 0 && plan.Offset >= 0 && plan.Limit >= 0
 }
 
 // checkKept checks what is asked of a query whose result is kept.
@@ -137,7 +157,45 @@ func (h *Hub) Cost(q *predicate.Query) string {
 		return "an evaluation of the old and the new row; a scan of all rows that may match if " +
 			"the current MIN or MAX is removed"
 	case predicate.Reevaluated:
-		return fmt.Sprintf("a run of the statement, at most once every %s", h.opts.RerunInterval)
+		return h.rerunCost(q)
 	}
 	return "filtering and projecting the row, once for all subscribers to the same query"
+}
+
+// rerunCost is Cost for a re-evaluated query.
+func (h *Hub) rerunCost(q *predicate.Query) string {
+	whole := fmt.Sprintf("a run of the statement, at most once every %s", h.opts.RerunInterval)
+	plan := q.Rerun.Incremental
+	if plan == nil {
+		return whole
+	}
+	if i := slices.IndexFunc(q.Follows(), hasTTL); i >= 0 {
+		return fmt.Sprintf("%s, because the rows of %s expire", whole, q.Follows()[i].FullName())
+	}
+	const irrelevant = "; no run if the row is filtered out or only unused columns change"
+	if newIncremental(q, &h.opts).discard > 0 {
+		return fmt.Sprintf("%s, because OFFSET exceeds %d%s", whole, h.opts.WindowRows, irrelevant)
+	}
+	var causes []string // of a whole run
+	for _, t := range q.Follows() {
+		if slices.ContainsFunc(plan.Sources, func(s predicate.Source) bool {
+			return s.Table == t.ID && s.Route < 0
+		}) {
+			causes = append(causes, t.FullName()+" changes")
+		}
+	}
+	if !slices.ContainsFunc(plan.Sources, func(s predicate.Source) bool { return s.Route >= 0 }) {
+		return fmt.Sprintf("%s, if %s%s", whole, strings.Join(causes, " or "), irrelevant)
+	}
+	for _, t := range q.Rerun.Reads {
+		causes = append(causes, t.FullName()+" has changed since the last update")
+	}
+	if plan.Windowed {
+		causes = append(causes, "rows leave the window and no cached rows remain to replace them")
+	}
+	cost := "recomputing only the result rows that the change affects"
+	if len(causes) > 0 {
+		cost += fmt.Sprintf("; %s, if %s", whole, strings.Join(causes, " or "))
+	}
+	return cost + irrelevant
 }

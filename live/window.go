@@ -31,11 +31,14 @@ const (
 	maxReserve = 256
 )
 
+// reserveFor returns how many rows are stored beyond a window of the given size.
+func reserveFor(rows int) int { return min(max(rows/4, minReserve), maxReserve) }
+
 // keep implements keeper.
 func (w *window) keep(
 	ctx context.Context, g *glance, since clock.Seq, most int,
 ) (entries []*entry, more bool, err error) {
-	w.full = most + min(max(most/4, minReserve), maxReserve)
+	w.full = most + reserveFor(most)
 	current := false
 	if since > 0 {
 		if current, err = w.update(ctx, g, since); err != nil {

@@ -1,0 +1,254 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+)
+
+// incremental maintains the result of a re-evaluated query by recomputing only the rows that
+// changes affect; see predicate.Incremental.
+//
+// An update reads the history of each followed table since the previous view, and collects the
+// keys of the relevant changes: the dirty keys. It runs the query once for each of them on the
+// current view, removes the rows that have a dirty key, and merges the recomputed rows in. Rows are
+// recomputed and never adjusted, so neither the order of the changes nor seeing one twice matters.
+// If the dirty keys can't be determined, or there are too many, it runs the whole query instead.
+//
+// These invariants hold after each update:
+//
+//  1. The rows are in the order of their sort keys.
+//  2. If truncated is not set, they are all rows of the query. Otherwise they include every row
+//     that sorts before boundary, and none that sorts after it. A recomputed row beyond boundary
+//     is dropped, because unknown rows may precede it.
+//  3. If truncated is set, there is at least one row after those that subscribers see, so it is
+//     always known whether the window can be extended. A whole run restores this when the reserve
+//     is used up.
+//  4. Rows with equal identities are numbered in order, as a whole run would number them.
+//
+// An update makes a few passes over the pointers to the rows. An index from keys to rows would
+// avoid that, but each version of a result needs its own list anyway, and the index would take
+// memory for every user and query. Stored join state, as in DBSP, was rejected for that reason too.
+type incremental struct {
+	query *predicate.Query
+	plan  *predicate.Incremental
+
+	// discard is the number of leading rows that are not stored: those of a very large OFFSET.
+	// Without them, a change can't be applied incrementally.
+	discard int
+	// The statement's own result is the limit rows after the first skip stored ones.
+	skip, limit int
+	capacity    int // maximum number of stored rows
+
+	rows      []*entry // shared with versions, so never modified
+	truncated bool
+	boundary  string
+
+	shared   sharedTables
+	ranWhole bool // the last update ran the whole query
+}
+
+// incrementalPlan returns how q is updated incrementally, or nil if it is not.
+func incrementalPlan(q *predicate.Query) *predicate.Incremental {
+	if q.Rerun == nil {
+		return nil
+	}
+	return q.Rerun.Incremental
+}
+
+func newIncremental(q *predicate.Query, opts *Options) *incremental {
+	k := &incremental{query: q, plan: q.Rerun.Incremental, limit: all, capacity: all}
+	if k.plan.Windowed {
+		k.skip, k.limit = k.plan.Offset, k.plan.Limit
+	}
+	if k.skip > opts.WindowRows {
+		k.discard, k.skip = k.skip, 0
+	}
+	return k
+}
+
+// keep implements keeper.
+func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most int) (
+	entries []*entry, more bool, err error,
+) {
+	if opts := &g.hub.opts; k.plan.Windowed {
+		// One row more than ResultRows is enough to refuse the result.
+		most = min(most, max(opts.WindowRows, addSaturating(k.skip+1, opts.ResultRows)))
+		k.capacity = addSaturating(most, reserveFor(most))
+	}
+	updated := false
+	if since > 0 {
+		if updated, err = k.update(ctx, g, since); err != nil {
+			return nil, false, err
+		}
+	}
+	if k.ranWhole = !updated || k.truncated && len(k.rows) <= most; k.ranWhole {
+		if err := k.runWhole(ctx, g); err != nil {
+			return nil, false, err
+		}
+	}
+	if len(k.rows) <= most {
+		return k.rows, false, nil
+	}
+	return slices.Clone(k.rows[:most]), true, nil // a copy, so that it does not pin the reserve
+}
+
+// runWhole replaces all rows.
+func (k *incremental) runWhole(ctx context.Context, g *glance) error {
+	c := newRowCollector(g, k.rows)
+	discard, size := k.discard, resultSize{}
+	limited, cancel := g.hub.withRerunTimeout(ctx)
+	defer cancel()
+	err := k.run(limited, g, predicate.Part{}, func(row computedRow) error {
+		if discard > 0 {
+			discard--
+			return nil
+		}
+		if at := len(c.entries) - k.skip; at >= 0 && at < k.limit {
+			if size.add(row.values); size.exceeds(&g.hub.opts) {
+				return resultTooLarge(&g.hub.opts)
+			}
+		}
+		return c.add(row)
+	})
+	if err != nil {
+		return g.hub.rerunError(ctx, limited, err)
+	}
+	k.truncated, k.boundary = false, ""
+	k.rows = k.truncate(c.entries)
+	return nil
+}
+
+// update applies the changes after since. It returns false if that takes a whole run.
+func (k *incremental) update(ctx context.Context, g *glance, since clock.Seq) (bool, error) {
+	dirty, ok, err := k.findDirtyKeys(ctx, g, since)
+	if err != nil || !ok || len(dirty.parts) == 0 {
+		return ok, err
+	}
+	var stale []*entry
+	for _, e := range k.rows {
+		if dirty.covers(e) {
+			stale = append(stale, e)
+		}
+	}
+	c := newRowCollector(g, stale)
+	if ok, err := k.recompute(ctx, g, dirty, c); err != nil || !ok {
+		return false, err
+	}
+	if len(stale) == 0 && len(c.entries) == 0 {
+		return true, nil
+	}
+	slices.SortStableFunc(c.entries, func(a, b *entry) int {
+		return strings.Compare(a.sort, b.sort)
+	})
+	k.rows = k.truncate(mergeRows(k.rows, stale, c.entries))
+	renumber(k.rows, stale, c.entries)
+
+	var size resultSize
+	for _, e := range (&version{entries: k.rows}).shown(k.skip, k.limit) {
+		size.add(e.row)
+	}
+	if size.exceeds(&g.hub.opts) {
+		return false, resultTooLarge(&g.hub.opts)
+	}
+	return true, nil
+}
+
+// errTooManyRows stops the runs for dirty keys when they return more than a result may hold.
+var errTooManyRows = errors.New("live: too many rows were recomputed")
+
+// recompute collects the rows of the dirty keys. It returns false if they exceed the limits on size
+// or time. A whole run may still be within them, so that is not an error.
+func (k *incremental) recompute(
+	ctx context.Context, g *glance, dirty *dirtyKeys, c *rowCollector,
+) (bool, error) {
+	limited, cancel := g.hub.withRerunTimeout(ctx)
+	defer cancel()
+	var size resultSize
+	for _, part := range dirty.parts {
+		err := k.run(limited, g, part, func(row computedRow) error {
+			// A row with dirty keys for several routes is returned once for each of them.
+			if dirty.firstRoute(row.keys) < part.Route || k.truncated && row.sort > k.boundary {
+				return nil
+			}
+			if size.add(row.values); size.exceeds(&g.hub.opts) {
+				return errTooManyRows
+			}
+			return c.add(row)
+		})
+		switch {
+		case err == nil:
+		case size.exceeds(&g.hub.opts), timedOut(ctx, limited):
+			return false, nil
+		default:
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// run calls visit for each row of a part of the result. For a window, it asks for one row more
+// than is stored, which shows whether there are others.
+func (k *incremental) run(
+	ctx context.Context, g *glance, part predicate.Part, visit func(computedRow) error,
+) error {
+	if k.plan.Windowed {
+		part.Limit = addSaturating(addSaturating(k.discard, k.capacity), 1)
+	}
+	n, malformed := len(k.query.Columns), false
+	columns, err := k.plan.Run(ctx, g.view, part, func(row []value.Value) error {
+		if len(row) != n+1+k.plan.Routes {
+			malformed = true // reported below, once it is known whether the schema has changed
+			return nil
+		}
+		return visit(computedRow{values: row[:n], sort: row[n].Str(), keys: row[n+1:]})
+	})
+	switch {
+	case err != nil:
+		return err
+	case !sameColumns(columns, k.query.Columns):
+		return errSchema
+	case malformed:
+		return fault.New(fault.Internal, "the rows of a live query lack their hidden columns")
+	}
+	return nil
+}
+
+// truncate drops the rows that exceed the capacity, and moves the boundary accordingly.
+func (k *incremental) truncate(rows []*entry) []*entry {
+	if len(rows) <= k.capacity {
+		return rows
+	}
+	k.truncated, k.boundary = true, rows[k.capacity-1].sort
+	return slices.Delete(rows, k.capacity, len(rows))
+}
+
+// mergeRows returns a new list of rows without stale, which is a subsequence of them, and with
+// fresh, which is sorted. A fresh row takes the position of a stale one with the same sort key, so
+// that it does not move among rows that sort equally.
+func mergeRows(rows, stale, fresh []*entry) []*entry {
+	merged := make([]*entry, 0, len(rows)-len(stale)+len(fresh))
+	for _, e := range rows {
+		for len(fresh) > 0 && fresh[0].sort < e.sort {
+			merged, fresh = append(merged, fresh[0]), fresh[1:]
+		}
+		if len(stale) == 0 || stale[0] != e {
+			merged = append(merged, e)
+			continue
+		}
+		stale = stale[1:]
+		if len(fresh) > 0 && fresh[0].sort == e.sort {
+			merged, fresh = append(merged, fresh[0]), fresh[1:]
+		}
+	}
+	return append(merged, fresh...)
+}
+
+// addSaturating returns a+b, or all if that overflows. Neither may be negative.
+func addSaturating(a, b int) int { return a + min(b, all-a) }

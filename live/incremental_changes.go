@@ -1,0 +1,214 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Bounds on the number of dirty keys in one update. Between them, the limit is half the number of
+// stored rows: beyond that, one whole run is likely to be cheaper than a run for each key.
+const (
+	minDirtyKeys = 32
+	maxDirtyKeys = 1024
+)
+
+// dirtyKeys is the set of keys whose result rows must be recomputed.
+type dirtyKeys struct {
+	parts   []predicate.Part  // one for each key
+	encoded []map[string]bool // the same keys, by route
+	bytes   int
+	buffer  []byte
+}
+
+// add adds the key that a row of a source has, if any.
+func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
+	key, ok := s.Key(row)
+	if !ok {
+		return
+	}
+	d.buffer = appendKeys(d.buffer[:0], key)
+	if d.encoded[s.Route][string(d.buffer)] {
+		return
+	}
+	if d.encoded[s.Route] == nil {
+		d.encoded[s.Route] = make(map[string]bool)
+	}
+	d.encoded[s.Route][string(d.buffer)] = true
+	d.bytes += len(d.buffer) + rowSize(key)
+	// The key may alias the row, which is reused, and a nil key would select all rows.
+	d.parts = append(d.parts, predicate.Part{Route: s.Route, Key: append([]value.Value{}, key...)})
+}
+
+// firstRoute returns the first route for which a result row has a dirty key, or the number of
+// routes if there is none. keys are the row's keys.
+func (d *dirtyKeys) firstRoute(keys []value.Value) int {
+	for route, dirty := range d.encoded {
+		if dirty[keys[route].Str()] {
+			return route
+		}
+	}
+	return len(d.encoded)
+}
+
+// covers reports whether an entry has a dirty key.
+func (d *dirtyKeys) covers(e *entry) bool { return d.firstRoute(e.routeKeys) < len(d.encoded) }
+
+// findDirtyKeys returns the keys that the changes after since affect. It returns false if the
+// whole query must be run instead.
+func (k *incremental) findDirtyKeys(ctx context.Context, g *glance, since clock.Seq) (
+	*dirtyKeys, bool, error,
+) {
+	if slices.ContainsFunc(k.query.Follows(), hasTTL) { // rows expire without a change
+		return nil, false, nil
+	}
+	if changed, err := k.shared.changed(ctx, g); err != nil || changed {
+		return nil, false, err
+	}
+	dirty := &dirtyKeys{encoded: make([]map[string]bool, k.plan.Routes)}
+	for _, t := range k.query.Follows() {
+		if ok, err := k.scanHistory(ctx, g, t, since, dirty); err != nil || !ok {
+			return nil, false, err
+		}
+	}
+	return dirty, true, nil
+}
+
+func hasTTL(t *ddl.Table) bool { return t.TTL > 0 }
+
+// scanHistory is findDirtyKeys for one table.
+func (k *incremental) scanHistory(
+	ctx context.Context, g *glance, t *ddl.Table, since clock.Seq, dirty *dirtyKeys,
+) (ok bool, err error) {
+	opts := &g.hub.opts
+	part, ok := opts.Source.Partition(t, g.shard)
+	if !ok {
+		return false, errGone
+	}
+	rows := table.Table{Part: part, Cold: opts.Cold}
+	if floor, err := rows.Trimmed(g.view); err != nil || since < floor {
+		return false, err
+	}
+	changes := rows.Changes(ctx, g.view, g.user, since)
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	im := images{source: opts.Source, owner: g.user}
+	maxKeys := min(max(len(k.rows)/2, minDirtyKeys), maxDirtyKeys)
+	for n := 1; changes.Next(); n++ {
+		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
+			return false, ctx.Err()
+		}
+		if n > opts.ScanRows {
+			return false, nil
+		}
+		if err := im.loadChange(changes, t); err != nil {
+			return false, err
+		}
+		routed := k.addKeys(dirty, t, &im)
+		if !routed || len(dirty.parts) > maxKeys || dirty.bytes > opts.BatchBytes {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// addKeys adds the keys that a change to t affects. It returns false if it may affect any row.
+func (k *incremental) addKeys(dirty *dirtyKeys, t *ddl.Table, im *images) bool {
+	for i := range k.plan.Sources {
+		s := &k.plan.Sources[i]
+		if s.Table != t.ID || !changesReadColumn(s, im) {
+			continue
+		}
+		was, is := sourceMatches(s, im)
+		if (was || is) && (s.Route < 0 || k.discard > 0) {
+			return false
+		}
+		if was {
+			dirty.add(s, im.before)
+		}
+		if is {
+			dirty.add(s, im.after)
+		}
+	}
+	return true
+}
+
+// changesReadColumn reports whether a change is an insert, a delete, or an update of a column that
+// the source reads.
+func changesReadColumn(s *predicate.Source, im *images) bool {
+	return im.old == nil || im.new == nil ||
+		slices.ContainsFunc(s.Reads, func(c int) bool { return im.before[c] != im.after[c] })
+}
+
+// sourceMatches reports whether the row can contribute to the result before and after a change.
+// A row on which the filter fails counts as matching: the statement may never evaluate the filter
+// on that row, and if it does, the run reports the error.
+func sourceMatches(s *predicate.Source, im *images) (was, is bool) {
+	match := func(row []value.Value) bool {
+		if s.Match == nil {
+			return true
+		}
+		ok, err := s.Match(row)
+		return ok || err != nil
+	}
+	return im.old != nil && match(im.before), im.new != nil && match(im.after)
+}
+
+// relevance classifies a change to t for an incremental query: matches reports whether the row
+// passes the filter of some source, and affects whether the result may have changed.
+func relevance(plan *predicate.Incremental, t *ddl.Table, im *images) (matches, affects bool) {
+	for i := range plan.Sources {
+		s := &plan.Sources[i]
+		if s.Table != t.ID {
+			continue
+		}
+		if was, is := sourceMatches(s, im); was || is {
+			matches, affects = true, affects || changesReadColumn(s, im)
+		}
+	}
+	return matches, affects
+}
+
+// sharedTables detects changes to the SHARED tables that a query reads. Such a change does not
+// trigger an update, but the next update must apply it to all rows, not only to the dirty ones.
+type sharedTables struct {
+	// For each of Rerun.Reads, a seq of its shard that the previous and the current view include.
+	previous, current []clock.Seq
+}
+
+// advance must be called before the view for an update is opened.
+func (s *sharedTables) advance(source Source, tables []*ddl.Table) {
+	s.previous, s.current = s.current, s.previous[:0]
+	for _, t := range tables {
+		view, applied := source.View(source.Shard(t, ""))
+		view.Release()
+		s.current = append(s.current, applied)
+	}
+}
+
+// changed reports whether a table may differ between the previous view and that of g.
+func (s *sharedTables) changed(ctx context.Context, g *glance) (bool, error) {
+	source := g.hub.opts.Source
+	for i, t := range g.query.Rerun.Reads {
+		part, ok := source.Partition(t, source.Shard(t, ""))
+		if !ok || hasTTL(t) {
+			return true, nil
+		}
+		rows := table.Table{Part: part}
+		if floor, err := rows.Trimmed(g.view); err != nil || s.previous[i] < floor {
+			return true, err
+		}
+		changes := rows.Changes(ctx, g.view, "", s.previous[i])
+		changed := changes.Next()
+		if err := changes.Close(); err != nil || changed {
+			return true, err
+		}
+	}
+	return false, nil
+}

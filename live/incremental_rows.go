@@ -1,0 +1,103 @@
+package live
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
+
+// computedRow is a row as predicate.Incremental.Run returns it. Its slices are reused.
+type computedRow struct {
+	values []value.Value
+	sort   string
+	keys   []value.Value // one encoded key for each route
+}
+
+// storedIn reports whether e holds exactly this row.
+func (r computedRow) storedIn(e *entry) bool {
+	return e.sort == r.sort && equal(e.row, r.values) && equal(e.routeKeys, r.keys)
+}
+
+// rowCollector makes entries of computed rows, and reuses those of rows that have not changed.
+type rowCollector struct {
+	glance   *glance
+	previous map[string]*entry // by id
+	repeats  map[string]int    // number of collected rows with each identity
+	entries  []*entry
+	id       []byte
+}
+
+func newRowCollector(g *glance, previous []*entry) *rowCollector {
+	c := &rowCollector{
+		glance:   g,
+		previous: make(map[string]*entry, len(previous)),
+		repeats:  make(map[string]int, len(previous)),
+	}
+	for _, e := range previous {
+		c.previous[e.id] = e
+	}
+	return c
+}
+
+func (c *rowCollector) add(row computedRow) error {
+	q := c.glance.query
+	c.id = appendRowIdentity(c.id[:0], q, row.values)
+	repeat := c.repeats[string(c.id)]
+	c.id = appendRepeat(c.id, repeat)
+	e := c.previous[string(c.id)]
+	if e == nil || !row.storedIn(e) {
+		n, values := len(row.values), slices.Concat(row.values, row.keys)
+		e = &entry{id: string(c.id), repeat: repeat, sort: row.sort,
+			row: values[:n:n], routeKeys: values[n:], key: keyValues(q.Columns, values)}
+		if err := c.glance.memory.Grow(e.size()); err != nil {
+			return err
+		}
+	}
+	c.repeats[e.identity()]++
+	c.entries = append(c.entries, e)
+	return nil
+}
+
+// repeatSize is the number of bytes that appendRepeat appends for a duplicate.
+const repeatSize = 8
+
+// appendRepeat makes an id of an identity that repeat earlier rows have too.
+func appendRepeat(identity []byte, repeat int) []byte {
+	if repeat == 0 {
+		return identity
+	}
+	return binary.BigEndian.AppendUint64(identity, uint64(repeat))
+}
+
+// identity returns the entry's id without the number that distinguishes duplicates.
+func (e *entry) identity() string {
+	if e.repeat == 0 {
+		return e.id
+	}
+	return e.id[:len(e.id)-repeatSize]
+}
+
+// renumber numbers duplicates in order, after the stale rows were replaced by the fresh ones.
+// Entries are immutable, so one that needs another number is replaced by a copy.
+func renumber(rows, stale, fresh []*entry) {
+	repeats := make(map[string]int, len(fresh))
+	for _, changed := range [...][]*entry{stale, fresh} {
+		for _, e := range changed {
+			repeats[e.identity()] = 0
+		}
+	}
+	for i, e := range rows {
+		identity := e.identity()
+		repeat, affected := repeats[identity]
+		if !affected {
+			continue
+		}
+		repeats[identity]++
+		if e.repeat != repeat {
+			copied := *e
+			copied.id, copied.repeat = string(appendRepeat([]byte(identity), repeat)), repeat
+			rows[i] = &copied
+		}
+	}
+}
