@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -157,10 +158,15 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	}
 	s.Release()
 	if q := spec.Query; q.Rerun != nil {
-		req := Request{Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams}
+		req := Request{
+			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
+		}
 		again := &again{x: r.x, id: r.id, req: req,
 			st: dialect.Statement{Kind: dialect.Select, Text: text}}
-		q.Rerun.Run = again.run
+		q.Rerun.Run = again.runWhole
+		if q.Rerun.Incremental != nil {
+			q.Rerun.Incremental.Run = again.runPart
+		}
 	}
 	return spec, nil
 }
@@ -213,12 +219,26 @@ type again struct {
 	st  dialect.Statement
 }
 
-// run is a predicate.Rerun's Run.
-func (a *again) run(ctx context.Context, v *store.View, visit func([]value.Value) error) (
-	_ []result.Column, err error,
+// runWhole implements predicate.Rerun.Run.
+func (a *again) runWhole(ctx context.Context, v *store.View, visit func([]value.Value) error) (
+	[]result.Column, error,
 ) {
+	return a.run(ctx, v, nil, visit)
+}
+
+// runPart implements predicate.Incremental.Run.
+func (a *again) runPart(
+	ctx context.Context, v *store.View, part predicate.Part, visit func([]value.Value) error,
+) ([]result.Column, error) {
+	return a.run(ctx, v, &part, visit)
+}
+
+// run runs the statement on v. With a part, the rows have hidden columns after the returned ones.
+func (a *again) run(
+	ctx context.Context, v *store.View, part *predicate.Part, visit func([]value.Value) error,
+) (_ []result.Column, err error) {
 	req := a.req
-	r := &run{x: a.x, id: a.id, req: &req, session: a.x.NewSession(), st: &a.st}
+	r := &run{x: a.x, id: a.id, req: &req, session: a.x.NewSession(), st: &a.st, part: part}
 	r.memory.Open(a.x.Memory, payerOf(a.id))
 	defer r.memory.Close()
 	res, err := r.plan(ctx, a.x.Reader.On(v))
