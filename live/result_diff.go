@@ -117,8 +117,32 @@ func (d *differ) orderedMoves(old, now []*entry) []move {
 			tail = append(tail, move{old: o, now: n, at: len(now)})
 		}
 	}
-	out = append(out, d.middleMoves(old[head:], now[head:], head)...)
-	return append(out, tail...)
+	middle := d.shiftMoves(old[head:], now[head:], head)
+	if middle == nil {
+		middle = d.middleMoves(old[head:], now[head:], head)
+	}
+	return append(append(out, middle...), tail...)
+}
+
+// shiftMoves is a shortcut for middleMoves in the most common case: one row leaves at one end, and
+// it or another enters at the other end. It returns nil in all other cases.
+func (d *differ) shiftMoves(old, now []*entry, head int) []move {
+	last := len(old) - 1
+	var from, to int
+	switch {
+	case len(old) != len(now) || last < 2:
+		return nil
+	case slices.EqualFunc(old[:last], now[1:], (*entry).same):
+		from = last
+	case slices.EqualFunc(old[1:], now[:last], (*entry).same):
+		to = last
+	default:
+		return nil
+	}
+	if d.found && old[from].id == now[to].id {
+		return []move{{old: old[from], now: now[to], at: head + to, moved: true}}
+	}
+	return []move{{old: old[from], at: head + from}, {now: now[to], at: head + to}}
 }
 
 // middleMoves is orderedMoves for the part behind head rows that are in place.
@@ -162,7 +186,7 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 				out = append(out, move{old: was[i], at: head + from}, move{now: e, at: head + at})
 			}
 		default:
-			at = slices.Index(list, i)
+			at += slices.Index(list[at:], i)
 			if !was[i].same(e) {
 				out = append(out, move{old: was[i], now: e, at: head + at})
 			}

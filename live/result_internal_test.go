@@ -104,6 +104,24 @@ func TestDiffer_movesAsFewAsPossible(t *testing.T) {
 	}
 }
 
+func TestDiffer_shortcutEqualsGeneralCase(t *testing.T) {
+	row := func(id string, n int64) *entry {
+		return &entry{id: id, row: []value.Value{value.NewBigInt(n)}}
+	}
+	a, b, c := row("a", 1), row("b", 2), row("c", 3)
+	old := []*entry{a, b, c}
+	for _, now := range [][]*entry{
+		{c, a, b}, {row("c", 0), a, b}, {row("x", 0), a, b},
+		{b, c, a}, {b, c, row("a", 9)}, {b, c, row("x", 9)},
+	} {
+		for _, d := range []differ{{ordered: true}, {ordered: true, found: true}} {
+			if got, want := d.shiftMoves(old, now, 5), d.middleMoves(old, now, 5); !slices.Equal(got, want) {
+				t.Errorf("to %s%s%s with found=%t: got %v, want %v", now[0].id, now[1].id, now[2].id, d.found, got, want)
+			}
+		}
+	}
+}
+
 func TestTally_decimals(t *testing.T) {
 	for _, x := range []struct {
 		scale        int
