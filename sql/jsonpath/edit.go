@@ -60,7 +60,10 @@ func (p Path) Insert(doc, v any) any {
 // Remove deletes the member or element at the path. It may modify doc, and returns the new
 // document.
 func (p Path) Remove(doc any) any {
-	return p.updateParent(doc, func(parent any, last leg) any {
+	selectsParent := false // as $.a[0] does if a is not an array
+	doc = p.updateParent(doc, func(parent any, last leg) any {
+		_, isArray := parent.([]any)
+		selectsParent = last.kind == cell && last.selectsSelf(isArray)
 		switch parent := parent.(type) {
 		case map[string]any:
 			if last.kind == member {
@@ -73,6 +76,10 @@ func (p Path) Remove(doc any) any {
 		}
 		return parent
 	})
+	if selectsParent {
+		return Path{p.legs[:len(p.legs)-1]}.Remove(doc)
+	}
+	return doc
 }
 
 // ArrayAppend appends v to the array at the path. Any other value is first wrapped in an array.

@@ -52,12 +52,17 @@ func (i index) in(length int) int {
 
 // Wild reports whether a path may select several parts of a value.
 func (p Path) Wild() bool {
-	return slices.ContainsFunc(p.legs, func(l leg) bool { return l.kind != member && l.kind != cell })
+	return slices.ContainsFunc(p.legs, func(l leg) bool {
+		return l.kind != member && l.kind != cell
+	})
 }
 
 // Find returns the parts of doc that the path selects, in document order, or ErrTooMany if
 // there are more than most. The parts share memory with doc.
 func (p Path) Find(doc any, most int) ([]any, error) {
+	if p.ambiguous() {
+		return p.findDistinct(doc, most)
+	}
 	found := []any{doc}
 	for _, l := range p.legs {
 		var next []any

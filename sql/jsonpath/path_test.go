@@ -37,7 +37,7 @@ func TestPath_Find(t *testing.T) {
 		{"$.a[*]", `[1, 2, {"b": 3, "c": [4]}]`},
 		{"$.o.*", `[5, 6]`},
 		{"$**.b", `[3, 5]`},
-		{"$.a**[0]", `[1, 1, 2, {"b": 3, "c": [4]}, 3, 4, 4]`},
+		{"$.a**[0]", `[1, 2, {"b": 3, "c": [4]}, 3, 4]`},
 	} {
 		var v any
 		if err := json.Unmarshal([]byte(doc), &v); err != nil {
@@ -95,7 +95,10 @@ func TestPath_FindIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Find(v, 1000); !errors.Is(err, jsonpath.ErrTooMany) {
+	if found, err := p.Find(v, 1000); err != nil || len(found) != 191 {
+		t.Errorf("got %d parts and the error %v, want one for each depth from 10 to 200", len(found), err)
+	}
+	if _, err := p.Find(v, 190); !errors.Is(err, jsonpath.ErrTooMany) {
 		t.Errorf("%v", err)
 	}
 }

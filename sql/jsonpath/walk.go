@@ -1,6 +1,7 @@
 package jsonpath
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -12,8 +13,33 @@ import (
 //
 // The location is the value's own path, such as $.a[0]. It is valid only during the call.
 func (p Path) Walk(doc any, visit func(location []byte, v any) bool) {
-	w := walker{legs: p.legs, visit: visit}
+	w := walker{legs: p.legs, visit: visit, nested: true}
 	w.walk(doc, append(make([]byte, 0, 64), '$'), progress{0: true})
+}
+
+// ambiguous reports whether the path can reach one value in several ways. For example, $**[0]
+// reaches the 1 in [1] both as the array's first element and as an array of one.
+func (p Path) ambiguous() bool {
+	descended := false
+	for _, l := range p.legs {
+		if descended && l.selectsSelf(false) {
+			return true
+		}
+		descended = descended || l.kind == descendant
+	}
+	return false
+}
+
+// findDistinct is Find for an ambiguous path.
+func (p Path) findDistinct(doc any, most int) (found []any, err error) {
+	w := walker{legs: p.legs, visit: func(_ []byte, v any) bool {
+		found = append(found, v)
+		return len(found) <= most
+	}}
+	if !w.walk(doc, nil, progress{0: true}) {
+		return nil, fmt.Errorf("%w: the limit is %d", ErrTooMany, most)
+	}
+	return found, nil
 }
 
 // progress[i] is true if the first i legs of a path can lead to a value. Tracking all possibilities
@@ -21,8 +47,9 @@ func (p Path) Walk(doc any, visit func(location []byte, v any) bool) {
 type progress [maxLegs + 1]bool
 
 type walker struct {
-	legs  []leg
-	visit func(location []byte, v any) bool
+	legs   []leg
+	nested bool // also visit everything nested in a selected value
+	visit  func(location []byte, v any) bool
 }
 
 // walk returns false if the walk was stopped.
@@ -31,8 +58,8 @@ func (w *walker) walk(v any, location []byte, at progress) bool {
 		return true
 	}
 	list, isArray := v.([]any)
-	for i, l := range w.legs { // legs that can select v itself
-		if at[i] && (l.kind == descendant || !isArray && l.kind != anyCell && l.selects(0, 1)) {
+	for i, l := range w.legs {
+		if at[i] && l.selectsSelf(isArray) {
 			at[i+1] = true
 		}
 	}
@@ -60,7 +87,7 @@ func (w *walker) walk(v any, location []byte, at progress) bool {
 
 // advance returns the progress for a child value, given its parent's.
 func (w *walker) advance(at *progress, selectsChild func(leg) bool) (next progress) {
-	next[len(w.legs)] = at[len(w.legs)]
+	next[len(w.legs)] = w.nested && at[len(w.legs)]
 	for i, l := range w.legs {
 		switch {
 		case !at[i]:
@@ -79,6 +106,12 @@ func (l leg) selects(i, length int) bool {
 		return l.from.in(length) <= i && i <= l.to.in(length)
 	}
 	return l.kind == anyCell
+}
+
+// selectsSelf reports whether the leg selects the value that it is applied to. Besides **, an
+// index can do so, because a value that is not an array counts as an array of one.
+func (l leg) selectsSelf(isArray bool) bool {
+	return l.kind == descendant || !isArray && l.kind != anyCell && l.selects(0, 1)
 }
 
 func appendIndex(location []byte, i int) []byte {

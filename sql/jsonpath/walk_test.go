@@ -1,8 +1,12 @@
 package jsonpath_test
 
 import (
+	"errors"
+	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
 )
 
 func TestPath_Walk(t *testing.T) {
@@ -23,6 +27,21 @@ func TestPath_Walk(t *testing.T) {
 		})
 		if strings.Join(got, " ") != test.want {
 			t.Errorf("Walk(%s) visits %s, want %s", test.path, got, test.want)
+		}
+	}
+}
+
+func TestPath_Find_ReturnsEachPartOnce(t *testing.T) {
+	for _, test := range []struct{ doc, path, want string }{
+		{`[1,1]`, `$**[0]`, `[1,1]`},
+		{`{"a":{"a":{"b":1}}}`, `$**.a**.b`, `[1]`},
+	} {
+		path, doc := mustParse(t, test.path), mustDecode(t, test.doc)
+		if got, err := path.Find(doc, 2); err != nil || !reflect.DeepEqual(got, mustDecode(t, test.want)) {
+			t.Errorf("%s in %s = %v, %v; want %s", test.path, test.doc, got, err, test.want)
+		}
+		if _, err := path.Find(doc, 0); !errors.Is(err, jsonpath.ErrTooMany) {
+			t.Errorf("%s with a limit of 0 returns %v, want ErrTooMany", test.path, err)
 		}
 	}
 }

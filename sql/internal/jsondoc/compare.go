@@ -35,7 +35,7 @@ func (c *containment) contains(target, candidate any) bool {
 			wanted = []any{candidate}
 		}
 		for _, w := range wanted {
-			if !slices.ContainsFunc(target, func(element any) bool { return c.contains(element, w) }) {
+			if !slices.ContainsFunc(target, func(e any) bool { return c.contains(e, w) }) {
 				return false
 			}
 		}

@@ -20,8 +20,8 @@ func TestFormats(t *testing.T) {
 	if got := jsondoc.AppendPretty(nil, doc); string(got) != want {
 		t.Errorf("AppendPretty = %s, want %s", got, want)
 	}
-	if got := jsondoc.TextSize(doc, jsondoc.PrettyIndent); got < len(want) || got > 2*len(want) {
-		t.Errorf("TextSize = %d, want a little more than %d", got, len(want))
+	if got := jsondoc.TextSize(doc, jsondoc.PrettyIndent); got < len(want)*4/5 || got > len(want)*6/5 {
+		t.Errorf("TextSize = %d, want about %d", got, len(want))
 	}
 }
 

@@ -43,22 +43,22 @@ func MemorySize(text string) int {
 func TextSize(doc any, indent int) int { return textSize(doc, indent, 0) }
 
 func textSize(doc any, indent, margin int) int {
-	n := margin + len(`"",`)
+	n := margin + len(",")
 	switch doc := doc.(type) {
 	case string:
-		return n + len(doc)
+		return n + len(`""`) + len(doc)
 	case json.Number:
 		return n + len(doc)
 	case []any:
 		for _, element := range doc {
 			n += textSize(element, indent, margin+indent)
 		}
-		return n + margin
 	case map[string]any:
 		for key, member := range doc {
-			n += len(key) + len(`"": `) + textSize(member, indent, margin+indent)
+			n += len(`"":`) + len(key) + textSize(member, indent, margin+indent)
 		}
-		return n + margin
+	default:
+		return n + len("null")
 	}
-	return margin + len("false,")
+	return n + margin + len("[]")
 }
