@@ -111,18 +111,10 @@ func (s *Schema) DecodeColumns(r *Record, want []int, dst []value.Value) error {
 		}
 		return nil
 	}
-	if c, err := serde.ByID(r.Codec); err == nil && r.Schema == s.Version && r.cut == 0 {
-		if c, ok := c.(serde.ColumnDecoder); ok {
-			return s.decodeColumns(c, r, want, dst)
-		}
+	if r.Codec != serde.Row || r.Schema != s.Version || r.cut != 0 || r.Values != nil {
+		return s.Decode(*r, dst)
 	}
-	return s.Decode(*r, dst)
-}
-
-func (s *Schema) decodeColumns(
-	c serde.ColumnDecoder, r *Record, want []int, dst []value.Value,
-) error {
-	if err := c.DecodeColumns(r.Payload, s.Kinds, want, dst); err != nil || s.Labels == nil {
+	if err := serde.DecodeRowColumns(r.Payload, s.Kinds, want, dst); err != nil || s.Labels == nil {
 		return err
 	}
 	for _, i := range want {
