@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -14,30 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/segment"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
-
-var _ table.Cold = (*Reader)(nil)
-
-// Rows are fetched and kept in blocks of neighbours, so that who reads the next
-// ones finds them. A block has a power of two of rows, as many as have about
-// blockBytes in the file.
-const (
-	blockBytes = 16 << 10
-	mostRows   = 256 // of a block
-)
-
-type blockKey struct {
-	fileKey
-	number uint32
-}
-
-// block are neighbours in a segment, from ordinal number*rows on.
-type block struct {
-	seqs     []clock.Seq
-	payloads [][]byte
-	partial  bool // without some columns
-}
 
 // wanted is a record that is to be fetched.
 type wanted struct {
@@ -88,17 +64,18 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 	r.meter.rows.Add(int64(len(list)))
 	var missing []uint32 // numbers of blocks
 	rest := list[:0:0]
-	for _, w := range list {
-		number := w.place.Ordinal / f.rows
-		b, ok := r.blocks.get(blockKey{key, number})
-		if ok {
+	for left := list; len(left) > 0; {
+		number, rows := f.firstBlock(left)
+		left = left[len(rows):]
+		b, ok := r.blocks.get(rowsKey(key, number))
+		if !ok {
+			rest, missing = append(rest, rows...), append(missing, number)
+			continue
+		}
+		for _, w := range rows {
 			if err := w.take(f, b, w.place.Ordinal-number*f.rows); err != nil {
 				return err
 			}
-			continue
-		}
-		if rest = append(rest, w); len(missing) == 0 || missing[len(missing)-1] != number {
-			missing = append(missing, number)
 		}
 	}
 	r.meter.hits.Add(int64(len(list) - len(rest)))
@@ -107,9 +84,45 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 		return nil
 	case columns != nil,
 		len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered:
-		return r.fetchRows(ctx, f, rest, columns)
+		return r.fetchSparingly(ctx, f, key, rest, columns)
 	}
 	return r.fetchBlocks(ctx, f, key, rest, missing)
+}
+
+// firstBlock returns the block of the first row of a sorted list, and the rows in it.
+func (f *file) firstBlock(list []wanted) (number uint32, rows []wanted) {
+	number = list[0].place.Ordinal / f.rows
+	n := 1
+	for n < len(list) && list[n].place.Ordinal-number*f.rows < f.rows {
+		n++
+	}
+	return number, list[:n]
+}
+
+// fetchSparingly reads no more than the given rows and columns, except for blocks that are
+// needed repeatedly, which it reads whole and caches.
+func (r *Reader) fetchSparingly(
+	ctx context.Context, f *file, key fileKey, list []wanted, columns []ident.ColumnID,
+) error {
+	var once, again []wanted
+	var numbers []uint32
+	size := f.blockSize()
+	for left := list; len(left) > 0; {
+		number, rows := f.firstBlock(left)
+		left = left[len(rows):]
+		if r.repeats(missKey{block: rowsKey(key, number)}, size) {
+			again, numbers = append(again, rows...), append(numbers, number)
+		} else {
+			once = append(once, rows...)
+		}
+	}
+	if len(again) > 0 && r.fetchBlocks(ctx, f, key, again, numbers) != nil {
+		once = list // the damage may be in what is not needed; if not, it is met again
+	}
+	if len(once) == 0 {
+		return nil
+	}
+	return r.fetchRows(ctx, f, once, columns)
 }
 
 // Rows that lie scattered over many blocks are fetched without their neighbours.
@@ -165,7 +178,7 @@ func (r *Reader) fetchBlocks(
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		b, ok := r.blocks.get(blockKey{key, n})
+		b, ok := r.blocks.get(rowsKey(key, n))
 		if found[n] = b; !ok {
 			again = append(again, n)
 		}
@@ -190,11 +203,11 @@ func (r *Reader) readClaimed(ctx context.Context, f *file, key fileKey, numbers 
 	var mine []uint32
 	defer func() {
 		for _, n := range mine {
-			r.blocks.release(blockKey{key, n})
+			r.blocks.release(rowsKey(key, n))
 		}
 	}()
 	for _, n := range numbers {
-		b, ok, wait := r.blocks.claim(blockKey{key, n})
+		b, ok, wait := r.blocks.claim(rowsKey(key, n))
 		switch {
 		case ok:
 			found[n] = b
@@ -228,8 +241,9 @@ func (r *Reader) readBlocks(ctx context.Context, f *file, key fileKey, numbers [
 	at := 0
 	for _, n := range numbers {
 		end := at + int(min(f.rows, rows-n*f.rows))
-		b := &block{seqs: all.seqs[at:end:end], payloads: all.payloads[at:end:end]}
-		r.blocks.put(blockKey{key, n}, b, b.size())
+		b := f.newBlock(row.Place{Segment: key.id, Ordinal: n * f.rows},
+			all.Seqs[at:end], all.Payloads[at:end])
+		r.blocks.put(rowsKey(key, n), b, b.Bytes)
 		found[n], at = b, end
 	}
 	return nil
@@ -237,15 +251,15 @@ func (r *Reader) readBlocks(ctx context.Context, f *file, key fileKey, numbers [
 
 // take gives the record its payload, which is row i of b.
 func (w *wanted) take(f *file, b *block, i uint32) error {
-	if int(i) >= len(b.seqs) {
+	if int(i) >= len(b.Seqs) {
 		return f.lacks(w.place.Ordinal)
 	}
-	if b.seqs[i] != w.rec.Seq {
+	if b.Seqs[i] != w.rec.Seq {
 		return fault.New(fault.Corruption, "row %d of segment file %s does not match the table's "+
 			"record of it; restore the file from a backup", w.place.Ordinal, f.name)
 	}
 	s := f.Layout().Schema
-	*w.rec = w.rec.Thaw(s.Version, s.Codec, b.payloads[i])
+	*w.rec = w.rec.Thaw(s.Version, s.Codec, b.Payloads[i])
 	w.rec.Thawed = !b.partial
 	return nil
 }
@@ -253,15 +267,6 @@ func (w *wanted) take(f *file, b *block, i uint32) error {
 func (f *file) lacks(ordinal uint32) error {
 	return fault.New(fault.Corruption, "segment file %s has only %d rows, but row %d was "+
 		"requested; restore it from a backup", f.name, f.NumRows(), ordinal)
-}
-
-func (b *block) size() int64 {
-	const overhead = 40 // bytes of a row
-	n := int64(100 + overhead*len(b.seqs))
-	for _, p := range b.payloads {
-		n += int64(len(p))
-	}
-	return n
 }
 
 // read reads rows of a segment, with ascending ordinals. Columns that are not
@@ -284,7 +289,8 @@ func (r *Reader) read(
 	}
 	r.meter.read.Add(int64(len(ordinals)))
 	vals, read := make([]value.Value, len(s.Kinds)), make([]value.Value, len(columns))
-	b := &block{seqs: batch.Seqs, payloads: make([][]byte, len(ordinals)), partial: columns != nil}
+	b := &block{partial: columns != nil}
+	b.Seqs, b.Payloads = batch.Seqs, make([][]byte, len(ordinals))
 	at := make([]int, len(columns))
 	for i, id := range columns {
 		at[i] = slices.Index(s.IDs, id)
@@ -298,7 +304,7 @@ func (r *Reader) read(
 		for j, v := range read {
 			vals[at[j]] = v
 		}
-		if b.payloads[i], err = s.Encode(vals); err != nil {
+		if b.Payloads[i], err = s.Encode(vals); err != nil {
 			return nil, fault.Wrap(fault.Corruption, err, "read row %d of segment file %s",
 				ordinals[i], f.name)
 		}
@@ -370,7 +376,7 @@ func (r *Reader) openEntry(ctx context.Context, e *manifest.Entry) (*file, error
 		return nil, err
 	}
 	r.meter.opened.Add(1)
-	return &file{File: s, name: name, rows: blockRows(e)}, nil
+	return &file{File: s, name: name, rows: blockRows(e), serial: r.serial.Add(1)}, nil
 }
 
 // blockRows returns how many rows a block of a segment has.

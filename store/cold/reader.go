@@ -9,6 +9,7 @@ package cold
 import (
 	"context"
 	"path"
+	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -47,6 +48,9 @@ type Reader struct {
 	opts   Options
 	files  *cache[fileKey, *file]
 	blocks *cache[blockKey, *block]
+	missed *cache[missKey, struct{}] // see repeats
+	notes  *cache[uint64, *notes]    // by file.serial
+	serial atomic.Uint64             // of the last file
 	meter  meter
 }
 
@@ -56,6 +60,8 @@ func NewReader(o Options) *Reader {
 		opts:   o,
 		files:  newCache[fileKey, *file](o.FileBytes),
 		blocks: newCache[blockKey, *block](o.CacheBytes),
+		missed: newCache[missKey, struct{}](o.CacheBytes / 2),
+		notes:  newCache[uint64, *notes](notesBytes),
 	}
 }
 
@@ -68,8 +74,9 @@ type fileKey struct {
 // file is an open segment.
 type file struct {
 	*segment.File
-	name string
-	rows uint32 // of a block
+	name   string
+	rows   uint32 // of a block
+	serial uint64 // differs each time that a file is opened, and is not 0
 }
 
 // Forget lets go of a segment whose file is another now, or none.

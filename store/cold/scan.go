@@ -28,18 +28,21 @@ const (
 // scan reads long runs of a user's rows. While its caller walks over the rows of
 // a window, a goroutine of it reads the next one; Close waits for that.
 type scan struct {
-	from  *Reader
-	ctx   context.Context
-	view  *store.View
-	want  table.Wanted
-	parts []*part // the last used first
-	begun map[ident.SegmentID]bool
-	order []ident.SegmentID // by their first keys
-	reads int               // windows
-	ahead sync.WaitGroup    // the reading of a spare window
-}
+	from   *Reader
+	ctx    context.Context
+	view   *store.View
+	want   table.Wanted
+	parts  []*part // the last used first
+	begun  map[ident.SegmentID]bool
+	within []manifest.Entry // by their first keys
+	reads  int              // windows
+	ahead  sync.WaitGroup   // the reading of a spare window
 
-var _ table.Scan = (*scan)(nil)
+	taken   *part  // has the last row that was taken or read in a batch
+	ordinal uint32 // of that row
+	runEnd  uint32 // ordinal of the last row of the current run
+	history history
+}
 
 // part is a segment of a scan.
 type part struct {
@@ -50,6 +53,13 @@ type part struct {
 	spare  segment.Window // the next one, when it was read ahead
 	at     []int          // where the columns that are read stand in a row
 	vals   []value.Value
+
+	columns []ident.ColumnID // that are read
+	current *segment.Window  // window or cached
+	cached  segment.Window   // its memory belongs to the cache
+	loader  *segment.Reader  // reads for the cache, without conditions; nil until it is needed
+	loaded  segment.Window   // of loader
+	tracker *tracker         // nil until the scan looks for runs
 }
 
 // Scan implements table.Cold.
@@ -63,11 +73,8 @@ func (r *Reader) Scan(ctx context.Context, v *store.View, w table.Wanted) (table
 	}
 	r.meter.scans.Add(1)
 	r.meter.prunedByKey.Add(int64(o.Segments - len(o.within)))
-	s := &scan{from: r, ctx: ctx, view: v, want: w, begun: map[ident.SegmentID]bool{}}
-	for i := range o.within {
-		s.order = append(s.order, o.within[i].ID)
-	}
-	return s, nil
+	return &scan{from: r, ctx: ctx, view: v, want: w, begun: map[ident.SegmentID]bool{},
+		within: o.within, history: history{view: v, part: w.Part, user: w.User}}, nil
 }
 
 // outline is what the manifest says of a range of a user's keys.
@@ -132,15 +139,17 @@ func (s *scan) Take(rec *row.Record) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	i, ok := p.window.Find(place.Ordinal)
+	s.taken, s.ordinal = p, place.Ordinal
+	w := p.current
+	i, ok := w.Find(place.Ordinal)
 	if !ok {
 		return false, nil
 	}
-	if p.window.Seqs[i] != rec.Seq {
+	if w.Seqs[i] != rec.Seq {
 		return false, p.file.another(place.Ordinal)
 	}
 	for c, at := range p.at {
-		p.vals[at] = p.window.Columns[c][i]
+		p.vals[at] = w.Columns[c][i]
 	}
 	l := p.file.Layout().Schema
 	rec.Schema, rec.Codec, rec.Payload, rec.Values = l.Version, l.Codec, nil, p.vals
@@ -151,7 +160,7 @@ func (s *scan) Take(rec *row.Record) (bool, error) {
 // at returns the segment of a row, with its window where the row is.
 func (s *scan) at(place row.Place) (*part, error) {
 	p, err := s.part(place.Segment)
-	if err == nil && !p.window.Has(place.Ordinal) {
+	if err == nil && !p.current.Has(place.Ordinal) {
 		err = s.move(p, place.Ordinal)
 	}
 	return p, err
@@ -203,19 +212,19 @@ func (s *scan) open(id ident.SegmentID) (*part, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &part{id: id, file: f}
+	p := &part{id: id, file: f, columns: []ident.ColumnID{}}
+	p.current = &p.window
 	l := f.Layout().Schema
-	columns := []ident.ColumnID{}
 	for i, c := range l.IDs { // in the order of the file, and only what it has
 		if s.want.Columns == nil || slices.Contains(s.want.Columns, c) {
-			columns, p.at = append(columns, c), append(p.at, i)
+			p.columns, p.at = append(p.columns, c), append(p.at, i)
 		}
 	}
 	var conditions []row.Condition
 	if s.want.Filter != nil {
 		conditions = s.want.Filter.Conditions
 	}
-	p.reader, p.vals = f.Reader(columns, conditions), make([]value.Value, len(l.IDs))
+	p.reader, p.vals = f.Reader(p.columns, conditions), make([]value.Value, len(l.IDs))
 	if !s.begun[id] {
 		s.begun[id] = true
 		s.from.meter.scanned.Add(1)
@@ -226,15 +235,33 @@ func (s *scan) open(id ident.SegmentID) (*part, error) {
 // move gives a part the window of a row, and has the next one read.
 func (s *scan) move(p *part, ordinal uint32) error {
 	s.ahead.Wait() // conditions are of one goroutine at a time
+	p.current = &p.window
 	if p.spare.Has(ordinal) {
 		p.window, p.spare = p.spare, p.window
-	} else if err := s.read(p, ordinal, &p.window); err != nil {
+		first, end := p.file.WindowBounds(ordinal)
+		s.repeats(p, first, end) // so that the next scan caches it
+	} else if err := s.load(p, ordinal); err != nil || p.current == &p.cached {
 		return err
 	}
 	if s.reads++; s.reads > 1 { // who wants one window wants no more
 		s.readAhead(p)
 	}
 	return nil
+}
+
+// load makes the window of a row the current one, from the cache or the file.
+func (s *scan) load(p *part, ordinal uint32) error {
+	before := p.reader.Stats()
+	pruned, err := p.reader.Prune(ordinal, &p.window)
+	s.count(p, before)
+	switch {
+	case err != nil || pruned:
+		return err
+	case s.cachedWindow(p, ordinal):
+		p.current = &p.cached
+		return nil
+	}
+	return s.read(p, ordinal, &p.window)
 }
 
 // readAhead has the window read that is behind that of p in the direction of the
@@ -268,15 +295,15 @@ func (s *scan) readAhead(p *part) {
 // behind returns the segment that is next to p in the order of first keys, nil
 // for none.
 func (s *scan) behind(p *part) *part {
-	i := slices.Index(s.order, p.id)
+	i := slices.IndexFunc(s.within, func(e manifest.Entry) bool { return e.ID == p.id })
 	step := 1
 	if s.want.Reverse {
 		step = -1
 	}
-	if i < 0 || i+step < 0 || i+step >= len(s.order) {
+	if i < 0 || i+step < 0 || i+step >= len(s.within) {
 		return nil
 	}
-	next, err := s.part(s.order[i+step])
+	next, err := s.part(s.within[i+step].ID)
 	if err != nil {
 		return nil // whoever needs it hears of it
 	}
@@ -285,17 +312,26 @@ func (s *scan) behind(p *part) *part {
 
 // read reads the window of a row.
 func (s *scan) read(p *part, ordinal uint32, w *segment.Window) error {
-	m, before := &s.from.meter, p.reader.Stats()
-	err := p.reader.Read(s.ctx, ordinal, w)
-	after := p.reader.Stats()
+	defer s.count(p, p.reader.Stats())
+	return p.reader.Read(s.ctx, ordinal, w)
+}
+
+// count adds what the reader of p has done since before to the figures.
+func (s *scan) count(p *part, before segment.ReaderStats) {
+	m, after := &s.from.meter, p.reader.Stats()
 	m.groups.Add(int64(after.Groups - before.Groups))
 	m.prunedByStats.Add(int64(after.Pruned - before.Pruned))
 	m.rowsScanned.Add(after.Rows - before.Rows)
 	m.read.Add(after.Rows - before.Rows)
-	return err
 }
 
-func (s *scan) leave(p *part) { p.reader.Close(&p.window, &p.spare) }
+func (s *scan) leave(p *part) {
+	s.saveNotes(p)
+	p.reader.Close(&p.window, &p.spare)
+	if p.loader != nil {
+		p.loader.Close(&p.loaded)
+	}
+}
 
 // Close implements table.Scan.
 func (s *scan) Close() {

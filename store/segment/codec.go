@@ -26,12 +26,13 @@ type codec interface {
 
 // scalar is the codec of a column with one value a row.
 type scalar[T primitive] struct {
-	to    func(v value.Value) (T, error)
-	from  func(v T) (value.Value, error)
-	size  func(v T) int
-	plain func(b []byte) (T, bool) // nil when statistics are of no use
-	never bool                     // NULL
-	read  sync.Pool                // of *levels[T]
+	to      func(v value.Value) (T, error)
+	from    func(v T) (value.Value, error)
+	fromAll func(dst []value.Value, src []T) error // from for a page; may be nil
+	size    func(v T) int
+	plain   func(b []byte) (T, bool) // nil when statistics are of no use
+	never   bool                     // NULL
+	read    sync.Pool                // of *levels[T]
 }
 
 func (c *scalar[T]) encoder() encoder {
@@ -47,8 +48,8 @@ func (c *scalar[T]) decoder(chunk file.ColumnChunkReader) (decoder, error) {
 	if !ok {
 		into = new(levels[T])
 	}
-	return &scalarDecoder[T]{chunk: r, convert: c.from, never: c.never, levels: into,
-		from: &c.read}, nil
+	return &scalarDecoder[T]{chunk: r, convert: c.from, convertAll: c.fromAll, never: c.never,
+		levels: into, from: &c.read}, nil
 }
 
 func (c *scalar[T]) bound(b []byte) (value.Value, bool) {
@@ -124,9 +125,11 @@ func codecOf(k value.Kind, c *Column, labels []string) codec {
 		return &scalar[parquet.ByteArray]{to: toBytes(k), from: fromBytes(k), size: ofBytes,
 			plain: plainBytes}
 	case physicals[k].typ == parquet.Types.Int32:
-		return &scalar[int32]{to: toInt32(k), from: fromInt32(k), size: fixed[int32](4), plain: plain32}
+		return &scalar[int32]{to: toInt32(k), from: fromInt32(k), size: fixed[int32](4),
+			plain: plain32, fromAll: fromIntegers(k, fromInt32(k))}
 	}
-	return &scalar[int64]{to: toInt64(k), from: fromInt64(k), size: fixed[int64](8), plain: plain64}
+	return &scalar[int64]{to: toInt64(k), from: fromInt64(k), size: fixed[int64](8),
+		plain: plain64, fromAll: fromIntegers(k, fromInt64(k))}
 }
 
 func fixed[T primitive](n int) func(T) int { return func(T) int { return n } }
@@ -189,6 +192,33 @@ func fromInt64(k value.Kind) func(int64) (value.Value, error) {
 		return func(n int64) (value.Value, error) { return value.NewUint(k, uint64(n)), nil }
 	}
 	return func(n int64) (value.Value, error) { return value.CheckedInt(k, n) }
+}
+
+// fromIntegers converts many integers at once. The stored numbers that are valid for a kind
+// form an interval, so only the lowest and the highest need to be checked by from.
+func fromIntegers[T int32 | int64](
+	k value.Kind, from func(T) (value.Value, error),
+) func([]value.Value, []T) error {
+	mask := int64(-1)
+	if k == value.Uint32 {
+		mask = math.MaxUint32
+	}
+	return func(dst []value.Value, src []T) error {
+		if len(src) == 0 {
+			return nil
+		}
+		lowest, highest := src[0], src[0]
+		dst = dst[:len(src)]
+		for i, n := range src {
+			lowest, highest = min(lowest, n), max(highest, n)
+			dst[i] = value.NewInt(k, int64(n)&mask)
+		}
+		if _, err := from(lowest); err != nil {
+			return err
+		}
+		_, err := from(highest)
+		return err
+	}
 }
 
 // toBytes does not copy: a string never changes, and the library does not

@@ -42,9 +42,10 @@ var errShort = errors.New("a column chunk has fewer rows than its row group")
 
 // scalarDecoder is the decoder of a column with one value a row.
 type scalarDecoder[T primitive] struct {
-	chunk   chunkReader[T]
-	convert func(v T) (value.Value, error)
-	never   bool // NULL: there are no levels
+	chunk      chunkReader[T]
+	convert    func(v T) (value.Value, error)
+	convertAll func(dst []value.Value, src []T) error // may be nil
+	never      bool                                   // NULL: there are no levels
 	*levels[T]
 	from *sync.Pool // of levels
 	room room
@@ -135,6 +136,43 @@ func (d *scalarDecoder[T]) sift(n int, at []int, meets func(value.Value) bool, b
 		dst, kept = append(dst, v), append(kept, base+i)
 	}
 	return dst, kept, nil
+}
+
+// pageDecoder is a decoder that may have a faster way to read a whole page.
+type pageDecoder interface {
+	// page reads the next page into dst, which has an element for each of its rows. It
+	// reads nothing if ok is false.
+	page(dst []value.Value) (ok bool, err error)
+}
+
+func (d *scalarDecoder[T]) page(dst []value.Value) (ok bool, err error) {
+	if d.convertAll == nil {
+		return false, nil
+	}
+	vals, defs, err := d.read(len(dst), d.chunk.ReadBatchInPage)
+	if err == nil {
+		err = d.convertAll(dst, vals)
+	}
+	if err != nil || defs == nil {
+		return true, err
+	}
+	// The values move to their rows, last first, so that none is overwritten.
+	next := len(vals)
+	for i := len(dst) - 1; i >= 0; i-- {
+		switch {
+		case defs[i] == levelNull:
+			dst[i] = value.Value{}
+		case next == 0:
+			return true, errShort
+		default:
+			next--
+			dst[i] = dst[next]
+		}
+	}
+	if next != 0 {
+		return true, errShort
+	}
+	return true, nil
 }
 
 // roomBytes is how much memory strings that were read behind each other share.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sort"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -83,6 +84,21 @@ func (f *File) NumGroups() int { return len(f.groups) }
 // Keys returns the encoded primary keys of the first row and the last. The
 // caller must not change them.
 func (f *File) Keys() (first, last []byte) { return f.groups[0].key, f.maxKey }
+
+// ValueBytes estimates the uncompressed size of a value of the column at a position in the
+// layout, from the first row group.
+func (f *File) ValueBytes(column int) int64 {
+	const most = 16 << 20 // of any value
+	chunk := f.meta.RowGroups[0].Columns[column].GetMetaData()
+	return min(max(chunk.GetTotalUncompressedSize()/f.groups[0].rows, 0), most) + 1
+}
+
+// groupOf returns the number of the row group that has a row.
+func (f *File) groupOf(ordinal uint32) int {
+	return sort.Search(len(f.groups), func(i int) bool {
+		return f.groups[i].first > int64(ordinal)
+	}) - 1
+}
 
 // Memory returns about how many bytes f holds, for whoever keeps many.
 func (f *File) Memory() int {

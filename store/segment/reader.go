@@ -3,7 +3,6 @@ package segment
 import (
 	"context"
 	"slices"
-	"sort"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/parquet/file"
@@ -36,6 +35,7 @@ type Reader struct {
 	last   []int     // page that the decoder has read
 
 	all, rows []int64
+	seqs      []clock.Seq
 	kept      []int
 	on        []int // positions in a page
 	vals      [][]value.Value
@@ -145,26 +145,32 @@ func (r *Reader) Read(ctx context.Context, ordinal uint32, w *Window) error {
 	if err := ctx.Err(); err != nil {
 		return fault.From(err)
 	}
+	if pruned, err := r.Prune(ordinal, w); pruned || err != nil {
+		return err
+	}
+	g := &r.file.groups[r.number]
+	first, end := r.file.WindowBounds(ordinal)
+	return r.window(w, g, int64(first)-g.first, int64(end-first))
+}
+
+// Prune reports whether the statistics of a row's row group rule out the conditions. If so, w
+// becomes a window of that row group without any row that meets them; otherwise it has no rows.
+func (r *Reader) Prune(ordinal uint32, w *Window) (pruned bool, err error) {
+	w.empty(0, 0)
 	f := r.file
 	if int64(ordinal) >= f.rows {
-		return f.damage("row %d was requested, but it has only %d rows", ordinal, f.rows)
+		return false, f.damage("row %d was requested, but it has only %d rows", ordinal, f.rows)
 	}
-	number := sort.Search(len(f.groups), func(i int) bool {
-		return f.groups[i].first > int64(ordinal)
-	}) - 1
-	g := &f.groups[number]
-	if number != r.number {
-		keep, err := r.enter(number)
-		if err != nil {
-			return err
-		}
-		if !keep {
-			w.empty(g.first, g.rows)
-			return nil
-		}
+	number := f.groupOf(ordinal)
+	if number == r.number {
+		return false, nil
 	}
-	from := (int64(ordinal) - g.first) / windowRows * windowRows
-	return r.window(w, g, from, min(windowRows, g.rows-from))
+	keep, err := r.enter(number)
+	if err != nil || keep {
+		return false, err
+	}
+	w.empty(f.groups[number].first, f.groups[number].rows)
+	return true, nil
 }
 
 // enter leaves the open row group for another, and reports whether that may have
@@ -191,9 +197,9 @@ func (r *Reader) enter(number int) (keep bool, err error) {
 // window reads n rows of the open row group from one on.
 func (r *Reader) window(w *Window, g *group, from, n int64) error {
 	r.stats.Rows += n
-	r.all = r.all[:0]
-	for i := range n {
-		r.all = append(r.all, from+i)
+	r.all = slices.Grow(r.all[:0], int(n))[:n]
+	for i := range r.all {
+		r.all[i] = from + int64(i)
 	}
 	rows := r.all
 	for i, c := range r.order {
@@ -211,7 +217,9 @@ func (r *Reader) window(w *Window, g *group, from, n int64) error {
 		if err != nil {
 			return err
 		}
-		rows = r.narrow(r.order[:i], rows)
+		if part == 0 {
+			rows = r.narrow(r.order[:i], rows)
+		}
 	}
 	r.deliver(w, rows)
 	w.first, w.rows = uint32(g.first+from), uint32(n)
@@ -251,40 +259,75 @@ func (r *Reader) load(part int, g *group) error {
 }
 
 // column reads those values of a column that meet its condition, of ascending
-// rows of the row group, into vals and kept.
+// rows of the row group, into vals and kept, or into seqs.
 func (r *Reader) column(part, n int, rows []int64) error {
 	if err := r.open(part, n); err != nil {
 		return err
 	}
-	d, pages, meets := r.from[n], r.pages[r.at[n]], r.meets[n]
-	vals, kept := r.vals[n][:0], slices.Grow(r.kept[:0], len(rows))
-	if meets == nil && cap(vals) < len(rows) {
-		vals = borrow()
+	read := r.pageValues
+	switch {
+	case n == len(r.at)-1:
+		read, r.seqs = r.pageSeqs, slices.Grow(r.seqs[:0], len(rows))
+	case r.meets[n] == nil && cap(r.vals[n]) < len(rows):
+		r.vals[n] = borrow()
 	}
-	total := r.file.groups[r.number].rows
-	for i := 0; i < len(rows); {
-		p := pageOf(pages, rows[i])
-		end := total
+	r.vals[n], r.kept = r.vals[n][:0], r.kept[:0]
+	pages, total := r.pages[r.at[n]], r.file.groups[r.number].rows
+	for done := 0; done < len(rows); {
+		p := pageOf(pages, rows[done])
+		first, end := pages[p].first, total
 		if p+1 < len(pages) {
 			end = pages[p+1].first
 		}
 		if p != r.last[n]+1 {
-			if err := d.seek(pages[p].first); err != nil {
+			if err := r.from[n].seek(first); err != nil {
 				return err
 			}
 		}
-		r.last[n], r.on = p, r.on[:0]
-		begin := i
-		for ; i < len(rows) && rows[i] < end; i++ {
-			r.on = append(r.on, int(rows[i]-pages[p].first))
+		r.last[n] = p
+		count, _ := slices.BinarySearch(rows[done:], end)
+		if err := read(n, first, int(end-first), rows[done:done+count], done); err != nil {
+			return err
 		}
-		var err error
-		vals, kept, err = d.sift(int(end-pages[p].first), r.on, meets, begin, vals, kept)
-		if err != nil {
+		done += count
+	}
+	return nil
+}
+
+// pageValues reads some rows of the next page of a column. The page has size rows from first
+// on, and done rows of the window were read from earlier pages.
+func (r *Reader) pageValues(n int, first int64, size int, rows []int64, done int) (err error) {
+	if d, ok := r.from[n].(pageDecoder); ok && r.meets[n] == nil && len(rows) == size {
+		vals := r.vals[n][:done+size]
+		if ok, err := d.page(vals[done:]); ok {
+			r.vals[n] = vals
 			return err
 		}
 	}
-	r.vals[n], r.kept = vals, kept
+	r.on = slices.Grow(r.on[:0], len(rows))[:len(rows)]
+	for i, row := range rows {
+		r.on[i] = int(row - first)
+	}
+	r.vals[n], r.kept, err = r.from[n].sift(size, r.on, r.meets[n], done, r.vals[n],
+		slices.Grow(r.kept, len(rows)))
+	return err
+}
+
+// pageSeqs is pageValues for the seqs, which need not become values.
+func (r *Reader) pageSeqs(n int, first int64, size int, rows []int64, done int) error {
+	d, ok := r.from[n].(*scalarDecoder[int64])
+	if !ok {
+		return errChunk
+	}
+	page, _, err := d.read(size, d.chunk.ReadBatchInPage)
+	if err != nil {
+		return err
+	}
+	r.seqs = r.seqs[:done+len(rows)]
+	seqs := r.seqs[done:]
+	for i, row := range rows {
+		seqs[i] = clock.Seq(page[row-first])
+	}
 	return nil
 }
 
@@ -335,7 +378,5 @@ func (r *Reader) deliver(w *Window, rows []int64) {
 			w.Columns[i], r.vals[i] = r.vals[i], w.Columns[i]
 		}
 	}
-	for _, v := range r.vals[last] {
-		w.Seqs = append(w.Seqs, clock.Seq(v.Int()))
-	}
+	w.Seqs, r.seqs = r.seqs, w.Seqs
 }

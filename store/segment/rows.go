@@ -100,7 +100,7 @@ func (f *File) groupRows(
 	if first >= f.rows {
 		return 0, f.damage("row %d was requested, but it has only %d rows", first, f.rows)
 	}
-	number := sort.Search(len(f.groups), func(i int) bool { return f.groups[i].first > first }) - 1
+	number := f.groupOf(ordinals[done])
 	g := &f.groups[number]
 	var rows []int64 // of the row group
 	for _, o := range ordinals[done:] {

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
@@ -20,6 +22,20 @@ type Window struct {
 	Columns [][]value.Value // as they were asked for; nil for one the file has not
 }
 
+// WholeWindow returns a window of rows that were decoded earlier, none of which is excluded.
+// It shares the slices, so it must not be passed to a Reader.
+func WholeWindow(first uint32, seqs []clock.Seq, columns [][]value.Value) Window {
+	return Window{first: first, rows: uint32(len(seqs)), whole: true, Seqs: seqs, Columns: columns}
+}
+
+// WindowBounds returns the ordinals [first, end) of the window that a Reader reads for a row,
+// which must exist.
+func (f *File) WindowBounds(ordinal uint32) (first, end uint32) {
+	g := &f.groups[f.groupOf(ordinal)]
+	from := g.first + (int64(ordinal)-g.first)/windowRows*windowRows
+	return uint32(from), uint32(min(from+windowRows, g.first+g.rows))
+}
+
 // Has reports whether the row of an ordinal is in w.
 func (w *Window) Has(ordinal uint32) bool { return ordinal-w.first < w.rows }
 
@@ -37,6 +53,27 @@ func (w *Window) Find(ordinal uint32) (at int, ok bool) {
 	}
 	at = int(w.found[ordinal-w.first])
 	return at, at >= 0
+}
+
+// Range returns the positions [lo, hi) in Seqs and Columns of the rows with ordinals in
+// [first, end) that meet the conditions. w must have all these ordinals.
+func (w *Window) Range(first, end uint32) (lo, hi int) {
+	switch {
+	case w.whole:
+		return int(first - w.first), int(end - w.first)
+	case len(w.found) == 0:
+		return 0, 0
+	}
+	found := w.found[first-w.first : end-w.first]
+	i := slices.IndexFunc(found, func(at int32) bool { return at >= 0 })
+	if i < 0 {
+		return 0, 0
+	}
+	last := len(found) - 1
+	for found[last] < 0 {
+		last--
+	}
+	return int(found[i]), int(found[last]) + 1
 }
 
 // Met returns how many rows of w meet the conditions, of how many.

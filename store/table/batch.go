@@ -4,6 +4,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Batch holds consecutive live rows of a walk, column by column. It must not be modified.
@@ -16,6 +17,80 @@ type Batch struct {
 	Columns [][]value.Value
 }
 
+// BatchScan is a [Scan] that can read runs of rows without their records.
+type BatchScan interface {
+	Scan
+
+	// Run must be called after each successful Take of a forward walk, with the record's
+	// primary key and its number among all records of the walk. If the records that follow
+	// are known to be exactly the next rows of the same segment, it returns how many they
+	// are and the key of the last one, which is within the wanted range. The caller must
+	// then read all of them with Read, or close the scan.
+	Run(pk []byte, number int) (rows int, last []byte)
+
+	// Read moves over the next rows of the run and returns their number, which is not 0.
+	// It fills b with those that the filter keeps, which may be none.
+	Read(b *Batch) (rows int, err error)
+}
+
+// run is a sequence of records that a walk reads from a segment, without visiting their
+// keys. Until the run ends, the cursor stays on the record before it.
+type run struct {
+	scan       BatchScan
+	done, left int    // rows
+	last       []byte // primary key
+	batch      Batch
+}
+
 // Batch returns the rows that Next has moved over, in key order, or nil if the walk stands on
 // a single row. The batch is valid until the next call of Next.
-func (r *Rows) Batch() *Batch { return nil }
+func (r *Rows) Batch() *Batch {
+	if r.run == nil || r.run.done == 0 {
+		return nil
+	}
+	return &r.run.batch
+}
+
+// batches reports whether the walk may return batches. Bounds on the seq are tested on each
+// record before its row is read, which a batch would prevent.
+func (r *Rows) batches() bool {
+	f := r.need.Filter
+	return r.need.Batches && !r.reverse && (f == nil || f.After == 0 && f.UpTo == 0)
+}
+
+// findRun starts a run after the record that the scan has just taken, if there is one.
+func (r *Rows) findRun() {
+	if rows, last := r.scan.batches.Run(r.it.Key(), r.read); rows > 0 {
+		r.run = &run{scan: r.scan.batches, left: rows, last: last}
+	}
+}
+
+// nextBatch moves to the next batch of the run. If it returns false, the run has ended, and
+// the cursor's next record is the first one that was not read.
+func (r *Rows) nextBatch() bool {
+	run := r.run
+	for run.left > 0 && r.alive() {
+		rows, err := run.scan.Read(&run.batch)
+		if err != nil {
+			r.abandonRun()
+			return false
+		}
+		r.read, run.done, run.left = r.read+rows, run.done+rows, run.left-rows
+		if len(run.batch.Seqs) > 0 {
+			return true
+		}
+	}
+	r.run = nil
+	r.it.Seek(store.Range{Lo: append(run.last[:len(run.last):len(run.last)], 0), Hi: r.hi})
+	return false
+}
+
+// abandonRun gives up a scan that failed within a run. The remaining rows are fetched, so an
+// error is reported at the same row as without batches.
+func (r *Rows) abandonRun() {
+	done := r.run.done
+	r.run = nil
+	r.scan.give()
+	for i := 0; i < done && (i%checkEvery != 0 || r.alive()) && r.it.Next(); i++ {
+	}
+}

@@ -201,7 +201,9 @@ func (k *Keyed) step() (it item, ok bool, err error) {
 	}
 	it.key, k.pks = k.pks[0], k.pks[1:]
 	err = k.records.indexed(it.key, &it.rec)
-	it.rec.Payload = bytes.Clone(it.rec.Payload)
+	if !it.rec.Cold || !k.records.cached(&it.rec) {
+		it.rec.Payload = bytes.Clone(it.rec.Payload)
+	}
 	return it, err == nil, err
 }
 

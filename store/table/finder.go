@@ -1,6 +1,8 @@
 package table
 
 import (
+	"context"
+
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -11,12 +13,15 @@ import (
 // used by one goroutine, must not be copied once it is used, and must be closed.
 type Finder struct {
 	table  Table
+	view   *store.View
+	user   ident.UserID
 	cursor store.Cursor
+	blocks pinned
 }
 
 // Finder returns a Finder of a user's records.
 func (t Table) Finder(v *store.View, user ident.UserID) Finder {
-	return Finder{table: t, cursor: v.Cursor(t.Part, row.UserPrefix(user, 0))}
+	return Finder{table: t, view: v, user: user, cursor: v.Cursor(t.Part, row.UserPrefix(user, 0))}
 }
 
 // Peek is like [Table.Peek], but reads the record into rec. Its payload is valid until the
@@ -30,6 +35,17 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 	return err == nil, err
 }
 
+// Get is like Peek, but also fetches the payload of a cold row.
+func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found bool, err error) {
+	if found, err = f.Peek(pk, rec); found && rec.Cold && !f.cached(rec) {
+		*rec, err = f.table.thaw(ctx, f.view, f.user, *rec)
+	}
+	return found && err == nil, err
+}
+
+// cached gives a cold record its payload if that is in memory, and reports whether it is.
+func (f *Finder) cached(rec *row.Record) bool { return f.blocks.thaw(&f.table, rec) }
+
 // indexed is Peek for a key that an index entry refers to, whose row must exist.
 func (f *Finder) indexed(pk []byte, rec *row.Record) error {
 	found, err := f.Peek(pk, rec)
@@ -40,4 +56,7 @@ func (f *Finder) indexed(pk []byte, rec *row.Record) error {
 }
 
 // Close frees the iterator. It may be called twice.
-func (f *Finder) Close() error { return f.cursor.Close() }
+func (f *Finder) Close() error {
+	f.blocks.release(&f.table)
+	return f.cursor.Close()
+}

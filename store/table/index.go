@@ -234,7 +234,7 @@ func (r *Indexed) Next() bool {
 	if r.err = r.records.indexed(r.pk, &r.rec); r.err != nil {
 		return false
 	}
-	if r.rec.Cold && !r.headers {
+	if r.rec.Cold && !r.headers && !r.records.cached(&r.rec) {
 		return r.lookAhead()
 	}
 	return true

@@ -35,7 +35,7 @@ type Need struct {
 	// first cold row is met, so reads of hot rows don't pay for building it.
 	ColdFilter func() *row.Filter
 	// Batches lets a forward walk return whole batches. The caller then needs no PK for those
-	// rows. See [Rows.Batch].
+	// rows. It has no effect without Values. See [Rows.Batch].
 	Batches bool
 }
 
@@ -59,6 +59,8 @@ type Rows struct {
 	ahead   *ahead // nil until a row was cold
 	key     []byte // of a row from ahead; nil for one that it stands on
 	scan    scanner
+	run     *run // nil unless batches are being read
+	blocks  pinned
 	lo, hi  []byte // of the span
 	reverse bool
 }
@@ -88,7 +90,7 @@ func (t Table) scan(v *store.View, user ident.UserID, s Span) *Rows {
 // must not change until the next Seek.
 func (r *Rows) Seek(s Span) {
 	r.scan.close()
-	r.scan, r.ahead, r.key = scanner{}, nil, nil
+	r.scan, r.ahead, r.key, r.run = scanner{}, nil, nil, nil
 	r.lo, r.hi, r.reverse, r.headers = s.Lo, s.Hi, s.Reverse, s.Headers
 	r.it.Seek(store.Range{Lo: s.Lo, Hi: s.Hi, Reverse: s.Reverse})
 }
@@ -99,6 +101,9 @@ func (r *Rows) Need(n Need) { r.need = n }
 
 // Next moves to the next row, the first one on the first call.
 func (r *Rows) Next() bool {
+	if r.run != nil && r.nextBatch() {
+		return true
+	}
 	if r.ahead != nil {
 		if ok := r.takeAhead(); ok || r.err != nil || r.ahead.ended {
 			return ok
@@ -106,8 +111,7 @@ func (r *Rows) Next() bool {
 	}
 	for r.err == nil && r.it.Next() {
 		r.read++
-		if r.read%checkEvery == 0 && r.ctx != nil && r.ctx.Err() != nil {
-			r.err = fault.From(r.ctx.Err())
+		if r.read%checkEvery == 0 && !r.alive() {
 			return false
 		}
 		if r.err = r.rec.Parse(r.it.Value()); r.err != nil {
@@ -118,19 +122,42 @@ func (r *Rows) Next() bool {
 			continue
 		case !r.rec.Cold || r.headers:
 			return true
+		case r.scan.scan == nil && r.cached():
+			return true
 		case !r.scans():
 			return r.lookAhead()
-		}
-		ok, err := r.scan.scan.Take(&r.rec)
-		if err != nil {
-			r.scan.give()
-			return r.lookAhead()
-		}
-		if ok {
+		case r.take():
 			return true
 		}
 	}
 	return false
+}
+
+// cached reads the current row from the block cache, and reports whether it did. That costs
+// as much as a hot row, so only a long walk that may get batches does better by scanning.
+func (r *Rows) cached() bool {
+	if r.need.Batches && r.scan.passed >= max(longLook, r.need.Rows) && r.batches() && r.scans() {
+		return false
+	}
+	if !r.blocks.thaw(&r.table, &r.rec) {
+		return false
+	}
+	r.scan.passed++
+	return true
+}
+
+// take reads the current record's row through the scan, and reports whether the walk stands
+// on a row or a batch afterwards.
+func (r *Rows) take() bool {
+	ok, err := r.scan.scan.Take(&r.rec)
+	if err != nil {
+		r.scan.give()
+		return r.lookAhead()
+	}
+	if r.scan.batches != nil {
+		r.findRun()
+	}
+	return ok || r.run != nil && r.nextBatch()
 }
 
 // scans reports whether cold rows are scanned from here on.
@@ -142,13 +169,21 @@ func (r *Rows) scans() bool {
 // checkEvery is how many rows are walked between two looks at the context.
 const checkEvery = 1024
 
+// alive reports whether the walk's context is still running, and ends the walk if not.
+func (r *Rows) alive() bool {
+	if r.ctx != nil && r.ctx.Err() != nil {
+		r.err = fault.From(r.ctx.Err())
+	}
+	return r.err == nil
+}
+
 // wanted is what is left to be read, for a scan.
 func (r *Rows) wanted() Wanted {
 	if r.need.ColdFilter != nil {
 		r.need.Filter, r.need.ColdFilter = r.need.ColdFilter(), nil
 	}
 	return Wanted{Part: r.table.Part, User: r.user, Lo: r.lo, Hi: r.hi, Columns: r.need.Columns,
-		Filter: r.need.Filter, Reverse: r.reverse}
+		Filter: r.need.Filter, Reverse: r.reverse, Batches: r.batches()}
 }
 
 // takeAhead moves to a row that was read ahead, if there is one.
@@ -221,6 +256,8 @@ func (r *Rows) Err() error {
 // Close frees the iterator and returns Err's error. It may be called twice.
 func (r *Rows) Close() error {
 	r.scan.close()
+	r.run = nil
+	r.blocks.release(&r.table)
 	if err := r.it.Close(); r.err == nil {
 		r.err = err
 	}

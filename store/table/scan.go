@@ -25,7 +25,8 @@ type Wanted struct {
 	Columns []ident.ColumnID
 	Filter  *row.Filter
 	Reverse bool
-	Passed  int // how many cold rows were read already
+	Batches bool // the read will use a BatchScan, if it gets one
+	Passed  int  // how many cold rows were read already
 }
 
 // Outlook is what a read of a user's rows would meet of segments.
@@ -44,10 +45,11 @@ type Outlook struct {
 // meets its first cold row, and again behind some that were fetched; whoever gives
 // scans knows when they are worth it.
 type scanner struct {
-	scan   Scan
-	never  bool // it failed, or the walk can't
-	passed int  // cold rows that were fetched
-	asked  int  // how often it has asked
+	scan    Scan
+	batches BatchScan // scan, if the walk uses it for batches
+	never   bool      // it failed, or the walk can't
+	passed  int       // cold rows that were fetched
+	asked   int       // how often it has asked
 }
 
 // asks are the numbers of rows behind which a scanner asks.
@@ -60,7 +62,9 @@ func (s *scanner) due() bool {
 
 // ask asks for a scan and reports whether there is one.
 func (s *scanner) ask(ctx context.Context, t Table, v *store.View, w Wanted) bool {
-	s.asked++
+	for s.due() {
+		s.asked++
+	}
 	if t.Cold == nil {
 		s.never = true
 		return false
@@ -68,6 +72,9 @@ func (s *scanner) ask(ctx context.Context, t Table, v *store.View, w Wanted) boo
 	w.Passed = s.passed
 	scan, err := t.Cold.Scan(ctx, v, w)
 	s.scan, s.never = scan, err != nil // then whoever needs the row hears why
+	if w.Batches {
+		s.batches, _ = scan.(BatchScan)
+	}
 	return scan != nil
 }
 
@@ -81,6 +88,6 @@ func (s *scanner) give() {
 func (s *scanner) close() {
 	if s.scan != nil {
 		s.scan.Close()
-		s.scan = nil
+		s.scan, s.batches = nil, nil
 	}
 }

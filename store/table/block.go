@@ -1,0 +1,114 @@
+package table
+
+import (
+	"math/bits"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/serde"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// BlockCache is a [Cold] that lets a walk read the rows that it holds in memory directly,
+// with one lookup per block rather than a Fetch.
+type BlockCache interface {
+	Cold
+
+	// CachedBlock returns the block that contains a row, or nil if it is not in memory.
+	CachedBlock(p store.Partition, at row.Place) *Block
+
+	// CountCached records how many rows a walk has read from such blocks.
+	CountCached(rows int)
+}
+
+// Block holds consecutive rows of a segment with all their columns. It is immutable.
+type Block struct {
+	First    row.Place
+	Schema   ident.SchemaVersion
+	Codec    serde.ID
+	Seqs     []clock.Seq
+	Payloads [][]byte
+	Bytes    int64 // in memory, approximately
+}
+
+func (b *Block) has(at row.Place) bool {
+	return b != nil && b.First.Segment == at.Segment &&
+		at.Ordinal-b.First.Ordinal < uint32(len(b.Seqs))
+}
+
+// Limits on the blocks that one walk keeps, which the cache may have evicted since.
+const (
+	pinnedBlocks = 64
+	pinnedBytes  = 4 << 20
+)
+
+// pinned holds the blocks that a walk has used last, so that most rows need no lock.
+type pinned struct {
+	last   *Block
+	recent *[pinnedBlocks]*Block // direct-mapped; nil until a second block is used
+	bytes  int64                 // of recent
+	shift  int                   // log2 of the most rows in a block so far
+	rows   int                   // read, and not yet counted by the cache
+}
+
+// thaw gives a cold record its payload if that is in memory, and reports whether it is. A
+// row that does not match its record is left to Fetch, which reports the damage.
+func (p *pinned) thaw(t *Table, rec *row.Record) bool {
+	at := rec.Place()
+	if !p.last.has(at) && !p.find(t, at) {
+		return false
+	}
+	b := p.last
+	i := at.Ordinal - b.First.Ordinal
+	if b.Seqs[i] != rec.Seq {
+		return false
+	}
+	rec.Schema, rec.Codec, rec.Payload = b.Schema, b.Codec, b.Payloads[i]
+	rec.Cold, rec.Thawed = false, true
+	p.rows++
+	return true
+}
+
+// find makes the block of a row the last one, if it is in memory.
+func (p *pinned) find(t *Table, at row.Place) bool {
+	if p.recent != nil {
+		if b := *p.slot(at); b.has(at) {
+			p.last = b
+			return true
+		}
+	}
+	cache, ok := t.Cold.(BlockCache)
+	if !ok {
+		return false
+	}
+	b := cache.CachedBlock(t.Part, at)
+	if !b.has(at) {
+		return false
+	}
+	p.shift = max(p.shift, bits.Len(uint(len(b.Seqs)-1)))
+	if p.last != nil {
+		if p.recent == nil || p.bytes+b.Bytes > pinnedBytes {
+			p.recent, p.bytes = new([pinnedBlocks]*Block), 0
+		}
+		slot := p.slot(at)
+		if *slot != nil {
+			p.bytes -= (*slot).Bytes
+		}
+		*slot, p.bytes = b, p.bytes+b.Bytes
+	}
+	p.last = b
+	return true
+}
+
+func (p *pinned) slot(at row.Place) **Block {
+	const spread = 23 // keeps the first blocks of consecutive segments apart
+	return &p.recent[(uint64(at.Ordinal>>p.shift)+spread*uint64(at.Segment))%pinnedBlocks]
+}
+
+func (p *pinned) release(t *Table) {
+	if p.rows > 0 {
+		t.Cold.(BlockCache).CountCached(p.rows)
+	}
+	*p = pinned{}
+}
