@@ -81,7 +81,8 @@ func (c *converter) with(w *ast.With) []*CTE {
 	var out []*CTE
 	seen := map[string]bool{}
 	for _, def := range w.Ctes {
-		cte := &visibleCTE{CTE: &CTE{Name: c.ident(def.As.String()), Columns: c.idents(def.Columns)}}
+		cte := &visibleCTE{CTE: &CTE{Name: c.ident(def.As.String())}}
+		cte.Columns = c.idents(def.Columns)
 		name := cte.Name.Name
 		if seen[name] {
 			c.fail(c.errorAt(int(cte.Name.Pos)-1, fault.InvalidSQL,
@@ -237,7 +238,8 @@ func (c *converter) window(w *ast.WindowDef) *Window {
 	}
 	if f := w.Frame; f != nil && f.Extent != nil {
 		out.Frame = &Frame{
-			Rows: f.Unit == ast.RowsUnit, Start: c.bound(f.Extent.Start), End: c.bound(f.Extent.End),
+			Rows:  f.Unit == ast.RowsUnit,
+			Start: c.bound(f.Extent.Start), End: c.bound(f.Extent.End),
 		}
 	}
 	return out

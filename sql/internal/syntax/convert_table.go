@@ -64,7 +64,9 @@ func (c *converter) aliasedTable(t *ast.AliasedTableExpr) Table {
 	name, ok := t.Expr.(ast.TableName)
 	if !ok {
 		q, columns := c.tableQuery(t.Expr)
-		return &Derived{Query: q, Alias: c.ident(t.As.String()), Columns: columns, Lateral: t.Lateral}
+		return &Derived{
+			Query: q, Alias: c.ident(t.As.String()), Columns: columns, Lateral: t.Lateral,
+		}
 	}
 	out := c.tableName(name)
 	out.Alias = c.ident(t.As.String())

@@ -134,16 +134,16 @@ func mentions(message, v string) bool {
 	if len(v) == 1 && (v[0] < '0' || v[0] > '9') {
 		return false
 	}
-	for {
-		before, after, found := strings.Cut(message, v)
-		if !found {
+	for from := 0; ; from++ {
+		n := strings.Index(message[from:], v)
+		if n < 0 {
 			return false
 		}
-		if (before == "" || !isWordByte(before[len(before)-1])) &&
-			(after == "" || !isWordByte(after[0])) {
+		from += n
+		if end := from + len(v); (from == 0 || !isWordByte(message[from-1])) &&
+			(end == len(message) || !isWordByte(message[end])) {
 			return true
 		}
-		message = after
 	}
 }
 

@@ -32,9 +32,8 @@ import (
 // never has to find out where an operand starts or ends.
 //
 // Invariants:
-//   - No user-supplied name or value reaches Vitess, except for the keywords and types of
-//     JSON_TABLE columns and window frames. Its lexer cannot disagree with ours, and its long
-//     list of reserved words does not apply.
+//   - No quoted text reaches Vitess, so its lexer cannot disagree with ours. Words reach it
+//     only as keywords, so its long list of reserved words does not restrict names.
 //   - The output depends only on the shape. The value of a literal is read only through
 //     parser.content, which pins it.
 //   - out[i] belongs to token i, so the position of a syntax error maps back to a token.
@@ -81,6 +80,9 @@ func (p *parser) rewrite() error {
 	if p.kind(0) == dialect.LeftParen && !p.is(p.next(0), "UNION", "INTERSECT", "EXCEPT") {
 		p.out[0] = "SELECT * FROM ("
 		p.after[p.closing[0]] = nestedAlias
+		for i := 1; p.kind(i) == dialect.LeftParen && p.closing[i] == p.closing[0]-i; i++ {
+			p.out[i], p.out[p.closing[i]] = "", ""
+		}
 	}
 	return nil
 }
@@ -133,8 +135,6 @@ func (r *rewriter) token(i int) (last int, err error) {
 
 func (r *rewriter) symbol(i int) (last int, err error) {
 	switch text := r.text(i); {
-	case text == ":":
-		return 0, r.errorAt(i, fault.Unsupported, "named parameters are not supported; use $1 or ?")
 	case text == "::":
 		return r.castOperator(i)
 	case text == "@", text == ";", text == "." && r.text(i+1) != "*":
@@ -154,7 +154,7 @@ func (r *rewriter) open(i int) {
 		g.window = true
 	case r.isKeyword(i-1, "COLUMNS"):
 		g.columns = true
-	case r.kind(i-2) != dialect.Dot:
+	case r.kind(i-2) != dialect.Dot && !r.isKeyword(i-2, "INTO"):
 		g.function = r.word(i - 1)
 	}
 	r.groups = append(r.groups, g)
@@ -183,7 +183,8 @@ func (r *rewriter) unquotedWord(i int) (last int, err error) {
 		return r.jsonTableWord(i), nil
 	case g.frame:
 		return r.frameWord(i)
-	case r.isName[i], r.kind(i+1) == dialect.Dot, r.isKeyword(i-1, "COLLATE"):
+	case r.isName[i], r.kind(i+1) == dialect.Dot, r.isKeyword(i-1, "COLLATE"),
+		i < r.values && (len(r.groups) > 1 || r.isKeyword(i-1, "INTO")): // an INSERT's target
 		return r.name(i), nil
 	}
 	if last, ok, err := r.argumentWord(i, word); ok || err != nil {
@@ -223,7 +224,7 @@ func (r *rewriter) isTypedLiteral(i int, word string) bool {
 func (r *rewriter) keyword(i int, word string) {
 	switch word {
 	case "NULL", "TRUE", "FALSE", "DEFAULT", "ASC", "DESC":
-		r.operand(i, word)
+		r.operand(i, r.text(i))
 	case "SELECT":
 		r.operator(i, selectKeyword(i))
 	case "NOT": // leaves the state alone, for NOT ILIKE
@@ -235,7 +236,7 @@ func (r *rewriter) keyword(i int, word string) {
 		r.group().like = true
 		r.operator(i, word)
 	default:
-		r.operator(i, word)
+		r.operator(i, r.text(i))
 	}
 }
 
@@ -259,7 +260,7 @@ func (r *rewriter) contextualKeyword(i int, word string) (last int, ok bool) {
 		return i + 1, true
 	case r.isQuantifier(i):
 		r.operator(i, marker(i)+" |")
-	case word == "ROW" && beforeParen: // optional wherever it is allowed
+	case word == "ROW" && beforeParen && !r.is(i-1, "INTO"): // optional wherever it is allowed
 	case r.is(i, "USE", "FORCE", "IGNORE") && r.is(i+1, "INDEX", "KEY") &&
 		r.kind(i+2) == dialect.LeftParen && r.closing[i+2] < len(r.tokens):
 		return r.closing[i+2], true // index hints are ignored

@@ -149,7 +149,7 @@ func (r *rewriter) castTarget(i int) (last int, err error) {
 	if last, err = r.typeNumbers(last, syntax.numbers, &t); err != nil {
 		return 0, err
 	}
-	if t.Kind == value.Text && r.isWord(last+1) {
+	if t.Kind == value.Text && r.isWord(last+1) && !constants[r.word(last+1)] {
 		switch last++; {
 		case r.startsWith(last, "CHARACTER", "SET"):
 			last += 2

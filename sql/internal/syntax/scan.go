@@ -179,9 +179,18 @@ func (l *tokenList) literal(i int) (value.Value, error) {
 
 // number returns the value of s, which is the number at token i with an optional sign.
 func (l *tokenList) number(i int, s string) (value.Value, error) {
-	v, ok := result.Number(s)
-	if !ok {
-		return v, l.errorAt(i, fault.ValueOutOfRange, "the number %.80s is out of range", s)
+	kind := value.Decimal
+	switch { // result.Number tries the integer kinds first, and each failure allocates
+	case strings.ContainsAny(s, "eE"):
+		kind = value.Float64
+	case !strings.Contains(s, "."):
+		if v, ok := result.Number(s); ok {
+			return v, nil
+		}
+	}
+	v, err := value.Parse(kind, s)
+	if err != nil {
+		return v, l.errorAt(i, fault.ValueOutOfRange, "%s", fault.From(err).Message)
 	}
 	return v, nil
 }
