@@ -93,11 +93,18 @@ func extractClock(r reading, from, to int) value.Value {
 	return value.NewBigInt(sign * n)
 }
 
+// maxDays is more than lie between any two dates. Far more would overflow as microseconds.
+const maxDays = 10_000 * 366
+
 // Interval returns how many microseconds, or months for YEAR_MONTH, an interval of a
 // compound unit has: '1:30' HOUR_MINUTE. ok is false for what does not read.
 func Interval(unit string, v value.Value) (n int64, ok bool) {
 	text := strings.TrimSpace(Text(v))
 	negative := strings.HasPrefix(text, "-")
+	const longest = 256
+	if len(text) > longest {
+		return 0, false
+	}
 	fields := strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	months := strings.EqualFold(unit, "YEAR_MONTH")
 	from, to := between(strings.ToUpper(unit))
@@ -123,6 +130,8 @@ func Interval(unit string, v value.Value) (n int64, ok bool) {
 				return 0, false
 			}
 			n += int64(us / time.Microsecond)
+		case units[to-i].name == "DAY" && part > maxDays:
+			return 0, false
 		default:
 			n += int64(part) * int64(units[to-i].size/time.Microsecond)
 		}

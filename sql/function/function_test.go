@@ -70,3 +70,20 @@ func check(t *testing.T, f function.Function, args []value.Value) {
 
 // repeats are the functions whose second argument says how long the result is.
 var repeats = map[string]bool{"lpad": true, "rpad": true, "repeat": true}
+
+func TestSigned_RoundsOnlyFloatsToEven(t *testing.T) {
+	for v, want := range map[value.Value]int64{
+		value.NewFloat(value.Float64, 2.5): 2, value.NewFloat(value.Float64, -3.5): -4,
+		value.NewFloat(value.Float64, 1e300): math.MaxInt64, value.NewString(value.Decimal, "2.5"): 3,
+	} {
+		if got := function.Signed(v).Int(); got != want {
+			t.Errorf("Signed(%s) = %d, want %d", v.Text(), got, want)
+		}
+	}
+}
+
+func TestNumber_ShortensVeryLongText(t *testing.T) {
+	if got := function.Number(value.NewText("1.5" + strings.Repeat("0", 1<<20) + "1")).Text('f'); got != "1.5" {
+		t.Errorf("got %.20s, want 1.5", got)
+	}
+}

@@ -98,7 +98,20 @@ func numberIn(s string) string {
 			end = to
 		}
 	}
+	if end > 2*maxDigits {
+		return approximate(s[:end])
+	}
 	return s[:end]
+}
+
+// approximate shortens a number to the precision of a float64, because parsing it exactly would
+// take quadratic time.
+func approximate(number string) string {
+	f, err := strconv.ParseFloat(number, 64)
+	if err != nil { // it is well-formed, so it is too large
+		f = math.Copysign(math.MaxFloat64, f)
+	}
+	return strconv.FormatFloat(f, 'f', -1, 64)
 }
 
 // scaled returns d with so many digits behind the point, and before it for a negative

@@ -24,10 +24,11 @@ func limited(
 
 // compile compiles the pattern in a[1], with the match type in a[matchType] if there is one.
 func compile(a []value.Value, matchType int) (*pattern.Regexp, error) {
+	flags := ""
 	if len(a) > matchType {
-		return pattern.CompileRegexp(Text(a[1]), Text(a[matchType]))
+		flags = Text(a[matchType])
 	}
-	return pattern.CompileRegexp(Text(a[1]), "")
+	return pattern.CompileRegexp(Text(a[1]), flags)
 }
 
 // search holds the arguments that the functions on regular expressions share.

@@ -38,7 +38,7 @@ func isWord(r rune) bool {
 
 // Parsing cannot be cancelled, and large classes make it slow, so their total cost is limited.
 const (
-	maxClassCost = 256
+	maxClassCost = 128
 	// foldedRangeCost is the cost of a wide range in a pattern that ignores case, where the parser
 	// visits every character of the range. A named class costs 1.
 	foldedRangeCost = 16
@@ -90,9 +90,8 @@ func (t *translator) token(s string) (int, error) {
 	case s[0] == ']':
 		t.inClass = false
 	case s[0] == '-':
-		if end, _ := utf8.DecodeRuneInString(s[1:]); t.folds &&
-			(utf8.RuneLen(end) > 2 || strings.HasPrefix(s[1:], `\x{`)) {
-			t.cost += foldedRangeCost
+		if t.folds {
+			t.cost += costOfFolding(s[1:])
 		}
 	case strings.HasPrefix(s, "[:"):
 		name, _, closed := strings.Cut(s[2:min(len(s), len("[:^xdigit:]"))], ":]")
@@ -105,6 +104,18 @@ func (t *translator) token(s string) (int, error) {
 	}
 	t.out.WriteString(s[:n])
 	return n, nil
+}
+
+// costOfFolding estimates the cost of a range from the text after its hyphen.
+func costOfFolding(end string) int {
+	const charactersPerUnit = 8192
+	if strings.HasPrefix(end, `\x{`) {
+		return foldedRangeCost
+	}
+	if r, _ := utf8.DecodeRuneInString(end); r >= utf8.RuneSelf {
+		return min(1+int(r)/charactersPerUnit, foldedRangeCost)
+	}
+	return 0
 }
 
 // escape is token for text that starts with a backslash and another byte.

@@ -30,12 +30,13 @@ const (
 // Regexp is a compiled regular expression. Its syntax and its choice among matches are those of
 // package regexp, but character classes and word boundaries cover all of Unicode.
 type Regexp struct {
-	prog     *syntax.Prog
-	groups   int
-	prefix   string         // literal text with which every match starts
-	anchored bool           // a match can start only at the start of the text
-	standard *regexp.Regexp // nil if package regexp cannot be used
-	machines sync.Pool      // of *machine
+	prog      *syntax.Prog
+	groups    int
+	classCost int            // see translate
+	prefix    string         // literal text with which every match starts
+	anchored  bool           // a match can start only at the start of the text
+	standard  *regexp.Regexp // nil if package regexp cannot be used
+	machines  sync.Pool      // of *machine
 }
 
 // cache holds small compiled expressions, because a query may name one in every row.
@@ -64,9 +65,9 @@ func CompileRegexp(pattern, matchType string) (*Regexp, error) {
 	if re != nil {
 		return re, nil
 	}
-	re, cost, err := compile(pattern, matchType)
-	if err != nil || len(pattern)+len(matchType) > maxCachedBytes || cost > maxCachedClassCost ||
-		len(re.prog.Inst) > maxCachedInstructions {
+	re, err := compile(pattern, matchType)
+	if err != nil || len(pattern)+len(matchType) > maxCachedBytes ||
+		re.classCost > maxCachedClassCost || len(re.prog.Inst) > maxCachedInstructions {
 		return re, err
 	}
 	cache.Lock()
@@ -78,42 +79,42 @@ func CompileRegexp(pattern, matchType string) (*Regexp, error) {
 	return re, nil
 }
 
-func compile(pattern, matchType string) (re *Regexp, classCost int, err error) {
+func compile(pattern, matchType string) (*Regexp, error) {
 	if pattern == "" {
-		return nil, 0, fault.New(fault.InvalidSQL, "a regular expression must not be empty")
+		return nil, fault.New(fault.InvalidSQL, "a regular expression must not be empty")
 	}
 	if len(pattern) > maxPatternBytes {
-		return nil, 0, fault.New(fault.InvalidSQL,
+		return nil, fault.New(fault.InvalidSQL,
 			"a regular expression must not be longer than %d bytes", maxPatternBytes)
 	}
 	flags, err := inlineFlags(matchType)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	source, classCost, err := translate(flags + pattern)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	tree, err := syntax.Parse(source, syntax.Perl)
 	if err != nil {
-		return nil, 0, syntaxError(pattern, err)
+		return nil, syntaxError(pattern, err)
 	}
 	if estimateSize(tree) > maxInstructions {
-		return nil, 0, tooComplex()
+		return nil, tooComplex()
 	}
-	re = &Regexp{groups: tree.MaxCap()}
+	re := &Regexp{groups: tree.MaxCap(), classCost: classCost}
 	if re.prog, err = syntax.Compile(tree.Simplify()); err != nil {
-		return nil, 0, syntaxError(pattern, err)
+		return nil, syntaxError(pattern, err)
 	}
 	re.prefix, _ = re.prog.Prefix()
 	re.anchored = re.prog.StartCond()&syntax.EmptyBeginText != 0
 	if len(re.prog.Inst) <= maxStandardInstructions &&
 		!slices.ContainsFunc(re.prog.Inst, isWordBoundary) {
 		if re.standard, err = regexp.Compile(source); err != nil {
-			return nil, 0, syntaxError(pattern, err)
+			return nil, syntaxError(pattern, err)
 		}
 	}
-	return re, classCost, nil
+	return re, nil
 }
 
 func isWordBoundary(inst syntax.Inst) bool {
@@ -181,6 +182,12 @@ func syntaxError(pattern string, err error) error {
 
 // Groups returns the number of capturing groups.
 func (re *Regexp) Groups() int { return re.groups }
+
+// Size estimates the bytes of memory that re holds.
+func (re *Regexp) Size() int {
+	const perInstruction, perClass = 96, 8 << 10
+	return perInstruction*len(re.prog.Inst) + perClass*re.classCost
+}
 
 // Match reports whether s contains a match.
 func (re *Regexp) Match(s string, tick func() bool) bool {
