@@ -1,0 +1,155 @@
+package builtin
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+)
+
+// scalarFunctions are all functions and operators except the conditionals and those on JSON.
+//
+// There are two ways to define one. Functions that queries call for every row, or that need
+// static types or the frame, are typed: they convert their arguments when the expression is
+// built. The others are a function.Function, which takes values of any kind, and are adapted.
+// A typed definition replaces the one in package function that has the same name.
+var scalarFunctions = withAdapted(
+	slices.Concat(textFunctions, searchFunctions, matchOperators, mathFunctions, roundingFunctions,
+		extremes, dateFunctions, intervalFunctions, sessionFunctions, vectorFunctions),
+	slices.Concat(function.All(), encodings, addresses))
+
+func withAdapted(defs []Def, untyped []function.Function) []Def {
+	for _, fn := range untyped {
+		if !slices.ContainsFunc(defs, func(d Def) bool { return d.Name == fn.Name }) {
+			defs = append(defs, adapt(fn))
+		}
+	}
+	return defs
+}
+
+// adapt turns a function on values into a Def.
+func adapt(fn function.Function) Def {
+	impl := &expr.Func{Name: fn.Name, AcceptsNull: fn.Nulls,
+		Call: func(f *expr.Frame, args []value.Value) value.Value {
+			switch {
+			case fn.Limited != nil:
+				v := f.Check(fn.Limited(args, frameLimits{f, fn.Name}))
+				f.Poll() // it may have compiled a pattern, which is worth many ticks
+				return v
+			case fn.Size != nil && !f.Fits(fn.Name, fn.Size(args)):
+				return value.NullValue
+			}
+			return f.Check(fn.Call(args))
+		}}
+	return Def{Name: fn.Name, Min: fn.Least, Max: fn.Most,
+		Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+			t := expr.Type{Kind: fn.Kind(kindsOf(args))}
+			if t.Kind == value.Text {
+				t = textType(args)
+			}
+			shown := make([]*expr.Expr, len(args))
+			for i, a := range args {
+				shown[i] = asShown(b, a)
+			}
+			return expr.Call(impl, t, shown...)
+		}}
+}
+
+// libraryFunction returns a function of package function, which must have one of that name.
+func libraryFunction(name string) function.Function {
+	all := function.All()
+	return all[slices.IndexFunc(all, func(fn function.Function) bool { return fn.Name == name })]
+}
+
+// frameLimits applies the limits of an execution to the named function.
+type frameLimits struct {
+	*expr.Frame
+	name string
+}
+
+// Fits implements function.Limits.
+func (l frameLimits) Fits(n int64) bool { return l.Frame.Fits(l.name, n) }
+
+// asShown returns e with the same kind, but so that function.Text gives the text that a
+// conversion would: decimals have the digits of their type, and JSON has spaces.
+func asShown(b *expr.Builder, e *expr.Expr) *expr.Expr {
+	if e.Type.Kind != value.JSON {
+		return b.Rounded(e)
+	}
+	return unaryCall("spaced", expr.JSON, b.Convert(e, expr.Text),
+		func(_ *expr.Frame, v value.Value) value.Value {
+			return value.NewString(value.JSON, v.Str())
+		})
+}
+
+// total defines a function on values that cannot fail.
+func total(
+	name string, least, most int, result value.Kind, call func([]value.Value) value.Value,
+) function.Function {
+	return function.Function{Name: name, Least: least, Most: most, Kind: alwaysKind(result),
+		Call: func(args []value.Value) (value.Value, error) { return call(args), nil }}
+}
+
+func alwaysKind(k value.Kind) func([]value.Kind) value.Kind {
+	return func([]value.Kind) value.Kind { return k }
+}
+
+func sized(fn function.Function, size func([]value.Value) int64) function.Function {
+	fn.Size = size
+	return fn
+}
+
+func withNulls(fn function.Function) function.Function {
+	fn.Nulls = true
+	return fn
+}
+
+// unaryImpl is the type of expr.Func.Unary.
+type unaryImpl = func(f *expr.Frame, v value.Value) value.Value
+
+func unaryCall(name string, t expr.Type, arg *expr.Expr, fn unaryImpl) *expr.Expr {
+	return expr.Call(&expr.Func{Name: name, Unary: fn}, t, arg)
+}
+
+// alias returns d under another name.
+func alias(name string, d Def) Def {
+	d.Name = name
+	return d
+}
+
+func kindsOf(args []*expr.Expr) []value.Kind {
+	kinds := make([]value.Kind, len(args))
+	for i, a := range args {
+		kinds[i] = a.Type.Kind
+	}
+	return kinds
+}
+
+// textType returns the type of text that is computed from args, which inherits their collation.
+func textType(args []*expr.Expr) expr.Type {
+	t := expr.Text
+	for _, a := range args {
+		t.Collation = max(t.Collation, a.Type.Collation)
+	}
+	return t
+}
+
+// asString converts e to text, unless it is bytes.
+func asString(b *expr.Builder, e *expr.Expr) *expr.Expr {
+	if e.Type.IsString() {
+		return e
+	}
+	return b.Convert(e, expr.Text)
+}
+
+// asStrings is asString for a list.
+func asStrings(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
+	converted := make([]*expr.Expr, len(args))
+	for i, a := range args {
+		converted[i] = asString(b, a)
+	}
+	return converted
+}
+
+func intValue(n int) value.Value { return value.NewInt(value.Int32, int64(n)) }

@@ -1,0 +1,161 @@
+package builtin
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+)
+
+// searchFunctions find and compare strings, under the collation of their arguments.
+var searchFunctions = []Def{
+	{Name: "locate", Min: 2, Max: 3, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+		return buildLocate(b, expr.Int, args)
+	}},
+	{Name: "instr", Min: 2, Max: 2, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+		return buildLocate(b, expr.BigInt, []*expr.Expr{args[1], args[0]})
+	}},
+	{Name: "find_in_set", Min: 2, Max: 2, Build: buildFindInSet},
+	{Name: "field", Min: 2, Max: Variadic, Build: buildField},
+	{Name: "strcmp", Min: 2, Max: 2, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+		fn := &expr.Func{Name: "strcmp", Total: true,
+			Binary: func(_ *expr.Frame, x, y value.Value) value.Value {
+				return value.NewInt(value.Int8, int64(strings.Compare(x.Str(), y.Str())))
+			}}
+		return expr.Call(fn, expr.Type{Kind: value.Int8}, sortKeys(b, args)...)
+	}},
+}
+
+func hasBytes(args []*expr.Expr) bool { return slices.Contains(kindsOf(args), value.Bytes) }
+
+// searchable converts args to strings in which equal characters have equal bytes, under their
+// collation and the flags in extra. If one of them is bytes, they all become bytes.
+func searchable(b *expr.Builder, args []*expr.Expr, extra expr.Collation) []*expr.Expr {
+	if hasBytes(args) && extra == expr.Binary {
+		return convertAll(b, args, expr.Bytes)
+	}
+	converted := convertAll(b, args, expr.Text)
+	c := textType(args).Collation | extra
+	if c&expr.IgnoreCase == 0 {
+		return converted
+	}
+	fn := &expr.Func{Name: "fold " + c.String(), Total: true,
+		Unary: func(f *expr.Frame, v value.Value) value.Value {
+			return value.NewText(foldText(f, c, v.Str()))
+		}}
+	for i, e := range converted {
+		converted[i] = expr.Call(fn, expr.Text, e)
+	}
+	return converted
+}
+
+// foldText folds each character of s, under a collation that ignores case.
+func foldText(f *expr.Frame, c expr.Collation, s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(s)
+	}
+	if !f.Fits("COLLATE", int64(len(s))) {
+		return ""
+	}
+	var out strings.Builder
+	out.Grow(len(s))
+	for _, r := range s {
+		if r >= utf8.RuneSelf && !f.Tick() {
+			break
+		}
+		out.WriteRune(c.Fold(r))
+	}
+	return out.String()
+}
+
+// sortKeys converts args to strings whose bytes compare as args do under their collation.
+func sortKeys(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
+	keys := asStrings(b, args)
+	if c := textType(args).Collation; c != expr.Binary && !hasBytes(args) {
+		for i, e := range keys {
+			keys[i] = b.Key(b.Collate(e, c))
+		}
+	}
+	return keys
+}
+
+// buildLocate builds LOCATE(part, text[, start]).
+func buildLocate(b *expr.Builder, result expr.Type, args []*expr.Expr) *expr.Expr {
+	fn := &expr.Func{Name: "locate", Total: true,
+		Call: func(_ *expr.Frame, args []value.Value) value.Value {
+			start := int64(1)
+			if len(args) > 2 {
+				start = args[2].Int()
+			}
+			return value.NewInt(result.Kind, locate(args[0].Str(), args[1], start))
+		}}
+	return expr.Call(fn, result,
+		append(searchable(b, args[:2], expr.Binary), convertAll(b, args[2:], expr.BigInt)...)...)
+}
+
+// locate returns the position of part in text, at or after start, or 0. Positions count from 1.
+func locate(part string, text value.Value, start int64) int64 {
+	s := text.Str()
+	if start < 1 || start > 1 && start > int64(charCount(text))+1 {
+		return 0
+	}
+	if text.Kind() == value.Bytes {
+		s = s[start-1:]
+	} else {
+		for range start - 1 {
+			_, width := utf8.DecodeRuneInString(s)
+			s = s[width:]
+		}
+	}
+	at := strings.Index(s, part)
+	if at < 0 {
+		return 0
+	}
+	return start + int64(charCount(value.NewString(text.Kind(), s[:at])))
+}
+
+func buildFindInSet(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	fn := &expr.Func{Name: "find_in_set", Total: true, Binary: findInSet}
+	return expr.Call(fn, expr.BigInt, searchable(b, args, expr.Binary)...)
+}
+
+func findInSet(f *expr.Frame, member, list value.Value) value.Value {
+	position := int64(0)
+	for item := range strings.SplitSeq(list.Str(), ",") {
+		if list.Str() == "" || !f.Tick() {
+			break
+		}
+		if position++; item == member.Str() {
+			return value.NewBigInt(position)
+		}
+	}
+	return value.NewBigInt(0)
+}
+
+// buildField builds FIELD, which compares numbers if any argument is one, and otherwise strings.
+func buildField(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	hasKind := func(is func(expr.Type) bool) bool {
+		return slices.ContainsFunc(args, func(e *expr.Expr) bool { return is(e.Type) })
+	}
+	domain := expr.ExactDomain
+	switch {
+	case !hasKind(expr.Type.IsNumber):
+		domain, args = expr.StringDomain, sortKeys(b, args)
+	case hasKind(expr.Type.IsFloat):
+		domain, args = expr.FloatDomain, convertAll(b, args, expr.Double)
+	case hasKind(func(t expr.Type) bool { return !t.IsExact() }):
+		args = convertAll(b, args, expr.Type{Kind: value.Decimal, Unrounded: true})
+	}
+	fn := &expr.Func{Name: "field", AcceptsNull: true,
+		Call: func(_ *expr.Frame, args []value.Value) value.Value {
+			for i := 1; i < len(args) && !args[0].IsNull(); i++ {
+				if !args[i].IsNull() && domain.Compare(args[0], args[i]) == 0 {
+					return value.NewBigInt(int64(i))
+				}
+			}
+			return value.NewBigInt(0)
+		}}
+	return expr.Call(fn, expr.BigInt, args...)
+}

@@ -1,0 +1,171 @@
+package builtin
+
+import (
+	cryptorand "crypto/rand"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// version starts like that of MySQL, because clients choose their SQL by it.
+const version = "8.0.40-KalamDB"
+
+// sessionFunctions depend on the time, on chance or on the session.
+var sessionFunctions = []Def{
+	clockFunction("now", expr.DateTime), clockFunction("current_timestamp", expr.DateTime),
+	clockFunction("localtime", expr.DateTime), clockFunction("localtimestamp", expr.DateTime),
+	clockFunction("utc_timestamp", expr.DateTime),
+	clockFunction("curtime", expr.Time), clockFunction("current_time", expr.Time),
+	clockFunction("utc_time", expr.Time),
+	clockFunction("curdate", expr.Date), clockFunction("current_date", expr.Date),
+	clockFunction("utc_date", expr.Date),
+
+	ofSession("current_user", expr.Text, generator(ddl.FuncCurrentUserID)),
+	ofSession("current_user_id", expr.Text, generator(ddl.FuncCurrentUserID)),
+	ofSession("current_role", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
+		return value.NewText(string(f.Env.Role))
+	}),
+	ofSession("current_namespace", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
+		if f.Env.Namespace == "" {
+			return value.NullValue
+		}
+		return value.NewText(string(f.Env.Namespace))
+	}),
+	ofSession("version", expr.Text, func(*expr.Frame, []value.Value) value.Value {
+		return value.NewText(version)
+	}),
+	ofSession("last_insert_id", expr.BigInt, lastInsertID),
+
+	newIdentifier("snowflake_id", expr.BigInt, generator(ddl.FuncSnowflake)),
+	newIdentifier("ulid", expr.Text, generator(ddl.FuncULID)),
+	newIdentifier("uuid_v7", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
+		return uuidText(f.Env.Gen.UUIDv7())
+	}),
+	newIdentifier("uuid", expr.Text, randomUUID),
+	fixed(expr.Func{Name: "random_bytes", Volatile: true, Unary: randomBytes}, expr.Bytes, 1, 1,
+		expr.BigInt),
+	{Name: "rand", Max: 1, Session: true, Build: buildRand},
+}
+
+// nowFuncs return the statement's time, with 0 to 6 digits after the decimal point. They take no
+// arguments, which keeps the Builder from treating them as constants of the plan.
+var nowFuncs = func() (funcs [ddl.SecondDigits + 1]*expr.Func) {
+	for digits := range funcs {
+		unit := int64(math.Pow10(ddl.SecondDigits - digits))
+		funcs[digits] = &expr.Func{Name: fmt.Sprintf("now(%d)", digits), Total: true,
+			Call: func(f *expr.Frame, _ []value.Value) value.Value {
+				return value.NewInt(value.DateTime, f.Env.Now.UnixMicro()/unit*unit)
+			}}
+	}
+	funcs[0].Name = "now"
+	return funcs
+}()
+
+func now(digits int64) *expr.Expr { return expr.Call(nowFuncs[digits], expr.DateTime) }
+
+// clockFunction defines a function that returns the current date, time or both, in UTC.
+func clockFunction(name string, t expr.Type) Def {
+	d := Def{Name: name, Max: 1, Session: true}
+	if t.Kind == value.Date {
+		d.Max = 0
+	}
+	d.Build = func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+		if len(args) == 0 {
+			return b.Convert(now(0), t)
+		}
+		digits, ok := b.Constant(args[0])
+		if !ok || !args[0].Type.IsInteger() || digits.Uint() > ddl.SecondDigits {
+			return b.Errorf(fault.InvalidSQL, "the precision of %s must be a constant from 0 to %d",
+				strings.ToUpper(name), ddl.SecondDigits)
+		}
+		return b.Convert(now(digits.Int()), t)
+	}
+	return d
+}
+
+// ofSession defines a function without arguments that has one value during an execution.
+func ofSession(name string, t expr.Type, impl expr.Impl) Def {
+	d := fixed(expr.Func{Name: name, Call: impl}, t, 0, 0)
+	d.Session = true
+	return d
+}
+
+// newIdentifier defines a function without arguments that returns a new value every time.
+func newIdentifier(name string, t expr.Type, impl expr.Impl) Def {
+	return fixed(expr.Func{Name: name, Call: impl, Volatile: true, Total: true}, t, 0, 0)
+}
+
+func generator(fn ddl.Func) expr.Impl {
+	return func(f *expr.Frame, _ []value.Value) value.Value { return f.Check(f.Env.Generate(fn)) }
+}
+
+// lastInsertID decodes the inserted row only now, so that an INSERT need not do anything for it.
+func lastInsertID(f *expr.Frame, _ []value.Value) value.Value {
+	t := f.Env.Inserted.Table
+	if t == nil || t.AutoIncrement() < 0 {
+		return value.NewBigInt(0)
+	}
+	reader, err := f.Env.Catalog.Reader(t, t.Version)
+	if err != nil {
+		return f.Fail(err)
+	}
+	vals := make([]value.Value, len(t.Columns))
+	err = reader.Read(
+		row.Record{Schema: t.Version, Codec: t.Codec, Payload: f.Env.Inserted.Payload}, vals)
+	return f.Check(value.NewBigInt(vals[t.AutoIncrement()].Int()), err)
+}
+
+func uuidText(id [uuidBytes]byte) value.Value {
+	return value.NewText(value.NewString(value.UUID, string(id[:])).Text())
+}
+
+// randomUUID returns a UUID of version 4.
+func randomUUID(f *expr.Frame, _ []value.Value) value.Value {
+	var id [uuidBytes]byte
+	_, err := cryptorand.Read(id[:])
+	id[6], id[8] = id[6]&0x0F|0x40, id[8]&0x3F|0x80
+	return f.Check(uuidText(id), err)
+}
+
+func randomBytes(f *expr.Frame, n value.Value) value.Value {
+	const most = 1024
+	if n.Int() < 1 || n.Int() > most {
+		return f.Failf(fault.ValueOutOfRange,
+			"%d is out of range for RANDOM_BYTES; use a length from 1 to %d", n.Int(), most)
+	}
+	buf := make([]byte, n.Int())
+	_, err := cryptorand.Read(buf)
+	return f.Check(value.NewString(value.Bytes, string(buf)), err)
+}
+
+// buildRand builds RAND([seed]). A constant seed starts one repeatable sequence for the
+// execution. Any other seed is applied anew for each row.
+func buildRand(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	fn := &expr.Func{Name: "rand", Volatile: true, Total: true, AcceptsNull: true}
+	if len(args) == 0 {
+		fn.Call = func(*expr.Frame, []value.Value) value.Value {
+			return value.NewFloat(value.Float64, rand.Float64())
+		}
+		return expr.Call(fn, expr.Double)
+	}
+	reseed := !args[0].IsConstant()
+	fn.Prepare = func() expr.Impl {
+		var source rand.PCG
+		generate, seeded := rand.New(&source), false
+		return func(_ *expr.Frame, args []value.Value) value.Value {
+			if reseed || !seeded {
+				source.Seed(args[0].Uint(), args[0].Uint())
+				seeded = true
+			}
+			return value.NewFloat(value.Float64, generate.Float64())
+		}
+	}
+	return expr.Call(fn, expr.Double, b.Convert(args[0], expr.BigInt))
+}
