@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/file"
@@ -74,6 +75,9 @@ func (e *scalarEncoder[T]) flush(to file.ColumnChunkWriter) error {
 	defer e.reset()
 	for vals, defs := e.vals, e.defs; ; {
 		n, levels := e.page(vals, defs)
+		if n > 0 && to.CurrentEncoder().Encoding() == parquet.Encodings.DeltaBinaryPacked {
+			levels = skipNullPages(defs, levels)
+		}
 		now := defs[:min(levels, len(defs))]
 		if e.never {
 			now = nil
@@ -89,6 +93,20 @@ func (e *scalarEncoder[T]) flush(to file.ColumnChunkWriter) error {
 			return err
 		}
 	}
+}
+
+// skipNullPages extends a page that ends at a level over the following pages that would have
+// only NULLs, and returns its new end. The library's delta encoder can't write a page without
+// values after one with values: it takes the length of the earlier page, and panics.
+func skipNullPages(defs []int16, end int) int {
+	for end < len(defs) {
+		next := min(end+pageRows, len(defs))
+		if slices.Contains(defs[end:next], levelPresent) {
+			break
+		}
+		end = next
+	}
+	return end
 }
 
 // page returns how many values and levels the next page has.
