@@ -39,10 +39,21 @@ func DecodeRowColumns(src []byte, kinds []value.Kind, want []int, dst []value.Va
 		k := kinds[i]
 		n, size := uint64(0), uint64(widths[k])
 		if size <= widthVarint {
-			if at < len(src) && src[at] < 0x80 {
-				n = uint64(src[at])
+			// A varint of up to 8 bytes is found and decoded without a loop.
+			var word, ends uint64
+			if len(src)-at >= 8 {
+				word = binary.LittleEndian.Uint64(src[at:])
+				ends = ^word & 0x8080808080808080
+			}
+			if ends&0x80 != 0 {
+				n = word & 0x7F
 				at++
-			} else if n, at = longUvarint(src, at); at < 0 {
+			} else if ends != 0 {
+				at += bits.TrailingZeros64(ends)/8 + 1
+				if wanted || size == widthPrefixed {
+					n = packVarint(word & (ends ^ (ends - 1)))
+				}
+			} else if n, at = uvarintAt(src, at); at < 0 {
 				return corruptColumn(rowCodec{}, int(i), k)
 			}
 			if size == widthVarint {
@@ -82,19 +93,16 @@ var widths = func() (w [256]uint8) {
 	return w
 }()
 
-// longUvarint decodes the varint at src[at:] and returns the position after it, or -1 if it
-// is damaged. A varint of up to 8 bytes is decoded without a loop.
-func longUvarint(src []byte, at int) (n uint64, next int) {
-	if len(src)-at >= 8 {
-		n = binary.LittleEndian.Uint64(src[at:])
-		if last := ^n & 0x8080808080808080; last != 0 {
-			n &= last ^ (last - 1) // drops the bytes after the varint
-			n = n&0x007F007F007F007F | n&0x7F007F007F007F00>>1
-			n = n&0x00003FFF00003FFF | n&0x3FFF00003FFF0000>>2
-			n = n&0x000000000FFFFFFF | n&0x0FFFFFFF00000000>>4
-			return n, at + bits.TrailingZeros64(last)/8 + 1
-		}
-	}
+// packVarint returns the number in the little-endian bytes of a varint.
+func packVarint(n uint64) uint64 {
+	n = n&0x007F007F007F007F | n&0x7F007F007F007F00>>1
+	n = n&0x00003FFF00003FFF | n&0x3FFF00003FFF0000>>2
+	return n&0x000000000FFFFFFF | n&0x0FFFFFFF00000000>>4
+}
+
+// uvarintAt decodes the varint at src[at:] and returns the position after it, or -1 if it is
+// damaged.
+func uvarintAt(src []byte, at int) (n uint64, next int) {
 	n, size := binary.Uvarint(src[at:])
 	if size <= 0 {
 		return 0, -1

@@ -22,6 +22,12 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+// compact drops overwritten records, which would slow down the steps over cold rows only.
+func (f *fixture) compact() {
+	_, _, err := f.db.Rewrite(f.t.Context(), []store.Stretch{{Partition: f.table.Part}})
+	f.must(err)
+}
+
 // perRow runs read, which returns how many rows it has read, after it has warmed the caches.
 func perRow(b *testing.B, f *fixture, name string, rows int, read func(v *store.View) int) {
 	b.Run(name, func(b *testing.B) {
@@ -51,6 +57,7 @@ func BenchmarkSmallTable(b *testing.B) {
 		if tier == "cold" {
 			f.flushAll()
 		}
+		f.compact()
 		perRow(b, f, tier+"/step", n, func(v *store.View) (rows int) {
 			c := v.Cursor(f.table.Part, row.UserPrefix(owner, 0))
 			for c.Seek(store.Range{}); c.Next() && c.Value() != nil; {
@@ -74,6 +81,7 @@ func BenchmarkLargeTable(b *testing.B) {
 	f := newFixture(b, 32<<20)
 	f.load(n, 1)
 	f.flushAll()
+	f.compact()
 	perRow(b, f, "rows", n, func(v *store.View) int { return f.scanAll(v, twoColumns, false) })
 	perRow(b, f, "batches", n, func(v *store.View) int { return f.scanAll(v, twoColumns, true) })
 	perRow(b, f, "text", n, func(v *store.View) int { return f.scanAll(v, []int{2, colAmount}, true) })

@@ -73,7 +73,8 @@ func (s *scan) cacheWindow(p *part, first uint32) bool {
 	seqs := &block{}
 	seqs.Seqs = slices.Clone(p.loaded.Seqs)
 	s.from.meter.read.Add(int64(len(seqs.Seqs)))
-	s.from.blocks.put(p.columnKey(first, seqColumn), seqs, blockOverhead+seqBytes*int64(len(seqs.Seqs)))
+	s.from.blocks.put(p.columnKey(first, seqColumn), seqs,
+		blockOverhead+seqBytes*int64(len(seqs.Seqs)))
 	columns := make([][]value.Value, len(p.columns))
 	for i, id := range p.columns {
 		columns[i] = slices.Clone(p.loaded.Columns[i])

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -36,7 +35,7 @@ type scan struct {
 	begun  map[ident.SegmentID]bool
 	within []manifest.Entry // by their first keys
 	reads  int              // windows
-	ahead  sync.WaitGroup   // the reading of a spare window
+	ahead  worker           // reads a spare window
 
 	taken   *part  // has the last row that was taken or read in a batch
 	ordinal uint32 // of that row
@@ -171,7 +170,7 @@ func (s *scan) mends(id ident.SegmentID, err *error) bool {
 	if *err == nil || !s.from.mends(s.ctx, s.view, s.want.Part, s.want.User, id, err) {
 		return false
 	}
-	s.ahead.Wait()
+	s.ahead.wait()
 	s.parts = slices.DeleteFunc(s.parts, func(p *part) bool {
 		if p.id == id {
 			s.leave(p)
@@ -193,7 +192,7 @@ func (s *scan) part(id ident.SegmentID) (*part, error) {
 			return nil, err
 		}
 		if i = len(s.parts); i == scanFiles {
-			s.ahead.Wait() // which may be of that part
+			s.ahead.wait() // which may be of that part
 			i--
 			s.leave(s.parts[i])
 			s.parts[i] = p
@@ -234,7 +233,7 @@ func (s *scan) open(id ident.SegmentID) (*part, error) {
 
 // move gives a part the window of a row, and has the next one read.
 func (s *scan) move(p *part, ordinal uint32) error {
-	s.ahead.Wait() // conditions are of one goroutine at a time
+	s.ahead.wait() // conditions are of one goroutine at a time
 	p.current = &p.window
 	if p.spare.Has(ordinal) {
 		p.window, p.spare = p.spare, p.window
@@ -281,7 +280,7 @@ func (s *scan) readAhead(p *part) {
 		}
 	}
 	if !p.window.Has(next) {
-		s.ahead.Go(func() {
+		s.ahead.start(func() {
 			defer func() {
 				if recover() != nil { // whoever needs the row meets it again, where it is told
 					p.spare = segment.Window{}
@@ -335,7 +334,7 @@ func (s *scan) leave(p *part) {
 
 // Close implements table.Scan.
 func (s *scan) Close() {
-	s.ahead.Wait()
+	s.ahead.stop()
 	for _, p := range s.parts {
 		s.leave(p)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/serde"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -11,6 +12,7 @@ import (
 // not safe for concurrent use.
 type Projection struct {
 	reader *Reader
+	direct bool // the wanted values are exactly what a payload holds
 	wanted []int
 	stored []int         // positions of the wanted columns in the stored version, ascending
 	values []value.Value // a row of the stored version
@@ -20,6 +22,9 @@ type Projection struct {
 func (r *Reader) Project(columns []int) Projection {
 	p := Projection{reader: r, wanted: columns, stored: columns}
 	if r.plain {
+		labels := r.stored.Labels
+		p.direct = labels == nil ||
+			!slices.ContainsFunc(columns, func(i int) bool { return labels[i] != nil })
 		return p
 	}
 	p.stored, p.values = nil, make([]value.Value, len(r.stored.Kinds))
@@ -36,6 +41,9 @@ func (r *Reader) Project(columns []int) Projection {
 // table. It may also overwrite other elements with the record's values.
 func (p *Projection) Read(rec *Record, dst []value.Value) error {
 	r := p.reader
+	if p.direct && r.stored.compact(rec) {
+		return serde.DecodeRowColumns(rec.Payload, r.stored.Kinds, p.stored, dst)
+	}
 	if r.plain {
 		return r.stored.DecodeColumns(rec, p.stored, dst)
 	}

@@ -118,6 +118,13 @@ func ParseRecord(b []byte) (r Record, err error) {
 // After an error r is empty.
 func (r *Record) Parse(b []byte) error {
 	*r = Record{}
+	if len(b) >= 12 && b[0] == recordFormat && b[2] == 0 && b[3] < 0x80 { // as most are
+		if seq := binary.BigEndian.Uint64(b[4:]); seq <= uint64(clock.MaxSeq) {
+			r.Seq, r.Schema, r.Codec = clock.Seq(seq), ident.SchemaVersion(b[3]), serde.ID(b[1])
+			r.Payload = b[12:]
+			return nil
+		}
+	}
 	if len(b) < 12 || b[0]-recordFormat > recordFormatCold-recordFormat ||
 		b[2]&^flagDeleted != 0 {
 		return errRecord

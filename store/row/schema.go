@@ -111,7 +111,7 @@ func (s *Schema) DecodeColumns(r *Record, want []int, dst []value.Value) error {
 		}
 		return nil
 	}
-	if r.Codec != serde.Row || r.Schema != s.Version || r.cut != 0 || r.Values != nil {
+	if !s.compact(r) {
 		return s.Decode(*r, dst)
 	}
 	if err := serde.DecodeRowColumns(r.Payload, s.Kinds, want, dst); err != nil || s.Labels == nil {
@@ -123,4 +123,9 @@ func (s *Schema) DecodeColumns(r *Record, want []int, dst []value.Value) error {
 		}
 	}
 	return nil
+}
+
+// compact reports whether r is a whole payload of this version in the row codec.
+func (s *Schema) compact(r *Record) bool {
+	return r.Codec == serde.Row && r.Schema == s.Version && r.cut == 0 && r.Values == nil
 }

@@ -24,11 +24,32 @@ type codec interface {
 	bound(plain []byte) (v value.Value, ok bool)
 }
 
+// deltaCodec is a codec that may be able to decode delta-encoded pages itself.
+type deltaCodec interface {
+	// deltaDecoder returns a decoder of whole pages, or nil if the library must read them.
+	deltaDecoder(r *file.RowGroupReader, column int) (decoder, error)
+}
+
+// pageDecoderOf returns a decoder of a column for pick, sift and page.
+func (f *File) pageDecoderOf(r *file.RowGroupReader, column int) (decoder, error) {
+	if c, ok := f.codecs[column].(deltaCodec); ok {
+		if d, err := c.deltaDecoder(r, column); d != nil || err != nil {
+			return d, err
+		}
+	}
+	chunk, err := r.Column(column)
+	if err != nil {
+		return nil, err
+	}
+	return f.codecs[column].decoder(chunk)
+}
+
 // scalar is the codec of a column with one value a row.
 type scalar[T primitive] struct {
 	to      func(v value.Value) (T, error)
 	from    func(v T) (value.Value, error)
 	fromAll func(dst []value.Value, src []T) error // from for a page; may be nil
+	deltas  func(file.PageReader) pageSource[T]    // nil unless the values are integers
 	size    func(v T) int
 	plain   func(b []byte) (T, bool) // nil when statistics are of no use
 	never   bool                     // NULL
@@ -44,12 +65,27 @@ func (c *scalar[T]) decoder(chunk file.ColumnChunkReader) (decoder, error) {
 	if !ok {
 		return nil, errChunk
 	}
+	return c.decoderOf(r), nil
+}
+
+func (c *scalar[T]) deltaDecoder(r *file.RowGroupReader, column int) (decoder, error) {
+	if c.deltas == nil || !deltaEncoded(r, column) {
+		return nil, nil
+	}
+	pages, err := r.GetColumnPageReader(column)
+	if err != nil {
+		return nil, err
+	}
+	return c.decoderOf(c.deltas(pages)), nil
+}
+
+func (c *scalar[T]) decoderOf(r pageSource[T]) decoder {
 	into, ok := c.read.Get().(*levels[T])
 	if !ok {
 		into = new(levels[T])
 	}
 	return &scalarDecoder[T]{chunk: r, convert: c.from, convertAll: c.fromAll, never: c.never,
-		levels: into, from: &c.read}, nil
+		levels: into, from: &c.read}
 }
 
 func (c *scalar[T]) bound(b []byte) (value.Value, bool) {
@@ -88,7 +124,7 @@ var (
 
 func systemInt(k value.Kind) codec {
 	return &scalar[int64]{to: toInt64(k), from: fromInt64(k), size: fixed[int64](8),
-		plain: plain64, never: true}
+		plain: plain64, never: true, deltas: newDeltaPages[int64]}
 }
 
 // codecs returns the codecs of the columns of the table and of the system.
@@ -126,10 +162,10 @@ func codecOf(k value.Kind, c *Column, labels []string) codec {
 			plain: plainBytes}
 	case physicals[k].typ == parquet.Types.Int32:
 		return &scalar[int32]{to: toInt32(k), from: fromInt32(k), size: fixed[int32](4),
-			plain: plain32, fromAll: fromIntegers(k, fromInt32(k))}
+			plain: plain32, fromAll: fromIntegers(k, fromInt32(k)), deltas: newDeltaPages[int32]}
 	}
 	return &scalar[int64]{to: toInt64(k), from: fromInt64(k), size: fixed[int64](8),
-		plain: plain64, fromAll: fromIntegers(k, fromInt64(k))}
+		plain: plain64, fromAll: fromIntegers(k, fromInt64(k)), deltas: newDeltaPages[int64]}
 }
 
 func fixed[T primitive](n int) func(T) int { return func(T) int { return n } }

@@ -38,11 +38,19 @@ type chunkReader[T primitive] interface {
 	ReadBatchInPage(rows int64, vals []T, definitions, repetitions []int16) (int64, int, error)
 }
 
+// pageSource is what reading a column chunk page by page needs of a chunkReader.
+type pageSource[T primitive] interface {
+	SeekToRow(row int64) error
+	ReadBatchInPage(rows int64, vals []T, definitions, repetitions []int16) (int64, int, error)
+	Err() error
+	Close() error
+}
+
 var errShort = errors.New("a column chunk has fewer rows than its row group")
 
 // scalarDecoder is the decoder of a column with one value a row.
 type scalarDecoder[T primitive] struct {
-	chunk      chunkReader[T]
+	chunk      pageSource[T] // a chunkReader, unless only whole pages are read
 	convert    func(v T) (value.Value, error)
 	convertAll func(dst []value.Value, src []T) error // may be nil
 	never      bool                                   // NULL: there are no levels
@@ -66,7 +74,11 @@ func (d *scalarDecoder[T]) close() {
 func (d *scalarDecoder[T]) seek(row int64) error { return d.chunk.SeekToRow(row) }
 
 func (d *scalarDecoder[T]) decode(dst []value.Value) error {
-	vals, defs, err := d.read(len(dst), d.chunk.ReadBatch)
+	chunk, ok := d.chunk.(chunkReader[T])
+	if !ok {
+		return errChunk
+	}
+	vals, defs, err := d.read(len(dst), chunk.ReadBatch)
 	if err != nil {
 		return err
 	}

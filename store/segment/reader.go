@@ -336,11 +336,8 @@ func (r *Reader) open(part, n int) error {
 	if r.from[n] != nil {
 		return nil
 	}
-	chunk, err := r.parts[part].rows.Column(r.at[n])
-	if err != nil {
-		return err
-	}
-	r.from[n], err = r.file.codecs[r.at[n]].decoder(chunk)
+	var err error
+	r.from[n], err = r.file.pageDecoderOf(r.parts[part].rows, r.at[n])
 	r.last[n] = -2
 	return err
 }

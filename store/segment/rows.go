@@ -170,11 +170,7 @@ func pageOf(pages []page, row int64) int {
 func (f *File) pick(
 	r *file.RowGroupReader, column int, pages []page, rows []int64, dst []value.Value,
 ) error {
-	reader, err := r.Column(column)
-	if err != nil {
-		return err
-	}
-	d, err := f.codecs[column].decoder(reader)
+	d, err := f.pageDecoderOf(r, column)
 	if err != nil {
 		return err
 	}
