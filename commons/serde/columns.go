@@ -83,8 +83,9 @@ const (
 
 // widths is indexed by kind. It never changes.
 var widths = func() (w [256]uint8) {
-	for k := range w {
-		if k := value.Kind(k); k.Valid() && (k.Form() == value.FormInt || k.Form() == value.FormUint) {
+	for i := range w {
+		k := value.Kind(i)
+		if k.Valid() && (k.Form() == value.FormInt || k.Form() == value.FormUint) {
 			w[k] = widthVarint
 		}
 	}
