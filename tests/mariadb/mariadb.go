@@ -1,7 +1,8 @@
-// Package mariadb starts MariaDB in a folder of its own, for tests and measurements beside it.
+// Package mariadb starts MariaDB or MySQL in a temporary folder, for tests and benchmarks.
 package mariadb
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
@@ -10,14 +11,18 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
-	_ "github.com/go-sql-driver/mysql" // the driver "mysql"
+	"github.com/go-sql-driver/mysql"
 )
 
 // ErrMissing is returned where MariaDB is not installed.
 var ErrMissing = errors.New("no MariaDB is installed")
+
+// ErrNoMySQL is returned if MySQL is not installed.
+var ErrNoMySQL = errors.New("MySQL is not installed; set KALAM_MYSQLD to the path of mysqld")
 
 // Server is a running server. Its owner closes it.
 type Server struct {
@@ -33,6 +38,32 @@ func Start(ctx context.Context, common, more []string) (*Server, error) {
 	if server == "" || install == "" {
 		return nil, ErrMissing
 	}
+	return launch(ctx, server, []string{install, "--skip-test-db",
+		"--auth-root-authentication-method=normal"}, common, append(more, "--skip-grant-tables"))
+}
+
+// StartMySQL is like [Start] for MySQL. It runs the program that the environment variable
+// KALAM_MYSQLD names, or else mysqld from the PATH unless that is MariaDB under its old name.
+func StartMySQL(ctx context.Context, common, more []string) (*Server, error) {
+	server := os.Getenv("KALAM_MYSQLD")
+	if server == "" {
+		if server = find("mysqld"); server == "" {
+			return nil, ErrNoMySQL
+		}
+		version, err := exec.CommandContext(ctx, server, "--version").Output()
+		if err != nil {
+			return nil, fmt.Errorf("%s --version: %w", server, err)
+		}
+		if bytes.Contains(version, []byte("MariaDB")) {
+			return nil, ErrNoMySQL
+		}
+	}
+	return launch(ctx, server, []string{server, "--initialize-insecure"}, common,
+		append(more, "--mysqlx=0"))
+}
+
+// launch creates a data directory with the command install, and starts server on it.
+func launch(ctx context.Context, server string, install, common, more []string) (*Server, error) {
 	dir, err := os.MkdirTemp("", "maria") // longer names may be too long for a socket
 	if err != nil {
 		return nil, err
@@ -54,7 +85,7 @@ func find(name string) string {
 	return ""
 }
 
-func (s *Server) start(ctx context.Context, server, install string, common, more []string) error {
+func (s *Server) start(ctx context.Context, server string, install, common, more []string) error {
 	me, err := user.Current()
 	if err != nil {
 		return err
@@ -63,14 +94,14 @@ func (s *Server) start(ctx context.Context, server, install string, common, more
 		return err
 	}
 	common = append([]string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"),
-		"--user=" + me.Username}, common...)
-	out, err := exec.CommandContext(ctx, install, append(common, "--skip-test-db",
-		"--auth-root-authentication-method=normal")...).CombinedOutput()
+		"--tmpdir=" + s.dir, "--user=" + me.Username}, common...)
+	arguments := slices.Concat(common, install[1:])
+	out, err := exec.CommandContext(ctx, install[0], arguments...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("%s: %w: %s", install, err, out)
+		return fmt.Errorf("%s: %w: %s", install[0], err, out)
 	}
-	s.cmd = exec.Command(server, append(append(common, "--socket="+s.socket, "--skip-networking",
-		"--skip-grant-tables"), more...)...)
+	s.cmd = exec.Command(server,
+		slices.Concat(common, []string{"--socket=" + s.socket, "--skip-networking"}, more)...)
 	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
 	if err := s.cmd.Start(); err != nil {
 		s.cmd = nil
@@ -87,7 +118,7 @@ func (s *Server) start(ctx context.Context, server, install string, common, more
 		select {
 		case <-ctx.Done():
 			said, err := os.ReadFile(s.log.Name())
-			return errors.Join(fmt.Errorf("MariaDB does not start: %s", said), err)
+			return errors.Join(fmt.Errorf("%s does not start: %s", server, said), err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -111,4 +142,12 @@ func (s *Server) Close() (err error) {
 		err = errors.Join(err, s.log.Close())
 	}
 	return errors.Join(err, os.RemoveAll(s.dir))
+}
+
+// ErrorNumber returns the server's number for err, or 0 if err did not come from the server.
+func ErrorNumber(err error) int {
+	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return int(e.Number)
+	}
+	return 0
 }

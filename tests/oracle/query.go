@@ -1,332 +1,304 @@
 package oracle
 
 import (
-	"fmt"
-	"strings"
+	"slices"
+	"strconv"
 )
 
-// maxNested bounds subqueries inside each other.
-const maxNested = 2
+// block is one SELECT, without its ORDER BY and LIMIT.
+type block struct {
+	scope   *scope // of the select list
+	classes []class
+	items   []*node
 
-func (g *Generator) anyTable() *Table {
-	for {
-		t := g.Tables[g.IntN(len(g.Tables))]
-		if t != g.without {
-			return t
+	distinct, rollup, windowed bool
+	from                       *node
+	where, groupBy, having     []*node
+}
+
+func (b *block) node() *node {
+	items := make([]*node, len(b.items))
+	for i, item := range b.items {
+		items[i] = optional(seq(item, " AS "+resultName(i)))
+	}
+	keyword, rollup := "SELECT ", ""
+	if b.distinct {
+		keyword = "SELECT DISTINCT "
+	}
+	if b.rollup {
+		rollup = " WITH ROLLUP"
+	}
+	return seq(keyword, list("", ", ", items...), " FROM ", b.from,
+		list(" WHERE ", " AND ", b.where...), list(" GROUP BY ", ", ", b.groupBy...), rollup,
+		list(" HAVING ", " AND ", b.having...))
+}
+
+// newBlock returns a block with FROM and WHERE. It is correlated with outer, unless that is nil.
+func (g *Generator) newBlock(outer *scope) *block {
+	from, link, s := g.from(outer)
+	b := &block{scope: s, from: from, where: []*node{link}}
+	if outer != nil {
+		b.where = append(b.where, optional(g.link(s, outer)))
+	}
+	if g.chance(60) && (outer == nil || g.chance(50)) {
+		b.where = append(b.where, optional(g.predicate(s, g.between(0, 2))))
+		if g.chance(15) {
+			b.where = append(b.where, optional(g.predicate(s, 1)))
 		}
 	}
+	s.unfiltered = from.table && len(b.where) == 1
+	return b
 }
 
-// source is one entry of FROM, with a name of its own.
-func (g *Generator) source(nested int) (sql string, columns []named) {
-	g.alias++
-	name := fmt.Sprintf("x%d", g.alias)
-	if nested < maxNested && g.one(8) {
-		text := g.one(2)
-		inner := g.block([]bool{false, text}, scope{nested: nested + 1}, true)
-		return fmt.Sprintf("(%s) %s", inner, name),
-			[]named{{sql: name + ".o0"}, {sql: name + ".o1", text: text}}
+// selectBlock returns a complete block. If classes is nil, the block is the outermost one and
+// chooses its own columns.
+func (g *Generator) selectBlock(outer *scope, classes []class) *block {
+	b := g.newBlock(outer)
+	rows := b.scope
+	if g.chance(28) {
+		g.group(b, classes == nil)
 	}
-	t := g.anyTable()
-	for i, c := range t.Columns {
-		columns = append(columns, named{sql: name + "." + c.Name, text: c.Text, key: i < t.Keys})
+	if b.classes = classes; classes == nil {
+		b.classes = g.resultClasses(b)
 	}
-	return t.Name + " " + name, columns
+	grouped := b.scope.ungrouped != nil
+	windows := !b.rollup && outer == nil && g.predicates == 0 && !(grouped && g.portable) &&
+		g.chance(16)
+	for i, c := range b.classes {
+		var item *node
+		switch keys := b.scope.ofClass(c); {
+		case i == 0 && grouped && b.groupBy == nil:
+			item = g.aggregate(rows, c) // without one, the query would not be grouped
+		case windows && c != enum && !(b.windowed && g.portable) && g.chance(60):
+			item, b.windowed = g.window(b.scope, c), true
+		case len(keys) > 0 && (c == enum || g.chance(50)):
+			item = pick(g, keys).node()
+		case b.rollup:
+			item = g.rollupItem(b, c)
+		case grouped && c == integer && classes == nil && g.chance(15):
+			item = g.outerAggregate(rows)
+		case c != output && c != jsonDoc && g.maySubquery(b.scope) && g.chance(12):
+			item = g.scalarSubquery(b.scope, c)
+		default:
+			item = g.expr(b.scope, c, g.between(0, 2))
+		}
+		b.items = append(b.items, item)
+	}
+	if classes == nil && grouped && !b.rollup && !b.windowed && g.chance(25) {
+		g.groupByExpression(b)
+	}
+	b.distinct = !b.rollup && b.having == nil && !slices.Contains(b.classes, output) &&
+		!g.portable && g.chance(13)
+	return b
 }
 
-// from is a FROM of one to three tables. outer are the columns around it.
-func (g *Generator) from(outer scope) (string, scope) {
-	sql, columns := g.source(outer.nested)
-	s := scope{depth: 3, nested: outer.nested}
-	kinds := []string{"JOIN", "JOIN", "CROSS JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN"}
-	count := g.IntN(3)
-	for range count {
-		next, more := g.source(outer.nested)
-		columns = append(columns, more...)
-		s.columns = columns
-		kind := g.pick(kinds...)
-		sql += " " + kind + " " + next
-		if kind != "CROSS JOIN" {
-			sql += " ON " + g.on(columns, more)
+func (g *Generator) resultClasses(b *block) []class {
+	var classes []class
+	for range g.between(1, 4) {
+		switch {
+		case g.chance(8):
+			classes = append(classes, output)
+		case len(classes) > 0 && len(b.scope.ofClass(enum)) > 0 && !b.rollup && g.chance(15):
+			classes = append(classes, enum)
+		case g.chance(25):
+			classes = append(classes, g.someClass(nil))
+		default:
+			classes = append(classes, g.someClass(b.scope))
 		}
 	}
-	s.own, s.single = len(columns), count == 0
-	s.columns = append(columns, outer.columns...)
-	return "FROM " + sql, s
+	return classes
 }
 
-// on compares a column of the new table with one of the others, if there is one
-// of its kind.
-func (g *Generator) on(columns, more []named) string {
-	c := more[g.IntN(len(more))]
-	s := scope{columns: columns[:len(columns)-len(more)], nested: maxNested}
-	other := g.column(s, c.text)
-	if other == "" {
-		other = g.literal(c.text)
+// subquery returns a query with columns of the given classes.
+func (g *Generator) subquery(outer *scope, classes []class, mayLimit bool) *node {
+	if g.tablesLeft > 1 && !g.portable && g.chance(10) {
+		return g.setOperation(outer, classes)
 	}
-	sql := fmt.Sprintf("%s %s %s", c.sql, g.pick("=", "=", "=", "<", ">=", "<>", "<=>"), other)
-	if g.one(4) {
-		s.columns = columns
-		sql = fmt.Sprintf("(%s %s %s)", sql, g.pick("AND", "OR"), g.bool(s))
+	b := g.selectBlock(outer, classes)
+	if mayLimit && !b.rollup && g.chance(30) {
+		return seq(b.node(), optional(seq(g.orderBy(b), g.limit())))
 	}
-	return sql
+	return b.node()
 }
 
-func (g *Generator) where(s scope) string {
-	if g.one(4) {
-		return ""
-	}
-	s.depth = g.IntN(4)
-	return " WHERE " + g.bool(s)
-}
-
-// block is a SELECT of columns of the kinds, texts where true, named o0, o1 ...
-func (g *Generator) block(kinds []bool, outer scope, plain bool) string {
-	from, s := g.from(outer)
-	where := g.where(s)
-	if !plain && g.one(3) {
-		return g.grouped(kinds, from+where, s)
-	}
-	items := make([]string, len(kinds))
-	for i, text := range kinds {
-		item := g.value(s, text)
-		if !strings.Contains(item, ".") {
-			g.loose = true
+func (g *Generator) setOperation(outer *scope, classes []class) *node {
+	operand := func() *node {
+		b := g.selectBlock(outer, classes)
+		if outer == nil && len(g.excluded) == 0 && g.aliases < 3 && g.chance(20) {
+			return seq("(", b.node(), g.orderBy(b), g.limit(), ")")
 		}
-		items[i] = fmt.Sprintf("%s AS o%d", item, i)
+		return b.node()
 	}
-	return "SELECT " + g.pick("", "", "", "DISTINCT ") + strings.Join(items, ", ") + " " + from + where
+	n := operand()
+	for more := true; more; more = g.tablesLeft > 0 && g.chance(25) {
+		operator := g.template([]string{" UNION ", " UNION ", " UNION ALL ", " UNION ALL ",
+			" INTERSECT ", " EXCEPT ", "! INTERSECT ALL ", "! EXCEPT ALL "})
+		n = seq(n, optional(seq(operator, operand())))
+	}
+	return n
 }
 
-// grouped is a SELECT with GROUP BY or with aggregates alone.
-func (g *Generator) grouped(kinds []bool, from string, s scope) string {
-	var keys, items []string
-	for i, text := range kinds {
-		item := ""
-		if c := g.column(s, text); c != "" && g.one(2) {
-			item = c
-			if !text && g.one(4) {
-				item = "(" + c + " % 3)"
-			}
-			keys = append(keys, item)
-		} else {
-			item = g.aggregate(s, text)
-		}
-		items = append(items, fmt.Sprintf("%s AS o%d", item, i))
+func (g *Generator) direction() string { return g.oneOf("", "", " ASC", " DESC", " DESC") }
+
+// totalOrder returns sort keys under which no two rows of s are equal. s must have a key. The
+// keys have no class, so shrinking leaves them alone.
+func (g *Generator) totalOrder(s *scope) []*node {
+	var columns []operand
+	switch roll := g.rand.IntN(100); {
+	case roll < 45 && len(s.paths) > 0:
+		columns = slices.Clone(pick(g, s.paths))
+	case roll < 80:
+		columns = sample(g, s.sortable(), g.between(1, 2))
 	}
-	sql := "SELECT " + strings.Join(items, ", ") + " " + from
-	if len(keys) > 0 {
-		sql += " GROUP BY " + strings.Join(keys, ", ")
-		if s.single && g.one(2) {
-			sql += fmt.Sprintf(" HAVING %s %s %s", g.aggregate(s, false),
-				g.pick(">", "<", "=", "<>"), g.literal(false))
+	var keys []*node
+	if texts := s.ofClass(text); len(texts) > 0 && !g.portable && g.chance(5) {
+		keys = append(keys, seq(pick(g, texts).name+" COLLATE utf8mb4_0900_ai_ci"))
+	}
+	for _, o := range s.key {
+		if !slices.Contains(columns, o) {
+			columns = append(columns, o)
 		}
 	}
-	return sql
+	direction, mixed := g.direction(), g.chance(25)
+	for _, o := range columns {
+		if mixed {
+			direction = g.direction()
+		}
+		keys = append(keys, seq(o.name+direction))
+	}
+	return keys
 }
 
-func (g *Generator) aggregate(s scope, text bool) string {
-	s.columns, s.depth, s.nested = s.columns[:s.own], 1, maxNested
-	if text {
-		return fmt.Sprintf("%s(%s)", g.pick("MIN", "MAX"), g.text(s))
+// orderBy returns an ORDER BY that allows only one result, or nil if there is none.
+func (g *Generator) orderBy(b *block) *node {
+	opaque := slices.Contains(b.classes, output)
+	switch {
+	case b.scope.key != nil && !b.distinct && (opaque || g.chance(70)):
+		keys := g.totalOrder(b.scope)
+		if len(b.classes) > 1 && b.classes[0] != output && g.chance(20) {
+			keys = slices.Insert(keys, 0, optional(seq(resultName(0)+g.direction())))
+		}
+		return list(" ORDER BY ", ", ", keys...)
+	case opaque:
+		return nil
 	}
-	switch g.IntN(8) {
-	case 0, 1:
-		return "COUNT(*)"
-	case 2:
-		return fmt.Sprintf("COUNT(DISTINCT %s)", g.value(s, g.one(2)))
-	case 3:
-		return fmt.Sprintf("COUNT(%s)", g.value(s, g.one(2)))
-	case 4:
-		return fmt.Sprintf("SUM(DISTINCT %s)", g.int(s))
-	case 5:
-		return fmt.Sprintf("SUM(%s)", g.int(s))
-	}
-	return fmt.Sprintf("%s(%s)", g.pick("MIN", "MAX"), g.int(s))
+	return g.orderByAll(len(b.classes))
 }
 
-// scalar is a subquery of one number; a leaf where subqueries end.
-func (g *Generator) scalar(s scope) string {
-	if s.nested >= maxNested {
-		return g.leaf(s, false)
+func (g *Generator) orderByAll(columns int) *node {
+	var keys []*node
+	byPosition := columns == 1 || g.chance(30) // MySQL confuses a scalar subquery's alias
+	for _, i := range g.rand.Perm(columns) {
+		name := resultName(i)
+		if byPosition {
+			name = strconv.Itoa(i + 1)
+		}
+		keys = append(keys, seq(name+g.direction()))
 	}
-	from, in := g.from(scope{columns: s.columns, nested: s.nested + 1})
-	return fmt.Sprintf("(SELECT %s %s%s)", g.aggregate(in, false), from, g.where(in))
+	return list(" ORDER BY ", ", ", keys...)
 }
 
-// truth is a condition with a subquery; "" where subqueries end.
-func (g *Generator) truth(s scope) string {
-	if s.nested >= maxNested {
-		return ""
+func (g *Generator) limit() *node {
+	count := g.constant([]string{"1", "1", "2", "2", "3", "3", "5", "20", "0"})
+	count.param = g.chance(10)
+	if g.chance(25) {
+		return seq(" LIMIT ", count, " OFFSET ", g.constant(arguments["small"][:4]))
 	}
-	from, in := g.from(scope{columns: s.columns, nested: s.nested + 1})
-	if g.one(2) {
-		return fmt.Sprintf("%s (SELECT 1 %s%s)", g.pick("EXISTS", "NOT EXISTS"), from, g.where(in))
-	}
-	text := g.one(3)
-	own := in
-	own.columns = in.columns[:in.own]
-	return fmt.Sprintf("%s %s (SELECT %s %s%s)", g.value(s, text), g.pick("IN", "NOT IN"),
-		g.leaf(own, text), from, g.where(in))
+	return seq(" LIMIT ", count)
+}
+
+func (g *Generator) begin() {
+	g.aliases, g.excluded, g.ctes = 0, nil, nil
+	g.tablesLeft = pick(g, []int{1, 2, 2, 3, 3, 4, 5})
+}
+
+// splitter returns the condition that selects a [Part] of the rows of s.
+func (g *Generator) splitter(s *scope) *node {
+	g.tablesLeft = 1
+	return &node{split: true, test: true, text: "(", suffix: ")",
+		children: []*node{g.predicate(s, 1)}}
 }
 
 // Query returns a random SELECT.
-func (g *Generator) Query() Statement {
-	g.alias, g.loose = 0, false
-	switch g.IntN(10) {
-	case 0, 1, 2:
-		return g.ranged()
-	case 3:
-		return statement(g.windowed())
+func (g *Generator) Query() *Statement {
+	g.begin()
+	switch roll := g.rand.IntN(100); {
+	case roll < 18:
+		return g.functionQuery()
+	case roll < 22:
+		return g.starQuery()
+	case roll < 25:
+		return g.extremesQuery()
 	}
-	kinds := make([]bool, 1+g.IntN(3))
-	for i := range kinds {
-		kinds[i] = g.one(3)
+	var with, body, order *node
+	var classes []class
+	var b *block
+	if g.chance(12) {
+		with = g.with()
 	}
-	sql := g.block(kinds, scope{}, false)
-	set := g.one(6)
-	if set {
-		g.loose = false
-		left, op := g.block(kinds, scope{}, false), g.pick("UNION", "UNION ALL", "INTERSECT", "EXCEPT")
-		sql = left + " " + op + " " + g.block(kinds, scope{}, false)
+	if g.chance(9) {
+		classes = g.someClasses()
+		body, order = g.setOperation(nil, classes), g.orderByAll(len(classes))
+	} else {
+		b = g.selectBlock(nil, nil)
+		classes, order = b.classes, g.orderBy(b)
 	}
-	if g.one(8) {
-		sql = fmt.Sprintf("WITH w AS (%s) SELECT * FROM w", sql)
+	s := &Statement{Ordered: order != nil && g.chance(50), Splits: true}
+	limited := s.Ordered && g.chance(60)
+	switch {
+	case limited:
+		order = seq(order, optional(g.limit()))
+	case !s.Ordered:
+		order = nil
 	}
-	if set && g.loose {
-		return statement(sql)
-	}
-	return g.finish(sql, len(kinds))
-}
-
-// finish adds ORDER BY over all columns, and a LIMIT.
-func (g *Generator) finish(sql string, columns int) Statement {
-	if g.one(2) {
-		return statement(sql)
-	}
-	order := make([]string, columns)
-	for i, c := range g.Perm(columns) {
-		order[i] = fmt.Sprint(c+1) + g.pick("", " DESC")
-	}
-	sql += " ORDER BY " + strings.Join(order, ", ")
-	if g.one(2) {
-		sql += fmt.Sprintf(" LIMIT %d", g.IntN(6))
-		if g.one(3) {
-			sql += fmt.Sprintf(" OFFSET %d", g.IntN(4))
+	if b != nil && !limited && !b.distinct && !b.windowed && !b.rollup && g.chance(75) {
+		if b.scope.ungrouped == nil {
+			b.where = append(b.where, g.splitter(b.scope))
+		} else {
+			b.having = append(b.having, g.splitter(b.scope))
 		}
+		s.root = seq(with, b.node(), order)
+		return s
 	}
-	s := statement(sql)
-	s.Ordered = true
+	if b != nil {
+		body = b.node()
+	}
+	// The predicate applies to the result, so the planner has to decide how far it can move.
+	s.root = seq(with, &node{split: true, text: "SELECT * FROM ("}, body, order,
+		&node{split: true, text: ") q WHERE "}, g.splitter(resultScope("q", classes)))
 	return s
 }
 
-// keyed is a condition on the key of t, its first columns bound.
-func (g *Generator) keyed(t *Table, bound int) string {
-	var list []string
-	for _, c := range t.Columns[:bound] {
-		list = append(list, c.Name+" = "+g.literal(c.Text))
+// functionQuery returns a query that is about expressions rather than plans.
+func (g *Generator) functionQuery() *Statement {
+	from, s := g.scan(g.readableTable())
+	if g.chance(10) {
+		from, s = nil, &scope{}
 	}
-	if bound < t.Keys {
-		c := t.Columns[bound]
-		for range g.IntN(3) {
-			list = append(list, c.Name+g.pick(" < ", " <= ", " > ", " >= ")+g.literal(c.Text))
-		}
+	var items []*node
+	for range g.between(1, 3) {
+		c := pick(g, []class{output, output, output, output, output, integer, integer, text, text,
+			boolean, wide, decimal, double, date, datetime})
+		item := typed(c, seq("(", g.apply(s.local(), c, functions[c], g.between(1, 2)), ")"))
+		items = append(items, optional(item))
 	}
-	if g.one(4) {
-		var s scope
-		for _, c := range t.Columns {
-			s.columns = append(s.columns, named{sql: c.Name, text: c.Text})
-		}
-		s.depth, s.nested = 1, maxNested
-		list = append(list, g.bool(s))
+	if docs := s.ofClass(jsonDoc); len(docs) > 0 && g.chance(30) {
+		items = append(items, optional(seq(docs[0].name+g.oneOf("->", "->>"),
+			g.constant(arguments["scalar"]))))
 	}
-	if len(list) == 0 {
-		return ""
-	}
-	return " WHERE " + strings.Join(list, " AND ")
+	return &Statement{root: seq("SELECT ", list("", ", ", items...), list(" FROM ", ", ", from))}
 }
 
-// ranged is a SELECT of the form that has a path of its own: one table, a key
-// or a range of keys, in the order of the key.
-func (g *Generator) ranged() Statement {
-	t := g.anyTable()
-	if len(t.Indexes) > 0 && g.one(2) {
-		return g.indexed(t)
+// starQuery returns a SELECT *, whose columns depend on the kind of join.
+func (g *Generator) starQuery() *Statement {
+	from, s := g.scan(g.readableTable())
+	switch g.rand.IntN(4) {
+	case 0:
+		from, s = g.joinUsing()
+	case 1:
+		right := " (SELECT id, i1 FROM " + g.readableTable().Name + ") q"
+		from = seq(from, g.oneOf(" NATURAL JOIN", " NATURAL LEFT JOIN", " NATURAL RIGHT JOIN")+right)
 	}
-	bound := g.IntN(t.Keys + 1)
-	where := g.keyed(t, bound)
-	var names, order []string
-	for _, c := range t.Columns {
-		names = append(names, c.Name)
-	}
-	if g.one(4) {
-		c := t.Columns[g.IntN(len(t.Columns))].Name
-		return statement(fmt.Sprintf("SELECT COUNT(*), MIN(%s), MAX(%[1]s), COUNT(%[1]s) FROM %s%s",
-			c, t.Name, where))
-	}
-	if g.one(6) {
-		c := t.Columns[g.IntN(len(t.Columns))].Name
-		return statement(fmt.Sprintf("SELECT %s, COUNT(*) FROM %s%s GROUP BY %[1]s", c, t.Name, where))
-	}
-	list := strings.Join(names, ", ")
-	if g.one(2) {
-		list = "*"
-	}
-	sql := fmt.Sprintf("SELECT %s FROM %s%s", list, t.Name, where)
-	if bound == t.Keys || g.one(4) {
-		return statement(sql)
-	}
-	dir := g.pick("", " ASC", " DESC")
-	for _, c := range t.Columns[g.IntN(bound+1):t.Keys] {
-		order = append(order, c.Name+dir)
-	}
-	sql += " ORDER BY " + strings.Join(order, ", ")
-	if g.one(2) {
-		sql += fmt.Sprintf(" LIMIT %d", g.IntN(5))
-	}
-	s := statement(sql)
-	s.Ordered = true
-	return s
-}
-
-// windowed is a SELECT with window functions over one table.
-func (g *Generator) windowed() string {
-	g.alias++
-	t := g.anyTable()
-	var s scope
-	var keys, items []string
-	for i, c := range t.Columns {
-		s.columns = append(s.columns, named{sql: c.Name, text: c.Text})
-		items = append(items, c.Name)
-		if i < t.Keys {
-			keys = append(keys, c.Name+g.pick("", " DESC"))
-		}
-	}
-	s.nested = maxNested
-	total := "ORDER BY " + strings.Join(keys, ", ")
-	for i := range 1 + g.IntN(2) {
-		part := ""
-		if g.one(2) {
-			part = "PARTITION BY " + t.Columns[g.IntN(len(t.Columns))].Name + " "
-		}
-		call := ""
-		switch g.IntN(6) {
-		case 0:
-			call = "ROW_NUMBER() OVER (" + part + total + ")"
-		case 1:
-			call = fmt.Sprintf("%s() OVER (%sORDER BY %s)", g.pick("RANK", "DENSE_RANK"), part,
-				t.Columns[g.IntN(len(t.Columns))].Name)
-		case 2:
-			call = fmt.Sprintf("%s(%s) OVER (%s%s)", g.pick("LAG", "LEAD"), g.leaf(s, false), part, total)
-		case 3:
-			call = fmt.Sprintf("SUM(%s) OVER (%s%s)", g.leaf(s, false), part, total)
-		case 4:
-			call = fmt.Sprintf("%s OVER (%s)",
-				g.pick("COUNT(*)", "MAX("+g.leaf(s, false)+")", "MIN("+g.leaf(s, true)+")"), part)
-		case 5:
-			call = fmt.Sprintf("FIRST_VALUE(%s) OVER (%s%s)", g.leaf(s, g.one(2)), part, total)
-		}
-		items = append(items, fmt.Sprintf("%s AS w%d", call, i))
-	}
-	return "SELECT " + strings.Join(items, ", ") + " FROM " + t.Name + g.where(s)
+	return &Statement{Splits: true, root: seq("SELECT * FROM ", from,
+		list(" WHERE ", " AND ", optional(g.predicate(s, 1)), g.splitter(s)))}
 }

@@ -1,98 +1,202 @@
 package oracle
 
-import (
-	"fmt"
-	"strings"
-)
+import "slices"
 
-// Write returns a random INSERT, UPDATE or DELETE.
-func (g *Generator) Write() Statement {
-	g.alias = 0
-	t := g.Tables[g.IntN(len(g.Tables))]
-	g.without = t
-	defer func() { g.without = nil }()
-	sql := ""
-	switch g.IntN(8) {
-	case 0:
-		sql = "DELETE FROM " + t.Name + g.condition(t)
-	case 1, 2:
-		sql = g.update(t)
-	case 3:
-		sql = g.insertSelect(t)
-	default:
-		sql = g.Insert(t, 1+g.IntN(3)).SQL
+// Fill returns an INSERT of up to n rows. Rows with duplicate keys are ignored.
+func (g *Generator) Fill(t *Table, n int) *Statement {
+	return &Statement{Writes: []*Table{t},
+		root: seq("INSERT IGNORE INTO "+t.Name+" VALUES ", g.rows(t.columns, n))}
+}
+
+// Clear returns a DELETE of all rows.
+func Clear(t *Table) *Statement {
+	return &Statement{Writes: []*Table{t}, root: seq("DELETE FROM " + t.Name)}
+}
+
+// Scan returns a SELECT of all rows.
+func Scan(t *Table) *Statement { return &Statement{root: seq("SELECT * FROM " + t.Name)} }
+
+// Write returns a random INSERT, REPLACE, UPDATE or DELETE. Its effect doesn't depend on the
+// order in which rows are visited.
+func (g *Generator) Write() *Statement {
+	g.begin()
+	t := pick(g, g.Tables)
+	g.excluded, g.tablesLeft = []*Table{t}, min(g.tablesLeft, 2)
+	if g.portable {
+		g.tablesLeft = 0
 	}
-	s := statement(sql)
-	s.Write = true
+	s := &Statement{Writes: []*Table{t}}
+	switch roll := g.rand.IntN(100); {
+	case roll < 36:
+		g.insert(s, t)
+	case roll < 44:
+		g.insertSelect(s, t)
+	case roll < 74:
+		g.update(s, t)
+	case roll < 86:
+		rows := tableScope(t, t.Name)
+		s.root, s.Counts = seq("DELETE FROM "+t.Name, g.target(rows)), true
+	default:
+		g.writeJoin(s, t)
+	}
 	return s
 }
 
-// Insert returns an INSERT of n rows into t.
-func (g *Generator) Insert(t *Table, n int) Statement {
-	rows := make([]string, n)
+func (g *Generator) cell(c *column) *node {
+	if !c.notNull && g.chance(20) {
+		return seq("NULL")
+	}
+	n := g.constant(c.values)
+	n.param = (c.class == integer || c.class == text) && g.chance(10)
+	return n
+}
+
+func (g *Generator) rows(columns []*column, n int) *node {
+	rows := make([]*node, n)
 	for i := range rows {
-		cells := make([]string, len(t.Columns))
-		for j, c := range t.Columns {
+		cells := make([]*node, len(columns))
+		for j, c := range columns {
 			cells[j] = g.cell(c)
 		}
-		rows[i] = "(" + strings.Join(cells, ", ") + ")"
+		rows[i] = tuple(cells...)
 	}
-	s := statement(fmt.Sprintf("INSERT INTO %s VALUES %s", t.Name, strings.Join(rows, ", ")))
-	s.Write = true
-	return s
+	return list("", ", ", rows...)
 }
 
-func (g *Generator) insertSelect(t *Table) string {
-	kinds := make([]bool, len(t.Columns))
-	for i, c := range t.Columns {
-		kinds[i] = c.Text
-	}
-	return fmt.Sprintf("INSERT INTO %s %s", t.Name, g.block(kinds, scope{}, false))
+// insertColumns returns the columns that an INSERT must name, and some of the others.
+func (g *Generator) insertColumns(t *Table) []*column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool {
+		return (!c.notNull || c.defaultValue != "") && g.chance(25)
+	})
 }
 
-// condition is a WHERE for a write of t.
-func (g *Generator) condition(t *Table) string {
-	if g.one(2) {
-		return g.keyed(t, g.IntN(t.Keys+1))
+func (g *Generator) insert(s *Statement, t *Table) {
+	columns := g.insertColumns(t)
+	into := seq(" INTO "+t.Name+" ("+names(columns)+") VALUES ", g.rows(columns, g.between(1, 3)))
+	// With several unique keys, it is undefined which of the conflicting rows is updated.
+	if t.HasUnique || g.chance(55) {
+		verb := g.oneOf("INSERT", "INSERT IGNORE", "REPLACE")
+		s.root, s.Counts = seq(verb, into), verb != "REPLACE"
+		return
 	}
-	return g.where(columnsOf(t))
+	c := pick(g, t.columns[len(t.key):])
+	alias, value := "", g.assigned(tableScope(t, t.Name).local(), c)
+	switch {
+	case !slices.Contains(columns, c) || g.chance(40):
+	case g.portable || g.chance(50):
+		value = seq("VALUES(" + c.name + ")")
+	default:
+		alias, value = " AS new", seq("new."+c.name)
+	}
+	s.root = seq("INSERT", into, alias+" ON DUPLICATE KEY UPDATE "+c.name+" = ", value)
 }
 
-func columnsOf(t *Table) scope {
-	var s scope
-	for _, c := range t.Columns {
-		s.columns = append(s.columns, named{sql: t.Name + "." + c.Name, text: c.Text})
+func (g *Generator) insertSelect(s *Statement, t *Table) {
+	columns, b := g.insertColumns(t), g.newBlock(nil)
+	for _, c := range columns {
+		b.items = append(b.items, g.assigned(b.scope.local(), c))
 	}
-	return s
+	// The order decides which of two rows with the same key is kept.
+	order := g.orderByAll(len(t.key))
+	verb := "INSERT"
+	if b.scope.key != nil {
+		order, verb = list(" ORDER BY ", ", ", g.totalOrder(b.scope)...), g.oneOf("INSERT", "REPLACE")
+		order = seq(order, g.limit())
+	}
+	s.root = seq(verb+" INTO "+t.Name+" ("+names(columns)+") ", b.node(), order)
+	s.Counts = verb == "INSERT"
 }
 
-func (g *Generator) update(t *Table) string {
-	var free []Column
-	for _, c := range t.Columns[t.Keys:] {
-		if !t.unique(c.Name) {
-			free = append(free, c)
+// assigned returns a value that fits column c.
+func (g *Generator) assigned(s *scope, c *column) *node {
+	var n *node
+	switch {
+	case g.chance(30):
+		return g.cell(c)
+	case c.class == integer:
+		n = seq("(", g.expr(s, integer, 1), " % 8)")
+	case c.class == text:
+		n = seq("LEFT(", g.expr(s, text, 1), ", 5)")
+	case c.class == decimal:
+		n = seq("ROUND(", g.expr(s, decimal, 1), " % 100, 2)")
+	case c.class == boolean:
+		n = g.predicate(s, 0)
+	case c.class == date, c.class == datetime, c.class == double:
+		n = g.leaf(s, c.class)
+	case c.class == jsonDoc:
+		n = seq("JSON_SET(", g.leaf(s, jsonDoc), ", '$.n', ", g.bare(integer), ")")
+	default:
+		return g.cell(c)
+	}
+	if c.notNull {
+		return seq("COALESCE(", n, ", ", typedLiteral(c.class, pick(g, c.values)), ")")
+	}
+	return n
+}
+
+// target returns the clauses that select the rows of an UPDATE or DELETE.
+func (g *Generator) target(rows *scope) *node {
+	where := seq(" WHERE ", g.predicate(rows, g.between(0, 2)))
+	if g.chance(30) {
+		return seq(where, list(" ORDER BY ", ", ", g.totalOrder(rows)...), " LIMIT ",
+			g.constant([]string{"1", "2", "3"}))
+	}
+	return where
+}
+
+// freeColumns returns the columns that are in no unique key.
+func freeColumns(t *Table) []*column {
+	return slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool { return c.unique })
+}
+
+func (g *Generator) update(s *Statement, t *Table) {
+	rows, columns := tableScope(t, t.Name), freeColumns(t)
+	var where *node
+	if len(columns) == 0 || g.chance(30) { // a unique column is changed in one row only
+		var equal []*node
+		for _, c := range t.key {
+			equal = append(equal, seq(c.name+" = ", g.cell(c)))
+		}
+		columns, where = t.columns, list(" WHERE ", " AND ", equal...)
+	} else {
+		where = g.target(rows)
+	}
+	var assignments []*node
+	for _, c := range sample(g, columns, g.between(1, 2)) {
+		assignments = append(assignments, seq(c.name+" = ", g.assigned(rows, c)))
+	}
+	s.root, s.Counts = seq("UPDATE "+t.Name, list(" SET ", ", ", assignments...), where), true
+}
+
+// writeJoin makes s an UPDATE or DELETE over a join, which changes one table or both.
+func (g *Generator) writeJoin(s *Statement, t *Table) {
+	other := g.readableTable()
+	g.excluded = append(g.excluded, other)
+	left, right := tableScope(t, t.Name), tableScope(other, other.Name)
+	kind := g.oneOf(" JOIN ", " JOIN ", " LEFT JOIN ")
+	join := seq(t.Name+kind+other.Name+" ON ", g.link(right, left))
+	where := seq(" WHERE ", g.predicate(joinScopes(left, right), g.between(0, 1)))
+	if g.chance(40) {
+		s.Writes = append(s.Writes, other)
+	}
+	var targets, assignments []*node
+	for _, target := range s.Writes {
+		targets = append(targets, seq(target.Name))
+		if free := freeColumns(target); len(free) > 0 {
+			// A row may match several others, so its new value depends only on itself.
+			c := pick(g, free)
+			value := g.assigned(tableScope(target, target.Name).local(), c)
+			assignments = append(assignments, seq(target.Name+"."+c.name+" = ", value))
 		}
 	}
-	if g.one(6) || len(free) == 0 { // of a whole key
-		c := t.Columns[g.IntN(len(t.Columns))]
-		return fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s", t.Name, c.Name, g.literal(c.Text),
-			g.whole(t))
+	if len(assignments) == 0 || g.chance(35) {
+		s.root, s.Counts = seq(list("DELETE ", ", ", targets...), " FROM ", join, where), true
+		return
 	}
-	s := scope{depth: 2}
-	var sets []string
-	assigned := map[string]bool{}
-	for _, i := range g.Perm(len(free))[:1+g.IntN(min(2, len(free)))] {
-		assigned[free[i].Name] = true
+	if c := t.columns[len(t.key)]; len(s.Writes) == 1 && len(other.key) == 1 && !c.unique {
+		// A join by the other table's key matches at most one row, so it can supply the value.
+		join = seq(t.Name + kind + other.Name + " ON " + other.Name + ".id = " + t.Name + ".id")
+		assignments = []*node{seq(t.Name+"."+c.name+" = ", g.assigned(right.local(), c))}
 	}
-	for _, c := range t.Columns {
-		if !assigned[c.Name] {
-			s.columns = append(s.columns, named{sql: t.Name + "." + c.Name, text: c.Text})
-		}
-	}
-	for _, c := range free {
-		if assigned[c.Name] {
-			sets = append(sets, c.Name+" = "+g.value(s, c.Text))
-		}
-	}
-	return "UPDATE " + t.Name + " SET " + strings.Join(sets, ", ") + g.condition(t)
+	s.root = seq("UPDATE ", join, list(" SET ", ", ", assignments...), where)
 }

@@ -1,6 +1,7 @@
-// Package oracle makes random tables, queries and writes in the SQL that
+// Package sqlite makes random tables, queries and writes in the SQL that
 // SQLite and MySQL understand alike, so that answers can be compared with
-// those of another engine. Its tests do so. A MySQL does it for MariaDB.
+// those of another engine. SQLite runs in the test's process, so this comparison
+// needs no server. The parent package compares much more with MySQL.
 //
 // What the two see differently is left out:
 //
@@ -23,7 +24,7 @@
 //
 // A Generator is used by one goroutine and starts none. The same seed makes
 // the same statements.
-package oracle
+package sqlite
 
 import (
 	"fmt"

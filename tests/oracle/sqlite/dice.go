@@ -1,4 +1,4 @@
-package oracle
+package sqlite
 
 import "math/rand/v2"
 
