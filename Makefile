@@ -16,7 +16,6 @@ JOBS      ?= 2
 FUZZTIME  ?= 200000x
 COUNT     ?= 20
 BENCHTIME ?= 5s
-ORACLE_TIME ?= 10m
 
 VERSION  := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 REVISION := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
@@ -49,7 +48,7 @@ RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/.
 CHECKS := fmt vet lint static eslint api tidy work docs
 
 .PHONY: help run build small test test-system test-packages test-deployment test-clients go-system go-packages test-repeat slowest \
-        race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
+        race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
         release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
@@ -256,11 +255,16 @@ NOISY ?= -duration 10m
 noisy: build ## measure quiet users while ten others send the most expensive requests, for 10 minutes
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
 
-oracle: ## compare random statements with SQLite, then with MariaDB, for ORACLE_TIME each (default 10m)
-	ORACLE_TIME=$(ORACLE_TIME) go test -count=1 -timeout 0 -v -run '_(system|packages)$$' ./tests/oracle
+ORACLE ?= -statements 1000000
+oracle: ## compare a million random statements with MySQL 8.4 (KALAM_MYSQLD names its mysqld); KALAM_SEED=new tries new ones
+	go test ./tests/oracle -vet=off -count=1 -v -timeout 0 -run '_packages$$' $(ORACLE)
 
 bench: build ## print figures as lines of JSON
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME)
+
+MESSAGES ?= 10000
+bench-sql: build ## measure an app's statements beside MariaDB, and inserts under its live queries, with MESSAGES= rows
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
 # All parts but those that need other programs, or 10 GB.
 BENCH_DOCS := ^(start|kalamdb|postgres|mariadb|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$

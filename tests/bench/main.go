@@ -45,6 +45,7 @@ type bench struct {
 	loads    *regexp.Regexp // of a part
 	print    func(Figure) error
 	million  int       // size of what is large
+	messages int       // rows of the part sql
 	notes    io.Writer // what was skipped, for people
 }
 
@@ -63,6 +64,7 @@ func main() {
 	loads := flag.String("load", "", "of them, run only the loads that match this expression")
 	duration := flag.Duration("time", 5*time.Second, "how long each load runs")
 	million := flag.Int("million", 1_000_000, "how many users, or rows, the large parts have")
+	messages := flag.Int("messages", 10_000, "how many messages the part sql has")
 	table := flag.Bool("table", false, "print the page docs/benchmarks-full.md instead of JSON")
 	flag.Parse()
 	parts, err := regexp.Compile(*only)
@@ -72,7 +74,7 @@ func main() {
 		os.Exit(2)
 	}
 	b := &bench{binary: *bin, duration: *duration, only: parts, loads: wanted, million: *million,
-		notes: os.Stderr}
+		messages: *messages, notes: os.Stderr}
 	b.print = func(f Figure) error { return json.NewEncoder(os.Stdout).Encode(f) }
 	if *table {
 		fmt.Print(page + "| figure | value | unit | clients | durability | conditions |\n" +
@@ -118,6 +120,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"uploads", b.uploads, true},
 		{"rescue", b.rescue, true},
 		{"flows", b.flows, true},
+		{"sql", b.app, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {
