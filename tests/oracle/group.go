@@ -39,7 +39,7 @@ func (g *Generator) groupByExpression(b *block) {
 	if len(columns) == 0 {
 		return
 	}
-	c := pick(g, []class{integer, text, boolean})
+	c := pick(g, []class{integer, text, date})
 	// It reads a column, because a constant would be a position in the select list.
 	key := seq("IF("+pick(g, columns).name+" > ", g.constant(literals[integer]), ", ",
 		g.expr(rows.local(), c, 1), ", NULL)")

@@ -34,6 +34,15 @@ func (k *kalam) follow(ctx context.Context, s *oracle.Statement) (*follower, err
 
 func (f *follower) close() { f.sub.Close(live.Unsubscribed) }
 
+// hasDistinctNames reports whether events, which refer to columns by name, are unambiguous.
+func (f *follower) hasDistinctNames() bool {
+	names := map[string]bool{}
+	for _, c := range f.columns {
+		names[c.Name] = true
+	}
+	return len(names) == len(f.columns)
+}
+
 // catchUp applies the pending messages and returns the result.
 func (f *follower) catchUp(ctx context.Context) (a answer) {
 	for more := true; more; {
@@ -93,20 +102,18 @@ func (f *follower) apply(e *live.Event) error {
 	return nil
 }
 
-// matches reports whether row has the old values of e. Columns of the same name are paired in order.
+// matches reports whether e is about row. An update has old values only for the columns that changed.
 func (f *follower) matches(e *live.Event, row []value.Value) bool {
-	used := make([]bool, len(e.OldColumns))
+	old := slices.Clone(row)
+	if e.Type == live.Update {
+		copy(old, e.Rows[0])
+	}
 	for i, c := range f.columns {
-		for j, old := range e.OldColumns {
-			if used[j] || old.Name != c.Name {
-				continue
+		for j := range e.OldColumns {
+			if e.OldColumns[j].Name == c.Name {
+				old[i] = e.Old[0][j]
 			}
-			if oracle.Cell(e.Old[0][j]) != oracle.Cell(row[i]) {
-				return false
-			}
-			used[j] = true
-			break
 		}
 	}
-	return true
+	return normalRow(old) == normalRow(row)
 }

@@ -400,7 +400,7 @@ func (r *round) startFollower(ctx context.Context, s *oracle.Statement) {
 		return
 	}
 	r.count(followed, s, nil)
-	if r.checkFollower(ctx, f) && r.tier != cold {
+	if r.checkFollower(ctx, f) && r.tier != cold && f.hasDistinctNames() {
 		r.followers = append(r.followers, f)
 	} else {
 		f.close()
