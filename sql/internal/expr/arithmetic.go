@@ -1,0 +1,231 @@
+package expr
+
+import (
+	"math"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+)
+
+type binaryFunc = func(f *Frame, a, b value.Value) value.Value
+
+// Arithmetic returns x op y, where op is one of + - * / DIV % & | ^ << >>.
+func (b *Builder) Arithmetic(op string, x, y *Expr) *Expr {
+	if fn := bitOperators[op]; fn != nil {
+		return b.bitwise(op, fn, x, y)
+	}
+	x, y = b.operand(x, y), b.operand(y, x)
+	divides := op == "/" || op == "DIV" || op == "%"
+	var fn binaryFunc
+	var t Type
+	switch {
+	case op == "DIV" || op == "%" && x.Type.IsInteger() && y.Type.IsInteger():
+		if t = BigInt; x.Type.IsUnsigned() {
+			t = Unsigned
+		}
+		x, y = b.exactNumber(x, lenient), b.exactNumber(y, lenient)
+		fn = integerOperator(op, t, x.Type, y.Type)
+	case x.Type.IsFloat() || y.Type.IsFloat():
+		x, y, t = b.Convert(x, Double), b.Convert(y, Double), Double
+		fn = floatOperator(op)
+	case x.Type.IsInteger() && y.Type.IsInteger() && op != "/":
+		if t = BigInt; x.Type.IsUnsigned() && y.Type.IsUnsigned() {
+			t = Unsigned
+		} else if x.Type.Kind == value.Uint64 || y.Type.Kind == value.Uint64 {
+			t = b.mixedSignType(x, y)
+		}
+		fn = integerOperator(op, t, x.Type, y.Type)
+	default:
+		t, fn = decimalType(op, x.Type, y.Type), decimalOperator(op)
+	}
+	if divides {
+		fn = guardDivision(fn, y.Type, b.Assigning)
+	}
+	return Call(&Func{Name: op, Infix: true, Binary: fn, Total: !divides}, t, x, y)
+}
+
+// mixedSignType returns the result type for a BIGINT UNSIGNED and a signed integer. It is
+// BIGINT, unless a literal shows that the statement means numbers beyond that range.
+func (b *Builder) mixedSignType(x, y *Expr) Type {
+	if x.Literal && x.Type.Kind == value.Uint64 || y.Literal && y.Type.Kind == value.Uint64 {
+		return Unsigned
+	}
+	return BigInt
+}
+
+// operand converts e to a number. A NULL takes the type of the other operand.
+func (b *Builder) operand(e, other *Expr) *Expr {
+	if e.Type.Kind == value.Null && other.Type.IsNumber() {
+		return Null(other.Type)
+	}
+	return b.number(e, inArithmetic)
+}
+
+func guardDivision(divide binaryFunc, divisor Type, fails bool) binaryFunc {
+	isDecimal := divisor.Kind == value.Decimal
+	return func(f *Frame, x, y value.Value) value.Value {
+		switch {
+		case isDecimal && decimal.Of(y).Sign() != 0, !isDecimal && y.Uint() != 0:
+			return divide(f, x, y)
+		case fails:
+			return f.Failf(fault.ValueOutOfRange,
+				"division by 0; to store NULL instead, divide by NULLIF(divisor, 0)")
+		}
+		return value.NullValue
+	}
+}
+
+func integerOperator(op string, t, x, y Type) binaryFunc {
+	exact := exactOperators[op]
+	if op == "DIV" {
+		exact = func(m, n decimal.Number) decimal.Number { return m.Div(n, 0) }
+	}
+	general := func(f *Frame, x, y value.Value) value.Value {
+		n := exact(decimal.Of(x), decimal.Of(y))
+		if i, ok := n.Int(); ok && t.Kind == value.Int64 {
+			return value.NewBigInt(i)
+		}
+		if u, ok := n.Uint(); ok && t.Kind == value.Uint64 {
+			return value.NewUint(value.Uint64, u)
+		}
+		return f.Failf(fault.ValueOutOfRange, "%s %s %s is out of range for %s; use DECIMAL",
+			function.Text(x), op, function.Text(y), t.Kind.SQL())
+	}
+	if t.Kind != value.Int64 || DomainOf(x) != IntDomain || DomainOf(y) != IntDomain {
+		return general
+	}
+	fast := int64Operators[op]
+	return func(f *Frame, x, y value.Value) value.Value {
+		if n, ok := fast(x.Int(), y.Int()); ok {
+			return value.NewBigInt(n)
+		}
+		return general(f, x, y)
+	}
+}
+
+// int64Operators compute results that certainly fit, and report whether they did.
+var int64Operators = map[string]func(x, y int64) (int64, bool){
+	"+":   func(x, y int64) (int64, bool) { return x + y, (x+y > x) == (y > 0) },
+	"-":   func(x, y int64) (int64, bool) { return x - y, (x-y < x) == (y > 0) },
+	"*":   func(x, y int64) (int64, bool) { return x * y, math.Abs(float64(x)*float64(y)) < 1<<62 },
+	"DIV": func(x, y int64) (int64, bool) { return x / y, y != -1 },
+	"%":   func(x, y int64) (int64, bool) { return x % y, true },
+}
+
+var exactOperators = map[string]func(m, n decimal.Number) decimal.Number{
+	"+": decimal.Number.Add, "-": decimal.Number.Sub, "*": decimal.Number.Mul,
+	"/": decimal.Number.Quotient, "%": decimal.Number.Mod,
+}
+
+func decimalType(op string, x, y Type) Type {
+	t := Decimal(max(x.Scale, y.Scale))
+	switch op {
+	case "*":
+		t = Decimal(x.Scale + y.Scale)
+	case "/":
+		return QuotientType(x)
+	}
+	t.Unrounded = t.Unrounded || x.Unrounded || y.Unrounded
+	return t
+}
+
+// QuotientType returns the type of a quotient or an average of exact numbers.
+func QuotientType(dividend Type) Type {
+	t := Decimal(dividend.Scale + decimal.DivisionDigits)
+	t.Unrounded = true
+	return t
+}
+
+func decimalOperator(op string) binaryFunc {
+	exact := exactOperators[op]
+	return func(f *Frame, x, y value.Value) value.Value {
+		return f.DecimalResult(exact(decimal.Of(x), decimal.Of(y)))
+	}
+}
+
+// DecimalResult returns n as a value, or fails if it is too large for a DECIMAL.
+func (f *Frame) DecimalResult(n decimal.Number) value.Value {
+	if n.Scale() > decimal.MaxInternalScale {
+		n = n.Round(decimal.MaxInternalScale, decimal.Truncate)
+	}
+	if !n.Fits(ddl.MaxPrecision) {
+		return f.Failf(fault.ValueOutOfRange,
+			"the result has more than %d digits, which is out of range for DECIMAL; use DOUBLE",
+			ddl.MaxPrecision)
+	}
+	return n.Value()
+}
+
+func floatOperator(op string) binaryFunc {
+	fn := map[string]func(x, y float64) float64{
+		"+": func(x, y float64) float64 { return x + y },
+		"-": func(x, y float64) float64 { return x - y },
+		"*": func(x, y float64) float64 { return x * y },
+		"/": func(x, y float64) float64 { return x / y },
+		"%": math.Mod,
+	}[op]
+	return func(f *Frame, x, y value.Value) value.Value {
+		return f.Check(value.CheckedFloat(value.Float64, fn(x.Float(), y.Float())))
+	}
+}
+
+var bitOperators = map[string]func(x, y uint64) uint64{
+	"&":  func(x, y uint64) uint64 { return x & y },
+	"|":  func(x, y uint64) uint64 { return x | y },
+	"^":  func(x, y uint64) uint64 { return x ^ y },
+	"<<": func(x, y uint64) uint64 { return x << y },
+	">>": func(x, y uint64) uint64 { return x >> y },
+}
+
+func (b *Builder) bitwise(op string, fn func(x, y uint64) uint64, x, y *Expr) *Expr {
+	return Call(&Func{Name: op, Infix: true, Total: true,
+		Binary: func(_ *Frame, x, y value.Value) value.Value {
+			return value.NewUint(value.Uint64, fn(x.Uint(), y.Uint()))
+		}}, Unsigned, b.bits(x), b.bits(y))
+}
+
+// bits converts e to the 64 bits that bit operators work on.
+func (b *Builder) bits(e *Expr) *Expr {
+	if e.Type.IsString() && !e.Hex {
+		e = Call(&Func{Name: "TRUNCATE", Unary: func(_ *Frame, v value.Value) value.Value {
+			return decimal.Of(v).Round(0, decimal.Truncate).Value()
+		}}, Decimal(0), b.exactNumber(e, inArithmetic))
+	}
+	return b.Convert(e, Unsigned)
+}
+
+// Invert returns ~e.
+func (b *Builder) Invert(e *Expr) *Expr {
+	return Call(&Func{Name: "~", Total: true, Unary: func(_ *Frame, v value.Value) value.Value {
+		return value.NewUint(value.Uint64, ^v.Uint())
+	}}, Unsigned, b.bits(e))
+}
+
+var negateInt = &Func{Name: "-", Total: true, Unary: func(f *Frame, v value.Value) value.Value {
+	n, ok := decimal.Of(v).Neg().Int()
+	if !ok {
+		return f.Failf(fault.ValueOutOfRange, "-(%s) is out of range for BIGINT; use DECIMAL",
+			v.Text())
+	}
+	return value.NewBigInt(n)
+}}
+
+// Negate returns -e.
+func (b *Builder) Negate(e *Expr) *Expr {
+	e = b.number(e, inArithmetic)
+	if e.Op == OpArg && e.Type.Kind == value.Uint64 && b.Pin(e.Index).Uint() > 1<<63 {
+		e = b.Convert(e, Decimal(0))
+	}
+	if e.Type.IsInteger() {
+		return Call(negateInt, BigInt, e)
+	}
+	return Call(&Func{Name: "-", Total: true, Unary: func(_ *Frame, v value.Value) value.Value {
+		if v.Kind() == value.Decimal {
+			return decimal.Of(v).Neg().Value()
+		}
+		return value.NewFloat(v.Kind(), -v.Float())
+	}}, e.Type, e)
+}

@@ -1,0 +1,235 @@
+package expr
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+)
+
+// strictness says what happens to text that is not a number.
+type strictness uint8
+
+const (
+	lenient      strictness = iota // it is read as the number that it starts with
+	inArithmetic                   // it is an error in a statement that writes
+	inComparison                   // likewise
+)
+
+// Number returns e as a number of the type that it has in arithmetic: dates are integers such
+// as 20260102, an ENUM is its position, and text is a DOUBLE.
+func (b *Builder) Number(e *Expr) *Expr { return b.number(e, lenient) }
+
+func (b *Builder) number(e *Expr, mode strictness) *Expr {
+	switch kind := e.Type.Kind; {
+	case e.Type.IsNumber():
+		return e
+	case kind == value.Null:
+		return Null(Double)
+	case kind == value.Embedding:
+		return b.Errorf(fault.TypeMismatch,
+			"an EMBEDDING cannot be used as a number; use COSINE_DISTANCE or L2_DISTANCE")
+	case kind == value.Enum:
+		return cast(e, BigInt, "position", func(_ *Frame, v value.Value) value.Value {
+			return value.NewBigInt(v.Int())
+		})
+	case e.Hex:
+		return cast(e, Unsigned, "number", func(_ *Frame, v value.Value) value.Value {
+			return HexNumber(v)
+		})
+	case e.Type.IsTemporal():
+		digits := cast(e, Type{Kind: value.Decimal, Unrounded: true}, "digits",
+			func(_ *Frame, v value.Value) value.Value {
+				return value.NewString(value.Decimal, function.Number(v).Text('f'))
+			})
+		if kind == value.Date {
+			return b.Convert(digits, BigInt)
+		} else if kind == value.Time {
+			return b.Convert(digits, Double)
+		}
+		return b.Convert(digits, Decimal(ddl.SecondDigits))
+	}
+	read := b.numberReader(e.Type, mode)
+	return cast(b.numberSource(e), Double, "number", func(f *Frame, v value.Value) value.Value {
+		text := read(f, v.Str())
+		x, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return outOfRangeText(f, text)
+		}
+		return value.NewFloat(value.Float64, x)
+	})
+}
+
+// HexNumber returns the number that the bytes of a hexadecimal literal stand for.
+func HexNumber(v value.Value) value.Value {
+	var n uint64
+	for _, c := range []byte(v.Str()) {
+		n = n<<8 | uint64(c)
+	}
+	return value.NewUint(value.Uint64, n)
+}
+
+func outOfRangeText(f *Frame, text string) value.Value {
+	return f.Failf(fault.ValueOutOfRange, "the number in the text %q is out of range",
+		fault.Excerpt(text, maxExcerpt))
+}
+
+// exactNumber is like number, but reads text as a DECIMAL, so that no digit of a large
+// integer is lost.
+func (b *Builder) exactNumber(e *Expr, mode strictness) *Expr {
+	t := Type{Kind: value.Decimal, Unrounded: true}
+	if k := e.Type.Kind; e.Hex || !e.Type.IsString() && k != value.JSON && k != value.UUID {
+		if e = b.number(e, mode); !e.Type.IsFloat() {
+			return e
+		}
+		return cast(e, t, "exact", func(_ *Frame, v value.Value) value.Value {
+			return decimal.FromFloat(v.Float()).Value()
+		})
+	}
+	read := b.numberReader(e.Type, mode)
+	return cast(b.numberSource(e), t, "exact", func(f *Frame, v value.Value) value.Value {
+		text := read(f, v.Str())
+		if len(text) <= ddl.MaxPrecision && !strings.ContainsAny(text, "eE") {
+			return decimal.Parse(text).Value()
+		}
+		x, err := strconv.ParseFloat(text, 64)
+		if err != nil {
+			return outOfRangeText(f, text)
+		}
+		return decimal.FromFloat(x).Value()
+	})
+}
+
+func (b *Builder) numberSource(e *Expr) *Expr {
+	if e.Type.Kind == value.UUID {
+		return b.Convert(e, Text)
+	}
+	return e
+}
+
+// numberReader returns a function that extracts the number from text or JSON.
+func (b *Builder) numberReader(t Type, mode strictness) func(*Frame, string) string {
+	strict := b.Strict && t.Kind != value.JSON
+	return func(f *Frame, s string) string {
+		if t.Kind == value.JSON {
+			if s = strings.TrimPrefix(s, `"`); s == "true" {
+				return "1"
+			}
+		}
+		number, whole := leadingNumber(s)
+		switch {
+		case whole || !strict:
+		case mode == inArithmetic:
+			f.Failf(fault.TypeMismatch, "cannot use the non-numeric text %q in arithmetic; to "+
+				"join strings, use CONCAT(a, b)", fault.Excerpt(s, maxExcerpt))
+		case mode == inComparison:
+			f.Failf(fault.TypeMismatch, "cannot compare the non-numeric text %q with a number; "+
+				"put the number in quotes to compare both as text", fault.Excerpt(s, maxExcerpt))
+		}
+		return number
+	}
+}
+
+// leadingNumber returns the number that s starts with, or "0", and reports whether s contains
+// nothing else but white space.
+func leadingNumber(s string) (number string, whole bool) {
+	const space = " \t\r\n"
+	s = strings.TrimLeft(s, space)
+	skip := func(i int, set string, most int) int {
+		for ; most > 0 && i < len(s) && strings.IndexByte(set, s[i]) >= 0; most-- {
+			i++
+		}
+		return i
+	}
+	const digits = "0123456789"
+	start := skip(0, "+-", 1)
+	point := skip(start, digits, len(s))
+	fraction := skip(point, ".", 1)
+	end := skip(fraction, digits, len(s))
+	if point == start && end == fraction {
+		return "0", false
+	}
+	if e := skip(end, "eE", 1); e > end {
+		exponent := skip(e, "+-", 1)
+		if after := skip(exponent, digits, len(s)); after > exponent {
+			end = after
+		}
+	}
+	return s[:end], strings.TrimLeft(s[end:], space) == ""
+}
+
+func (b *Builder) toFloat(e *Expr, t Type) *Expr {
+	e, kind := b.Number(e), t.Kind
+	switch from := e.Type; {
+	case from.Kind == kind:
+		return e
+	case from.IsFloat():
+		return cast(e, t, "float", func(f *Frame, v value.Value) value.Value {
+			return f.Check(value.CheckedFloat(kind, v.Float()))
+		})
+	case from.Kind == value.Decimal || from.Kind == value.Uint64:
+		return cast(e, t, "float", func(f *Frame, v value.Value) value.Value {
+			return f.Check(value.CheckedFloat(kind, decimal.Of(v).Float()))
+		})
+	}
+	return cast(e, t, "float", func(_ *Frame, v value.Value) value.Value {
+		return value.NewFloat(kind, float64(v.Int()))
+	})
+}
+
+func (b *Builder) toDecimal(e *Expr, t Type) *Expr {
+	if e = b.exactNumber(e, lenient); e.Type.Equal(t) {
+		return e
+	}
+	if t.Unrounded {
+		return cast(e, t, "decimal", func(_ *Frame, v value.Value) value.Value {
+			return decimal.Of(v).Value()
+		})
+	}
+	return cast(e, t, "rounded", func(_ *Frame, v value.Value) value.Value {
+		return decimal.Of(v).Round(t.Scale, decimal.HalfUp).Value()
+	})
+}
+
+// toInteger converts to an integer type. Types narrower than 64 bits are used only where the
+// value is known to fit. For BIGINT UNSIGNED, a negative number keeps its bits.
+func (b *Builder) toInteger(e *Expr, t Type) *Expr {
+	kind := t.Kind
+	if e.Type.IsString() && !e.Hex { // only the digits before the point count
+		e = Call(&Func{Name: "TRUNCATE", Unary: func(_ *Frame, v value.Value) value.Value {
+			return decimal.Of(v).Round(0, decimal.Truncate).Value()
+		}}, Decimal(0), b.exactNumber(e, lenient))
+	}
+	e = b.Number(e)
+	if e.Type.IsInteger() && (e.Type.Kind != value.Uint64 || kind == value.Uint64) {
+		return cast(e, t, "integer", func(_ *Frame, v value.Value) value.Value {
+			return value.NewInt(kind, v.Int())
+		})
+	}
+	isFloat := e.Type.IsFloat()
+	return cast(e, t, "integer", func(_ *Frame, v value.Value) value.Value {
+		var n decimal.Number
+		if isFloat {
+			n = decimal.FromFloat(math.RoundToEven(v.Float()))
+		} else {
+			n = decimal.Of(v).Round(0, decimal.HalfUp)
+		}
+		if i, ok := n.Int(); ok {
+			return value.NewInt(kind, i)
+		}
+		switch u, ok := n.Uint(); {
+		case n.Sign() < 0:
+			return value.NewInt(kind, math.MinInt64)
+		case kind != value.Uint64:
+			return value.NewInt(kind, math.MaxInt64)
+		case ok:
+			return value.NewUint(kind, u)
+		}
+		return value.NewUint(kind, math.MaxUint64)
+	})
+}
