@@ -1,0 +1,77 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// maxLayouts bounds the schema versions that an append knows, from the newest. A row of an
+// older version is updated normally, which brings it to the newest.
+const maxLayouts = 8
+
+// appendOf recognizes UPDATE t SET c = CONCAT(c, ...) WHERE key = .... Its row is read where
+// the write is applied, so that concurrent appends don't conflict. That is possible only if
+// nothing else depends on the column: no key, index, check or limit on its length.
+func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
+	filter, ok := query.Op.(*rel.Filter)
+	t := target.Table
+	if !ok || len(target.Set) != 1 || len(filter.Conditions) != len(t.Def.PrimaryKey) {
+		return nil
+	}
+	set := target.Set[0]
+	e := set.Value
+	if e == nil || e.Op != expr.OpCall || !strings.EqualFold(e.Func.Name, "concat") ||
+		len(e.Args) < 2 || e.Args[0] != t.Columns[set.Column] || !isAppendable(t.Def, set.Column) ||
+		slices.ContainsFunc(e.Args[1:], func(piece *expr.Expr) bool {
+			return piece.Op != expr.OpArg || piece.Type.Kind != value.Text
+		}) {
+		return nil
+	}
+	a := &rel.Append{Pieces: e.Args[1:], Tail: tailOf(t.Def, t.Def.Columns[set.Column].ID)}
+	for _, column := range t.Key() {
+		i := slices.IndexFunc(filter.Conditions, func(c *expr.Expr) bool {
+			if c.Op != expr.OpCompare || c.Cmp != expr.Eq || c.Domain == expr.FloatDomain {
+				return false
+			}
+			left := c.Args[0]
+			if left.Op == expr.OpCast && column.Type.Kind != value.Text {
+				left = left.Args[0]
+			}
+			return left == column && c.Args[1].IsConstant()
+		})
+		if i < 0 {
+			return nil
+		}
+		a.Key = append(a.Key, filter.Conditions[i].Args[1])
+	}
+	return a
+}
+
+func isAppendable(def *ddl.Table, position int) bool {
+	c := &def.Columns[position]
+	// An index that is being built fills in only rows that have not changed since it read them.
+	return c.Type.Kind == value.Text && c.Type.Length == 0 && !c.Type.File && !def.IsKey(position) &&
+		position != def.AuthorColumn() && len(def.Checks) == 0 &&
+		!slices.ContainsFunc(def.Columns, func(c ddl.Column) bool { return c.OnUpdate }) &&
+		!slices.ContainsFunc(def.Indexes, func(x ddl.Index) bool {
+			return x.Building || slices.Contains(x.Columns, c.ID)
+		})
+}
+
+func tailOf(def *ddl.Table, column ident.ColumnID) *row.Tail {
+	tail := &row.Tail{Column: column, Most: ddl.MaxLength}
+	for _, v := range slices.Backward(def.Versions()) {
+		s, _ := def.SchemaOf(v.Number)
+		if i := slices.Index(s.IDs, column); i >= 0 && s.Kinds[i] == value.Text && len(tail.Layouts) < maxLayouts {
+			tail.Layouts = append(tail.Layouts, row.Layout{Schema: s.Version, At: i, Kinds: s.Kinds})
+		}
+	}
+	return tail
+}

@@ -1,0 +1,162 @@
+// Package bind turns a syntax tree into a logical plan. It resolves names, assigns types and
+// registers, and checks everything that does not depend on the rows.
+//
+// Like [expr.Builder], the binder records its first error and continues with placeholders, so
+// its functions return no errors.
+package bind
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// Open checks that the caller may use a table. The binder calls it before it reveals anything
+// about the table, such as the names of its columns.
+type Open func(*rel.Table) error
+
+type binder struct {
+	*expr.Builder
+	text   *syntax.Text
+	open   Open
+	out    *rel.Statement
+	ctes   map[*syntax.CTE]*boundCTE
+	writes map[*syntax.TableName]bool // the names of the tables that are changed
+	// insertValues are the columns that VALUES(column) refers to in an upsert.
+	insertValues []*column
+}
+
+func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open) *binder {
+	for _, index := range st.Pinned {
+		b.Pin(index)
+	}
+	return &binder{Builder: b, text: text, open: open,
+		out:  &rel.Statement{Params: make([]expr.Type, text.Params)},
+		ctes: make(map[*syntax.CTE]*boundCTE)}
+}
+
+// Statement binds a statement. The result is valid only if builder.Err returns nil.
+func Statement(
+	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open,
+) *rel.Statement {
+	b := newBinder(builder, text, st, open)
+	b.Strict = st.Query == nil
+	switch {
+	case st.Insert != nil:
+		b.insert(st.Insert, st.Returning)
+	case st.Change != nil:
+		b.change(st.Change, st.Returning)
+	default:
+		q := b.query(st.Query, nil, true)
+		b.out.Root, b.out.Result = q.node, q.result
+		b.out.Outputs = b.outputs(q.columns, q.singleTable)
+	}
+	return b.out
+}
+
+// Condition binds the WHERE clause of a SELECT without FROM as a condition on the rows of a
+// table, such as a CHECK constraint. The table is the first of the returned statement.
+func Condition(
+	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, def *ddl.Table,
+) (*expr.Expr, *rel.Statement) {
+	b := newBinder(builder, text, st, nil)
+	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
+		return b.fail(0, unsupported("the expression is not a valid condition")), b.out
+	}
+	s := &scope{clause: "a CHECK constraint"}
+	s.from = b.tableRelation(b.newTable(def, string(def.Name), false), string(def.Namespace))
+	return b.Truth(b.scalar(st.Query.Select.Where, s)), b.out
+}
+
+// outputs describes the columns of a result.
+func (b *binder) outputs(columns []*column, singleTable bool) []rel.Output {
+	outputs := make([]rel.Output, len(columns))
+	for i, c := range columns {
+		e := b.Rounded(b.Narrow(c.expr))
+		out := result.Column{Name: c.label, NotNull: e.NotNull}
+		switch kind := e.Type.Kind; {
+		case c.table != nil && c.position < len(c.table.Def.Columns):
+			out.Declare(c.table.Def.Columns[c.position].Type)
+			out.Key = singleTable && c.table.Def.IsKey(c.position)
+		case c.table != nil:
+		case kind == value.Null || kind == value.UUID:
+			e = b.Convert(e, expr.Text)
+		case kind == value.Timestamp:
+			e = b.Convert(e, expr.DateTime)
+		}
+		out.Kind = e.Type.Kind
+		outputs[i] = rel.Output{Expr: e, Column: out, Span: c.span}
+	}
+	return outputs
+}
+
+// fail records an error at a position, and returns a placeholder.
+func (b *binder) fail(pos syntax.Pos, err error) *expr.Expr {
+	if f := fault.From(err); f.Position == 0 && pos != 0 {
+		err = f.At(0, b.text.Offset(pos))
+	}
+	b.Fail(err)
+	return expr.Null(expr.Type{})
+}
+
+func invalid(format string, args ...any) error {
+	return fault.New(fault.InvalidSQL, format, args...)
+}
+
+func unsupported(format string, args ...any) error {
+	return fault.New(fault.Unsupported, format, args...)
+}
+
+// maxExcerpt is the most bytes of user input that a message quotes.
+const maxExcerpt = 64
+
+// node creates a plan node, and charges the statement for it.
+func (b *binder) node(op rel.Op, inputs ...*rel.Node) *rel.Node {
+	n := rel.New(op, inputs...)
+	b.Grow(rel.NodeBytes(n))
+	b.TickBytes(rel.NodeBytes(n))
+	return n
+}
+
+// oneRow returns the input of a SELECT without FROM.
+func (b *binder) oneRow() *rel.Node { return b.node(&rel.Values{Rows: [][]*expr.Expr{nil}}) }
+
+func (b *binder) filter(input *rel.Node, condition *expr.Expr) *rel.Node {
+	return b.node(&rel.Filter{Conditions: condition.Terms(expr.OpAnd)}, input)
+}
+
+// newColumn allocates a register for a value of the type of e.
+func (b *binder) newColumn(e *expr.Expr, name string) *expr.Expr {
+	return expr.Column(b.NewRegs(1), e.Type, name, e.NotNull)
+}
+
+// project returns a node on which each of the expressions is a column, and those columns.
+func (b *binder) project(input *rel.Node, exprs []*expr.Expr) (*rel.Node, []*expr.Expr) {
+	columns := slices.Clone(exprs)
+	var items []rel.Item
+	for i, e := range exprs {
+		if e.Op != expr.OpColumn || !input.Out.Has(e.Index) {
+			columns[i] = b.newColumn(e, "")
+			columns[i].Source = e
+			items = append(items, rel.Item{Reg: columns[i].Index, Expr: e})
+		}
+	}
+	if items == nil {
+		return input, columns
+	}
+	return b.node(&rel.Project{Items: items}, input), columns
+}
+
+func regsOf(columns []*expr.Expr) []int {
+	regs := make([]int, len(columns))
+	for i, c := range columns {
+		regs[i] = c.Index
+	}
+	return regs
+}

@@ -1,0 +1,128 @@
+package bind
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// refusedFunctions are MySQL's functions that wait, read files or describe the connection, and
+// others that are not offered. So are those that start with spatialPrefix.
+var refusedFunctions = strings.Fields(`
+	benchmark compress connection_id database found_rows geomcollection geometrycollection get_lock
+	gtid_subtract icu_version is_free_lock is_used_lock json_schema_valid
+	json_schema_validation_report json_storage_free json_storage_size json_table last_insert_uuid
+	linestring load_file master_pos_wait multilinestring multipoint multipolygon name_const point
+	polygon release_all_locks release_lock row_count schema session_user sleep sysdate system_user
+	uncompress uncompressed_length user uuid_short validate_password_strength values`)
+
+const spatialPrefix = "st_"
+
+// RefusedFunctions returns the names of the functions that are known but not supported.
+func RefusedFunctions() []string { return slices.Clone(refusedFunctions) }
+
+// RowFunctions returns the names of the aggregate and window functions.
+func RowFunctions() []string {
+	return slices.Concat(slices.Collect(maps.Keys(aggregateArgs)), slices.Collect(maps.Keys(windowArgs)),
+		[]string{"any_value", "grouping"})
+}
+
+func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
+	name := strings.ToUpper(c.Name)
+	_, isAggregate := aggregateArgs[c.Name]
+	_, isWindow := windowArgs[c.Name]
+	def := builtin.Lookup(c.Name)
+	switch {
+	case strings.HasPrefix(c.Name, spatialPrefix) || slices.Contains(refusedFunctions, c.Name):
+		return b.fail(c.Pos, unsupported("function %s is not supported", name))
+	case def == nil && !slices.Contains(RowFunctions(), c.Name):
+		return b.fail(c.Pos, noFunction(c.Name))
+	case c.Star && c.Name != "count":
+		return b.fail(c.Pos, invalid("* is allowed only in COUNT(*), not in %s", name))
+	case c.Over != nil:
+		return b.windowCall(c, s)
+	case isWindow:
+		return b.fail(c.Pos, invalid("window function %s requires OVER (...)", name))
+	case isAggregate:
+		return b.aggregateCall(c, s)
+	case c.Distinct:
+		return b.fail(c.Pos, invalid("DISTINCT is allowed only in aggregates, not in %s", name))
+	case c.Name == "any_value":
+		if !b.checkArgs(c, 1, 1) {
+			return expr.Null(expr.Type{})
+		}
+		x := b.Narrow(b.scalar(c.Args[0], s))
+		return expr.Call(anyValue, x.Type, x)
+	case c.Name == "grouping":
+		if !s.allowsAggregates() || s.inAggregate || len(c.Args) == 0 {
+			return b.fail(c.Pos, errGrouping)
+		}
+		g := grouping{reg: b.NewRegs(1), args: b.scalars(c.Args, s), pos: c.Pos}
+		s.groupings = append(s.groupings, g)
+		return expr.Column(g.reg, expr.BigInt, "GROUPING", true)
+	case !b.checkArgs(c, def.Min, def.Max):
+		return expr.Null(expr.Type{})
+	}
+	var args []*expr.Expr
+	for i, arg := range c.Args {
+		if interval, ok := arg.(*syntax.Interval); ok && i == 1 && takesInterval(c.Name) {
+			args = append(args, b.scalar(interval.Expr, s), expr.Const(value.NewText(interval.Unit)))
+		} else {
+			args = append(args, b.scalar(arg, s))
+		}
+	}
+	if def.Session {
+		b.out.SessionCalls = append(b.out.SessionCalls, syntax.Ident{Name: c.Name, Pos: c.Pos})
+	}
+	if c.Name == "nullif" {
+		b.checkJSONParam(args[0], args[1])
+	}
+	return b.builtin(c.Name, args...)
+}
+
+func takesInterval(name string) bool {
+	return name == "date_add" || name == "date_sub" || name == "adddate" || name == "subdate"
+}
+
+func (b *binder) builtin(name string, args ...*expr.Expr) *expr.Expr {
+	if b.Err() != nil {
+		return expr.Null(expr.Type{})
+	}
+	return builtin.Lookup(name).Build(b.Builder, args)
+}
+
+func (b *binder) checkArgs(c *syntax.Call, least, most int) bool {
+	n := len(c.Args)
+	if n >= least && n <= most {
+		return true
+	}
+	expected := strconv.Itoa(least)
+	if most == builtin.Variadic {
+		expected = "at least " + expected
+	} else if most > least {
+		expected += " to " + strconv.Itoa(most)
+	}
+	b.fail(c.Pos, invalid("wrong number of arguments for function %s: expected %s, got %d",
+		c.Name, expected, n))
+	return false
+}
+
+func noFunction(name string) error {
+	known := RowFunctions()
+	for _, def := range builtin.Functions() {
+		known = append(known, def.Name)
+	}
+	slices.Sort(known)
+	hint := ""
+	if nearest := fault.Nearest(name, known); nearest != "" {
+		hint = "; did you mean " + strings.ToUpper(nearest) + "?"
+	}
+	return invalid("function %s does not exist%s", strings.ToUpper(fault.Excerpt(name, maxExcerpt)), hint)
+}

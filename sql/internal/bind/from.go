@@ -1,0 +1,347 @@
+package bind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// maxJoined is how many tables one FROM clause may join, as in MySQL.
+const maxJoined = 61
+
+// fromClause holds what the tables of one FROM clause are bound with.
+type fromClause struct {
+	outer *scope
+	// deleted lists the qualifiers with which WHERE names _deleted; "" stands for none. These
+	// tables show their deleted rows.
+	deleted []string
+}
+
+// from binds a table expression. left holds the tables before it, which LATERAL can read.
+func (b *binder) from(t syntax.Table, c *fromClause, left relation) relation {
+	if b.Err() != nil {
+		return relation{node: b.oneRow()}
+	}
+	switch t := t.(type) {
+	case *syntax.TableName:
+		if t.CTE != nil {
+			return b.cteRelation(t)
+		}
+		return b.table(t, c)
+	case *syntax.Derived:
+		outer := c.outer
+		if t.Lateral {
+			outer = &scope{parent: c.outer, from: left, clause: "FROM"}
+		}
+		q := b.query(t.Query, outer, false)
+		return b.derived(q, t.Alias, t.Columns, t.Lateral)
+	case *syntax.JSONTable:
+		return b.jsonTable(t, &scope{parent: c.outer, from: left, clause: "JSON_TABLE"})
+	case *syntax.Join:
+		return b.join(t, c, left)
+	}
+	return relation{node: b.oneRow()}
+}
+
+func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
+	def, err := b.lookUpTable(name)
+	if err != nil {
+		b.fail(name.Name.Pos, err)
+		return relation{node: b.oneRow()}
+	}
+	alias, write := cmp.Or(name.Alias.Name, name.Name.Name), b.writes[name]
+	if name.Owner == syntax.AllGroups && def.PerUser() {
+		def = def.OfGroups()
+	}
+	// A stream's deleted rows are kept for no defined time, so they are never shown.
+	deleted := def.Kind != ddl.StreamTable &&
+		(slices.Contains(c.deleted, "") || slices.Contains(c.deleted, alias))
+	t := b.newTable(def, alias, deleted)
+	t.Owner, t.OwnerArg, t.Pos, t.OwnerPos = name.Owner, name.OwnerArg, name.Name.Pos, name.OwnerPos
+	t.Write = write
+	if err := b.open(t); err != nil {
+		b.out.Tables = b.out.Tables[:t.Number]
+		b.fail(t.Pos, err)
+		return relation{node: b.oneRow()}
+	}
+	if name.Alias.Name != "" {
+		return b.tableRelation(t, "")
+	}
+	return b.tableRelation(t, cmp.Or(name.Namespace, string(def.Namespace)))
+}
+
+// otherCatalogues are the schemas in which other databases describe themselves.
+var otherCatalogues = []string{"pg_catalog", "mysql", "performance_schema", "sys"}
+
+func (b *binder) lookUpTable(n *syntax.TableName) (*ddl.Table, error) {
+	written := cmp.Or(n.Namespace, string(b.Env.Namespace))
+	ns, name := written, n.Name.Name
+	switch ns {
+	case "":
+		return nil, fault.New(fault.NamespaceNotFound, "no namespace is selected for table %s; "+
+			"write namespace.%[1]s or select a namespace with USE", n.Name.Written)
+	case system.Standard:
+		ns, name = system.Namespace, system.StandardPrefix+name
+	}
+	def, err := b.Env.Catalog.Table(ident.NamespaceID(ns), name)
+	if err != nil && written == system.Standard ||
+		fault.Is(err, fault.NamespaceNotFound) && slices.Contains(otherCatalogues, ns) {
+		return nil, unsupported("this part of %s is not supported; use information_schema.tables, "+
+			"information_schema.columns, system.namespaces, system.tables, system.columns or "+
+			"system.indexes", written)
+	}
+	return def, err
+}
+
+var systemColumns = ddl.SystemColumns()
+
+// newTable allocates the registers of a table reference.
+func (b *binder) newTable(def *ddl.Table, alias string, deleted bool) *rel.Table {
+	t := &rel.Table{Def: def, Alias: alias, Deleted: deleted, Number: len(b.out.Tables)}
+	b.out.Tables = append(b.out.Tables, t)
+	t.Columns = b.tableColumns(def, alias, deleted)
+	return t
+}
+
+func (b *binder) tableColumns(def *ddl.Table, alias string, deleted bool) []*expr.Expr {
+	n := len(def.Columns)
+	first := b.NewRegs(n + len(systemColumns))
+	columns := make([]*expr.Expr, n+len(systemColumns))
+	b.Grow(len(columns) * exprBytes)
+	for i := range columns {
+		var c *ddl.Column
+		notNull := def.Kind != ddl.SystemTable
+		if i < n {
+			c = &def.Columns[i]
+			notNull = def.IsKey(i) || c.NotNull && !deleted // a deleted row may be redacted
+		} else {
+			c = &systemColumns[i-n]
+		}
+		columns[i] = expr.Column(first+i, expr.ColumnType(c.Type), alias+"."+c.Name, notNull)
+	}
+	return columns
+}
+
+func (b *binder) tableRelation(t *rel.Table, namespace string) relation {
+	src := &source{name: t.Alias, namespace: namespace, table: t}
+	for i, e := range t.Columns {
+		c := &column{expr: e, table: t, position: i, hidden: i >= len(t.Def.Columns)}
+		if c.hidden {
+			c.name = systemColumns[i-len(t.Def.Columns)].Name
+			c.label = c.name
+		} else {
+			c.name, c.label = t.Def.Columns[i].Name, t.Def.Columns[i].Shown()
+		}
+		src.columns = append(src.columns, c)
+	}
+	return sourceRelation(b.node(&rel.Scan{Table: t}), src)
+}
+
+func sourceRelation(node *rel.Node, src *source) relation {
+	return relation{node: node, sources: []*source{src}, columns: src.columns}
+}
+
+// derived makes a query a table.
+func (b *binder) derived(q *query, alias syntax.Ident, names []syntax.Ident, lateral bool) relation {
+	exprs := exprsOf(q.columns)
+	for i, e := range exprs {
+		exprs[i] = b.Narrow(e)
+	}
+	node, exprs := b.project(q.node, exprs)
+	src := b.namedSource(alias, q.columns, names, exprs)
+	op := &rel.Derived{Name: alias.Name, Regs: regsOf(exprs), Lateral: lateral}
+	return sourceRelation(b.node(op, node), src)
+}
+
+// namedSource returns a source whose columns are in the registers of exprs, and are named
+// like the given columns, or else by names.
+func (b *binder) namedSource(
+	alias syntax.Ident, like []*column, names []syntax.Ident, exprs []*expr.Expr,
+) *source {
+	if len(names) > 0 && len(names) != len(like) {
+		b.fail(alias.Pos, invalid("%s lists %d columns, but its query has %d",
+			alias.Written, len(names), len(like)))
+		names = nil
+	}
+	src := &source{name: alias.Name}
+	for i, c := range like {
+		named := &column{name: c.name, label: c.label, span: c.span}
+		if len(names) > 0 {
+			named = &column{name: names[i].Name, label: names[i].Written}
+		}
+		e := exprs[i]
+		named.expr = expr.Column(e.Index, e.Type, alias.Name+"."+named.name, e.NotNull)
+		src.columns = append(src.columns, named)
+	}
+	return src
+}
+
+func exprsOf(columns []*column) []*expr.Expr {
+	exprs := make([]*expr.Expr, len(columns))
+	for i, c := range columns {
+		exprs[i] = c.expr
+	}
+	return exprs
+}
+
+func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
+	left := b.from(j.Left, c, before)
+	lateral := before
+	if j.Kind == syntax.InnerJoin || j.Kind == syntax.LeftJoin {
+		lateral = combine(before, left)
+	}
+	right := b.from(j.Right, c, lateral)
+	for _, src := range right.sources {
+		if slices.ContainsFunc(left.sources, src.clashesWith) {
+			b.fail(0, invalid("the table name or alias %s is used twice; give one of the tables "+
+				"another alias", src.name))
+		}
+	}
+	both := combine(left, right)
+	if len(both.sources) > maxJoined {
+		b.fail(0, unsupported("a query can join at most %d tables; move some of the joins into a "+
+			"subquery in FROM", maxJoined))
+	}
+	if b.Err() != nil {
+		return left
+	}
+	op := &rel.Join{}
+	using := b.usingColumns(j, left, right)
+	for _, pair := range using {
+		op.On = append(op.On, b.Compare(expr.Eq, left.columns[pair[0]].expr, right.columns[pair[1]].expr))
+	}
+	if j.On != nil {
+		both.node = b.node(&rel.Join{}, left.node, right.node)
+		op.On = b.Truth(b.scalar(j.On, &scope{parent: c.outer, from: both, clause: "ON"})).Terms(expr.OpAnd)
+	}
+
+	first, second := left.node, right.node
+	switch j.Kind {
+	case syntax.LeftJoin:
+		op.Kind, right = rel.LeftJoin, nullable(right)
+	case syntax.RightJoin:
+		op.Kind, left, first, second = rel.LeftJoin, nullable(left), second, first
+	case syntax.FullJoin:
+		op.Kind, left, right = rel.FullJoin, nullable(left), nullable(right)
+	}
+	joined := combine(left, right)
+	joined.node = b.node(op, first, second)
+	if len(using) > 0 {
+		joined.columns = b.mergeColumns(j.Kind, left.columns, right.columns, using)
+	}
+	return joined
+}
+
+func (s *source) clashesWith(other *source) bool {
+	return s.name == other.name &&
+		(s.namespace == other.namespace || s.namespace == "" || other.namespace == "")
+}
+
+func combine(left, right relation) relation {
+	return relation{node: right.node, sources: slices.Concat(left.sources, right.sources),
+		columns: slices.Concat(left.columns, right.columns)}
+}
+
+// nullable returns r with columns that may be NULL.
+func nullable(r relation) relation {
+	copies := make(map[*column]*column)
+	copyAll := func(columns []*column) []*column {
+		out := make([]*column, len(columns))
+		for i, c := range columns {
+			if copies[c] == nil {
+				changed, e := *c, *c.expr
+				e.NotNull, changed.expr = false, &e
+				copies[c] = &changed
+			}
+			out[i] = copies[c]
+		}
+		return out
+	}
+	out := relation{node: r.node, columns: copyAll(r.columns)}
+	for _, src := range r.sources {
+		changed := *src
+		changed.columns = copyAll(src.columns)
+		out.sources = append(out.sources, &changed)
+	}
+	return out
+}
+
+// usingColumns returns the positions of the columns that USING or NATURAL makes equal.
+func (b *binder) usingColumns(j *syntax.Join, left, right relation) (pairs [][2]int) {
+	names := j.Using
+	for _, c := range left.columns {
+		common := func(other *column) bool { return other.name == c.name && !other.hidden }
+		if j.Natural && !c.hidden && slices.ContainsFunc(right.columns, common) {
+			names = append(names, syntax.Ident{Name: c.name, Written: c.label})
+		}
+	}
+	for _, name := range names {
+		ref := &syntax.Column{Name: name}
+		l, r := b.find(left.columns, ref, left.sources), b.find(right.columns, ref, right.sources)
+		switch {
+		case l == nil || r == nil:
+			b.fail(name.Pos, fault.New(fault.ColumnNotFound,
+				"column %s of USING must exist on both sides of the join", name.Written))
+		case l.hidden || r.hidden:
+			b.fail(name.Pos, unsupported("USING (%s) is not supported for system columns; write "+
+				"the condition with ON", name.Name))
+		default:
+			pairs = append(pairs, [2]int{slices.Index(left.columns, l), slices.Index(right.columns, r)})
+		}
+	}
+	return pairs
+}
+
+// mergeColumns returns the columns of a join with USING: the common ones, once, and then the
+// others.
+func (b *binder) mergeColumns(kind syntax.JoinKind, left, right []*column, pairs [][2]int) []*column {
+	sides, lead := [2][]*column{slices.Clone(left), slices.Clone(right)}, 0
+	if kind == syntax.RightJoin {
+		lead = 1
+	}
+	slices.SortFunc(pairs, func(p, q [2]int) int { return p[lead] - q[lead] })
+	var merged []*column
+	for _, pair := range slices.Compact(pairs) {
+		c := sides[lead][pair[lead]]
+		if kind == syntax.FullJoin {
+			c = &column{name: c.name, label: c.label,
+				expr: b.Coalesce([]*expr.Expr{c.expr, right[pair[1]].expr})}
+		}
+		merged, sides[0][pair[0]], sides[1][pair[1]] = append(merged, c), nil, nil
+	}
+	all := slices.Concat(merged, sides[lead], sides[1-lead])
+	return slices.DeleteFunc(all, func(c *column) bool { return c == nil })
+}
+
+// deletedQualifiers returns the qualifiers with which a condition names _deleted, outside of
+// subqueries.
+func deletedQualifiers(e syntax.Expr, found []string) []string {
+	var operands []syntax.Expr
+	switch e := e.(type) {
+	case *syntax.Column:
+		if e.Name.Name == system.ColDeleted {
+			return append(found, e.Table)
+		}
+	case *syntax.Call:
+		operands = e.Args
+	case *syntax.Row:
+		operands = e.Items
+	case *syntax.Cast:
+		operands = []syntax.Expr{e.Expr}
+	case *syntax.Quantified:
+		operands = []syntax.Expr{e.Left}
+	case *syntax.Case:
+		operands = slices.Concat([]syntax.Expr{e.Operand, e.Else}, e.When, e.Then)
+	}
+	for _, operand := range operands {
+		found = deletedQualifiers(operand, found)
+	}
+	return found
+}

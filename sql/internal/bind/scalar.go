@@ -1,0 +1,210 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/pattern"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// exprBytes estimates the memory of one expression with its conversions and closures.
+const exprBytes = 512
+
+// maxExprSize bounds an expression in which aliases have been replaced by their definitions.
+const maxExprSize = 1 << 20
+
+func (b *binder) scalars(list []syntax.Expr, s *scope) []*expr.Expr {
+	exprs := make([]*expr.Expr, len(list))
+	for i, e := range list {
+		exprs[i] = b.scalar(e, s)
+	}
+	return exprs
+}
+
+// scalar binds an expression that has one value.
+func (b *binder) scalar(e syntax.Expr, s *scope) *expr.Expr {
+	if !b.Tick() || !b.Grow(exprBytes) {
+		return expr.Null(expr.Type{})
+	}
+	out := b.bindScalar(e, s)
+	if out.Size > maxExprSize {
+		return b.fail(0, unsupported("an expression is too complex; simplify the statement"))
+	}
+	return out
+}
+
+func (b *binder) bindScalar(e syntax.Expr, s *scope) *expr.Expr {
+	switch e := e.(type) {
+	case *syntax.Arg:
+		arg := b.Arg(e.Index, e.Literal)
+		arg.Hex = e.Hex
+		return arg
+	case *syntax.Const:
+		return expr.Const(e.Value)
+	case *syntax.Column:
+		return b.resolve(e, s).expr
+	case *syntax.Cast:
+		return b.Cast(b.scalar(e.Expr, s), e.Type.Kind, e.Type.Length, e.Type.Scale)
+	case *syntax.Case:
+		return b.caseExpr(e, s)
+	case *syntax.Call:
+		if e.Operator {
+			return b.operator(e, s)
+		}
+		return b.call(e, s)
+	case *syntax.Row, *syntax.Subquery:
+		return b.ofWidth(b.row(e, s), 1)[0]
+	case *syntax.Exists:
+		sub := rel.NewSubquery(b.query(e.Query, s, false).node, nil, nil)
+		return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
+	case *syntax.Quantified:
+		return b.quantified(e, s)
+	case *syntax.InsertValue:
+		return b.insertValue(e.Column)
+	case *syntax.Default:
+		return b.fail(0, unsupported(
+			"DEFAULT is allowed only as the entire value of a column, not inside an expression"))
+	}
+	return b.fail(0, invalid("an INTERVAL can only be added to or subtracted from a date or time"))
+}
+
+func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
+	build := func(operand *expr.Expr) *expr.Expr {
+		conditions, results := make([]*expr.Expr, len(e.When)), make([]*expr.Expr, len(e.When))
+		for i := range e.When {
+			if conditions[i] = b.scalar(e.When[i], s); operand != nil {
+				conditions[i] = b.compare(expr.Eq, operand, conditions[i])
+			}
+			results[i] = b.scalar(e.Then[i], s)
+		}
+		if e.Else == nil {
+			return b.Case(conditions, results, expr.Null(expr.Type{}))
+		}
+		return b.Case(conditions, results, b.scalar(e.Else, s))
+	}
+	if e.Operand == nil {
+		return build(nil)
+	}
+	return b.Let(b.scalar(e.Operand, s), build)
+}
+
+func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
+	if op, ok := expr.ParseCmp(c.Name); ok {
+		left := b.row(c.Args[0], s)
+		return b.compareRows(op, left, b.ofWidth(b.row(c.Args[1], s), len(left)))
+	}
+	switch c.Name {
+	case "IN":
+		return b.in(c, s)
+	case "+", "-":
+		for i, arg := range c.Args {
+			if interval, ok := arg.(*syntax.Interval); ok && len(c.Args) == 2 && (i == 1 || c.Name == "+") {
+				return b.builtin(c.Name+" interval", b.scalar(c.Args[1-i], s),
+					b.scalar(interval.Expr, s), expr.Const(value.NewText(interval.Unit)))
+			}
+		}
+	}
+	args := b.scalars(c.Args, s)
+	x := args[0]
+	switch c.Name {
+	case "AND", "OR", "XOR", "NOT", "IS TRUE", "IS FALSE":
+		return b.logical(c.Name, args)
+	case "IS NULL":
+		return expr.IsNull(x)
+	case "BETWEEN":
+		return b.Let(x, func(x *expr.Expr) *expr.Expr {
+			return expr.And(b.compare(expr.Ge, x, args[1]), b.compare(expr.Le, x, args[2]))
+		})
+	case "LIKE":
+		return b.like(args)
+	case "ILIKE", "REGEXP", "MEMBER OF":
+		return b.builtin(strings.ToLower(c.Name), args...)
+	case "COLLATE":
+		name := args[1].Value.Str()
+		collation, ok := expr.ParseCollation(name)
+		if !ok {
+			return b.fail(c.Pos, invalid("collation %s does not exist; use utf8mb4_0900_ai_ci to "+
+				"ignore case and accents, or utf8mb4_0900_bin", fault.Excerpt(name, maxExcerpt)))
+		}
+		return b.Collate(x, collation)
+	case "~":
+		return b.Invert(x)
+	}
+	switch {
+	case len(args) == 2:
+		return b.Arithmetic(c.Name, x, args[1])
+	case c.Name == "-":
+		return b.Negate(x)
+	}
+	return x
+}
+
+func (b *binder) logical(op string, args []*expr.Expr) *expr.Expr {
+	for i, e := range args {
+		args[i] = b.Truth(e)
+	}
+	switch op {
+	case "AND":
+		return expr.And(args...)
+	case "OR":
+		return expr.Or(args...)
+	case "XOR":
+		return b.Compare(expr.Ne, args[0], args[1])
+	case "NOT":
+		return expr.Not(args[0])
+	case "IS TRUE":
+		return expr.IsTrue(args[0])
+	}
+	return expr.IsTrue(expr.Not(args[0]))
+}
+
+// like binds LIKE. If the pattern starts with plain text, it adds the range that an index on
+// the column can be searched for.
+func (b *binder) like(args []*expr.Expr) *expr.Expr {
+	x, p := args[0], args[1]
+	b.expect(p, expr.Text)
+	like := b.builtin("like", args...)
+	if len(args) > 2 || x.Op != expr.OpColumn || !x.Type.Equal(expr.Text) || !b.isIndexed(x.Index) ||
+		p.Op != expr.OpArg || p.Type.Kind != value.Text {
+		return like
+	}
+	hasPrefix := func(args []value.Value) bool { return pattern.LikePrefix(args[p.Index].Str(), '\\') != "" }
+	expected := hasPrefix(b.Args)
+	b.Guard(func(args []value.Value) bool { return hasPrefix(args) == expected })
+	if !expected {
+		return like
+	}
+	bound := func(op expr.Cmp, name, suffix string) *expr.Expr {
+		fn := &expr.Func{Name: name, Unary: func(_ *expr.Frame, v value.Value) value.Value {
+			return value.NewText(pattern.LikePrefix(v.Str(), '\\') + suffix)
+		}}
+		return b.Compare(op, x, expr.Call(fn, expr.Text, p))
+	}
+	// No character's encoding starts with 0xFF.
+	return expr.And(bound(expr.Ge, "prefix_start", ""), bound(expr.Lt, "prefix_end", "\xff"), like)
+}
+
+// isIndexed reports whether a register is a column of a primary key or an index.
+func (b *binder) isIndexed(reg int) bool {
+	for _, t := range b.out.Tables {
+		if i := reg - t.First(); i >= 0 && i < len(t.Def.Columns) {
+			return t.Def.IsKey(i) || slices.ContainsFunc(t.Stored().Indexes, func(x ddl.Index) bool {
+				return slices.Contains(x.Columns, t.Def.Columns[i].ID)
+			})
+		}
+	}
+	return false
+}
+
+// expect records the type that a parameter is used as.
+func (b *binder) expect(e *expr.Expr, t expr.Type) {
+	if e.Op == expr.OpArg && e.Index < len(b.out.Params) && b.out.Params[e.Index].Kind == value.Null {
+		b.out.Params[e.Index] = t
+	}
+}

@@ -1,0 +1,211 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// column is a named value: a column of a table or of a query.
+type column struct {
+	name  string // in lower case
+	label string // as results show it
+	span  syntax.Span
+	expr  *expr.Expr
+
+	table    *rel.Table // set if it is a column of this table, unchanged
+	position int
+	hidden   bool // a system column, which * leaves out
+	aliased  bool // an item of a select list with AS
+}
+
+// source is a table or a query in FROM.
+type source struct {
+	name      string // by which its columns are qualified
+	namespace string // "" if it has an alias or is not a table
+	columns   []*column
+	table     *rel.Table
+}
+
+// relation is a FROM clause or a part of one.
+type relation struct {
+	node    *rel.Node
+	sources []*source
+	columns []*column // the columns that unqualified names and * refer to
+}
+
+// The clauses in which aggregates and the aliases of the select list can be used. Other
+// values of scope.clause are only for messages.
+const (
+	inSelect  = "the select list"
+	inHaving  = "HAVING"
+	inOrderBy = "ORDER BY"
+	inGroupBy = "GROUP BY"
+)
+
+// scope resolves the names in one SELECT.
+type scope struct {
+	parent *scope
+	from   relation
+	clause string // the clause that is being bound
+	items  []*column
+
+	groupBy     []*expr.Expr
+	aggregates  []*rel.Call
+	groupings   []grouping
+	inAggregate bool
+
+	windowDefs []*syntax.Window
+	windows    []*windowCall
+	inWindow   string // the window function whose arguments are being bound
+
+	newRow *source // the row that an upsert was about to insert
+}
+
+func (s *scope) allowsAggregates() bool {
+	return s.clause == inSelect || s.clause == inHaving || s.clause == inOrderBy
+}
+
+// owns reports whether e reads a column of the scope's own FROM clause.
+func (s *scope) owns(e expr.Set) bool { return s.from.node != nil && s.from.node.Out.Overlaps(e) }
+
+// resolve finds the column that a name refers to, from the innermost query outwards.
+func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
+	name, sourceExists := ref.Name.Name, false
+	for s := innermost; s != nil; s = s.parent {
+		var found *column
+		if ref.Table == "" {
+			found = b.resolveUnqualified(ref, s, s == innermost)
+		} else if src := s.source(ref.Namespace, ref.Table); src != nil {
+			sourceExists, found = true, b.find(src.columns, ref, nil)
+		}
+		if found != nil {
+			return found
+		}
+	}
+	var err error
+	switch {
+	case ref.Table == "" || sourceExists:
+		err = b.noColumn(ref.Name, b.out.Tables...)
+	case ref.Namespace != "":
+		err = fault.New(fault.ColumnNotFound,
+			"column %s.%s.%s: table %[1]s.%[2]s is not in the FROM clause", ref.Namespace, ref.Table, name)
+	default:
+		err = noSource(ref.Table)
+	}
+	return &column{expr: b.fail(ref.Name.Pos, err)}
+}
+
+func noSource(name string) error {
+	return fault.New(fault.TableNotFound, "table or alias %s is not in the FROM clause", name)
+}
+
+func (s *scope) source(namespace, name string) *source {
+	for _, src := range s.from.sources {
+		if src.name == name && (namespace == "" || namespace == src.namespace) {
+			return src
+		}
+	}
+	if s.newRow != nil && s.newRow.name == name && namespace == "" {
+		return s.newRow
+	}
+	return nil
+}
+
+// resolveUnqualified looks among the columns of FROM and then among the select list. HAVING
+// prefers the select list, except for columns that the query is grouped by.
+func (b *binder) resolveUnqualified(ref *syntax.Column, s *scope, innermost bool) *column {
+	if s.clause == inHaving && !s.inAggregate {
+		if item := s.item(ref.Name.Name); item != nil {
+			for _, c := range s.from.columns {
+				if c.name == ref.Name.Name && slices.Contains(s.groupBy, c.expr) {
+					return c
+				}
+			}
+			return item
+		}
+	}
+	if c := b.find(s.from.columns, ref, s.from.sources); c != nil {
+		return c
+	}
+	if s.newRow != nil && s.newRow.table == nil { // its columns have names of their own
+		return b.find(s.newRow.columns, ref, nil)
+	}
+	if s.allowsAggregates() && (s.clause != inSelect || !innermost) || s.clause == inGroupBy {
+		return s.item(ref.Name.Name)
+	}
+	return nil
+}
+
+// item returns the column of the select list with a name, or nil.
+func (s *scope) item(name string) *column {
+	var found *column
+	for _, c := range s.items {
+		if c.name == name && (found == nil || c.aliased && !found.aliased) {
+			found = c
+		}
+	}
+	return found
+}
+
+// find returns the column with a name, or nil. It fails if there are several.
+func (b *binder) find(columns []*column, ref *syntax.Column, sources []*source) *column {
+	name := ref.Name.Name
+	var found *column
+	for _, c := range columns {
+		if c.name != name {
+			continue
+		}
+		if found != nil {
+			b.fail(ref.Name.Pos, ambiguous(name, sources))
+		}
+		found = c
+	}
+	b.TickBytes(len(columns) * 16)
+	return found
+}
+
+func ambiguous(name string, sources []*source) error {
+	var tables []string
+	for _, src := range sources {
+		if slices.ContainsFunc(src.columns, func(c *column) bool { return c.name == name }) {
+			tables = append(tables, src.name)
+		}
+	}
+	if len(tables) < 2 {
+		return invalid("column %s is ambiguous; give the columns different aliases", name)
+	}
+	slices.Sort(tables)
+	return invalid("column %s is ambiguous: it exists in the tables %s; qualify the column with "+
+		"a table name", name, strings.Join(tables, ", "))
+}
+
+// noColumn returns the error for a column that none of the tables has.
+func (b *binder) noColumn(name syntax.Ident, tables ...*rel.Table) error {
+	var known []string
+	where, hint := "", ""
+	for _, t := range tables {
+		for i := range t.Def.Columns {
+			known = append(known, t.Def.Columns[i].Name)
+		}
+	}
+	differs := func(t *rel.Table) bool { return t.Stored() != tables[0].Stored() }
+	if len(tables) > 0 && !slices.ContainsFunc(tables, differs) {
+		where = " in " + tables[0].Def.FullName()
+	}
+	slices.Sort(known)
+	switch nearest := fault.Nearest(name.Name, known); {
+	case nearest == name.Name:
+		where = " in the tables that are visible here"
+	case nearest != "":
+		hint = "; did you mean " + nearest + "?"
+	case b.text.DoubleQuoted(name.Pos):
+		hint = "; if you meant text, use single quotes"
+	}
+	return fault.New(fault.ColumnNotFound, "column %s does not exist%s%s",
+		fault.Excerpt(name.Written, maxExcerpt), where, hint)
+}

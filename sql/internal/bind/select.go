@@ -1,0 +1,225 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// selectQuery binds a SELECT. Its plan is, from the bottom up:
+//
+//	FROM, WHERE, aggregation, HAVING, windows, DISTINCT, ORDER BY, LIMIT
+func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *query {
+	sel := q.Select
+	s := &scope{parent: outer, windowDefs: sel.Windows}
+	b.out.Locks = b.out.Locks || sel.ForUpdate
+	clause := &fromClause{outer: outer, deleted: deletedQualifiers(sel.Where, nil)}
+	s.from = b.from(sel.From, clause, relation{})
+	node := b.where(s, sel.Where)
+	if sel.Rollup {
+		s.from = nullable(s.from)
+	}
+	b.checkWindowDefs(s)
+
+	s.clause = inSelect
+	b.selectList(sel.Items, s, sel.From != nil)
+	s.clause = inGroupBy
+	for _, e := range sel.GroupBy {
+		s.groupBy = append(s.groupBy, b.positionOrScalar(e, s))
+	}
+	var having *expr.Expr
+	if s.clause = inHaving; sel.Having != nil {
+		having = b.Truth(b.scalar(sel.Having, s))
+	}
+	s.clause = inOrderBy
+	order := b.orderBy(q.OrderBy, s)
+	s.clause = "this place"
+
+	out := &query{columns: s.items, singleTable: len(s.from.sources) == 1}
+	if b.Err() != nil {
+		out.node = node
+		return out
+	}
+	grouped := len(s.groupBy) > 0 || len(s.aggregates) > 0
+	out.result.Key, out.result.OneRow = resultKey(s, sel.Rollup), grouped && len(s.groupBy) == 0
+	if grouped && s.dependsOnRowOrder() ||
+		!grouped && (len(order) == 0 && (outermost || q.Limit != nil) || len(s.windows) > 0) {
+		node = b.inKeyOrder(node, s)
+	}
+
+	// later points to every expression that is evaluated after the aggregation.
+	later := laterExprs(s, &having, order)
+	if grouped {
+		if out.result.OneRow {
+			order = nil
+			later = laterExprs(s, &having, nil)
+		}
+		node = b.aggregate(node, s, sel.Rollup, later)
+	}
+	if having != nil {
+		if b.checkNoWindows(s, having); having.Volatile {
+			node = b.computeItems(node, s, []*expr.Expr{having}, later)
+		}
+		node = b.filter(node, having)
+	}
+	node = b.windows(node, s)
+	if sel.Distinct {
+		node = b.computeItems(node, s, exprsOf(s.items), later)
+		node = b.node(&rel.Distinct{Keys: b.groupKeys(exprsOf(s.items))}, node)
+	}
+	out.node = b.computeItems(node, s, rel.OrderExprs(order), later)
+	b.sortAndLimit(out, order, q.Limit, q.Offset)
+	return out
+}
+
+func (b *binder) where(s *scope, condition syntax.Expr) *rel.Node {
+	if condition == nil {
+		return s.from.node
+	}
+	assigning := b.Assigning
+	s.clause, b.Assigning = "WHERE", false
+	defer func() { b.Assigning = assigning }()
+	return b.filter(s.from.node, b.Truth(b.scalar(condition, s)))
+}
+
+// inKeyOrder orders the rows of a query over one table by the primary key, so that they don't
+// depend on which index is used.
+func (b *binder) inKeyOrder(node *rel.Node, s *scope) *rel.Node {
+	if len(s.from.sources) != 1 {
+		return node
+	}
+	t := s.from.sources[0].table
+	if t == nil || t.Def.Bare != nil || t.Def.Kind == ddl.SystemTable {
+		return node
+	}
+	return b.node(&rel.Sort{Implicit: true, OrderBy: rel.Ascending(t.Key())}, node)
+}
+
+func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
+	for _, item := range items {
+		if item.Expr != nil {
+			s.items = append(s.items, b.selectItem(item, s))
+			continue
+		}
+		columns := s.from.columns
+		if name := item.Star.Name; name != "" {
+			src := s.source("", name)
+			if src == nil {
+				b.fail(item.Star.Pos, noSource(name))
+				continue
+			}
+			columns = src.columns
+		} else if !hasFrom {
+			b.fail(0, invalid("SELECT * requires a FROM clause"))
+		}
+		for _, c := range columns {
+			if !c.hidden && b.Grow(exprBytes) {
+				copied := *c
+				s.items = append(s.items, &copied)
+			}
+		}
+	}
+	if len(s.items) == 0 { // after an error
+		s.items = []*column{{expr: expr.Null(expr.Type{})}}
+	}
+}
+
+func (b *binder) selectItem(item syntax.Item, s *scope) *column {
+	var c column
+	if ref, ok := item.Expr.(*syntax.Column); ok {
+		c = *b.resolve(ref, s)
+		if c.table != nil && c.label == c.name && ref.Name.Written != c.name {
+			c.label = ref.Name.Written
+		}
+		c.hidden, c.aliased = false, false
+	} else {
+		c = column{expr: b.scalar(item.Expr, s), label: b.text.Name(item.Span), span: item.Span}
+		c.name = strings.ToLower(c.label)
+	}
+	if item.Alias.Written != "" {
+		c.name, c.label, c.span, c.aliased = item.Alias.Name, item.Alias.Written, syntax.Span{}, true
+	}
+	return &c
+}
+
+func laterExprs(s *scope, having **expr.Expr, order []rel.Order) (list []**expr.Expr) {
+	for _, c := range s.items {
+		list = append(list, &c.expr)
+	}
+	if *having != nil {
+		list = append(list, having)
+	}
+	for i := range order {
+		list = append(list, &order[i].Expr)
+	}
+	for _, w := range s.windows {
+		list = append(list, w.exprs()...)
+	}
+	return list
+}
+
+// computeItems computes those items of the select list that occur in uses, and makes the later
+// expressions read the results. Each is then evaluated once per row.
+func (b *binder) computeItems(
+	node *rel.Node, s *scope, uses []*expr.Expr, later []**expr.Expr,
+) *rel.Node {
+	used := make(map[*expr.Expr]bool)
+	for _, e := range uses {
+		e.Walk(func(e *expr.Expr) bool {
+			used[e] = true
+			return true
+		})
+	}
+	var exprs []*expr.Expr
+	for _, c := range s.items {
+		if e := c.expr; used[e] && e.Op != expr.OpColumn && !e.IsConstant() {
+			exprs, used[e] = append(exprs, e), false
+		}
+	}
+	if exprs == nil {
+		return node
+	}
+	node, columns := b.project(node, exprs)
+	computed := make(map[*expr.Expr]*expr.Expr, len(exprs))
+	for i, e := range exprs {
+		computed[e] = columns[i]
+	}
+	for _, e := range later {
+		*e = (*e).Replace(func(e *expr.Expr) *expr.Expr { return computed[e] })
+	}
+	return node
+}
+
+// resultKey returns the items that identify a row: the columns of GROUP BY, or else the
+// primary keys of all tables. It returns nil unless the select list has them all.
+func resultKey(s *scope, rollup bool) (key []int) {
+	columns := s.groupBy
+	if rollup || len(columns) == 0 && len(s.aggregates) > 0 {
+		return nil
+	}
+	for _, src := range s.from.sources {
+		if len(s.groupBy) > 0 {
+			break
+		}
+		if src.table == nil || len(src.table.Def.PrimaryKey) == 0 {
+			return nil
+		}
+		columns = append(columns, src.table.Key()...)
+	}
+	for _, e := range columns {
+		i := slices.IndexFunc(s.items, func(c *column) bool {
+			return e.Op == expr.OpColumn && c.expr.Op == expr.OpColumn && c.expr.Index == e.Index
+		})
+		if i < 0 {
+			return nil
+		}
+		if !slices.Contains(key, i) {
+			key = append(key, i)
+		}
+	}
+	return key
+}

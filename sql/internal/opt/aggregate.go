@@ -1,0 +1,181 @@
+package opt
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+)
+
+func (o *Optimizer) aggregate(n *rel.Node, op *rel.Aggregate, req request) planned {
+	below := readingOnly(n, op.Keys)
+	if len(op.Keys) == 0 || op.Rollup != nil {
+		below = never
+	}
+	above := req.split(below)
+	input, agg := n.Inputs[0], *op
+	agg.Calls = usedCalls(op.Calls, req.need)
+	sub := request{filters: req.filters, need: req.need.Union(expr.FreeIn(agg.Exprs()...)),
+		repeated: req.repeated}
+
+	var p planned
+	if op.Rollup != nil {
+		sort := &rel.Sort{OrderBy: rel.Ascending(op.Keys)}
+		p, agg.Streaming = o.plan(o.node(sort, input), sub), true
+	} else {
+		var order []rel.Order
+		order, sub.limit = o.groupOrder(input, op.Keys, &agg, req)
+		var seeks bool
+		if p, seeks = o.extremes(input, &agg, order, sub); !seeks {
+			sub.order, sub.orderCost, sub.limit = order, hashCost, sub.limit*rowsPerGroup
+			p = o.plan(input, sub)
+			agg.Streaming = p.sorted == len(order)
+		}
+		// A hash table returns its groups in the order in which they first occurred.
+		p.sorted = min(p.sorted, commonTerms(req.order, order))
+	}
+	p.skips, agg.Carry = false, carried(p.node, req.need.Union(expr.FreeIn(op.Keys...)))
+	return o.filter(o.over(p, &agg), above)
+}
+
+// groupOrder returns an order of the keys that makes the rows of each group adjacent. It is
+// the requested order as far as possible, or else that of an index. limit is the number of
+// groups that will be read in that order, or 0.
+func (o *Optimizer) groupOrder(input *rel.Node, keys []*expr.Expr, agg *rel.Aggregate, req request) (
+	order []rel.Order, limit float64,
+) {
+	if len(keys) == 0 {
+		return nil, 0
+	}
+	rest, desc := slices.Clone(keys), false
+	take := func(reg int) bool {
+		i := slices.IndexFunc(rest, func(k *expr.Expr) bool { return k.Index == reg })
+		if i >= 0 {
+			order = append(order, rel.Order{Expr: rest[i], Desc: desc})
+			rest = slices.Delete(rest, i, i+1)
+		}
+		return i >= 0
+	}
+	if limit = req.limit; limit > 0 {
+		for _, term := range req.order {
+			if desc = term.Desc; !take(term.Expr.Index) {
+				if len(rest) > 0 {
+					limit, order, rest = 0, nil, slices.Clone(keys)
+				}
+				break
+			}
+		}
+	}
+	if len(order) == 0 {
+		desc = agg != nil && len(agg.Calls) == 1 && agg.Calls[0].Name == "max"
+	}
+	if t, filters, ok := singleTable(input); ok && len(order) == 0 {
+		for _, reg := range o.groupingIndex(t, slices.Concat(filters, req.filters), keys) {
+			take(reg)
+		}
+	}
+	for len(rest) > 0 {
+		take(rest[0].Index)
+	}
+	return order, limit
+}
+
+// groupingIndex returns the registers of the keys in the order in which an index has them,
+// apart from columns that the filters fix. It returns nil if there is no such index.
+func (o *Optimizer) groupingIndex(t *rel.Table, filters, keys []*expr.Expr) []int {
+	wanted, fixed := expr.FreeIn(keys...), fixedColumns(t, filters)
+	for _, p := range o.paths(t) {
+		var regs []int
+		for _, c := range p.columns {
+			if reg := t.FirstStored() + c; wanted.Has(reg) {
+				regs = append(regs, reg)
+			} else if !slices.Contains(fixed, c) {
+				break
+			}
+		}
+		if len(expr.SetOf(regs...)) == len(wanted) {
+			return regs
+		}
+	}
+	return nil
+}
+
+// maxSeeks bounds the MIN and MAX calls that are each answered by their own seeks.
+const maxSeeks = 4
+
+// extremes plans the input of an aggregation that has only MIN and MAX of columns, or no calls
+// at all. If indexes allow, it reads just the row with each extreme of each group. The
+// aggregation itself stays the same, since it finds the same extremes among fewer rows.
+func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.Order, req request) (
+	p planned, ok bool,
+) {
+	_, _, single := singleTable(input)
+	if !single || len(agg.Calls) > maxSeeks || o.opts.Locks {
+		return p, false
+	}
+	if len(agg.Calls) == 0 {
+		req.order, req.groupTerms = groups, len(groups)
+		p = o.plan(input, req)
+		agg.Streaming = p.skips
+		return p, p.skips
+	}
+	var branches []*rel.Node
+	for _, call := range agg.Calls {
+		if call.Name != "min" && call.Name != "max" || call.Key != nil || call.Args[0].Op != expr.OpColumn {
+			return p, false
+		}
+		if p, ok = o.extreme(input, call.Args[0], call.Name == "max", groups, req); !ok {
+			return p, false
+		}
+		branches = append(branches, p.node)
+	}
+	if agg.Streaming = len(branches) == 1 || len(groups) == 0; len(branches) > 1 {
+		p = planned{node: o.node(&rel.SetOp{}, branches...), probes: p.probes}
+	}
+	return p, true
+}
+
+// extreme plans the rows that have the least or greatest value of a column in each group.
+func (o *Optimizer) extreme(
+	input *rel.Node, column *expr.Expr, greatest bool, groups []rel.Order, req request,
+) (p planned, ok bool) {
+	last := rel.Order{Expr: column, Desc: greatest}
+	if len(groups) == 0 {
+		req.order, req.limit = []rel.Order{last}, 1
+		if !column.NotNull {
+			req.filters = append(slices.Clip(req.filters), expr.Not(expr.IsNull(column)))
+		}
+		p = o.plan(input, req)
+		return o.over(p, &rel.Limit{Count: expr.Const(value.NewBigInt(1))}), p.sorted == 1
+	}
+	opposed := groups[0].Desc != greatest
+	if !greatest && !column.NotNull || opposed && req.limit > 0 { // NULL sorts first
+		return p, false
+	}
+	req.order, req.groupTerms = append(slices.Clone(groups), last), len(groups)
+	for i := range req.order {
+		req.order[i].Desc = greatest
+	}
+	p = o.plan(input, req)
+	p.sorted = commonTerms(groups, req.order)
+	return p, p.skips
+}
+
+func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned {
+	above := req.split(readingOnly(n, op.Keys))
+	input, wanted := n.Inputs[0], req.order
+	req.need, req.keyOrder, req.groupTerms = req.need.Union(expr.FreeIn(op.Keys...)), false, 0
+	computed := slices.ContainsFunc(op.Keys, func(e *expr.Expr) bool { return e.Op != expr.OpColumn })
+	if !computed {
+		sub := request{filters: req.filters, need: req.need, repeated: req.repeated}
+		var order []rel.Order
+		order, sub.limit = o.groupOrder(input, op.Keys, nil, req)
+		if p, ok := o.extremes(input, &rel.Aggregate{}, order, sub); ok {
+			p.sorted, p.skips = commonTerms(wanted, order), false
+			return o.filter(p, above)
+		}
+	}
+	req.limit *= rowsPerGroup
+	return o.filter(o.over(o.plan(input, req), op), above)
+}

@@ -1,0 +1,181 @@
+package opt
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+)
+
+// columnConstraint is a constraint on the column at a position of the stored table.
+type columnConstraint struct {
+	column int
+	rel.Constraint
+}
+
+// constraintsOf returns what a condition says about the columns of t, if it compares them
+// with values that don't depend on the row.
+func constraintsOf(c *expr.Expr, t *rel.Table) (list []columnConstraint) {
+	independent := func(e *expr.Expr) bool { return !e.Volatile && !readsTable(e.Free, t) }
+	add := func(operand *expr.Expr, constraint rel.Constraint) {
+		column, approximate, ok := columnOf(operand, t, constraint.Cmp)
+		if ok && !(approximate && constraint.Cmp == expr.NullSafeEq) {
+			constraint.Approximate, constraint.Condition = approximate, c
+			list = append(list, columnConstraint{column, constraint})
+		}
+	}
+	switch {
+	case c.Op == expr.OpCompare && c.Cmp != expr.Ne:
+		if independent(c.Args[1]) {
+			add(c.Args[0], rel.Constraint{Cmp: c.Cmp, Values: c.Args[1:]})
+		} else if independent(c.Args[0]) {
+			add(c.Args[1], rel.Constraint{Cmp: c.Cmp.Flip(), Values: c.Args[:1]})
+		}
+	case c.Op == expr.OpIn && !slices.ContainsFunc(c.Args[1:], func(e *expr.Expr) bool { return !independent(e) }):
+		add(c.Args[0], rel.Constraint{Cmp: expr.Eq, Values: c.Args[1:]})
+	case c.Op == expr.OpAny && c.Cmp == expr.Eq && !c.Volatile && !readsTable(c.Sub.Free, t):
+		for i, operand := range c.Args {
+			add(operand, rel.Constraint{Cmp: expr.Eq, Subquery: c.Sub, Column: i})
+		}
+	case c.Op == expr.OpIsNull && c.Args[0].Op == expr.OpColumn:
+		add(c.Args[0], rel.Constraint{Cmp: expr.NullSafeEq, Values: []*expr.Expr{expr.Null(expr.Type{})}})
+	case c.Op == expr.OpNot && c.Args[0].Op == expr.OpIsNull && c.Args[0].Args[0].Op == expr.OpColumn:
+		add(c.Args[0].Args[0], rel.Constraint{Cmp: expr.Ne})
+	case c.Op == expr.OpColumn: // a boolean
+		add(c, rel.Constraint{Cmp: expr.Eq, Values: []*expr.Expr{expr.Const(value.NewBool(true))}})
+	}
+	return list
+}
+
+func readsTable(regs expr.Set, t *rel.Table) bool {
+	i, _ := slices.BinarySearch(regs, t.First())
+	return i < len(regs) && regs[i] < t.First()+len(t.Columns)
+}
+
+// columnOf returns the position of the stored column that e reads, if e is that column or a
+// conversion of it that keeps its order.
+func columnOf(e *expr.Expr, t *rel.Table, op expr.Cmp) (position int, approximate, ok bool) {
+	if e.Op == expr.OpCast {
+		from, to := e.Args[0].Type, e.Type
+		approximate = from.IsExact() && to.IsFloat()
+		if !approximate && !(from.Kind == value.Date && to.IsInstant()) &&
+			!(from.Kind == value.UUID && to.Kind == value.Text) &&
+			!(from.Kind == value.Enum && to.Kind == value.Text && op&expr.Ne == 0) {
+			return 0, false, false
+		}
+		e = e.Args[0]
+	}
+	position = e.Index - t.FirstStored()
+	return position, approximate,
+		e.Op == expr.OpColumn && position >= 0 && e.Index < t.First()+len(t.Columns)
+}
+
+// ColumnConstraints returns the constraints that all rows accepted by the filters meet, by
+// position in the stored table. The system columns follow the table's own.
+func ColumnConstraints(t *rel.Table, filters []*expr.Expr) map[int][]rel.Constraint {
+	byColumn := make(map[int][]rel.Constraint)
+	for _, f := range filters {
+		for _, c := range constraintsOf(f, t) {
+			byColumn[c.column] = append(byColumn[c.column], c.Constraint)
+		}
+	}
+	return byColumn
+}
+
+// fixedColumns returns the columns that have one value in all rows accepted by the filters.
+func fixedColumns(t *rel.Table, filters []*expr.Expr) (columns []int) {
+	for _, f := range filters {
+		for _, c := range constraintsOf(f, t) {
+			if c.IsSingle() {
+				columns = append(columns, c.column)
+			}
+		}
+	}
+	return columns
+}
+
+// maxAlternatives bounds the product of several ORs in disjunctive normal form.
+const maxAlternatives = 64
+
+// alternatives returns the disjunctive normal form of the constraints that a conjunction puts
+// on some columns. Whatever it can't express is left out, which only admits more rows. It
+// returns nil if there is no constraint.
+func (o *Optimizer) alternatives(conditions []*expr.Expr, t *rel.Table, columns []int) (
+	product [][]columnConstraint,
+) {
+	var common []columnConstraint
+	for _, c := range conditions {
+		if !o.frame.Tick() {
+			return nil
+		}
+		if c.Op != expr.OpOr {
+			common = append(common, slices.DeleteFunc(constraintsOf(c, t), func(c columnConstraint) bool {
+				return !slices.Contains(columns, c.column)
+			})...)
+			continue
+		}
+		var sum [][]columnConstraint
+		for _, branch := range c.Args {
+			more := o.alternatives(branch.Terms(expr.OpAnd), t, columns)
+			if sum = append(sum, more...); more == nil {
+				sum = nil
+				break
+			}
+		}
+		product = multiply(product, sum)
+	}
+	if len(common) == 0 {
+		return product
+	}
+	return multiply(product, [][]columnConstraint{common[:min(len(common), maxAlternatives)]})
+}
+
+func multiply(a, b [][]columnConstraint) (product [][]columnConstraint) {
+	switch {
+	case a == nil:
+		return b
+	case b == nil || len(a) > 1 && len(b) > 1 && len(a)*len(b) > maxAlternatives:
+		return a
+	}
+	for _, x := range a {
+		for _, y := range b {
+			product = append(product, slices.Concat(y, x[:min(len(x), maxAlternatives)]))
+		}
+	}
+	return product
+}
+
+// ranges returns the ranges of a path that contain all rows accepted by the filters, or nil
+// if that takes all of its keys.
+func (o *Optimizer) ranges(t *rel.Table, p *path, filters []*expr.Expr) (ranges []rel.Range) {
+	for _, alternative := range o.alternatives(filters, t, p.columns) {
+		var r rel.Range
+		for _, column := range p.columns {
+			var constraints []rel.Constraint
+			equal := false
+			for _, c := range alternative {
+				if c.column == column {
+					constraints, equal = append(constraints, c.Constraint), equal || c.IsEquality()
+				}
+			}
+			if constraints != nil {
+				r = append(r, constraints)
+			}
+			if !equal {
+				break
+			}
+		}
+		if r == nil {
+			return nil
+		}
+		ranges = append(ranges, r)
+	}
+	return ranges
+}
+
+// KeyRanges returns the ranges of the primary key that contain all rows accepted by the
+// filters, or nil if that takes all keys.
+func (o *Optimizer) KeyRanges(t *rel.Table, filters []*expr.Expr) []rel.Range {
+	return o.ranges(t, primaryPath(t.Stored()), filters)
+}

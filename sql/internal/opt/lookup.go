@@ -1,0 +1,164 @@
+package opt
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+)
+
+// lookupConditions are the filters of a node that is restarted many times, by how they depend
+// on the registers outside of it.
+type lookupConditions struct {
+	local    []*expr.Expr // not at all
+	lookup   rel.HashLookup
+	residual []*expr.Expr // other than by an equality
+}
+
+func classify(filters []*expr.Expr, inner expr.Set) lookupConditions {
+	var out lookupConditions
+	for _, c := range filters {
+		if c.Free.SubsetOf(inner) && !c.Volatile {
+			out.local = append(out.local, c)
+			continue
+		}
+		side := -1
+		if c.Op == expr.OpCompare && c.Cmp == expr.Eq && !c.Volatile {
+			for i, key := range c.Args {
+				if len(key.Free) > 0 && key.Free.SubsetOf(inner) && !c.Args[1-i].Free.Overlaps(inner) {
+					side = i
+				}
+			}
+		}
+		if l := &out.lookup; side >= 0 {
+			l.Keys, l.Probes = append(l.Keys, c.Args[side]), append(l.Probes, c.Args[1-side])
+			l.Domains = append(l.Domains, c.Domain)
+		} else {
+			out.residual = append(out.residual, c)
+		}
+	}
+	return out
+}
+
+// hashed returns a lookup in the rows of build, or by probe until those are hashed.
+func (o *Optimizer) hashed(c lookupConditions, need expr.Set, build planned, probe *planned) planned {
+	c.lookup.Carry = carried(build.node, need.Union(expr.FreeIn(c.residual...)))
+	p, inputs := planned{sorted: build.sorted}, []*rel.Node{build.node}
+	if probe != nil {
+		p.sorted, p.probes = min(p.sorted, probe.sorted), probe.probes
+		inputs = append(inputs, probe.node)
+	}
+	p.node = o.node(&c.lookup, inputs...)
+	return o.filter(p, c.residual)
+}
+
+// buildRequest returns the request for all rows that a hash table is built from.
+func (c lookupConditions) buildRequest(req request) request {
+	return request{filters: c.local,
+		need: req.need.Union(expr.FreeIn(c.residual...)).Union(expr.FreeIn(c.lookup.Keys...))}
+}
+
+// indexPatience is the number of index probes before a table starts to be hashed. From then on,
+// each probe also hashes one row. That wastes a fraction of the probes' cost if the table turns
+// out to be large, and ends the probing early if it is small.
+const indexPatience = 16
+
+// adaptiveScan plans a table that is read again and again, so that it can switch to a hash table.
+func (o *Optimizer) adaptiveScan(t *rel.Table, a access, req request) (p planned, ok bool) {
+	c := classify(req.filters, t.Regs())
+	all := c.buildRequest(req)
+	switch {
+	case a.scan.GroupPrefix > 0:
+		return p, false
+	case !a.probes: // each lookup would read the same rows
+		c.lookup.Patience = 1
+		all.order, all.orderCost, all.keyOrder = req.order[:a.sorted], tableRows, req.keyOrder
+	case a.sorted > 0 && !a.scan.Point || len(a.scan.Ranges) > 1 ||
+		slices.ContainsFunc(slices.Concat(a.scan.Ranges[0]...), func(k rel.Constraint) bool {
+			return slices.Contains(c.residual, k.Condition)
+		}):
+		return p, false // the index does more than a hash table can
+	case slices.ContainsFunc(c.local, func(e *expr.Expr) bool { return e.HasSubquery }):
+		return p, false // too costly to evaluate for rows that nobody asked for
+	default:
+		c.lookup.Patience, c.lookup.Pace = indexPatience, 1
+	}
+	probe, build := o.scanBy(a, req), o.scanBy(o.choosePath(t, all), all)
+	if a.probes && a.scan.Point && a.seeks == 1 { // one row is in any order
+		build.sorted = probe.sorted
+	}
+	if build.node.Volatile || probe.node.Volatile {
+		return probe, true
+	}
+	return o.hashed(c, req.need, build, &probe), true
+}
+
+const (
+	// derivedPatience is the number of lookups in a derived table that push their values down
+	// to an index, before the whole table is computed.
+	derivedPatience = 256
+	// maxPlannedTwice bounds the nesting of such tables, since each is planned both ways.
+	maxPlannedTwice = 3
+)
+
+// derived plans a query in FROM.
+func (o *Optimizer) derived(n *rel.Node, req request) planned {
+	body := func(req request) planned {
+		op, ok := n.Op.(*rel.Derived)
+		if !ok {
+			return o.filter(planned{node: n}, req.filters)
+		}
+		return o.over(o.plan(n.Inputs[0], req), op)
+	}
+	_, _, merges := singleTable(n)
+	c := classify(req.filters, n.Out)
+	op, isQuery := n.Op.(*rel.Derived)
+	if !req.repeated || merges || isQuery && op.Lateral && len(n.Free) > 0 ||
+		!isQuery && len(c.lookup.Keys) == 0 {
+		return body(req)
+	}
+	all := c.buildRequest(req)
+	all.repeated = len(n.Free) > 0
+	build := body(all)
+	if isQuery && len(c.lookup.Keys) > 0 && !n.Volatile && o.depthPlannedTwice < maxPlannedTwice {
+		o.depthPlannedTwice++
+		probe := body(request{filters: req.filters, need: req.need})
+		if o.depthPlannedTwice--; probe.probes {
+			c.lookup.Patience = derivedPatience
+			return o.hashed(c, req.need, build, &probe)
+		}
+	}
+	return o.hashed(c, req.need, build, nil)
+}
+
+// semiJoin rewrites the condition x IN (SELECT y ...) as EXISTS (SELECT ... WHERE y = x), if
+// that can search an index or saves collecting all rows again for each outer row. NOT IN is
+// rewritten only if no NULL is possible.
+func (o *Optimizer) semiJoin(c *expr.Expr) *expr.Expr {
+	if c.Op == expr.OpNot && c.NotNull && c.Args[0].Op == expr.OpAny {
+		return expr.Not(o.semiJoin(c.Args[0]))
+	}
+	if c.Op != expr.OpAny || c.Cmp != expr.Eq || c.Volatile || c.Sub.Volatile {
+		return c
+	}
+	if o.semiJoins[c] == nil {
+		o.semiJoins[c] = o.toExists(c)
+	}
+	return o.semiJoins[c]
+}
+
+func (o *Optimizer) toExists(c *expr.Expr) *expr.Expr {
+	plan := rel.PlanOf(c.Sub)
+	equalities := make([]*expr.Expr, len(c.Args))
+	for i, column := range c.Sub.Columns {
+		equalities[i] = expr.Comparison(expr.Eq, column, c.Args[i], c.Sub.Domains[i])
+	}
+	if len(c.Sub.Free) == 0 {
+		t, filters, ok := singleTable(plan)
+		if !ok || o.opts.Locks || !o.choosePath(t, request{filters: slices.Concat(filters, equalities)}).probes {
+			return c
+		}
+	}
+	sub := rel.NewSubquery(o.node(&rel.Filter{Conditions: equalities}, plan), nil, nil)
+	return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
+}

@@ -1,0 +1,89 @@
+package opt
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+)
+
+// commonTerms returns the number of leading terms that two orders share.
+func commonTerms(a, b []rel.Order) int {
+	n := 0
+	for n < min(len(a), len(b)) && a[n].Expr.Index == b[n].Expr.Index && a[n].Desc == b[n].Desc {
+		n++
+	}
+	return n
+}
+
+// carried returns the registers of an input that an operator must store for each row.
+func carried(input *rel.Node, need expr.Set) []int { return need.Intersect(input.Out) }
+
+func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit) planned {
+	above := req.split(func(c *expr.Expr) *expr.Expr { return c })
+	provided := commonTerms(req.order, op.OrderBy)
+	if provided < len(req.order) {
+		req.limit = 0
+	}
+	req.order, req.keyOrder, req.groupTerms = op.OrderBy, op.Implicit, 0
+	if req.orderCost = sortCost; top != nil {
+		req.orderCost = topCost
+	}
+	req.need = req.need.Union(expr.FreeIn(op.Exprs()...))
+	p := o.plan(n.Inputs[0], req)
+	if p.sorted < len(op.OrderBy) {
+		p = o.over(p, &rel.Sort{OrderBy: op.OrderBy, Presorted: p.sorted, Top: top,
+			Carry: carried(p.node, req.need)})
+	}
+	p.sorted = provided
+	return o.filter(p, above)
+}
+
+func (o *Optimizer) limit(n *rel.Node, op *rel.Limit, req request) planned {
+	above := req.split(never)
+	p := o.plan(n.Inputs[0], request{need: req.need, limit: o.limitRows(op), top: op,
+		repeated: req.repeated})
+	if sort, ok := n.Inputs[0].Op.(*rel.Sort); ok {
+		p.sorted = commonTerms(req.order, sort.OrderBy)
+	}
+	return o.filter(o.over(p, op), above)
+}
+
+// limitRows estimates the rows that a LIMIT reads. Its value at planning time is only a hint:
+// the plan is valid for any other.
+func (o *Optimizer) limitRows(op *rel.Limit) float64 {
+	rows := 0.0
+	for _, e := range op.Exprs() {
+		if e == nil {
+			continue
+		}
+		count := float64(typicalLimit)
+		e.Walk(func(e *expr.Expr) bool {
+			if e.Op == expr.OpArg && e.Type.Kind == value.Int64 {
+				count = min(count, float64(o.frame.Args[e.Index].Int()))
+			}
+			return true
+		})
+		rows += count
+	}
+	return max(rows, 1)
+}
+
+func (o *Optimizer) window(n *rel.Node, op *rel.Window, req request) planned {
+	above := req.split(readingOnly(n, op.Partition))
+	used := *op
+	used.Calls = usedCalls(op.Calls, req.need)
+	input := n.Inputs[0]
+	need := req.need.Union(expr.FreeIn(used.Exprs()...))
+	p := o.plan(input, request{filters: req.filters, need: need, repeated: req.repeated})
+	if sort, ok := input.Op.(*rel.Sort); ok {
+		p.sorted = commonTerms(req.order, sort.OrderBy)
+	}
+	used.Carry = carried(p.node, need)
+	return o.filter(o.over(p, &used), above)
+}
+
+func usedCalls(calls []*rel.Call, need expr.Set) []*rel.Call {
+	return slices.DeleteFunc(slices.Clone(calls), func(c *rel.Call) bool { return !need.Has(c.Reg) })
+}

@@ -1,0 +1,213 @@
+package rel
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+)
+
+// Effect describes how a change to a row of one table reference can affect a query's result.
+type Effect struct {
+	Table *Table
+	// Reads lists the positions of the columns that the query reads.
+	Reads []int
+	// Conditions read only this table. A row that fails them does not matter.
+	Conditions []*expr.Expr
+	// Links locate the affected rows: every result row that appears, disappears or changes has,
+	// in each link's Result, the changed row's value of Column, from before or after the change.
+	Links []Link
+
+	// sealed is set once the row matters by its absence too, or only together with other rows.
+	// Conditions further up then say nothing about it.
+	sealed bool
+}
+
+// Link ties a column of a table to a column of the query.
+type Link struct {
+	Column int
+	Result *expr.Expr
+}
+
+// Effects returns the effect of each of a query's tables. outputs are evaluated on root's rows.
+//
+// Links are derived from the bottom up. A scan links each column to its own register, and an
+// equality between registers adds links. An operator that combines rows keeps only the links to
+// registers that it can't mix up: the keys of a grouping, the partition of a window, the left
+// side of a left join, and the registers of enclosing queries, which are fixed while it runs.
+func Effects(root *Node, outputs []*expr.Expr, tables []*Table) []Effect {
+	read := slices.Clone(expr.FreeIn(outputs...))
+	collect := func(n *Node) {
+		read = append(read, expr.FreeIn(n.Op.Exprs()...)...)
+		for _, sub := range Subqueries(n.Op.Exprs()...) {
+			read = append(read, expr.FreeIn(sub.Columns...)...)
+		}
+	}
+	top := New(&Filter{Conditions: outputs}, root)
+	top.Walk(collect)
+	reads := expr.SetOf(read...)
+
+	a := effectAnalysis{seen: make(map[*expr.Subquery]bool), repeated: make(map[*Table]bool)}
+	derived := append(a.node(root), a.subqueries(outputs)...)
+	effects := make([]Effect, len(tables))
+	for i, t := range tables {
+		effects[i].Table = t
+		if at := slices.IndexFunc(derived, func(e Effect) bool { return e.Table == t }); at >= 0 && !a.repeated[t] {
+			effects[i] = derived[at]
+			effects[i].Links = bestLinks(t, derived[at].Links, root.Out)
+		}
+		for _, reg := range reads.Intersect(t.Regs()) {
+			effects[i].Reads = append(effects[i].Reads, reg-t.First())
+		}
+	}
+	return effects
+}
+
+// bestLinks returns one link for each column: of the primary key if possible, else of all.
+func bestLinks(t *Table, links []Link, visible expr.Set) (best []Link) {
+	for _, link := range links {
+		linked := func(other Link) bool { return other.Column == link.Column }
+		if visible.Has(link.Result.Index) && !slices.ContainsFunc(best, linked) {
+			best = append(best, link)
+		}
+	}
+	key := slices.DeleteFunc(slices.Clone(best), func(l Link) bool { return !t.Def.IsKey(l.Column) })
+	if len(key) == len(t.Def.PrimaryKey) {
+		return key
+	}
+	return best
+}
+
+type effectAnalysis struct {
+	seen map[*expr.Subquery]bool
+	// repeated has the tables of subqueries that are used in several places.
+	repeated map[*Table]bool
+}
+
+func (a *effectAnalysis) node(n *Node) (effects []Effect) {
+	var inputs [][]Effect
+	for _, in := range n.Inputs {
+		inputs = append(inputs, a.node(in))
+	}
+	inputs = append(inputs, a.subqueries(n.Op.Exprs()))
+	effects = slices.Concat(inputs...)
+	switch op := n.Op.(type) {
+	case *Scan:
+		e := Effect{Table: op.Table}
+		for i, c := range op.Table.Columns[:len(op.Table.Def.Columns)] {
+			if t := c.Type; !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding {
+				e.Links = append(e.Links, Link{i, c})
+			}
+		}
+		return []Effect{e}
+	case *Filter:
+		restrict(effects, op.Conditions)
+	case *Join:
+		if op.Kind == FullJoin {
+			return seal(effects, n.Out)
+		}
+		if op.Kind == InnerJoin {
+			restrict(effects, op.On)
+			break
+		}
+		right := effects[len(inputs[0]):]
+		restrict(right, op.On)
+		seal(right, n.Inputs[1].Out)
+	case *Aggregate:
+		if op.Rollup != nil {
+			return seal(effects, n.Out)
+		}
+		seal(effects, n.Out.Minus(plainColumns(op.Keys)))
+	case *Window:
+		seal(effects, n.Out.Minus(plainColumns(op.Partition)))
+	case *Distinct:
+		seal(effects, n.Out.Minus(plainColumns(op.Keys)))
+	case *Limit:
+		seal(effects, n.Out)
+	case *SetOp:
+		for _, in := range n.Inputs {
+			seal(effects, in.Out)
+		}
+	case *Derived:
+		for i := range effects {
+			effects[i].drop(n.Inputs[0].Out.Minus(n.Out))
+		}
+	}
+	return effects
+}
+
+func (a *effectAnalysis) subqueries(exprs []*expr.Expr) (effects []Effect) {
+	for _, sub := range Subqueries(exprs...) {
+		plan := PlanOf(sub)
+		if a.seen[sub] {
+			plan.Walk(func(n *Node) {
+				if scan, ok := n.Op.(*Scan); ok {
+					a.repeated[scan.Table] = true
+				}
+			})
+			continue
+		}
+		a.seen[sub] = true
+		effects = append(effects, seal(a.node(plan), plan.Out)...)
+	}
+	return effects
+}
+
+func plainColumns(exprs []*expr.Expr) expr.Set {
+	return expr.FreeIn(slices.DeleteFunc(slices.Clone(exprs), func(e *expr.Expr) bool {
+		return e.Op != expr.OpColumn
+	})...)
+}
+
+func (e *Effect) drop(regs expr.Set) {
+	e.Links = slices.DeleteFunc(e.Links, func(l Link) bool { return regs.Has(l.Result.Index) })
+}
+
+// seal removes the links to the given registers, and stops collecting conditions.
+func seal(effects []Effect, regs expr.Set) []Effect {
+	for i := range effects {
+		effects[i].drop(regs)
+		effects[i].sealed = true
+	}
+	return effects
+}
+
+// restrict applies what a conjunction says about the rows that pass it.
+func restrict(effects []Effect, conditions []*expr.Expr) {
+	for i := range effects {
+		e := &effects[i]
+		for _, c := range conditions {
+			if !e.sealed && !c.HasSubquery && c.Free.SubsetOf(e.Table.Regs()) {
+				e.Conditions = append(e.Conditions, c)
+			}
+		}
+		for next := 0; next < len(e.Links); next++ {
+			for _, c := range conditions {
+				link := Link{e.Links[next].Column, equalColumn(c, e.Links[next].Result)}
+				if link.Result != nil && !slices.ContainsFunc(e.Links, func(l Link) bool {
+					return l.Column == link.Column && l.Result.Index == link.Result.Index
+				}) {
+					e.Links = append(e.Links, link)
+				}
+			}
+		}
+	}
+}
+
+// equalColumn returns the column that a condition equates with the given one, if equal values of
+// the two have the same key encoding. Otherwise it returns nil.
+func equalColumn(c, column *expr.Expr) *expr.Expr {
+	if c.Op != expr.OpCompare || c.Cmp != expr.Eq {
+		return nil
+	}
+	signed := func(t expr.Type) bool { return t.Kind >= value.Int8 && t.Kind <= value.Int64 }
+	for i, side := range c.Args {
+		other := c.Args[1-i]
+		t, u := side.Type, other.Type
+		if side.Op == expr.OpColumn && side.Index == column.Index && other.Op == expr.OpColumn &&
+			!u.Unrounded && (t.Kind == u.Kind || signed(t) && signed(u) || t.IsUnsigned() && u.IsUnsigned()) {
+			return other
+		}
+	}
+	return nil
+}
