@@ -1,0 +1,256 @@
+package dml
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// inserter adds the rows of an INSERT, one after another.
+type inserter struct {
+	*writer
+	// The next row, in the order of Write.Columns.
+	given     []value.Value
+	byDefault []bool
+	// The same row in the order of the table.
+	vals   []value.Value
+	filled []bool
+	// updated has the keys that ON CONFLICT DO UPDATE has written.
+	updated map[string]bool
+}
+
+func (s *statement) insert(cells []syntax.Cell) error {
+	return s.withWriter(s.targets[0], func(w *writer) error {
+		given, all := len(s.Columns), len(w.def.Columns)
+		values, flags := make([]value.Value, given+all), make([]bool, given+all)
+		in := inserter{writer: w, given: values[:given], vals: values[given:],
+			byDefault: flags[:given], filled: flags[given:]}
+		switch {
+		case s.query != nil:
+			return in.insertQuery()
+		case s.rows != nil:
+			return in.insertRows()
+		}
+		return in.insertCells(cells)
+	})
+}
+
+func (in *inserter) insertQuery() error {
+	rows := in.query.New(in.x)
+	for rows.Open(); rows.Next(); {
+		for i, eval := range in.outputs {
+			in.given[i] = eval(&in.x.Frame)
+		}
+		if err := in.insertGiven(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (in *inserter) insertRows() error {
+	for n, evals := range in.rows {
+		for i := range in.given {
+			if in.byDefault[i] = len(evals) == 0 || evals[i] == nil; !in.byDefault[i] {
+				in.given[i] = evals[i](&in.x.Frame)
+			}
+		}
+		if err := in.insertGiven(); err != nil {
+			in.culprit.Row = n + 1
+			return err
+		}
+	}
+	return nil
+}
+
+func (in *inserter) insertCells(cells []syntax.Cell) (err error) {
+	width := len(in.given)
+	for at := 0; at < len(cells); at += width {
+		for i, cell := range cells[at : at+width] {
+			if in.byDefault[i] = cell.Default; err == nil {
+				in.given[i], err = in.cellValue(cell, in.def.Columns[in.Columns[i]].Type.Kind)
+			}
+		}
+		if err == nil {
+			err = in.insertGiven()
+		}
+		if err != nil {
+			in.culprit.Row = at/width + 1
+			return err
+		}
+	}
+	return nil
+}
+
+func (in *inserter) cellValue(cell syntax.Cell, kind value.Kind) (value.Value, error) {
+	switch {
+	case cell.Param > 0:
+		return in.x.Env.ParamFor(kind, in.x.Args[cell.Param-1])
+	case cell.Value.Kind() == value.Bytes && (expr.Type{Kind: kind}).IsNumber():
+		return expr.HexNumber(cell.Value), nil
+	}
+	return cell.Value, nil
+}
+
+// insertGiven completes the given values to a row, and inserts it.
+func (in *inserter) insertGiven() (err error) {
+	if err := in.x.Err(); err != nil {
+		return err
+	}
+	clear(in.filled)
+	for i, c := range in.Columns {
+		if in.byDefault[i] || c == in.author && in.given[i].IsNull() {
+			continue
+		}
+		if in.vals[c], err = in.assign(c, in.given[i]); err == nil && c == in.author {
+			err = in.checkAuthor(in.vals[c])
+		}
+		if in.filled[c] = true; err != nil {
+			return err
+		}
+	}
+	for c := range in.vals {
+		if !in.filled[c] {
+			if in.vals[c], err = in.defaultOf(c); err != nil {
+				return err
+			}
+		}
+	}
+	if err := in.checkRow(in.vals); err != nil {
+		return err
+	}
+	return in.insertOrResolve(in.def.KeyOf(in.vals))
+}
+
+func (in *inserter) insertOrResolve(pk []byte) error {
+	action := in.Conflict.Action
+	conflicts, err := in.conflicts(pk)
+	switch {
+	case err != nil:
+		return err
+	case action == rel.Replace:
+		return in.replace(pk, conflicts)
+	case len(conflicts) == 0:
+		in.res.Affected++
+		in.markUpdated(pk)
+		in.noteWritten(pk, in.vals)
+		return in.insertNew(pk, in.vals)
+	case action == rel.DoNothing:
+		in.x.Tick()
+		return nil
+	case in.updated[string(conflicts[0].pk)]:
+		return fault.New(fault.DuplicateKey, "the statement contains the row with %s twice; "+
+			"ON CONFLICT DO UPDATE can change each row only once", in.keyText(conflicts[0].vals))
+	}
+	in.markUpdated(conflicts[0].pk)
+	return in.upsert(conflicts[0])
+}
+
+func (in *inserter) markUpdated(pk []byte) {
+	if in.Conflict.Action != rel.DoUpdate {
+		return
+	}
+	if in.updated == nil {
+		in.updated = make(map[string]bool)
+	}
+	in.updated[string(pk)] = true
+	in.x.Grow(len(pk) + entryOverhead)
+}
+
+// conflicts returns the rows that the new one conflicts with: by its primary key, and then by
+// the unique indexes in their order. Only REPLACE needs more than the first.
+func (in *inserter) conflicts(pk []byte) (rows []*storedRow, err error) {
+	c := &in.Conflict
+	add := func(pk []byte) error {
+		if pk == nil || slices.ContainsFunc(rows, func(r *storedRow) bool { return bytes.Equal(r.pk, pk) }) {
+			return nil
+		}
+		old, err := in.current(pk, c.Action != rel.DoNothing)
+		if old != nil {
+			rows = append(rows, old)
+		}
+		return err
+	}
+	if c.Action == rel.Fail {
+		return nil, nil
+	}
+	if c.Index == nil {
+		if err := add(pk); err != nil || c.KeyOnly {
+			return rows, err
+		}
+	}
+	entries, err := in.uniqueEntries(in.vals)
+	for _, e := range entries {
+		if err != nil || len(rows) > 0 && c.Action != rel.Replace {
+			break
+		}
+		if c.Index == nil || c.Index.ID == e.Index {
+			if pk, err = in.holder(e); err == nil {
+				err = add(pk)
+			}
+		}
+	}
+	return rows, err
+}
+
+// replace writes the new row in place of those that it conflicts with.
+func (in *inserter) replace(pk []byte, conflicts []*storedRow) error {
+	in.res.Affected++
+	var same *storedRow
+	for _, old := range conflicts {
+		if bytes.Equal(old.pk, pk) {
+			same = old
+			continue
+		}
+		if err := in.remove(old); err != nil {
+			return err
+		}
+		in.forget(old.pk)
+	}
+	if in.noteWritten(pk, in.vals); same == nil {
+		return in.insertNew(pk, in.vals)
+	}
+	return in.add(row.Update, pk, in.vals, same)
+}
+
+// upsert updates the row that the new one conflicts with. As in MySQL, ON DUPLICATE KEY UPDATE
+// counts that as two rows, and leaves a row alone that would stay the same.
+func (in *inserter) upsert(old *storedRow) error {
+	f := &in.x.Frame
+	copy(f.Regs[in.Conflict.NewRow:], in.vals)
+	if copy(f.Regs[in.Table.First():], old.vals); in.where != nil && !in.where(f) {
+		return f.Err()
+	}
+	next, err := in.assigned(old)
+	if err != nil {
+		return err
+	}
+	if in.Conflict.Action == rel.UpdateOnDuplicate {
+		if slices.Equal(next, old.vals[:len(next)]) {
+			in.noteStored(old)
+			f.Tick()
+			return nil
+		}
+		in.res.Affected++
+	}
+	in.res.Affected++
+	pk := in.def.KeyOf(next)
+	if in.noteWritten(pk, next); !bytes.Equal(pk, old.pk) {
+		if err := in.remove(old); err != nil {
+			return err
+		}
+		return in.insertNew(pk, next)
+	}
+	if in.movesKeys {
+		if err := in.checkUnique(pk, next); err != nil {
+			return err
+		}
+	}
+	return in.add(row.Update, pk, next, old)
+}

@@ -1,0 +1,174 @@
+package dml
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// writer adds the writes to one table.
+type writer struct {
+	*statement
+	*target
+	source *scan.Source
+	schema *row.Schema
+	reader *row.Reader // of the last record that was read
+	finder table.Finder
+}
+
+// storedRow is a row as it was when the statement read it.
+type storedRow struct {
+	pk   []byte
+	seq  clock.Seq     // 0 if the key was free
+	vals []value.Value // with the system columns
+	cold *row.Record   // the record, if it was fetched from a segment
+}
+
+// withWriter calls work with a writer for a target.
+func (s *statement) withWriter(t *target, work func(*writer) error) (err error) {
+	w := &writer{statement: s, target: t, source: &s.x.Sources[t.Table.Number]}
+	if w.schema, err = s.x.Env.Catalog.Schema(t.def.ID, t.def.Version); err != nil {
+		return err
+	}
+	if !s.res.Assumed {
+		w.finder = w.source.Store.Finder(s.x.Env.View, w.source.Owner)
+		defer func() { err = cmp.Or(err, w.finder.Close()) }()
+	}
+	return work(w)
+}
+
+// written returns the statement's own write of a key, or nil.
+func (w *writer) written(pk []byte) *writeset.Write {
+	return w.set.Lookup(w.def.ID, w.source.Owner, pk)
+}
+
+// current returns the row of a key after the writes of the transaction and of the statement so
+// far, or nil. Its values are decoded only if whole is set.
+func (w *writer) current(pk []byte, whole bool) (*storedRow, error) {
+	var rec row.Record
+	if write := cmp.Or(w.written(pk), w.source.Pending(pk)); write != nil {
+		if !scan.Exists(write) {
+			return nil, nil
+		}
+		rec = scan.RecordOf(write)
+	} else {
+		var found bool
+		var err error
+		if whole {
+			found, err = w.finder.Get(w.x.Ctx, pk, &rec)
+		} else {
+			found, err = w.finder.Peek(pk, &rec)
+		}
+		if err != nil || !found || !w.source.Live(&rec) {
+			return nil, err
+		}
+		w.x.RowsRead++
+	}
+	if !whole {
+		return &storedRow{pk: pk}, nil
+	}
+	return w.decode(pk, rec)
+}
+
+func (w *writer) decode(pk []byte, rec row.Record) (_ *storedRow, err error) {
+	if w.reader == nil || !w.reader.Reads(rec) {
+		if w.reader, err = w.x.Env.Catalog.Reader(w.def, rec.Schema); err != nil {
+			return nil, err
+		}
+	}
+	old := &storedRow{pk: pk, seq: rec.Seq, vals: make([]value.Value, len(w.Table.Columns))}
+	if rec.Thawed {
+		old.cold = new(rec)
+	}
+	scan.SetSystemColumns(old.vals, rec.Seq, false)
+	return old, w.reader.Read(rec, old.vals[:len(w.def.Columns)])
+}
+
+// Estimates of the memory of a write, and of one of its index entries.
+const (
+	writeOverhead = 240
+	entryOverhead = 80
+)
+
+// add adds a write that replaces old.
+func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) error {
+	vals = vals[:len(w.def.Columns)]
+	payload, err := w.schema.Encode(vals)
+	if err != nil {
+		return fault.Wrap(fault.TypeMismatch, err, "table %s", w.def.FullName())
+	}
+	write := writeset.Write{Table: w.def, User: w.source.Owner, Op: op, PK: pk, Payload: payload,
+		Expect: old.seq, Old: old.cold}
+	if op != row.Delete {
+		if write.Entries, err = w.def.Entries(vals); err != nil {
+			return err
+		}
+	}
+	size := len(pk) + len(payload) + writeOverhead
+	if old.cold != nil {
+		size += len(old.cold.Payload)
+	}
+	for _, e := range write.Entries {
+		if holder := w.set.Holder(w.def.ID, w.source.Owner, e); holder != nil && !bytes.Equal(holder.PK, pk) {
+			return w.duplicateEntry(e)
+		}
+		size += len(e.Columns) + entryOverhead
+	}
+	w.set.Add(write)
+	w.x.Grow(size)
+	w.x.Tick()
+	w.x.TickBytes(size)
+	return w.x.Err()
+}
+
+// insertNew adds a row whose keys must be free.
+func (w *writer) insertNew(pk []byte, vals []value.Value) error {
+	var old storedRow
+	taken := false
+	if write := w.written(pk); write != nil {
+		taken, old.seq = scan.Exists(write), write.Expect
+	} else if !w.res.Assumed {
+		found, err := w.current(pk, false)
+		if err != nil {
+			return err
+		}
+		taken = found != nil
+	}
+	if taken {
+		w.suspect(w.def.PrimaryKey)
+		return fault.New(fault.DuplicateKey, "table %s already has a row with %s",
+			w.def.FullName(), w.keyText(vals))
+	}
+	if !w.res.Assumed {
+		if err := w.checkUnique(pk, vals); err != nil {
+			return err
+		}
+	}
+	return w.add(row.Insert, pk, vals, &old)
+}
+
+func (w *writer) remove(old *storedRow) error { return w.add(row.Delete, old.pk, old.vals, old) }
+
+// keyText formats the primary key of a row for a message.
+func (w *writer) keyText(vals []value.Value) string {
+	parts := make([]string, len(w.def.PrimaryKey))
+	for i, c := range w.def.PrimaryKey {
+		parts[i] = w.def.Columns[c].Name + " = " + fault.Excerpt(vals[c].Text(), maxExcerpt)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// suspect records columns that an error may be about.
+func (w *writer) suspect(positions []int) {
+	for _, i := range positions {
+		w.culprit.Suspects = append(w.culprit.Suspects, w.def.Columns[i].Name)
+	}
+}

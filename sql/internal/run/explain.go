@@ -1,0 +1,271 @@
+package run
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// explainer turns a physical plan into steps.
+type explainer struct {
+	c           *Compiler
+	x           *Execution
+	steps       []result.Step
+	suggestions []string
+	shown       map[any]bool // subqueries and CTEs
+}
+
+// Explain describes a query that c has compiled, together with the subqueries in its outputs.
+// With Options.Analyze, x must have run it. Errors go to x.
+func (c *Compiler) Explain(x *Execution, q *Query, outputs []*expr.Expr) []result.Step {
+	e := &explainer{c: c, x: x, shown: make(map[any]bool)}
+	e.node(q.Node, 0)
+	e.subqueries(outputs, 0)
+	for _, s := range e.suggestions {
+		e.steps = append(e.steps, result.Step{Text: s})
+	}
+	return e.steps
+}
+
+func (e *explainer) add(step result.Step, depth int) {
+	step.Depth = depth
+	e.x.Grow(len(step.Text) + 2*depth)
+	e.steps = append(e.steps, step)
+}
+
+func (e *explainer) node(n *rel.Node, depth int) {
+	if !e.x.Tick() {
+		return
+	}
+	var step result.Step
+	if op, ok := n.Op.(*rel.Scan); ok {
+		step = e.scan(op)
+	} else {
+		step.Text = e.describe(n)
+	}
+	if e.c.opts.Analyze {
+		step.Text += e.x.stats[n].String()
+	}
+	e.add(step, depth)
+	switch op := n.Op.(type) {
+	case *rel.Scan:
+		cold, ok, err := e.c.scans[n].ColdStep(&e.x.Frame, &e.x.Sources[op.Table.Number])
+		if e.x.Fail(err); ok {
+			e.add(cold, depth+1)
+		}
+	case *rel.CTEScan:
+		if compiled := e.c.ctes[op.CTE]; !e.shown[compiled] {
+			e.shown[compiled] = true
+			if e.node(compiled.body.Node, depth+1); compiled.step != nil {
+				e.add(result.Step{Text: "Repeated until no rows are added"}, depth+1)
+				e.node(compiled.step.Node, depth+2)
+			}
+		}
+	}
+	inputs := n.Inputs
+	if _, ok := n.Op.(*rel.HashLookup); ok { // in the order in which they run
+		inputs = slices.Clone(inputs)
+		slices.Reverse(inputs)
+	}
+	for _, in := range inputs {
+		e.node(in, depth+1)
+	}
+	e.subqueries(n.Op.Exprs(), depth+1)
+}
+
+func (e *explainer) subqueries(exprs []*expr.Expr, depth int) {
+	for _, def := range rel.Subqueries(exprs...) {
+		if s := e.c.subqueries[def]; s != nil && !e.shown[s] {
+			e.shown[s] = true
+			text := "Subquery, once"
+			if len(def.Free) > 0 {
+				text = "Subquery, for each row"
+			}
+			e.add(result.Step{Text: text}, depth)
+			e.node(s.query.Node, depth+1)
+		}
+	}
+}
+
+func (e *explainer) list(exprs []*expr.Expr, sep string) string {
+	return expr.FormatAll(exprs, sep, e.x.Args)
+}
+
+func (e *explainer) order(order []rel.Order) string {
+	terms := make([]string, len(order))
+	for i, o := range order {
+		if terms[i] = expr.Format(o.Expr, e.x.Args); o.Desc {
+			terms[i] += " DESC"
+		}
+	}
+	return strings.Join(terms, ", ")
+}
+
+func (e *explainer) calls(calls []*rel.Call) string {
+	if len(calls) == 0 {
+		return ""
+	}
+	exprs := make([]*expr.Expr, len(calls))
+	for i, call := range calls {
+		exprs[i] = call.Expr()
+	}
+	return ": " + e.list(exprs, ", ")
+}
+
+func (e *explainer) describe(n *rel.Node) string {
+	switch op := n.Op.(type) {
+	case *rel.Filter:
+		return "Filter: " + e.list(op.Conditions, " AND ")
+	case *rel.Project:
+		return "Compute: " + e.list(op.Exprs(), ", ")
+	case *rel.Derived:
+		return "Derived table " + op.Name
+	case *rel.Join:
+		return map[rel.JoinKind]string{rel.InnerJoin: "Join", rel.LeftJoin: "Left join",
+			rel.AntiJoin: "Anti-join"}[op.Kind]
+	case *rel.HashLookup:
+		return e.lookup(op, len(n.Inputs) > 1)
+	case *rel.Aggregate:
+		return e.aggregate(op)
+	case *rel.Window:
+		return "Window" + e.calls(op.Calls)
+	case *rel.Sort:
+		if op.Top != nil {
+			return "Top rows: " + e.order(op.OrderBy)
+		}
+		return "Sort: " + e.order(op.OrderBy)
+	case *rel.Limit:
+		var c Compiler
+		limit, f := c.rowRange(op), e.x.Fork()
+		f.Allocate(c.Layout)
+		count, offset := limit.eval(f)
+		e.x.Fail(f.Err())
+		return result.LimitText(count, offset)
+	case *rel.Distinct:
+		return "Distinct"
+	case *rel.SetOp:
+		return map[rel.SetKind]string{rel.Union: "Append", rel.Intersect: "Intersect",
+			rel.Except: "Except"}[op.Kind]
+	case *rel.CTEScan:
+		if op.Working {
+			return "Previous round of " + op.CTE.Name
+		}
+		return "Stored rows of " + op.CTE.Name
+	case *rel.JSONTable:
+		return "Rows of JSON_TABLE"
+	case *rel.Elements:
+		return "Elements of an array"
+	}
+	return "Constant rows"
+}
+
+func (e *explainer) lookup(op *rel.HashLookup, probes bool) string {
+	text := "Cache"
+	if len(op.Keys) > 0 {
+		equalities := make([]*expr.Expr, len(op.Keys))
+		for i := range op.Keys {
+			equalities[i] = expr.Comparison(expr.Eq, op.Keys[i], op.Probes[i], op.Domains[i])
+		}
+		text = "Hash lookup: " + e.list(equalities, " AND ")
+	}
+	if probes {
+		text += "; uses its first input until it has stored the second"
+	}
+	return text
+}
+
+func (e *explainer) aggregate(op *rel.Aggregate) string {
+	switch keys := e.list(op.Keys, ", "); {
+	case len(op.Keys) == 0:
+		return "Aggregate" + e.calls(op.Calls)
+	case op.Rollup != nil:
+		return "Group by " + keys + " with rollup" + e.calls(op.Calls)
+	case op.Streaming:
+		return "Group adjacent rows by " + keys + e.calls(op.Calls)
+	default:
+		return "Group by " + keys + e.calls(op.Calls)
+	}
+}
+
+func (e *explainer) scan(op *rel.Scan) result.Step {
+	t, key := op.Table, result.KeyIndex
+	if op.Index != nil {
+		key = op.Index.Name
+	}
+	own := func(text string) string { return strings.ReplaceAll(text, t.Alias+".", "") }
+	var used []*expr.Expr
+	probes := false
+	for _, r := range op.Ranges {
+		for _, c := range slices.Concat(r...) {
+			probes = probes || len(c.Free()) > 0
+			// Show the whole filter, of which the constraint may be a part.
+			if i := slices.IndexFunc(op.Filters, func(f *expr.Expr) bool { return includes(f, c.Condition) }); i >= 0 &&
+				!slices.Contains(used, op.Filters[i]) {
+				used = append(used, op.Filters[i])
+			}
+		}
+		if len(used) == len(op.Filters) {
+			break
+		}
+	}
+	var conditions []string
+	if op.Ranges != nil {
+		conditions = []string{own(e.list(used, " AND "))}
+	}
+	step := result.PathStep(t.Def, key, conditions, op.Point, op.Reverse)
+	switch {
+	case t.Def.Kind == ddl.SystemTable:
+		step.Access = result.AccessMade
+	case probes:
+		step.Access = result.AccessLookup
+	}
+	for _, note := range []struct {
+		applies bool
+		text    string
+	}{
+		{op.Covering, ", index only"}, {op.KeyOrder, ", in key order"}, {op.GroupPrefix > 0, ", one row per group"},
+	} {
+		if note.applies {
+			step.Text += note.text
+		}
+	}
+	if rest := slices.DeleteFunc(slices.Clone(op.Filters), func(f *expr.Expr) bool {
+		return slices.Contains(used, f)
+	}); len(rest) > 0 {
+		step.Text += ", filter " + own(e.list(rest, " AND "))
+	}
+	e.suggest(op)
+	return step
+}
+
+func includes(e, part *expr.Expr) (found bool) {
+	e.Walk(func(e *expr.Expr) bool {
+		found = found || e == part
+		return !found && (e.Op == expr.OpAnd || e.Op == expr.OpOr)
+	})
+	return found
+}
+
+func (e *explainer) suggest(op *rel.Scan) {
+	if len(op.Suggestion) == 0 {
+		return
+	}
+	names := slices.Clone(op.Suggestion)
+	for i, name := range names {
+		if strings.ContainsFunc(name, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+			names[i] = quote.Ident(name)
+		}
+	}
+	text := fmt.Sprintf("An index may help: CREATE INDEX ON %s (%s)", op.Table.Def.FullName(),
+		strings.Join(names, ", "))
+	if !slices.Contains(e.suggestions, text) {
+		e.suggestions = append(e.suggestions, text)
+	}
+}

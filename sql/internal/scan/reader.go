@@ -1,0 +1,214 @@
+package scan
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// reader holds the iterators over stored rows. Each is opened on first use.
+type reader struct {
+	mode    mode
+	stored  *row.Record // the current record; nil in a covering scan
+	rows    *table.Rows
+	indexed *table.Indexed
+	entries *table.Entries // those of indexed, unless the scan is covering
+	keyed   *table.Keyed
+	batch   *table.Batch
+
+	finder   table.Finder
+	finding  bool
+	sought   bool // the key of the current span has been looked up
+	record   row.Record
+	keyBytes int // charged for the keys of keyed
+}
+
+// mode is the way in which the current span is read.
+type mode uint8
+
+const (
+	byKey        mode = iota // one whole primary key
+	byRange                  // a range of primary keys
+	byEntries                // index entries only
+	byIndex                  // index entries and their rows
+	bySortedKeys             // the rows of all spans' entries, in the order of the primary key
+)
+
+func (r *reader) close() error {
+	var errs []error
+	if r.rows != nil {
+		errs = append(errs, r.rows.Close())
+	}
+	if r.indexed != nil {
+		errs = append(errs, r.indexed.Close())
+	} else if r.entries != nil {
+		errs = append(errs, r.entries.Close())
+	}
+	if r.keyed != nil {
+		errs = append(errs, r.keyed.Close())
+	}
+	if r.finding {
+		errs = append(errs, r.finder.Close())
+	}
+	*r = reader{keyBytes: r.keyBytes}
+	return errors.Join(errs...)
+}
+
+// need tells the store what is needed of cold rows.
+func (c *Cursor) need() table.Need {
+	spec := c.spec
+	n := table.Need{Columns: spec.ids, Values: true}
+	if spec.GroupPrefix > 0 {
+		n.Rows = 1
+	}
+	if len(spec.conditions) > 0 && !spec.locks {
+		n.ColdFilter = func() *row.Filter { return spec.ColdFilter(c.frame) }
+	}
+	n.Batches = !c.overlaid && !spec.locks && spec.GroupPrefix == 0
+	return n
+}
+
+func (c *Cursor) seek(s Span) {
+	f, spec, store, owner := c.frame, c.spec, c.owner.Store, c.owner.Owner
+	span := table.Span{Lo: s.Lo, Hi: s.Hi, Reverse: spec.Reverse, Headers: spec.fromKeys}
+	switch {
+	case spec.Index == nil && s.Whole:
+		if c.mode, c.sought = byKey, false; !c.finding {
+			c.finder, c.finding = store.Finder(f.Env.View, owner), true
+		}
+	case spec.Index == nil:
+		if c.mode = byRange; c.rows != nil {
+			c.rows.Seek(span)
+		} else {
+			c.rows = store.Scan(f.Ctx, f.Env.View, owner, span)
+			c.rows.Need(c.need())
+		}
+	case spec.Covering:
+		if c.mode = byEntries; c.entries != nil {
+			c.entries.Seek(span)
+		} else {
+			c.entries = store.ScanIndex(f.Env.View, owner, spec.Index.ID, span)
+		}
+	default:
+		if c.mode = byIndex; c.indexed != nil {
+			c.indexed.Seek(span)
+		} else {
+			c.indexed = store.RowsByIndex(f.Ctx, f.Env.View, owner, spec.Index.ID, span)
+			c.indexed.Need(c.need())
+			c.entries = c.indexed.Entries
+		}
+	}
+}
+
+// sliceBytes is the size of a slice header.
+const sliceBytes = 24
+
+// beginInKeyOrder collects the primary keys of all spans' entries, and reads their rows in that
+// order. Only the keys are held in memory.
+func (c *Cursor) beginInKeyOrder() {
+	f, store := c.frame, c.owner.Store
+	f.Fail(c.reader.close())
+	c.pending, c.ahead, c.ended = nil, false, false
+	var keys [][]byte
+	size := 0
+	for _, s := range c.left {
+		span := table.Span{Lo: s.Lo, Hi: s.Hi}
+		if c.entries == nil {
+			c.entries = store.ScanIndex(f.Env.View, c.owner.Owner, c.spec.Index.ID, span)
+		} else {
+			c.entries.Seek(span)
+		}
+		for c.entries.Next() && f.Tick() && f.Reserve(&c.keyBytes, size) {
+			keys, size = append(keys, bytes.Clone(c.entries.PK())), size+len(c.entries.PK())+2*sliceBytes
+		}
+		if f.Fail(c.entries.Err()); c.overlaid {
+			for _, h := range c.pendingIn(s) {
+				c.pending = append(c.pending, writeset.Held{Key: h.Write.PK, Write: h.Write})
+			}
+		}
+	}
+	slices.SortFunc(keys, func(a, b []byte) int {
+		if !f.Tick() {
+			return 0
+		}
+		return bytes.Compare(a, b)
+	})
+	slices.SortFunc(c.pending, func(a, b writeset.Held) int { return bytes.Compare(a.Key, b.Key) })
+	c.mode, c.keyed = bySortedKeys, store.RowsByKey(f.Ctx, f.Env.View, c.owner.Owner, keys, c.need())
+}
+
+// nextStored moves to the next stored record or batch of the span, including deleted records.
+func (c *Cursor) nextStored() bool {
+	var err error
+	switch c.mode {
+	case byRange:
+		if c.rows.Next() {
+			c.stored, c.batch, c.at = c.rows.Present(), c.rows.Batch(), 0
+			return true
+		}
+		err = c.rows.Err()
+	case byEntries:
+		if c.entries.Next() {
+			return true
+		}
+		err = c.entries.Err()
+	case byIndex:
+		if c.indexed.Next() {
+			c.stored = c.indexed.Present()
+			return true
+		}
+		err = c.indexed.Err()
+	case bySortedKeys:
+		if c.keyed.Next() {
+			c.record, c.stored = c.keyed.Record(), &c.record
+			return true
+		}
+		err = c.keyed.Err()
+	default:
+		return c.findKey()
+	}
+	c.frame.Fail(err)
+	return false
+}
+
+func (c *Cursor) findKey() bool {
+	if c.sought {
+		return false
+	}
+	f := c.frame
+	c.sought, c.stored = true, &c.record
+	var found bool
+	var err error
+	if c.spec.fromKeys {
+		found, err = c.finder.Peek(c.span.Lo, &c.record)
+	} else {
+		found, err = c.finder.Get(f.Ctx, c.span.Lo, &c.record)
+	}
+	f.Fail(err)
+	return found && err == nil
+}
+
+// storedPK returns the primary key of the current stored row.
+func (c *Cursor) storedPK() []byte {
+	switch c.mode {
+	case byRange:
+		return c.rows.PK()
+	case byEntries, byIndex:
+		return c.entries.PK()
+	case bySortedKeys:
+		return c.keyed.PK()
+	}
+	return c.span.Lo
+}
+
+// storedKey returns the key by which the current stored row is ordered.
+func (c *Cursor) storedKey() []byte {
+	if c.mode == byEntries || c.mode == byIndex {
+		return c.entries.Key()
+	}
+	return c.storedPK()
+}

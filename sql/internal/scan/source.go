@@ -1,0 +1,154 @@
+// Package scan reads the rows of tables for the query engine. It merges hot rows, cold rows
+// and a transaction's own writes, hides deleted and expired rows, and decodes only the columns
+// that are needed.
+//
+// A transaction's pending row hides the stored row with the same key, and all of that row's
+// index entries. It is read with the seq that its key has in the view, 0 for a new key, so that
+// what a later statement expects of the stored row stays true.
+package scan
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Source is a table reference in one execution, after the caller's rights were checked.
+type Source struct {
+	Table *rel.Table
+	Owner ident.UserID // "" unless the table is per user
+	Store table.Table
+	// Expired is the seq below which the rows of a stream have expired.
+	Expired clock.Seq
+	// Redacts is set if the caller may not see the contents of deleted rows.
+	Redacts bool
+	// Groups has the source of each group for ns.groups.t.
+	Groups []*Source
+
+	env *result.Env
+}
+
+// deletedRights is implemented by a result.Rights that restricts the contents of deleted rows.
+type deletedRights interface {
+	SeesDeleted(t *ddl.Table, owner ident.UserID) (bool, error)
+}
+
+// Open finds out whose rows a table reference means, and checks the caller's rights to them.
+// Every execution must call it, because plans are shared between users.
+func (s *Source) Open(env *result.Env, t *rel.Table, args []value.Value) error {
+	*s = Source{Table: t, env: env}
+	def := t.Stored()
+	var named ident.UserID
+	var err error
+	switch {
+	case t.Owner != syntax.DefaultOwner && !def.PerUser():
+		// A caller who may not know of the table is told that it does not exist.
+		if err := env.Rights.CheckTable(def, "", t.Write); err != nil {
+			return err
+		}
+		return fault.New(fault.InvalidSQL, "table %s has no per-user rows; refer to it as %[1]s",
+			def.FullName())
+	case t.Owner == syntax.AllGroups:
+		return s.openGroups()
+	case t.Owner == syntax.ActingUser:
+		named, err = env.ActingUser()
+	case t.Owner == syntax.NamedOwner:
+		named, err = ident.ParseUserID(args[t.OwnerArg].Str())
+	}
+	if err == nil {
+		s.Owner, err = env.Open(def, named, t.Write)
+	}
+	switch {
+	case err != nil:
+		return err
+	case def.Kind != ddl.SystemTable:
+		return s.openPartition()
+	case t.Write:
+		return fault.New(fault.PermissionDenied, "system tables are read-only")
+	}
+	return nil
+}
+
+func (s *Source) openGroups() error {
+	def := s.Table.Stored()
+	if s.Table.Write {
+		return fault.New(fault.InvalidSQL, "cannot write to %s in all groups at once; specify one "+
+			"group, as in %s.\"id\".%s", def.FullName(), def.Namespace, def.Name)
+	}
+	owners, err := s.env.OpenGroups(def)
+	if err != nil {
+		return err
+	}
+	s.Owner = ident.EveryGroup
+	for _, owner := range owners {
+		group := &Source{Table: s.Table, Owner: owner, env: s.env}
+		if err := group.openPartition(); err != nil {
+			return err
+		}
+		s.Groups, s.Redacts = append(s.Groups, group), s.Redacts || group.Redacts
+	}
+	return nil
+}
+
+func (s *Source) openPartition() error {
+	env, def := s.env, s.Table.Stored()
+	part, ok := env.DB.Partition(def.Partition(def.Shard(s.Owner, env.DB.Shards())))
+	if !ok {
+		return fault.New(fault.TransactionConflict,
+			"table %s was dropped or truncated while the statement ran; run it again", def.FullName())
+	}
+	s.Store = table.Table{Part: part, Cold: env.Cold}
+	if def.TTL > 0 {
+		now := env.ReadAt
+		if now.IsZero() {
+			now = env.Now
+		}
+		s.Expired = clock.ExpiredBelow(now, def.TTL)
+	}
+	if rights, ok := env.Rights.(deletedRights); ok && s.Table.Deleted {
+		sees, err := rights.SeesDeleted(def, s.Owner)
+		s.Redacts = !sees
+		return err
+	}
+	return nil
+}
+
+// IndexComplete reports whether an index may be read in the execution's view.
+func (s *Source) IndexComplete(x *ddl.Index) (bool, error) {
+	if s.Table.Def.Bare == nil {
+		return s.Store.IndexComplete(s.env.View, x.ID)
+	}
+	for _, group := range s.Groups {
+		if complete, err := group.Store.IndexComplete(s.env.View, x.ID); err != nil || !complete {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// Pending returns the transaction's write of a key, or nil.
+func (s *Source) Pending(pk []byte) *writeset.Write {
+	if s.env.Pending == nil {
+		return nil
+	}
+	return s.env.Pending.Lookup(s.Table.Stored().ID, s.Owner, pk)
+}
+
+// Exists reports whether a write leaves a row behind.
+func Exists(w *writeset.Write) bool { return w.Op == row.Insert || w.Op == row.Update }
+
+// RecordOf returns the row that a write leaves behind.
+func RecordOf(w *writeset.Write) row.Record {
+	return row.Record{Seq: w.Expect, Schema: w.Table.Version, Codec: w.Table.Codec, Payload: w.Payload}
+}
+
+// Live reports whether a stored record is a row: neither deleted nor expired.
+func (s *Source) Live(rec *row.Record) bool { return !rec.Deleted && rec.Seq >= s.Expired }
