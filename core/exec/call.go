@@ -2,10 +2,6 @@ package exec
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -94,53 +90,14 @@ func (c *runner) Explain(ctx context.Context, query string, analyze bool) ([]res
 	r.st = &dialect.Statement{Kind: dialect.Select, Text: query}
 	var steps []result.Step
 	s, err := r.onState(ctx, func(s *reading.State) (err error) {
-		steps, err = r.steps(ctx, s)
+		env := r.env(s)
+		env.Analyze = analyze
+		steps, err = r.x.SQL.Explain(ctx, r.st, env)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	defer s.Release()
-	if analyze {
-		var ran []result.Step
-		ran, err = r.analyze(ctx, s)
-		steps = append(steps, ran...)
-	}
-	return steps, err
-}
-
-// steps tells how plan would run the statement.
-func (r *run) steps(ctx context.Context, s *reading.State) ([]result.Step, error) {
-	env := r.env(s)
-	if env.Pending == nil {
-		if steps, err := r.x.plans.Explain(ctx, r.st, env); steps != nil || err != nil {
-			return steps, err
-		}
-	}
-	return r.x.SQL.Explain(ctx, r.st, env)
-}
-
-// analyze runs the statement and tells what it took.
-func (r *run) analyze(ctx context.Context, s *reading.State) ([]result.Step, error) {
-	start := time.Now()
-	res, err := r.plan(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	count := 0
-	for {
-		if _, err = res.Rows.Next(ctx); err != nil {
-			break
-		}
-		count++
-	}
-	closing := res.Rows.Close()
-	if !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return []result.Step{
-		{Text: fmt.Sprintf("Rows: %d", count)},
-		{Text: fmt.Sprintf("Rows read: %d", res.RowsRead())},
-		{Text: fmt.Sprintf("Time: %.3f ms", float64(time.Since(start).Microseconds())/1000)},
-	}, closing
+	s.Release()
+	return steps, nil
 }

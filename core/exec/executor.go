@@ -75,7 +75,7 @@ type Parts struct {
 	// MakeFiles makes the table of files of a namespace; nil has none made.
 	MakeFiles func(context.Context, ident.NamespaceID) error
 	Attached  Attached // nil has no files stored with rows
-	// PlanAll leaves every statement to the query engine; for comparing.
+	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // that statements and transactions draw from; nil for none
 }
@@ -174,7 +174,18 @@ func (x *Executor) Counts() (statements, failures, conflicts int64) {
 func (x *Executor) Refuse(code fault.Code) { x.Board.Refuse(code) }
 
 // Plans tells what the cache of plans has done.
-func (x *Executor) Plans() plan.Figures { return x.plans.Figures() }
+func (x *Executor) Plans() (f plan.Figures) {
+	if c, ok := x.SQL.(planCache); ok {
+		f.Hits, f.Misses, f.Entries = c.PlanStats()
+	}
+	return f
+}
+
+// planCache is implemented by a query engine that caches plans.
+type planCache interface {
+	PlanStats() (hits, misses, entries int64)
+	ClearPlans() int
+}
 
 // Request is what a client sends: one or more statements.
 type Request struct {

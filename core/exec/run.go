@@ -33,7 +33,7 @@ type run struct {
 	session *Session            // whose mu is held
 	rest    []dialect.Statement // of the request, behind st
 
-	assumed bool // a plan assumed what was not so: the engine plans it
+	assumed bool // a write assumed something that was not true, so it must verify
 
 	memory   memory.Account  // open while the statement runs
 	deadline deadlineContext // unused in a nested run
@@ -249,6 +249,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
+	env.Verify = r.assumed || r.x.PlanAll
 	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
 	env.Part = r.part
 	if tx := r.session.tx; tx != nil {
@@ -328,24 +329,16 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 	})
 }
 
-// plan has package sql run the statement on s: by a plan that is kept where
-// there is one, else by the query engine. The caller keeps s.
+// plan has the query engine run the statement on s. The caller keeps s.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
-	env := r.env(s)
 	text := tokenBytes * int64(len(r.st.Text))
 	if err := r.memory.Resize(text); err != nil { // an earlier plan is gone
 		return nil, err
 	}
-	if env.Pending == nil && !r.x.PlanAll && !r.assumed {
-		if res, handled, err := r.x.plans.Run(ctx, r.st, env); handled {
-			return res, err
-		}
-		r.memory.Set(text)
-	}
 	if err := s.Parse(); err != nil {
 		return nil, err
 	}
-	res, err := r.x.SQL.Run(ctx, r.st, env)
+	res, err := r.x.SQL.Run(ctx, r.st, r.env(s))
 	if fault.Is(err, fault.TransactionConflict) { // a table went meanwhile
 		switch renewed, failed := s.Renew(); {
 		case failed != nil:

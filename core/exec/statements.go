@@ -80,6 +80,9 @@ func (x *Executor) leads(st *dialect.Statement) bool {
 // clearCache forgets what is kept of statements. Nothing but time is lost.
 func (r *run) clearCache(_ context.Context, emit Sink) error {
 	plans, predicates := r.x.plans.Clear(), r.x.SQL.ClearPredicates()
+	if c, ok := r.x.SQL.(planCache); ok {
+		plans += c.ClearPlans()
+	}
 	return emit(&Result{Message: fmt.Sprintf(
 		"cache cleared: %d statement plans, %d predicates of live queries and checks",
 		plans, predicates)})

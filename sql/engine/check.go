@@ -1,26 +1,37 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
-	ast "github.com/dolthub/vitess/go/vt/sqlparser"
-
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
-	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// checkRoom bounds the cache of compiled CHECK constraints.
-const checkRoom = 4096
+// checkKey identifies a compiled CHECK constraint.
+type checkKey struct {
+	text    string
+	table   ident.TableID
+	version ident.SchemaVersion
+}
 
-// CompileChecks tells whether the CHECK constraints of a table can be enforced:
-// they name columns of the table and call functions that depend on their
-// arguments only. It returns a *fault.Error.
+// rowCondition is a compiled condition on one row.
+type rowCondition struct {
+	holds func(row []value.Value) (bool, error)
+}
+
+// CompileChecks reports whether the CHECK constraints of a table can be enforced: they must name
+// columns of the table, and call only functions that depend on nothing but their arguments.
+// It returns a *fault.Error.
 func (e *Engine) CompileChecks(ctx context.Context, t *ddl.Table) error {
 	for i := range t.Checks {
 		if _, err := e.compileCheck(ctx, t, &t.Checks[i]); err != nil {
@@ -30,100 +41,65 @@ func (e *Engine) CompileChecks(ctx context.Context, t *ddl.Table) error {
 	return nil
 }
 
-// Violates returns the first CHECK constraint of t that a row makes false, nil
-// when all hold. vals stand in the order of t's columns.
-func (e *Engine) Violates(
-	ctx context.Context, t *ddl.Table, vals []value.Value,
-) (*ddl.Check, error) {
+// Violates returns the first CHECK constraint of t that is false for a row, or nil if there is
+// none. vals are in the order of t's columns.
+func (e *Engine) Violates(ctx context.Context, t *ddl.Table, vals []value.Value) (*ddl.Check, error) {
 	for i := range t.Checks {
 		c := &t.Checks[i]
-		key := liveKey{text: c.Expr, table: t.ID, version: t.Version}
-		q, ok := e.checks.get(key)
+		key := checkKey{c.Expr, t.ID, t.Version}
+		violation, ok := e.checks.Get(key)
 		if !ok {
 			var err error
-			if q, err = e.compileCheck(ctx, t, c); err != nil {
+			if violation, err = e.compileCheck(ctx, t, c); err != nil {
 				return nil, err
 			}
-			e.checks.put(key, q, checkRoom)
+			e.checks.Put(key, violation, 1)
 		}
-		if broken, err := q.Match(vals); broken || err != nil {
+		if violated, err := violation.holds(vals); violated || err != nil {
 			return c, err
 		}
 	}
 	return nil, nil
 }
 
-// check refuses a row that breaks a constraint.
-func (w *writer) check(ctx context.Context, vals []value.Value) error {
-	if len(w.def().Checks) == 0 {
+// compileCheck compiles the condition under which a constraint is violated.
+func (e *Engine) compileCheck(ctx context.Context, t *ddl.Table, c *ddl.Check) (*rowCondition, error) {
+	x, violation := e.newExecution(ctx, &result.Env{}), &rowCondition{}
+	err := x.guard(func() error {
+		if err := x.scan("SELECT 1 FROM DUAL WHERE NOT (" + c.Expr + ")"); err != nil {
+			return err
+		}
+		tree, err := syntax.Parse(x.text)
+		if err != nil {
+			return err
+		}
+		b := &expr.Builder{Frame: &x.Frame}
+		condition, st := bind.Condition(b, x.text, tree, t)
+		if err := cmp.Or(x.Err(), checkable(condition, st)); err != nil {
+			return err
+		}
+		violation.holds = x.newRowProgram(b, st.Tables[0]).condition([]*expr.Expr{condition})
 		return nil
-	}
-	c, err := w.run.engine.Violates(ctx, w.def(), vals)
-	if err != nil || c == nil {
-		return err
-	}
-	w.suspectColumns(c.Columns)
-	return fault.New(fault.CheckViolation, "a row of %s violates CHECK %s: %s",
-		w.def().FullName(), c.Name, fault.Excerpt(c.Expr, maxExcerpt))
-}
-
-// compileCheck compiles the rows that break a constraint as a live query, so
-// that it means the same as in a WHERE.
-func (e *Engine) compileCheck(
-	ctx context.Context, t *ddl.Table, check *ddl.Check,
-) (q *predicate.Query, err error) {
-	run := &execution{engine: e, env: &result.Env{}, tables: make(map[tableKey]*target)}
-	defer func() {
-		if p := recover(); p != nil {
-			err = e.panicked(p)
-		}
-		if err = run.fault(err); err != nil {
-			err = checkFault(check, fault.From(err))
-		}
-	}()
-	text := "SELECT 1 FROM " + quote.Ident(string(t.Namespace)) + "." + quote.Ident(string(t.Name)) +
-		" WHERE NOT (" + check.Expr + ")"
-	st, err := e.parse(text, run.env)
+	})
 	if err != nil {
-		return nil, err
+		f := fault.From(err)
+		return nil, fault.New(f.Code, "CHECK %s: %s", c.Name, f.Message)
 	}
-	s, ok := st.Statement.(*ast.Select)
-	if !ok || liveClause(s) != "" || s.Where == nil {
-		return nil, refuse("the expression is not a valid condition")
-	}
-	place, ok := s.From[0].(*ast.AliasedTableExpr)
-	if !ok {
-		return nil, refuse("the expression is not a valid condition")
-	}
-	if err := noSystemColumns(s.Where); err != nil {
-		return nil, err
-	}
-	g := &gate{run: run, live: true, pure: true, given: &source{ns: t.Namespace,
-		target: &target{run: run, def: t}, db: ownedName(string(t.Namespace), "") + givenMark,
-		place: place}}
-	if err := g.query(s, nil); err != nil {
-		return nil, err
-	}
-	c := &compiler{run: run, stmt: s, src: g.top.sc.sources[0], top: g.top}
-	return c.query(ctx, text)
+	return violation, nil
 }
 
-func noSystemColumns(n ast.SQLNode) error {
-	return ast.Walk(func(n ast.SQLNode) (bool, error) {
-		if c, ok := n.(*ast.ColName); ok && system.IsColumn(c.Name.Lowered()) {
-			return false, refuse("system column %s is not allowed, because its value is assigned "+
-				"at commit", c.Name.Lowered())
+func checkable(condition *expr.Expr, st *rel.Statement) error {
+	if len(st.SessionCalls) > 0 {
+		return fault.New(fault.Unsupported, "function %s is not supported in a CHECK constraint "+
+			"because its result does not depend only on the rows", strings.ToUpper(st.SessionCalls[0].Name))
+	}
+	for _, t := range st.Tables {
+		for i, name := range system.Columns {
+			if condition.Free.Has(t.First() + len(t.Def.Columns) + i) {
+				return fault.New(fault.Unsupported, "system column %s is not allowed, because its "+
+					"value is assigned at commit", name)
+			}
 		}
-		return true, nil
-	}, n)
-}
-
-// checkFault says in the words of a constraint why it can't be compiled.
-func checkFault(c *ddl.Check, err *fault.Error) error {
-	code := err.Code
-	if code == fault.LiveUnsupportedQuery {
-		code = fault.Unsupported
 	}
-	return fault.New(code, "CHECK %s: %s", c.Name,
-		strings.Replace(err.Message, "in a live query", "in a CHECK constraint", 1))
+	return nil
 }

@@ -1,21 +1,25 @@
-// Package engine runs SELECT, INSERT, UPDATE and DELETE over the tables of a
-// catalogue snapshot. It is the only importer of go-mysql-server and of its
-// parser.
+// Package engine is the query engine. It runs SELECT, INSERT, UPDATE and DELETE over the tables
+// of a catalogue snapshot, and compiles live queries and CHECK constraints. A write changes
+// nothing by itself: it returns a writeset.Set, which the caller commits.
 //
-// The engine reads and this package writes: whatever has to be computed from
-// stored rows is asked of go-mysql-server as a SELECT, and the outcome of a
-// write is a writeset.Set that the caller commits. So conversions, defaults,
-// duplicate keys and system columns follow our own rules, and nothing of the
-// library's write path (truncation, auto increment, ignored errors) is in use.
+// A statement passes through these packages under sql/internal:
 //
-// A statement passes these gates, in order: the lexer's rewriting of what the
-// parser does not know ($1, "x", ns.user.t), the allow-list of statements,
-// clauses and expressions, in which every table is resolved and the caller's
-// rights are checked, and the table of functions. The library sees only tables
-// that were resolved that way: its provider knows nothing else.
+//	syntax  text to tokens, a shape, and on a cache miss a syntax tree
+//	bind    names and types, to a logical plan (rel) of typed expressions (expr)
+//	opt     access paths and join order, to a physical plan
+//	run     operators, which read tables through scan
+//	dml     write sets and constraints
 //
-// Plans are made for one execution and never kept: their nodes hold rows and
-// folded literals of the user they were made for.
+// # The plan cache
+//
+// Plans are cached by the statement's shape, which is its text without literals. A plan is
+// immutable and holds nothing that belongs to a user, a transaction or a row. Each execution
+// therefore checks again that
+//
+//   - the catalogue still has the very definitions that the plan was made for;
+//   - the literals and parameters pass the plan's guards, such as for their types;
+//   - the caller may use each table, and which owner's rows its name means;
+//   - the plan's indexes are complete in the execution's view.
 //
 // An Engine starts no goroutines and is safe for concurrent use.
 package engine

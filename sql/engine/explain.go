@@ -1,96 +1,108 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
 
-	ast "github.com/dolthub/vitess/go/vt/sqlparser"
-
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// Explain tells how Run would run a SELECT. It checks the same rights and
-// reads no rows. Errors are those of Run.
-func (e *Engine) Explain(
-	ctx context.Context, st *dialect.Statement, env *result.Env,
-) (steps []result.Step, err error) {
-	run := &execution{
-		ctx: ctx, engine: e, env: env, text: st.Text, tables: make(map[tableKey]*target),
-	}
-	defer func() {
-		if p := recover(); p != nil {
-			steps, err = nil, e.panicked(p)
+// Explain describes how Run would run a SELECT, and checks the same rights. It reads no rows
+// unless env.Analyze is set; then it runs the statement and reports what each step cost.
+func (e *Engine) Explain(ctx context.Context, st *dialect.Statement, env *result.Env) (
+	steps []result.Step, err error,
+) {
+	x, began := e.newExecution(ctx, env), time.Now()
+	err = x.guard(func() error {
+		if err := x.scan(st.Text); err != nil {
+			return err
 		}
-		err = run.fault(err)
-		run.cursors.closeAll()
-	}()
-	stmt, err := e.parse(st.Text, env)
+		c, err := x.compile(env.Analyze)
+		if err != nil {
+			return err
+		}
+		if x.plan.write != nil {
+			return fault.New(fault.Unsupported, "EXPLAIN supports only SELECT")
+		}
+		var totals []result.Step
+		if !env.Analyze {
+			x.Start(x.plan.layout)
+		} else if totals, err = x.analyze(began); err != nil {
+			return err
+		}
+		steps = append(c.Explain(&x.Execution, x.plan.query, x.plan.statement.Exprs()), totals...)
+		return cmp.Or(x.Err(), x.Close())
+	})
 	if err != nil {
 		return nil, err
 	}
-	s, ok := stmt.Statement.(ast.SelectStatement)
-	if !ok {
-		return nil, refuse("EXPLAIN supports only SELECT")
-	}
-	g := &gate{run: run}
-	if err := g.query(s, nil); err != nil {
-		return nil, err
-	}
-	if d := run.direct(g.top); d != nil {
-		return d.explain(g.top.stmt)
-	}
-	c, release, err := e.acquire(ctx, run)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	node, err := run.analyze(c, s)
-	if err != nil {
-		return nil, err
-	}
-	x := &explainer{ctx: c}
-	x.add(result.Step{Text: "Query engine"})
-	x.node(node, 1)
-	return x.steps, x.err
+	return steps, nil
 }
 
-// explain tells of a SELECT without the library.
-func (d *direct) explain(s *ast.Select) ([]result.Step, error) {
-	steps := []result.Step{{Text: "Direct read"}}
-	add := func(st result.Step) {
-		st.Depth = len(steps)
-		steps = append(steps, st)
+// analyze runs the query and returns its totals.
+func (x *execution) analyze(began time.Time) ([]result.Step, error) {
+	err, rows := x.start(), -1
+	for ; err == nil; rows++ {
+		_, err = x.Next(x.Ctx)
 	}
-	if d.left >= 0 {
-		add(result.Step{Text: result.LimitText(d.left, d.skip)})
+	if !errors.Is(err, io.EOF) {
+		return nil, err
 	}
-	if s.Where != nil {
-		add(result.Step{Text: "Filter: " + clean(ast.String(s.Where.Expr))})
-	}
-	p := d.cursor.path
-	var conditions []string
-	exact := p.index == nil || p.index.Unique
-	for _, i := range p.distinct() {
-		l := d.bounds[i]
-		if l == nil {
-			exact = false
-			break
-		}
-		conditions = append(conditions, l.text(p.def.Columns[i].Name))
-		if !l.one() {
-			exact = false
-			break
-		}
-	}
-	add(result.PathStep(p.def, p.name(), conditions, exact, d.cursor.reverse))
-	st, ok, err := d.cursor.cold(d.left >= 0 && len(d.filter) == 0)
-	if ok && !exact {
-		add(st)
-	}
-	return steps, err
+	return []result.Step{
+		{Text: fmt.Sprintf("Rows: %d", rows)},
+		{Text: fmt.Sprintf("Rows read: %d", x.RowsRead)},
+		{Text: fmt.Sprintf("Time: %.3f ms", float64(time.Since(began).Microseconds())/1000)},
+	}, nil
 }
 
-// text writes the limits of a column as a condition.
-func (l *limits) text(column string) string {
-	return result.RangeText(column, l.lo, !l.loOver, l.hi, l.hiIncl)
+// Description is the interface of a statement.
+type Description struct {
+	// Params has the kind of value that each parameter is compared with or assigned to, or
+	// value.Null if any kind will do.
+	Params []value.Kind
+	// Columns are those of the result. The kind of a column that is computed from a parameter
+	// may depend on the kind of the value that is passed.
+	Columns []result.Column
+}
+
+// Describe returns the parameters and columns of a statement without running it. It checks the
+// same rights as Run, and ignores env.Params and env.View.
+func (e *Engine) Describe(ctx context.Context, st *dialect.Statement, env *result.Env) (
+	d Description, err error,
+) {
+	local := *env
+	local.Lock = func(*ddl.Table, ident.UserID, []byte, clock.Seq) {}
+	x := e.newExecution(ctx, &local)
+	err = x.guard(func() (err error) {
+		if x.text, err = syntax.Scan(st.Text); err != nil {
+			return err
+		}
+		local.Params = make([]value.Value, x.text.Params)
+		if x.Args, err = x.text.Args(local.Params); err != nil {
+			return err
+		}
+		_, bound, err := x.bind()
+		if err != nil {
+			return err
+		}
+		for _, t := range bound.Params {
+			d.Params = append(d.Params, t.Kind)
+		}
+		if d.Columns = x.columns(bound.Outputs); bound.Write != nil {
+			d.Columns = x.columns(bound.Write.Returning)
+		}
+		return nil
+	})
+	return d, err
 }

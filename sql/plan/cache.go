@@ -1,44 +1,33 @@
-// Package plan is the direct path of SQL: it runs the statements that
-// applications send all day (rows inserted, read and written by primary key,
-// ranges of a key, aggregates over them) over store/table without the query
-// engine.
+// Package plan declares the interface through which package core uses the query engine, and a
+// cache of parsed SQL texts.
 //
-// It is not a query engine. The rule is "same question, same answer": what it
-// does not know exactly, and whatever goes wrong on the way, it leaves to
-// package engine, which then answers or tells the error. So it has no error
-// messages of its own but those of storage.
-//
-// Invariants: a plan is immutable and holds nothing of any user, of any
-// literal or parameter, or of any row; owner and rights are found out at each
-// run; a plan is used only while the catalogue shows the very definition that
-// it was made for. The package starts no goroutines.
+// In release 0.2 it also ran simple statements by itself. Package engine now caches the plans
+// of all statements, and [Cache.Run] and [Cache.Explain] only pass statements on to it.
 package plan
 
 import (
 	"context"
 	"strings"
-	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/engine"
+	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 // Options configure New. The zero value takes all defaults.
 type Options struct {
-	// MaxPlans bounds how many statements are remembered, those among them
-	// that are left to the engine. Default 8192.
+	// MaxPlans bounds the number of parsed texts that are cached. Default 8192.
 	MaxPlans int
 	// Limits are those of Parse.
 	Limits dialect.Limits
 }
 
-// Cache holds plans by the text of statements with their literals left out.
-// It is safe for concurrent use.
+// Cache caches parsed texts. It is safe for concurrent use.
 type Cache struct {
-	limits       dialect.Limits
-	parsed       *generations[[]dialect.Statement]
-	known        *generations[entry]
-	hits, misses atomic.Int64
+	limits dialect.Limits
+	parsed *cache.Cache[string, []dialect.Statement]
+	engine *engine.Engine
 }
 
 // New returns an empty Cache.
@@ -46,140 +35,62 @@ func New(opts Options) *Cache {
 	if opts.MaxPlans <= 0 {
 		opts.MaxPlans = 8192
 	}
-	return &Cache{
-		limits: opts.Limits,
-		parsed: newGenerations[[]dialect.Statement](opts.MaxPlans),
-		known:  newGenerations[entry](opts.MaxPlans),
-	}
+	return &Cache{limits: opts.Limits, parsed: cache.New[string, []dialect.Statement](opts.MaxPlans),
+		engine: engine.New(engine.Options{})}
 }
 
-// Parse is dialect.Parse, which it remembers for texts with parameters: they
-// are sent again and again. The statements are shared and must not be changed.
+// maxText bounds the length of a cached text, in bytes.
+const maxText = 4 << 10
+
+// Parse is like dialect.Parse, but caches texts with parameters, since they are sent again and
+// again. The statements are shared and must not be modified.
 func (c *Cache) Parse(text string) ([]dialect.Statement, error) {
 	if len(text) > maxText || !strings.ContainsAny(text, "?$") {
 		return dialect.Parse(text, c.limits)
 	}
-	if known := c.parsed.byText("", text); known != nil {
-		return *known, nil
+	if list, ok := c.parsed.Get(text); ok {
+		return list, nil
 	}
 	text = strings.Clone(text)
 	list, err := dialect.Parse(text, c.limits)
 	if err == nil {
-		c.parsed.put("", text, &list)
+		c.parsed.Put(text, list, 1)
 	}
 	return list, err
 }
 
-// Figures are what a Cache has done since it was made.
+// Figures are the metrics of a plan cache.
 type Figures struct {
-	Hits    int64 // statements run by a plan that was there
-	Misses  int64 // statements planned anew, or left to the engine
-	Entries int64 // statements remembered now
+	Hits    int64 // statements that found their plan in the cache
+	Misses  int64 // statements that were planned
+	Entries int64 // cached statements
 }
 
-// Figures returns the present figures.
-func (c *Cache) Figures() Figures {
-	return Figures{Hits: c.hits.Load(), Misses: c.misses.Load(), Entries: int64(c.known.len())}
+// Figures returns the metrics of the statements that [Cache.Run] has run.
+func (c *Cache) Figures() (f Figures) {
+	f.Hits, f.Misses, f.Entries = c.engine.PlanStats()
+	return f
 }
 
-// Clear forgets all plans, and returns how many statements were remembered.
-// Those that are running go on.
+// Clear empties the cache, and returns the number of statements that had a plan.
 func (c *Cache) Clear() int {
-	c.parsed.clear()
-	return c.known.clear()
+	c.parsed.Clear()
+	return c.engine.ClearPlans()
 }
 
-// Run executes a statement like engine.Engine.Run when it is one of those that
-// have a plan. handled is false when the engine has to run it; nothing was
-// done then. The result's rows are read from env.View while the caller takes
-// them, and must be closed. Errors are *fault.Error.
+// Run runs a statement in an engine with default options. handled is always true.
+//
+// Deprecated: use engine.Engine.Run.
 func (c *Cache) Run(ctx context.Context, st *dialect.Statement, env *result.Env) (
 	res *result.Result, handled bool, err error,
 ) {
-	if env.Pending != nil {
-		return nil, false, nil // plans know nothing of what a transaction has written
-	}
-	p, text, kept := c.find(st.Text, env)
-	if p == nil {
-		c.misses.Add(1)
-		return nil, false, nil
-	}
-	res, handled, err = p.run(ctx, text, env)
-	if handled && kept {
-		c.hits.Add(1)
-	} else {
-		c.misses.Add(1)
-	}
-	return res, handled, err
+	res, err = c.engine.Run(ctx, st, env)
+	return res, true, err
 }
 
-// source is the text of a statement and, once it was read, its tokens.
-type source struct {
-	src  string
-	toks []dialect.Token
-}
-
-// maxText bounds the texts that are remembered, in bytes. Longer ones, which
-// are INSERTs of many rows, are planned each time.
-const maxText = 4 << 10
-
-// find returns the plan for a text, nil when the engine has to run it. kept
-// says that the plan was there. A text without literals is its own key; others
-// are found by their shape.
-func (c *Cache) find(src string, env *result.Env) (p *plan, t source, kept bool) {
-	if len(src) <= maxText {
-		e := c.known.byText(env.Namespace, src)
-		if e != nil && !(e.plan != nil && e.plan.literals) && e.valid(env) {
-			return e.plan, source{src: src}, true
-		}
-	}
-	t, ok := read(src)
-	if !ok {
-		return nil, t, false
-	}
-	var room [512]byte
-	shape, literals := appendShape(room[:0], t)
-	if literals && len(shape) <= maxText {
-		if e := c.known.byShape(env.Namespace, shape); e != nil && e.valid(env) {
-			return e.plan, t, true
-		}
-	}
-	p = compile(t, literals, env)
-	e := &entry{plan: p, version: env.Catalog.Version()}
-	switch {
-	case literals && len(shape) <= maxText:
-		c.known.put(env.Namespace, string(shape), e)
-	case !literals && len(src) <= maxText:
-		c.known.put(env.Namespace, strings.Clone(src), e)
-	}
-	return p, t, false
-}
-
-// read finds the tokens of a text. ok reports whether it may have a plan.
-func read(src string) (t source, ok bool) {
-	toks, err := dialect.Lex(src, dialect.Limits{})
-	if err != nil || len(toks) == 0 || verbOf(src, toks[0]) == 0 {
-		return t, false
-	}
-	for _, k := range toks {
-		if k.Kind == dialect.BitString || k.Kind == dialect.Variable {
-			return t, false
-		}
-	}
-	return source{src, toks}, true
-}
-
-// entry is what is known of a statement: its plan, or that it has none. The
-// latter is judged again when the catalogue has changed.
-type entry struct {
-	plan    *plan
-	version uint64
-}
-
-func (e *entry) valid(env *result.Env) bool {
-	if e.plan == nil {
-		return e.version == env.Catalog.Version()
-	}
-	def, err := env.Catalog.Table(e.plan.def.Namespace, string(e.plan.def.Name))
-	return err == nil && def == e.plan.def && env.DB == e.plan.shards.db
+// Explain describes how Run would run a SELECT.
+//
+// Deprecated: use engine.Engine.Explain.
+func (c *Cache) Explain(ctx context.Context, st *dialect.Statement, env *result.Env) ([]result.Step, error) {
+	return c.engine.Explain(ctx, st, env)
 }

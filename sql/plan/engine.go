@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// Engine is the query engine, which plans and runs what a Cache leaves. Whoever puts a database
+// Engine is the query engine, which plans and runs statements. Whoever puts a database
 // together chooses it. All errors are *fault.Error.
 type Engine interface {
 	// Run runs a SELECT, or plans a write: nothing is changed until Result.Writes are

@@ -110,7 +110,7 @@ type Parts struct {
 	Quotas quota.Ledgers   // take precedence over the quotas of Limits
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
-	// PlanAll leaves every statement to the query engine; for comparing.
+	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // nil for none
 }

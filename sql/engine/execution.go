@@ -1,0 +1,137 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/run"
+	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// execution is one run of a statement. For a query, it is also the result's rows.
+type execution struct {
+	run.Execution
+	engine  *Engine
+	text    *syntax.Text
+	plan    *plan
+	culprit syntax.Culprit
+	// lacksIndex is set if the plan had to do without an index, so that it is not worth caching.
+	lacksIndex bool
+
+	result result.Result
+	rows   run.Iterator // nil after the last row
+	row    []value.Value
+
+	firstSource [1]scan.Source // saves most statements an allocation
+}
+
+var _ result.Rows = (*execution)(nil)
+
+func (e *Engine) newExecution(ctx context.Context, env *result.Env) *execution {
+	x := &execution{engine: e}
+	x.Ctx, x.Env, x.Limits, x.Sources = ctx, env, e.limits, x.firstSource[:0]
+	return x
+}
+
+// guard calls work and turns a panic into an error. After an error, the execution is closed.
+func (x *execution) guard(work func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = x.engine.panicked(p)
+		}
+		if err != nil {
+			err = x.fail(err)
+		}
+	}()
+	return work()
+}
+
+// fail closes the execution, and returns err as a *fault.Error with its position.
+func (x *execution) fail(err error) error {
+	x.rows = nil
+	closing := x.Execution.Close()
+	f := fault.From(cmp.Or(err, closing))
+	if x.text != nil {
+		f = x.text.Locate(f, x.Env.Params, x.culprit)
+	}
+	x.Fail(f)
+	return f
+}
+
+// start runs a write, or opens the rows of a query.
+func (x *execution) start() error {
+	p := x.plan
+	x.Start(p.layout)
+	x.result.Rows, x.result.RowsRead = x, x.rowsRead
+	if p.write != nil {
+		x.result.Columns = x.columns(p.write.Returning)
+		return cmp.Or(p.write.Run(&x.Execution, x.text.Cells, &x.result, &x.culprit), x.Execution.Close())
+	}
+	x.result.Columns = x.columns(p.statement.Outputs)
+	x.rows, x.row = p.query.New(&x.Execution), make([]value.Value, len(p.outputs))
+	x.rows.Open()
+	return x.Err()
+}
+
+func (x *execution) rowsRead() int64 { return x.RowsRead }
+
+// columns returns the visible columns of a result, with the names that they have in this text.
+func (x *execution) columns(outputs []rel.Output) []result.Column {
+	if len(outputs) == 0 {
+		return nil
+	}
+	columns := make([]result.Column, 0, len(outputs))
+	for i := range outputs {
+		out := &outputs[i]
+		if out.Hidden {
+			break
+		}
+		if columns = append(columns, out.Column); out.Span != (syntax.Span{}) {
+			columns[i].Name = x.text.Name(out.Span)
+		}
+	}
+	return columns
+}
+
+// Next implements result.Rows.
+func (x *execution) Next(ctx context.Context) (row []value.Value, err error) {
+	if x.rows == nil {
+		return nil, cmp.Or(x.Err(), io.EOF)
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			row, err = nil, x.fail(x.engine.panicked(p))
+		}
+	}()
+	x.Ctx = ctx
+	x.Fail(ctx.Err())
+	found := x.rows.Next()
+	if found {
+		for i, eval := range x.plan.outputs {
+			x.row[i] = eval(&x.Frame)
+		}
+	}
+	switch {
+	case x.Err() != nil:
+		return nil, x.fail(x.Err())
+	case !found:
+		x.rows = nil
+		return nil, io.EOF
+	}
+	return x.row, nil
+}
+
+// Close implements result.Rows.
+func (x *execution) Close() error {
+	x.rows = nil
+	if err := x.Execution.Close(); err != nil {
+		return fault.From(err)
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+)
+
+// A re-evaluated live query is maintained by pulling: after a change, the statement runs again
+// with one more condition, which selects the affected rows of the result. The optimizer pushes
+// that condition down to the indexes. See predicate.Incremental and rel.Effects.
+
+// routes lists the distinct routes of a query's tables, and returns the number of each table's
+// route, or -1.
+func routes(st *rel.Statement) (effects []rel.Effect, list [][]*expr.Expr, numbers []int) {
+	r := &st.Result
+	effects = rel.Effects(r.Unordered, st.Exprs(), st.Tables)
+	for _, e := range effects {
+		columns := make([]*expr.Expr, len(e.Links))
+		for i, link := range e.Links {
+			columns[i] = link.Result
+		}
+		number := slices.IndexFunc(list, func(route []*expr.Expr) bool {
+			return slices.EqualFunc(route, columns, func(a, b *expr.Expr) bool { return a.Index == b.Index })
+		})
+		switch {
+		case len(columns) == 0 || e.Table.Def.Kind == ddl.SharedTable || r.Limit != nil && !r.Ordered:
+			number = -1
+		case number < 0:
+			number, list = len(list), append(list, columns)
+		}
+		numbers = append(numbers, number)
+	}
+	return effects, list, numbers
+}
+
+// incremental describes how changes affect a query. It returns nil if the query reads deleted
+// rows, which come and go without a change.
+func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.Incremental {
+	if slices.ContainsFunc(st.Tables, func(t *rel.Table) bool { return t.Deleted }) {
+		return nil
+	}
+	effects, list, numbers := routes(st)
+	inc := &predicate.Incremental{Routes: len(list), Windowed: st.Result.Limit != nil && st.Result.Ordered}
+	if inc.Windowed {
+		inc.Limit, inc.Offset = liveLimit(b, st.Result.Limit)
+	}
+	for i, e := range effects {
+		if e.Table.Def.Kind == ddl.SharedTable {
+			continue
+		}
+		source := predicate.Source{Table: e.Table.Def.ID, Reads: e.Reads, Route: numbers[i]}
+		if len(e.Conditions) > 0 {
+			source.Match = x.newRowProgram(b, e.Table).condition(e.Conditions)
+		}
+		source.Key = func(row []value.Value) (key []value.Value, ok bool) {
+			for _, link := range e.Links {
+				key = append(key, row[link.Column])
+			}
+			return key, true
+		}
+		inc.Sources = append(inc.Sources, source)
+	}
+	return inc
+}
+
+// partKind says which part of a live query's result a plan computes.
+type partKind int
+
+const (
+	noPart    partKind = iota // an ordinary statement
+	wholePart                 // all rows, with the hidden columns; then one kind for each route
+)
+
+// addPartArgs appends the limit and the key of Env.Part to the arguments.
+func (x *execution) addPartArgs() partKind {
+	part := x.Env.Part
+	if part == nil {
+		return noPart
+	}
+	x.Args = slices.Concat(x.Args, []value.Value{value.NewBigInt(int64(part.Limit))}, part.Key)
+	if part.Key == nil {
+		return wholePart
+	}
+	return wholePart + 1 + partKind(part.Route)
+}
+
+// restrictToPart changes a query to compute Env.Part, with the hidden columns.
+func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
+	part, r := x.Env.Part, &st.Result
+	_, list, _ := routes(st)
+	if part.Key != nil && (part.Route >= len(list) || len(part.Key) != len(list[part.Route])) {
+		x.Failf(fault.TransactionConflict, "a table of the live query has changed; subscribe again")
+		return
+	}
+	var order []rel.Order
+	if windowed := r.Limit != nil && r.Ordered; windowed || len(list) > 0 {
+		limitArg := len(x.Args) - len(part.Key) - 1
+		var conditions []*expr.Expr
+		for i, v := range part.Key {
+			column, arg := list[part.Route][i], b.Arg(limitArg+1+i, false)
+			if conditions = append(conditions, b.Compare(expr.Eq, column, arg)); v.IsNull() {
+				conditions[i] = expr.IsNull(column)
+			}
+		}
+		order = totalOrder(st, list)
+		st.Root = rel.New(&rel.Sort{OrderBy: order}, rel.New(&rel.Filter{Conditions: conditions}, r.Unordered))
+		if windowed {
+			st.Root = rel.New(&rel.Limit{Count: b.Arg(limitArg, false)}, st.Root)
+		}
+	}
+	st.Outputs = append(st.Outputs, rel.Output{Expr: sortKey(order), Hidden: true})
+	for _, route := range list {
+		st.Outputs = append(st.Outputs, rel.Output{Expr: sortKey(rel.Ascending(route)), Hidden: true})
+	}
+}
+
+// totalOrder extends a query's order by the columns that tell its rows apart, so that rows
+// which are computed separately can be merged.
+func totalOrder(st *rel.Statement, routes [][]*expr.Expr) []rel.Order {
+	order := slices.Clone(st.Result.OrderBy)
+	var columns []*expr.Expr
+	for _, i := range st.Result.Key {
+		columns = append(columns, st.Outputs[i].Expr)
+	}
+	for _, c := range append(columns, slices.Concat(routes...)...) {
+		if c.Op == expr.OpColumn && st.Result.Unordered.Out.Has(c.Index) &&
+			!slices.ContainsFunc(order, func(o rel.Order) bool { return o.Expr.Index == c.Index }) {
+			order = append(order, rel.Order{Expr: c})
+		}
+	}
+	return order
+}

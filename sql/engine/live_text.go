@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// canonicalText returns a text that is the same for live queries which differ only in spacing,
+// in the case of words, in how they name a table's owner, or in passing values as parameters.
+func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (string, error) {
+	sql := x.text.SQL
+	tokens, err := dialect.Lex(sql, dialect.Limits{MaxBytes: len(sql)})
+	if err != nil {
+		return "", err
+	}
+	tables := make(map[int]*ddl.Table)
+	for _, t := range st.Tables {
+		tables[x.text.Offset(t.Pos)-1] = t.Def
+	}
+	var out strings.Builder
+	marks := 0
+	for i := 0; i < len(tokens); i++ {
+		t := tokens[i]
+		text := t.Text(sql)
+		switch def := tables[int(t.Start)]; {
+		case def != nil:
+			for i+2 < len(tokens) && tokens[i+1].Kind == dialect.Dot {
+				i += 2
+			}
+			if text = def.FullName(); def.Bare != nil {
+				text = fmt.Sprintf("%s.groups.%s", def.Namespace, def.Name)
+			}
+		case t.Kind == dialect.Parameter:
+			number, err := strconv.Atoi(text[1:])
+			if marks++; err != nil {
+				number = marks
+			}
+			text = parameterText(x.Env.Params[number-1], x.Env.JSONParams)
+		case t.Kind == dialect.Identifier:
+			text = strings.ToLower(text)
+		}
+		out.WriteString(text + " ")
+	}
+	out.WriteString("/*") // names keep the case and the spacing that they were written with
+	for _, c := range columns {
+		out.WriteString(" " + strconv.Quote(c.Name) + " " + c.Kind.String())
+	}
+	if out.WriteString(" */"); len(st.SessionCalls) > 0 {
+		out.WriteString(x.userComment())
+	}
+	return out.String(), nil
+}
+
+// parameterText returns a parameter as a literal that is marked with its kind. The mark also
+// tells it from a real literal, which in ORDER BY would be the number of a column.
+func parameterText(v value.Value, fromJSON bool) string {
+	kind := v.Kind().String()
+	if fromJSON && v.Kind() == value.Text { // it may stand for bytes
+		kind = "JSON string"
+	}
+	return quote.String(v.Text()) + "::" + kind
+}

@@ -1,0 +1,208 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
+	"github.com/kalamdb/kalamdb-go/sql/internal/dml"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/opt"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/run"
+	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// plan is a compiled statement. It is immutable.
+type plan struct {
+	statement *rel.Statement
+	guards    expr.Guards
+	layout    expr.Layout
+	indexes   []run.IndexUse
+	bytes     int
+
+	query   *run.Query
+	outputs []expr.Eval
+	write   *dml.Plan
+}
+
+// planKey identifies the statements that may share plans.
+type planKey struct {
+	shape      string
+	namespace  ident.NamespaceID
+	jsonParams bool
+	part       partKind
+}
+
+const (
+	// maxVariants bounds the plans for one shape, which differ in their guards.
+	maxVariants = 8
+	// maxCachedPlan bounds the estimated memory of a cached plan, so that one user's large
+	// statements can't push out everybody's plans.
+	maxCachedPlan = 512 << 10
+	// maxCachedText bounds the length of a cached text.
+	maxCachedText = 4 << 10
+	// Estimates of what parsing takes.
+	bytesPerToken = 200
+	bytesPerByte  = 8
+)
+
+// scan tokenizes the statement. Texts with parameters are cached, since they are sent again.
+func (x *execution) scan(sql string) (err error) {
+	cacheable := len(x.Env.Params) > 0 && len(sql) <= maxCachedText
+	if cacheable {
+		x.text, _ = x.engine.texts.Get(sql)
+	}
+	if x.text == nil {
+		if cacheable {
+			sql = strings.Clone(sql)
+		}
+		if x.text, err = syntax.Scan(sql); err != nil {
+			return err
+		}
+		if cacheable {
+			x.engine.texts.Put(sql, x.text, bytesPerByte*len(sql)+bytesPerToken)
+		}
+	}
+	x.Args, err = x.text.Args(x.Env.Params)
+	return err
+}
+
+// prepare finds or makes the plan for a statement, and opens its tables.
+func (x *execution) prepare(sql string) error {
+	if err := x.scan(sql); err != nil {
+		return err
+	}
+	e := x.engine
+	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, x.addPartArgs()}
+	variants, _ := e.plans.Get(key)
+	stale := func(p *plan) bool { return !isCurrent(p.statement, x.Env.Catalog) }
+	for _, p := range variants {
+		if e.opts.PlanAll || !p.guards.Hold(x.Args) || stale(p) {
+			continue
+		}
+		if err := x.openAll(p.statement); err != nil {
+			return err
+		}
+		if x.hasIndexes(p.indexes) {
+			x.plan = p
+			e.hits.Add(1)
+			return nil
+		}
+	}
+	e.misses.Add(1)
+	if _, err := x.compile(false); err != nil || x.lacksIndex || x.plan.bytes > maxCachedPlan {
+		return cmp.Or(err, x.Err())
+	}
+	variants = slices.DeleteFunc(slices.Clone(variants[:min(len(variants), maxVariants-1)]), stale)
+	variants = slices.Insert(variants, 0, x.plan)
+	size := 0
+	for _, p := range variants {
+		size += p.bytes
+	}
+	e.plans.Put(key, variants, size)
+	return nil
+}
+
+// isCurrent reports whether the catalogue has the definitions that a statement was bound to.
+func isCurrent(st *rel.Statement, snapshot *catalog.Snapshot) bool {
+	for _, t := range st.Tables {
+		def := t.Stored()
+		if now, err := snapshot.Table(def.Namespace, string(def.Name)); err != nil || now != def {
+			return false
+		}
+	}
+	return true
+}
+
+// openAll checks the caller's rights to the tables of a statement that was bound earlier.
+func (x *execution) openAll(st *rel.Statement) error {
+	if st.Locks && x.Env.Lock == nil {
+		return errNoTransaction
+	}
+	x.Sources = x.Sources[:0]
+	for _, t := range st.Tables {
+		if err := x.open(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errNoTransaction = fault.New(fault.Unsupported,
+	"SELECT ... FOR UPDATE requires a transaction; run BEGIN first")
+
+func (x *execution) open(t *rel.Table) error {
+	x.Sources = append(x.Sources, scan.Source{})
+	err := x.Sources[len(x.Sources)-1].Open(x.Env, t, x.Args)
+	if err != nil {
+		x.culprit.Name = string(t.Def.Name)
+	}
+	return err
+}
+
+// hasIndexes reports whether indexes are complete in the view, which may be older than the
+// catalogue.
+func (x *execution) hasIndexes(indexes []run.IndexUse) bool {
+	for _, use := range indexes {
+		complete, err := x.Sources[use.Table].IndexComplete(use.Index)
+		if x.Fail(err); !complete {
+			return false
+		}
+	}
+	return true
+}
+
+// bind parses and binds the statement, and opens its tables.
+func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
+	if !x.Grow(bytesPerToken*x.text.NumTokens() + len(x.text.SQL)) {
+		return nil, nil, x.Err()
+	}
+	tree, err := syntax.Parse(x.text)
+	if err != nil {
+		return nil, nil, err
+	}
+	x.Sources = x.Sources[:0]
+	b := &expr.Builder{Frame: &x.Frame}
+	st := bind.Statement(b, x.text, tree, x.open)
+	if st.Locks && x.Env.Lock == nil {
+		return nil, nil, errNoTransaction
+	}
+	return b, st, x.Err()
+}
+
+// compile makes a new plan.
+func (x *execution) compile(analyze bool) (*run.Compiler, error) {
+	b, st, err := x.bind()
+	if err != nil {
+		return nil, err
+	}
+	if x.Env.Part != nil {
+		x.restrictToPart(b, st)
+	}
+	complete := make(map[run.IndexUse]bool)
+	usable := func(t *rel.Table, index *ddl.Index) bool {
+		use := run.IndexUse{Table: t.Number, Index: index}
+		if _, known := complete[use]; !known {
+			complete[use] = x.hasIndexes([]run.IndexUse{use})
+			x.lacksIndex = x.lacksIndex || !complete[use]
+		}
+		return complete[use]
+	}
+	c := run.NewCompiler(b, run.Options{Analyze: analyze, Options: opt.Options{Usable: usable, Locks: st.Locks}})
+	p := &plan{statement: st}
+	if st.Write != nil {
+		p.write = dml.Compile(c, st, x.engine.Violates)
+	} else {
+		p.query, p.outputs = c.Query(st.Root, expr.FreeIn(st.Exprs()...)), c.CompileAll(st.Exprs())
+	}
+	p.guards, p.layout, p.indexes, p.bytes = b.Guards, c.Layout, c.Indexes, int(x.Used())
+	x.plan = p
+	return c, x.Err()
+}
