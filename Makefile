@@ -5,10 +5,9 @@
 
 MODULES := commons store sql live core flows server cli internal tests
 
-# One static binary: no cgo, and the engine's regex in Go instead of ICU. Tests have the
-# flags of the binaries, so that all is compiled once.
+# One static binary, without cgo. Tests use the same flags, so that everything is compiled once.
 export CGO_ENABLED ?= 0
-export GOFLAGS := -buildvcs=false -trimpath -tags=gms_pure_go
+export GOFLAGS := -buildvcs=false -trimpath
 
 PKGS      := $(MODULES:%=./%/...)
 BIN       := bin
@@ -63,11 +62,11 @@ build: ## build bin/kalamdb-server and bin/kalam
 	$(GOBUILD) -o $(BIN)/kalam ./cli/cmd/kalam
 
 small: ## build bin/kalamdb-server-small, for one server without clouds, Redis and badger
-	$(GOBUILD) -tags=gms_pure_go,kalamdb_lean -o $(BIN)/kalamdb-server-small ./server/cmd/kalamdb-server
+	$(GOBUILD) -tags=kalamdb_lean -o $(BIN)/kalamdb-server-small ./server/cmd/kalamdb-server
 
 # With a tag that has it stop where tests of crashes want it to.
 $(BIN)/kalamdb-server-failpoint: FORCE
-	go build -tags=gms_pure_go,failpoint -o $@ ./server/cmd/kalamdb-server
+	go build -tags=failpoint -o $@ ./server/cmd/kalamdb-server
 FORCE:
 
 # Developer tools have their own module, and are built on first use.
@@ -305,15 +304,15 @@ test-release: ## release the last commit in a clone, and use it by go get and go
 	KALAM_RELEASE=1 go test -count=1 -vet=off -timeout 30m -v -run outside ./tests/tagrelease
 
 # The previous release, which verify-api also compares with, built from the git history.
-# It has our flags, so it shares the compiled
-# dependencies. FORMER=18c7545 is release 0.1, whose other query engine takes minutes to compile.
+# Releases up to 0.2 need the tag gms_pure_go, and their query engine takes minutes to compile.
+# FORMER=18c7545 is release 0.1.
 FORMER ?= 45871678
 FORMER_SERVER := .cache/release-$(FORMER)/kalamdb-server
 $(FORMER_SERVER):
 	@rm -rf $(@D) && mkdir -p $(@D)/src
 	git archive $(FORMER) | tar -x -C $(@D)/src
-	go -C $(@D)/src build -ldflags "-s -w -X main.version=$(FORMER)" -o ../kalamdb-server \
-	    ./server/cmd/kalamdb-server
+	go -C $(@D)/src build -tags=gms_pure_go -ldflags "-s -w -X main.version=$(FORMER)" \
+	    -o ../kalamdb-server ./server/cmd/kalamdb-server
 	@rm -rf $(@D)/src
 
 rolling: build ## test a cluster that mixes this release with the previous one, or with commit FORMER=

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const leanTags = "-tags=gms_pure_go,kalamdb_lean"
+const leanTags = "-tags=kalamdb_lean"
 
 // TestLean_linksNoLargeLibrary_packages keeps out of a lean build what whole.go brings.
 func TestLean_linksNoLargeLibrary_packages(t *testing.T) {

@@ -25,9 +25,9 @@ const (
 
 // The packages and tags that are built for tests, by the name of the binary.
 var mains = map[string]struct{ path, tags string }{
-	"kalamdb-server":           {"./server/cmd/kalamdb-server", "gms_pure_go"},
-	"kalamdb-server-failpoint": {"./server/cmd/kalamdb-server", "gms_pure_go,failpoint"},
-	"kalam":                    {"./cli/cmd/kalam", "gms_pure_go"},
+	"kalamdb-server":           {"./server/cmd/kalamdb-server", ""},
+	"kalamdb-server-failpoint": {"./server/cmd/kalamdb-server", "failpoint"},
+	"kalam":                    {"./cli/cmd/kalam", ""},
 }
 
 // built holds the binaries of this test process: built when first asked for,

@@ -113,7 +113,7 @@ func emptyFolder(name string) error {
 }
 
 // smallTags are those of `make small`.
-const smallTags = "-tags=gms_pure_go,kalamdb_lean"
+const smallTags = "-tags=kalamdb_lean"
 
 // pack builds the programs for a platform and makes its packages.
 func (r *release) pack(p platform, server bool) error {

@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-// The tag that the README says to build the engine and the server with.
-const pureGo = "gms_pure_go"
+// formerTag was required up to release 0.2. Builds that still pass it must work.
+const formerTag = "gms_pure_go"
 
 // TestRelease_outside releases the last commit in a clone, and uses it as somebody does who
 // has nothing but Go and the documentation.
@@ -46,7 +46,7 @@ func TestRelease_outside(t *testing.T) {
 		{"store/example_test.go", "", ""},
 		{"sql/dialect/example_test.go", "Parse", ""},
 		{"live/example_test.go", "", ""},
-		{"core/engine/example_test.go", "Engine_Subscribe", pureGo},
+		{"core/engine/example_test.go", "Engine_Subscribe", formerTag},
 	} {
 		t.Run(strings.TrimSpace("go get, and the example of "+filepath.Dir(e.file)+" "+e.name),
 			func(t *testing.T) {
@@ -60,10 +60,8 @@ func TestRelease_outside(t *testing.T) {
 	t.Run("go install, and the client's example", func(t *testing.T) {
 		bin := t.TempDir()
 		t.Setenv("GOBIN", bin)
-		for name, tags := range map[string]string{
-			"server/cmd/kalamdb-server": pureGo, "cli/cmd/kalam": "",
-		} {
-			command(t, bin, "go", "install", "-tags="+tags, prefix+name+"@latest")
+		for _, name := range []string{"server/cmd/kalamdb-server", "cli/cmd/kalam"} {
+			command(t, bin, "go", "install", prefix+name+"@latest")
 			told := command(t, bin, filepath.Join(bin, filepath.Base(name)), "--version")
 			if !strings.Contains(told, version) {
 				t.Errorf("%s says that it is %q, not %s", name, told, version)
