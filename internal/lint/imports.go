@@ -63,8 +63,7 @@ var owners = []struct{ library, folder string }{
 	{"github.com/aws", "store/object/cloud"},
 	{"github.com/Azure", "store/object/cloud"},
 	{"cloud.google.com/go", "store/object/cloud"},
-	{"github.com/dolthub/go-mysql-server", "sql/engine"},
-	{"github.com/dolthub/vitess", "sql/engine"},
+	{"github.com/dolthub/vitess", "sql/internal/syntax"},
 	{"github.com/gobwas/ws", "server/ws"},
 	{"github.com/gobwas/ws", "server/former"},
 	{"github.com/coder/websocket", "cli/client"},
@@ -103,13 +102,11 @@ func oneImporter(f *File) []Finding {
 	return found
 }
 
-// adapter is the package of ours behind which a whole library stands, and
-// assembly are those that put it together with the rest. Everybody else is
-// handed what they need of it behind an interface of their own, and takes the
-// types from sql/result. Tests build what they like.
+// adapter is the query engine, and assembly lists the folders that may import it. All other
+// packages receive it behind an interface, and take its types from sql/result. Tests are exempt.
 const adapter = Root + "/sql/engine"
 
-var assembly = []string{"core/engine", "tests"}
+var assembly = []string{"sql/plan", "core/engine", "tests"}
 
 func adapterHandedIn(f *File) []Finding {
 	if f.Test || Root+"/"+f.Dir() == adapter {
@@ -124,7 +121,7 @@ func adapterHandedIn(f *File) []Finding {
 	f.imports(func(p string, line int) {
 		if p == adapter {
 			found = append(found, f.at(line, fmt.Sprintf("%s may be imported by %s only; take the types "+
-				"from sql/result, and the engine behind an interface", p, strings.Join(assembly, " and "))))
+				"from sql/result, and the engine behind an interface", p, strings.Join(assembly, ", "))))
 		}
 	})
 	return found
