@@ -43,6 +43,10 @@ func BenchmarkPointSelect(b *testing.B) {
 	bench(b, "SELECT body FROM messages WHERE conversation_id = ? AND id = ?", value.NewBigInt(2), value.NewBigInt(77))
 }
 
+func BenchmarkPointSelectLiterals(b *testing.B) {
+	bench(b, "SELECT body FROM messages WHERE conversation_id = 2 AND id = 77")
+}
+
 func BenchmarkLast50(b *testing.B) {
 	bench(b, "SELECT * FROM messages WHERE conversation_id = ? ORDER BY id DESC LIMIT 50", value.NewBigInt(2))
 }

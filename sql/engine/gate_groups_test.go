@@ -98,17 +98,11 @@ func TestRun_TakesColumnsThatAreTheSameInAGroup(t *testing.T) {
 	}
 }
 
-func TestRun_RefusesAnAggregateOfTheOuterQuery(t *testing.T) {
+func TestRun_ComputesAnAggregateOfTheOuterQuery(t *testing.T) {
 	w := newWorld(t)
-	for _, sql := range []string{
-		"SELECT author, (SELECT MAX(t.id) FROM rooms u) FROM messages t GROUP BY author",
-		"SELECT author, (SELECT COUNT(t.author) FROM rooms u) FROM messages t GROUP BY author",
-		"SELECT author FROM messages t GROUP BY author HAVING 1 IN (SELECT u.id FROM rooms u " +
-			"WHERE u.id = MAX(t.id))",
-	} {
-		err := w.fails(fault.Unsupported, sql)
-		if err != nil && !strings.Contains(err.Error(), "over columns of an outer query") {
-			t.Errorf("%s: %v", sql, err)
-		}
-	}
+	w.run("INSERT INTO messages VALUES (1, 1, 'a', 'x'), (1, 2, 'b', 'x'), (1, 3, 'b', 'x')")
+	w.run("INSERT INTO rooms VALUES (1, 'one')")
+	w.want("a|1; b|3", "SELECT author, (SELECT MAX(t.id) FROM rooms u) FROM messages t GROUP BY author ORDER BY 1")
+	w.want("a|1; b|2", "SELECT author, (SELECT COUNT(t.author) FROM rooms u) FROM messages t GROUP BY author ORDER BY 1")
+	w.want("a", "SELECT author FROM messages t GROUP BY author HAVING 1 IN (SELECT u.id FROM rooms u WHERE u.id = MAX(t.id))")
 }

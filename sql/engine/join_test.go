@@ -69,6 +69,16 @@ func (r readOnly) CheckTable(t *ddl.Table, owner ident.UserID, write bool) error
 	return r.ownRights.CheckTable(t, owner, write)
 }
 
+func TestWrite_ChangesSeveralTables(t *testing.T) {
+	w := joined(t)
+	const join = "messages m JOIN rooms r ON r.id = m.conversation_id "
+	w.affects(3, "UPDATE "+join+"SET body = 'y'")
+	w.affects(5, "UPDATE "+join+"SET m.body = 'z', r.title = 'new'")
+	w.want("z; z; z; x; new; new; nine", "SELECT body FROM messages UNION ALL SELECT title FROM rooms")
+	w.affects(5, "DELETE m, r FROM "+join)
+	w.want("x; nine", "SELECT body FROM messages UNION ALL SELECT title FROM rooms")
+}
+
 func TestUpdate_OfJoinedTablesRefuses(t *testing.T) {
 	w := joined(t)
 	const join = "messages m JOIN rooms r ON r.id = m.conversation_id "
@@ -76,14 +86,12 @@ func TestUpdate_OfJoinedTablesRefuses(t *testing.T) {
 		code fault.Code
 		sql  string
 	}{
-		{fault.InvalidSQL, "UPDATE " + join + "SET body = 'x'"},
-		{fault.Unsupported, "UPDATE " + join + "SET m.body = 'x', r.title = 'y'"},
+		{fault.InvalidSQL, "UPDATE " + join + "SET id = 7"},
 		{fault.TableNotFound, "UPDATE " + join + "SET messages.body = 'x'"},
 		{fault.TableNotFound, "UPDATE messages SET rooms.title = 'x'"},
 		{fault.ColumnNotFound, "UPDATE " + join + "SET m.title = 'x'"},
 		{fault.InvalidSQL, "UPDATE " + join + "SET m._seq = 1"},
 		{fault.Unsupported, "UPDATE messages m, rooms r SET m.body = 'x' LIMIT 1"},
-		{fault.Unsupported, "DELETE m, r FROM " + join},
 		{fault.TableNotFound, "DELETE rooms FROM messages WHERE id = 1"},
 		{fault.TableNotFound, "DELETE x FROM " + join},
 		{fault.Unsupported, "DELETE FROM messages USING rooms WHERE rooms.id = 1"},

@@ -147,9 +147,10 @@ func TestLike_EdgesAreMySQLs(t *testing.T) {
 	if name := w.run(`SELECT 'a\_b'`).Columns[0].Name; name != `a\_b` {
 		t.Errorf("the column is called %s", name)
 	}
-	for _, escape := range []string{"'ab'", "author", "1", "CONCAT('|')"} {
+	for _, escape := range []string{"'ab'", "author", "1"} {
 		w.fails(fault.InvalidSQL, "SELECT 'a' LIKE 'a' ESCAPE "+escape+" FROM messages")
 	}
+	w.want("true", "SELECT '%' LIKE '|%' ESCAPE CONCAT('|')")
 	long := strings.Repeat("a", 20000)
 	w.want("false", "SELECT ? LIKE ?", long, strings.Repeat("%a", 200)+"%b")
 }

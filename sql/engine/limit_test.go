@@ -3,25 +3,25 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/dolthub/go-mysql-server/sql/expression/function"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/engine"
 )
 
-func TestFunctions_KnowAllOfTheLibrary(t *testing.T) {
+func TestFunctions_ListWhatIsCalledOrRefused(t *testing.T) {
 	known := map[string]engine.Use{}
 	for _, f := range engine.Functions() {
 		known[strings.ToLower(f.Name)] = f.Use
 	}
 	w := newWorld(t)
-	for _, f := range function.BuiltIns {
-		name := f.FunctionName()
+	names, err := os.ReadFile("testdata/functions.txt") // that release 0.2 knew
+	w.must(err)
+	for name := range strings.FieldsSeq(string(names)) {
 		if strings.HasPrefix(name, "st_") {
 			w.fails(fault.Unsupported, "SELECT "+name+"(1)")
 			continue
@@ -47,12 +47,12 @@ func TestRun_BoundsResults(t *testing.T) {
 		"SELECT RPAD('a', 300000000, 'b')", "SELECT REPEAT(REPEAT('x', 200000), 2000000)",
 		"SELECT REPLACE(REPEAT('a', 200000), 'a', REPEAT('b', 200000))",
 		"SELECT CONCAT(title, title) FROM rooms", "SELECT CONCAT_WS(title, 1, 2, 3) FROM rooms",
-		"SELECT HEX(title) FROM rooms", "SELECT TO_BASE64(title) FROM rooms", "SELECT QUOTE(title) FROM rooms",
+		"SELECT HEX(title) FROM rooms", "SELECT TO_BASE64(title) FROM rooms",
+		`SELECT QUOTE(REPLACE(title, 'x', '''')) FROM rooms`,
 		"SELECT INSERT(title, 1, 0, title) FROM rooms", "SELECT MAKE_SET(3, title, title) FROM rooms",
-		"SELECT EXPORT_SET(5, title, 'N', ',', 64) FROM rooms", "SELECT JSON_QUOTE(title) FROM rooms",
+		"SELECT EXPORT_SET(5, title, 'N', ',', 64) FROM rooms", `SELECT JSON_QUOTE(REPLACE(title, 'x', '"')) FROM rooms`,
 		"SELECT JSON_ARRAY(title, title) FROM rooms", "SELECT JSON_OBJECT('a', title, 'b', title) FROM rooms",
 		"SELECT REGEXP_REPLACE(title, 'x', 'yyyy') FROM rooms", "SELECT CAST('a' AS BINARY(300000000))",
-		"SELECT RANDOM_BYTES(300000000)", "SELECT FORMAT(1.5, 300000000)",
 		"INSERT INTO rooms VALUES (2, REPEAT('x', 300000000))",
 		"SELECT a.id FROM messages a, messages b ORDER BY a.body, b.body",
 		"SELECT COUNT(*) FROM (SELECT a.id, b.body FROM messages a, messages b ORDER BY b.body LIMIT 100000) q",
@@ -63,11 +63,12 @@ func TestRun_BoundsResults(t *testing.T) {
 		"SELECT DISTINCT a.conversation_id, a.id, b.conversation_id, b.id FROM messages a, messages b",
 		"SELECT a.conversation_id, a.id, b.conversation_id, b.id FROM messages a, messages b UNION SELECT 1, 1, 1, 1",
 		"SELECT a.conversation_id, a.id, b.conversation_id, b.id FROM messages a, messages b EXCEPT SELECT 1, 1, 1, 1",
-		"SELECT 'x', 1 INTERSECT SELECT a.body, b.id FROM messages a, messages b",
+		"SELECT 'x', 1, 1 INTERSECT SELECT a.body, b.id, a.conversation_id FROM messages a, messages b",
 		"SELECT a.body, b.id FROM messages a, messages b UNION ALL SELECT 'x', 1 ORDER BY 1, 2",
 		"SELECT id FROM rooms WHERE title IN (SELECT CONCAT(a.body, b.id) FROM messages a, messages b)",
 		"SELECT COUNT(*) FROM rooms r JOIN (SELECT CONCAT(a.body, b.id) AS x FROM messages a, messages b) q ON q.x = r.title",
-		"INSERT INTO messages SELECT a.conversation_id, a.id * 1000 + b.id, b.body, a.body FROM messages a, messages b",
+		"INSERT INTO messages SELECT a.conversation_id * 9 + b.conversation_id, a.id * 1000 + b.id, b.body, a.body " +
+			"FROM messages a, messages b",
 	} {
 		start := time.Now()
 		_, err := w.try(sql)
@@ -78,6 +79,8 @@ func TestRun_BoundsResults(t *testing.T) {
 			t.Errorf("%s took %v", sql, took)
 		}
 	}
+	w.fails(fault.ValueOutOfRange, "SELECT RANDOM_BYTES(300000000)")
+	w.want("32", "SELECT LENGTH(FORMAT(1.5, 300000000))")
 	w.want("160000", "SELECT COUNT(*) FROM messages a, messages b")
 	w.want("400", "SELECT COUNT(*) FROM messages")
 }
@@ -89,8 +92,8 @@ func TestRun_StopsWithItsContext(t *testing.T) {
 	env.View = w.db.View()
 	defer env.View.Release()
 	for _, sql := range []string{
-		"SELECT COUNT(*) FROM messages a, messages b, messages c, messages d WHERE a.body = d.author",
-		"SELECT a.body FROM messages a, messages b, messages c WHERE a.body = 'nothing'",
+		"SELECT COUNT(*) FROM messages a, messages b, messages c, messages d WHERE a.body <> d.author",
+		"SELECT a.body FROM messages a, messages b, messages c WHERE a.id + b.id + c.id = 0",
 		"UPDATE messages SET body = (SELECT COUNT(*) FROM messages a, messages b, messages c)",
 		"SELECT DISTINCT a.author FROM messages a, messages b, messages c",
 		"SELECT a.author FROM messages a, messages b, messages c UNION SELECT 'x'",
@@ -99,13 +102,13 @@ func TestRun_StopsWithItsContext(t *testing.T) {
 		"SELECT 1 FROM messages WHERE author = 'x' OR 'x' NOT IN (SELECT a.author FROM messages a, messages b, messages c) " +
 			"AND 'y' NOT IN (SELECT a.author FROM messages a, messages b, messages c)",
 		"SELECT author FROM messages m WHERE NOT EXISTS " +
-			"(SELECT 1 FROM messages a LEFT JOIN messages b ON a.body = m.author WHERE b.body = 'x')",
+			"(SELECT 1 FROM messages a LEFT JOIN messages b ON a.body <> m.author WHERE CONCAT(a.body, b.body, m.body) = 'x')",
 		"SELECT a.author, COUNT(*) FROM messages a, messages b, messages c GROUP BY a.author",
 		"SELECT COUNT(DISTINCT a.author) FROM messages a, messages b, messages c",
 		"SELECT a.id FROM messages a, messages b, messages c ORDER BY a.id LIMIT 1",
 		"SELECT a.id FROM messages a LEFT JOIN messages b ON a.body < b.body JOIN messages c ON c.body <> 'x'",
 	} {
-		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 		start := time.Now()
 		err := func() error {
 			res, err := w.engine.Run(ctx, &dialect.Statement{Text: sql}, &env)

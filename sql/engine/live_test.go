@@ -57,7 +57,6 @@ func TestCompileLive_RefusesByName(t *testing.T) {
 		{fault.LiveUnsupportedQuery, "DELETE FROM messages", "SELECT"},
 		{fault.LiveUnsupportedQuery, "SELECT * FROM messages WHERE NOW() > '2020-01-01'", ""},
 		{fault.LiveUnsupportedQuery, "SELECT * FROM messages WHERE RAND() > 0.5", "RAND"},
-		{fault.LiveUnsupportedQuery, "SELECT * FROM messages WHERE author = CURRENT_USER_ID()", "CURRENT_USER_ID"},
 		{fault.LiveUnsupportedQuery, "SELECT * FROM messages WHERE SLEEP(1)", "SLEEP"},
 		{fault.ColumnNotFound, "SELECT * FROM messages WHERE autor = 'x'", "did you mean author?"},
 		{fault.ColumnNotFound, "SELECT bdy FROM messages", "did you mean body?"},
@@ -72,6 +71,19 @@ func TestCompileLive_RefusesByName(t *testing.T) {
 		}
 		if !fault.Is(err, x.code) || !strings.Contains(err.Error(), x.say) {
 			t.Errorf("%s: got %v, want %s about %q", x.sql, err, x.code, x.say)
+		}
+	}
+}
+
+func TestCompileLive_KnowsTheCurrentUser(t *testing.T) {
+	w := newWorld(t)
+	row := []value.Value{value.NewBigInt(1), value.NewBigInt(4), value.NewText("bob"), value.NullValue,
+		value.NewBigInt(1), value.NullValue, value.NewBool(false)}
+	for _, user := range []string{"alice", "bob"} {
+		q, _, err := w.as(idOf(user)).live("SELECT * FROM messages WHERE author = CURRENT_USER_ID()")
+		w.must(err)
+		if matches, err := q.Match(row); err != nil || matches != (user == "bob") {
+			t.Errorf("a row of bob matches for %s: %v, %v", user, matches, err)
 		}
 	}
 }
@@ -291,13 +303,13 @@ func TestCompileLive_ServesSeveralReadersAtOnce(t *testing.T) {
 	}
 }
 
-// TestRun_DirectAgreesWithPlanned runs random SELECTs of two users with and
-// without the library's planner.
-func TestRun_DirectAgreesWithPlanned(t *testing.T) { compareDirectWithPlanned(t, 300) }
+// TestRun_CachedAgreesWithPlanned runs random SELECTs of two users with and
+// without the plan cache.
+func TestRun_CachedAgreesWithPlanned(t *testing.T) { compareCachedWithPlanned(t, 300) }
 
-func TestRun_DirectAgreesWithPlanned_system(t *testing.T) { compareDirectWithPlanned(t, 1500) }
+func TestRun_CachedAgreesWithPlanned_system(t *testing.T) { compareCachedWithPlanned(t, 1500) }
 
-func compareDirectWithPlanned(t *testing.T, rounds int) {
+func compareCachedWithPlanned(t *testing.T, rounds int) {
 	seed := testkit.Seed(t)
 	p := predicates{rand.New(rand.NewPCG(seed, 3))}
 	w := newWorld(t)

@@ -1,10 +1,11 @@
 package engine_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,11 +19,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/engine"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
-	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -37,7 +39,8 @@ type world struct {
 	snap   *catalog.Snapshot
 	engine *engine.Engine
 	gen    *clock.Generator
-	seq    clock.Seq
+	seq    *clock.Seq // of the last write
+	tables []*ddl.Table
 	env    result.Env // copied for each statement
 }
 
@@ -70,11 +73,7 @@ func generated(f ddl.Func) func(*ddl.Column) {
 }
 
 func testTables() []*ddl.Table {
-	def := func(id int, name string, kind ddl.TableKind, pk []int, cols ...ddl.Column) *ddl.Table {
-		return &ddl.Table{ID: ident.TableID(id), Namespace: "chat", Name: ident.TableName(name), Kind: kind,
-			State: ddl.Ready, Version: 1, Codec: serde.Row, PrimaryKey: pk, Columns: cols}
-	}
-	stock := def(104, "stock", ddl.UserTable, []int{0},
+	stock := tableDef(104, "stock", ddl.UserTable, []int{0},
 		col(1, "id", value.Int32, notNull), col(2, "low", value.Int32), col(3, "high", value.Int32),
 		col(4, "unit", value.Text, literal("kg")))
 	stock.Checks = []ddl.Check{
@@ -82,10 +81,10 @@ func testTables() []*ddl.Table {
 		{Name: "ordered", Expr: "low <= high OR LENGTH(unit) > 3", Columns: []ident.ColumnID{2, 3, 4}},
 	}
 	return []*ddl.Table{
-		def(100, "messages", ddl.UserTable, []int{0, 1},
+		tableDef(100, "messages", ddl.UserTable, []int{0, 1},
 			col(1, "conversation_id", value.Int64, notNull), col(2, "id", value.Int64, notNull),
 			col(3, "author", value.Text), col(4, "body", value.Text)),
-		def(101, "kinds", ddl.UserTable, []int{0},
+		tableDef(101, "kinds", ddl.UserTable, []int{0},
 			col(1, "id", value.Int64, notNull, generated(ddl.FuncSnowflake)),
 			col(2, "flag", value.Bool), col(3, "tiny", value.Int8), col(4, "wide", value.Uint64),
 			col(5, "ratio", value.Float64), col(6, "price", value.Decimal, scale(10, 2)),
@@ -95,9 +94,9 @@ func testTables() []*ddl.Table {
 			col(13, "uid", value.UUID), col(14, "small", value.Float32), col(15, "local", value.DateTime),
 			col(16, "short", value.Int16), col(17, "mood", value.Enum, labelled("sad", "glad", "a", "mad")),
 			col(18, "near", value.Embedding, length(2))),
-		def(102, "texts", ddl.UserTable, []int{0, 1},
+		tableDef(102, "texts", ddl.UserTable, []int{0, 1},
 			col(1, "k", value.Text, notNull), col(2, "u", value.UUID, notNull), col(3, "n", value.Int32)),
-		def(103, "rooms", ddl.SharedTable, []int{0},
+		tableDef(103, "rooms", ddl.SharedTable, []int{0},
 			col(1, "id", value.Int32, notNull), col(2, "title", value.Text)),
 		stock,
 	}
@@ -119,21 +118,86 @@ func newWorldWith(t testing.TB, opts engine.Options) *world {
 			t.Errorf("close the store: %v", err)
 		}
 	})
-	tables := testTables()
+	w := &world{t: t, db: db, engine: engine.New(opts), seq: new(clock.SeqAt(testNow)),
+		gen: clock.NewGenerator(func() time.Time { return testNow }, 1, 0)}
+	w.env = result.Env{DB: db, Rights: ownRights{"alice"}, System: fakeSystem{}, Gen: w.gen,
+		Now: testNow, Caller: "alice", Role: ident.RoleUser, Namespace: "chat"}
+	w.define(testTables()...)
+	return w
+}
+
+// define replaces the catalogue, and creates the partitions that are missing. The indexes of a new
+// table are complete.
+func (w *world) define(tables ...*ddl.Table) {
+	w.t.Helper()
+	var b store.Batch
 	for _, def := range tables {
-		for _, s := range def.Shards(4) {
-			if _, err := db.CreatePartition(def.Partition(s)); err != nil {
-				t.Fatalf("create a partition: %v", err)
+		for _, s := range def.Shards(w.db.Shards()) {
+			if _, exists := w.db.Partition(def.Partition(s)); exists {
+				continue
+			}
+			part, err := w.db.CreatePartition(def.Partition(s))
+			w.must(err)
+			for _, x := range def.Indexes {
+				table.Table{Part: part}.CompleteIndex(&b, x.ID)
 			}
 		}
 	}
-	w := &world{t: t, db: db, engine: engine.New(opts), seq: clock.SeqAt(testNow),
-		snap: catalog.NewSnapshot([]*ddl.Namespace{{Name: "chat"}}, tables),
-		gen:  clock.NewGenerator(func() time.Time { return testNow }, 1, 0)}
-	w.env = result.Env{Catalog: w.snap, DB: db, Rights: ownRights{"alice"}, System: fakeSystem{}, Gen: w.gen,
-		Now: testNow, Caller: "alice", Role: ident.RoleUser, Namespace: "chat"}
-	return w
+	w.must(w.db.Commit(&b, false))
+	w.tables, w.snap = tables, catalog.NewSnapshot([]*ddl.Namespace{{Name: "chat"}, {Name: "other"}}, tables)
+	w.env.Catalog = w.snap
 }
+
+// create adds the tables of CREATE TABLE statements.
+func (w *world) create(sql string) {
+	w.t.Helper()
+	list, err := dialect.Parse(sql, dialect.Limits{})
+	w.must(err)
+	for _, st := range list {
+		c, ok := st.Node.(*ast.CreateTable)
+		if !ok {
+			w.t.Fatalf("%s is not CREATE TABLE", st.Text)
+		}
+		def := tableDef(1000+len(w.tables), string(c.Name), c.Kind, c.PrimaryKey, c.Columns...)
+		def.Namespace, def.Indexes = cmp.Or(c.Namespace, def.Namespace), c.Indexes
+		w.must(def.Validate())
+		w.define(append(slices.Clone(w.tables), def)...)
+	}
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// with returns a copy of w that has the same data and a new engine.
+func (w *world) with(opts engine.Options) *world {
+	c := *w
+	c.engine = engine.New(opts)
+	return &c
+}
+
+// begin returns a copy of w whose writes stay pending, as in a transaction.
+func (w *world) begin() *world {
+	c := *w
+	c.env.Pending = &writeset.Set{}
+	return &c
+}
+
+// tableDef returns a table in the namespace chat, and numbers its columns.
+func tableDef(id int, name string, kind ddl.TableKind, pk []int, cols ...ddl.Column) *ddl.Table {
+	for i := range cols {
+		cols[i].ID = ident.ColumnID(i + 1)
+	}
+	return &ddl.Table{ID: ident.TableID(id), Namespace: "chat", Name: ident.TableName(name), Kind: kind,
+		State: ddl.Ready, Version: 1, Codec: serde.Row, PrimaryKey: pk, Columns: cols}
+}
+
+func column(name string, t ddl.Type) ddl.Column { return ddl.Column{Name: name, Type: t} }
+
+func kind(k value.Kind) ddl.Type { return ddl.Type{Kind: k} }
 
 // ownRights lets a user use their own rows and all shared tables.
 type ownRights struct{ user ident.UserID }
@@ -147,12 +211,7 @@ func (r ownRights) CheckTable(t *ddl.Table, owner ident.UserID, write bool) erro
 
 type fakeSystem struct{}
 
-func (fakeSystem) SystemRows(_ context.Context, t system.Table) ([][]value.Value, error) {
-	if t != system.Namespaces {
-		return nil, nil
-	}
-	return nil, nil
-}
+func (fakeSystem) SystemRows(context.Context, system.Table) ([][]value.Value, error) { return nil, nil }
 
 // as returns a copy of w whose statements run as another user.
 func (w *world) as(user ident.UserID) *world {
@@ -164,90 +223,71 @@ func (w *world) as(user ident.UserID) *world {
 // ran is an executed statement.
 type ran struct {
 	*result.Result
-	rows [][]value.Value
-	read int64
+	rows   [][]value.Value
+	read   int64
+	writes []writeset.Write
 }
 
-func (w *world) try(sql string, params ...any) (*ran, error) {
+// envWith returns the environment for one statement, which has no view yet.
+func (w *world) envWith(params []any) *result.Env {
 	w.t.Helper()
 	env := w.env
 	for _, p := range params {
-		v, err := value.Infer(p)
-		if err != nil {
-			w.t.Fatalf("parameter %v: %v", p, err)
+		v, ok := p.(value.Value)
+		if !ok {
+			var err error
+			v, err = value.Infer(p)
+			w.must(err)
 		}
 		env.Params = append(env.Params, v)
 	}
-	env.View = w.db.View()
-	defer env.View.Release()
-	ctx := context.Background()
-	res, err := w.engine.Run(ctx, &dialect.Statement{Text: sql}, &env)
-	if err != nil {
-		var f *fault.Error
-		if !errors.As(err, &f) {
-			w.t.Fatalf("%s: an error of type %T left the engine: %v", sql, err, err)
-		}
-		return nil, err
-	}
-	defer res.Rows.Close()
-	out := &ran{Result: res}
-	for {
-		vals, err := res.Rows.Next(ctx)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		out.rows = append(out.rows, append([]value.Value(nil), vals...))
-	}
-	out.read = res.RowsRead()
-	if res.Writes != nil {
-		w.apply(res)
-	}
-	return out, nil
+	return &env
 }
 
-// apply commits a write set without any precondition but that of Stage.
-func (w *world) apply(res *result.Result) {
+// try runs a statement and applies its writes.
+func (w *world) try(sql string, params ...any) (*ran, error) {
 	w.t.Helper()
-	var b store.Batch
-	for _, x := range res.Writes.Writes() {
-		p, ok := w.db.Partition(x.Table.Partition(x.Table.Shard(x.User, w.db.Shards())))
-		if !ok {
-			w.t.Fatalf("no partition for %s", x.Table.FullName())
-		}
-		v := w.db.View()
-		tab := table.Table{Part: p}
-		rec, found, err := tab.Present(v, &b, x.User, x.PK)
-		v.Release()
-		if err != nil {
-			w.t.Fatalf("read before a write: %v", err)
-		}
-		write := table.Write{User: x.User, PK: x.PK, Op: x.Op, Schema: x.Table.Version,
-			Codec: x.Table.Codec, Payload: x.Payload}
-		if found {
-			write.Present = &rec
-		}
-		live := clock.Seq(0)
-		if found && !rec.Deleted {
-			live = rec.Seq
-		}
-		if x.Expect != live {
-			w.t.Fatalf("a write expects seq %d, the row has %d", x.Expect, live)
-		}
-		if x.Op == row.Delete {
-			write.Payload = nil
-		}
-		w.seq++
-		write.Seq = w.seq
-		if _, err := tab.Stage(&b, write); err != nil {
-			w.t.Fatalf("stage: %v", err)
-		}
+	out, err := w.execute(context.Background(), sql, w.envWith(params))
+	switch {
+	case err != nil || out.Writes == nil:
+	case w.env.Pending != nil:
+		w.env.Pending.Merge(out.Writes)
+	default:
+		w.apply(out.writes)
 	}
-	if err := w.db.Commit(&b, false); err != nil {
-		w.t.Fatalf("commit: %v", err)
+	return out, err
+}
+
+// execute runs a statement without applying its writes. Like the server, it runs the statement
+// again if it assumed something that is not true.
+func (w *world) execute(ctx context.Context, sql string, env *result.Env) (out *ran, err error) {
+	w.t.Helper()
+	if env.View == nil {
+		env.View = w.db.View()
+		defer env.View.Release()
 	}
+	defer func() {
+		if _, ok := errors.AsType[*fault.Error](err); err != nil && !ok {
+			w.t.Errorf("%s: an error of type %T left the engine: %v", sql, err, err)
+		}
+	}()
+	res, err := w.engine.Run(ctx, &dialect.Statement{Text: sql}, env)
+	if err != nil {
+		return nil, err
+	}
+	out = &ran{Result: res}
+	out.rows, err = result.All(ctx, res.Rows)
+	if err = cmp.Or(err, res.Rows.Close()); err != nil {
+		return nil, err
+	}
+	if out.read = res.RowsRead(); res.Writes != nil {
+		out.writes = res.Writes.Writes()
+	}
+	if res.Assumed && !w.settle(env.View, out.writes) {
+		env.Verify = true
+		return w.execute(ctx, sql, env)
+	}
+	return out, nil
 }
 
 func (w *world) run(sql string, params ...any) *ran {

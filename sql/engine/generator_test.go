@@ -1,4 +1,4 @@
-package plan_test
+package engine_test
 
 import (
 	"fmt"
@@ -65,7 +65,13 @@ func (g *generator) makeTable() {
 		pk[slices.Index(pk, 0)] = last
 	}
 	k := pick(g, ddl.UserTable, ddl.UserTable, ddl.UserTable, ddl.SharedTable)
-	g.def = define(100, pick(g, "messages", "messages", "messages", "user", "read"), k, pk, cols...)
+	g.def = tableDef(100, pick(g, "messages", "messages", "messages", "user", "read"), k, pk, cols...)
+	for i, c := range cols {
+		if k := c.Type.Kind; g.one(3) && k != value.JSON && k != value.Embedding && i < len(cols)-1 {
+			g.def.Indexes = append(g.def.Indexes, ddl.Index{ID: ident.IndexID(i + 1), Name: fmt.Sprint("by_", i),
+				Columns: []ident.ColumnID{c.ID}})
+		}
+	}
 	if c := pick(g, g.def.Columns...); k == ddl.UserTable &&
 		c.Type.Kind == value.Text && c.Type.Length == 0 {
 		g.def.Author = c.ID
@@ -472,7 +478,7 @@ func (g *generator) suiting(k value.Kind, c *ddl.Column) (value.Value, string) {
 		return str(fmt.Sprintf("0%d:30:00", n))
 	case value.DateTime, value.Timestamp:
 		if g.one(2) && !g.none {
-			v := value.NewInt(value.Timestamp, now.UnixMicro()/1e6*1e6+n/2)
+			v := value.NewInt(value.Timestamp, testNow.UnixMicro()/1e6*1e6+n/2)
 			return v, "'" + v.Text() + "'"
 		}
 		return str(pick(g, fmt.Sprintf("2026-01-02T03:04:0%dZ", n), fmt.Sprintf("2026-01-02T03:04:0%d.000010Z", n),
