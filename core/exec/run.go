@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -40,7 +41,8 @@ type run struct {
 
 	acted []act // for other users
 
-	told *statement.Answer // see statement.Call.Once
+	told     *statement.Answer // see statement.Call.Once
+	warnings []string          // see statement.Call.Warnings
 
 	process *activity.Process // of the Board; nil for what is none of its own
 
@@ -131,6 +133,9 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		if r.st.Warnings != nil {
 			res.Warnings = *r.st.Warnings
 		}
+		if r.warnings != nil {
+			res.Warnings = slices.Concat(res.Warnings, r.warnings)
+		}
 		if r.st.Kind == dialect.TruncateTable {
 			warnOfTruncate(r.id, res)
 		}
@@ -216,7 +221,7 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 				return "", err
 			}
 			message, err := s.Change(ctx, c)
-			r.told = c.Once
+			r.told, r.warnings = c.Once, c.Warnings
 			return message, err
 		})
 	}
