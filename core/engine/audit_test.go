@@ -1,12 +1,12 @@
 package engine_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -157,33 +157,35 @@ func TestEngine_AuditIsTrimmed(t *testing.T) {
 	trim("0")
 }
 
-// An app server that acts for thousands of users makes no sync of its own for
-// each, and whoever reads the log sees all of it.
+// An app server that acts for thousands of users causes no commit for each of them, and whoever
+// reads the log sees all of it. Each shard's log is written once a second, so the test uses a fake
+// clock to make the acts arrive over five seconds on any machine.
 func TestEngine_AuditIsWrittenTogether(t *testing.T) {
 	t.Parallel()
-	now, _ := enginetest.Clock(time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC))
-	b := open(t, "", engine.Options{Storage: engine.Memory, Now: now})
-	b.Chat()
-	before := b.commands(t)
-	var wg sync.WaitGroup
-	for w := range 4 {
-		wg.Go(func() {
-			for i := range 2500 {
-				sql := fmt.Sprintf("SELECT id FROM chat.u%d_%d.messages", w, i)
-				_, err := b.DB.Query(context.Background(), service, sql)
-				if err != nil && !errors.Is(err, context.Canceled) {
-					t.Error(err)
-					return
+	synctest.Test(t, func(t *testing.T) {
+		b := inMemory(t)
+		b.Chat()
+		before := b.commands(t)
+		var wg sync.WaitGroup
+		for w := range 4 {
+			wg.Go(func() {
+				for i := range 2500 {
+					<-time.After(2 * time.Millisecond)
+					sql := fmt.Sprintf("SELECT id FROM chat.u%d_%d.messages", w, i)
+					if _, err := b.DB.Query(t.Context(), service, sql); err != nil {
+						t.Error(err)
+						return
+					}
 				}
-			}
-		})
-	}
-	wg.Wait()
-	if n := b.commands(t) - before; n > 100 {
-		t.Errorf("%d commands for 10,000 acts", n)
-	}
-	b.Want(root, "10000 10000", `SELECT COUNT(*), SUM(count) FROM system.audit_log
-		WHERE kind = 'SELECT'`)
+			})
+		}
+		wg.Wait()
+		if n := b.commands(t) - before; n == 0 || n > 100 {
+			t.Errorf("%d commands for 10,000 acts, want 1 to 100", n)
+		}
+		b.Want(root, "10000 10000", `SELECT COUNT(*), SUM(count) FROM system.audit_log
+			WHERE kind = 'SELECT'`)
+	})
 }
 
 func (b *bench) commands(t *testing.T) int64 {
