@@ -31,50 +31,36 @@ func TestEngine_Explain(t *testing.T) {
 	const point = "SELECT content FROM chat.messages WHERE conversation = 1 AND id = 2"
 	b.Run(alice, point)
 	for _, tt := range []struct{ name, sql, want string }{
-		{"a row by its key", point, `Direct plan, cached|
-  Row of chat.messages by PRIMARY: conversation = 1 AND id = 2|` +
+		{"a row by its key", point, `Row of chat.messages by PRIMARY: conversation = 1 AND id = 2|` +
 			`chat.messages key PRIMARY conversation = 1 AND id = 2`},
 		{"the last of a range", `SELECT content FROM chat.messages WHERE conversation = 1
-			AND id <= 9 ORDER BY id DESC LIMIT 5`, `Direct plan, new|
-  Limit: 5|
-    Range of chat.messages by PRIMARY: conversation = 1 AND id <= 9, backward|` +
+			AND id <= 9 ORDER BY id DESC LIMIT 5`, `Limit: 5|
+  Range of chat.messages by PRIMARY: conversation = 1 AND id <= 9, backward|` +
 			`chat.messages range PRIMARY conversation = 1 AND id <= 9`},
 		{"a filter besides the key", `SELECT id FROM chat.messages WHERE conversation = 1
-			AND content = 'it''s' LIMIT 5 OFFSET 2`, `Direct read|
-  Limit: 5 after the first 2|
-    Filter: conversation = 1 and content = 'it\'s'|
-      Range of chat.messages by PRIMARY: conversation = 1|` +
+			AND content = 'it''s' LIMIT 5 OFFSET 2`, `Limit: 5 after the first 2|
+  Range of chat.messages by PRIMARY: conversation = 1, filter content = 'it''s'|` +
 			`chat.messages range PRIMARY conversation = 1`},
-		{"the query engine", `SELECT content FROM chat.messages WHERE conversation = 1
-			AND UPPER(content) = 'X' ORDER BY id DESC LIMIT 4`, `Query engine|
-  Limit: 4|
-    Project: messages.content|
-      Filter: ((messages.conversation = 1) AND (upper(messages.content) = 'X'))|
-        Range of chat.messages by PRIMARY: conversation = 1, backward, ` +
-			`columns conversation, id, content|chat.messages range PRIMARY conversation = 1`},
+		{"a function in the filter", `SELECT content FROM chat.messages WHERE conversation = 1
+			AND UPPER(content) = 'X' ORDER BY id DESC LIMIT 4`, `Limit: 4|
+  Range of chat.messages by PRIMARY: conversation = 1, backward, filter UPPER(content) = 'X'|` +
+			`chat.messages range PRIMARY conversation = 1`},
 		{"a join by key", `SELECT r.name FROM chat.messages m JOIN chat.rooms r
-			ON r.id = m.conversation WHERE m.conversation > 5`, `Query engine|
-  Project: r.name|
-    Lookup join|
-      Filter: (m.conversation > 5)|
-        Range of chat.messages by PRIMARY: conversation > 5, columns conversation|` +
-			`chat.messages range PRIMARY conversation > 5
-      Rows of chat.rooms by PRIMARY = m.conversation, columns id, name|` +
-			`chat.rooms lookup PRIMARY m.conversation`},
+			ON r.id = m.conversation WHERE m.conversation > 5`, `Join|
+  Range of chat.messages by PRIMARY: conversation > 5|chat.messages range PRIMARY conversation > 5
+  Hash lookup: r.id = m.conversation; uses its first input until it has stored the second|
+    Row of chat.rooms by PRIMARY: id = m.conversation|chat.rooms lookup PRIMARY id = m.conversation
+    All rows of chat.rooms|chat.rooms scan  `},
 		{"groups", `SELECT conversation, COUNT(*), MAX(id) FROM chat.messages
-			WHERE conversation > 0 GROUP BY conversation ORDER BY conversation DESC`, `Direct plan, new|
-  Sort: conversation DESC|
-    Group by conversation: conversation, COUNT(*), MAX(id)|
-      Range of chat.messages by PRIMARY: conversation > 0|` +
+			WHERE conversation > 0 GROUP BY conversation ORDER BY conversation DESC`, `Sort: messages.conversation DESC|
+  Group adjacent rows by messages.conversation: COUNT(*), MAX(messages.id)|
+    Range of chat.messages by PRIMARY: conversation > 0|` +
 			`chat.messages range PRIMARY conversation > 0`},
-		{"an aggregate", "SELECT AVG(id) FROM chat.messages", `Direct plan, new|
-  Aggregate: AVG(id)|
-    All rows of chat.messages|chat.messages scan  `},
-		{"a system table", "SELECT name FROM system.tables", `Query engine|
-  All rows of system.tables, columns name|system.tables made  `},
-		{"another user's rows", "EXECUTE AS USER 'alice' (EXPLAIN SELECT id FROM chat.messages)",
-			`Direct plan, new|
+		{"an aggregate", "SELECT AVG(id) FROM chat.messages", `Aggregate: AVG(messages.id)|
   All rows of chat.messages|chat.messages scan  `},
+		{"a system table", "SELECT name FROM system.tables", `All rows of system.tables|system.tables made  `},
+		{"another user's rows", "EXECUTE AS USER 'alice' (EXPLAIN SELECT id FROM chat.messages)",
+			`All rows of chat.messages|chat.messages scan  `},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			who, sql := alice, "EXPLAIN "+tt.sql
@@ -158,8 +144,9 @@ func TestEngine_ExplainColdRows(t *testing.T) {
 			"2 skipped by key, 2 skipped by statistics, 1 with 2000 rows scanned",
 		"SELECT COUNT(*), MAX(body) FROM chat.m WHERE id < 4000 AND UPPER(body) = 'X' AND n + 0 = 1": "Cold " +
 			"rows: 5 segments, 3 skipped by key, 2 with 4000 rows scanned",
-		"SELECT n, SUM(id) FROM chat.m GROUP BY n":  "Cold rows: 5 segments, 5 with 10000 rows scanned",
-		"SELECT body FROM chat.m WHERE body = 'no'": "Cold rows: 5 segments, 5 skipped by statistics, none read",
+		"SELECT n, SUM(id) FROM chat.m GROUP BY n":   "", // the index has both columns
+		"SELECT n, MAX(body) FROM chat.m GROUP BY n": "Cold rows: 5 segments, 5 with 10000 rows scanned",
+		"SELECT body FROM chat.m WHERE body = 'no'":  "Cold rows: 5 segments, 5 skipped by statistics, none read",
 		"SELECT body FROM chat.m ORDER BY id DESC LIMIT 5": "Cold rows: 5 segments, 5 with 10000 rows " +
 			"fetched by position",
 		"SELECT body FROM chat.m WHERE id = 7": "",

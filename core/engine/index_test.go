@@ -30,15 +30,15 @@ func TestEngine_ExplainIndexes(t *testing.T) {
 		"WHERE a = 5 AND b = 'x' ORDER BY id DESC LIMIT 50":    "backward app.t range ab a = 5 AND b = 'x'",
 		"WHERE a = 5 AND b = 'x' AND id < 9 ORDER BY id":       "app.t range ab a = 5 AND b = 'x' AND id < 9",
 		"WHERE a = 5 AND b > 'x'":                              "app.t range ab a = 5 AND b > 'x'",
-		"WHERE b = 'x'":                                        "All rows of app.t app.t scan",
+		"WHERE b = 'x'":                                        "All rows of app.t, filter b = 'x' app.t scan",
 		"WHERE a > 5":                                          "app.t range ab a > 5",
 		"WHERE a = 5 ORDER BY id LIMIT 3":                      "app.t range ab a = 5",
-		"WHERE b = 'x' ORDER BY id LIMIT 3":                    "All rows of app.t app.t scan",
+		"WHERE b = 'x' ORDER BY id LIMIT 3":                    "All rows of app.t, filter b = 'x' app.t scan",
 		"ORDER BY a DESC, b DESC LIMIT 3":                      "backward app.t scan ab",
 		"ORDER BY a DESC, b LIMIT 3":                           "app.t scan",
-		"WHERE a IN (1, 2)":                                    "app.t range ab a = 1 OR a = 2",
+		"WHERE a IN (1, 2)":                                    "app.t range ab a IN (1, 2)",
 		"WHERE a IS NULL":                                      "app.t range ab a IS NULL",
-		"WHERE LOWER(b) = 'x' AND a = 1 ORDER BY b DESC":       "backward app.t range ab a = 1",
+		"WHERE LOWER(b) = 'x' AND a = 1 ORDER BY b DESC":       "backward, filter LOWER(b) = 'x' app.t range ab a = 1",
 		"WHERE LOWER(b) = 'x' AND u > 'k'":                     "app.t range u u > 'k'",
 		"WHERE a = 1 AND _deleted":                             "app.t scan", // deleted rows are in no index
 		"WHERE id IN (SELECT id FROM app.s WHERE name = 'x')":  "app.s range name name = 'x'",
@@ -46,11 +46,16 @@ func TestEngine_ExplainIndexes(t *testing.T) {
 	} {
 		sql = "SELECT app.t.id FROM app.t " + sql
 		got := b.Rows(alice, "EXPLAIN "+sql)
-		plain := regexp.MustCompile(`, columns \w+(, \w+)* *| +`).ReplaceAllString(got, " ")
+		plain := withoutIndexOnly(got)
 		if !strings.Contains(plain, want) {
 			t.Errorf("%s:\n%s\nwant %s", sql, got, want)
 		}
 	}
+}
+
+// withoutIndexOnly returns a plan on one line, and without saying which scans read only an index.
+func withoutIndexOnly(plan string) string {
+	return strings.Join(strings.Fields(strings.ReplaceAll(plan, ", index only", "")), " ")
 }
 
 // TestEngine_ExplainIndexesOfLabels reads an index of an ENUM for one label, and
@@ -62,26 +67,30 @@ func TestEngine_ExplainIndexesOfLabels(t *testing.T) {
 	b.Run(root, "CREATE TABLE app.t (id INT PRIMARY KEY, e ENUM('z', 'a', 'm'), c INT, INDEX en (e, c))")
 	for sql, want := range map[string]string{
 		"WHERE e = 'a'":                   "app.t range en e = 'a'",
-		"WHERE e = 'a' AND c = 3":         "Direct plan",
+		"WHERE e = 'a' AND c = 3":         "app.t range en e = 'a' AND c = 3",
 		"WHERE e = 'a' AND c > 3":         "app.t range en e = 'a' AND c > 3",
 		"WHERE e = 'a' AND c + 1 > 3":     "app.t range en e = 'a'",
 		"WHERE e = 'a' AND LOWER(e) = ''": "app.t range en e = 'a'",
-		"WHERE e IN ('a', 'z')":           "app.t range en e = 'a' OR e = 'z'",
+		"WHERE e IN ('a', 'z')":           "app.t range en e IN ('a', 'z')",
 		"WHERE e > 'a' LIMIT 2":           "app.t scan",
 		"WHERE e = 2":                     "app.t scan",
 		"WHERE e IS NULL":                 "app.t range en e IS NULL",
 		"ORDER BY e DESC, c DESC LIMIT 1": "backward app.t scan en",
 	} {
 		got := b.Rows(alice, "EXPLAIN SELECT id FROM app.t "+sql)
-		plain := regexp.MustCompile(`, columns \w+(, \w+)* *| +|\n`).ReplaceAllString(got, " ")
+		plain := withoutIndexOnly(got)
 		if !strings.Contains(plain, want) {
 			t.Errorf("%s:\n%s\nwant %s", sql, got, want)
 		}
 	}
 }
 
-// TestEngine_PlansReadIndexes keeps plans of reads by an index, and leaves to the
-// engine what would come in another order.
+func (b *bench) planCacheMisses() string {
+	b.T.Helper()
+	return b.Rows(root, "SELECT value FROM system.stats WHERE name = 'plan_cache_misses'")
+}
+
+// TestEngine_PlansReadIndexes caches the plans of reads by an index, until the index is dropped.
 func TestEngine_PlansReadIndexes(t *testing.T) {
 	t.Parallel()
 	b := inMemory(t)
@@ -101,8 +110,13 @@ func TestEngine_PlansReadIndexes(t *testing.T) {
 		{"SELECT MAX(id) FROM app.t WHERE a = 8 AND b = 'x'", "4"},
 	} {
 		b.Want(alice, tt.want, tt.sql)
-		if got := b.Rows(alice, "EXPLAIN "+tt.sql); !strings.HasPrefix(got, "Direct plan, cached") {
-			t.Errorf("%s:\n%s", tt.sql, got)
+		before := b.planCacheMisses()
+		b.Want(alice, tt.want, tt.sql)
+		if after := b.planCacheMisses(); after != before {
+			t.Errorf("%s was planned again: the misses went from %s to %s", tt.sql, before, after)
+		}
+		if got := b.Rows(alice, "EXPLAIN "+tt.sql); !regexp.MustCompile(`of app.t by (ab|u):`).MatchString(got) {
+			t.Errorf("%s reads no index:\n%s", tt.sql, got)
 		}
 	}
 	b.Want(bob, "1 bob", "SELECT id, b FROM app.t WHERE u = 'k'")

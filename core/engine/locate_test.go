@@ -9,7 +9,7 @@ import (
 )
 
 // An error of any statement of a request says which one, and where in the
-// whole text, on the direct path as in the query engine.
+// whole text.
 func TestEngine_ErrorsSayWhere(t *testing.T) {
 	t.Parallel()
 	db, err := engine.Open("", engine.Options{Storage: engine.Memory})

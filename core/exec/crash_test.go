@@ -88,7 +88,7 @@ func start(t *testing.T, db *store.DB) *process {
 	return startPlanning(t, db, false)
 }
 
-// startPlanning is start, with all left to the library's planner when planAll.
+// startPlanning is start, but with planAll every statement gets a fresh plan instead of a cached one.
 func startPlanning(t *testing.T, db *store.DB, planAll bool) *process {
 	t.Helper()
 	must := func(err error) {

@@ -63,9 +63,6 @@ func (q questions) condition() string {
 	case 1:
 		return c + " IS NOT NULL"
 	case 2:
-		if c == "a" { // the library rounds what an integer is looked for in
-			v, w = "1", "3"
-		}
 		return fmt.Sprintf("%s IN (%s, %s)", c, v, w)
 	case 3:
 		return fmt.Sprintf("%s BETWEEN %s AND %s", c, v, w)
@@ -148,14 +145,14 @@ func (q questions) write(table string) string {
 }
 
 // TestExecutor_IndexesAnswerLikeScans asks the same of a table with indexes and
-// of one without, by every path, within transactions and outside.
+// of one without, with cached and with fresh plans, within transactions and outside.
 func TestExecutor_IndexesAnswerLikeScans(t *testing.T) { testIndexesAnswerLikeScans(t, 200) }
 
 func TestExecutor_IndexesAnswerLikeScans_system(t *testing.T) { testIndexesAnswerLikeScans(t, 1500) }
 
 func testIndexesAnswerLikeScans(t *testing.T, rounds int) {
 	for _, planAll := range []bool{false, true} {
-		t.Run(fmt.Sprintf("all planned %v", planAll), func(t *testing.T) {
+		t.Run(fmt.Sprintf("fresh plans %v", planAll), func(t *testing.T) {
 			p := inMemoryPlanning(t, planAll)
 			seed := testkit.Seed(t)
 			q := asked

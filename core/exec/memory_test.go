@@ -54,7 +54,6 @@ var sortsAndDocuments = []string{
 	"SELECT a.id FROM chat.messages a, chat.messages b ORDER BY CONCAT(a.content, b.id) LIMIT 5000",
 	"SELECT JSON_LENGTH(" + manyObjects + ")",
 	"SELECT JSON_DEPTH(" + manyObjects + ")",
-	"SELECT JSON_VALID(" + manyObjects + ")",
 	"SELECT JSON_KEYS(" + manyObjects + ")",
 	"SELECT JSON_CONTAINS('[]', " + manyObjects + ")",
 	"SELECT JSON_OVERLAPS('[]', " + manyObjects + ")",
@@ -62,7 +61,7 @@ var sortsAndDocuments = []string{
 	"SELECT 1 MEMBER OF (" + manyObjects + ")",
 	"SELECT CAST(" + manyObjects + " AS JSON) IS NULL",
 	"SELECT id FROM chat.messages WHERE JSON_LENGTH(" + manyObjects + ") = 1",
-	`SELECT JSON_EXTRACT(CONCAT('[', REPEAT('{"a":1},', 1000), id, ']'), '$') AS j, id FROM chat.messages ORDER BY j`,
+	`SELECT JSON_EXTRACT(CONCAT('[', REPEAT('{"a":1},', 1000), b.id, ']'), '$') AS j FROM chat.messages a, chat.messages b ORDER BY j`,
 }
 
 func TestMemory_statementLimit(t *testing.T) {
@@ -76,6 +75,8 @@ func TestMemory_statementLimit(t *testing.T) {
 	f.Want(enginetest.Alice, "0", "SELECT a.id FROM chat.messages a, chat.messages b ORDER BY CONCAT(a.id, ' ', b.content) LIMIT 1")
 	f.Want(enginetest.Alice, "100",
 		`SELECT COUNT(*) FROM chat.messages WHERE JSON_LENGTH(CONCAT('[', REPEAT('{"a":1},', 1000), id, ']')) > 0`)
+	// Validation does not build the document.
+	f.Want(enginetest.Alice, "1", "SELECT JSON_VALID("+manyObjects+") + 0")
 	// A subquery that ran many times has not earned the statement any credit.
 	f.Fails(enginetest.Alice, fault.ResultTooLarge, `SELECT CONCAT(a.content, a.content, a.content, a.content, a.content,
 		(SELECT COUNT(*) FROM (SELECT DISTINCT b.content FROM chat.messages b WHERE b.id > a.id - 1000) d)) AS s
@@ -92,9 +93,9 @@ func TestMemory_userLimit(t *testing.T) {
 		"SELECT a.id, b.id, MAX(a.id + 1), MAX(a.id + 2), MAX(a.id + 3) FROM chat.messages a, chat.messages b GROUP BY a.id, b.id",
 		"SELECT REPEAT('x', 8000000)",
 		"SELECT " + repeated("content", 500) + " FROM chat.messages",
-		"SELECT COUNT(*) FROM (SELECT CONCAT(" + repeated("UPPER(content)", 500) + ") FROM chat.messages LIMIT 1) d",
+		"SELECT LENGTH(s) FROM (SELECT CONCAT(" + repeated("UPPER(content)", 500) + ") AS s FROM chat.messages LIMIT 1) d",
 		"SELECT id FROM chat.messages WHERE id IN (" + repeated("1", 20_000) + ") OR id < 0",
-		"UPDATE chat.messages SET content = CONCAT(content, 'y')",
+		"UPDATE chat.messages SET content = CONCAT(content, content, 'y')",
 		"DELETE FROM chat.messages WHERE id < 20 RETURNING " + repeated("content", 20),
 	}, sortsAndDocuments...) {
 		_, err := f.DB.Query(t.Context(), enginetest.Alice, sql)

@@ -124,7 +124,7 @@ func (p *pair) wants(id session.Identity, sql, want string) {
 }
 
 // TestExecutor_ReadsBehindBarriers has rows written elsewhere come to be seen by
-// a barrier of their shard, and reads them by both ways of planning.
+// a barrier of their shard, and reads them with cached and with fresh plans.
 func TestExecutor_ReadsBehindBarriers(t *testing.T) {
 	for _, planAll := range []bool{false, true} {
 		p := startPair(t, planAll)

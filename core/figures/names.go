@@ -98,8 +98,7 @@ func plans(f plan.Figures) []Figure {
 		count("plan_cache_hits", f.Hits, "statements",
 			"Statements that ran with a plan from the plan cache."),
 		count("plan_cache_misses", f.Misses, "statements",
-			"Statements that were looked up in the plan cache but had to be planned or passed to "+
-				"the query engine."),
+			"Statements that had to be planned because the plan cache had no plan for them."),
 		now("plan_cache_entries", f.Entries, "statements",
 			"Statements currently in the plan cache."),
 	}
