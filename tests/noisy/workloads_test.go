@@ -23,13 +23,18 @@ const schema = `CREATE NAMESPACE app;
 	CREATE TABLE app.events (id BIGINT AUTO_INCREMENT PRIMARY KEY, v TEXT);
 	CREATE TABLE app.tasks (id BIGINT AUTO_INCREMENT PRIMARY KEY, v TEXT)`
 
-// userData returns the statements that give a noisy user 1,000 small rows and 10 MB of wide ones.
-func userData() []string {
+// smallRows returns the 1,000 rows of app.small, for a VALUES clause.
+func smallRows() string {
 	var rows []string
 	for i := range 1000 {
 		rows = append(rows, fmt.Sprintf("(%d, 'row %d')", i, i))
 	}
-	statements := []string{"INSERT INTO app.small VALUES " + strings.Join(rows, ",")}
+	return strings.Join(rows, ",")
+}
+
+// userData returns the statements that give a noisy user 1,000 small rows and 10 MB of wide ones.
+func userData() []string {
+	statements := []string{"INSERT INTO app.small VALUES " + smallRows()}
 	for i := range 10 {
 		statements = append(statements, fmt.Sprint("INSERT INTO app.wide SELECT id, REPEAT('x', 100000) FROM app.small WHERE id DIV 10 = ", i))
 	}
@@ -59,7 +64,7 @@ func phases() []phase {
 		{"processor", processorWorkloads()}, {"memory", memoryWorkloads()}, {"results", resultWorkloads()},
 		{"bodies", bodyWorkloads()}, {"writes", writeWorkloads()}, {"transactions", transactionWorkloads()},
 		{"live", liveWorkloads()}, {"uploads", uploadWorkloads()}, {"exports", exportWorkloads()},
-		{"flood", floodWorkloads()}, {"flows", flowWorkloads()},
+		{"flood", floodWorkloads()}, {"flows", flowWorkloads()}, {"runaway", runawayWorkloads()},
 	}
 	everything := phase{name: "everything"}
 	for _, p := range list {
@@ -98,6 +103,35 @@ func memoryWorkloads() []workload {
 		statement("JSON", 2, `SELECT JSON_LENGTH(CONCAT('[', REPEAT('{"a":1},', 2000000), '1]'))`),
 		statement("long strings", 2, "SELECT LENGTH(REVERSE(REPEAT(v, 150))), LENGTH(HEX(REPEAT(v, 70))) FROM app.wide"),
 	}
+}
+
+// runawayStatements returns statements that spend their time or memory where no row is read: in the
+// planner, in a single function call, or in the rows that a sort keeps. The last one only reads rows.
+func runawayStatements() []struct{ name, sql string } {
+	join, ctes := "SELECT COUNT(*) FROM app.small t0", "WITH c0 AS (SELECT 1 AS x)"
+	for i := 1; i < 14; i++ {
+		join += fmt.Sprintf(" JOIN app.small t%d ON t%[1]d.id = t%d.id", i, i-1)
+	}
+	for i := 1; i <= 21; i++ {
+		ctes += fmt.Sprintf(", c%d AS (SELECT a.x FROM c%d a JOIN c%[2]d b ON a.x = b.x)", i, i-1)
+	}
+	return []struct{ name, sql string }{
+		{"join of 14 tables", join},
+		{"chained CTEs", ctes + " SELECT x FROM c21"},
+		{"long LIKE", "SELECT REPEAT('a', 1000000) LIKE CONCAT('%', REPEAT('a_', 10000), 'b%')"},
+		{"long REGEXP_LIKE", "SELECT REGEXP_LIKE(REPEAT('ab', 2000000), CONCAT(REPEAT('(a|b)?', 500), 'c'))"},
+		{"wide rows in a sort", "SELECT REPEAT(a.v, 8000) AS s, REPEAT(a.v, 8001), REPEAT(a.v, 8002), REPEAT(a.v, 8003) " +
+			"FROM app.small a, app.small b ORDER BY s LIMIT 10000"},
+		{"large JSON document", `SELECT JSON_LENGTH(CONCAT('[', REPEAT('{"a":1},', 2000000), '1]'))`},
+		{"endless join", "SELECT COUNT(*) FROM app.small a, app.small b, app.small c, app.small d WHERE a.id + b.id <> c.id + d.id"},
+	}
+}
+
+func runawayWorkloads() (list []workload) {
+	for _, s := range runawayStatements() {
+		list = append(list, statement(s.name, 1, s.sql))
+	}
+	return list
 }
 
 func resultWorkloads() []workload {
