@@ -32,7 +32,6 @@ func noSleep(f *File) []Finding {
 var rootContexts = map[string]string{
 	"core/engine":   "an engine lives from Open to Close, not as long as a call",
 	"store/rediskv": "an engine talks to Redis from Open to Close",
-	"sql/engine":    "the library asks for one where nothing blocks",
 }
 
 func contextComesIn(f *File) []Finding {
