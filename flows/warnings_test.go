@@ -1,0 +1,83 @@
+package flows_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/flows"
+)
+
+// warningsOf defines a flow on the inserts of shop.orders, and returns its warnings.
+func (s *shop) warningsOf(id engine.Identity, steps string) []string {
+	s.t.Helper()
+	return s.run(id, "CREATE OR REPLACE FLOW shop.f ON INSERT OF shop.orders DO ("+steps+")").Warnings
+}
+
+func TestFlow_warnsOfMissingNames(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{Hosts: []string{"desk.example.com"}})
+	for _, tt := range []struct{ steps, want string }{
+		{"INSERT INTO mailz (about) VALUES (NEW.id)", "step 1 would fail now: table shop.mailz does not exist"},
+		{"DELETE FROM depot.mails", "namespace depot does not exist"},
+		{"INSERT INTO mails (abut) VALUES (NEW.id)", "column abut does not exist"},
+		{"WAIT '1s'; STEP mark UPDATE orders SET state = 'x' WHERE nr = NEW.id", "step mark would fail now: column nr does not exist"},
+		{"SELECT LOWR(NEW.state)", "function LOWR does not exist"},
+		{"SELECT NWE.id", "table or alias nwe is not in the FROM clause"},
+		{"SELECT id FROM orders, mails", "column id is ambiguous"},
+		{"WAIT UNTIL SELECT 1 FROM paid WHERE id = NEW.id", "table shop.paid does not exist"},
+		{"EXECUTE AS USER 'bob' (DELETE FROM shop.bob.paid)", "table shop.paid does not exist"},
+		{"HTTP POST 'https://desk.example.com/' BODY JSON_OBJCT('id', NEW.id)", "function JSON_OBJCT does not exist"},
+		{"RUN FLOW other WITH (n = (SELECT MAX(m) FROM sums))", "column m does not exist"},
+	} {
+		if got := s.warningsOf(root, tt.steps); len(got) != 1 || !strings.Contains(got[0], tt.want) {
+			t.Errorf("%s: got %q, want one warning with %q", tt.steps, got, tt.want)
+		}
+	}
+	const steps = "DELETE FROM later; SELECT 1; SELECT x FROM later"
+	for _, state := range []string{"new", "unchanged"} {
+		if got := s.warningsOf(root, steps); len(got) != 2 {
+			t.Errorf("%s flow: got %q, want a warning for steps 1 and 3", state, got)
+		}
+	}
+	s.run(root, "CREATE TABLE shop.later (x INT PRIMARY KEY)")
+	if got := s.warningsOf(root, steps); len(got) != 0 {
+		t.Errorf("after CREATE TABLE: got %q, want no warnings", got)
+	}
+}
+
+func TestFlow_validStepsHaveNoWarnings(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	for _, steps := range []string{
+		"INSERT INTO sums VALUES (NEW.id, NEW.n) ON DUPLICATE KEY UPDATE n = n + NEW.n",
+		"STEP a SELECT NEW.n AS n; SELECT * FROM orders ORDER BY NEW.n LIMIT STEP.a.n OFFSET NEW.n",
+		"SELECT NTILE(NEW.n) OVER (), SUM(n) OVER (ORDER BY id ROWS NEW.n PRECEDING) FROM orders",
+		"SELECT SUM(n) OVER (ORDER BY id RANGE NEW.n PRECEDING), LAG(n, NEW.n) OVER (ORDER BY id) FROM orders",
+		"SELECT EVENT.time + INTERVAL NEW.n DAY, ROUND(1.5, NEW.n), NEW.state REGEXP NEW.state, JSON_EXTRACT('{}', NEW.state)",
+		"SELECT NEW.state, COUNT(*) FROM orders WHERE id IN (NEW.id) AND state LIKE NEW.state GROUP BY NEW.state",
+		"SELECT j.x FROM JSON_TABLE(NEW.state, '$[*]' COLUMNS (x INT PATH '$')) j",
+		"UPDATE mails SET text = CONCAT(text, RUN.id) WHERE about = NEW.id RETURNING id",
+		"SELECT COUNT(*) FROM shop.user.orders, shop.bob.mails, shop.groups.orders g, system.users",
+		"EXECUTE IN GROUP 'later' (DELETE FROM orders WHERE id = NEW.id)",
+		"SELECT COUNT(*) FROM user_files",
+		"WAIT '1s'; RUN FLOW other; FLUSH TABLE shop.orders",
+	} {
+		if got := s.warningsOf(root, steps); len(got) != 0 {
+			t.Errorf("%s: got %q, want no warnings", steps, got)
+		}
+	}
+}
+
+func TestFlow_warningsRevealNothingHidden(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	const steps = `SELECT salary FROM staff; SELECT salry FROM staff; SELECT 1 FROM staf; SELECT 1 FROM shop.bob.staff;
+		INSERT INTO staff VALUES (1); UPDATE orders, staff SET salry = 1; SELECT no_such_column FROM system.audit_log`
+	before := s.warningsOf(user("alice"), steps)
+	s.run(root, "CREATE SHARED TABLE shop.staff (id INT PRIMARY KEY, salary INT) WITH (ACCESS = 'private')")
+	after := s.warningsOf(user("alice"), steps)
+	if len(before) != 6 || strings.Join(before, "\n") != strings.Join(after, "\n") {
+		t.Errorf("want the same 6 warnings without the private table:\n%q\nand with it:\n%q", before, after)
+	}
+}
