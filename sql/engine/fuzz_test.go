@@ -30,11 +30,18 @@ func FuzzRun(f *testing.F) {
 		"WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 5) SELECT SUM(n) FROM r",
 		"SELECT author, COUNT(DISTINCT id) OVER (PARTITION BY body) FROM messages GROUP BY 1 HAVING 1",
 		"SELECT JSON_ARRAYAGG(id), CAST('1e5' AS DECIMAL(5, 2)), x'00' FROM messages",
+		"UPDATE messages m, rooms r SET m.body = r.title, r.title = (SELECT MAX(m.id) FROM kinds) WHERE r.id = m.id",
+		"SELECT * FROM rooms r, LATERAL (SELECT MAX(id) m FROM messages WHERE conversation_id = r.id) l ORDER BY m LIMIT 1",
+		"SELECT id FROM rooms r WHERE (id, title) NOT IN (SELECT id, body FROM messages) OR id > ALL (SELECT r.id)",
 	} {
 		f.Add(s)
 	}
+	for _, q := range operatorQueries {
+		f.Add(q.sql)
+	}
 	w := newWorldWith(f, engine.Options{MaxMemoryBytes: 8 << 20, MaxStringBytes: 1 << 20})
 	w.fill(5)
+	w.run("INSERT INTO rooms VALUES (1, 'one'), (2, NULL)")
 	f.Fuzz(func(t *testing.T, sql string) {
 		list, err := dialect.Parse(sql, dialect.Limits{MaxBytes: 2000})
 		if err != nil || len(list) != 1 || list[0].Node != nil {
@@ -54,6 +61,14 @@ func FuzzRun(f *testing.F) {
 		env := w.env
 		if _, _, err := w.engine.CompileLive(ctx, sql, &env); fault.Is(err, fault.Internal) {
 			t.Errorf("live %q: %v", sql, err)
+		}
+		if _, err := w.engine.Describe(ctx, &list[0], &env); fault.Is(err, fault.Internal) {
+			t.Errorf("describe %q: %v", sql, err)
+		}
+		env.View = w.db.View()
+		defer env.View.Release()
+		if _, err := w.engine.Explain(ctx, &list[0], &env); fault.Is(err, fault.Internal) {
+			t.Errorf("explain %q: %v", sql, err)
 		}
 	})
 }
