@@ -86,8 +86,9 @@ var liveSettings = []Setting{
 		Doc:   "Maximum memory for the result of a live query that is rerun when its data changes.",
 		field: func(c *Config) any { return &c.Live.ResultSize }},
 	{Section: "live", Key: "rerun_interval", Default: "100ms", Min: second / 1000,
-		Doc: "Minimum time between two runs of the same live query for the same user. Changes made " +
-			"in between are delivered together.",
+		Doc: "Minimum time between a run of a live query's whole statement and its next update for " +
+			"the same user. Changes made in between are delivered together. There is no pause " +
+			"after an update that recomputes only the affected rows.",
 		field: func(c *Config) any { return &c.Live.RerunInterval }},
 	{Section: "live", Key: "rerun_timeout", Default: "10s", Min: second / 100,
 		Doc:   "Timeout for one run of a live query. If a run takes longer, the subscription ends.",
