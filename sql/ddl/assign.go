@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"math"
 	"strconv"
 	"unicode/utf8"
 
@@ -66,7 +67,7 @@ func loosen(to value.Kind, v value.Value) value.Value {
 			return r
 		}
 	case to >= value.Int8 && to <= value.Uint64 && (from == value.Float32 || from == value.Float64):
-		d, err := value.Parse(value.Decimal, strconv.FormatFloat(v.Float(), 'f', -1, 64))
+		d, err := value.Parse(value.Decimal, strconv.FormatFloat(math.RoundToEven(v.Float()), 'f', 0, 64))
 		if err == nil {
 			return loosen(to, d)
 		}

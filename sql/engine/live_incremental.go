@@ -19,7 +19,7 @@ import (
 // route, or -1.
 func routes(st *rel.Statement) (effects []rel.Effect, list [][]*expr.Expr, numbers []int) {
 	r := &st.Result
-	effects = rel.Effects(r.Unordered, st.Exprs(), st.Tables)
+	effects = rel.Effects(r.Unordered, append(st.Exprs(), rel.OrderExprs(r.OrderBy)...), st.Tables)
 	for _, e := range effects {
 		columns := make([]*expr.Expr, len(e.Links))
 		for i, link := range e.Links {

@@ -142,9 +142,9 @@ func (x *execution) open(t *rel.Table) error {
 	x.Sources = append(x.Sources, scan.Source{})
 	err := x.Sources[len(x.Sources)-1].Open(x.Env, t, x.Args)
 	if err != nil {
-		x.culprit.Name = string(t.Def.Name)
+		return fault.From(err).At(0, x.text.Offset(t.Pos))
 	}
-	return err
+	return nil
 }
 
 // hasIndexes reports whether indexes are complete in the view, which may be older than the
@@ -171,7 +171,7 @@ func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
 	x.Sources = x.Sources[:0]
 	b := &expr.Builder{Frame: &x.Frame}
 	st := bind.Statement(b, x.text, tree, x.open)
-	if st.Locks && x.Env.Lock == nil {
+	if x.culprit.Name = st.Culprit; st.Locks && x.Env.Lock == nil {
 		return nil, nil, errNoTransaction
 	}
 	return b, st, x.Err()

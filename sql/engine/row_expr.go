@@ -46,8 +46,9 @@ func (p *rowProgram) condition(conditions []*expr.Expr) func(row []value.Value) 
 	p.read(conditions...)
 	test, columns := p.compiler.Test(expr.And(conditions...)), slices.Clone(p.columns)
 	return func(row []value.Value) (holds bool, err error) {
-		f := p.begin(row, columns)
+		f := p.begin()
 		defer p.end(f, &err)
+		p.load(f, row, columns)
 		return test(&f.Frame), nil
 	}
 }
@@ -57,6 +58,9 @@ func (p *rowProgram) projection(exprs []*expr.Expr) func(dst, row []value.Value)
 	if !slices.ContainsFunc(exprs, func(e *expr.Expr) bool { return e.Op != expr.OpColumn }) {
 		return func(dst, row []value.Value) ([]value.Value, error) {
 			for _, e := range exprs {
+				if e.Index-p.table.First() >= len(row) {
+					return nil, fault.New(fault.Internal, "a row has only %d values", len(row))
+				}
 				dst = append(dst, row[e.Index-p.table.First()])
 			}
 			return dst, nil
@@ -65,8 +69,9 @@ func (p *rowProgram) projection(exprs []*expr.Expr) func(dst, row []value.Value)
 	p.read(exprs...)
 	evals, columns := p.compiler.CompileAll(exprs), slices.Clone(p.columns)
 	return func(dst, row []value.Value) (_ []value.Value, err error) {
-		f := p.begin(row, columns)
+		f := p.begin()
 		defer p.end(f, &err)
+		p.load(f, row, columns)
 		for _, eval := range evals {
 			dst = append(dst, eval(&f.Frame))
 		}
@@ -80,7 +85,7 @@ type rowFrame struct {
 	limit rowTimeLimit
 }
 
-func (p *rowProgram) begin(row []value.Value, columns []int) *rowFrame {
+func (p *rowProgram) begin() *rowFrame {
 	f, ok := p.frames.Get().(*rowFrame)
 	if !ok {
 		f = &rowFrame{Frame: expr.Frame{Args: p.args, Env: &p.env, Limits: p.engine.limits}}
@@ -88,11 +93,14 @@ func (p *rowProgram) begin(row []value.Value, columns []int) *rowFrame {
 		f.Allocate(p.compiler.Layout)
 	}
 	f.limit.began = time.Time{}
+	return f
+}
+
+func (p *rowProgram) load(f *rowFrame, row []value.Value, columns []int) {
 	regs := f.Regs[p.table.First():]
 	for _, i := range columns {
 		regs[i] = row[i]
 	}
-	return f
 }
 
 // end must be deferred. It reports an error or a panic, and otherwise reuses the frame.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -258,9 +257,8 @@ func (b *binder) checkGrouped(e *expr.Expr, s *scope, varying expr.Set) {
 		for _, src := range s.from.sources {
 			for _, c := range src.columns {
 				if varying.Has(c.expr.Index) && regs.Has(c.expr.Index) {
-					err := invalid("column %s is neither grouped nor in an aggregate; add it to "+
-						"GROUP BY, or use MIN(%[1]s) or another aggregate", c.name)
-					b.Fail(b.text.Locate(fault.From(err), nil, syntax.Culprit{Name: c.name}))
+					b.failAtWord(c.name, invalid("column %s is neither grouped nor in an aggregate; "+
+						"add it to GROUP BY, or use MIN(%[1]s) or another aggregate", c.name))
 				}
 			}
 		}

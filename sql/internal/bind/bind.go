@@ -71,7 +71,7 @@ func Condition(
 	}
 	s := &scope{clause: "a CHECK constraint"}
 	s.from = b.tableRelation(b.newTable(def, string(def.Name), false), string(def.Namespace))
-	return b.Truth(b.scalar(st.Query.Select.Where, s)), b.out
+	return b.condition(st.Query.Select.Where, s), b.out
 }
 
 // outputs describes the columns of a result.
@@ -103,6 +103,14 @@ func (b *binder) fail(pos syntax.Pos, err error) *expr.Expr {
 	}
 	b.Fail(err)
 	return expr.Null(expr.Type{})
+}
+
+// failAtWord records an error at the first occurrence of a word.
+func (b *binder) failAtWord(word string, err error) {
+	if b.Err() == nil {
+		b.out.Culprit = word
+	}
+	b.Fail(err)
 }
 
 func invalid(format string, args ...any) error {

@@ -67,6 +67,8 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 		g := grouping{reg: b.NewRegs(1), args: b.scalars(c.Args, s), pos: c.Pos}
 		s.groupings = append(s.groupings, g)
 		return expr.Column(g.reg, expr.BigInt, "GROUPING", true)
+	case c.Name == "json_value" && len(c.Args) == 3:
+		return b.typedJSONValue(c, b.scalars(c.Args, s))
 	case !b.checkArgs(c, def.Min, def.Max):
 		return expr.Null(expr.Type{})
 	}
@@ -85,6 +87,23 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 		b.checkJSONParam(args[0], args[1])
 	}
 	return b.builtin(c.Name, args...)
+}
+
+var jsonValueKinds = map[string]value.Kind{
+	"signed": value.Int64, "unsigned": value.Uint64, "float": value.Float32, "double": value.Float64,
+	"decimal": value.Decimal, "char": value.Text, "binary": value.Bytes, "json": value.JSON,
+	"date": value.Date, "time": value.Time, "datetime": value.DateTime,
+}
+
+// typedJSONValue binds JSON_VALUE(doc, path, 'type'), an older spelling of RETURNING.
+func (b *binder) typedJSONValue(c *syntax.Call, args []*expr.Expr) *expr.Expr {
+	name, _ := b.Constant(args[2])
+	kind, ok := jsonValueKinds[strings.ToLower(name.Str())]
+	if !ok {
+		return b.fail(c.Pos, invalid("too many arguments for JSON_VALUE; to set the result type, "+
+			"use JSON_VALUE(doc, '$.a' RETURNING SIGNED)"))
+	}
+	return b.Cast(b.builtin(c.Name, args[:2]...), kind, -1, 0)
 }
 
 func takesInterval(name string) bool {

@@ -178,6 +178,7 @@ func (b *binder) namedSource(
 		}
 		e := exprs[i]
 		named.expr = expr.Column(e.Index, e.Type, alias.Name+"."+named.name, e.NotNull)
+		named.expr.Source = e.Source
 		src.columns = append(src.columns, named)
 	}
 	return src
@@ -219,7 +220,7 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	}
 	if j.On != nil {
 		both.node = b.node(&rel.Join{}, left.node, right.node)
-		op.On = b.Truth(b.scalar(j.On, &scope{parent: c.outer, from: both, clause: "ON"})).Terms(expr.OpAnd)
+		op.On = b.condition(j.On, &scope{parent: c.outer, from: both, clause: "ON"}).Terms(expr.OpAnd)
 	}
 
 	first, second := left.node, right.node

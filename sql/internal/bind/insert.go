@@ -21,6 +21,7 @@ func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
 	t := from.sources[0].table
 	w := &rel.Write{Kind: rel.Insert, Targets: []*rel.Target{{Table: t}}}
 	b.out.Write, w.Columns = w, b.insertColumns(t, ins.Columns)
+	b.with(ins.With, nil)
 	b.conflict(ins, w, from)
 	if b.Err() != nil {
 		return
@@ -124,7 +125,7 @@ func (b *binder) conflict(ins *syntax.Insert, w *rel.Write, from relation) {
 	}
 	if on != nil && on.Where != nil {
 		s.clause = "the WHERE of ON CONFLICT"
-		c.Where = b.Truth(b.scalar(on.Where, s))
+		c.Where = b.condition(on.Where, s)
 	}
 }
 

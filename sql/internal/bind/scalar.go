@@ -39,6 +39,21 @@ func (b *binder) scalar(e syntax.Expr, s *scope) *expr.Expr {
 	return out
 }
 
+// condition binds an expression whose truth is tested.
+func (b *binder) condition(e syntax.Expr, s *scope) *expr.Expr {
+	if c, ok := e.(*syntax.Call); ok && c.Name == "<=>" {
+		left := b.row(c.Args[0], s)
+		return b.compareRows(expr.NullSafeEq, left, b.ofWidth(b.row(c.Args[1], s), len(left)))
+	}
+	return b.Truth(b.scalar(e, s))
+}
+
+// isDistance reports whether x <=> y, used as a value, is the cosine distance, as in pgvector.
+func isDistance(x, y *expr.Expr) bool {
+	isVector := func(e *expr.Expr) bool { return e.Op == expr.OpColumn && e.Type.Kind == value.Embedding }
+	return (isVector(x) || isVector(y)) && x.Type.Kind != value.Null && y.Type.Kind != value.Null
+}
+
 func (b *binder) bindScalar(e syntax.Expr, s *scope) *expr.Expr {
 	switch e := e.(type) {
 	case *syntax.Arg:
@@ -78,8 +93,10 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 	build := func(operand *expr.Expr) *expr.Expr {
 		conditions, results := make([]*expr.Expr, len(e.When)), make([]*expr.Expr, len(e.When))
 		for i := range e.When {
-			if conditions[i] = b.scalar(e.When[i], s); operand != nil {
-				conditions[i] = b.compare(expr.Eq, operand, conditions[i])
+			if operand == nil {
+				conditions[i] = b.condition(e.When[i], s)
+			} else {
+				conditions[i] = b.compare(expr.Eq, operand, b.scalar(e.When[i], s))
 			}
 			results[i] = b.scalar(e.Then[i], s)
 		}
@@ -97,9 +114,15 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 	if op, ok := expr.ParseCmp(c.Name); ok {
 		left := b.row(c.Args[0], s)
-		return b.compareRows(op, left, b.ofWidth(b.row(c.Args[1], s), len(left)))
+		right := b.ofWidth(b.row(c.Args[1], s), len(left))
+		if op == expr.NullSafeEq && len(left) == 1 && isDistance(left[0], right[0]) {
+			return b.builtin("cosine_distance", left[0], right[0])
+		}
+		return b.compareRows(op, left, right)
 	}
 	switch c.Name {
+	case "AND", "OR", "XOR", "NOT", "IS TRUE", "IS FALSE":
+		return b.logical(c, s)
 	case "IN":
 		return b.in(c, s)
 	case "+", "-":
@@ -113,8 +136,6 @@ func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 	args := b.scalars(c.Args, s)
 	x := args[0]
 	switch c.Name {
-	case "AND", "OR", "XOR", "NOT", "IS TRUE", "IS FALSE":
-		return b.logical(c.Name, args)
 	case "IS NULL":
 		return expr.IsNull(x)
 	case "BETWEEN":
@@ -145,11 +166,12 @@ func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 	return x
 }
 
-func (b *binder) logical(op string, args []*expr.Expr) *expr.Expr {
-	for i, e := range args {
-		args[i] = b.Truth(e)
+func (b *binder) logical(c *syntax.Call, s *scope) *expr.Expr {
+	args := make([]*expr.Expr, len(c.Args))
+	for i, e := range c.Args {
+		args[i] = b.condition(e, s)
 	}
-	switch op {
+	switch c.Name {
 	case "AND":
 		return expr.And(args...)
 	case "OR":
@@ -169,12 +191,26 @@ func (b *binder) logical(op string, args []*expr.Expr) *expr.Expr {
 func (b *binder) like(args []*expr.Expr) *expr.Expr {
 	x, p := args[0], args[1]
 	b.expect(p, expr.Text)
+	failed := b.Err() != nil
 	like := b.builtin("like", args...)
-	if len(args) > 2 || x.Op != expr.OpColumn || !x.Type.Equal(expr.Text) || !b.isIndexed(x.Index) ||
+	if !failed && b.Err() != nil && len(args) > 2 {
+		b.out.Culprit = "escape"
+	}
+	if b.Err() != nil || x.Op != expr.OpColumn || !x.Type.Equal(expr.Text) || !b.isIndexed(x.Index) ||
 		p.Op != expr.OpArg || p.Type.Kind != value.Text {
 		return like
 	}
-	hasPrefix := func(args []value.Value) bool { return pattern.LikePrefix(args[p.Index].Str(), '\\') != "" }
+	escape := '\\'
+	if len(args) > 2 {
+		v, ok := b.Constant(args[2])
+		if !ok || v.Kind() != value.Text || len(v.Str()) != 1 {
+			return like
+		}
+		escape = rune(v.Str()[0])
+	}
+	hasPrefix := func(args []value.Value) bool {
+		return pattern.LikePrefix(args[p.Index].Str(), escape) != ""
+	}
 	expected := hasPrefix(b.Args)
 	b.Guard(func(args []value.Value) bool { return hasPrefix(args) == expected })
 	if !expected {
@@ -182,7 +218,7 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 	}
 	bound := func(op expr.Cmp, name, suffix string) *expr.Expr {
 		fn := &expr.Func{Name: name, Unary: func(_ *expr.Frame, v value.Value) value.Value {
-			return value.NewText(pattern.LikePrefix(v.Str(), '\\') + suffix)
+			return value.NewText(pattern.LikePrefix(v.Str(), escape) + suffix)
 		}}
 		return b.Compare(op, x, expr.Call(fn, expr.Text, p))
 	}

@@ -61,7 +61,7 @@ type scope struct {
 
 	windowDefs []*syntax.Window
 	windows    []*windowCall
-	inWindow   string // the window function whose arguments are being bound
+	inWindow   *syntax.Call // the window function whose arguments are being bound
 
 	newRow *source // the row that an upsert was about to insert
 }
@@ -94,6 +94,9 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 	case ref.Namespace != "":
 		err = fault.New(fault.ColumnNotFound,
 			"column %s.%s.%s: table %[1]s.%[2]s is not in the FROM clause", ref.Namespace, ref.Table, name)
+	case ref.Table == "excluded":
+		err = fault.New(fault.TableNotFound, "EXCLUDED is available only in ON CONFLICT DO UPDATE; "+
+			"in ON DUPLICATE KEY UPDATE, use VALUES(column)")
 	default:
 		err = noSource(ref.Table)
 	}

@@ -33,7 +33,7 @@ func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *que
 	}
 	var having *expr.Expr
 	if s.clause = inHaving; sel.Having != nil {
-		having = b.Truth(b.scalar(sel.Having, s))
+		having = b.condition(sel.Having, s)
 	}
 	s.clause = inOrderBy
 	order := b.orderBy(q.OrderBy, s)
@@ -83,7 +83,7 @@ func (b *binder) where(s *scope, condition syntax.Expr) *rel.Node {
 	assigning := b.Assigning
 	s.clause, b.Assigning = "WHERE", false
 	defer func() { b.Assigning = assigning }()
-	return b.filter(s.from.node, b.Truth(b.scalar(condition, s)))
+	return b.filter(s.from.node, b.condition(condition, s))
 }
 
 // inKeyOrder orders the rows of a query over one table by the primary key, so that they don't

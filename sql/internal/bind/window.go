@@ -54,20 +54,22 @@ func (b *binder) windowCall(c *syntax.Call, s *scope) *expr.Expr {
 	switch {
 	case !isWindow && !isAggregate:
 		return b.fail(c.Pos, invalid("%s is not a window function; remove OVER", name))
+	case s.clause == "RETURNING":
+		return b.fail(c.Pos, unsupported("%s ... OVER is not supported in RETURNING", name))
 	case s.clause != inSelect && s.clause != inOrderBy || s.inAggregate:
 		return b.fail(c.Pos, invalid("%s ... OVER is allowed only in the select list and ORDER BY; "+
 			"compute it in a subquery in FROM", name))
-	case s.inWindow != "":
-		return b.fail(c.Pos, invalid("a window function cannot be an argument of %s; compute it "+
-			"in a subquery in FROM", s.inWindow))
+	case s.inWindow != nil:
+		return b.fail(s.inWindow.Pos, invalid("a window function cannot be an argument of %s; "+
+			"compute it in a subquery in FROM", strings.ToUpper(s.inWindow.Name)))
 	case c.Distinct || c.OrderBy != nil:
 		return b.fail(c.Pos, unsupported("%s(DISTINCT ...) OVER is not supported; select the "+
 			"distinct rows in a subquery in FROM", name))
 	case isWindow && !b.checkArgs(c, limits[0], limits[1]):
 		return expr.Null(expr.Type{})
 	}
-	s.inWindow = name
-	defer func() { s.inWindow = "" }()
+	s.inWindow = c
+	defer func() { s.inWindow = nil }()
 	w := &windowCall{}
 	if isAggregate {
 		w.call = b.typedAggregate(c, s)
@@ -118,7 +120,7 @@ func (b *binder) typedWindowFunction(c *syntax.Call, args []*expr.Expr) *rel.Cal
 // count checks the argument of a window function that is a number of rows.
 func (b *binder) count(c *syntax.Call, e *expr.Expr, least int64) *expr.Expr {
 	b.expect(e, expr.BigInt)
-	name := strings.ToUpper(c.Name)
+	name := c.Name
 	if !e.IsConstant() {
 		return b.fail(c.Pos, invalid("the count argument of %s must be a literal or a parameter", name))
 	}
@@ -137,7 +139,7 @@ func (b *binder) checkWindowDefs(s *scope) {
 	for i, def := range s.windowDefs {
 		same := func(other *syntax.Window) bool { return other.Name == def.Name }
 		if !b.TickBytes(16*i) || slices.ContainsFunc(s.windowDefs[:i], same) {
-			b.fail(0, invalid("window %s is defined twice; rename one", def.Name))
+			b.failAtWord(def.Name, invalid("window %s is defined twice; rename one", def.Name))
 			return
 		}
 		b.windowDef(def, s, 0)
@@ -153,17 +155,17 @@ func (b *binder) windowDef(def *syntax.Window, s *scope, depth int) syntax.Windo
 	i := slices.IndexFunc(s.windowDefs, func(w *syntax.Window) bool { return w.Name == def.Base })
 	switch {
 	case i < 0:
-		b.fail(0, invalid("window %s is not defined; add WINDOW %[1]s AS (ORDER BY ...) to the query",
+		b.failAtWord(def.Base, invalid("window %s is not defined; add WINDOW %[1]s AS (ORDER BY ...) to the query",
 			def.Base))
 		return out
 	case depth > len(s.windowDefs):
-		b.fail(0, invalid("window %s has a circular definition", def.Base))
+		b.failAtWord(def.Base, invalid("window %s has a circular definition", def.Base))
 		return out
 	}
 	base := b.windowDef(s.windowDefs[i], s, depth+1)
 	if len(def.PartitionBy) > 0 || len(def.OrderBy) > 0 && len(base.OrderBy) > 0 ||
 		base.Frame != nil && (def.Frame != nil || len(def.OrderBy) > 0) {
-		b.fail(0, invalid("a window based on %s cannot set PARTITION BY or override the ORDER BY "+
+		b.failAtWord(def.Base, invalid("a window based on %s cannot set PARTITION BY or override the ORDER BY "+
 			"or frame of %[1]s; write the full window definition", def.Base))
 	}
 	if out.PartitionBy, out.Frame = base.PartitionBy, cmp.Or(def.Frame, base.Frame); len(def.OrderBy) == 0 {

@@ -12,10 +12,10 @@ import (
 // searchFunctions find and compare strings, under the collation of their arguments.
 var searchFunctions = []Def{
 	{Name: "locate", Min: 2, Max: 3, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-		return buildLocate(b, expr.Int, args)
+		return buildLocate(b, expr.Int, args, caseOfSearch(args[:2]))
 	}},
 	{Name: "instr", Min: 2, Max: 2, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-		return buildLocate(b, expr.BigInt, []*expr.Expr{args[1], args[0]})
+		return buildLocate(b, expr.BigInt, []*expr.Expr{args[1], args[0]}, expr.Binary)
 	}},
 	{Name: "find_in_set", Min: 2, Max: 2, Build: buildFindInSet},
 	{Name: "field", Min: 2, Max: Variadic, Build: buildField},
@@ -29,6 +29,16 @@ var searchFunctions = []Def{
 }
 
 func hasBytes(args []*expr.Expr) bool { return slices.Contains(kindsOf(args), value.Bytes) }
+
+// caseOfSearch returns IgnoreCase for texts without COLLATE. LOCATE and FIELD have ignored case
+// since the first release, as they do under MySQL's default collation.
+func caseOfSearch(args []*expr.Expr) expr.Collation {
+	collated := func(e *expr.Expr) bool { return e.Func != nil && strings.HasPrefix(e.Func.Name, "COLLATE") }
+	if hasBytes(args) || textType(args).Collation != expr.Binary || slices.ContainsFunc(args, collated) {
+		return expr.Binary
+	}
+	return expr.IgnoreCase
+}
 
 // searchable converts args to strings in which equal characters have equal bytes, under their
 // collation and the flags in extra. If one of them is bytes, they all become bytes.
@@ -82,7 +92,9 @@ func sortKeys(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
 }
 
 // buildLocate builds LOCATE(part, text[, start]).
-func buildLocate(b *expr.Builder, result expr.Type, args []*expr.Expr) *expr.Expr {
+func buildLocate(
+	b *expr.Builder, result expr.Type, args []*expr.Expr, extra expr.Collation,
+) *expr.Expr {
 	fn := &expr.Func{Name: "locate", Total: true,
 		Call: func(_ *expr.Frame, args []value.Value) value.Value {
 			start := int64(1)
@@ -92,7 +104,7 @@ func buildLocate(b *expr.Builder, result expr.Type, args []*expr.Expr) *expr.Exp
 			return value.NewInt(result.Kind, locate(args[0].Str(), args[1], start))
 		}}
 	return expr.Call(fn, result,
-		append(searchable(b, args[:2], expr.Binary), convertAll(b, args[2:], expr.BigInt)...)...)
+		append(searchable(b, args[:2], extra), convertAll(b, args[2:], expr.BigInt)...)...)
 }
 
 // locate returns the position of part in text, at or after start, or 0. Positions count from 1.
@@ -142,6 +154,9 @@ func buildField(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	domain := expr.ExactDomain
 	switch {
 	case !hasKind(expr.Type.IsNumber):
+		if extra := caseOfSearch(args); extra != expr.Binary {
+			args = searchable(b, args, extra)
+		}
 		domain, args = expr.StringDomain, sortKeys(b, args)
 	case hasKind(expr.Type.IsFloat):
 		domain, args = expr.FloatDomain, convertAll(b, args, expr.Double)

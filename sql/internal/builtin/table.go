@@ -81,12 +81,27 @@ func convertAll(b *expr.Builder, args []*expr.Expr, params ...expr.Type) []*expr
 	return converted
 }
 
+func coalesce(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	return b.Coalesce(besideEmbedding(b, args))
+}
+
+// besideEmbedding reads alternatives to an EMBEDDING as embeddings, as in COALESCE(v, '[0, 1]').
+func besideEmbedding(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
+	for _, e := range args {
+		if e.Type.Kind == value.Embedding {
+			return convertAll(b, args, e.Type)
+		}
+	}
+	return args
+}
+
 // conditionals are the functions that the Builder implements itself.
 var conditionals = []Def{
-	{Name: "coalesce", Min: 1, Max: Variadic, Build: (*expr.Builder).Coalesce},
-	{Name: "ifnull", Min: 2, Max: 2, Build: (*expr.Builder).Coalesce},
+	{Name: "coalesce", Min: 1, Max: Variadic, Build: coalesce},
+	{Name: "ifnull", Min: 2, Max: 2, Build: coalesce},
 	{Name: "if", Min: 3, Max: 3, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-		return b.Case(args[:1], args[1:2], args[2])
+		results := besideEmbedding(b, args[1:])
+		return b.Case(args[:1], results[:1], results[1])
 	}},
 	{Name: "nullif", Min: 2, Max: 2, Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		return b.Let(b.Narrow(args[0]), func(x *expr.Expr) *expr.Expr {

@@ -215,6 +215,9 @@ var negateInt = &Func{Name: "-", Total: true, Unary: func(f *Frame, v value.Valu
 
 // Negate returns -e.
 func (b *Builder) Negate(e *Expr) *Expr {
+	if e.Type.Kind == value.Null {
+		return e
+	}
 	e = b.number(e, inArithmetic)
 	if e.Op == OpArg && e.Type.Kind == value.Uint64 && b.Pin(e.Index).Uint() > 1<<63 {
 		e = b.Convert(e, Decimal(0))

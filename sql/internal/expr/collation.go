@@ -117,6 +117,8 @@ func (c Collation) appendKey(f *Frame, dst []byte, s string) []byte {
 		case c&IgnoreAccents != 0 && unicode.Is(unicode.Mn, r):
 		case c&IgnoreAccents != 0 && expansions[r] != "":
 			dst = c.appendKey(f, dst, expansions[r])
+		case unicode.In(r, unicode.S, unicode.P, unicode.Z): // after those of ASCII, before digits
+			dst = utf8.AppendRune(append(dst, asciiWeights['$']), r)
 		default:
 			dst = utf8.AppendRune(dst, r)
 		}

@@ -163,7 +163,7 @@ func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 	case t.Kind == value.JSON:
 		return b.Key(x), b.Key(b.ToJSON(y)), StringDomain
 	case t.HasDate() && u.HasDate() && t.IsInstant() == u.IsInstant(),
-		t.Kind == value.Time && u.Kind == value.Time:
+		t.Kind == value.Time && u.Kind == value.Time, t.Labels != nil && t.Equal(u):
 		return x, y, IntDomain
 	case t.HasDate() && u.HasDate():
 		return b.instant(x), b.instant(y), IntDomain

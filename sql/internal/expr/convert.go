@@ -43,7 +43,7 @@ func (b *Builder) Convert(e *Expr, t Type) *Expr {
 	case t.Kind == value.JSON:
 		return cast(e, t, "json", parseJSON)
 	}
-	return cast(e, t, "vector", func(f *Frame, v value.Value) value.Value {
+	return cast(b.Narrow(e), t, "vector", func(f *Frame, v value.Value) value.Value {
 		return f.Check(value.Convert(t.Kind, v))
 	})
 }
@@ -187,7 +187,9 @@ func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
 		if kind == value.Uint64 {
 			convert = function.Unsigned
 		}
-		if e.Hex || !e.Type.IsString() {
+		if e.Type.Kind == value.JSON {
+			e = b.exactNumber(e, lenient)
+		} else if e.Hex || !e.Type.IsString() {
 			e = b.Number(e)
 		}
 		return call(e, func(_ *Frame, v value.Value) value.Value { return convert(v) })

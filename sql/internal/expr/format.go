@@ -59,7 +59,7 @@ func (p *printer) print(e *Expr, nested bool) {
 	case OpArg:
 		p.write(literal(p.args[e.Index]))
 	case OpColumn:
-		if source := e.Source; source != nil {
+		if source := e.Source; source != nil && e.Name == "" {
 			p.print(source, nested)
 		} else {
 			p.write(e.Name)

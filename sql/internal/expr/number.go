@@ -56,12 +56,7 @@ func (b *Builder) number(e *Expr, mode strictness) *Expr {
 	}
 	read := b.numberReader(e.Type, mode)
 	return cast(b.numberSource(e), Double, "number", func(f *Frame, v value.Value) value.Value {
-		text := read(f, v.Str())
-		x, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return outOfRangeText(f, text)
-		}
-		return value.NewFloat(value.Float64, x)
+		return value.NewFloat(value.Float64, parseFloat(f, read(f, v.Str()), isGiven(e)))
 	})
 }
 
@@ -74,9 +69,18 @@ func HexNumber(v value.Value) value.Value {
 	return value.NewUint(value.Uint64, n)
 }
 
-func outOfRangeText(f *Frame, text string) value.Value {
-	return f.Failf(fault.ValueOutOfRange, "the number in the text %q is out of range",
-		fault.Excerpt(text, maxExcerpt))
+// isGiven reports whether e is a literal or parameter, or a column that is set to one.
+func isGiven(e *Expr) bool { return e.Op == OpArg || e.Source != nil && isGiven(e.Source) }
+
+// parseFloat reads a number. One that is too large is an error if the statement itself gives
+// it, and otherwise becomes the largest DOUBLE.
+func parseFloat(f *Frame, text string, given bool) float64 {
+	x, err := strconv.ParseFloat(text, 64)
+	if err != nil && given {
+		f.Failf(fault.ValueOutOfRange, "the number in the text %q is out of range",
+			fault.Excerpt(text, maxExcerpt))
+	}
+	return max(-math.MaxFloat64, min(x, math.MaxFloat64))
 }
 
 // exactNumber is like number, but reads text as a DECIMAL, so that no digit of a large
@@ -97,11 +101,7 @@ func (b *Builder) exactNumber(e *Expr, mode strictness) *Expr {
 		if len(text) <= ddl.MaxPrecision && !strings.ContainsAny(text, "eE") {
 			return decimal.Parse(text).Value()
 		}
-		x, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return outOfRangeText(f, text)
-		}
-		return decimal.FromFloat(x).Value()
+		return decimal.FromFloat(parseFloat(f, text, isGiven(e))).Value()
 	})
 }
 

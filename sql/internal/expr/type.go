@@ -104,10 +104,6 @@ func Common(t, u Type) Type {
 		return Double
 	case t.HasDate() && u.HasDate():
 		return DateTime
-	case t.Kind == value.Embedding && (u.Kind == value.Text || u.Kind == value.JSON):
-		return t
-	case u.Kind == value.Embedding && (t.Kind == value.Text || t.Kind == value.JSON):
-		return u
 	case t.Kind == value.Bytes || u.Kind == value.Bytes:
 		return Bytes
 	}

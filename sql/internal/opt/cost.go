@@ -81,7 +81,8 @@ func rangeRows(def *ddl.Table, p *path, r rel.Range) (rows, seeks float64) {
 			rows = min(rows*boundSelectivity, rowsPerValue)
 		}
 	}
-	return min(max(rows, 2)*seeks, tableRows), seeks
+	// An index on a column with few values is mostly there to find the rare ones.
+	return min(max(rows, 2)*seeks, max(rows, tableRows*fewValues)), seeks
 }
 
 // size estimates the rows of a query in FROM, without planning it.

@@ -23,6 +23,8 @@ type Statement struct {
 	SessionCalls []syntax.Ident
 	// Params has the type that each parameter is compared with or assigned to, if any.
 	Params []expr.Type
+	// Culprit is the word that a binding error is about, if it has no position of its own.
+	Culprit string
 }
 
 // Output is a column of a result.

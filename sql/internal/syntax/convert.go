@@ -100,10 +100,8 @@ func (c *converter) statement(p parts) *Statement {
 
 func (c *converter) insert(s *ast.Insert, p parts) *Insert {
 	out := &Insert{Replace: s.Action == ast.ReplaceStr, OnConflict: p.conflict}
+	out.With = c.with(s.With)
 	switch {
-	case s.With != nil:
-		c.fail(refuse("WITH must come directly before the SELECT, as in INSERT INTO t WITH x AS " +
-			"(...) SELECT ..."))
 	case len(s.Partitions) > 0:
 		c.fail(refuse("PARTITION is not supported"))
 	case p.conflict != nil && (out.Replace || len(s.OnDup) > 0):

@@ -156,6 +156,7 @@ type JSONColumn struct {
 // Insert is an INSERT or REPLACE. Its rows come from Query, from Rows, or, if Width is not
 // 0, from [Text.Cells].
 type Insert struct {
+	With    []*CTE
 	Replace bool
 	Table   *TableName
 	Columns []Ident

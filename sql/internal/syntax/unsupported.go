@@ -46,14 +46,16 @@ var foreignClauses = []struct{ words, message string }{
 // explain returns a better error than the syntax error err if the statement has a clause of
 // another database.
 func (l *tokenList) explain(err error) error {
-	depth, using := 0, l.deleteUsing()
+	depth, using, returning := 0, l.deleteUsing(), false
 	for i, tok := range l.tokens {
 		switch {
 		case tok.Kind == dialect.LeftParen:
 			depth++
 		case tok.Kind == dialect.RightParen:
 			depth--
-		case depth == 0 && l.is(0, "UPDATE") && l.is(i, "FROM"):
+		case depth == 0 && l.is(i, "RETURNING"):
+			returning = true
+		case depth == 0 && !returning && l.is(0, "UPDATE") && l.is(i, "FROM"):
 			return l.errorAt(i, fault.Unsupported,
 				"UPDATE ... FROM is not supported; use UPDATE t JOIN u ON ... SET ...")
 		case depth == 0 && i == using:
