@@ -140,6 +140,19 @@ func TestRun_BoundsPlanning(t *testing.T) {
 	}
 }
 
+func TestRun_BoundsStars(t *testing.T) {
+	const limit = 4 << 20
+	w := newWorldWith(t, engine.Options{MaxMemoryBytes: limit})
+	sql := "SELECT *" + strings.Repeat(", *", 1000) + " FROM (" + nested(1000, "SELECT 1", "%s, 1 a%d") + ") d"
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := w.try(sql)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || fault.Is(err, fault.Internal) || allocated > 8*limit {
+		t.Errorf("a million columns: %v, after allocating %d bytes", err, allocated)
+	}
+}
+
 func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -151,7 +164,7 @@ func liveHeap() int64 {
 func TestRun_HoldsNoMoreThanItCharges(t *testing.T) {
 	const limit = 2 << 20
 	w := newWorldWith(t, engine.Options{MaxMemoryBytes: limit})
-	w.create("CREATE USER TABLE wide (id INT PRIMARY KEY, short TEXT, filler TEXT)")
+	w.create("CREATE USER TABLE wide (id INT PRIMARY KEY, short TEXT, pad TEXT)")
 	for i := range 100 { // 20 MB in all
 		w.run("INSERT INTO wide VALUES (?, ?, REPEAT(' ', 200000))", i, fmt.Sprint("s", i))
 	}
@@ -159,10 +172,10 @@ func TestRun_HoldsNoMoreThanItCharges(t *testing.T) {
 	env.View = w.db.View()
 	defer env.View.Release()
 	for _, e := range []string{
-		"short", "LEFT(CONCAT(short, filler), 4)", "TRIM(CONCAT(short, filler))", "SUBSTRING_INDEX(CONCAT(short, filler), ' ', 1)",
-		"REGEXP_SUBSTR(CONCAT(short, filler), 's.')", "CAST(CONCAT(short, filler) AS CHAR(4))", "JSON_ARRAY(short, filler)->>'$[0]'",
+		"short", "LEFT(CONCAT(short, pad), 4)", "TRIM(CONCAT(short, pad))", "SUBSTRING_INDEX(CONCAT(short, pad), ' ', 1)",
+		"REGEXP_SUBSTR(CONCAT(short, pad), 's.')", "CAST(CONCAT(short, pad) AS CHAR(4))", "JSON_UNQUOTE(JSON_EXTRACT(JSON_ARRAY(short, pad), '$[0]'))",
 	} {
-		for _, form := range []string{"SELECT %s AS s FROM wide WHERE filler <> '' ORDER BY s", "SELECT MAX(%s) FROM wide GROUP BY id + 1"} {
+		for _, form := range []string{"SELECT %s AS s FROM wide WHERE pad <> '' ORDER BY s", "SELECT MAX(%s) FROM wide GROUP BY id + 1"} {
 			sql, before := fmt.Sprintf(form, e), liveHeap()
 			res, err := w.engine.Run(t.Context(), &dialect.Statement{Text: sql}, &env)
 			w.must(err)

@@ -106,3 +106,9 @@ func TestRun_ComputesAnAggregateOfTheOuterQuery(t *testing.T) {
 	w.want("a|1; b|2", "SELECT author, (SELECT COUNT(t.author) FROM rooms u) FROM messages t GROUP BY author ORDER BY 1")
 	w.want("a", "SELECT author FROM messages t GROUP BY author HAVING 1 IN (SELECT u.id FROM rooms u WHERE u.id = MAX(t.id))")
 }
+
+func TestRollup_TellsColumnsWithOneSourceApart(t *testing.T) {
+	w := newWorld(t)
+	w.run("INSERT INTO rooms VALUES (1, 'one')")
+	w.want("1|1; 1|NULL; NULL|NULL", "SELECT a, b FROM (SELECT id a, id b FROM rooms) d GROUP BY a, b WITH ROLLUP")
+}
