@@ -173,7 +173,8 @@ func TestRun_HoldsNoMoreThanItCharges(t *testing.T) {
 	defer env.View.Release()
 	for _, e := range []string{
 		"short", "LEFT(CONCAT(short, pad), 4)", "TRIM(CONCAT(short, pad))", "SUBSTRING_INDEX(CONCAT(short, pad), ' ', 1)",
-		"REGEXP_SUBSTR(CONCAT(short, pad), 's.')", "CAST(CONCAT(short, pad) AS CHAR(4))", "JSON_UNQUOTE(JSON_EXTRACT(JSON_ARRAY(short, pad), '$[0]'))",
+		"REGEXP_SUBSTR(CONCAT(short, pad), 's.')", "CAST(CONCAT(short, pad) AS CHAR(4))",
+		"JSON_UNQUOTE(JSON_EXTRACT(JSON_ARRAY(short, pad), '$[0]'))",
 	} {
 		for _, form := range []string{"SELECT %s AS s FROM wide WHERE pad <> '' ORDER BY s", "SELECT MAX(%s) FROM wide GROUP BY id + 1"} {
 			sql, before := fmt.Sprintf(form, e), liveHeap()

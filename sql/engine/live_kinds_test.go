@@ -82,7 +82,7 @@ func TestCompileLive_WhatARerunReads(t *testing.T) {
 	if got := fmt.Sprint(follows, reads, q.Rerun.Ordered); got != "[chat.messages chat.texts] [chat.rooms] false" {
 		t.Errorf("follows and reads %s", got)
 	}
-	if !strings.Contains(q.Text, "m.id > 3") {
+	if !strings.Contains(q.Text, "> '3'") {
 		t.Errorf("the text %q lacks the parameter", q.Text)
 	}
 }

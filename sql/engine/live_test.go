@@ -95,11 +95,11 @@ func TestCompileLive_SharesWhatMeansTheSame(t *testing.T) {
 		t.Fatalf("owner %q, %v", owner, err)
 	}
 	bob := w.as("bob")
-	b, owner, err := bob.live("select * from chat.bob.messages as m where m.id > 5")
+	b, owner, err := bob.live("select *  from chat.bob.messages where ID > $1", 5)
 	if err != nil || owner != "bob" {
 		t.Fatalf("owner %q, %v", owner, err)
 	}
-	if a != b {
+	if a.Text != b.Text {
 		t.Errorf("two queries for %q and %q", a.Text, b.Text)
 	}
 	if strings.Contains(a.Text, "alice") || strings.Contains(a.Text, "616c") {

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
 const someUUID = "0190f6a0-0000-7000-8000-00000000000a"
@@ -75,12 +77,19 @@ func TestCompileLive_ArrayParameterIsTheList(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, _, err := w.live(query + "(1, 2)")
+		other, _, err := w.live(query+"($1)", []any{1, 3})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Text != want.Text {
-			t.Errorf("compiled %q, want %q", got.Text, want.Text)
+		if got.Text == other.Text {
+			t.Errorf("two arrays have the text %q", got.Text)
+		}
+		for id := int64(0); id < 4 && got.Match != nil; id++ {
+			row := make([]value.Value, len(got.Table.Columns)+len(system.Columns))
+			row[0] = value.NewBigInt(id)
+			if matches, err := got.Match(row); err != nil || matches != (id == 1 || id == 2) {
+				t.Errorf("%s(1, 2) for id %d: %v, %v", query, id, matches, err)
+			}
 		}
 		if _, _, err := w.live(query+"($1)", []any{}); err != nil {
 			t.Errorf("%s with an empty array: %v", query, err)

@@ -41,7 +41,8 @@ func TestSort_TopRowsAgreeWithAModel(t *testing.T) {
 				}
 				res := w.run("SELECT id, pad FROM items ORDER BY "+order+" LIMIT ? OFFSET ?", count, offset)
 				if show(res.rows) != strings.Join(want, "; ") {
-					t.Fatalf("ORDER BY %s LIMIT %d OFFSET %d:\n got %.300s\nwant %.300s", order, count, offset, show(res.rows), strings.Join(want, "; "))
+					t.Fatalf("ORDER BY %s LIMIT %d OFFSET %d:\n got %.300s\nwant %.300s",
+						order, count, offset, show(res.rows), strings.Join(want, "; "))
 				}
 				if order[0] == 'a' && count < 8 && offset < 2 && res.read > 100 {
 					t.Errorf("ORDER BY %s LIMIT %d read %d rows, want only those with the first a", order, count, res.read)
