@@ -106,8 +106,9 @@ func costlyToPlan() map[string]string {
 		ctes += fmt.Sprintf(", c%d AS (SELECT a.id FROM c%d a JOIN c%[2]d b USING (id))", i+1, i)
 	}
 	return map[string]string{
-		"joins": nested(50, "SELECT 1 FROM rooms r", "%s JOIN rooms r%d ON r%[2]d.id = r.id"),
-		"CTEs":  ctes + " SELECT * FROM c30",
+		"joins":      nested(50, "SELECT 1 FROM rooms r", "%s JOIN rooms r%d ON r%[2]d.id = r.id"),
+		"FULL JOINs": nested(6, "SELECT 1 FROM rooms r", "%s FULL JOIN rooms r%d ON r%[2]d.id = r.id"),
+		"CTEs":       ctes + " SELECT * FROM c30",
 		"doubled columns": "SELECT * FROM (" +
 			nested(30, "SELECT id FROM rooms", "SELECT id + id AS id FROM (%s) d%d") + ") d WHERE id = 1",
 		"grouped joins": nested(25, "SELECT id FROM rooms",

@@ -31,7 +31,7 @@ func (w *world) agrees(fresh *engine.Engine, apply bool, sql string, params ...a
 
 func freshEngine() *engine.Engine { return engine.New(engine.Options{PlanAll: true}) }
 
-func TestPlanCache_AgreesWithFreshPlans(t *testing.T) { compareCachedWithFresh(t, 5) }
+func TestPlanCache_AgreesWithFreshPlans(t *testing.T) { compareCachedWithFresh(t, 4) }
 
 func TestPlanCache_AgreesWithFreshPlans_system(t *testing.T) {
 	if testing.Short() {

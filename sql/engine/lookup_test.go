@@ -116,6 +116,22 @@ func TestHashLookup_IgnoresErrorsInRowsThatNobodyAskedFor(t *testing.T) {
 	}
 }
 
+// A subquery or a CTE that fails while the table is built must not keep what it has computed so far.
+func TestHashLookup_KeepsNoPartialResults(t *testing.T) {
+	w := lookupWorld(t)
+	w.run("INSERT INTO items VALUES (-2, 999, 999, 9223372036854775807, '')")
+	w.run("UPDATE probes SET k = 500 WHERE id < 300") // no early lookup evaluates the subquery
+	for _, form := range []string{
+		"SELECT COUNT(i.k) FROM probes p LEFT JOIN (SELECT k FROM items WHERE k + 0 IN (SELECT n + 1 FROM items) GROUP BY k) i " +
+			"ON i.k = p.k WHERE p.id >= %d",
+		"WITH c AS (SELECT n + 1 m FROM items) SELECT COUNT(i.k) FROM probes p LEFT JOIN (SELECT k FROM items " +
+			"WHERE EXISTS (SELECT 1 FROM c a, c b WHERE a.m = k) GROUP BY k) i ON i.k = p.k WHERE p.id >= %d",
+	} {
+		w.fails(fault.ValueOutOfRange, fmt.Sprintf(form, 300))
+		w.fails(fault.ValueOutOfRange, fmt.Sprintf(form, 0))
+	}
+}
+
 func TestHashLookup_IsRebuiltForANewOuterRow(t *testing.T) {
 	w := lookupWorld(t)
 	w.run("INSERT INTO rooms VALUES (1, '2'), (2, '3'), (3, '3'), (4, '2')")

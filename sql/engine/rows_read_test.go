@@ -53,6 +53,7 @@ var boundedQueries = []struct {
 	{200, "SELECT id, body FROM messages WHERE conversation_id IN (4, 3) ORDER BY id"},
 
 	// Order from an index.
+	{9, "SELECT id FROM messages WHERE id % 2 = 0 LIMIT 5"},
 	{5, "SELECT body FROM messages ORDER BY id DESC LIMIT 5"},
 	{15, "SELECT body FROM messages WHERE conversation_id = 3 ORDER BY sent DESC, id DESC LIMIT 5 OFFSET 10"},
 	{5, "SELECT body FROM messages WHERE conversation_id = 3 AND (sent, id) < (700, 200) ORDER BY sent DESC, id DESC LIMIT 5"},
@@ -80,12 +81,15 @@ var boundedQueries = []struct {
 	{250, "SELECT name FROM users u WHERE NOT EXISTS (SELECT 1 FROM messages m WHERE m.sender_id = u.id)"},
 	{250, "SELECT name FROM users WHERE id NOT IN (SELECT sender_id FROM messages)"},
 	{4, "SELECT title FROM conversations WHERE id IN (SELECT conversation_id FROM members WHERE user_id = 7)"},
+	{61, "SELECT body FROM messages m WHERE EXISTS (SELECT 1 FROM users u WHERE u.id = m.sender_id AND u.email = 'u05@example.com')"},
+	{250, "SELECT u.id FROM users u LEFT JOIN messages m ON m.sender_id = u.id WHERE m.id IS NULL"},
 	{6100, "SELECT id FROM users u WHERE NOT EXISTS (SELECT 1 FROM messages m WHERE m.reply_to = u.id)"},
 
 	// Derived tables and unions.
 	{5, "SELECT body FROM (SELECT * FROM messages) d WHERE conversation_id = 3 ORDER BY sent DESC, id DESC LIMIT 5"},
 	{60, "SELECT n FROM (SELECT sender_id, COUNT(*) n FROM messages GROUP BY sender_id) d WHERE sender_id = 3"},
 	{1, "WITH d AS (SELECT id, body FROM messages) SELECT body FROM d WHERE id = 5"},
+	{2, "SELECT * FROM (SELECT id FROM users UNION SELECT id FROM messages) d WHERE id = 5"},
 	{2, "SELECT * FROM (SELECT id, name FROM users UNION ALL SELECT id, title FROM conversations) d WHERE id = 5"},
 	{100, "SELECT id FROM (SELECT id, conversation_id, RANK() OVER (PARTITION BY conversation_id ORDER BY sent) r " +
 		"FROM messages) d WHERE conversation_id = 3 AND r <= 2"},
