@@ -30,7 +30,8 @@ func Shard(s ident.ShardID) Name { return Name("shard." + s.String()) }
 
 // User returns the partition of one shard of a user table.
 func User(ns ident.NamespaceID, t ident.TableName, id ident.TableID, s ident.ShardID) Name {
-	return Name(fmt.Sprintf("user.%s.%s.%d.%d", ns, t, id, s))
+	return Name("user." + string(ns) + "." + string(t) + "." + strconv.FormatUint(uint64(id), 10) +
+		"." + strconv.FormatUint(uint64(s), 10))
 }
 
 // Tiered reports whether a partition may have cold rows.

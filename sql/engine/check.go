@@ -43,7 +43,9 @@ func (e *Engine) CompileChecks(ctx context.Context, t *ddl.Table) error {
 
 // Violates returns the first CHECK constraint of t that is false for a row, or nil if there is
 // none. vals are in the order of t's columns.
-func (e *Engine) Violates(ctx context.Context, t *ddl.Table, vals []value.Value) (*ddl.Check, error) {
+func (e *Engine) Violates(
+	ctx context.Context, t *ddl.Table, vals []value.Value,
+) (*ddl.Check, error) {
 	for i := range t.Checks {
 		c := &t.Checks[i]
 		key := checkKey{c.Expr, t.ID, t.Version}
@@ -63,7 +65,9 @@ func (e *Engine) Violates(ctx context.Context, t *ddl.Table, vals []value.Value)
 }
 
 // compileCheck compiles the condition under which a constraint is violated.
-func (e *Engine) compileCheck(ctx context.Context, t *ddl.Table, c *ddl.Check) (*rowCondition, error) {
+func (e *Engine) compileCheck(
+	ctx context.Context, t *ddl.Table, c *ddl.Check,
+) (*rowCondition, error) {
 	x, violation := e.newExecution(ctx, &result.Env{}), &rowCondition{}
 	err := x.guard(func() error {
 		if err := x.scan("SELECT 1 FROM DUAL WHERE NOT (" + c.Expr + ")"); err != nil {

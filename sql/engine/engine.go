@@ -82,7 +82,9 @@ func New(opts Options) *Engine {
 // env.View while the caller takes them, and must be closed. A statement that writes has done all
 // its reading when Run returns; nothing is changed until the caller commits Result.Writes. Errors
 // are *fault.Error.
-func (e *Engine) Run(ctx context.Context, st *dialect.Statement, env *result.Env) (*result.Result, error) {
+func (e *Engine) Run(
+	ctx context.Context, st *dialect.Statement, env *result.Env,
+) (*result.Result, error) {
 	x := e.newExecution(ctx, env)
 	err := x.guard(func() error {
 		if err := x.prepare(st.Text); err != nil {

@@ -46,7 +46,8 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 		return nil
 	}
 	effects, list, numbers := routes(st)
-	inc := &predicate.Incremental{Routes: len(list), Windowed: st.Result.Limit != nil && st.Result.Ordered}
+	inc := &predicate.Incremental{Routes: len(list), Windowed: st.Result.Limit != nil &&
+		st.Result.Ordered}
 	if inc.Windowed {
 		inc.Limit, inc.Offset = liveLimit(b, st.Result.Limit)
 	}
@@ -109,7 +110,8 @@ func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
 			}
 		}
 		order = totalOrder(st, list)
-		st.Root = rel.New(&rel.Sort{OrderBy: order}, rel.New(&rel.Filter{Conditions: conditions}, r.Unordered))
+		st.Root = rel.New(&rel.Sort{OrderBy: order},
+			rel.New(&rel.Filter{Conditions: conditions}, r.Unordered))
 		if windowed {
 			st.Root = rel.New(&rel.Limit{Count: b.Arg(limitArg, false)}, st.Root)
 		}

@@ -71,7 +71,9 @@ func (s *singleTable) inline(exprs []*expr.Expr) []*expr.Expr {
 
 // compileSingleTable compiles a query whose result follows from each changed row alone, or is a
 // window or a simple aggregate of such rows. It reports whether the query is one of those.
-func (x *execution) compileSingleTable(b *expr.Builder, st *rel.Statement, q *predicate.Query) bool {
+func (x *execution) compileSingleTable(
+	b *expr.Builder, st *rel.Statement, q *predicate.Query,
+) bool {
 	s, ok := asSingleTable(st)
 	r := &st.Result
 	if !ok || r.Ordered && r.Limit == nil {
@@ -174,13 +176,15 @@ func sortKey(order []rel.Order) *expr.Expr {
 // groups compiles aggregates that can be kept without reading the table again: those of plain
 // columns, grouped by plain columns. It returns nil for others, and for rows that expire.
 func (s *singleTable) groups(st *rel.Statement) *predicate.Groups {
-	if st.Result.Limit != nil || s.table.Def.TTL > 0 || len(s.computed) > 0 || len(s.aggregate.Calls) == 0 {
+	if st.Result.Limit != nil || s.table.Def.TTL > 0 || len(s.computed) > 0 ||
+		len(s.aggregate.Calls) == 0 {
 		return nil
 	}
 	g := &predicate.Groups{}
 	for _, key := range s.aggregate.Keys {
 		column, ok := s.position(key)
-		if t := key.Type; !ok || !t.IsInteger() && !t.HasDate() && t.Kind != value.Text && t.Kind != value.UUID {
+		if t := key.Type; !ok || !t.IsInteger() && !t.HasDate() && t.Kind != value.Text &&
+			t.Kind != value.UUID {
 			return nil
 		}
 		g.Keys = append(g.Keys, column)

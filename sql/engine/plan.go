@@ -195,7 +195,8 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 		}
 		return complete[use]
 	}
-	c := run.NewCompiler(b, run.Options{Analyze: analyze, Options: opt.Options{Usable: usable, Locks: st.Locks}})
+	c := run.NewCompiler(b, run.Options{Analyze: analyze,
+		Options: opt.Options{Usable: usable, Locks: st.Locks}})
 	p := &plan{statement: st}
 	if st.Write != nil {
 		p.write = dml.Compile(c, st, x.engine.Violates)

@@ -28,7 +28,8 @@ type rowProgram struct {
 // environment but who the user is.
 func (x *execution) newRowProgram(b *expr.Builder, t *rel.Table) *rowProgram {
 	p := &rowProgram{engine: x.engine, table: t, args: slices.Clone(x.Args),
-		env: result.Env{Caller: x.Env.Caller, User: x.Env.User, Role: x.Env.Role, JSONParams: x.Env.JSONParams}}
+		env: result.Env{Caller: x.Env.Caller, User: x.Env.User, Role: x.Env.Role,
+			JSONParams: x.Env.JSONParams}}
 	p.compiler.Layout.Regs = b.NumRegs()
 	return p
 }
@@ -54,7 +55,9 @@ func (p *rowProgram) condition(conditions []*expr.Expr) func(row []value.Value) 
 }
 
 // projection compiles a list of expressions.
-func (p *rowProgram) projection(exprs []*expr.Expr) func(dst, row []value.Value) ([]value.Value, error) {
+func (p *rowProgram) projection(
+	exprs []*expr.Expr,
+) func(dst, row []value.Value) ([]value.Value, error) {
 	if !slices.ContainsFunc(exprs, func(e *expr.Expr) bool { return e.Op != expr.OpColumn }) {
 		return func(dst, row []value.Value) ([]value.Value, error) {
 			for _, e := range exprs {

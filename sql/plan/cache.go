@@ -91,6 +91,8 @@ func (c *Cache) Run(ctx context.Context, st *dialect.Statement, env *result.Env)
 // Explain describes how Run would run a SELECT.
 //
 // Deprecated: use engine.Engine.Explain.
-func (c *Cache) Explain(ctx context.Context, st *dialect.Statement, env *result.Env) ([]result.Step, error) {
+func (c *Cache) Explain(
+	ctx context.Context, st *dialect.Statement, env *result.Env,
+) ([]result.Step, error) {
 	return c.engine.Explain(ctx, st, env)
 }

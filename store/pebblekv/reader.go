@@ -80,7 +80,8 @@ func (i *iterator) Next() bool {
 	case i.reverse:
 		ok = i.it.Prev()
 	default:
-		ok = i.it.Next()
+		// A key is its own prefix, so this is Next, but it seeks past a key's old versions.
+		ok = i.it.NextPrefix()
 	}
 	if !ok {
 		i.err = mapError(i.it.Error(), "scan")

@@ -21,7 +21,6 @@ package oracle
 //   - LOCATE and FIELD ignore case. Their arguments are in lower case.
 //   - A DATETIME without a fraction converts to text without one, times in JSON are ISO 8601,
 //     and doubles convert to text in JavaScript's form. None of them is converted implicitly.
-//   - The operator ->> returns an array or object in compact form. It only extracts scalars.
 //   - DATETIME keeps its fraction. Columns are declared with six digits.
 //   - Assignments are converted more strictly. Assigned values fit their columns.
 //   - GROUP_CONCAT and recursion have higher limits. Results stay below MySQL's.
@@ -41,6 +40,10 @@ package oracle
 //   - DAYNAME is a number in arithmetic, and MIN and MAX of a constant date or time can be NULL.
 //   - A frame that excludes the current row includes it if the sort key is known to be constant.
 //   - SELECT DISTINCT loses rows if HAVING reads a grouping column that is not selected.
+//   - An aggregate of the outer query makes a subquery NULL if that query has no rows or groups.
+//   - In a write, a correlated INTERSECT or EXCEPT can keep rows from its previous evaluation.
+//   - A LATERAL table with GROUP BY can lose rows.
+//   - GROUP_CONCAT with ROLLUP can crash the server.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.
 //
 // Other faults of MySQL's optimizer are recognized when they occur, and are counted in the test's

@@ -7,7 +7,7 @@ func (g *Generator) group(b *block, outermost bool) {
 	rows := b.scope
 	var keys []operand
 	switch roll := g.rand.IntN(100); {
-	case roll < 25:
+	case roll < 25 || g.laterals > 0:
 	case roll < 55 && len(rows.paths) > 0:
 		path := pick(g, rows.paths)
 		keys = path[:g.between(1, len(path))]
@@ -20,6 +20,7 @@ func (g *Generator) group(b *block, outermost bool) {
 	b.rollup = len(keys) > 0 && (outermost || rows.outer == nil) && !g.portable && g.chance(12)
 	b.scope = &scope{columns: keys, key: keys, ungrouped: rows, flat: b.rollup}
 	if b.rollup {
+		g.rollsUp = true
 		b.scope.key = nil // a total and a group of NULLs look alike
 	}
 	if g.chance(35) {
@@ -55,7 +56,7 @@ func (g *Generator) groupByExpression(b *block) {
 // aggregate of the outer query.
 func (g *Generator) aggregate(rows *scope, c class) *node {
 	s := rows.local()
-	if texts := s.ofClass(text); c == text && len(texts) > 0 && g.chance(40) {
+	if texts := s.ofClass(text); c == text && len(texts) > 0 && !g.rollsUp && g.chance(40) {
 		column := pick(g, texts).name
 		// LEFT keeps the result below MySQL's limit, and its type a short string.
 		return typed(c, seq("LEFT(GROUP_CONCAT("+g.oneOf("", "DISTINCT ")+column+" ORDER BY "+column+

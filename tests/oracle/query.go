@@ -75,7 +75,7 @@ func (g *Generator) selectBlock(outer *scope, classes []class) *block {
 			item = pick(g, keys).node()
 		case b.rollup:
 			item = g.rollupItem(b, c)
-		case grouped && c == integer && classes == nil && g.chance(15):
+		case b.groupBy != nil && c == integer && classes == nil && g.chance(15):
 			item = g.outerAggregate(rows)
 		case c != output && c != jsonDoc && g.maySubquery(b.scope) && g.chance(12):
 			item = g.scalarSubquery(b.scope, c)
@@ -133,6 +133,9 @@ func (g *Generator) setOperation(outer *scope, classes []class) *node {
 	for more := true; more; more = g.tablesLeft > 0 && g.chance(25) {
 		operator := g.template([]string{" UNION ", " UNION ", " UNION ALL ", " UNION ALL ",
 			" INTERSECT ", " EXCEPT ", "! INTERSECT ALL ", "! EXCEPT ALL "})
+		if outer != nil && len(g.excluded) > 0 {
+			operator = g.oneOf(" UNION ", " UNION ALL ")
+		}
 		n = seq(n, optional(seq(operator, operand())))
 	}
 	return n
@@ -208,6 +211,7 @@ func (g *Generator) limit() *node {
 }
 
 func (g *Generator) begin() {
+	g.rollsUp = false
 	g.aliases, g.excluded, g.ctes = 0, nil, nil
 	g.tablesLeft = pick(g, []int{1, 2, 2, 3, 3, 4, 5})
 }

@@ -153,7 +153,9 @@ type Generator struct {
 	tablesLeft int      // bounds the statement's cost
 	excluded   []*Table // the targets of a write, which its subqueries must not read
 	ctes       []relation
-	predicates int // the depth of IN, ANY, ALL and EXISTS, in which MySQL refuses windows
+	predicates int  // the depth of IN, ANY, ALL and EXISTS, in which MySQL refuses windows
+	laterals   int  // the depth of LATERAL
+	rollsUp    bool // WITH ROLLUP has been used
 }
 
 // New returns a generator with a random schema. If portable is true, it generates only

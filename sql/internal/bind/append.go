@@ -69,7 +69,8 @@ func tailOf(def *ddl.Table, column ident.ColumnID) *row.Tail {
 	tail := &row.Tail{Column: column, Most: ddl.MaxLength}
 	for _, v := range slices.Backward(def.Versions()) {
 		s, _ := def.SchemaOf(v.Number)
-		if i := slices.Index(s.IDs, column); i >= 0 && s.Kinds[i] == value.Text && len(tail.Layouts) < maxLayouts {
+		if i := slices.Index(s.IDs, column); i >= 0 && s.Kinds[i] == value.Text &&
+			len(tail.Layouts) < maxLayouts {
 			tail.Layouts = append(tail.Layouts, row.Layout{Schema: s.Version, At: i, Kinds: s.Kinds})
 		}
 	}

@@ -30,6 +30,9 @@ type binder struct {
 	writes map[*syntax.TableName]bool // the names of the tables that are changed
 	// insertValues are the columns that VALUES(column) refers to in an upsert.
 	insertValues []*column
+
+	fullJoins      int
+	literalsPinned bool
 }
 
 func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open) *binder {

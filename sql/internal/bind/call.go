@@ -30,7 +30,8 @@ func RefusedFunctions() []string { return slices.Clone(refusedFunctions) }
 
 // RowFunctions returns the names of the aggregate and window functions.
 func RowFunctions() []string {
-	return slices.Concat(slices.Collect(maps.Keys(aggregateArgs)), slices.Collect(maps.Keys(windowArgs)),
+	return slices.Concat(slices.Collect(maps.Keys(aggregateArgs)),
+		slices.Collect(maps.Keys(windowArgs)),
 		[]string{"any_value", "grouping"})
 }
 
@@ -143,5 +144,6 @@ func noFunction(name string) error {
 	if nearest := fault.Nearest(name, known); nearest != "" {
 		hint = "; did you mean " + strings.ToUpper(nearest) + "?"
 	}
-	return invalid("function %s does not exist%s", strings.ToUpper(fault.Excerpt(name, maxExcerpt)), hint)
+	return invalid("function %s does not exist%s", strings.ToUpper(fault.Excerpt(name, maxExcerpt)),
+		hint)
 }

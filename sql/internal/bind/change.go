@@ -85,7 +85,9 @@ func tableNames(t syntax.Table, list []*syntax.TableName) []*syntax.TableName {
 func exposedName(t *syntax.TableName) string { return cmp.Or(t.Alias.Name, t.Name.Name) }
 
 // changedTables returns the table of each assignment of an UPDATE, or the tables of a DELETE.
-func (b *binder) changedTables(ch *syntax.Change, tables []*syntax.TableName) (list []*syntax.TableName) {
+func (b *binder) changedTables(
+	ch *syntax.Change, tables []*syntax.TableName,
+) (list []*syntax.TableName) {
 	verb, names := "DELETE", ch.Targets
 	for _, a := range ch.Set {
 		verb = "UPDATE"
@@ -148,7 +150,9 @@ func (b *binder) writableColumn(t *rel.Table, name syntax.Ident) int {
 func (b *binder) assignment(a syntax.Assignment, target *rel.Target, s *scope) {
 	name := a.Column.Name
 	i := b.writableColumn(target.Table, name)
-	if slices.ContainsFunc(target.Set, func(earlier rel.Assignment) bool { return earlier.Column == i }) {
+	if slices.ContainsFunc(target.Set, func(earlier rel.Assignment) bool {
+		return earlier.Column == i
+	}) {
 		b.fail(name.Pos, invalid("column %s is assigned twice", name.Name))
 		return
 	}

@@ -92,7 +92,9 @@ func (b *binder) jsonStartsWith(e *expr.Expr, chars string) bool {
 	if e.Op != expr.OpArg || e.Type.Kind != value.JSON {
 		return false
 	}
-	starts := func(args []value.Value) bool { return strings.IndexAny(args[e.Index].Str(), chars) == 0 }
+	starts := func(args []value.Value) bool {
+		return strings.IndexAny(args[e.Index].Str(), chars) == 0
+	}
 	expected := starts(b.Args)
 	b.Guard(func(args []value.Value) bool { return starts(args) == expected })
 	return expected
@@ -196,7 +198,9 @@ func (b *binder) quantified(e *syntax.Quantified, s *scope) *expr.Expr {
 	return b.anyOf(op, left, q.node, columns)
 }
 
-func (b *binder) anyOf(op expr.Cmp, left []*expr.Expr, node *rel.Node, columns []*expr.Expr) *expr.Expr {
+func (b *binder) anyOf(
+	op expr.Cmp, left []*expr.Expr, node *rel.Node, columns []*expr.Expr,
+) *expr.Expr {
 	left, domains := slices.Clone(left), make([]expr.Domain, len(left))
 	notNull := true
 	for i := range left {

@@ -16,6 +16,9 @@ import (
 // maxJoined is how many tables one FROM clause may join, as in MySQL.
 const maxJoined = 61
 
+// maxFullJoins is low because each FULL JOIN reads both of its sides twice.
+const maxFullJoins = 10
+
 // fromClause holds what the tables of one FROM clause are bound with.
 type fromClause struct {
 	outer *scope
@@ -149,15 +152,35 @@ func sourceRelation(node *rel.Node, src *source) relation {
 }
 
 // derived makes a query a table.
-func (b *binder) derived(q *query, alias syntax.Ident, names []syntax.Ident, lateral bool) relation {
+func (b *binder) derived(
+	q *query, alias syntax.Ident, names []syntax.Ident, lateral bool,
+) relation {
 	exprs := exprsOf(q.columns)
 	for i, e := range exprs {
 		exprs[i] = b.Narrow(e)
 	}
-	node, exprs := b.project(q.node, exprs)
+	node, exprs := b.separate(b.project(q.node, exprs))
 	src := b.namedSource(alias, q.columns, names, exprs)
 	op := &rel.Derived{Name: alias.Name, Regs: regsOf(exprs), Lateral: lateral}
 	return sourceRelation(b.node(op, node), src)
+}
+
+// separate gives a column that is listed twice a second register.
+func (b *binder) separate(node *rel.Node, columns []*expr.Expr) (*rel.Node, []*expr.Expr) {
+	seen := make(map[int]bool, len(columns))
+	var copies []rel.Item
+	for i, c := range columns {
+		if seen[c.Index] {
+			columns[i] = b.newColumn(c, "")
+			columns[i].Source = c
+			copies = append(copies, rel.Item{Reg: columns[i].Index, Expr: c})
+		}
+		seen[c.Index] = true
+	}
+	if copies == nil {
+		return node, columns
+	}
+	return b.node(&rel.Project{Items: copies}, node), columns
 }
 
 // namedSource returns a source whose columns are in the registers of exprs, and are named
@@ -230,6 +253,9 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	case syntax.RightJoin:
 		op.Kind, left, first, second = rel.LeftJoin, nullable(left), second, first
 	case syntax.FullJoin:
+		if b.fullJoins++; b.fullJoins > maxFullJoins {
+			b.fail(0, unsupported("a statement can have at most %d FULL JOINs", maxFullJoins))
+		}
 		op.Kind, left, right = rel.FullJoin, nullable(left), nullable(right)
 	}
 	joined := combine(left, right)
@@ -302,7 +328,9 @@ func (b *binder) usingColumns(j *syntax.Join, left, right relation) (pairs [][2]
 
 // mergeColumns returns the columns of a join with USING: the common ones, once, and then the
 // others.
-func (b *binder) mergeColumns(kind syntax.JoinKind, left, right []*column, pairs [][2]int) []*column {
+func (b *binder) mergeColumns(
+	kind syntax.JoinKind, left, right []*column, pairs [][2]int,
+) []*column {
 	sides, lead := [2][]*column{slices.Clone(left), slices.Clone(right)}, 0
 	if kind == syntax.RightJoin {
 		lead = 1

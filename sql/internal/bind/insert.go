@@ -186,7 +186,8 @@ func (b *binder) conflictTarget(on *syntax.OnConflict, c *rel.Conflict, t *rel.T
 	known := []string{ddl.PrimaryIndex}
 	for i := range def.Indexes {
 		if x := &def.Indexes[i]; x.Unique && !x.Building {
-			if known = append(known, x.Name); !c.KeyOnly && c.Index == nil && matches(x.Name, def.IndexColumns(x)) {
+			if known = append(known, x.Name); !c.KeyOnly && c.Index == nil &&
+				matches(x.Name, def.IndexColumns(x)) {
 				c.Index = x
 			}
 		}

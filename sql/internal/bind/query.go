@@ -57,7 +57,7 @@ func (b *binder) orderBy(terms []syntax.Order, s *scope) []rel.Order {
 		order[i].Desc = term.Desc
 		if ref, ok := term.Expr.(*syntax.Column); ok && ref.Table == "" {
 			if item := s.item(ref.Name.Name); item != nil {
-				order[i].Expr = item.expr
+				order[i].Expr = b.foundByName(item).expr
 				continue
 			}
 		}

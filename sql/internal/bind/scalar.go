@@ -50,7 +50,9 @@ func (b *binder) condition(e syntax.Expr, s *scope) *expr.Expr {
 
 // isDistance reports whether x <=> y, used as a value, is the cosine distance, as in pgvector.
 func isDistance(x, y *expr.Expr) bool {
-	isVector := func(e *expr.Expr) bool { return e.Op == expr.OpColumn && e.Type.Kind == value.Embedding }
+	isVector := func(e *expr.Expr) bool {
+		return e.Op == expr.OpColumn && e.Type.Kind == value.Embedding
+	}
 	return (isVector(x) || isVector(y)) && x.Type.Kind != value.Null && y.Type.Kind != value.Null
 }
 

@@ -84,7 +84,7 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 			sourceExists, found = true, b.find(src.columns, ref, nil)
 		}
 		if found != nil {
-			return found
+			return b.foundByName(found)
 		}
 	}
 	var err error
@@ -101,6 +101,18 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 		err = noSource(ref.Table)
 	}
 	return &column{expr: b.fail(ref.Name.Pos, err)}
+}
+
+// foundByName returns c. A column without an alias is named by its text, so the plan is then
+// valid only for the same literals.
+func (b *binder) foundByName(c *column) *column {
+	if c.span != (syntax.Span{}) && !b.literalsPinned {
+		b.literalsPinned = true
+		for i := b.text.Params; i < len(b.Args); i++ {
+			b.Pin(i)
+		}
+	}
+	return c
 }
 
 func noSource(name string) error {

@@ -99,8 +99,17 @@ func (b *binder) inKeyOrder(node *rel.Node, s *scope) *rel.Node {
 	return b.node(&rel.Sort{Implicit: true, OrderBy: rel.Ascending(t.Key())}, node)
 }
 
+// maxColumns is the number of columns after which a select list takes no further item.
+const maxColumns = 4096
+
 func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
 	for _, item := range items {
+		if len(s.items) >= maxColumns {
+			b.fail(0, unsupported("a select list can have at most %d columns", maxColumns))
+		}
+		if !b.Tick() {
+			break
+		}
 		if item.Expr != nil {
 			s.items = append(s.items, b.selectItem(item, s))
 			continue

@@ -155,7 +155,8 @@ func (b *binder) windowDef(def *syntax.Window, s *scope, depth int) syntax.Windo
 	i := slices.IndexFunc(s.windowDefs, func(w *syntax.Window) bool { return w.Name == def.Base })
 	switch {
 	case i < 0:
-		b.failAtWord(def.Base, invalid("window %s is not defined; add WINDOW %[1]s AS (ORDER BY ...) to the query",
+		b.failAtWord(def.Base, invalid(
+			"window %s is not defined; add WINDOW %[1]s AS (ORDER BY ...) to the query",
 			def.Base))
 		return out
 	case depth > len(s.windowDefs):
@@ -165,10 +166,12 @@ func (b *binder) windowDef(def *syntax.Window, s *scope, depth int) syntax.Windo
 	base := b.windowDef(s.windowDefs[i], s, depth+1)
 	if len(def.PartitionBy) > 0 || len(def.OrderBy) > 0 && len(base.OrderBy) > 0 ||
 		base.Frame != nil && (def.Frame != nil || len(def.OrderBy) > 0) {
-		b.failAtWord(def.Base, invalid("a window based on %s cannot set PARTITION BY or override the ORDER BY "+
-			"or frame of %[1]s; write the full window definition", def.Base))
+		b.failAtWord(def.Base, invalid(
+			"a window based on %s cannot set PARTITION BY or override the ORDER BY "+
+				"or frame of %[1]s; write the full window definition", def.Base))
 	}
-	if out.PartitionBy, out.Frame = base.PartitionBy, cmp.Or(def.Frame, base.Frame); len(def.OrderBy) == 0 {
+	if out.PartitionBy, out.Frame = base.PartitionBy, cmp.Or(def.Frame,
+		base.Frame); len(def.OrderBy) == 0 {
 		out.OrderBy = base.OrderBy
 	}
 	return out
@@ -229,7 +232,9 @@ func (b *binder) frameBound(bound syntax.Bound, rows bool, order []rel.Order, s 
 }
 
 // reach returns key + offset or key - offset, for a RANGE frame.
-func (b *binder) reach(key *expr.Expr, op string, offset *expr.Expr, i *syntax.Interval) *expr.Expr {
+func (b *binder) reach(
+	key *expr.Expr, op string, offset *expr.Expr, i *syntax.Interval,
+) *expr.Expr {
 	switch {
 	case i != nil && key.Type.IsTemporal():
 		return b.builtin(op+" interval", key, offset, expr.Const(value.NewText(i.Unit)))

@@ -197,15 +197,15 @@ func buildDateFormat(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 
 // standardFormats are the formats of GET_FORMAT for a date, a time, and both.
 var standardFormats = map[string][3]string{
-	"USA":      {"%m.%d.%Y", "%h:%i:%s %p", "%Y-%m-%d %H.%i.%s"},
-	"JIS":      {"%Y-%m-%d", "%H:%i:%s", "%Y-%m-%d %H:%i:%s"},
-	"ISO":      {"%Y-%m-%d", "%H:%i:%s", "%Y-%m-%d %H:%i:%s"},
-	"EUR":      {"%d.%m.%Y", "%H.%i.%s", "%Y-%m-%d %H.%i.%s"},
-	"INTERNAL": {"%Y%m%d", "%H%i%s", "%Y%m%d%H%i%s"},
+	"usa":      {"%m.%d.%Y", "%h:%i:%s %p", "%Y-%m-%d %H.%i.%s"},
+	"jis":      {"%Y-%m-%d", "%H:%i:%s", "%Y-%m-%d %H:%i:%s"},
+	"iso":      {"%Y-%m-%d", "%H:%i:%s", "%Y-%m-%d %H:%i:%s"},
+	"eur":      {"%d.%m.%Y", "%H.%i.%s", "%Y-%m-%d %H.%i.%s"},
+	"internal": {"%Y%m%d", "%H%i%s", "%Y%m%d%H%i%s"},
 }
 
 func getFormat(_ *expr.Frame, of, standard value.Value) value.Value {
-	formats, ok := standardFormats[strings.ToUpper(standard.Str())]
+	formats, ok := standardFormats[strings.ToLower(standard.Str())]
 	if ok {
 		switch of.Str() {
 		case "DATE":

@@ -33,8 +33,11 @@ func hasBytes(args []*expr.Expr) bool { return slices.Contains(kindsOf(args), va
 // caseOfSearch returns IgnoreCase for texts without COLLATE. LOCATE and FIELD have ignored case
 // since the first release, as they do under MySQL's default collation.
 func caseOfSearch(args []*expr.Expr) expr.Collation {
-	collated := func(e *expr.Expr) bool { return e.Func != nil && strings.HasPrefix(e.Func.Name, "COLLATE") }
-	if hasBytes(args) || textType(args).Collation != expr.Binary || slices.ContainsFunc(args, collated) {
+	collated := func(e *expr.Expr) bool {
+		return e.Func != nil && strings.HasPrefix(e.Func.Name, "COLLATE")
+	}
+	if hasBytes(args) || textType(args).Collation != expr.Binary ||
+		slices.ContainsFunc(args, collated) {
 		return expr.Binary
 	}
 	return expr.IgnoreCase

@@ -78,7 +78,8 @@ func (w *writer) changeChunk(chunk []value.Value, moved *[][]value.Value) (err e
 			stored = append(stored, keys[i])
 		}
 	}
-	records := w.source.Store.RowsByKey(f.Ctx, f.Env.View, w.source.Owner, stored, table.Need{Rows: len(stored)})
+	records := w.source.Store.RowsByKey(f.Ctx, f.Env.View, w.source.Owner, stored,
+		table.Need{Rows: len(stored)})
 	defer func() { err = cmp.Or(err, records.Close()) }()
 	for i, pk := range keys {
 		if pk == nil || !f.Tick() {

@@ -105,7 +105,8 @@ func (w *writer) holder(e row.Entry) ([]byte, error) {
 func (w *writer) unchangedHolder(e row.Entry) ([]byte, error) {
 	env := w.x.Env
 	if env.Pending != nil {
-		if write := env.Pending.Holder(w.def.ID, w.source.Owner, e); write != nil && w.written(write.PK) == nil {
+		if write := env.Pending.Holder(w.def.ID, w.source.Owner, e); write != nil &&
+			w.written(write.PK) == nil {
 			return write.PK, nil
 		}
 	}
@@ -144,7 +145,9 @@ func (w *writer) checkAllUnique() error {
 	return nil
 }
 
-func (w *writer) checkEntries(pk []byte, entries []row.Entry, holder func(row.Entry) ([]byte, error)) error {
+func (w *writer) checkEntries(
+	pk []byte, entries []row.Entry, holder func(row.Entry) ([]byte, error),
+) error {
 	for _, e := range entries {
 		if !e.Unique {
 			continue

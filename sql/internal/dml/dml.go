@@ -105,9 +105,10 @@ func compileTarget(c *run.Compiler, t *rel.Target) *target {
 		} else if !assigned {
 			continue
 		}
-		out.movesKeys = out.movesKeys || def.IsKey(i) || slices.ContainsFunc(def.Indexes, func(x ddl.Index) bool {
-			return x.Unique && slices.Contains(x.Columns, def.Columns[i].ID)
-		})
+		out.movesKeys = out.movesKeys || def.IsKey(i) ||
+			slices.ContainsFunc(def.Indexes, func(x ddl.Index) bool {
+				return x.Unique && slices.Contains(x.Columns, def.Columns[i].ID)
+			})
 	}
 	return out
 }
@@ -124,7 +125,9 @@ type statement struct {
 
 // Run plans the writes of a statement into res. cells are the rows of INSERT ... VALUES, if they
 // are simple. After an error, culprit says which part of the statement it is about.
-func (p *Plan) Run(x *run.Execution, cells []syntax.Cell, res *result.Result, culprit *syntax.Culprit) error {
+func (p *Plan) Run(
+	x *run.Execution, cells []syntax.Cell, res *result.Result, culprit *syntax.Culprit,
+) error {
 	s := &statement{Plan: p, x: x, res: res, culprit: culprit}
 	res.Writes, res.Resolves = &s.set, p.Conflict.Action != rel.Fail
 	// Assumptions are checked at commit, which a transaction does not reach until its end.

@@ -168,7 +168,9 @@ func (in *inserter) markUpdated(pk []byte) {
 func (in *inserter) conflicts(pk []byte) (rows []*storedRow, err error) {
 	c := &in.Conflict
 	add := func(pk []byte) error {
-		if pk == nil || slices.ContainsFunc(rows, func(r *storedRow) bool { return bytes.Equal(r.pk, pk) }) {
+		if pk == nil || slices.ContainsFunc(rows, func(r *storedRow) bool {
+			return bytes.Equal(r.pk, pk)
+		}) {
 			return nil
 		}
 		old, err := in.current(pk, c.Action != rel.DoNothing)

@@ -117,7 +117,8 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		size += len(old.cold.Payload)
 	}
 	for _, e := range write.Entries {
-		if holder := w.set.Holder(w.def.ID, w.source.Owner, e); holder != nil && !bytes.Equal(holder.PK, pk) {
+		if holder := w.set.Holder(w.def.ID, w.source.Owner, e); holder != nil &&
+			!bytes.Equal(holder.PK, pk) {
 			return w.duplicateEntry(e)
 		}
 		size += len(e.Columns) + entryOverhead

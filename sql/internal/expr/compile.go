@@ -1,6 +1,10 @@
 package expr
 
-import "github.com/kalamdb/kalamdb-go/commons/value"
+import (
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
 
 // Eval computes the value of an expression.
 type Eval func(f *Frame) value.Value
@@ -128,7 +132,7 @@ func (c *Compiler) call(e *Expr) Eval {
 			if v.IsNull() || !f.TickBytes(len(v.Str())) {
 				return value.NullValue
 			}
-			return impl(f, v)
+			return detach(impl(f, v), len(v.Str()))
 		}
 	case fn.Binary != nil:
 		left, right, impl := args[0], args[1], fn.Binary
@@ -137,7 +141,7 @@ func (c *Compiler) call(e *Expr) Eval {
 			if a.IsNull() || b.IsNull() || !f.TickBytes(len(a.Str())+len(b.Str())) {
 				return value.NullValue
 			}
-			return impl(f, a, b)
+			return detach(impl(f, a, b), len(a.Str())+len(b.Str()))
 		}
 	default:
 		eval = c.generalCall(fn, args)
@@ -172,8 +176,25 @@ func (c *Compiler) generalCall(fn *Func, args []Eval) Eval {
 		if !f.TickBytes(size) {
 			return value.NullValue
 		}
-		return impl(f, vals)
+		return detach(impl(f, vals), size)
 	}
+}
+
+// maxSlack is how many bytes of its arguments a function's result may keep alive.
+const maxSlack = 256
+
+// detach copies a result that may be a small part of large arguments. It would keep them in
+// memory, while only its own length is charged.
+func detach(result value.Value, argBytes int) value.Value {
+	if argBytes <= maxSlack {
+		return result
+	}
+	s, kind := result.Str(), result.Kind()
+	if argBytes-len(s) > maxSlack && (kind == value.Text || kind == value.Bytes ||
+		kind == value.JSON) {
+		return value.NewString(kind, strings.Clone(s))
+	}
+	return result
 }
 
 // largeString is the size from which a function's result is charged to the statement.

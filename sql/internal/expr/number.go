@@ -140,23 +140,28 @@ func (b *Builder) numberReader(t Type, mode strictness) func(*Frame, string) str
 func leadingNumber(s string) (number string, whole bool) {
 	const space = " \t\r\n"
 	s = strings.TrimLeft(s, space)
-	skip := func(i int, set string, most int) int {
-		for ; most > 0 && i < len(s) && strings.IndexByte(set, s[i]) >= 0; most-- {
+	skip := func(i int, set string) int {
+		if i < len(s) && strings.IndexByte(set, s[i]) >= 0 {
 			i++
 		}
 		return i
 	}
-	const digits = "0123456789"
-	start := skip(0, "+-", 1)
-	point := skip(start, digits, len(s))
-	fraction := skip(point, ".", 1)
-	end := skip(fraction, digits, len(s))
+	skipDigits := func(i int) int {
+		for i < len(s) && s[i]-'0' <= 9 {
+			i++
+		}
+		return i
+	}
+	start := skip(0, "+-")
+	point := skipDigits(start)
+	fraction := skip(point, ".")
+	end := skipDigits(fraction)
 	if point == start && end == fraction {
 		return "0", false
 	}
-	if e := skip(end, "eE", 1); e > end {
-		exponent := skip(e, "+-", 1)
-		if after := skip(exponent, digits, len(s)); after > exponent {
+	if e := skip(end, "eE"); e > end {
+		exponent := skip(e, "+-")
+		if after := skipDigits(exponent); after > exponent {
 			end = after
 		}
 	}

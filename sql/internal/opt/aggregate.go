@@ -42,9 +42,9 @@ func (o *Optimizer) aggregate(n *rel.Node, op *rel.Aggregate, req request) plann
 // groupOrder returns an order of the keys that makes the rows of each group adjacent. It is
 // the requested order as far as possible, or else that of an index. limit is the number of
 // groups that will be read in that order, or 0.
-func (o *Optimizer) groupOrder(input *rel.Node, keys []*expr.Expr, agg *rel.Aggregate, req request) (
-	order []rel.Order, limit float64,
-) {
+func (o *Optimizer) groupOrder(
+	input *rel.Node, keys []*expr.Expr, agg *rel.Aggregate, req request,
+) (order []rel.Order, limit float64) {
 	if len(keys) == 0 {
 		return nil, 0
 	}
@@ -122,7 +122,8 @@ func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.O
 	}
 	var branches []*rel.Node
 	for _, call := range agg.Calls {
-		if call.Name != "min" && call.Name != "max" || call.Key != nil || call.Args[0].Op != expr.OpColumn {
+		if call.Name != "min" && call.Name != "max" || call.Key != nil ||
+			call.Args[0].Op != expr.OpColumn {
 			return p, false
 		}
 		if p, ok = o.extreme(input, call.Args[0], call.Name == "max", groups, req); !ok {
@@ -170,8 +171,12 @@ func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned
 	if !computed {
 		sub := request{filters: req.filters, need: req.need, repeated: req.repeated}
 		var order []rel.Order
-		order, sub.limit = o.groupOrder(input, op.Keys, nil, req)
-		if p, ok := o.extremes(input, &rel.Aggregate{}, order, sub); ok {
+		rows := input
+		if sort, ok := input.Op.(*rel.Sort); ok && sort.Implicit {
+			rows = input.Inputs[0]
+		}
+		order, sub.limit = o.groupOrder(rows, op.Keys, nil, req)
+		if p, ok := o.extremes(rows, &rel.Aggregate{}, order, sub); ok {
 			p.sorted, p.skips = commonTerms(wanted, order), false
 			return o.filter(p, above)
 		}

@@ -32,7 +32,9 @@ func constraintsOf(c *expr.Expr, t *rel.Table) (list []columnConstraint) {
 		} else if independent(c.Args[0]) {
 			add(c.Args[1], rel.Constraint{Cmp: c.Cmp.Flip(), Values: c.Args[:1]})
 		}
-	case c.Op == expr.OpIn && !slices.ContainsFunc(c.Args[1:], func(e *expr.Expr) bool { return !independent(e) }):
+	case c.Op == expr.OpIn && !slices.ContainsFunc(c.Args[1:], func(e *expr.Expr) bool {
+		return !independent(e)
+	}):
 		add(c.Args[0], rel.Constraint{Cmp: expr.Eq, Values: c.Args[1:]})
 	case c.Op == expr.OpAny && c.Cmp == expr.Eq && !c.Volatile && !readsTable(c.Sub.Free, t):
 		for i, operand := range c.Args {
@@ -59,7 +61,8 @@ func columnOf(e *expr.Expr, t *rel.Table, op expr.Cmp) (position int, approximat
 	if e.Op == expr.OpCast {
 		from, to := e.Args[0].Type, e.Type
 		approximate = from.IsExact() && to.IsFloat()
-		if !approximate && !(from.Kind == value.Date && to.IsInstant()) &&
+		widens := from.Kind >= value.Int8 && from.Kind <= to.Kind && to.Kind <= value.Int64
+		if !approximate && !widens && !(from.Kind == value.Date && to.IsInstant()) &&
 			!(from.Kind == value.UUID && to.Kind == value.Text) &&
 			!(from.Kind == value.Enum && to.Kind == value.Text && op&expr.Ne == 0) {
 			return 0, false, false

@@ -135,7 +135,8 @@ func (o *Optimizer) startWith(g *joinGraph, first int, req request) joinOrder {
 	req.filters, _ = g.applicable(g.conditions, m.node.Out)
 	req.need = g.need
 	e := o.estimate(m.node, req)
-	return joinOrder{members: []int{first}, rows: e.rows, cost: e.setup + e.cost, ordered: e.sorted > 0}
+	return joinOrder{members: []int{first}, rows: e.rows, cost: e.setup + e.cost,
+		ordered: e.sorted > 0}
 }
 
 // withOrder returns the same sequence of members with the first one read in the requested
@@ -246,12 +247,25 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 			p = o.plan(m.node, sub)
 		case m.optional:
 			sub.filters, sub.need = m.on, need.Union(expr.FreeIn(now...))
-			p = o.filter(o.loop(rel.LeftJoin, p, m.node, sub), now)
+			p = o.filter(o.loop(outerJoinKind(m.node, now), p, m.node, sub), now)
 		default:
 			p = o.loop(rel.InnerJoin, p, m.node, sub)
 		}
 	}
 	return p
+}
+
+// outerJoinKind returns AntiJoin if the conditions above a left join reject every match, by
+// asking for NULL in a NOT NULL column of the right side.
+func outerJoinKind(right *rel.Node, conditions []*expr.Expr) rel.JoinKind {
+	t, _, ok := singleTable(right)
+	if ok && slices.ContainsFunc(conditions, func(c *expr.Expr) bool {
+		return c.Op == expr.OpIsNull && c.Args[0].Op == expr.OpColumn &&
+			t.Regs().Has(c.Args[0].Index) && t.Columns[c.Args[0].Index-t.First()].NotNull
+	}) {
+		return rel.AntiJoin
+	}
+	return rel.LeftJoin
 }
 
 func (o *Optimizer) loop(kind rel.JoinKind, left planned, right *rel.Node, req request) planned {

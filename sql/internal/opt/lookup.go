@@ -41,7 +41,9 @@ func classify(filters []*expr.Expr, inner expr.Set) lookupConditions {
 }
 
 // hashed returns a lookup in the rows of build, or by probe until those are hashed.
-func (o *Optimizer) hashed(c lookupConditions, need expr.Set, build planned, probe *planned) planned {
+func (o *Optimizer) hashed(
+	c lookupConditions, need expr.Set, build planned, probe *planned,
+) planned {
 	c.lookup.Carry = carried(build.node, need.Union(expr.FreeIn(c.residual...)))
 	p, inputs := planned{sorted: build.sorted}, []*rel.Node{build.node}
 	if probe != nil {
@@ -119,46 +121,14 @@ func (o *Optimizer) derived(n *rel.Node, req request) planned {
 	}
 	all := c.buildRequest(req)
 	all.repeated = len(n.Free) > 0
-	build := body(all)
-	if isQuery && len(c.lookup.Keys) > 0 && !n.Volatile && o.depthPlannedTwice < maxPlannedTwice {
-		o.depthPlannedTwice++
-		probe := body(request{filters: req.filters, need: req.need})
-		if o.depthPlannedTwice--; probe.probes {
-			c.lookup.Patience = derivedPatience
-			return o.hashed(c, req.need, build, &probe)
-		}
+	if !isQuery || len(c.lookup.Keys) == 0 || n.Volatile || o.depthPlannedTwice == maxPlannedTwice {
+		return o.hashed(c, req.need, body(all), nil)
 	}
-	return o.hashed(c, req.need, build, nil)
-}
-
-// semiJoin rewrites the condition x IN (SELECT y ...) as EXISTS (SELECT ... WHERE y = x), if
-// that can search an index or saves collecting all rows again for each outer row. NOT IN is
-// rewritten only if no NULL is possible.
-func (o *Optimizer) semiJoin(c *expr.Expr) *expr.Expr {
-	if c.Op == expr.OpNot && c.NotNull && c.Args[0].Op == expr.OpAny {
-		return expr.Not(o.semiJoin(c.Args[0]))
+	o.depthPlannedTwice++
+	build, probe := body(all), body(request{filters: req.filters, need: req.need})
+	if o.depthPlannedTwice--; !probe.probes {
+		return o.hashed(c, req.need, build, nil)
 	}
-	if c.Op != expr.OpAny || c.Cmp != expr.Eq || c.Volatile || c.Sub.Volatile {
-		return c
-	}
-	if o.semiJoins[c] == nil {
-		o.semiJoins[c] = o.toExists(c)
-	}
-	return o.semiJoins[c]
-}
-
-func (o *Optimizer) toExists(c *expr.Expr) *expr.Expr {
-	plan := rel.PlanOf(c.Sub)
-	equalities := make([]*expr.Expr, len(c.Args))
-	for i, column := range c.Sub.Columns {
-		equalities[i] = expr.Comparison(expr.Eq, column, c.Args[i], c.Sub.Domains[i])
-	}
-	if len(c.Sub.Free) == 0 {
-		t, filters, ok := singleTable(plan)
-		if !ok || o.opts.Locks || !o.choosePath(t, request{filters: slices.Concat(filters, equalities)}).probes {
-			return c
-		}
-	}
-	sub := rel.NewSubquery(o.node(&rel.Filter{Conditions: equalities}, plan), nil, nil)
-	return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
+	c.lookup.Patience = derivedPatience
+	return o.hashed(c, req.need, build, &probe)
 }

@@ -119,6 +119,9 @@ func (o *Optimizer) plan(n *rel.Node, req request) planned {
 		return o.scan(op.Table, req)
 	case *rel.Filter:
 		req.filters = slices.Concat(op.Conditions, req.filters)
+		for i, c := range op.Conditions {
+			req.filters[i] = o.toIn(c)
+		}
 		return o.plan(n.Inputs[0], req)
 	case *rel.Project:
 		return o.project(n, op, req)
@@ -203,7 +206,9 @@ func never(*expr.Expr) *expr.Expr { return nil }
 
 // keepOrderOf shortens the requested order to the terms that n has.
 func (req *request) keepOrderOf(n *rel.Node) {
-	if i := slices.IndexFunc(req.order, func(o rel.Order) bool { return !n.Out.Has(o.Expr.Index) }); i >= 0 {
+	if i := slices.IndexFunc(req.order, func(o rel.Order) bool {
+		return !n.Out.Has(o.Expr.Index)
+	}); i >= 0 {
 		if req.order, req.groupTerms = req.order[:i], 0; i == 0 {
 			req.limit = 0
 		}

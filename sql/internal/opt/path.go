@@ -73,7 +73,9 @@ func (p *path) provides(t *rel.Table, fixed []int, order []rel.Order, groupTerms
 		column := term.Expr.Index - t.First()
 		switch {
 		case settled(column):
-		case len(def.PrimaryKey) > 0 && !slices.ContainsFunc(def.PrimaryKey, func(c int) bool { return !settled(c) }):
+		case len(def.PrimaryKey) > 0 && !slices.ContainsFunc(def.PrimaryKey, func(c int) bool {
+			return !settled(c)
+		}):
 		case next < len(p.columns) && p.columns[next] == column && (!directed || term.Desc == reverse):
 			reverse, directed = term.Desc, true
 			next++
@@ -148,7 +150,8 @@ func (o *Optimizer) choosePath(t *rel.Table, req request) access {
 }
 
 func (o *Optimizer) accessBy(t *rel.Table, p *path, filters []*expr.Expr) access {
-	a := access{scan: rel.Scan{Table: t, Index: p.index, KeyColumns: p.columns}, keys: tableRows, seeks: 1}
+	a := access{scan: rel.Scan{Table: t, Index: p.index, KeyColumns: p.columns}, keys: tableRows,
+		seeks: 1}
 	residual := filters
 	if a.scan.Ranges = o.ranges(t, p, filters); a.scan.Ranges != nil {
 		a.keys, a.seeks, a.scan.Point = 0, 0, true
@@ -174,8 +177,8 @@ func (o *Optimizer) accessBy(t *rel.Table, p *path, filters []*expr.Expr) access
 // price computes the cost of an access, including that of an order which it does not provide.
 func (a *access) price(req request) {
 	s, ordered := &a.scan, a.sorted == len(req.order)
-	if req.keyOrder && !ordered && s.Index != nil {
-		s.KeyOrder, s.Covering, s.Reverse, a.sorted = true, false, false, len(req.order)
+	if req.keyOrder && !ordered && s.Index != nil && !s.Covering {
+		s.KeyOrder, s.Reverse, a.sorted = true, false, len(req.order)
 	}
 	perKey := 1.0
 	switch {
@@ -238,9 +241,10 @@ func (o *Optimizer) scanBy(a access, req request) planned {
 }
 
 func suppliesKeys(condition *expr.Expr, ranges []rel.Range) bool {
-	return len(ranges) > 0 && slices.ContainsFunc(slices.Concat(ranges[0]...), func(c rel.Constraint) bool {
-		return c.Condition == condition
-	})
+	return len(ranges) > 0 && slices.ContainsFunc(slices.Concat(ranges[0]...),
+		func(c rel.Constraint) bool {
+			return c.Condition == condition
+		})
 }
 
 // maxUnion bounds the branches of an OR that are each read through their own index.

@@ -94,7 +94,8 @@ func hasKey(t *Table, known expr.Set) bool {
 	if covers(t.Def.PrimaryKey) {
 		return true
 	}
-	return !t.Deleted && t.Def.Bare == nil && slices.ContainsFunc(t.Def.Indexes, func(x ddl.Index) bool {
-		return x.Unique && !x.Building && covers(t.Def.Positions(&x))
-	})
+	return !t.Deleted && t.Def.Bare == nil && slices.ContainsFunc(t.Def.Indexes,
+		func(x ddl.Index) bool {
+			return x.Unique && !x.Building && covers(t.Def.Positions(&x))
+		})
 }

@@ -52,7 +52,9 @@ func Effects(root *Node, outputs []*expr.Expr, tables []*Table) []Effect {
 	effects := make([]Effect, len(tables))
 	for i, t := range tables {
 		effects[i].Table = t
-		if at := slices.IndexFunc(derived, func(e Effect) bool { return e.Table == t }); at >= 0 && !a.repeated[t] {
+		if at := slices.IndexFunc(derived, func(e Effect) bool {
+			return e.Table == t
+		}); at >= 0 && !a.repeated[t] {
 			effects[i] = derived[at]
 			effects[i].Links = bestLinks(t, derived[at].Links, root.Out)
 		}
@@ -205,7 +207,8 @@ func equalColumn(c, column *expr.Expr) *expr.Expr {
 		other := c.Args[1-i]
 		t, u := side.Type, other.Type
 		if side.Op == expr.OpColumn && side.Index == column.Index && other.Op == expr.OpColumn &&
-			!u.Unrounded && (t.Kind == u.Kind || signed(t) && signed(u) || t.IsUnsigned() && u.IsUnsigned()) {
+			!u.Unrounded && (t.Kind == u.Kind || signed(t) && signed(u) ||
+			t.IsUnsigned() && u.IsUnsigned()) {
 			return other
 		}
 	}

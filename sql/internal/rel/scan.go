@@ -37,7 +37,9 @@ func (t *Table) Stored() *ddl.Table {
 func (t *Table) First() int { return t.Columns[0].Index }
 
 // FirstStored returns the register of the stored table's first column.
-func (t *Table) FirstStored() int { return t.First() + len(t.Def.Columns) - len(t.Stored().Columns) }
+func (t *Table) FirstStored() int {
+	return t.First() + len(t.Def.Columns) - len(t.Stored().Columns)
+}
 
 // Regs returns the registers of all columns.
 func (t *Table) Regs() expr.Set {

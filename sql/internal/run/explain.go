@@ -206,7 +206,9 @@ func (e *explainer) scan(op *rel.Scan) result.Step {
 		for _, c := range slices.Concat(r...) {
 			probes = probes || len(c.Free()) > 0
 			// Show the whole filter, of which the constraint may be a part.
-			if i := slices.IndexFunc(op.Filters, func(f *expr.Expr) bool { return includes(f, c.Condition) }); i >= 0 &&
+			if i := slices.IndexFunc(op.Filters, func(f *expr.Expr) bool {
+				return includes(f, c.Condition)
+			}); i >= 0 &&
 				!slices.Contains(used, op.Filters[i]) {
 				used = append(used, op.Filters[i])
 			}
@@ -230,7 +232,8 @@ func (e *explainer) scan(op *rel.Scan) result.Step {
 		applies bool
 		text    string
 	}{
-		{op.Covering, ", index only"}, {op.KeyOrder, ", in key order"}, {op.GroupPrefix > 0, ", one row per group"},
+		{op.Covering, ", index only"}, {op.KeyOrder &&
+			!op.Point, ", in key order"}, {op.GroupPrefix > 0, ", one row per group"},
 	} {
 		if note.applies {
 			step.Text += note.text
@@ -259,7 +262,9 @@ func (e *explainer) suggest(op *rel.Scan) {
 	}
 	names := slices.Clone(op.Suggestion)
 	for i, name := range names {
-		if strings.ContainsFunc(name, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		if strings.ContainsFunc(name, func(r rune) bool {
+			return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+		}) {
 			names[i] = quote.Ident(name)
 		}
 	}

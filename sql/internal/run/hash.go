@@ -61,6 +61,7 @@ func (t *keyTable) find(f *expr.Frame, k *hashKey) int {
 			v := eval(f)
 			t.encoded, t.hasNull = k.domains[i].AppendHashKey(t.encoded, v), t.hasNull || v.IsNull()
 		}
+		f.TickBytes(len(t.encoded))
 		return int(t.byString[string(t.encoded)]) - 1
 	}
 	v := k.evals[0](f)
@@ -68,6 +69,7 @@ func (t *keyTable) find(f *expr.Frame, k *hashKey) int {
 	case t.hasNull:
 		t.form, number = nullKey, t.null
 	case k.domains[0] == expr.StringDomain:
+		f.TickBytes(len(v.Str()))
 		t.form, t.text, number = stringKey, v.Str(), t.byString[v.Str()]
 	default:
 		t.form, t.number, number = numberKey, v.Uint(), t.byNumber[v.Uint()]

@@ -51,9 +51,8 @@ func (it *loopIterator) Next() bool {
 // lookupIterator implements [rel.HashLookup].
 //
 // With a probe plan, the hash table is only an optimization, and must never change the outcome
-// of a statement. So it is dropped if it would take much of the statement's memory. A table
-// that is built bit by bit reads rows that no lookup asked for, and is also dropped if one of
-// those causes an error.
+// of a statement. So it is dropped if it would take much of the statement's memory, or if a
+// row causes an error, since no lookup may ever ask for that row.
 type lookupIterator struct {
 	frame        *expr.Frame
 	op           *rel.HashLookup
@@ -106,7 +105,7 @@ func (it *lookupIterator) Open() {
 	}
 	switch {
 	case it.state != building:
-	case it.op.Pace == 0:
+	case it.probe == nil:
 		it.fill()
 	case !f.Attempt(it.fill):
 		it.clear(dropped)

@@ -28,7 +28,9 @@ func (c *Compiler) jsonTable(op *rel.JSONTable) factory {
 			expandLevel(f, &op.Root, doc, rows)
 		}
 	}
-	return func(x *Execution) Iterator { return &listIterator{frame: &x.Frame, regs: op.Regs, fill: fill} }
+	return func(x *Execution) Iterator {
+		return &listIterator{frame: &x.Frame, regs: op.Regs, fill: fill}
+	}
 }
 
 // expandLevel adds the rows for the matches of a level's path, and reports whether there are

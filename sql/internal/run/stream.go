@@ -258,5 +258,7 @@ func (c *Compiler) elements(op *rel.Elements) factory {
 			}
 		}
 	}
-	return func(x *Execution) Iterator { return &listIterator{frame: &x.Frame, regs: op.Regs, fill: fill} }
+	return func(x *Execution) Iterator {
+		return &listIterator{frame: &x.Frame, regs: op.Regs, fill: fill}
+	}
 }

@@ -50,7 +50,9 @@ func (c *Compiler) subquery(def *expr.Subquery) *subquery {
 }
 
 // result returns the subquery's result, and runs it with read if it is out of date.
-func (s *subquery) result(f *expr.Frame, read func(*subquery, *expr.Frame, *subqueryResult)) *subqueryResult {
+func (s *subquery) result(
+	f *expr.Frame, read func(*subquery, *expr.Frame, *subqueryResult),
+) *subqueryResult {
 	r, ok := f.State[s.state].(*subqueryResult)
 	if !ok {
 		r = &subqueryResult{iterator: s.query.New(executionOf(f))}

@@ -27,7 +27,8 @@ type windowIterator struct {
 }
 
 func (c *Compiler) window(op *rel.Window, input factory) factory {
-	partitionKeys, order := sortKeys(rel.Ascending(op.Partition), op.Carry), sortKeys(op.OrderBy, op.Carry)
+	partitionKeys, order := sortKeys(rel.Ascending(op.Partition), op.Carry), sortKeys(op.OrderBy,
+		op.Carry)
 	var calls []*windowFunction
 	for _, call := range op.Calls {
 		calls = append(calls, c.windowFunction(call))
@@ -87,7 +88,8 @@ func (it *windowIterator) readPartition() bool {
 		if it.ended = !it.input.Next(); it.ended {
 			break
 		}
-		if it.setAside = it.rows.len > 0 && compareCurrent(f, it.partition, it.rows.row(0)) != 0; it.setAside {
+		if it.setAside = it.rows.len > 0 && compareCurrent(f, it.partition,
+			it.rows.row(0)) != 0; it.setAside {
 			save(f, it.rows.regs, it.nextRow)
 		} else {
 			it.rows.add(f)

@@ -23,7 +23,8 @@ type frameBound struct {
 }
 
 func (c *Compiler) windowFunction(call *rel.Call) *windowFunction {
-	w := &windowFunction{Call: call, start: c.frameBound(call.Frame.Start), end: c.frameBound(call.Frame.End)}
+	w := &windowFunction{Call: call, start: c.frameBound(call.Frame.Start),
+		end: c.frameBound(call.Frame.End)}
 	switch call.Name {
 	case "row_number", "rank", "dense_rank", "percent_rank", "cume_dist", "ntile", "lag", "lead",
 		"first_value", "last_value", "nth_value":
@@ -58,7 +59,9 @@ func (w *windowFunction) compute(it *windowIterator, p *window.Partition, out []
 	}
 }
 
-func (w *windowFunction) rowFunction(it *windowIterator, p *window.Partition) func(row int) value.Value {
+func (w *windowFunction) rowFunction(
+	it *windowIterator, p *window.Partition,
+) func(row int) value.Value {
 	f := it.frame
 	double := func(x float64) value.Value { return value.NewFloat(value.Float64, x) }
 	switch w.Name {

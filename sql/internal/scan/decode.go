@@ -94,7 +94,8 @@ func (c *Cursor) decodeKeys(entry, pk []byte) bool {
 	if c.incomplete = nil; len(spec.all) == 0 {
 		return true
 	}
-	if entry != nil && !spec.fromKeys && !c.decodeKey(entry, spec.KeyColumns[:len(spec.Index.Columns)]) {
+	if entry != nil && !spec.fromKeys && !c.decodeKey(entry,
+		spec.KeyColumns[:len(spec.Index.Columns)]) {
 		return false
 	}
 	return c.decodeKey(pk, spec.Table.Stored().PrimaryKey)

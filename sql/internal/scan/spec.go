@@ -125,7 +125,8 @@ func (b *bound) extent(f *expr.Frame, t *ddl.Type) (least, most value.Value) {
 		switch {
 		case err != nil || !value.Equal(converted, limit):
 			return value.NullValue
-		case first || converted.IsNull() || !current.IsNull() && value.Compare(converted, current)*sign > 0:
+		case first || converted.IsNull() || !current.IsNull() &&
+			value.Compare(converted, current)*sign > 0:
 			return converted
 		}
 		return current
