@@ -113,6 +113,8 @@ func costlyToPlan() map[string]string {
 			nested(30, "SELECT id FROM rooms", "SELECT id + id AS id FROM (%s) d%d") + ") d WHERE id = 1",
 		"grouped joins": nested(25, "SELECT id FROM rooms",
 			"SELECT r.id FROM rooms r LEFT JOIN (%s) d%d ON d%[2]d.id = r.id GROUP BY r.id"),
+		"JSON columns": "DELETE FROM rooms WHERE id IN (SELECT 1 FROM (" +
+			nested(40, "SELECT JSON_ARRAY(id) x FROM rooms", "SELECT COALESCE(x, x) x FROM (%s) d%d") + ") d, rooms WHERE x = rooms.id)",
 		"extremes":  nested(25, "SELECT id FROM rooms", "SELECT MIN(id) + MAX(id) AS id FROM (%s) d%d"),
 		"IN":        nested(25, "SELECT id FROM rooms", "SELECT id FROM rooms r%[2]d WHERE id IN (%[1]s) OR id = 7"),
 		"BETWEEN":   "SELECT " + nested(40, "id", "(%s BETWEEN 0 AND %d)") + " FROM rooms",

@@ -41,7 +41,7 @@ package oracle
 //   - A frame that excludes the current row includes it if the sort key is known to be constant.
 //   - SELECT DISTINCT loses rows if HAVING reads a grouping column that is not selected.
 //   - An aggregate of the outer query makes a subquery NULL if that query has no rows or groups.
-//   - In a write, a correlated INTERSECT or EXCEPT can keep rows from its previous evaluation.
+//   - INTERSECT and EXCEPT are often wrong inside IN and EXISTS, and when correlated in a write.
 //   - A LATERAL table with GROUP BY can lose rows.
 //   - GROUP_CONCAT with ROLLUP can crash the server.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.

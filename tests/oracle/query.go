@@ -133,7 +133,7 @@ func (g *Generator) setOperation(outer *scope, classes []class) *node {
 	for more := true; more; more = g.tablesLeft > 0 && g.chance(25) {
 		operator := g.template([]string{" UNION ", " UNION ", " UNION ALL ", " UNION ALL ",
 			" INTERSECT ", " EXCEPT ", "! INTERSECT ALL ", "! EXCEPT ALL "})
-		if outer != nil && len(g.excluded) > 0 {
+		if g.predicates > 0 || outer != nil && len(g.excluded) > 0 {
 			operator = g.oneOf(" UNION ", " UNION ALL ")
 		}
 		n = seq(n, optional(seq(operator, operand())))

@@ -33,6 +33,8 @@ type binder struct {
 
 	fullJoins      int
 	literalsPinned bool
+	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
+	withoutJSONParam map[*expr.Expr]bool
 }
 
 func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open) *binder {
@@ -41,7 +43,7 @@ func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Op
 	}
 	return &binder{Builder: b, text: text, open: open,
 		out:  &rel.Statement{Params: make([]expr.Type, text.Params)},
-		ctes: make(map[*syntax.CTE]*boundCTE)}
+		ctes: make(map[*syntax.CTE]*boundCTE), withoutJSONParam: make(map[*expr.Expr]bool)}
 }
 
 // Statement binds a statement. The result is valid only if builder.Err returns nil.

@@ -153,7 +153,7 @@ func (b *binder) assignment(a syntax.Assignment, target *rel.Target, s *scope) {
 	if slices.ContainsFunc(target.Set, func(earlier rel.Assignment) bool {
 		return earlier.Column == i
 	}) {
-		b.fail(name.Pos, invalid("column %s is assigned twice", name.Name))
+		b.failAtWord(name.Name, invalid("column %s is assigned twice", name.Name))
 		return
 	}
 	b.Assigning = true

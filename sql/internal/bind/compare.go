@@ -71,9 +71,10 @@ func (b *binder) checkJSONParam(x, y *expr.Expr) {
 
 // yieldsJSONParam reports whether e may pass on an array or object parameter unchanged.
 func (b *binder) yieldsJSONParam(e *expr.Expr) bool {
-	if e == nil || e.Type.Kind != value.JSON {
+	if e == nil || e.Type.Kind != value.JSON || b.withoutJSONParam[e] || !b.Tick() {
 		return false
 	}
+	b.withoutJSONParam[e] = true // otherwise the statement fails
 	switch e.Op {
 	case expr.OpArg:
 		return b.jsonStartsWith(e, "[{")

@@ -84,6 +84,12 @@ func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 var otherCatalogues = []string{"pg_catalog", "mysql", "performance_schema", "sys"}
 
 func (b *binder) lookUpTable(n *syntax.TableName) (*ddl.Table, error) {
+	// This comes first, so that the error does not reveal whether the table exists.
+	if n.Owner == syntax.ActingUser {
+		if _, err := b.Env.ActingUser(); err != nil {
+			return nil, err
+		}
+	}
 	written := cmp.Or(n.Namespace, string(b.Env.Namespace))
 	ns, name := written, n.Name.Name
 	switch ns {

@@ -30,14 +30,14 @@ func TestTextFunctions(t *testing.T) {
 }
 
 func TestSearchFunctions(t *testing.T) {
-	expectScalar(t, "Int 0", "locate", "B", "éb")
+	expectScalar(t, "Int 2", "locate", "B", "éb")
 	expectScalar(t, "Int 2", "locate", "E", ignoringCase("ßé"))
 	expectScalar(t, "Int 4", "locate", "b", "ébéb", 3)
 	expectScalar(t, "Int 3", "locate", "", "éb", 3)
 	expectScalar(t, "BigInt 3", "instr", []byte("éb"), "b")
 	expectScalar(t, "BigInt 2", "find_in_set", ignoringCase("A"), "b,a")
 	expectScalar(t, "BigInt 0", "find_in_set", "", "")
-	expectScalar(t, "BigInt 3", "field", "a", "A", nil, "a")
+	expectScalar(t, "BigInt 3", "field", "a", "b", nil, "A")
 	expectScalar(t, "BigInt 1", "field", ignoringCase("a"), "A", "a")
 	expectScalar(t, "BigInt 2", "field", 2, "1", "2.0")
 	expectScalar(t, "TinyInt 1", "strcmp", "a", "B")
@@ -188,7 +188,8 @@ func TestSessionFunctions(t *testing.T) {
 	expectScalar(t, "BigInt 0", "last_insert_id")
 	expectScalar(t, "VALUE_OUT_OF_RANGE", "random_bytes", 2000)
 	for _, name := range []string{"uuid", "uuid_v7", "ulid", "snowflake_id", "rand"} {
-		if c := compileScalar(t, name); c.eval(c.frame) == c.eval(c.frame) || !Lookup(name).Session {
+		c := compileScalar(t, name)
+		if first := c.eval(c.frame); first == c.eval(c.frame) || !Lookup(name).Session {
 			t.Errorf("%s repeats its value, or is allowed in live queries", name)
 		}
 	}

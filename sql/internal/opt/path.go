@@ -177,8 +177,8 @@ func (o *Optimizer) accessBy(t *rel.Table, p *path, filters []*expr.Expr) access
 // price computes the cost of an access, including that of an order which it does not provide.
 func (a *access) price(req request) {
 	s, ordered := &a.scan, a.sorted == len(req.order)
-	if req.keyOrder && !ordered && s.Index != nil && !s.Covering {
-		s.KeyOrder, s.Reverse, a.sorted = true, false, len(req.order)
+	if req.keyOrder && !ordered && s.Index != nil && (!s.Covering || s.Ranges == nil) {
+		s.KeyOrder, s.Covering, s.Reverse, a.sorted = true, false, false, len(req.order)
 	}
 	perKey := 1.0
 	switch {

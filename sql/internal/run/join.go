@@ -59,6 +59,7 @@ type lookupIterator struct {
 	free         expr.Set // of the build plan
 	keys, probes *hashKey
 	build, probe Iterator
+	optional     bool // an error while building only drops the table
 
 	bound   bindings
 	state   lookupState
@@ -82,15 +83,26 @@ const (
 
 func (c *Compiler) hashLookup(n *rel.Node, op *rel.HashLookup, inputs []factory) factory {
 	keys, probes := c.hashKey(op.Keys, op.Domains), c.hashKey(op.Probes, op.Domains)
+	optional := len(inputs) > 1 && !sharesResults(n.Inputs[0]) && rel.Subqueries(op.Keys...) == nil
 	return func(x *Execution) Iterator {
 		it := &lookupIterator{frame: &x.Frame, op: op, free: n.Inputs[0].Free, keys: keys, probes: probes,
-			rows: rowBuffer{regs: op.Carry}}
+			optional: optional, rows: rowBuffer{regs: op.Carry}}
 		it.build = &lazyIterator{x: x, new: inputs[0]}
 		if len(inputs) > 1 {
 			it.probe = inputs[1](x)
 		}
 		return it
 	}
+}
+
+// sharesResults reports whether a plan has a subquery or a stored CTE. Other plans use their
+// results too, so an error that leaves one incomplete can't be ignored.
+func sharesResults(plan *rel.Node) (shares bool) {
+	plan.Walk(func(n *rel.Node) {
+		_, stored := n.Op.(*rel.CTEScan)
+		shares = shares || stored || rel.Subqueries(n.Op.Exprs()...) != nil
+	})
+	return shares
 }
 
 func (it *lookupIterator) Open() {
@@ -105,7 +117,7 @@ func (it *lookupIterator) Open() {
 	}
 	switch {
 	case it.state != building:
-	case it.probe == nil:
+	case !it.optional:
 		it.fill()
 	case !f.Attempt(it.fill):
 		it.clear(dropped)
