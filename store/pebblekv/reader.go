@@ -61,8 +61,9 @@ type iterator struct {
 	err     error
 
 	// State of Find.
-	limit              []byte
-	backoff, seeksLeft int
+	limit                   []byte
+	backoff, seeksLeft      int
+	stepRuns, internalSteps int
 }
 
 func (i *iterator) Next() bool {

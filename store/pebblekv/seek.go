@@ -69,6 +69,21 @@ func (i *iterator) stepTo(key []byte) (found, decided bool) {
 		}
 		side = bytes.Compare(key, i.it.Key())
 	}
-	i.backoff = 0
+	if i.backoff = 0; i.stepsAreCostly() {
+		i.seeksLeft = maxBackoff
+	}
 	return side == 0, true
+}
+
+// stepsAreCostly reports whether recent steps passed many old versions of keys, which a seek
+// avoids. It looks only now and then, because the statistics are costly too.
+func (i *iterator) stepsAreCostly() bool {
+	const interval, maxPerFind = 4, 16
+	if i.stepRuns++; i.stepRuns%interval != 0 {
+		return false
+	}
+	stats, before := i.it.Stats(), i.internalSteps
+	i.internalSteps = stats.ForwardStepCount[pebble.InternalIterCall] +
+		stats.ReverseStepCount[pebble.InternalIterCall]
+	return i.internalSteps-before > interval*maxPerFind
 }

@@ -124,7 +124,7 @@ func (b *binder) count(c *syntax.Call, e *expr.Expr, least int64) *expr.Expr {
 	if !e.IsConstant() {
 		return b.fail(c.Pos, invalid("the count argument of %s must be a literal or a parameter", name))
 	}
-	return expr.Call(&expr.Func{Name: "count of " + name, AcceptsNull: true,
+	return expr.Call(&expr.Func{Name: "count of " + name, AcceptsNull: true, Implicit: true,
 		Call: func(f *expr.Frame, args []value.Value) value.Value {
 			n, err := value.Convert(value.Uint64, args[0])
 			if err != nil || n.IsNull() || n.Uint() < uint64(least) {

@@ -67,8 +67,9 @@ type Impl func(f *Frame, args []value.Value) value.Value
 type Func struct {
 	// Name is shown by EXPLAIN. Calls with the same name, type and arguments must be
 	// equivalent, so it has to include options such as the unit of an interval.
-	Name  string
-	Infix bool // Name is an operator
+	Name string
+	// These say how EXPLAIN shows a call: as an operator, as its only argument, or with DISTINCT.
+	Infix, Implicit, Distinct bool
 
 	Unary  func(f *Frame, v value.Value) value.Value
 	Binary func(f *Frame, a, b value.Value) value.Value

@@ -83,7 +83,7 @@ func (p *printer) print(e *Expr, nested bool) {
 
 func (p *printer) operator(e *Expr, nested bool) {
 	if e.Op == OpCall && !e.Func.Infix {
-		p.call(strings.ToUpper(e.Func.Name), e.Args)
+		p.function(e, nested)
 		return
 	}
 	if nested {
@@ -111,6 +111,19 @@ func (p *printer) operator(e *Expr, nested bool) {
 		p.write(" " + e.Cmp.String() + " ANY (subquery)")
 	default:
 		p.list(e.Args, " "+strings.ToUpper(e.Func.Name)+" ", true)
+	}
+}
+
+func (p *printer) function(e *Expr, nested bool) {
+	switch name := strings.ToUpper(e.Func.Name); {
+	case e.Func.Implicit:
+		p.print(e.Args[0], nested)
+	case e.Func.Distinct:
+		p.write(name + "(DISTINCT ")
+		p.list(e.Args, ", ", false)
+		p.write(")")
+	default:
+		p.call(name, e.Args)
 	}
 }
 

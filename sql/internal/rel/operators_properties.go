@@ -128,7 +128,7 @@ func (c *Call) Expr() *expr.Expr {
 	if args == nil && c.Name == "count" {
 		args = []*expr.Expr{{Op: expr.OpColumn, Name: "*"}}
 	}
-	return expr.Call(&expr.Func{Name: c.Name}, c.Type, args...)
+	return expr.Call(&expr.Func{Name: c.Name, Distinct: c.Distinct != nil}, c.Type, args...)
 }
 
 // Ascending returns the ascending order by some columns.
