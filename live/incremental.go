@@ -29,7 +29,7 @@ import (
 //     is dropped, because unknown rows may precede it.
 //  3. If truncated is set, there is at least one row after those that subscribers see, so it is
 //     always known whether the window can be extended. A whole run restores this when the reserve
-//     is used up.
+//     is used up, unless that row causes an error.
 //  4. Rows with equal identities are numbered in order, as a whole run would number them.
 //
 // An update makes a few passes over the pointers to the rows. An index from keys to rows would
@@ -89,7 +89,7 @@ func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most
 		}
 	}
 	if k.ranWhole = !updated || k.truncated && len(k.rows) <= most; k.ranWhole {
-		if err := k.runWhole(ctx, g); err != nil {
+		if err := k.runWhole(ctx, g, most); err != nil {
 			return nil, false, err
 		}
 	}
@@ -99,8 +99,8 @@ func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most
 	return slices.Clone(k.rows[:most]), true, nil // a copy, so that it does not pin the reserve
 }
 
-// runWhole replaces all rows.
-func (k *incremental) runWhole(ctx context.Context, g *glance) error {
+// runWhole replaces all rows. Subscribers see the first most of them.
+func (k *incremental) runWhole(ctx context.Context, g *glance, most int) error {
 	c := newRowCollector(g, k.rows)
 	discard, size := k.discard, resultSize{}
 	limited, cancel := g.hub.withRerunTimeout(ctx)
@@ -117,12 +117,24 @@ func (k *incremental) runWhole(ctx context.Context, g *glance) error {
 		}
 		return c.add(row)
 	})
+	if n := len(c.entries); k.mayBeBeyondWindow(err) && n >= max(most, 1) {
+		k.truncated, k.boundary = true, c.entries[n-1].sort
+		k.rows = k.truncate(c.entries)
+		return nil
+	}
 	if err != nil {
 		return g.hub.rerunError(ctx, limited, err)
 	}
 	k.truncated, k.boundary = false, ""
 	k.rows = k.truncate(c.entries)
 	return nil
+}
+
+// mayBeBeyondWindow reports whether an error may come from a row that the statement itself,
+// with its LIMIT, never evaluates. Such an error only cuts the reserve short.
+func (k *incremental) mayBeBeyondWindow(err error) bool {
+	return k.plan.Windowed && (fault.Is(err, fault.InvalidSQL) ||
+		fault.Is(err, fault.ValueOutOfRange) || fault.Is(err, fault.TypeMismatch))
 }
 
 // update applies the changes after since. It returns false if that takes a whole run.
@@ -184,7 +196,7 @@ func (k *incremental) recompute(
 		})
 		switch {
 		case err == nil:
-		case size.exceeds(&g.hub.opts), timedOut(ctx, limited):
+		case size.exceeds(&g.hub.opts), timedOut(ctx, limited), k.mayBeBeyondWindow(err):
 			return false, nil
 		default:
 			return false, err

@@ -266,3 +266,21 @@ func TestEngine_LiveCurrentUserInGroup(t *testing.T) {
 		})
 	}
 }
+
+func TestEngine_LiveWindowIgnoresErrorsBeyondIt(t *testing.T) {
+	t.Parallel()
+	b, _ := chatApp(t, 3, 2)
+	v := b.view(alice, `SELECT c.id, (SELECT m.id FROM chat.messages m WHERE m.conversation = c.id AND m.reactions = 7) AS liked
+		FROM chat.conversations c ORDER BY c.id LIMIT 1`, true)
+	for _, sql := range []string{
+		"UPDATE chat.messages SET reactions = 7 WHERE conversation = 3",
+		"UPDATE chat.messages SET reactions = 7 WHERE conversation = 2",
+		"UPDATE chat.messages SET reactions = 7 WHERE id = 1001",
+		"DELETE FROM chat.messages WHERE id = 2001",
+		"DELETE FROM chat.conversations WHERE id = 1",
+	} {
+		v.check()
+		b.Run(alice, sql)
+	}
+	v.check()
+}

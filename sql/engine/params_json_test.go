@@ -41,3 +41,29 @@ func TestBitNot_TextParameter(t *testing.T) {
 	w.fails(fault.TypeMismatch, "UPDATE kinds SET tiny = tiny & $1 WHERE id = 1", "two")
 	w.want("5", "SELECT tiny FROM kinds WHERE id = 1")
 }
+
+func TestCoalesce_DecodesAParameterBesideBytes(t *testing.T) {
+	w := newWorld(t)
+	w.create("CREATE TABLE chat.blobs (id INT PRIMARY KEY, y BLOB)")
+	w.run("INSERT INTO blobs VALUES (1, x'00')")
+	env := w.envWith([]any{"YWJj"})
+	env.JSONParams = true
+	got, err := w.execute(t.Context(), "SELECT HEX(COALESCE($1, y)), HEX(CONCAT(y, $1)) FROM blobs", env)
+	if w.must(err); show(got.rows) != "616263|00616263" {
+		t.Errorf("got %s", show(got.rows))
+	}
+}
+
+func TestOrderBy_IntegerParameterIsAPosition(t *testing.T) {
+	w := newWorld(t)
+	const sql = "SELECT a, b FROM (SELECT 1 a, 4 b UNION ALL SELECT 2, 3) d ORDER BY $1 DESC"
+	w.want("2|3; 1|4", sql, 1)
+	w.want("1|4; 2|3", sql, 2)
+}
+
+func TestSelect_NamesAColumnInParenthesesAsWritten(t *testing.T) {
+	columns := newWorld(t).run("SELECT (id), +id FROM rooms").Columns
+	if columns[0].Name != "(id)" || columns[1].Name != "+id" {
+		t.Errorf("the columns are %v", columns)
+	}
+}

@@ -43,6 +43,7 @@ var boundedQueries = []struct {
 	sql  string
 }{
 	// Access paths.
+	{2, "SELECT id FROM users WHERE id = 2 AND id IN (SELECT sender_id FROM messages)"},
 	{1, "SELECT name FROM users WHERE email = 'u05@example.com'"},
 	{10, "SELECT name FROM users WHERE email LIKE 'u0%'"},
 	{3, "SELECT body FROM messages WHERE id IN (7, 5, 9, 5, NULL, 1.5)"},

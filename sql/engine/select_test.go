@@ -345,3 +345,25 @@ func TestRun_NamesColumnsAsTheyAreWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestSelect_ResolvesANameThatSeveralTablesHave(t *testing.T) {
+	w := newWorld(t)
+	const from = " FROM (SELECT 1 id UNION ALL SELECT 2) a JOIN (SELECT 7 id) b "
+	w.want("7", "SELECT b.id"+from+"GROUP BY id")
+	w.want("2|2; 1|1", "SELECT a.id, a.id"+from+"ORDER BY id DESC")
+	for _, sql := range []string{"SELECT a.id, b.id" + from + "ORDER BY id", "SELECT *" + from + "ORDER BY id",
+		"SELECT COUNT(*)" + from + "GROUP BY id"} {
+		w.fails(fault.InvalidSQL, sql)
+	}
+}
+
+func TestRecursion_ReturnsIntegersAsBigInt(t *testing.T) {
+	w := newWorld(t)
+	w.create("CREATE TABLE chat.tree (id INT PRIMARY KEY, parent INT)")
+	w.run("INSERT INTO tree VALUES (1, NULL), (2, 1)")
+	res := w.want("1; 2", "WITH RECURSIVE r AS (SELECT id FROM tree WHERE id = 1 UNION ALL "+
+		"SELECT t.id FROM tree t JOIN r ON t.parent = r.id) SELECT id FROM r")
+	if kind := res.Columns[0].Kind; kind.String() != "BigInt" {
+		t.Errorf("the column is %s", kind)
+	}
+}

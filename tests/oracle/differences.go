@@ -42,7 +42,8 @@ package oracle
 //   - SELECT DISTINCT loses rows if HAVING reads a grouping column that is not selected.
 //   - An aggregate of the outer query makes a subquery NULL if that query has no rows or groups.
 //   - INTERSECT and EXCEPT are often wrong inside IN and EXISTS, and when correlated in a write.
-//   - A LATERAL table with GROUP BY can lose rows.
+//   - A query with LATERAL and LIMIT can lose rows, and so can DISTINCT over groups and windows.
+//   - A comparison of rows can turn an outer join into an inner join. COALESCE prevents that.
 //   - GROUP_CONCAT with ROLLUP can crash the server.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.
 //

@@ -108,9 +108,8 @@ func (g *Generator) from(outer *scope) (from, where *node, s *scope) {
 		kind := g.oneOf(" JOIN ", " JOIN ", " INNER JOIN ", " LEFT JOIN ", " LEFT JOIN ", " RIGHT JOIN ")
 		switch roll := g.rand.IntN(100); {
 		case roll < 12 && !g.portable:
-			g.laterals++
 			right, added = g.derived(&scope{columns: s.columns})
-			g.laterals--
+			g.lateral = true
 			right = seq(g.oneOf(" JOIN", " LEFT JOIN")+" LATERAL ", right, " ON TRUE")
 		case roll < 22:
 			right, added = g.source()

@@ -7,7 +7,7 @@ func (g *Generator) group(b *block, outermost bool) {
 	rows := b.scope
 	var keys []operand
 	switch roll := g.rand.IntN(100); {
-	case roll < 25 || g.laterals > 0:
+	case roll < 25:
 	case roll < 55 && len(rows.paths) > 0:
 		path := pick(g, rows.paths)
 		keys = path[:g.between(1, len(path))]

@@ -88,7 +88,7 @@ func (g *Generator) selectBlock(outer *scope, classes []class) *block {
 		g.groupByExpression(b)
 	}
 	b.distinct = !b.rollup && b.having == nil && !slices.Contains(b.classes, output) &&
-		!g.portable && g.chance(13)
+		!g.portable && !(grouped && b.windowed) && g.chance(13)
 	return b
 }
 
@@ -202,6 +202,9 @@ func (g *Generator) orderByAll(columns int) *node {
 }
 
 func (g *Generator) limit() *node {
+	if g.lateral {
+		return seq("")
+	}
 	count := g.constant([]string{"1", "1", "2", "2", "3", "3", "5", "20", "0"})
 	count.param = g.chance(10)
 	if g.chance(25) {
@@ -211,7 +214,7 @@ func (g *Generator) limit() *node {
 }
 
 func (g *Generator) begin() {
-	g.rollsUp = false
+	g.rollsUp, g.lateral = false, false
 	g.aliases, g.excluded, g.ctes = 0, nil, nil
 	g.tablesLeft = pick(g, []int{1, 2, 2, 3, 3, 4, 5})
 }

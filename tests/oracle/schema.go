@@ -154,7 +154,7 @@ type Generator struct {
 	excluded   []*Table // the targets of a write, which its subqueries must not read
 	ctes       []relation
 	predicates int  // the depth of IN, ANY, ALL and EXISTS, in which MySQL refuses windows
-	laterals   int  // the depth of LATERAL
+	lateral    bool // LATERAL has been used
 	rollsUp    bool // WITH ROLLUP has been used
 }
 

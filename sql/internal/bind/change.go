@@ -210,6 +210,11 @@ func (b *binder) computeAssignments(node *rel.Node, w *rel.Write) *rel.Node {
 	return node
 }
 
+func errReturning(table string) error {
+	return fault.New(fault.TableNotFound,
+		"RETURNING refers to %s, which is not the table that the statement writes to", table)
+}
+
 func (b *binder) returning(items []syntax.Item, w *rel.Write, src *source) {
 	if items == nil {
 		return
@@ -219,8 +224,7 @@ func (b *binder) returning(items []syntax.Item, w *rel.Write, src *source) {
 	}
 	for _, item := range items {
 		if name := item.Star.Name; name != "" && name != src.name {
-			b.fail(item.Star.Pos, fault.New(fault.TableNotFound, "RETURNING refers to %s, which is "+
-				"not the table that the statement writes to", name))
+			b.fail(item.Star.Pos, errReturning(name))
 		}
 	}
 	t := src.table

@@ -127,6 +127,9 @@ func (b *binder) recursiveOperands(op *syntax.SetOp, c *boundCTE, outer *scope) 
 		for i, column := range q.columns {
 			old := c.types[i]
 			t := setType(old.Type, b.Narrow(column.expr).Type)
+			if recursive && t.Kind >= value.Int8 && t.Kind < value.Int64 {
+				t = expr.BigInt // as in every release, so that clients get the same JSON
+			}
 			if recursive && old.Type.Kind == value.Decimal && t.Kind == value.Decimal {
 				continue // or a product would gain digits in every round
 			}

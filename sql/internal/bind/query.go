@@ -56,7 +56,7 @@ func (b *binder) orderBy(terms []syntax.Order, s *scope) []rel.Order {
 	for i, term := range terms {
 		order[i].Desc = term.Desc
 		if ref, ok := term.Expr.(*syntax.Column); ok && ref.Table == "" {
-			if item := s.item(ref.Name.Name); item != nil {
+			if item := b.uniqueItem(s, ref.Name); item != nil {
 				order[i].Expr = b.foundByName(item).expr
 				continue
 			}
@@ -68,7 +68,7 @@ func (b *binder) orderBy(terms []syntax.Order, s *scope) []rel.Order {
 
 func (b *binder) positionOrScalar(e syntax.Expr, s *scope) *expr.Expr {
 	arg, ok := e.(*syntax.Arg)
-	if !ok || !arg.Literal || b.Args[arg.Index].Kind() != value.Int64 || s.items == nil {
+	if !ok || b.Args[arg.Index].Kind() != value.Int64 || s.items == nil {
 		return b.scalar(e, s)
 	}
 	n := b.Pin(arg.Index).Int()

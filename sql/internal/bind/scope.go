@@ -94,6 +94,8 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 	case ref.Namespace != "":
 		err = fault.New(fault.ColumnNotFound,
 			"column %s.%s.%s: table %[1]s.%[2]s is not in the FROM clause", ref.Namespace, ref.Table, name)
+	case innermost.clause == "RETURNING":
+		err = errReturning(ref.Table)
 	case ref.Table == "excluded":
 		err = fault.New(fault.TableNotFound, "EXCLUDED is available only in ON CONFLICT DO UPDATE; "+
 			"in ON DUPLICATE KEY UPDATE, use VALUES(column)")
@@ -144,6 +146,11 @@ func (b *binder) resolveUnqualified(ref *syntax.Column, s *scope, innermost bool
 			return item
 		}
 	}
+	if s.clause == inGroupBy && isAmbiguous(s.from.columns, ref.Name.Name) {
+		if item := b.uniqueItem(s, ref.Name); item != nil {
+			return item
+		}
+	}
 	if c := b.find(s.from.columns, ref, s.from.sources); c != nil {
 		return c
 	}
@@ -165,6 +172,23 @@ func (s *scope) item(name string) *column {
 		}
 	}
 	return found
+}
+
+// uniqueItem is like scope.item, but fails if different columns have the name.
+func (b *binder) uniqueItem(s *scope, name syntax.Ident) *column {
+	item := s.item(name.Name)
+	for _, c := range s.items {
+		if c.name == name.Name && c.aliased == item.aliased && !b.Same(c.expr, item.expr) {
+			b.fail(name.Pos, ambiguous(name.Name, s.from.sources))
+		}
+	}
+	return item
+}
+
+func isAmbiguous(columns []*column, name string) bool {
+	named := func(c *column) bool { return c.name == name }
+	i := slices.IndexFunc(columns, named)
+	return i >= 0 && slices.ContainsFunc(columns[i+1:], named)
 }
 
 // find returns the column with a name, or nil. It fails if there are several.

@@ -144,6 +144,9 @@ func (b *binder) selectItem(item syntax.Item, s *scope) *column {
 		if c.table != nil && c.label == c.name && ref.Name.Written != c.name {
 			c.label = ref.Name.Written
 		}
+		if text := b.text.Name(item.Span); strings.IndexAny(text, "(+") == 0 {
+			c.label = text
+		}
 		c.hidden, c.aliased = false, false
 	} else {
 		c = column{expr: b.scalar(item.Expr, s), label: b.text.Name(item.Span), span: item.Span}

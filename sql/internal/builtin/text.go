@@ -107,7 +107,7 @@ func textBuilder(fn expr.Func, minArgs, maxArgs int, leading ...expr.Type) Def {
 	return Def{Name: fn.Name, Min: minArgs, Max: maxArgs,
 		Build: func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 			converted := convertAll(b, args[:len(leading)], leading...)
-			converted = append(converted, asStrings(b, args[len(leading):])...)
+			converted = append(converted, asStrings(b, b.BytesParams(args[len(leading):]))...)
 			return expr.Call(&fn, textType(args), converted...)
 		}}
 }

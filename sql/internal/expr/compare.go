@@ -247,6 +247,18 @@ func (b *Builder) BytesParam(e *Expr) *Expr {
 	return b.DecodeBytes(e)
 }
 
+// BytesParams applies BytesParam to a list of operands if one of them is bytes.
+func (b *Builder) BytesParams(list []*Expr) []*Expr {
+	if !slices.ContainsFunc(list, func(e *Expr) bool { return e.Type.Kind == value.Bytes }) {
+		return list
+	}
+	decoded := make([]*Expr, len(list))
+	for i, e := range list {
+		decoded[i] = b.BytesParam(e)
+	}
+	return decoded
+}
+
 // DecodeBytes is like BytesParam, for an expression that is known to come from a parameter.
 func (b *Builder) DecodeBytes(e *Expr) *Expr {
 	if e.Type.Kind != value.Text || !b.Env.JSONParams {

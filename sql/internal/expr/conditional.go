@@ -11,7 +11,7 @@ func (b *Builder) Unify(list []*Expr) ([]*Expr, Type) {
 	out := make([]*Expr, len(list))
 	hasBool := slices.ContainsFunc(list, func(e *Expr) bool { return e.Type.Kind == value.Bool })
 	var t Type
-	for i, e := range list {
+	for i, e := range b.BytesParams(list) {
 		if hasBool && e.Literal && e.Type.Kind == value.Int64 && b.Pin(e.Index).Uint() <= 1 {
 			e = b.Truth(e) // COALESCE(flag, 0) is still a boolean
 		}

@@ -162,6 +162,12 @@ func (o *Optimizer) ranges(t *rel.Table, p *path, filters []*expr.Expr) (ranges 
 					constraints, equal = append(constraints, c.Constraint), equal || c.IsEquality()
 				}
 			}
+			// With one value, a subquery is cheaper to probe than to read whole.
+			if slices.ContainsFunc(constraints, func(c rel.Constraint) bool { return c.IsSingle() }) {
+				constraints = slices.DeleteFunc(constraints, func(c rel.Constraint) bool {
+					return c.Subquery != nil
+				})
+			}
 			if constraints != nil {
 				r = append(r, constraints)
 			}
