@@ -192,6 +192,9 @@ func (g *Generator) subqueryPredicate(s *scope) *node {
 	case roll < 58:
 		return condition(left, " "+not+"IN ", rows(c))
 	case roll < 68:
+		if len(g.excluded) > 0 {
+			not = ""
+		}
 		return condition(tuple(g.leaf(s, c), g.leaf(s, integer)), " "+not+"IN ", rows(c, integer))
 	case roll < 84:
 		return condition(left, g.oneOf(" = ", " <> ", g.inequality(), g.inequality()),
