@@ -109,7 +109,8 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 	if err := s.check(ctx, f, &f.Version); err != nil {
 		return nil, err
 	}
-	if c.Warnings, err = s.warnings(ctx, c, f); err != nil {
+	c.Warnings = new([]string)
+	if *c.Warnings, err = s.warnings(ctx, c, f); err != nil {
 		return nil, err
 	}
 	// A program may define its flows at each start, which must not replay them each time.

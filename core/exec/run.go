@@ -42,7 +42,7 @@ type run struct {
 	acted []act // for other users
 
 	told     *statement.Answer // see statement.Call.Once
-	warnings []string          // see statement.Call.Warnings
+	warnings *[]string         // see statement.Call.Warnings
 
 	process *activity.Process // of the Board; nil for what is none of its own
 
@@ -134,7 +134,7 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 			res.Warnings = *r.st.Warnings
 		}
 		if r.warnings != nil {
-			res.Warnings = slices.Concat(res.Warnings, r.warnings)
+			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
 		if r.st.Kind == dialect.TruncateTable {
 			warnOfTruncate(r.id, res)

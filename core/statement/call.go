@@ -25,8 +25,8 @@ type Call struct {
 	// Once is told beside the message of a Change, and neither recorded nor told to who repeats the
 	// request: a new secret. The function sets it; nil for nothing.
 	Once *Answer
-	// Warnings are added to the result of a Change. The function sets them.
-	Warnings []string
+	// Warnings are added to the result of a Change. The function sets them; nil for none.
+	Warnings *[]string
 	Runner
 }
 
