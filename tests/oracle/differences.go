@@ -44,7 +44,7 @@ package oracle
 //   - INTERSECT and EXCEPT are often wrong inside IN and EXISTS, and when correlated in a write.
 //   - A query with LATERAL and LIMIT can lose rows, and so can DISTINCT over groups and windows.
 //   - A comparison of rows can turn an outer join into an inner join. COALESCE prevents that.
-//   - In a write, NOT IN of a row can miss rows if the subquery has NULLs.
+//   - In a write, (a, b) IN (SELECT ...) can ignore a column that is a DATE literal.
 //   - GROUP_CONCAT with ROLLUP can crash the server.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.
 //

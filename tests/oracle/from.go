@@ -191,10 +191,7 @@ func (g *Generator) subqueryPredicate(s *scope) *node {
 		return condition(not+"EXISTS (", g.subquery(g.correlation(s, 90), []class{integer}, false), ")")
 	case roll < 58:
 		return condition(left, " "+not+"IN ", rows(c))
-	case roll < 68:
-		if len(g.excluded) > 0 {
-			not = ""
-		}
+	case roll < 68 && len(g.excluded) == 0:
 		return condition(tuple(g.leaf(s, c), g.leaf(s, integer)), " "+not+"IN ", rows(c, integer))
 	case roll < 84:
 		return condition(left, g.oneOf(" = ", " <> ", g.inequality(), g.inequality()),
