@@ -268,7 +268,7 @@ func FuzzPlanCache(f *testing.F) {
 	random := regexp.MustCompile(`(?i)UUID|ULID|RAND|SYSDATE`)
 	f.Fuzz(func(t *testing.T, sql string) {
 		if random.MatchString(sql) {
-			t.Skip("the results differ")
+			t.Skip("a random function gives another result in each run")
 		}
 		w := *shared
 		w.t = t

@@ -59,8 +59,7 @@ func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (s
 	return out.String(), nil
 }
 
-// parameterText returns a parameter as a literal that is marked with its kind. The mark also
-// tells it from a real literal, which in ORDER BY would be the number of a column.
+// parameterText returns a parameter as a literal that is marked with its kind.
 func parameterText(v value.Value, fromJSON bool) string {
 	kind := v.Kind().String()
 	if fromJSON && v.Kind() == value.Text { // it may stand for bytes

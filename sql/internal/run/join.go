@@ -50,9 +50,9 @@ func (it *loopIterator) Next() bool {
 
 // lookupIterator implements [rel.HashLookup].
 //
-// With a probe plan, the hash table is only an optimization, and must never change the outcome
-// of a statement. So it is dropped if it would take much of the statement's memory, or if a
-// row causes an error, since no lookup may ever ask for that row.
+// With a probe plan, the hash table is only an optimization. So it is dropped if it would take
+// much of the statement's memory, or if a row causes an error, since no lookup may ever ask for
+// that row. The exception is a build plan that shares results: its errors end the statement.
 type lookupIterator struct {
 	frame        *expr.Frame
 	op           *rel.HashLookup
