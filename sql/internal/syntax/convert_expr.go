@@ -67,7 +67,7 @@ func (c *converter) expr(e ast.Expr) Expr {
 		what, negated := strings.CutPrefix(strings.ToUpper(e.Operator[len("is "):]), "NOT ")
 		return negateIf(negated, operator("IS "+what, c.expr(e.Expr)))
 	case *ast.BinaryExpr:
-		return c.binary(e)
+		return operator(strings.ToUpper(e.Operator), c.expr(e.Left), c.expr(e.Right))
 	case *ast.UnaryExpr:
 		return c.unary(e)
 	case *ast.CollateExpr:
@@ -239,17 +239,6 @@ func (c *converter) in(left Expr, right ast.Expr) Expr {
 	return operator("IN", append([]Expr{left}, c.exprs(list)...)...)
 }
 
-func (c *converter) binary(e *ast.BinaryExpr) Expr {
-	args := []Expr{c.expr(e.Left), c.expr(e.Right)}
-	switch e.Operator {
-	case ast.JSONExtractOp:
-		return &Call{Name: "json_extract", Args: args}
-	case ast.JSONUnquoteExtractOp:
-		return &Call{Name: "json_unquote", Args: []Expr{&Call{Name: "json_extract", Args: args}}}
-	}
-	return operator(strings.ToUpper(e.Operator), args...)
-}
-
 func (c *converter) unary(e *ast.UnaryExpr) Expr {
 	operand := c.expr(e.Expr)
 	switch e.Operator {
@@ -263,11 +252,18 @@ func (c *converter) unary(e *ast.UnaryExpr) Expr {
 	return operator(e.Operator, operand)
 }
 
-// collate converts COLLATE, which also stands for the :: operator.
+// collate converts COLLATE, which also stands for the operators ::, -> and ->>.
 func (c *converter) collate(e *ast.CollateExpr) Expr {
 	operand, i := c.expr(e.Expr), c.resolve(e.Collation)
-	if c.text(i) == "::" {
+	switch text := c.text(i); text {
+	case "::":
 		return &Cast{Expr: operand, Type: c.casts[i]}
+	case "->", "->>":
+		found := &Call{Name: "json_extract", Args: []Expr{operand, c.arg(i + 1)}}
+		if text == "->" {
+			return found
+		}
+		return &Call{Name: "json_unquote", Args: []Expr{found}}
 	}
 	return operator("COLLATE", operand, &Const{Value: value.NewText(c.ident(e.Collation).Name)})
 }

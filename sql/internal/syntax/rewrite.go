@@ -16,7 +16,7 @@ import (
 //	a string, DATE 'string'        'k'
 //	any other literal, parameter   k
 //	SELECT                         SELECT /*k*/
-//	x::type                        x COLLATE `k`
+//	x::type, x->path, x->>path     x COLLATE `k`
 //	x ILIKE y                      x LIKE :mk | y
 //	x MEMBER OF (y)                x = :mk | (y)
 //	x > ALL (query)                x > :mk | (query)
@@ -137,6 +137,13 @@ func (r *rewriter) symbol(i int) (last int, err error) {
 	switch text := r.text(i); {
 	case text == "::":
 		return r.castOperator(i)
+	case text == "->", text == "->>":
+		if !r.afterOperand || r.kind(i+1) != dialect.String && r.kind(i+1) != dialect.Parameter {
+			return 0, r.errorAt(i, fault.InvalidSQL, "%s must stand between a JSON value and a "+
+				"path in quotes, as in doc%[1]s'$.name'", text)
+		}
+		r.operand(i, "COLLATE "+nameReference(i))
+		return i + 1, nil
 	case text == "@", text == ";", text == "." && r.text(i+1) != "*":
 		return 0, r.syntaxError(i)
 	default:
