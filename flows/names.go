@@ -212,19 +212,66 @@ func (s *Service) checkNames(r *run) error {
 	return nil
 }
 
-// bind returns a text of a run's next step with parameters in place of the run's values.
-func (s *Service) bind(r *run, text string) (sql string, params []value.Value, err error) {
-	sql, err = s.resolverOf(r).rewrite(text, func(of string, path []string) (string, error) {
-		c, err := r.lookup(of, path)
+// reference is a use of one of the flow's values, with the arguments of nameResolver.rewrite.
+type reference struct {
+	of   string
+	path []string
+}
+
+func (r reference) column() string { return strings.ToLower(r.path[len(r.path)-1]) }
+
+// prepared is a text with parameters in place of the flow's values.
+type prepared struct {
+	sql        string
+	references []reference // one for each parameter
+}
+
+func (n *nameResolver) prepare(text string) (p prepared, err error) {
+	p.sql, err = n.rewrite(text, func(of string, path []string) (string, error) {
+		p.references = append(p.references, reference{of, path})
+		return "$" + strconv.Itoa(len(p.references)), nil
+	})
+	return p, err
+}
+
+// columnNames returns the names by which later steps read the columns of p's result. A column
+// that is just one of the flow's values is named like that value, as a table's column would be,
+// unless that name is ambiguous.
+func (p prepared) columnNames(labels []string) []string {
+	names, uses := make([]string, len(labels)), make(map[string]int, len(labels))
+	for i, label := range labels {
+		names[i] = strings.ToLower(label)
+		digits, isParam := strings.CutPrefix(label, "$")
+		if n, err := strconv.Atoi(digits); isParam && err == nil && n >= 1 && n <= len(p.references) {
+			names[i] = p.references[n-1].column()
+		}
+		uses[names[i]]++
+	}
+	for i, name := range names {
+		if uses[name] > 1 {
+			names[i] = strings.ToLower(labels[i])
+		}
+	}
+	return names
+}
+
+// bind prepares a text of a run's next step, and returns the run's values for its parameters.
+func (s *Service) bind(r *run, text string) (prepared, []value.Value, error) {
+	p, err := s.resolverOf(r).prepare(text)
+	if err != nil {
+		return p, nil, err
+	}
+	var params []value.Value
+	for _, ref := range p.references {
+		c, err := r.lookup(ref.of, ref.path)
 		if err != nil {
-			return "", err
+			return p, nil, err
 		}
 		v, err := c.value()
 		if err != nil {
-			return "", err
+			return p, nil, err
 		}
 		params = append(params, v)
-		return "$" + strconv.Itoa(len(params)), nil
-	})
-	return sql, params, err
+	}
+	return p, params, nil
 }

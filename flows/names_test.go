@@ -110,3 +110,14 @@ func TestFlow_storedAmbiguousName(t *testing.T) {
 		t.Errorf("events and sums: %s, want 2|0", got)
 	}
 }
+
+func TestFlow_valuesBehaveLikeColumns(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, `CREATE TABLE shop.docs (id INT PRIMARY KEY, doc JSON);
+		CREATE FLOW shop.f ON INSERT OF shop.docs DO (
+			STEP a SELECT NEW.id, NEW.doc, NEW.doc->>'$.to' AS name;
+			INSERT INTO mails (about, text) VALUES (STEP.a.id, CONCAT(STEP.a.name, STEP.a.doc->'$.cc'->>'$[1]')))`)
+	s.run(user("alice"), `INSERT INTO shop.docs VALUES (7, '{"to": "ann", "cc": ["bob", "eve"]}')`)
+	s.eventually(user("alice"), "SELECT about, text FROM shop.mails", "7|anneve")
+}

@@ -82,7 +82,7 @@ func (s *Service) newRun(ctx context.Context, c *statement.Call, w statementWrit
 	}
 	if n.Args != "" {
 		err := w.Select(ctx, "SELECT "+n.Args,
-			func(res *exec.Result) (err error) { e.About, err = firstOf(ctx, res); return err })
+			func(res *exec.Result) (err error) { e.About, err = firstOf(ctx, res, prepared{}); return err })
 		if err != nil {
 			return nil, err
 		}

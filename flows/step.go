@@ -192,9 +192,13 @@ func (r *run) limited(ctx context.Context) (context.Context, context.CancelFunc)
 	return ctx, func() {}
 }
 
-// firstOf returns the first row of a result, or an empty record if there is none.
-func firstOf(ctx context.Context, res *exec.Result) (record, error) {
-	first := make(record, len(res.Columns))
+// firstOf returns the first row of p's result, or an empty record if there is none.
+func firstOf(ctx context.Context, res *exec.Result, p prepared) (record, error) {
+	labels := make([]string, len(res.Columns))
+	for i := range res.Columns {
+		labels[i] = res.Columns[i].Name
+	}
+	first, names := make(record, len(labels)), p.columnNames(labels)
 	for res.Rows != nil { // to the end, since a later row may fail the statement
 		row, err := res.Rows.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -204,14 +208,14 @@ func firstOf(ctx context.Context, res *exec.Result) (record, error) {
 			return nil, err
 		}
 		if len(first) == 0 {
-			for i := range res.Columns {
-				first[strings.ToLower(res.Columns[i].Name)] = cellOf(row[i])
+			for i, name := range names {
+				first[name] = cellOf(row[i])
 			}
 		}
 	}
 	if len(first) == 0 && lostRows(res) {
-		for i := range res.Columns {
-			first[strings.ToLower(res.Columns[i].Name)] = droppedCell(lostRowsReason)
+		for _, name := range names {
+			first[name] = droppedCell(lostRowsReason)
 		}
 	}
 	return first, nil
@@ -231,12 +235,12 @@ func lostRows(res *exec.Result) bool {
 func (s *Service) sql(ctx context.Context, r *run, id session.Identity, text string) (
 	first record, err error,
 ) {
-	sql, params, err := s.bind(r, text)
+	p, params, err := s.bind(r, text)
 	if err != nil {
 		return nil, err
 	}
-	err = s.execute(ctx, r, id, strconv.Itoa(r.Step), sql, params, func(res *exec.Result) error {
-		first, err = firstOf(ctx, res)
+	err = s.execute(ctx, r, id, strconv.Itoa(r.Step), p.sql, params, func(res *exec.Result) error {
+		first, err = firstOf(ctx, res, p)
 		return err
 	})
 	return first, err

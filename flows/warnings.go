@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
+	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -18,7 +19,7 @@ import (
 // nameChecker is the part of the query engine that resolves a statement's names without running
 // it. Host.Checks implements it.
 type nameChecker interface {
-	CheckNames(ctx context.Context, sql string, env *result.Env) error
+	CheckNames(ctx context.Context, sql string, env *result.Env) ([]string, error)
 }
 
 // warnings returns the first problem of each step that would fail if it ran now, such as a table,
@@ -44,51 +45,70 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 		}
 	}
 	var warnings []string
+	returned := make(map[string][]string) // the columns of the steps that are known to have some
 	for i := range f.Steps {
+		step := &f.Steps[i]
 		names := &nameResolver{service: s, version: &f.Version, namespace: f.Namespace, step: i,
 			inSource: hasColumn(source), skipMissing: true}
-		sql, err := queryOf(names, &f.Steps[i])
-		if err == nil && sql != "" {
-			err = checker.CheckNames(ctx, sql, env)
+		p, err := queryOf(names, step)
+		var labels []string
+		if err == nil && p.sql != "" {
+			labels, err = checker.CheckNames(ctx, p.sql, env)
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if failsForAnyValues(err) {
-			warnings = append(warnings, fmt.Sprintf("step %s would fail now: %s", f.Steps[i].Name,
+		if !failsForAnyValues(err) {
+			err = checkStepColumns(p.references, returned)
+		}
+		if err != nil {
+			warnings = append(warnings, fmt.Sprintf("step %s would fail now: %s", step.Name,
 				fault.From(err).Message))
+		}
+		if step.HTTP != nil {
+			returned[step.Name] = []string{"status", "body"}
+		} else if step.Run == nil && labels != nil {
+			returned[step.Name] = p.columnNames(labels)
 		}
 	}
 	return warnings, nil
 }
 
-// queryOf returns what a step sends to the query engine, with parameters in place of the flow's
-// values, or "" if it sends nothing.
-func queryOf(names *nameResolver, step *ast.FlowStep) (string, error) {
+// checkStepColumns fails for a reference to a column that an earlier step does not return.
+func checkStepColumns(references []reference, returned map[string][]string) error {
+	for _, ref := range references {
+		step := strings.ToLower(ref.path[0])
+		columns, known := returned[step]
+		if ref.of == stepRow && known && !slices.Contains(columns, ref.column()) {
+			return fault.New(fault.ColumnNotFound, "step %s returns no column %s; select it there, "+
+				"or name a column with AS", step, fault.Excerpt(ref.column(), 64))
+		}
+	}
+	return nil
+}
+
+// queryOf prepares a step's text. Its sql is "" if the step sends nothing to the query engine.
+func queryOf(names *nameResolver, step *ast.FlowStep) (prepared, error) {
 	text := textOf(step)
 	if text == "" {
-		return "", nil
+		return prepared{}, nil
 	}
 	if step.HTTP != nil || step.Run != nil {
 		text = "SELECT " + text
 	}
-	params := 0
-	sql, err := names.rewrite(text, func(string, []string) (string, error) {
-		params++
-		return "$" + strconv.Itoa(params), nil
-	})
+	p, err := names.prepare(text)
 	if err != nil {
-		return "", err
+		return p, err
 	}
-	parsed, err := dialect.Parse(sql, dialect.Limits{})
-	if err != nil || len(parsed) != 1 {
-		return "", err
+	parsed, err := dialect.Parse(p.sql, dialect.Limits{})
+	if p.sql = ""; err != nil || len(parsed) != 1 {
+		return p, err
 	}
 	switch parsed[0].Kind {
 	case dialect.Select, dialect.Insert, dialect.Replace, dialect.Update, dialect.Delete:
-		return parsed[0].Text, nil
+		p.sql = parsed[0].Text
 	}
-	return "", nil
+	return p, nil
 }
 
 // failsForAnyValues reports whether an error of CheckNames is about the statement's text. Others,

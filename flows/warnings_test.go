@@ -28,6 +28,10 @@ func TestFlow_warnsOfMissingNames(t *testing.T) {
 		{"WAIT UNTIL SELECT 1 FROM paid WHERE id = NEW.id", "table shop.paid does not exist"},
 		{"EXECUTE AS USER 'bob' (DELETE FROM shop.bob.paid)", "table shop.paid does not exist"},
 		{"HTTP POST 'https://desk.example.com/' BODY JSON_OBJCT('id', NEW.id)", "function JSON_OBJCT does not exist"},
+		{"STEP a SELECT NEW.id, n + 1 FROM sums; SELECT STEP.a.n", "step 2 would fail now: step a returns no column n"},
+		{"STEP a SELECT NEW.id, OLD.id; SELECT STEP.a.id", "step a returns no column id"},
+		{"STEP a DELETE FROM sums RETURNING n; SELECT STEP.a.m", "step a returns no column m"},
+		{"STEP a HTTP POST 'https://desk.example.com/'; SELECT STEP.a.status, STEP.a.code", "step a returns no column code"},
 		{"RUN FLOW other WITH (n = (SELECT MAX(m) FROM sums))", "column m does not exist"},
 	} {
 		if got := s.warningsOf(root, tt.steps); len(got) != 1 || !strings.Contains(got[0], tt.want) {
@@ -61,6 +65,7 @@ func TestFlow_validStepsHaveNoWarnings(t *testing.T) {
 		"SELECT COUNT(*) FROM shop.user.orders, shop.bob.mails, shop.groups.orders g, system.users",
 		"EXECUTE IN GROUP 'later' (DELETE FROM orders WHERE id = NEW.id)",
 		"SELECT COUNT(*) FROM user_files",
+		"STEP a SELECT NEW.state, o.* FROM sums o; STEP b RUN FLOW other; SELECT STEP.a.STATE, STEP.a.n, STEP.b.x, NEW.state->>'$.a'",
 		"WAIT '1s'; RUN FLOW other; FLUSH TABLE shop.orders",
 	} {
 		if got := s.warningsOf(root, steps); len(got) != 0 {

@@ -14,25 +14,25 @@ import (
 )
 
 // CheckNames parses a SELECT, INSERT, UPDATE or DELETE and resolves its tables, columns and
-// functions. It returns the first error as a *fault.Error.
+// functions. It returns the names of the result's columns, or the first error as a *fault.Error.
 //
 // Unlike Describe, it suits a statement that will run later, for owners who are not known yet,
 // and maybe on another node. It asks only whether env.Caller may read their own rows of each
 // table, and does so before it reveals anything about the table. Of env, it uses only Catalog,
 // Namespace, Rights and Caller.
-func (e *Engine) CheckNames(ctx context.Context, sql string, env *result.Env) error {
+func (e *Engine) CheckNames(ctx context.Context, sql string, env *result.Env) ([]string, error) {
 	// NULL fits a parameter of any type, except where a count is required, as in a window frame.
-	err := e.bindWith(ctx, sql, env, value.NullValue)
+	names, err := e.bindWith(ctx, sql, env, value.NullValue)
 	if fault.Is(err, fault.InvalidSQL) {
-		err = e.bindWith(ctx, sql, env, value.NewBigInt(1))
+		names, err = e.bindWith(ctx, sql, env, value.NewBigInt(1))
 	}
-	return err
+	return names, err
 }
 
 // bindWith binds a statement with the same value for all of its parameters.
 func (e *Engine) bindWith(
 	ctx context.Context, sql string, env *result.Env, param value.Value,
-) error {
+) (names []string, err error) {
 	open := func(t *rel.Table) error {
 		if def := t.Stored(); def.PerUser() {
 			return env.Rights.CheckTable(def, env.Caller, false)
@@ -41,7 +41,7 @@ func (e *Engine) bindWith(
 	}
 	local := &result.Env{Catalog: env.Catalog, Namespace: env.Namespace, Rights: env.Rights}
 	x := e.newExecution(ctx, local)
-	return x.guard(func() (err error) {
+	err = x.guard(func() (err error) {
 		if x.text, err = syntax.Scan(sql); err != nil {
 			return err
 		}
@@ -56,7 +56,18 @@ func (e *Engine) bindWith(
 		if err != nil {
 			return err
 		}
-		bind.Statement(&expr.Builder{Frame: &x.Frame}, x.text, tree, open)
-		return x.Err()
+		st := bind.Statement(&expr.Builder{Frame: &x.Frame}, x.text, tree, open)
+		if x.Err() != nil {
+			return x.Err()
+		}
+		outputs := st.Outputs
+		if st.Write != nil {
+			outputs = st.Write.Returning
+		}
+		for _, c := range x.columns(outputs) {
+			names = append(names, c.Name)
+		}
+		return nil
 	})
+	return names, err
 }
