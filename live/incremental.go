@@ -52,6 +52,8 @@ type incremental struct {
 
 	shared   sharedTables
 	ranWhole bool // the last update ran the whole query
+
+	total total // if the rows are partial aggregates
 }
 
 // incrementalPlan returns how q is updated incrementally, or nil if it is not.
@@ -64,6 +66,9 @@ func incrementalPlan(q *predicate.Query) *predicate.Incremental {
 
 func newIncremental(q *predicate.Query, opts *Options) *incremental {
 	k := &incremental{query: q, plan: q.Rerun.Incremental, limit: all, capacity: all}
+	if k.plan.Total != nil {
+		k.query = partialQuery(q)
+	}
 	if k.plan.Windowed {
 		k.skip, k.limit = k.plan.Offset, k.plan.Limit
 	}
@@ -75,6 +80,16 @@ func newIncremental(q *predicate.Query, opts *Options) *incremental {
 
 // keep implements keeper.
 func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most int) (
+	entries []*entry, more bool, err error,
+) {
+	if k.plan.Total != nil {
+		entries, err = k.keepTotal(ctx, g, since)
+		return entries, false, err
+	}
+	return k.keepRows(ctx, g, since, most)
+}
+
+func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, most int) (
 	entries []*entry, more bool, err error,
 ) {
 	if opts := &g.hub.opts; k.plan.Windowed {
@@ -101,7 +116,7 @@ func (k *incremental) keep(ctx context.Context, g *glance, since clock.Seq, most
 
 // runWhole replaces all rows. Subscribers see the first most of them.
 func (k *incremental) runWhole(ctx context.Context, g *glance, most int) error {
-	c := newRowCollector(g, k.rows)
+	c := newRowCollector(g, k.query, k.rows)
 	discard, size := k.discard, resultSize{}
 	limited, cancel := g.hub.withRerunTimeout(ctx)
 	defer cancel()
@@ -149,7 +164,7 @@ func (k *incremental) update(ctx context.Context, g *glance, since clock.Seq) (b
 			stale = append(stale, e)
 		}
 	}
-	c := newRowCollector(g, stale)
+	c := newRowCollector(g, k.query, stale)
 	if ok, err := k.recompute(ctx, g, dirty, c); err != nil || !ok {
 		return false, err
 	}

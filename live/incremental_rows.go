@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
 // computedRow is a row as predicate.Incremental.Run returns it. Its slices are reused.
@@ -22,15 +23,17 @@ func (r computedRow) storedIn(e *entry) bool {
 // rowCollector makes entries of computed rows, and reuses those of rows that have not changed.
 type rowCollector struct {
 	glance   *glance
+	query    *predicate.Query
 	previous map[string]*entry // by id
 	repeats  map[string]int    // number of collected rows with each identity
 	entries  []*entry
 	id       []byte
 }
 
-func newRowCollector(g *glance, previous []*entry) *rowCollector {
+func newRowCollector(g *glance, q *predicate.Query, previous []*entry) *rowCollector {
 	c := &rowCollector{
 		glance:   g,
+		query:    q,
 		previous: make(map[string]*entry, len(previous)),
 		repeats:  make(map[string]int, len(previous)),
 	}
@@ -41,7 +44,7 @@ func newRowCollector(g *glance, previous []*entry) *rowCollector {
 }
 
 func (c *rowCollector) add(row computedRow) error {
-	q := c.glance.query
+	q := c.query
 	c.id = appendRowIdentity(c.id[:0], q, row.values)
 	repeat := c.repeats[string(c.id)]
 	c.id = appendRepeat(c.id, repeat)

@@ -30,8 +30,7 @@ const rerunStretch = 5
 
 // keep implements keeper.
 func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*entry, bool, error) {
-	run := &running{query: g.query, hub: g.hub, before: k.entries, now: make(map[string]*entry)}
-	run.memory = g.memory
+	run := k.begin(g)
 	limited, cancel := g.hub.withRerunTimeout(ctx)
 	defer cancel()
 	columns, err := g.query.Rerun.Run(limited, g.view, run.add)
@@ -43,6 +42,11 @@ func (k *rerun) keep(ctx context.Context, g *glance, _ clock.Seq, _ int) ([]*ent
 	}
 	k.entries = run.now
 	return run.entries, false, nil
+}
+
+func (k *rerun) begin(g *glance) *running {
+	return &running{query: g.query, hub: g.hub, memory: g.memory, before: k.entries,
+		now: make(map[string]*entry)}
 }
 
 // withRerunTimeout returns a context that ends after Options.RerunTimeout.

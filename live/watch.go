@@ -184,7 +184,7 @@ func (h *Hub) rerunCost(q *predicate.Query) string {
 			causes = append(causes, t.FullName()+" changes")
 		}
 	}
-	if !slices.ContainsFunc(plan.Sources, func(s predicate.Source) bool { return s.Route >= 0 }) {
+	if len(causes) == len(q.Follows()) {
 		return fmt.Sprintf("%s, if %s%s", whole, strings.Join(causes, " or "), irrelevant)
 	}
 	for _, t := range q.Rerun.Reads {
@@ -194,6 +194,10 @@ func (h *Hub) rerunCost(q *predicate.Query) string {
 		causes = append(causes, "rows leave the window and no cached rows remain to replace them")
 	}
 	cost := "recomputing only the result rows that the change affects"
+	if plan.Total != nil {
+		cost = "recomputing only the part of the total that the change affects"
+		causes = append(causes, fmt.Sprintf("the total has more than %d parts", maxPartials))
+	}
 	if len(causes) > 0 {
 		cost += fmt.Sprintf("; %s, if %s", whole, strings.Join(causes, " or "))
 	}

@@ -28,6 +28,8 @@ const (
 		LEFT JOIN chat.messages m ON m.conversation = c.id AND m.id > COALESCE(r.seen, 0)
 		GROUP BY c.id`
 	mostUnread = unreadCounts + " ORDER BY unread DESC, c.id LIMIT 5"
+	allUnread  = `SELECT COUNT(*) AS n, COALESCE(SUM(m.id - r.seen), 0) AS distance, MIN(m.body), MAX(m.id) + 1
+		FROM chat.receipts r JOIN chat.messages m ON m.conversation = r.conversation AND m.id > r.seen`
 )
 
 var chatQueries = []struct {
@@ -37,6 +39,13 @@ var chatQueries = []struct {
 	{"conversation list", conversationList, true},
 	{"unread counts", unreadCounts, false},
 	{"most unread", mostUnread, true},
+	{"all unread", allUnread, false},
+	{"last messages by IN", `SELECT conversation, body FROM chat.messages
+		WHERE id IN (SELECT MAX(id) FROM chat.messages GROUP BY conversation)`, false},
+	{"last messages by MAX", `SELECT c.id, m.body FROM chat.conversations c LEFT JOIN chat.messages m
+		ON m.id = (SELECT MAX(id) FROM chat.messages WHERE conversation = c.id) ORDER BY m.id DESC, c.id LIMIT 5`, true},
+	{"last messages by LIMIT", `SELECT c.id, m.body FROM chat.conversations c LEFT JOIN chat.messages m
+		ON m.id = (SELECT id FROM chat.messages WHERE conversation = c.id ORDER BY id DESC LIMIT 1)`, false},
 }
 
 // chatApp gives alice conversations with the ids 1 to n. Conversation c has the messages from
@@ -198,6 +207,30 @@ func TestEngine_LiveJoinsIgnoreUnusedColumns(t *testing.T) {
 			}
 			v.check()
 		}
+	}
+}
+
+func TestEngine_LiveTotalWithTooManyParts(t *testing.T) {
+	t.Parallel()
+	b, meter := chatApp(t, 1, 3)
+	v := b.view(alice, allUnread, false)
+	v.check()
+	const numbers = "(WITH RECURSIVE n AS (SELECT 2 AS c UNION ALL SELECT c + 1 FROM n WHERE c < 2100) SELECT c FROM n) n"
+	for _, sql := range []string{
+		"INSERT INTO chat.receipts SELECT c, 0 FROM " + numbers,
+		"INSERT INTO chat.messages SELECT c * 1000, c, 'many', 0 FROM " + numbers,
+		"INSERT INTO chat.messages VALUES (7001, 7, 'another', 0)",
+		"DELETE FROM chat.receipts WHERE conversation < 2000",
+	} {
+		b.Run(alice, sql)
+		v.check()
+	}
+	selects, _ := meter.measure(func() {
+		b.Run(alice, "UPDATE chat.messages SET reactions = 1 WHERE conversation = 2100")
+		v.drain()
+	})
+	if v.check(); selects != 0 || v.resyncs != nil {
+		t.Errorf("got %d SELECTs for an unused column and the resyncs %v, want neither", selects, v.resyncs)
 	}
 }
 

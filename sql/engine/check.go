@@ -82,7 +82,7 @@ func (e *Engine) compileCheck(
 		if err := cmp.Or(x.Err(), checkable(condition, st)); err != nil {
 			return err
 		}
-		violation.holds = x.newRowProgram(b, st.Tables[0]).condition([]*expr.Expr{condition})
+		violation.holds = x.newRowProgram(b, st.Tables[0].First()).condition([]*expr.Expr{condition})
 		return nil
 	})
 	if err != nil {

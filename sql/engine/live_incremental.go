@@ -45,8 +45,12 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 	if slices.ContainsFunc(st.Tables, func(t *rel.Table) bool { return t.Deleted }) {
 		return nil
 	}
+	var total *predicate.Total
+	if partial, calls := partialTotals(st); partial != nil {
+		st, total = partial, x.total(b, st, partial, calls)
+	}
 	effects, list, numbers := routes(st)
-	inc := &predicate.Incremental{Routes: len(list), Windowed: st.Result.Limit != nil &&
+	inc := &predicate.Incremental{Total: total, Routes: len(list), Windowed: st.Result.Limit != nil &&
 		st.Result.Ordered}
 	if inc.Windowed {
 		inc.Limit, inc.Offset = liveLimit(b, st.Result.Limit)
@@ -57,7 +61,7 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 		}
 		source := predicate.Source{Table: e.Table.Def.ID, Reads: e.Reads, Route: numbers[i]}
 		if len(e.Conditions) > 0 {
-			source.Match = x.newRowProgram(b, e.Table).condition(e.Conditions)
+			source.Match = x.newRowProgram(b, e.Table.First()).condition(e.Conditions)
 		}
 		source.Key = func(row []value.Value) (key []value.Value, ok bool) {
 			for _, link := range e.Links {
@@ -93,6 +97,9 @@ func (x *execution) addPartArgs() partKind {
 
 // restrictToPart changes a query to compute Env.Part, with the hidden columns.
 func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
+	if partial, _ := partialTotals(st); partial != nil {
+		*st = *partial
+	}
 	part, r := x.Env.Part, &st.Result
 	_, list, _ := routes(st)
 	if part.Key != nil && (part.Route >= len(list) || len(part.Key) != len(list[part.Route])) {

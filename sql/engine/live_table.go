@@ -84,7 +84,7 @@ func (x *execution) compileSingleTable(
 			return false
 		}
 	}
-	p := x.newRowProgram(b, s.table)
+	p := x.newRowProgram(b, s.table.First())
 	s.conditions = s.inline(s.conditions)
 	if q.Match = p.condition(s.conditions); s.aggregate == nil {
 		q.Project = p.projection(s.inline(st.Exprs()))

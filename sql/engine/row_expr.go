@@ -8,15 +8,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// rowProgram evaluates expressions on single rows of one table, outside of any statement: for
+// rowProgram evaluates expressions on single rows, outside of any statement: for
 // CHECK constraints, flow conditions and live queries. It is safe for concurrent use.
 type rowProgram struct {
 	engine   *Engine
-	table    *rel.Table
+	first    int           // the register of a row's first value
 	compiler expr.Compiler // not used after the first evaluation
 	columns  []int         // positions of the columns that the expressions read
 	args     []value.Value
@@ -24,10 +23,10 @@ type rowProgram struct {
 	frames   sync.Pool
 }
 
-// newRowProgram returns a program for expressions that b has built. It keeps nothing of the
-// environment but who the user is.
-func (x *execution) newRowProgram(b *expr.Builder, t *rel.Table) *rowProgram {
-	p := &rowProgram{engine: x.engine, table: t, args: slices.Clone(x.Args),
+// newRowProgram returns a program for expressions that b has built, and for rows whose registers
+// start at first. It keeps nothing of the environment but who the user is.
+func (x *execution) newRowProgram(b *expr.Builder, first int) *rowProgram {
+	p := &rowProgram{engine: x.engine, first: first, args: slices.Clone(x.Args),
 		env: result.Env{Caller: x.Env.Caller, User: x.Env.User, Role: x.Env.Role,
 			JSONParams: x.Env.JSONParams}}
 	p.compiler.Layout.Regs = b.NumRegs()
@@ -36,7 +35,7 @@ func (x *execution) newRowProgram(b *expr.Builder, t *rel.Table) *rowProgram {
 
 func (p *rowProgram) read(exprs ...*expr.Expr) {
 	for _, reg := range expr.FreeIn(exprs...) {
-		if i := reg - p.table.First(); !slices.Contains(p.columns, i) {
+		if i := reg - p.first; !slices.Contains(p.columns, i) {
 			p.columns = append(p.columns, i)
 		}
 	}
@@ -61,10 +60,10 @@ func (p *rowProgram) projection(
 	if !slices.ContainsFunc(exprs, func(e *expr.Expr) bool { return e.Op != expr.OpColumn }) {
 		return func(dst, row []value.Value) ([]value.Value, error) {
 			for _, e := range exprs {
-				if e.Index-p.table.First() >= len(row) {
+				if e.Index-p.first >= len(row) {
 					return nil, fault.New(fault.Internal, "a row has only %d values", len(row))
 				}
-				dst = append(dst, row[e.Index-p.table.First()])
+				dst = append(dst, row[e.Index-p.first])
 			}
 			return dst, nil
 		}
@@ -100,7 +99,7 @@ func (p *rowProgram) begin() *rowFrame {
 }
 
 func (p *rowProgram) load(f *rowFrame, row []value.Value, columns []int) {
-	regs := f.Regs[p.table.First():]
+	regs := f.Regs[p.first:]
 	for _, i := range columns {
 		regs[i] = row[i]
 	}

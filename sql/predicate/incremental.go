@@ -2,6 +2,7 @@ package predicate
 
 import (
 	"context"
+	"iter"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -25,6 +26,10 @@ type Incremental struct {
 	Windowed      bool
 	Offset, Limit int
 
+	// Total, if set, says that the rows described here are not those of the result, but partial
+	// aggregates, from which its only row is computed.
+	Total *Total
+
 	// Run is like Rerun.Run, but computes only a part of the result, and appends hidden
 	// columns of kind Bytes to each row: its sort key, and then its key for each route.
 	// The returned columns don't include the hidden ones.
@@ -33,6 +38,13 @@ type Incremental struct {
 	// does, and rows arrive in that order. Otherwise they are empty.
 	Run func(ctx context.Context, v *store.View, part Part, visit func([]value.Value) error) (
 		[]Column, error)
+}
+
+// Total describes an aggregate over all rows of a join, split by the column that links its tables.
+type Total struct {
+	Columns []Column // of the partial aggregates
+	// Combine returns the row of the result. It may iterate over the partials several times.
+	Combine func(partials iter.Seq[[]value.Value]) ([]value.Value, error)
 }
 
 // Source is one reference to a table in a live query.

@@ -212,6 +212,7 @@ func (o *Optimizer) scan(t *rel.Table, req request) planned {
 	if slices.ContainsFunc(req.filters, func(c *expr.Expr) bool { return c.Volatile }) {
 		req.groupTerms = 0
 	}
+	req.filters = o.narrowPicks(t, req.filters)
 	a := o.choosePath(t, req)
 	if a.scan.Ranges == nil && !(a.scan.Few && len(req.order) > 0 && !req.keyOrder) {
 		if p, ok := o.indexUnion(t, req); ok {

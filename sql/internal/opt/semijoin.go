@@ -32,6 +32,33 @@ func (o *Optimizer) toIn(c *expr.Expr) *expr.Expr {
 		Sub: rel.NewSubquery(rows, l.Keys, l.Domains)})
 }
 
+// narrowPicks passes the filters that fix a column of t on to the subqueries that pick one of t's
+// rows for each value of that column. Such a subquery then computes one group instead of all.
+func (o *Optimizer) narrowPicks(t *rel.Table, filters []*expr.Expr) []*expr.Expr {
+	narrowed := slices.Clone(filters)
+	for i, c := range filters {
+		p, ok := rel.PickOf(c, t)
+		if !ok || c.Op != expr.OpAny || !o.frame.Tick() {
+			continue
+		}
+		var conditions []*expr.Expr
+		for _, f := range filters {
+			for _, k := range constraintsOf(f, t) {
+				if k.IsSingle() && !f.HasSubquery && slices.Contains(p.Groups, k.column) {
+					conditions = append(conditions, rel.ReplaceColumn(f, t.Columns[k.column],
+						p.Inner.Columns[k.column]))
+				}
+			}
+		}
+		if conditions != nil {
+			changed, groups := *c, o.node(&rel.Filter{Conditions: conditions}, rel.PlanOf(c.Sub))
+			changed.Sub = rel.NewSubquery(groups, c.Sub.Columns, c.Sub.Domains)
+			narrowed[i] = expr.New(changed)
+		}
+	}
+	return narrowed
+}
+
 // semiJoin rewrites the condition x IN (SELECT y ...) as EXISTS (SELECT ... WHERE y = x), if
 // that can search an index or saves collecting all rows again for each outer row. NOT IN is
 // rewritten only if no NULL is possible.

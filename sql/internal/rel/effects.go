@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 )
 
@@ -47,22 +48,56 @@ func Effects(root *Node, outputs []*expr.Expr, tables []*Table) []Effect {
 	top.Walk(collect)
 	reads := expr.SetOf(read...)
 
-	a := effectAnalysis{seen: make(map[*expr.Subquery]bool), repeated: make(map[*Table]bool)}
-	derived := append(a.node(root), a.subqueries(outputs)...)
-	effects := make([]Effect, len(tables))
+	effects := analyze(root, outputs, tables)
 	for i, t := range tables {
-		effects[i].Table = t
-		if at := slices.IndexFunc(derived, func(e Effect) bool {
-			return e.Table == t
-		}); at >= 0 && !a.repeated[t] {
-			effects[i] = derived[at]
-			effects[i].Links = bestLinks(t, derived[at].Links, root.Out)
-		}
+		effects[i].Links = bestLinks(t, effects[i].Links, root.Out)
 		for _, reg := range reads.Intersect(t.Regs()) {
 			effects[i].Reads = append(effects[i].Reads, reg-t.First())
 		}
 	}
 	return effects
+}
+
+// CommonLink returns a column of root to which all tables but the SHARED ones are linked, or nil.
+func CommonLink(root *Node, outputs []*expr.Expr, tables []*Table) *expr.Expr {
+	effects := slices.DeleteFunc(analyze(root, outputs, tables), func(e Effect) bool {
+		return e.Table.Def.Kind == ddl.SharedTable
+	})
+	if len(effects) < 2 { // a lone table is linked by all of its columns
+		return nil
+	}
+	for _, link := range effects[0].Links {
+		unlinked := func(e Effect) bool {
+			return !slices.ContainsFunc(e.Links, func(l Link) bool {
+				return l.Result.Index == link.Result.Index
+			})
+		}
+		if root.Out.Has(link.Result.Index) && !slices.ContainsFunc(effects, unlinked) {
+			return link.Result
+		}
+	}
+	return nil
+}
+
+// analyze returns the effect of each table, with all links and without Reads.
+func analyze(root *Node, outputs []*expr.Expr, tables []*Table) []Effect {
+	a := effectAnalysis{seen: make(map[*expr.Subquery]bool), repeated: make(map[*Table]bool)}
+	derived := append(a.node(root), a.subqueries(outputs)...)
+	effects := make([]Effect, len(tables))
+	for i, t := range tables {
+		effects[i].Table = t
+		if e := effectOf(derived, t); e != nil && !a.repeated[t] {
+			effects[i] = *e
+		}
+	}
+	return effects
+}
+
+func effectOf(effects []Effect, t *Table) *Effect {
+	if at := slices.IndexFunc(effects, func(e Effect) bool { return e.Table == t }); at >= 0 {
+		return &effects[at]
+	}
+	return nil
 }
 
 // bestLinks returns one link for each column: of the primary key if possible, else of all.
@@ -97,23 +132,23 @@ func (a *effectAnalysis) node(n *Node) (effects []Effect) {
 	case *Scan:
 		e := Effect{Table: op.Table}
 		for i, c := range op.Table.Columns[:len(op.Table.Def.Columns)] {
-			if t := c.Type; !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding {
+			if hasOneEncoding(c.Type) {
 				e.Links = append(e.Links, Link{i, c})
 			}
 		}
 		return []Effect{e}
 	case *Filter:
-		restrict(effects, op.Conditions)
+		restrict(effects, followPicks(effects, op.Conditions))
 	case *Join:
 		if op.Kind == FullJoin {
 			return seal(effects, n.Out)
 		}
 		if op.Kind == InnerJoin {
-			restrict(effects, op.On)
+			restrict(effects, followPicks(effects, op.On))
 			break
 		}
 		right := effects[len(inputs[0]):]
-		restrict(right, op.On)
+		restrict(right, followPicks(right, op.On))
 		seal(right, n.Inputs[1].Out)
 	case *Aggregate:
 		if op.Rollup != nil {
@@ -172,6 +207,49 @@ func seal(effects []Effect, regs expr.Set) []Effect {
 		effects[i].sealed = true
 	}
 	return effects
+}
+
+// followPicks links the table of a [Pick]'s subquery to the outer row by the columns of its groups.
+// It returns the conditions with the equalities that the picks imply for the outer row.
+func followPicks(effects []Effect, conditions []*expr.Expr) []*expr.Expr {
+	implied := slices.Clip(conditions)
+	for _, c := range conditions {
+		for i := 0; c.HasSubquery && i < len(effects); i++ {
+			outer := &effects[i]
+			p, ok := PickOf(c, outer.Table)
+			if !ok || !outer.holdsOwn(p.Outer.Def.PrimaryKey[0]) {
+				continue
+			}
+			inner := effectOf(effects, p.Inner)
+			for column, own := range p.Outer.Columns {
+				if !outer.holdsOwn(column) {
+					continue
+				}
+				if inner != nil && slices.Contains(p.Groups, column) {
+					inner.Links = append(inner.Links, Link{column, own})
+				}
+				for _, equality := range p.Conditions {
+					if other := equalColumn(equality, p.Inner.Columns[column]); other != nil &&
+						c.Free.Has(other.Index) {
+						implied = append(implied, ReplaceColumn(equality, p.Inner.Columns[column], own))
+					}
+				}
+			}
+			if p.Groups != nil { // its primary key would not say which group to compute
+				outer.Links = slices.DeleteFunc(outer.Links, func(l Link) bool {
+					return !slices.Contains(p.Groups, l.Column)
+				})
+			}
+		}
+	}
+	return implied
+}
+
+// holdsOwn reports whether a column's register still has the value of the table's row.
+func (e *Effect) holdsOwn(column int) bool {
+	return slices.ContainsFunc(e.Links, func(l Link) bool {
+		return l.Column == column && l.Result.Index == e.Table.First()+column
+	})
 }
 
 // restrict applies what a conjunction says about the rows that pass it.
