@@ -277,6 +277,25 @@ func TestServer_AnswersLikeNetHTTP(t *testing.T) {
 	}
 }
 
+func TestServer_AnswersLikeNetHTTPAfterTakingBack(t *testing.T) {
+	t.Parallel()
+	const login = "POST /v1/api/auth/login HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}"
+	plain, fronted := both(t, http.HandlerFunc(echo))
+	for name, raw := range requests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, raw := range []string{login + raw, login + post(strings.Repeat("x", 5000)) + login + post("") + raw} {
+				want := talk(t, plain, []byte(raw), len(raw)+1)
+				for _, size := range []int{len(raw) + 1, max(len(raw)/100, len(login)+9)} {
+					if got := talk(t, fronted, []byte(raw), size); got != want {
+						t.Errorf("in pieces of %d\n got %.9000s\nwant %.9000s", size, got, want)
+					}
+				}
+			}
+		})
+	}
+}
+
 func FuzzServer(f *testing.F) {
 	for _, raw := range requests {
 		if len(raw) < 4000 {

@@ -65,13 +65,16 @@ func newConn(s *Server, rwc net.Conn) *conn {
 	return c
 }
 
-// serve reads and answers requests until the connection ends or one comes that
-// is for net/http.
+// serve serves a new connection.
 func (c *conn) serve() {
-	defer c.cancel()
-	if c.server.tls != nil && !c.shakeHands() {
-		return
+	if c.server.tls == nil || c.shakeHands() {
+		c.serveRequests()
 	}
+}
+
+// serveRequests reads and answers requests until the connection ends or one comes that is for
+// net/http.
+func (c *conn) serveRequests() {
 	for {
 		v, err := c.next()
 		if err == nil && v == foreign {
@@ -168,7 +171,7 @@ func (c *conn) giveAway() {
 		c.rwc.Close()
 		return
 	}
-	b := &begun{Conn: c.rwc, read: c.buf}
+	b := &begun{Conn: c.rwc, raw: c.raw, read: c.buf}
 	if c.request.TLS != nil {
 		c.server.others.give(&begunSecure{b, c.request.TLS})
 		return
@@ -241,6 +244,6 @@ func (c *conn) answer() (keep bool) {
 			keep = false
 		}
 	}()
-	c.server.opts.HTTP.Handler.ServeHTTP(&c.res, r)
+	c.server.handler.ServeHTTP(&c.res, r)
 	return c.res.finish()
 }

@@ -6,9 +6,10 @@
 // It is no HTTP server of its own. It judges no request that it does not
 // understand completely, answers none itself, and gives net/http the bytes
 // that it has read, so that there is one place that decides what odd input
-// means. Handlers see the same requests either way.
+// means. Handlers see the same requests either way. A connection comes back
+// with its next simple request.
 //
-// Server owns a goroutine for each connection until it is handed over; Serve
+// Server owns a goroutine for each connection that is not with net/http; Serve
 // returns when all have ended.
 package front
 
@@ -34,7 +35,7 @@ type Options struct {
 	Path string
 	// HTTP serves all else. Its Handler, ReadHeaderTimeout and IdleTimeout hold
 	// for the requests that are read here too. The handler keeps nothing of a
-	// request for Path after it has returned.
+	// request for Path after it has returned. Serve wraps its Handler and sets its ConnContext.
 	HTTP *http.Server
 	// Foreign tells by its header that a request is for net/http, as one whose
 	// answer streams. nil is none.
@@ -53,12 +54,13 @@ type Server struct {
 	line     []byte          // the request line that is read here
 	tls      *tls.Config     // nil for plain connections
 	others   *handover
+	handler  http.Handler // that of opts.HTTP, before intercept
 	stopping atomic.Bool
 
 	conns sync.WaitGroup
 	mu    struct {
 		sync.Mutex
-		listener net.Listener // nil until Serve
+		listener net.Listener // nil unless it accepts
 		open     map[*conn]struct{}
 		none     chan struct{} // closed when open is empty, once somebody waits
 	}
@@ -96,9 +98,13 @@ func (s *Server) Serve(l net.Listener) error {
 	if stopped {
 		return http.ErrServerClosed
 	}
+	s.intercept()
 	served := make(chan error, 1)
 	go func() { served <- s.opts.HTTP.Serve(s.others) }() // ends with s.others
 	err := s.acceptAll(l)
+	s.mu.Lock()
+	s.mu.listener = nil
+	s.mu.Unlock()
 	s.conns.Wait()
 	if !s.stopping.Load() {
 		err = errors.Join(err, s.opts.HTTP.Close())
@@ -148,24 +154,33 @@ func passing(err error) bool {
 
 func (s *Server) start(rwc net.Conn) {
 	c := newConn(s, rwc)
-	s.mu.Lock()
-	stopped := s.stopping.Load()
-	if !stopped {
-		s.mu.open[c] = struct{}{}
-	}
-	s.mu.Unlock()
-	if stopped { // stop has not seen it
-		c.cancel()
+	if !s.admit(c) {
 		rwc.Close()
 		return
 	}
-	s.conns.Go(func() {
+	go func() { // owned by s.conns; see admit
 		defer s.ended(c)
 		c.serve()
-	})
+	}()
+}
+
+// admit registers a connection, unless the server is stopping. Serve then waits for the call of
+// ended.
+func (s *Server) admit(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopping.Load() || s.mu.listener == nil {
+		c.cancel()
+		return false
+	}
+	s.mu.open[c] = struct{}{}
+	s.conns.Add(1)
+	return true
 }
 
 func (s *Server) ended(c *conn) {
+	defer s.conns.Done()
+	c.cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.open, c)

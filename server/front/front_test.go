@@ -350,7 +350,7 @@ func TestServer_ForeignIsForNetHTTP(t *testing.T) {
 	addr := serve(t, front.New(t.Context(), front.Options{Path: path, HTTP: other,
 		Foreign: func(h http.Header) bool { return h.Get("Accept") == "text/csv" }}))
 	p := dial(t, addr)
-	for _, accept := range []string{"*/*", "text/csv"} {
+	for _, accept := range []string{"*/*", "text/csv", "text/csv", "*/*", "*/*", "text/csv", "*/*"} {
 		p.send(head + "Accept: " + accept + "\r\nContent-Length: 0\r\n\r\n")
 		if _, got := p.answer(); got != fmt.Sprintf("flushes %v", accept == "text/csv") {
 			t.Errorf("Accept %s: %s", accept, got)

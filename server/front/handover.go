@@ -49,7 +49,8 @@ func (h *handover) Addr() net.Addr { return h.addr }
 // begun is a connection of which some bytes were read already.
 type begun struct {
 	net.Conn
-	read []byte // what is given out first
+	raw  net.Conn // as it was accepted
+	read []byte   // what is given out first
 }
 
 var _ interface{ NetConn() net.Conn } = (*begun)(nil) // package ws looks for it

@@ -66,6 +66,7 @@ func TestServer_OverTLS(t *testing.T) {
 		"shutdown waits":                   TestServer_ShutdownWaitsForRequests,
 		"close cuts off what shutdown not": TestServer_CloseCutsOffWhatShutdownDidNot,
 		"a panic ends one connection":      TestServer_PanicEndsOneConnection,
+		"takes connections back":           TestServer_AnswersLikeNetHTTPAfterTakingBack,
 		"answers like net/http":            TestServer_AnswersLikeNetHTTP,
 	} {
 		t.Run(name, test)
