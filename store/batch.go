@@ -31,11 +31,12 @@ type Op struct {
 // use. It retains the slices passed to Put and Delete, so the caller must not modify
 // them afterwards.
 type Batch struct {
-	ops    []Op
-	bytes  int
-	latest map[string]int // physical key to its last op
-	ranges []int          // the range deletes
-	room   []byte         // for the next keys
+	ops     []Op
+	bytes   int
+	latest  map[string]int // physical key to its last op
+	ranges  []int          // the range deletes
+	deletes bool           // it has a delete of either kind
+	room    []byte         // for the next keys
 }
 
 // Put sets key to value in p.
@@ -45,6 +46,7 @@ func (b *Batch) Put(p Partition, key, value []byte) {
 
 // Delete removes key from p. It is not an error if the key does not exist.
 func (b *Batch) Delete(p Partition, key []byte) {
+	b.deletes = true
 	b.add(Op{Kind: OpDelete, Key: b.physical(p, key)})
 }
 
@@ -84,7 +86,7 @@ func (b *Batch) DeleteRange(p Partition, lo, hi []byte) {
 		end = p.physical(hi)
 	}
 	op := Op{Kind: OpDeleteRange, Key: p.physical(lo), Value: end}
-	b.ranges = append(b.ranges, len(b.ops))
+	b.ranges, b.deletes = append(b.ranges, len(b.ops)), true
 	b.ops = append(b.ops, op)
 	b.bytes += len(op.Key) + len(op.Value)
 }
@@ -129,6 +131,7 @@ func (b *Batch) Get(v *View, p Partition, key []byte) ([]byte, bool, error) {
 
 // Reset empties the batch so that it can be reused, and retains its capacity.
 func (b *Batch) Reset() {
+	b.deletes = false
 	b.ops = b.ops[:0]
 	b.ranges = b.ranges[:0]
 	b.bytes, b.room = 0, nil // engines may have kept the keys

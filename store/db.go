@@ -62,8 +62,9 @@ type DB struct {
 	current atomic.Pointer[View]
 	closed  *View // what View returns after Close
 
-	write  sync.Mutex // serialises Apply, Sync and Close; guards tip
+	write  sync.Mutex // serialises Apply, Sync and Close; guards tip and marks
 	tip    *Pending   // the last batch of CommitAsync since the last Commit
+	marks  *marks     // of the newest view
 	failed atomic.Pointer[fault.Error]
 
 	parts directory
@@ -119,7 +120,7 @@ func (d *DB) start() (err error) {
 	}
 	d.closed = &View{db: d, snap: closedSnapshot{}}
 	d.closed.refs.Store(1)
-	d.publish(d.newView(snap))
+	d.publish(d.newView(snap, true))
 	return nil
 }
 
@@ -203,7 +204,7 @@ func (d *DB) commit(b *Batch, sync bool) error {
 	if err != nil {
 		return d.fail(err)
 	}
-	d.publish(d.newView(snap))
+	d.publish(d.newView(snap, b.deletes))
 	return nil
 }
 
@@ -254,8 +255,11 @@ func (d *DB) fail(err error) error {
 	return d.failure()
 }
 
-func (d *DB) newView(snap Snapshot) *View {
-	v := &View{db: d, snap: snap}
+func (d *DB) newView(snap Snapshot, afterDeletes bool) *View {
+	if afterDeletes {
+		d.marks = new(marks)
+	}
+	v := &View{db: d, snap: snap, marks: d.marks}
 	v.refs.Store(1)
 	v.number = d.views.add()
 	return v

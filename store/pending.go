@@ -48,7 +48,7 @@ func (d *DB) CommitAsync(b *Batch, sync bool) (*Pending, error) {
 	if err != nil {
 		return nil, d.fail(err)
 	}
-	d.tip = &Pending{db: d, view: d.newView(snap), wait: wait, before: d.tip}
+	d.tip = &Pending{db: d, view: d.newView(snap, b.deletes), wait: wait, before: d.tip}
 	return d.tip, nil
 }
 

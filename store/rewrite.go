@@ -54,7 +54,7 @@ func (d *DB) renew() (*View, error) {
 	if err != nil {
 		return nil, d.fail(err)
 	}
-	v := d.newView(snap)
+	v := d.newView(snap, true)
 	v.retain()
 	d.publish(v)
 	return v, nil

@@ -21,6 +21,7 @@ type View struct {
 	refs atomic.Int64
 
 	number uint64 // in the order of states
+	marks  *marks
 }
 
 // Range selects the keys in [Lo, Hi) of a partition, and the direction of a scan. A nil

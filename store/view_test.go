@@ -3,6 +3,7 @@ package store_test
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -159,4 +160,39 @@ func TestDB_WaitOlder(t *testing.T) {
 		v.Release()
 		mustClose(t, db)
 	})
+}
+
+func TestView_HasMarkAgreesWithGet(t *testing.T) {
+	db := mustOpen(t, "", store.Options{Engine: memkv.Name, OpenEngine: memkv.Open})
+	p, err := db.CreatePartition("marks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, key := rand.New(rand.NewPCG(1, 2)), []byte("mark")
+	var views []*store.View
+	for range 300 {
+		var b store.Batch
+		switch r.IntN(8) {
+		case 0:
+			b.Delete(p, key)
+		case 1:
+			b.DeleteRange(p, nil, nil)
+		case 2, 3:
+			b.Put(p, key, []byte{1})
+		default:
+			b.Put(p, []byte("other"), []byte{1})
+		}
+		if err := db.Commit(&b, false); err != nil {
+			t.Fatal(err)
+		}
+		views = append(views, db.View())
+		defer views[len(views)-1].Release()
+		for range 4 {
+			v := views[len(views)-1-r.IntN(min(len(views), 6))]
+			_, want, _ := v.Get(p, key)
+			if got, err := v.HasMark(p, key); got != want || err != nil {
+				t.Fatalf("after %d commits: got %t, %v, want %t", len(views), got, err, want)
+			}
+		}
+	}
 }

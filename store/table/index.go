@@ -108,8 +108,7 @@ func (t Table) CompleteIndex(b *store.Batch, x ident.IndexID) {
 // IndexComplete reports whether an index may be read through v. One that was
 // completed after v was taken may not.
 func (t Table) IndexComplete(v *store.View, x ident.IndexID) (bool, error) {
-	n, err := counter(v.Get(t.Part, completeKey(x)))
-	return n == 1, err
+	return v.HasMark(t.Part, completeKey(x))
 }
 
 // DropIndex stages the removal of all entries of an index. Nothing may put
