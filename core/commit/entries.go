@@ -39,9 +39,12 @@ func (w *Writer) indexWrite(v *store.View, one *writeset.Write, c *command.Write
 	if one.Expect == 0 {
 		return nil
 	}
-	had, err := w.storedEntries(v, one)
-	if err != nil {
-		return err
+	had := one.Entries
+	if !one.KeepsEntries {
+		var err error
+		if had, err = w.storedEntries(v, one); err != nil {
+			return err
+		}
 	}
 	c.Remove, c.Add = moved(one.Table, had, one.Entries)
 	return nil

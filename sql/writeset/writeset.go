@@ -30,6 +30,9 @@ type Write struct {
 	// Entries are what the indexes of Table hold of the new row; none for
 	// Delete.
 	Entries []row.Entry
+	// KeepsEntries may be set for an Update whose Entries are those of the stored row, which then
+	// need not be read again.
+	KeepsEntries bool
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
 	// Expect says nothing.
 	Tail *row.Tail
@@ -100,6 +103,7 @@ func (s *Set) Add(w Write) {
 	w.Old = prev.Old
 	s.bytes += w.size() - prev.size()
 	s.letGo(prev)
+	prev.KeepsEntries = prev.KeepsEntries && w.KeepsEntries && prev.Table == w.Table
 	prev.Table, prev.Payload, prev.Entries = w.Table, w.Payload, w.Entries // of one schema version
 	s.hold(prev)
 	switch existed := prev.Expect != 0; {

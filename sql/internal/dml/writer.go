@@ -3,11 +3,13 @@ package dml
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -112,6 +114,7 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 			return err
 		}
 	}
+	write.KeepsEntries = op == row.Update && old.vals != nil && w.sameIndexedValues(old.vals, vals)
 	size := len(pk) + len(payload) + writeOverhead
 	if old.cold != nil {
 		size += len(old.cold.Payload)
@@ -128,6 +131,18 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	w.x.Tick()
 	w.x.TickBytes(size)
 	return w.x.Err()
+}
+
+func (w *writer) sameIndexedValues(before, after []value.Value) bool {
+	for i := range w.def.Indexes {
+		for _, id := range w.def.Indexes[i].Columns {
+			c := slices.IndexFunc(w.def.Columns, func(c ddl.Column) bool { return c.ID == id })
+			if before[c] != after[c] {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // insertNew adds a row whose keys must be free.
