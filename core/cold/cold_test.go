@@ -262,6 +262,39 @@ func TestCold_SharedTable(t *testing.T) {
 	}
 }
 
+func TestCold_AggregatesOfWholeColumns(t *testing.T) {
+	t.Parallel()
+	b := open(t, "", engine.Options{Storage: engine.Memory, Cold: cold.Options{CacheBytes: 1, SegmentRows: 4000}})
+	b.Run(root, "CREATE NAMESPACE chat")
+	b.Run(root, "CREATE TABLE chat.m (id INT PRIMARY KEY, room INT, big BIGINT, x DOUBLE, tag ENUM('a', 'b'), at INT, INDEX (at))")
+	b.Run(alice, `INSERT INTO chat.m WITH RECURSIVE n AS (SELECT 0 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 8999)
+		SELECT i, NULLIF(i DIV 7 % 900, 3), CASE WHEN i % 13 = 0 THEN NULL WHEN i % 40 < 25 THEN 9223372036854775807 - i
+		ELSE -9223372036854775807 + i END, i / 7e0, IF(i % 3, 'a', 'b'), i * 7919 % 9000 FROM n`)
+	queries := []string{
+		"SELECT COUNT(*), SUM(big), AVG(big), COUNT(big), SUM(x), MIN(tag), COUNT(DISTINCT room) FROM chat.m",
+		"SELECT room, COUNT(*), SUM(big), MAX(x), ANY_VALUE(at) FROM chat.m GROUP BY room",
+		"SELECT tag, room, SUM(at), BIT_XOR(big) FROM chat.m GROUP BY tag, room",
+		"SELECT COUNT(*) FROM (SELECT room FROM chat.m GROUP BY room) rooms",
+		"SELECT COUNT(*), SUM(big) FROM chat.m WHERE at >= 10 AND at < 8000", // in several batches of keys
+	}
+	var want []string
+	for _, sql := range queries {
+		want = append(want, b.list(alice, strings.Replace(sql, "chat.m", "(SELECT * FROM chat.m LIMIT 9000) m", 1)))
+	}
+	check := func(tier string) {
+		for i, sql := range queries {
+			if got := b.list(alice, sql); got != want[i] {
+				t.Errorf("%s, %s:\n got %.200s\nwant %.200s", tier, sql, got, want[i])
+			}
+		}
+	}
+	check("hot")
+	b.flush("alice")
+	check("cold")
+	b.Run(alice, "REPLACE INTO chat.m SELECT * FROM chat.m WHERE id % 2500 = 0")
+	check("mixed")
+}
+
 // TestCold_LongScans compares what scans say of many rows before and after they
 // became cold: then only the columns that are needed are read.
 func TestCold_LongScans(t *testing.T) {

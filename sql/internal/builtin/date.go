@@ -34,9 +34,9 @@ var dateFunctions = []Def{
 	datePart("dayofyear", time.Time.YearDay),
 	datePart("dayofweek", func(t time.Time) int { return int(t.Weekday()) + 1 }),
 	datePart("weekday", func(t time.Time) int { return (int(t.Weekday()) + 6) % 7 }),
-	ofDate("weekofyear", expr.Unsigned, func(t time.Time) value.Value {
+	ofDate("weekofyear", expr.BigInt, func(t time.Time) value.Value {
 		_, week := t.ISOWeek()
-		return value.NewUint(value.Uint64, uint64(week))
+		return value.NewBigInt(int64(week))
 	}),
 	ofDate("dayname", expr.Text, func(t time.Time) value.Value {
 		return value.NewText(t.Weekday().String())

@@ -36,13 +36,7 @@ func (c *Compiler) Test(e *Expr) Test {
 	case e.Op == OpAnd:
 		return c.TestAll(e.Args)
 	case e.Op == OpOr:
-		tests := make([]Test, len(e.Args))
-		for i, term := range e.Args {
-			tests[i] = c.Test(term)
-		}
-		return func(f *Frame) bool {
-			return slices.ContainsFunc(tests, func(holds Test) bool { return holds(f) })
-		}
+		return c.testAny(e.Args)
 	case e.Op == OpIsNull && e.Args[0].Op == OpColumn:
 		reg := e.Args[0].Index
 		return func(f *Frame) bool { return f.Regs[reg].IsNull() }

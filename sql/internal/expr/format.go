@@ -65,7 +65,11 @@ func (p *printer) print(e *Expr, nested bool) {
 			p.write(e.Name)
 		}
 	case OpCast:
-		p.print(e.Args[0], nested)
+		if e.Type.Kind == value.Date && e.Args[0].Type.IsInstant() {
+			p.call("DATE", e.Args)
+		} else {
+			p.print(e.Args[0], nested)
+		}
 	case OpLet:
 		p.print(e.Args[1], nested)
 	case OpCase:

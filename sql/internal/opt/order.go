@@ -21,6 +21,9 @@ func commonTerms(a, b []rel.Order) int {
 func carried(input *rel.Node, need expr.Set) []int { return need.Intersect(input.Out) }
 
 func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit) planned {
+	if p, ok := o.sortBeforeJoin(n, op, req, top); ok {
+		return p
+	}
 	above := req.split(func(c *expr.Expr) *expr.Expr { return c })
 	provided := commonTerms(req.order, op.OrderBy)
 	if provided < len(req.order) {
@@ -38,6 +41,28 @@ func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit)
 	}
 	p.sorted = provided
 	return o.filter(p, above)
+}
+
+// sortBeforeJoin plans ORDER BY ... LIMIT over a left join whose right side affects neither the
+// order nor the filters. Each left row yields at least one row, so only the first ones are joined.
+func (o *Optimizer) sortBeforeJoin(
+	n *rel.Node, op *rel.Sort, req request, top *rel.Limit,
+) (p planned, ok bool) {
+	input, filter := n.Inputs[0], &rel.Filter{}
+	if f, ok := input.Op.(*rel.Filter); ok {
+		input, filter = input.Inputs[0], f
+	}
+	join, ok := input.Op.(*rel.Join)
+	if !ok || join.Kind != rel.LeftJoin || top == nil || req.filters != nil || n.Volatile ||
+		o.opts.Locks || expr.FreeIn(slices.Concat(filter.Conditions,
+		op.Exprs())...).Overlaps(input.Inputs[1].Out) {
+		return p, false
+	}
+	left, right, inner := input.Inputs[0], input.Inputs[1], request{filters: join.On,
+		need: req.need, repeated: true}
+	req.need = req.need.Union(expr.FreeIn(join.On...)).Union(right.Free)
+	p = o.sort(o.node(op, o.node(filter, left)), op, req, top)
+	return o.loop(rel.LeftJoin, p, right, inner), true
 }
 
 func (o *Optimizer) limit(n *rel.Node, op *rel.Limit, req request) planned {

@@ -231,6 +231,12 @@ func (o *Optimizer) scanBy(a access, req request) planned {
 	s := a.scan
 	s.Needed = req.need.Intersect(s.Table.Regs())
 	s.Suggestion = o.suggestIndex(a, req)
+	if s.Index != nil && !s.Covering && !s.Point && a.sorted == 0 && req.limit == 0 && !req.repeated {
+		key := rel.Ascending(s.Table.Key())
+		terms, _, _ := (&path{s.Index, s.KeyColumns}).provides(s.Table,
+			fixedColumns(s.Table, req.filters), key, 0)
+		s.Batched = terms < len(key)
+	}
 	for _, c := range req.filters {
 		// A subquery that supplies the keys has been run already.
 		if s.Filters = append(s.Filters, c); c.HasSubquery && !suppliesKeys(c, s.Ranges) {

@@ -75,6 +75,9 @@ type Scan struct {
 	Reverse bool
 	// KeyOrder returns the rows of a secondary index in the order of the primary key.
 	KeyOrder bool
+	// Batched lets a secondary index return its rows in any order, so that those of many entries
+	// can be fetched together.
+	Batched bool
 	// Covering is set if the keys contain all needed columns, so that no row is read.
 	Covering bool
 	// GroupPrefix, if not 0, returns only the first matching row for each value of so many

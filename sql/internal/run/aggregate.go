@@ -15,12 +15,18 @@ type aggregation struct {
 	carry []int
 	hash  *hashKey
 	keys  []sortKey
+
+	batches bool // see aggregate_batch.go
+	kernels []kernel
 }
 
-func (c *Compiler) aggregate(op *rel.Aggregate, input factory) factory {
+func (c *Compiler) aggregate(n *rel.Node, op *rel.Aggregate, input factory) factory {
 	g := &aggregation{op: op, carry: expr.SetOf(slices.Concat(op.Carry, op.Rollup)...)}
 	for _, call := range op.Calls {
 		g.calls = append(g.calls, c.aggregator(call))
+	}
+	if !op.Streaming || len(op.Keys) == 0 {
+		g.kernels, g.batches = kernels(op, n.Inputs[0], g.calls)
 	}
 	if !op.Streaming && len(op.Keys) > 0 {
 		g.hash = c.hashKey(op.Keys, nil)
@@ -64,6 +70,7 @@ type hashAggregate struct {
 	groups       keyTable
 	firstRows    rowBuffer
 	accumulators []accumulator // group after group
+	offsets      []int         // for kernels
 	at           int
 }
 
@@ -87,13 +94,13 @@ func (it *hashAggregate) release() {
 func (it *hashAggregate) Next() bool {
 	f, width := it.frame, len(it.calls)
 	for it.at < 0 && it.input.Next() {
-		group, added := it.groups.insert(f, it.hash)
-		if added && it.firstRows.add(f) && f.Grow(accumulatorBytes*width) {
-			it.accumulators = append(it.accumulators, make([]accumulator, width)...)
-		} else if added || group < 0 {
+		group := it.group()
+		if group < 0 {
 			return false
 		}
-		it.add(f, it.accumulators[group*width:])
+		if it.add(f, it.accumulators[group*width:]); it.batches && !it.addRest() {
+			return false
+		}
 	}
 	if it.at = max(it.at, 0); it.at == it.firstRows.len || !f.Tick() {
 		it.release()
@@ -103,6 +110,21 @@ func (it *hashAggregate) Next() bool {
 	it.finish(f, it.accumulators[it.at*width:])
 	it.at++
 	return true
+}
+
+// group returns the number of the current row's group, which it adds if it is new. It returns -1
+// if the statement has run out of memory.
+func (it *hashAggregate) group() int {
+	f, width := it.frame, len(it.calls)
+	group, added := it.groups.insert(f, it.hash)
+	if !added {
+		return group
+	}
+	if !it.firstRows.add(f) || !f.Grow(accumulatorBytes*width) {
+		return -1
+	}
+	it.accumulators = append(it.accumulators, make([]accumulator, width)...)
+	return group
 }
 
 // streamAggregate aggregates rows whose groups are adjacent. It finds the end of a group by
@@ -116,6 +138,7 @@ type streamAggregate struct {
 	input Iterator
 
 	accumulators      []accumulator
+	offsets           []int // for kernels
 	firstRow, nextRow []value.Value
 	inGroup, ended    bool
 	setAside          bool
@@ -191,5 +214,8 @@ func (it *streamAggregate) addRow() {
 	}
 	for i := 0; i < len(it.accumulators); i += len(it.calls) {
 		it.add(it.frame, it.accumulators[i:])
+	}
+	if it.batches {
+		it.addRest()
 	}
 }

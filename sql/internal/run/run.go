@@ -152,7 +152,7 @@ func (c *Compiler) operator(n *rel.Node, inputs []factory) factory {
 	case *rel.HashLookup:
 		return c.hashLookup(n, op, inputs)
 	case *rel.Aggregate:
-		return c.aggregate(op, inputs[0])
+		return c.aggregate(n, op, inputs[0])
 	case *rel.Window:
 		return c.window(op, inputs[0])
 	case *rel.Sort:

@@ -23,6 +23,7 @@ type reader struct {
 	finder   table.Finder
 	finding  bool
 	sought   bool // the key of the current span has been looked up
+	drained  bool // keyed has the last keys of the span
 	record   row.Record
 	keyBytes int // charged for the keys of keyed
 }
@@ -35,6 +36,7 @@ const (
 	byRange                  // a range of primary keys
 	byEntries                // index entries only
 	byIndex                  // index entries and their rows
+	byKeyBatches             // the rows of many entries at a time, in the order of the primary key
 	bySortedKeys             // the rows of all spans' entries, in the order of the primary key
 )
 
@@ -88,11 +90,12 @@ func (c *Cursor) seek(s Span) {
 			c.rows.Need(c.need())
 		}
 	case spec.Covering:
-		if c.mode = byEntries; c.entries != nil {
-			c.entries.Seek(span)
-		} else {
-			c.entries = store.ScanIndex(f.Env.View, owner, spec.Index.ID, span)
-		}
+		c.mode = byEntries
+		c.seekEntries(span)
+	case spec.Batched && !c.overlaid:
+		c.mode = byKeyBatches
+		c.seekEntries(span)
+		c.nextKeys()
 	default:
 		if c.mode = byIndex; c.indexed != nil {
 			c.indexed.Seek(span)
@@ -102,6 +105,35 @@ func (c *Cursor) seek(s Span) {
 			c.entries = c.indexed.Entries
 		}
 	}
+}
+
+func (c *Cursor) seekEntries(span table.Span) {
+	if c.entries != nil {
+		c.entries.Seek(span)
+	} else {
+		c.entries = c.owner.Store.ScanIndex(c.frame.Env.View, c.owner.Owner, c.spec.Index.ID, span)
+	}
+}
+
+// keyBatchBytes bounds the memory of the keys whose rows are fetched together.
+const keyBatchBytes = 128 << 10
+
+// nextKeys starts to read the rows of the next index entries.
+func (c *Cursor) nextKeys() {
+	f := c.frame
+	if c.keyed != nil {
+		f.Fail(c.keyed.Close())
+	}
+	var keys [][]byte
+	size := 0
+	for size < keyBatchBytes && c.entries.Next() && f.Tick() {
+		keys, size = append(keys, bytes.Clone(c.entries.PK())), size+len(c.entries.PK())+2*sliceBytes
+	}
+	f.Fail(c.entries.Err())
+	f.Reserve(&c.keyBytes, size)
+	slices.SortFunc(keys, bytes.Compare)
+	c.drained = size < keyBatchBytes
+	c.keyed = c.owner.Store.RowsByKey(f.Ctx, f.Env.View, c.owner.Owner, keys, c.need())
 }
 
 // sliceBytes is the size of a slice header.
@@ -116,12 +148,7 @@ func (c *Cursor) beginInKeyOrder() {
 	var keys [][]byte
 	size := 0
 	for _, s := range c.left {
-		span := table.Span{Lo: s.Lo, Hi: s.Hi}
-		if c.entries == nil {
-			c.entries = store.ScanIndex(f.Env.View, c.owner.Owner, c.spec.Index.ID, span)
-		} else {
-			c.entries.Seek(span)
-		}
+		c.seekEntries(table.Span{Lo: s.Lo, Hi: s.Hi})
 		for c.entries.Next() && f.Tick() && f.Reserve(&c.keyBytes, size) {
 			keys, size = append(keys, bytes.Clone(c.entries.PK())), size+len(c.entries.PK())+2*sliceBytes
 		}
@@ -162,12 +189,15 @@ func (c *Cursor) nextStored() bool {
 			return true
 		}
 		err = c.indexed.Err()
-	case bySortedKeys:
+	case bySortedKeys, byKeyBatches:
 		if c.keyed.Next() {
 			c.record, c.stored = c.keyed.Record(), &c.record
 			return true
 		}
-		err = c.keyed.Err()
+		if err = c.keyed.Err(); err == nil && c.mode == byKeyBatches && !c.drained {
+			c.nextKeys()
+			return c.nextStored()
+		}
 	default:
 		return c.findKey()
 	}
@@ -199,7 +229,7 @@ func (c *Cursor) storedPK() []byte {
 		return c.rows.PK()
 	case byEntries, byIndex:
 		return c.entries.PK()
-	case bySortedKeys:
+	case bySortedKeys, byKeyBatches:
 		return c.keyed.PK()
 	}
 	return c.span.Lo
