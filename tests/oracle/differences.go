@@ -46,6 +46,10 @@ package oracle
 //   - A comparison of rows can turn an outer join into an inner join. COALESCE prevents that.
 //   - In a write, (a, b) IN (SELECT ...) can ignore a column that is a DATE literal.
 //   - GROUP_CONCAT with ROLLUP can crash the server.
+//   - FIELD and ELT can turn an outer join into an inner join, and STRCMP is a boolean in JSON.
+//   - CONCAT can overwrite an argument that is a constant date cast to text.
+//   - Bit operators cut a decimal off at the largest signed integer. Operands are cast first.
+//   - REPLACE can fail with a duplicate key. It then counts as a statement that MySQL rejects.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.
 //
 // Other faults of MySQL's optimizer are recognized when they occur, and are counted in the test's

@@ -116,6 +116,54 @@ func (g *Generator) extremesQuery() *Statement {
 	return &Statement{root: b.node()}
 }
 
+// pickQuery returns a query whose subquery picks rows of the outer query's table by their id, as
+// for the last message of each conversation.
+func (g *Generator) pickQuery() *Statement {
+	t := g.readableTable()
+	from, outer := g.scan(t)
+	source, inner := g.scan(t)
+	id, column := func(s *scope) string { return s.key[len(s.key)-1].name }, pick(g, inner.sortable())
+	picked := &block{from: source, items: []*node{seq(g.oneOf("MIN(", "MAX(") + id(inner) + ")")}}
+	if g.chance(40) {
+		picked.where = []*node{optional(g.predicate(inner.local(), 0))}
+	}
+	b := &block{from: from, items: []*node{seq(id(outer)), pick(g, outer.sortable()).node()}}
+	if g.chance(50) {
+		picked.groupBy = []*node{seq(column.name)}
+		b.where = []*node{seq(id(outer)+" IN (", picked.node(), ")")}
+		if same := outer.columns[slices.Index(inner.columns, column)]; g.chance(40) {
+			b.where = append(b.where, optional(g.columnCondition(same)))
+		}
+		return &Statement{root: b.node()}
+	}
+	left, parent := g.scan(g.readableTable())
+	picked.where = append(picked.where, g.link(inner, parent))
+	b.from = seq(left, g.oneOf(" JOIN ", " LEFT JOIN "), from,
+		" ON "+id(outer)+" = (", picked.node(), ")")
+	b.items = append(b.items, seq(id(parent)))
+	return &Statement{root: b.node()}
+}
+
+// totalQuery returns aggregates over all rows of a join, or of one table.
+func (g *Generator) totalQuery() *Statement {
+	from, s := g.scan(g.readableTable())
+	if g.chance(75) {
+		right, added := g.scan(g.readableTable())
+		from = seq(from, g.oneOf(" JOIN ", " LEFT JOIN "), right, g.on(s.local(), added.local()))
+		s = joinScopes(s, added)
+	}
+	b := &block{from: from, items: []*node{seq("COUNT(*)")}}
+	for _, o := range sample(g, s.sortable(), 3) {
+		switch {
+		case o.class == integer || o.class == wide || o.class == decimal:
+			b.items = append(b.items, seq(g.oneOf("SUM(", "SUM(", "MIN(", "COUNT(")+o.name+")"))
+		case o.class != enum:
+			b.items = append(b.items, seq(g.oneOf("MIN(", "MAX(", "COUNT(")+o.name+")"))
+		}
+	}
+	return &Statement{root: b.node()}
+}
+
 // window returns a call of a window function. Functions and frames that count rows are used
 // only if s has a key to order by.
 func (g *Generator) window(s *scope, c class) *node {

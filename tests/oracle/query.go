@@ -236,6 +236,10 @@ func (g *Generator) Query() *Statement {
 		return g.starQuery()
 	case roll < 25:
 		return g.extremesQuery()
+	case roll < 27:
+		return g.pickQuery()
+	case roll < 29:
+		return g.totalQuery()
 	}
 	var with, body, order *node
 	var classes []class

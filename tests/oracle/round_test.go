@@ -320,7 +320,8 @@ func (r *round) write(ctx context.Context, s *oracle.Statement) error {
 	if r.ref != nil {
 		want = r.ref.exec(ctx, s.ReferenceSQL(true))
 		const duplicateKey, nullValue = 1062, 1048
-		if number := mariadb.ErrorNumber(want.err); want.err != nil && number != duplicateKey && number != nullValue {
+		number := mariadb.ErrorNumber(want.err)
+		if want.err != nil && number != nullValue && (number != duplicateKey || strings.HasPrefix(s.ReferenceSQL(true), "REPLACE")) {
 			return r.referenceFailed(s, want.err)
 		}
 	}
