@@ -30,6 +30,7 @@ type Cursor struct {
 	it     Iterator
 	seeker Seeker // it, if it can be repositioned
 	empty  bool   // the current range has no keys
+	sweep  sweep
 	gets   int
 	held   bool // the cursor holds a reference to view
 	err    error
@@ -48,6 +49,7 @@ func (c *Cursor) Seek(r Range) {
 	if c.it != nil && c.seeker == nil { // its bounds may point into buf
 		c.err, c.it = errors.Join(c.err, c.it.Close()), nil
 	}
+	sweeps := c.sweep.continues(r, c.prefix) && c.seeker != nil
 	c.buf = append(c.buf[:c.prefix], r.Lo...)
 	split := len(c.buf)
 	c.buf = append(append(c.buf, c.buf[:c.prefix]...), r.Hi...)
@@ -55,7 +57,18 @@ func (c *Cursor) Seek(r Range) {
 	if r.Hi == nil {
 		hi = successor(hi)
 	}
+	swept := c.sweep.active
+	c.sweep.hi, c.sweep.active = hi, sweeps
 	if c.empty = string(lo) >= string(hi) || !c.hold(); c.empty {
+		return
+	}
+	if sweeps {
+		if !swept || !c.sweep.stepTo(c.it, lo) {
+			end := len(c.buf)
+			c.buf = append(c.buf, c.buf[:c.prefix]...)
+			c.seeker.Reset(lo, successor(c.buf[end:]), false)
+			c.sweep.ahead, c.sweep.ended = false, false
+		}
 		return
 	}
 	if c.seeker != nil {
@@ -86,7 +99,12 @@ func (c *Cursor) hold() bool {
 }
 
 // Next advances to the next key of the range and reports whether there is one.
-func (c *Cursor) Next() bool { return !c.empty && c.it.Next() }
+func (c *Cursor) Next() bool {
+	if c.sweep.active {
+		return !c.empty && c.sweep.next(c.it)
+	}
+	return !c.empty && c.it.Next()
+}
 
 // Key returns the current key without the prefix. It is valid until the cursor moves.
 func (c *Cursor) Key() []byte { return c.it.Key()[c.prefix:] }

@@ -41,6 +41,9 @@ func (s dbSuite) testCursor(t *testing.T) {
 		ranges, keys := v.Cursor(part, []byte(prefix)), v.Cursor(part, []byte(prefix))
 		compareRanges(t, r, &ranges, m)
 		compareKeys(t, r, &keys, m)
+		sweeping := v.Cursor(part, []byte(prefix))
+		compareSweep(t, r, &sweeping, m)
+		check(t, sweeping.Close())
 		v.Release()
 		check(t, ranges.Close())
 		check(t, keys.Close())
@@ -131,4 +134,35 @@ func (s dbSuite) testCursorView(t *testing.T) {
 	if _, _, err := keys.Get([]byte("a")); err == nil || keys.Close() == nil {
 		t.Error("a key of a freed view was read")
 	}
+}
+
+// compareSweep reads ranges in ascending order, both close together and far apart, abandons some
+// of them, and finally goes back to the start.
+func compareSweep(t *testing.T, r *rand.Rand, c *store.Cursor, m model) {
+	t.Helper()
+	keys, bounds := slices.Sorted(maps.Keys(m)), []string{}
+	for range 10 + r.IntN(100) {
+		bounds = append(bounds, randomKey(r))
+	}
+	slices.Sort(bounds)
+	bounds = slices.Compact(bounds)
+	read := func(lo, hi string, limit int) {
+		var got, want []string
+		for _, key := range keys {
+			if key >= lo && key < hi && len(want) < limit {
+				want = append(want, key)
+			}
+		}
+		c.Seek(store.Range{Lo: []byte(lo), Hi: append([]byte{}, hi...)})
+		for len(got) < limit && c.Next() {
+			got = append(got, string(c.Key()))
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("[%q, %q): got %q, want %q", lo, hi, got, want)
+		}
+	}
+	for i := 1; i < len(bounds); i += 1 + r.IntN(2)*r.IntN(5) {
+		read(bounds[i-1], bounds[i], []int{0, 1, len(keys), len(keys)}[r.IntN(4)])
+	}
+	read("", bounds[len(bounds)-1], len(keys))
 }

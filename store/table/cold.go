@@ -170,13 +170,14 @@ func (k *Keyed) Next() bool {
 			return k.give(it, err)
 		}
 	}
-	it, ok, err := k.step()
+	it, ok, err := k.read(!k.need.Transient)
 	if !ok || err != nil || !it.rec.Cold {
 		return ok && k.give(&it, err) || k.fail(err)
 	}
 	if k.ahead == nil {
 		k.ahead = newAhead(k.need)
 	}
+	it.rec.Payload = bytes.Clone(it.rec.Payload)
 	k.ahead.look(k.ctx, k.table, k.view, k.user, it, k.step)
 	first, _, err := k.ahead.take(k.ctx, k.table, k.view, k.user)
 	return k.give(first, err)
@@ -195,13 +196,16 @@ func (k *Keyed) fail(err error) bool {
 	return false
 }
 
-func (k *Keyed) step() (it item, ok bool, err error) {
+func (k *Keyed) step() (item, bool, error) { return k.read(true) }
+
+// read returns the next record. Unless keep is set, its payload is valid until the next call.
+func (k *Keyed) read(keep bool) (it item, ok bool, err error) {
 	if len(k.pks) == 0 {
 		return item{}, false, nil
 	}
 	it.key, k.pks = k.pks[0], k.pks[1:]
 	err = k.records.indexed(it.key, &it.rec)
-	if !it.rec.Cold || !k.records.cached(&it.rec) {
+	if cached := it.rec.Cold && k.records.cached(&it.rec); keep && !cached {
 		it.rec.Payload = bytes.Clone(it.rec.Payload)
 	}
 	return it, err == nil, err

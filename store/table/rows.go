@@ -37,6 +37,8 @@ type Need struct {
 	// Batches lets a forward walk return whole batches. The caller then needs no PK for those
 	// rows. It has no effect without Values. See [Rows.Batch].
 	Batches bool
+	// Transient lets [Keyed] return payloads that are valid only until its next row.
+	Transient bool
 }
 
 // Rows walks the records of one user, tombstones included. It is used by one
