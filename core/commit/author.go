@@ -25,24 +25,21 @@ import (
 func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset.Set) (
 	checks []command.Write, err error,
 ) {
-	if st.Planned.Writes == nil || st.User == "" {
-		return nil, nil
-	}
-	first := st.Planned.Writes.First() // of one table and one owner, as all of them
-	if first == nil || first.Table.Author == 0 {
-		return nil, nil
-	}
-	group, ok := first.User.Group()
-	if !ok {
-		return nil, nil
-	}
-	role, err := w.MemberRole(st.View, group, st.User)
-	if err != nil || role == ident.Admin {
-		return nil, err
-	}
-	writes := st.Planned.Writes.Writes()
-	for i := range writes {
-		one := &writes[i]
+	var roleIn ident.GroupID
+	var role ident.MemberRole
+	for one := range st.Planned.Writes.All() {
+		group, ok := one.User.Group()
+		if !ok || one.Table.Author == 0 || st.User == "" {
+			continue
+		}
+		if group != roleIn {
+			if role, err = w.MemberRole(st.View, group, st.User); err != nil {
+				return nil, err
+			}
+		}
+		if roleIn = group; role == ident.Admin {
+			continue
+		}
 		seq, vals, err := w.before(ctx, st, pending, one)
 		if err != nil {
 			return nil, err

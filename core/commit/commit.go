@@ -121,7 +121,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	conditions, _, err := w.membership(st)
+	err = w.membership(st, func(_ ident.ShardID, c command.Write) { checks = append(checks, c) })
 	if err != nil {
 		return 0, Answer{}, err
 	}
@@ -133,7 +133,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	c.Writes = slices.Concat(c.Writes, checks, conditions, notes, stored, st.Beside)
+	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside)
 	if st.Request != nil {
 		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c))
 		if err != nil {

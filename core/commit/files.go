@@ -34,22 +34,13 @@ const LoosePrefix = "loose "
 func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set) (
 	notes []command.Write, err error,
 ) {
-	if st.Planned.Writes == nil {
-		return nil, nil
+	if notes, err = w.refer(ctx, st, pending); err != nil {
+		return nil, err
 	}
-	first := st.Planned.Writes.First() // of one table and one owner, as all of them
-	switch {
-	case first == nil:
-		return nil, nil
-	case first.Table.Refers():
-		return w.refer(ctx, st, pending)
-	case first.Table.Name != ddl.FilesTable || !first.Table.ListsFiles():
-		return nil, nil
-	}
-	writes := st.Planned.Writes.Writes()
-	kept := catalog.KeptUploads.Of(first.User)
-	for i := range writes {
-		one := &writes[i]
+	for one := range st.Planned.Writes.All() {
+		if one.Table.Name != ddl.FilesTable || !one.Table.ListsFiles() {
+			continue
+		}
 		seq, old, err := w.before(ctx, st, pending, one)
 		if err != nil {
 			return nil, err
@@ -63,7 +54,7 @@ func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set
 			continue
 		}
 		if one.Op == row.Delete {
-			held, err := w.unreferred(ctx, st, one.User, first.Table, old[first.Table.Column(ddl.FileID)])
+			held, err := w.unreferred(ctx, st, pending, one, old[one.Table.Column(ddl.FileID)])
 			if err != nil {
 				return nil, err
 			}
@@ -77,7 +68,7 @@ func (w *Writer) files(ctx context.Context, st *Statement, pending *writeset.Set
 			continue
 		}
 		name := fmt.Sprintf("%s%s %s", LoosePrefix, old[one.Table.Column(ddl.FileID)].Str(), seq)
-		put, err := kept.Put(name, note, 0)
+		put, err := catalog.KeptUploads.Of(one.User).Put(name, note, 0)
 		if err != nil {
 			return nil, err
 		}

@@ -1,8 +1,9 @@
 package commit
 
 import (
+	"slices"
+
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
 )
@@ -11,35 +12,24 @@ import (
 // Each command has that as a condition, so none is applied behind a removal that its plan did not
 // see, or behind the end of the group.
 
-// membership returns the condition for the writes of a statement, none unless they are of a group.
-func (w *Writer) membership(st *Statement) (
-	conditions []command.Write, of ident.ShardID, err error,
-) {
-	if st.Planned.Writes == nil {
-		return nil, 0, nil
-	}
-	first := st.Planned.Writes.First() // of one owner, as all of them
-	if first == nil {
-		return nil, 0, nil
-	}
-	g, ok := first.User.Group()
-	if !ok {
-		return nil, 0, nil
-	}
-	var m group.Member
-	if st.User != "" {
-		if m, err = (group.Reader{DB: w.DB}).Member(st.View, g, st.User); err != nil {
-			return nil, 0, err
+// membership calls keep with the conditions for each group that a statement writes to.
+func (w *Writer) membership(st *Statement, keep func(ident.ShardID, command.Write)) (err error) {
+	var seen []ident.GroupID
+	for one := range st.Planned.Writes.All() {
+		g, ok := one.User.Group()
+		if !ok || slices.Contains(seen, g) {
+			continue
+		}
+		seen = append(seen, g)
+		var m group.Member
+		if st.User != "" {
+			if m, err = (group.Reader{DB: w.DB}).Member(st.View, g, st.User); err != nil {
+				return err
+			}
+		}
+		for _, condition := range group.Unchanged(g, m) {
+			keep(w.shardOf(one.User), condition)
 		}
 	}
-	return group.Unchanged(g, m), keyspace.ShardOf(first.User, w.DB.Shards()), nil
-}
-
-// addMembership has a transaction keep the condition for the writes of a statement.
-func (w *Writer) addMembership(tx *Transaction, st *Statement) error {
-	conditions, shard, err := w.membership(st)
-	for _, c := range conditions {
-		tx.keep(shard, c)
-	}
-	return err
+	return nil
 }

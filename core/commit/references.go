@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -71,14 +70,13 @@ func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set
 	notes []command.Write, err error,
 ) {
 	type held struct {
-		owner ident.UserID
-		file  string
+		namespace ident.NamespaceID
+		owner     ident.UserID
+		file      string
 	}
 	seen := make(map[held]bool)
-	writes := st.Planned.Writes.Writes()
-	for i := range writes {
-		one := &writes[i]
-		if one.Op != row.Insert && one.Op != row.Update {
+	for one := range st.Planned.Writes.All() {
+		if one.Op != row.Insert && one.Op != row.Update || !one.Table.Refers() {
 			continue
 		}
 		vals, err := w.written(one)
@@ -97,12 +95,12 @@ func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set
 			if !one.Table.Columns[c].Type.File || id.IsNull() || same {
 				continue
 			}
-			file := held{one.User, id.Str()}
+			file := held{one.Table.Namespace, one.User, id.Str()}
 			if seen[file] {
 				continue
 			}
 			seen[file] = true
-			note, err := w.hold(st, one, &one.Table.Columns[c], id)
+			note, err := w.hold(st, pending, one, &one.Table.Columns[c], id)
 			if err != nil {
 				return nil, err
 			}
@@ -113,11 +111,12 @@ func (w *Writer) refer(ctx context.Context, st *Statement, pending *writeset.Set
 }
 
 // hold returns the note that a row refers to a file, which has to be there.
-func (w *Writer) hold(st *Statement, one *writeset.Write, c *ddl.Column, id value.Value) (
-	[]command.Write, error,
-) {
+func (w *Writer) hold(
+	st *Statement, pending *writeset.Set, one *writeset.Write, c *ddl.Column, id value.Value,
+) ([]command.Write, error) {
 	v, kept := st.View, w.held(one.User)
-	if f := st.brings(id.Str()); f != nil {
+	if f := st.brings(id.Str()); f != nil && f.Row[0].User == one.User &&
+		f.Row[0].Table.Namespace == one.Table.Namespace {
 		f.held = true
 		put, err := kept.Put(HeldPrefix+id.Str(), struct{}{}, 0)
 		return system.Planned([]writeset.Write{put}), err
@@ -137,11 +136,13 @@ func (w *Writer) hold(st *Statement, one *writeset.Write, c *ddl.Column, id valu
 	if !ok {
 		return nil, missing
 	}
-	rec, found, err := table.Table{Part: part}.Peek(v, one.User, value.AppendKey(nil, id))
+	pk := value.AppendKey(nil, id)
+	rec, found, err := table.Table{Part: part}.Peek(v, one.User, pk)
 	if err != nil {
 		return nil, err
 	}
-	if !found || rec.Deleted {
+	if own := lookup(pending, t, one.User, pk); !found || rec.Deleted ||
+		own != nil && own.Op == row.Delete {
 		return nil, missing
 	}
 	seq, err := kept.Seq(w.DB, v, HeldPrefix+id.Str())
@@ -156,29 +157,38 @@ func (w *Writer) held(owner ident.UserID) *catalog.Kept {
 	return catalog.KeptUploads.On(w.shardOf(owner)).Of(owner)
 }
 
-var errFound = errors.New("found")
+// lookup returns the write of a row in a set that may be nil.
+func lookup(set *writeset.Set, t *ddl.Table, owner ident.UserID, pk []byte) *writeset.Write {
+	if set == nil {
+		return nil
+	}
+	return set.Lookup(t.ID, owner, pk)
+}
 
 // unreferred refuses to delete a file to which a row refers. It returns what has to hold when
 // the file is deleted: that nobody has referred to it since.
-func (w *Writer) unreferred(ctx context.Context, st *Statement, owner ident.UserID,
-	files *ddl.Table, id value.Value,
+func (w *Writer) unreferred(ctx context.Context, st *Statement, pending *writeset.Set,
+	file *writeset.Write, id value.Value,
 ) ([]command.Write, error) {
-	kept := w.held(owner)
+	kept := w.held(file.User)
 	seq, err := kept.Seq(w.DB, st.View, HeldPrefix+id.Str())
 	if err != nil {
 		return nil, err
 	}
 	gone := system.Planned([]writeset.Write{kept.Delete(HeldPrefix+id.Str(), seq)})
-	if seq == 0 { // nobody ever has
+	if seq == 0 { // no stored row ever has
 		gone[0].Op = command.Check
-		return gone, nil
 	}
-	for _, t := range w.Catalog.Snapshot().Tables(files.Namespace) {
+	for _, t := range w.Catalog.Snapshot().Tables(file.Table.Namespace) {
 		if !t.Refers() {
 			continue
 		}
-		err := w.refersTo(ctx, st.View, t, owner, id)
-		if errors.Is(err, errFound) {
+		r := referrers{Writer: w, st: st, pending: pending, table: t, owner: file.User, file: id}
+		found, err := r.inPending()
+		if err == nil && !found && seq != 0 {
+			found, err = r.inStored(ctx)
+		}
+		if found {
 			err = fault.New(fault.InUse, "a row of table %s refers to the file %.100q, so "+
 				"nothing was deleted; delete the row first", t.FullName(), id.Str())
 		}
@@ -189,30 +199,61 @@ func (w *Writer) unreferred(ctx context.Context, st *Statement, owner ident.User
 	return gone, nil
 }
 
-// refersTo returns errFound when a row of an owner refers to a file.
-func (w *Writer) refersTo(
-	ctx context.Context, v *store.View, t *ddl.Table, owner ident.UserID, id value.Value,
-) (err error) {
-	part, ok := w.DB.Partition(t.Partition(w.shardOf(owner)))
-	if !ok {
-		return nil
+// referrers searches an owner's rows of a table for one that refers to a file. Rows that the
+// statement itself deletes don't count.
+type referrers struct {
+	*Writer
+	st      *Statement
+	pending *writeset.Set
+	table   *ddl.Table
+	owner   ident.UserID
+	file    value.Value
+}
+
+func (r *referrers) inPending() (bool, error) {
+	for one := range r.pending.All() {
+		if one.Table.ID != r.table.ID || one.User != r.owner || one.Op == row.Delete {
+			continue
+		}
+		rec := row.Record{Schema: one.Table.Version, Codec: one.Table.Codec, Payload: one.Payload}
+		if found, err := r.refers(one.PK, rec); found || err != nil {
+			return found, err
+		}
 	}
-	rows := table.Table{Part: part, Cold: w.Cold}.Scan(ctx, v, owner, table.Span{})
+	return false, nil
+}
+
+func (r *referrers) inStored(ctx context.Context) (found bool, err error) {
+	part, ok := r.DB.Partition(r.table.Partition(r.shardOf(r.owner)))
+	if !ok {
+		return false, nil
+	}
+	rows := table.Table{Part: part, Cold: r.Cold}.Scan(ctx, r.st.View, r.owner, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
 		rec := rows.Record()
-		if rec.Deleted {
+		if rec.Deleted || lookup(r.pending, r.table, r.owner, rows.PK()) != nil {
 			continue
 		}
-		vals, err := w.values(t, rec)
-		if err != nil {
-			return err
-		}
-		for c := range t.Columns {
-			if t.Columns[c].Type.File && vals[c] == id {
-				return errFound
-			}
+		if found, err := r.refers(rows.PK(), rec); found || err != nil {
+			return found, err
 		}
 	}
-	return rows.Err()
+	return false, rows.Err()
+}
+
+func (r *referrers) refers(pk []byte, rec row.Record) (bool, error) {
+	if own := r.st.Planned.Writes.Lookup(r.table.ID, r.owner, pk); own != nil && own.Op == row.Delete {
+		return false, nil
+	}
+	vals, err := r.values(r.table, rec)
+	if err != nil {
+		return false, err
+	}
+	for c := range r.table.Columns {
+		if r.table.Columns[c].Type.File && vals[c] == r.file {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -121,7 +121,7 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	if _, err := w.authorize(ctx, st, &tx.set); err != nil {
 		return Answer{}, err
 	}
-	if err := w.addMembership(tx, st); err != nil {
+	if err := w.membership(st, tx.keep); err != nil {
 		return Answer{}, err
 	}
 	if err := w.addFiles(ctx, tx, st); err != nil {

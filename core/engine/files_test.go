@@ -205,6 +205,39 @@ func TestFiles_references(t *testing.T) {
 	}
 }
 
+func TestFiles_referencesInWritesToSeveralTables(t *testing.T) {
+	t.Parallel()
+	b := open(t, filepath.Join(t.TempDir(), "data"), engine.Options{RootPassword: "root-password"})
+	b.Run(root, "CREATE NAMESPACE a; CREATE TABLE a.notes (id INT PRIMARY KEY, photo FILE); CREATE TABLE a.plain (id INT PRIMARY KEY, n INT)")
+	stored, err := b.DB.Files().Put(t.Context(), alice, files.Sent{Ref: files.Ref{Namespace: "a", Path: "1"}}, -1, strings.NewReader("x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Run(alice, "INSERT INTO a.plain VALUES (1, 0); INSERT INTO a.notes VALUES (1, NULL)")
+	const from = " a.plain p, a.notes n, a.user_files f "
+	refer := "UPDATE a.notes SET photo = '" + stored.ID + "'"
+	for _, tt := range []struct {
+		sql  string
+		want fault.Code
+	}{
+		{"UPDATE" + from + "SET p.n = 1, n.photo = 'none'", fault.FileNotFound},
+		{"UPDATE" + from + "SET p.n = 1, f.size = 0", fault.PermissionDenied},
+		{"UPDATE" + from + "SET n.photo = NULL, f.path = '../x'", fault.PermissionDenied},
+		{"BEGIN; " + refer + "; DELETE FROM a.user_files; COMMIT", fault.InUse},
+		{"BEGIN; DELETE FROM a.user_files; " + refer + "; COMMIT", fault.FileNotFound},
+		{"UPDATE" + from + "SET f.metadata = '[1]', p.n = 2, n.photo = f.id", ""},
+		{"DELETE p, f FROM" + from, fault.InUse},
+		{"BEGIN; DELETE f, p FROM" + from + "; COMMIT", fault.InUse},
+		{"BEGIN; DELETE FROM a.notes; DELETE FROM a.user_files; ROLLBACK", ""},
+		{"DELETE f, p, n FROM" + from, ""},
+	} {
+		if _, err := b.DB.Query(t.Context(), alice, tt.sql); fault.CodeOf(err) != tt.want {
+			t.Errorf("%s: got %v, want %q", tt.sql, err, tt.want)
+		}
+	}
+	b.Want(alice, "0", "SELECT (SELECT COUNT(*) FROM a.user_files) + (SELECT COUNT(*) FROM a.notes)")
+}
+
 // TestFiles_comeWithStatements stores files as values of columns, together with the rows or not at all.
 func TestFiles_comeWithStatements(t *testing.T) {
 	t.Parallel()

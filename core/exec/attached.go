@@ -144,8 +144,10 @@ func (r *run) storeAttached(
 		if err != nil {
 			return err
 		}
-		if planned.Writes != nil {
-			first = planned.Writes.First()
+		for w := range planned.Writes.All() {
+			if first == nil || !first.Table.Refers() && w.Table.Refers() {
+				first = w
+			}
 		}
 		return planned.Rows.Close()
 	})

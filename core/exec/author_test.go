@@ -55,6 +55,8 @@ const roomRows = "1 a 1 bob\n2 b 2 bob\n3 c 3 cat\n4 d 4 ann\n5 e  "
 func TestExecutor_WritersChangeTheirOwnRows(t *testing.T) {
 	for _, planAll := range []bool{false, true} {
 		p := room(t, planAll)
+		p.run(root, "CREATE TABLE app.plain (id INT PRIMARY KEY, n INT)")
+		p.run(bob, "INSERT INTO app.plain VALUES (1, 0)")
 		for _, c := range []struct{ sql, key, whose string }{
 			{"UPDATE app.t SET v = 'x' WHERE id = 3", "id = 3", "cat"},
 			{"UPDATE app.t SET v = 'x'", "id = 3", "cat"},
@@ -63,6 +65,8 @@ func TestExecutor_WritersChangeTheirOwnRows(t *testing.T) {
 			{"UPDATE app.t SET v = CONCAT(v, 'x') WHERE id = 4", "id = 4", "ann"},
 			{"UPDATE app.t SET v = CONCAT(v, 'x') WHERE id = 5", "id = 5", "no author"},
 			{"DELETE FROM app.t WHERE id = 3", "id = 3", "cat"},
+			{"UPDATE app.plain p, app.t SET p.n = 1, t.v = 'x' WHERE t.id = 3", "id = 3", "cat"},
+			{"DELETE p, t FROM app.plain p, app.t WHERE t.id = 3", "id = 3", "cat"},
 			{"DELETE FROM app.t WHERE v <> 'b'", "id = 3", "cat"},
 			{"REPLACE INTO app.t (id, v) VALUES (6, 'x'), (4, 'x')", "id = 4", "ann"},
 			{"REPLACE INTO app.t (id, v, tag) VALUES (6, 'x', 3)", "id = 3", "cat"}, // by its tag
@@ -165,6 +169,30 @@ func TestExecutor_AppendsMeetTheRowThatWasChecked(t *testing.T) {
 		if got := p.run(ann, "SELECT v FROM app.t WHERE id = 1"); got != want.text {
 			t.Errorf("after %s the text is %q, want %q", others, got, want.text)
 		}
+	}
+}
+
+func TestExecutor_RemovedMemberWritesNoSecondTable(t *testing.T) {
+	p := room(t, false)
+	own := session.Identity{Caller: "bob", Role: ident.RoleUser}
+	p.run(own, "INSERT INTO app.t (id, v) VALUES (1, 'own')")
+	s := p.x.NewSession()
+	defer s.Close()
+	run := func(sql string) error {
+		return p.x.Run(t.Context(), own, exec.Request{SQL: sql, Session: s}, func(*exec.Result) error { return nil })
+	}
+	if err := run("BEGIN; DELETE a, b FROM app.t a, app.room.t b WHERE b.id = 1"); err != nil {
+		t.Fatal(err)
+	}
+	remove := group.Change{Kind: group.Remove, Member: "bob", Group: "room", By: group.Asker{User: "ann"}, At: time.Now(), ID: "last"}
+	if _, err := p.made.UserGroups.Change(t.Context(), remove); err != nil {
+		t.Fatal(err)
+	}
+	if err := run("COMMIT"); !fault.Is(err, fault.TransactionConflict) {
+		t.Errorf("COMMIT after the removal: got %v, want a conflict", err)
+	}
+	if got := p.run(ann, "SELECT id, v, tag, sender FROM app.t ORDER BY id"); got != roomRows {
+		t.Errorf("the group's rows are:\n%s", got)
 	}
 }
 

@@ -7,6 +7,7 @@ package writeset
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -151,6 +152,18 @@ func (s *Set) First() *Write {
 		return nil
 	}
 	return s.writes[0]
+}
+
+// All iterates over the writes that change something, in order. They may be of several tables
+// and owners. The set may be nil.
+func (s *Set) All() iter.Seq[*Write] {
+	return func(yield func(*Write) bool) {
+		for i := 0; s != nil && i < len(s.writes); i++ {
+			if w := s.writes[i]; w.Op != 0 && !yield(w) {
+				return
+			}
+		}
+	}
 }
 
 // Range returns the writes of a user's keys in [lo, hi) in the order of keys,
