@@ -1,12 +1,16 @@
 package engine_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 // TestEngine_AlterUnderLoad changes a column's name, and with it what it
@@ -92,6 +96,35 @@ func TestEngine_AlterUnderLoad(t *testing.T) {
 	if want == 0 {
 		t.Error("nothing was written")
 	}
+}
+
+// beforeCommit is a query engine that calls a function after it has planned an UPDATE.
+type beforeCommit struct {
+	plan.Engine
+	call func()
+}
+
+func (e beforeCommit) Run(ctx context.Context, st *dialect.Statement, env *result.Env) (*result.Result, error) {
+	res, err := e.Engine.Run(ctx, st, env)
+	if st.Kind == dialect.Update {
+		e.call()
+	}
+	return res, err
+}
+
+func TestEngine_WriteOutlastsManySchemaChanges(t *testing.T) {
+	t.Parallel()
+	b, changes := inMemory(t), 0
+	b.DB.WrapQueryEngine(func(e plan.Engine) plan.Engine {
+		return beforeCommit{e, func() {
+			if changes++; changes <= 20 {
+				b.Run(root, fmt.Sprintf("ALTER TABLE app.t ADD c%d INT", changes))
+			}
+		}}
+	})
+	b.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
+	b.Run(alice, "INSERT INTO app.t VALUES (1, 0); UPDATE app.t SET n = n + 1")
+	b.Want(alice, "1", "SELECT n FROM app.t WHERE c20 IS NULL")
 }
 
 // TestEngine_TruncateUnderLoad: whoever has been answered before TRUNCATE

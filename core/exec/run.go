@@ -34,7 +34,8 @@ type run struct {
 	session *Session            // whose mu is held
 	rest    []dialect.Statement // of the request, behind st
 
-	assumed bool // a write assumed something that was not true, so it must verify
+	assumed   bool // a write assumed something that was not true, so it must verify
+	overtaken bool // the last attempt of a write failed because its table was changed
 
 	memory   memory.Account  // open while the statement runs
 	deadline deadlineContext // unused in a nested run

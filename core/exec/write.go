@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// tries is how often a statement is planned again where no single row is the reason.
+// tries is how often a statement is planned again where no single row is the reason. Attempts
+// that a change of the schema has overtaken don't count, since they are no race that it can win.
 const tries = 8
 
 func (r *run) write(ctx context.Context, emit Sink) error {
@@ -69,6 +71,7 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 	turn := r.x.Commits.Turn()
 	defer turn.End()
 	for left := tries; left >= 0; {
+		r.overtaken = false
 		res, err := r.tryWrite(ctx, request, turn)
 		if res != nil || err != nil {
 			return res, err
@@ -80,7 +83,7 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if waited && r.req.storing != nil { // what goes beside would be as outdated again
 			break
 		}
-		if !waited {
+		if !waited && !r.overtaken {
 			left--
 		}
 	}
@@ -144,7 +147,11 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	case outcome == commit.Repeated:
 		return r.reply(answer), nil
 	case outcome == commit.Outdated:
-		return nil, r.x.Reader.CatchUp(ctx)
+		err := r.x.Reader.CatchUp(ctx)
+		for w := range planned.Writes.All() {
+			r.overtaken = r.overtaken || r.x.changed(w.Table) != ""
+		}
+		return nil, cmp.Or(err, ctx.Err())
 	case outcome == commit.Misjudged:
 		r.assumed = true
 	}
