@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
 )
 
@@ -108,6 +109,17 @@ func TestRegister_mistakes(t *testing.T) {
 	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1), (2)")
 	s.eventually(root, "SELECT error FROM system.flow_dead_letters ORDER BY run_id",
 		"the program panicked: out of paper step inner started while another step was running; run steps one at a time")
+}
+
+func TestFlow_panicInAStepFailsTheRun(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.Flows().(*flows.Service).Run = func(context.Context, engine.Identity, engine.Request, engine.Sink) error {
+		panic("a fault of the engine")
+	}
+	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (DELETE FROM sums)")
+	s.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
+	s.eventually(root, "SELECT error FROM system.flow_dead_letters", "internal error; see the server's log for details")
 }
 
 // TestRegister_refuses what can't be run.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"time"
@@ -16,8 +17,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// steps does what is left of a run. It returns an errWait where that takes a while.
-func (t *stream) steps(r *run) error {
+// steps does what is left of a run. It returns an errWait where that takes a while. A panic fails
+// the run: it would otherwise end the server, and again when the run is resumed.
+func (t *stream) steps(r *run) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			t.Logger.Error("a step panicked", "flow", r.Name, "run", r.ID, "panic", p,
+				"stack", string(debug.Stack()))
+			err = errStuck{"internal error; see the server's log for details"}
+		}
+	}()
 	if err := t.checkErased(r); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 			return nil, ctx.Err()
 		}
 		if !failsForAnyValues(err) {
-			err = checkStepColumns(p.references, returned)
+			err = names.checkReferences(p.references, returned)
 		}
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("step %s would fail now: %s", step.Name,
@@ -74,14 +74,19 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 	return warnings, nil
 }
 
-// checkStepColumns fails for a reference to a column that an earlier step does not return.
-func checkStepColumns(references []reference, returned map[string][]string) error {
+// checkReferences fails for a value that no run has, such as a column that an earlier step does
+// not return.
+func (n *nameResolver) checkReferences(references []reference, returned map[string][]string) error {
 	for _, ref := range references {
+		if (ref.of == eventRow || ref.of == runRow) && !n.flowHas(ref.of, ref.path) {
+			return fault.New(fault.ColumnNotFound, "%s.%s does not exist; check the name",
+				strings.ToUpper(ref.of), fault.Excerpt(ref.column(), 64))
+		}
 		step := strings.ToLower(ref.path[0])
 		columns, known := returned[step]
 		if ref.of == stepRow && known && !slices.Contains(columns, ref.column()) {
-			return fault.New(fault.ColumnNotFound, "step %s returns no column %s; select it there, "+
-				"or name a column with AS", step, fault.Excerpt(ref.column(), 64))
+			return fault.New(fault.ColumnNotFound, "step %s returns no column named %s; give "+
+				"one of its columns that name with AS", step, fault.Excerpt(ref.column(), 64))
 		}
 	}
 	return nil

@@ -28,10 +28,12 @@ func TestFlow_warnsOfMissingNames(t *testing.T) {
 		{"WAIT UNTIL SELECT 1 FROM paid WHERE id = NEW.id", "table shop.paid does not exist"},
 		{"EXECUTE AS USER 'bob' (DELETE FROM shop.bob.paid)", "table shop.paid does not exist"},
 		{"HTTP POST 'https://desk.example.com/' BODY JSON_OBJCT('id', NEW.id)", "function JSON_OBJCT does not exist"},
-		{"STEP a SELECT NEW.id, n + 1 FROM sums; SELECT STEP.a.n", "step 2 would fail now: step a returns no column n"},
-		{"STEP a SELECT NEW.id, OLD.id; SELECT STEP.a.id", "step a returns no column id"},
-		{"STEP a DELETE FROM sums RETURNING n; SELECT STEP.a.m", "step a returns no column m"},
-		{"STEP a HTTP POST 'https://desk.example.com/'; SELECT STEP.a.status, STEP.a.code", "step a returns no column code"},
+		{"STEP a SELECT NEW.id, n + 1 FROM sums; SELECT STEP.a.n", "step 2 would fail now: step a returns no column named n"},
+		{"SELECT EVENT.owner, EVENT.user", "EVENT.user does not exist"},
+		{"SELECT RUN.id, RUN.name", "RUN.name does not exist"},
+		{"STEP a SELECT NEW.id, OLD.id; SELECT STEP.a.id", "step a returns no column named id"},
+		{"STEP a DELETE FROM sums RETURNING n; SELECT STEP.a.m", "step a returns no column named m"},
+		{"STEP a HTTP POST 'https://desk.example.com/'; SELECT STEP.a.status, STEP.a.code", "step a returns no column named code"},
 		{"RUN FLOW other WITH (n = (SELECT MAX(m) FROM sums))", "column m does not exist"},
 	} {
 		if got := s.warningsOf(root, tt.steps); len(got) != 1 || !strings.Contains(got[0], tt.want) {

@@ -28,10 +28,7 @@ const maxIDBytes = 256
 func (c *conn) handleSafely(msg []byte) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.srv.opts.Logger.Error("panic in a websocket message",
-				"request_id", c.called, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
-			c.send(c.speaks().appendError(nil, "",
-				fault.New(fault.Internal, "internal error; see the server's log for details")))
+			c.send(c.speaks().appendError(nil, "", c.panicked(p)))
 		}
 	}()
 	c.unknown = nil
@@ -39,6 +36,13 @@ func (c *conn) handleSafely(msg []byte) {
 		c.logFailure(c.called, err)
 		c.send(c.speaks().appendError(nil, id, err, wire.Warnings(c.unknown)...))
 	}
+}
+
+// panicked logs a panic and returns the error for the client.
+func (c *conn) panicked(p any) error {
+	c.srv.opts.Logger.Error("panic in a websocket message",
+		"request_id", c.called, "trace_id", c.trace.ID(), "panic", p, "stack", string(debug.Stack()))
+	return fault.New(fault.Internal, "internal error; see the server's log for details")
 }
 
 // logFailure logs an error that is the server's fault: the client is not told its cause.
@@ -304,7 +308,12 @@ func (c *conn) query(who session.Identity, msg []byte) error {
 
 func (c *conn) execute(
 	ctx context.Context, who session.Identity, m *wire.Query, enc *sqljson.Encoder,
-) error {
+) (err error) {
+	defer func() { // the client waits for a result with the query's id
+		if p := recover(); p != nil {
+			err = c.panicked(p)
+		}
+	}()
 	if m.SQL == "" {
 		return wire.Missing(fault.EmptySQL, "sql", c.unknown)
 	}

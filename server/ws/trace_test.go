@@ -71,7 +71,10 @@ func (broken) Current(session.Identity) error { return nil }
 
 func (broken) NewSession() *engine.Session { return nil }
 
-func (broken) Execute(context.Context, session.Identity, engine.Request, engine.Sink) error {
+func (broken) Execute(_ context.Context, _ session.Identity, r engine.Request, _ engine.Sink) error {
+	if r.SQL == "SELECT 2" {
+		panic("a fault of the engine")
+	}
 	return errors.New("cause 1")
 }
 
@@ -95,6 +98,8 @@ func TestServer_logsInternalErrors(t *testing.T) {
 	defer c.conn.Close()
 	c.expect(wire.TypeAuthSuccess)
 	c.send(`{"type":"query","id":"1","sql":"SELECT 1"}`)
+	c.expect(wire.TypeResult)
+	c.send(`{"type":"query","id":"2","sql":"SELECT 2"}`)
 	c.expect(wire.TypeResult)
 	c.send(`{"type":"subscribe","subscription":{"id":"1","sql":"SELECT * FROM a.b"}}`)
 	c.expectError("INTERNAL")
