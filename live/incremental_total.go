@@ -37,9 +37,11 @@ func (k *incremental) keepTotal(ctx context.Context, g *glance, since clock.Seq)
 		}
 		// The partials may exceed a limit that the total does not. Any other error occurs again.
 		k.rows, k.total.unsplit = nil, true
-	} else if dirty, ok, err := k.findDirtyKeys(ctx, g, since); err != nil || ok && len(dirty.parts) == 0 {
-		k.ranWhole = false
-		return k.total.row, err
+	} else {
+		dirty, ok, err := k.findDirtyKeys(ctx, g, since)
+		if k.ranWhole = false; err != nil || ok && len(dirty.parts) == 0 {
+			return k.total.row, err
+		}
 	}
 	var err error
 	k.ranWhole = true

@@ -18,7 +18,7 @@ var textFunctions = []Def{
 	measure("bit_length", value.Int32, func(v value.Value) int { return 8 * byteCount(v) }),
 	measure("char_length", value.Int32, charCount),
 	measure("character_length", value.Int32, charCount),
-	measure("ascii", value.Uint8, func(v value.Value) int { return leadingBytes(v.Str(), 1) }),
+	measure("ascii", value.Int32, func(v value.Value) int { return leadingBytes(v.Str(), 1) }),
 	measure("ord", value.Int64, firstCode),
 	textBuilder(expr.Func{Name: "concat", Total: true, Call: concat}, 1, Variadic),
 	textBuilder(expr.Func{Name: "concat_ws", AcceptsNull: true, Call: concatWS}, 2, Variadic),

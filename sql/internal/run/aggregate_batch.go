@@ -11,7 +11,7 @@ import (
 )
 
 // An aggregation of plain columns, right above a scan without filters, takes cold rows a column at
-// a time. The results are the same as row by row, since each call sees its values in the same order.
+// a time. Each call sees its values in the same order as row by row, so results are equal.
 
 // kernel accumulates the rows of a batch. Row i belongs to accumulators[offsets[i]].
 type kernel func(f *expr.Frame, b scan.Batch, offsets []int, accumulators []accumulator)

@@ -63,7 +63,7 @@ func (r *reader) close() error {
 // need tells the store what is needed of cold rows.
 func (c *Cursor) need() table.Need {
 	spec := c.spec
-	n := table.Need{Columns: spec.ids, Values: true}
+	n := table.Need{Columns: spec.ids, Values: true, Transient: true}
 	if spec.GroupPrefix > 0 {
 		n.Rows = 1
 	}
