@@ -68,6 +68,9 @@
 // difference at once. With ORDER BY and LIMIT, it stores a reserve of rows after
 // the window, and [Subscription.LoadOlder] works as for any other window.
 //
+// A total over a join is stored as partial aggregates, which are updated in that way
+// and then combined; see [predicate.Total].
+//
 // The whole statement is run, followed by a pause of Options.RerunInterval, if:
 //
 //   - a change may affect any row of the result;
