@@ -171,15 +171,19 @@ func (w *fileWriter) sync() error {
 // are synced, since another Put may have made one of them and not be done; a
 // folder that did not change costs nothing.
 func (f *folder) place(root *os.Root, draft, name string) error {
-	err := fs.ErrNotExist
-	for try := 0; errors.Is(err, fs.ErrNotExist) && try < 10; try++ { // Delete may remove the folder
-		if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
-			return f.fault(err, "create the folder for %s", Clip(name))
+	// Delete removes empty folders, so one of them may vanish during either step.
+	const tries = 100
+	for try := 1; ; try++ {
+		err, step := root.MkdirAll(path.Dir(name), 0o750), "create the folder for"
+		if err == nil {
+			err, step = root.Rename(draft, name), "rename the draft of"
 		}
-		err = root.Rename(draft, name)
-	}
-	if err != nil {
-		return f.fault(err, "move %s into place", Clip(name))
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, fs.ErrNotExist) || try == tries {
+			return f.fault(err, "%s %s", step, Clip(name))
+		}
 	}
 	for dir := path.Dir(name); ; dir = path.Dir(dir) {
 		if err := f.syncFolder(root, dir); err != nil {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -239,4 +240,21 @@ func TestFolder_syncsALargeFileInPieces(t *testing.T) {
 	if !f.syncing.TryAcquire(maxSyncing) {
 		t.Error("bytes are still counted as being synced")
 	}
+}
+
+func TestFolder_putWhileDeleteRemovesEmptyFolders(t *testing.T) {
+	f, _ := madeFolder(t)
+	f.sync = func(*os.File) error { return nil }
+	var writers sync.WaitGroup
+	for _, name := range []string{"a/b/c/1/x", "a/b/c/2/x", "a/b/c/3/x"} {
+		writers.Go(func() {
+			for range 500 {
+				if err := errors.Join(f.Put(t.Context(), name, write("x")), f.Delete(t.Context(), name)); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
 }
