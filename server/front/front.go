@@ -158,9 +158,14 @@ func (s *Server) start(rwc net.Conn) {
 		rwc.Close()
 		return
 	}
-	go func() { // owned by s.conns; see admit
+	s.run(c, c.serve)
+}
+
+// run serves an admitted connection in its own goroutine.
+func (s *Server) run(c *conn, serve func()) {
+	go func() {
 		defer s.ended(c)
-		c.serve()
+		serve()
 	}()
 }
 

@@ -63,9 +63,6 @@ func (s *Server) takeBack(w http.ResponseWriter, r *http.Request) bool {
 	} else {
 		c.buf = append(append(c.buf, read.Bytes()...), from.read...)
 	}
-	go func() { // owned by s.conns; see admit
-		defer s.ended(c)
-		c.serveRequests()
-	}()
+	s.run(c, c.serveRequests)
 	return true
 }
