@@ -14,7 +14,7 @@ func TestTextFunctions(t *testing.T) {
 	expectScalar(t, "Bytes aB", "lower", []byte("aB"))
 	expectScalar(t, "Int 3", "length", "aé")
 	expectScalar(t, "Int 2", "char_length", "aé")
-	expectScalar(t, "UnsignedTinyInt 195", "ascii", "é")
+	expectScalar(t, "Int 195", "ascii", "é")
 	expectScalar(t, "BigInt 50089", "ord", "é")
 	expectScalar(t, "Text a1100:00:30", "concat", "a", 1, true, typed(value.Time, "00:00:30"))
 	expectScalar(t, "NULL", "concat", "a", nil)
