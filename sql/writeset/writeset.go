@@ -37,6 +37,10 @@ type Write struct {
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
 	// Expect says nothing.
 	Tail *row.Tail
+
+	// existed is set if the key had a row before the set's first write of it. For one statement,
+	// that may be a row that its transaction inserted, whose Expect is 0.
+	existed bool
 }
 
 func (w *Write) size() int {
@@ -97,6 +101,7 @@ const few = 8
 func (s *Set) Add(w Write) {
 	prev := s.Lookup(w.Table.ID, w.User, w.PK)
 	if prev == nil {
+		w.existed = w.Expect != 0 || w.Op == row.Update || w.Op == row.Delete
 		s.bytes += w.size()
 		s.put(&w)
 		return
@@ -107,12 +112,12 @@ func (s *Set) Add(w Write) {
 	prev.KeepsEntries = prev.KeepsEntries && w.KeepsEntries && prev.Table == w.Table
 	prev.Table, prev.Payload, prev.Entries = w.Table, w.Payload, w.Entries // of one schema version
 	s.hold(prev)
-	switch existed := prev.Expect != 0; {
-	case w.Op == row.Delete && existed:
+	switch {
+	case w.Op == row.Delete && prev.existed:
 		prev.Op = row.Delete
 	case w.Op == row.Delete:
 		prev.Op = 0
-	case existed:
+	case prev.existed:
 		prev.Op = row.Update
 	default:
 		prev.Op = row.Insert
