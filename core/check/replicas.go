@@ -78,6 +78,9 @@ func alike(all map[ident.NodeID]Digest) (
 // nodes gave no answer. It is CORRUPTION when others differ.
 func Compare(ctx context.Context, r Replicas, s ident.ShardID) (keys int64, away int, err error) {
 	all, err := r.Digests(ctx, s, "")
+	if ctx.Err() != nil { // requests that were cut off don't mean that their nodes are away
+		return 0, 0, fault.From(ctx.Err())
+	}
 	if err != nil {
 		return 0, 0, err
 	}

@@ -54,3 +54,15 @@ func TestReplicas(t *testing.T) {
 		}
 	}
 }
+
+// A comparison is cancelled when its shard gets another leader, which then repeats it. The
+// requests that were cut off say nothing about the other nodes.
+func TestCompare_cancelled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	cutOff := Digest{Err: fault.New(fault.ForwardFailed, "node 2: context canceled")}
+	keys, away, err := Compare(ctx, told{1: {Digest: replica.Digest{Keys: 5}}, 2: cutOff}, 1)
+	if keys != 0 || away != 0 || !fault.Is(err, fault.Cancelled) {
+		t.Errorf("Compare = %d keys, %d nodes away, %v; want only CANCELLED", keys, away, err)
+	}
+}
