@@ -55,6 +55,21 @@ package oracle
 // Other faults of MySQL's optimizer are recognized when they occur, and are counted in the test's
 // log. Either MySQL agrees with KalamDB once its optimizations are off, or MariaDB agrees with
 // KalamDB on a query whose difference needs a join, subquery, grouping or window.
+//
+// About one statement in 100,000 meets a fault of MySQL that is neither avoided nor recognized,
+// so a long run reports it. testdata/sqllogic/mysql_faults.slt has the right answers to the
+// first five:
+//
+//   - ALL and SOME over a union or groups take large unsigned values as negative.
+//   - NOT IN over a derived table is false if the subquery's WHERE is never true.
+//   - In a write, NULL NOT IN (an empty correlated subquery) is NULL instead of true.
+//   - An UPDATE with a semi-join assigns from the old row, not from left to right.
+//   - A temporary table can cut off a grouped product of ASCII(), or a DISTINCT REPLACE().
+//   - ROLLUP over a constant table, LATERAL with EXCEPT, and a CASE that compares an unsigned
+//     value with -1 can be wrong.
+//
+// A long run can also report that a predicate of the split test is out of range: ranks are
+// unsigned, so both databases refuse RANK() DIV -2.
 
 import (
 	"encoding/hex"
