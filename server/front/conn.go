@@ -34,7 +34,8 @@ type conn struct {
 
 	ctx     context.Context // of all its requests
 	cancel  context.CancelFunc
-	request *http.Request // the same for all, filled anew for each
+	request *http.Request // what all its requests have in common
+	current http.Request  // a fresh copy of it for each, because handlers change their request
 
 	behind bool // an answered request, and it is not known that another one begins
 
@@ -229,7 +230,8 @@ func (c *conn) limitReads(t time.Time) error {
 // answer has the handler answer the request whose head was read. It returns
 // false when the connection is to be closed.
 func (c *conn) answer() (keep bool) {
-	h, r := &c.head, c.request
+	c.current = *c.request
+	h, r := &c.head, &c.current
 	c.used, c.body = h.size, body{conn: c, left: h.length}
 	r.Host, r.Header, r.ContentLength = h.host, h.header, int64(h.length)
 	c.res.reset()

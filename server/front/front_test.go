@@ -430,3 +430,21 @@ func BenchmarkServer(b *testing.B) {
 		})
 	}
 }
+
+// net/http keeps a parsed form in the request, and handlers may change its fields too.
+func TestServer_RequestsShareNoState(t *testing.T) {
+	t.Parallel()
+	_, addr := start(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/plain")
+		r.Body = http.MaxBytesReader(w, r.Body, 100)
+		fmt.Fprint(w, r.FormValue("n"))
+	}, nil)
+	p := dial(t, addr)
+	for _, n := range []string{"1", "2", "3"} {
+		form := "--b\r\nContent-Disposition: form-data; name=n\r\n\r\n" + n + "\r\n--b--\r\n"
+		p.send(fmt.Sprintf("%sContent-Type: multipart/form-data; boundary=b\r\nContent-Length: %d\r\n\r\n%s", head, len(form), form))
+		if _, got := p.answer(); got != n {
+			t.Errorf("form %s was read as %q", n, got)
+		}
+	}
+}
