@@ -217,7 +217,8 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 		shard := writes[i].Table.Shard(writes[i].User, w.DB.Shards())
 		if i > 0 && shard != c.Shard {
 			return nil, fault.New(fault.CrossShardTransaction,
-				"the statement writes rows in several shards; write one user's rows at a time")
+				"the statement writes rows in several shards; run it between BEGIN and COMMIT, or "+
+					"write one owner's rows at a time")
 		}
 		c.Shard = shard
 	}

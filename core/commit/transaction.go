@@ -217,8 +217,12 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 		switch {
 		case out.Violated != nil:
 			return "", w.refusal(out)
-		case out.Stale, fault.Is(out.Err, fault.DuplicateKey),
-			fault.Is(out.Err, fault.TransactionConflict):
+		case out.Stale:
+			w.conflicts.Add(1)
+			return "", fault.New(fault.TransactionConflict,
+				"a table that the transaction writes was altered meanwhile; nothing was written, "+
+					"so run the transaction again")
+		case fault.Is(out.Err, fault.DuplicateKey), fault.Is(out.Err, fault.TransactionConflict):
 			w.conflicts.Add(1)
 			return "", fault.New(fault.TransactionConflict,
 				"a concurrent write changed a row that the transaction uses; nothing was "+
