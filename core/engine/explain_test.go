@@ -177,3 +177,22 @@ func TestEngine_ExplainColdRows(t *testing.T) {
 		t.Errorf("system.stats says %v, not %d", r.Rows, f.GroupsPruned)
 	}
 }
+
+// Fetching cold rows one by one costs far more than scanning them, so a join soon switches to its
+// hash table.
+func TestEngine_JoinStopsFetchingColdRows(t *testing.T) {
+	t.Parallel()
+	const rows = 4000
+	b := open(t, t.TempDir(), engine.Options{RootPassword: "a password"})
+	b.Run(root, "CREATE NAMESPACE n")
+	b.Run(root, "CREATE TABLE n.t (id INT PRIMARY KEY, parent INT, body TEXT)")
+	b.Run(alice, `INSERT INTO n.t WITH RECURSIVE s AS (SELECT 0 AS i UNION ALL SELECT i + 1 FROM s WHERE i + 1 < ?)
+		SELECT i, i * 37 % ?, CONCAT(SHA2(i, 512), SHA2(-i, 512)) FROM s`, rows, rows)
+	b.RunJob("FLUSH TABLE n.t", "completed")
+	const join = "SELECT COUNT(*), SUM(p.parent) FROM n.t c JOIN n.t p ON p.id = c.parent"
+	plan := b.Rows(alice, "EXPLAIN ANALYZE "+join)
+	if !regexp.MustCompile(`Row of n.t by PRIMARY: .*loops=\d{1,3},`).MatchString(plan) {
+		t.Errorf("want fewer than 1,000 lookups by key:\n%s", plan)
+	}
+	b.Want(alice, fmt.Sprint(rows, " ", rows*(rows-1)/2), join)
+}

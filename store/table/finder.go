@@ -17,6 +17,8 @@ type Finder struct {
 	user   ident.UserID
 	cursor store.Cursor
 	blocks pinned
+
+	fetches int
 }
 
 // Finder returns a Finder of a user's records.
@@ -38,10 +40,14 @@ func (f *Finder) Peek(pk []byte, rec *row.Record) (found bool, err error) {
 // Get is like Peek, but also fetches the payload of a cold row.
 func (f *Finder) Get(ctx context.Context, pk []byte, rec *row.Record) (found bool, err error) {
 	if found, err = f.Peek(pk, rec); found && rec.Cold && !f.cached(rec) {
+		f.fetches++
 		*rec, err = f.table.thaw(ctx, f.view, f.user, *rec)
 	}
 	return found && err == nil, err
 }
+
+// Fetches returns how often Get has needed a cold row that was not in memory.
+func (f *Finder) Fetches() int { return f.fetches }
 
 // cached gives a cold record its payload if that is in memory, and reports whether it is.
 func (f *Finder) cached(rec *row.Record) bool { return f.blocks.thaw(&f.table, rec) }

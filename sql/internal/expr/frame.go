@@ -31,6 +31,8 @@ type Frame struct {
 	// Execution is the *run.Execution that the frame belongs to, through which subqueries run.
 	Execution any
 	RowsRead  int64 // stored rows read so far
+	// ColdFetches counts the lookups by primary key that had to read a cold file.
+	ColdFetches int
 
 	err     error
 	fuel    int   // ticks until the context is checked again

@@ -59,7 +59,7 @@ type HashLookup struct {
 	// Patience is the number of lookups before the first input is read at all.
 	Patience int
 	// Pace is how many rows of the first input are read per lookup. If it is 0, they are all
-	// read at once.
+	// read at once. A lookup that had to read a cold file counts as many.
 	Pace int
 }
 

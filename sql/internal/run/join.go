@@ -64,6 +64,7 @@ type lookupIterator struct {
 	bound   bindings
 	state   lookupState
 	lookups int
+	fetches int // cold fetches of the probe plan since the last fill
 	table   keyTable
 	rows    rowBuffer
 	// The rows of a key form a list, in the order of the input.
@@ -109,7 +110,7 @@ func (it *lookupIterator) Open() {
 	f := it.frame
 	if it.bound.update(f, it.free) {
 		it.clear(waiting)
-		it.lookups = 0
+		it.lookups, it.fetches = 0, 0
 	}
 	if it.lookups++; it.state == waiting && it.lookups > it.op.Patience {
 		it.state = building
@@ -135,10 +136,16 @@ func (it *lookupIterator) clear(state lookupState) {
 	it.first, it.last, it.next, it.state = nil, nil, nil, state
 }
 
+// rowsPerFetch is about how many rows can be scanned and hashed in the time that one cold row
+// takes to fetch.
+const rowsPerFetch = 2048
+
 // fill adds the next rows of the build plan to the table.
 func (it *lookupIterator) fill() {
 	f := it.frame
-	for n := 0; it.op.Pace == 0 || n < it.op.Pace; n++ {
+	rows := it.op.Pace * (1 + it.fetches*rowsPerFetch)
+	it.fetches = 0
+	for n := 0; rows == 0 || n < rows; n++ {
 		if !it.build.Next() {
 			it.state = complete
 			return
@@ -171,7 +178,10 @@ func (it *lookupIterator) fill() {
 
 func (it *lookupIterator) Next() bool {
 	if it.state != complete {
-		return it.probe.Next()
+		before := it.frame.ColdFetches
+		found := it.probe.Next()
+		it.fetches += it.frame.ColdFetches - before
+		return found
 	}
 	if it.at < 0 || !it.frame.Tick() {
 		return false

@@ -216,7 +216,9 @@ func (c *Cursor) findKey() bool {
 	if c.spec.fromKeys {
 		found, err = c.finder.Peek(c.span.Lo, &c.record)
 	} else {
+		before := c.finder.Fetches()
 		found, err = c.finder.Get(f.Ctx, c.span.Lo, &c.record)
+		f.ColdFetches += c.finder.Fetches() - before
 	}
 	f.Fail(err)
 	return found && err == nil
