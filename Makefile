@@ -266,7 +266,7 @@ bench-sql: build ## measure an app's statements beside MariaDB, and inserts unde
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
 # All parts but those that need other programs, or 10 GB.
-BENCH_DOCS := ^(start|kalamdb|postgres|mariadb|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
+BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
 bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 25 minutes in which nothing else may run
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -only '$(BENCH_DOCS)' -table > $(BIN)/benchmarks-full.md
 	mv $(BIN)/benchmarks-full.md docs/benchmarks-full.md

@@ -1,25 +1,25 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"io"
+	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
+	kalam "github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 )
 
-// The shape of the data that reads are measured on.
-const (
-	readers       = 16   // users with rows, and clients that read
-	conversations = 4    // of each user
-	perTalk       = 2500 // messages of each conversation
-	content       = "Two hundred bytes are what a message of a chat has, more or less, " +
-		"so this line goes on for a while about nothing in particular until it has reached " +
-		"the length that is wanted here, which is now."
-)
+const content = "Two hundred bytes are what a message of a chat has, more or less, " +
+	"so this line goes on for a while about nothing in particular until it has reached " +
+	"the length that is wanted here, which is now."
 
 const schema = "(conversation BIGINT NOT NULL, id BIGINT NOT NULL, content TEXT NOT NULL, " +
 	"PRIMARY KEY (conversation, id))"
@@ -28,59 +28,87 @@ const schema = "(conversation BIGINT NOT NULL, id BIGINT NOT NULL, content TEXT 
 // measurements of its own.
 const hot = " WITH (FLUSH_POLICY = 'none')"
 
-// kalamdb measures writes and reads over HTTP.
-func (b *bench) kalamdb(ctx context.Context) (err error) {
-	s, err := b.launch(ctx)
+// kalamdbPeers starts a server, which is measured with our Go client and with Go's own packages.
+func (b *bench) kalamdbPeers(ctx context.Context) ([]peer, func() error, error) {
+	const columns = " (id BIGINT PRIMARY KEY, room BIGINT NOT NULL, content TEXT NOT NULL, " +
+		"INDEX by_room (room, id))" + hot
+	s, err := b.setUp(ctx, []string{
+		"CREATE USER TABLE bench.written" + columns, "CREATE USER TABLE bench.messages" + columns,
+	})
 	if err != nil {
+		return nil, nil, err
+	}
+	err = fillMessages(false, func(user, values string) error {
+		_, err := s.root().WithUser(user).SQL(ctx, "INSERT INTO bench.messages VALUES "+values)
 		return err
+	})
+	return []peer{
+		{"", "rows of 200 bytes, through cli/client", s.PID(), s.goClient},
+		{"stock_", "rows of 200 bytes, through net/http and encoding/json", s.PID(), s.stockClient},
+	}, s.close, err
+}
+
+func (s *server) goClient(ctx context.Context, r *request, user string) (client, error) {
+	token := strings.TrimPrefix(blackbox.Bearer(user, time.Now()), "Bearer ")
+	c, err := kalam.New(kalam.Options{URL: s.URL, Token: token})
+	if err != nil {
+		return client{}, err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	root := s.root()
-	for _, sql := range []string{
-		"CREATE NAMESPACE bench",
-		"CREATE USER TABLE bench.written " + schema + hot,
-		"CREATE USER TABLE bench.messages " + schema + hot,
-	} {
-		if _, err := root.SQL(ctx, sql); err != nil {
-			return err
-		}
-	}
-	for _, clients := range []int{1, 16, 64} {
-		err := b.load(ctx, Figure{Name: "insert", Durability: "sync", Clients: clients,
-			Conditions: "one row of 200 bytes over HTTP"}, s.PID(), func(i int) (client, error) {
-			return s.inserter(i, clients)
-		})
+	disconnect := func() { _ = c.Close() } // it has no subscriptions
+	_, err = c.Query(ctx, "SELECT 1")      // connects
+	return client{close: disconnect, step: func(int) error {
+		result, err := c.Query(ctx, r.sql, r.params()...)
 		if err != nil {
 			return err
 		}
+		for _, row := range result.Rows {
+			_, idErr := row.Int64("id")
+			_, contentErr := row.String("content")
+			if err := errors.Join(idErr, contentErr); err != nil {
+				return err
+			}
+		}
+		return r.check(len(result.Rows))
+	}}, err
+}
+
+func (s *server) stockClient(ctx context.Context, r *request, user string) (client, error) {
+	c := &http.Client{Transport: new(http.Transport)}
+	authorization := blackbox.Bearer(user, time.Now())
+	query := func(sql string, params []any) (rows int, err error) {
+		body, err := json.Marshal(map[string]any{"sql": sql, "params": params})
+		if err != nil {
+			return 0, err
+		}
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.URL+wire.PathSQL,
+			bytes.NewReader(body))
+		if err != nil {
+			return 0, err
+		}
+		req.Header.Set("Authorization", authorization)
+		req.Header.Set("Content-Type", "application/json")
+		resp, err := c.Do(req)
+		if err != nil {
+			return 0, err
+		}
+		defer resp.Body.Close()
+		if body, err = io.ReadAll(resp.Body); err != nil {
+			return 0, err
+		}
+		var response wire.SQLResponse
+		if json.Unmarshal(body, &response) != nil || len(response.Results) != 1 {
+			return 0, fmt.Errorf("unexpected response: %s", body)
+		}
+		return len(response.Results[0].Rows), nil
 	}
-	if err := s.fill(ctx, root); err != nil {
-		return err
-	}
-	reads := []struct {
-		name, sql, conditions string
-		rows                  int
-		params                func() []int
-	}{
-		{"select_by_key", "SELECT content FROM bench.messages WHERE conversation = $1 AND id = $2",
-			"one row over HTTP", 1, func() []int {
-				return []int{rand.IntN(conversations), rand.IntN(perTalk)}
-			}},
-		{"last_50", "SELECT id, content FROM bench.messages WHERE conversation = $1 " +
-			"ORDER BY id DESC LIMIT 50", "50 rows over HTTP", 50, func() []int {
-			return []int{rand.IntN(conversations)}
-		}},
-	}
-	for _, r := range reads {
-		err := b.load(ctx, Figure{Name: r.name, Durability: "none", Clients: readers,
-			Conditions: r.conditions}, s.PID(), func(i int) (client, error) {
-			return s.reader(i, r.rows, r.sql, r.params)
-		})
+	_, err := query("SELECT 1", nil) // connects
+	return client{close: c.CloseIdleConnections, step: func(int) error {
+		rows, err := query(r.sql, r.params())
 		if err != nil {
 			return err
 		}
-	}
-	return nil
+		return r.check(rows)
+	}}, err
 }
 
 // inserter writes rows as a user of its own, the round's number kept apart by
@@ -125,24 +153,3 @@ func (s *server) reader(i, rows int, sql string, params func() []int) (client, e
 }
 
 func reader(i int) string { return fmt.Sprintf("reader%d", i) }
-
-// fill writes the rows that reads are measured on.
-func (s *server) fill(ctx context.Context, root *blackbox.Client) error {
-	const batch = 250
-	for user := range readers {
-		for talk := range conversations {
-			for from := 0; from < perTalk; from += batch {
-				var rows []string
-				for id := from; id < from+batch; id++ {
-					rows = append(rows, fmt.Sprintf("(%d, %d, '%s')", talk, id, content))
-				}
-				_, err := root.WithUser(reader(user)).SQL(ctx,
-					"INSERT INTO bench.messages (conversation, id, content) VALUES "+strings.Join(rows, ", "))
-				if err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
-}

@@ -99,6 +99,10 @@ func (b *bench) load(
 	if err != nil {
 		return err
 	}
+	return b.reportLoad(f, o)
+}
+
+func (b *bench) reportLoad(f Figure, o outcome) error {
 	steps := float64(max(len(o.latencies), 1))
 	name := f.Name
 	for _, part := range []struct {

@@ -2,7 +2,8 @@
 // each figure, with the durability that was in force. Where PostgreSQL is
 // installed the same work is done on it in the same run.
 //
-// The load generator shares the machine with the server, so it is kept cheap:
+// The part requests uses the clients that programs use. In the other parts the
+// load generator is kept cheap, because it shares the machine with the server:
 // its own HTTP over kept connections, one goroutine for each client.
 package main
 
@@ -98,9 +99,7 @@ func (b *bench) run(ctx context.Context) error {
 		large bool // takes minutes: runs only when it is asked for
 	}{
 		{"start", b.start, false},
-		{"kalamdb", b.kalamdb, false},
-		{"postgres", b.postgres, false}, // right after, since a machine's speed drifts
-		{"mariadb", b.mariadb, false},
+		{"requests", b.requests, false},
 		{"notify", b.notify, false},
 		{"append", b.appended, false},
 		{"stalled", b.stalled, false},

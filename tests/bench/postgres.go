@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"runtime"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -20,50 +19,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
-// postgres measures the same writes and reads on a PostgreSQL of its own, with
-// its default settings (each commit synced), through pgx.
-func (b *bench) postgres(ctx context.Context) (err error) {
+// postgresPeers starts a PostgreSQL with its default settings, which sync each commit.
+func (b *bench) postgresPeers(ctx context.Context) ([]peer, func() error, error) {
 	pg, err := startPostgres(ctx)
 	if errors.Is(err, errNoPostgres) {
 		fmt.Fprintln(b.notes, "skipped: postgres: not installed")
-		return nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	defer func() { err = errors.Join(err, pg.close()) }()
-	if err := pg.fill(ctx); err != nil {
-		return err
-	}
-	const through = " through pgx, PostgreSQL with its default settings"
-	for _, clients := range []int{1, 16, 64} {
-		err := b.load(ctx, Figure{Name: "postgres_insert", Durability: "sync", Clients: clients,
-			Conditions: "one row" + through}, pg.pid(), func(i int) (client, error) {
-			return pg.client(ctx, 1, "INSERT INTO written VALUES ($1, $2, $3, $4)", func(n int) []any {
-				return []any{"writer" + strconv.Itoa(i), clients, n, content}
-			})
-		})
-		if err != nil {
-			return err
-		}
-	}
-	err = b.load(ctx, Figure{Name: "postgres_select_by_key", Durability: "none", Clients: readers,
-		Conditions: "one row" + through}, pg.pid(), func(i int) (client, error) {
-		return pg.client(ctx, 1, "SELECT content FROM messages WHERE user_id = $1 AND conversation = $2 "+
-			"AND id = $3", func(int) []any {
-			return []any{reader(i), rand.IntN(conversations), rand.IntN(perTalk)}
-		})
-	})
-	if err != nil {
-		return err
-	}
-	return b.load(ctx, Figure{Name: "postgres_last_50", Durability: "none", Clients: readers,
-		Conditions: "50 rows" + through}, pg.pid(), func(i int) (client, error) {
-		return pg.client(ctx, 50, "SELECT id, content FROM messages WHERE user_id = $1 "+
-			"AND conversation = $2 ORDER BY id DESC LIMIT 50", func(int) []any {
-			return []any{reader(i), rand.IntN(conversations)}
-		})
-	})
+	return []peer{{"postgres_", "through pgx, PostgreSQL with its default settings", pg.pid(),
+		pg.client}}, pg.close, pg.fill(ctx)
 }
 
 var errNoPostgres = errors.New("no PostgreSQL is installed")
@@ -189,28 +156,20 @@ func (pg *cluster) fill(ctx context.Context) error {
 		return err
 	}
 	defer c.Close(context.WithoutCancel(ctx))
-	const columns = "(user_id TEXT, conversation BIGINT, id BIGINT, content TEXT NOT NULL, " +
-		"PRIMARY KEY (user_id, conversation, id))"
-	_, err = c.Exec(ctx, "CREATE TABLE written "+columns+"; CREATE TABLE messages "+columns)
-	if err != nil {
+	if _, err := c.Exec(ctx, strings.Join(sharedTables(), "; ")); err != nil {
 		return err
 	}
-	_, err = c.Exec(ctx, "INSERT INTO messages SELECT 'reader' || u, t, i, $1 "+
-		"FROM generate_series(0, $2::int - 1) u, generate_series(0, $3::int - 1) t, "+
-		"generate_series(0, $4::int - 1) i", content, readers, conversations, perTalk)
-	if err != nil {
+	err = fillMessages(true, func(_, values string) error {
+		_, err := c.Exec(ctx, "INSERT INTO bench.messages VALUES "+values)
 		return err
+	})
+	if err == nil {
+		_, err = c.Exec(ctx, "VACUUM ANALYZE bench.messages")
 	}
-	_, err = c.Exec(ctx, "VACUUM ANALYZE messages")
-	runtime.GC() // of this process, before it measures
 	return err
 }
 
-// client makes a client with a connection of its own that runs one statement
-// again and again, reads all its rows, and checks their number.
-func (pg *cluster) client(
-	ctx context.Context, want int64, sql string, args func(n int) []any,
-) (client, error) {
+func (pg *cluster) client(ctx context.Context, r *request, user string) (client, error) {
 	c, err := pgx.Connect(ctx, pg.url)
 	if err != nil {
 		return client{}, err
@@ -219,17 +178,16 @@ func (pg *cluster) client(
 		// Nothing was written that a failure to say goodbye could lose.
 		_ = c.Close(context.WithoutCancel(ctx))
 	}
-	return client{close: disconnect, step: func(n int) error {
-		rows, err := c.Query(ctx, sql, args(n)...)
+	sql := r.shared
+	for n := 1; strings.Contains(sql, "?"); n++ {
+		sql = strings.Replace(sql, "?", "$"+strconv.Itoa(n), 1)
+	}
+	return client{close: disconnect, step: func(int) error {
+		rows, err := c.Query(ctx, sql, append([]any{user}, r.params()...)...)
 		if err != nil {
 			return err
 		}
-		for rows.Next() {
-			rows.RawValues()
-		}
-		if n := rows.CommandTag().RowsAffected(); rows.Err() == nil && n != want {
-			return fmt.Errorf("%d rows instead of %d", n, want)
-		}
-		return rows.Err()
+		defer rows.Close()
+		return r.scan(rows)
 	}}, nil
 }
