@@ -43,6 +43,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/keepalive"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
@@ -161,11 +162,6 @@ func (o Options) withDefaults() Options {
 }
 
 func (o Options) validate() error {
-	u, err := url.Parse(o.URL)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return fault.New(fault.InvalidParameter,
-			"%q is not a valid server URL; use one such as %s", o.URL, DefaultURL)
-	}
 	if o.MaxAttempts < 0 || o.RetryFor < 0 || o.QueueSize < 1 || o.MaxResponseBytes < 1 ||
 		o.PingInterval < 0 {
 		return fault.New(fault.InvalidParameter, "client options must not be negative")
@@ -180,6 +176,7 @@ type Client struct {
 	auth *login
 	live *live
 
+	schemas schemaCache
 	ownHTTP bool
 	reached atomic.Bool // there was an answer, so the address is right
 }
@@ -187,19 +184,29 @@ type Client struct {
 // New returns a Client. It does no I/O; the client logs in on its first request.
 func New(opts Options) (*Client, error) {
 	opts = opts.withDefaults()
+	server, err := url.Parse(opts.URL)
+	if err != nil || server.Host == "" || (server.Scheme != "http" && server.Scheme != "https") {
+		return nil, fault.New(fault.InvalidParameter,
+			"%q is not a valid server URL; use one such as %s", opts.URL, DefaultURL)
+	}
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
 	c := &Client{opts: opts, http: opts.HTTPClient}
 	if c.http == nil {
 		c.ownHTTP = true
-		transport := http.DefaultTransport.(*http.Transport).Clone()
-		transport.TLSClientConfig = &tls.Config{RootCAs: opts.RootCAs}
-		c.http = &http.Client{Transport: transport}
+		c.http = &http.Client{Transport: newTransport(server, opts.RootCAs)}
 	}
 	c.auth = newLogin(c)
 	c.live = newLive(c)
 	return c, nil
+}
+
+func newTransport(server *url.URL, roots *x509.CertPool) http.RoundTripper {
+	standard := http.DefaultTransport.(*http.Transport).Clone()
+	standard.TLSClientConfig = &tls.Config{RootCAs: roots}
+	standard.MaxIdleConns, standard.MaxIdleConnsPerHost = keepalive.MaxIdle, keepalive.MaxIdle
+	return keepalive.New(server, standard)
 }
 
 // URL returns the server's address, without a trailing slash.

@@ -174,7 +174,7 @@ func (c *Client) attempt(
 		}
 	}
 	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, c.opts.MaxResponseBytes+1))
+	data, err := readBody(resp, c.opts.MaxResponseBytes+1)
 	if err != nil {
 		return 0, c.unreachable(ctx, err)
 	}
@@ -190,6 +190,17 @@ func (c *Client) attempt(
 			"there is no KalamDB API at %s (HTTP status 404); check the URL", c.opts.URL)
 	}
 	return retryAfter(resp.Header, time.Now()), err
+}
+
+// readBody reads up to limit bytes of a response.
+func readBody(resp *http.Response, limit int64) ([]byte, error) {
+	const maxTrustedLength = 1 << 20
+	if resp.ContentLength < 0 || resp.ContentLength > maxTrustedLength {
+		return io.ReadAll(io.LimitReader(resp.Body, limit))
+	}
+	data := bytes.NewBuffer(make([]byte, 0, resp.ContentLength+bytes.MinRead))
+	_, err := data.ReadFrom(io.LimitReader(resp.Body, limit))
+	return data.Bytes(), err
 }
 
 // ErrNoAPI means that a login or health check got HTTP status 404: a server answered, but the
@@ -344,7 +355,7 @@ func readAnswer(status int, data []byte, out any) error {
 		}
 	}
 	if out != nil {
-		if err := json.Unmarshal(data, out); err != nil && failed.Error == nil {
+		if err := unmarshal(data, out); err != nil && failed.Error == nil {
 			return fault.Wrap(fault.Internal, err,
 				"the response is not from a KalamDB server; check the URL")
 		}
@@ -353,6 +364,13 @@ func readAnswer(status int, data []byte, out any) error {
 		return failed.Error.Fault()
 	}
 	return nil
+}
+
+func unmarshal(data []byte, out any) error {
+	if r, ok := out.(*sqlResponse); ok {
+		return r.decode(data)
+	}
+	return json.Unmarshal(data, out)
 }
 
 // foreignError explains an error that has no body of ours, as a proxy's.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
@@ -39,7 +40,7 @@ func (s *Schema) Columns() []wire.Column { return s.columns }
 
 // Row is one row of a result. It stores values as the JSON that the server sent, and
 // decodes them on access. The zero value has no columns. A Row is immutable and safe to
-// retain.
+// retain, but a row of a [Result] keeps its whole response in memory.
 //
 // A column can be absent from a row, which differs from NULL. For example, the old row
 // of an update contains only the key and the changed columns.
@@ -120,11 +121,23 @@ func text(raw json.RawMessage) string {
 	if isNull(raw) {
 		return ""
 	}
-	var s string
-	if raw[0] == '"' && json.Unmarshal(raw, &s) == nil {
+	if s, ok := unquote(raw); ok {
 		return s
 	}
 	return string(raw)
+}
+
+// unquote decodes raw if it is a JSON string.
+func unquote(raw []byte) (string, bool) {
+	if len(raw) < 2 || raw[0] != '"' || raw[len(raw)-1] != '"' {
+		return "", false
+	}
+	if bytes.IndexByte(raw, '\\') < 0 && utf8.Valid(raw) {
+		return string(raw[1 : len(raw)-1]), true
+	}
+	var s string
+	err := json.Unmarshal(raw, &s)
+	return s, err == nil
 }
 
 // Int64 returns the column as an integer. It accepts a JSON number, or a string as is

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"mime/multipart"
@@ -139,9 +140,10 @@ func (c *Client) Do(ctx context.Context, r Request) (*Results, error) {
 		}
 		ca.body = nil
 	}
-	var a answer
-	err = c.send(ctx, ca, &a)
-	return a.results(r.RequestID), err
+	response := sqlResponse{schemas: &c.schemas}
+	err = c.send(ctx, ca, &response)
+	response.results.RequestID = r.RequestID
+	return &response.results, err
 }
 
 // form returns a request with files, and sets its type.
@@ -202,10 +204,12 @@ func (c *Client) body(r *Request) (*sqlBody, error) {
 	return b, nil
 }
 
-// newID returns 128 random bits as text.
+// newID returns the time in milliseconds and 80 random bits, as text. The server stores ids in
+// order, which is cheaper if they arrive in order.
 func newID() string {
 	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
+	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixMilli())<<16)
+	_, _ = rand.Read(b[6:]) // never fails (crypto/rand)
 	return hex.EncodeToString(b[:])
 }
 

@@ -1,0 +1,9 @@
+//go:build !unix
+
+package keepalive
+
+import "net"
+
+const canProbe = false
+
+func isQuiet(net.Conn) bool { return false }
