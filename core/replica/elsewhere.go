@@ -31,8 +31,8 @@ func AtNode(n ident.NodeID) error { return &Elsewhere{Node: n} }
 
 // IsElsewhere reports whether an error says that another node is to do it.
 func IsElsewhere(err error) bool {
-	var e *Elsewhere
-	return errors.As(err, &e)
+	_, ok := errors.AsType[*Elsewhere](err)
+	return ok
 }
 
 // Error implements error.
