@@ -77,6 +77,10 @@ type shard struct {
 	tops    tops
 	journal journal
 
+	senders senders
+	// oldestRequest is a seq below which no request is recorded; see forgetExpired.
+	oldestRequest clock.Seq
+
 	// What the open batch has still to say; see Seal.
 	dirty    bool
 	bookkept bool // the books are in the batch or stored
@@ -149,7 +153,10 @@ func (s *shard) load(db *store.DB, v *store.View) error {
 	s.last, s.dirty = last, false
 	s.tables = make(map[ident.TableID]*tableState)
 	s.touched = make(map[*tableState]struct{})
-	s.tops = newTops()
+	s.tops, s.oldestRequest = newTops(), 0
+	if err := s.senders.load(v, s.part); err != nil {
+		return err
+	}
 	if err := s.loadWindows(v); err != nil {
 		return err
 	}

@@ -45,17 +45,34 @@ var errOtherStatement = fault.New(fault.InvalidParameter,
 
 // remember records a request beside its writes, and forgets a few expired ones.
 func (s *shard) remember(b *store.Batch, v *store.View, r *command.Request, seq clock.Seq) error {
-	val := binary.BigEndian.AppendUint64(nil, uint64(seq))
+	s.senders.add(r.ID)
+	val := binary.BigEndian.AppendUint64(make([]byte, 0, 16+len(r.Result)), uint64(seq))
 	val = binary.BigEndian.AppendUint64(val, r.Hash)
 	b.Put(s.part, requestKey(r.ID), append(val, r.Result...))
 	b.Put(s.part, expiryKey(seq, r.ID), nil)
+	return s.forgetExpired(b, v)
+}
 
+// forgetExpired deletes a few expired requests. It starts at the oldest one that it saw last time,
+// so it reads nothing until that one expires, and never steps over its own earlier deletions.
+func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 	below := clock.SeqAt(s.last.Time().Add(-requestLife))
-	it := v.Scan(s.part, store.Range{Lo: []byte(keyExpiry), Hi: expiryKey(below, "")})
+	if below <= s.oldestRequest {
+		return nil
+	}
+	it := v.Scan(s.part, store.Range{
+		Lo: expiryKey(s.oldestRequest, ""), Hi: expiryKey(math.MaxInt64, ""),
+	})
 	defer it.Close()
 	for n := 0; n < expireAtOnce && it.Next(); n++ {
 		key := append([]byte(nil), it.Key()...)
 		id, at := string(key[9:]), binary.BigEndian.Uint64(key[1:])
+		if n == 0 {
+			s.oldestRequest = clock.Seq(at)
+		}
+		if clock.Seq(at) >= below {
+			break
+		}
 		b.Delete(s.part, key)
 		held, found, err := b.Get(v, s.part, requestKey(id))
 		if err != nil {
@@ -131,8 +148,9 @@ func parseRequest(b []byte) (requestRecord, error) {
 	}, nil
 }
 
-func requestKey(id string) []byte { return append([]byte(keyRequest), id...) }
+func requestKey(id string) []byte { return []byte(keyRequest + id) }
 
 func expiryKey(seq clock.Seq, id string) []byte {
-	return append(binary.BigEndian.AppendUint64([]byte(keyExpiry), uint64(seq)), id...)
+	key := append(make([]byte, 0, len(keyExpiry)+8+len(id)), keyExpiry...)
+	return append(binary.BigEndian.AppendUint64(key, uint64(seq)), id...)
 }

@@ -90,7 +90,7 @@ func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 	var failed error
 	asked := request.with(nil)
 	for s := ident.SystemShard; s <= keyspace.SharedShard(w.DB.Shards()); s++ {
-		if !w.Log.Holds(s) {
+		if !w.Log.Holds(s) || !w.Machine.MayRecall(s, request.id) {
 			continue
 		}
 		part, err := w.Machine.Partition(s)

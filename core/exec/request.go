@@ -17,16 +17,15 @@ func (r *run) request() (*commit.Request, error) {
 	if r.req.RequestID == "" {
 		return nil, nil
 	}
-	var buf []byte
+	buf := make([]byte, 0, 512)
 	buf = append(append(buf, r.req.Namespace...), 0)
 	buf = append(append(buf, r.identifying()...), 0)
 	for _, p := range r.req.Params {
-		buf = append(buf, byte(p.Kind()))
-		text, err := value.AppendJSON(nil, p)
-		if err != nil {
+		var err error
+		if buf, err = value.AppendJSON(append(buf, byte(p.Kind())), p); err != nil {
 			return nil, err
 		}
-		buf = append(append(buf, text...), 0)
+		buf = append(buf, 0)
 	}
 	buf = append(buf, r.id.Group...)
 	// A byte 0 can't stand in a user id, so the parts never run together.
