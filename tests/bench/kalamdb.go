@@ -111,26 +111,6 @@ func (s *server) stockClient(ctx context.Context, r *request, user string) (clie
 	}}, err
 }
 
-// inserter writes rows as a user of its own, the round's number kept apart by
-// the conversation.
-func (s *server) inserter(i, round int) (client, error) {
-	c, err := s.dial(fmt.Sprintf("writer%d", i))
-	if err != nil {
-		return client{}, err
-	}
-	var body []byte
-	one := blackbox.RowCount(1)
-	return client{close: c.Close, step: func(n int) error {
-		body = append(body[:0], `{"sql":"INSERT INTO bench.written (conversation, id, content) `+
-			`VALUES ($1, $2, $3)","params":[`...)
-		body = strconv.AppendInt(body, int64(round), 10)
-		body = append(body, ',')
-		body = strconv.AppendInt(body, int64(n), 10)
-		body = append(body, `,"`+content+`"]}`...)
-		return c.Ask(body, one)
-	}}, nil
-}
-
 // reader reads a number of rows as a user of its own.
 func (s *server) reader(i, rows int, sql string, params func() []int) (client, error) {
 	c, err := s.dial(reader(i))
