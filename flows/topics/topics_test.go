@@ -238,9 +238,13 @@ func TestTopic_erased(t *testing.T) {
 	t.Parallel()
 	s := start(t, t.TempDir(), topics.Options{Visibility: time.Millisecond, Deliveries: 1})
 	s.schema()
-	for _, u := range []string{"alice", "bob"} {
+	for i, u := range []string{"alice", "bob"} {
 		s.run(root, "CREATE USER '"+u+"' WITH PASSWORD 'password of "+u+"'")
 		s.run(user(u), "INSERT INTO chat.messages VALUES (1, 'a', 'secret of "+u+"')")
+		// Changes of different shards reach a topic in any order.
+		testkit.Eventually(t, 30*time.Second, "the message of "+u, func() bool {
+			return len(s.run(root, "CONSUME FROM chat.news").Rows) == i+1
+		})
 	}
 	for seen := 0; seen < 2; { // and then they are dead letters
 		seen += len(s.run(root, "CONSUME FROM chat.news GROUP 'w' WAIT '30s'").Rows)
