@@ -11,8 +11,7 @@ import (
 )
 
 // batchesSyncing bounds the batches that were given to the store and are not
-// durable. With more the batches get smaller, and each costs a sync. The order
-// of direct commits also depends on there being only one.
+// durable. With more the batches get smaller, and each costs a sync.
 const batchesSyncing = 1
 
 // flight is a batch on its way from the committer to the finisher.
@@ -26,26 +25,33 @@ type flight struct {
 	began   time.Time // to be synced; zero for a batch that is not
 }
 
-// committer is what only the holder of Local.turn uses.
+// committer is what only the committer's goroutine uses.
 type committer struct {
-	held   *proposal      // taken from the queue for the next batch; nil for none
-	tip    *store.Pending // the last batch
-	shared bool           // the last batch had several proposals
-	most   clock.Seq      // no seq above it was given
+	held *proposal      // taken from the queue for the next batch; nil for none
+	tip  *store.Pending // the last batch
+	most clock.Seq      // no seq above it was given
 }
 
 func (l *Local) commitLoop() {
 	defer close(l.flights)
-	for first := range l.queue {
-		l.turn <- struct{}{}
-		for ; first != nil; first, l.held = l.held, nil {
-			f := &flight{batch: new(store.Batch), view: l.base()}
-			l.fill(f, first)
-			l.send(f)
-			l.flights <- f
+	for {
+		first, ok := l.take()
+		if !ok {
+			return
 		}
-		<-l.turn
+		f := &flight{batch: new(store.Batch), view: l.base()}
+		l.fill(f, first)
+		l.send(f)
+		l.flights <- f
 	}
+}
+
+func (l *Local) take() (p *proposal, ok bool) {
+	if p, l.held = l.held, nil; p != nil {
+		return p, true
+	}
+	p, ok = <-l.queue
+	return p, ok
 }
 
 // fill applies the first proposal and those behind it, within the batch's
@@ -118,7 +124,6 @@ func (l *Local) add(f *flight, p *proposal) {
 // send gives a filled batch to the store.
 func (l *Local) send(f *flight) {
 	defer f.view.Release()
-	l.shared = len(f.group) > 1
 	if f.err == nil {
 		f.err = l.machine.Seal(f.batch, f.view)
 	}
@@ -178,16 +183,12 @@ func (l *Local) finish(f *flight) {
 	if err == nil && f.ceiling > 0 {
 		l.ceiling.Store(uint64(f.ceiling))
 	}
-	l.telling.Lock() // before the next batch can begin
-	<-l.room         // which has this batch's token, so it does not block
+	<-l.room
 	if err == nil {
 		for _, p := range f.group {
 			l.audience.Hear(p.cs, p.outs)
 		}
 		l.audience.Tell()
-	}
-	l.telling.Unlock()
-	if err == nil {
 		l.dropEmptied(f.group)
 	}
 	for _, p := range f.group {
