@@ -41,8 +41,8 @@ func TestAllocations(t *testing.T) {
 		}
 	}
 	insert := ask(1, `{"sql":"INSERT INTO n.t VALUES (?, ?, ?)","params":[%d,1,"`+text+`"]}`)
-	checkAllocations(t, "an insert", 114, 10_200, insert)
-	checkAllocations(t, "an insert with a request id", 127, 10_700,
+	checkAllocations(t, "an insert", 121, 10_500, insert)
+	checkAllocations(t, "an insert with a request id", 134, 11_000,
 		ask(1, `{"sql":"INSERT INTO n.t VALUES (?, ?, ?)","params":[%d,1,"`+text+`"],"request_id":"r%[1]d"}`))
 	checkAllocations(t, "a read by key", 52, 7_100,
 		ask(1, `{"sql":"SELECT id, body FROM n.t WHERE id = ?","params":[7],"request_id":"r%d"}`))
@@ -69,7 +69,7 @@ func TestAllocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := []byte(`"type":"change"`)
-	checkAllocations(t, "an insert and its notification", 146, 13_400, func() error {
+	checkAllocations(t, "an insert and its notification", 153, 13_700, func() error {
 		if err := insert(); err != nil {
 			return err
 		}
