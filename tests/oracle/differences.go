@@ -50,6 +50,8 @@ package oracle
 //   - CONCAT can overwrite an argument that is a constant date cast to text.
 //   - Bit operators cut a decimal off at the largest signed integer. Operands are cast first.
 //   - REPLACE can fail with a duplicate key. It then counts as a statement that MySQL rejects.
+//   - MD5 and SHA make their argument ignore trailing spaces when it compares, as GREATEST does.
+//     CONCAT prevents that.
 //   - MIN and MAX of an ENUM compare the labels, and so do ranges without an index.
 //
 // Other faults of MySQL's optimizer are recognized when they occur, and are counted in the test's
