@@ -17,11 +17,12 @@ const (
 	maxLoadedSenders = 4096
 )
 
-// senders is a Bloom filter, with one hash, of who has requests recorded in a shard. A repeated
-// request must be looked for in every shard, but most senders write to only one.
+// senders is a single-hash Bloom filter of the senders that have request records in a shard. It
+// lets the search for a repeated request skip shards, since most senders write to only one.
 //
-// Invariant: a sender's bit is set before any view can have one of its records. Bits are never
-// cleared, so the filter holds for old views too. It is safe for concurrent use.
+// Invariant: a sender's bit is set before its records can be read. A snapshot stores its records
+// before load adds them, but the shard is not readable until then. Bits are never cleared, so the
+// filter is also valid for old views. It is safe for concurrent use.
 type senders struct {
 	words [senderBits / 64]atomic.Uint64
 }
