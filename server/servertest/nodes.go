@@ -26,7 +26,6 @@ func StartNodes(t testing.TB, n int, env ...string) []*Server {
 	}
 	nodes := make([]*Server, n)
 	errs := make([]error, n)
-	t.Cleanup(func() { each(n, func(i int) { nodes[i].end(t) }) })
 	configs := make([]*config.Loaded, n)
 	for i := range nodes {
 		configs[i] = Config(t, slices.Concat([]string{
@@ -34,6 +33,8 @@ func StartNodes(t testing.TB, n int, env ...string) []*Server {
 			"KALAMDB_CLUSTER_NODES=" + strings.Join(list, ","), "KALAMDB_CLUSTER_SECRET=" + Secret,
 		}, env)...)
 	}
+	// Cleanups run in reverse order, so the nodes stop before their directories are removed.
+	t.Cleanup(func() { each(n, func(i int) { nodes[i].end(t) }) })
 	each(n, func(i int) { nodes[i], errs[i] = launch(app.Options{Config: configs[i]}) })
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
