@@ -11,7 +11,8 @@ import (
 )
 
 // batchesSyncing bounds the batches that were given to the store and are not
-// durable. With more the batches get smaller, and each costs a sync.
+// durable. With more the batches get smaller, and each costs a sync. The order
+// of direct commits also depends on there being only one.
 const batchesSyncing = 1
 
 // flight is a batch on its way from the committer to the finisher.
@@ -25,33 +26,26 @@ type flight struct {
 	began   time.Time // to be synced; zero for a batch that is not
 }
 
-// committer is what only the committer's goroutine uses.
+// committer is what only the holder of Local.turn uses.
 type committer struct {
-	held *proposal      // taken from the queue for the next batch; nil for none
-	tip  *store.Pending // the last batch
-	most clock.Seq      // no seq above it was given
+	held   *proposal      // taken from the queue for the next batch; nil for none
+	tip    *store.Pending // the last batch
+	shared bool           // the last batch had several proposals
+	most   clock.Seq      // no seq above it was given
 }
 
 func (l *Local) commitLoop() {
 	defer close(l.flights)
-	for {
-		first, ok := l.take()
-		if !ok {
-			return
+	for first := range l.queue {
+		l.turn <- struct{}{}
+		for ; first != nil; first, l.held = l.held, nil {
+			f := &flight{batch: new(store.Batch), view: l.base()}
+			l.fill(f, first)
+			l.send(f)
+			l.flights <- f
 		}
-		f := &flight{batch: new(store.Batch), view: l.base()}
-		l.fill(f, first)
-		l.send(f)
-		l.flights <- f
+		<-l.turn
 	}
-}
-
-func (l *Local) take() (p *proposal, ok bool) {
-	if p, l.held = l.held, nil; p != nil {
-		return p, true
-	}
-	p, ok = <-l.queue
-	return p, ok
 }
 
 // fill applies the first proposal and those behind it, within the batch's
@@ -124,6 +118,7 @@ func (l *Local) add(f *flight, p *proposal) {
 // send gives a filled batch to the store.
 func (l *Local) send(f *flight) {
 	defer f.view.Release()
+	l.shared = len(f.group) > 1
 	if f.err == nil {
 		f.err = l.machine.Seal(f.batch, f.view)
 	}
@@ -183,12 +178,16 @@ func (l *Local) finish(f *flight) {
 	if err == nil && f.ceiling > 0 {
 		l.ceiling.Store(uint64(f.ceiling))
 	}
-	<-l.room
+	l.telling.Lock() // before the next batch can begin
+	<-l.room         // which has this batch's token, so it does not block
 	if err == nil {
 		for _, p := range f.group {
 			l.audience.Hear(p.cs, p.outs)
 		}
 		l.audience.Tell()
+	}
+	l.telling.Unlock()
+	if err == nil {
 		l.dropEmptied(f.group)
 	}
 	for _, p := range f.group {

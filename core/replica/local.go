@@ -67,6 +67,9 @@ func (o Options) withDefaults() Options {
 // state that nobody else is shown; it grows with the load, and a sync is shared
 // by all who wait for it.
 //
+// A proposal that finds the log idle does the work of both on its own goroutine;
+// see commitDirectly.
+//
 // A design with one committer per shard was rejected: each would sync for
 // itself, and the disk's syncs are what a durable write waits for.
 //
@@ -83,7 +86,7 @@ type Local struct {
 	large   *semaphore.Weighted // see admitLarge
 	closing chan struct{}
 	once    sync.Once
-	wg      sync.WaitGroup // committer, finisher and syncer
+	wg      sync.WaitGroup // committer, finisher, syncer and direct commits
 
 	sending sync.RWMutex // held for reading while a proposal enters the queue
 	closed  bool         // guarded by sending
@@ -93,9 +96,12 @@ type Local struct {
 	ceiling atomic.Uint64 // seqs below it may be given: it is durable
 
 	committer
-	room     chan struct{} // has a token for each batch that is not durable
-	flights  chan *flight  // from the committer to the finisher
-	audience *Audience     // told by the finisher
+	turn    chan struct{} // has a token while somebody acts as the committer
+	room    chan struct{} // has a token for each batch that is not durable
+	flights chan *flight  // from the committer to the finisher
+
+	telling  sync.Mutex // guards audience, and keeps batches in order there
+	audience *Audience
 
 	stats struct {
 		batches, commands, syncs atomic.Int64
@@ -151,6 +157,7 @@ func NewLocal(db *store.DB, m *apply.Machine, ck *clock.Clock, opts Options) (*L
 	l := &Local{
 		db: db, machine: m, clock: ck, opts: opts,
 		queue: make(chan *proposal, opts.Queue), closing: make(chan struct{}),
+		turn: make(chan struct{}, 1),
 		room: make(chan struct{}, batchesSyncing), flights: make(chan *flight, batchesSyncing),
 		audience: NewAudience(db, opts.Publish), large: semaphore.NewWeighted(maxLargeCost),
 	}
@@ -214,6 +221,9 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 		p.large = true
 		defer l.large.Release(cost)
 		defer fair.Lend(ctx)() // to the committer
+	}
+	if ctx.Err() == nil && l.commitDirectly(p) {
+		return p.outs, p.err
 	}
 	if err := l.enqueue(ctx, p); err != nil {
 		return nil, err

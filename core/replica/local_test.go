@@ -85,7 +85,11 @@ func (b *bench) open(o replica.Options) {
 	b.clock, err = replica.NewClock(b.db, func() time.Time { return b.now })
 	check(b.t, err)
 	b.machine = m
-	o.Publish = func(_ ident.ShardID, _ clock.Seq, changes []live.Change) {
+	publish := o.Publish
+	o.Publish = func(s ident.ShardID, applied clock.Seq, changes []live.Change) {
+		if publish != nil {
+			publish(s, applied, changes)
+		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.published = append(b.published, changes...)
