@@ -23,6 +23,9 @@ const expireAtOnce = 4
 func (s *shard) repeat(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
+	if !s.senders.mayHave(c.Request.ID) {
+		return Outcome{}, false, nil
+	}
 	val, found, err := b.Get(v, s.part, requestKey(c.Request.ID))
 	if err != nil || !found {
 		return Outcome{}, false, err

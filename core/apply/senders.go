@@ -11,20 +11,25 @@ import (
 )
 
 const (
-	senderBits = 1 << 16
+	senderBits    = 1 << 16
+	senderBuckets = 1 << 10
 	// maxLoadedSenders bounds the time that a shard takes to load. With more senders, its filter
-	// matches everyone.
+	// matches every request.
 	maxLoadedSenders = 4096
+	// firstStatement follows the sender in the id of a request's first statement.
+	firstStatement = "1\x00"
 )
 
-// senders is a single-hash Bloom filter of the senders that have request records in a shard. It
-// lets the search for a repeated request skip shards, since most senders write to only one.
+// senders tells without reading the store that a shard has no record of a request, which is true
+// of nearly all. It has two tests. A single-hash Bloom filter rules out senders who write to other
+// shards. And for clients whose ids increase, it knows the highest id of each bucket of senders.
 //
-// Invariant: a sender's bit is set before its records can be read. A snapshot stores its records
-// before load adds them, but the shard is not readable until then. Bits are never cleared, so the
+// Invariant: a request is added before its record can be read. A snapshot stores its records
+// before load adds them, but the shard is not readable until then. Nothing is ever removed, so the
 // filter is also valid for old views. It is safe for concurrent use.
 type senders struct {
-	words [senderBits / 64]atomic.Uint64
+	words   [senderBits / 64]atomic.Uint64
+	highest [senderBuckets]atomic.Uint64 // rank among the first statements of requests
 }
 
 var senderSeed = maphash.MakeSeed()
@@ -39,47 +44,102 @@ func senderOf(id string) string {
 	return ""
 }
 
-func (s *senders) bit(id string) (word *atomic.Uint64, mask uint64) {
-	n := maphash.String(senderSeed, senderOf(id)) % senderBits
-	return &s.words[n/64], 1 << (n % 64)
+// filterKey is where a request id is in a senders.
+type filterKey struct {
+	word    *atomic.Uint64
+	mask    uint64
+	highest *atomic.Uint64
+	rank    uint64 // 0, which no bucket is below, for all but first statements
 }
 
-func (s *senders) add(id string) {
-	word, mask := s.bit(id)
-	word.Or(mask)
+func (s *senders) key(id string) filterKey {
+	sender := senderOf(id)
+	hash := maphash.String(senderSeed, sender)
+	bit := hash % senderBits
+	k := filterKey{
+		word: &s.words[bit/64], mask: 1 << (bit % 64), highest: &s.highest[hash%senderBuckets],
+	}
+	if own, first := strings.CutPrefix(id[len(sender):], firstStatement); first && sender != "" {
+		k.rank = rank(own)
+	}
+	return k
 }
 
-// load adds the senders of the records in p. It reads one record of each.
-func (s *senders) load(v *store.View, p store.Partition) error {
-	from, end := []byte(keyRequest), []byte{keyRequest[0] + 1}
-	for range maxLoadedSenders {
-		it := v.Scan(p, store.Range{Lo: from, Hi: end})
-		if !it.Next() {
-			return it.Close()
+// rank reads the first 16 characters of a client's id as a hexadecimal number. It is monotonic for
+// any text: if a < b, then rank(a) <= rank(b). So the last record of a sender has the highest rank.
+func rank(id string) (n uint64) {
+	for i := range min(len(id), 16) {
+		shift := 60 - 4*i
+		switch c := uint64(id[i]); {
+		case c < '0':
+			return n
+		case c <= '9':
+			n |= (c - '0') << shift
+		case c < 'a':
+			return n | (10<<shift - 1)
+		case c <= 'f':
+			n |= (c - 'a' + 10) << shift
+		default:
+			return n | (16<<shift - 1)
 		}
-		id := string(it.Key()[len(keyRequest):])
-		if err := it.Close(); err != nil {
+	}
+	return n
+}
+
+// add is called by one goroutine at a time.
+func (s *senders) add(id string) {
+	k := s.key(id)
+	if k.word.Load()&k.mask == 0 {
+		k.word.Or(k.mask)
+	}
+	if k.rank > k.highest.Load() {
+		k.highest.Store(k.rank)
+	}
+}
+
+func (s *senders) mayHave(id string) bool {
+	k := s.key(id)
+	return k.word.Load()&k.mask != 0 && k.rank <= k.highest.Load()
+}
+
+// load adds the requests in p. It reads up to two records of each sender.
+func (s *senders) load(v *store.View, p store.Partition) error {
+	records := v.Cursor(p, []byte(keyRequest))
+	defer records.Close()
+	from := ""
+	for range maxLoadedSenders {
+		if records.Seek(store.Range{Lo: []byte(from)}); !records.Next() {
+			return records.Err()
+		}
+		id := string(records.Key())
+		s.add(id)
+		sender := senderOf(id)
+		if from = id + "\x00"; sender == "" {
+			continue
+		}
+		first := sender + firstStatement
+		records.Seek(store.Range{Lo: []byte(first), Hi: []byte(afterPrefix(first)), Reverse: true})
+		if records.Next() {
+			s.add(string(records.Key()))
+		} else if err := records.Err(); err != nil {
 			return err
 		}
-		s.add(id)
-		if sender := senderOf(id); sender != "" {
-			from = requestKey(sender[:len(sender)-1] + "\x01")
-		} else {
-			from = requestKey(id + "\x00")
-		}
+		from = afterPrefix(sender)
 	}
 	for i := range s.words {
 		s.words[i].Store(math.MaxUint64)
 	}
+	for i := range s.highest {
+		s.highest[i].Store(math.MaxUint64)
+	}
 	return nil
 }
+
+// afterPrefix returns the first key after all that start with prefix, whose last byte is zero.
+func afterPrefix(prefix string) string { return prefix[:len(prefix)-1] + "\x01" }
 
 // MayRecall reports whether [Recall] can find a request id in a shard, as of any view that was
 // taken before the call. It is safe for concurrent use.
 func (m *Machine) MayRecall(shard ident.ShardID, id string) bool {
-	if int(shard) >= len(m.shards) {
-		return false
-	}
-	word, mask := m.shards[shard].senders.bit(id)
-	return word.Load()&mask != 0
+	return int(shard) < len(m.shards) && m.shards[shard].senders.mayHave(id)
 }

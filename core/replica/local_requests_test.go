@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 func (b *bench) record(id string) {
@@ -32,6 +34,50 @@ func TestMachine_MayRecallEveryRecordedRequest(t *testing.T) {
 					t.Fatalf("%d senders, %s a restart: %q is not expected in its shard alone", senders, when, id)
 				}
 			}
+			b.open(replica.Options{})
+		}
+	}
+}
+
+// Ids of any form arrive in any order. A replica that gets them with a snapshot must know them too.
+func TestMachine_RecognizesExactlyTheRepeatedRequests(t *testing.T) {
+	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
+	b := newBench(t)
+	recorded := make(map[string]bool)
+	absent := b.machine
+	b.open(replica.Options{})
+	for i := range 3000 {
+		const alphabet = "\x00-09:Aafg\xff"
+		id := fmt.Sprintf("u%d\x00\x00%s\x00", random.IntN(40), []string{"1", "1", "2", "10"}[random.IntN(4)])
+		for range random.IntN(4) {
+			id += string(alphabet[random.IntN(len(alphabet))])
+		}
+		out := b.propose(&command.Command{Shard: shard, Request: &command.Request{ID: id}})
+		if out.Err != nil || out.Repeat != recorded[id] {
+			t.Fatalf("%q, sent before: %t, got %+v", id, recorded[id], out)
+		}
+		if recorded[id] = true; i%100 == 0 {
+			b.open(replica.Options{})
+		}
+	}
+	v := b.db.View()
+	defer v.Release()
+	check(t, absent.ReloadShard(shard, v))
+	for id := range recorded {
+		if !absent.MayRecall(shard, id) {
+			t.Errorf("%q is unknown after a snapshot", id)
+		}
+	}
+}
+
+func TestMachine_RulesOutIncreasingIDs(t *testing.T) {
+	b := newBench(t)
+	for i := range 40 {
+		id := fmt.Sprintf("alice\x00\x001\x00%016xffff", 1<<60+i)
+		if b.machine.MayRecall(shard, id) {
+			t.Fatalf("new request %d would be searched for", i)
+		}
+		if b.record(id); i%10 == 0 {
 			b.open(replica.Options{})
 		}
 	}
