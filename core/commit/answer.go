@@ -3,6 +3,7 @@ package commit
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -113,8 +114,9 @@ func firstRow(planned *result.Result) *result.Result {
 
 // encode returns the outcome as JSON. Unlike json.Marshal, it keeps the text of JSON values.
 func (o *outcome) encode() ([]byte, error) {
-	if o.Returned == nil {
-		return json.Marshal(o)
+	if o.Returned == nil && o.origin == (origin{}) && !o.Empty { // nearly every write
+		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
+		return append(strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10), '}'), nil
 	}
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -28,11 +30,16 @@ func (r *run) request() (*commit.Request, error) {
 		buf = append(buf, 0)
 	}
 	buf = append(buf, r.id.Group...)
-	// A byte 0 can't stand in a user id, so the parts never run together.
-	id := fmt.Sprintf("%s\x00%s\x00%d\x00%s", r.id.Caller, r.id.As, r.number, r.req.RequestID)
-	request := commit.NewRequest(id, buf)
+	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
 	request.Depth = r.req.Depth
 	return request, nil
+}
+
+// recordID returns the id under which a statement of the request is recorded. User ids contain no
+// zero byte, so the parts never run together.
+func (r *run) recordID(as ident.UserID, number int) string {
+	return string(r.id.Caller) + "\x00" + string(as) + "\x00" + strconv.Itoa(number) + "\x00" +
+		r.req.RequestID
 }
 
 // identifying returns the text of the statement, or what it is about where the text may
@@ -51,7 +58,7 @@ func (r *run) commitRequest(number int) *commit.Request {
 		return nil
 	}
 	return commit.NewRequest(
-		fmt.Sprintf("%s\x00%s\x00%d\x00%s", r.id.Caller, r.req.as, number, r.req.RequestID),
+		r.recordID(r.req.as, number),
 		fmt.Appendf(nil, "%s\x00%s%s", r.req.Namespace, r.req.Text(), r.req.group))
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
@@ -179,7 +179,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	}
 	res := &Result{
 		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(),
-		Message: fmt.Sprintf("%d %s %s", a.Affected, noun, r.x.row(r.st).done),
+		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
 	}
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"

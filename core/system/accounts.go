@@ -67,21 +67,22 @@ func (a *Accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
 	}
 	v := db.View()
 	defer v.Release()
-	seq, err := catalog.KeptUsers.Seq(db, v, string(id))
-	if err != nil {
-		return nil, 0, err
+	if ok && kept.seq > 0 { // saves decoding an account that has not changed
+		seq, err := catalog.KeptUsers.Seq(db, v, string(id))
+		if err != nil {
+			return nil, 0, err
+		}
+		if seq == kept.seq {
+			kept.seen.Store(changes)
+			return kept.user, seq, nil
+		}
 	}
-	if ok && kept.seq == seq && seq > 0 {
-		kept.seen.Store(changes)
-		return kept.user, seq, nil
-	}
-	var u *ddl.User
-	switch {
-	case seq > 0:
-		u = new(ddl.User)
-		seq, err = catalog.KeptUsers.Get(db, v, string(id), u)
-	case a.Erased != nil:
-		u, err = a.Erased(id)
+	u := new(ddl.User)
+	seq, err := catalog.KeptUsers.Get(db, v, string(id), u)
+	if err == nil && seq == 0 {
+		if u = nil; a.Erased != nil {
+			u, err = a.Erased(id)
+		}
 	}
 	if err != nil {
 		return nil, 0, err

@@ -41,12 +41,12 @@ func TestAllocations(t *testing.T) {
 		}
 	}
 	insert := ask(1, `{"sql":"INSERT INTO n.t VALUES (?, ?, ?)","params":[%d,1,"`+text+`"]}`)
-	checkAllocations(t, "an insert", 121, 10_500, insert)
-	checkAllocations(t, "an insert with a request id", 134, 11_000,
+	checkAllocations(t, "an insert", 109, 10_000, insert)
+	checkAllocations(t, "an insert with a request id", 121, 10_500,
 		ask(1, `{"sql":"INSERT INTO n.t VALUES (?, ?, ?)","params":[%d,1,"`+text+`"],"request_id":"r%[1]d"}`))
-	checkAllocations(t, "a read by key", 52, 7_100,
+	checkAllocations(t, "a read by key", 50, 7_000,
 		ask(1, `{"sql":"SELECT id, body FROM n.t WHERE id = ?","params":[7],"request_id":"r%d"}`))
-	checkAllocations(t, "the last 50 rows", 72, 9_600,
+	checkAllocations(t, "the last 50 rows", 70, 9_500,
 		ask(50, `{"sql":"SELECT id, body FROM n.t WHERE room = ? ORDER BY id DESC LIMIT 50","params":[1],"request_id":"r%d"}`))
 
 	socket, err := blackbox.Dial(t.Context(), s.URL, http.Header{"Authorization": {authorization}})
@@ -69,7 +69,7 @@ func TestAllocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := []byte(`"type":"change"`)
-	checkAllocations(t, "an insert and its notification", 153, 13_700, func() error {
+	checkAllocations(t, "an insert and its notification", 141, 13_200, func() error {
 		if err := insert(); err != nil {
 			return err
 		}

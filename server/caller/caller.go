@@ -20,6 +20,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
+// These are looked up for every request, so they are converted only once.
+var (
+	headerUserID  = http.CanonicalHeaderKey(wire.HeaderUserID)
+	headerGroupID = http.CanonicalHeaderKey(wire.HeaderGroupID)
+)
+
 // Auth checks credentials. core/auth.Service is one.
 type Auth interface {
 	// Verify returns the identity in an access token.
@@ -54,7 +60,7 @@ func (c *Resolver) Identify(r *http.Request) (session.Identity, error) {
 	if err != nil {
 		return session.Identity{}, err
 	}
-	if len(r.Header.Values("Authorization")) == 0 {
+	if len(r.Header["Authorization"]) == 0 {
 		return c.withoutCredentials(r, user, named)
 	}
 	id, err := c.credentials(r)
@@ -100,7 +106,7 @@ func (c *Resolver) credentials(r *http.Request) (session.Identity, error) {
 		return session.Identity{}, fault.New(fault.InvalidCredentials,
 			"the Authorization header %s", why)
 	}
-	values := r.Header.Values("Authorization")
+	values := r.Header["Authorization"]
 	if len(values) > 1 {
 		return bad("must be sent only once")
 	}
@@ -128,7 +134,7 @@ func Bearer(r *http.Request) (string, bool) {
 // userHeader returns the user that X-USER-ID names. An empty header is an
 // error: it must not stand for no header, which gives more rights.
 func userHeader(r *http.Request) (user string, named bool, err error) {
-	values := r.Header.Values(wire.HeaderUserID)
+	values := r.Header[headerUserID]
 	switch {
 	case len(values) == 0:
 		return "", false, nil

@@ -11,7 +11,7 @@ import (
 // Group returns the group whose rows a request means: that of its body, or of the header
 // X-Group-ID, or the one that another node has told; "" for none.
 func Group(r *http.Request, told ident.GroupID, body string) (ident.GroupID, error) {
-	values := r.Header.Values(wire.HeaderGroupID)
+	values := r.Header[headerGroupID]
 	switch {
 	case len(values) == 0 && body == "":
 		return told, nil

@@ -145,7 +145,7 @@ func exportName(e *owner.Export) string {
 // isForm reports whether a request is a form with files.
 func isForm(r *http.Request) bool {
 	header := r.Header.Get("Content-Type")
-	if header == "application/json" { // saves parsing it
+	if header == "" || header == "application/json" { // saves parsing it
 		return false
 	}
 	kind, _, err := mime.ParseMediaType(header)

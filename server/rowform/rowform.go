@@ -69,6 +69,9 @@ var forms = []*Form{NDJSON, CSV, Arrow}
 // for JSON: when it is asked for no less, when anything goes, and when nothing
 // that is offered is named.
 func Choose(accept []string) *Form {
+	if len(accept) == 1 && (accept[0] == "application/json" || accept[0] == "*/*") {
+		return nil // saves parsing what most clients send
+	}
 	var best *Form
 	weight := 0.0
 	for _, list := range accept {
