@@ -22,6 +22,7 @@ const (
 	PathCluster = "/v1/api/cluster/health"
 	PathMetrics = "/metrics"
 	PathWS      = "/v1/ws"
+	PathMux     = "/v1/mux"     // upgrades to a connection for concurrent requests to PathSQL
 	PathFiles   = "/v1/files/"  // followed by namespace/path
 	PathUploads = "/v1/uploads" // tus 1.0
 	PathExports = "/v1/api/exports"

@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"
@@ -185,6 +186,10 @@ func newServer(
 		ErrorLog:    slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		HTTP2:       http2Config(c.API.StreamWriteTimeout),
 	}
+	s.mux = mux.NewServer(s.requests, mux.Options{
+		Handler: s.api, IdleTimeout: c.Server.IdleTimeout, WriteTimeout: c.API.StreamWriteTimeout,
+		Logger: log,
+	})
 	s.front = front.New(s.requests, front.Options{
 		Path: wire.PathSQL, HTTP: other, Logger: log, Foreign: httpapi.Streams,
 		BodyTime: httpapi.BodyTime, TLS: secure.config(),
@@ -239,7 +244,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		Engine: db, Accounts: db.Auth(), Callers: callers, Socket: s.sockets,
 		Files: db.Files(), Uploads: resumable, Owners: db.Owners(),
 		Topics: db.Topics(), Alarms: monitored.Alarms, Memory: db.MemoryBudget(),
-		Scheduler: db.Hub().Scheduler(),
+		Scheduler: db.Hub().Scheduler(), Mux: s.mux.Upgrade,
 	}
 	if s.node != nil {
 		parts.Cluster = func() wire.ClusterHealth { return clusterHealth(s.requests, db) }

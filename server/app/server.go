@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"
 	"github.com/kalamdb/kalamdb-go/server/httpapi"
@@ -21,6 +22,7 @@ type server struct {
 	build    Build
 	listener *limited
 	front    *front.Server
+	mux      *mux.Server
 	api      *httpapi.API
 	node     *node          // nil for a server alone
 	https    *https         // nil for one that speaks http
@@ -59,6 +61,8 @@ func (s *server) stop(life context.Context, force <-chan struct{}) error {
 	if s.sockets != nil {
 		sockets.Go(func() { cutSockets = s.sockets.Close(ctx) })
 	}
+	cutMultiplexed := 0
+	sockets.Go(func() { cutMultiplexed = s.mux.Shutdown(ctx) })
 	var jobs sync.WaitGroup
 	var cutJobs []string
 	var stuck error
@@ -74,6 +78,7 @@ func (s *server) stop(life context.Context, force <-chan struct{}) error {
 		}
 	}
 	sockets.Wait()
+	cut = max(cut, cutMultiplexed) // InFlight counts both kinds
 	nodeErr := s.node.stop(ctx)
 	s.cutRequests()
 	jobs.Wait()

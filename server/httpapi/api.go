@@ -103,7 +103,9 @@ type Parts struct {
 	Topics   topics.Topics // nil for none
 	Uploads  http.Handler  // wire.PathUploads and below; see uploads.As
 	Socket   http.Handler  // GET wire.PathWS
-	Metrics  http.Handler  // GET wire.PathMetrics; nil for none
+	// Mux upgrades the connection of GET wire.PathMux, or returns why not; nil for none.
+	Mux     func(http.ResponseWriter, *http.Request) error
+	Metrics http.Handler // GET wire.PathMetrics; nil for none
 	// Cluster tells of the cluster; nil for a server alone.
 	Cluster func() wire.ClusterHealth
 	// CaughtUp reports whether the node knows what the cluster does; nil for always. It
@@ -201,6 +203,7 @@ func (a *API) routes() {
 	a.route(wire.PathMe, map[string]endpoint{http.MethodGet: byAddress(a.me)})
 	a.route(wire.PathStatus, map[string]endpoint{http.MethodGet: byAddress(a.status)})
 	a.route(wire.PathWS, map[string]endpoint{http.MethodGet: byAddress(a.socket)})
+	a.route(wire.PathMux, map[string]endpoint{http.MethodGet: byAddress(a.multiplex)})
 	a.files = a.handler(wire.PathFiles, map[string]endpoint{
 		http.MethodGet: a.file, http.MethodHead: a.file, http.MethodPut: a.putFile,
 		http.MethodDelete: a.deleteFile,

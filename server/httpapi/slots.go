@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
@@ -109,6 +110,16 @@ func byAddress(f endpoint) endpoint {
 func (a *API) socket(x *exchange) error {
 	x.Socket.ServeHTTP(x.w, x.r.WithContext(fair.WithSlots(x.r.Context(), a.requests)))
 	return nil
+}
+
+// multiplex upgrades the request to a multiplexed connection. A proxy must keep seeing each
+// request, for its own logs, limits and load balancing.
+func (a *API) multiplex(x *exchange) error {
+	if x.Mux == nil || caller.ThroughProxy(x.r) {
+		return fault.New(fault.Unsupported,
+			"multiplexing needs a direct connection to the server; send requests to %s", wire.PathSQL)
+	}
+	return x.Mux(x.w, x.r)
 }
 
 // rateLimiter is an Engine that enforces limits.user.requests. core/engine.Engine is one.
