@@ -41,7 +41,7 @@ RACE ?= -short
 RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/... ./core/raft/... ./live/... \
              ./core/apply/... ./core/audit ./core/backup ./core/group ./core/remote ./core/route ./core/schedule \
              ./internal/fair ./internal/memory ./core/internal/quota \
-             ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/keepalive ./cli/verify/...
+             ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/connpool ./internal/mux ./cli/verify/...
 
 # Checks of `verify`, each with a twin of the same name under `fix`.
 CHECKS := fmt vet lint static eslint api tidy work docs

@@ -29,6 +29,9 @@
 // New starts no goroutines. The first Subscribe starts one that owns the connection,
 // and a second one runs while it is connected. [Client.Close] stops both and waits for
 // them. Each [View] and [BoundRow] has one goroutine of its own.
+//
+// Clients with the same http URL share their connections. Concurrent statements use a single
+// one, whose two goroutines end when it is idle or the last of those Clients is closed.
 package client
 
 import (
@@ -40,10 +43,11 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/keepalive"
+	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
@@ -116,6 +120,10 @@ type Options struct {
 	// HTTPClient, if set, is used for all requests. The Client never closes it, and
 	// RootCAs does not apply to it.
 	HTTPClient *http.Client
+	// SeparateConnections gives each concurrent request a connection of its own. By default,
+	// concurrent statements to one http server share a connection, also between Clients, which
+	// is faster. Set it if a TCP load balancer should spread the connections over several nodes.
+	SeparateConnections bool
 
 	// RequestTimeout is how long to wait for a response before retrying the request.
 	// The default is 1 minute, and a negative value means no limit. The context limits
@@ -176,9 +184,12 @@ type Client struct {
 	auth *login
 	live *live
 
-	schemas schemaCache
-	ownHTTP bool
-	reached atomic.Bool // there was an answer, so the address is right
+	schemas    schemaCache
+	pool       *connpool.Pool // for small statements; nil if they need net/http
+	lastHeader atomic.Pointer[sqlHeader]
+	release    sync.Once
+	ownHTTP    bool
+	reached    atomic.Bool // there was an answer, so the address is right
 }
 
 // New returns a Client. It does no I/O; the client logs in on its first request.
@@ -194,19 +205,20 @@ func New(opts Options) (*Client, error) {
 	}
 	c := &Client{opts: opts, http: opts.HTTPClient}
 	if c.http == nil {
-		c.ownHTTP = true
-		c.http = &http.Client{Transport: newTransport(server, opts.RootCAs)}
+		transport := newTransport(opts.RootCAs)
+		c.ownHTTP, c.http = true, &http.Client{Transport: transport}
+		c.pool = connpool.Acquire(server, transport)
 	}
 	c.auth = newLogin(c)
 	c.live = newLive(c)
 	return c, nil
 }
 
-func newTransport(server *url.URL, roots *x509.CertPool) http.RoundTripper {
+func newTransport(roots *x509.CertPool) *http.Transport {
 	standard := http.DefaultTransport.(*http.Transport).Clone()
 	standard.TLSClientConfig = &tls.Config{RootCAs: roots}
-	standard.MaxIdleConns, standard.MaxIdleConnsPerHost = keepalive.MaxIdle, keepalive.MaxIdle
-	return keepalive.New(server, standard)
+	standard.MaxIdleConns, standard.MaxIdleConnsPerHost = connpool.MaxIdle, connpool.MaxIdle
+	return standard
 }
 
 // URL returns the server's address, without a trailing slash.
@@ -218,6 +230,9 @@ func (c *Client) Close() error {
 	c.live.close()
 	if c.ownHTTP {
 		c.http.CloseIdleConnections()
+	}
+	if c.pool != nil {
+		c.release.Do(c.pool.Release)
 	}
 	return nil
 }

@@ -11,8 +11,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -44,7 +46,7 @@ const attempts = 4
 // send runs a call until it has an answer, and decodes it into out. An answer
 // that is an error is decoded too, and then returned.
 func (c *Client) send(ctx context.Context, ca *call, out any) error {
-	body, err := json.Marshal(ca.body)
+	body, err := marshal(ca.body)
 	if err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "a parameter cannot be encoded as JSON")
 	}
@@ -145,6 +147,15 @@ func (c *Client) credentials(ctx context.Context, ca *call, rejected string) (st
 func (c *Client) attempt(
 	ctx context.Context, ca *call, token string, body []byte, isRetry bool, out any,
 ) (time.Duration, error) {
+	if c.pool != nil && ca.path == wire.PathSQL && ca.body != nil {
+		switch resp, err := c.postPooled(ctx, ca, token, body, isRetry); {
+		case err == nil:
+			c.reached.Store(true)
+			return c.decode(ca, resp, out)
+		case !errors.Is(err, mux.ErrRefused):
+			return 0, c.unreachable(ctx, err)
+		}
+	}
 	limit := c.limit(ctx, ca)
 	ctx = limit.Context
 	defer func() {
@@ -174,33 +185,25 @@ func (c *Client) attempt(
 		}
 	}
 	defer resp.Body.Close()
-	data, err := readBody(resp, c.opts.MaxResponseBytes+1)
+	data, err := connpool.ReadBody(resp, c.opts.MaxResponseBytes)
 	if err != nil {
 		return 0, c.unreachable(ctx, err)
 	}
-	if int64(len(data)) > c.opts.MaxResponseBytes {
-		return 0, fault.New(fault.ResultTooLarge,
-			"the response is larger than %d bytes; add a LIMIT or raise MaxResponseBytes",
-			c.opts.MaxResponseBytes)
+	return c.decode(ca, mux.Response{Status: resp.StatusCode, Header: resp.Header, Body: data}, out)
+}
+
+// decode reads a response into out. It returns how long the server asks to wait.
+func (c *Client) decode(ca *call, resp mux.Response, out any) (time.Duration, error) {
+	err := readAnswer(resp.Status, resp.Body, out)
+	if err == nil {
+		return 0, nil
 	}
-	err = readAnswer(resp.StatusCode, data, out)
-	if resp.StatusCode == http.StatusNotFound && alwaysServed(ca.path) &&
+	if resp.Status == http.StatusNotFound && alwaysServed(ca.path) &&
 		!fault.Is(err, fault.UserNotFound) {
 		err = fault.Wrap(fault.CodeOf(err), ErrNoAPI,
 			"there is no KalamDB API at %s (HTTP status 404); check the URL", c.opts.URL)
 	}
 	return retryAfter(resp.Header, time.Now()), err
-}
-
-// readBody reads up to limit bytes of a response.
-func readBody(resp *http.Response, limit int64) ([]byte, error) {
-	const maxTrustedLength = 1 << 20
-	if resp.ContentLength < 0 || resp.ContentLength > maxTrustedLength {
-		return io.ReadAll(io.LimitReader(resp.Body, limit))
-	}
-	data := bytes.NewBuffer(make([]byte, 0, resp.ContentLength+bytes.MinRead))
-	_, err := data.ReadFrom(io.LimitReader(resp.Body, limit))
-	return data.Bytes(), err
 }
 
 // ErrNoAPI means that a login or health check got HTTP status 404: a server answered, but the
@@ -315,7 +318,12 @@ func (c *Client) identify(h http.Header, token string) {
 // unreachable makes an error of a failed exchange: the context's end, or that
 // no answer came.
 func (c *Client) unreachable(ctx context.Context, err error) error {
-	if context.Cause(ctx) == errSilent {
+	if errors.Is(err, mux.ErrTooLarge) {
+		return fault.New(fault.ResultTooLarge,
+			"the response is larger than %d bytes; add a LIMIT or raise MaxResponseBytes",
+			c.opts.MaxResponseBytes)
+	}
+	if context.Cause(ctx) == errSilent || errors.Is(err, mux.ErrTimeout) {
 		return fault.Wrap(fault.ForwardFailed, errors.Join(ErrUnreachable, errSilent),
 			"%s did not respond in time; check the network connection", c.opts.URL)
 	}
@@ -346,22 +354,24 @@ func distrust(err error) (why error, ok bool) {
 
 // readAnswer decodes an answer, and returns the error that it holds.
 func readAnswer(status int, data []byte, out any) error {
-	var failed struct {
-		Error *wire.Error `json:"error"`
-	}
+	var failure *wire.Error
 	if status >= http.StatusBadRequest {
+		var failed struct {
+			Error *wire.Error `json:"error"`
+		}
 		if json.Unmarshal(data, &failed) != nil || failed.Error == nil {
 			return foreignError(status, data)
 		}
+		failure = failed.Error
 	}
 	if out != nil {
-		if err := unmarshal(data, out); err != nil && failed.Error == nil {
+		if err := unmarshal(data, out); err != nil && failure == nil {
 			return fault.Wrap(fault.Internal, err,
 				"the response is not from a KalamDB server; check the URL")
 		}
 	}
-	if failed.Error != nil {
-		return failed.Error.Fault()
+	if failure != nil {
+		return failure.Fault()
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -54,15 +55,16 @@ func (s *responseScanner) response(rs *Results) bool {
 		return false
 	}
 	if s.skip(`,"took":`) {
-		var took wire.Millis
-		if raw := s.value(); raw == nil || isNull(raw) || took.UnmarshalJSON(raw) != nil {
+		millis, err := strconv.ParseFloat(string(s.value()), 64)
+		if err != nil || !(millis >= 0 && millis < 1e12) {
 			return false
 		}
-		rs.Took = time.Duration(took)
+		rs.Took = time.Duration(millis * float64(time.Millisecond))
 	}
-	var requestID string
-	return s.optionalText(`,"request_id":`, &requestID) && s.skip("}") &&
-		len(bytes.TrimSpace(s.rest)) == 0
+	if s.skip(`,"request_id":`) && s.value() == nil {
+		return false
+	}
+	return s.skip("}") && len(bytes.TrimSpace(s.rest)) == 0
 }
 
 func (s *responseScanner) result(r *Result) bool {
@@ -89,9 +91,14 @@ func (s *responseScanner) rows(r *Result) bool {
 	}
 	width := len(r.Schema.columns)
 	var block []json.RawMessage
+	size := len(s.rest)
 	for more := true; more; more = s.skip(",") {
 		if len(block) == 0 {
-			block = make([]json.RawMessage, width*min(3*len(r.Rows)+1, maxRowsPerBlock))
+			expected := 1
+			if len(r.Rows) > 0 { // if the rest of the response is rows like those so far
+				expected += min(len(s.rest)/((size-len(s.rest))/len(r.Rows)), maxRowsPerBlock)
+			}
+			block, r.Rows = make([]json.RawMessage, width*expected), slices.Grow(r.Rows, expected)
 		}
 		values := block[:width:width]
 		block = block[width:]

@@ -143,6 +143,11 @@ func unquote(raw []byte) (string, bool) {
 // Int64 returns the column as an integer. It accepts a JSON number, or a string as is
 // sent for BIGINT. NULL returns a TYPE_MISMATCH error.
 func (r Row) Int64(column string) (int64, error) {
+	if raw, err := r.find(column); err == nil && len(raw) > 2 && raw[0] == '"' { // saves a copy
+		if n, err := strconv.ParseInt(string(raw[1:len(raw)-1]), 10, 64); err == nil {
+			return n, nil
+		}
+	}
 	return parse(r, column, "an integer", func(s string) (int64, error) {
 		return strconv.ParseInt(s, 10, 64)
 	})

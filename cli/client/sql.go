@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"mime/multipart"
 	"net/http"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -39,7 +40,7 @@ type Request struct {
 	Group     string // overrides Options.Group
 
 	// RequestID makes a write idempotent: for 24 hours, the server applies the same id
-	// and statement only once. The default is a new random id, which the client reuses
+	// and statement only once. The default is a new unique id, which the client reuses
 	// when it retries the request.
 	RequestID string
 	// Retry indicates that a request with this RequestID was already sent, possibly by
@@ -125,7 +126,10 @@ func (c *Client) Do(ctx context.Context, r Request) (*Results, error) {
 	if err != nil {
 		return &Results{RequestID: r.RequestID}, err
 	}
-	header := http.Header{}
+	var header http.Header
+	if r.As != "" || r.MinSeq != "" || len(r.Files) > 0 {
+		header = make(http.Header)
+	}
 	if r.As != "" {
 		header.Set(wire.HeaderUserID, r.As)
 	}
@@ -204,12 +208,19 @@ func (c *Client) body(r *Request) (*sqlBody, error) {
 	return b, nil
 }
 
-// newID returns the time in milliseconds and 80 random bits, as text. The server stores ids in
-// order, which is cheaper if they arrive in order.
+// lastIDTime is the time in the last id, in nanoseconds.
+var lastIDTime atomic.Int64
+
+// newID returns an increasing time and 64 random bits, as text. The server need not search for an
+// earlier copy of a request whose id is higher than all that it has.
 func newID() string {
 	var b [16]byte
-	binary.BigEndian.PutUint64(b[:], uint64(time.Now().UnixMilli())<<16)
-	_, _ = rand.Read(b[6:]) // never fails (crypto/rand)
+	now := time.Now().UnixNano()
+	if last := lastIDTime.Load(); now <= last || !lastIDTime.CompareAndSwap(last, now) {
+		now = lastIDTime.Add(1)
+	}
+	binary.BigEndian.PutUint64(b[:], uint64(now))
+	_, _ = rand.Read(b[8:]) // never fails (crypto/rand)
 	return hex.EncodeToString(b[:])
 }
 

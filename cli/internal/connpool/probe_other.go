@@ -1,6 +1,6 @@
 //go:build !unix
 
-package keepalive
+package connpool
 
 import "net"
 

@@ -1,11 +1,12 @@
 //go:build unix
 
-package keepalive
+package connpool
 
 import (
 	"errors"
 	"net"
 	"syscall"
+	"time"
 )
 
 const canProbe = true
@@ -14,7 +15,7 @@ const canProbe = true
 // so the caller must close the socket.
 func isQuiet(socket net.Conn) bool {
 	system, ok := socket.(syscall.Conn)
-	if !ok {
+	if !ok || socket.SetReadDeadline(time.Time{}) != nil { // that of the last request may have passed
 		return false
 	}
 	raw, err := system.SyscallConn()
