@@ -27,7 +27,7 @@ export interface QueryOptions {
   group?: string;
   /**
    * Makes a write idempotent: for 24 hours, the server applies a write with this id only once. The
-   * default is a new random id, which the client reuses when it retries the request.
+   * default is a new unique id, which the client reuses when it retries the request.
    */
   requestId?: string;
   /**
@@ -325,8 +325,18 @@ function formOf(json: object, files: Record<string, Blob>): { body: FormData; si
   return { body, size };
 }
 
-/** Returns 128 random bits as text; randomUUID is missing on pages without TLS. */
+let lastIDTime = 0n;
+
+/**
+ * Returns an increasing time in nanoseconds and 64 random bits, as text. The server need not search
+ * for an earlier copy of a request whose id is higher than all that it has.
+ */
 function newID(): string {
-  const bytes = globalThis.crypto.getRandomValues(new Uint8Array(16));
-  return Array.from(bytes, (b) => b.toString(16).padStart(2, "0")).join("");
+  const now = BigInt(Math.trunc(Date.now())) * 1_000_000n;
+  lastIDTime = now > lastIDTime ? now : lastIDTime + 1n;
+  let id = lastIDTime.toString(16).padStart(16, "0");
+  for (const word of globalThis.crypto.getRandomValues(new Uint32Array(2))) {
+    id += word.toString(16).padStart(8, "0");
+  }
+  return id;
 }

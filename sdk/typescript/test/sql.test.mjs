@@ -172,3 +172,17 @@ test("a transaction goes as one request, and warnings come back", async (t) => {
   assert.deepEqual(JSON.parse(body), { atomic: true, request_id: "r", namespace_id: "app",
     statements: [{ sql: "INSERT", params: ["O'Hara", "5"] }, { sql: "DELETE" }] });
 });
+
+test("request ids increase, also within a millisecond", async () => {
+  const ids = [];
+  const fetch = async (_url, init) => {
+    ids.push(JSON.parse(init.body).request_id);
+    return Response.json({ status: "success", results: [{ schema: [], rows: [], row_count: 0 }] });
+  };
+  const c = createClient({ url: "http://localhost", fetch });
+  for (let i = 0; i < 200; i++) await c.query("SELECT 1");
+  for (const id of ids) assert.match(id, /^[0-9a-f]{32}$/);
+  const times = ids.map((id) => id.slice(0, 16));
+  assert.deepEqual(times, [...new Set(times)].sort());
+  assert.equal(new Set(ids.map((id) => id.slice(16))).size, 200);
+});
