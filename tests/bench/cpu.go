@@ -43,7 +43,7 @@ func cpuOf(pid int) (usage, error) {
 		if err != nil {
 			return usage{}, err
 		}
-		took, err := cpuOfStat(string(text), pid)
+		took, err := cpuOfStat(string(text), pid, exactCPU)
 		if err != nil {
 			return usage{}, fmt.Errorf("%s: %w", path, err)
 		}
@@ -65,8 +65,10 @@ const (
 const tick = 10 * time.Millisecond
 
 // cpuOfStat returns the time in a line of /proc/<pid>/stat, 0 for a process
-// that is neither pid nor a child of it.
-func cpuOfStat(line string, pid int) (time.Duration, error) {
+// that is neither pid nor a child of it. It prefers exact to the process's own ticks.
+func cpuOfStat(line string, pid int, exact func(pid int) (time.Duration, bool)) (
+	time.Duration, error,
+) {
 	own, _, _ := strings.Cut(line, " ")
 	fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
 	if len(fields) <= statEnded+1 {
@@ -80,6 +82,16 @@ func cpuOfStat(line string, pid int) (time.Duration, error) {
 	default:
 		return 0, nil
 	}
+	process, err := strconv.Atoi(own)
+	if err != nil {
+		return 0, err
+	}
+	running, known := exact(process)
+	if known {
+		counted = counted[2:]
+	} else {
+		running = 0
+	}
 	sum := int64(0)
 	for _, i := range counted {
 		n, err := strconv.ParseInt(fields[i], 10, 64)
@@ -88,5 +100,5 @@ func cpuOfStat(line string, pid int) (time.Duration, error) {
 		}
 		sum += n
 	}
-	return time.Duration(sum) * tick, nil
+	return running + time.Duration(sum)*tick, nil
 }

@@ -13,14 +13,20 @@ func TestCPUOfStat(t *testing.T) {
 		9:  460 * time.Millisecond, // its parent, of whom nothing is known
 		1:  0,
 	} {
-		if got, err := cpuOfStat(line, pid); err != nil || got != want {
+		if got, err := cpuOfStat(line, pid, unknown); err != nil || got != want {
 			t.Errorf("of %d: %v %v, want %v", pid, got, err, want)
 		}
 	}
-	if _, err := cpuOfStat("17 (a) S 9", 17); err == nil {
+	if _, err := cpuOfStat("17 (a) S 9", 17, unknown); err == nil {
 		t.Error("a line that is cut has no error")
 	}
+	exact := func(int) (time.Duration, bool) { return time.Microsecond, true }
+	if got, err := cpuOfStat("17 (a) S 9 0 0 0 0 0 0 0 0 0 1 2 3 4 0", 17, exact); err != nil || got != 7*tick+time.Microsecond {
+		t.Errorf("with an exact time: %v, %v", got, err)
+	}
 }
+
+func unknown(int) (time.Duration, bool) { return 0, false }
 
 func TestCPUOf(t *testing.T) {
 	before, err := cpuOf(os.Getpid())

@@ -43,14 +43,22 @@ func (b *bench) kalamdbPeers(ctx context.Context) ([]peer, func() error, error) 
 		return err
 	})
 	return []peer{
-		{"", "rows of 200 bytes, through cli/client", s.PID(), s.goClient},
+		{"", "rows of 200 bytes, through cli/client", s.PID(), s.goClient(false)},
+		{"separate_", "rows of 200 bytes, through cli/client with SeparateConnections", s.PID(),
+			s.goClient(true)},
 		{"stock_", "rows of 200 bytes, through net/http and encoding/json", s.PID(), s.stockClient},
 	}, s.close, err
 }
 
-func (s *server) goClient(ctx context.Context, r *request, user string) (client, error) {
-	token := strings.TrimPrefix(blackbox.Bearer(user, time.Now()), "Bearer ")
-	c, err := kalam.New(kalam.Options{URL: s.URL, Token: token})
+func (s *server) goClient(separate bool) func(context.Context, *request, string) (client, error) {
+	return func(ctx context.Context, r *request, user string) (client, error) {
+		return connectGo(ctx, r, user, kalam.Options{URL: s.URL, SeparateConnections: separate})
+	}
+}
+
+func connectGo(ctx context.Context, r *request, user string, opts kalam.Options) (client, error) {
+	opts.Token = strings.TrimPrefix(blackbox.Bearer(user, time.Now()), "Bearer ")
+	c, err := kalam.New(opts)
 	if err != nil {
 		return client{}, err
 	}

@@ -121,8 +121,8 @@ func sharedTables() []string {
 	return statements
 }
 
-// peer is a running database with one kind of client. Each client has its own connection, and
-// decodes every value that it receives.
+// peer is a running database with one kind of client. Each client decodes every value that it
+// receives. It has its own connection, except that our Go clients share one by default.
 type peer struct {
 	prefix     string // of its figures' names
 	conditions string
