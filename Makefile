@@ -7,7 +7,9 @@ MODULES := commons store sql live core flows server cli internal tests
 
 # One static binary, without cgo. Tests use the same flags, so that everything is compiled once.
 export CGO_ENABLED ?= 0
-export GOFLAGS := -buildvcs=false -trimpath
+# The tag drops 13 MB of Google's storage client that only its gRPC transport needs; we use HTTP.
+TAGS := disable_grpc_modules
+export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS)
 
 PKGS      := $(MODULES:%=./%/...)
 BIN       := bin
@@ -66,7 +68,7 @@ small: ## build bin/kalamdb-server-small, for one server without clouds, Redis a
 
 # With a tag that has it stop where tests of crashes want it to.
 $(BIN)/kalamdb-server-failpoint: FORCE
-	go build -tags=failpoint -o $@ ./server/cmd/kalamdb-server
+	go build -tags=failpoint,$(TAGS) -o $@ ./server/cmd/kalamdb-server
 FORCE:
 
 # Developer tools have their own module, and are built on first use.
