@@ -53,7 +53,9 @@ func (c *Conn) readFrame() error {
 		if response.Status != http.StatusOK {
 			response.Header = parseHeader(string(header))
 		}
-	case pieceFrame, refusedFrame, closingFrame:
+	case pieceFrame:
+		c.out.signal(confirmFrame, 0)
+	case refusedFrame, closingFrame:
 	default:
 		return errMalformed
 	}

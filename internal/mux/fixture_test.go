@@ -99,6 +99,20 @@ func rawRequest(id uint32, body string) []byte {
 	return appendFrame(nil, requestFrame, id, [][]byte{size, []byte(credentials), []byte(body)})
 }
 
+// nextFrame reads a frame and drops its payload.
+func nextFrame(t *testing.T, in io.Reader) frameHead {
+	t.Helper()
+	b := make([]byte, frameHeadSize)
+	_, err := io.ReadFull(in, b)
+	if err == nil {
+		_, err = io.CopyN(io.Discard, in, parseFrameHead(b).size)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parseFrameHead(b)
+}
+
 func bodyOf(r *http.Request) string {
 	body, _ := io.ReadAll(r.Body)
 	return string(body)

@@ -40,6 +40,7 @@ const (
 	responseFrame frameKind = 4 // status, header length, header, the rest of the body
 	refusedFrame  frameKind = 5 // the request was not run
 	closingFrame  frameKind = 6 // further requests will be refused
+	confirmFrame  frameKind = 7 // a piece has arrived
 )
 
 var errMalformed = errors.New("mux: malformed frame")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -165,9 +166,8 @@ func TestServer_limitsRequestsAndConnections(t *testing.T) {
 	f := start(t, g.serve)
 	wantRefusal := func(in io.Reader, id uint32) {
 		t.Helper()
-		b := make([]byte, frameHeadSize)
-		if _, err := io.ReadFull(in, b); err != nil || parseFrameHead(b) != (frameHead{id: id, kind: refusedFrame}) {
-			t.Fatalf("got %+v, %v", parseFrameHead(b), err)
+		if head := nextFrame(t, in); head != (frameHead{id: id, kind: refusedFrame}) {
+			t.Fatalf("got %+v", head)
 		}
 	}
 	for range maxWorkers / maxConnWorkers {
@@ -218,6 +218,48 @@ func TestServer_disconnectsAClientThatDoesNotRead(t *testing.T) {
 	socket, _ := f.dialRaw()
 	_, _ = socket.Write(append(rawRequest(1, ""), rawRequest(2, "")...))
 	f.awaitConns(0)
+}
+
+func TestServer_smallResponsesWaitForOneWindowAtMost(t *testing.T) {
+	t.Parallel()
+	f := start(t, func(w http.ResponseWriter, r *http.Request) {
+		if bodyOf(r) == "large" {
+			_, _ = w.Write(make([]byte, 100*pieceSize))
+		}
+	})
+	socket, in := f.dialRaw()
+	_, _ = socket.Write(append(rawRequest(1, "large"), rawRequest(2, "large")...))
+	for id := uint32(3); id < 20; id++ {
+		pieces := map[bool]int{true: windowPieces, false: 1}[id == 3]
+		for range pieces {
+			if head := nextFrame(t, in); head.kind != pieceFrame {
+				t.Fatalf("got %+v instead of a piece", head)
+			}
+		}
+		_, _ = socket.Write(rawRequest(id, "small"))
+		if head := nextFrame(t, in); head.id != id {
+			t.Fatalf("got %+v before response %d", head, id)
+		}
+		_, _ = socket.Write(appendFrame(nil, confirmFrame, 0, nil))
+	}
+}
+
+func TestWindow_needsAWholeWindowInEachTimeout(t *testing.T) {
+	for pause, want := range map[time.Duration]error{900 * time.Millisecond: nil, 1100 * time.Millisecond: errSlowClient} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWindow(windowPieces * time.Second)
+			var err error
+			for sent := 1; err == nil && sent < 100; sent++ {
+				if err = w.take(t.Context()); sent >= windowPieces {
+					<-time.After(pause)
+					w.release()
+				}
+			}
+			if err != want {
+				t.Errorf("with a piece every %v: %v, want %v", pause, err, want)
+			}
+		})
+	}
 }
 
 func TestServer_closesIdleConnectionsOnly(t *testing.T) {

@@ -29,7 +29,7 @@ type Options struct {
 	// of a request after it has returned.
 	Handler      http.Handler
 	IdleTimeout  time.Duration // 0 for none
-	WriteTimeout time.Duration // for up to 160 KiB
+	WriteTimeout time.Duration // for 512 KiB
 	Logger       *slog.Logger
 }
 

@@ -18,6 +18,7 @@ type serverConn struct {
 	server   *Server
 	template http.Request // what its requests have in common
 	in       *bufio.Reader
+	window   *window
 	headers  headerCache
 	requests sync.WaitGroup
 
@@ -30,7 +31,7 @@ type serverConn struct {
 
 func (c *serverConn) open(out *outbox) {
 	c.mu.Lock()
-	c.out = out
+	c.out, c.window = out, newWindow(out.timeout)
 	draining := c.draining
 	c.mu.Unlock()
 	if draining {
@@ -73,6 +74,8 @@ func (c *serverConn) readFrame() error {
 		err = c.start(head.id, b[frameHeadSize:])
 	case cancelFrame:
 		c.cancel(head.id)
+	case confirmFrame:
+		c.window.release()
 	default:
 		err = errMalformed
 	}

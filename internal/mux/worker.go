@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"net/http"
 	"runtime/debug"
 	"time"
@@ -106,12 +107,9 @@ func (*response) SetWriteDeadline(time.Time) error { return nil }
 
 // Write implements [http.ResponseWriter].
 func (r *response) Write(p []byte) (written int, err error) {
-	w := r.worker
 	for r.err == nil && len(r.piece)+len(p) > pieceSize {
 		n := pieceSize - len(r.piece)
-		if r.err = w.ctx.Err(); r.err == nil {
-			r.err = w.conn.out.put(w.ctx, pieceFrame, w.id, r.piece, p[:n])
-		}
+		r.err = r.sendPiece(p[:n])
 		r.piece, p, written = r.piece[:0], p[n:], written+n
 	}
 	if r.err != nil {
@@ -119,6 +117,21 @@ func (r *response) Write(p []byte) (written int, err error) {
 	}
 	r.piece = append(r.piece, p...)
 	return written + len(p), nil
+}
+
+// sendPiece sends what was held back, followed by rest.
+func (r *response) sendPiece(rest []byte) error {
+	w := r.worker
+	err := w.conn.window.take(w.ctx)
+	if err == nil {
+		if err = w.conn.out.put(w.ctx, pieceFrame, w.id, r.piece, rest); err != nil {
+			w.conn.window.release()
+		}
+	}
+	if errors.Is(err, errSlowClient) {
+		w.conn.cut()
+	}
+	return err
 }
 
 func (r *response) finish() error {
