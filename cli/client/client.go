@@ -122,7 +122,8 @@ type Options struct {
 	HTTPClient *http.Client
 	// SeparateConnections gives each concurrent request a connection of its own. By default,
 	// concurrent statements to one http server share a connection, also between Clients, which
-	// is faster. Set it if a TCP load balancer should spread the connections over several nodes.
+	// is faster. Set it if a TCP load balancer should spread the connections over several nodes,
+	// or for large results over a long distance, which are limited to 512 KiB per round trip.
 	SeparateConnections bool
 
 	// RequestTimeout is how long to wait for a response before retrying the request.

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
@@ -298,7 +300,28 @@ func (c *Client) request(
 	if !ca.anonymous {
 		c.identify(req.Header, token)
 	}
-	return req, nil
+	return req, checkHeader(req.Header)
+}
+
+// checkHeader refuses values that HTTP can't carry. The server would also drop spaces around a
+// user's id, and act for another user.
+func checkHeader(header http.Header) error {
+	for name, values := range header {
+		if slices.ContainsFunc(values, hasControl) {
+			return fault.New(fault.InvalidParameter,
+				"the value for the header %s contains a line break or another control character; "+
+					"remove it", name)
+		}
+	}
+	if user := header.Get(wire.HeaderUserID); user != strings.Trim(user, " \t") {
+		return fault.New(fault.InvalidParameter,
+			"As must not start or end with a space, but is %q", fault.Excerpt(user, 64))
+	}
+	return nil
+}
+
+func hasControl(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7F })
 }
 
 // identify adds who is asking and for whom.

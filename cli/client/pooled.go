@@ -39,13 +39,16 @@ func (c *Client) postPooled(
 	}, header.credentials && !c.opts.SeparateConnections)
 }
 
-// newSQLHeader returns nil if a value is not allowed in a header.
+// newSQLHeader returns nil for a header with an unusual value, which net/http sends or refuses.
 func (c *Client) newSQLHeader(ca *call, token string, isRetry bool) *sqlHeader {
 	fields := http.Header{wire.HeaderTypes: {wire.TypesOwn}}
 	maps.Copy(fields, ca.header)
 	c.identify(fields, token)
 	if isRetry {
 		fields.Set(wire.HeaderRetry, "true")
+	}
+	if checkHeader(fields) != nil {
+		return nil
 	}
 	header := &sqlHeader{token: token, credentials: fields["Authorization"] != nil}
 	for _, name := range slices.Sorted(maps.Keys(fields)) { // servers cache what they have parsed

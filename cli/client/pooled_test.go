@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
 func FuzzMarshal(f *testing.F) {
@@ -85,5 +87,31 @@ func TestClient_pooledRequestsBehaveLikeNetHTTP(t *testing.T) {
 				t.Errorf("%+v to %s has the header %v, want %v", r, opts.URL, got[0], got[1])
 			}
 		}
+	}
+}
+
+func TestClient_refusesValuesThatAHeaderCannotCarry(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("it sent %v", r.Header) }))
+	defer server.Close()
+	for _, test := range []struct {
+		opts Options
+		r    Request
+	}{
+		{r: Request{As: "a\x00"}}, {r: Request{As: " a"}}, {r: Request{MinSeq: "1\n"}},
+		{opts: Options{As: "a "}}, {opts: Options{Token: "t\n"}},
+	} {
+		test.opts.URL, test.r.SQL = server.URL, "SELECT 1"
+		c, _ := New(test.opts)
+		if _, err := c.Do(t.Context(), test.r); !fault.Is(err, fault.InvalidParameter) {
+			t.Errorf("%+v: %v", test, err)
+		}
+		c.Close()
+	}
+}
+
+func TestSQLResponse_refusesARowWiderThanItsSchema(t *testing.T) {
+	r := sqlResponse{schemas: new(schemaCache)}
+	if err := r.decode([]byte(responseWith(`["1",2,3]`))); err == nil || len(r.results.Results) > 0 {
+		t.Errorf("got %+v, %v", r.results, err)
 	}
 }

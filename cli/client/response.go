@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -27,10 +28,20 @@ func (r *sqlResponse) decode(data []byte) error {
 		return nil
 	}
 	var a answer
+	r.results = Results{}
 	err := json.Unmarshal(data, &a)
+	for _, result := range a.Results {
+		for _, values := range result.Rows {
+			if len(values) > len(result.Schema) {
+				return errWideRow
+			}
+		}
+	}
 	r.results = *a.results("")
 	return err
 }
+
+var errWideRow = errors.New("a row has more values than its result has columns")
 
 // responseScanner reads a successful response without warnings, in the form that the server
 // writes: known members in a fixed order, and no white space outside of values. Its methods

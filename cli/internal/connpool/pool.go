@@ -3,6 +3,8 @@
 // net/http's client takes more processor time for such a request than the server needs to run it.
 // So a request that is alone is written and read on the caller's goroutine, and concurrent ones
 // share a multiplexed connection. Everything unusual is left to net/http.
+//
+// A Pool owns the goroutine that opens the multiplexed connection. The last Release waits for it.
 package connpool
 
 import (
@@ -29,8 +31,8 @@ const (
 	maxRequest = 32 << 10
 	// MaxIdle is the number of unused connections that a Pool keeps.
 	MaxIdle = 128
-	// upgradeTimeout is how long an upgrade may delay the request that starts it.
-	upgradeTimeout = 2 * time.Second
+
+	upgradeTimeout = 10 * time.Second
 )
 
 // upgradeBackoff spaces out failed upgrades, which are normal with a proxy or an older server.
@@ -44,14 +46,16 @@ type Pool struct {
 	idleTimeout  time.Duration
 	users        int // guarded by pools
 
-	active atomic.Int64 // requests
+	active   atomic.Int64 // requests
+	upgrades sync.WaitGroup
 
-	mu          sync.Mutex
-	idle        []*conn // the most recently used is last
-	shared      *mux.Conn
-	upgrading   bool
-	failures    int // upgrades in a row
-	nextUpgrade time.Time
+	mu            sync.Mutex
+	idle          []*conn // the most recently used is last
+	shared        *mux.Conn
+	released      bool
+	cancelUpgrade context.CancelFunc // nil unless one is running
+	failures      int                // upgrades in a row
+	nextUpgrade   time.Time
 }
 
 // pools lets all clients of a server share their connections, as [http.DefaultTransport] does.
@@ -109,14 +113,16 @@ func (p *Pool) Release() {
 	if !last {
 		return
 	}
+	p.mu.Lock()
+	if p.released = true; p.cancelUpgrade != nil {
+		p.cancelUpgrade()
+	}
+	p.mu.Unlock()
 	for c := p.takeIdle(); c != nil; c = p.takeIdle() {
 		c.close()
 	}
-	p.mu.Lock()
-	shared := p.shared
-	p.mu.Unlock()
-	if shared != nil {
-		shared.Close()
+	if p.upgrades.Wait(); p.shared != nil { // which no longer changes
+		p.shared.Close()
 	}
 }
 
@@ -149,35 +155,34 @@ func (p *Pool) Post(ctx context.Context, r *mux.Request, share bool) (mux.Respon
 	return c.post(ctx, r, deadline)
 }
 
-// sharedConn returns the multiplexed connection, or nil if there is none at the moment.
+// sharedConn returns the multiplexed connection. If there is none, it returns nil and may start
+// an upgrade, for which no request waits.
 func (p *Pool) sharedConn(ctx context.Context) *mux.Conn {
 	p.mu.Lock()
-	if shared := p.shared; shared != nil && shared.Usable() {
-		p.mu.Unlock()
-		return shared
+	defer p.mu.Unlock()
+	if p.shared != nil && p.shared.Usable() {
+		return p.shared
 	}
-	if p.upgrading || time.Now().Before(p.nextUpgrade) {
-		p.mu.Unlock()
-		return nil
+	if !p.released && p.cancelUpgrade == nil && !time.Now().Before(p.nextUpgrade) {
+		ctx, p.cancelUpgrade = context.WithTimeout(context.WithoutCancel(ctx), upgradeTimeout)
+		p.upgrades.Go(func() { p.upgrade(ctx) })
 	}
-	p.upgrading = true
-	p.mu.Unlock()
+	return nil
+}
 
-	limited, cancel := context.WithTimeout(ctx, upgradeTimeout)
-	defer cancel()
-	shared, err := mux.Dial(limited, p.url+wire.PathMux, func(ctx context.Context) (net.Conn, error) {
+func (p *Pool) upgrade(ctx context.Context) {
+	shared, err := mux.Dial(ctx, p.url+wire.PathMux, func(ctx context.Context) (net.Conn, error) {
 		return p.dial(ctx, "tcp", p.address)
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch p.shared, p.upgrading = shared, false; {
-	case err == nil:
+	p.cancelUpgrade()
+	if p.shared, p.cancelUpgrade = shared, nil; err == nil {
 		p.failures = 0
-	case ctx.Err() == nil: // the request goes over a connection of its own, and reports any outage
-		p.failures++
-		p.nextUpgrade = time.Now().Add(upgradeBackoff.Delay(p.failures))
+		return
 	}
-	return shared
+	p.failures++ // requests go over connections of their own, and report any outage
+	p.nextUpgrade = time.Now().Add(upgradeBackoff.Delay(p.failures))
 }
 
 // connect returns an idle connection that is still open, or else a new one.
@@ -216,7 +221,7 @@ func (p *Pool) takeIdle() *conn {
 // keep keeps c for the next request, if there is room.
 func (p *Pool) keep(c *conn) {
 	p.mu.Lock()
-	full := len(p.idle) == MaxIdle
+	full := len(p.idle) == MaxIdle || p.released
 	if !full {
 		c.idleSince = time.Now()
 		c.expiry.Reset(p.idleTimeout)

@@ -145,7 +145,13 @@ func TestPool_multiplexesConcurrentRequests(t *testing.T) {
 	var first sync.WaitGroup
 	first.Go(func() { wantRoute("a lone request", request("wait"), true, "own") })
 	<-arrived
-	wantRoute("a concurrent request", request("x"), true, "shared")
+	awaitShared := func() {
+		t.Helper()
+		wantRoute("the request that starts an upgrade", request("x"), true, "own")
+		f.pool.upgrades.Wait()
+		wantRoute("a concurrent request", request("x"), true, "shared")
+	}
+	awaitShared()
 	wantRoute("a separate request", request("x"), false, "own")
 	wantRoute("a large request", request(strings.Repeat("x", mux.MaxRequest)), true, "own")
 	anonymous := request("x")
@@ -158,11 +164,33 @@ func TestPool_multiplexesConcurrentRequests(t *testing.T) {
 		t.Error("another client did not share the pool, or closed it")
 	}
 	f.pool.shared.Close()
-	wantRoute("a request after the connection has ended", request("x"), true, "shared")
+	awaitShared()
 	close(proceed)
 	first.Wait()
 	if f.release(); f.pool.shared.Usable() {
 		t.Error("the connection outlived the last client")
+	}
+}
+
+func TestPool_neitherWaitsForAnUpgradeNorLeavesConnections(t *testing.T) {
+	var upgrades atomic.Int64
+	f := start(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == wire.PathMux {
+			upgrades.Add(1)
+			<-r.Context().Done()
+		}
+		echo(w, r)
+	})
+	f.pool.active.Add(1) // as if another request were running
+	testkit.Eventually(t, time.Minute, "an upgrade has begun", func() bool {
+		f.wantEcho(t, "x")
+		return upgrades.Load() > 0
+	})
+	f.wantEcho(t, "during the upgrade")
+	f.release()
+	f.wantEcho(t, "after the last release")
+	if f.awaitClosed(t); upgrades.Load() != 1 {
+		t.Errorf("%d upgrades", upgrades.Load())
 	}
 }
 
