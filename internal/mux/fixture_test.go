@@ -149,13 +149,17 @@ func (g *gate) serve(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, body)
 }
 
-// hold sends a request that has arrived at the gate when hold returns.
+// hold sends a request that has arrived at the gate when hold returns. It returns nil if the request failed before.
 func (g *gate) hold(ctx context.Context, c *Conn) <-chan error {
 	result := make(chan error, 1)
 	go func() {
 		_, err := c.Do(ctx, request("wait"))
 		result <- err
 	}()
-	<-g.arrived
-	return result
+	select {
+	case <-g.arrived:
+		return result
+	case <-result:
+		return nil
+	}
 }

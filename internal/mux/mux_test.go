@@ -266,8 +266,11 @@ func TestServer_closesIdleConnectionsOnly(t *testing.T) {
 	t.Parallel()
 	g := newGate()
 	f := start(t, g.serve, func(o *Options) { o.IdleTimeout = time.Second })
-	c := f.dial()
-	result := g.hold(t.Context(), c)
+	var result <-chan error
+	testkit.Eventually(t, time.Minute, "a request arrives before its connection counts as idle", func() bool {
+		result = g.hold(t.Context(), f.dial())
+		return result != nil
+	})
 	socket, in := f.dialRaw()
 	_, _ = socket.Write(rawRequest(1, "half")[:12])
 	if got, err := io.ReadAll(in); !bytes.Equal(got, appendFrame(nil, closingFrame, 0, nil)) || err != nil {

@@ -195,14 +195,17 @@ func (p *Pool) connect(ctx context.Context, deadline time.Time) (*conn, error) {
 	}
 	if !deadline.IsZero() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadlineCause(ctx, deadline, mux.ErrTimeout)
+		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	socket, err := p.dial(ctx, "tcp", p.address)
-	if err != nil {
+	switch socket, err := p.dial(ctx, "tcp", p.address); {
+	case err == nil:
+		return newConn(p, socket), nil
+	case !deadline.IsZero() && !time.Now().Before(deadline):
+		return nil, mux.ErrTimeout
+	default:
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	return newConn(p, socket), nil
 }
 
 func (p *Pool) takeIdle() *conn {

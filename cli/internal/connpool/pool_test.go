@@ -111,6 +111,7 @@ func TestPool_reusesConnections(t *testing.T) {
 		})
 	}
 	wg.Wait()
+	f.pool.upgrades.Wait()
 	if n, tries := f.opened.Load(), upgrades.Load(); n > clients+tries || tries > 6 {
 		t.Errorf("%d clients opened %d connections, %d of them to try an upgrade", clients, n, tries)
 	}
