@@ -43,6 +43,9 @@ func (t *stream) steps(r *run) (err error) {
 		if err := r.ctx.Err(); err != nil {
 			return err
 		}
+		if err := t.checkPaused(r); err != nil {
+			return err
+		}
 		if _, err := t.authorize(r); err != nil {
 			return err
 		}

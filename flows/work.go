@@ -106,8 +106,8 @@ func (t *stream) finish(r *run) bool {
 		if t.ctx.Err() != nil {
 			return false
 		}
-		if held || err != nil && r.ctx.Err() != nil { // a cancelled run gets no place
-			continue
+		if held || errors.Is(err, errPaused) || err != nil && r.ctx.Err() != nil {
+			continue // a cancelled run gets no place
 		}
 		again := t.judge(r, err)
 		if again == 0 {
