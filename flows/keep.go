@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"errors"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -59,9 +60,11 @@ func (t *stream) storeRuns(batch []*run) (n int, err error) {
 		}
 	}
 	if len(writes) > 0 {
-		_, err = t.write(writes...)
+		_, err = t.writeRuns(writes, batch[:n]...)
 	}
 	switch {
+	case errors.Is(err, errRedo):
+		return t.storeRuns(batch)
 	case !fault.Is(err, fault.PayloadTooLarge) || n == 1 && batch[0].shrunk:
 		return n, err
 	case n == 1:
@@ -78,6 +81,7 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 	if err != nil {
 		return nil, err
 	}
+	gone = gone || r.removed
 	doc := t.document(r)
 	if !gone && !r.State.final() {
 		w, err := catalog.KeptOpenRuns.Put(r.ID, doc, r.kept)
@@ -122,7 +126,10 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 		return err
 	}
 	t.unpaid.Add(int64(len(w.Payload) / bytesPerRequest))
-	seq, err := t.write(append(also, w)...)
+	seq, err := t.writeRuns(append(also, w), r)
+	if errors.Is(err, errRedo) {
+		return t.record(r, also...)
+	}
 	if fault.Is(err, fault.PayloadTooLarge) {
 		return errTooLarge(r.size())
 	}
@@ -138,7 +145,7 @@ func (t *stream) record(r *run, also ...writeset.Write) error {
 // checkErased ends a run that is about somebody who was erased.
 func (s *Service) checkErased(r *run) error {
 	gone, err := s.erased(&r.Event)
-	if gone {
+	if gone || r.removed {
 		return errStuck{"the owner of the row was erased"}
 	}
 	return err

@@ -125,12 +125,20 @@ func (sh *shard) leads() bool {
 // work on the shard, except for PAYLOAD_TOO_LARGE, after which it is certain that nothing was
 // written.
 func (sh *shard) write(writes ...writeset.Write) (clock.Seq, error) {
+	return sh.writeOrRedo(writes, func() bool { return false })
+}
+
+// writeOrRedo is write, but returns errRedo for a conflict that resolve has dealt with.
+func (sh *shard) writeOrRedo(writes []writeset.Write, resolve func() bool) (clock.Seq, error) {
 	release, err := sh.admitWrite(writes)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
 	out, err := sh.On(sh.id).Commit(sh.ctx, nil, append(writes, sh.fence)...)
+	if fault.Is(err, fault.TransactionConflict) && resolve() {
+		return 0, errRedo
+	}
 	if err != nil && !fault.Is(err, fault.PayloadTooLarge) {
 		sh.abort(err)
 	}

@@ -85,7 +85,9 @@ type run struct {
 	used        usage     // what is counted for it there
 	refusals    int       // attempts of its present step that met a busy server
 	// erased are the users who were erased while it was in memory. Guarded by the stream's lock.
-	erased []erasedUser
+	erased  []erasedUser
+	applied int  // how many of them are gone from its values; see applyErasures
+	removed bool // an erasure has deleted its document
 }
 
 // fail ends a run until somebody retries it.

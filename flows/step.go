@@ -52,6 +52,7 @@ func (t *stream) steps(r *run) (err error) {
 		if err := t.loadPage(r); err != nil {
 			return err
 		}
+		t.applyErasures(r)
 		if t.passFinished(r) {
 			continue
 		}
