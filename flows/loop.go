@@ -148,7 +148,8 @@ func (t *stream) beginLoop(ctx context.Context, r *run, id session.Identity, que
 		r.Loops = append(r.Loops, loop{Step: r.Step, Count: len(rows), Rows: first})
 		held -= sizeOfRows(first)
 	}
-	return record{"rows": cellOf(value.NewBigInt(int64(len(rows))))}, nil
+	return record{"rows": cellOf(value.NewBigInt(int64(len(rows)))),
+		skippedColumn: cellOf(value.NewBigInt(0))}, nil
 }
 
 // eachRow runs a query of a step, and calls do for each row.

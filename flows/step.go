@@ -61,6 +61,9 @@ func (t *stream) steps(r *run) (err error) {
 		if err == nil && !skipped {
 			err = t.do(r, step)
 		}
+		if errors.Is(err, errSkipRound) {
+			err = t.skipRound(r)
+		}
 		if err != nil {
 			return err
 		}
@@ -263,6 +266,9 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 		return lostResult(step.SQL), nil
 	case r.of.As == "" && altersGroup(step.SQL):
 		id.As = "" // the row's owner may not be a member yet
+	}
+	if err := t.checkNamedUsers(r, step.SQL); err != nil {
+		return nil, err
 	}
 	return t.sql(ctx, r, id, step.SQL)
 }

@@ -75,7 +75,7 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 		case step.HTTP != nil:
 			returned[stepRow+"."+step.Name] = callColumns(step.HTTP)
 		case step.Loop != nil:
-			returned[stepRow+"."+step.Name] = []string{"rows"}
+			returned[stepRow+"."+step.Name] = []string{"rows", skippedColumn}
 			returned[eachRow+"."+step.Loop.Name] = columns
 		case step.SQL != "" || step.Until != "":
 			returned[stepRow+"."+step.Name] = columns

@@ -1,0 +1,132 @@
+package flows
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// A value may name a user who has been dropped or erased since it was read. In a loop the rest of
+// that round is skipped, so that one user can't hold up the others. Elsewhere an erased user makes
+// the run a dead letter, and a dropped one is refused by the statement itself.
+
+// skippedColumn counts the skipped rounds in the result of a FOR EACH step.
+const skippedColumn = "skipped"
+
+// errSkipRound ends the current round of the innermost loop.
+var errSkipRound = errStuck{"skipped with the rest of its round: the user was dropped or erased"}
+
+// userParameters returns the indexes of the parameters that name a user to act for, add or invite.
+func userParameters(sql string) (indexes []int, err error) {
+	toks, err := dialect.Lex(sql, dialect.Limits{})
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	for i, t := range toks {
+		if t.Kind != dialect.Parameter {
+			continue
+		}
+		if i >= 2 {
+			a, b := toks[i-2], toks[i-1]
+			if a.Is(sql, "AS") && b.Is(sql, "USER") || a.Is(sql, "ADD") && b.Is(sql, "MEMBER") ||
+				a.Is(sql, "USER") && b.Text(sql) == "=" && toks[1].Is(sql, "INVITE") {
+				indexes = append(indexes, n)
+			}
+		}
+		n++
+	}
+	return indexes, nil
+}
+
+// checkNamedUsers fails if a value in a statement names a user who is gone.
+func (s *Service) checkNamedUsers(r *run, text string) error {
+	if !beginsWith(text, "EXECUTE") && !beginsWith(text, "ALTER") && !beginsWith(text, "CREATE") {
+		return nil
+	}
+	p, params, err := s.bind(r, text)
+	if err != nil {
+		return err
+	}
+	indexes, err := userParameters(p.SQL)
+	if err != nil {
+		return err
+	}
+	for _, i := range indexes {
+		if i >= len(params) || params[i].IsNull() || params[i].Text() == "" {
+			continue // the statement reports it
+		}
+		ref := p.References[i]
+		ofEvent := ref.Of != eachRow && ref.Of != stepRow
+		dropped, erased, err := s.userGone(r, ident.UserID(params[i].Text()), ofEvent)
+		switch {
+		case err != nil:
+			return err
+		case (dropped || erased) && !ofEvent && len(r.Loops) > 0:
+			return errSkipRound
+		case erased:
+			return errStuck{strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
+				" names a user who was erased or removed for good; cancel the run"}
+		}
+	}
+	return nil
+}
+
+// userGone reports what has become of a user. An erasure puts an alias into the results of steps,
+// but not into the event's row, whose id may therefore belong to a new account by now.
+func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
+	dropped, erased bool, err error,
+) {
+	u, _, err := s.Accounts.Account(user)
+	if err != nil {
+		return false, false, err
+	}
+	if u == nil && (strings.HasPrefix(string(user), "erased-") ||
+		strings.HasPrefix(string(user), "dropped-")) {
+		return false, true, nil
+	}
+	by, err := s.authorize(r)
+	if err != nil {
+		return false, false, err
+	}
+	refused, err := s.actFor(by, user)
+	if err != nil || fault.Is(refused, fault.PermissionDenied) { // the creator must not learn more
+		return false, false, err
+	}
+	if ofEvent {
+		erased, err = s.erased(&event{Owner: user, Seq: r.Event.Seq})
+	}
+	return refused != nil, erased, err
+}
+
+// skipRound finishes a run's next step without a result, and moves the run to the last step of its
+// innermost loop, from which it advances as usual.
+func (t *stream) skipRound(r *run) error {
+	head := r.Loops[len(r.Loops)-1].Step
+	loop := &r.of.Steps[head]
+	skipped, err := r.Outputs[loop.Name][skippedColumn].value()
+	if err == nil {
+		err = t.done(r, r.step().Name, record{}, []string{errSkipRound.why}, t.Now())
+	}
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := record{}
+	maps.Copy(out, r.Outputs[loop.Name])
+	out[skippedColumn] = cellOf(value.NewBigInt(skipped.Int() + 1))
+	r.Outputs[loop.Name], r.Step = out, head+loop.Loop.Steps
+	if r.Move != nil {
+		rest := *r.Move
+		rest.Finished = slices.DeleteFunc(slices.Clone(rest.Finished),
+			func(i int) bool { return i > head && i <= r.Step })
+		r.Move = &rest
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package flows_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/flows"
+)
+
+func TestLoop_skipsUsersWhoAreGone(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, "CREATE GROUP 'room'; CREATE USER 'carol' WITH PASSWORD 'a password'")
+	for _, member := range []string{"alice", "bob", "carol"} {
+		s.run(root, "ALTER GROUP 'room' ADD MEMBER '"+member+"'")
+	}
+	s.run(root, `CREATE FLOW shop.f ON RUN DO (
+		STEP members FOR EACH m IN (SELECT user_id FROM system.group_members WHERE user_id <> 'root' ORDER BY user_id) DO (
+			WHEN EACH.m.user_id = 'alice' WAIT '1h';
+			EXECUTE AS USER EACH.m.user_id (INSERT INTO shop.user.mails (text) VALUES ('hi'));
+			INSERT INTO shop.orders (id, state) VALUES (1, EACH.m.user_id));
+		INSERT INTO shop.sums VALUES (STEP.members.rows, STEP.members.skipped))`)
+	s.run(root, "RUN FLOW shop.f")
+	s.runWhere("status = 'waiting'")
+	s.erase("alice")
+	s.run(root, "DROP USER 'bob'")
+	s.pass(2 * time.Hour)
+	s.eventually(root, "SELECT * FROM shop.sums", "3|2")
+	s.expect(root, "SELECT _owner FROM shop.*.mails", "carol")
+	s.expect(root, "SELECT state FROM shop.orders", "carol")
+}
+
+func TestStep_doesNotActForSuccessorOfErasedUser(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, "CREATE GROUP 'room'")
+	for name, step := range map[string]string{
+		"write":  "EXECUTE AS USER NEW.state (INSERT INTO shop.user.mails (about) VALUES (NEW.id))",
+		"add":    "ALTER GROUP 'room' ADD MEMBER NEW.state",
+		"invite": "CREATE INVITE FOR GROUP 'room' WITH (user = NEW.state)",
+	} {
+		s.run(root, "CREATE FLOW shop."+name+"_peer ON INSERT OF shop.orders DO (WAIT '1h'; "+step+")")
+	}
+	s.run(root, "INSERT INTO shop.orders (id, state) VALUES (1, 'alice')")
+	s.eventually(root, runStates, "waiting|3")
+	s.erase("alice")
+	s.run(root, "CREATE USER 'alice' WITH PASSWORD 'a password'")
+	s.pass(2 * time.Hour)
+	s.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters WHERE error LIKE '%was erased%'", "3")
+	s.run(root, "INSERT INTO shop.orders (id, state) VALUES (2, 'alice')")
+	s.runWhere("status = 'waiting' AND flow = 'shop.write_peer'")
+	s.pass(2 * time.Hour)
+	s.eventually(user("alice"), "SELECT about FROM shop.mails", "2")
+}
