@@ -119,6 +119,8 @@ type textReader struct {
 	out     record
 	err     error
 
+	held string // the end of the text, while it may be the beginning of a secret
+
 	mu   sync.Mutex
 	text strings.Builder
 }
@@ -129,7 +131,13 @@ func (in *textReader) textSoFar() string {
 	return in.text.String()
 }
 
+// add appends a piece of the response without the call's secrets.
 func (in *textReader) add(piece string) error {
+	piece, in.held = in.call.secrets.mask(in.held+piece, minRedactedInBody, true)
+	return in.publish(piece)
+}
+
+func (in *textReader) publish(piece string) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.text.Len()+len(piece) > mostAnswer {
@@ -174,7 +182,9 @@ func (in *textReader) read(ctx context.Context) (record, error) {
 	}
 	body.from = res.Body
 	body.silence.Reset(body.timeout)
-	err = sse.ReadText(body, path, in.add)
+	if err = sse.ReadText(body, path, in.add); err == nil {
+		err = in.publish(c.secrets.redact(in.held, minRedactedInBody))
+	}
 	switch {
 	case errors.Is(err, sse.ErrNotAStream):
 		err = errStuck{err.Error() + "; ask for one, for example with 'stream', TRUE in the body"}

@@ -2,11 +2,9 @@ package flows
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -107,27 +105,4 @@ func (v *secretValues) fillIn(header string) (string, error) {
 		return text
 	})
 	return filled, failed
-}
-
-// redact replaces the call's secrets of at least minLength bytes with ${name}, since services and
-// errors may quote the request.
-func (v *secretValues) redact(text string, minLength int) string {
-	// The longest go first, in case one secret begins with another.
-	names := slices.SortedFunc(maps.Keys(v.used), func(a, b string) int {
-		return len(v.used[b]) - len(v.used[a])
-	})
-	var pairs []string
-	for _, name := range names {
-		if secret := v.used[name]; len(secret) >= minLength {
-			quoted, _ := json.Marshal(secret) // a string always has a JSON form
-			for _, form := range []string{secret, escapeQuery(secret), escapeSegments(secret),
-				string(quoted[1 : len(quoted)-1]), strings.ReplaceAll(secret, "/", `\/`)} {
-				pairs = append(pairs, form, "${"+name+"}")
-			}
-		}
-	}
-	if pairs == nil {
-		return text
-	}
-	return strings.NewReplacer(pairs...).Replace(text)
 }

@@ -1,0 +1,120 @@
+package flows
+
+import (
+	"encoding/json"
+	"html"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// escapeAtStart matches one escaped character of JSON (also in a JSON string), a URL or HTML.
+var escapeAtStart = regexp.MustCompile(`^(?:\\{1,2}u[dD][89abAB]\w\w\\{1,2}u\w{4}|\\{1,2}u\w{4}|` +
+	`\\{3}["/]|\\{2}/|\\[^u]|%\w\w|&#?\w{1,7};)`)
+
+// unescapeFirst returns what an escape at the start of a text may stand for, and its length.
+func unescapeFirst(text string) (meanings []string, length int) {
+	switch text[0] {
+	case '+':
+		return []string{" "}, 1
+	case '\\', '%', '&':
+	default:
+		return nil, 0
+	}
+	escape := escapeAtStart.FindString(text[:min(len(text), 16)])
+	var plain string
+	switch {
+	case escape == "":
+	case escape[0] == '%':
+		plain, _ = url.PathUnescape(escape) // "" if it is not valid
+	case escape[0] == '&':
+		plain = html.UnescapeString(escape)
+	default:
+		once := escape
+		if len(escape) > 2 {
+			once = strings.NewReplacer(`\\\`, `\`, `\\`, `\`).Replace(escape)
+		}
+		_ = json.Unmarshal([]byte(`"`+once+`"`), &plain) // "" if it is not valid
+	}
+	if plain == "" {
+		return nil, 0
+	}
+	meanings = []string{plain}
+	if r, _ := utf8.DecodeRuneInString(plain); r >= utf8.RuneSelf && r <= 0xff {
+		meanings = append(meanings, string([]byte{byte(r)})) // many servers read headers as Latin-1
+	}
+	return meanings, len(escape)
+}
+
+// matchSecret returns the length of a secret at the start of a text, with any of its characters
+// escaped, or -1. In that case cut reports whether the text ends inside the secret.
+func matchSecret(text, secret string) (length int, cut bool) {
+	if secret == "" {
+		return 0, false
+	}
+	if text == "" {
+		return -1, true
+	}
+	meanings, n := unescapeFirst(text)
+	for _, plain := range meanings {
+		if rest, ok := strings.CutPrefix(secret, plain); ok {
+			more, ended := matchSecret(text[n:], rest)
+			if more >= 0 {
+				return n + more, false
+			}
+			cut = cut || ended
+		}
+	}
+	if text[0] != secret[0] {
+		return -1, cut
+	}
+	more, ended := matchSecret(text[1:], secret[1:])
+	if more < 0 {
+		return -1, cut || ended
+	}
+	return 1 + more, false
+}
+
+// redact replaces the call's secrets of at least minLength bytes with ${name}, since services and
+// errors may quote the request.
+func (v *secretValues) redact(text string, minLength int) string {
+	masked, _ := v.mask(text, minLength, false)
+	return masked
+}
+
+// mask is redact for a text of which more may follow. Its end is then held back if a secret may
+// begin there.
+func (v *secretValues) mask(text string, minLength int, more bool) (masked, held string) {
+	// The longest go first, in case one secret begins with another.
+	names := slices.SortedFunc(maps.Keys(v.used), func(a, b string) int {
+		return len(v.used[b]) - len(v.used[a])
+	})
+	names = slices.DeleteFunc(names, func(name string) bool { return len(v.used[name]) < minLength })
+	if len(names) == 0 {
+		return text, ""
+	}
+	secrets := make([]string, len(names))
+	for i, name := range names {
+		secrets[i] = v.used[name]
+	}
+	var b strings.Builder
+	copied := 0
+	for at := 0; at < len(text); at++ {
+		for i, secret := range secrets {
+			n, cut := matchSecret(text[at:], secret)
+			if cut && more {
+				return b.String() + text[copied:at], text[at:]
+			}
+			if n > 0 {
+				b.WriteString(text[copied:at] + "${" + names[i] + "}")
+				copied = at + n
+				at = copied - 1
+				break
+			}
+		}
+	}
+	return b.String() + text[copied:], ""
+}
