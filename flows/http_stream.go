@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -222,6 +221,8 @@ type textWriter struct {
 	stream *stream
 	run    *run
 	id     session.Identity
+	target *ast.FlowStream
+	where  string
 	params []value.Value // of the condition; the text is one more parameter
 
 	countSQL, setSQL, appendSQL, correctSQL string
@@ -233,19 +234,16 @@ type textWriter struct {
 func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
 	*textWriter, error,
 ) {
-	table, column := streamNames(s)
-	head := "SELECT COUNT(*) AS n FROM " + table
-	p, params, err := t.bind(r, head+" WHERE ("+s.Where+")")
+	table, _ := streamNames(s)
+	head := "SELECT COUNT(*) AS n FROM " + table + " WHERE "
+	p, params, err := t.bind(r, head+"("+s.Where+")")
 	if err != nil {
 		return nil, err
 	}
-	where, text := strings.TrimPrefix(p.SQL, head), fmt.Sprint("$", len(params)+1)
-	update := "UPDATE " + table + " SET " + column + " = "
-	return &textWriter{stream: t, run: r, id: id, params: slices.Clip(params), countSQL: p.SQL,
-		setSQL:     update + text + where,
-		appendSQL:  update + "CONCAT(" + column + ", " + text + ")" + where,
-		correctSQL: update + text + where + " AND NOT (" + column + " <=> " + text + ")",
-		attempt:    "flow/" + r.ID + "/" + r.stepKey() + "/" + rand.Text()[:10]}, nil
+	w := &textWriter{stream: t, run: r, id: id, target: s,
+		attempt: "flow/" + r.ID + "/" + r.stepKey() + "/" + rand.Text()[:10]}
+	w.setCondition(strings.TrimPrefix(p.SQL, head), params)
+	return w, nil
 }
 
 func (w *textWriter) execute(ctx context.Context, sql string, params []value.Value,
@@ -296,6 +294,9 @@ func (w *textWriter) checkRow(ctx context.Context) error {
 
 func (w *textWriter) reset(ctx context.Context) error {
 	if err := w.checkRow(ctx); err != nil {
+		return err
+	}
+	if err := w.pinRow(ctx); err != nil {
 		return err
 	}
 	return w.update(ctx, w.setSQL, "")

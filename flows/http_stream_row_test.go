@@ -19,3 +19,25 @@ func TestStream_hidesSecrets(t *testing.T) {
 	a.run(user("alice"), "INSERT INTO shop.orders (id) VALUES (1)")
 	a.eventually(user("alice"), "SELECT state, text FROM shop.orders, shop.mails", "a ${key} sk-1|a ${key} sk-1")
 }
+
+func TestStream_staysWithItsRow(t *testing.T) {
+	t.Parallel()
+	moved := make(chan struct{})
+	a := openAPI(t, func(w http.ResponseWriter, r *http.Request, _ int) {
+		sendPiece(w, "a")
+		select {
+		case <-moved:
+		case <-r.Context().Done():
+		}
+		sendPiece(w, "b")
+		sendEvent(w, "[DONE]")
+	})
+	a.run(user("alice"), "INSERT INTO shop.orders VALUES (2, 0, 'precious')")
+	a.define(strings.Replace(streamFlow, "state WHERE id = NEW.id", "state WHERE n = NEW.n OR n = 7", 1))
+	a.run(user("alice"), "INSERT INTO shop.orders VALUES (1, 1, '')")
+	a.eventually(user("alice"), streamedText+" ORDER BY id", "a precious")
+	a.run(user("alice"), "UPDATE shop.orders SET n = 1 - n")
+	close(moved)
+	a.eventually(user("alice"), "SELECT about, text FROM shop.mails", "1|none")
+	a.expect(user("alice"), streamedText+" ORDER BY id", "a precious")
+}

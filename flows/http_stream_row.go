@@ -1,0 +1,95 @@
+package flows
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// streamTable returns the table that a stream writes to.
+func streamTable(tables *catalog.Snapshot, ns ident.NamespaceID, s *ast.FlowStream) (
+	*ddl.Table, error,
+) {
+	return tables.Table(cmp.Or(s.Table.Namespace, ns), string(s.Table.Name))
+}
+
+// pinRow adds the key of the selected row to the condition, which could otherwise select another
+// row later. A condition on just the key stays as it is, so that subscribers get only appends.
+func (w *textWriter) pinRow(ctx context.Context) error {
+	t, err := streamTable(w.stream.Catalog.Snapshot(), w.run.namespace(), w.target)
+	if err != nil || isKeyCondition(w.where, t) {
+		return err
+	}
+	keys, list := make([]string, len(t.PrimaryKey)), make([]string, len(t.PrimaryKey))
+	for i, at := range t.PrimaryKey {
+		keys[i] = dialect.QuoteIdent(t.Columns[at].Name)
+		list[i] = fmt.Sprint(keys[i], " AS key_", i)
+	}
+	table, _ := streamNames(w.target)
+	var row record
+	err = w.execute(ctx, "SELECT "+strings.Join(list, ", ")+" FROM "+table+" WHERE "+w.where,
+		w.params, func(res *exec.Result) (err error) {
+			row, err = firstOf(ctx, res, prepared{})
+			return err
+		})
+	if err != nil {
+		return err
+	}
+	if len(row) == 0 {
+		return errRowGone
+	}
+	where, params := w.where, w.params
+	for i, key := range keys {
+		v, err := row[fmt.Sprint("key_", i)].value()
+		if err != nil {
+			return err
+		}
+		params = append(params, v)
+		where += fmt.Sprint(" AND ", key, " = $", len(params))
+	}
+	w.setCondition(where, params)
+	return nil
+}
+
+// setCondition makes the statements for a condition, which must not have an OR outside of
+// parentheses.
+func (w *textWriter) setCondition(condition string, params []value.Value) {
+	table, column := streamNames(w.target)
+	where, text := " WHERE "+condition, fmt.Sprint("$", len(params)+1)
+	update := "UPDATE " + table + " SET " + column + " = "
+	w.where, w.params = condition, slices.Clip(params)
+	w.countSQL = "SELECT COUNT(*) AS n FROM " + table + where
+	w.setSQL = update + text + where
+	w.appendSQL = update + "CONCAT(" + column + ", " + text + ")" + where
+	w.correctSQL = update + text + where + " AND NOT (" + column + " <=> " + text + ")"
+}
+
+// isKeyCondition reports whether a condition only equates all columns of t's key with constants.
+func isKeyCondition(condition string, t *ddl.Table) bool {
+	toks, err := dialect.Lex(condition, dialect.Limits{})
+	named := make(map[int]bool)
+	for i, tok := range toks {
+		switch text := tok.Text(condition); {
+		case tok.Kind == dialect.Parameter, tok.Kind == dialect.String, tok.Is(condition, "AND"),
+			strings.Trim(text, "0123456789().=") == "",
+			i+1 < len(toks) && toks[i+1].Kind == dialect.Dot:
+		default:
+			at := t.Column(strings.ToLower(strings.Trim(text, "`")))
+			if at < 0 || !t.IsKey(at) {
+				return false
+			}
+			named[at] = true
+		}
+	}
+	return err == nil && len(named) == len(t.PrimaryKey)
+}
