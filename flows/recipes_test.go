@@ -70,11 +70,15 @@ func TestRecipe_push(t *testing.T) {
 	}
 	s.run(user("alice"), "INSERT INTO chat.messages (text) VALUES ('a note to herself')")
 	id := s.text(user("alice"), "EXECUTE IN GROUP 'room' (INSERT INTO chat.messages (text) VALUES ('hi') RETURNING id)")
-	s.eventually(root, runStates, "waiting|2")
+	s.run(user("alice"), "INSERT INTO chat.room.messages (text) VALUES ('oops'), ('')")
+	s.eventually(root, runStates, "waiting|4")
+	s.run(user("alice"), "DELETE FROM chat.room.messages WHERE text = 'oops'")
+	s.pass(time.Second)
+	s.run(root, "ALTER GROUP 'room' ADD MEMBER 'latecomer'")
 	s.run(user("bob"), "EXECUTE IN GROUP 'room' (INSERT INTO chat.read_marks (last_read) VALUES ("+id+"))")
 	s.run(user("dave"), "EXECUTE IN GROUP 'room' (INSERT INTO chat.read_marks (last_read) VALUES (0))")
 	s.pass(time.Minute)
-	s.eventually(root, runStates, "completed|2")
+	s.eventually(root, runStates, "completed|4")
 	var got []string
 	for _, c := range s.callsTo("/") {
 		got = append(got, c.URL.Path)
@@ -144,6 +148,14 @@ func TestRecipe_embedding(t *testing.T) {
 	t.Parallel()
 	a := openModel(t, "embed")
 	a.eventually(user("alice"), "SELECT embedding FROM chat.messages", "[0.5,-1,0.25"+strings.Repeat(",0", 1533)+"]")
+	a.run(user("alice"), "INSERT INTO chat.messages (role) VALUES ('assistant')")
+	for _, set := range []string{"text = 'an'", "text = 'an answer'", "done = TRUE"} {
+		a.run(user("alice"), "UPDATE chat.messages SET "+set+" WHERE role = 'assistant'")
+	}
+	a.eventually(user("alice"), "SELECT COUNT(embedding) FROM chat.messages", "2")
+	if calls := a.callsTo("/"); len(calls) != 2 || !strings.Contains(calls[1].body, "an answer") {
+		t.Errorf("%d calls, the last with %s", len(calls), calls[len(calls)-1].body)
+	}
 }
 
 func TestRecipe_assistant(t *testing.T) {
@@ -161,5 +173,10 @@ func TestRecipe_assistant(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &request); err != nil ||
 		fmt.Sprint(request) != "{true [{user first} {assistant answer 1} {user second}]}" {
 		t.Errorf("the model got %s: %v", body, err)
+	}
+	a.run(user("alice"), "INSERT INTO chat.messages (text) VALUES ('no conversation')")
+	a.awaitCalls(3)
+	if body := a.callsTo("/")[2].body; !strings.Contains(body, "no conversation") {
+		t.Errorf("the model got %s", body)
 	}
 }
