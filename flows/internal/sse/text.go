@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
 )
@@ -32,11 +34,17 @@ type envelope struct {
 // progress is what the events so far say about a stream.
 type progress struct {
 	events   int
-	found    bool // an event had a value at the path
-	needsEnd bool // the format marks the end of an answer
-	finished bool // that mark has come, though more events may follow
-	closed   bool // the last event has come
+	found    bool   // an event had a value at the path
+	needsEnd bool   // the format marks the end of an answer
+	finished bool   // that mark has come, though more events may follow
+	closed   bool   // the last event has come
+	half     string // the escape of a surrogate whose partner may be in the next event
 }
+
+var errMalformed = errors.New("an event is not valid JSON, so a part of the text may be missing")
+
+// firstHalf matches the end of a JSON string that may be the first half of a surrogate pair.
+var firstHalf = regexp.MustCompile(`\\u[dD][89abAB]\w\w"$`)
 
 // ReadText passes the text at a path of each event to add, and returns nil if the stream was
 // complete. With the path $, data that is not JSON counts as text. path must not be Wild.
@@ -54,7 +62,7 @@ func ReadText(from io.Reader, path jsonpath.Path, add func(piece string) error) 
 			return p.atEOF(r.otherText)
 		case err != nil:
 			return err
-		case e.data == "[DONE]":
+		case strings.TrimSpace(e.data) == "[DONE]":
 			return p.checkFound()
 		}
 		piece, err := p.read(e, path)
@@ -80,6 +88,8 @@ func (p *progress) read(e event, path jsonpath.Path) (piece string, err error) {
 		return "", fmt.Errorf("the service reported an error: %s", e.data)
 	case e.unfinished && notJSON:
 		return "", ErrCut
+	case notJSON && !path.IsRoot() && strings.HasPrefix(e.data, "{"):
+		return "", errMalformed
 	}
 	switch p.events++; kind {
 	case "message_start", "response.created":
@@ -88,6 +98,9 @@ func (p *progress) read(e event, path jsonpath.Path) (piece string, err error) {
 		p.closed = true
 	}
 	for _, choice := range m.Choices {
+		if choice.FinishReason == "error" {
+			return "", fmt.Errorf("the service reported an error: %s", e.data)
+		}
 		p.needsEnd, p.finished = true, p.finished || choice.FinishReason != ""
 	}
 	for _, candidate := range m.Candidates {
@@ -104,10 +117,23 @@ func (p *progress) read(e event, path jsonpath.Path) (piece string, err error) {
 	if p.found = p.found || ok; !ok || text == "null" {
 		return "", nil
 	}
-	if json.Unmarshal([]byte(text), &piece) != nil {
-		return text, nil // not a string
+	return p.decode(text), nil
+}
+
+// decode returns the text of a JSON value. It joins a surrogate pair that is split between events.
+func (p *progress) decode(text string) (piece string) {
+	if p.half != "" && strings.HasPrefix(text, `"`) {
+		text, p.half = `"`+p.half+text[1:], ""
 	}
-	return piece, nil
+	if json.Unmarshal([]byte(text), &piece) != nil {
+		return text // not a string
+	}
+	if rest, ok := strings.CutSuffix(piece, "\uFFFD"); ok {
+		if half := firstHalf.FindString(text); half != "" {
+			p.half, piece = strings.TrimSuffix(half, `"`), rest
+		}
+	}
+	return piece
 }
 
 func (p *progress) atEOF(otherText bool) error {

@@ -33,6 +33,11 @@ var streams = []struct{ name, path, input, text, err string }{
 	{"named events that are cut", "$.delta.text", started, "a", sse.ErrCut.Error()},
 	{"all line ends", "$.t", "\uFEFF: ping\r\rdata:{\"t\":\r\ndata: \"a\\n\"}\r\n\r\nid: 1\ndata: {\"t\":1,\"error\":null}\n\n", "a\n1", ""},
 	{"plain text", "$", "data: a\ndata: b\n\ndata\n\ndata:  c\n\ndata: \"d\"\n\n", "a\nb cd", ""},
+	{"DONE with a space", content, hello + "data: [DONE] \n\n", "hé", ""},
+	{"the reason error", content, hello + strings.Replace(finish, "stop", "error", 1), "hé", "reported an error"},
+	{"a malformed event", content, hello + "data: {\"choi\n\n" + hello + finish, "hé", "not valid JSON"},
+	{"a ping as data", content, hello + "data: ping\n\n" + finish, "hé", ""},
+	{"a split surrogate pair", "$.t", `data: {"t":"a\ud83d"}` + "\n\n" + `data: {"t":"\ude00b"}` + "\n\n", "a😀b", ""},
 	{"another path", "$.text", hello + finish, "", sse.ErrNoText.Error()},
 	{"one JSON document", content, `{"choices":[]}`, "", sse.ErrNotAStream.Error()},
 }
