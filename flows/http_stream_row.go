@@ -93,3 +93,20 @@ func isKeyCondition(condition string, t *ddl.Table) bool {
 	}
 	return err == nil && len(named) == len(t.PrimaryKey)
 }
+
+// warnOfStreamColumn returns a warning for a step that streams into a column that is not TEXT.
+func warnOfStreamColumn(tables *catalog.Snapshot, ns ident.NamespaceID, step *ast.FlowStep) string {
+	if step.HTTP == nil || step.HTTP.Stream == nil {
+		return ""
+	}
+	s := step.HTTP.Stream
+	t, err := streamTable(tables, ns, s)
+	if err != nil {
+		return "" // checkQuery reports it
+	}
+	if at := t.Column(s.Column); at < 0 || t.Columns[at].Type.Kind == value.Text {
+		return ""
+	}
+	return fmt.Sprintf("step %s: STREAM needs a TEXT column, and %s.%s is not one; stream into a "+
+		"TEXT column, and convert it in a later step", step.Name, t.FullName(), s.Column)
+}

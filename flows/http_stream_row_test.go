@@ -41,3 +41,16 @@ func TestStream_staysWithItsRow(t *testing.T) {
 	a.eventually(user("alice"), "SELECT about, text FROM shop.mails", "1|none")
 	a.expect(user("alice"), streamedText+" ORDER BY id", "a precious")
 }
+
+func TestCreate_explainsTargets(t *testing.T) {
+	t.Parallel()
+	a := openAPI(t, nil)
+	got := a.warningsOf(root, "HTTP POST '"+a.url+"' STREAM '$' INTO orders.n WHERE id = 1")
+	if len(got) != 1 || !strings.Contains(got[0], "needs a TEXT column") {
+		t.Errorf("the warnings are %q", got)
+	}
+	_, err := a.Query(t.Context(), root, "CREATE FLOW shop.g ON INSERT OF shop.orders DO (EXECUTE AS USER CONCAT('u', NEW.id) (SELECT 1))")
+	if err == nil || !strings.Contains(err.Error(), "in an earlier step") {
+		t.Errorf("an expression as the user: %v", err)
+	}
+}

@@ -55,8 +55,13 @@ func inlineOwners(p prepared, params []value.Value) (head, rest string, n int, e
 	}
 	var b strings.Builder
 	last, seen := int32(0), 0
-	for _, t := range toks {
+	for i, t := range toks {
 		if t.Kind == dialect.LeftParen && head == "" {
+			if opensTwice(toks[i:]) {
+				return "", "", 0, fault.New(fault.InvalidSQL, "EXECUTE needs a string or a value such "+
+					"as NEW.peer as its user or group, not an expression; compute it in an earlier "+
+					"step, and use STEP.name.column")
+			}
 			head, last, n = b.String()+p.SQL[last:t.End], t.End, seen
 			b.Reset()
 		}
@@ -116,4 +121,20 @@ func altersGroup(sql string) bool {
 	}
 	toks, err := dialect.Lex(sql, dialect.Limits{})
 	return err == nil && len(toks) > 1 && toks[1].Is(sql, "GROUP")
+}
+
+// opensTwice reports whether there is more than one pair of parentheses at the outermost level.
+func opensTwice(toks []dialect.Token) bool {
+	depth, pairs := 0, 0
+	for _, t := range toks {
+		switch t.Kind {
+		case dialect.LeftParen:
+			if depth++; depth == 1 {
+				pairs++
+			}
+		case dialect.RightParen:
+			depth--
+		}
+	}
+	return pairs > 1
 }

@@ -64,6 +64,8 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 		if problem != nil {
 			warnings = append(warnings, fmt.Sprintf("step %s would fail now: %s", step.Name,
 				fault.From(problem).Message))
+		} else if warning := warnOfStreamColumn(env.Catalog, f.Namespace, step); warning != "" {
+			warnings = append(warnings, warning)
 		}
 		if warning := names.warnOfGroupRows(env.Catalog, source); warning != "" {
 			warnings = append(warnings, warning)
