@@ -15,14 +15,20 @@ import (
 var escapeAtStart = regexp.MustCompile(`^(?:\\{1,2}u[dD][89abAB]\w\w\\{1,2}u\w{4}|\\{1,2}u\w{4}|` +
 	`\\{3}["/]|\\{2}/|\\[^u]|%\w\w|&#?\w{1,7};)`)
 
-// unescapeFirst returns what an escape at the start of a text may stand for, and its length.
-func unescapeFirst(text string) (meanings []string, length int) {
+// meaning is what the first bytes of a text may stand for.
+type meaning struct {
+	plain  string
+	length int
+}
+
+// unescapeFirst returns the meanings of an escape at the start of a text.
+func unescapeFirst(text string) (meanings []meaning) {
 	switch text[0] {
 	case '+':
-		return []string{" "}, 1
+		return []meaning{{" ", 1}}
 	case '\\', '%', '&':
 	default:
-		return nil, 0
+		return nil
 	}
 	escape := escapeAtStart.FindString(text[:min(len(text), 16)])
 	var plain string
@@ -35,18 +41,22 @@ func unescapeFirst(text string) (meanings []string, length int) {
 	default:
 		once := escape
 		if len(escape) > 2 {
+			if escape[1] == '\\' {
+				meanings = []meaning{{`\`, 2}}
+			}
 			once = strings.NewReplacer(`\\\`, `\`, `\\`, `\`).Replace(escape)
 		}
 		_ = json.Unmarshal([]byte(`"`+once+`"`), &plain) // "" if it is not valid
 	}
 	if plain == "" {
-		return nil, 0
+		return meanings
 	}
-	meanings = []string{plain}
+	meanings = append(meanings, meaning{plain, len(escape)})
 	if r, _ := utf8.DecodeRuneInString(plain); r >= utf8.RuneSelf && r <= 0xff {
-		meanings = append(meanings, string([]byte{byte(r)})) // many servers read headers as Latin-1
+		// Many servers read headers as Latin-1.
+		meanings = append(meanings, meaning{string([]byte{byte(r)}), len(escape)})
 	}
-	return meanings, len(escape)
+	return meanings
 }
 
 // matchSecret returns the length of a secret at the start of a text, with any of its characters
@@ -58,12 +68,11 @@ func matchSecret(text, secret string) (length int, cut bool) {
 	if text == "" {
 		return -1, true
 	}
-	meanings, n := unescapeFirst(text)
-	for _, plain := range meanings {
-		if rest, ok := strings.CutPrefix(secret, plain); ok {
-			more, ended := matchSecret(text[n:], rest)
+	for _, m := range unescapeFirst(text) {
+		if rest, ok := strings.CutPrefix(secret, m.plain); ok {
+			more, ended := matchSecret(text[m.length:], rest)
 			if more >= 0 {
-				return n + more, false
+				return m.length + more, false
 			}
 			cut = cut || ended
 		}
