@@ -82,6 +82,9 @@ func (t *stream) writesOf(r *run) (writes []writeset.Write, err error) {
 		return nil, err
 	}
 	gone = gone || r.removed
+	t.mu.Lock()
+	r.discarded = gone
+	t.mu.Unlock()
 	doc := t.document(r)
 	if !gone && !r.State.final() {
 		w, err := catalog.KeptOpenRuns.Put(r.ID, doc, r.kept)
@@ -152,10 +155,13 @@ func (s *Service) checkErased(r *run) error {
 }
 
 // erased reports whether an event is about somebody who was erased, or who was dropped and can't
-// be restored any more.
+// be restored any more, as is true of any dropped group.
 func (s *Service) erased(e *event) (bool, error) {
 	if e.Owner == "" {
 		return false, nil
+	}
+	if _, ofGroup := e.Owner.Group(); ofGroup {
+		return s.ofDroppedGroup(e)
 	}
 	u, _, err := s.Accounts.Account(e.Owner)
 	if err != nil || u != nil && (u.Erasure != "" || u.Erasing != nil || e.Seq <= u.Reused) {

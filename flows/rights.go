@@ -156,6 +156,11 @@ func (s *Service) authorize(r *run) (*ddl.User, error) {
 	case reason != "":
 		return nil, errSuspended
 	}
+	if dropped, err := s.ofDroppedGroup(&r.Event); err != nil {
+		return nil, err
+	} else if dropped {
+		return nil, errGroupDropped
+	}
 	for _, user := range []ident.UserID{r.Event.Owner, r.of.As} {
 		refused, err := s.actFor(by, user)
 		if err != nil {

@@ -77,6 +77,7 @@ type run struct {
 	// unsavedRead is set while the run has a result that its document lacks, and that may be
 	// different if the step is repeated. See stream.do.
 	unsavedRead bool
+	discarded   bool      // it was not stored, since its owner is gone
 	shrunk      bool      // it has lost its large values, since it could not be stored
 	unchanged   bool      // it waited when its document was read, and has not got any further
 	hurried     bool      // what it waits for may have come while it was in memory

@@ -27,6 +27,9 @@ func (s *Service) countersOf(r *run) *runCounters {
 
 // countOutcome counts a run that was stored, if it has ended.
 func (s *Service) countOutcome(r *run) {
+	if r.discarded {
+		return
+	}
 	switch r.State {
 	case Completed:
 		s.countersOf(r).completed.Add(1)

@@ -77,7 +77,7 @@ func (s *Service) trimCompleted(ctx context.Context, n ident.ShardID) error {
 }
 
 // leftOver returns the writes that remove the documents of dropped flows and the pages of ended
-// loops from a shard and, with sweep, the runs that failed long ago.
+// loops from a shard and, with sweep, the runs that failed long ago or whose group was dropped.
 func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 	old []writeset.Write, err error,
 ) {
@@ -118,7 +118,11 @@ func (s *Service) leftOver(ctx context.Context, n ident.ShardID, sweep bool) (
 				return err
 			}
 		}
-		if dropped(flow) && !s.awaitsFlow(decode) ||
+		abandoned, err := s.isAbandoned(&r)
+		if err != nil {
+			return err
+		}
+		if abandoned || dropped(flow) && !s.awaitsFlow(decode) ||
 			r.State == Failed && r.Ended.Before(s.Now().Add(-keepFailed)) {
 			old = append(old, catalog.KeptOpenRuns.Delete(name, seq))
 		}

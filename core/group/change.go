@@ -242,7 +242,8 @@ func (g *Groups) create(v *store.View, c *Change) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	group := Group{ID: c.Group, Name: c.Name, Created: c.At, CreatedBy: c.By.User}
+	group := Group{ID: c.Group, Name: c.Name, Created: c.At, CreatedBy: c.By.User,
+		Begun: g.Clock.Now()}
 	p := done(nil, "group %s created", c.Group)
 	if p.writes, err = g.setOpen(v, c, &group); err != nil {
 		return plan{}, err

@@ -41,6 +41,8 @@ type Group struct {
 	Dropped *time.Time `json:"dropped,omitempty"` // see drop
 	Open    bool       `json:"open,omitempty"`    // anyone may join
 	Direct  bool       `json:"direct,omitempty"`  // it belongs to a pair of users, and has no admin
+	// Begun is the shard's clock at the creation. It is 0 for groups of release 0.2.
+	Begun clock.Seq `json:"begun,omitempty"`
 }
 
 // Member is who belongs to a group. The zero value is who does not.
