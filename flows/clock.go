@@ -146,7 +146,8 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	if f.Overlap != ast.OverlapAllow {
 		var previous run
 		open, err := s.Get(catalog.KeptOpenRuns, last.Run, &previous)
-		if err != nil || open > 0 && previous.State != Failed {
+		if err != nil || open > 0 && previous.State != Failed &&
+			(f.Each == nil || !previous.Round.reachedAll()) {
 			return f.Overlap == ast.OverlapQueue, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -26,8 +27,8 @@ import (
 //
 //   - A shard's cursor moves only together with the runs of the owners that it passes, so each
 //     owner gets one run however often a request is repeated.
-//   - A shard has at most one batch of runs that have not had their first attempt, so memory does
-//     not depend on the number of owners. Runs that wait or are retried no longer count.
+//   - In a shard, a round has at most one batch of runs that have not had their first attempt, so
+//     memory does not depend on the number of owners. Waiting and retried runs no longer count.
 //   - The cursors are removed only after the round has stored that all shards are finished.
 //
 // Letting each shard work through its owners by itself was rejected: every leader would have to
@@ -62,6 +63,7 @@ type roundProgress struct {
 type shardProgress struct {
 	Started  int64 `json:"started,omitempty"` // runs
 	Skipped  int64 `json:"skipped,omitempty"` // owners whose previous run had not ended
+	Listed   bool  `json:"listed,omitempty"`  // no owner is left to get a run
 	Finished bool  `json:"finished,omitempty"`
 }
 
@@ -74,6 +76,12 @@ func (p *roundProgress) totals() (started, skipped int64, finished int) {
 		}
 	}
 	return started, skipped, finished
+}
+
+// reachedAll reports whether a round has started the runs of all its owners. From then on, overlap
+// applies to each owner alone. p may be nil.
+func (p *roundProgress) reachedAll() bool {
+	return p != nil && !slices.ContainsFunc(p.Shards, func(s shardProgress) bool { return !s.Listed })
 }
 
 // isRound reports whether a run starts the runs of owners. A step that runs a FOR EACH flow for

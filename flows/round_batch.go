@@ -117,7 +117,8 @@ func (s *Service) roundHere(ctx context.Context, id ident.ShardID, order *roundO
 	}
 	report.CommitsAfter = s.Log.Changes(id)
 	c := &b.cursor
-	report.shardProgress = shardProgress{c.Started, c.Skipped, c.Listed && len(c.Pending) == 0}
+	report.shardProgress = shardProgress{Started: c.Started, Skipped: c.Skipped, Listed: c.Listed,
+		Finished: c.Listed && len(c.Pending) == 0}
 	return report, nil
 }
 
