@@ -56,7 +56,7 @@ func (t *Times) parseFields(fields []string) error {
 	}
 	parsed, err := cron.ParseStandard(strings.Join(fields, " "))
 	if err != nil {
-		return err
+		return describeFieldError(fields, err)
 	}
 	t.spec = parsed.(*cron.SpecSchedule) // all that is no interval
 	if t.last == (lastDays{}) {
@@ -73,6 +73,27 @@ func (t *Times) parseFields(fields []string) error {
 	}
 	t.spec.Dom, t.spec.Dow, t.extended = ^uint64(0), ^uint64(0), true
 	return nil
+}
+
+// fieldValues says what each field may hold.
+var fieldValues = []string{"minute (0-59)", "hour (0-23)", "day (1-31 or L)",
+	"month (1-12 or JAN-DEC)", "weekday (0-7, SUN-SAT, or the last one as in 5L)"}
+
+// describeFieldError names the invalid field. The library's own error shows its internals, and the
+// limits that it has without this file.
+func describeFieldError(fields []string, err error) error {
+	if len(fields) != len(fieldValues) {
+		return err
+	}
+	for i, field := range fields {
+		alone := slices.Repeat([]string{"*"}, len(fields))
+		alone[i] = field
+		if _, err := cron.ParseStandard(strings.Join(alone, " ")); err != nil {
+			return fmt.Errorf("%q is not a valid %s, nor a rising range or a list of them", field,
+				fieldValues[i])
+		}
+	}
+	return err
 }
 
 func listOrStar(items []string) string {
@@ -110,15 +131,16 @@ func (t *Times) splitWeekdays(field string) (items []string) {
 	return items
 }
 
-// weekdaysUpTo7 lists the days of an item that ends with 7, such as 7, 5-7 or 1-7/2. It returns nil
-// for other items.
+// weekdaysUpTo7 lists the days of an item that ends with 7, such as 7, 5-7, FRI-SUN or 1-7/2. It
+// returns nil for other items.
 func weekdaysUpTo7(item string) (days []string) {
 	span, stepText, hasStep := strings.Cut(item, "/")
 	if span == "7" {
 		span = "7-7"
 	}
-	from, endsWith7 := strings.CutSuffix(span, "-7")
+	from, to, _ := strings.Cut(span, "-")
 	day, ok := weekdayNumber(from)
+	endsWith7 := to == "7" || strings.EqualFold(to, "SUN") && day > 0
 	step, err := strconv.ParseUint(stepText, 10, 8)
 	if !hasStep {
 		step, err = 1, nil

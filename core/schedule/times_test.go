@@ -34,6 +34,8 @@ func TestTimes_Next(t *testing.T) {
 	}{
 		{"in UTC", "30 3 * * 1", "2026-03-01T00:00:00Z", []string{
 			"2026-03-02T03:30:00Z", "2026-03-09T03:30:00Z"}},
+		{"up to Sunday by name", "0 9 * * SAT-SUN", "2026-03-02T00:00:00Z", []string{
+			"2026-03-07T09:00:00Z", "2026-03-08T09:00:00Z", "2026-03-14T09:00:00Z"}},
 		{"by name", "@hourly", "2026-03-01T00:00:00Z", []string{
 			"2026-03-01T01:00:00Z", "2026-03-01T02:00:00Z"}},
 		{"in a zone", "0 3 * * * Europe/Berlin", "2026-01-01T12:00:00Z", []string{
@@ -97,7 +99,7 @@ func TestParse_refuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                 "0 3 * * * Europe/Berlin",
 		"0 3 * *":                          "minute, hour, day",
-		"0 25 * * *":                       "above maximum",
+		"0 25 * * *":                       "not a valid hour (0-23)",
 		"0 0 30 2 *":                       "never occurs",
 		"0 3 * * * Europe/Nowhere":         "not a known time zone",
 		"0 3 * * * Local":                  "not a known time zone",
@@ -106,7 +108,7 @@ func TestParse_refuses(t *testing.T) {
 		"CRON_TZ=Nowhere 0 3 * * *":        "not a known time zone",
 		"CRON_TZ=UTC TZ=UTC 3 * * *":       "not a valid schedule",
 		"CRON_TZ=UTC @every 10m":           "not a valid schedule",
-		"0 3 * * 8":                        "above maximum",
+		"0 3 * * 8":                        "not a valid weekday (0-7",
 		"0 3 * * L":                        "not a valid schedule",
 		"0 3 1-L * *":                      "not a valid schedule",
 		"0 3 * * 1-7/0":                    "not a valid schedule",
