@@ -110,9 +110,9 @@ func (s *Service) obstacle(f *Flow) (message string, stopped bool, err error) {
 		return message, message != "", err
 	}
 	if _, err := s.Catalog.Snapshot().Table(f.Table.Namespace, string(f.Table.Name)); err != nil {
-		message = unreadableSource(&f.Version)
+		return unreadableSource(&f.Version), true, nil
 	}
-	return message, false, nil
+	return "", false, nil
 }
 
 // status returns how many runs have not ended, and why no further ones start, if that is so.

@@ -78,7 +78,7 @@ func (s *Service) FlowStats() (app, users flows.Stats) {
 	if s.Leads(ident.SystemShard) {
 		for _, f := range defs {
 			// A flow whose creator can't be read does not run either.
-			if suspended, err := s.suspended(f); suspended || err != nil || f.Stopped != "" {
+			if _, stopped, err := s.obstacle(f); stopped || err != nil {
 				statsOf(f).Stopped++
 			}
 		}

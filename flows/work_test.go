@@ -270,8 +270,11 @@ func TestFlow_obstacles(t *testing.T) {
 	s.run(root, "RETRY FLOW RUN '"+s.runWhere("status = 'failed' AND error LIKE 'the WHEN condition failed%'")+"'")
 	s.eventually(user("alice"), "SELECT about FROM shop.mails", "1")
 	s.run(root, "DROP TABLE shop.orders")
-	s.eventually(root, "SELECT message FROM system.flows WHERE name = 'shop.f'",
-		"table shop.orders does not exist, or root is not allowed to read it")
+	s.eventually(root, "SELECT status, message FROM system.flows WHERE name = 'shop.f'",
+		"stopped|table shop.orders does not exist, or root is not allowed to read it")
+	if app, _ := s.Flows().(*flows.Service).FlowStats(); app.Stopped != 1 {
+		t.Errorf("%d flows count as stopped, want 1", app.Stopped)
+	}
 }
 
 // TestFlow_listsRareRuns finds a dead letter, and the run of a quiet flow, among many that completed.
