@@ -63,8 +63,20 @@ func (r *run) lookup(of string, path []string) (cell, error) {
 	if c := in[lostColumn]; c.Kind == droppedKind {
 		return c, nil
 	}
-	return cell{}, fault.New(fault.ColumnNotFound, "%s.%s does not exist in this run; check the "+
-		"name, and if the column was dropped, update the flow with CREATE OR REPLACE FLOW and retry the "+
-		"run with CURRENT VERSION",
-		strings.ToUpper(of), strings.Join(path, "."))
+	return cell{}, fault.New(fault.ColumnNotFound, "%s.%s does not exist in this run; %s, then "+
+		"retry the run with CURRENT VERSION", strings.ToUpper(of), strings.Join(path, "."),
+		adviceForMissing(of))
+}
+
+// adviceForMissing says how to change a flow whose run lacks a value.
+func adviceForMissing(of string) string {
+	switch of {
+	case stepRow:
+		return "check the name. A finished step keeps its result, so if you have added the column " +
+			"since, give that step a new name to have it run again"
+	case newRow, oldRow:
+		return "the column was dropped, or added after the change. Replace the flow with one that " +
+			"does not use it, or that reads it from the table in a step"
+	}
+	return "check the name and replace the flow"
 }
