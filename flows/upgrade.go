@@ -2,6 +2,7 @@ package flows
 
 import (
 	"github.com/kalamdb/kalamdb-go/core/action"
+	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -24,20 +25,9 @@ func (s *Service) checkUpgrade(v *Version) error {
 
 // newFeatureOf names something in a step that release 0.2 does not have, or returns "".
 func newFeatureOf(step *ast.FlowStep) string {
-	switch c := step.HTTP; {
-	case step.When != "":
-		return "conditions on steps"
-	case step.Loop != nil:
-		return "FOR EACH in flows"
-	case step.UntilTime != "":
-		return "WAIT UNTIL TIME"
-	case c == nil:
-	case c.URLRest != nil || c.ComputedHeaders != nil:
-		return "values in the URLs and headers of HTTP steps"
-	case hasSecretInURL(c):
+	feature := flows.NewStepSyntax(step)
+	if feature == "" && step.HTTP != nil && hasSecretInURL(step.HTTP) {
 		return "secrets in the URLs of HTTP steps"
-	case c.Accept != nil || c.Stream != nil:
-		return "ACCEPT and STREAM in HTTP steps"
 	}
-	return ""
+	return feature
 }

@@ -42,6 +42,7 @@ func TestCluster_system(t *testing.T) {
 		"MoreNodesThanReplicas":     testClusterMoreNodesThanReplicas,
 		"NewClusterNeedsNoUpgrade":  testClusterNewClusterNeedsNoUpgrade,
 		"NewFeaturesWaitForUpgrade": testClusterNewFeaturesWaitForUpgrade,
+		"NewSyntaxIsNotForwarded":   testClusterNewSyntaxIsNotForwarded,
 		"OtherOwners":               testClusterOtherOwners,
 		"PopularRow":                testClusterPopularRow,
 		"Procedures":                testClusterProcedures,

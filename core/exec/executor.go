@@ -356,6 +356,9 @@ func (x *Executor) admit(ctx context.Context, id session.Identity, req *Request)
 			"streamed; send other requests with Accept: application/json")
 	}
 	if err := x.placed(id, stmts, req.Shard); err != nil {
+		if refused := x.checkForwarding(ctx, stmts); refused != nil {
+			return nil, refused
+		}
 		return nil, err
 	}
 	if req.MinSeq != "" {

@@ -41,6 +41,9 @@ type Row struct {
 	Serves func(dialect.Node) ident.NodeID
 	// Timeout returns the time that it may take, 0 for that of others.
 	Timeout func(dialect.Node) time.Duration
+	// NewSyntax names what release 0.2 can't read in a statement, or returns "". Such a statement is
+	// not forwarded before CLUSTER UPGRADE. It may be nil.
+	NewSyntax func(dialect.Node) string
 
 	Local  bool // tells of this node alone, so that nothing has to be waited for
 	Secret bool // the text may hold one, and no hash of it is kept

@@ -37,7 +37,21 @@ var needUpgradeTo03 = map[dialect.Kind]string{
 func (p *Parts) guard(tables []statement.Table) []statement.Table {
 	guardKinds(p.Upgraded, needUpgrade, tables)
 	guardKinds(p.UpgradedTo03, needUpgradeTo03, tables)
+	for _, table := range tables {
+		for kind, feature := range newTopicKinds {
+			if row := table[kind]; row != nil {
+				row.NewSyntax = func(dialect.Node) string { return feature }
+			}
+		}
+	}
 	return tables
+}
+
+// newTopicKinds are refused by the topics themselves, but may be forwarded to a node of release 0.2
+// before that.
+var newTopicKinds = map[dialect.Kind]string{
+	dialect.ResetConsumerGroup: "RESET CONSUMER GROUP",
+	dialect.DropConsumerGroup:  "DROP CONSUMER GROUP",
 }
 
 func guardKinds(gate upgrade.Gate, kinds map[dialect.Kind]string, tables []statement.Table) {
