@@ -20,6 +20,8 @@ type deferral struct {
 	Group  string        `json:"group"`
 	Offset int64         `json:"offset"`
 	For    time.Duration `json:"for,omitempty"`
+
+	Request *requestID `json:"request,omitempty"` // of a NACK that may be repeated
 }
 
 func checkHidden(name string, d time.Duration) error {
@@ -48,16 +50,23 @@ func (s *Service) Extend(ctx context.Context, n *ast.Extend) error {
 	if err := checkHidden("the extension", n.By); err != nil {
 		return err
 	}
-	_, err := s.askAbout(ctx, &n.Delivery, &request{Extend: &deferral{n.Group, n.Offset, n.By}})
+	_, err := s.askAbout(ctx, &n.Delivery, &request{Extend: &deferral{Group: n.Group, Offset: n.Offset,
+		For: n.By}})
 	return err
 }
 
 // Nack implements topics.Deliveries.
-func (s *Service) Nack(ctx context.Context, n *ast.Nack) (dead bool, err error) {
+func (s *Service) Nack(ctx context.Context, n *ast.Nack, o topics.NackOptions) (
+	dead bool, err error,
+) {
 	if err := checkHidden("the delay", n.Delay); err != nil {
 		return false, err
 	}
-	a, err := s.askAbout(ctx, &n.Delivery, &request{Nack: &deferral{n.Group, n.Offset, n.Delay}})
+	d := &deferral{Group: n.Group, Offset: n.Offset, For: n.Delay}
+	if o.Request != nil {
+		d.Request = &requestID{[]byte(o.Request.ID), o.Request.Hash}
+	}
+	a, err := s.askAbout(ctx, &n.Delivery, &request{Nack: d})
 	return a.Count > 0, err
 }
 
@@ -123,12 +132,14 @@ func (p *partition) extend(ctx context.Context, d *deferral) error {
 // nack gives a message back, and returns 1 if it became a dead letter.
 func (p *partition) nack(ctx context.Context, d *deferral) (buried int, err error) {
 	var repeated bool
+	record := d.Request.newRecord()
 	for _, shorten := range []bool{false, true} { // see give
-		err = p.with(ctx, d.Group, func(g *group, _ bool) (bool, []writeset.Write, error) {
+		err = p.withOnce(ctx, d.Group, record, func(g *group, _ bool) (bool, []writeset.Write, error) {
 			it, err := d.find(g)
 			if err != nil {
 				return false, nil, err
 			}
+			record.setResult(0)
 			if buried, repeated = 0, g.nacked(it); it.tries < p.opts.Deliveries {
 				g.nack(it, p.Now().Add(d.For))
 				return true, nil, nil
@@ -136,6 +147,7 @@ func (p *partition) nack(ctx context.Context, d *deferral) (buried int, err erro
 			letters, err := p.bury(d.Group, []item{*it}, shorten)
 			g.remove(func(it *item) bool { return it.offset == d.Offset })
 			buried = len(letters)
+			record.setResult(buried)
 			return true, letters, err
 		})
 		if !fault.Is(err, fault.PayloadTooLarge) {
@@ -144,6 +156,9 @@ func (p *partition) nack(ctx context.Context, d *deferral) (buried int, err erro
 	}
 	if err != nil {
 		return 0, err
+	}
+	if record != nil && record.repeat {
+		return record.result()
 	}
 	if !repeated {
 		p.counters.failed.Add(1)

@@ -277,7 +277,7 @@ func TestDeliveries_forwarded(t *testing.T) {
 	}
 	nack := func(wantDead bool) {
 		t.Helper()
-		if dead, err := n.Nack(t.Context(), &ast.Nack{Delivery: d, Delay: time.Hour}); err != nil || dead != wantDead {
+		if dead, err := n.Nack(t.Context(), &ast.Nack{Delivery: d, Delay: time.Hour}, statements.NackOptions{}); err != nil || dead != wantDead {
 			t.Fatalf("NACK returned %v, %v", dead, err)
 		}
 	}

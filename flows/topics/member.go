@@ -25,6 +25,14 @@ type member struct {
 func (p *partition) with(ctx context.Context, name string,
 	f func(g *group, exists bool) (changed bool, also []writeset.Write, err error),
 ) error {
+	return p.withOnce(ctx, name, nil, f)
+}
+
+// withOnce is like with, but stores r in the same command as the change. If r is stored already, it
+// changes nothing and sets r.repeat. r may be nil.
+func (p *partition) withOnce(ctx context.Context, name string, r *record,
+	f func(g *group, exists bool) (changed bool, also []writeset.Write, err error),
+) error {
 	m, unlock, err := p.lock(ctx, name)
 	if err != nil {
 		return err
@@ -32,6 +40,9 @@ func (p *partition) with(ctx context.Context, name string,
 	defer unlock()
 	return system.Retry(ctx, func() error {
 		if err := p.check(); err != nil {
+			return err
+		}
+		if found, err := p.recall(r); found || err != nil {
 			return err
 		}
 		if err := p.load(m, name); err != nil {
@@ -50,9 +61,13 @@ func (p *partition) with(ctx context.Context, name string,
 			}
 			// The outcome has the seq of the last write. The store may have a later one by now, from
 			// another node.
-			out, err := p.On(p.shard).Commit(ctx, nil, append(writes, w)...)
+			out, err := p.On(p.shard).Commit(ctx, r.request(), append(writes, w)...)
 			if err != nil {
 				return err
+			}
+			if out.Repeat {
+				r.repeat, r.Result = true, out.Result
+				return nil
 			}
 			m.seq = out.Seq
 		}

@@ -84,7 +84,8 @@ func (a *API) nack(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	dead, err := deliveries.Nack(x.r.Context(), &ast.Nack{Delivery: d, Delay: fromSeconds(req.Delay)})
+	dead, err := deliveries.Nack(x.r.Context(), &ast.Nack{Delivery: d, Delay: fromSeconds(req.Delay)},
+		topics.NackOptions{})
 	if err == nil {
 		a.sent(x.r, reply.JSON(x.w, http.StatusOK, nackAnswer{true, dead}, reply.NoTook))
 	}

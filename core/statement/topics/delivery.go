@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -16,7 +17,13 @@ type Deliveries interface {
 	Extend(ctx context.Context, n *ast.Extend) error
 	// Nack gives a message back to its group. dead reports that this was its last delivery, so it is
 	// now a dead letter.
-	Nack(ctx context.Context, n *ast.Nack) (dead bool, err error)
+	Nack(ctx context.Context, n *ast.Nack, o NackOptions) (dead bool, err error)
+}
+
+// NackOptions are the options of [Deliveries.Nack].
+type NackOptions struct {
+	// Request, if not nil, makes a repeat return the first result and change nothing.
+	Request *command.Request
 }
 
 // DeliveriesOf returns t's Deliveries, or an error if t is nil or has none.
@@ -46,14 +53,18 @@ func (t topics) extend(ctx context.Context, _ *statement.Call, n *ast.Extend) (
 		max(n.Partition, 0), n.By), nil
 }
 
-func (t topics) nack(ctx context.Context, _ *statement.Call, n *ast.Nack) (
+func (t topics) nack(ctx context.Context, c *statement.Call, n *ast.Nack) (
 	*statement.Answer, error,
 ) {
 	d, err := DeliveriesOf(t.of())
 	if err != nil {
 		return nil, err
 	}
-	dead, err := d.Nack(ctx, n)
+	request, err := c.Request()
+	if err != nil {
+		return nil, err
+	}
+	dead, err := d.Nack(ctx, n, NackOptions{Request: request})
 	if err != nil {
 		return nil, err
 	}
