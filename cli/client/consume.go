@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -161,9 +163,10 @@ func topicMessage(r Row) (*TopicMessage, error) {
 func (w *topicWorker) process(ctx context.Context, m *TopicMessage) {
 	verb, clause, params := "ACK", "UPTO OFFSET ?", []any{w.opts.Group, m.Partition, m.Offset}
 	held, err := w.handleHidden(ctx, m)
+	stopping := ctx.Err() != nil
 	if err != nil {
 		verb, clause = "NACK", "OFFSET ?"
-		if ctx.Err() == nil { // when stopping, another consumer can take over at once
+		if !stopping {
 			w.opts.OnError(fault.Wrap(fault.CodeOf(err), err,
 				"the handler failed on offset %d of partition %d", params[2], params[1]))
 			if w.opts.RetryDelay > 0 {
@@ -176,9 +179,21 @@ func (w *topicWorker) process(ctx context.Context, m *TopicMessage) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
 	defer cancel()
-	if _, err := w.client.Query(ctx, w.statement(verb, clause), params...); err != nil {
+	if err != nil && stopping {
+		err = w.release(ctx, params[1], params[2])
+	} else {
+		_, err = w.client.Query(ctx, w.statement(verb, clause), params...)
+	}
+	if err != nil {
 		w.opts.OnError(err)
 	}
+}
+
+// release gives a message back at once, without counting its delivery.
+func (w *topicWorker) release(ctx context.Context, partition, offset any) error {
+	return w.client.send(ctx, &call{method: http.MethodPost, path: wire.PathNack,
+		body: map[string]any{"topic_id": w.topic, "group_id": w.opts.Group,
+			"partition_id": partition, "offset": offset, "release": true}}, new(struct{}))
 }
 
 func (w *topicWorker) statement(verb, clause string) string {

@@ -22,6 +22,7 @@ type deferral struct {
 	For    time.Duration `json:"for,omitempty"`
 
 	Request *requestID `json:"request,omitempty"` // of a NACK that may be repeated
+	Release bool       `json:"release,omitempty"` // see topics.NackOptions
 }
 
 func checkHidden(name string, d time.Duration) error {
@@ -62,7 +63,7 @@ func (s *Service) Nack(ctx context.Context, n *ast.Nack, o topics.NackOptions) (
 	if err := checkHidden("the delay", n.Delay); err != nil {
 		return false, err
 	}
-	d := &deferral{Group: n.Group, Offset: n.Offset, For: n.Delay}
+	d := &deferral{Group: n.Group, Offset: n.Offset, For: n.Delay, Release: o.Release}
 	if o.Request != nil {
 		d.Request = &requestID{[]byte(o.Request.ID), o.Request.Hash}
 	}
@@ -140,7 +141,10 @@ func (p *partition) nack(ctx context.Context, d *deferral) (buried int, err erro
 				return false, nil, err
 			}
 			record.setResult(0)
-			if buried, repeated = 0, g.nacked(it); it.tries < p.opts.Deliveries {
+			if buried, repeated = 0, g.nacked(it); d.Release && !repeated {
+				it.tries--
+			}
+			if d.Release || it.tries < p.opts.Deliveries {
 				g.nack(it, p.Now().Add(d.For))
 				return true, nil, nil
 			}
@@ -160,7 +164,7 @@ func (p *partition) nack(ctx context.Context, d *deferral) (buried int, err erro
 	if record != nil && record.repeat {
 		return record.result()
 	}
-	if !repeated {
+	if !repeated && !d.Release {
 		p.counters.failed.Add(1)
 	}
 	p.counters.givenUp.Add(int64(buried))

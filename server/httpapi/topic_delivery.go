@@ -20,6 +20,7 @@ type deliveryRequest struct {
 	Offset    *int64  `json:"offset"`
 	By        float64 `json:"visibility_seconds"` // for extend
 	Delay     float64 `json:"delay_seconds"`      // for nack
+	Release   bool    `json:"release"`            // for nack
 }
 
 type extendAnswer struct {
@@ -85,7 +86,7 @@ func (a *API) nack(x *exchange) error {
 		return err
 	}
 	dead, err := deliveries.Nack(x.r.Context(), &ast.Nack{Delivery: d, Delay: fromSeconds(req.Delay)},
-		topics.NackOptions{})
+		topics.NackOptions{Release: req.Release})
 	if err == nil {
 		a.sent(x.r, reply.JSON(x.w, http.StatusOK, nackAnswer{true, dead}, reply.NoTook))
 	}

@@ -94,6 +94,18 @@ func TestClient_Consume(t *testing.T) {
 		}
 	})
 
+	t.Run("does not count the deliveries that a stop interrupts", func(t *testing.T) {
+		for i := range 6 {
+			ctx, stop := context.WithCancel(t.Context())
+			err := c.Consume(ctx, one, client.ConsumeOptions{Group: "stops", OnError: func(err error) { t.Error(err) }},
+				func(ctx context.Context, _ *client.TopicMessage) error { stop(); return ctx.Err() })
+			stop()
+			if err != nil || total(t, "backlog", one, "stops") != "1" || total(t, "in_flight", one, "stops") != "0" {
+				t.Fatalf("stop %d did not give the message back: %v", i, err)
+			}
+		}
+	})
+
 	t.Run("cancels the handler when the message is lost", func(t *testing.T) {
 		var started, lost atomic.Bool
 		stop := start(t, one, client.ConsumeOptions{Group: "c", Visibility: 2 * time.Second, OnError: func(error) {}},

@@ -24,6 +24,8 @@ type Deliveries interface {
 type NackOptions struct {
 	// Request, if not nil, makes a repeat return the first result and change nothing.
 	Request *command.Request
+	// Release takes back the delivery, so that it does not count towards a dead letter.
+	Release bool
 }
 
 // DeliveriesOf returns t's Deliveries, or an error if t is nil or has none.

@@ -179,7 +179,7 @@ export class Client {
    * }, { group: "agents", concurrency: 4 });
    */
   async consume<T = Row>(topic: string, handler: TopicHandler<T>, options: ConsumeOptions): Promise<void> {
-    const consumer = new Consumer(this, topic, handler, options);
+    const consumer = new Consumer(this, this.http, topic, handler, options);
     this.consumers.add(consumer);
     try {
       await consumer.run(this.settings.requestTimeoutMs);

@@ -1,6 +1,7 @@
 import { Backoff, sleep } from "./backoff.js";
 import type { Client } from "./client.js";
 import { asError, KalamError } from "./errors.js";
+import type { Http } from "./http.js";
 import type { Param, Row } from "./values.js";
 
 /** A message of a topic: one change to one row. */
@@ -75,6 +76,7 @@ export class Consumer<T> {
 
   constructor(
     private readonly db: Client,
+    private readonly http: Http,
     private readonly topic: string,
     private readonly handler: TopicHandler<T>,
     private readonly options: ConsumeOptions,
@@ -158,9 +160,9 @@ export class Consumer<T> {
     if (failure && !stopping.aborted) this.report(failure.error);
     if (failure && loss) return; // a NACK would take the message from its new consumer
 
-    // When stopping, another consumer can take over at once.
-    const delay = stopping.aborted || this.retryDelayMs === 0 ? [] : [duration(this.retryDelayMs)];
+    const delay = this.retryDelayMs === 0 ? [] : [duration(this.retryDelayMs)];
     const limit = AbortSignal.timeout(settleMs);
+    if (failure && stopping.aborted) return this.release(row, limit).catch(this.report);
     await (failure
       ? this.send("NACK", row, delay.length > 0 ? "OFFSET ? DELAY ?" : "OFFSET ?", delay, limit)
       : this.send("ACK", row, "UPTO OFFSET ?", [], limit)).catch(this.report);
@@ -195,6 +197,17 @@ export class Consumer<T> {
         handled.removeEventListener("abort", cancel);
       }
     }
+  }
+
+  /** Gives a message back at once, without counting its delivery. */
+  private release(row: MessageRow<T>, signal: AbortSignal): Promise<void> {
+    return this.http.send({
+      method: "POST", path: "/v1/api/topics/nack", signal,
+      json: {
+        topic_id: this.topic, group_id: this.options.group, partition_id: row.partition_id,
+        offset: Number(row.offset), release: true,
+      },
+    }, async (response) => void await response.text());
   }
 
   private send(

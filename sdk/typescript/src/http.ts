@@ -191,7 +191,9 @@ function silent(url: string, ms: number): KalamError {
 async function errorOf(response: Response): Promise<KalamError> {
   const text = await response.text();
   try {
-    const e = (JSON.parse(text) as { error?: WireError }).error;
+    const { error: e, code } = JSON.parse(text) as { error?: WireError | string; code?: string };
+    // The routes of topics put the code next to the message.
+    if (typeof e === "string") return new KalamError(code ?? foreignCode(response.status), e);
     if (e) return new KalamError(e.code, e.message, e);
   } catch {
     // not ours: a proxy's

@@ -44,6 +44,18 @@ test("consume", async (t) => {
     assert.equal((await server.rows("CONSUME FROM app.one GROUP 'b'")).length, 1);
   });
 
+  await t.test("does not count the deliveries that a stop interrupts", async () => {
+    const worker = createClient({ url: server.url, auth: { user: "root", password } });
+    for (let i = 0; i < 6; i++) {
+      const stop = new AbortController();
+      await worker.consume("app.one", (_, signal) => {
+        stop.abort();
+        throw signal.reason;
+      }, { group: "stops", signal: stop.signal, onError: assert.ifError });
+      assert.deepEqual([await total("backlog", "stops"), await total("in_flight", "stops")], [1, 0]);
+    }
+  });
+
   await t.test("aborts the handler when the message is lost", async () => {
     const stop = new AbortController();
     let reason;
