@@ -60,6 +60,9 @@ func (p *partition) take(ctx context.Context, t *taking) (*topics.Batch, error) 
 		if err := p.check(); err != nil {
 			return nil, err
 		}
+		if err := topics.CheckConsumer(ctx); err != nil {
+			return nil, err
+		}
 		var b *topics.Batch
 		var again time.Time // others' messages may be free then
 		var err error

@@ -20,6 +20,32 @@ const (
 
 // Consume implements topics.Topics.
 func (s *Service) Consume(ctx context.Context, n *ast.Consume) (*topics.Batch, error) {
+	b, err := s.poll(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	// Another node that leads the partition has waited without checking the consumer.
+	if err := topics.CheckConsumer(ctx); err != nil {
+		s.releaseAll(ctx, n, b.Messages)
+		return nil, err
+	}
+	return b, nil
+}
+
+// releaseAll gives back messages that were claimed but not delivered.
+func (s *Service) releaseAll(ctx context.Context, n *ast.Consume, list []topics.Message) {
+	for i := 0; i < len(list) && n.Group != ""; i++ {
+		d := ast.Delivery{TopicRef: n.TopicRef, Group: n.Group, Partition: list[i].Partition,
+			Offset: list[i].Offset}
+		if _, err := s.Nack(ctx, &ast.Nack{Delivery: d}, topics.NackOptions{Release: true}); err != nil {
+			s.Logger.Warn("failed to give back the messages of a consumer that lost its rights; "+
+				"they stay hidden until their timeout", "topic", n.Topic, "error", err)
+			return
+		}
+	}
+}
+
+func (s *Service) poll(ctx context.Context, n *ast.Consume) (*topics.Batch, error) {
 	t, err := s.find(ctx, n.Topic, n.Partition)
 	if err != nil {
 		return nil, err
@@ -104,6 +130,9 @@ func (s *Service) takeOf(
 ) (*topics.Batch, error) {
 	on, until := topics.ShardOf(t.ID, partition, s.DB.Shards()), time.Now().Add(wait)
 	for {
+		if err := topics.CheckConsumer(ctx); err != nil {
+			return nil, err
+		}
 		if take.Wait = max(time.Until(until), 0); !s.Leads(on) {
 			take.Wait = min(take.Wait, askedWait)
 		}

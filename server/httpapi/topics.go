@@ -132,6 +132,8 @@ func (a *API) topic(f endpoint) endpoint {
 			err = topics.Missing()
 		}
 		if err == nil {
+			x.r = x.r.WithContext(topics.WithConsumerCheck(x.r.Context(),
+				func() error { return x.Callers.Auth.Current(id) }))
 			err = f(x)
 		}
 		if err == nil {

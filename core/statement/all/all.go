@@ -214,7 +214,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		sessions.Statements(),
 		show.Statements(p.Listing),
 		storages.Statements(p.Storages, changes),
-		topics.Statements(p.topics),
+		topics.CheckedStatements(p.topics, p.Auth),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -99,8 +100,12 @@ func Missing() error {
 const answerTime = 30 * time.Second
 
 // Statements returns the statements about topics, which service and dba may run.
-func Statements(of func() Topics) statement.Table {
-	t := topics{of}
+func Statements(of func() Topics) statement.Table { return CheckedStatements(of, nil) }
+
+// CheckedStatements is like [Statements], but CONSUME checks the caller's account again before it
+// delivers messages, unless accounts is nil.
+func CheckedStatements(of func() Topics, accounts *auth.Service) statement.Table {
+	t := topics{of, accounts}
 	return statement.Table{
 		dialect.CreateTopic: {Change: t.change, Who: access.Makers},
 		dialect.AlterTopic:  {Change: t.change, Who: access.Makers},
@@ -119,7 +124,10 @@ func Statements(of func() Topics) statement.Table {
 	}
 }
 
-type topics struct{ of func() Topics }
+type topics struct {
+	of       func() Topics
+	accounts *auth.Service
+}
 
 // get returns what runs topics.
 func (t topics) get() (Topics, error) {
@@ -137,12 +145,15 @@ func (t topics) change(ctx context.Context, c *statement.Call) (string, error) {
 	return all.Do(ctx, c)
 }
 
-func (t topics) consume(ctx context.Context, _ *statement.Call, n *ast.Consume) (
+func (t topics) consume(ctx context.Context, c *statement.Call, n *ast.Consume) (
 	*statement.Answer, error,
 ) {
 	all, err := t.get()
 	if err != nil {
 		return nil, err
+	}
+	if t.accounts != nil {
+		ctx = WithConsumerCheck(ctx, consumerCheck(t.accounts, c.ID))
 	}
 	b, err := all.Consume(ctx, n)
 	if err != nil {
