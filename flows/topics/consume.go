@@ -178,12 +178,10 @@ func (p *partition) plan(g *group, exists bool, t *taking, shorten bool) (r turn
 		return r, err
 	}
 	if r.changed = !exists; !exists {
-		if err := within(t.From, end); err != nil {
+		if err := g.startAt(t.From, end); err != nil {
 			return r, err
 		}
-		if g.next = max(t.From, 0); t.From == ast.TopicLatest {
-			g.next = end
-		}
+		r.NewGroup = true
 	}
 	now := p.Now()
 	if t.Alone {

@@ -108,6 +108,10 @@ func (s *Service) takeOfAll(ctx context.Context, t *Topic, takes []taking, limit
 			size += len(b.Messages[j].Payload)
 		}
 		all.Messages, all.More = append(all.Messages, b.Messages...), all.More || b.More
+		all.NewGroup = all.NewGroup || b.NewGroup
+	}
+	if all.NewGroup && all.More && failed == nil {
+		s.startEverywhere(ctx, t, &takes[0])
 	}
 	if failed != nil {
 		if len(all.Messages) == 0 {

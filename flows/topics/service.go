@@ -214,6 +214,7 @@ type request struct {
 	Extend    *deferral   `json:"extend,omitempty"`
 	Nack      *deferral   `json:"nack,omitempty"`
 	Reset     *groupReset `json:"reset,omitempty"`
+	Start     *groupReset `json:"start,omitempty"`
 	DropGroup string      `json:"drop_group,omitempty"`
 	End       bool        `json:"end,omitempty"`
 	List      string      `json:"list,omitempty"`
@@ -298,6 +299,8 @@ func (s *Service) answer(ctx context.Context, on ident.ShardID, r *request) (
 		a.Count, err = p.nack(ctx, r.Nack)
 	case r.Reset != nil:
 		err = p.reset(ctx, r.Reset)
+	case r.Start != nil:
+		err = p.startGroup(ctx, r.Start)
 	case r.DropGroup != "":
 		a.Count, err = p.dropGroup(ctx, r.DropGroup)
 	case r.End:

@@ -64,6 +64,8 @@ type Batch struct {
 	// Consume.From is known by it to have had these messages.
 	Next int64 `json:"next"`
 	More bool  `json:"more,omitempty"` // there are further messages at once
+	// NewGroup reports that the request created the group in its partition.
+	NewGroup bool `json:"new_group,omitempty"`
 }
 
 // Columns of CONSUME, as other KalamDB servers have them.
