@@ -26,6 +26,8 @@ type group struct {
 	items  []item // those before it that are not acknowledged, by offset
 	claims map[int]*claim
 	last   int // number of the last claim
+
+	byOwner bool // see Topic.ByOwner
 }
 
 // item is a message that is not acknowledged.
@@ -149,6 +151,7 @@ func offsetsOf(items []item) map[int64]bool {
 func (g *group) fresh(now time.Time, own map[int]bool, limit int) (take []int) {
 	busy := make(map[uint64]bool)
 	size := 0
+	held := g.heldOwners(now, own)
 	for i := range g.items {
 		it := &g.items[i]
 		if len(take) == limit || size > answerBytes {
@@ -159,6 +162,8 @@ func (g *group) fresh(now time.Time, own map[int]bool, limit int) (take []int) {
 		case busy[it.key]:
 		case it.claim != 0:
 			busy[it.key] = holder == nil || !own[holder.ID]
+		case it.letter && held[it.key]:
+			busy[it.key] = true
 		case it.letter && len(take) > 0:
 			return take
 		case it.letter: // which others have had, each with other messages
@@ -169,6 +174,21 @@ func (g *group) fresh(now time.Time, own map[int]bool, limit int) (take []int) {
 		}
 	}
 	return take
+}
+
+// heldOwners returns the keys of the messages that other consumers hold, if a retried dead letter
+// may have to wait for them. Its offset is lower than theirs, so the usual order does not stop it.
+func (g *group) heldOwners(now time.Time, own map[int]bool) map[uint64]bool {
+	if !g.byOwner || !slices.ContainsFunc(g.items, func(it item) bool { return it.letter }) {
+		return nil
+	}
+	held := make(map[uint64]bool)
+	for i := range g.items {
+		if c := g.holder(&g.items[i], now); c != nil && !c.Nacked && !own[c.ID] {
+			held[g.items[i].key] = true
+		}
+	}
+	return held
 }
 
 // claim notes that a consumer gets some items.

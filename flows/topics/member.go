@@ -139,6 +139,7 @@ func (p *partition) load(m *member, name string) error {
 		return err
 	}
 	g := d.group()
+	g.byOwner = p.byOwner
 	lost := offsetsOf(g.items)
 	err = p.visit(v, g.items, func(it *item, s *stored) {
 		delete(lost, it.offset)
@@ -146,6 +147,16 @@ func (p *partition) load(m *member, name string) error {
 	})
 	if err != nil {
 		return err
+	}
+	for i := range g.items {
+		if it := &g.items[i]; p.byOwner && it.letter && lost[it.offset] { // it outlived its message
+			var l letterDoc
+			_, err := catalog.KeptTopicLetters.On(p.shard).Get(p.DB, v, p.letter(it.offset, name), &l)
+			if err != nil {
+				return err
+			}
+			it.key = l.orderKey(true)
+		}
 	}
 	// An item that was handed out stays: its offset may still be acknowledged, and covers others.
 	g.remove(func(it *item) bool { return lost[it.offset] && it.claim == 0 && !it.letter })
