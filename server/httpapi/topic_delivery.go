@@ -16,7 +16,7 @@ import (
 type deliveryRequest struct {
 	Topic     string  `json:"topic_id"`
 	Group     string  `json:"group_id"`
-	Partition int     `json:"partition_id"`
+	Partition *int    `json:"partition_id"`
 	Offset    *int64  `json:"offset"`
 	By        float64 `json:"visibility_seconds"` // for extend
 	Delay     float64 `json:"delay_seconds"`      // for nack
@@ -43,7 +43,14 @@ func (req *deliveryRequest) read(x *exchange) (d ast.Delivery, err error) {
 	if err := decode(x, topicBody, req); err != nil {
 		return d, err
 	}
-	if err := checkPartition(req.Topic, req.Partition); err != nil {
+	partition := -1 // allowed if the topic has only one
+	if req.Partition != nil {
+		partition = *req.Partition
+		err = checkPartition(req.Topic, partition)
+	} else {
+		err = checkPartition(req.Topic, 0)
+	}
+	if err != nil {
 		return d, err
 	}
 	if err := dialect.CheckConsumerGroup(req.Group); err != nil {
@@ -53,7 +60,7 @@ func (req *deliveryRequest) read(x *exchange) (d ast.Delivery, err error) {
 		return d, fault.New(fault.InvalidParameter, "offset is required and must be 0 or greater")
 	}
 	return ast.Delivery{TopicRef: ast.TopicRef{Topic: strings.ToLower(req.Topic)},
-		Group: strings.TrimSpace(req.Group), Partition: req.Partition, Offset: *req.Offset}, nil
+		Group: strings.TrimSpace(req.Group), Partition: partition, Offset: *req.Offset}, nil
 }
 
 func (a *API) extend(x *exchange) error {

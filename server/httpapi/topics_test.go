@@ -135,6 +135,20 @@ func TestTopics_extendAndNack(t *testing.T) {
 	}
 }
 
+func TestTopics_extendAndNackNeedPartition(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t)
+	s.MustSQL(t, servertest.Root(), "CREATE TOPIC news PARTITIONS 2")
+	for _, path := range []string{wire.PathExtend, wire.PathNack} {
+		for field, want := range map[string]string{"": "specify the PARTITION", `,"partition_id":0`: "OFFSET_OUT_OF_RANGE"} {
+			body := `{"topic_id":"news","group_id":"g","offset":0,"visibility_seconds":1` + field + "}"
+			if _, b := s.Do(t, http.MethodPost, path, strings.NewReader(body), servertest.Root()); !strings.Contains(string(b), want) {
+				t.Errorf("%s %s: %s, want %s", path, body, b, want)
+			}
+		}
+	}
+}
+
 // TestTopics_cluster_system sends each statement of a slow worker to another node.
 func TestTopics_cluster_system(t *testing.T) {
 	t.Parallel()
