@@ -79,6 +79,8 @@ func (c *Client) Consume(ctx context.Context, topic string, o ConsumeOptions,
 		return fault.New(fault.InvalidParameter, "Concurrency must be from 1 to 1000")
 	case o.Visibility < 100*time.Millisecond:
 		return fault.New(fault.InvalidParameter, "Visibility must be at least 100 ms")
+	case max(o.Visibility, o.RetryDelay) > 30*24*time.Hour:
+		return fault.New(fault.InvalidParameter, "Visibility and RetryDelay must be at most 30 days")
 	}
 	w := &topicWorker{client: c, topic: topic, opts: o, handle: handle}
 	ctx, stop := context.WithCancel(ctx)

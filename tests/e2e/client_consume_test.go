@@ -122,6 +122,10 @@ func TestClient_Consume(t *testing.T) {
 	})
 
 	t.Run("returns what a retry can't fix", func(t *testing.T) {
+		if err := c.Consume(t.Context(), n.ns+".none", client.ConsumeOptions{Group: "d", RetryDelay: 31 * 24 * time.Hour},
+			func(context.Context, *client.TopicMessage) error { return nil }); !fault.Is(err, fault.InvalidParameter) {
+			t.Errorf("a delay of 31 days: %v", err)
+		}
 		for topic, code := range map[string]fault.Code{n.ns + ".none": fault.NotFound, "a; b": fault.InvalidParameter} {
 			err := c.Consume(t.Context(), topic, client.ConsumeOptions{Group: "d", Concurrency: 2},
 				func(context.Context, *client.TopicMessage) error { return nil })

@@ -35,10 +35,10 @@ export interface ConsumeOptions {
   concurrency?: number;
   /**
    * How long a message stays hidden after this process dies. It does not limit the handler's time.
-   * Defaults to 60,000; the minimum is 100.
+   * Defaults to 60,000; the range is 100 ms to 24 days.
    */
   visibilityMs?: number;
-  /** How long a message waits after the handler has failed. Defaults to 5,000. */
+  /** How long a message waits after the handler has failed, up to 30 days. Defaults to 5,000. */
   retryDelayMs?: number;
   /** Makes a new group skip the messages that already exist. */
   fromLatest?: boolean;
@@ -62,6 +62,7 @@ interface MessageRow<T> extends Pick<TopicMessage<T>, "payload" | "op" | "source
 const waitMs = 20_000;
 const settleMs = 30_000;
 const longestTimerMs = 2 ** 31 - 1;
+const longestDelayMs = 30 * 24 * 3_600_000;
 const duration = (ms: number): string => `${Math.ceil(ms)}ms`;
 
 /**
@@ -98,7 +99,8 @@ export class Consumer<T> {
         ? "concurrency must be an integer from 1 to 1000"
       : !(this.visibilityMs >= 100 && this.visibilityMs <= longestTimerMs)
         ? "visibilityMs must be from 100 ms to 24 days"
-      : !(this.retryDelayMs >= 0) ? "retryDelayMs must be 0 or greater" : "";
+      : !(this.retryDelayMs >= 0 && this.retryDelayMs <= longestDelayMs)
+        ? "retryDelayMs must be from 0 to 30 days" : "";
     if (problem) throw new KalamError("INVALID_PARAMETER", problem);
 
     const { signal } = this.options;

@@ -71,6 +71,8 @@ test("consume", async (t) => {
 
   await t.test("rejects what a retry can't fix", async () => {
     await assert.rejects(db.consume("app.none", () => {}, { group: "d", concurrency: 2 }), { code: "NOT_FOUND" });
+    await assert.rejects(db.consume("app.none", () => {}, { group: "d", retryDelayMs: 31 * 864e5 }),
+      { code: "INVALID_PARAMETER" });
     await assert.rejects(db.consume("a; b", () => {}, { group: "d" }), { code: "INVALID_PARAMETER" });
     await assert.rejects(db.consume("app.one", () => {}), { code: "INVALID_PARAMETER" });
   });
