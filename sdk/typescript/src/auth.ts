@@ -34,6 +34,10 @@ export class Login implements Credentials {
     return a !== undefined && !("token" in a);
   }
 
+  get hasPassword(): boolean {
+    return this.auth !== undefined && "password" in this.auth;
+  }
+
   async token(expired?: string): Promise<string | undefined> {
     const a = this.auth;
     if (a === undefined) return undefined;

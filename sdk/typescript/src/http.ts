@@ -9,6 +9,8 @@ export interface Credentials {
   /** Returns an access token that is not the expired one; undefined without credentials. */
   token(expired?: string): Promise<string | undefined>;
   readonly renewable: boolean;
+  /** A password is kept, so a login that the server has revoked can be replaced. */
+  readonly hasPassword: boolean;
 }
 
 export interface Call {
@@ -81,7 +83,8 @@ export class Http {
       } finally {
         limit.end();
       }
-      if (failure.code === "TOKEN_EXPIRED" && token && expired === undefined &&
+      const revoked = failure.code === "INVALID_CREDENTIALS" && call.repeatable && this.credentials.hasPassword;
+      if ((failure.code === "TOKEN_EXPIRED" || revoked) && token && expired === undefined &&
           this.credentials.renewable) {
         expired = token;
         continue;

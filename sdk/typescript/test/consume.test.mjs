@@ -69,6 +69,15 @@ test("consume", async (t) => {
     assert.equal(reason.code, "NOT_FOUND");
   });
 
+  await t.test("logs in again with a password, and ends after a demotion", async () => {
+    await server.sql("CREATE USER 'worker' WITH PASSWORD 'password of worker' ROLE dba");
+    const worker = createClient({ url: server.url, auth: { user: "worker", password: "password of worker" } });
+    await worker.query("SHOW TOPICS");
+    await server.sql("ALTER USER 'worker' SET ROLE service");
+    await assert.rejects(worker.consume("app.one", () => server.sql("ALTER USER 'worker' SET ROLE user"),
+      { group: "e", onError() {} }), { code: "PERMISSION_DENIED" });
+  });
+
   await t.test("rejects what a retry can't fix", async () => {
     await assert.rejects(db.consume("app.none", () => {}, { group: "d", concurrency: 2 }), { code: "NOT_FOUND" });
     await assert.rejects(db.consume("app.none", () => {}, { group: "d", retryDelayMs: 31 * 864e5 }),
