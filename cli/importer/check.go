@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // maxTold is how many rows that do not fit are told one by one.

@@ -13,8 +13,8 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // follows are the queries that \subscribe follows. Each has a goroutine that

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // Target is a server and for whom to act there.

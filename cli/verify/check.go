@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // message is what a checker reads of a message of the server.

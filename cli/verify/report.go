@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // Report is the outcome.

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // viewer follows the states of a client.View: each has to be the result of its

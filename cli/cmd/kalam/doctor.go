@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -11,18 +10,17 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/cli/doctor"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/doctor"
 )
 
 // doctorCommand returns the command that examines a server. started is set once its command line
@@ -168,25 +166,11 @@ func (f *flags) patient(ctx context.Context, c *client.Client) (*doctor.Server, 
 		return nil, err
 	}
 	return s, get(wire.PathMetrics, func(resp *http.Response) error {
-		if resp.StatusCode == http.StatusOK {
-			s.Metrics = metrics(resp.Body)
+		if resp.StatusCode != http.StatusOK {
+			return nil
 		}
-		return nil
+		text, err := io.ReadAll(resp.Body)
+		s.Metrics = doctor.SumMetrics(string(text))
+		return err
 	})
-}
-
-// metrics reads the text that Prometheus does, and sums up the series of each name.
-func metrics(r io.Reader) map[string]float64 {
-	all := make(map[string]float64)
-	for lines := bufio.NewScanner(r); lines.Scan(); {
-		at := strings.LastIndexByte(lines.Text(), ' ')
-		if at < 0 || strings.HasPrefix(lines.Text(), "#") {
-			continue
-		}
-		name, _, _ := strings.Cut(lines.Text()[:at], "{")
-		if v, err := strconv.ParseFloat(lines.Text()[at+1:], 64); err == nil {
-			all[name] += v
-		}
-	}
-	return all
 }

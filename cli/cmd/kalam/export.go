@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // exportCommand returns the command that takes all that a user has out of a server. started is set

@@ -17,8 +17,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/importer"
 	"github.com/kalamdb/kalamdb-go/cli/importer/chats"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // importsFolder is the folder of the home in which unfinished imports are noted.

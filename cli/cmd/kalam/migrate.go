@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // migrationsDir is the folder of a project that holds its migrations.

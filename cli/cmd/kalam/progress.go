@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/importer"
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // progressBar is a line of a terminal that says how far an import is.

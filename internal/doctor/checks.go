@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 // checks are done in this order. Of two findings that are as urgent the earlier one comes first.

@@ -3,7 +3,7 @@ package plural_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 func TestCount(t *testing.T) {

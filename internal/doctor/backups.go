@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/cli/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
 func backups(ctx context.Context, s *Server) (found []Finding, err error) {
