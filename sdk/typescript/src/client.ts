@@ -7,13 +7,13 @@ import type { LiveEvent, SubscribeOptions } from "./events.js";
 import { exportData, type ExportOptions } from "./exports.js";
 import { filesOf, type ClientFiles } from "./files.js";
 import { Groups } from "./groups.js";
-import type { Http } from "./http.js";
+import type { Call, Http } from "./http.js";
 import { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
 import { Live, type LiveOptions, type OnRows, type Stop } from "./live.js";
 import { settle, type ClientOptions, type Settings } from "./options.js";
 import type { Subscription } from "./subscription.js";
-import { encodeParam, rowReader, type Param, type Row } from "./values.js";
-import type { Column, User, WireAnswer, WireResult } from "./wire.js";
+import { arrayReader, encodeParam, rowReader, type Param, type Row } from "./values.js";
+import type { Column, DoctorReport, User, WireAnswer, WireResult } from "./wire.js";
 
 /** Options for one request. */
 export interface QueryOptions {
@@ -41,6 +41,14 @@ export interface QueryOptions {
   minSeq?: string;
   /** Aborts the request. */
   signal?: AbortSignal;
+  /** Returns each row as an array in the order of `columns`, which may then have equal names. */
+  arrays?: boolean;
+}
+
+/** Options for `download`. */
+export interface DownloadOptions extends Pick<QueryOptions, "namespace" | "as" | "group" | "minSeq" | "signal"> {
+  /** One JSON object per line, which is the default, or CSV with a header. */
+  format?: "ndjson" | "csv";
 }
 
 /** Options for `query` and `exec`. */
@@ -188,7 +196,25 @@ export class Client {
     }
   }
 
+  /**
+   * Runs one query, and returns a response whose body streams the rows, however many there are. If
+   * the query fails midway, reading a CSV body fails, and NDJSON ends with a line `{"error": {...}}`.
+   *
+   * @example
+   * const csv = await (await db.download("SELECT * FROM chat.messages", [], { format: "csv" })).text();
+   */
+  download(sql: string, params: Param[] = [], o: DownloadOptions = {}): Promise<Response> {
+    const call = this.sqlCall(params.length > 0 ? { sql, params: params.map(encodeParam) } : { sql }, o);
+    const Accept = o.format === "csv" ? "text/csv" : "application/x-ndjson";
+    return this.http.send({ ...call, headers: { ...call.headers, Accept } }, (response) => response);
+  }
+
   private async run<T>(what: object, o: StatementOptions): Promise<Result<T>[]> {
+    const answer = await this.http.json<WireAnswer>(this.sqlCall(what, o));
+    return answer.results.map((r) => this.result<T>(r, answer.warnings ?? [], o.arrays));
+  }
+
+  private sqlCall(what: object, o: StatementOptions): Call {
     const headers: Record<string, string> = {};
     if (o.as !== undefined) headers["X-USER-ID"] = o.as;
     if (o.minSeq) headers["X-Min-Seq"] = o.minSeq;
@@ -200,11 +226,10 @@ export class Client {
       ...(namespace === undefined ? {} : { namespace_id: namespace }),
       group: (o.group ?? this.settings.group) || undefined,
     };
-    const answer = await this.http.json<WireAnswer>({
+    return {
       method: "POST", path: "/v1/api/sql", headers, repeatable: true, signal: o.signal,
       ...(o.files ? formOf(json, o.files) : { json }),
-    });
-    return answer.results.map((r) => this.result<T>(r, answer.warnings ?? []));
+    };
   }
 
   /**
@@ -355,6 +380,18 @@ export class Client {
     });
   }
 
+  /** Runs the checks of `kalam doctor` on the server. Requires the role dba or monitor. */
+  doctor(signal?: AbortSignal): Promise<DoctorReport> {
+    return this.http.json({ method: "GET", path: "/v1/api/doctor", repeatable: true, signal });
+  }
+
+  /** Returns the server's metrics in Prometheus's text format. Requires the role dba or monitor. */
+  metrics(signal?: AbortSignal): Promise<string> {
+    return this.http.send({
+      method: "GET", path: "/metrics", headers: { Accept: "text/plain" }, repeatable: true, brief: true, signal,
+    }, (response) => response.text());
+  }
+
   /** Calls `listener` whenever the WebSocket connects or is lost. Replaces any earlier listener. */
   onConnection(listener: (connected: boolean, error?: KalamError) => void): void {
     this.connection.onChange = listener;
@@ -366,10 +403,10 @@ export class Client {
     this.connection.close();
   }
 
-  private result<T>(r: WireResult, warnings: string[]): Result<T> {
-    const read = rowReader(r.schema, this.settings.bigint);
+  private result<T>(r: WireResult, warnings: string[], arrays = false): Result<T> {
+    const read = (arrays ? arrayReader : rowReader)(r.schema, this.settings.bigint);
     return {
-      rows: r.rows.map(read) as T[],
+      rows: r.rows.map((values) => read(values) as T),
       columns: r.schema,
       rowCount: r.row_count,
       message: r.message ?? "",

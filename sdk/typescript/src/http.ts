@@ -131,6 +131,10 @@ export class Http {
     if (!call.anonymous && this.settings.as !== undefined && !headers["X-USER-ID"]) {
       headers["X-USER-ID"] = this.settings.as;
     }
+    for (const name of ["X-USER-ID", "X-Group-ID"]) {
+      // fetch sends each character as one byte, and the server reads ids as UTF-8.
+      if (headers[name]) headers[name] = String.fromCharCode(...new TextEncoder().encode(headers[name]));
+    }
     const init: RequestInit = { method: call.method, headers, signal };
     if (call.json !== undefined) {
       headers["Content-Type"] = "application/json";

@@ -1,7 +1,7 @@
 /** The KalamDB client for browsers and Node. */
 export type { SignupResult } from "./auth.js";
 export { BoundRow, type BindOptions, type Values } from "./bound.js";
-export { Client, createClient, type QueryOptions, type Result, type Statement } from "./client.js";
+export { Client, createClient, type DownloadOptions, type QueryOptions, type Result, type Statement } from "./client.js";
 export type { ConsumeOptions, TopicHandler, TopicMessage } from "./consume.js";
 export type { Conversation } from "./conversations.js";
 export { KalamError } from "./errors.js";
@@ -17,4 +17,4 @@ export type { Auth, ClientOptions, SocketClass, SocketLike, Tokens } from "./opt
 export { Subscription } from "./subscription.js";
 export type { UploadOptions } from "./upload.js";
 export type { BigIntMode, Param, Row, Value } from "./values.js";
-export type { Append, Column, Json, User } from "./wire.js";
+export type { Append, Column, DoctorReport, Finding, Json, User } from "./wire.js";

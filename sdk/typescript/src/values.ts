@@ -59,6 +59,12 @@ export function rowReader(schema: Column[], mode: BigIntMode): (values: Json[]) 
   };
 }
 
+/** Returns a function that converts the values of a row, and keeps them in an array. */
+export function arrayReader(schema: Column[], mode: BigIntMode): (values: Json[]) => Value[] {
+  const decoders = schema.map((c) => decoder(c, mode));
+  return (values) => values.map((v, i) => decoders[i]?.(v) ?? v);
+}
+
 const integers = /Int$/;
 const instants = new Set(["Timestamp", "DateTime"]);
 

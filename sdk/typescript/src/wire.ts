@@ -53,7 +53,7 @@ export interface WireTokens {
 /** A user account. */
 export interface User {
   id: string;
-  role: "user" | "service" | "dba";
+  role: "user" | "service" | "dba" | "monitor";
   email: string;
   /** Present once the user has verified the address. */
   email_verified?: boolean;
@@ -112,4 +112,24 @@ export function parseCloseReason(text: string): CloseReason {
     // not ours
   }
   return { code: "", reconnect: true, message: text };
+}
+
+/** A problem that the server's checks have found. */
+export interface Finding {
+  /** `urgent`: something fails, or will within days. `soon`: damage is possible. */
+  urgency: "urgent" | "soon" | "hint";
+  /** The name of the check, such as "backups". */
+  about: string;
+  problem: string;
+  advice: string;
+  /** The statement that the advice refers to. */
+  sql?: string;
+}
+
+/** The result of the checks of `kalam doctor`. */
+export interface DoctorReport {
+  /** The problems, most urgent first. */
+  findings: Finding[];
+  /** The names of the checks that found nothing. */
+  fine: string[];
 }
