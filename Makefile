@@ -46,7 +46,7 @@ RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/.
              ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/connpool ./internal/mux ./cli/verify/...
 
 # Checks of `verify`, each with a twin of the same name under `fix`.
-CHECKS := fmt vet lint static eslint api tidy work docs
+CHECKS := fmt vet lint static eslint console api tidy work docs
 
 .PHONY: help run build small test test-system test-packages test-deployment test-clients go-system go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
@@ -115,6 +115,7 @@ test-deployment: ## the part of test-packages with archives and outside servers
 
 test-clients: ## the part of test-packages with other languages and browsers
 	@.ci/suite "TypeScript client" npm $(MAKE) sdk
+	@.ci/suite "web console in a browser" "npm chromium" $(MAKE) test-console
 	@.ci/suite "example apps in a browser" npm $(MAKE) example
 	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
 	@.ci/suite "Rust client" cargo $(MAKE) official
@@ -178,6 +179,20 @@ verify-eslint:
 fix-eslint:
 	@if ! command -v npm > /dev/null; then .ci/skip "ESLint (npm is not installed)"; exit 0; fi; \
 	$(MAKE) -s $(ESLINT_DIR)/node_modules && $(ESLINT) --fix --prune-suppressions .
+
+# The built console is committed, so that Go alone builds the server.
+console/node_modules: console/package-lock.json
+	cd console && npm ci --no-fund --no-audit --loglevel=error && touch node_modules
+verify-console:
+	@if ! command -v npm > /dev/null; then .ci/skip "the console's types and build (npm is not installed)"; exit 0; fi; \
+	$(MAKE) -s console/node_modules && cd console && npm run -s check
+fix-console:
+	@if ! command -v npm > /dev/null; then .ci/skip "the console's build (npm is not installed)"; exit 0; fi; \
+	$(MAKE) -s console/node_modules && cd console && npm run -s build
+
+.PHONY: test-console
+test-console: build console/node_modules ## use the web console in Chromium (needs Node 20 and npm)
+	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 verify-api: $(APIDIFF)
 	@.ci/check-api $(FORMER) $(filter-out internal tests,$(MODULES))
@@ -390,4 +405,4 @@ clean: ## remove what build made; never the data
 	    $(BIN)/kalamdb-server-failpoint
 	rm -rf $(BIN)/dist .cache sdk/typescript/dist sdk/typescript/node_modules \
 	    $(wildcard examples/*/node_modules) $(ESLINT_DIR)/node_modules $(RESULTS) tests/foreign/duckdb/node_modules \
-	    tests/providers/node_modules
+	    tests/providers/node_modules console/node_modules

@@ -13,7 +13,7 @@ import (
 )
 
 // isNotice tells files with terms that copies of a program have to be given with.
-var isNotice = regexp.MustCompile(`(?i)^(licen[cs]e|notice|copying|patents|copyright)([-._].*)?$`)
+var isNotice = regexp.MustCompile(`(?i)^(licen[cs]e|notices?|copying|patents|copyright)([-._].*)?$`)
 
 // copyright is what Debian calls the licences of all that is in a package.
 func (c *common) copyright() []byte { return slices.Concat(c.licence, []byte("\n"), c.notices) }
@@ -44,7 +44,8 @@ func notices() ([]byte, error) {
 			return nil, err
 		}
 	}
-	return text.Bytes(), nil
+	err = addNotices(text, "the web console", "server/internal/console/dist")
+	return text.Bytes(), err
 }
 
 // addNotices adds those of a module, which has to have one.

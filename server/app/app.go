@@ -175,7 +175,7 @@ func newServer(
 			RequestsInFlight: c.Limits.RequestsInFlight, StreamWriteTimeout: c.API.StreamWriteTimeout,
 			UserStatements: c.UserLimits.Statements,
 			PublicMetrics:  c.Metrics.Public, PublicClients: c.Live.PublicClients,
-			Version: opts.Build.Version, Revision: opts.Build.Revision,
+			Version: opts.Build.Version, Revision: opts.Build.Revision, Console: c.Console.Enabled,
 		}),
 	}
 	s.requests, s.cutRequests = context.WithCancel(life)
@@ -249,7 +249,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		Engine: db, Accounts: db.Auth(), Callers: callers, Socket: s.sockets, Signup: db.Signup(),
 		Files: db.Files(), Uploads: resumable, Owners: db.Owners(),
 		Topics: db.Topics(), Alarms: monitored.Alarms, Memory: db.MemoryBudget(),
-		Scheduler: db.Hub().Scheduler(), Mux: s.mux.Upgrade,
+		Scheduler: db.Hub().Scheduler(), Mux: s.mux.Upgrade, Certificate: s.https.firstToExpire,
 	}
 	if s.node != nil {
 		parts.Cluster = func() wire.ClusterHealth { return clusterHealth(s.requests, db) }

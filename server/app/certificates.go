@@ -1,6 +1,7 @@
 package app
 
 import (
+	"crypto/x509"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -18,6 +19,16 @@ func (h *https) status() []certs.Status {
 		return h.files.Status()
 	}
 	return h.auto.Status()
+}
+
+// firstToExpire returns the certificate that expires first, or nil if there is none.
+func (h *https) firstToExpire() (first *x509.Certificate) {
+	for _, s := range h.status() {
+		if s.Leaf != nil && (first == nil || s.Leaf.NotAfter.Before(first.NotAfter)) {
+			first = s.Leaf
+		}
+	}
+	return first
 }
 
 // metrics returns the expiry of each certificate.

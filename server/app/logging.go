@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/server/config"
+	"github.com/kalamdb/kalamdb-go/server/internal/console"
 	"github.com/kalamdb/kalamdb-go/server/logfile"
 )
 
@@ -116,7 +120,29 @@ func (s *server) banner(opts Options, opened time.Duration) {
 	if s.https != nil {
 		scheme = "https"
 	}
+	if s.config.Console.Enabled {
+		s.log.Info("web console", "url", scheme+"://"+s.browserAddress()+console.Path)
+	}
 	s.log.Info("listening", scheme, scheme+"://"+s.listener.Addr().String())
+}
+
+// browserAddress returns the host and port at which a browser reaches the server.
+func (s *server) browserAddress() string {
+	address, ok := s.listener.Addr().(*net.TCPAddr)
+	if !ok {
+		return s.listener.Addr().String()
+	}
+	host := address.IP.String()
+	if address.IP.IsUnspecified() {
+		host = "localhost"
+	}
+	for _, c := range s.https.status() {
+		if c.Domain != "" && !strings.Contains(c.Domain, "*") {
+			host = c.Domain
+			break
+		}
+	}
+	return net.JoinHostPort(host, strconv.Itoa(address.Port))
 }
 
 // readable returns a number of bytes for people.

@@ -24,5 +24,6 @@ type Config struct {
 	Mail           Mail
 	Logging        Logging
 	Metrics        Metrics
+	Console        Console
 	Cluster        Cluster
 }

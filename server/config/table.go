@@ -31,5 +31,6 @@ var table = slices.Concat(
 	authSettings,
 	signupSettings, // continues [auth], so it must follow that section
 	loggingSettings,
+	consoleSettings,
 	clusterSettings,
 )

@@ -9,6 +9,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -33,6 +34,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/former"
+	"github.com/kalamdb/kalamdb-go/server/internal/console"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/uploads"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -70,6 +72,7 @@ type Options struct {
 	StreamWriteTimeout time.Duration
 	PublicMetrics      bool // metrics are told to everybody
 	PublicClients      bool // results name types as the public KalamDB does
+	Console            bool // the web console is served
 	Version            string
 	Revision           string
 }
@@ -114,6 +117,8 @@ type Parts struct {
 	CaughtUp func(context.Context) bool
 	// Alarms tells what an operator should look at; nil for nothing ever.
 	Alarms func() []storage.Alarm
+	// Certificate returns the TLS certificate that expires first, or nil; nil for none.
+	Certificate func() *x509.Certificate
 	// Memory is charged for large bodies and answers; nil for none.
 	Memory *memory.Budget
 	// Scheduler shares the processors between uploads, large bodies and statements; nil for none.
@@ -229,10 +234,14 @@ func (a *API) routes() {
 	a.route(wire.PathOffsets, map[string]endpoint{http.MethodPost: a.topic(a.latestOffsets)})
 	a.route(wire.PathCluster, map[string]endpoint{http.MethodGet: byAddress(a.cluster)})
 	a.route(wire.PathMetrics, map[string]endpoint{http.MethodGet: a.metrics})
+	a.route(pathDoctor, map[string]endpoint{http.MethodGet: a.doctor})
 	for _, path := range []string{wire.PathHealth, wire.PathLive, wire.PathReady} {
 		a.mux.HandleFunc(path, a.count(path, a.healthcheck))
 	}
 	a.mux.HandleFunc("/", a.count("other", func(w http.ResponseWriter, r *http.Request) {
+		if a.opts.Console && console.Serve(w, r) {
+			return
+		}
 		a.fail(w, r, http.StatusNotFound,
 			fault.New(fault.NotFound, "no endpoint at %.64q", r.URL.Path), reply.NoTook)
 	}))

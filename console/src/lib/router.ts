@@ -1,0 +1,79 @@
+// The location is kept after the #, so it works under any path prefix and never reaches a server's log:
+// #/tables/chat.messages/rows?user=alice&search=hello
+import type { User } from "@kalamdb/client";
+import { everyone, type Owner } from "./owner";
+import { Store } from "./store";
+
+export interface Route {
+  path: string[];
+  query: URLSearchParams;
+}
+
+const ownerKeys = ["user", "group", "everyone"];
+
+function decode(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part; // a % that someone typed
+  }
+}
+
+function parse(): Route {
+  const [path = "", ...query] = location.hash.slice(1).split("?");
+  return { path: path.split("/").filter(Boolean).map(decode), query: new URLSearchParams(query.join("?")) };
+}
+
+export const route = new Store(parse());
+addEventListener("hashchange", () => route.set(parse()));
+
+function format({ path, query }: Route): string {
+  const search = query.toString().replace(/(^|&)everyone=(?=&|$)/, "$1everyone");
+  return `#/${path.map(encodeURIComponent).join("/")}${search && "?"}${search}`;
+}
+
+/** Returns the owner in the URL. The default is everyone, or for the role user, their own rows. */
+export function ownerOf({ query }: Route, user: User): Owner {
+  for (const kind of ["user", "group"] as const) {
+    const id = query.get(kind);
+    if (id) return { kind, id };
+  }
+  return user.role === "user" ? { kind: "user", id: user.id } : everyone;
+}
+
+function withOwner(query: URLSearchParams, owner: Owner): URLSearchParams {
+  const rest = [...query].filter(([key]) => !ownerKeys.includes(key));
+  return new URLSearchParams([[owner.kind, owner.kind === "everyone" ? "" : owner.id], ...rest]);
+}
+
+/** Returns the link to a page. It keeps the current owner unless another one is given. */
+export function href(path: string[], owner?: Owner): string {
+  const query = new URLSearchParams([...route.value.query].filter(([key]) => ownerKeys.includes(key)));
+  return format({ path, query: owner ? withOwner(query, owner) : query });
+}
+
+export function navigate(path: string[], owner?: Owner): void {
+  location.hash = href(path, owner);
+}
+
+export function selectOwner(owner: Owner): void {
+  location.hash = format({ path: route.value.path, query: withOwner(route.value.query, owner) });
+}
+
+function replace(next: Route): void {
+  history.replaceState(null, "", format(next));
+  route.set(next);
+}
+
+/** Goes to a page without adding an entry to the browser's history. */
+export function redirect(path: string[]): void {
+  replace({ path, query: route.value.query });
+}
+
+/** Sets a parameter of the current page, or removes it if the value is empty. */
+export function setParameter(name: string, value: string): void {
+  const query = new URLSearchParams(route.value.query);
+  if (value) query.set(name, value);
+  else query.delete(name);
+  replace({ path: route.value.path, query });
+}

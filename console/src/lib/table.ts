@@ -1,0 +1,86 @@
+// Tables and column types, and how to name a table's rows in SQL.
+import { everyone, type Owner } from "./owner";
+import { literal, quoted } from "./sqltext";
+
+export interface TableColumn {
+  name: string;
+  /** The declared type, such as DECIMAL(9, 2). */
+  type: string;
+  nullable: boolean;
+  defaultValue: string | null;
+  comment: string | null;
+  indexed: boolean;
+}
+
+export interface Table {
+  /** The name with its namespace, such as chat.messages. */
+  id: string;
+  namespace: string;
+  name: string;
+  kind: "USER" | "SHARED" | "STREAM" | "SYSTEM";
+  /** Changes when the table is altered or created again. */
+  version: string;
+  /** Whether each user and group has its own rows. */
+  perOwner: boolean;
+  author: string | null;
+  comment: string | null;
+  columns: TableColumn[];
+  key: TableColumn[];
+}
+
+/** The types, grouped by how the console shows and edits their values. */
+export type TypeClass =
+  | "integer" | "number" | "boolean" | "enum" | "text" | "json" | "bytes" | "embedding" | "file" | "date" | "other";
+
+const typeClasses: [RegExp, TypeClass][] = [
+  [/^\w*INT\b/, "integer"], [/^(FLOAT|DOUBLE|DECIMAL)/, "number"], [/^BOOL/, "boolean"], [/^ENUM/, "enum"],
+  [/^(TEXT|VARCHAR|CHAR)/, "text"], [/^JSON/, "json"], [/^(BYTES|VARBINARY)/, "bytes"], [/^EMBEDDING/, "embedding"],
+  [/^FILE/, "file"], [/^(DATE|TIMESTAMP)/, "date"],
+];
+
+export function typeClass(column: TableColumn): TypeClass {
+  return typeClasses.find(([pattern]) => pattern.test(column.type))?.[1] ?? "other";
+}
+
+export function isNumeric(column: TableColumn): boolean {
+  return ["integer", "number"].includes(typeClass(column));
+}
+
+export const numberPattern = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
+
+export function enumLabels(column: TableColumn): string[] {
+  return [...column.type.matchAll(/'((?:[^'\\]|''|\\.)*)'/gs)]
+    .map(([, label = ""]) => label.replace(/''|\\(.)/gs, (_, escaped?: string) => escaped ?? "'"));
+}
+
+/** Returns the SQL for a column's value, given as the text that the console shows for it. */
+export function valueSql(column: TableColumn, text: string | null): string {
+  if (text === null) return "NULL";
+  if (isNumeric(column) && numberPattern.test(text.trim())) return text.trim();
+  if (typeClass(column) === "boolean" && /^(true|false)$/i.test(text)) return text.toUpperCase();
+  return convertText(column, literal(text));
+}
+
+/** Converts an SQL expression that has a value as text to the column's type, where that is not automatic. */
+export function convertText(column: TableColumn, expression: string): string {
+  return typeClass(column) === "json" ? `CAST(${expression} AS JSON)` : expression;
+}
+
+/** A table as one owner sees it. */
+export interface Scope {
+  table: Table;
+  owner: Owner;
+}
+
+export function scopeOf(table: Table, selected: Owner): Scope {
+  return { table, owner: table.perOwner ? selected : everyone };
+}
+
+/** Reports whether the scope covers the rows of many owners, which have the extra column _owner. */
+export function spansOwners({ table, owner }: Scope): boolean {
+  return table.perOwner && owner.kind === "everyone";
+}
+
+export function tableSql(scope: Scope): string {
+  return `${quoted(scope.table.namespace)}${spansOwners(scope) ? ".*." : "."}${quoted(scope.table.name)}`;
+}

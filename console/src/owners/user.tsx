@@ -1,0 +1,153 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { runToEnd, type Progress } from "../lib/jobs";
+import { select, useLoad } from "../lib/load";
+import { href } from "../lib/router";
+import { session } from "../lib/session";
+import { literal } from "../lib/sqltext";
+import { ActionButton, ActionDialog } from "../ui/action";
+import { Badge, Button, Code, SelectField, TextField, Time } from "../ui/controls";
+import { Dialog, openDialog } from "../ui/dialog";
+import { Await, Card, Empty, Facts, PageHeader } from "../ui/layout";
+import { List, listLimit } from "../ui/list";
+import { Sessions } from "./activity";
+import { DataActions, Files, Usage } from "./data";
+import { EraseDialog } from "./erase";
+
+export interface Account {
+  id: string;
+  role: string;
+  email: string | null;
+  email_verified?: boolean;
+  created_at?: string | null;
+  deleted_at?: string | null;
+}
+
+const roles = ["user", "service", "dba", "monitor"];
+
+export function UserPage({ id }: { id: string }): JSX.Element {
+  const { user } = session();
+  const isDba = user.role === "dba";
+  const owner = { kind: "user", id } as const;
+  const accounts = useLoad<Account[]>(async (signal) => (isDba
+    ? select<Account>("SELECT * FROM system.users WHERE id = $1", [id], { signal }) : user.id === id ? [user] : []), []);
+  const memberships = useLoad((signal) => select<{ group_id: string; role: string; since: string }>(
+    `SELECT group_id, role, since FROM system.group_members WHERE user_id = $1 ORDER BY group_id LIMIT ${listLimit}`,
+    [id], { signal }), []);
+  const account = accounts.data?.[0];
+  const hasData = !account?.deleted_at && account?.role !== "monitor";
+  return (
+    <div class="page">
+      <PageHeader title={id} parent={{ label: "Users", href: href(["owners", "users"]) }}
+        detail={account && <Badge text={account.deleted_at ? "dropped" : account.role} />}>
+        {hasData && <DataActions owner={owner} />}
+        {(isDba ? id !== user.id : id === user.id) &&
+          <Button icon="trash" onClick={() => openDialog(<EraseDialog id={id} countable={hasData} />)}>Erase</Button>}
+      </PageHeader>
+      <div class="page-body">
+        <Card title="Account" actions={isDba && account && <AccountActions account={account} />}>
+          <Await loaded={accounts}>{() => (account ? (
+            <Facts facts={[
+              ["Role", account.role],
+              ["Email", account.email ? `${account.email}${account.email_verified ? " (verified)" : ""}` : "none"],
+              ["Created", account.created_at && <Time exact value={account.created_at} />],
+              ["Dropped", account.deleted_at && <Time exact value={account.deleted_at} />],
+            ]} />
+          ) : <Empty title={isDba ? "This user has no account" : "Only a dba can see this account"} />)}</Await>
+        </Card>
+        {accounts.data && hasData && (
+          <>
+            <Usage owner={owner} />
+            <Card title="Groups">
+              <List label="Groups" loaded={memberships} empty="Not a member of any group" columns={[
+                ["Group", ({ group_id }) => <a href={href(["owners", "groups", group_id])}>{group_id}</a>, "wide"],
+                ["Role", ({ role }) => <Badge text={role} />],
+                ["Joined", ({ since }) => <Time value={since} />],
+              ]} />
+            </Card>
+            <Files owner={owner} />
+          </>
+        )}
+        <Sessions user={id} />
+      </div>
+    </div>
+  );
+}
+
+function AccountActions({ account }: { account: Account }): JSX.Element {
+  const { id } = account;
+  if (account.deleted_at) {
+    return <ActionButton small label="Restore" title={`Restore ${id}`} sql={`RESTORE USER ${literal(id)}`}
+      note="This brings back the account and all of its data." />;
+  }
+  return (
+    <>
+      <Button kind="small" onClick={() => openDialog(<ChangeUserDialog account={account} />)}>Change</Button>
+      {id !== session().user.id && <ActionButton small label="Drop" title={`Drop ${id}`} sql={`DROP USER ${literal(id)}`}
+        warning={`This ends the logins of ${id} and hides all of their rows. You can restore the account until ` +
+          "retention.dropped_users has passed; then the rows are deleted."} />}
+    </>
+  );
+}
+
+/** Runs a statement about an account. The password is its parameter, so the SQL never shows it. */
+async function runWithSecret(sql: string, password: string | undefined, progress: Progress): Promise<string | JSX.Element> {
+  const { message, rows: [row] } = await runToEnd(sql, progress, password === undefined ? [] : [password]);
+  const key = row?.["api_key"];
+  if (typeof key !== "string") return message;
+  return (
+    <Dialog title="The API key">
+      <p>Copy it now. The server stores only its hash, and can't show it again.</p>
+      <Code copy label="API key" text={key} />
+    </Dialog>
+  );
+}
+
+export function NewUserDialog(): JSX.Element {
+  const isDba = session().user.role === "dba";
+  const [id, setId] = useState("");
+  const [role, setRole] = useState("user");
+  const [email, setEmail] = useState("");
+  const [login, setLogin] = useState("PASSWORD $1");
+  const [password, setPassword] = useState("");
+  const hasPassword = login === "PASSWORD $1";
+  const sql = !id.trim() ? undefined
+    : `CREATE USER ${literal(id.trim())} WITH ${login} ROLE ${role}${email.trim() && ` EMAIL ${literal(email.trim())}`}`;
+  return (
+    <ActionDialog title="New user" verb="Create" sql={sql} disabled={hasPassword && !password}
+      run={(progress) => runWithSecret(sql!, hasPassword ? password : undefined, progress)}>
+      <TextField label="User id" value={id} onChange={setId} />
+      <TextField label="Email" hint="optional" value={email} onChange={setEmail} />
+      {isDba && (
+        <div class="field-row">
+          <SelectField label="Role" options={roles} value={role} onChange={setRole} />
+          <SelectField label="Signs in with" options={[["PASSWORD $1", "a password"], ["API KEY", "an API key"]]} value={login}
+            onChange={setLogin} />
+        </div>
+      )}
+      {hasPassword && <TextField password label="Password" autocomplete="new-password" value={password} onChange={setPassword} />}
+    </ActionDialog>
+  );
+}
+
+function ChangeUserDialog({ account }: { account: Account }): JSX.Element {
+  const [what, setWhat] = useState("Password");
+  const [role, setRole] = useState(account.role);
+  const [email, setEmail] = useState(account.email ?? "");
+  const [password, setPassword] = useState("");
+  const changes: Record<string, string> = {
+    Password: "PASSWORD $1", Role: `ROLE ${role}`, Email: `EMAIL ${literal(email.trim())}`, "API key": "API KEY",
+  };
+  const sql = `ALTER USER ${literal(account.id)} SET ${changes[what]}`;
+  return (
+    <ActionDialog title={`Change ${account.id}`} verb="Change" sql={sql} disabled={what === "Password" && !password}
+      run={(progress) => runWithSecret(sql, what === "Password" ? password : undefined, progress)}>
+      <SelectField label="What to change" options={Object.keys(changes)} value={what} onChange={setWhat} />
+      {what === "Password" &&
+        <TextField password label="New password" autocomplete="new-password" value={password} onChange={setPassword} />}
+      {what === "Role" && <SelectField label="New role" options={roles} value={role} onChange={setRole} />}
+      {what === "Email" ? <TextField label="New email" value={email} onChange={setEmail} />
+        : <p class="hint">This ends all logins of {account.id}.</p>}
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,63 @@
+import { KalamError } from "@kalamdb/client";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { asError } from "../lib/errors";
+import { count, formatNumber } from "../lib/format";
+import type { Progress } from "../lib/jobs";
+import { select, useLoad } from "../lib/load";
+import { describeOwner, forOwner, ownerOptions } from "../lib/owner";
+import { session } from "../lib/session";
+import { spansOwners, tableSql, type Scope } from "../lib/table";
+import { ActionDialog } from "../ui/action";
+import { TextField } from "../ui/controls";
+import { conditions, keyCondition, where, type View } from "./query";
+
+/** A transaction is limited in rows and bytes, so more rows are deleted in several. */
+const batchSize = 5000;
+
+/** Deletes the rows with these keys, or if there are none, all rows of the view. */
+export function DeleteDialog({ view, keys, onDone }: { view: View; keys: string[][]; onDone(): void }): JSX.Element {
+  const [typed, setTyped] = useState("");
+  const many = spansOwners(view);
+  const from = `FROM ${tableSql(view)}${where(keys.length > 0 ? [keyCondition(view, keys)] : conditions(view))}`;
+  const { data, error } = useLoad(async (signal) => (await select<{ n: string; owners?: string }>(
+    `SELECT COUNT(*) AS n${many ? ", COUNT(DISTINCT _owner) AS owners" : ""} ${from}`,
+    [], { ...ownerOptions(view.owner), signal }))[0]!, [from], 2000);
+  const rows = Number(data?.n ?? 0);
+  const batched = !many && rows > batchSize;
+  const whose = !view.table.perOwner ? "that all users share"
+    : many ? `of ${Number(data?.owners) === 1 ? "1 user or group" : `${formatNumber(data?.owners ?? 0)} users and groups`}`
+    : `of ${describeOwner(view.owner)}`;
+  const effect = `This deletes ${count(rows, "row")} ${whose} from ${view.table.id}.` +
+    (batched ? " The statement is repeated until they are gone." : "");
+  const needsName = many && keys.length === 0;
+  const sql = forOwner(view.owner, `DELETE ${from}${batched ? ` LIMIT ${batchSize}` : ""}`);
+  return (
+    <ActionDialog title="Delete rows" verb={data ? `Delete ${count(rows, "row")}` : "Delete"} sql={sql} onDone={onDone}
+      effect={{ data: data && effect, error }} disabled={rows === 0 || (needsName && typed.trim() !== view.table.id)}
+      run={many ? undefined : (progress) => deleteRows(view, from, rows, progress)}>
+      {needsName && <TextField label={`Type ${view.table.id} to confirm`} value={typed} onChange={setTyped} />}
+    </ActionDialog>
+  );
+}
+
+async function deleteRows(scope: Scope, from: string, expected: number, progress: Progress): Promise<string> {
+  let limit = expected > batchSize ? batchSize : undefined;
+  let deleted = 0;
+  // Stopping at the expected number ends the loop even while an app keeps inserting.
+  while (deleted < expected) {
+    try {
+      const { rowCount } = await session().db.query(forOwner(scope.owner, `DELETE ${from}${limit ? ` LIMIT ${limit}` : ""}`));
+      deleted += rowCount;
+      if (!limit || rowCount < limit) break;
+      progress(`Deleted ${formatNumber(deleted)} of ${count(expected, "row")}`);
+    } catch (thrown) {
+      const error = asError(thrown);
+      if (!error.code.endsWith("TOO_LARGE") || limit === 1) {
+        throw deleted === 0 ? error : new KalamError(error.code, `stopped after deleting ${count(deleted, "row")}: ${error.message}`);
+      }
+      limit = Math.ceil((limit ?? expected) / 4); // the rows are large
+    }
+  }
+  return `${count(deleted, "row")} deleted`;
+}

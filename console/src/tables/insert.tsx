@@ -1,0 +1,41 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { describeOwner, forOwner } from "../lib/owner";
+import { session } from "../lib/session";
+import { quoted } from "../lib/sqltext";
+import { tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
+import { ActionDialog } from "../ui/action";
+import { FileField } from "../ui/controls";
+import { fileSql, ValueField } from "./value-field";
+
+function blankMeaning({ defaultValue, nullable }: TableColumn): string {
+  return defaultValue !== null ? `default: ${defaultValue}` : nullable ? "NULL" : "required";
+}
+
+export function InsertDialog({ scope }: { scope: Scope }): JSX.Element {
+  const { table, owner } = scope;
+  const [values, setValues] = useState(new Map<TableColumn, string | File | undefined>());
+  const set = (column: TableColumn, value: string | File | undefined): void =>
+    setValues((current) => new Map(current).set(column, value));
+  const editable = table.columns.filter(({ name }) => name !== table.author);
+  const given = editable.filter((column) => values.get(column));
+  const files: Record<string, File> = {};
+  const expressions = given.map((column, i) => {
+    const value = values.get(column)!;
+    if (typeof value === "string") return valueSql(column, value);
+    files[`file${i + 1}`] = value;
+    return fileSql(`file${i + 1}`);
+  });
+  const sql = forOwner(owner, `INSERT INTO ${tableSql(scope)} (${given.map(({ name }) => quoted(name)).join(", ")})` +
+    `\n  VALUES (${expressions.join(", ")})`);
+  const run = Object.keys(files).length === 0 ? undefined
+    : async () => (await session().db.query(sql, [], { files })).message;
+  return (
+    <ActionDialog title={`Insert a row${table.perOwner ? ` for ${describeOwner(owner)}` : ""}`} verb="Insert" sql={sql} run={run}>
+      {editable.map((column) => (typeClass(column) === "file"
+        ? <FileField key={column.name} label={column.name} hint="file" onChange={(file) => set(column, file)} />
+        : <ValueField key={column.name} column={column} value={String(values.get(column) ?? "")} blank={blankMeaning(column)}
+          onChange={(value) => set(column, value)} />))}
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,86 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { useCatalog } from "../lib/catalog";
+import type { Owner } from "../lib/owner";
+import { href, redirect } from "../lib/router";
+import { session } from "../lib/session";
+import { scopeOf, type Table } from "../lib/table";
+import { newTableSql, openInEditor } from "../sql/draft";
+import { Badge, Button, SearchBox, Tabs } from "../ui/controls";
+import { Await, Empty, PageHeader } from "../ui/layout";
+import { Rows } from "./rows";
+import { Schema } from "./schema";
+
+export function TablesPage({ path: [id, tab = "rows"], owner }: { path: string[]; owner: Owner }): JSX.Element {
+  const catalog = useCatalog();
+  const tables = catalog.data?.filter(({ kind }) => kind !== "SYSTEM");
+  const table = tables?.find((candidate) => candidate.id === id);
+  useEffect(() => {
+    if (id === undefined && tables?.[0]) redirect(["tables", tables[0].id]);
+  });
+  if (!tables?.length) {
+    return (
+      <div class="page">
+        <PageHeader title="Tables" />
+        <Await loaded={catalog}>{() => (
+          <Empty icon="table" title="There are no tables yet">
+            <p>You define a table once, and each user and group gets their own rows in it.</p>
+            <NewTableButton />
+          </Empty>
+        )}</Await>
+      </div>
+    );
+  }
+  return (
+    <div class="split">
+      <TableList tables={tables} current={id} tab={tab} />
+      <div class="page">
+        {table ? (
+          <>
+            <PageHeader title={table.id} detail={<Badge text={`${table.kind.toLowerCase()} table`} />}>
+              <Tabs label="Views of the table" base={["tables", table.id]} current={tab}
+                tabs={[["rows", "Rows"], ["schema", "Schema"]]} />
+            </PageHeader>
+            {tab === "schema" ? <Schema table={table} />
+              : <Rows key={JSON.stringify([table.version, owner])} scope={scopeOf(table, owner)} />}
+          </>
+        ) : id !== undefined && (
+          <>
+            <PageHeader title={id} />
+            <Empty icon="table" title="This table does not exist, or you can't read it" />
+          </>
+        )}
+      </div>
+    </div>
+  );
+}
+
+function NewTableButton(): JSX.Element | null {
+  if (session().user.role === "user") return null;
+  return <Button icon="plus" onClick={() => openInEditor(newTableSql)}>New table</Button>;
+}
+
+const maxListed = 300;
+
+function TableList({ tables, current, tab }: { tables: Table[]; current: string | undefined; tab: string }): JSX.Element {
+  const [search, setSearch] = useState("");
+  const matching = tables.filter(({ id }) => id.includes(search.trim().toLowerCase()));
+  return (
+    <nav class="sidebar" aria-label="Tables">
+      <SearchBox label="Find a table" value={search} onChange={setSearch} />
+      <div class="sidebar-items">
+        {matching.slice(0, maxListed).map(({ id, namespace, name, kind }, i) => (
+          <div key={id}>
+            {namespace !== matching[i - 1]?.namespace && <div class="sidebar-heading">{namespace}</div>}
+            <a href={href(["tables", id, tab])} title={id} aria-current={id === current ? "page" : undefined}>
+              <span>{name}</span>{kind !== "USER" && <small>{kind.toLowerCase()}</small>}
+            </a>
+          </div>
+        ))}
+        {matching.length === 0 && <p class="hint">No table matches.</p>}
+        {matching.length > maxListed && <p class="hint">Search to find the other tables.</p>}
+      </div>
+      <NewTableButton />
+    </nav>
+  );
+}

@@ -1,0 +1,117 @@
+import type { JSX } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { useDebounced } from "../lib/debounce";
+import { count } from "../lib/format";
+import { describeOwner } from "../lib/owner";
+import { route, setParameter } from "../lib/router";
+import { reachable } from "../lib/session";
+import { useStore } from "../lib/store";
+import { isNumeric, spansOwners, type Scope } from "../lib/table";
+import { Button, SearchBox } from "../ui/controls";
+import { openDialog } from "../ui/dialog";
+import { Grid, type GridColumn } from "../ui/grid";
+import { Empty, ErrorBox, Loading } from "../ui/layout";
+import { CellDialog } from "./cell";
+import { DeleteDialog } from "./delete";
+import { FilterChips, FilterDialog, parseFilters } from "./filters";
+import { InsertDialog } from "./insert";
+import { defaultSort, isSortable, visibleColumns, type View } from "./query";
+import { ExportDialog, ImportDialog } from "./transfer";
+import { isLive, useRowCount, useRowWindow } from "./window";
+
+/** Reads the filters, the search and the order from the URL. */
+function useView(scope: Scope): View {
+  const { query } = useStore(route);
+  const [filters, search, sort] = ["filter", "search", "sort"].map((name) => query.get(name) ?? "") as [string, string, string];
+  return useMemo(() => {
+    const column = visibleColumns(scope).find((c) => c.name === sort.replace(/^-/, "") && isSortable(c));
+    return {
+      ...scope, search, filters: parseFilters(filters),
+      sort: column ? { column, descending: sort.startsWith("-") } : defaultSort(scope),
+    };
+  }, [filters, search, sort]);
+}
+
+function Search({ value }: { value: string }): JSX.Element {
+  const [typed, setTyped] = useState(value);
+  const settled = useDebounced(typed.trim());
+  useEffect(() => void (settled !== value && setParameter("search", settled)), [settled]);
+  useEffect(() => void (settled !== value && setTyped(value)), [value]);
+  return <SearchBox label="Search rows" value={typed} onChange={setTyped} />;
+}
+
+/** The rows of one table and owner. It must be mounted again when either changes. */
+export function Rows({ scope }: { scope: Scope }): JSX.Element {
+  const view = useView(scope);
+  const rows = useRowWindow(view);
+  const total = useRowCount(view, rows.count !== undefined);
+  const online = useStore(reachable);
+  const [selected, setSelected] = useState(new Map<string, string[]>());
+  const clearSelection = (): void => setSelected(new Map());
+  useEffect(clearSelection, [view]);
+
+  const columns = visibleColumns(scope);
+  const gridColumns = columns.map((column): GridColumn => ({
+    name: column.name, type: column.type, numeric: isNumeric(column), isKey: scope.table.key.includes(column),
+    sortable: isSortable(column),
+    sorted: column !== view.sort.column ? undefined : view.sort.descending ? "descending" : "ascending",
+  }));
+  const sortBy = (index: number): void =>
+    setParameter("sort", (gridColumns[index]!.sorted === "ascending" ? "-" : "") + columns[index]!.name);
+  const open = (index: number, column: number): void => {
+    const row = rows.rowAt(index);
+    if (row) openDialog(<CellDialog scope={scope} rowKey={row.key} column={columns[column]!} />);
+  };
+  const toggle = (index: number): void => {
+    const row = rows.rowAt(index);
+    const next = new Map(selected);
+    if (row && !next.delete(row.id)) next.set(row.id, row.key);
+    setSelected(next);
+  };
+  const narrowed = view.filters.length > 0 || view.search !== "";
+  const writable = !spansOwners(scope);
+  const whose = scope.table.perOwner ? ` of ${describeOwner(scope.owner)}` : ", shared by all users";
+  const live = isLive(scope) && online && !rows.error;
+
+  return (
+    <>
+      <div class="toolbar">
+        <Search value={view.search} />
+        <Button icon="filter" onClick={() => openDialog(<FilterDialog view={view} />)}>Filter</Button>
+        <div class="actions">
+          {writable && <Button icon="upload" onClick={() => openDialog(<ImportDialog scope={scope} />)}>Import</Button>}
+          <Button icon="download" onClick={() => openDialog(<ExportDialog view={view} />)}>Export</Button>
+          <Button icon="trash" disabled={!rows.count} onClick={() => openDialog(
+            <DeleteDialog view={view} keys={[...selected.values()]} onDone={clearSelection} />)}>
+            {selected.size > 0 ? `Delete ${count(selected.size, "row")}` : narrowed ? "Delete matching" : "Delete all"}
+          </Button>
+          {writable && <Button kind="primary" icon="plus" onClick={() => openDialog(<InsertDialog scope={scope} />)}>Insert</Button>}
+        </div>
+      </div>
+      <FilterChips filters={view.filters} />
+      {rows.error && <ErrorBox error={rows.error} onRetry={() => rows.load()} />}
+      {rows.count === undefined ? <div class="fill">{!rows.error && <Loading />}</div> : rows.count === 0 ? (
+        <Empty icon={narrowed ? "search" : "table"} title={narrowed ? "No rows match" : "No rows yet"}>
+          <p>
+            {narrowed ? "Change the search or remove a filter."
+              : writable ? "New rows appear here as they are written." : "To insert rows, choose a user or group at the top."}
+          </p>
+        </Empty>
+      ) : (
+        <Grid label={`Rows of ${scope.table.id}`} columns={gridColumns} count={rows.count} rowAt={(i) => rows.rowAt(i)}
+          onScroll={(first) => rows.scrollTo(first)} onOpen={open} onSort={sortBy}
+          selection={{ has: (id) => selected.has(id), toggle }} />
+      )}
+      <div class="statusbar">
+        <span>
+          {total.data === undefined ? "Rows" : count(total.data, narrowed ? "matching row" : "row")}{whose}
+          {total.error && !rows.error && ` (can't count them: ${total.error.message})`}
+        </span>
+        <span class="hint">Double-click a cell or press Enter to open it</span>
+        <span class={live ? "live" : undefined}>
+          {live ? "Live" : isLive(scope) || !online ? "Not up to date" : "Refreshes every few seconds"}
+        </span>
+      </div>
+    </>
+  );
+}

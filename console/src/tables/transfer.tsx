@@ -1,0 +1,56 @@
+// The dialogs that import and export the rows of a table.
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { saveFile } from "../lib/download";
+import { count } from "../lib/format";
+import type { Progress } from "../lib/jobs";
+import { useLoad } from "../lib/load";
+import { describeOwner, forOwner, ownerOptions } from "../lib/owner";
+import { quoted } from "../lib/sqltext";
+import { isNumeric, tableSql, typeClass, type Scope } from "../lib/table";
+import { runTask } from "../lib/worker";
+import { ActionDialog } from "../ui/action";
+import { FileField, SelectField } from "../ui/controls";
+import { Await, Notice } from "../ui/layout";
+import { conditions, visibleColumns, where, wholeValue, type View } from "./query";
+
+export function ExportDialog({ view }: { view: View }): JSX.Element {
+  const { table, owner } = view;
+  const [format, setFormat] = useState<"csv" | "ndjson">("csv");
+  const columns = visibleColumns(view);
+  const asText = format === "csv" && columns.some((column) => typeClass(column) === "json");
+  const list = !asText ? "*" : columns.map((column) =>
+    (typeClass(column) === "json" ? `${wholeValue(column)} AS ` : "") + quoted(column.name)).join(", ");
+  const sql = `SELECT ${list} FROM ${tableSql(view)}${where(conditions(view))}`;
+  const run = async (progress: Progress): Promise<string> => {
+    const { file, rows } = await runTask("exportRows", {
+      sql, format, options: ownerOptions(owner), columns: columns.map((column) => ({ name: column.name, numeric: isNumeric(column) })),
+    }, { onEvent: (done) => progress(`${count(done, "row")} so far`) });
+    saveFile(`${table.id}${owner.kind === "everyone" ? "" : `-${owner.id}`}.${format}`, file);
+    return `${count(rows, "row")} exported`;
+  };
+  return (
+    <ActionDialog title={`Export rows${table.perOwner ? ` of ${describeOwner(owner)}` : ""}`} verb="Export"
+      sql={forOwner(owner, sql)} run={run}>
+      <SelectField label="Format" value={format} onChange={(value) => setFormat(value as typeof format)}
+        options={[["csv", "CSV, for spreadsheets"], ["ndjson", "JSON lines, to import again"]]} />
+      {format === "csv" && <p class="hint">Text that a spreadsheet would run as a formula gets an apostrophe in front.</p>}
+    </ActionDialog>
+  );
+}
+
+export function ImportDialog({ scope }: { scope: Scope }): JSX.Element {
+  const [file, setFile] = useState<File>();
+  const loaded = useLoad(async (signal) => file && runTask("prepareImport", { file, scope }, { signal }), [file]);
+  const preview = loaded.data;
+  return (
+    <ActionDialog title={`Import rows${scope.table.perOwner ? ` for ${describeOwner(scope.owner)}` : ""}`}
+      verb={preview ? `Import ${count(preview.rows, "row")}` : "Import"} sql={preview && forOwner(scope.owner, preview.sql)}
+      run={async () => `${count(await runTask("importRows", { file: file!, scope }), "row")} imported`}>
+      <FileField label="File" hint="CSV with a header, JSON or JSON lines, up to 10 MB" accept=".csv,.tsv,.txt,.json,.ndjson,.jsonl"
+        onChange={setFile} />
+      {file && <Await loaded={loaded}>{() => preview?.notes.map((note) => <Notice key={note}><p>{note}</p></Notice>)}</Await>}
+      <p class="hint">The rows are added in one transaction: all of them, or none.</p>
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,163 @@
+// A data grid that renders only the cells in view. It follows the ARIA grid pattern: one tab stop,
+// and arrow keys to move between cells.
+import type { JSX } from "preact";
+import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Icon } from "./icon";
+import { useVirtualizer } from "./virtual";
+
+export interface GridColumn {
+  name: string;
+  type: string;
+  numeric?: boolean;
+  isKey?: boolean;
+  sortable?: boolean;
+  sorted?: "ascending" | "descending";
+}
+
+export interface GridRow {
+  id: string;
+  cells: (string | null)[];
+  /** The time at which each cell last changed, or one time for all of them. */
+  changedAt?: number[] | number;
+}
+
+export interface GridProps {
+  label: string;
+  columns: GridColumn[];
+  count: number;
+  /** Returns undefined for a row that has not loaded yet. */
+  rowAt(index: number): GridRow | undefined;
+  onScroll?(firstRow: number): void;
+  onOpen(row: number, column: number): void;
+  onSort?(column: number): void;
+  selection?: { has(id: string): boolean; toggle(row: number): void };
+}
+
+const rowHeight = 32;
+const headerHeight = 36;
+const gutterWidth = 40;
+const flashMs = 1600;
+
+function fittingWidth({ columns, rowAt }: GridProps, index: number): number {
+  const { name, type } = columns[index]!;
+  let length = name.length + 0.8 * Math.min(type.length, 12) + 4;
+  for (let row = 0; row < 50; row++) length = Math.max(length, rowAt(row)?.cells[index]?.length ?? 0);
+  return Math.round(Math.min(440, Math.max(110, 26 + 7.7 * length)));
+}
+
+export function Grid(props: GridProps): JSX.Element {
+  const { label, columns, count, rowAt, onScroll, onOpen, onSort, selection } = props;
+  const id = useId();
+  const scroller = useRef<HTMLDivElement>(null);
+  const [widths, setWidths] = useState(() => columns.map((_, i) => fittingWidth(props, i)));
+  const [cursor, setCursor] = useState({ row: 0, column: 0 }); // row -1 is the header
+  const active = { row: Math.min(cursor.row, count - 1), column: cursor.column };
+  const gutter = selection ? gutterWidth : 0;
+  const firstColumn = selection ? 2 : 1;
+
+  const down = useVirtualizer(scroller, {
+    count, estimateSize: () => rowHeight, overscan: 5, paddingStart: headerHeight, scrollPaddingStart: headerHeight,
+  });
+  const across = useVirtualizer(scroller, {
+    horizontal: true, count: columns.length, estimateSize: (i) => widths[i] ?? 160, overscan: 1, paddingStart: gutter,
+  });
+  useLayoutEffect(() => across.measure(), [widths]);
+  const rows = down.getVirtualItems();
+  const shown = across.getVirtualItems();
+  const firstRow = rows[0]?.index ?? 0;
+  useEffect(() => onScroll?.(firstRow), [firstRow, count]);
+
+  const moveTo = (row: number, column: number): void => {
+    const next = {
+      row: Math.max(onSort ? -1 : 0, Math.min(row, count - 1)), column: Math.max(0, Math.min(column, columns.length - 1)),
+    };
+    setCursor(next);
+    if (next.row >= 0) down.scrollToIndex(next.row);
+    across.scrollToIndex(next.column);
+  };
+  const sort = (column: number): void => void (columns[column]?.sortable && onSort?.(column));
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const { row, column } = active;
+    const page = Math.floor(scroller.current!.clientHeight / rowHeight) - 2;
+    const handler = ({
+      ArrowUp: () => moveTo(row - 1, column),
+      ArrowDown: () => moveTo(row + 1, column),
+      ArrowLeft: () => moveTo(row, column - 1),
+      ArrowRight: () => moveTo(row, column + 1),
+      PageUp: () => moveTo(Math.max(0, row - page), column),
+      PageDown: () => moveTo(row + page, column),
+      Home: () => moveTo(event.ctrlKey ? 0 : row, 0),
+      End: () => moveTo(event.ctrlKey ? count : row, columns.length),
+      Enter: () => (row < 0 ? sort(column) : onOpen(row, column)),
+      " ": () => (row < 0 ? sort(column) : selection?.toggle(row)),
+    } as Record<string, () => void>)[event.key];
+    if (!handler) return;
+    event.preventDefault();
+    handler();
+  };
+  const resize = (start: PointerEvent, column: number): void => {
+    const handle = start.target as HTMLElement;
+    handle.setPointerCapture(start.pointerId);
+    handle.onpointermove = (move) => setWidths(widths.with(column, Math.max(60, widths[column]! + move.clientX - start.clientX)));
+    handle.onlostpointercapture = () => (handle.onpointermove = null);
+  };
+
+  const cellId = (row: number, column: number): string => `${id}-${row}-${column}`;
+  const activeClass = (row: number, column: number): string =>
+    (row === active.row && column === active.column ? " active" : "");
+  const activeInView = shown.some(({ index }) => index === active.column) &&
+    (active.row < 0 || rows.some(({ index }) => index === active.row));
+  const now = Date.now();
+
+  return (
+    <div ref={scroller} class="grid" role="grid" tabIndex={0} aria-label={label} aria-rowcount={count + 1}
+      aria-colcount={columns.length + firstColumn - 1} aria-multiselectable={selection ? true : undefined}
+      aria-activedescendant={activeInView ? cellId(active.row, active.column) : undefined} onKeyDown={onKeyDown}>
+      <div class="grid-canvas" role="rowgroup" style={{ height: `${down.getTotalSize()}px`, width: `${across.getTotalSize()}px` }}>
+        <div class="grid-header" role="row" aria-rowindex={1}>
+          {selection && <div class="gutter" role="columnheader" aria-colindex={1}><span class="hidden">Selected</span></div>}
+          {shown.map(({ index, start, size }) => {
+            const { name, type, isKey, sortable, sorted } = columns[index]!;
+            return (
+              <div key={index} id={cellId(-1, index)} role="columnheader" aria-colindex={index + firstColumn} aria-sort={sorted}
+                class={`cell${sortable ? " sortable" : ""}${activeClass(-1, index)}`} title={`${name} ${type}`}
+                style={{ left: `${start}px`, width: `${size}px` }} onClick={() => sort(index)}>
+                {isKey && <Icon name="key" />}<b>{name}</b><small>{type.toLowerCase()}</small>
+                {sorted && <Icon name={sorted === "ascending" ? "up" : "down"} />}
+                <span class="resize" onPointerDown={(event) => resize(event, index)} onClick={(event) => event.stopPropagation()} />
+              </div>
+            );
+          })}
+        </div>
+        {rows.map(({ index: at, start: top }) => {
+          const row = rowAt(at);
+          const selected = selection && row !== undefined && selection.has(row.id);
+          return (
+            <div key={at} class="grid-row" role="row" aria-rowindex={at + 2} aria-selected={selected} style={{ top: `${top}px` }}>
+              {selection && (
+                <div class="gutter" role="gridcell" aria-colindex={1}>
+                  <input type="checkbox" tabIndex={-1} aria-label={`Select row ${at + 1}`} checked={selected}
+                    onChange={() => selection.toggle(at)} />
+                </div>
+              )}
+              {shown.map(({ index, start, size }) => {
+                const text = row ? row.cells[index] : "";
+                const changedAt = (typeof row?.changedAt === "number" ? row.changedAt : row?.changedAt?.[index]) ?? 0;
+                const flashing = now - changedAt < flashMs;
+                return (
+                  <div key={index} id={cellId(at, index)} role="gridcell" aria-colindex={index + firstColumn}
+                    class={`cell${columns[index]!.numeric ? " number" : ""}${text === null ? " null" : ""}${activeClass(at, index)}`}
+                    style={{ left: `${start}px`, width: `${size}px` }}
+                    onClick={() => setCursor({ row: at, column: index })} onDblClick={() => onOpen(at, index)}>
+                    {text ?? "NULL"}
+                    {flashing && <span key={changedAt} class="flash" />}
+                  </div>
+                );
+              })}
+            </div>
+          );
+        })}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,8 @@
+import { loadCell, saveCell } from "./cells";
+import { exportRows } from "./export";
+import { importRows, prepareImport } from "./import";
+import { resultCell, resultFile, runLive, runSql } from "./results";
+
+export const tasks = {
+  loadCell, saveCell, exportRows, prepareImport, importRows, runSql, runLive, resultCell, resultFile,
+};

@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import { createServer, request } from "node:http";
+import { connect } from "node:net";
+import { test } from "node:test";
+import { cell, checkPage, click, go, openConsole, see, Server, typeInEditor } from "./browser.mjs";
+
+/** Serves a server below /db, and nothing else. */
+async function proxyWithPrefix(t, port) {
+  const sockets = new Set();
+  const proxy = createServer((from, to) => {
+    if (!from.url.startsWith("/db/")) return to.writeHead(404).end();
+    const headers = { ...from.headers, "x-forwarded-for": "127.0.0.1" };
+    from.pipe(request({ host: "127.0.0.1", port, path: from.url.slice(3), method: from.method, headers, agent: false },
+      (answer) => answer.pipe(to.writeHead(answer.statusCode, answer.headers))))
+      .on("error", () => (to.headersSent ? to.destroy() : to.writeHead(502).end()));
+  });
+  proxy.on("connection", (socket) => sockets.add(socket));
+  proxy.on("upgrade", (from, socket) => {
+    const upstream = connect(port, "127.0.0.1");
+    upstream.write(`GET ${from.url.slice(3)} HTTP/1.1\r\n${Object.entries(from.headers).map(([k, v]) => `${k}: ${v}\r\n`).join("")}\r\n`);
+    for (const [a, b] of [[socket, upstream], [upstream, socket]]) a.on("error", () => b.destroy()).on("close", () => b.destroy()).pipe(b);
+  });
+  await new Promise((done) => proxy.listen(0, "127.0.0.1", done));
+  t.after(() => {
+    proxy.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  return `http://127.0.0.1:${proxy.address().port}/db`;
+}
+
+async function chatServer(t) {
+  const server = await Server.start(t);
+  await server.sql("CREATE NAMESPACE app; CREATE TABLE app.notes (id INT PRIMARY KEY, text TEXT); " +
+    "CREATE USER 'alice' WITH PASSWORD 'plum-Kettle-47'");
+  for (const user of ["alice", "bob"]) await server.sql(`INSERT INTO app.notes VALUES (1, 'of ${user}')`, user);
+  return server;
+}
+
+test("a user behind a proxy with a prefix", async (t) => {
+  const server = await chatServer(t);
+  const page = await openConsole(t, await proxyWithPrefix(t, server.port), { user: "alice", secret: "plum-Kettle-47" });
+  await cell(page, "of alice").waitFor();
+
+  await t.test("continues after a crash of the server, without a reload", async () => {
+    await page.evaluate(() => (globalThis.notReloaded = true));
+    await server.kill();
+    await see(page, "Reconnecting");
+    await server.run();
+    await server.sql("INSERT INTO app.notes VALUES (2, 'after the crash')", "alice");
+    await cell(page, "after the crash").waitFor();
+    await page.getByText("Reconnecting").waitFor({ state: "detached" });
+    assert.ok(await page.evaluate(() => globalThis.notReloaded));
+  });
+
+  await t.test("can open every page of the role, and not another user's rows", async () => {
+    for (const [hash, text] of [["tables/app.notes/schema", "Policies"], ["owners/users/alice", "app.notes"],
+      ["flows", "no flows yet"], ["operations", "Slow statements"]]) {
+      await go(page, `#/${hash}`);
+      await see(page, text);
+      await page.locator(".loading").first().waitFor({ state: "detached" });
+      assert.deepEqual(await page.getByRole("alert").allTextContents(), [], hash);
+    }
+    await go(page, "#/sql");
+    await typeInEditor(page, "SELECT text FROM app.notes");
+    await click(page, "Run");
+    await cell(page, "of alice").waitFor();
+    await go(page, "#/tables/app.notes?user=bob");
+    await see(page, "PERMISSION_DENIED");
+    assert.equal(await page.getByRole("grid").count(), 0);
+  });
+
+  await t.test("stays signed in across a reload, and is told when the login ends", async () => {
+    await go(page, "#/tables/app.notes");
+    await page.reload();
+    await cell(page, "of alice").waitFor();
+    await server.sql("ALTER USER 'alice' SET PASSWORD 'another-Kettle-48'");
+    await see(page, "Your login has ended");
+    await checkPage(page, "sign-in");
+  });
+});
+
+test("a monitor sees operations and no data", async (t) => {
+  const server = await chatServer(t);
+  const [{ api_key: key }] = await server.rows("CREATE USER 'watcher' WITH API KEY ROLE monitor");
+  const page = await openConsole(t, server.url, { user: null });
+  await click(page, "API key or token");
+  await page.getByLabel("API key or token").fill(key);
+  await click(page, "Sign in");
+  await see(page, "your role doesn't have access");
+  await see(page, "Latency");
+  assert.deepEqual(await page.getByRole("navigation", { name: "Sections" }).getByRole("link").allTextContents(), ["Operations"]);
+  await go(page, "#/tables/app.notes?user=alice");
+  await see(page, "your role can't open it");
+  await click(page, "Sign out");
+  await see(page, "Sign in to KalamDB");
+  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+});
