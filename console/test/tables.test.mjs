@@ -61,6 +61,14 @@ test("tables", async (t) => {
     await page.keyboard.press("Escape");
   });
 
+  await t.test("the user's page lists the file, and downloads it", async () => {
+    await go(page, "#/owners/users/alice");
+    const row = page.getByRole("row", { name: /onerror.*image\/png/ });
+    assert.deepEqual(await download(page, () => click(row, "Download")), png);
+    await go(page, "#/tables/app.notes?user=alice");
+    await see(page, "4 rows of user alice");
+  });
+
   let exported;
   await t.test("an export has only this owner's rows, and no formula", async () => {
     await click(page, "Export");
@@ -114,7 +122,7 @@ test("tables", async (t) => {
   await t.test("scrolling reaches every row once, in every order", async () => {
     const values = Array.from({ length: 650 }, (_, i) =>
       `(${i}, 'k''${i % 3}', ${i % 5 < 2 ? "NULL" : (i % 7) / 10}, ${i % 2 ? "NULL" : i % 4 ? "'z'" : "'y'"})`);
-    await server.sql(`INSERT INTO app.many VALUES ${values}`, "zoë-李");
+    await server.sql(`EXECUTE AS USER 'zoë-李' (INSERT INTO app.many VALUES ${values})`);
     await page.setViewportSize({ width: 1280, height: 3000 });
     for (const [owner, sort] of [["user=zoë-李", "b"], ["user=zoë-李", "f"], ["user=zoë-李", "-f"], ["everyone", "-e"]]) {
       await go(page, "#/tables/app.notes/schema");

@@ -100,7 +100,7 @@ function Timeline({ run, steps, explanation }: RunDetails & { run: Run }): JSX.E
             <span>{formatDuration(milliseconds)}</span>
           </div>
           {input && <p><span class="hint">input</span> <code>{input}</code></p>}
-          {output && <p><span class="hint">output</span> <code>{output}</code></p>}
+          {output && output !== "{}" && <p><span class="hint">output</span> <code>{output}</code></p>}
         </li>
       ))}
       <li class={run.status}>

@@ -74,3 +74,11 @@ async function loadTables(rows: TableRow[], signal: AbortSignal): Promise<Table[
   }
   return [...tables.values()].filter((table) => table.columns.length > 0);
 }
+
+/** The table that the server creates in a namespace when the first file is stored there. */
+export const filesTable = "user_files";
+
+/** Tells the server's list of files from an application's table of the same name. */
+export function listsFiles({ name, columns }: Table): boolean {
+  return name === filesTable && ["path", "sha256", "uploaded"].every((wanted) => columns.some((column) => column.name === wanted));
+}

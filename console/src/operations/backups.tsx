@@ -142,7 +142,7 @@ const exampleUris: Record<string, string> = {
 };
 
 function StorageDialog(): JSX.Element {
-  const [name, setName] = useState("backups");
+  const [name, setName] = useState("archive");
   const [type, setType] = useState("filesystem");
   const [uri, setUri] = useState("");
   const sql = `CREATE STORAGE ${quoted(name.trim())} TYPE ${type} WITH (uri = ${literal(uri.trim())})`;

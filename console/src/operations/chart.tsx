@@ -23,11 +23,14 @@ export function Chart({ title, note, times, series, format, binary }: {
   const end = times.at(-1) ?? 0;
   const minutes = Math.max(1, Math.ceil((end - (times[0] ?? 0)) / 60_000));
   const limit = axisLimit(1.05 * Math.max(...series.flatMap(({ values }) => values.map((v) => v ?? 0))), binary ? 1024 : 1000);
+  const point = (value: number, time: number): string =>
+    `${(100 - (end - time) / (600 * minutes)).toFixed(2)} ${(100 - 100 * value / limit).toFixed(2)}`;
   const path = (values: Series["values"]): string => values.map((value, i) => {
     if (value === undefined) return "";
-    const point = `${(100 - (end - times[i]!) / (600 * minutes)).toFixed(2)} ${(100 - 100 * value / limit).toFixed(2)}`;
-    return values[i - 1] === undefined || times[i]! - times[i - 1]! > longestStepMs ? `M${point}h0` : `L${point}`;
+    const startsLine = values[i - 1] === undefined || times[i]! - times[i - 1]! > longestStepMs;
+    return startsLine ? `M${point(value, times[i]!)}h0` : `L${point(value, times[i]!)}`;
   }).join("");
+  const marker = (value: number | undefined): string => (value === undefined ? "" : `M${point(value, end)}h0`);
   return (
     <section class="card chart">
       <div class="card-header"><h2>{title}</h2><span class="hint">{note}</span></div>
@@ -41,7 +44,9 @@ export function Chart({ title, note, times, series, format, binary }: {
         <div class="axis"><span>{format(limit)}</span><span>{format(limit / 2)}</span><span>0</span></div>
         <svg viewBox="0 0 100 100" preserveAspectRatio="none">
           <path class="gridlines" d="M0 0H100M0 50H100M0 100H100" />
-          {series.map(({ name, values }, i) => <path key={name} class={styles[i]} d={path(values)} />).reverse()}
+          {series.map(({ name, values }, i) => (
+            <g key={name} class={styles[i]}><path d={path(values)} /><path class="latest" d={marker(values.at(-1))} /></g>
+          )).reverse()}
         </svg>
         <div class="times"><span>{minutes} min ago</span><span>now</span></div>
       </div>

@@ -47,7 +47,7 @@ export function RestoreDialog({ storages, source, at }: {
     verify: wholeBackup,
   }[target];
   const sql = `RESTORE ${subject}\nFROM STORAGE ${literal(storage)} PATH ${literal(path.trim())}` +
-    `${until.trim() && ` UNTIL ${literal(until.trim())}`}${target === "verify" ? " VERIFY ONLY" : ""}`;
+    `${until.trim() && `\nUNTIL ${literal(until.trim())}`}${target === "verify" ? " VERIFY ONLY" : ""}`;
 
   return (
     <ActionDialog title="Restore" verb={target === "verify" ? "Test" : "Restore"} sql={subject ? sql : undefined} effect={effect}>

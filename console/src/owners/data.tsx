@@ -1,7 +1,7 @@
 // What a user or a group stores.
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { useCatalog } from "../lib/catalog";
+import { filesTable, listsFiles, useCatalog } from "../lib/catalog";
 import { saveFile } from "../lib/download";
 import { asError } from "../lib/errors";
 import { count, formatBytes, formatNumber } from "../lib/format";
@@ -37,8 +37,6 @@ interface FileRow {
   size: string;
   updated_at: string;
 }
-
-const filesTable = "user_files";
 
 function usageSql(id: string): string {
   return `SHOW USAGE FOR ${literal(id)}`;
@@ -89,10 +87,7 @@ export function Usage({ owner }: { owner: OneOwner }): JSX.Element {
 }
 
 export function Files({ owner }: { owner: OneOwner }): JSX.Element {
-  const tables = useCatalog().data?.filter(({ kind }) => kind !== "SYSTEM") ?? [];
-  // A namespace that has its own table named user_files stores no files.
-  const namespaces = [...new Set(tables.map(({ namespace }) => namespace))]
-    .filter((namespace) => !tables.some((table) => table.id === `${namespace}.${filesTable}`));
+  const namespaces = useCatalog().data?.filter(listsFiles).map(({ namespace }) => namespace) ?? [];
   const [chosen, choose] = useState<string>();
   const namespace = chosen ?? namespaces[0];
   const options = ownerOptions(owner);

@@ -23,7 +23,7 @@ export function OwnerPicker({ owner }: { owner: Owner }): JSX.Element {
   const open = (): void => openDialog(<OwnerDialog />);
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {
-      if (event.key !== "k" || !(event.ctrlKey || event.metaKey) || document.querySelector("dialog")) return;
+      if (event.key?.toLowerCase() !== "k" || !(event.ctrlKey || event.metaKey) || document.querySelector("dialog")) return;
       event.preventDefault();
       open();
     };

@@ -1,7 +1,7 @@
 import type { KalamError } from "@kalamdb/client";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { useCatalog } from "../lib/catalog";
+import { listsFiles, useCatalog } from "../lib/catalog";
 import { asError } from "../lib/errors";
 import { count } from "../lib/format";
 import { reloadAll, selectNumber, useLoad } from "../lib/load";
@@ -39,7 +39,7 @@ export function StartPage(): JSX.Element {
       <div class="page-body">
         {error && <ErrorBox error={error} />}
         <Await loaded={catalog}>{(tables) => (!busy && tables.some(({ id }) => id === sampleTable)
-          ? <Sample tables={tables.filter(({ namespace }) => namespace === "sample")} /> : (
+          ? <Sample tables={tables.filter((table) => table.namespace === "sample" && !listsFiles(table))} /> : (
             <section class="card hero">
               <h2>One schema, and everyone's own rows behind it</h2>
               <p>

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { useCatalog } from "../lib/catalog";
+import { listsFiles, useCatalog } from "../lib/catalog";
 import type { Owner } from "../lib/owner";
 import { href, redirect } from "../lib/router";
 import { session } from "../lib/session";
@@ -16,7 +16,8 @@ export function TablesPage({ path: [id, tab = "rows"], owner }: { path: string[]
   const tables = catalog.data?.filter(({ kind }) => kind !== "SYSTEM");
   const table = tables?.find((candidate) => candidate.id === id);
   useEffect(() => {
-    if (id === undefined && tables?.[0]) redirect(["tables", tables[0].id]);
+    const first = tables?.find((candidate) => !listsFiles(candidate)) ?? tables?.[0];
+    if (id === undefined && first) redirect(["tables", first.id]);
   });
   if (!tables?.length) {
     return (

@@ -26,6 +26,16 @@ const theme = EditorView.theme({
   },
 });
 
+/** When Chromium itself replaces highlighted text, it adds an inline style, which the policy forbids. */
+const replaceSelection = EditorView.domEventHandlers({
+  beforeinput({ inputType, data }, view) {
+    const { state } = view;
+    if (inputType !== "insertText" || data === null || state.readOnly || state.selection.main.empty) return false;
+    view.dispatch(state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+    return true;
+  },
+});
+
 /**
  * A text editor. It reads its properties only when it is mounted, so give it a key to start again.
  *
@@ -41,7 +51,7 @@ export function Editor({ label, doc, extensions = [], onView }: {
     const view = new EditorView({
       root, parent: root, doc,
       extensions: [
-        extensions, theme, lineNumbers(), highlightSpecialChars(), history(), EditorView.lineWrapping,
+        extensions, theme, replaceSelection, lineNumbers(), highlightSpecialChars(), history(), EditorView.lineWrapping,
         keymap.of([...defaultKeymap.filter(({ key }) => key !== "Mod-Enter"), ...historyKeymap]),
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
       ],
