@@ -26,6 +26,7 @@ test("tables", async (t) => {
     assert.match(page.url(), /\?user=alice$/);
     assert.equal(await page.getByText("secret of bob").count(), 0);
     await cell(page, html).waitFor();
+    await cell(page, "0x00FF").waitFor();
     await checkPage(page, "rows");
   });
 

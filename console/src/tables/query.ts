@@ -57,7 +57,8 @@ export function wholeValue(column: TableColumn): string {
 }
 
 function previewValue(column: TableColumn): string {
-  return ["text", "json", "embedding", "bytes"].includes(typeClass(column))
+  if (typeClass(column) === "bytes") return `CONCAT('0x', HEX(LEFT(${quoted(column.name)}, ${previewLength / 2})))`;
+  return ["text", "json", "embedding"].includes(typeClass(column))
     ? `LEFT(${wholeValue(column)}, ${previewLength + 1})` : quoted(column.name);
 }
 
