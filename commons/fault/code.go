@@ -16,6 +16,7 @@ const (
 	NamespaceNotFound     Code = "NAMESPACE_NOT_FOUND"
 	NotFound              Code = "NOT_FOUND"
 	AlreadyExists         Code = "ALREADY_EXISTS"
+	AlreadyApplied        Code = "ALREADY_APPLIED"
 	NotEmpty              Code = "NOT_EMPTY"
 	InUse                 Code = "IN_USE"
 	DuplicateKey          Code = "DUPLICATE_KEY"
@@ -100,6 +101,8 @@ var table = []Info{
 		"The job, live query, storage, index, flow, topic, procedure or backup does not exist."},
 	{AlreadyExists, http.StatusConflict, closePolicy, false,
 		"An object with that name already exists."},
+	{AlreadyApplied, http.StatusConflict, closePolicy, false,
+		"A numbered request was applied more than a day ago. Treat it as a success."},
 	{NotEmpty, http.StatusConflict, closePolicy, false,
 		"The namespace still contains tables; drop them first or use CASCADE."},
 	{InUse, http.StatusConflict, closePolicy, false,

@@ -202,10 +202,15 @@ func (s *shard) stageWrites(
 	}
 	out.Seq = first + clock.Seq(max(len(out.Changes)-1, 0))
 	s.last, s.dirty = out.Seq, true
-	if c.Request != nil {
-		return out, s.remember(b, v, c.Request, out.Seq)
+	if c.Request == nil {
+		return out, nil
 	}
-	return out, nil
+	if len(c.Writes) > 0 { // a command without writes may be the record of an error
+		if err := s.rememberNumbered(b, v, c.Request); err != nil {
+			return Outcome{}, err
+		}
+	}
+	return out, s.remember(b, v, c.Request, out.Seq)
 }
 
 // changeRows stages the writes of an admitted command, which get seqs from first

@@ -71,6 +71,9 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 	if err != nil {
 		return nil, err
 	}
+	if err := each(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
+		return nil, err
+	}
 	err = each(v, p, keyName, func(key, _ []byte) error {
 		if owner, ok := ownerIn(key); ok && owner == user {
 			keys = append(keys, append([]byte(nil), key...))
@@ -83,19 +86,24 @@ func Naming(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte,
 // RequestsOf returns the keys of a shard's own partition that hold the results of requests sent by
 // or for a user. A command.Forget may remove them.
 func RequestsOf(v *store.View, p store.Partition, user ident.UserID) (keys [][]byte, err error) {
-	collect := func(idOffset int) func(key, _ []byte) error {
-		return func(key, _ []byte) error {
-			if sentBy(string(key[min(idOffset, len(key)):]), user) {
-				keys = append(keys, append([]byte(nil), key...))
-			}
-			return nil
-		}
-	}
-	if err := each(v, p, keyRequest, collect(len(keyRequest))); err != nil {
+	if err := each(v, p, keyRequest, collectSentBy(user, len(keyRequest), &keys)); err != nil {
 		return nil, err
 	}
-	err = each(v, p, keyExpiry, collect(len(keyExpiry)+8))
+	if err := each(v, p, keyClients, collectSentBy(user, len(keyClients), &keys)); err != nil {
+		return nil, err
+	}
+	err = each(v, p, keyExpiry, collectSentBy(user, len(keyExpiry)+8, &keys))
 	return keys, err
+}
+
+// collectSentBy returns a function that appends a key to keys if the request id in it is a user's.
+func collectSentBy(user ident.UserID, idOffset int, keys *[][]byte) func(key, _ []byte) error {
+	return func(key, _ []byte) error {
+		if sentBy(string(key[min(idOffset, len(key)):]), user) {
+			*keys = append(*keys, append([]byte(nil), key...))
+		}
+		return nil
+	}
 }
 
 // sentBy reports whether the id of a request begins with a user: caller, or whom they act for.

@@ -104,6 +104,7 @@ const (
 	keyGap      = "g" // end of a gap, exclusive -> last seq before it
 	keyRequest  = "q" // request id -> seq, hash, result
 	keyExpiry   = "e" // seq, request id -> nothing
+	keyClients  = "n" // sender, bucket -> the last numbered request of some clients
 	keyWindow   = "h" // node -> its last entries
 	keyEpoch    = "p" // -> highest epoch
 	keyBarrier  = "v" // -> newest format of commands, on the system shard

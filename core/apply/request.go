@@ -23,6 +23,18 @@ const expireAtOnce = 4
 func (s *shard) repeat(b *store.Batch, v *store.View, c *command.Command) (
 	out Outcome, done bool, err error,
 ) {
+	if out, done, err = s.repeatRecent(b, v, c); done || err != nil || !c.Request.Numbered {
+		return out, done, err
+	}
+	return recallNumbered(func(key []byte) ([]byte, bool, error) {
+		return b.Get(v, s.part, key)
+	}, c.Request)
+}
+
+// repeatRecent is repeat for the requests of the last day.
+func (s *shard) repeatRecent(b *store.Batch, v *store.View, c *command.Command) (
+	out Outcome, done bool, err error,
+) {
 	if !s.senders.mayHave(c.Request.ID) {
 		return Outcome{}, false, nil
 	}
@@ -91,6 +103,16 @@ func (s *shard) forgetExpired(b *store.Batch, v *store.View) error {
 // Recall looks a request up as of a view, before anything is planned for it.
 // found is false when it is unknown or expired at now.
 func Recall(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
+	out Outcome, found bool, err error,
+) {
+	if out, found, err = recallRecent(v, p, r, now); found || err != nil || !r.Numbered {
+		return out, found, err
+	}
+	return recallNumbered(func(key []byte) ([]byte, bool, error) { return v.Get(p, key) }, r)
+}
+
+// recallRecent is Recall for the requests of the last day.
+func recallRecent(v *store.View, p store.Partition, r *command.Request, now clock.Seq) (
 	out Outcome, found bool, err error,
 ) {
 	val, found, err := v.Get(p, requestKey(r.ID))

@@ -59,6 +59,9 @@ type Request struct {
 	ID     string // acting user, request id and statement number, made by RequestID
 	Hash   uint64 // of the statement and its parameters
 	Result []byte // what a repeat is answered with; at most MaxResult bytes
+	// Numbered says that ID ends with a colon and a number that increases with each request of its
+	// client. The shard then keeps the client's last number without a time limit.
+	Numbered bool
 }
 
 // MaxResult bounds Request.Result.

@@ -27,6 +27,9 @@ func (c *Command) Append(dst []byte) []byte {
 		dst = appendString(dst, r.ID)
 		dst = binary.BigEndian.AppendUint64(dst, r.Hash)
 		dst = appendString(dst, string(r.Result))
+		if version >= Release03 {
+			dst = appendBool(dst, r.Numbered)
+		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Fences)))
 	for _, f := range c.Fences {
@@ -131,7 +134,7 @@ func Parse(b []byte) (*Command, error) {
 	if crc32.Checksum(body, castagnoli) != sum {
 		return nil, fault.New(fault.Corruption, "a command has the wrong checksum")
 	}
-	if v := Version(b[0]); v > Newest {
+	if v := Version(b[0]); v > Supported {
 		return nil, errNewer(v)
 	}
 	r := &reader{b: body[1:], format: Version(b[0])}
@@ -141,6 +144,7 @@ func Parse(b []byte) (*Command, error) {
 	}
 	if r.bool() {
 		c.Request = &Request{ID: string(r.bytes()), Hash: r.fixed64(), Result: r.bytes()}
+		c.Request.Numbered = r.format >= Release03 && r.bool()
 	}
 	for range r.count() {
 		c.Fences = append(c.Fences, r.fence())

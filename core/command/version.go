@@ -23,12 +23,12 @@ const (
 	unentered Version = 7 // nothing of journals
 	unplaced  Version = 8 // no places, forgets no keys
 
-	// Newest is the newest layout of commands that this build reads and writes.
+	// Newest is the newest layout of commands in release 0.2. See Supported.
 	Newest Version = 9
-	// Supported is the highest barrier that this build accepts.
+	// Supported is the newest format that this build reads, and the highest barrier it accepts.
 	Supported = Release03
-	// Release03 is the barrier from which every node runs release 0.3 or later. It has no layout
-	// of its own: it keeps out nodes that would ignore newer definitions, such as access rules.
+	// Release03 is the barrier from which every node runs release 0.3 or later. Its layout adds
+	// numbered requests, and it keeps out nodes that would ignore newer definitions.
 	Release03 Version = 10
 	// Forgets is the barrier from which on all of a user can be erased.
 	Forgets Version = 9
@@ -42,6 +42,9 @@ const (
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
+	if c.Request != nil && c.Request.Numbered {
+		return Release03
+	}
 	if c.Place != nil || c.Forget != nil {
 		return Newest
 	}
@@ -76,5 +79,5 @@ func (barrier Version) Allow(c *Command) error {
 // errNewer is what Parse says of a whole command that a newer build has written.
 func errNewer(v Version) error {
 	return fault.New(fault.Unsupported, "a command has format %d, but this release supports only "+
-		"up to %d; upgrade this node so that it can continue", v, Newest)
+		"up to %d; upgrade this node so that it can continue", v, Supported)
 }

@@ -21,6 +21,8 @@ type Request struct {
 	hash uint64
 	// Depth is how many flows led to the request; 0 for a client's. See DepthAt.
 	Depth int
+	// Numbered is [command.Request.Numbered].
+	Numbered bool
 }
 
 // NewRequest returns the request of an id, which is to mean the same text each time.
@@ -35,7 +37,7 @@ func (r *Request) Command() *command.Request { return r.with(nil) }
 
 // with returns the request as a command has it, with what it is answered with.
 func (r *Request) with(result []byte) *command.Request {
-	return &command.Request{ID: r.id, Hash: r.hash, Result: result}
+	return &command.Request{ID: r.id, Hash: r.hash, Result: result, Numbered: r.Numbered}
 }
 
 // Earlier is what an earlier copy of a request has done.
@@ -90,7 +92,7 @@ func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 	var failed error
 	asked := request.with(nil)
 	for s := ident.SystemShard; s <= keyspace.SharedShard(w.DB.Shards()); s++ {
-		if !w.Log.Holds(s) || !w.Machine.MayRecall(s, request.id) {
+		if !w.Log.Holds(s) || !request.Numbered && !w.Machine.MayRecall(s, request.id) {
 			continue
 		}
 		part, err := w.Machine.Partition(s)

@@ -53,6 +53,7 @@ func TestCluster_system(t *testing.T) {
 		"RollingUpgrade":            testClusterRollingUpgrade,
 		"NamedGroupOnAThirdNode":    testClusterNamedGroupOnAThirdNode,
 		"Rules":                     testClusterRules,
+		"NumberedWaitsForUpgrade":   testClusterNumberedWaitsForUpgrade,
 		"RulesWaitForUpgrade":       testClusterRulesWaitForUpgrade,
 		"Schedules":                 testClusterSchedules,
 		"SignUp":                    testClusterSignUp,

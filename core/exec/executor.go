@@ -89,6 +89,8 @@ type Parts struct {
 	Links *filelink.Signer
 	// GroupWatch serves live queries on system.groups and system.group_members; nil refuses them.
 	GroupWatch *groupwatch.Watcher
+	// UpgradedTo03 reports whether all nodes have release 0.3. Nil means that they do.
+	UpgradedTo03 func() bool
 }
 
 // Executor runs statements.

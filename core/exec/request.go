@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -31,8 +32,14 @@ func (r *run) request() (*commit.Request, error) {
 	}
 	buf = append(buf, r.id.Group...)
 	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
-	request.Depth = r.req.Depth
+	request.Depth, request.Numbered = r.req.Depth, r.numbered()
 	return request, nil
+}
+
+// numbered reports whether the request is to be remembered as the last one of its client. Nodes of
+// release 0.2 can't do that.
+func (r *run) numbered() bool {
+	return command.IsNumbered(r.req.RequestID) && (r.x.UpgradedTo03 == nil || r.x.UpgradedTo03())
 }
 
 // recordID returns the id under which a statement of the request is recorded. User ids contain no
@@ -57,9 +64,11 @@ func (r *run) commitRequest(number int) *commit.Request {
 	if r.req.RequestID == "" {
 		return nil
 	}
-	return commit.NewRequest(
+	request := commit.NewRequest(
 		r.recordID(r.req.as, number),
 		fmt.Appendf(nil, "%s\x00%s%s", r.req.Namespace, r.req.Text(), r.req.group))
+	request.Numbered = r.numbered()
+	return request
 }
 
 // change runs a statement that changes the catalogue or an account, unless it is a repeat

@@ -171,7 +171,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Deny: p.Deny,
 		Hub:  p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, Board: p.Board, Memory: p.Memory,
-		GroupWatch: p.GroupWatch,
+		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
 	}, limits)
 	return x
 }

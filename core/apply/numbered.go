@@ -1,0 +1,107 @@
+package apply
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// A shard keeps the last numbered request of each client for ever. To bound that without a scan,
+// whose result would depend on how commands are batched, a sender's clients are spread over
+// buckets, each of which keeps the clients that wrote last.
+const (
+	clientBuckets    = 64
+	clientsPerBucket = 16
+	clientSize       = 24 // bytes: hash of the client, number, hash of the statement
+)
+
+var (
+	errAlreadyApplied = fault.New(fault.AlreadyApplied, "this write was applied more than a day "+
+		"ago, so its result is no longer available; treat it as a success")
+	errOutOfOrder = fault.New(fault.InvalidParameter, "this client has already sent a write with "+
+		"this or a higher number in its request_id; use increasing numbers")
+)
+
+// numbered locates a numbered request.
+type numbered struct {
+	key            []byte // of the bucket
+	client, number uint64
+}
+
+func numberedOf(r *command.Request) (n numbered, ok bool) {
+	if !r.Numbered {
+		return n, false
+	}
+	client, number, ok := command.SplitNumber(r.ID)
+	if !ok {
+		return n, false
+	}
+	h := fnv.New64a()
+	h.Write([]byte(client)) // a hash never returns an error
+	sum := h.Sum64()
+	var key strings.Builder
+	key.WriteString(keyClients + senderOf(r.ID))
+	key.WriteByte(byte((sum ^ sum>>32) % clientBuckets))
+	return numbered{[]byte(key.String()), sum, number}, true
+}
+
+// find returns the offset of the client's entry in a bucket, or -1.
+func (n numbered) find(bucket []byte) int {
+	for at := 0; at+clientSize <= len(bucket); at += clientSize {
+		if binary.BigEndian.Uint64(bucket[at:]) == n.client {
+			return at
+		}
+	}
+	return -1
+}
+
+// recallNumbered answers a numbered request whose client has already written with that number or a
+// higher one. It is for requests without a record of their own.
+func recallNumbered(get func(key []byte) ([]byte, bool, error), r *command.Request) (
+	out Outcome, found bool, err error,
+) {
+	n, ok := numberedOf(r)
+	if !ok {
+		return out, false, nil
+	}
+	bucket, _, err := get(n.key)
+	at := n.find(bucket)
+	if err != nil || at < 0 {
+		return out, false, err
+	}
+	last, hash := binary.BigEndian.Uint64(bucket[at+8:]), binary.BigEndian.Uint64(bucket[at+16:])
+	switch {
+	case n.number > last:
+		return out, false, nil
+	case n.number == last && hash == r.Hash:
+		return Outcome{Err: errAlreadyApplied}, true, nil
+	}
+	return Outcome{Err: errOutOfOrder}, true, nil
+}
+
+// rememberNumbered records a numbered request as the last one of its client.
+func (s *shard) rememberNumbered(b *store.Batch, v *store.View, r *command.Request) error {
+	n, ok := numberedOf(r)
+	if !ok {
+		return nil
+	}
+	others, _, err := b.Get(v, s.part, n.key)
+	if err != nil {
+		return err
+	}
+	if at := n.find(others); at >= 0 {
+		others = slices.Concat(others[:at], others[at+clientSize:])
+	}
+	bucket := make([]byte, 0, clientSize+len(others))
+	for _, field := range []uint64{n.client, n.number, r.Hash} {
+		bucket = binary.BigEndian.AppendUint64(bucket, field)
+	}
+	bucket = append(bucket, others...)
+	b.Put(s.part, n.key, bucket[:min(len(bucket), clientsPerBucket*clientSize)])
+	return nil
+}
