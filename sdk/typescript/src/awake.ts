@@ -1,6 +1,6 @@
 /**
- * Calls `f` when the device has a network again, and when the page is looked at again: timers may
- * have stood still, and connections may be gone without a sign. Returns what ends that.
+ * Calls `f` when the device has lost its network or has one again, and when the page is looked at
+ * again: timers may have stood still, and connections may be gone without a sign. Returns what ends that.
  */
 export function onAwake(f: () => void): () => void {
   const page = globalThis.document as Document | undefined; // none in workers and in Node
@@ -8,9 +8,11 @@ export function onAwake(f: () => void): () => void {
     if (page?.visibilityState === "visible") f();
   };
   globalThis.addEventListener?.("online", f);
+  globalThis.addEventListener?.("offline", f);
   page?.addEventListener("visibilitychange", shown);
   return () => {
     globalThis.removeEventListener?.("online", f);
+    globalThis.removeEventListener?.("offline", f);
     page?.removeEventListener("visibilitychange", shown);
   };
 }

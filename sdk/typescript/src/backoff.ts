@@ -27,3 +27,13 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
     signal?.addEventListener("abort", stop, { once: true });
   });
 }
+
+/** Waits for a promise that never rejects, at most until the signal. */
+export function waitFor(promise: Promise<unknown>, signal?: AbortSignal): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const stop = (): void => reject(signal?.reason);
+    if (signal?.aborted) stop();
+    signal?.addEventListener("abort", stop);
+    void promise.then(resolve).then(() => signal?.removeEventListener("abort", stop));
+  });
+}

@@ -1,6 +1,8 @@
-import type { Connection, Tenant } from "./connection.js";
 import { asError, KalamError } from "./errors.js";
+import { callSafely } from "./listeners.js";
 import { literal, quoted, tableName } from "./names.js";
+import { groupFor } from "./options.js";
+import type { Link, Tenant } from "./tenant.js";
 import { encodeParam, type Param } from "./values.js";
 import type { Json, WireResult } from "./wire.js";
 
@@ -48,7 +50,7 @@ export class BoundRow implements Tenant {
 
   /** @internal */
   constructor(
-    private readonly connection: Connection,
+    private readonly connection: Link,
     private readonly table: string,
     private values: Values,
     private readonly options: BindOptions,
@@ -107,7 +109,7 @@ export class BoundRow implements Tenant {
     this.closed = true;
     this.connection.remove(this);
     if (!error) return;
-    this.connection.call(() => {
+    callSafely(() => {
       if (!this.options.onError) throw error; // reported as uncaught: nobody else would hear of it
       this.options.onError(error);
     });
@@ -115,7 +117,7 @@ export class BoundRow implements Tenant {
 
   /** @internal */
   wait(error: KalamError): void {
-    this.connection.call(() => this.options.onWait?.(error));
+    callSafely(() => this.options.onWait?.(error));
   }
 
   private failed(error: KalamError): void {
@@ -194,7 +196,7 @@ export class BoundRow implements Tenant {
     const { results, error } = await this.connection.query({
       sql: as === undefined ? sql : `EXECUTE AS USER ${literal(as)} (${sql})`,
       params: params.map(encodeParam), bind, namespace_id: this.namespace,
-      group: (this.options.group ?? settings.group) || undefined,
+      group: groupFor(this.options, settings),
     });
     if (error) throw new KalamError(error.code, error.message, error);
     return results[0]!;

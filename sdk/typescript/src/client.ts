@@ -8,83 +8,16 @@ import { exportData, type ExportOptions } from "./exports.js";
 import { filesOf, type ClientFiles } from "./files.js";
 import { Groups } from "./groups.js";
 import type { Call, Http } from "./http.js";
+import { newID } from "./ids.js";
 import { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
+import { callSafely, Listeners } from "./listeners.js";
 import { Live, type LiveOptions, type OnRows, type Stop } from "./live.js";
-import { settle, type ClientOptions, type Settings } from "./options.js";
+import { groupFor, settle, type ClientOptions, type Settings } from "./options.js";
+import { writeStatement } from "./order.js";
+import type { DownloadOptions, QueryOptions, Result, Statement, StatementOptions } from "./requests.js";
 import type { Subscription } from "./subscription.js";
 import { arrayReader, encodeParam, rowReader, type Param, type Row } from "./values.js";
-import type { Column, DoctorReport, User, WireAnswer, WireResult } from "./wire.js";
-
-/** Options for one request. */
-export interface QueryOptions {
-  /** The namespace for unqualified table names. Defaults to the client's. */
-  namespace?: string;
-  /** The user to act for. Defaults to the client's. */
-  as?: string;
-  /**
-   * The group whose rows plain table names refer to, or "" for the user's own. Defaults to the
-   * client's.
-   */
-  group?: string;
-  /**
-   * Makes a write idempotent: for 24 hours, the server applies a write with this id only once. The
-   * default is a new unique id, which the client reuses when it retries the request.
-   */
-  requestId?: string;
-  /**
-   * Indicates that a request with this `requestId` was already sent and that its outcome is
-   * unknown, for example before a page reload. If the retry fails permanently, the server records
-   * that error for the id, so the original request has no effect if it arrives late.
-   */
-  retry?: boolean;
-  /** The `seq` of an earlier write. Guarantees that a read sees that write. */
-  minSeq?: string;
-  /** Aborts the request. */
-  signal?: AbortSignal;
-  /** Returns each row as an array in the order of `columns`, which may then have equal names. */
-  arrays?: boolean;
-}
-
-/** Options for `download`. */
-export interface DownloadOptions extends Pick<QueryOptions, "namespace" | "as" | "group" | "minSeq" | "signal"> {
-  /** One JSON object per line, which is the default, or CSV with a header. */
-  format?: "ndjson" | "csv";
-}
-
-/** Options for `query` and `exec`. */
-export interface StatementOptions extends QueryOptions {
-  /**
-   * Files to upload with the statement. `FILE('name')` in the SQL stores one in a FILE column. The
-   * file and the row are stored atomically.
-   */
-  files?: Record<string, Blob>;
-}
-
-/** The result of one statement. */
-export interface Result<T = Row> {
-  /** The rows, as objects keyed by column name. */
-  rows: T[];
-  /** The columns, in order. */
-  columns: Column[];
-  /** The number of rows returned or changed. */
-  rowCount: number;
-  /** The status text of a statement that returns no rows. */
-  message: string;
-  /** The position of a write. Pass it as `minSeq` to make a later read see the write. */
-  seq: string;
-  /**
-   * The server's warnings, for example about an unknown request field or a clause that has no
-   * effect.
-   */
-  warnings: string[];
-}
-
-/** One statement in a transaction. */
-export interface Statement {
-  sql: string;
-  /** The values for `$1` or `?` placeholders. */
-  params?: Param[];
-}
+import type { DoctorReport, User, WireAnswer, WireResult } from "./wire.js";
 
 /** Sends requests to one server as one user. Create one with {@link createClient}. */
 export class Client {
@@ -99,12 +32,22 @@ export class Client {
    * const text = await (await db.files("chat").get("notes/today.txt")).text();
    */
   readonly files: ClientFiles;
-  private readonly settings: Settings;
-  private readonly auth: Login;
-  private readonly http: Http;
-  private readonly connection: Connection;
+  /** @internal */
+  readonly auth: Login;
+  /** @internal Increases when the rows that the client may read become another user's, or nobody's. */
+  generation = 0;
+  /** @internal The WebSocket's last change. */
+  status: { connected: boolean; error?: KalamError | undefined } = { connected: false };
+  /** @internal */
+  readonly statusChanges = new Listeners();
+  /** @internal */
+  readonly settings: Settings;
+  /** @internal */
+  protected readonly http: Http;
+  /** @internal */
+  protected readonly connection: Connection;
   private readonly consumers = new Set<{ stop(): void }>();
-  private user: string | undefined;
+  private connectionListener: ((connected: boolean, error?: KalamError) => void) | undefined;
 
   constructor(options: ClientOptions) {
     this.settings = settle(options);
@@ -112,8 +55,23 @@ export class Client {
     this.http = this.auth.http;
     this.files = filesOf(this.http, this.settings);
     this.connection = new Connection(this.settings, this.auth);
-    if (options.auth && "user" in options.auth) this.user = options.auth.user;
-    if (options.auth && "tokens" in options.auth) this.user = options.auth.tokens.user.id;
+    this.connection.onChange = (connected, error) => {
+      this.status = { connected, error };
+      this.statusChanges.emit();
+      this.connectionListener?.(connected, error);
+    };
+    let before = this.auth.state;
+    this.auth.changes.add(() => {
+      const { state, auth } = this.auth;
+      if (!state) return;
+      const { user, error } = state;
+      const changed = before ? before.user?.id !== user?.id : auth !== options.auth;
+      before = state;
+      if (!changed) return;
+      this.generation++;
+      if (user) this.connection.restart("user_changed");
+      else this.connection.close(error ?? new KalamError("AUTH_REQUIRED", "logged out"));
+    });
   }
 
   /**
@@ -139,7 +97,7 @@ export class Client {
    * const [tables, groups] = await db.exec("SHOW TABLES; SHOW GROUPS");
    */
   async exec<T = Row>(sql: string, params: Param[] = [], o: StatementOptions = {}): Promise<Result<T>[]> {
-    return this.run(params.length > 0 ? { sql, params: params.map(encodeParam) } : { sql }, o);
+    return this.run(encode({ sql, params }), o, writeStatement.test(sql));
   }
 
   /**
@@ -153,8 +111,8 @@ export class Client {
    * ]);
    */
   async transaction<T = Row>(statements: Statement[], o: QueryOptions = {}): Promise<Result<T>[]> {
-    return this.run({ atomic: true, statements: statements.map(({ sql, params }) =>
-      (params ? { sql, params: params.map(encodeParam) } : { sql })) }, o);
+    return this.run({ atomic: true, statements: statements.map(encode) }, o,
+      statements.some(({ sql }) => writeStatement.test(sql)));
   }
 
   /**
@@ -204,27 +162,33 @@ export class Client {
    * const csv = await (await db.download("SELECT * FROM chat.messages", [], { format: "csv" })).text();
    */
   download(sql: string, params: Param[] = [], o: DownloadOptions = {}): Promise<Response> {
-    const call = this.sqlCall(params.length > 0 ? { sql, params: params.map(encodeParam) } : { sql }, o);
+    const call = this.sqlCall(encode({ sql, params }), o);
     const Accept = o.format === "csv" ? "text/csv" : "application/x-ndjson";
     return this.http.send({ ...call, headers: { ...call.headers, Accept } }, (response) => response);
   }
 
-  private async run<T>(what: object, o: StatementOptions): Promise<Result<T>[]> {
-    const answer = await this.http.json<WireAnswer>(this.sqlCall(what, o));
+  private run<T>(what: object, o: StatementOptions, writes: boolean): Promise<Result<T>[]> {
+    const owner = groupFor(o, this.settings) ?? o.as ?? "";
+    return this.send({ ...this.sqlCall(what, o), owner: writes ? owner : undefined }, o);
+  }
+
+  /** @internal */
+  protected async send<T>(call: Call, o: StatementOptions): Promise<Result<T>[]> {
+    const answer = await this.http.json<WireAnswer>(call);
     return answer.results.map((r) => this.result<T>(r, answer.warnings ?? [], o.arrays));
   }
 
-  private sqlCall(what: object, o: StatementOptions): Call {
+  /** @internal */
+  protected sqlCall(what: object, o: StatementOptions): Call {
     const headers: Record<string, string> = {};
     if (o.as !== undefined) headers["X-USER-ID"] = o.as;
     if (o.minSeq) headers["X-Min-Seq"] = o.minSeq;
     if (o.retry) headers["X-Retry"] = "true";
-    const namespace = o.namespace ?? this.settings.namespace;
     const json = {
       ...what,
       request_id: o.requestId ?? newID(),
-      ...(namespace === undefined ? {} : { namespace_id: namespace }),
-      group: (o.group ?? this.settings.group) || undefined,
+      namespace_id: o.namespace ?? this.settings.namespace,
+      group: groupFor(o, this.settings),
     };
     return {
       method: "POST", path: "/v1/api/sql", headers, repeatable: true, signal: o.signal,
@@ -253,10 +217,15 @@ export class Client {
    * stop();
    */
   live<T = Row>(sql: string, onRows: OnRows<T>, options: LiveOptions = {}): Stop {
-    const live = new Live(this.connection, sql, onRows as OnRows<Row>, options);
+    const live = this.startLive(sql, onRows as OnRows<Row>, options);
     return Object.assign(() => live.stop(), {
       loadOlder: (rows: number) => live.loadOlder(rows),
     });
+  }
+
+  /** @internal */
+  protected startLive(sql: string, onRows: OnRows<Row>, options: LiveOptions): Live {
+    return new Live(this.connection, sql, onRows, options);
   }
 
   /**
@@ -287,7 +256,7 @@ export class Client {
    * await inbox.markRead("room-42");
    */
   inbox<T = Row>(table: string, onChange: OnConversations<T>, options: InboxOptions): Inbox<T> {
-    return new Inbox(this, this.connection, table, onChange, options);
+    return new Inbox(this, this.connection, (...query) => this.startLive(...query), table, onChange, options);
   }
 
   /**
@@ -308,16 +277,36 @@ export class Client {
    * Logs in, and keeps only the tokens: once the login has ended, call this again. If the user
    * changes, live queries restart with the new user's rows.
    */
-  async login(user: string, password: string): Promise<User> {
-    return this.switchTo(await this.auth.login(user, password));
+  login(user: string, password: string): Promise<User> {
+    return this.auth.login(user, password);
+  }
+
+  /**
+   * Calls `listener` with the signed-in user as soon as that is known, and again whenever it
+   * changes. The user is undefined if nobody is signed in; `error` then says why, if the server has
+   * ended the login. Returns a function that removes the listener.
+   *
+   * @example
+   * db.onAuth((user) => console.log(user ? `hello, ${user.id}` : "signed out"));
+   */
+  onAuth(listener: (user: User | undefined, error?: KalamError) => void): () => void {
+    const { auth } = this;
+    const tell = (): void => {
+      if (auth.state) listener(auth.state.user, auth.state.error);
+      else if (!auth.loading) {
+        this.me().then((user) => auth.state ?? auth.announce(user), (e) => auth.state ?? auth.announce(undefined, e));
+      }
+    };
+    callSafely(tell);
+    return auth.changes.add(tell);
   }
 
   /**
    * Creates an account on a server with `auth.signup`, and logs in like {@link login}. If you give
    * an email address, the server sends a verification mail to it.
    */
-  async signup(user: string, password: string, email?: string): Promise<SignupResult> {
-    return this.switchTo(await this.auth.signup(user, password, email));
+  signup(user: string, password: string, email?: string): Promise<SignupResult> {
+    return this.auth.signup(user, password, email);
   }
 
   /** Verifies an address with the token from a verification mail. Needs no login. */
@@ -348,12 +337,6 @@ export class Client {
     await this.connection.suspendDuring(() => this.auth.changePassword(current, password));
   }
 
-  private switchTo<U extends User>(u: U): U {
-    if (this.user !== undefined && this.user !== u.id) this.connection.restart("user_changed");
-    this.user = u.id;
-    return u;
-  }
-
   /** Refreshes the access token now. The client also does this automatically. */
   async refresh(): Promise<User> {
     return this.auth.refresh();
@@ -361,7 +344,6 @@ export class Client {
 
   /** Logs out, and closes all live queries and bound rows. */
   async logout(): Promise<void> {
-    this.user = undefined;
     this.connection.close(new KalamError("AUTH_REQUIRED", "logged out"));
     await this.auth.logout();
   }
@@ -394,7 +376,7 @@ export class Client {
 
   /** Calls `listener` whenever the WebSocket connects or is lost. Replaces any earlier listener. */
   onConnection(listener: (connected: boolean, error?: KalamError) => void): void {
-    this.connection.onChange = listener;
+    this.connectionListener = listener;
   }
 
   /** Closes all live queries, bound rows and the WebSocket, and stops all consumers. */
@@ -429,6 +411,10 @@ export function createClient(options: ClientOptions): Client {
   return new Client(options);
 }
 
+function encode({ sql, params }: Statement): object {
+  return params?.length ? { sql, params: params.map(encodeParam) } : { sql };
+}
+
 /** Returns a request with files as a form. */
 function formOf(json: object, files: Record<string, Blob>): { body: FormData; size: number } {
   const body = new FormData();
@@ -441,20 +427,4 @@ function formOf(json: object, files: Record<string, Blob>): { body: FormData; si
     size += file.size;
   }
   return { body, size };
-}
-
-let lastIDTime = 0n;
-
-/**
- * Returns an increasing time in nanoseconds and 64 random bits, as text. The server need not search
- * for an earlier copy of a request whose id is higher than all that it has.
- */
-function newID(): string {
-  const now = BigInt(Math.trunc(Date.now())) * 1_000_000n;
-  lastIDTime = now > lastIDTime ? now : lastIDTime + 1n;
-  let id = lastIDTime.toString(16).padStart(16, "0");
-  for (const word of globalThis.crypto.getRandomValues(new Uint32Array(2))) {
-    id += word.toString(16).padStart(8, "0");
-  }
-  return id;
 }

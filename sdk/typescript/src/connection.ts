@@ -4,9 +4,11 @@ import { BoundRow, type BindOptions, type Values } from "./bound.js";
 import { asError, KalamError } from "./errors.js";
 import type { LiveEvent, SubscribeOptions } from "./events.js";
 import type { Credentials } from "./http.js";
+import { callSafely } from "./listeners.js";
 import type { Settings, SocketLike } from "./options.js";
 import { blameOrigin } from "./origin.js";
 import { Subscription } from "./subscription.js";
+import type { Link, Receiver, Tenant } from "./tenant.js";
 import { parseCloseReason, type Frame, type WireAnswer } from "./wire.js";
 
 /** How long an opening, and a connection without subscriptions, may take. */
@@ -21,32 +23,16 @@ const errorMs = 50;
 /** What a timer takes. */
 const longestMs = 2 ** 31 - 1;
 
-/** What a connection is kept for: a live query or a bound row. */
-export interface Tenant {
-  /** When it has something to send, in milliseconds; Infinity for not now. */
-  readonly due: number;
-  /** Sends it. */
-  begin(): void;
-  /** Forgets the connection's part. */
-  drop(): void;
-  /** Begins anew, as for another user. */
-  restart(reason: string): void;
-  /** Tells why nothing comes for now. */
-  wait(error: KalamError): void;
-  /** Ends for good; an error is told. */
-  end(error: KalamError | undefined): void;
-}
-
 /**
  * The one WebSocket of a client: open while it has tenants, opened again when it is lost. Whoever
  * listens to `onChange` learns of both.
  */
-export class Connection {
+export class Connection implements Link {
   readonly backoff: Backoff;
   onChange: (connected: boolean, error?: KalamError) => void = () => undefined;
 
   private readonly tenants = new Set<Tenant>();
-  private readonly byID = new Map<string, Subscription>();
+  private readonly byID = new Map<string, Receiver>();
   private readonly queries = new Map<string, Answered>();
   private lastID = 0;
   private socket: SocketLike | undefined;
@@ -69,10 +55,12 @@ export class Connection {
     this.backoff = new Backoff(settings.minBackoffMs, settings.maxBackoffMs);
   }
 
+  /** With `notBefore` set to Infinity, nothing is sent until the caller changes that. */
   subscribe(
-    sql: string, onEvent: (event: LiveEvent) => void, options: SubscribeOptions,
+    sql: string, onEvent: (event: LiveEvent) => void, options: SubscribeOptions, notBefore = 0,
   ): Subscription {
     const s = new Subscription(this, sql, onEvent, options);
+    s.notBefore = notBefore;
     this.add(s);
     this.look();
     return s;
@@ -114,7 +102,7 @@ export class Connection {
     this.suspensions++;
     const connected = this.admitted;
     this.disconnect();
-    if (connected) this.call(() => this.onChange(false));
+    if (connected) callSafely(() => this.onChange(false));
     try {
       await replaceLogin();
     } finally {
@@ -157,7 +145,7 @@ export class Connection {
   }
 
   /** Sends what opens a live query, under an id that its messages will have. */
-  start(s: Subscription): void {
+  start(s: Receiver): void {
     const id = `s${++this.lastID}`;
     this.byID.set(id, s);
     this.send(s.open(id));
@@ -173,24 +161,13 @@ export class Connection {
     });
   }
 
-  forget(s: Subscription): void {
+  forget(s: Receiver): void {
     this.byID.delete(s.id);
   }
 
   remove(t: Tenant): void {
     this.tenants.delete(t);
     this.look();
-  }
-
-  /** Calls code of the user: what it throws is reported as uncaught, and changes nothing here. */
-  call(f: () => void): void {
-    try {
-      f();
-    } catch (thrown) {
-      queueMicrotask(() => {
-        throw thrown;
-      });
-    }
   }
 
   private async open(): Promise<void> {
@@ -241,7 +218,7 @@ export class Connection {
     this.cancel("open");
     this.unanswered = 0;
     this.probe(this.settings.pingIntervalMs);
-    this.call(() => this.onChange(true));
+    callSafely(() => this.onChange(true));
     this.look();
   }
 
@@ -254,6 +231,7 @@ export class Connection {
       return;
     }
     this.unanswered = 0;
+    if (f.reason === "access_revoked") this.checkLogin();
     if (f.subscription_id !== undefined) {
       this.byID.get(f.subscription_id)?.handle(f);
       return;
@@ -276,6 +254,11 @@ export class Connection {
         break;
       }
     }
+  }
+
+  /** Finds out whether the server has ended the login, so that the application is told. */
+  private checkLogin(): void {
+    if (this.credentials.refreshable) this.credentials.token(this.token).catch(() => undefined);
   }
 
   /** Replaces the token in place; the subscriptions stay. */
@@ -330,8 +313,9 @@ export class Connection {
       this.expired = this.token;
       reconnect = true;
     }
+    if (/^(INVALID_CREDENTIALS|PERMISSION_DENIED)$/.test(error.code)) this.checkLogin();
     this.disconnect();
-    this.call(() => this.onChange(false, error));
+    callSafely(() => this.onChange(false, error));
     this.lost(error, reconnect);
     if (reconnect && !this.reached) void this.explain(error);
   }

@@ -1,7 +1,7 @@
 import { Backoff, sleep } from "./backoff.js";
-import type { Client } from "./client.js";
 import { asError, KalamError } from "./errors.js";
 import type { Http } from "./http.js";
+import type { Requester } from "./requests.js";
 import type { Param, Row } from "./values.js";
 
 /** A message of a topic: one change to one row. */
@@ -27,7 +27,7 @@ export interface TopicMessage<T = Row> {
  */
 export type TopicHandler<T = Row> = (message: TopicMessage<T>, signal: AbortSignal) => unknown;
 
-/** Options for {@link Client.consume}. */
+/** Options for `consume`. */
 export interface ConsumeOptions {
   /** The consumer group, whose consumers share the messages. */
   group: string;
@@ -76,7 +76,7 @@ export class Consumer<T> {
   private readonly report: (error: unknown) => void;
 
   constructor(
-    private readonly db: Client,
+    private readonly db: Requester,
     private readonly http: Http,
     private readonly topic: string,
     private readonly handler: TopicHandler<T>,

@@ -45,6 +45,9 @@ const retryableCodes = new Set([
   "FORWARD_FAILED", "STORAGE_UNAVAILABLE", "STORAGE_FULL", "SHUTTING_DOWN", "ISSUER_UNAVAILABLE",
 ]);
 
+/** The errors that were made from the response of something else, such as a proxy or a login portal. */
+export const foreignErrors = new WeakSet<KalamError>();
+
 /** Makes a KalamError of whatever was thrown. */
 export function asError(thrown: unknown): KalamError {
   if (thrown instanceof KalamError) return thrown;

@@ -1,6 +1,6 @@
 import { asError, KalamError } from "./errors.js";
 import type { Http } from "./http.js";
-import type { Settings } from "./options.js";
+import { groupFor, type Settings } from "./options.js";
 import { Upload, type UploadOptions } from "./upload.js";
 
 /** The metadata of a stored file. */
@@ -61,7 +61,7 @@ export class Files {
     o: FilesOptions = {},
   ) {
     const as = o.as ?? settings.as;
-    const group = o.group ?? settings.group;
+    const group = groupFor(o, settings);
     if (as) this.headers["X-USER-ID"] = as;
     if (group) this.headers["X-Group-ID"] = group;
   }

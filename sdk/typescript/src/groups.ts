@@ -1,7 +1,7 @@
-import type { Client } from "./client.js";
 import { KalamError } from "./errors.js";
-import type { LiveOptions, Stop } from "./live.js";
+import type { LiveOptions, OnRows, Stop } from "./live.js";
 import { literal } from "./names.js";
+import type { Requester } from "./requests.js";
 import type { Row } from "./values.js";
 
 /**
@@ -71,7 +71,9 @@ export interface Member {
  */
 export class Groups {
   /** @internal */
-  constructor(private readonly client: Client) {}
+  constructor(
+    private readonly client: Requester & { live(sql: string, onRows: OnRows<Row>, options: LiveOptions): Stop },
+  ) {}
 
   /**
    * Creates a group and returns its id. Users can create groups if the server's `auth.user_groups`

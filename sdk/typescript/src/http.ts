@@ -1,6 +1,7 @@
-import { Backoff, sleep } from "./backoff.js";
-import { KalamError } from "./errors.js";
+import { Backoff, sleep, waitFor } from "./backoff.js";
+import { foreignErrors, KalamError } from "./errors.js";
 import type { Settings } from "./options.js";
+import { WriteOrder, type Turn } from "./order.js";
 import { blameOrigin } from "./origin.js";
 import type { WireError } from "./wire.js";
 
@@ -9,8 +10,8 @@ export interface Credentials {
   /** Returns an access token that is not the expired one; undefined without credentials. */
   token(expired?: string): Promise<string | undefined>;
   readonly renewable: boolean;
-  /** A password is kept, so a login that the server has revoked can be replaced. */
-  readonly hasPassword: boolean;
+  /** There is a refresh token or a password, with which a refused access token can be replaced. */
+  readonly refreshable: boolean;
 }
 
 export interface Call {
@@ -24,10 +25,14 @@ export interface Call {
   anonymous?: boolean;
   /** Sending it twice does no harm. */
   repeatable?: boolean;
+  /** The caller does the retries. Only a refused token is replaced. */
+  once?: boolean;
   /** It is no statement: the answer comes soon or never. */
   brief?: boolean;
   /** The bytes that go along, where there may be many. */
   size?: number;
+  /** For a write, whose rows it changes. See WriteOrder. */
+  owner?: string | undefined;
   signal?: AbortSignal | undefined;
 }
 
@@ -47,6 +52,7 @@ const restarting = new Set([
 /** Sends requests, again where that is safe. */
 export class Http {
   private readonly backoff: Backoff;
+  private readonly order = new WriteOrder();
   private reached = false; // there was an answer, so the address is right
 
   constructor(
@@ -58,6 +64,15 @@ export class Http {
 
   /** Returns what `read` makes of an answer with a status below 400, or rejects with a KalamError. */
   async send<T>(call: Call, read: (response: Response) => T | Promise<T>): Promise<T> {
+    const turn = call.owner === undefined ? undefined : this.order.enter(call.owner);
+    try {
+      return await this.attempt(call, read, turn);
+    } finally {
+      turn?.end();
+    }
+  }
+
+  private async attempt<T>(call: Call, read: (response: Response) => T | Promise<T>, turn: Turn | undefined): Promise<T> {
     const { requestTimeoutMs } = this.settings;
     const timeout = call.brief ? Math.min(briefMs, requestTimeoutMs)
       : requestTimeoutMs + (call.size ?? 0) / slowest;
@@ -65,6 +80,11 @@ export class Http {
     let noQuorum = false; // an attempt was answered with NO_QUORUM
     let spent = 0; // milliseconds of trying
     for (let attempt = 1; ; attempt++) {
+      if (turn?.ready) {
+        spent -= Date.now();
+        await waitFor(turn.ready, call.signal);
+        spent += Date.now();
+      }
       const token = call.anonymous ? undefined : await this.credentials.token(expired);
       const limit = new TimeLimit(timeout, call.signal);
       const began = Date.now();
@@ -83,7 +103,8 @@ export class Http {
       } finally {
         limit.end();
       }
-      const revoked = failure.code === "INVALID_CREDENTIALS" && call.repeatable && this.credentials.hasPassword;
+      if (failure.code !== "TRANSACTION_CONFLICT" && worthRetry(failure)) turn?.retry();
+      const revoked = failure.code === "INVALID_CREDENTIALS" && call.repeatable && this.credentials.refreshable;
       if ((failure.code === "TOKEN_EXPIRED" || revoked) && token && expired === undefined &&
           this.credentials.renewable) {
         expired = token;
@@ -93,7 +114,7 @@ export class Http {
       if (noQuorum && failure.code === "UNREACHABLE") failure = warnOfEarlier(failure);
       wait = Math.max(wait, this.backoff.after(attempt));
       spent += Math.min(Date.now() - began, timeout) + wait; // a device that slept did not try
-      if (!call.repeatable || !worthRetry(failure) || wait > this.settings.maxBackoffMs ||
+      if (!call.repeatable || call.once || !worthRetry(failure) || wait > this.settings.maxBackoffMs ||
           !this.again(failure, attempt, spent)) {
         throw this.reached ? failure : await blameOrigin(this.settings, failure);
       }
@@ -116,8 +137,8 @@ export class Http {
       try {
         return JSON.parse(text) as T;
       } catch (cause) {
-        throw new KalamError("INTERNAL",
-          "the response is not from a KalamDB server; check the URL", { cause });
+        throw foreign(new KalamError("INTERNAL",
+          "the response is not from a KalamDB server; check the URL", { cause }));
       }
     });
   }
@@ -205,8 +226,13 @@ async function errorOf(response: Response): Promise<KalamError> {
   } catch {
     // not ours: a proxy's
   }
-  return new KalamError(foreignCode(response.status),
-    `HTTP status ${response.status}: ${text.slice(0, 200)}`);
+  return foreign(new KalamError(foreignCode(response.status),
+    `HTTP status ${response.status}: ${text.slice(0, 200)}`));
+}
+
+function foreign(e: KalamError): KalamError {
+  foreignErrors.add(e);
+  return e;
 }
 
 function foreignCode(status: number): string {

@@ -1,12 +1,13 @@
 import { sleep } from "./backoff.js";
-import type { Client } from "./client.js";
-import type { Connection } from "./connection.js";
 import { Conversations, type Conversation } from "./conversations.js";
 import { asError, KalamError } from "./errors.js";
 import type { SubscribeOptions } from "./events.js";
 import { groupsOf } from "./groups.js";
-import { Live } from "./live.js";
+import { callSafely } from "./listeners.js";
+import type { Live, LiveOptions, OnRows } from "./live.js";
 import { literal, quoted, tableName } from "./names.js";
+import type { Requester } from "./requests.js";
+import type { Link } from "./tenant.js";
 import type { Row } from "./values.js";
 
 /** Options for `inbox`. */
@@ -45,8 +46,9 @@ export class Inbox<T = Row> {
 
   /** @internal */
   constructor(
-    private readonly client: Client,
-    private readonly connection: Connection,
+    private readonly client: Requester,
+    private readonly connection: Link,
+    live: (sql: string, onRows: OnRows<Row>, options: LiveOptions) => Live,
     table: string,
     private readonly onChange: OnConversations<T>,
     private readonly options: InboxOptions,
@@ -66,14 +68,14 @@ export class Inbox<T = Row> {
     this.conversations = new Conversations(last);
     const follow = { ...this.own, onWait: (e: KalamError) => options.onWait?.(e),
       onError: (e: KalamError) => this.fail(e) };
-    this.messages = new Live(connection, `SELECT * FROM ${quoted(namespace)}.groups.${quoted(name)}`,
+    this.messages = live(`SELECT * FROM ${quoted(namespace)}.groups.${quoted(name)}`,
       (rows, { columns }) => this.take(() => this.conversations.load(rows, columns)), { ...follow, lastRows: last });
     this.messages.sub.onGroups = (anew, left) => {
       if (anew || left !== undefined) this.conversations.leave(left);
       void this.list(namespace, name);
     };
-    this.messages.sub.onOmitted = (groups) => connection.call(() => options.onOmittedGroups?.(groups));
-    this.marked = new Live(connection, `SELECT group_id, id FROM ${this.marks}`,
+    this.messages.sub.onOmitted = (groups) => callSafely(() => options.onOmittedGroups?.(groups));
+    this.marked = live(`SELECT group_id, id FROM ${this.marks}`,
       (rows) => this.take(() => this.conversations.mark(rows)), follow);
   }
 
@@ -132,13 +134,13 @@ export class Inbox<T = Row> {
     const now = this.closed ? undefined : this.conversations.current();
     if (!now || now === this.told) return;
     this.told = now;
-    this.connection.call(() => this.onChange(now));
+    callSafely(() => this.onChange(now));
   }
 
   private fail(e: KalamError): void {
     if (this.closing.signal.aborted) return;
     this.close();
-    this.connection.call(() => {
+    callSafely(() => {
       if (!this.options.onError) throw e; // reported as uncaught: nobody else would hear of it
       this.options.onError(e);
     });
@@ -164,7 +166,7 @@ export class Inbox<T = Row> {
         if (!e.retryable) this.fail(e);
         else {
           this.stale = true;
-          this.connection.call(() => this.options.onWait?.(e));
+          callSafely(() => this.options.onWait?.(e));
           await sleep(this.connection.backoff.after(++failures), this.closing.signal).catch(() => undefined);
         }
       }

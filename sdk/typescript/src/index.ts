@@ -1,7 +1,7 @@
 /** The KalamDB client for browsers and Node. */
 export type { SignupResult } from "./auth.js";
 export { BoundRow, type BindOptions, type Values } from "./bound.js";
-export { Client, createClient, type DownloadOptions, type QueryOptions, type Result, type Statement } from "./client.js";
+export { Client, createClient } from "./client.js";
 export type { ConsumeOptions, TopicHandler, TopicMessage } from "./consume.js";
 export type { Conversation } from "./conversations.js";
 export { KalamError } from "./errors.js";
@@ -14,6 +14,7 @@ export { Groups, type Group, type Invite, type InviteOptions, type Member, type 
 export { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
 export type { LiveOptions, LiveState, OnRows, Stop } from "./live.js";
 export type { Auth, ClientOptions, SocketClass, SocketLike, Tokens } from "./options.js";
+export type { DownloadOptions, QueryOptions, Result, Statement } from "./requests.js";
 export { Subscription } from "./subscription.js";
 export type { UploadOptions } from "./upload.js";
 export type { BigIntMode, Param, Row, Value } from "./values.js";

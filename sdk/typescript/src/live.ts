@@ -1,6 +1,7 @@
 import type { Connection } from "./connection.js";
 import { asError, KalamError } from "./errors.js";
 import type { Change, LiveEvent, Older, SubscribeOptions } from "./events.js";
+import { callSafely } from "./listeners.js";
 import { Inconsistent, Rowset } from "./rowset.js";
 import type { Subscription } from "./subscription.js";
 import type { Row } from "./values.js";
@@ -16,6 +17,10 @@ export interface LiveOptions extends Omit<SubscribeOptions, "from"> {
    * For a query without one, such as an aggregate, the default is the whole row.
    */
   key?: string[];
+  /** In an offline client, false hides the writes that the server has not applied yet. */
+  optimistic?: boolean;
+  /** In an offline client, false keeps the rows off the device. */
+  store?: boolean;
 }
 
 /** Metadata that accompanies the rows of a live query. */
@@ -31,6 +36,8 @@ export interface LiveState {
    * track.
    */
   warnings: string[];
+  /** In an offline client, true while the rows are from the device and the server has not answered. */
+  stored?: boolean;
 }
 
 /** The function that `live` returns. Call it to stop the query. */
@@ -54,11 +61,11 @@ export type OnRows<T> = (rows: T[], state: LiveState) => void;
  */
 export class Live {
   readonly sub: Subscription;
-  private result: Rowset | undefined;
+  protected result: Rowset | undefined;
   private loading: Rowset | undefined;
   private grows = false; // loading is whole but for the rows behind its window
   private waiting: { resolve: (more: boolean) => void; reject: (e: KalamError) => void }[] = [];
-  private columns: Column[] = [];
+  protected columns: Column[] = [];
   private commit: Change[] = [];
   private skip = false; // what comes before the next resync is of no use
   private restarts = 0;
@@ -67,15 +74,16 @@ export class Live {
   private stopped = false;
 
   constructor(
-    private readonly connection: Connection,
+    connection: Connection,
     sql: string,
     private readonly onRows: OnRows<Row>,
     private readonly options: LiveOptions,
+    notBefore?: number,
   ) {
     this.sub = connection.subscribe(sql, (e) => this.take(e), {
       ...options,
       onError: (e) => this.fail(e),
-    });
+    }, notBefore);
   }
 
   stop(): void {
@@ -96,13 +104,13 @@ export class Live {
     for (const w of this.waiting.splice(0)) w.reject(e);
   }
 
-  private fail(e: KalamError): void {
+  protected fail(e: KalamError): void {
     this.end(e);
     if (this.options.onError) this.options.onError(e);
     else throw e; // reported as uncaught: nobody else would hear of it
   }
 
-  private take(e: LiveEvent): void {
+  protected take(e: LiveEvent): void {
     try {
       this.event(e);
     } catch (thrown) {
@@ -175,7 +183,7 @@ export class Live {
     }
   }
 
-  private publish(columns: Column[]): void {
+  protected publish(columns: Column[]): void {
     this.columns = columns;
     this.version++;
     this.due ??= setTimeout(() => {
@@ -183,7 +191,7 @@ export class Live {
       if (this.stopped || !this.result) return;
       const state = { columns: this.columns, version: this.version, cursor: this.sub.cursor,
         warnings: this.sub.warnings };
-      this.connection.call(() => this.onRows(this.result!.rows(), state));
+      callSafely(() => this.onRows(this.result!.rows(), state));
     }, 0);
   }
 }

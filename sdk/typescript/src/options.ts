@@ -1,5 +1,6 @@
 import { KalamError } from "./errors.js";
 import type { BigIntMode } from "./values.js";
+import { warn } from "./warn.js";
 import type { User } from "./wire.js";
 
 /** The tokens from a login. Anyone who has them can act as the user, so store them securely. */
@@ -67,7 +68,7 @@ export interface ClientOptions {
   onDisconnect?: string[];
   /**
    * Called with the new tokens after each login and refresh, so that you can save them, and with
-   * undefined after logout.
+   * undefined when the login has ended.
    */
   onTokens?: (tokens: Tokens | undefined) => void;
 
@@ -121,20 +122,20 @@ export interface Settings {
 }
 
 export function settle(o: ClientOptions): Settings {
-  let url: URL;
+  let url = "";
   try {
-    url = new URL(o.url);
-  } catch (cause) {
-    throw new KalamError("INVALID_PARAMETER", badURL(o.url), { cause });
+    url = new URL(o.url).href; // React Native's URL has no other properties
+  } catch {
+    // refused below
   }
-  if (url.protocol !== "http:" && url.protocol !== "https:") {
-    throw new KalamError("INVALID_PARAMETER", badURL(o.url));
+  if (!/^https?:/.test(url)) {
+    throw new KalamError("INVALID_PARAMETER", `"${o.url}" is not a valid server URL; use one such as http://localhost:8080`);
   }
   return {
-    url: url.href.replace(/\/+$/, ""),
+    url: url.replace(/\/+$/, ""),
     namespace: o.namespace,
     as: o.as,
-    group: o.group,
+    group: groupFor(o, {}),
     bigint: o.bigint ?? "string",
     onDisconnect: o.onDisconnect,
     onTokens: o.onTokens ?? (() => undefined),
@@ -149,6 +150,10 @@ export function settle(o: ClientOptions): Settings {
   };
 }
 
-function badURL(url: string): string {
-  return `"${url}" is not a valid server URL; use one such as http://localhost:8080`;
+/** Returns the group that a call is for, or undefined for the user's own rows. */
+export function groupFor(o: { group?: string | undefined }, client: { group?: string | undefined }): string | undefined {
+  if ("group" in o && o.group === undefined) {
+    warn('the option group is undefined, so it is ignored; wait for the group\'s id, or pass "" for the user\'s own rows');
+  }
+  return (o.group ?? client.group) || undefined;
 }

@@ -11,7 +11,8 @@ export const ownerColumn = "_owner";
  * of the last commit of each group says which changes come again.
  */
 export class Place {
-  private groups: Map<string, string> | undefined; // by group, where all are followed
+  /** The last seq of each group, where all groups are followed. */
+  groups: Map<string, string> | undefined;
 
   constructor(private at: string | undefined) {
     if (at !== undefined && !/^\d+$/.test(at)) this.groups = new Map();

@@ -1,7 +1,9 @@
-import type { Connection, Tenant } from "./connection.js";
 import { KalamError } from "./errors.js";
 import type { Change, LiveEvent, SubscribeOptions } from "./events.js";
+import { callSafely } from "./listeners.js";
+import { groupFor } from "./options.js";
 import { leftGroup, Place } from "./place.js";
+import type { Link, Tenant } from "./tenant.js";
 import { decoder, encodeParam, type Row, type Value } from "./values.js";
 import type { Column, Frame, Json, WireRow } from "./wire.js";
 
@@ -25,17 +27,20 @@ export class Subscription implements Tenant {
 
   // idle: to be sent when notBefore has passed; active: sent on this connection
   private phase: "idle" | "active" | "ended" = "idle";
-  private notBefore = 0;
+  /** @internal */
+  notBefore = 0;
   private readonly params: Json[] | undefined;
   private failures = 0;
   private schema: Column[] = [];
-  private keyColumns: string[] | undefined;
+  /** @internal */
+  keyColumns: string[] | undefined;
   private noted: string[] = [];
   private omitted = 0;
   private version = -1;
   private decoders = new Map<string, (v: Json) => Value>();
   private pending: Change[] = [];
-  private readonly place: Place;
+  /** @internal */
+  place: Place;
   private ready = false; // the snapshot is whole, so the cursor counts
   private told = false; // a ready snapshot was told
   private begun = false; // a part of one was told, or a change
@@ -44,7 +49,7 @@ export class Subscription implements Tenant {
 
   /** @internal */
   constructor(
-    private readonly connection: Connection,
+    private readonly connection: Link,
     readonly sql: string,
     private readonly onEvent: (event: LiveEvent) => void,
     private readonly options: SubscribeOptions,
@@ -136,11 +141,11 @@ export class Subscription implements Tenant {
     if (!this.ready && this.begun) this.resync("reconnected");
     this.phase = "active";
     this.id = id;
-    const { namespace, as, group } = this.options;
+    const { namespace, as } = this.options;
     const { settings } = this.connection;
     return { type: "subscribe", subscription: { // JSON leaves out what is undefined
       id, sql: this.sql, params: this.params, namespace: namespace ?? settings.namespace,
-      as: as ?? settings.as, group: (group ?? settings.group) || undefined, options: o,
+      as: as ?? settings.as, group: groupFor(this.options, settings), options: o,
     } };
   }
 
@@ -159,12 +164,12 @@ export class Subscription implements Tenant {
     this.leave();
     this.phase = "ended";
     this.connection.remove(this);
-    if (error) this.connection.call(() => this.options.onError?.(error));
+    if (error) callSafely(() => this.options.onError?.(error));
   }
 
   /** @internal Tells why nothing comes for now. */
   wait(error: KalamError): void {
-    this.connection.call(() => this.options.onWait?.(error));
+    callSafely(() => this.options.onWait?.(error));
   }
 
   /** @internal Takes a message of the server about this subscription. */
@@ -230,7 +235,7 @@ export class Subscription implements Tenant {
   }
 
   private tell(event: LiveEvent): void {
-    this.connection.call(() => {
+    callSafely(() => {
       if (this.phase !== "ended") this.onEvent(event);
     });
   }

@@ -1,3 +1,4 @@
+import { warn } from "./warn.js";
 import type { Column, Json } from "./wire.js";
 
 /** Whether 64-bit integers are returned as decimal strings or as `bigint`. */
@@ -18,6 +19,9 @@ export type Param =
 
 /** Converts a parameter to what JSON has a form for. */
 export function encodeParam(p: Param): Json {
+  if (Array.isArray(p) ? p.some(isRounded) : isRounded(p)) {
+    warn("an integer parameter is beyond 2^53, so it may have been rounded; pass it as a string or a bigint");
+  }
   switch (typeof p) {
     case "undefined":
       return null;
@@ -27,6 +31,11 @@ export function encodeParam(p: Param): Json {
   if (p instanceof Date) return p.toISOString();
   if (p instanceof Uint8Array) return base64(p);
   return p as Json;
+}
+
+/** Reports whether a value is a 64-bit integer that a number can't hold exactly. */
+function isRounded(v: unknown): boolean {
+  return typeof v === "number" && Math.abs(v) >= 2 ** 53 && Math.abs(v) <= 2 ** 64;
 }
 
 function base64(bytes: Uint8Array): string {

@@ -1,0 +1,53 @@
+/** Matches SQL that starts with a write or a transaction. */
+export const writeStatement = /^(\s|--.*\n|\/\*[^]*?\*\/|execute\s[^(]*\()*(insert|update|delete|replace|call|begin|start)\b/i;
+
+interface Line {
+  /** Resolves when all writes so far have ended. */
+  all?: Promise<unknown>;
+  /** Resolves when the writes that must go one at a time have ended. */
+  backlog?: Promise<unknown>;
+  /** The number of writes that are being retried. */
+  retrying: number;
+}
+
+/** One write's place among those of its owner. */
+export interface Turn {
+  /** Resolves when the write may be sent. */
+  ready: Promise<unknown> | undefined;
+  /** Makes later writes wait for this one, and `ready` for all earlier ones. */
+  retry(): void;
+  end(): void;
+}
+
+/**
+ * Keeps an owner's writes in order while one of them is retried. Otherwise they run concurrently.
+ * Writes that come after the outage wait for its backlog, but not for each other, or a busy back
+ * end would never become concurrent again.
+ */
+export class WriteOrder {
+  private readonly lines = new Map<string, Line>();
+
+  enter(owner: string): Turn {
+    const line = this.lines.get(owner) ?? { retrying: 0 };
+    this.lines.set(owner, line);
+    const earlier = line.all;
+    let ended: (next: unknown) => void;
+    const all = line.all = new Promise((resolve) => (ended = resolve));
+    void all.then(() => line.all === all && this.lines.delete(owner));
+    let retried = 0;
+    const turn: Turn = {
+      ready: line.retrying ? earlier : line.backlog,
+      retry() {
+        line.retrying += 1 - retried;
+        retried = 1;
+        turn.ready = earlier;
+      },
+      end() {
+        line.retrying -= retried;
+        ended(earlier);
+      },
+    };
+    if (line.retrying) line.backlog = all;
+    return turn;
+  }
+}
