@@ -1,0 +1,323 @@
+import { onAwake } from "../awake.js";
+import { Client } from "../client.js";
+import { asError, KalamError } from "../errors.js";
+import { newID } from "../ids.js";
+import { Inbox, type InboxOptions, type OnConversations } from "../inbox.js";
+import { callSafely, Listeners } from "../listeners.js";
+import type { Live, LiveOptions, OnRows } from "../live.js";
+import { groupFor, type ClientOptions } from "../options.js";
+import type { QueryOptions, Requester, Result, Statement } from "../requests.js";
+import { encodeParam, type Param, type Row } from "../values.js";
+import { warn } from "../warn.js";
+import type { Json } from "../wire.js";
+import { indexedDBStore } from "./indexeddb.js";
+import { PagedList, type List, type ListOptions, type OnListRows } from "./list.js";
+import { LocalLive, type Host } from "./live.js";
+import { errorOf } from "./outbox.js";
+import { SavedLogin } from "./saved-login.js";
+import { Session } from "./session.js";
+import { memoryStore, type KeyValueStorage, type Store } from "./store.js";
+import { QueuedWrite, withRealKeys, type MutateOptions, type Mutation, type StoredWrite, type Writes } from "./write.js";
+
+/** Options for `createOfflineClient`. */
+export interface OfflineOptions extends ClientOptions {
+  /**
+   * Opens the store with the given name, which includes the user's id. The default is IndexedDB.
+   * With false, no rows are kept, and writes wait in memory.
+   */
+  store?: false | ((name: string) => Store);
+  /** Where the login is kept, or false for nowhere. Without `auth`, the default is `localStorage`. */
+  saveLogin?: false | KeyValueStorage;
+  /** The signed-in user's id. It is required with `token` or `getToken`. */
+  user?: string;
+  /** How many queries' rows are kept on the device. Defaults to 200. */
+  maxQueries?: number;
+}
+
+const noWrites: Writes = { pending: [], refused: [] };
+
+/** A client that also works without a network. Create one with {@link createOfflineClient}. */
+export class OfflineClient extends Client {
+  /** @internal */
+  writes = noWrites;
+  private readonly writeChanges = new Listeners();
+  private readonly host: Host;
+  private readonly savedLogin: SavedLogin | undefined;
+  /** The session of the last user. It stays, suspended, when their login ends. */
+  private session: Session | undefined;
+  private signedIn = false;
+  private closed = false;
+  private wiping: Promise<void> | undefined;
+  private reporting = false;
+  private stopListening: (() => void) | undefined;
+  /** The functions that settle the promises of this tab's writes. */
+  private readonly callers = new Map<QueuedWrite, () => void>();
+
+  constructor(private readonly options: OfflineOptions) {
+    super(options);
+    const { auth, user, saveLogin = !auth && defaultStorage() } = options;
+    if (auth && ("token" in auth || "getToken" in auth) && user === undefined) {
+      throw new KalamError("INVALID_PARAMETER", 'with token or getToken, set the option "user" to the id of the signed-in user');
+    }
+    this.host = {
+      connection: this.connection, lives: new Set(),
+      session: async () => {
+        await this.auth.loading;
+        return this.signedIn ? this.session : undefined;
+      },
+    };
+    if (saveLogin) {
+      const saved = this.savedLogin = new SavedLogin(saveLogin, this.settings.url, this.auth);
+      this.settings.onTokens = (tokens) => {
+        saved.save(tokens);
+        options.onTokens?.(tokens);
+      };
+    }
+    this.auth.changes.add(() => this.followLogin());
+    this.statusChanges.add(() => this.status.connected && this.session?.sender.wake());
+    this.followLogin();
+  }
+
+  /**
+   * Queues a write. It shows at once in the live queries that it affects, and is sent after the
+   * earlier ones for the same user or group, as soon as there is a network.
+   *
+   * @example
+   * await db.mutate("INSERT INTO chat.messages (content) VALUES ($1)", ["hello"], { group: "room-42" });
+   */
+  mutate<T = Row>(sql: string, params?: Param[], options?: MutateOptions): Mutation<T>;
+  /** Queues statements that commit together. The result is that of the last one. */
+  mutate<T = Row>(statements: Statement[], options?: MutateOptions): Mutation<T>;
+  mutate(what: string | Statement[], second?: Param[] | MutateOptions, third?: MutateOptions): Mutation {
+    const id = newID();
+    const [statements, options = {}] = typeof what === "string"
+      ? [[{ sql: what, params: second as Param[] | undefined ?? [] }], third] : [what, second as MutateOptions | undefined];
+    let ended!: Promise<Result>;
+    const queue = async (): Promise<void> => {
+      const record = this.recordOf(id, statements, options);
+      if (this.auth.loading) await this.auth.loading;
+      const { session } = this;
+      if (!session) throw new KalamError("AUTH_REQUIRED", "nobody is signed in; log in before you call mutate");
+      const write = new QueuedWrite(record, session.user);
+      this.returnGeneratedKeys(write);
+      ended = new Promise((resolve, reject) => this.callers.set(write, () => {
+        const { error, result } = write.outcome!;
+        if (error) reject(errorOf(error));
+        else resolve(result ?? { rows: [], columns: [], rowCount: 0, message: "applied; its result is no longer available", seq: "", warnings: [] });
+      }));
+      ended.catch(() => undefined); // the caller gets it below
+      await session.outbox.add(write).catch((error) => {
+        this.callers.delete(write);
+        throw error;
+      });
+    };
+    const stored = queue();
+    return Object.assign(stored.then(() => ended), { id, stored });
+  }
+
+  /**
+   * Calls `listener` with the pending and the refused writes, at once and whenever they change.
+   * Returns a function that removes the listener.
+   */
+  onWrites(listener: (writes: Writes) => void): () => void {
+    callSafely(() => listener(this.writes));
+    return this.writeChanges.add(() => listener(this.writes));
+  }
+
+  /** Removes a write from the refused ones. */
+  async dismissWrite(id: string): Promise<void> {
+    await this.session?.outbox.dismiss(id);
+  }
+
+  /**
+   * Loads a query in pages, starting with the newest, and keeps all loaded rows live.
+   *
+   * @example
+   * const list = db.list("SELECT id, content FROM chat.messages", (rows) => console.log(rows));
+   * await list.loadOlder();
+   */
+  list<T = Row>(sql: string, onRows: OnListRows<T>, options: ListOptions = {}): List {
+    const list = new PagedList(this.host, this, sql, onRows as OnListRows<Row>, options);
+    return { loadOlder: () => list.loadOlder(), loadNewer: () => list.loadNewer(), close: () => list.close() };
+  }
+
+  override inbox<T = Row>(table: string, onChange: OnConversations<T>, options: InboxOptions): Inbox<T> {
+    const requests: Requester = {
+      query: (sql, params, o) => this.mutate(sql, params, o),
+      exec: (sql, params, o) => this.execOrRecall(sql, params, o),
+    };
+    return new Inbox(requests, this.connection,
+      (sql, onRows, o) => this.startLive(sql, onRows, { ...o, optimistic: false }), table, onChange, options);
+  }
+
+  /** Logs out in all tabs, and deletes the user's store with any unsent writes. */
+  override async logout(): Promise<void> {
+    const { session } = this;
+    this.session = undefined;
+    const wiped = session?.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed"));
+    this.wiping = wiped?.catch(() => undefined); // reported below
+    const results = await Promise.allSettled([wiped, super.logout()]);
+    for (const result of results) if (result.status === "rejected") throw asError(result.reason);
+  }
+
+  /** Also stops sending. The promises of pending writes reject, but stored ones are sent by the next client. */
+  override close(): void {
+    for (const live of this.host.lives) live.stop();
+    this.closed = true;
+    this.session?.close(new KalamError("CANCELLED", "the client was closed; if the write is stored, the next client sends it"));
+    this.session = undefined;
+    this.savedLogin?.close();
+    this.stopListening?.();
+    super.close();
+  }
+
+  /** @internal */
+  protected override startLive(sql: string, onRows: OnRows<Row>, options: LiveOptions): Live {
+    return new LocalLive(this.host, sql, onRows, options);
+  }
+
+  /** Returns whose store is in use, or undefined if nobody is signed in. */
+  private currentUser(): string | undefined {
+    const { auth, state } = this.auth;
+    const given = this.options.auth;
+    if (auth && "tokens" in auth) return state?.user?.id;
+    if (given && !auth) return undefined; // logged out
+    return this.options.user ?? (given && "user" in given ? given.user : undefined);
+  }
+
+  private followLogin(): void {
+    const user = this.closed ? undefined : this.currentUser();
+    const before = this.signedIn && this.session;
+    this.signedIn = user !== undefined;
+    if (user !== this.session?.user) this.session?.suspend();
+    if (user !== undefined && user !== this.session?.user) {
+      this.session?.close(new KalamError("AUTH_REQUIRED", "another user has signed in; if the write is stored, it is sent after the next login"));
+      this.session = this.openSession(user);
+    }
+    if (this.signedIn) this.session!.resume();
+    if (this.signedIn && before !== this.session) for (const live of this.host.lives) void live.attach();
+    this.reportWrites();
+  }
+
+  private openSession(user: string): Session {
+    const name = `kalamdb ${this.settings.url} ${user}`;
+    const open = this.options.store ?? defaultStore();
+    const session: Session = new Session({
+      user, store: open ? delayed(() => open(name), this.wiping) : memoryStore(), channel: open === indexedDBStore ? name : undefined,
+      maxQueries: open ? this.options.maxQueries ?? 200 : 0, backoff: this.connection.backoff,
+      transport: (write, signal) => this.sendWrite(write, signal),
+      onLogout: () => void this.logout().catch(() => undefined), // the other tab reports a failure
+    });
+    session.outbox.changes.add((write) => {
+      if (write?.outcome) {
+        this.callers.get(write)?.();
+        this.callers.delete(write);
+      }
+      this.reportWrites();
+    });
+    this.stopListening ??= this.listenToPage();
+    return session;
+  }
+
+  /** Sends at once when the network is back, and saves the rows before the page may be closed. */
+  private listenToPage(): () => void {
+    const page = globalThis.document as Document | undefined;
+    const save = (): void => this.host.lives.forEach((live) => live.save());
+    page?.addEventListener("visibilitychange", save);
+    const stop = onAwake(() => {
+      void this.session?.outbox.readNew();
+      this.session?.sender.wake();
+    });
+    return () => {
+      page?.removeEventListener("visibilitychange", save);
+      stop();
+    };
+  }
+
+  private reportWrites(): void {
+    if (this.reporting) return;
+    this.reporting = true;
+    queueMicrotask(() => {
+      this.reporting = false;
+      this.writes = (this.signedIn && this.session?.outbox.writes) || noWrites;
+      this.writeChanges.emit();
+    });
+  }
+
+  private recordOf(id: string, statements: Statement[], o: MutateOptions): StoredWrite {
+    if (statements.length === 0 || (o.files && statements.length > 1)) {
+      throw new KalamError("INVALID_PARAMETER", "mutate needs at least one statement, and exactly one with files");
+    }
+    // A copy, so that the caller may change its objects.
+    const copy = (value: Param): Json => JSON.parse(JSON.stringify(encodeParam(value))) as Json;
+    return {
+      id, createdAt: new Date().toISOString(), keys: [], files: o.files && { ...o.files },
+      statements: statements.map(({ sql, params = [] }) =>
+        ({ sql, params: withRealKeys(params.map(copy), (key) => this.session?.outbox.realKeys.get(key)) })),
+      namespace: o.namespace ?? this.settings.namespace, as: o.as ?? this.settings.as, group: groupFor(o, this.settings),
+      preview: Object.fromEntries(Object.entries(o.preview ?? {}).map(([name, value]) => [name.toLowerCase(), copy(value)])),
+    };
+  }
+
+  /** Notes which inserts show with a temporary key, so that they return the real one. */
+  private returnGeneratedKeys({ record, effects }: QueuedWrite): void {
+    record.keys = effects.map((effect) => (effect && [...this.host.lives]
+      .map((live) => live.overlay?.generatedColumn(effect, record.preview)).find(Boolean)) ?? null);
+  }
+
+  private sendWrite({ statements, group = "", namespace, as, files, requestId }: StoredWrite, signal: AbortSignal): Promise<Result[]> {
+    const o = { group, retry: true, signal, requestId: requestId!, ...(namespace && { namespace }), ...(as && { as }), ...(files && { files }) };
+    const what = statements.length > 1 ? { atomic: true, statements } : statements[0]!;
+    return this.send({ ...this.sqlCall(what, o), once: true }, o);
+  }
+
+  /** Runs a read, and keeps its result for the times when there is no connection. */
+  private async execOrRecall<T>(sql: string, params?: Param[], o?: QueryOptions): Promise<Result<T>[]> {
+    const cache = (await this.host.session())?.cache;
+    const name = `read${JSON.stringify([sql, params, o?.as])}`;
+    const stored = this.status.connected ? undefined : await cache?.load<Result<T>[]>(name);
+    if (stored) return stored;
+    const results = await this.exec<T>(sql, params, o);
+    cache?.save(name, results);
+    return results;
+  }
+}
+
+/**
+ * Creates a client that saves its login, keeps the rows of live queries on the device, and has
+ * `mutate` and `list`.
+ *
+ * @example
+ * const db = createOfflineClient({ url: "http://localhost:8080" });
+ */
+export function createOfflineClient(options: OfflineOptions): OfflineClient {
+  return new OfflineClient(options);
+}
+
+function defaultStorage(): KeyValueStorage | false {
+  try {
+    return globalThis.document ? globalThis.localStorage : false; // a server must not share a login among its requests
+  } catch {
+    return false; // the browser blocks storage for this page
+  }
+}
+
+function defaultStore(): typeof indexedDBStore | false {
+  if (globalThis.indexedDB) return indexedDBStore;
+  if (globalThis.document || globalThis.navigator?.product === "ReactNative") {
+    warn('there is no IndexedDB, so nothing is kept on this device; set the option "store"');
+  }
+  return false;
+}
+
+/** Returns a store that is opened only when the deletion of an earlier one has ended. */
+function delayed(open: () => Store, deletion: Promise<void> | undefined): Store {
+  if (!deletion) return open();
+  const store = deletion.then(open);
+  return {
+    get: async (...args) => (await store).get(...args),
+    entries: async (...args) => (await store).entries(...args),
+    update: async (...args) => (await store).update(...args),
+    destroy: async () => (await store).destroy(),
+  };
+}

@@ -1,0 +1,281 @@
+import { sleep } from "../backoff.js";
+import { asError, KalamError } from "../errors.js";
+import { callSafely } from "../listeners.js";
+import type { LiveOptions } from "../live.js";
+import type { Requester } from "../requests.js";
+import type { Row } from "../values.js";
+import { LocalLive, queryName, type Host } from "./live.js";
+import { RangeQuery, type Bound } from "./ranges.js";
+
+/** Options for `list`. */
+export interface ListOptions extends Pick<LiveOptions, "params" | "namespace" | "as" | "group" | "optimistic" | "store" | "onWait" | "onError"> {
+  /** The unique column that orders the rows. Defaults to "id". */
+  key?: string;
+  /** The number of rows to load at a time. Defaults to 50. */
+  pageSize?: number;
+  /** The key of the row to start at. By default the list starts at its end. */
+  around?: string | number | bigint | undefined;
+}
+
+/** What accompanies the rows of a list. */
+export interface ListState {
+  hasOlder: boolean;
+  /** While this is true, new rows don't arrive. */
+  hasNewer: boolean;
+  /** True while some rows are from the device and the server has not answered. */
+  stored: boolean;
+}
+
+/** Receives all loaded rows of a list, oldest first, whenever they change. */
+export type OnListRows<T> = (rows: T[], state: ListState) => void;
+
+/** A query that is loaded in pages, and whose loaded rows stay live. */
+export interface List {
+  /** Loads the page before the first row. Resolves to whether there are more. */
+  loadOlder(): Promise<boolean>;
+  /** Loads the page after the last row. Resolves to whether there are more. */
+  loadNewer(): Promise<boolean>;
+  close(): void;
+}
+
+/** The live query for the keys from `from` up to, but without, `to`. Null means no bound. */
+interface Segment {
+  from: Bound;
+  to: Bound;
+  live: LocalLive;
+  rows: Row[];
+  stored: boolean;
+  /** Resolves when it has rows, and `current` when they are the server's. */
+  ready: Promise<void>;
+  current: Promise<void>;
+}
+
+/** Segments are merged when there are more than this. */
+const fewSegments = 6;
+/** The most rows that merging puts into one segment. It is well below the server's `live.result_rows`. */
+const maxSegmentRows = 2500;
+/** The last segment is split when it has this many pages, so that a list opens with few rows. */
+const maxTailPages = 10;
+
+/**
+ * Divides the keys into ranges, with a live query for each. Rows never move between ranges, so a new
+ * row pushes out no old one. Neighbours of similar size are merged, which keeps the live queries few
+ * and loads a row again only a few times.
+ */
+export class PagedList implements List {
+  private readonly query: RangeQuery;
+  private readonly pageSize: number;
+  private readonly name: string;
+  private readonly closing = new AbortController();
+  private readonly opened: Promise<void>;
+  private readonly loading: { older?: Promise<boolean> | undefined; newer?: Promise<boolean> | undefined } = {};
+  private readonly running = new Set<LocalLive>();
+  private segments: Segment[] = [];
+  /** The starts of the stored segments before the loaded ones, oldest first. */
+  private earlier: Bound[] = [];
+  private maxRows = maxSegmentRows;
+  private reshaping = false;
+
+  constructor(
+    private readonly host: Host,
+    client: Requester,
+    sql: string,
+    private readonly onRows: OnListRows<Row>,
+    private readonly options: ListOptions,
+  ) {
+    const { key = "id", pageSize = 50 } = options;
+    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > maxSegmentRows) {
+      throw new KalamError("INVALID_PARAMETER", `option "pageSize" must be an integer from 1 to ${maxSegmentRows}, got ${pageSize}`);
+    }
+    this.pageSize = pageSize;
+    this.query = new RangeQuery(sql, key, (text) => client.query(text, options.params, { ...options, signal: this.closing.signal }));
+    this.name = `list${queryName(host.connection, sql, { ...options, key: [key] })}`;
+    this.opened = this.open();
+    this.opened.catch((thrown) => this.fail(asError(thrown)));
+  }
+
+  loadOlder(): Promise<boolean> {
+    return this.load("older", async () => {
+      const to = this.segments[0]!.from;
+      if (to === null) return false;
+      const from = this.earlier.length > 0 ? this.earlier.at(-1)! : await this.query.before(to, this.pageSize);
+      const segment = this.start(from, to);
+      await segment.ready;
+      this.earlier.pop();
+      this.segments.unshift(segment);
+      return from !== null;
+    });
+  }
+
+  loadNewer(): Promise<boolean> {
+    return this.load("newer", async () => {
+      const from = this.segments.at(-1)!.to;
+      if (from === null) return false;
+      const segment = this.start(from, await this.query.after(from, this.pageSize));
+      await segment.ready;
+      this.segments.push(segment);
+      return segment.to !== null;
+    });
+  }
+
+  close(error = new KalamError("CANCELLED", "the list was closed")): void {
+    this.closing.abort(error);
+    for (const live of this.running) live.stop();
+    this.running.clear();
+  }
+
+  /** Whether the rows and ranges are kept on the device. */
+  private get keeps(): boolean {
+    return this.options.store !== false && this.options.around === undefined;
+  }
+
+  private async open(): Promise<void> {
+    const starts = this.keeps ? await (await this.host.session())?.cache.load<Bound[]>(this.name) : undefined;
+    if (!starts) return this.openAnew();
+    const from = starts.pop() ?? null;
+    this.earlier = starts;
+    const tail = this.start(from, null);
+    this.segments = [tail];
+    // After a long absence, the newest page is of more use than all that was missed.
+    this.retrying(() => this.query.before(null, 2 * maxSegmentRows, from)).then(async (bound) => {
+      if (bound !== null) await this.openAnew();
+    }).catch((thrown) => this.fail(asError(thrown)));
+    await tail.ready;
+  }
+
+  private async openAnew(): Promise<void> {
+    const { around } = this.options;
+    const [from, to] = await this.retrying(async () => {
+      if (around === undefined) return [await this.query.before(null, this.pageSize), null];
+      const middle = await this.query.boundAt(around);
+      const half = Math.ceil(this.pageSize / 2);
+      return Promise.all([this.query.before(middle, half), this.query.after(middle, half + 1)]);
+    });
+    const segment = this.start(from!, to!);
+    const replaced = this.segments.length > 0;
+    await (replaced ? segment.current : segment.ready);
+    for (const old of this.segments) this.discard(old);
+    this.segments = [segment];
+    this.earlier = [];
+    this.changed();
+  }
+
+  private async retrying<T>(request: () => Promise<T>): Promise<T> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await request();
+      } catch (thrown) {
+        const error = asError(thrown);
+        if (!error.retryable) throw error;
+        callSafely(() => this.options.onWait?.(error));
+        await sleep(this.host.connection.backoff.after(failures), this.closing.signal);
+      }
+    }
+  }
+
+  /** Runs one load at a time in each direction. Further calls share its result. */
+  private load(direction: "older" | "newer", addSegment: () => Promise<boolean>): Promise<boolean> {
+    return this.loading[direction] ??= this.opened.then(addSegment).then((more) => {
+      this.changed();
+      return more;
+    }).finally(() => (this.loading[direction] = undefined));
+  }
+
+  private start(from: Bound, to: Bound): Segment {
+    const { signal } = this.closing;
+    if (signal.aborted) throw signal.reason;
+    const [ready, current] = [deferred(signal), deferred(signal)];
+    const live = new LocalLive(this.host, this.query.between(from, to), (rows, { columns, stored = false }) => {
+      Object.assign(segment, { rows: this.query.sorted(rows, columns), stored });
+      ready.resolve();
+      if (!stored) current.resolve();
+      if (this.segments.includes(segment)) this.publish();
+    }, {
+      ...this.options, key: [this.query.column], store: this.keeps,
+      onError: (error) => {
+        this.running.delete(live);
+        ready.reject(error);
+        current.reject(error);
+        if (this.segments.includes(segment)) this.fail(error);
+      },
+    });
+    this.running.add(live);
+    const segment: Segment = { from, to, live, rows: [], stored: false, ready: ready.promise, current: current.promise };
+    return segment;
+  }
+
+  private discard({ live }: Segment): void {
+    this.running.delete(live);
+    live.discard();
+  }
+
+  /** Stores the ranges, and shows their rows. */
+  private changed(): void {
+    const starts = [...this.earlier, ...this.segments.map(({ from }) => from)];
+    if (this.keeps) void this.host.session().then((session) => session?.cache.save(this.name, starts));
+    this.publish();
+  }
+
+  private publish(): void {
+    const { segments } = this;
+    if (this.closing.signal.aborted) return;
+    const state = { hasOlder: segments[0]!.from !== null, hasNewer: segments.at(-1)!.to !== null, stored: segments.some((s) => s.stored) };
+    callSafely(() => this.onRows(([] as Row[]).concat(...segments.map(({ rows }) => rows)), state));
+    if (!this.reshaping && !state.stored) this.reshape();
+  }
+
+  /** Splits a segment that has grown, or merges two. */
+  private reshape(): void {
+    const { segments, pageSize } = this;
+    const size = (i: number): number => Math.max(segments[i]!.rows.length, pageSize);
+    for (const [i, { from, to, rows }] of segments.entries()) {
+      if (size(i) <= (to === null ? Math.min(maxTailPages * pageSize, 2 * maxSegmentRows) : 2 * maxSegmentRows)) continue;
+      const cuts = this.query.cuts(rows, to === null ? pageSize : maxSegmentRows, maxSegmentRows);
+      if (cuts.length > 0) return void this.replace([segments[i]!], [from, ...cuts, to]);
+    }
+    if (segments.length <= fewSegments) return;
+    const pairs = segments.slice(1).map((_, i) => ({ i, sum: size(i) + size(i + 1) }))
+      .filter(({ i, sum }) => segments[i + 1]!.to !== null && sum <= this.maxRows && 3 * Math.min(size(i), size(i + 1)) >= sum);
+    const best = pairs.sort((a, b) => a.sum - b.sum)[0];
+    if (best) void this.replace(segments.slice(best.i, best.i + 2), [segments[best.i]!.from, segments[best.i + 1]!.to]);
+  }
+
+  /** Replaces neighbouring segments with others over the same keys, once those have their rows. */
+  private async replace(old: Segment[], bounds: Bound[]): Promise<void> {
+    if (this.closing.signal.aborted) return; // by the application's callback
+    this.reshaping = true;
+    const added = bounds.slice(1).map((to, i) => this.start(bounds[i]!, to));
+    try {
+      await Promise.all(added.map(({ current }) => current));
+      const at = this.segments.indexOf(old[0]!);
+      if (at >= 0) this.segments.splice(at, old.length, ...added);
+      for (const segment of at >= 0 ? old : added) this.discard(segment);
+    } catch (thrown) {
+      for (const segment of added) this.discard(segment);
+      if (old.length === 1 || asError(thrown).code !== "RESULT_TOO_LARGE") return this.fail(asError(thrown));
+      this.maxRows = Math.max(old[0]!.rows.length, old[1]!.rows.length); // wide rows: merge no further
+    }
+    this.reshaping = false;
+    this.changed();
+  }
+
+  private fail(error: KalamError): void {
+    if (this.closing.signal.aborted) return;
+    this.close(error);
+    callSafely(() => {
+      if (!this.options.onError) throw error; // reported as uncaught: nobody else would hear of it
+      this.options.onError(error);
+    });
+  }
+}
+
+/** Returns a promise with its functions. It rejects at the signal, and nobody has to wait for it. */
+function deferred(signal: AbortSignal): { promise: Promise<void>; resolve(): void; reject(error: unknown): void } {
+  let resolve!: () => void;
+  let reject!: (error: unknown) => void;
+  const promise = new Promise<void>((...functions) => ([resolve, reject] = functions));
+  const abort = (): void => reject(signal.reason);
+  signal.addEventListener("abort", abort);
+  void promise.catch(() => undefined).then(() => signal.removeEventListener("abort", abort));
+  return { promise, resolve, reject };
+}

@@ -1,0 +1,184 @@
+import { isRefusal } from "../auth.js";
+import type { Backoff } from "../backoff.js";
+import { asError, foreignErrors, KalamError } from "../errors.js";
+import type { Result } from "../requests.js";
+import { encodeParam, type Param } from "../values.js";
+import type { Json } from "../wire.js";
+import { describe, type Outbox } from "./outbox.js";
+import { withRealKeys, type Outcome, type QueuedWrite, type StoredWrite } from "./write.js";
+
+/** The number of owners whose writes are sent at once. */
+const maxLanes = 32;
+/** How long a tab waits for another one that makes no progress, for example because it is frozen. */
+const takeOverMs = 10_000;
+/** Errors that may be the write's own fault or not. A write that gets them this often is refused. */
+const doubtfulCodes = ["INTERNAL", "STATEMENT_TIMEOUT", "CANCELLED"];
+const doubtfulAttempts = 3;
+
+/** Makes one attempt to send a write. */
+export type Transport = (write: StoredWrite, signal: AbortSignal) => Promise<Result[]>;
+
+/**
+ * Sends an outbox's writes, one at a time for each owner. A lock keeps the other tabs from sending
+ * them too. It only saves requests: the server applies a numbered request once, whoever sends it.
+ */
+export class Sender {
+  /** Set while the outbox's user is signed in. */
+  private running: AbortController | undefined;
+  private readonly lanes = new Set<string>();
+  /** Functions that end the pause after a failed attempt. */
+  private readonly pauses = new Set<() => void>();
+  private readonly doubts = new WeakMap<QueuedWrite, number>();
+  private planned = false;
+
+  constructor(
+    private readonly outbox: Outbox,
+    private readonly lockName: string | undefined,
+    private readonly backoff: Backoff,
+    private readonly transport: Transport,
+  ) {
+    outbox.changes.add((write) => {
+      if (this.planned || !write) return;
+      this.planned = true;
+      queueMicrotask(() => this.startLanes());
+    });
+  }
+
+  start(): void {
+    this.running ??= new AbortController();
+    this.wake();
+  }
+
+  /** Aborts the attempts in progress, so that none is made with another user's login. */
+  stop(): void {
+    this.running?.abort();
+    this.running = undefined;
+    this.wake();
+  }
+
+  /** Retries at once, since the network may be back. */
+  wake(): void {
+    for (const resume of [...this.pauses]) resume();
+    this.startLanes();
+  }
+
+  private startLanes(): void {
+    this.planned = false;
+    if (!this.running) return;
+    const seen = new Set<string>();
+    for (const write of this.outbox.pending) {
+      if (this.lanes.size >= maxLanes) return;
+      const { lane } = write;
+      if (!seen.has(lane) && !this.lanes.has(lane) && this.head(lane)) void this.runLane(lane);
+      seen.add(lane);
+    }
+  }
+
+  /** Returns the lane's next write, if it is stored and does not wait for the key of an insert. */
+  private head(lane: string): QueuedWrite | undefined {
+    const write = this.running && this.outbox.pending.find((candidate) => candidate.lane === lane);
+    return write?.record.number !== undefined && !write.references.some((key) => this.outbox.isPending(key)) ? write : undefined;
+  }
+
+  private async runLane(lane: string): Promise<void> {
+    this.lanes.add(lane);
+    for (let failures = 0; this.head(lane);) {
+      const before = this.head(lane);
+      try {
+        await this.withLock(lane, () => this.sendAll(lane));
+      } catch {
+        // The write stays in the outbox. useConnection and onConnection tell the application why.
+        failures = this.head(lane) === before ? failures + 1 : 1;
+        if (this.running) await this.pause(this.backoff.after(failures));
+      }
+    }
+    this.lanes.delete(lane);
+    this.startLanes();
+  }
+
+  private async withLock(lane: string, work: () => Promise<void>): Promise<void> {
+    const locks = (globalThis.navigator as Navigator | undefined)?.locks;
+    if (!locks || this.lockName === undefined) return work();
+    const before = this.head(lane);
+    const patience = new AbortController();
+    const timer = setTimeout(() => patience.abort(), takeOverMs);
+    let granted = false;
+    try {
+      await locks.request(`${this.lockName} ${lane}`, { signal: patience.signal }, () => {
+        granted = true;
+        return work();
+      });
+    } catch (thrown) {
+      if (granted) throw thrown;
+      if (this.head(lane) === before) await work();
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** Sends a lane's writes until none is left. It throws if one has to be retried. */
+  private async sendAll(lane: string): Promise<void> {
+    for (let write; (write = this.head(lane));) {
+      const { signal } = this.running!;
+      if (await this.outbox.isOpen(write)) await this.outbox.finish(write, await this.send(write, signal));
+    }
+  }
+
+  private async send(write: QueuedWrite, signal: AbortSignal): Promise<Outcome> {
+    const keys = new Map<string, Json>();
+    for (const temporary of write.references) {
+      const real = await this.outbox.realKey(temporary);
+      if (real === undefined) {
+        return { error: describe(new KalamError("NOT_FOUND", "this write refers to an unsent row by its temporary key, " +
+          "but that row was refused or its key is unknown; repeat the write with the real key")) };
+      }
+      keys.set(temporary, real);
+    }
+    const statements = write.record.statements.map(({ params }, i) =>
+      ({ sql: write.sqlToSend(i), params: withRealKeys(params, (key) => keys.get(key)) }));
+    try {
+      return applied(write, await this.transport({ ...write.record, statements }, signal));
+    } catch (thrown) {
+      const error = asError(thrown);
+      if (error.code === "ALREADY_APPLIED") return {};
+      if (signal.aborted || this.mayPass(write, error)) throw error;
+      return { error: describe(error) };
+    }
+  }
+
+  /** Reports whether a later attempt may succeed. */
+  private mayPass(write: QueuedWrite, error: KalamError): boolean {
+    if (foreignErrors.has(error)) return error.code !== "PAYLOAD_TOO_LARGE"; // a proxy or a login portal
+    if (error.cause !== undefined) return true; // not the server's answer
+    if (!doubtfulCodes.includes(error.code)) return error.retryable || isRefusal(error);
+    this.doubts.set(write, (this.doubts.get(write) ?? 0) + 1);
+    return this.doubts.get(write)! < doubtfulAttempts;
+  }
+
+  private pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const resume = (): void => {
+        clearTimeout(timer);
+        this.pauses.delete(resume);
+        resolve();
+      };
+      const timer = setTimeout(resume, ms);
+      this.pauses.add(resume);
+    });
+  }
+}
+
+function applied(write: QueuedWrite, results: Result[]): Outcome {
+  const keys: Record<string, Json> = {};
+  write.record.keys.forEach((column, statement) => {
+    const effect = write.effects[statement];
+    const rows = results[statement]?.rows;
+    // INSERT IGNORE may return fewer rows, which can't be matched.
+    if (column === null || !effect || !("rows" in effect) || rows?.length !== effect.rows.length) return;
+    rows.forEach((row, i) => {
+      if (column in row) keys[write.temporaryKey(statement, i)] = encodeParam(row[column] as Param);
+    });
+  });
+  const seq = results.map((result) => result.seq).filter(Boolean).at(-1) ?? "";
+  return { seq, keys, result: { ...results[write.record.statements.length - 1]!, seq } };
+}

@@ -1,0 +1,70 @@
+import type { Backoff } from "../backoff.js";
+import type { KalamError } from "../errors.js";
+import { Cache } from "./cache.js";
+import { Outbox, type OutboxMessage } from "./outbox.js";
+import { Sender, type Transport } from "./sender.js";
+import type { Store } from "./store.js";
+
+export interface SessionOptions {
+  user: string;
+  store: Store;
+  /** The name under which tabs that share the store talk to each other; undefined if none do. */
+  channel: string | undefined;
+  maxQueries: number;
+  backoff: Backoff;
+  transport: Transport;
+  /** Called when the user has logged out in another tab. */
+  onLogout(): void;
+}
+
+/** What the client keeps for one user: their store, and the rows and writes in it. */
+export class Session {
+  readonly user: string;
+  readonly cache: Cache;
+  readonly outbox: Outbox;
+  readonly sender: Sender;
+  private readonly store: Store;
+  private channel: BroadcastChannel | undefined;
+
+  constructor(o: SessionOptions) {
+    this.user = o.user;
+    this.store = o.store;
+    if (o.channel !== undefined && typeof BroadcastChannel === "function") {
+      this.channel = new BroadcastChannel(o.channel);
+      this.channel.onmessage = ({ data }: MessageEvent<OutboxMessage | "logout">) =>
+        (data === "logout" ? o.onLogout() : this.outbox.receive(data));
+    }
+    this.cache = new Cache(o.store, o.maxQueries);
+    this.outbox = new Outbox(o.store, o.user, (message) => this.channel?.postMessage(message));
+    this.sender = new Sender(this.outbox, this.channel && o.channel, o.backoff, o.transport);
+  }
+
+  /** The user is signed in. */
+  resume(): void {
+    this.cache.enabled = true;
+    this.sender.start();
+  }
+
+  /** The login has ended. The rows are deleted, and the writes wait for the next login. */
+  suspend(): void {
+    this.sender.stop();
+    if (this.cache.enabled) void this.cache.trim(0);
+    this.cache.enabled = false;
+  }
+
+  /** Stops using the store. The pending writes reject with `error`, but stay stored. */
+  close(error: KalamError): void {
+    this.sender.stop();
+    this.cache.enabled = false;
+    this.outbox.abandon(error);
+    this.channel?.close();
+    this.channel = undefined;
+  }
+
+  /** Deletes the store, for all tabs. */
+  destroy(error: KalamError): Promise<void> {
+    this.channel?.postMessage("logout");
+    this.close(error);
+    return this.store.destroy();
+  }
+}

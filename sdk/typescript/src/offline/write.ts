@@ -1,0 +1,117 @@
+// A write as the application sees it, and as the outbox keeps it.
+import type { KalamError } from "../errors.js";
+import { quoted } from "../names.js";
+import type { Result } from "../requests.js";
+import type { Param, Row } from "../values.js";
+import type { Json } from "../wire.js";
+import { isTemporary, temporaryPrefix } from "./sql/expression.js";
+import { parseWrite, type Effect } from "./sql/statements.js";
+
+/** Options for `mutate`. */
+export interface MutateOptions {
+  /** The namespace for unqualified table names. Defaults to the client's. */
+  namespace?: string;
+  /** The user to act for. Defaults to the client's. */
+  as?: string;
+  /** The group whose rows plain table names refer to, or "" for the user's own. Defaults to the client's. */
+  group?: string;
+  /** Files to upload with a single statement. `FILE('name')` in the SQL stores one. */
+  files?: Record<string, Blob>;
+  /** Values to show in the optimistic row for the columns that the server fills in. They are not sent. */
+  preview?: Record<string, Param>;
+}
+
+/** Resolves when the server has applied a write, and rejects if it has refused it. */
+export interface Mutation<T = Row> extends Promise<Result<T>> {
+  /** The write's id in `onWrites`. */
+  id: string;
+  /** Resolves when the write is in the device's store, so that it survives a reload. */
+  stored: Promise<void>;
+}
+
+/** A write that the server has not applied yet. */
+export interface PendingWrite {
+  id: string;
+  statements: { sql: string; params: Json[] }[];
+  group: string | undefined;
+  /** When `mutate` was called, as an RFC 3339 timestamp. */
+  createdAt: string;
+  files?: Record<string, Blob> | undefined;
+}
+
+/** A write that the server has refused. */
+export interface RefusedWrite extends PendingWrite {
+  error: KalamError;
+}
+
+/** The state of a client's outbox, oldest first. */
+export interface Writes {
+  pending: PendingWrite[];
+  refused: RefusedWrite[];
+}
+
+/** The record of a write in the store. See docs/format/client-store.md. */
+export interface StoredWrite extends PendingWrite {
+  namespace: string | undefined;
+  as: string | undefined;
+  preview: Record<string, Json>;
+  /** For each statement, the generated key column that it returns. */
+  keys: (string | null)[];
+  /** Set when the write is stored. */
+  number?: number;
+  requestId?: string;
+}
+
+/** How a write has ended. It can be sent to other tabs. */
+export interface Outcome {
+  error?: { code: string; message: string; statement: number; position: number };
+  /** The position of the commit, or "" if nothing was changed. Undefined if it is not known. */
+  seq?: string | undefined;
+  /** The real key for each temporary one. */
+  keys?: Record<string, Json>;
+  result?: Result;
+}
+
+/** A write in a tab's memory. */
+export class QueuedWrite {
+  outcome: Outcome | undefined;
+  /** What each statement does, if the client understands it. */
+  readonly effects: (Effect | undefined)[];
+  /** Writes with the same lane are sent one at a time. */
+  readonly lane: string;
+
+  constructor(public record: StoredWrite, user: string) {
+    const { namespace, group, as = user } = record;
+    this.effects = record.statements.map(({ sql }) => parseWrite(sql, { namespace, group, user: as }));
+    this.lane = group ?? as;
+  }
+
+  /** Returns the temporary key of one row of a statement. */
+  temporaryKey(statement: number, row: number): string {
+    return `${temporaryPrefix}${this.record.id}.${statement}.${row}`;
+  }
+
+  /** Returns a statement's SQL, with a RETURNING clause if its generated key is needed. */
+  sqlToSend(statement: number): string {
+    const { sql } = this.record.statements[statement]!;
+    const column = this.record.keys[statement];
+    const effect = this.effects[statement];
+    return column && effect && "end" in effect && effect.end ? `${sql.slice(0, effect.end)} RETURNING ${quoted(column)}` : sql;
+  }
+
+  /** The temporary keys among the parameters. */
+  get references(): string[] {
+    return this.record.statements.flatMap(({ params }) => params.flat().filter(isTemporary));
+  }
+}
+
+/** Returns the id of the write that a temporary key belongs to. */
+export function writeOf(temporaryKey: string): string {
+  return temporaryKey.slice(temporaryPrefix.length, temporaryKey.indexOf("."));
+}
+
+/** Replaces the temporary keys among parameters, where `real` knows them. */
+export function withRealKeys(params: Json[], real: (temporaryKey: string) => Json | undefined): Json[] {
+  const replace = (value: Json): Json => (isTemporary(value) ? real(value) ?? value : value);
+  return params.map((param) => (Array.isArray(param) ? param.map(replace) : replace(param)));
+}

@@ -1,0 +1,51 @@
+// Hooks for the login and the connection.
+import { useCallback, useMemo, useSyncExternalStore } from "react";
+import type { Client } from "../client.js";
+import type { KalamError } from "../errors.js";
+import type { User } from "../wire.js";
+import { useClient } from "./context.js";
+
+/** The result of {@link useAuth}. */
+export interface AuthResult extends Pick<Client, "login" | "signup" | "logout"> {
+  /** Undefined while `loading`, and when nobody is signed in. */
+  user: User | undefined;
+  /** True until it is known whether someone is signed in, and during server-side rendering. */
+  loading: boolean;
+  /** Why the server has ended the login. */
+  error: KalamError | undefined;
+}
+
+/**
+ * Returns who is signed in, and re-renders when that changes.
+ *
+ * @example
+ * const { user, loading, login, logout } = useAuth();
+ */
+export function useAuth(): AuthResult {
+  const client = useClient();
+  const state = useSyncExternalStore(useCallback((changed) => client.onAuth(changed), [client]), () => client.auth.state, () => undefined);
+  const actions = useMemo(() => ({
+    login: client.login.bind(client), signup: client.signup.bind(client), logout: client.logout.bind(client),
+  }), [client]);
+  return useMemo(() => ({ user: state?.user, loading: !state, error: state?.error, ...actions }), [state, actions]);
+}
+
+/** The result of {@link useConnection}. */
+export interface ConnectionResult {
+  connected: boolean;
+  /** Why the connection was lost. Undefined before the first attempt has failed. */
+  error?: KalamError | undefined;
+}
+
+const notConnected: ConnectionResult = { connected: false };
+
+/**
+ * Returns the state of the WebSocket, which the client opens for its live queries.
+ *
+ * @example
+ * const { connected, error } = useConnection();
+ */
+export function useConnection(): ConnectionResult {
+  const client = useClient();
+  return useSyncExternalStore(useCallback((changed) => client.statusChanges.add(changed), [client]), () => client.status, () => notConnected);
+}

@@ -1,0 +1,65 @@
+// Hooks for queued writes.
+import { useCallback, useMemo, useState, useSyncExternalStore } from "react";
+import { asError, type KalamError } from "../errors.js";
+import type { MutateOptions, Writes } from "../offline/write.js";
+import type { Result } from "../requests.js";
+import type { Param, Row } from "../values.js";
+import { useOfflineClient } from "./context.js";
+
+/** The result of {@link useMutation}. */
+export interface MutationResult<T = Row> {
+  /** Queues the write. Resolves to its result, or to undefined if it is refused. */
+  mutate(params?: Param[], options?: MutateOptions): Promise<Result<T> | undefined>;
+  /** Whether a write of this hook has not ended yet. */
+  pending: boolean;
+  /** Why a write was refused. The next call of `mutate` clears it. */
+  error: KalamError | undefined;
+}
+
+/**
+ * Returns a function that queues a write, like the client's `mutate`.
+ *
+ * @example
+ * const { mutate, error } = useMutation("INSERT INTO chat.messages (content) VALUES ($1)", { group: "room-42" });
+ */
+export function useMutation<T = Row>(sql: string, options: MutateOptions = {}): MutationResult<T> {
+  const client = useOfflineClient();
+  const [count, setCount] = useState(0);
+  const [error, setError] = useState<KalamError>();
+  const { files, ...plain } = options;
+  const identity = JSON.stringify(plain, (_, value: unknown) => (typeof value === "bigint" ? String(value) : value));
+  const mutate = useCallback(async (params?: Param[], more?: MutateOptions): Promise<Result<T> | undefined> => {
+    setCount((n) => n + 1);
+    setError(undefined);
+    try {
+      return await client.mutate<T>(sql, params, { ...options, ...more, preview: { ...options.preview, ...more?.preview } });
+    } catch (thrown) {
+      setError(asError(thrown));
+      return undefined;
+    } finally {
+      setCount((n) => n - 1);
+    }
+  }, [client, sql, identity, files]);
+  return useMemo(() => ({ mutate, pending: count > 0, error }), [mutate, count > 0, error]);
+}
+
+/** The result of {@link useWrites}. */
+export interface WritesResult extends Writes {
+  /** Removes a write from `refused`. */
+  dismiss(id: string): Promise<void>;
+}
+
+const noWrites: Writes = { pending: [], refused: [] };
+
+/**
+ * Returns the user's pending and refused writes, from all tabs.
+ *
+ * @example
+ * const { pending, refused, dismiss } = useWrites();
+ */
+export function useWrites(): WritesResult {
+  const client = useOfflineClient();
+  const writes = useSyncExternalStore(useCallback((changed) => client.onWrites(changed), [client]), () => client.writes, () => noWrites);
+  const dismiss = useCallback((id: string) => client.dismissWrite(id), [client]);
+  return useMemo(() => ({ ...writes, dismiss }), [writes, dismiss]);
+}
