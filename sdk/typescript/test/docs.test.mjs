@@ -40,15 +40,17 @@ test("the README's links work outside the repository", () => {
 });
 
 test("the examples in doc comments type-check", async (t) => {
-  const examples = readdirSync(join(root, "src")).flatMap((name) =>
+  const examples = readdirSync(join(root, "src"), { recursive: true }).filter((name) => name.endsWith(".ts")).flatMap((name) =>
     [...readFileSync(join(root, "src", name), "utf8").matchAll(/@example\n([^]*?)\*\//g)]
       .map(([, code]) => code.replace(/^ *\* ?/gm, "")));
   assert.ok(examples.length > 0, "found no examples");
   const consumer = Consumer.linked(t);
   symlinkSync(join(root, "node_modules/@types"), join(consumer.dir, "node_modules/@types"));
-  consumer.write("examples.tsx", `import { createClient, KalamError, type Client } from "@kalamdb/client";
-    import { KalamProvider, useClient, useInbox, useLive, usePresence } from "@kalamdb/client/react";
-    declare const db: Client;
+  consumer.write("examples.tsx", `import { createClient, KalamError } from "@kalamdb/client";
+    import { createOfflineClient, keyValueStore, type OfflineClient } from "@kalamdb/client/offline";
+    import { KalamProvider, useAuth, useClient, useConnection, useInbox, useList, useLive, useMutation, usePresence,
+      useProfile, useProfiles, useWrites } from "@kalamdb/client/react";
+    declare const db: OfflineClient, url: string, AsyncStorage: Parameters<typeof keyValueStore>[0];
     declare function Messages(): null;
     ${examples.map((code) => `{\n${code}}`).join("\n")}`);
   await consumer.check("bundler", "--skipLibCheck", "examples.tsx");

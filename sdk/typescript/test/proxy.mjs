@@ -6,10 +6,11 @@ export class Proxy {
     const p = new Proxy();
     p.pairs = new Set();
     p.cuts = 0;
+    p.down = false; // refuses new connections
     p.sent = 0; // bytes of the clients
     p.onSent = () => undefined;
     const { hostname, port } = new URL(url);
-    p.server = createServer((client) => p.join(client, connect(Number(port), hostname)));
+    p.server = createServer((client) => (p.down ? client.destroy() : p.join(client, connect(Number(port), hostname))));
     await new Promise((done) => p.server.listen(0, "127.0.0.1", done));
     p.url = `http://127.0.0.1:${p.server.address().port}`;
     t.after(() => {

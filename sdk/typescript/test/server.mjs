@@ -86,6 +86,7 @@ export async function end(process, signal = "SIGTERM", within = 30_000) {
 
 export class Server {
   url = "";
+  binary = "kalamdb-server";
 
   static async start(t, env = {}, flags = []) {
     const s = new Server();
@@ -103,7 +104,7 @@ export class Server {
 
   async run() {
     const log = openSync(join(this.dir, "log"), "a");
-    this.process = spawn(join(binaries, "kalamdb-server"), this.flags, {
+    this.process = spawn(join(binaries, this.binary), this.flags, {
       stdio: ["ignore", log, log],
       env: {
         PATH: process.env.PATH,

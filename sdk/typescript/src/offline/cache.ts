@@ -36,7 +36,7 @@ export class Cache {
   }
 
   remove(name: string): void {
-    if (this.enabled) this.write(removal(name));
+    this.write(removal(name));
   }
 
   /** Removes all but the `keep` results that were used last. */
@@ -51,7 +51,7 @@ export class Cache {
   }
 
   private write(changes: StoreChange[]): void {
-    this.store.update("device", () => (this.enabled ? changes : [])).catch(failed);
+    if (this.enabled) this.store.update("device", () => changes).catch(failed);
   }
 }
 

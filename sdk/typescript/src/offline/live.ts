@@ -115,8 +115,8 @@ export class LocalLive extends Live {
   }
 
   protected override take(event: LiveEvent): void {
-    const resumed = this.resuming && event.type === "snapshot";
-    if (event.type !== "schema") this.resuming = false;
+    const resumed = this.resuming && event.type === "snapshot" && event.ready && event.rows.length === 0;
+    if (event.type === "snapshot" || event.type === "resync") this.resuming = false;
     if (resumed && JSON.stringify(event.schema) !== JSON.stringify(this.columns)) return this.sub.restart("schema_changed");
     if (event.type === "snapshot" && event.ready) this.stored = false;
     if (resumed) return this.publish(this.columns); // this snapshot has no rows

@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { appServer, Device, watch } from "./device.mjs";
+import { random, until } from "./server.mjs";
+
+const range = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => from + i);
+
+test("a list", async (t) => {
+  const server = await appServer(t, `CREATE TABLE app.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT, name TEXT UNIQUE);
+    CREATE TABLE app.likes (message BIGINT PRIMARY KEY)`);
+  const fill = (from, to) => server.sql(`INSERT INTO app.m VALUES ${range(from, to).map((n) => `(${n}, '${n}', '${n}')`)}`, "ana");
+  const run = (name, rows, f) => t.test(name, async (t) => {
+    await server.sql("TRUNCATE app.m; TRUNCATE app.likes");
+    if (rows > 0) await fill(1, rows);
+    const device = new Device(t, server);
+    await f((sql, options, db) => watch(db, sql, options, "list"), await device.login("ana"), device);
+  });
+  const all = "SELECT id, text FROM m";
+
+  await run("keeps loaded rows when new ones arrive, and they stay live", 6, async (list, db) => {
+    const view = list("SELECT m.id, m.text, (SELECT COUNT(*) FROM likes l WHERE l.message = m.id) AS likes FROM m WHERE m.id > ? OR FALSE -- end",
+      { params: [0], key: "m.id", pageSize: 2 }, db);
+    await view.shows("5,6");
+    assert.deepEqual(await Promise.all([view.handle.loadOlder(), view.handle.loadOlder()]), [true, true]);
+    await fill(7, 8);
+    await view.shows("3,4,5,6,7,8");
+    await server.sql("INSERT INTO app.likes VALUES (3)", "ana");
+    await until(() => view.rows[0].likes === "1", "the like");
+    assert.equal(await view.handle.loadOlder(), false);
+    assert.deepEqual(view.state, { hasOlder: false, hasNewer: false, stored: false });
+  });
+
+  await run("pages both ways from a row, by a text key", 12, async (list, db) => {
+    const view = list("SELECT name, text FROM m", { key: "name", around: "3", pageSize: 4 }, db);
+    await view.shows("12,2,3,4,5");
+    assert.deepEqual([view.state.hasOlder, view.state.hasNewer], [true, true]);
+    assert.deepEqual([await view.handle.loadNewer(), await view.handle.loadOlder()], [false, false]);
+    await fill(99, 99);
+    await view.shows("1,10,11,12,2,3,4,5,6,7,8,9,99");
+  });
+
+  await run("has no ceiling, with few live queries, while its rows change", 6000, async (list, db, device) => {
+    const view = list(all, {}, db);
+    const next = random(7);
+    let newest = 6000;
+    while (await view.handle.loadOlder()) {
+      const id = 1 + next(newest);
+      await [() => server.sql(`DELETE FROM app.m WHERE id = ${id}`, "ana"), () => fill(newest + 1, newest += 20),
+        () => server.sql(`UPDATE app.m SET text = 'edited' WHERE id = ${id}`, "ana")][next(3)]();
+    }
+    await view.shows((await server.rows("SELECT text FROM app.m ORDER BY id", "ana")).map(({ text }) => text).join());
+    for (const rows of view.history) assert.ok(rows.every((row, i) => i === 0 || (row.id - rows[i - 1].id > 0 && row.id - rows[i - 1].id < 5)));
+    await until(async () => (await server.rows("SELECT * FROM system.live_queries")).length <= 14, "few live queries");
+    const received = device.received.reduce((n, { rows }) => n + (rows?.length ?? 0), 0);
+    assert.ok(received < 8 * newest, `${received} rows were received`);
+  });
+
+  await run("opens and pages without a network, and shows a write at its end", 6, async (list, db, device) => {
+    const first = list(all, { pageSize: 2 }, db);
+    await first.handle.loadOlder();
+    await first.shows("3,4,5,6");
+    db.close();
+    await device.stores('\\"text\\":\\"3');
+    device.setOnline(false);
+    const again = device.client();
+    const view = list(all, { pageSize: 2 }, again);
+    await view.shows("5,6");
+    await view.handle.loadOlder();
+    const write = again.mutate("INSERT INTO m (text) VALUES ('new')");
+    await view.shows("3,4,5,6,new?");
+    device.setOnline(true);
+    await write;
+    await view.shows("3,4,5,6,new");
+  });
+
+  await run("starts at the newest page after a long absence", 3, async (list, db, device) => {
+    await list(all, { pageSize: 2 }, db).shows("2,3");
+    db.close();
+    await device.stores("columns");
+    await fill(4, 6000);
+    await list(all, { pageSize: 2 }, device.client()).shows("5999,6000");
+  });
+
+  await run("says what is wrong with a query", 0, async (list, db) => {
+    assert.throws(() => list(`${all} ORDER BY id`, {}, db), /without ORDER BY/);
+    assert.throws(() => list(all, { pageSize: 0 }, db), /pageSize/);
+    const view = list("SELECT text FROM m", {}, db);
+    await assert.rejects(view.handle.loadOlder(), /does not select the list's key/);
+    assert.equal(view.error.code, "INVALID_PARAMETER");
+    await list(all, {}, db).shows("");
+  });
+});

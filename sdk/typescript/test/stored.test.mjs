@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { appServer, Device, secret, watch } from "./device.mjs";
+import { until } from "./server.mjs";
+
+const create = "CREATE TABLE app.m (id BIGINT PRIMARY KEY, text TEXT)";
+
+test("stored rows", async (t) => {
+  const server = await appServer(t, `${create}; CREATE TABLE app.marks (group_id TEXT PRIMARY KEY, id BIGINT NOT NULL)`);
+  const inRoom = (sql) => server.sql(`EXECUTE IN GROUP 'room' (${sql})`);
+  const run = (name, f) => t.test(name, async (t) => {
+    await server.sql(`DROP TABLE app.m; ${create}`);
+    await inRoom("INSERT INTO app.m VALUES (1, 'a'), (2, 'b'), (3, 'c')");
+    await f(new Device(t, server));
+  });
+  /** Shows a query, and then again after a reload without a network. */
+  const reload = async (device, sql, options, texts, clientOptions) => {
+    const first = await device.login("ana", clientOptions);
+    await watch(first, sql, options).shows(texts);
+    first.close();
+    await device.stores("columns");
+    device.setOnline(false);
+    device.received.length = 0;
+    const view = watch(device.client(clientOptions), sql, options);
+    await view.shows(texts);
+    assert.equal(view.state.stored, true);
+    return view;
+  };
+  const snapshotRows = (device) => device.received.flatMap((message) => (message.type === "initial_data_batch" && message.rows) || []);
+  const room = { group: "room" };
+
+  for (const [sql, options, before, after, resumes] of [
+    ["SELECT * FROM m", room, "a,b,c", "a,B,d", true],
+    ["SELECT * FROM m", { ...room, lastRows: 2 }, "b,c", "B,d", true],
+    ["SELECT * FROM app.groups.m", {}, "a,b,c", "a,B,d", true],
+    ["SELECT * FROM m ORDER BY id DESC LIMIT 2", room, "c,b", "d,B", false],
+    ["SELECT MAX(text) AS text FROM m", room, "c", "d", false],
+  ]) {
+    await run(`show offline, and then catch up: ${sql} ${JSON.stringify(options)}`, async (device) => {
+      const view = await reload(device, sql, options, before, { bigint: "bigint" });
+      if (resumes) assert.equal(typeof view.rows[0].id, "bigint");
+      for (const change of ["UPDATE app.m SET text = 'B' WHERE id = 2", "DELETE FROM app.m WHERE id = 3", "INSERT INTO app.m VALUES (4, 'd')"]) {
+        await inRoom(change);
+      }
+      device.setOnline(true);
+      await until(() => !view.state.stored, "the server's answer");
+      await view.shows(after);
+      if (resumes) assert.deepEqual(snapshotRows(device), []);
+    });
+  }
+
+  for (const [change, want] of [
+    ["ALTER TABLE app.m ADD COLUMN n INT DEFAULT 7", { id: "1", text: "a", n: 7 }],
+    ["TRUNCATE app.m", undefined],
+    [`DROP TABLE app.m; ${create}`, undefined],
+  ]) {
+    await run(`are replaced after ${change}`, async (device) => {
+      const view = await reload(device, "SELECT * FROM m", room, "a,b,c");
+      await server.sql(change);
+      device.setOnline(true);
+      await until(() => !view.state.stored, "the server's rows");
+      assert.deepEqual(view.rows[0], want);
+    });
+  }
+
+  await run("are deleted when the user may no longer read them", async (device) => {
+    const view = await reload(device, "SELECT * FROM m", room, "a,b,c");
+    await server.sql("ALTER GROUP 'room' DROP MEMBER 'ana'");
+    device.setOnline(true);
+    await until(() => view.error && ![...device.items.keys()].some((key) => key.includes("rows/")), "no stored rows");
+    await server.sql("ALTER GROUP 'room' ADD MEMBER 'ana'");
+  });
+
+  await run("give an inbox its conversations", async (device) => {
+    const open = (db) => {
+      const view = {};
+      view.inbox = db.inbox("m", (list) => (view.shown = list.map((c) => `${c.group} ${c.last?.text} ${c.unread}`).join()), { marks: "marks" });
+      return view;
+    };
+    const first = await device.login("ana");
+    const before = open(first);
+    await until(() => before.shown === "room c 3", "the conversation");
+    first.close();
+    device.setOnline(false);
+    const after = open(device.client());
+    await until(() => after.shown === "room c 3", "the stored conversation");
+    const marked = after.inbox.markRead("room");
+    await inRoom("INSERT INTO app.m VALUES (4, 'd')");
+    device.setOnline(true);
+    await marked;
+    await until(() => after.shown === "room d 1", "the new message");
+  });
+
+  await run("are limited, are each user's own, and go at logout even without a network", async (device) => {
+    const db = await device.login("ana", { maxQueries: 2, maxAttempts: 1 });
+    const stored = () => [...device.items.keys()].filter((key) => key.includes("rows/"));
+    for (const id of [1, 2, 3]) {
+      await watch(db, "SELECT * FROM m WHERE id = ?", { ...room, params: [id] }).shows(" abc"[id]);
+      await device.stores(`\\"id\\":\\"${id}`);
+    }
+    await watch(db, "SELECT * FROM m", { ...room, store: false }).shows("a,b,c");
+    await until(() => stored().length === 2, "two stored results");
+    assert.deepEqual(stored().map((key) => /\[(\d)\]/.exec(key)[1]), ["2", "3"]);
+    device.setOnline(false);
+    const write = assert.rejects(db.mutate("INSERT INTO m VALUES (9, 'unsent')"), { code: "AUTH_REQUIRED" });
+    await assert.rejects(db.logout(), { code: "UNREACHABLE" });
+    await write;
+    assert.deepEqual([...device.items.keys()], []);
+    device.setOnline(true);
+    await db.login("ana", secret);
+    await db.mutate("INSERT INTO m VALUES (10, 'sent')");
+    assert.deepEqual(await server.rows("SELECT text FROM app.m", "ana"), [{ text: "sent" }]);
+  });
+});
