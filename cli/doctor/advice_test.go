@@ -60,7 +60,7 @@ func TestExamine_advisesValidSQL_system(t *testing.T) {
 
 // TestExamine_namesPagesThatExist follows the references to the manual.
 func TestExamine_namesPagesThatExist(t *testing.T) {
-	files, err := filepath.Glob("*.go")
+	files, err := filepath.Glob("../../internal/doctor/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
