@@ -301,6 +301,8 @@ export class Connection implements Link {
       this.cancel("reconnect");
       this.failures = 0;
       this.look();
+    } else if (this.admitted && globalThis.navigator?.onLine === false) {
+      this.ended(lostError(), true);
     } else if (this.admitted) {
       this.unanswered = unansweredPings - 1;
       this.ping();

@@ -22,6 +22,8 @@ export class Subscription implements Tenant {
    * `anew`, with the group that was left, and when a cursor comes behind no change, as of groups without rows.
    */
   onGroups: (anew: boolean, left?: string) => void = () => undefined;
+  /** @internal Called when the server has accepted the query. */
+  onAccepted: ((schema: Column[]) => void) | undefined;
   /** @internal Called when `omittedGroups` changes. */
   onOmitted: (groups: number) => void = () => undefined;
 
@@ -180,6 +182,7 @@ export class Subscription implements Tenant {
         this.noted = f.warnings ?? [];
         this.noteOmitted(f);
         this.adopt(f);
+        this.onAccepted?.(this.schema);
         break;
       case "schema":
         this.adopt(f);

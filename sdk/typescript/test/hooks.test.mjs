@@ -7,7 +7,7 @@ import { until } from "./server.mjs";
 import { browserApp } from "./tabs.mjs";
 
 test("the hooks for logins, lists, writes and profiles", { skip: noBrowser }, async (t) => {
-  const { server, open, setOnline } = await browserApp(t, "hooks.page.mjs", `
+  const { server, context, open, setOnline } = await browserApp(t, "hooks.page.mjs", `
     CREATE TABLE app.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, sender TEXT, text TEXT CHECK (text <> 'bad')) WITH (AUTHOR = 'sender');
     CREATE TABLE app.profiles (id INT PRIMARY KEY, name TEXT) WITH (READERS = 'users')`);
   for (const user of ["ana", "ben"]) {
@@ -33,6 +33,10 @@ test("the hooks for logins, lists, writes and profiles", { skip: noBrowser }, as
   const queries = await server.rows("SELECT * FROM system.live_queries");
   assert.equal(queries.filter((row) => JSON.stringify(row).includes("`ben`")).length, 1);
 
+  await context.setOffline(true);
+  await shows({ connected: "false" });
+  await context.setOffline(false);
+  await shows({ connected: "true" });
   setOnline(false);
   await act("send", ["bad"]);
   await shows({ connected: "false", list: "BEN:1;BEN:2;BEN:3;ANA:4;ANA:bad?;", writes: "true undefined 1 0" });

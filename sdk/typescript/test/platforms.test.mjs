@@ -65,6 +65,11 @@ test("the main entry is under 20 KB compressed", (t) => {
   assert.ok(Math.max(...sizes) < 20 * 1024, String(sizes));
 });
 
+test("the script has all that the module has", async () => {
+  const { KalamDB } = runInNewContext(`${readFileSync(join(root, "dist/kalamdb.min.js"), "utf8")}\n; globalThis`);
+  assert.deepEqual(Object.keys(KalamDB).sort(), Object.keys(await import("../dist/index.js")));
+});
+
 test("no source file imports itself, even for types", () => {
   const done = new Set();
   const visit = (file, path) => {

@@ -1,5 +1,6 @@
-import { sleep } from "../backoff.js";
+import { onAwake } from "../awake.js";
 import { asError, KalamError } from "../errors.js";
+import { attempts } from "../http.js";
 import { callSafely } from "../listeners.js";
 import type { LiveOptions } from "../live.js";
 import type { Requester } from "../requests.js";
@@ -168,9 +169,20 @@ export class PagedList implements List {
         const error = asError(thrown);
         if (!error.retryable) throw error;
         callSafely(() => this.options.onWait?.(error));
-        await sleep(this.host.connection.backoff.after(failures), this.closing.signal);
+        await this.pause(this.host.connection.backoff.after(attempts + failures)); // the request has made its own attempts
       }
     }
+  }
+
+  /** Waits for a time, or until the network may be back. */
+  private async pause(ms: number): Promise<void> {
+    const over = deferred(this.closing.signal);
+    const timer = setTimeout(over.resolve, ms);
+    const stop = onAwake(over.resolve);
+    await over.promise.finally(() => {
+      clearTimeout(timer);
+      stop();
+    });
   }
 
   /** Runs one load at a time in each direction. Further calls share its result. */

@@ -55,6 +55,7 @@ export class LocalLive extends Live {
   ) {
     super(host.connection, sql, (rows, state) => this.deliver(rows, state), given, Infinity);
     this.name = queryName(host.connection, sql, given);
+    this.sub.onAccepted = (columns) => this.accepted(columns);
     host.lives.add(this);
     void this.attach();
   }
@@ -117,11 +118,19 @@ export class LocalLive extends Live {
   protected override take(event: LiveEvent): void {
     const resumed = this.resuming && event.type === "snapshot" && event.ready && event.rows.length === 0;
     if (event.type === "snapshot" || event.type === "resync") this.resuming = false;
-    if (resumed && JSON.stringify(event.schema) !== JSON.stringify(this.columns)) return this.sub.restart("schema_changed");
     if (event.type === "snapshot" && event.ready) this.stored = false;
     if (resumed) return this.publish(this.columns); // this snapshot has no rows
     this.unsaved = true;
     super.take(event);
+  }
+
+  private accepted(columns: Column[]): void {
+    if (!this.resuming) return;
+    if (JSON.stringify(columns) !== JSON.stringify(this.columns)) return this.sub.restart("schema_changed");
+    if (!this.sub.place.groups) return; // an empty snapshot follows, or a resync
+    this.resuming = this.stored = false;
+    this.sub.onGroups(true);
+    this.publish(columns);
   }
 
   private watch(session: Session): void {
