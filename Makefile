@@ -116,7 +116,7 @@ test-deployment: ## the part of test-packages with archives and outside servers
 test-clients: ## the part of test-packages with other languages and browsers
 	@.ci/suite "TypeScript client" npm $(MAKE) sdk
 	@.ci/suite "web console in a browser" "npm chromium" $(MAKE) test-console
-	@.ci/suite "example apps in a browser" npm $(MAKE) example
+	@.ci/suite "example apps in a browser" "npm chromium" $(MAKE) example
 	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
 	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "Python client" python3 $(MAKE) python
@@ -369,9 +369,18 @@ verify-uploads: build ## upload a gigabyte over 100 cut connections, and look fo
 	cd sdk/typescript && npm ci --no-fund --no-audit && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) \
 	    KALAM_UPLOAD_MB=1024 KALAM_UPLOAD_CUTS=100 npm test -- test/tus.test.mjs
 
-example: build ## play the examples chat, group-chat and agent in Chromium (needs Node 20 and npm)
+examples/team-chat/node_modules: examples/team-chat/package-lock.json
+	cd examples/team-chat && npm ci --loglevel=error && touch node_modules
+
+.PHONY: team-chat
+team-chat: build examples/team-chat/node_modules ## start the example team-chat with its own server and sample data (needs Node 20 and npm)
+	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
+	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
+
+# The tests of chat build the client, which team-chat needs too.
+example: build examples/team-chat/node_modules ## play the examples chat, team-chat and agent in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
-	cd examples/group-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
+	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/agent && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 PYTHON := $(CURDIR)/.cache/python/bin
@@ -405,5 +414,5 @@ clean: ## remove what build made; never the data
 	rm -f $(BIN)/kalamdb-server $(BIN)/kalamdb-server-small $(BIN)/kalam $(BIN)/verifylive $(BIN)/crash $(BIN)/nemesis \
 	    $(BIN)/kalamdb-server-failpoint
 	rm -rf $(BIN)/dist .cache sdk/typescript/dist sdk/typescript/node_modules \
-	    $(wildcard examples/*/node_modules) $(ESLINT_DIR)/node_modules $(RESULTS) tests/foreign/duckdb/node_modules \
+	    $(wildcard examples/*/node_modules) examples/team-chat/dist $(ESLINT_DIR)/node_modules $(RESULTS) tests/foreign/duckdb/node_modules \
 	    tests/providers/node_modules console/node_modules

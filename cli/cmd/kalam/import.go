@@ -46,7 +46,7 @@ func importCommand(started *bool) *cobra.Command {
 			"for standard input. All rows are checked before any is sent. If an import is\n" +
 			"interrupted, repeat the command to resume it without duplicating rows.\n\n" +
 			"A ChatGPT or Slack export, as a zip file or a directory, is imported into the tables\n" +
-			"of the group-chat example. Each conversation becomes a group.\n\n" +
+			"of the team-chat example. Each conversation becomes a group.\n\n" +
 			"Without TABLE, FILE is a zip file from kalam export, whose tables and files are loaded.",
 		Example: "  kalam import chat.messages messages.csv --as alice\n" +
 			"  zcat events.ndjson.gz | kalam import app.events - --format ndjson\n" +

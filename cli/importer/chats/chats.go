@@ -1,4 +1,4 @@
-// Package chats brings exports of other chat services into the tables of examples/group-chat. Each
+// Package chats brings exports of other chat services into the tables of examples/team-chat. Each
 // conversation becomes a group of the user who imports it.
 //
 // An export is read twice, as a stream: first whole, so that one that does not read changes

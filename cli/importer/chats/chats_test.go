@@ -46,7 +46,7 @@ func newPlace(t *testing.T) *place {
 	if err != nil {
 		t.Fatal(err)
 	}
-	schema, err := os.ReadFile(filepath.Join(root, "examples", "group-chat", "schema.sql"))
+	schema, err := os.ReadFile(filepath.Join(root, "examples/team-chat/migrations/0001_messages.sql"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (w *writer) open() error {
 	}
 	if fault.Is(err, fault.ColumnNotFound) || fault.Is(err, fault.TableNotFound) {
 		return fault.Wrap(fault.CodeOf(err), err,
-			"importing chats requires the tables and columns in examples/group-chat/schema.sql")
+			"importing chats requires the tables in examples/team-chat/migrations/0001_messages.sql")
 	}
 	if err != nil {
 		return err

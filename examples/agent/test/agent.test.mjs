@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
 import { end, freePort, password, Server, until } from "../../../sdk/typescript/test/server.mjs";
-import { browser, noBrowser } from "../../group-chat/test/browser.mjs";
+import { browser, noBrowser } from "../../chat/test/browser.mjs";
 
 /** A call to the mock of an OpenAI-compatible service. The test writes its answer. */
 class Call {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { binaries, end, freePort, password, Server, until } from "../../../sdk/typescript/test/server.mjs";
-import { browser, noBrowser } from "../../group-chat/test/browser.mjs";
+import { browser, noBrowser } from "./browser.mjs";
 
 const example = fileURLToPath(new URL("..", import.meta.url));
 const tutorial = readFileSync(new URL("../../../docs/first-app.md", import.meta.url), "utf8");

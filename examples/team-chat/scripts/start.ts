@@ -1,0 +1,33 @@
+// Starts everything for local use: KalamDB with the schema and sample data, and the app.
+// The app talks only to KalamDB, so in production it is just static files.
+import { resolve } from "node:path";
+import { build, createServer, preview } from "vite";
+import { installAssistant } from "./assistant";
+import { startDatabase } from "./database";
+import { addSampleData, samplePassword } from "./sample-data";
+import { startStandIn } from "./stand-in";
+
+const { env } = process;
+const listen = { port: Number(env.PORT ?? 3000), strictPort: true };
+const port = Number(env.KALAM_PORT ?? 8090);
+const appOrigin = `http://localhost:${listen.port}`;
+const model = {
+  url: env.OPENAI_BASE_URL || await startStandIn(),
+  name: env.OPENAI_MODEL || "gpt-4o-mini",
+  key: env.OPENAI_API_KEY || "no-key-needed",
+};
+
+const dataDir = resolve(env.DATA_DIR ?? "data");
+const root = await startDatabase({ port, dataDir, appOrigin, modelHost: new URL(model.url).host });
+await installAssistant(root, model);
+await addSampleData(root);
+
+env.VITE_KALAM_URL = `http://127.0.0.1:${port}`;
+env.VITE_SAMPLE_PASSWORD = samplePassword;
+if (process.argv.includes("--dev")) {
+  await (await createServer({ server: listen })).listen();
+} else {
+  await build({ logLevel: "warn" });
+  await preview({ preview: listen });
+}
+console.log(`\nOpen ${appOrigin} and sign up, or sign in as ana, ben or mei with the password ${samplePassword}`);

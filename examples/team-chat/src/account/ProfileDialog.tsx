@@ -1,0 +1,49 @@
+import { useAuth, useMutation, useProfile, useWrites } from "@kalamdb/client/react";
+import { useState, type SubmitEvent } from "react";
+import { Dialog } from "../ui/Dialog";
+import { Problem } from "../ui/states";
+import { useAction } from "../ui/useAction";
+import { imageTypes } from "../ui/useLink";
+import { Avatar, type Profile } from "./Person";
+
+export function ProfileDialog({ me, onClose }: { me: string; onClose: () => void }) {
+  const { logout } = useAuth();
+  const { pending } = useWrites();
+  const { profile } = useProfile<Profile>("profiles", me);
+  const [name, setName] = useState(profile?.name ?? me);
+  const saveName = useMutation(profile ? "UPDATE profiles SET name = $1 WHERE id = 1" : "INSERT INTO profiles (name) VALUES ($1)");
+  const savePhoto = useMutation("REPLACE INTO profiles (id, name, avatar) VALUES (1, $1, FILE('photo'))");
+  const [photo, setPhoto] = useState<File>();
+  const { error, run } = useAction();
+
+  function save(event: SubmitEvent) {
+    event.preventDefault();
+    if (photo) void savePhoto.mutate([name.trim()], { files: { photo } });
+    else void saveName.mutate([name.trim()]);
+    onClose();
+  }
+
+  function signOut() {
+    if (pending.length === 0 || confirm("Some changes have not been sent yet. Sign out and lose them?")) run(logout);
+  }
+
+  return (
+    <Dialog title="Your profile" onClose={onClose}>
+      <form onSubmit={save}>
+        <div className="row portrait"><Avatar user={me} /><span className="muted">@{me}</span></div>
+        <label>
+          Full name
+          <input value={name} onChange={(event) => setName(event.target.value)} required pattern=".*\S.*" maxLength={50} />
+        </label>
+        <label>
+          Photo <input type="file" accept={imageTypes.join()} onChange={(event) => setPhoto(event.target.files?.[0])} />
+        </label>
+        <Problem error={error} />
+        <div className="row spread">
+          <button type="button" className="danger" onClick={signOut}>Sign out</button>
+          <button className="primary">Save</button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,21 @@
+import "@fontsource-variable/inter";
+import "./ui/base.css";
+import { createClient } from "@kalamdb/client";
+import { offline } from "@kalamdb/client/offline";
+import { KalamProvider } from "@kalamdb/client/react";
+import { StrictMode } from "react";
+import { createRoot } from "react-dom/client";
+import { App } from "./App";
+
+const db = createClient({
+  url: import.meta.env.VITE_KALAM_URL ?? location.origin,
+  namespace: "chat",
+  saveLogin: true,
+  offline: offline(),
+});
+
+createRoot(document.getElementById("root")!).render(
+  <StrictMode><KalamProvider client={db}><App /></KalamProvider></StrictMode>,
+);
+
+if (import.meta.env.PROD) void navigator.serviceWorker?.register("/service-worker.js");

@@ -1,0 +1,25 @@
+import { useClient } from "@kalamdb/client/react";
+import type { KalamError } from "@kalamdb/client";
+import { href } from "../route";
+import { Empty, explain } from "../ui/states";
+import { useAction } from "../ui/useAction";
+
+export function Invitation({ token }: { token: string }) {
+  const { groups } = useClient();
+  const { busy, error, run } = useAction();
+  const join = () => run(async () => location.replace(href({ room: await groups.joinByInvite(token) })));
+
+  if (error) {
+    const expired = (error as KalamError).code === "NOT_FOUND";
+    return (
+      <Empty title="You could not join">
+        {expired ? "This link is not valid, or has expired. Ask for a new one." : explain(error)} <a href={href({})}>Go back</a>
+      </Empty>
+    );
+  }
+  return (
+    <Empty title="You have been invited to a room">
+      <button className="primary" disabled={busy} onClick={join}>Join the room</button>
+    </Empty>
+  );
+}

@@ -1,0 +1,27 @@
+import type { Conversation } from "@kalamdb/client";
+import { useConnection, useMutation, type InboxResult } from "@kalamdb/client/react";
+import { useEffect, useSyncExternalStore } from "react";
+import type { Message } from "../messages/sql";
+import { useAction } from "../ui/useAction";
+
+function onVisibilityChange(listener: () => void): () => void {
+  document.addEventListener("visibilitychange", listener);
+  return () => document.removeEventListener("visibilitychange", listener);
+}
+
+/** While the user looks at the end of a room, clears its unread count and tells the other members. */
+export function useReading(room: Conversation<Message>, atEnd: boolean, markRead: InboxResult["markRead"]) {
+  const visible = useSyncExternalStore(onVisibilityChange, () => !document.hidden);
+  const { connected } = useConnection();
+  const { error, run } = useAction();
+  const receipt = useMutation(`INSERT INTO receipts (message) VALUES ($1)
+    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`, { group: room.group });
+  const newest = room.unread > 0 && !room.last?._pending ? room.last?.id : undefined;
+
+  useEffect(() => {
+    if (!newest || !atEnd || !visible || !connected) return;
+    run(() => markRead(room.group, newest));
+    void receipt.mutate([newest]);
+  }, [newest, atEnd, visible, connected]);
+  return { error };
+}
