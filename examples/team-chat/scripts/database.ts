@@ -54,9 +54,17 @@ export async function startDatabase({ port, dataDir, appOrigin, modelHost }: Opt
   });
 
   const url = `http://127.0.0.1:${port}`;
-  while (!await fetch(`${url}/v1/api/healthcheck`).then(({ ok }) => ok, () => false)) await setTimeout(50);
+  while (
+    !(await fetch(`${url}/v1/api/healthcheck`).then(
+      ({ ok }) => ok,
+      () => false,
+    ))
+  )
+    await setTimeout(50);
   const password = readFileSync(join(dataDir, "db", "root_password"), "utf8").trim();
-  execFileSync(program("kalam"), ["migrate", "--url", url, "--user", "root"],
-    { stdio: "inherit", env: { ...process.env, KALAM_PASSWORD: password } });
+  execFileSync(program("kalam"), ["migrate", "--url", url, "--user", "root"], {
+    stdio: "inherit",
+    env: { ...process.env, KALAM_PASSWORD: password },
+  });
   return createClient({ url, namespace: "chat", auth: { user: "root", password } });
 }

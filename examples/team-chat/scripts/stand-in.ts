@@ -5,8 +5,9 @@ import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
 
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const { messages } = await json(request) as { messages: unknown[] };
-  const text = "I am a stand-in, **not a language model**. A flow in KalamDB sent me " +
+  const { messages } = (await json(request)) as { messages: unknown[] };
+  const text =
+    "I am a stand-in, **not a language model**. A flow in KalamDB sent me " +
     `${messages.length === 1 ? "one message" : `${messages.length} messages`} and streams this reply to the room. ` +
     "Set `OPENAI_BASE_URL` for real answers.";
   response.writeHead(200, { "Content-Type": "text/event-stream" });

@@ -12,15 +12,15 @@ const listen = { port: Number(env.PORT ?? 3000), strictPort: true };
 const port = Number(env.KALAM_PORT ?? 8090);
 const appOrigin = `http://localhost:${listen.port}`;
 const model = {
-  url: env.OPENAI_BASE_URL || await startStandIn(),
+  url: env.OPENAI_BASE_URL || (await startStandIn()),
   name: env.OPENAI_MODEL || "gpt-4o-mini",
   key: env.OPENAI_API_KEY || "no-key-needed",
 };
 
 const dataDir = resolve(env.DATA_DIR ?? "data");
 const root = await startDatabase({ port, dataDir, appOrigin, modelHost: new URL(model.url).host });
+await addSampleData(root); // first, so that the model is not asked about sample messages
 await installAssistant(root, model);
-await addSampleData(root);
 
 env.VITE_KALAM_URL = `http://127.0.0.1:${port}`;
 env.VITE_SAMPLE_PASSWORD = samplePassword;

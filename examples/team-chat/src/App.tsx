@@ -27,7 +27,11 @@ function Chat({ me }: { me: string }) {
     if (room) return <Room key={room.group} me={me} room={room} thread={route.thread} markRead={markRead} />;
     if (loading || error) return <Loading error={error} />;
     if (!route.room) return <Empty title="Welcome to Team chat">Pick a conversation, or press + to start one.</Empty>;
-    return <Empty title="You are not in this room">Ask one of its admins for a link. <a href={href({})}>Go back</a></Empty>;
+    return (
+      <Empty title="You are not in this room">
+        Ask one of its admins for a link. <a href={href({})}>Go back</a>
+      </Empty>
+    );
   }
 
   return (

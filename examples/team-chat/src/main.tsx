@@ -15,7 +15,11 @@ const db = createClient({
 });
 
 createRoot(document.getElementById("root")!).render(
-  <StrictMode><KalamProvider client={db}><App /></KalamProvider></StrictMode>,
+  <StrictMode>
+    <KalamProvider client={db}>
+      <App />
+    </KalamProvider>
+  </StrictMode>,
 );
 
 if (import.meta.env.PROD) void navigator.serviceWorker?.register("/service-worker.js");

@@ -10,7 +10,8 @@ import { binaries, end, freePort, until } from "../../../sdk/typescript/test/ser
 export const folder = join(import.meta.dirname, "..");
 
 const executablePath = process.env.PATH.split(delimiter)
-  .flatMap((path) => ["chromium", "chromium-browser", "google-chrome"].map((name) => join(path, name))).find(existsSync);
+  .flatMap((path) => ["chromium", "chromium-browser", "google-chrome"].map((name) => join(path, name)))
+  .find(existsSync);
 
 export class App {
   dir = mkdtempSync(join(tmpdir(), "kalamdb-team-chat-"));
@@ -34,8 +35,16 @@ export class App {
   async run(env = {}) {
     let output = "";
     this.process = spawn(process.execPath, ["--import", "tsx", "scripts/start.ts"], {
-      cwd: folder, stdio: ["ignore", "pipe", "inherit"],
-      env: { PATH: process.env.PATH, KALAM_BIN: binaries, DATA_DIR: this.dir, PORT: this.port, KALAM_PORT: this.databasePort, ...env },
+      cwd: folder,
+      stdio: ["ignore", "pipe", "inherit"],
+      env: {
+        PATH: process.env.PATH,
+        KALAM_BIN: binaries,
+        DATA_DIR: this.dir,
+        PORT: this.port,
+        KALAM_PORT: this.databasePort,
+        ...env,
+      },
     });
     this.process.stdout.on("data", (text) => (output += text));
     await until(() => {
@@ -53,7 +62,9 @@ export class App {
   }
 
   kalam(...args) {
-    execFileSync(join(binaries, "kalam"), [...args, "--url", this.databaseUrl], { env: { KALAM_PASSWORD: this.rootPassword } });
+    execFileSync(join(binaries, "kalam"), [...args, "--url", this.databaseUrl], {
+      env: { KALAM_PASSWORD: this.rootPassword },
+    });
   }
 
   /** Opens a page with a browser profile of its own. */
@@ -61,9 +72,15 @@ export class App {
     const page = await this.browser.newPage({ viewport: { width: 1280, height: 800 }, locale: "en-US" });
     page.setDefaultTimeout(Number(process.env.KALAM_WAIT_MS ?? 60_000));
     page.on("pageerror", (error) => this.problems.push(error.stack));
-    page.on("dialog", (dialog) => dialog.type() === "confirm" ? dialog.accept() : this.problems.push("a script opened a dialog"));
-    page.on("request", (request) => [this.url, this.databaseUrl].includes(new URL(request.url()).origin) ||
-      this.problems.push(`request to ${request.url()}`));
+    page.on("dialog", (dialog) =>
+      dialog.type() === "confirm" ? dialog.accept() : this.problems.push("a script opened a dialog"),
+    );
+    page.on(
+      "request",
+      (request) =>
+        [this.url, this.databaseUrl].includes(new URL(request.url()).origin) ||
+        this.problems.push(`request to ${request.url()}`),
+    );
     await page.goto(address);
     return page;
   }
@@ -78,9 +95,20 @@ export async function checkPage(page, name) {
     await page.emulateMedia({ colorScheme });
     const pictures = process.env.KALAM_SCREENSHOTS;
     if (pictures) await page.screenshot({ path: join(pictures, `${name}-${colorScheme}.png`) });
-    const options = { preload: false, resultTypes: ["violations"], runOnly: colorScheme === "dark" ? ["color-contrast"] : ["wcag2a", "wcag2aa"] };
+    const options = {
+      preload: false,
+      resultTypes: ["violations"],
+      runOnly: colorScheme === "dark" ? ["color-contrast"] : ["wcag2a", "wcag2aa"],
+    };
     const { violations } = await page.evaluate((o) => globalThis.axe.run(o), options);
-    assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}`)), [], `${name}, ${colorScheme}`);
+    assert.deepEqual(
+      violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}`)),
+      [],
+      `${name}, ${colorScheme}`,
+    );
   }
-  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than the window`);
+  assert.ok(
+    await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth),
+    `${name} is wider than the window`,
+  );
 }

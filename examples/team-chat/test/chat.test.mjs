@@ -49,15 +49,16 @@ test("team chat", async (t) => {
   const asAna = clientOf("ana");
   const ana = await app.open();
   let zoe, group;
-  const texts = async (pattern) => (await asAna.query("SELECT text FROM messages WHERE text LIKE $1 ORDER BY id",
-    [pattern], { group })).rows.map(({ text }) => text);
+  const texts = async (pattern) =>
+    (await asAna.query("SELECT text FROM messages WHERE text LIKE $1 ORDER BY id", [pattern], { group })).rows.map(
+      ({ text }) => text,
+    );
 
   // Each step continues from the previous one, so the first failure ends the test.
   async function step(name, body) {
     let passed = false;
     await t.test(name, async () => {
-      await body();
-      assert.deepEqual(app.problems, []);
+      await body().finally(() => assert.deepEqual(app.problems, []));
       passed = true;
     });
     assert.ok(passed, `stopped at: ${name}`);
@@ -107,7 +108,10 @@ test("team chat", async (t) => {
   await step("typing, Markdown without HTML, edits and read receipts", async () => {
     await zoe.getByRole("textbox", { name: "Message" }).fill("h");
     await see(ana, "Zoe Park is typing");
-    await say(zoe, "**bold** <img src=x onerror=alert(1)> [bad](javascript:alert(1)) ![far](https://example.invalid/a.png)");
+    await say(
+      zoe,
+      "**bold** <img src=x onerror=alert(1)> [bad](javascript:alert(1)) ![far](https://example.invalid/a.png)",
+    );
     await see(ana, "<img src=x onerror=alert(1)>");
     await gone(ana, "is typing");
     assert.equal(await message(ana, "bold").locator("strong").innerText(), "bold");
@@ -172,7 +176,8 @@ test("team chat", async (t) => {
       [asAna, "INSERT INTO messages (text, assistant) VALUES ('x', 'done')"],
       [asAna, "UPDATE messages SET text = 'x', edited = TRUE WHERE sender = 'zoe'"],
       [asAna, "UPDATE receipts SET message = 1 WHERE who = 'zoe'"],
-    ]) await assert.rejects(client.query(sql, [], { group }), { code: "PERMISSION_DENIED" }, sql);
+    ])
+      await assert.rejects(client.query(sql, [], { group }), { code: "PERMISSION_DENIED" }, sql);
     await assert.rejects(clientOf("ben").query("SELECT * FROM messages", [], { group }), { code: "GROUP_NOT_FOUND" });
   });
 
@@ -180,8 +185,18 @@ test("team chat", async (t) => {
     await act(zoe, "a chart", "Delete");
     await act(ana, "Hello all", "Delete");
     await gone(zoe, "Hello all");
-    await until(async () => (await asAna.query(`SELECT 1 FROM messages WHERE thread IS NOT NULL
-      UNION SELECT 1 FROM reactions UNION SELECT 1 FROM user_files`, [], { group })).rows.length === 0, "the clean-up");
+    await until(
+      async () =>
+        (
+          await asAna.query(
+            `SELECT 1 FROM messages WHERE thread IS NOT NULL
+      UNION SELECT 1 FROM reactions UNION SELECT 1 FROM user_files`,
+            [],
+            { group },
+          )
+        ).rows.length === 0,
+      "the clean-up",
+    );
   });
 
   await step("direct messages, unread counts, and a refused message", async () => {
@@ -216,12 +231,16 @@ test("team chat", async (t) => {
   });
 
   await step("scrolling back keeps the row that is being read", async () => {
-    const insert = (from, count) => asAna.query(
-      `INSERT INTO messages (text) VALUES ${Array.from({ length: count }, (_, i) => `('number ${from + i}.')`)}`, [], { group });
+    const insert = (from, count) =>
+      asAna.query(
+        `INSERT INTO messages (text) VALUES ${Array.from({ length: count }, (_, i) => `('number ${from + i}.')`)}`,
+        [],
+        { group },
+      );
     await insert(0, 120);
     await enter(zoe, "Ana's <i>");
     await see(zoe, "number 119.");
-    await until(async () => await zoe.getByRole("article").count() === 50, "one page");
+    await until(async () => (await zoe.getByRole("article").count()) === 50, "one page");
     const before = await zoe.locator(".viewport").evaluate((box) => {
       box.scrollTop = 0;
       return box.querySelector("[data-row]").getBoundingClientRect().top;
@@ -242,8 +261,13 @@ test("team chat", async (t) => {
     const write = (name, value) => writeFileSync(join(slack, name), JSON.stringify(value));
     write("users.json", [{ id: "U1", name: "bob", real_name: "Bob" }]);
     write("channels.json", [{ id: "C1", name: "archive" }]);
-    write("archive/2024-03-02.json", [["1709337600.000100", "old question"], ["1709337660.000100", "old answer @assistant"]]
-      .map(([ts, text]) => ({ type: "message", user: "U1", ts, thread_ts: "1709337600.000100", text })));
+    write(
+      "archive/2024-03-02.json",
+      [
+        ["1709337600.000100", "old question"],
+        ["1709337660.000100", "old answer @assistant"],
+      ].map(([ts, text]) => ({ type: "message", user: "U1", ts, thread_ts: "1709337600.000100", text })),
+    );
     app.kalam("import", "chat.messages", slack, "--as", "ana");
     await enter(ana, "archive");
     await see(message(ana, "old question"), "Bob imported by @ana");
@@ -253,7 +277,11 @@ test("team chat", async (t) => {
 
   let answer;
   const model = createServer(async (request, response) => {
-    answer = { request, body: await json(request), response: response.writeHead(200, { "Content-Type": "text/event-stream" }) };
+    answer = {
+      request,
+      body: await json(request),
+      response: response.writeHead(200, { "Content-Type": "text/event-stream" }),
+    };
   }).listen(0, "127.0.0.1");
   t.after(() => model.close().closeAllConnections());
   await once(model, "listening");
@@ -273,20 +301,29 @@ test("team chat", async (t) => {
     await see(message(zoe, "offline 4"), "Waiting to send");
     await link(zoe, "Ana Ribeiro").waitFor();
     await say(zoe, "offline 5");
-    await app.run({ OPENAI_BASE_URL: `http://127.0.0.1:${model.address().port}/v1/`, OPENAI_MODEL: "small", OPENAI_API_KEY: "it's secret" });
+    await app.run({
+      OPENAI_BASE_URL: `http://127.0.0.1:${model.address().port}/v1/`,
+      OPENAI_MODEL: "small",
+      OPENAI_API_KEY: "it's secret",
+    });
     for (const page of [ana, zoe]) await page.evaluate(() => dispatchEvent(new Event("online"))); // ends the backoff
     await see(ana, "offline 5");
     await loaded(ana.getByAltText("Attached image"));
     await gone(zoe, "Waiting to send");
-    assert.deepEqual(await texts("offline%"), [1, 2, 3, 4, 5].map((n) => `offline ${n}`));
+    assert.deepEqual(
+      await texts("offline%"),
+      [1, 2, 3, 4, 5].map((n) => `offline ${n}`),
+    );
     assert.equal(await zoe.getByText(/^offline \d/).count(), 5);
   });
 
   await step("the assistant streams the answer of the configured model", async () => {
     await say(zoe, "@assistant, what now?");
     const { request, body, response } = await until(() => answer, "a call to the model");
-    assert.deepEqual([request.url, request.headers.authorization, body.model, body.messages.at(-1)],
-      ["/v1/chat/completions", "Bearer it's secret", "small", { role: "user", content: "zoe: @assistant, what now?" }]);
+    assert.deepEqual(
+      [request.url, request.headers.authorization, body.model, body.messages.at(-1)],
+      ["/v1/chat/completions", "Bearer it's secret", "small", { role: "user", content: "zoe: @assistant, what now?" }],
+    );
     const send = (content) => response.write(`data: ${JSON.stringify({ choices: [{ delta: { content } }] })}\n\n`);
     send("Grüße");
     await see(message(ana, "Grüße"), "Writing…");

@@ -18,11 +18,16 @@ export function Avatar({ user }: { user: string }) {
   const { profile } = useProfile<Profile>("profiles", user);
   const { url } = useLink(profile?._pending ? null : profile?.avatar, async () => {
     const { rows } = await db.query<{ path: string }>(
-      "SELECT FILE_URL(avatar) AS path FROM chat.*.profiles WHERE _owner = $1", [user]);
+      "SELECT FILE_URL(avatar) AS path FROM chat.*.profiles WHERE _owner = $1",
+      [user],
+    );
     return `${import.meta.env.VITE_KALAM_URL ?? ""}${rows[0]?.path}&w=160`;
   });
   const name = profile?.name ?? user;
-  const initials = name.split(/\s+/, 2).map(([first]) => first).join("");
+  const initials = name
+    .split(/\s+/, 2)
+    .map(([first]) => first)
+    .join("");
   const hue = [...user].reduce((sum, letter) => (sum * 37 + letter.charCodeAt(0)) % 360, 0);
   return (
     <span className="avatar" style={{ "--hue": hue } as CSSProperties} title={name} aria-hidden>

@@ -11,7 +11,9 @@ export function ProfileDialog({ me, onClose }: { me: string; onClose: () => void
   const { pending } = useWrites();
   const { profile } = useProfile<Profile>("profiles", me);
   const [name, setName] = useState(profile?.name ?? me);
-  const saveName = useMutation(profile ? "UPDATE profiles SET name = $1 WHERE id = 1" : "INSERT INTO profiles (name) VALUES ($1)");
+  const saveName = useMutation(
+    profile ? "UPDATE profiles SET name = $1 WHERE id = 1" : "INSERT INTO profiles (name) VALUES ($1)",
+  );
   const savePhoto = useMutation("REPLACE INTO profiles (id, name, avatar) VALUES (1, $1, FILE('photo'))");
   const [photo, setPhoto] = useState<File>();
   const { error, run } = useAction();
@@ -30,17 +32,28 @@ export function ProfileDialog({ me, onClose }: { me: string; onClose: () => void
   return (
     <Dialog title="Your profile" onClose={onClose}>
       <form onSubmit={save}>
-        <div className="row portrait"><Avatar user={me} /><span className="muted">@{me}</span></div>
+        <div className="row portrait">
+          <Avatar user={me} />
+          <span className="muted">@{me}</span>
+        </div>
         <label>
           Full name
-          <input value={name} onChange={(event) => setName(event.target.value)} required pattern=".*\S.*" maxLength={50} />
+          <input
+            value={name}
+            onChange={(event) => setName(event.target.value)}
+            required
+            pattern=".*\S.*"
+            maxLength={50}
+          />
         </label>
         <label>
           Photo <input type="file" accept={imageTypes.join()} onChange={(event) => setPhoto(event.target.files?.[0])} />
         </label>
         <Problem error={error} />
         <div className="row spread">
-          <button type="button" className="danger" onClick={signOut}>Sign out</button>
+          <button type="button" className="danger" onClick={signOut}>
+            Sign out
+          </button>
           <button className="primary">Save</button>
         </div>
       </form>

@@ -27,15 +27,28 @@ export function SignIn() {
         <h1>{isNew ? "Create your account" : "Sign in to Team chat"}</h1>
         {invite && <p className="muted">You have been invited to a room.</p>}
         {auth.error && <p className="muted">Your login has ended. Sign in again to send any waiting messages.</p>}
-        {isNew && <label>Full name <input name="name" required pattern=".*\S.*" maxLength={50} autoComplete="name" /></label>}
-        <label>Username <input name="user" required autoCapitalize="none" autoComplete="username" /></label>
+        {isNew && (
+          <label>
+            Full name <input name="name" required pattern=".*\S.*" maxLength={50} autoComplete="name" />
+          </label>
+        )}
+        <label>
+          Username <input name="user" required autoCapitalize="none" autoComplete="username" />
+        </label>
         <label>
           Password
-          <input name="password" type="password" required minLength={8}
-            autoComplete={isNew ? "new-password" : "current-password"} />
+          <input
+            name="password"
+            type="password"
+            required
+            minLength={8}
+            autoComplete={isNew ? "new-password" : "current-password"}
+          />
         </label>
         <Problem error={error} />
-        <button className="primary" disabled={busy}>{isNew ? "Sign up" : "Sign in"}</button>
+        <button className="primary" disabled={busy}>
+          {isNew ? "Sign up" : "Sign in"}
+        </button>
         <button type="button" className="link" onClick={() => setIsNew(!isNew)}>
           {isNew ? "I already have an account" : "Create an account"}
         </button>
@@ -44,7 +57,9 @@ export function SignIn() {
         <p className="row muted">
           Or try it as
           {["ana", "ben", "mei"].map((user) => (
-            <button key={user} disabled={busy} onClick={() => run(() => auth.login(user, samplePassword))}>{user}</button>
+            <button key={user} disabled={busy} onClick={() => run(() => auth.login(user, samplePassword))}>
+              {user}
+            </button>
           ))}
         </p>
       )}

@@ -38,9 +38,10 @@ export function Composer({ label, thread, children }: { label: string; thread: s
   function send() {
     if (isEmpty) return;
     // The message shows at once, and is sent when there is a network. <Status> reports a refusal.
-    void mutate([text.trim(), thread], image
-      ? { files: { image }, preview: { sender: me, image: image.name } }
-      : { preview: { sender: me } });
+    void mutate(
+      [text.trim(), thread],
+      image ? { files: { image }, preview: { sender: me, image: image.name } } : { preview: { sender: me } },
+    );
     setText("");
     setImage(undefined);
     setError(undefined);
@@ -57,15 +58,30 @@ export function Composer({ label, thread, children }: { label: string; thread: s
       )}
       <div className="field">
         <IconButton icon={ImagePlus} label="Attach an image" onClick={() => picker.current?.click()} />
-        <Editor label={label} placeholder={thread ? "Reply" : "Write a message"} value={text} onChange={setText} onSubmit={send}
-          onPaste={(event) => attach(event.clipboardData.files[0])} autoFocus={matchMedia("(pointer: fine)").matches} />
+        <Editor
+          label={label}
+          placeholder={thread ? "Reply" : "Write a message"}
+          value={text}
+          onChange={setText}
+          onSubmit={send}
+          onPaste={(event) => attach(event.clipboardData.files[0])}
+          autoFocus={matchMedia("(pointer: fine)").matches}
+        />
         <IconButton icon={SendHorizontal} label="Send" className="primary" disabled={isEmpty} onClick={send} />
       </div>
-      <input ref={picker} type="file" accept={imageTypes.join()} hidden onChange={({ target }) => {
-        attach(target.files?.[0]);
-        target.value = "";
-      }} />
-      <p className="note" role="status">{children}</p>
+      <input
+        ref={picker}
+        type="file"
+        accept={imageTypes.join()}
+        hidden
+        onChange={({ target }) => {
+          attach(target.files?.[0]);
+          target.value = "";
+        }}
+      />
+      <p className="note" role="status">
+        {children}
+      </p>
     </div>
   );
 }

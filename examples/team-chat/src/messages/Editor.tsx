@@ -20,7 +20,13 @@ export function Editor({ label, onChange, onSubmit, onEscape, ...rest }: Props) 
   }
 
   return (
-    <textarea rows={1} aria-label={label} onChange={(event) => onChange(event.target.value)} onKeyDown={onKeyDown}
-      onFocus={({ target }) => target.setSelectionRange(target.value.length, target.value.length)} {...rest} />
+    <textarea
+      rows={1}
+      aria-label={label}
+      onChange={(event) => onChange(event.target.value)}
+      onKeyDown={onKeyDown}
+      onFocus={({ target }) => target.setSelectionRange(target.value.length, target.value.length)}
+      {...rest}
+    />
   );
 }

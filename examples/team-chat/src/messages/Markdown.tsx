@@ -4,7 +4,13 @@ import remarkBreaks from "remark-breaks";
 import remarkGfm from "remark-gfm";
 
 const link = (href: string | undefined, text: ReactNode) =>
-  (href ? <a href={href} target="_blank" rel="noreferrer">{text}</a> : text);
+  href ? (
+    <a href={href} target="_blank" rel="noreferrer">
+      {text}
+    </a>
+  ) : (
+    text
+  );
 
 const components: Components = {
   a: ({ href, children }) => link(href, children),
@@ -15,6 +21,8 @@ const components: Components = {
 /** react-markdown shows HTML as text, and removes unsafe addresses such as `javascript:`. */
 export const Markdown = memo(({ text }: { text: string }) => (
   <div className="markdown">
-    <ReactMarkdown remarkPlugins={[remarkGfm, remarkBreaks]} components={components}>{text}</ReactMarkdown>
+    <ReactMarkdown remarkPlugins={[remarkGfm, remarkBreaks]} components={components}>
+      {text}
+    </ReactMarkdown>
   </div>
 ));

@@ -37,34 +37,66 @@ export function MessageRow({ message, continued, inThread, isLast, myReactions, 
   }
 
   function confirmDelete() {
-    if (confirm(replies > 0 ? "Delete this message and its replies?" : "Delete this message?")) void remove.mutate([id]);
+    if (confirm(replies > 0 ? "Delete this message and its replies?" : "Delete this message?"))
+      void remove.mutate([id]);
   }
 
   return (
     <article className="message" data-continued={continued} tabIndex={isLast ? 0 : -1}>
       {!continued && <Heading message={message} />}
       <div className="body" data-row data-pending={message._pending} aria-busy={assistant === "writing"}>
-        {draft === undefined ? <Markdown text={message.text} /> : <>
-          <Editor label="Edit message" value={draft} onChange={setDraft} onSubmit={saveDraft} onEscape={() => setDraft(undefined)} autoFocus />
-          <p className="note">
-            <button className="link" onClick={saveDraft}>Save</button>
-            <button className="link" onClick={() => setDraft(undefined)}>Cancel</button>
-          </p>
-        </>}
+        {draft === undefined ? (
+          <Markdown text={message.text} />
+        ) : (
+          <>
+            <Editor
+              label="Edit message"
+              value={draft}
+              onChange={setDraft}
+              onSubmit={saveDraft}
+              onEscape={() => setDraft(undefined)}
+              autoFocus
+            />
+            <p className="note">
+              <button className="link" onClick={saveDraft}>
+                Save
+              </button>
+              <button className="link" onClick={() => setDraft(undefined)}>
+                Cancel
+              </button>
+            </p>
+          </>
+        )}
         {message.image && <Picture file={message.image} unsent={id.startsWith("pending:")} />}
-        {assistant === "writing" && <p className="note"><span className="spinner" /> Writing…</p>}
+        {assistant === "writing" && (
+          <p className="note">
+            <span className="spinner" /> Writing…
+          </p>
+        )}
         {assistant === "failed" && <p className="problem">The assistant did not finish. Ask again later.</p>}
         {message.edited && <p className="note">Edited</p>}
-        {message._pending && <p className="note sending"><Clock /> Waiting to send</p>}
+        {message._pending && (
+          <p className="note sending">
+            <Clock /> Waiting to send
+          </p>
+        )}
         <Reactions message={message} mine={myReactions} />
         {replies > 0 && !inThread && (
-          <a className="replies" href={href(thread)}><MessageSquare /> {replies} {replies === 1 ? "reply" : "replies"}</a>
+          <a className="replies" href={href(thread)}>
+            <MessageSquare /> {replies} {replies === 1 ? "reply" : "replies"}
+          </a>
         )}
         {seenBy.length > 0 && (
           <p className="note">
             <CheckCheck />
             <span>
-              Seen by {seenBy.slice(0, 3).map((user, i) => <span key={user}>{i > 0 && ", "}<Name user={user} /></span>)}
+              Seen by{" "}
+              {seenBy.slice(0, 3).map((user, i) => (
+                <span key={user}>
+                  {i > 0 && ", "}
+                  <Name user={user} />
+                </span>
+              ))}
               {seenBy.length > 3 && ` and ${seenBy.length - 3} more`}
             </span>
           </p>
@@ -85,12 +117,30 @@ export function MessageRow({ message, continued, inThread, isLast, myReactions, 
 function Heading({ message: { sender, sent_at, assistant, imported } }: { message: Message }) {
   const time = <time dateTime={sent_at}>{timeFormat.format(new Date(sent_at))}</time>;
   if (assistant) {
-    return <><span className="avatar bot"><Sparkles /></span><h3>Assistant <span className="tag">Bot</span> {time}</h3></>;
+    return (
+      <>
+        <span className="avatar bot">
+          <Sparkles />
+        </span>
+        <h3>
+          Assistant <span className="tag">Bot</span> {time}
+        </h3>
+      </>
+    );
   }
-  return <>
-    <Avatar user={sender} />
-    <h3>
-      {imported?.by ? <>{String(imported.by)} <span className="tag">imported by @{sender}</span></> : <Name user={sender} />} {time}
-    </h3>
-  </>;
+  return (
+    <>
+      <Avatar user={sender} />
+      <h3>
+        {imported?.by ? (
+          <>
+            {String(imported.by)} <span className="tag">imported by @{sender}</span>
+          </>
+        ) : (
+          <Name user={sender} />
+        )}{" "}
+        {time}
+      </h3>
+    </>
+  );
 }

@@ -19,22 +19,34 @@ function useToggle({ message, mine }: Props): (emoji: string) => void {
 export function ReactionPicker(props: Props) {
   const toggle = useToggle(props);
   return choices.map((emoji) => (
-    <button key={emoji} className="icon" aria-label={`React with ${emoji}`} onClick={() => toggle(emoji)}>{emoji}</button>
+    <button key={emoji} className="icon" aria-label={`React with ${emoji}`} onClick={() => toggle(emoji)}>
+      {emoji}
+    </button>
   ));
 }
 
 export function Reactions({ message, mine }: Props) {
   const { me } = useRoom();
   const toggle = useToggle({ message, mine });
-  const all = [...(message.reactions ?? []).filter(({ who }) => who !== me), ...mine.map((emoji) => ({ emoji, who: me }))];
+  const all = [
+    ...(message.reactions ?? []).filter(({ who }) => who !== me),
+    ...mine.map((emoji) => ({ emoji, who: me })),
+  ];
   return (
     <div className="reactions">
       {choices.map((emoji) => {
         const users = all.filter((reaction) => reaction.emoji === emoji).map(({ who }) => `@${who}`);
-        return users.length > 0 && (
-          <button key={emoji} aria-pressed={mine.includes(emoji)} title={users.join(", ")} onClick={() => toggle(emoji)}>
-            {emoji} {users.length}
-          </button>
+        return (
+          users.length > 0 && (
+            <button
+              key={emoji}
+              aria-pressed={mine.includes(emoji)}
+              title={users.join(", ")}
+              onClick={() => toggle(emoji)}
+            >
+              {emoji} {users.length}
+            </button>
+          )
         );
       })}
     </div>

@@ -24,8 +24,13 @@ const isPlain = (message: Message) => !message.assistant && !message.imported;
 
 /** Whether a message follows its sender's previous one closely enough to share its heading. */
 function continues(message: Message, previous: Message | undefined): boolean {
-  return previous?.sender === message.sender && isPlain(message) && isPlain(previous) &&
-    dayOf(previous) === dayOf(message) && Date.parse(message.sent_at) - Date.parse(previous.sent_at) < 5 * 60_000;
+  return (
+    previous?.sender === message.sender &&
+    isPlain(message) &&
+    isPlain(previous) &&
+    dayOf(previous) === dayOf(message) &&
+    Date.parse(message.sent_at) - Date.parse(previous.sent_at) < 5 * 60_000
+  );
 }
 
 /** The arrow keys move between messages. */
@@ -45,12 +50,20 @@ export function Timeline({ list, parent, receipts = [], onAtEnd, children }: Pro
   const rows = parent && !list.hasOlder ? [parent, ...list.rows] : list.rows;
   // The user's own reactions have their own plain query, in which a write shows at once, even offline.
   const mine = useLive<{ message: string; emoji: string }>(
-    "SELECT message, emoji, who FROM reactions WHERE who = $1", [me], { group });
+    "SELECT message, emoji, who FROM reactions WHERE who = $1",
+    [me],
+    { group },
+  );
 
   const stored = rows.filter(({ id }) => !id.startsWith("pending:"));
-  const seen = receipts.map(({ who, message }) => ({ who, row: stored.findLast(({ id }) => BigInt(id) <= BigInt(message)) }));
+  const seen = receipts.map(({ who, message }) => ({
+    who,
+    row: stored.findLast(({ id }) => BigInt(id) <= BigInt(message)),
+  }));
   const unsent = rows.length - stored.length > 0 ? rows.at(-1)?.id : undefined;
-  useEffect(() => { if (unsent) scrollToEnd(); }, [unsent]);
+  useEffect(() => {
+    if (unsent) scrollToEnd();
+  }, [unsent]);
   useEffect(() => onAtEnd?.(atEnd), [atEnd]);
 
   function scrolled() {
@@ -74,17 +87,27 @@ export function Timeline({ list, parent, receipts = [], onAtEnd, children }: Pro
             return (
               <Fragment key={message.id}>
                 {(!previous || dayOf(previous) !== dayOf(message)) && <p className="divider">{dayOf(message)}</p>}
-                <MessageRow message={message} inThread={Boolean(parent)} isLast={i === rows.length - 1}
+                <MessageRow
+                  message={message}
+                  inThread={Boolean(parent)}
+                  isLast={i === rows.length - 1}
                   continued={previous !== parent && continues(message, previous)}
                   myReactions={mine.rows.filter((row) => row.message === message.id).map(({ emoji }) => emoji)}
-                  seenBy={seen.filter(({ who, row }) => row === message && who !== message.sender).map(({ who }) => who)} />
+                  seenBy={seen
+                    .filter(({ who, row }) => row === message && who !== message.sender)
+                    .map(({ who }) => who)}
+                />
                 {message === parent && <p className="divider">{list.rows.length > 0 ? "Replies" : "No replies yet"}</p>}
               </Fragment>
             );
           })}
         </div>
       </div>
-      {!atEnd && <button className="jump" onClick={scrollToEnd}><ArrowDown /> Latest messages</button>}
+      {!atEnd && (
+        <button className="jump" onClick={scrollToEnd}>
+          <ArrowDown /> Latest messages
+        </button>
+      )}
     </div>
   );
 }

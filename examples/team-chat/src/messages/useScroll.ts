@@ -11,7 +11,8 @@ export function useScroll() {
   const lastTop = useRef(0);
   const [atEnd, setAtEnd] = useState(true);
 
-  const offsetOf = (row: Element) => row.getBoundingClientRect().top - viewport.current!.firstElementChild!.getBoundingClientRect().top;
+  const offsetOf = (row: Element) =>
+    row.getBoundingClientRect().top - viewport.current!.firstElementChild!.getBoundingClientRect().top;
 
   function restore() {
     const box = viewport.current;
@@ -31,8 +32,10 @@ export function useScroll() {
     if (!anchor.current && box.scrollTop >= lastTop.current) return; // the list grew; the user did not scroll up
     if (anchor.current) restore();
     const { top } = box.getBoundingClientRect();
-    const row = box.scrollHeight - box.scrollTop - box.clientHeight < 8 ? undefined
-      : [...box.querySelectorAll("[data-row]")].find((row) => row.getBoundingClientRect().bottom > top);
+    const row =
+      box.scrollHeight - box.scrollTop - box.clientHeight < 8
+        ? undefined
+        : [...box.querySelectorAll("[data-row]")].find((row) => row.getBoundingClientRect().bottom > top);
     anchor.current = row && { row, offset: offsetOf(row) };
     lastTop.current = box.scrollTop;
     setAtEnd(!row);

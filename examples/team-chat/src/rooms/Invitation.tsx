@@ -13,13 +13,16 @@ export function Invitation({ token }: { token: string }) {
     const expired = (error as KalamError).code === "NOT_FOUND";
     return (
       <Empty title="You could not join">
-        {expired ? "This link is not valid, or has expired. Ask for a new one." : explain(error)} <a href={href({})}>Go back</a>
+        {expired ? "This link is not valid, or has expired. Ask for a new one." : explain(error)}{" "}
+        <a href={href({})}>Go back</a>
       </Empty>
     );
   }
   return (
     <Empty title="You have been invited to a room">
-      <button className="primary" disabled={busy} onClick={join}>Join the room</button>
+      <button className="primary" disabled={busy} onClick={join}>
+        Join the room
+      </button>
     </Empty>
   );
 }

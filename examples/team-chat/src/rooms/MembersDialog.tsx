@@ -20,15 +20,18 @@ export function MembersDialog({ room, here, onClose }: Props) {
   const { group, me, isAdmin } = useRoom();
   const { error, run } = useAction();
   const members = useLive<{ user_id: string; role: Role }>(
-    "SELECT user_id, role FROM system.group_members WHERE group_id = $1 ORDER BY user_id", [group]);
+    "SELECT user_id, role FROM system.group_members WHERE group_id = $1 ORDER BY user_id",
+    [group],
+  );
 
   // The server lets an admin leave only if another admin stays, so the last member deletes the room.
   const alone = isAdmin && members.rows.length === 1;
-  const leave = () => run(async () => {
-    if (!confirm(alone ? "Delete this room and all its messages?" : "Leave this room?")) return;
-    await (alone ? groups.drop(group) : groups.removeMember(group, me));
-    navigate({});
-  });
+  const leave = () =>
+    run(async () => {
+      if (!confirm(alone ? "Delete this room and all its messages?" : "Leave this room?")) return;
+      await (alone ? groups.drop(group) : groups.removeMember(group, me));
+      navigate({});
+    });
 
   return (
     <Dialog title="Members" onClose={onClose}>
@@ -37,18 +40,34 @@ export function MembersDialog({ room, here, onClose }: Props) {
         {members.rows.map(({ user_id: user, role }) => (
           <li key={user}>
             <Avatar user={user} />
-            <span className="grow"><Name user={user} /> <span className="muted">@{user}</span></span>
+            <span className="grow">
+              <Name user={user} /> <span className="muted">@{user}</span>
+            </span>
             {here.has(user) && <span className="here">here</span>}
-            {role === "admin" ? <span className="tag">Admin</span> : isAdmin && <>
-              <button className="link" onClick={() => run(() => groups.setMember(group, user, "admin"))}>Make admin</button>
-              <button className="link" onClick={() => run(() => groups.removeMember(group, user))}>Remove</button>
-            </>}
+            {role === "admin" ? (
+              <span className="tag">Admin</span>
+            ) : (
+              isAdmin && (
+                <>
+                  <button className="link" onClick={() => run(() => groups.setMember(group, user, "admin"))}>
+                    Make admin
+                  </button>
+                  <button className="link" onClick={() => run(() => groups.removeMember(group, user))}>
+                    Remove
+                  </button>
+                </>
+              )
+            )}
           </li>
         ))}
       </ul>
       <Problem error={error ?? members.error} />
-      {room.peer ? <Block user={room.peer} /> : (
-        <button className="danger" onClick={leave}>{alone ? "Delete room" : "Leave room"}</button>
+      {room.peer ? (
+        <Block user={room.peer} />
+      ) : (
+        <button className="danger" onClick={leave}>
+          {alone ? "Delete room" : "Leave room"}
+        </button>
       )}
     </Dialog>
   );
@@ -58,15 +77,30 @@ function InviteLink() {
   const { groups } = useClient();
   const { group } = useRoom();
   const [link, setLink] = useState<string>();
+  const [copied, setCopied] = useState(false);
   const { error, run } = useAction();
   const create = () => run(async () => setLink(`${location.origin}/${href({ invite: await groups.invite(group) })}`));
+  const copy = (text: string) => run(async () => navigator.clipboard.writeText(text).then(() => setCopied(true)));
 
-  if (!link) return <><button onClick={create}><Link /> Create an invitation link</button><Problem error={error} /></>;
   return (
-    <label>
-      Anyone with this link can join for 7 days
-      <input readOnly autoFocus value={link} onFocus={(event) => event.target.select()} />
-    </label>
+    <>
+      {link ? (
+        <label>
+          Anyone with this link can join for 7 days
+          <span className="row">
+            <input readOnly value={link} />
+            <button className="primary" autoFocus onClick={() => copy(link)}>
+              {copied ? "Copied" : "Copy"}
+            </button>
+          </span>
+        </label>
+      ) : (
+        <button onClick={create}>
+          <Link /> Create an invitation link
+        </button>
+      )}
+      <Problem error={error} />
+    </>
   );
 }
 
@@ -75,10 +109,15 @@ function Block({ user }: { user: string }) {
   const [blocked, setBlocked] = useState(false);
   const { busy, error, run } = useAction();
   useEffect(() => run(async () => setBlocked((await groups.blocked()).includes(user))), [user]);
-  const toggle = () => run(() => (blocked ? groups.unblock(user) : groups.block(user)).then(() => setBlocked(!blocked)));
+  const toggle = () =>
+    run(() => (blocked ? groups.unblock(user) : groups.block(user)).then(() => setBlocked(!blocked)));
 
-  return <>
-    <Problem error={error} />
-    <button className="danger" disabled={busy} onClick={toggle}>{blocked ? "Unblock" : "Block"} @{user}</button>
-  </>;
+  return (
+    <>
+      <Problem error={error} />
+      <button className="danger" disabled={busy} onClick={toggle}>
+        {blocked ? "Unblock" : "Block"} @{user}
+      </button>
+    </>
+  );
 }

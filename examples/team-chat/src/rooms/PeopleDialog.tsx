@@ -21,24 +21,36 @@ export function PeopleDialog({ onClose }: { onClose: () => void }) {
       const { rows } = await db.query<{ id: string; name: string }>(findPeople, [`%${search.trim()}%`]);
       if (current) setPeople(rows);
     });
-    return () => { current = false; };
+    return () => {
+      current = false;
+    };
   }, [search]);
 
-  const writeTo = (user: string) => run(async () => {
-    navigate({ room: await db.groups.openDirect(user) });
-    onClose();
-  });
+  const writeTo = (user: string) =>
+    run(async () => {
+      navigate({ room: await db.groups.openDirect(user) });
+      onClose();
+    });
 
   return (
     <Dialog title="Write to someone" onClose={onClose}>
-      <input aria-label="Search people" placeholder="Search people" onChange={(event) => setSearch(event.target.value)} />
+      <input
+        aria-label="Search people"
+        placeholder="Search people"
+        onChange={(event) => setSearch(event.target.value)}
+      />
       <Problem error={error} />
       {people?.length === 0 && <p className="muted">Nobody has that name.</p>}
       <ul className="list">
         {people?.map(({ id, name }) => (
           <li key={id}>
-            <Avatar user={id} /><span className="grow">{name} <span className="muted">@{id}</span></span>
-            <button aria-label={`Message ${name}`} onClick={() => writeTo(id)}>Message</button>
+            <Avatar user={id} />
+            <span className="grow">
+              {name} <span className="muted">@{id}</span>
+            </span>
+            <button aria-label={`Message ${name}`} onClick={() => writeTo(id)}>
+              Message
+            </button>
           </li>
         ))}
       </ul>

@@ -42,16 +42,26 @@ export function Room({ me, room, thread, markRead }: Props) {
         <header>
           <IconButton icon={ArrowLeft} label="All conversations" className="back" onClick={() => navigate({})} />
           {room.peer ? <Avatar user={room.peer} /> : <Hash />}
-          <h2 className="grow"><RoomName room={room} /></h2>
+          <h2 className="grow">
+            <RoomName room={room} />
+          </h2>
           {here.size > 1 && <span className="here">{here.size} here</span>}
-          <button onClick={() => setShowMembers(true)}><Users /> Members</button>
+          <button onClick={() => setShowMembers(true)}>
+            <Users /> Members
+          </button>
         </header>
         <Problem error={reading.error ?? receipts.error} />
         <Timeline list={messages} receipts={receipts.rows} onAtEnd={setAtEnd}>
-          {messages.rows.length === 0 && <Empty title="No messages yet">Say hello, or ask @assistant a question.</Empty>}
+          {messages.rows.length === 0 && (
+            <Empty title="No messages yet">Say hello, or ask @assistant a question.</Empty>
+          )}
         </Timeline>
         <Composer label="Message" thread={null}>
-          {typists.length === 1 && <><Name user={typists[0]!} /> is typing…</>}
+          {typists.length === 1 && (
+            <>
+              <Name user={typists[0]!} /> is typing…
+            </>
+          )}
           {typists.length > 1 && "Several people are typing…"}
         </Composer>
       </section>

@@ -27,10 +27,16 @@ export function RoomsDialog({ onClose }: { onClose: () => void }) {
   return (
     <Dialog title="Add a room" onClose={onClose}>
       <form onSubmit={create}>
-        <label>Name <input name="name" required pattern=".*\S.*" maxLength={60} autoComplete="off" placeholder="design" /></label>
+        <label>
+          Name <input name="name" required pattern=".*\S.*" maxLength={60} autoComplete="off" placeholder="design" />
+        </label>
         <div className="row spread">
-          <label className="row"><input name="open" type="checkbox" /> Anyone can join</label>
-          <button className="primary" disabled={busy}>Create room</button>
+          <label className="row">
+            <input name="open" type="checkbox" /> Anyone can join
+          </label>
+          <button className="primary" disabled={busy}>
+            Create room
+          </button>
         </div>
       </form>
       <Problem error={error} />
@@ -38,8 +44,15 @@ export function RoomsDialog({ onClose }: { onClose: () => void }) {
       <ul className="list">
         {openRooms.map(({ id, name, members }) => (
           <li key={id}>
-            <Hash /><span className="grow">{name} <span className="muted">· {members} joined</span></span>
-            <button aria-label={`Join ${name}`} disabled={busy} onClick={() => run(() => groups.join(id).then(() => enter(id)))}>
+            <Hash />
+            <span className="grow">
+              {name} <span className="muted">· {members} joined</span>
+            </span>
+            <button
+              aria-label={`Join ${name}`}
+              disabled={busy}
+              onClick={() => run(() => groups.join(id).then(() => enter(id)))}
+            >
               Join
             </button>
           </li>

@@ -22,25 +22,49 @@ interface Props {
 export function Sidebar({ me, conversations, loading, error, current }: Props) {
   const [dialog, setDialog] = useState<"rooms" | "people" | "profile">();
   const close = () => setDialog(undefined);
-  const link = (room: Conversation<unknown>) => <RoomLink key={room.group} room={room} current={room.group === current} />;
-  const rooms = conversations.filter((room) => !isDirect(room)).sort((a, b) => (a.name ?? "").localeCompare(b.name ?? ""));
+  const link = (room: Conversation<unknown>) => (
+    <RoomLink key={room.group} room={room} current={room.group === current} />
+  );
+  const rooms = conversations
+    .filter((room) => !isDirect(room))
+    .sort((a, b) => (a.name ?? "").localeCompare(b.name ?? ""));
   const direct = conversations.filter(isDirect);
 
   return (
     <nav className="sidebar" aria-label="Conversations">
-      <header><img src={logo} alt="" width={26} height={26} /><h1>Team chat</h1></header>
-      {loading || error ? <Loading error={error} /> : (
+      <header>
+        <img src={logo} alt="" width={26} height={26} />
+        <h1>Team chat</h1>
+      </header>
+      {loading || error ? (
+        <Loading error={error} />
+      ) : (
         <div className="conversations">
-          <h2>Rooms <IconButton icon={Plus} label="Add a room" onClick={() => setDialog("rooms")} /></h2>
+          <h2>
+            Rooms <IconButton icon={Plus} label="Add a room" onClick={() => setDialog("rooms")} />
+          </h2>
           {rooms.map(link)}
-          {rooms.length === 0 && <button className="link" onClick={() => setDialog("rooms")}>Join or create a room</button>}
-          <h2>Direct messages <IconButton icon={Plus} label="Write to someone" onClick={() => setDialog("people")} /></h2>
+          {rooms.length === 0 && (
+            <button className="link" onClick={() => setDialog("rooms")}>
+              Join or create a room
+            </button>
+          )}
+          <h2>
+            Direct messages <IconButton icon={Plus} label="Write to someone" onClick={() => setDialog("people")} />
+          </h2>
           {direct.map(link)}
-          {direct.length === 0 && <button className="link" onClick={() => setDialog("people")}>Find a teammate</button>}
+          {direct.length === 0 && (
+            <button className="link" onClick={() => setDialog("people")}>
+              Find a teammate
+            </button>
+          )}
         </div>
       )}
       <footer>
-        <Avatar user={me} /><b className="grow"><Name user={me} /></b>
+        <Avatar user={me} />
+        <b className="grow">
+          <Name user={me} />
+        </b>
         <IconButton icon={Settings} label="Your profile" onClick={() => setDialog("profile")} />
       </footer>
       {dialog === "rooms" && <RoomsDialog onClose={close} />}
@@ -54,8 +78,16 @@ function RoomLink({ room, current }: { room: Conversation<unknown>; current: boo
   return (
     <a href={href({ room: room.group })} aria-current={current ? "page" : undefined}>
       {room.peer ? <Avatar user={room.peer} /> : <Hash />}
-      <span className="grow"><RoomName room={room} /></span>
-      {room.unread > 0 && <span className="badge">{room.unread}{room.more && "+"}<span className="unseen"> unread</span></span>}
+      <span className="grow">
+        <RoomName room={room} />
+      </span>
+      {room.unread > 0 && (
+        <span className="badge">
+          {room.unread}
+          {room.more && "+"}
+          <span className="unseen"> unread</span>
+        </span>
+      )}
     </a>
   );
 }

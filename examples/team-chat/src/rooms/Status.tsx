@@ -13,7 +13,8 @@ export function Status() {
     <aside className="status" aria-label="Status">
       {!connected && error && (
         <p className="offline" role="status">
-          <CloudOff /> You are offline. {waiting === 0 ? "You can keep writing." : `Messages waiting to be sent: ${waiting}`}
+          <CloudOff /> You are offline.{" "}
+          {waiting === 0 ? "You can keep writing." : `Messages waiting to be sent: ${waiting}`}
         </p>
       )}
       {refused.map((write) => (
@@ -22,7 +23,9 @@ export function Status() {
           <div>
             <b>{textOf(write) === undefined ? "A change was not saved." : "Your message was not sent."}</b>{" "}
             {explain(write.error)}
-            {textOf(write) && <textarea aria-label="Your text" readOnly value={textOf(write)} onFocus={(e) => e.target.select()} />}
+            {textOf(write) && (
+              <textarea aria-label="Your text" readOnly value={textOf(write)} onFocus={(e) => e.target.select()} />
+            )}
           </div>
           <button onClick={() => dismiss(write.id)}>Dismiss</button>
         </div>

@@ -14,8 +14,11 @@ export function useReading(room: Conversation<Message>, atEnd: boolean, markRead
   const visible = useSyncExternalStore(onVisibilityChange, () => !document.hidden);
   const { connected } = useConnection();
   const { error, run } = useAction();
-  const receipt = useMutation(`INSERT INTO receipts (message) VALUES ($1)
-    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`, { group: room.group });
+  const receipt = useMutation(
+    `INSERT INTO receipts (message) VALUES ($1)
+    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`,
+    { group: room.group },
+  );
   const newest = room.unread > 0 && !room.last?._pending ? room.last?.id : undefined;
 
   useEffect(() => {

@@ -11,11 +11,18 @@ const explanations: Record<string, string> = {
 
 export function explain(error: Error): string {
   if (error.message.includes("at_most_4000_characters")) return "A message can have up to 4,000 characters.";
+  if (error.message.includes("does not accept messages")) return "This person does not accept messages from you.";
   return explanations[(error as KalamError).code] ?? error.message;
 }
 
 export function Problem({ error }: { error: Error | undefined }) {
-  return error && <p className="problem" role="alert">{explain(error)}</p>;
+  return (
+    error && (
+      <p className="problem" role="alert">
+        {explain(error)}
+      </p>
+    )
+  );
 }
 
 export function Loading({ error }: { error?: Error }) {
@@ -27,5 +34,11 @@ export function Loading({ error }: { error?: Error }) {
 }
 
 export function Empty({ title, children }: { title: string; children: ReactNode }) {
-  return <div className="empty"><MessagesSquare className="emblem" /><h2>{title}</h2><p>{children}</p></div>;
+  return (
+    <div className="empty">
+      <MessagesSquare className="emblem" />
+      <h2>{title}</h2>
+      <p>{children}</p>
+    </div>
+  );
 }

@@ -6,12 +6,15 @@ export function useAction() {
 
   function run(action: () => Promise<unknown>): void {
     setState({ busy: true });
-    action().then(() => setState({ busy: false }), (error: Error) => setState({ busy: false, error }));
+    action().then(
+      () => setState({ busy: false }),
+      (error: Error) => setState({ busy: false, error }),
+    );
   }
 
   /** Returns a form's onSubmit handler. The action gets a function that reads a field. */
-  const submit = (action: (field: (name: string) => string) => Promise<unknown>) =>
-    (event: SubmitEvent<HTMLFormElement>) => {
+  const submit =
+    (action: (field: (name: string) => string) => Promise<unknown>) => (event: SubmitEvent<HTMLFormElement>) => {
       event.preventDefault();
       const form = new FormData(event.currentTarget);
       run(() => action((name) => String(form.get(name))));

@@ -7,17 +7,23 @@ const links = new Map<string, Promise<string>>();
 
 function cachedLink(file: string, create: () => Promise<string>): Promise<string> {
   if (!links.has(file)) {
-    links.set(file, create().catch((error) => {
-      links.delete(file);
-      throw error;
-    }));
+    links.set(
+      file,
+      create().catch((error) => {
+        links.delete(file);
+        throw error;
+      }),
+    );
     setTimeout(() => links.delete(file), 30 * 60_000);
   }
   return links.get(file)!;
 }
 
 /** Returns the link that `create` makes for a file, as soon as there is a connection. */
-export function useLink(file: string | null | undefined, create: () => Promise<string>): { url?: string; error?: Error } {
+export function useLink(
+  file: string | null | undefined,
+  create: () => Promise<string>,
+): { url?: string; error?: Error } {
   const { connected } = useConnection();
   const [result, setResult] = useState<{ file: string; url?: string; error?: Error }>();
   useEffect(() => {
@@ -25,8 +31,11 @@ export function useLink(file: string | null | undefined, create: () => Promise<s
     let current = true;
     cachedLink(file, create).then(
       (url) => current && setResult({ file, url }),
-      (error) => current && setResult({ file, error }));
-    return () => { current = false; };
+      (error) => current && setResult({ file, error }),
+    );
+    return () => {
+      current = false;
+    };
   }, [file, connected]);
   return result && result.file === file ? result : {};
 }
