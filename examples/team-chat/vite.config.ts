@@ -11,6 +11,7 @@ export default defineConfig({
   // The development server must not hand out the database, which has root's password.
   server: { watch: { ignored: [data] }, fs: { deny: [data, ".env", ".env.*"] } },
   build: {
+    chunkSizeWarningLimit: 700,
     manifest: "files.json",
     rolldownOptions: {
       input: { app: "index.html", worker: "src/service-worker.ts" },

@@ -1,18 +1,12 @@
 import "@fontsource-variable/inter";
 import "./ui/base.css";
-import { createClient } from "@kalamdb/client";
-import { offline } from "@kalamdb/client/offline";
+import { createOfflineClient } from "@kalamdb/client/offline";
 import { KalamProvider } from "@kalamdb/client/react";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App";
 
-const db = createClient({
-  url: import.meta.env.VITE_KALAM_URL ?? location.origin,
-  namespace: "chat",
-  saveLogin: true,
-  offline: offline(),
-});
+const db = createOfflineClient({ url: import.meta.env.VITE_KALAM_URL ?? location.origin, namespace: "chat" });
 
 createRoot(document.getElementById("root")!).render(
   <StrictMode>

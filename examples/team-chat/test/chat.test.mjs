@@ -237,10 +237,12 @@ test("team chat", async (t) => {
         [],
         { group },
       );
+    group = await asAna.groups.create({ name: "history" });
     await insert(0, 120);
-    await enter(zoe, "Ana's <i>");
+    await zoe.goto(`${app.url}/#invite=${await asAna.groups.invite(group)}`);
+    await click(zoe, "Join the room");
     await see(zoe, "number 119.");
-    await until(async () => (await zoe.getByRole("article").count()) === 50, "one page");
+    assert.equal(await zoe.getByRole("article").count(), 50);
     const before = await zoe.locator(".viewport").evaluate((box) => {
       box.scrollTop = 0;
       return box.querySelector("[data-row]").getBoundingClientRect().top;
@@ -248,11 +250,11 @@ test("team chat", async (t) => {
     await see(zoe, "number 20.");
     await insert(120, 60);
     await see(zoe, "number 179.");
-    await link(zoe, /Ana's <i> \d+\+? unread/).waitFor();
+    await link(zoe, /history \d+\+? unread/).waitFor();
     const { y } = await message(zoe, "number 70.").locator("[data-row]").boundingBox();
     assert.ok(Math.abs(y - before) <= 1, `the row moved from ${before} to ${y}`);
     await click(zoe, "Latest messages");
-    await link(zoe, /^Ana's <i>$/).waitFor();
+    await link(zoe, /^history$/).waitFor();
   });
 
   await step("imported chats show up with their authors and threads", async () => {
@@ -272,7 +274,7 @@ test("team chat", async (t) => {
     await enter(ana, "archive");
     await see(message(ana, "old question"), "Bob imported by @ana");
     await see(message(ana, "old question"), "1 reply");
-    await enter(ana, "Ana's <i>");
+    await enter(ana, "history");
   });
 
   let answer;
