@@ -301,7 +301,9 @@ test("team chat", async (t) => {
     await zoe.reload();
     await see(message(zoe, "number 179."), "👍 1");
     await see(message(zoe, "offline 4"), "Waiting to send");
-    await link(zoe, "Ana Ribeiro").waitFor();
+    await enter(zoe, "Ana Ribeiro");
+    await see(zoe, "only for you");
+    await enter(zoe, "history");
     await say(zoe, "offline 5");
     await app.run({
       OPENAI_BASE_URL: `http://127.0.0.1:${model.address().port}/v1/`,

@@ -60,7 +60,7 @@ export function Timeline({ list, parent, receipts = [], onAtEnd, children }: Pro
     who,
     row: stored.findLast(({ id }) => BigInt(id) <= BigInt(message)),
   }));
-  const unsent = rows.length - stored.length > 0 ? rows.at(-1)?.id : undefined;
+  const unsent = rows.length > stored.length ? rows.at(-1)?.id : undefined;
   useEffect(() => {
     if (unsent) scrollToEnd();
   }, [unsent]);
@@ -68,7 +68,7 @@ export function Timeline({ list, parent, receipts = [], onAtEnd, children }: Pro
 
   function scrolled() {
     onScroll();
-    if (viewport.current!.scrollTop < 300 && list.hasOlder && !older.busy && !older.error) older.run(list.loadOlder);
+    if (viewport.current!.scrollTop < 300 && list.hasOlder && !older.busy && !list.error) older.run(list.loadOlder);
   }
 
   return (
@@ -81,7 +81,7 @@ export function Timeline({ list, parent, receipts = [], onAtEnd, children }: Pro
               {older.busy ? "Loading…" : "Show earlier messages"}
             </button>
           )}
-          <Problem error={older.error ?? mine.error} />
+          <Problem error={mine.loading ? undefined : mine.error} />
           {rows.map((message, i) => {
             const previous = rows[i - 1];
             return (

@@ -16,7 +16,7 @@ export function useScroll() {
 
   function restore() {
     const box = viewport.current;
-    if (!box) return;
+    if (!box?.clientHeight) return; // hidden behind a thread
     if (!anchor.current) {
       box.scrollTop = box.scrollHeight;
     } else if (anchor.current.row.isConnected) {

@@ -1,5 +1,5 @@
 import type { Conversation } from "@kalamdb/client";
-import { useList, useLive, usePresence, type InboxResult } from "@kalamdb/client/react";
+import { useConnection, useList, useLive, usePresence, type InboxResult } from "@kalamdb/client/react";
 import { ArrowLeft, Hash, Users } from "lucide-react";
 import { useState } from "react";
 import { Avatar, Name } from "../account/Person";
@@ -33,8 +33,9 @@ export function Room({ me, room, thread, markRead }: Props) {
   const presence = usePresence<{ who: string; typing: boolean }>("presence", { typing }, { group });
   const reading = useReading(room, atEnd && !messages.loading, markRead);
 
-  const here = new Set(presence.rows.map(({ who }) => who));
-  const typists = [...new Set(presence.rows.filter((row) => row.typing && row.who !== me).map(({ who }) => who))];
+  const present = useConnection().connected ? presence.rows : [];
+  const here = new Set(present.map(({ who }) => who));
+  const typists = [...new Set(present.filter((row) => row.typing && row.who !== me).map(({ who }) => who))];
 
   return (
     <RoomContext value={{ group, me, isAdmin: room.role === "admin", setTyping }}>
@@ -50,7 +51,7 @@ export function Room({ me, room, thread, markRead }: Props) {
             <Users /> Members
           </button>
         </header>
-        <Problem error={reading.error ?? receipts.error} />
+        <Problem error={reading.error ?? (receipts.loading ? undefined : receipts.error)} />
         <Timeline list={messages} receipts={receipts.rows} onAtEnd={setAtEnd}>
           {messages.rows.length === 0 && (
             <Empty title="No messages yet">Say hello, or ask @assistant a question.</Empty>

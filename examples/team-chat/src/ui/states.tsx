@@ -26,6 +26,9 @@ export function Problem({ error }: { error: Error | undefined }) {
 }
 
 export function Loading({ error }: { error?: Error }) {
+  if ((error as KalamError | undefined)?.code === "UNREACHABLE") {
+    return <Empty title="Not on this device yet">These messages will load when you are back online.</Empty>;
+  }
   return (
     <div className="empty">
       {error ? <Problem error={error} /> : <span className="spinner" role="status" aria-label="Loading" />}
