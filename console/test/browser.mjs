@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
 import { password } from "../../sdk/typescript/test/server.mjs";
 
-export { password, Server, until } from "../../sdk/typescript/test/server.mjs";
+export { freePort, password, Server, until } from "../../sdk/typescript/test/server.mjs";
 
 const executablePath = process.env.PATH.split(delimiter)
   .flatMap((folder) => ["chromium", "chromium-browser", "google-chrome"].map((name) => join(folder, name))).find(existsSync);
@@ -55,7 +55,7 @@ export async function download(page, start) {
 
 export async function typeInEditor(scope, text) {
   const editor = scope.locator(".cm-content");
-  await editor.click();
+  await editor.click({ position: { x: 4, y: 4 } }); // a list of completions may cover the middle
   await editor.press("Control+A");
   await editor.page().keyboard.insertText(text);
 }

@@ -50,6 +50,8 @@ test("large data", async (t) => {
     await page.locator(".grid-row .cell").nth(1).dblclick();
     await dialog(page).locator(".cm-content").click();
     for (const key of ["Control+End", "ArrowUp", "End", "ArrowLeft", "s"]) await page.keyboard.press(key);
+    // Waiting for the browser to register a Blob takes no processor time, but blocks the page on a busy machine.
+    await page.evaluate(() => (globalThis.Blob = new Proxy(Blob, { construct: () => { throw new Error("the page made a Blob"); } })));
     await confirm(page, "Save");
     assert.deepEqual(await server.rows("SELECT doc->>'$[100000]' AS last FROM app.docs", "alice"), [{ last: "ends" }]);
   });

@@ -167,6 +167,11 @@ test("a first evening with --dev", async (t) => {
     await see(page, "does not name the user");
     assert.ok(JSON.parse(await download(page, () => click(dialog(page), "Download"))).signature);
     await page.keyboard.press("Escape");
+    assert.match(page.url(), /#\/owners\/erasures/);
+    await checkPage(page, "erasures");
+    await go(page, "#/owners/users/bob");
+    await see(page, "This user was erased or dropped");
+    await checkPage(page, "erased");
   });
 
   await t.test("the table fits a tablet", async () => {
@@ -174,5 +179,7 @@ test("a first evening with --dev", async (t) => {
     await go(page, "#/tables/sample.messages?group=sample-book-club");
     await see(page, "3 rows of group sample-book-club");
     await checkPage(page, "tablet");
+    assert.ok((await page.locator(".toolbar").boundingBox()).height < 60, "the toolbar has one line");
+    assert.ok((await page.getByRole("grid").boundingBox()).width > 680, "the grid has the width");
   });
 });

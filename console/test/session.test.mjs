@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createServer, request } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { cell, checkPage, click, go, openConsole, see, Server, typeInEditor } from "./browser.mjs";
+import { cell, checkPage, click, dialog, freePort, go, openConsole, see, Server, typeInEditor } from "./browser.mjs";
 
 /** Serves a server below /db, and nothing else. */
 async function proxyWithPrefix(t, port) {
@@ -94,4 +94,50 @@ test("a monitor sees operations and no data", async (t) => {
   await click(page, "Sign out");
   await see(page, "Sign in to KalamDB");
   assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+});
+
+test("a role is offered only what it may do, and told what it can't see", async (t) => {
+  const server = await chatServer(t);
+  await server.sql(`CREATE SHARED TABLE app.models (id TEXT PRIMARY KEY) WITH (ACCESS = 'public'); INSERT INTO app.models VALUES ('small');
+    CREATE USER 'backend' WITH PASSWORD 'plum-Kettle-47' ROLE service; REVOKE UPDATE, DELETE ON app.notes FROM user;
+    CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'alice' ROLE reader; EXECUTE IN GROUP 'room' (INSERT INTO app.notes VALUES (1, 'of room'));
+    CREATE FLOW app.of_root ON INSERT OF app.notes DO (SELECT 1)`);
+  const page = await openConsole(t, server.url, { user: "alice", secret: "plum-Kettle-47" });
+  for (const [hash, text, buttons] of [["app.models", "small", ["Export"]], ["app.notes?group=room", "of room", ["Export"]],
+    ["app.notes", "of alice", ["Import", "Export", "Insert"]]]) {
+    await go(page, `#/tables/${hash}`);
+    await cell(page, text).dblclick();
+    await see(dialog(page), text);
+    assert.deepEqual(await dialog(page).getByRole("button", { name: "Save" }).count(), 0, hash);
+    await page.keyboard.press("Escape");
+    await see(page.locator(".toolbar"), buttons.at(-1));
+    assert.deepEqual(await page.locator(".toolbar .actions button").allTextContents(), buttons, hash);
+  }
+  await click(page, "Sign out");
+  await page.getByLabel("User", { exact: true }).fill("backend");
+  await page.getByLabel("Password", { exact: true }).fill("plum-Kettle-47");
+  await click(page, "Sign in");
+  for (const [hash, text] of [["flows", "You have no flows yet"], ["flows/dead-letters", "No run of your flows has failed"],
+    ["owners/sessions", "only your own sessions"], ["operations", "only your own statements"], ["tables/app.models/schema", "Flush"]]) {
+    await go(page, `#/${hash}`);
+    await see(page, text);
+  }
+  assert.equal(await page.getByText("Add a column").count(), 0);
+});
+
+test("the grid does not claim to be live without a quorum", async (t) => {
+  const nodes = [];
+  for (const node of [1, 2, 3]) nodes.push(`${node}=127.0.0.1:${await freePort()}/${await freePort()}`);
+  const servers = await Promise.all([1, 2, 3].map((node) => Server.start(t, {
+    KALAMDB_CLUSTER_NODE: String(node), KALAMDB_CLUSTER_NODES: nodes.join(), KALAMDB_CLUSTER_SECRET: "0b7e9d1c5a3f4e6d8c2b1a0f9e8d7c6b",
+  })));
+  await servers[0].sql("CREATE NAMESPACE app; CREATE TABLE app.notes (id INT PRIMARY KEY)");
+  const page = await openConsole(t, servers[0].url, { hash: "#/tables/app.notes?user=alice" });
+  await page.locator(".live").waitFor();
+  await Promise.all([servers[1].kill(), servers[2].kill()]);
+  await see(page, "A shard has no leader");
+  assert.equal(await page.locator(".live").count(), 0);
+  await servers[1].run();
+  await page.locator(".live").waitFor();
+  await Promise.all(servers.map((server) => server.kill()));
 });

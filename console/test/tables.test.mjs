@@ -163,6 +163,7 @@ test("tables", async (t) => {
     await click(page, "Flush");
     await confirm(page, "Flush");
     await see(page, "100% cold");
+    await see(page, "The hot size is an estimate");
     await checkPage(page, "schema");
   });
 });

@@ -6,7 +6,7 @@ import { href } from "../lib/router";
 import { session } from "../lib/session";
 import { openInEditor } from "../sql/draft";
 import { Badge, Button, Tabs, Time } from "../ui/controls";
-import { Card, Empty, PageHeader } from "../ui/layout";
+import { Card, Empty, OwnOnly, PageHeader } from "../ui/layout";
 import { List, listLimit } from "../ui/list";
 import { FlowPage, type Flow } from "./flow";
 import { RunPage } from "./run";
@@ -14,6 +14,11 @@ import { DeadLetters, Runs } from "./runs";
 import { Topics } from "./topics";
 
 const exampleFlow = `CREATE FLOW app.tidy ON SCHEDULE '0 3 * * *' FOR EACH USER IN app.notes DO (
+  DELETE FROM app.notes WHERE created < NOW() - INTERVAL 30 DAY
+);`;
+
+/** Only a dba may create a flow on a schedule. */
+const exampleRowFlow = `CREATE FLOW app.tidy ON INSERT OF app.notes DO (
   DELETE FROM app.notes WHERE created < NOW() - INTERVAL 30 DAY
 );`;
 
@@ -26,6 +31,7 @@ export function FlowsPage({ path: [tab = "all", id], owner }: { path: string[]; 
     <div class="page">
       <PageHeader title="Flows and topics"><Tabs label="Flows and topics" base={["flows"]} current={tab} tabs={tabs} /></PageHeader>
       <div class="page-body">
+        {tab !== "topics" && <OwnOnly things="flows, with their runs and dead letters" />}
         {tab === "runs" ? <Runs owner={owner} /> : tab === "topics" ? <Topics />
           : tab === "dead-letters" ? <Card title={`Dead letters${whose}`}><DeadLetters owner={owner} /></Card> : <Flows />}
       </div>
@@ -41,12 +47,16 @@ function Flows(): JSX.Element {
   const isSystem = ({ name }: Flow): boolean => name.startsWith("system.");
   const name = (flow: Flow): JSX.Element => <a href={href(["flows", "all", flow.name])}>{flow.name}</a>;
   const status = (flow: Flow): JSX.Element => <span class="badges"><Badge text={flow.status} />{excerpt(flow.message ?? "")}</span>;
+  const isDba = session().user.role === "dba";
+  const example = isDba ? exampleFlow : exampleRowFlow;
   const empty = (
-    <Empty icon="flow" title="There are no flows yet"><p>A flow runs steps when rows change or on a schedule, each exactly once.</p></Empty>
+    <Empty icon="flow" title={isDba ? "There are no flows yet" : "You have no flows yet"}>
+      <p>A flow runs steps when rows change or on a schedule, each exactly once.</p>
+    </Empty>
   );
   return (
     <>
-      <Card title="Flows" actions={<Button kind="small" icon="plus" onClick={() => openInEditor(exampleFlow)}>New flow</Button>}>
+      <Card title="Flows" actions={<Button kind="small" icon="plus" onClick={() => openInEditor(example)}>New flow</Button>}>
         <List label="Flows" loaded={{ data: data?.filter((flow) => !isSystem(flow)), error: error ?? dead.error }} empty={empty} columns={[
           ["Flow", name],
           ["Trigger", (flow) => flow.source, "wide"],

@@ -41,6 +41,11 @@ interface RunDetails {
 
 const maxSteps = 200;
 
+/** The server identifies a step without a name by its number. */
+export function stepLabel(step: string | null): string | null {
+  return step && step.replace(/^\d+/, "Step $& (unnamed)");
+}
+
 async function loadRun(id: string, signal: AbortSignal): Promise<RunDetails> {
   const [run] = await select<Run>("SELECT * FROM system.flow_runs WHERE run_id = $1", [id], { signal });
   if (!run) return { steps: [], explanation: [] };
@@ -96,7 +101,7 @@ function Timeline({ run, steps, explanation }: RunDetails & { run: Run }): JSX.E
       {steps.map(({ step, input, output, ended_at, milliseconds }) => (
         <li key={step} class="completed">
           <div class="step">
-            <b>{step}</b>{bar(Date.parse(ended_at) - Number(milliseconds), Date.parse(ended_at))}
+            <b>{stepLabel(step)}</b>{bar(Date.parse(ended_at) - Number(milliseconds), Date.parse(ended_at))}
             <span>{formatDuration(milliseconds)}</span>
           </div>
           {input && <p><span class="hint">input</span> <code>{input}</code></p>}
@@ -106,7 +111,7 @@ function Timeline({ run, steps, explanation }: RunDetails & { run: Run }): JSX.E
       <li class={run.status}>
         {run.status === "completed" ? <b>Completed in {formatDuration(end - start)}</b> : (
           <>
-            <div class="step"><b>{run.step ?? "start"}</b>{bar(lastEnd, end)}<span>{formatDuration(end - lastEnd)}</span></div>
+            <div class="step"><b>{stepLabel(run.step) ?? "start"}</b>{bar(lastEnd, end)}<span>{formatDuration(end - lastEnd)}</span></div>
             {explanation.map((line) => <p key={line}>{excerpt(sentence(line), 2000)}</p>)}
             {run.attempts > 1 && <p class="hint">{count(run.attempts, "attempt")}</p>}
           </>

@@ -5,11 +5,12 @@ import { excerpt } from "../lib/format";
 import { useRows } from "../lib/load";
 import { describeOwner, type Owner } from "../lib/owner";
 import { href } from "../lib/router";
+import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
 import { Badge, Segments, Time } from "../ui/controls";
 import { Card } from "../ui/layout";
 import { List, listLimit } from "../ui/list";
-import { RetryButton, type Run } from "./run";
+import { RetryButton, stepLabel, type Run } from "./run";
 
 interface Selection {
   owner: Owner;
@@ -25,6 +26,11 @@ function condition({ owner, flow }: Selection): string {
     (owner.kind === "everyone" ? "" : ` AND owner_id = ${literal(owner.id)}`);
 }
 
+/** Only a dba sees the runs of other people's flows. */
+function ofVisibleFlows(): string {
+  return session().user.role === "dba" ? "" : " of your flows";
+}
+
 function runLink({ run_id: id }: { run_id: string }): JSX.Element {
   return <a href={href(["flows", "runs", id])} title={id}>…{id.slice(-10)}</a>;
 }
@@ -37,12 +43,12 @@ export function Runs(selection: Selection): JSX.Element {
   return (
     <Card title={`Runs${owner.kind === "everyone" ? "" : ` of ${describeOwner(owner)}`}`}
       actions={<Segments label="Status" options={Object.keys(statusConditions)} value={status} onChange={setStatus} />}>
-      <List label="Runs" loaded={runs} empty="No runs" columns={[
+      <List label="Runs" loaded={runs} empty={`No runs${ofVisibleFlows()}`} columns={[
         ["Run", runLink, "mono"],
         !flow && ["Flow", (run) => run.flow],
         ["Owner", (run) => run.owner_id, "wide"],
         ["Status", (run) => <Badge text={run.status} />],
-        ["Step", (run) => run.step, "mono"],
+        ["Step", (run) => stepLabel(run.step), "mono"],
         ["Began", (run) => <Time value={run.began_at} />],
         ["Continues", (run) => <Time value={run.next_at} />],
       ]} />
@@ -55,11 +61,11 @@ export function DeadLetters(selection: Selection): JSX.Element {
     "SELECT run_id, flow, owner_id, step, LEFT(error, 300) AS error, failed_at FROM system.flow_dead_letters " +
     `WHERE ${condition(selection)} ORDER BY failed_at DESC, run_id LIMIT ${listLimit}`, [], 3000);
   return (
-    <List label="Dead letters" loaded={letters} empty="No run has failed for good" columns={[
+    <List label="Dead letters" loaded={letters} empty={`No run${ofVisibleFlows()} has failed for good`} columns={[
       ["Run", runLink, "mono"],
       !selection.flow && ["Flow", ({ flow }) => <a href={href(["flows", "all", flow])}>{flow}</a>],
       ["Owner", (run) => run.owner_id],
-      ["Step", (run) => run.step, "mono"],
+      ["Step", (run) => stepLabel(run.step), "mono"],
       ["Error", (run) => excerpt(run.error ?? ""), "wide"],
       ["Failed", (run) => <Time value={run.failed_at} />],
       ["Actions", (run) => <RetryButton small id={run.run_id} />, "actions"],

@@ -1,4 +1,5 @@
 // Tables and column types, and how to name a table's rows in SQL.
+import { hexDigits, isHex } from "./bytes";
 import { everyone, type Owner } from "./owner";
 import { literal, quoted } from "./sqltext";
 
@@ -48,6 +49,22 @@ export function isNumeric(column: TableColumn): boolean {
 
 export const numberPattern = /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i;
 
+/** Writes a DECIMAL such as 2.5e-1 as 0.25. With an exponent, the server would reject it or round it to a DOUBLE. */
+export function plainNumber(column: TableColumn, text: string): string {
+  const match = column.type.startsWith("DECIMAL") && /^([-+]?)(\d*)\.?(\d*)e([-+]?0*\d{1,3})$/i.exec(text);
+  if (!match) return text;
+  const [, sign, whole = "", fraction = "", exponent] = match;
+  const point = whole.length + Number(exponent);
+  const digits = "0".repeat(Math.max(0, 1 - point)) + (whole + fraction).padEnd(point, "0");
+  const at = Math.max(1, point);
+  return `${sign}${digits.slice(0, at)}${at < digits.length ? "." : ""}${digits.slice(at)}`;
+}
+
+/** Reports whether the text is meant for a BYTES column, and is not hexadecimal. */
+export function isMalformedBytes(column: TableColumn, text: string): boolean {
+  return typeClass(column) === "bytes" && !isHex(text);
+}
+
 export function enumLabels(column: TableColumn): string[] {
   return [...column.type.matchAll(/'((?:[^'\\]|''|\\.)*)'/gs)]
     .map(([, label = ""]) => label.replace(/''|\\(.)/gs, (_, escaped?: string) => escaped ?? "'"));
@@ -56,7 +73,9 @@ export function enumLabels(column: TableColumn): string[] {
 /** Returns the SQL for a column's value, given as the text that the console shows for it. */
 export function valueSql(column: TableColumn, text: string | null): string {
   if (text === null) return "NULL";
-  if (isNumeric(column) && numberPattern.test(text.trim())) return text.trim();
+  if (isNumeric(column) && numberPattern.test(text.trim())) return plainNumber(column, text.trim());
+  // The server rejects a literal with a question mark, so malformed bytes are never stored or compared.
+  if (typeClass(column) === "bytes") return `X'${hexDigits(text).replace(/[^0-9a-f]/gi, "?")}'`;
   if (typeClass(column) === "boolean" && /^(true|false)$/i.test(text)) return text.toUpperCase();
   return convertText(column, literal(text));
 }

@@ -31,8 +31,8 @@ function stopWorker(reason: KalamError): void {
   pending.clear();
 }
 
-function post(message: ToWorker): void {
-  worker?.postMessage(message);
+function post(message: ToWorker, transfer: Transferable[] = []): void {
+  worker?.postMessage(message, transfer);
 }
 
 function startWorker(): void {
@@ -59,14 +59,15 @@ function receive(message: FromWorker): void {
 type EventOf<T extends Task> = Parameters<Tasks[T]>[1] extends TaskContext<infer Event> ? Event : never;
 
 export function runTask<T extends Task>(
-  task: T, input: Parameters<Tasks[T]>[0], options: { signal?: AbortSignal; onEvent?(event: EventOf<T>): void } = {},
+  task: T, input: Parameters<Tasks[T]>[0],
+  options: { signal?: AbortSignal; transfer?: Transferable[]; onEvent?(event: EventOf<T>): void } = {},
 ): Promise<Awaited<ReturnType<Tasks[T]>>> {
   return new Promise((resolve, reject) => {
     options.signal?.throwIfAborted();
     if (!worker) startWorker();
     const id = ++lastId;
     pending.set(id, { resolve, reject, onEvent: options.onEvent });
-    post({ type: "run", id, task, input });
+    post({ type: "run", id, task, input }, options.transfer);
     options.signal?.addEventListener("abort", () => {
       if (pending.delete(id)) post({ type: "cancel", id });
       reject(new KalamError("CANCELLED", "stopped"));

@@ -31,7 +31,7 @@ export function RestoreDialog({ storages, source, at }: {
 
   const id = owner.trim();
   const counted = useDebounced(id);
-  const { data, error } = useLoad(async (signal) => (counted ? loadFootprint(counted, signal) : undefined), [counted]);
+  const { data, error } = useLoad(async (signal) => (counted ? loadFootprint({ id: counted }, signal) : undefined), [counted]);
   const effect = target !== "owner" || !id ? undefined : counted !== id ? {} : {
     error,
     data: data && `This replaces the current ${data} of ${id} with those of the backup. ` +

@@ -3,10 +3,11 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { excerpt, formatDuration } from "../lib/format";
 import { useRows } from "../lib/load";
+import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
 import { ActionButton } from "../ui/action";
 import { Badge, Segments, Time } from "../ui/controls";
-import { Card } from "../ui/layout";
+import { Card, OwnOnly } from "../ui/layout";
 import { List, listLimit, type ListColumn } from "../ui/list";
 
 interface Statement {
@@ -34,6 +35,7 @@ export function Statements(): JSX.Element {
     `SELECT ${fields}, outcome FROM system.slow_queries ORDER BY started_at DESC LIMIT ${listLimit}`, [], 3000);
   return (
     <>
+      <OwnOnly things="statements" />
       <Card title="Running statements">
         <List label="Running statements" loaded={running} empty="Nothing has been running for more than 50 ms" columns={[
           ...statementColumns,
@@ -74,9 +76,10 @@ export function Jobs(): JSX.Element {
   const [status, setStatus] = useState("All");
   const jobs = useRows<Job>("SELECT job_id, kind, status, progress, message, error, namespace, table_name, user_id, created_at " +
     `FROM system.jobs WHERE ${jobConditions[status]} ORDER BY job_id DESC LIMIT ${listLimit}`, [], 2000);
+  const empty = session().user.role === "user" ? "No jobs of yours" : "No jobs";
   return (
     <Card title="Jobs" actions={<Segments label="Status" options={Object.keys(jobConditions)} value={status} onChange={setStatus} />}>
-      <List label="Jobs" loaded={jobs} empty="No jobs" columns={[
+      <List label="Jobs" loaded={jobs} empty={empty} columns={[
         ["Kind", (job) => <span title={job.job_id}>{job.kind}</span>],
         ["Status", (job) => <span class="badges"><Badge text={job.status} />{job.status === "running" && `${job.progress ?? 0}%`}</span>],
         ["Table", (job) => [job.namespace, job.table_name].filter(Boolean).join(".")],

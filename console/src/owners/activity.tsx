@@ -5,7 +5,7 @@ import { href } from "../lib/router";
 import { literal } from "../lib/sqltext";
 import { ActionButton } from "../ui/action";
 import { Badge, Time } from "../ui/controls";
-import { Card } from "../ui/layout";
+import { Card, OwnOnly } from "../ui/layout";
 import { List, listLimit } from "../ui/list";
 
 interface SessionRow {
@@ -36,6 +36,7 @@ export function Sessions({ user }: { user?: string }): JSX.Element {
   const link = ({ user_id: id }: { user_id: string }): JSX.Element => <a href={href(["owners", "users", id])}>{id}</a>;
   return (
     <>
+      {user === undefined && <OwnOnly things="sessions and live queries" />}
       <Card title="Sessions">
         <List label="Sessions" loaded={sessions} empty="No requests in the last 15 minutes" columns={[
           user === undefined && ["User", link],

@@ -3,10 +3,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { filesTable, listsFiles, useCatalog } from "../lib/catalog";
 import { saveFile } from "../lib/download";
-import { asError } from "../lib/errors";
+import { asError, inputError } from "../lib/errors";
 import { count, formatBytes, formatNumber } from "../lib/format";
 import type { Progress } from "../lib/jobs";
-import { select, useLoad, useRows } from "../lib/load";
+import { select, selectNumber, useLoad } from "../lib/load";
 import { describeOwner, forOwner, ownerOptions, type Owner } from "../lib/owner";
 import { href } from "../lib/router";
 import { session } from "../lib/session";
@@ -38,13 +38,23 @@ interface FileRow {
   updated_at: string;
 }
 
-function usageSql(id: string): string {
-  return `SHOW USAGE FOR ${literal(id)}`;
+/** Without a kind, the server decides whether the id means a user or a group. */
+type OwnerId = Pick<OneOwner, "id"> & Partial<OneOwner>;
+
+/** Reports whether the owner is a user whose id a group has too. `FOR 'id'` then means the group. */
+async function sharesIdWithGroup({ kind, id }: OwnerId, signal?: AbortSignal): Promise<boolean> {
+  return kind === "user" && await selectNumber("SELECT COUNT(*) FROM system.groups WHERE id = $1", [id], { signal }) > 0;
+}
+
+async function loadUsage(owner: OwnerId, signal: AbortSignal): Promise<UsageRow[]> {
+  const sql = await sharesIdWithGroup(owner, signal) ? forOwner({ kind: "user", id: owner.id }, "SHOW USAGE")
+    : `SHOW USAGE FOR ${literal(owner.id)}`;
+  return select<UsageRow>(sql, [], { signal });
 }
 
 /** Describes all that an owner has, as in "12 rows in 2 tables and 1 file". */
-export async function loadFootprint(id: string, signal: AbortSignal): Promise<string> {
-  const all = await select<UsageRow>(usageSql(id), [], { signal });
+export async function loadFootprint(owner: OwnerId, signal: AbortSignal): Promise<string> {
+  const all = await loadUsage(owner, signal);
   const sum = (rows: UsageRow[]): number => rows.reduce((n, row) => n + Number(row.rows), 0);
   const tables = all.filter((row) => row.table_name !== filesTable);
   return `${count(sum(tables), "row")} in ${count(tables.length, "table")} and ${count(sum(all) - sum(tables), "file")}`;
@@ -52,6 +62,10 @@ export async function loadFootprint(id: string, signal: AbortSignal): Promise<st
 
 export function DataActions({ owner }: { owner: OneOwner }): JSX.Element {
   const run = async (progress: Progress): Promise<string> => {
+    if (await sharesIdWithGroup(owner)) {
+      throw inputError("a group has the same id, and this would export its data. " +
+        "Export the user's rows from each table, or run EXPORT USER DATA as the user");
+    }
     progress("Building the archive…");
     const zip = await (await session().db.exportData({ for: owner.id })).blob();
     saveFile(`${owner.id}-${new Date().toISOString().slice(0, 10)}.zip`, zip);
@@ -72,13 +86,14 @@ export function DataActions({ owner }: { owner: OneOwner }): JSX.Element {
 }
 
 export function Usage({ owner }: { owner: OneOwner }): JSX.Element {
+  const usage = useLoad((signal) => loadUsage(owner, signal), []);
   return (
     <Card title="Usage">
-      <List label="Usage" loaded={useRows<UsageRow>(usageSql(owner.id))} empty="No rows in any table" columns={[
+      <List label="Usage" loaded={usage} empty="No rows in any table" columns={[
         ["Table", ({ namespace, table_name: name }) => (name === filesTable ? `files in ${namespace}`
           : <a href={href(["tables", `${namespace}.${name}`], owner)}>{namespace}.{name}</a>), "wide"],
         ["Rows", (row) => formatNumber(row.rows), "number"],
-        ["Hot", (row) => formatBytes(row.hot_bytes), "number"],
+        ["Hot, uncompressed", (row) => formatBytes(row.hot_bytes), "number"],
         ["Cold", (row) => formatBytes(row.cold_bytes), "number"],
         ["Files", (row) => (row.table_name === filesTable ? formatBytes(row.file_bytes) : ""), "number"],
       ]} />
@@ -86,7 +101,7 @@ export function Usage({ owner }: { owner: OneOwner }): JSX.Element {
   );
 }
 
-export function Files({ owner }: { owner: OneOwner }): JSX.Element {
+export function Files({ owner, readOnly }: { owner: OneOwner; readOnly?: boolean }): JSX.Element {
   const namespaces = useCatalog().data?.filter(listsFiles).map(({ namespace }) => namespace) ?? [];
   const [chosen, choose] = useState<string>();
   const namespace = chosen ?? namespaces[0];
@@ -113,8 +128,10 @@ export function Files({ owner }: { owner: OneOwner }): JSX.Element {
         ["Actions", (file) => (
           <>
             <Button kind="small" onClick={() => void download(file).catch((e) => toast(asError(e).message, "error"))}>Download</Button>
-            <ActionButton small label="Delete" title="Delete a file" warning={`This deletes ${file.path} of ${describeOwner(owner)}.`}
-              sql={forOwner(owner, `DELETE FROM ${table} WHERE id = ${literal(file.id)}`)} />
+            {!readOnly && (
+              <ActionButton small label="Delete" title="Delete a file" warning={`This deletes ${file.path} of ${describeOwner(owner)}.`}
+                sql={forOwner(owner, `DELETE FROM ${table} WHERE id = ${literal(file.id)}`)} />
+            )}
           </>
         ), "actions"],
       ]} />

@@ -2,8 +2,9 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { saveFile } from "../lib/download";
 import { formatNumber } from "../lib/format";
-import { runToEnd, type Progress } from "../lib/jobs";
-import { useLoad, useRows } from "../lib/load";
+import { waitForJob, type Progress } from "../lib/jobs";
+import { select, useLoad, useRows } from "../lib/load";
+import { redirect, route } from "../lib/router";
 import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
 import { ActionDialog } from "../ui/action";
@@ -28,13 +29,18 @@ interface Erasure {
 
 /** `countable` is false for an account whose usage can't be read, such as a dropped one. */
 export function EraseDialog({ id, countable }: { id: string; countable: boolean }): JSX.Element {
-  const { data, error } = useLoad(async (signal) => (countable ? loadFootprint(id, signal) : "all of their rows and files"), [id]);
+  const { data, error } = useLoad(async (signal) =>
+    (countable ? loadFootprint({ kind: "user", id }, signal) : "all of their rows and files"), [id]);
   const [typed, setTyped] = useState("");
   const sql = `ERASE USER ${literal(id)}`;
   const run = async (progress: Progress): Promise<string | JSX.Element> => {
     // Users who erase themselves are signed out at once, and can't follow the job.
     if (id === session().user.id) return (await session().db.query(sql)).message;
-    return <ReceiptDialog id={String((await runToEnd(sql, progress)).rows[0]?.["id"])} />;
+    const [erasure] = await select<{ id: string; job_id: string }>(sql);
+    // From now on, the user's page could show only errors and old numbers.
+    if (route.value.path.join("/") === `owners/users/${id}`) redirect(["owners", "erasures"]);
+    await waitForJob(erasure!.job_id, progress);
+    return <ReceiptDialog id={erasure!.id} />;
   };
   const effect = `This removes the user ${id} with ${data}, and can't be undone. What they wrote in groups stays, under an alias.`;
   return (

@@ -51,7 +51,7 @@ export function GroupPage({ id }: { id: string }): JSX.Element {
             </Card>
             <Members group={id} manages={manages} />
             {manages && <Usage owner={owner} />}
-            <Files owner={owner} />
+            <Files owner={owner} readOnly={!manages && group.role === "reader"} />
           </>
         ))}</Await>
       </div>
@@ -107,7 +107,7 @@ export function NewGroupDialog(): JSX.Element {
 }
 
 function DropGroupDialog({ id }: { id: string }): JSX.Element {
-  const { data, error } = useLoad((signal) => loadFootprint(id, signal), [id]);
+  const { data, error } = useLoad((signal) => loadFootprint({ kind: "group", id }, signal), [id]);
   const leave = (): void => navigate(["owners", "groups"], route.value.query.get("group") === id ? everyone : undefined);
   return (
     <ActionDialog title={`Drop the group ${id}`} verb="Drop" sql={`DROP GROUP ${literal(id)}`} onDone={leave}

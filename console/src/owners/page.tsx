@@ -74,7 +74,9 @@ function Groups(): JSX.Element {
   const groups = useRows<Group>(
     `SELECT * FROM system.groups WHERE id ILIKE ${pattern} OR name ILIKE ${pattern} ORDER BY id LIMIT ${listLimit}`, [], 10_000);
   const empty = search ? "No group matches" : (
-    <Empty icon="group" title="There are no groups yet"><p>A group owns the rows that its members share, such as a room's messages.</p></Empty>
+    <Empty icon="group" title={session().user.role === "user" ? "You are not a member of any group" : "There are no groups yet"}>
+      <p>A group owns the rows that its members share, such as a room's messages.</p>
+    </Empty>
   );
   return (
     <Card title="Groups" actions={

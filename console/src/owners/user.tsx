@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { asError } from "../lib/errors";
 import { runToEnd, type Progress } from "../lib/jobs";
 import { select, useLoad } from "../lib/load";
 import { href } from "../lib/router";
@@ -25,6 +26,12 @@ export interface Account {
 
 const roles = ["user", "service", "dba", "monitor"];
 
+/** Reports whether the server refuses to act for the user, as it does after an erasure. */
+async function isGone(id: string, signal: AbortSignal): Promise<boolean> {
+  // The lists on the page report any other error.
+  return select("SELECT 1", [], { as: id, signal }).then(() => false, (error) => asError(error).code === "USER_NOT_FOUND");
+}
+
 export function UserPage({ id }: { id: string }): JSX.Element {
   const { user } = session();
   const isDba = user.role === "dba";
@@ -34,14 +41,15 @@ export function UserPage({ id }: { id: string }): JSX.Element {
   const memberships = useLoad((signal) => select<{ group_id: string; role: string; since: string }>(
     `SELECT group_id, role, since FROM system.group_members WHERE user_id = $1 ORDER BY group_id LIMIT ${listLimit}`,
     [id], { signal }), []);
+  const gone = useLoad((signal) => isGone(id, signal), []).data;
   const account = accounts.data?.[0];
-  const hasData = !account?.deleted_at && account?.role !== "monitor";
+  const hasData = gone === false && !account?.deleted_at && account?.role !== "monitor" && (user.role !== "user" || id === user.id);
   return (
     <div class="page">
       <PageHeader title={id} parent={{ label: "Users", href: href(["owners", "users"]) }}
         detail={account && <Badge text={account.deleted_at ? "dropped" : account.role} />}>
         {hasData && <DataActions owner={owner} />}
-        {(isDba ? id !== user.id : id === user.id) &&
+        {gone !== undefined && (isDba ? id !== user.id : id === user.id) &&
           <Button icon="trash" onClick={() => openDialog(<EraseDialog id={id} countable={hasData} />)}>Erase</Button>}
       </PageHeader>
       <div class="page-body">
@@ -53,7 +61,8 @@ export function UserPage({ id }: { id: string }): JSX.Element {
               ["Created", account.created_at && <Time exact value={account.created_at} />],
               ["Dropped", account.deleted_at && <Time exact value={account.deleted_at} />],
             ]} />
-          ) : <Empty title={isDba ? "This user has no account" : "Only a dba can see this account"} />)}</Await>
+          ) : <Empty title={gone ? "This user was erased or dropped"
+            : isDba ? "This user has no account" : "Only a dba can see this account"} />)}</Await>
         </Card>
         {accounts.data && hasData && (
           <>
@@ -68,7 +77,7 @@ export function UserPage({ id }: { id: string }): JSX.Element {
             <Files owner={owner} />
           </>
         )}
-        <Sessions user={id} />
+        {(isDba || id === user.id) && <Sessions user={id} />}
       </div>
     </div>
   );

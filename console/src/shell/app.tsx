@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useEffect, useErrorBoundary, useMemo } from "preact/hooks";
 import { FlowsPage } from "../flows/page";
 import { CatalogContext, useCatalog, useCatalogLoader } from "../lib/catalog";
+import { leaderless, useClusterWatch } from "../lib/cluster";
 import { asError } from "../lib/errors";
 import { useLoad } from "../lib/load";
 import type { Owner } from "../lib/owner";
@@ -52,6 +53,8 @@ function Shell({ db, user, development }: Session): JSX.Element {
   const selected = ownerOf(location, user);
   const owner = useMemo(() => selected, [JSON.stringify(selected)]);
   const version = useLoad(() => db.health(), []).data?.version;
+  const [online, noLeader] = [useStore(reachable), useStore(leaderless)];
+  useClusterWatch();
   const allowed = sections.filter(({ roles }) => roles.includes(user.role));
   const [id, ...path] = location.path;
   const CurrentPage = id === undefined ? Home : allowed.find((section) => section.id === id)?.page ?? NotFound;
@@ -62,7 +65,8 @@ function Shell({ db, user, development }: Session): JSX.Element {
         <a class="brand" href={href([])}><img src="console/icon.svg" alt="" /><span>KalamDB</span></a>
         {user.role !== "monitor" && <OwnerPicker owner={owner} />}
         <div role="status">
-          {!useStore(reachable) && <span class="badge warning"><span class="spinner" />Reconnecting…</span>}
+          {!online ? <span class="badge warning"><span class="spinner" />Reconnecting…</span>
+            : noLeader && <span class="badge warning">A shard has no leader</span>}
         </div>
         <div class="account">
           <span class="account-name"><b>{user.id}</b> {development ? "development mode" : user.role}</span>

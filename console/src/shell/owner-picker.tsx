@@ -84,7 +84,9 @@ function OwnerDialog(): JSX.Element {
   if (session().user.role !== "user") {
     if (!text) choices.unshift({ owner: everyone, detail: "all users and groups" });
     else if ("everyone".startsWith(text.toLowerCase())) choices.push({ owner: everyone, detail: "all users and groups" });
-    if (text && !found.some(isExact)) choices.push({ owner: { kind: "user", id: text }, detail: "the user with this id" });
+    if (text && !found.some((choice) => isExact(choice) && choice.owner.kind === "user")) {
+      choices.push({ owner: { kind: "user", id: text }, detail: "the user with this id" });
+    }
   }
 
   const choose = (choice: Choice | undefined): void => {

@@ -3,6 +3,7 @@ import { everyone, type Owner } from "../lib/owner";
 import { navigate } from "../lib/router";
 import { session } from "../lib/session";
 import { readStored, writeStored } from "../lib/storage";
+import { bare } from "./scan";
 
 export const newTableSql = `CREATE NAMESPACE IF NOT EXISTS app;
 
@@ -20,9 +21,16 @@ export interface HistoryEntry {
 const historyLength = 100;
 const longestStored = 20_000;
 
+/** Words that come with a secret. They count in comments and strings too. */
+const secretWords =
+  /passw|identified|secret|credential|authorization|\b(bearer|invite)\b|token\b|(api|access|account|private)[-_ ]?key|:\/\/[^\s/]*@/i;
+
+/** Statements that can carry a secret without naming it, in a URL, a header or after a mistyped keyword. */
+const secretStatements = /\b(CREATE|ALTER)\s+(USER\b(?!\s+TABLE\b)|STORAGE\b)|\bHTTP\s+(GET|POST|PUT|PATCH|DELETE)\b/i;
+
 /** Statements that may contain a secret are never written to the browser's storage. */
 function isStorable(sql: string): boolean {
-  return sql.length <= longestStored && !/password|secret|credentials|authorization|invite\s+'/i.test(sql);
+  return sql.length <= longestStored && !secretWords.test(sql) && !secretStatements.test(sql) && !secretStatements.test(bare(sql));
 }
 
 function key(name: string): string {
@@ -42,7 +50,7 @@ export function writeDraft(sql: string): void {
 }
 
 export function readHistory(): HistoryEntry[] {
-  return readStored<HistoryEntry[]>("localStorage", key("history")) ?? [];
+  return (readStored<HistoryEntry[]>("localStorage", key("history")) ?? []).filter(({ sql }) => isStorable(sql));
 }
 
 export function addToHistory(sql: string): void {

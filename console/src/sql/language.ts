@@ -36,7 +36,9 @@ const highlighting = HighlightStyle.define([
 ]);
 
 export const editing: Extension = [
-  syntaxHighlighting(highlighting), bracketMatching(), closeBrackets(), autocompletion({ icons: false }),
+  syntaxHighlighting(highlighting), bracketMatching(), closeBrackets(),
+  // The list shows a page at a time. A list that scrolls would need to take the focus from the editor.
+  autocompletion({ icons: false, maxRenderedOptions: 8 }),
   keymap.of([{ key: "Tab", run: acceptCompletion }]),
 ];
 

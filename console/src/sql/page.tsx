@@ -5,7 +5,7 @@ import type { KalamError } from "@kalamdb/client";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { useCatalog } from "../lib/catalog";
-import { asError } from "../lib/errors";
+import { asError, inputError } from "../lib/errors";
 import { count } from "../lib/format";
 import { reloadAll } from "../lib/load";
 import { describeOwner, everyone, ownerOptions, type Owner } from "../lib/owner";
@@ -16,12 +16,13 @@ import { Button, Switch, TextField } from "../ui/controls";
 import { openDialog } from "../ui/dialog";
 import { Editor } from "../ui/editor";
 import { Empty, ErrorBox, Loading, PageHeader } from "../ui/layout";
+import { toast } from "../ui/toast";
 import type { ResultPreview, SqlInput } from "../worker/results";
 import { ConfirmDialog, HistoryDialog, SnippetDialog } from "./dialogs";
 import { addToHistory, readDraft, writeDraft } from "./draft";
 import { editing, language } from "./language";
 import { Results } from "./results";
-import { farReachingWarning, indexOfPosition, parameterCount, parseParameter } from "./scan";
+import { bare, farReachingWarning, indexOfPosition, parameterNames, parseParameter, statementCount } from "./scan";
 
 type Mode = "run" | "live" | "explain";
 
@@ -35,13 +36,30 @@ interface Run {
   error?: KalamError;
 }
 
-const maxParameters = 100;
 const explain = "EXPLAIN ANALYZE ";
 
-/** Returns the selected text, or else all of it, and where it starts. */
-function chosenText({ state }: EditorView): { sql: string; from: number } {
-  const { from, to, empty } = state.selection.main;
-  return empty ? { sql: state.doc.toString(), from: 0 } : { sql: state.sliceDoc(from, to), from };
+/** The text that a run sends, where it starts, and the names of its inputs. */
+interface Chosen {
+  sql: string;
+  from: number;
+  parameters: string[];
+}
+
+/** Chooses the selected text, or else all of it. */
+function choose(text: string, start: number, end: number): Chosen {
+  const [from, to] = start === end ? [0, text.length] : [start, end];
+  return { sql: text.slice(from, to), from, parameters: parameterNames(text, from, to) };
+}
+
+function chosenText({ state }: EditorView): Chosen {
+  return choose(state.doc.toString(), state.selection.main.from, state.selection.main.to);
+}
+
+/** Returns advice if the text has several statements where only one is possible. */
+function tooManyStatements({ sql, parameters }: Chosen, mode: Mode): string | undefined {
+  const subject = { explain: "Explain works", live: "Live works", run: parameters.length > 0 && "Parameters work" }[mode];
+  const n = statementCount(sql);
+  return subject && n > 1 ? `${subject} with one statement at a time, and this text has ${n}. Select one of them.` : undefined;
 }
 
 function markError(view: EditorView, at: number, message: string): void {
@@ -54,33 +72,38 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
   const tables = useCatalog().data;
   const view = useRef<EditorView | undefined>(undefined);
   const request = useRef(new AbortController());
-  const [text, setText] = useState(readDraft); // the text that a run would send
-  const [values, setValues] = useState<string[]>([]);
+  const [chosen, setChosen] = useState(() => choose(readDraft(), 0, 0));
+  const [values, setValues] = useState<Record<string, string>>({});
   const [live, setLive] = useState(false);
   const [lastRun, setRun] = useState<Run>();
   const run = lastRun?.owner === owner ? lastRun : undefined; // never one owner's rows under another's name
-  const parameters = Math.min(useMemo(() => parameterCount(text), [text]), maxParameters);
-  const inputFor = (sql: string): SqlInput => ({
-    sql, options: ownerOptions(owner),
-    params: Array.from({ length: Math.min(parameterCount(sql), maxParameters) }, (_, i) => parseParameter(values[i] ?? "")),
+  const inputFor = ({ sql, parameters }: Chosen): SqlInput => ({
+    sql, options: ownerOptions(owner), params: parameters.map((name) => parseParameter(values[name] ?? "")),
   });
 
   const start = async (mode: Mode): Promise<void> => {
     const editor = view.current!;
-    const { sql, from } = chosenText(editor);
+    const current = chosenText(editor);
+    const { sql, from } = current;
     const { doc } = editor.state;
     if (!sql.trim()) return;
     request.current.abort();
     const { signal } = (request.current = new AbortController());
-    const prefix = mode === "explain" && !/^\s*EXPLAIN\b/i.test(sql) ? explain : "";
+    const prefix = mode === "explain" && !/^\s*EXPLAIN\b/i.test(bare(sql)) ? explain : "";
     const started = performance.now();
     const update = (change: Partial<Run>): void => setRun((r) => (r?.id === started ? { ...r, ...change } : r));
     setRun({ id: started, mode, owner, active: true });
     editor.dispatch(setDiagnostics(editor.state, []));
     addToHistory(sql);
     try {
-      if (mode === "live") await runTask("runLive", inputFor(sql), { signal, onEvent: (result) => update({ results: [result] }) });
-      else update({ results: await runTask("runSql", inputFor(prefix + sql), { signal }), ms: performance.now() - started });
+      const problem = tooManyStatements(current, mode);
+      if (problem) throw inputError(problem);
+      const input = { ...inputFor(current), sql: prefix + sql };
+      if (mode === "live") await runTask("runLive", input, { signal, onEvent: (result) => update({ results: [result] }) });
+      else {
+        const results = await runTask("runSql", { ...input, single: mode === "explain" }, { signal });
+        update({ results, ms: performance.now() - started });
+      }
       update({ active: false });
     } catch (thrown) {
       const error = asError(thrown);
@@ -93,7 +116,7 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
   };
   const confirmAndStart = (mode: Mode): void => {
     const { sql } = chosenText(view.current!);
-    const warning = mode !== "live" && farReachingWarning(sql);
+    const warning = mode === "run" && farReachingWarning(sql);
     if (warning) openDialog(<ConfirmDialog warning={warning} sql={sql} onConfirm={() => void start(mode)} />);
     else void start(mode);
   };
@@ -118,7 +141,7 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
     editing, completion.of(language([])), placeholder("SELECT * FROM …"),
     EditorView.updateListener.of((update) => {
       if (update.docChanged) writeDraft(update.state.doc.toString());
-      if (update.docChanged || update.selectionSet) setText(chosenText(update.view).sql);
+      if (update.docChanged || update.selectionSet) setChosen(chosenText(update.view));
     }),
   ], []);
   const replaceText = (insert: string): void => {
@@ -126,7 +149,12 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
     view.current!.dispatch({ changes: { from: 0, to: view.current!.state.doc.length, insert } });
     requestAnimationFrame(() => view.current!.focus());
   };
-  const blank = !text.trim();
+  const showSnippet = (): void => {
+    const problem = tooManyStatements(chosen, live ? "live" : "run");
+    if (problem) toast(problem, "error");
+    else openDialog(<SnippetDialog snippet={{ ...inputFor(chosen), sql: chosen.sql.trim(), url: serverUrl, live }} />);
+  };
+  const blank = !chosen.sql.trim();
 
   return (
     <div class="page">
@@ -135,17 +163,16 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
           : `Table names mean the rows of ${describeOwner(owner)}`}
       </span>}>
         <Button icon="history" onClick={() => openDialog(<HistoryDialog onChoose={replaceText} />)}>History</Button>
-        <Button icon="code" disabled={blank} onClick={() => openDialog(
-          <SnippetDialog snippet={{ ...inputFor(text.trim()), url: serverUrl, live }} />)}>Copy as code</Button>
+        <Button icon="code" disabled={blank} onClick={showSnippet}>Copy as code</Button>
       </PageHeader>
       <div class="sql-editor">
         <Editor label="SQL" doc={readDraft()} extensions={extensions} onView={(created) => (view.current = created).focus()} />
       </div>
-      {parameters > 0 && (
+      {chosen.parameters.length > 0 && (
         <form class="parameters" aria-label="Parameters" onSubmit={(event) => (event.preventDefault(), submit.current())}>
-          {Array.from({ length: parameters }, (_, i) => (
-            <TextField key={i} label={`$${i + 1}`} placeholder="text or JSON" value={values[i] ?? ""}
-              onChange={(value) => setValues((all) => Object.assign([...all], { [i]: value }))} />
+          {chosen.parameters.map((name) => (
+            <TextField key={name} label={name} placeholder="text or JSON" value={values[name] ?? ""}
+              onChange={(value) => setValues((all) => ({ ...all, [name]: value }))} />
           ))}
           <button hidden />
         </form>
@@ -153,7 +180,7 @@ export function SqlPage({ owner }: { owner: Owner }): JSX.Element {
       <div class="toolbar">
         {run?.active && !run.results ? <Button icon="stop" onClick={() => request.current.abort()}>Stop</Button>
           : <Button kind="primary" icon="play" disabled={blank} onClick={submit.current}>Run</Button>}
-        <Button disabled={blank} onClick={() => confirmAndStart("explain")}>Explain</Button>
+        <Button disabled={blank} onClick={() => void start("explain")}>Explain</Button>
         <Switch label="Live" checked={live} onChange={switchLive} />
         <div class="actions hint">Ctrl+Enter runs the selection, or everything</div>
       </div>

@@ -1,10 +1,9 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { useOutage } from "../lib/cluster";
 import { saveFile } from "../lib/download";
 import { asError } from "../lib/errors";
 import { count, formatDuration, formatNumber, sentence } from "../lib/format";
-import { reachable } from "../lib/session";
-import { useStore } from "../lib/store";
 import { runTask } from "../lib/worker";
 import { Button, Segments } from "../ui/controls";
 import { Dialog, openDialog } from "../ui/dialog";
@@ -22,7 +21,7 @@ function report(error: unknown): void {
 /** The results of one run. `ms` is undefined for a live query. */
 export function Results({ results, ms, live }: { results: ResultPreview[]; ms?: number; live: boolean }): JSX.Element {
   const [index, setIndex] = useState(results.length - 1);
-  const online = useStore(reachable);
+  const outage = useOutage();
   const result = results[index];
   if (!result) return <Empty icon="sql" title="The text has no statement" />;
   const { columns, rows, total, message, warnings, changedAt } = result;
@@ -62,7 +61,7 @@ export function Results({ results, ms, live }: { results: ResultPreview[]; ms?: 
           {columns.length > 0 && message && `: ${message}`}
         </span>
         {total > 0 && !isPlan && <Button kind="small" icon="download" onClick={() => void download().catch(report)}>Download CSV</Button>}
-        {live && <span class={online ? "live" : undefined}>{online ? "Live" : "Not up to date"}</span>}
+        {live && <span class={outage ? undefined : "live"}>{outage ?? "Live"}</span>}
       </div>
     </>
   );

@@ -1,18 +1,51 @@
 // What the editor needs to know about SQL text before the server has parsed it.
 import type { Json } from "@kalamdb/client";
 
-const stringsAndComments = /'(?:[^'\\]|\\.)*'|"[^"]*"|`[^`]*`|--[^\n]*|#[^\n]*|\/\*.*?\*\//gs;
+/** As on the server, the dashes in `a--b` and `a --1` are operators and start no comment. */
+const stringsAndComments =
+  /'(?:[^'\\]|\\.)*'|"[^"]*"|`[^`]*`|--(?:(?!\S)|(?<![\w)'`"?][ \t]*--)|(?<=[ \t]--)(?!\d))[^\n]*|#[^\n]*|\/\*.*?\*\//gs;
 
-/** Removes comments, and the content of strings and quoted names. */
-function bare(sql: string): string {
-  return sql.replace(stringsAndComments, (match) => (/^['"`]/.test(match) ? "x" : " "));
+/** Replaces comments with spaces, and strings and quoted names with letters. Positions stay the same. */
+export function bare(sql: string): string {
+  return sql.replace(stringsAndComments, (match) =>
+    (/^['"`]/.test(match) ? ` ${"x".repeat(match.length - 2)} ` : " ".repeat(match.length)));
 }
 
-/** Returns the number of parameters, which are written as $1 or ?. */
-export function parameterCount(sql: string): number {
-  const text = bare(sql);
-  const numbers = [...text.matchAll(/(?<!\w)\$(\d+)/g)].map(([, n]) => Number(n));
-  return numbers.reduce((max, n) => Math.max(max, n), text.split("?").length - 1);
+/** Counts the statements. A semicolon in parentheses, as between the steps of a flow, does not end one. */
+export function statementCount(sql: string): number {
+  let count = 0;
+  let depth = 0;
+  let started = false;
+  for (const [token] of bare(sql).matchAll(/[();]|[^\s();]+/g)) {
+    const ends = token === ";" && depth <= 0;
+    if (!ends && !started) count++;
+    started = !ends;
+    depth += Number(token === "(") - Number(token === ")");
+  }
+  return count;
+}
+
+function questionMarks(sql: string): number[] {
+  return [...bare(sql).matchAll(/\?/g)].map(({ index }) => index);
+}
+
+const maxParameters = 100;
+
+/**
+ * Returns the names of the inputs for a part of a text, in the order of its parameters. Question
+ * marks are numbered through the whole text, as ?1, ?2 and so on, so that each keeps its own value
+ * whatever is selected.
+ */
+export function parameterNames(text: string, from: number, to: number): string[] {
+  const part = text.slice(from, to);
+  const marks = questionMarks(part).slice(0, maxParameters);
+  if (marks.length > 0) {
+    const all = questionMarks(text);
+    // A mark that is selected inside a comment is numbered after all others.
+    return marks.map((at) => `?${all.indexOf(from + at) + 1 || all.push(from + at)}`);
+  }
+  const highest = [...bare(part).matchAll(/(?<!\w)\$(\d+)/g)].reduce((max, [, n]) => Math.max(max, Number(n)), 0);
+  return Array.from({ length: Math.min(highest, maxParameters) }, (_, i) => `$${i + 1}`);
 }
 
 /** Reads a parameter as JSON if it is JSON, and otherwise as text. A number that JSON would round stays text. */

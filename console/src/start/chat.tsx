@@ -1,11 +1,11 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { useOutage } from "../lib/cluster";
 import { asError } from "../lib/errors";
 import { excerpt } from "../lib/format";
 import { useSource } from "../lib/load";
 import { ownerOptions, type Owner } from "../lib/owner";
-import { reachable, session } from "../lib/session";
-import { useStore } from "../lib/store";
+import { session } from "../lib/session";
 import { Button } from "../ui/controls";
 import { Icon } from "../ui/icon";
 import { ErrorBox } from "../ui/layout";
@@ -21,7 +21,7 @@ interface Message {
 /** The sample's live query for one owner, with an input that writes to it. */
 export function Chat({ owner }: { owner: Owner & { id: string } }): JSX.Element {
   const [text, setText] = useState("");
-  const online = useStore(reachable);
+  const outage = useOutage();
   const { data, error } = useSource<Message[]>((onResult) => session().db.live<Message>(
     sampleQuery, (rows) => onResult({ data: rows }), { ...ownerOptions(owner), onError: (e) => onResult({ error: e }) }), []);
   const sender = owner.kind === "group" ? "alice" : owner.id;
@@ -36,7 +36,7 @@ export function Chat({ owner }: { owner: Owner & { id: string } }): JSX.Element 
   };
   return (
     <div class="chat" role="group" aria-label={`Messages of ${owner.id}`}>
-      <div class="chat-header"><Icon name={owner.kind} /><b>{owner.id}</b>{data && online && !error && <span class="live">Live</span>}</div>
+      <div class="chat-header"><Icon name={owner.kind} /><b>{owner.id}</b>{data && !outage && !error && <span class="live">Live</span>}</div>
       {error && <ErrorBox error={error} />}
       <ul tabIndex={0} aria-label="Messages">
         {data?.map((message) => (

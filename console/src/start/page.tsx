@@ -13,9 +13,9 @@ import { newTableSql, openInEditor } from "../sql/draft";
 import { ActionDialog } from "../ui/action";
 import { Button, Code } from "../ui/controls";
 import { openDialog } from "../ui/dialog";
-import { Await, Card, ErrorBox, PageHeader } from "../ui/layout";
+import { Await, Card, ErrorBox, Notice, PageHeader } from "../ui/layout";
 import { Chat } from "./chat";
-import { createSampleSql, dropSampleSql, sampleGroup, sampleQuery, sampleTable } from "./sample";
+import { createSampleSql, dropSampleSql, isSample, sampleGroup, sampleQuery, sampleTable } from "./sample";
 
 const owners: (Owner & { id: string })[] = [
   { kind: "user", id: "alice" }, { kind: "user", id: "bob" }, { kind: "group", id: sampleGroup },
@@ -38,7 +38,7 @@ export function StartPage(): JSX.Element {
       <PageHeader title="Get started" />
       <div class="page-body">
         {error && <ErrorBox error={error} />}
-        <Await loaded={catalog}>{(tables) => (!busy && tables.some(({ id }) => id === sampleTable)
+        <Await loaded={catalog}>{(tables) => (!busy && tables.some(isSample)
           ? <Sample tables={tables.filter((table) => table.namespace === "sample" && !listsFiles(table))} /> : (
             <section class="card hero">
               <h2>One schema, and everyone's own rows behind it</h2>
@@ -46,7 +46,9 @@ export function StartPage(): JSX.Element {
                 The same SELECT returns each user's rows and nobody else's, and keeps sending changes.
                 See it with a small chat, which you can remove afterwards.
               </p>
-              <Button kind="primary" icon="play" disabled={busy} onClick={load}>Load the sample chat</Button>
+              {!busy && tables.some(({ namespace }) => namespace === "sample")
+                ? <Notice><p>The sample needs the namespace <code>sample</code>, which already has other tables.</p></Notice>
+                : <Button kind="primary" icon="play" disabled={busy} onClick={load}>Load the sample chat</Button>}
               <details><summary>Show the SQL that this runs</summary><Code label="SQL of the sample" text={createSampleSql} /></details>
             </section>
           ))}

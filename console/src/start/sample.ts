@@ -1,10 +1,18 @@
 // A small chat that shows what is special here: one table, and different rows for each owner.
 import { forOwner, type Owner } from "../lib/owner";
 import { literal } from "../lib/sqltext";
+import type { Table } from "../lib/table";
 
 export const sampleTable = "sample.messages";
 export const sampleGroup = "sample-book-club";
 export const sampleQuery = `SELECT id, sender, text FROM ${sampleTable} ORDER BY id DESC LIMIT 50`;
+
+const sampleComment = "The sample chat of the web console";
+
+/** Tells the sample from an application's table of the same name. */
+export function isSample({ id, comment }: Table): boolean {
+  return id === sampleTable && comment === sampleComment;
+}
 
 /** Returns the INSERT of a message, by a user in their own rows or in the group. */
 export function messageSql(sender: string, owner: Owner, text: string): string {
@@ -23,7 +31,7 @@ export const createSampleSql = [
   sender  TEXT,
   text    TEXT NOT NULL,
   sent_at TIMESTAMP NOT NULL DEFAULT NOW()
-) WITH (AUTHOR = 'sender')`,
+) WITH (AUTHOR = 'sender', COMMENT = ${literal(sampleComment)})`,
   `CREATE GROUP IF NOT EXISTS '${sampleGroup}' WITH (name = 'Book club')`,
   `ALTER GROUP '${sampleGroup}' ADD MEMBER 'alice' ROLE admin`,
   `ALTER GROUP '${sampleGroup}' ADD MEMBER 'bob'`,

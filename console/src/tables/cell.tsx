@@ -4,19 +4,22 @@ import { EditorView } from "@codemirror/view";
 import { KalamError } from "@kalamdb/client";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { hexAdvice } from "../lib/bytes";
 import { formatBytes } from "../lib/format";
 import { select, selectNumber, useSource } from "../lib/load";
-import { asError } from "../lib/errors";
+import { asError, inputError } from "../lib/errors";
 import { forOwner, ownerOptions, type Owner } from "../lib/owner";
 import { selectOwner } from "../lib/router";
 import { serverUrl, session } from "../lib/session";
 import { quoted } from "../lib/sqltext";
-import { convertText, spansOwners, tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
+import {
+  convertText, isMalformedBytes, spansOwners, tableSql, typeClass, valueSql, type Scope, type TableColumn,
+} from "../lib/table";
 import { runTask } from "../lib/worker";
 import { ActionDialog } from "../ui/action";
 import { Button, FileField, Switch } from "../ui/controls";
 import { Dialog } from "../ui/dialog";
-import { blobToText, Editor, exactLines, readOnly, textToBlob } from "../ui/editor";
+import { blobToText, Editor, exactLines, readOnly, textToBuffers } from "../ui/editor";
 import { Icon } from "../ui/icon";
 import { Await, Notice } from "../ui/layout";
 import { keyCondition, wholeValue } from "./query";
@@ -47,17 +50,30 @@ interface Cell {
 /** A longer value is sent as a parameter, and not shown in the SQL. */
 const longestInline = 2000;
 
-async function loadCell({ scope, rowKey, column }: CellProps, signal: AbortSignal): Promise<Cell> {
-  const options = ownerOptions(scope.owner);
+/** Finds out whether a row in the view of all owners belongs to the user or to the group with its _owner. */
+async function findOwner({ scope, rowKey }: CellProps, seq: string): Promise<Owner> {
+  const id = rowKey.at(-2)!;
+  const [user, group] = [{ kind: "user", id }, { kind: "group", id }] as const;
+  if (!await selectNumber("SELECT COUNT(*) FROM system.groups WHERE id = $1", [id])) return user;
+  const from = (source: Scope, key: string[]): string => `FROM ${tableSql(source)} WHERE ${keyCondition(source, [key])}`;
+  const [row] = await select<{ _seq: string }>(
+    `SELECT _seq ${from({ ...scope, owner: group }, rowKey.slice(0, -2))}`, [], ownerOptions(group));
+  if (!row) return user;
+  // If only one row has this key, it is the group's and has just changed.
+  return row._seq === seq || await selectNumber(`SELECT COUNT(*) ${from(scope, rowKey.slice(0, -1))}`) === 1 ? group : user;
+}
+
+async function loadCell(props: CellProps, signal: AbortSignal): Promise<Cell> {
+  const { scope, rowKey, column } = props;
+  // Across owners the key ends with _seq, which is out of date if the row has changed since the grid read it.
+  const condition = !spansOwners(scope) ? keyCondition(scope, [rowKey])
+    : `${keyCondition(scope, [rowKey.slice(0, -1)])} ORDER BY _seq < ${rowKey.at(-1)}, _seq LIMIT 1`;
   const { content, seq } = await runTask("loadCell", {
-    sql: `SELECT ${wholeValue(column)}, _seq FROM ${tableSql(scope)} WHERE ${keyCondition(scope, [rowKey])}`,
-    options, json: typeClass(column) === "json",
+    sql: `SELECT ${wholeValue(column)}, _seq FROM ${tableSql(scope)} WHERE ${condition}`,
+    options: ownerOptions(scope.owner), type: typeClass(column),
   }, { signal });
   const cell: Cell = { doc: content && await blobToText(content), seq };
-  if (spansOwners(scope)) {
-    const id = rowKey.at(-1)!;
-    cell.owner = { id, kind: await selectNumber("SELECT COUNT(*) FROM system.groups WHERE id = $1", [id]) ? "group" : "user" };
-  }
+  if (spansOwners(scope)) cell.owner = await findOwner(props, seq);
   if (cell.doc && typeClass(column) === "file") {
     [cell.file] = await select<StoredFile>(
       `SELECT name, content_type, size, FILE_URL(id, 600) AS url FROM ${quoted(scope.table.namespace)}.user_files WHERE id = $1`,
@@ -66,7 +82,7 @@ async function loadCell({ scope, rowKey, column }: CellProps, signal: AbortSigna
   return cell;
 }
 
-export function CellDialog(props: CellProps): JSX.Element {
+export function CellDialog({ editable, ...props }: CellProps & { editable: boolean }): JSX.Element {
   const { column, scope } = props;
   // It loads once: a reload would replace what the user has typed.
   const loaded = useSource<Cell>((onResult) => {
@@ -76,7 +92,7 @@ export function CellDialog(props: CellProps): JSX.Element {
   }, []);
   const cell = loaded.data;
   const title = `${column.name} in ${scope.table.id}`;
-  if (cell && !cell.owner) return <CellEditor {...props} cell={cell} title={title} />;
+  if (cell && !cell.owner && editable) return <CellEditor {...props} cell={cell} title={title} />;
   const owner = cell?.owner;
   return (
     <Dialog title={title} wide={isLong(column)} footer={owner && owner.kind !== "everyone" && (
@@ -129,7 +145,9 @@ function CellEditor({ scope, rowKey, column, cell, title }: CellProps & { cell: 
     `\n  WHERE ${keyCondition(scope, [rowKey])}${conflict ? "" : ` AND _seq = ${cell.seq}`}`);
 
   const save = async (): Promise<string> => {
-    const updated = long ? await runTask("saveCell", { sql, content: await textToBlob(long), json: type === "json" })
+    if (value && !long && isMalformedBytes(column, value.toString())) throw inputError(hexAdvice);
+    const content = long && await textToBuffers(long);
+    const updated = content ? await runTask("saveCell", { sql, content, type }, { transfer: content })
       : (await session().db.query(sql, [], file && { files: { file } })).rowCount;
     if (updated > 0) return "1 row updated";
     setConflict(true);
@@ -137,7 +155,8 @@ function CellEditor({ scope, rowKey, column, cell, title }: CellProps & { cell: 
   };
 
   return (
-    <ActionDialog title={title} wide={isLong(column)} verb={conflict ? "Overwrite" : "Save"} sql={sql} disabled={!changed} run={save}>
+    <ActionDialog title={title} wide={isLong(column)} verb={conflict ? "Overwrite" : "Save"} sql={sql} disabled={!changed} run={save}
+      unsaved={edited !== undefined || isNull !== (cell.doc === null)}>
       {cell.file && <FilePreview file={cell.file} />}
       {type === "file" ? <FileField label={cell.doc ? "Replace with" : "File"} onChange={edit} /> : isLong(column) ? (
         <div class="field">

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { excerpt } from "../lib/format";
 import { setParameter } from "../lib/router";
-import { isNumeric, numberPattern } from "../lib/table";
+import { isMalformedBytes, isNumeric, numberPattern, typeClass } from "../lib/table";
 import { Button, SelectField, TextField } from "../ui/controls";
 import { closeDialog, Dialog } from "../ui/dialog";
 import { operators, visibleColumns, type Filter, type Operator, type View } from "./query";
@@ -42,8 +42,9 @@ export function FilterDialog({ view }: { view: View }): JSX.Element {
   const [operator, setOperator] = useState<Operator>("=");
   const [value, setValue] = useState("");
   const needsValue = !operator.startsWith("is ");
-  const needsNumber = needsValue && operator !== "contains" && isNumeric(columns.find((c) => c.name === name)!);
-  const valid = !needsNumber || numberPattern.test(value.trim());
+  const column = columns.find((c) => c.name === name)!;
+  const needsNumber = needsValue && operator !== "contains" && isNumeric(column);
+  const valid = needsNumber ? numberPattern.test(value.trim()) : !needsValue || !isMalformedBytes(column, value);
   const add = (): void => {
     if (!valid) return;
     setFilters([...view.filters, [name, operator, needsValue ? value : ""]]);
@@ -54,10 +55,10 @@ export function FilterDialog({ view }: { view: View }): JSX.Element {
       <><Button onClick={closeDialog}>Cancel</Button><Button submit kind="primary" disabled={!valid}>Add filter</Button></>
     }>
       <div class="field-row">
-        <SelectField label="Column" options={columns.map((column) => column.name)} value={name} onChange={setName} />
+        <SelectField label="Column" options={columns.map((c) => c.name)} value={name} onChange={setName} />
         <SelectField label="Condition" options={[...operators]} value={operator} onChange={(o) => setOperator(o as Operator)} />
         <TextField label="Value" placeholder={needsNumber ? "a number" : ""} disabled={!needsValue} value={value}
-          onChange={setValue} />
+          hint={typeClass(column) === "bytes" ? "as 0x00FF" : undefined} onChange={setValue} />
       </div>
     </Dialog>
   );

@@ -1,9 +1,11 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { hexAdvice } from "../lib/bytes";
+import { inputError } from "../lib/errors";
 import { describeOwner, forOwner } from "../lib/owner";
 import { session } from "../lib/session";
 import { quoted } from "../lib/sqltext";
-import { tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
+import { isMalformedBytes, tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
 import { ActionDialog } from "../ui/action";
 import { FileField } from "../ui/controls";
 import { fileSql, ValueField } from "./value-field";
@@ -28,10 +30,14 @@ export function InsertDialog({ scope }: { scope: Scope }): JSX.Element {
   });
   const sql = forOwner(owner, `INSERT INTO ${tableSql(scope)} (${given.map(({ name }) => quoted(name)).join(", ")})` +
     `\n  VALUES (${expressions.join(", ")})`);
-  const run = Object.keys(files).length === 0 ? undefined
-    : async () => (await session().db.query(sql, [], { files })).message;
+  const run = async (): Promise<string> => {
+    const malformed = given.find((column) => isMalformedBytes(column, String(values.get(column))));
+    if (malformed) throw inputError(`column ${malformed.name}: ${hexAdvice}`);
+    return (await session().db.query(sql, [], Object.keys(files).length > 0 ? { files } : {})).message;
+  };
   return (
-    <ActionDialog title={`Insert a row${table.perOwner ? ` for ${describeOwner(owner)}` : ""}`} verb="Insert" sql={sql} run={run}>
+    <ActionDialog title={`Insert a row${table.perOwner ? ` for ${describeOwner(owner)}` : ""}`} verb="Insert" sql={sql} run={run}
+      unsaved={given.length > 0}>
       {editable.map((column) => (typeClass(column) === "file"
         ? <FileField key={column.name} label={column.name} hint="file" onChange={(file) => set(column, file)} />
         : <ValueField key={column.name} column={column} value={String(values.get(column) ?? "")} blank={blankMeaning(column)}

@@ -24,7 +24,7 @@ export function TablesPage({ path: [id, tab = "rows"], owner }: { path: string[]
       <div class="page">
         <PageHeader title="Tables" />
         <Await loaded={catalog}>{() => (
-          <Empty icon="table" title="There are no tables yet">
+          <Empty icon="table" title={session().user.role === "dba" ? "There are no tables yet" : "There are no tables that you can read"}>
             <p>You define a table once, and each user and group gets their own rows in it.</p>
             <NewTableButton />
           </Empty>

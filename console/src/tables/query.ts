@@ -35,9 +35,14 @@ export function visibleColumns(scope: Scope): TableColumn[] {
   return spansOwners(scope) ? [ownerColumn, ...scope.table.columns] : scope.table.columns;
 }
 
-/** Returns the columns that identify a row in a scope. */
+const seqColumn: TableColumn = { ...ownerColumn, name: "_seq", type: "BIGINT" };
+
+/**
+ * Returns the columns that identify a row in a scope. A user and a group can have the same id, and
+ * then only _seq tells their rows apart.
+ */
 export function keyColumns(scope: Scope): TableColumn[] {
-  return spansOwners(scope) ? [...scope.table.key, ownerColumn] : scope.table.key;
+  return spansOwners(scope) ? [...scope.table.key, ownerColumn, seqColumn] : scope.table.key;
 }
 
 export function isSortable(column: TableColumn): boolean {
@@ -84,6 +89,7 @@ function filterSql(scope: Scope, [name, operator, value]: Filter): string {
     case "is not NULL":
       return `${quoted(name)} ${operator.toUpperCase()}`;
     case "contains":
+      if (typeClass(column) === "bytes") return `INSTR(${quoted(name)}, ${valueSql(column, value)}) > 0`;
       return `${typeClass(column) === "text" ? quoted(name) : `CAST(${quoted(name)} AS CHAR)`} ILIKE ${containing(value)}`;
     default: {
       const symbol = ({ "≠": "<>", "≤": "<=", "≥": ">=" } as Record<string, string>)[operator] ?? operator;
@@ -117,7 +123,7 @@ function text(value: Value | undefined): string | null {
 
 /** A row of the grid's query. */
 export interface ViewRow {
-  /** The same for all versions of a row. */
+  /** The same for all versions of a row, unless the scope spans owners. */
   id: string;
   /** The values of {@link keyColumns}. */
   key: string[];
@@ -174,9 +180,9 @@ export function windowQuery(view: View, start: ViewRow["position"] | undefined, 
   };
 }
 
-/** Returns the condition for the rows with these keys. */
+/** Returns the condition for the rows with these keys, or with these first parts of keys. */
 export function keyCondition(scope: Scope, keys: string[][]): string {
-  const columns = keyColumns(scope);
+  const columns = keyColumns(scope).slice(0, keys[0]?.length);
   const values = keys.map((key) => columns.map((column, i) => valueSql(column, key[i]!)));
   const names = columns.map(({ name }) => quoted(name));
   if (keys.length === 1) return names.map((name, i) => `${name} = ${values[0]![i]}`).join(" AND ");

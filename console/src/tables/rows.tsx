@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { useOutage } from "../lib/cluster";
 import { useDebounced } from "../lib/debounce";
 import { count } from "../lib/format";
 import { describeOwner } from "../lib/owner";
 import { route, setParameter } from "../lib/router";
-import { reachable } from "../lib/session";
 import { useStore } from "../lib/store";
 import { isNumeric, spansOwners, type Scope } from "../lib/table";
 import { Button, SearchBox } from "../ui/controls";
@@ -16,6 +16,7 @@ import { DeleteDialog } from "./delete";
 import { FilterChips, FilterDialog, parseFilters } from "./filters";
 import { InsertDialog } from "./insert";
 import { defaultSort, isSortable, visibleColumns, type View } from "./query";
+import { useRights } from "./rights";
 import { ExportDialog, ImportDialog } from "./transfer";
 import { isLive, useRowCount, useRowWindow } from "./window";
 
@@ -45,7 +46,8 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
   const view = useView(scope);
   const rows = useRowWindow(view);
   const total = useRowCount(view, rows.count !== undefined);
-  const online = useStore(reachable);
+  const outage = useOutage();
+  const may = useRights(scope);
   const [selected, setSelected] = useState(new Map<string, string[]>());
   const clearSelection = (): void => setSelected(new Map());
   useEffect(clearSelection, [view]);
@@ -60,7 +62,8 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
     setParameter("sort", (gridColumns[index]!.sorted === "ascending" ? "-" : "") + columns[index]!.name);
   const open = (index: number, column: number): void => {
     const row = rows.rowAt(index);
-    if (row) openDialog(<CellDialog scope={scope} rowKey={row.key} column={columns[column]!} />);
+    if (row) openDialog(
+      <CellDialog scope={scope} rowKey={row.key} column={columns[column]!} editable={may("UPDATE", columns[column])} />);
   };
   const toggle = (index: number): void => {
     const row = rows.rowAt(index);
@@ -69,9 +72,9 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
     setSelected(next);
   };
   const narrowed = view.filters.length > 0 || view.search !== "";
-  const writable = !spansOwners(scope);
+  const writable = !spansOwners(scope) && may("INSERT");
   const whose = scope.table.perOwner ? ` of ${describeOwner(scope.owner)}` : ", shared by all users";
-  const live = isLive(scope) && online && !rows.error;
+  const live = isLive(scope) && !outage && !rows.error;
 
   return (
     <>
@@ -81,10 +84,12 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
         <div class="actions">
           {writable && <Button icon="upload" onClick={() => openDialog(<ImportDialog scope={scope} />)}>Import</Button>}
           <Button icon="download" onClick={() => openDialog(<ExportDialog view={view} />)}>Export</Button>
-          <Button icon="trash" disabled={!rows.count} onClick={() => openDialog(
-            <DeleteDialog view={view} keys={[...selected.values()]} onDone={clearSelection} />)}>
-            {selected.size > 0 ? `Delete ${count(selected.size, "row")}` : narrowed ? "Delete matching" : "Delete all"}
-          </Button>
+          {may("DELETE") && (
+            <Button icon="trash" disabled={!rows.count} onClick={() => openDialog(
+              <DeleteDialog view={view} keys={[...selected.values()]} onDone={clearSelection} />)}>
+              {selected.size > 0 ? `Delete ${count(selected.size, "row")}` : narrowed ? "Delete matching" : "Delete all"}
+            </Button>
+          )}
           {writable && <Button kind="primary" icon="plus" onClick={() => openDialog(<InsertDialog scope={scope} />)}>Insert</Button>}
         </div>
       </div>
@@ -94,13 +99,13 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
         <Empty icon={narrowed ? "search" : "table"} title={narrowed ? "No rows match" : "No rows yet"}>
           <p>
             {narrowed ? "Change the search or remove a filter."
-              : writable ? "New rows appear here as they are written." : "To insert rows, choose a user or group at the top."}
+              : spansOwners(scope) ? "To insert rows, choose a user or group at the top." : "New rows appear here as they are written."}
           </p>
         </Empty>
       ) : (
         <Grid label={`Rows of ${scope.table.id}`} columns={gridColumns} count={rows.count} rowAt={(i) => rows.rowAt(i)}
           onScroll={(first) => rows.scrollTo(first)} onOpen={open} onSort={sortBy}
-          selection={{ has: (id) => selected.has(id), toggle }} />
+          selection={may("DELETE") ? { has: (id) => selected.has(id), toggle } : undefined} />
       )}
       <div class="statusbar">
         <span>
@@ -109,7 +114,7 @@ export function Rows({ scope }: { scope: Scope }): JSX.Element {
         </span>
         <span class="hint">Double-click a cell or press Enter to open it</span>
         <span class={live ? "live" : undefined}>
-          {live ? "Live" : isLive(scope) || !online ? "Not up to date" : "Refreshes every few seconds"}
+          {live ? "Live" : outage ?? (isLive(scope) ? "Not up to date" : "Refreshes every few seconds")}
         </span>
       </div>
     </>

@@ -17,11 +17,12 @@ export function Schema({ table }: { table: Table }): JSX.Element {
   const name = `${quoted(table.namespace)}.${quoted(table.name)}`;
   const typed = `${typedName(table.namespace)}.${typedName(table.name)}`;
   const manages = session().user.role !== "user";
+  const alters = table.kind === "SHARED" ? session().user.role === "dba" : manages;
   const definition = useRows<{ create_table: string }>(`SHOW CREATE TABLE ${name}`, [], everyMs);
   const indexes = useRows<{ name: string; is_unique: boolean; columns: string; state: string }>(
     "SELECT * FROM system.indexes WHERE namespace = $1 AND table_name = $2", [table.namespace, table.name], everyMs);
   const template = (label: string, sql: string): JSX.Element | false =>
-    manages && <Button kind="small" icon="plus" onClick={() => openInEditor(sql, everyone)}>{label}</Button>;
+    alters && <Button kind="small" icon="plus" onClick={() => openInEditor(sql, everyone)}>{label}</Button>;
   return (
     <div class="page-body" tabIndex={0} role="group" aria-label="Schema">
       {table.comment && <p>{table.comment}</p>}
@@ -73,8 +74,11 @@ function Tiers({ name, table }: { name: string; table: Table }): JSX.Element {
         return (
           <div class="tiers">
             <div class="meter"><span style={{ width: share(rows - cold) }} /></div>
-            <p><i class="swatch first" /><b>{share(rows - cold)} hot</b> {count(rows - cold, "row")}, {formatBytes(sum("bytes"))} in the store</p>
+            <p><i class="swatch first" /><b>{share(rows - cold)} hot</b> {count(rows - cold, "row")}, about {formatBytes(sum("bytes"))} in the store</p>
             <p><i class="swatch second" /><b>{share(cold)} cold</b> {count(cold, "row")}, {formatBytes(sum("cold_bytes"))} in {count(sum("segments"), "file")}</p>
+            <p class="wide">
+              The hot size is an estimate that can reflect compression and miss recent writes. A user's usage counts every row in full.
+            </p>
             {shards.some((shard) => shard.rows === null) &&
               <p>{formatNumber(shards.filter((shard) => shard.rows === null).length)} of the shards could not be counted.</p>}
           </div>

@@ -5,7 +5,7 @@ import { SelectField, TextField } from "../ui/controls";
 
 const examples: [RegExp, string][] = [
   [/^DATE$/, "2026-04-13"], [/^(DATETIME|TIMESTAMP)/, "2026-04-13 12:30:00 (UTC)"], [/^TIME/, "12:30:00"],
-  [/^JSON/, '{"key": "value"}'], [/^EMBEDDING/, "[0.5, 1]"], [/^BYTES/, "base64"],
+  [/^JSON/, '{"key": "value"}'], [/^EMBEDDING/, "[0.5, 1]"], [/^(BYTES|VARBINARY)/, "0x00FF (hexadecimal)"],
 ];
 
 export function typeHint(column: TableColumn): string {

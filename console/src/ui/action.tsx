@@ -22,8 +22,12 @@ export interface ActionProps {
   effect?: Loaded<string>;
   disabled?: boolean;
   wide?: boolean;
+  /** Whether the form has input that closing the dialog would lose. */
+  unsaved?: boolean;
+  /** Shows a Stop button while the action runs, which aborts the signal of `run`. */
+  stoppable?: boolean;
   /** Replaces running `sql`. Returns a message, or an element that replaces the dialog. */
-  run?(progress: Progress): Promise<string | JSX.Element>;
+  run?(progress: Progress, stop: AbortSignal): Promise<string | JSX.Element>;
   onDone?(): void;
   children?: ComponentChildren;
 }
@@ -31,11 +35,13 @@ export interface ActionProps {
 /** A longer message stays in a dialog, since it may list things that were not done. */
 const longestToast = 120;
 
-export function ActionDialog({ title, verb, sql, effect, disabled, wide, run, onDone, children }: ActionProps): JSX.Element {
+export function ActionDialog(props: ActionProps): JSX.Element {
+  const { title, verb, sql, effect, disabled, wide, unsaved, stoppable, run, onDone, children } = props;
   const [status, setStatus] = useState<string>();
   const [error, setError] = useState<KalamError>();
   const errorBox = useRef<HTMLDivElement>(null);
   const open = useRef(true);
+  const stopper = useRef(new AbortController());
   useEffect(() => () => void (open.current = false), []);
   useEffect(() => void errorBox.current?.scrollIntoView({ block: "nearest" }), [error]);
   const ready = sql !== undefined && !disabled && status === undefined && (!effect || effect.data !== undefined);
@@ -44,8 +50,9 @@ export function ActionDialog({ title, verb, sql, effect, disabled, wide, run, on
     if (!ready) return;
     setError(undefined);
     setStatus("Running…");
+    stopper.current = new AbortController();
     try {
-      const outcome = run ? await run(setStatus) : (await runToEnd(sql, setStatus)).message;
+      const outcome = run ? await run(setStatus, stopper.current.signal) : (await runToEnd(sql, setStatus)).message;
       if (typeof outcome !== "string") openDialog(outcome);
       else if (outcome.length > longestToast && open.current) {
         openDialog(<Dialog title={`${title}: done`}><p>{sentence(outcome)}</p></Dialog>);
@@ -63,12 +70,18 @@ export function ActionDialog({ title, verb, sql, effect, disabled, wide, run, on
     }
   };
 
+  const stop = (): void => {
+    stopper.current.abort();
+    setStatus("Stopping…");
+  };
+
   return (
-    <Dialog title={title} wide={wide} onSubmit={() => void submit()} footer={
+    <Dialog title={title} wide={wide} unsaved={unsaved && !status} onSubmit={() => void submit()} footer={
       <>
         <span class="progress" role="status">{status && <><span class="spinner" />{status}</>}</span>
         <Button onClick={closeDialog}>{status ? "Continue in the background" : "Cancel"}</Button>
-        <Button submit kind={effect ? "danger" : "primary"} disabled={!ready}>{verb}</Button>
+        {status && stoppable ? <Button key="stop" icon="stop" onClick={stop}>Stop</Button>
+          : <Button submit kind={effect ? "danger" : "primary"} disabled={!ready}>{verb}</Button>}
       </>
     }>
       {children}

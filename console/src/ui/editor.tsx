@@ -15,7 +15,7 @@ const theme = EditorView.theme({
   ".cm-tooltip": {
     backgroundColor: "var(--surface)", border: "1px solid var(--border)", borderRadius: "6px", boxShadow: "var(--shadow)",
   },
-  ".cm-tooltip.cm-tooltip-autocomplete > ul": { fontFamily: "var(--mono)" },
+  ".cm-tooltip.cm-tooltip-autocomplete > ul": { fontFamily: "var(--mono)", maxHeight: "none" },
   ".cm-tooltip.cm-tooltip-autocomplete > ul > li": { padding: "3px 10px" },
   ".cm-tooltip.cm-tooltip-autocomplete > ul > li[aria-selected]": {
     backgroundColor: "var(--accent-soft)", color: "var(--text)",
@@ -66,28 +66,39 @@ export function Editor({ label, doc, extensions = [], onView }: {
 export const exactLines: Extension = EditorState.lineSeparator.of("\n");
 export const readOnly: Extension = EditorState.readOnly.of(true);
 
-const chunkSize = 1 << 18;
+const chunkSize = 1 << 17;
+
+/** Lets other tasks run. Unlike a timer, a message is not delayed in a background tab. */
+function nextTask(): Promise<unknown> {
+  const { port1, port2 } = new MessageChannel();
+  port2.postMessage(null);
+  return new Promise((resolve) => (port1.onmessage = resolve)).finally(() => port1.close());
+}
 
 /** Reads a text in small steps, between which the page stays responsive. */
 export async function blobToText(blob: Blob): Promise<Text> {
   const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+  const bytes = new Uint8Array(await blob.arrayBuffer());
   let doc = Text.empty;
-  for (let at = 0; at < blob.size; at += chunkSize) {
-    const chunk = decoder.decode(await blob.slice(at, at + chunkSize).arrayBuffer(), { stream: true });
-    doc = doc.append(Text.of(chunk.split("\n")));
+  for (let at = 0; at < bytes.length; at += chunkSize) {
+    if (at > 0) await nextTask();
+    doc = doc.append(Text.of(decoder.decode(bytes.subarray(at, at + chunkSize), { stream: true }).split("\n")));
   }
   return doc;
 }
 
-/** The reverse of {@link blobToText}. */
-export async function textToBlob(doc: Text): Promise<Blob> {
-  const parts: Blob[] = [];
+/**
+ * Encodes a text in small steps, as buffers that can be transferred to the worker. It avoids Blobs:
+ * creating one blocks the page until the browser's main process answers, which is slow on a busy machine.
+ */
+export async function textToBuffers(doc: Text): Promise<ArrayBuffer[]> {
+  const parts: ArrayBuffer[] = [];
   for (let at = 0; at < doc.length;) {
+    await nextTask();
     let end = Math.min(at + chunkSize, doc.length);
     if (/[\ud800-\udbff]/.test(doc.sliceString(end - 1, end))) end++; // keeps a surrogate pair together
-    parts.push(new Blob([doc.sliceString(at, end)]));
+    parts.push(new TextEncoder().encode(doc.sliceString(at, end)).buffer);
     at = end;
-    await new Promise((resolve) => setTimeout(resolve));
   }
-  return new Blob(parts);
+  return parts;
 }

@@ -61,7 +61,7 @@ export function Grid(props: GridProps): JSX.Element {
   const across = useVirtualizer(scroller, {
     horizontal: true, count: columns.length, estimateSize: (i) => widths[i] ?? 160, overscan: 1, paddingStart: gutter,
   });
-  useLayoutEffect(() => across.measure(), [widths]);
+  useLayoutEffect(() => across.measure(), [widths, gutter]);
   const rows = down.getVirtualItems();
   const shown = across.getVirtualItems();
   const firstRow = rows[0]?.index ?? 0;

@@ -4,6 +4,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { excerpt, sentence } from "../lib/format";
 import { reloadAll, type Loaded } from "../lib/load";
+import { session } from "../lib/session";
 import { Button } from "./controls";
 import { Icon, type IconName } from "./icon";
 
@@ -52,6 +53,11 @@ export function Empty({ icon, title, children }: {
       {children}
     </div>
   );
+}
+
+/** Tells any role but dba that a page lists only its own `things`, so that an empty list does not mislead. */
+export function OwnOnly({ things }: { things: string }): JSX.Element | null {
+  return session().user.role === "dba" ? null : <Notice><p>You see only your own {things}. A dba sees everyone's.</p></Notice>;
 }
 
 export function Loading(): JSX.Element {

@@ -19,3 +19,8 @@ export function csvLine(fields: (string | null)[], numeric: boolean[] = []): str
     return safe === "" || /[",;\t\r\n]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
   }).join(",")}\r\n`;
 }
+
+/** Removes the apostrophes that {@link csvLine} adds. */
+export function withoutFormulaGuards(field: string): string {
+  return field.replace(/(^|[;\t\r\n])'(?=[ "]*[=+\-@])/g, "$1");
+}

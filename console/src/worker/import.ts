@@ -3,8 +3,8 @@ import { KalamError, type Statement } from "@kalamdb/client";
 import { asError, inputError } from "../lib/errors";
 import { count, excerpt, formatNumber } from "../lib/format";
 import { ownerOptions } from "../lib/owner";
-import { quoted } from "../lib/sqltext";
-import { convertText, tableSql, valueSql, type Scope } from "../lib/table";
+import { literal, quoted } from "../lib/sqltext";
+import { convertText, tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
 import type { TaskContext } from "./protocol";
 import { readRecords, type Field, type Records } from "./records";
 
@@ -18,6 +18,8 @@ const useImporter = "use kalam import, which has no such limit";
 export interface ImportInput {
   file: File;
   scope: Scope;
+  /** Whether to remove the apostrophes that a CSV export puts before formulas. */
+  unguard: boolean;
 }
 
 export interface ImportPreview {
@@ -25,11 +27,12 @@ export interface ImportPreview {
   /** The INSERT, with the first rows only. */
   sql: string;
   notes: string[];
+  guarded: number;
 }
 
-async function read({ file, scope }: ImportInput): Promise<Records> {
+async function read({ file, scope, unguard }: ImportInput): Promise<Records> {
   if (file.size > maxBytes) throw inputError(`the console imports files of up to 10 MB; ${useImporter}`);
-  const records = readRecords(file.name, new Uint8Array(await file.arrayBuffer()), scope.table);
+  const records = readRecords(file.name, new Uint8Array(await file.arrayBuffer()), scope.table, unguard);
   if (records.rows.length > maxRows) {
     throw inputError(`the console imports up to ${formatNumber(maxRows)} rows; ${useImporter}`);
   }
@@ -60,14 +63,19 @@ function statements(scope: Scope, records: Records): Statement[] {
   return all;
 }
 
+function previewSql(column: TableColumn, field: Field): string {
+  if (field === undefined) return "DEFAULT";
+  const text = field && excerpt(field, 60);
+  return text !== null && typeClass(column) === "bytes" ? `FROM_BASE64(${literal(text)})` : valueSql(column, text);
+}
+
 export async function prepareImport(input: ImportInput): Promise<ImportPreview> {
   const records = await read(input);
   statements(input.scope, records); // reports a file that is too large
-  const { columns, rows, notes } = records;
-  const first = rows.slice(0, 3).map((row) => `    (${row.map((field, i) =>
-    (field === undefined ? "DEFAULT" : valueSql(columns[i]!, field && excerpt(field, 60)))).join(", ")})`);
+  const { columns, rows, notes, guarded = 0 } = records;
+  const first = rows.slice(0, 3).map((row) => `    (${row.map((field, i) => previewSql(columns[i]!, field)).join(", ")})`);
   const more = rows.length > first.length ? `\n    -- and ${count(rows.length - first.length, "more row")}` : "";
-  return { rows: rows.length, sql: `${insertInto(input.scope, records)}\n${first.join(",\n")}${more}`, notes };
+  return { rows: rows.length, sql: `${insertInto(input.scope, records)}\n${first.join(",\n")}${more}`, notes, guarded };
 }
 
 /** Returns the number of inserted rows. */

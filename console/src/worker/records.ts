@@ -2,7 +2,8 @@
 import Papa from "papaparse";
 import { inputError } from "../lib/errors";
 import { count, excerpt } from "../lib/format";
-import { enumLabels, numberPattern, typeClass, type Table, type TableColumn } from "../lib/table";
+import { enumLabels, numberPattern, plainNumber, typeClass, type Table, type TableColumn } from "../lib/table";
+import { withoutFormulaGuards } from "./csv";
 import { checkJson, children } from "./json";
 
 /** A value as text, null for NULL, or undefined for the column's default. */
@@ -13,18 +14,24 @@ export interface Records {
   rows: Field[][];
   /** What the user should know about how the file was read. */
   notes: string[];
+  /** The number of values with an apostrophe that may have been added to disarm a formula. */
+  guarded?: number;
 }
 
 const systemColumns = ["_seq", "_updated", "_deleted"];
 const seeImporter = "kalam import reads other formats";
 
-export function readRecords(name: string, bytes: Uint8Array, table: Table): Records {
+/** `unguard` removes the apostrophes that a CSV export puts before formulas. */
+export function readRecords(name: string, bytes: Uint8Array, table: Table, unguard: boolean): Records {
   const notes: string[] = [];
   const text = decode(bytes, notes);
-  if (text.includes("\0")) throw inputError(`${name} is not a CSV or JSON file; ${seeImporter}`);
+  if (text.includes("\0")) throw inputError(`the file ${name} is not a CSV or JSON file; ${seeImporter}`);
   const isJson = /\.(nd)?jsonl?$/i.test(name) || (!/\.[ct]sv$/i.test(name) && /^\s*[[{]/.test(text));
-  const records = isJson ? readJson(text, table, notes) : readCsv(text, table, notes);
-  if (records.rows.length === 0) throw inputError(`${name} has no rows`);
+  const records = isJson ? readJson(text, table, notes) : readCsv(text, table, notes, unguard);
+  if (records.rows.length === 0) throw inputError(`the file ${name} has no rows`);
+  for (const column of records.columns) {
+    if (typeClass(column) === "bytes") notes.push(`The column ${column.name} is read as base64.`);
+  }
   return records;
 }
 
@@ -68,34 +75,58 @@ function matchColumns(table: Table, fields: string[], notes: string[]): (TableCo
   });
 }
 
-function readCsv(text: string, table: Table, notes: string[]): Records {
-  const isBlank = (row: string[]): boolean => row.every((field) => field.trim() === "");
+/** Stands for the field "", which the parser can't tell from an empty one. No file that gets here contains it. */
+const quotedEmpty = "\0";
+
+/** Parses CSV whose lines may end in different ways. Line breaks in quoted fields stay as they are. */
+function parseCsv(text: string, delimiter: string, preview = 0): Papa.ParseResult<string[]> {
+  const quotedOrLineEnd = new RegExp(`(?<=^|[${delimiter}\\r\\n])"[^"]*(?:""[^"]*)*"|\\r\\n?`, "g");
+  const marksEmpty = !text.startsWith('"'); // a file that quotes its header also quotes missing values
+  const uniform = text.replace(quotedOrLineEnd, (match) =>
+    (match.startsWith("\r") ? "\n" : match === '""' && marksEmpty ? `"${quotedEmpty}"` : match));
+  return Papa.parse<string[]>(uniform, { delimiter, preview, newline: "\n" });
+}
+
+function isBlank(fields: string[]): boolean {
+  return fields.every((field) => field === quotedEmpty || field.trim() === "");
+}
+
+function readCsv(text: string, table: Table, notes: string[], unguard: boolean): Records {
   // The header is the line with the most column names, which also settles the separator.
   const header = [",", ";", "\t", "|"].flatMap((delimiter) =>
-    Papa.parse<string[]>(text, { delimiter, preview: 20 }).data.map((row, index) => ({
+    parseCsv(text, delimiter, 20).data.map((row, index) => ({
       delimiter, index, matches: row.filter((field) => findColumn(table, field)).length, fields: row.length,
     }))).sort((a, b) => b.matches - a.matches || a.index - b.index || b.fields - a.fields)[0];
   if (!header?.matches) throw inputError(`the file has no header with column names of ${table.id}; add one`);
-  const { data, errors: [error] } = Papa.parse<string[]>(text, { delimiter: header.delimiter });
+  const { data, errors: [error] } = parseCsv(text, header.delimiter);
   if (error) throw inputError(`row ${(error.row ?? 0) + 1} has a quote that is not closed or not doubled`);
   const above = data.slice(0, header.index).filter((row) => !isBlank(row)).length;
   if (above > 0) notes.push(`Skipping ${count(above, "line")} above the header.`);
 
-  const names = data[header.index]!;
+  const names = data[header.index]!.map((name) => name.replace(quotedEmpty, ""));
   const body = data.map((fields, index) => ({ fields, where: `row ${index + 1}` }))
     .slice(header.index + 1).filter(({ fields }) => !isBlank(fields));
-  const positions = names.map((_, i) => i).filter((i) => names[i]!.trim() || body.some(({ fields }) => fields[i]));
+  const positions = names.map((_, i) => i).filter((i) => names[i]!.trim() || body.some(({ fields }) => !isBlank([fields[i] ?? ""])));
   const matched = matchColumns(table, positions.map((i) => names[i]!), notes);
   if (header.delimiter === ";") {
     matched.forEach((column, i) => column && checkDecimalPoint(column, body.map(({ fields }) => fields[positions[i]!] ?? "")));
   }
+  let guarded = 0;
+  const original = (column: TableColumn, field: string): string => {
+    const plain = withoutFormulaGuards(field);
+    if (plain === field) return field;
+    if (typeClass(column) === "enum") return enumLabels(column).includes(field) ? field : plain;
+    if (typeClass(column) !== "text" && field.startsWith("'")) return plain; // only text can start with an apostrophe
+    guarded++;
+    return unguard ? plain : field;
+  };
   const rows = body.map(({ fields, where }) => {
     if (fields.length <= positions.at(-1)! || !isBlank(fields.slice(names.length))) {
       throw inputError(`${where} has ${count(fields.length, "field")}, but the header has ${names.length}`);
     }
-    return matched.flatMap((column, i) => (column ? [csvField(column, fields[positions[i]!]!, where)] : []));
+    return matched.flatMap((column, i) => (column ? [csvField(column, original(column, fields[positions[i]!]!), where)] : []));
   });
-  return { columns: matched.filter((column) => column !== undefined), rows, notes };
+  return { columns: matched.filter((column) => column !== undefined), rows, notes, guarded };
 }
 
 /** Files with semicolons mostly come from regions where 1.234 means 1234. */
@@ -109,7 +140,8 @@ function checkDecimalPoint(column: TableColumn, values: string[]): void {
 
 function csvField(column: TableColumn, text: string, where: string): Field {
   const isText = typeClass(column) === "text";
-  if ((isText ? text : text.trim()) !== "") return checked(column, text, where);
+  if (text === quotedEmpty && (isText || typeClass(column) === "bytes")) return "";
+  if (isText ? text !== "" : !isBlank([text])) return checked(column, text, where);
   return column.nullable ? null : isText && column.defaultValue === null ? "" : undefined;
 }
 
@@ -137,6 +169,11 @@ function readJson(text: string, table: Table, notes: string[]): Records {
     return { values, where };
   });
   const matched = matchColumns(table, [...positions.keys()], notes);
+  matched.forEach((column, i) => {
+    if (column?.nullable && typeClass(column) === "json" && records.some(({ values }) => values[i] === "null")) {
+      notes.push(`In the column ${column.name}, null is imported as NULL. To keep JSON's null, import a CSV file.`);
+    }
+  });
   const rows = records.map(({ values, where }) =>
     matched.flatMap((column, i) => (column ? [jsonField(column, values[i], where)] : [])));
   return { columns: matched.filter((column) => column !== undefined), rows, notes };
@@ -160,7 +197,7 @@ function checked(column: TableColumn, raw: string, where: string): string {
     case "integer":
       return expect(/^[-+]?\d+$/.test(text), "a whole number such as 1234");
     case "number":
-      return expect(numberPattern.test(text), "a number such as 1234.5");
+      return plainNumber(column, expect(numberPattern.test(text), "a number such as 1234.5"));
     case "date":
       return expect(/^\d{4}-\d\d-\d\d([T ]\d|$)/.test(text), "a date such as 2026-04-13");
     case "boolean":

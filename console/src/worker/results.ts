@@ -1,5 +1,6 @@
 // The results of the SQL page. The worker keeps them, and the page gets only what it can show.
 import type { Column, Json, Row, Value } from "@kalamdb/client";
+import { base64ToHex } from "../lib/bytes";
 import { inputError } from "../lib/errors";
 import { excerpt } from "../lib/format";
 import type { OwnerOptions } from "../lib/owner";
@@ -34,17 +35,26 @@ function cellText(column: Column | undefined, value: Value): string | null {
   return column?.data_type === "Json" && value !== null ? JSON.stringify(value) : valueText(value);
 }
 
+/** Files have bytes in base64, and the screen has them in hexadecimal. */
+function shownText(column: Column | undefined, value: Value): string | null {
+  return column?.data_type === "Bytes" && value !== null ? base64ToHex(String(value)) : cellText(column, value);
+}
+
 function preview(columns: Column[], rows: Value[][], maxCells: number): (string | null)[][] {
   const length = columns[0]?.name === "plan" ? 2000 : 200; // a plan's times are at the end of its lines
   return rows.slice(0, Math.min(10_000, Math.ceil(maxCells / columns.length))).map((row) => row.map((value, i) => {
-    const text = cellText(columns[i], value);
+    const text = shownText(columns[i], value);
     return text === null ? null : excerpt(text, length);
   }));
 }
 
-export async function runSql({ sql, params, options }: SqlInput, { db, signal }: TaskContext): Promise<ResultPreview[]> {
+/** With `single`, the text is sent as a list of one statement, so the server refuses it if it has more. */
+export async function runSql(
+  { sql, params, options, single }: SqlInput & { single: boolean }, { db, signal }: TaskContext,
+): Promise<ResultPreview[]> {
   kept = [];
-  const results = await db.exec<Value[]>(sql, params, { ...options, signal, arrays: true });
+  const all = { ...options, signal, arrays: true };
+  const results = await (single ? db.transaction<Value[]>([{ sql, params }], all) : db.exec<Value[]>(sql, params, all));
   kept = results;
   return results.map(({ columns, rows, message, warnings }) => ({
     columns, rows: preview(columns, rows, 40_000 / results.length), total: rows.length, message, warnings,
@@ -83,7 +93,7 @@ function keptResult(index: number): (typeof kept)[number] {
 
 export function resultCell(at: { result: number; row: number; column: number }): Blob {
   const { columns, rows } = keptResult(at.result);
-  const text = cellText(columns[at.column], rows[at.row]?.[at.column] ?? null) ?? "NULL";
+  const text = shownText(columns[at.column], rows[at.row]?.[at.column] ?? null) ?? "NULL";
   return new Blob([columns[at.column]?.data_type === "Json" ? indentJson(text) : text]);
 }
 
