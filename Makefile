@@ -352,8 +352,7 @@ official: build ## have the official Rust client use a server (needs cargo and a
 	KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official \
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) go test -count=1 -v ./tests/official
 
-sdk: build ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
-	go build -ldflags='-s -w' -o $(BIN)/weeklater ./tests/weeklater
+sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && npm run build && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test && \
 	    npm pack --pack-destination $(CURDIR)/$(BIN)

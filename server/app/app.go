@@ -47,8 +47,6 @@ type Options struct {
 
 	// JobKinds are kinds of jobs beside, or in place of, those of the engine.
 	JobKinds []job.Kind
-	// Now is the database's clock, for tests. Nil is the system's.
-	Now func() time.Time
 
 	// Reload has the log's file opened anew and Reread called for what can change while
 	// the server runs, at each value. Both may be nil.
@@ -204,7 +202,6 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	start := time.Now()
 	engineOpts := engineOptions(opts.Config, s.log)
 	engineOpts.JobKinds, engineOpts.Release = opts.JobKinds, s.build.Version
-	engineOpts.Now = opts.Now
 	engineOpts.MemoryLimits = planMemory(s.config, s.log)
 	engineOpts.Cluster = s.node.engine(&s.config.Cluster, s.build.Version, stop)
 	signup, err := signupOptions(s.config, opts.Dev, s.log)

@@ -51,7 +51,8 @@ for (const weekPasses of [false, true]) {
       await Promise.all(tabs.map((page) => page.close()));
       await server.kill();
       await context.unrouteAll({ behavior: "ignoreErrors" });
-      server.binary = "weeklater";
+      server.binary = "kalamdb-server-failpoint";
+      server.env.FAILPOINT_CLOCK = "168h";
       await server.run();
       const recognized = context.waitForEvent("response", (response) => response.status() === 409);
       for (const tab of [0, 1]) tabs[tab] = await open();
