@@ -46,7 +46,8 @@ export class Connection implements Link {
   private expired: string | undefined; // what the server called expired
   private readonly timers: Partial<Record<Timer, ReturnType<typeof setTimeout>>> = {};
   private closed = false;
-  private suspensions = 0;
+  /** No socket is opened while this is above 0. */
+  suspensions = 0;
 
   constructor(
     readonly settings: Settings,

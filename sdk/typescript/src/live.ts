@@ -69,7 +69,7 @@ export class Live {
   private commit: Change[] = [];
   private skip = false; // what comes before the next resync is of no use
   private restarts = 0;
-  private version = 0;
+  protected version = 0;
   private due: ReturnType<typeof setTimeout> | undefined;
   private stopped = false;
 
@@ -84,6 +84,12 @@ export class Live {
       ...options,
       onError: (e) => this.fail(e),
     }, notBefore);
+    this.sub.onAccepted = (altered) => this.accepted(altered);
+  }
+
+  /** The history does not say what an ALTER TABLE has done to the rows, so they are loaded again. */
+  protected accepted(altered: boolean): void {
+    if (altered) this.sub.restart("schema_changed");
   }
 
   stop(): void {

@@ -22,8 +22,8 @@ export class Subscription implements Tenant {
    * `anew`, with the group that was left, and when a cursor comes behind no change, as of groups without rows.
    */
   onGroups: (anew: boolean, left?: string) => void = () => undefined;
-  /** @internal Called when the server has accepted the query. */
-  onAccepted: ((schema: Column[]) => void) | undefined;
+  /** @internal Called when the server has accepted the query; `altered` if it resumes after a change of its table. */
+  onAccepted: ((altered: boolean) => void) | undefined;
   /** @internal Called when `omittedGroups` changes. */
   onOmitted: (groups: number) => void = () => undefined;
 
@@ -38,7 +38,8 @@ export class Subscription implements Tenant {
   keyColumns: string[] | undefined;
   private noted: string[] = [];
   private omitted = 0;
-  private version = -1;
+  /** @internal */
+  version = -1;
   private decoders = new Map<string, (v: Json) => Value>();
   private pending: Change[] = [];
   /** @internal */
@@ -176,13 +177,14 @@ export class Subscription implements Tenant {
 
   /** @internal Takes a message of the server about this subscription. */
   handle(f: Frame): void {
+    let altered;
     switch (f.type) {
       case "subscription_ack":
         this.failures = 0;
         this.noted = f.warnings ?? [];
         this.noteOmitted(f);
-        this.adopt(f);
-        this.onAccepted?.(this.schema);
+        altered = this.adopt(f) && this.ready;
+        this.onAccepted?.(altered);
         break;
       case "schema":
         this.adopt(f);
@@ -243,7 +245,8 @@ export class Subscription implements Tenant {
     });
   }
 
-  private adopt(f: Frame): void {
+  /** Takes the columns of a message, and reports whether the table was altered. */
+  private adopt(f: Frame): boolean {
     const changed = this.version >= 0 && f.schema_version !== this.version;
     this.version = f.schema_version ?? 0;
     this.schema = f.schema ?? [];
@@ -257,6 +260,7 @@ export class Subscription implements Tenant {
       this.pending = []; // a commit that had begun is told again
       this.tell({ type: "schema", schema: this.schema });
     }
+    return changed;
   }
 
   private rows(rows: WireRow[] | undefined): Row[] {

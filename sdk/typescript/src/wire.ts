@@ -57,6 +57,8 @@ export interface User {
   email: string;
   /** Present once the user has verified the address. */
   email_verified?: boolean;
+  /** When the account was created, as an RFC 3339 timestamp. Absent for a user without one. */
+  created_at?: string;
 }
 
 /** Any message of the server on the WebSocket; which members it has follows from its type. */

@@ -84,6 +84,33 @@ test("queued writes", async (t) => {
     await Promise.all([open.shows("it's"), count.shows("4")]);
   });
 
+  await run("keep their order however the owner is named", async (db, device) => {
+    device.intercept = ({ body }) => body.includes('"a"') && new Response("", { status: 503 });
+    const writes = [db.mutate(add, ["a"], { group: "room" }), db.mutate('INSERT INTO app."room".m (text) VALUES (?)', ["b"])];
+    await db.mutate(add, ["own"]);
+    device.intercept = () => undefined;
+    await Promise.all(writes);
+    assert.equal(await texts("room"), "a,b");
+  });
+
+  await run("show once in a query that opens while they are in flight, and with any form of a key", async (db, device) => {
+    await server.sql("CREATE TABLE app.k (u UUID, at TIMESTAMP, text TEXT, done BOOLEAN NOT NULL DEFAULT FALSE, PRIMARY KEY (u, at))");
+    const keyed = watch(db, "SELECT * FROM k WHERE done = FALSE");
+    await keyed.shows("");
+    device.responses.shut = true;
+    const writes = [db.mutate([{ sql: add, params: ["a"] },
+      { sql: "INSERT INTO k (u, at, text) VALUES (?, ?, 'k')", params: ["0123456789ABCDEF0123456789ABCDEF", new Date(1e12 + 120)] }]),
+    db.mutate(add, ["a"])];
+    await keyed.shows("k");
+    assert.deepEqual(keyed.history.map((rows) => keyed.texts(rows)).slice(0, 2), ["", "k?"]);
+    const view = watch(db, all);
+    await view.shows("a,a?");
+    device.responses.open();
+    await Promise.all(writes);
+    await view.shows("a,a");
+    assert.ok(view.history.every((rows) => rows.length === 2));
+  });
+
   await run("can refer to an unsent row, also after a reload", async (db, device) => {
     const view = watch(db, all);
     await view.shows("");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { appServer, Device, secret, watch } from "./device.mjs";
-import { until } from "./server.mjs";
+import { tokenOf, until } from "./server.mjs";
 
 const create = "CREATE TABLE app.m (id BIGINT PRIMARY KEY, text TEXT)";
 
@@ -51,6 +51,7 @@ test("stored rows", async (t) => {
 
   for (const [change, want] of [
     ["ALTER TABLE app.m ADD COLUMN n INT DEFAULT 7", { id: "1", text: "a", n: 7 }],
+    ["ALTER TABLE app.m DROP COLUMN text; ALTER TABLE app.m ADD COLUMN text TEXT", { id: "1", text: null }],
     ["TRUNCATE app.m", undefined],
     [`DROP TABLE app.m; ${create}`, undefined],
   ]) {
@@ -65,10 +66,73 @@ test("stored rows", async (t) => {
 
   await run("are deleted when the user may no longer read them", async (device) => {
     const view = await reload(device, "SELECT * FROM m", room, "a,b,c");
+    device.setOnline(true);
+    const db = device.client();
+    const first = watch(db, "SELECT * FROM m", { ...room, pageSize: 2 }, "list");
+    await first.handle.loadOlder();
+    first.handle.close();
+    device.setOnline(false);
+    const list = watch(db, "SELECT * FROM m", { ...room, pageSize: 2 }, "list");
+    await list.shows("b,c");
     await server.sql("ALTER GROUP 'room' DROP MEMBER 'ana'");
     device.setOnline(true);
-    await until(() => view.error && ![...device.items.keys()].some((key) => key.includes("rows/")), "no stored rows");
+    await until(() => view.error && list.error && ![...device.items.keys()].some((key) => key.includes("rows/")), "no stored rows");
+    assert.deepEqual([view.rows, list.rows], [[], []]);
     await server.sql("ALTER GROUP 'room' ADD MEMBER 'ana'");
+  });
+
+  await run("wait for a login, and leave the page when it ends", async (device) => {
+    const db = device.client();
+    const waits = [];
+    const views = ["live", "list"].map((method) => watch(db, "SELECT * FROM m", { ...room, onWait: ({ code }) => waits.push(code) }, method));
+    await until(() => waits.length >= 2, "both wait");
+    assert.deepEqual([waits[0], device.sockets.size], ["AUTH_REQUIRED", 0]);
+    await db.login("ana", secret);
+    for (const view of views) await view.shows("a,b,c");
+    await db.login("ben", secret);
+    for (const view of views) assert.deepEqual(view.rows, []);
+    for (const view of views) await view.shows("a,b,c");
+    await db.logout();
+    assert.deepEqual(views.map(({ rows, error }) => [rows, error.code]), [[[], "AUTH_REQUIRED"], [[], "AUTH_REQUIRED"]]);
+  });
+
+  await run("don't pass to a new account with the same id", async (device) => {
+    const createUser = `CREATE USER 'cleo' WITH PASSWORD '${secret}'`;
+    await server.sql(createUser);
+    const db = await device.login("cleo");
+    device.setOnline(false);
+    const write = db.mutate("INSERT INTO m VALUES (1, 'of the first')");
+    await write.stored;
+    db.close();
+    await assert.rejects(write);
+    await server.sql(`DROP USER 'cleo'; ${createUser}`);
+    device.setOnline(true);
+    await (await device.login("cleo")).mutate("INSERT INTO m VALUES (2, 'of the second')");
+    assert.deepEqual(await server.rows("SELECT text FROM app.m", "cleo"), [{ text: "of the second" }]);
+    await until(() => ![...device.items.values()].some((value) => value.includes("of the first")), "the old store is gone");
+  });
+
+  await run("work with getToken, which may fail or return another user's token", async (device) => {
+    let getToken = () => tokenOf("dan");
+    const options = { saveLogin: false, user: "dan", auth: { getToken: () => getToken() } };
+    const first = device.client(options);
+    await first.mutate("INSERT INTO m VALUES (1, 'a')");
+    await watch(first, "SELECT * FROM m").shows("a");
+    await device.stores("columns");
+    first.close();
+    getToken = () => Promise.reject(new TypeError("the provider is out of reach"));
+    const db = device.client(options);
+    const view = watch(db, "SELECT * FROM m");
+    const write = db.mutate("INSERT INTO m (id, text) VALUES (2, 'b')");
+    await view.shows("a,b?");
+    getToken = () => tokenOf("eve");
+    await assert.rejects(db.query("SELECT 1"), /belongs to "eve"/);
+    getToken = () => tokenOf("dan");
+    await write;
+    assert.deepEqual([await server.rows("SELECT text FROM app.m", "dan"), await server.rows("SELECT text FROM app.m", "eve")],
+      [[{ text: "a" }, { text: "b" }], []]);
+    assert.throws(() => device.client({ ...options, saveLogin: device.storage }), /exclude each other/);
+    assert.throws(() => device.client({ ...options, user: undefined }), /option "user"/);
   });
 
   await run("give an inbox its conversations", async (device) => {

@@ -12,11 +12,12 @@ import { warn } from "../warn.js";
 import type { Json } from "../wire.js";
 import { indexedDBStore } from "./indexeddb.js";
 import { PagedList, type List, type ListOptions, type OnListRows } from "./list.js";
-import { LocalLive, type Host } from "./live.js";
+import { endsAccess, LocalLive, type Host } from "./live.js";
 import { errorOf } from "./outbox.js";
 import { SavedLogin } from "./saved-login.js";
-import { Session } from "./session.js";
+import { Session, type Account } from "./session.js";
 import { memoryStore, type KeyValueStorage, type Store } from "./store.js";
+import { checkedTokens } from "./token-check.js";
 import { QueuedWrite, withRealKeys, type MutateOptions, type Mutation, type StoredWrite, type Writes } from "./write.js";
 
 /** Options for `createOfflineClient`. */
@@ -54,13 +55,13 @@ export class OfflineClient extends Client {
   private readonly callers = new Map<QueuedWrite, () => void>();
 
   constructor(private readonly options: OfflineOptions) {
-    super(options);
-    const { auth, user, saveLogin = !auth && defaultStorage() } = options;
-    if (auth && ("token" in auth || "getToken" in auth) && user === undefined) {
-      throw new KalamError("INVALID_PARAMETER", 'with token or getToken, set the option "user" to the id of the signed-in user');
-    }
+    const auth = checkedTokens(options.auth, options.user, () => this.http);
+    super({ ...options, ...(auth && { auth }) });
+    const { saveLogin = !auth && defaultStorage() } = options;
+    if (auth && saveLogin) throw new KalamError("INVALID_PARAMETER", 'the options "auth" and "saveLogin" exclude each other; remove one');
+    this.connection.suspensions++; // until someone is signed in
     this.host = {
-      connection: this.connection, lives: new Set(),
+      connection: this.connection, logins: this.auth.changes, lives: new Set(),
       session: async () => {
         await this.auth.loading;
         return this.signedIn ? this.session : undefined;
@@ -98,7 +99,7 @@ export class OfflineClient extends Client {
       if (this.auth.loading) await this.auth.loading;
       const { session } = this;
       if (!session) throw new KalamError("AUTH_REQUIRED", "nobody is signed in; log in before you call mutate");
-      const write = new QueuedWrite(record, session.user);
+      const write = new QueuedWrite(record, session.account.id);
       this.returnGeneratedKeys(write);
       ended = new Promise((resolve, reject) => this.callers.set(write, () => {
         const { error, result } = write.outcome!;
@@ -147,7 +148,14 @@ export class OfflineClient extends Client {
       exec: (sql, params, o) => this.execOrRecall(sql, params, o),
     };
     return new Inbox(requests, this.connection,
-      (sql, onRows, o) => this.startLive(sql, onRows, { ...o, optimistic: false }), table, onChange, options);
+      (sql, onRows, o) => this.startLive(sql, onRows, { ...o, optimistic: false }), table, onChange, {
+        ...options,
+        onError(error) {
+          if (endsAccess(error)) onChange([]);
+          if (!options.onError) throw error;
+          options.onError(error);
+        },
+      });
   }
 
   /** Logs out in all tabs, and deletes the user's store with any unsent writes. */
@@ -177,33 +185,40 @@ export class OfflineClient extends Client {
   }
 
   /** Returns whose store is in use, or undefined if nobody is signed in. */
-  private currentUser(): string | undefined {
+  private currentAccount(): Account | undefined {
     const { auth, state } = this.auth;
     const given = this.options.auth;
-    if (auth && "tokens" in auth) return state?.user?.id;
+    if (auth && "tokens" in auth) return state?.user;
     if (given && !auth) return undefined; // logged out
-    return this.options.user ?? (given && "user" in given ? given.user : undefined);
+    const id = this.options.user ?? (given && "user" in given ? given.user : undefined);
+    return id === undefined ? undefined : { id };
   }
 
   private followLogin(): void {
-    const user = this.closed ? undefined : this.currentUser();
-    const before = this.signedIn && this.session;
-    this.signedIn = user !== undefined;
-    if (user !== this.session?.user) this.session?.suspend();
-    if (user !== undefined && user !== this.session?.user) {
-      this.session?.close(new KalamError("AUTH_REQUIRED", "another user has signed in; if the write is stored, it is sent after the next login"));
-      this.session = this.openSession(user);
+    const account = this.closed ? undefined : this.currentAccount();
+    const { session: last, signedIn: wasSignedIn } = this;
+    const sameID = last !== undefined && last.account.id === account?.id;
+    const same = sameID && last.account.created_at === account.created_at;
+    this.signedIn = account !== undefined;
+    this.connection.suspensions += Number(wasSignedIn) - Number(this.signedIn);
+    if (!same) last?.suspend();
+    if (account && !same) {
+      const error = new KalamError("AUTH_REQUIRED", "another user has signed in; if the write is stored, it is sent after its own user's next login");
+      // An id is given to a new account only when the old one is gone, so nobody can send its writes.
+      if (sameID && last.account.created_at) last.destroy(error, false).catch((thrown) => warn(asError(thrown).message));
+      else last?.close(error);
+      this.session = this.openSession(account);
     }
-    if (this.signedIn) this.session!.resume();
-    if (this.signedIn && before !== this.session) for (const live of this.host.lives) void live.attach();
+    if (account) this.session!.resume();
+    if (account && !(same && wasSignedIn)) for (const live of this.host.lives) void live.attach();
     this.reportWrites();
   }
 
-  private openSession(user: string): Session {
-    const name = `kalamdb ${this.settings.url} ${user}`;
+  private openSession(account: Account): Session {
+    const name = `kalamdb ${this.settings.url} ${account.created_at ?? "-"} ${account.id}`;
     const open = this.options.store ?? defaultStore();
     const session: Session = new Session({
-      user, store: open ? delayed(() => open(name), this.wiping) : memoryStore(), channel: open === indexedDBStore ? name : undefined,
+      account, store: open ? delayed(() => open(name), this.wiping) : memoryStore(), channel: open === indexedDBStore ? name : undefined,
       maxQueries: open ? this.options.maxQueries ?? 200 : 0, backoff: this.connection.backoff,
       transport: (write, signal) => this.sendWrite(write, signal),
       onLogout: () => void this.logout().catch(() => undefined), // the other tab reports a failure

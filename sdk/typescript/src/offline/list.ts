@@ -5,8 +5,9 @@ import { callSafely } from "../listeners.js";
 import type { LiveOptions } from "../live.js";
 import type { Requester } from "../requests.js";
 import type { Row } from "../values.js";
-import { LocalLive, queryName, type Host } from "./live.js";
+import { endsAccess, LocalLive, notSignedIn, queryName, type Host } from "./live.js";
 import { RangeQuery, type Bound } from "./ranges.js";
+import type { Session } from "./session.js";
 
 /** Options for `list`. */
 export interface ListOptions extends Pick<LiveOptions, "params" | "namespace" | "as" | "group" | "optimistic" | "store" | "onWait" | "onError"> {
@@ -131,7 +132,8 @@ export class PagedList implements List {
   }
 
   private async open(): Promise<void> {
-    const starts = this.keeps ? await (await this.host.session())?.cache.load<Bound[]>(this.name) : undefined;
+    const { cache } = await this.signedIn();
+    const starts = this.keeps ? await cache.load<Bound[]>(this.name) : undefined;
     if (!starts) return this.openAnew();
     const from = starts.pop() ?? null;
     this.earlier = starts;
@@ -142,6 +144,22 @@ export class PagedList implements List {
       if (bound !== null) await this.openAnew();
     }).catch((thrown) => this.fail(asError(thrown)));
     await tail.ready;
+  }
+
+  private async signedIn(): Promise<Session> {
+    for (;;) {
+      const changed = deferred(this.closing.signal);
+      const stop = this.host.logins.add(changed.resolve);
+      try {
+        const session = await this.host.session();
+        if (session) return session;
+        callSafely(() => this.options.onWait?.(notSignedIn()));
+        await changed.promise;
+      } finally {
+        changed.resolve();
+        stop();
+      }
+    }
   }
 
   private async openAnew(): Promise<void> {
@@ -271,8 +289,19 @@ export class PagedList implements List {
     this.changed();
   }
 
+  /** Removes the rows from the device and from the application. */
+  private forget(): void {
+    const starts = [...this.earlier, this.segments[0]?.from ?? null];
+    const names = this.earlier.map((from, i) =>
+      queryName(this.host.connection, this.query.between(from, starts[i + 1]!), { ...this.options, key: [this.query.column] }));
+    void this.host.session().then((session) => [this.name, ...names].forEach((name) => session?.cache.remove(name)));
+    for (const live of this.running) live.discard();
+    if (this.segments.length > 0) callSafely(() => this.onRows([], { hasOlder: false, hasNewer: false, stored: false }));
+  }
+
   private fail(error: KalamError): void {
     if (this.closing.signal.aborted) return;
+    if (endsAccess(error)) this.forget();
     this.close(error);
     callSafely(() => {
       if (!this.options.onError) throw error; // reported as uncaught: nobody else would hear of it

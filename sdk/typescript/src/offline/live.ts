@@ -1,6 +1,8 @@
+import { isRefusal } from "../auth.js";
 import type { Connection } from "../connection.js";
-import type { KalamError } from "../errors.js";
+import { KalamError } from "../errors.js";
 import type { LiveEvent } from "../events.js";
+import { callSafely, type Listeners } from "../listeners.js";
 import { Live, type LiveOptions, type LiveState, type OnRows } from "../live.js";
 import { groupFor } from "../options.js";
 import { Place } from "../place.js";
@@ -13,6 +15,8 @@ import { parseQuery } from "./sql/statements.js";
 /** A query's record in the store. See docs/format/client-store.md. */
 interface StoredResult {
   columns: Column[];
+  /** The version of the table's schema. */
+  version: number;
   key: string[] | undefined;
   rows: Row[];
   /** Missing if the query can't resume from these rows. */
@@ -25,11 +29,18 @@ export interface Host {
   readonly connection: Connection;
   /** Resolves to the signed-in user's session once it is known who that is. */
   session(): Promise<Session | undefined>;
+  readonly logins: Listeners;
   readonly lives: Set<LocalLive>;
 }
 
-/** The errors after which the user may no longer see the stored rows, or there are none. */
-const goneCodes = /^(PERMISSION_DENIED|\w+_NOT_FOUND)$/;
+/** Reports whether an error means that the user may no longer see the rows, or that there are none. */
+export function endsAccess(error: KalamError): boolean {
+  return /^(PERMISSION_DENIED|\w+_NOT_FOUND)$/.test(error.code) || isRefusal(error);
+}
+
+export function notSignedIn(): KalamError {
+  return new KalamError("AUTH_REQUIRED", "the query starts when someone signs in");
+}
 
 /** A live query that starts from its stored rows, stores its result, and shows the client's writes. */
 export class LocalLive extends Live {
@@ -55,7 +66,6 @@ export class LocalLive extends Live {
   ) {
     super(host.connection, sql, (rows, state) => this.deliver(rows, state), given, Infinity);
     this.name = queryName(host.connection, sql, given);
-    this.sub.onAccepted = (columns) => this.accepted(columns);
     host.lives.add(this);
     void this.attach();
   }
@@ -69,8 +79,9 @@ export class LocalLive extends Live {
     const [saved] = await Promise.all([
       this.given.store === false ? undefined : session?.cache.load<StoredResult>(this.name), session?.outbox.loaded]);
     if (turn !== this.attached || this.sub.closed) return;
+    if (!session) return this.sub.wait(notSignedIn());
     this.session = session;
-    if (session) this.watch(session);
+    this.watch(session);
     if (saved) this.restore(saved);
     this.sub.notBefore = 0;
     this.host.connection.look();
@@ -99,18 +110,20 @@ export class LocalLive extends Live {
   save(): void {
     clearTimeout(this.saving);
     this.saving = undefined;
-    const { cursor, key, place } = this.sub;
+    const { cursor, key, place, version } = this.sub;
     if (!this.result || this.stored || this.given.store === false || (!this.unsaved && cursor === this.savedCursor)) return;
     if (this.overlay?.ahead) return; // after a reload, that write would show twice
     this.unsaved = false;
     this.savedCursor = cursor;
     this.session?.cache.save(this.name, {
-      columns: this.columns, key, rows: this.result.rows(), cursor: this.grown ? undefined : cursor, groups: place.groups && [...place.groups],
+      columns: this.columns, version, key, rows: this.result.rows(),
+      cursor: this.grown ? undefined : cursor, groups: place.groups && [...place.groups],
     } satisfies StoredResult);
   }
 
   protected override fail(error: KalamError): void {
-    if (goneCodes.test(error.code)) this.session?.cache.remove(this.name);
+    if (endsAccess(error)) this.session?.cache.remove(this.name);
+    this.showFinal(endsAccess(error) ? [] : this.result?.rows() ?? []);
     this.release();
     super.fail(error);
   }
@@ -124,18 +137,17 @@ export class LocalLive extends Live {
     super.take(event);
   }
 
-  private accepted(columns: Column[]): void {
-    if (!this.resuming) return;
-    if (JSON.stringify(columns) !== JSON.stringify(this.columns)) return this.sub.restart("schema_changed");
-    if (!this.sub.place.groups) return; // an empty snapshot follows, or a resync
+  protected override accepted(altered: boolean): void {
+    super.accepted(altered);
+    if (!this.resuming || !this.sub.place.groups) return; // other queries get an empty snapshot, or a resync
     this.resuming = this.stored = false;
     this.sub.onGroups(true);
-    this.publish(columns);
+    this.publish(this.columns);
   }
 
   private watch(session: Session): void {
     const { settings } = this.host.connection;
-    const { namespace = settings.namespace, as = settings.as ?? session.user, params = [], optimistic } = this.given;
+    const { namespace = settings.namespace, as = settings.as ?? session.account.id, params = [], optimistic } = this.given;
     const query = optimistic === false ? undefined : parseQuery(this.sql, { namespace, user: as, group: groupFor(this.given, settings) });
     if (!query) return;
     const overlay = this.overlay = new Overlay(query, params.map(encodeParam), settings.bigint === "bigint", session.outbox.realKeys);
@@ -145,13 +157,14 @@ export class LocalLive extends Live {
     });
   }
 
-  private restore({ columns, key, rows, cursor, groups }: StoredResult): void {
+  private restore({ columns, version, key, rows, cursor, groups }: StoredResult): void {
     for (const column of columns) {
       const decode = decoder(column, this.host.connection.settings.bigint);
       if (decode) for (const row of rows) row[column.name] = decode(row[column.name] as Json);
     }
     this.resuming = cursor !== undefined && !this.grown;
     this.sub.keyColumns = key;
+    this.sub.version = version;
     this.sub.place = new Place(this.resuming ? cursor : undefined);
     if (groups) this.sub.place.groups = new Map(this.resuming ? groups : []);
     this.stored = true;
@@ -163,7 +176,7 @@ export class LocalLive extends Live {
   private deliver(base: Row[], state: LiveState): void {
     const { place, key } = this.sub;
     const rows = this.overlay?.apply({
-      rows: base, columns: state.columns, key: key ?? this.given.key ?? [],
+      rows: base, stored: this.stored, columns: state.columns, key: key ?? this.given.key ?? [],
       includes: (owner, seq) => BigInt((place.groups ? place.groups.get(owner) : place.cursor) ?? 0) >= seq,
     }) ?? base;
     if (this.unsaved) this.saving ??= setTimeout(() => this.save(), this.savedCursor === undefined ? 0 : 250 + base.length / 5);
@@ -186,8 +199,17 @@ export class LocalLive extends Live {
     this.session = this.overlay = undefined;
     this.resuming = this.stored = false;
     this.savedCursor = undefined;
-    if (this.result) super.take({ type: "snapshot", rows: [], ready: true, grows: false, schema: this.columns });
+    if (this.sub.id) this.sub.restart("user_changed");
+    this.showFinal([]);
     this.unsaved = false;
+  }
+
+  /** Replaces the result at once, without optimistic rows. */
+  private showFinal(rows: Row[]): void {
+    if (!this.result) return;
+    this.result = undefined;
+    const state = { columns: this.columns, version: ++this.version, cursor: undefined, warnings: [], stored: false };
+    callSafely(() => this.onResult(rows, state));
   }
 
   private release(): void {

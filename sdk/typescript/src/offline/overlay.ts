@@ -8,6 +8,8 @@ import { withRealKeys, type QueuedWrite } from "./write.js";
 /** The server's rows of a live query. */
 export interface Base {
   rows: Row[];
+  /** Whether they are from the device. */
+  stored: boolean;
   columns: Column[];
   key: string[];
   /** Reports whether the rows include an owner's commit. */
@@ -90,6 +92,7 @@ export class Overlay {
     this.byKey = new Map(base.rows.map((row) => [this.keyOf(row), row]));
     const writes = [...this.ages.keys()].sort((a, b) => (a.record.number ?? 2 ** 53) - (b.record.number ?? 2 ** 53));
     if (previous) this.matchInserts(writes, previous.rows);
+    else if (!base.stored) this.matchInserts(inFlight(writes), []); // the snapshot may have their rows
     let sort = false;
     for (const write of writes) {
       if (this.isOver(write)) {
@@ -187,7 +190,10 @@ export class Overlay {
     const values = this.valuesOf(step, assignments);
     const generated = this.generatedColumn(effect, write.record.preview);
     if (generated !== undefined) values.set(generated, this.realKeys.get(temporary) ?? temporary);
-    const column = (name: string): Known => (values.has(name) ? values.get(name) : null);
+    const column = (name: string): Known => {
+      const target = this.names.get(name);
+      return values.has(name) ? values.get(name) : target ? placeholder(target, write.record.createdAt) : null;
+    };
     if (truth(this.query.where(this.scope(column, this.params))) !== true) return;
     const row: Row = {};
     for (const target of this.base!.columns) {
@@ -248,7 +254,7 @@ export class Overlay {
   }
 
   private keyOf(row: Row): string {
-    return this.base!.key.map((name) => String(row[name])).join("\0");
+    return this.base!.key.map((name) => String(row[name]).replace(/(:\d\d\.\d*[1-9])0+Z$/, "$1Z")).join("\0"); // as in timeOf
   }
 
   /** Gives a value the form in which the server would return it. */
@@ -258,9 +264,23 @@ export class Overlay {
     if (type.endsWith("BigInt")) return this.bigint && /^-?\d+$/.test(String(number)) ? BigInt(number) : String(number);
     if (/Int$|^(Float|Double)$/.test(type)) return Number.isNaN(Number(value)) ? value : Number(value);
     if (type === "Boolean") return truth(value)!;
+    if (/^(Timestamp|DateTime|Date)$/.test(type)) return timeOf(String(value), type);
+    if (type === "Uuid") return String(value).toLowerCase().replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, "$1-$2-$3-$4-$5");
     if (type === "Json") return typeof value === "string" ? parseJson(value) : value;
     return String(number);
   }
+}
+
+/** Returns the writes that the server may have applied: those before each lane's first pending one, and that. */
+function inFlight(writes: QueuedWrite[]): QueuedWrite[] {
+  const blocked = new Set<string>();
+  return writes.filter(({ lane, outcome }) => !blocked.has(lane) && (outcome !== undefined || blocked.add(lane)));
+}
+
+/** Gives a time the server's form, if it has the form of a Date or of an SQL literal. */
+function timeOf(text: string, type: string): string {
+  const [, date, time = "00:00:00", fraction = ""] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)(\.\d+)?Z?)?$/.exec(text) ?? [];
+  return !date ? text : type === "Date" ? date : `${date}T${time}${fraction.replace(/\.?0*$/, "")}Z`;
 }
 
 function parseJson(text: string): Json {
@@ -274,6 +294,6 @@ function parseJson(text: string): Json {
 /** Returns what is shown in a column whose value the server will choose. */
 function placeholder({ data_type: type, flags }: Column, now: string): Value {
   if (!flags?.includes("nn")) return null;
-  if (/^(Timestamp|DateTime|Date)$/.test(type)) return type === "Date" ? now.slice(0, 10) : now;
+  if (/^(Timestamp|DateTime|Date)$/.test(type)) return now;
   return /Int$|^(Float|Double|Decimal|Boolean)$/.test(type) ? 0 : type === "Json" ? {} : "";
 }

@@ -1,12 +1,16 @@
 import type { Backoff } from "../backoff.js";
 import type { KalamError } from "../errors.js";
+import type { User } from "../wire.js";
 import { Cache } from "./cache.js";
 import { Outbox, type OutboxMessage } from "./outbox.js";
 import { Sender, type Transport } from "./sender.js";
 import type { Store } from "./store.js";
 
+/** An id can be given to a new account, which gets a store of its own. */
+export type Account = Pick<User, "id" | "created_at">;
+
 export interface SessionOptions {
-  user: string;
+  account: Account;
   store: Store;
   /** The name under which tabs that share the store talk to each other; undefined if none do. */
   channel: string | undefined;
@@ -19,7 +23,7 @@ export interface SessionOptions {
 
 /** What the client keeps for one user: their store, and the rows and writes in it. */
 export class Session {
-  readonly user: string;
+  readonly account: Account;
   readonly cache: Cache;
   readonly outbox: Outbox;
   readonly sender: Sender;
@@ -27,7 +31,7 @@ export class Session {
   private channel: BroadcastChannel | undefined;
 
   constructor(o: SessionOptions) {
-    this.user = o.user;
+    this.account = o.account;
     this.store = o.store;
     if (o.channel !== undefined && typeof BroadcastChannel === "function") {
       this.channel = new BroadcastChannel(o.channel);
@@ -35,7 +39,7 @@ export class Session {
         (data === "logout" ? o.onLogout() : this.outbox.receive(data));
     }
     this.cache = new Cache(o.store, o.maxQueries);
-    this.outbox = new Outbox(o.store, o.user, (message) => this.channel?.postMessage(message));
+    this.outbox = new Outbox(o.store, o.account.id, (message) => this.channel?.postMessage(message));
     this.sender = new Sender(this.outbox, this.channel && o.channel, o.backoff, o.transport);
   }
 
@@ -61,9 +65,9 @@ export class Session {
     this.channel = undefined;
   }
 
-  /** Deletes the store, for all tabs. */
-  destroy(error: KalamError): Promise<void> {
-    this.channel?.postMessage("logout");
+  /** Deletes the store. With `logout`, the other tabs that use it log out. */
+  destroy(error: KalamError, logout = true): Promise<void> {
+    if (logout) this.channel?.postMessage("logout");
     this.close(error);
     return this.store.destroy();
   }

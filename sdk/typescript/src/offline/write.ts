@@ -57,6 +57,8 @@ export interface StoredWrite extends PendingWrite {
   preview: Record<string, Json>;
   /** For each statement, the generated key column that it returns. */
   keys: (string | null)[];
+  /** The owner whose writes it is ordered with. */
+  lane?: string;
   /** Set when the write is stored. */
   number?: number;
   requestId?: string;
@@ -83,7 +85,7 @@ export class QueuedWrite {
   constructor(public record: StoredWrite, user: string) {
     const { namespace, group, as = user } = record;
     this.effects = record.statements.map(({ sql }) => parseWrite(sql, { namespace, group, user: as }));
-    this.lane = group ?? as;
+    this.lane = record.lane ??= this.effects.find(Boolean)?.owner ?? group ?? as;
   }
 
   /** Returns the temporary key of one row of a statement. */

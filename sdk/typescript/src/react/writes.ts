@@ -4,7 +4,7 @@ import { asError, type KalamError } from "../errors.js";
 import type { MutateOptions, Writes } from "../offline/write.js";
 import type { Result } from "../requests.js";
 import type { Param, Row } from "../values.js";
-import { useOfflineClient } from "./context.js";
+import { useGeneration, useOfflineClient } from "./context.js";
 
 /** The result of {@link useMutation}. */
 export interface MutationResult<T = Row> {
@@ -25,16 +25,18 @@ export interface MutationResult<T = Row> {
 export function useMutation<T = Row>(sql: string, options: MutateOptions = {}): MutationResult<T> {
   const client = useOfflineClient();
   const [count, setCount] = useState(0);
-  const [error, setError] = useState<KalamError>();
+  const [failure, setFailure] = useState<{ error: KalamError; generation: number }>();
+  const error = useGeneration(client) === failure?.generation ? failure.error : undefined;
   const { files, ...plain } = options;
   const identity = JSON.stringify(plain, (_, value: unknown) => (typeof value === "bigint" ? String(value) : value));
   const mutate = useCallback(async (params?: Param[], more?: MutateOptions): Promise<Result<T> | undefined> => {
     setCount((n) => n + 1);
-    setError(undefined);
+    setFailure(undefined);
+    const { generation } = client;
     try {
       return await client.mutate<T>(sql, params, { ...options, ...more, preview: { ...options.preview, ...more?.preview } });
     } catch (thrown) {
-      setError(asError(thrown));
+      setFailure({ error: asError(thrown), generation });
       return undefined;
     } finally {
       setCount((n) => n - 1);
