@@ -46,7 +46,7 @@ test("the hooks for logins, lists, writes and profiles", { skip: noBrowser }, as
   await shows({ writes: "false CHECK_VIOLATION 0 0" });
 
   await act("logout");
-  await shows({ user: "nobody", own: "[]", list: "", members: "" });
+  await shows({ user: "nobody", own: "[]", list: "loading", members: "" }); // the list waits for a login
   await act("login", "ben", secret);
   await shows({ own: "[of ben]", list: "BEN:3;ANA:4;" });
   assert.deepEqual(warnings, []);

@@ -85,6 +85,15 @@ test("the login's state", async (t) => {
     assert.deepEqual([byPassword, byToken], [["ben"], ["AUTH_REQUIRED", "cleo"]]);
   });
 
+  await t.test("a logout succeeds if another tab has already ended the login", async (t) => {
+    const device = new Device(t, server);
+    const [first, second] = [await device.login("ana"), device.client()];
+    await second.query("SELECT 1");
+    await first.logout();
+    await second.logout();
+    assert.deepEqual(eventsOf(second), ["nobody"]);
+  });
+
   await t.test("is saved, known without a network, and removed when it ends", async (t) => {
     const device = new Device(t, server);
     (await device.login("ana")).close();

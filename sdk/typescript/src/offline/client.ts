@@ -164,7 +164,10 @@ export class OfflineClient extends Client {
     this.session = undefined;
     const wiped = session?.destroy(new KalamError("AUTH_REQUIRED", "the user logged out before the write was confirmed"));
     this.wiping = wiped?.catch(() => undefined); // reported below
-    const results = await Promise.allSettled([wiped, super.logout()]);
+    const ended = super.logout().catch((thrown) => {
+      if (asError(thrown).code !== "INVALID_CREDENTIALS") throw thrown; // else another tab was faster
+    });
+    const results = await Promise.allSettled([wiped, ended]);
     for (const result of results) if (result.status === "rejected") throw asError(result.reason);
   }
 
