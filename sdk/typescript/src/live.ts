@@ -45,8 +45,8 @@ export interface Stop {
   (): void;
   /**
    * Extends the window of a query with ORDER BY and LIMIT by the given number of rows. They come
-   * after the existing rows, and are also kept up to date. Resolves to whether there are more to
-   * load.
+   * after the existing rows, and are also kept up to date. From then on, the window grows with each new
+   * row at its start, up to the server's limit. Resolves to whether there are more to load.
    */
   loadOlder(rows: number): Promise<boolean>;
 }
@@ -68,6 +68,8 @@ export class Live {
   protected columns: Column[] = [];
   private commit: Change[] = [];
   private skip = false; // what comes before the next resync is of no use
+  private extended = false; // loadOlder was called, so new rows must not push old ones out
+  private regaining = 0; // such rows that are being loaded again; the result is not shown without them
   private restarts = 0;
   protected version = 0;
   private due: ReturnType<typeof setTimeout> | undefined;
@@ -99,6 +101,7 @@ export class Live {
   loadOlder(rows: number): Promise<boolean> {
     return new Promise((resolve, reject) => {
       this.sub.loadOlder(rows); // what it throws rejects
+      this.extended = true;
       this.waiting.push({ resolve, reject });
     });
   }
@@ -163,6 +166,12 @@ export class Live {
     if (!this.result) throw new Inconsistent("a change before the snapshot");
     this.result.apply(commit);
     this.restarts = 0;
+    const pushedOut = this.extended && commit.some((c) => c.type === "insert" && c.position === 0) &&
+      commit.filter((c) => c.type === "delete").length;
+    if (pushedOut) {
+      this.regaining += pushedOut;
+      this.sub.loadOlder(pushedOut);
+    }
     this.publish(e.schema);
   }
 
@@ -171,18 +180,21 @@ export class Live {
     this.result = this.loading;
     this.loading = undefined;
     this.grows = false;
+    this.regaining = 0;
     this.publish(columns);
   }
 
   /** Puts rows behind those that are there. */
   private older(e: Older): void {
     const to = this.grows ? this.loading : this.result;
+    this.extended = !e.error; // the window has reached the server's limit
+    this.regaining = e.more && e.rows.length > 0 ? Math.max(0, this.regaining - e.rows.length) : 0;
     if (!e.error) {
       if (!to) throw new Inconsistent("older rows before the snapshot");
       to.extendBy(e);
     }
     if (this.grows) this.show(e.schema);
-    else if (!e.error) this.publish(e.schema);
+    else this.publish(e.schema);
     for (const w of this.waiting.splice(0)) {
       if (e.error) w.reject(e.error);
       else w.resolve(e.more);
@@ -194,7 +206,7 @@ export class Live {
     this.version++;
     this.due ??= setTimeout(() => {
       this.due = undefined;
-      if (this.stopped || !this.result) return;
+      if (this.stopped || this.regaining || !this.result) return;
       const state = { columns: this.columns, version: this.version, cursor: this.sub.cursor,
         warnings: this.sub.warnings };
       callSafely(() => this.onRows(this.result!.rows(), state));

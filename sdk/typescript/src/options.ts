@@ -153,7 +153,7 @@ export function settle(o: ClientOptions): Settings {
 /** Returns the group that a call is for, or undefined for the user's own rows. */
 export function groupFor(o: { group?: string | undefined }, client: { group?: string | undefined }): string | undefined {
   if ("group" in o && o.group === undefined) {
-    warn('the option group is undefined, so it is ignored; wait for the group\'s id, or pass "" for the user\'s own rows');
+    warn('the option group is undefined, so it is ignored; pass an id, or "" for the user\'s rows');
   }
   return (o.group ?? client.group) || undefined;
 }

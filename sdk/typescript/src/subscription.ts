@@ -205,7 +205,7 @@ export class Subscription implements Tenant {
         break;
       case "unsubscribed":
         if (this.ready && f.cursor !== undefined) this.place.reach(f.cursor);
-        this.refused(endCode(f.reason), endMessage(f.reason));
+        this.refused(...endOf(f.reason));
         break;
       case "error":
         this.refused(f.code ?? "INTERNAL", f.message ?? "");
@@ -279,7 +279,7 @@ export class Subscription implements Tenant {
     const done = f.batch_control?.status === "ready";
     const last = f.batch_control?.last_seq_id;
     const rows = this.rows(f.rows);
-    if (this.told && this.asked) {
+    if (this.told && (this.asked || rows.length > 0)) { // each request may get its own response
       this.asked = false;
       const more = f.batch_control?.has_more === true;
       this.tell({ type: "older", rows, more, schema: this.schema });
@@ -365,28 +365,20 @@ function waits(error: KalamError): boolean {
   return error.retryable || error.code === "SUBSCRIPTION_LIMIT";
 }
 
-function endCode(reason: string | undefined): string {
-  switch (reason) {
-    case "shutting_down": return "SHUTTING_DOWN";
-    case "slow_consumer": return "SLOW_CONSUMER";
-    case "access_revoked": return "PERMISSION_DENIED";
-    case "table_dropped": return "TABLE_NOT_FOUND";
-  }
-  return "CANCELLED"; // killed, or a reason of a newer server: it stays ended
-}
+/**
+ * The code and the cause for each reason that the server gives when it ends a live query. Any other
+ * reason is CANCELLED, so the query stays ended.
+ */
+const endings: Record<string, [code: string, cause: string]> = {
+  table_dropped: ["TABLE_NOT_FOUND", "its table was dropped"],
+  schema_changed: ["CANCELLED", "its table was altered"],
+  table_truncated: ["CANCELLED", "its table was truncated"],
+  access_revoked: ["PERMISSION_DENIED", "you are no longer allowed to read its rows"],
+  slow_consumer: ["SLOW_CONSUMER", "the client fell too far behind"],
+  shutting_down: ["SHUTTING_DOWN", "the server is shutting down"],
+};
 
-/** Returns the error message for the reason that the server gives when it ends a live query. */
-function endMessage(reason: string | undefined): string {
-  switch (reason) {
-    case "unsubscribed": return "the live query ended because it was unsubscribed";
-    case "table_dropped": return "the live query ended because its table was dropped";
-    case "schema_changed": return "the live query ended because its table was altered";
-    case "table_truncated": return "the live query ended because its table was truncated";
-    case "access_revoked": return "the live query ended because you are no longer allowed to read its rows";
-    case "slow_consumer": return "the live query ended because the client fell too far behind";
-    case "moved": return "the live query ended because its shard moved to another node";
-    case "shutting_down": return "the live query ended because the server is shutting down";
-    case "failed": return "the live query ended because of an error on the server";
-  }
-  return `the server ended the live query with the reason "${reason ?? ""}"`;
+function endOf(reason = ""): [code: string, message: string] {
+  const [code, cause] = endings[reason] ?? ["CANCELLED", `the server gave the reason "${reason}"`];
+  return [code, `the live query ended because ${cause}`];
 }

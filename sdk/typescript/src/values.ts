@@ -20,7 +20,7 @@ export type Param =
 /** Converts a parameter to what JSON has a form for. */
 export function encodeParam(p: Param): Json {
   if (Array.isArray(p) ? p.some(isRounded) : isRounded(p)) {
-    warn("an integer parameter is beyond 2^53, so it may have been rounded; pass it as a string or a bigint");
+    warn("a parameter beyond 2^53 may be rounded; pass it as a string");
   }
   switch (typeof p) {
     case "undefined":

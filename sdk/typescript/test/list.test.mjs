@@ -30,6 +30,22 @@ test("a list", async (t) => {
     assert.deepEqual(view.state, { hasOlder: false, hasNewer: false, stored: false });
   });
 
+  for (const sql of [all, "SELECT id, text, (SELECT COUNT(*) FROM likes l WHERE l.message = m.id) AS likes FROM m"]) {
+    await run(`is not needed to keep the rows that a window has loaded: ${sql}`, 6, async (_, db) => {
+      const view = watch(db, `${sql} ORDER BY id DESC LIMIT 2`);
+      await view.handle.loadOlder(2);
+      await view.shows("6,5,4,3");
+      view.history.length = 0;
+      await fill(7, 8);
+      for (const id of range(9, 30)) {
+        if (id % 3 === 0) await view.shows(range(3, id - 1).reverse().join()); // no more at once than the window holds
+        await fill(id, id);
+      }
+      await view.shows(range(3, 30).reverse().join());
+      assert.deepEqual(view.history.filter((rows) => rows.at(-1).text !== "3").map(view.texts), []);
+    });
+  }
+
   await run("pages both ways from a row, by a text key", 12, async (list, db) => {
     const view = list("SELECT name, text FROM m", { key: "name", around: "3", pageSize: 4 }, db);
     await view.shows("12,2,3,4,5");
