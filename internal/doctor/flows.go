@@ -25,8 +25,8 @@ func flows(ctx context.Context, s *Server) (found []Finding, err error) {
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("Flow %s gave up on %s.", r[0], plural.Count(number(r[1]), "run")),
-			Do: "system.flow_dead_letters has the errors. Fix the cause, then retry all runs with " +
-				"RETRY FLOW " + r[0] + ", or each one:",
+			Do: "system.flow_dead_letters has the errors. Fix the cause, then retry each run, " +
+				"or all at once as in docs/flows-operations.md:",
 			SQL: "RETRY FLOW RUN " + literal(r[2])})
 	}
 	rows, err = s.Query(ctx, "SELECT topic_id, group_id, COUNT(*) FROM system.topic_dead_letters "+
