@@ -135,6 +135,22 @@ test("stored rows", async (t) => {
     assert.throws(() => device.client({ ...options, user: undefined }), /option "user"/);
   });
 
+  await run("reach a client that starts while the last one's are still being stored", async (device) => {
+    const first = await device.login("ana");
+    const { setItem } = device.storage;
+    const slow = [];
+    device.storage.setItem = (key, value) => new Promise((done) => slow.push(done)).then(() => setItem(key, value));
+    await watch(first, "SELECT * FROM m", room).shows("a,b,c");
+    first.close();
+    device.setOnline(false);
+    const second = device.client();
+    const view = watch(second, "SELECT * FROM m", room);
+    await new Promise((done) => second.onAuth((user) => user && setImmediate(done)));
+    device.storage.setItem = setItem;
+    for (const done of slow) done();
+    await view.shows("a,b,c");
+  });
+
   await run("give an inbox its conversations", async (device) => {
     const open = (db) => {
       const view = {};

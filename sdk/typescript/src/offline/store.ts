@@ -31,12 +31,14 @@ interface Records {
   set(key: string, value: unknown): Promise<unknown>;
 }
 
-/** Makes a Store for one process, by running one operation at a time. */
-function serialStore(records: Records): Store {
-  let last: Promise<unknown> = Promise.resolve();
+/** The last operation on each storage. A closed client's operations may outlast it, and the next client must wait for them. */
+const lastOperations = new WeakMap<object, Promise<unknown>>();
+
+/** Makes a Store for one process, by running one operation at a time on `storage`. */
+function serialStore(storage: object, records: Records): Store {
   const inTurn = <T>(operation: () => Promise<T>): Promise<T> => {
-    const result = last.then(operation);
-    last = result.catch(() => undefined);
+    const result = (lastOperations.get(storage) ?? Promise.resolve()).then(operation);
+    lastOperations.set(storage, result.catch(() => undefined));
     return result;
   };
   return {
@@ -55,7 +57,7 @@ function serialStore(records: Records): Store {
 
 export function memoryStore(): Store {
   const values = new Map<string, unknown>();
-  return serialStore({
+  return serialStore(values, {
     keys: async () => [...values.keys()],
     get: async (key) => values.get(key),
     set: async (key, value) => (value === undefined ? values.delete(key) : values.set(key, value)),
@@ -74,7 +76,7 @@ export function keyValueStore(
 ): (name: string) => Store {
   return (name) => {
     const prefix = `${JSON.stringify(name)}/`;
-    return serialStore({
+    return serialStore(storage, {
       keys: async () => (await storage.getAllKeys()).filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)),
       get: async (key) => JSON.parse(await storage.getItem(prefix + key) ?? "null") ?? undefined,
       set: async (key, value) => {
