@@ -1,5 +1,8 @@
-/** Matches SQL that starts with a write or a transaction. */
-export const writeStatement = /^(\s|--.*\n|\/\*[^]*?\*\/|execute\s[^(]*\()*(insert|update|delete|replace|call|begin|start)\b/i;
+/**
+ * Matches SQL that may contain a write: its keyword starts a line, or follows another statement, a
+ * parenthesis or a comment. A read that matches by chance only waits as a write would.
+ */
+export const writeStatement = /(^|[;()/])[ \t]*(insert|update|delete|replace|call)\b(?!\()/im;
 
 interface Line {
   /** Resolves when all writes so far have ended. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createClient } from "../dist/index.js";
+import { writeStatement } from "../dist/order.js";
 import { appServer, secret } from "./device.mjs";
 import { password, until } from "./server.mjs";
 
@@ -32,6 +33,17 @@ test("plain requests", async (t) => {
     down = false;
     await Promise.all(writes);
     assert.deepEqual(await stored("ana"), [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+  });
+
+  await t.test("writes are recognised in any position, in linear time", () => {
+    for (const sql of ["\r\n\tinsert into m values (1)", "-- why\nDELETE FROM m", "SELECT 1; UPDATE m SET n = 1", "BEGIN; CALL p(); COMMIT",
+      "WITH old AS (SELECT id FROM m) UPDATE m SET n = 1", "EXECUTE AS USER 'a' (REPLACE INTO m VALUES (1))"]) {
+      assert.ok(writeStatement.test(sql), sql);
+    }
+    for (const sql of ["SELECT updated, (REPLACE(a, 'b', 'c')) FROM m FOR UPDATE", "SELECT 'please call me'",
+      ...["/* a */", "\n", " ", "( "].map((start) => `${start.repeat(500_000)}SELECT 1`)]) {
+      assert.ok(!writeStatement.test(sql), sql.slice(0, 60));
+    }
   });
 
   await t.test("a busy back end is concurrent again after an outage", async () => {
