@@ -88,6 +88,8 @@ test("queued writes", async (t) => {
     device.intercept = ({ body }) => body.includes('"a"') && new Response("", { status: 503 });
     const writes = [db.mutate(add, ["a"], { group: "room" }), db.mutate('INSERT INTO app."room".m (text) VALUES (?)', ["b"])];
     await db.mutate(add, ["own"]);
+    const { error } = await until(() => writesOf(db).pending.find((write) => write.error), "the reason for the retry");
+    assert.match(error.message, /503/);
     device.intercept = () => undefined;
     await Promise.all(writes);
     assert.equal(await texts("room"), "a,b");

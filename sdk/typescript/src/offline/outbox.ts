@@ -30,7 +30,7 @@ type Ended = Outcome & { at: number; write?: StoredWrite };
 export class Outbox {
   /** In order. Those that are not stored yet come last. */
   pending: QueuedWrite[] = [];
-  /** Gets each write that was added or has ended, or nothing if only the refused ones have changed. */
+  /** Gets each write that was added or has ended, or nothing if only errors or the refused ones have changed. */
   readonly changes = new Listeners<[QueuedWrite?]>();
   /** The real keys of recent inserts, by their temporary ones. */
   readonly realKeys = new Map<string, Json>();
@@ -52,7 +52,13 @@ export class Outbox {
   }
 
   get writes(): Writes {
-    return { pending: this.pending.map(({ record }) => record), refused: this.refused };
+    return { pending: this.pending.map(({ record, failure }) => (failure ? { ...record, error: failure } : record)), refused: this.refused };
+  }
+
+  /** Records why a write has to be sent again. */
+  noteFailure(write: QueuedWrite, error: KalamError): void {
+    write.failure = error;
+    this.changes.emit();
   }
 
   /** Shows a write at once, and resolves when it is stored. */

@@ -86,9 +86,10 @@ export class Sender {
       const before = this.head(lane);
       try {
         await this.withLock(lane, () => this.sendAll(lane));
-      } catch {
-        // The write stays in the outbox. useConnection and onConnection tell the application why.
-        failures = this.head(lane) === before ? failures + 1 : 1;
+      } catch (thrown) {
+        const failed = this.head(lane); // undefined if sending was stopped
+        if (failed) this.outbox.noteFailure(failed, asError(thrown));
+        failures = failed === before ? failures + 1 : 1;
         if (this.running) await this.pause(this.backoff.after(failures));
       }
     }

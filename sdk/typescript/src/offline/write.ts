@@ -37,6 +37,8 @@ export interface PendingWrite {
   /** When `mutate` was called, as an RFC 3339 timestamp. */
   createdAt: string;
   files?: Record<string, Blob> | undefined;
+  /** Why the last attempt failed, if this tab has made one. The write will be sent again. */
+  error?: KalamError;
 }
 
 /** A write that the server has refused. */
@@ -77,6 +79,8 @@ export interface Outcome {
 /** A write in a tab's memory. */
 export class QueuedWrite {
   outcome: Outcome | undefined;
+  /** Why the last attempt to send it failed. */
+  failure: KalamError | undefined;
   /** What each statement does, if the client understands it. */
   readonly effects: (Effect | undefined)[];
   /** Writes with the same lane are sent one at a time. */
