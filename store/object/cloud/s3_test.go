@@ -232,7 +232,19 @@ func TestS3_isFull_packages(t *testing.T) {
 	if got := objecttest.List(t, b, ""); len(got) != 0 {
 		t.Errorf("listed are %v", got)
 	}
-	objecttest.Put(t, b, "small", []byte("x"))
+	// The first part that fails cancels the others. The server notices that only later, and holds
+	// their space until then. Space that our upload had left behind would never come back.
+	testkit.Eventually(t, testkit.Patience, "the failed uploads' space is free", func() bool {
+		err := b.Put(t.Context(), "small", func(w io.Writer) error {
+			_, err := io.WriteString(w, "x")
+			return err
+		})
+		if err != nil && !fault.Is(err, fault.StorageFull) {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
+	objecttest.Want(t, b, "small", []byte("x"))
 }
 
 func TestS3_wrongBucketAndCredentials_packages(t *testing.T) {
