@@ -78,8 +78,11 @@ func (d *Default) Validate(t Type) error {
 }
 
 // AutoIncrement returns the position of the first column with AUTO_INCREMENT, which is
-// the same as DEFAULT SNOWFLAKE_ID(), or -1 if there is none.
+// a counter or the same as DEFAULT SNOWFLAKE_ID(), or -1 if there is none.
 func (t *Table) AutoIncrement() int {
+	if i := t.Counter(); i >= 0 {
+		return i
+	}
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil && d.Func == FuncSnowflake {
 			return i

@@ -108,6 +108,13 @@ type Table struct {
 	// Readers says who may read a user's current rows. It applies only to per-user tables.
 	Readers Readers `json:"readers,omitempty"`
 
+	// MySQL is true if the table was created in a namespace with compatibility = 'mysql'. What
+	// ALTER TABLE adds to it then gets the same defaults.
+	MySQL       bool         `json:"mysql,omitempty"`
+	ForeignKeys []ForeignKey `json:"foreign_keys,omitempty"`
+	// CounterStart is the lowest value that the counter gives, from AUTO_INCREMENT = n; 0 means 1.
+	CounterStart uint64 `json:"counter_start,omitempty"`
+
 	// Storage, UserStorage and Flush control where and when rows are flushed to the
 	// cold tier. They apply only to USER and SHARED tables.
 	Storage     ident.StorageID `json:"storage,omitempty"` // "" means ident.LocalStorage

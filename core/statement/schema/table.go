@@ -28,7 +28,8 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 		return "", err
 	}
 	cat := s.Catalog.Snapshot()
-	if _, ok := cat.Namespace(ns); !ok {
+	namespace, ok := cat.Namespace(ns)
+	if !ok {
 		return "", statement.NoNamespace(ns)
 	}
 	if t, err := cat.Table(ns, string(n.Name)); err == nil {
@@ -37,8 +38,12 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 		}
 		return "", fault.New(fault.AlreadyExists, "table %s already exists", t.FullName())
 	}
-	t := n.Table()
-	t.Namespace, t.Version, t.State = ns, 1, ddl.Creating
+	t, warnings, err := n.TableIn(namespace)
+	if err != nil {
+		return "", err
+	}
+	warn(c, warnings...)
+	t.Version, t.State = 1, ddl.Creating
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}
@@ -56,6 +61,13 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	}
 	t.Created, t.CreatedBy = s.Now().UTC(), c.ID.Caller
 	return fmt.Sprintf("table %s created", t.FullName()), s.create(ctx, t)
+}
+
+// warn adds warnings to the result of a statement.
+func warn(c *statement.Call, warnings ...string) {
+	if c.Warnings != nil {
+		*c.Warnings = append(*c.Warnings, warnings...)
+	}
 }
 
 // clearUnfinished removes what a change that failed half way left under a
