@@ -25,7 +25,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 				"atomic requires a list of statements; to run an SQL script atomically, put "+
 					"BEGIN and COMMIT around it")
 		}
-		return x.parseOne(req.SQL, &req.Params)
+		return x.parseOne(req.SQL, &req.Params, req.MySQL != nil)
 	}
 	if req.SQL != "" || len(req.Params) > 0 {
 		return nil, fault.New(fault.InvalidParameter, "a request can't have both sql or params "+
@@ -40,7 +40,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 	stmts, size := make([]dialect.Statement, 0, len(req.Batch)+2), 0
 	req.Batch = slices.Clone(req.Batch) // the caller's stays as it is
 	add := func(text string, params *[]value.Value) error {
-		list, err := x.parseOne(text, params)
+		list, err := x.parseOne(text, params, req.MySQL != nil)
 		if err == nil && len(list) != 1 {
 			err = fault.New(fault.InvalidParameter,
 				"an entry in the list has %d statements; each entry must have exactly one",
@@ -80,7 +80,12 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 
 // parseOne returns the statements of a text. Where the parameters become part of the statement it
 // takes them away, so that no hash of a password is kept with the request.
-func (x *Executor) parseOne(text string, params *[]value.Value) ([]dialect.Statement, error) {
+func (x *Executor) parseOne(text string, params *[]value.Value, mysql bool) (
+	[]dialect.Statement, error,
+) {
+	if mysql {
+		return dialect.ParseMySQL(text, x.limits.SQL)
+	}
 	list, refused := x.plans.Parse(text)
 	if !fault.Is(refused, fault.Unsupported) || params == nil || len(*params) == 0 {
 		return list, refused

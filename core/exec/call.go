@@ -17,6 +17,7 @@ import (
 func (r *run) call() *statement.Call {
 	return &statement.Call{
 		ID: r.id, Statement: r.st, Namespace: r.req.Namespace, Runner: (*runner)(r),
+		MySQL: r.req.MySQL,
 	}
 }
 
@@ -24,6 +25,9 @@ func (r *run) call() *statement.Call {
 func (r *run) answer(emit Sink, a *statement.Answer) error {
 	if a.Namespace != "" {
 		r.req.Namespace = a.Namespace // for the statements behind it
+		if m := r.session.mysql; m != nil {
+			m.database = a.Namespace
+		}
 	}
 	if a.Staleness != nil {
 		r.session.staleness = *a.Staleness

@@ -251,6 +251,9 @@ type Request struct {
 	// Shard is what another node lacked that has sent the request here, 0 for nothing.
 	Shard ident.ShardID
 
+	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
+	MySQL *result.MySQLSession
+
 	as      ident.UserID  // the identity's acting user
 	group   ident.GroupID // the identity's
 	storing *storing      // nil but for core/files
@@ -290,6 +293,9 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 	defer task.Pause()
 	if req.textSize() > longText || task.UserIsWaiting() { // parsing and planning don't yield
 		task.TakeTurn(ctx)
+	}
+	if settings := req.Session.mysqlSettings(); settings != nil {
+		req.MySQL, req.Namespace = settings, req.Session.mysql.database
 	}
 	stmts, err := x.admit(ctx, id, &req)
 	if err != nil {

@@ -271,6 +271,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Verify = r.assumed || r.x.PlanAll
 	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
 	env.Part, env.Binds = r.part, r.req.Bind
+	env.MySQL = r.req.MySQL
 	if r.x.Links != nil {
 		env.FileLinks = (*linkSigner)(r)
 	}

@@ -33,6 +33,8 @@ type Session struct {
 
 	// lost says why the transaction that the client may believe in is gone.
 	lost *fault.Error
+
+	mysql *mysqlState // nil unless the session is in MySQL mode
 }
 
 // NewSession returns a session, which its connection closes.

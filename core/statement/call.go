@@ -27,6 +27,8 @@ type Call struct {
 	Once *Answer
 	// Warnings are added to the result of a Change. The function sets them; nil for none.
 	Warnings *[]string
+	// MySQL is the state of the session if it is in MySQL mode, and nil otherwise.
+	MySQL *result.MySQLSession
 	Runner
 }
 

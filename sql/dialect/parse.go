@@ -10,7 +10,12 @@ import (
 // On failure, it returns the statements before the invalid one, and a [*fault.Error]
 // with the statement number and the byte position in text, both starting at 1. Text
 // without a statement fails with fault.EmptySQL.
-func Parse(text string, lim Limits) ([]Statement, error) {
+func Parse(text string, lim Limits) ([]Statement, error) { return parseText(text, lim, false) }
+
+// ParseMySQL is like [Parse] for a session in MySQL mode, which accepts more statements.
+func ParseMySQL(text string, lim Limits) ([]Statement, error) { return parseText(text, lim, true) }
+
+func parseText(text string, lim Limits, mysql bool) ([]Statement, error) {
 	lim = lim.WithDefaults()
 	toks, err := Lex(text, lim)
 	if err != nil {
@@ -30,7 +35,7 @@ func Parse(text string, lim Limits) ([]Statement, error) {
 				lim.MaxStatements).
 				At(len(all)+1, int(one[0].Start)+1)
 		}
-		st, err := parseOne(text, one, lim)
+		st, err := parseOne(text, one, lim, mysql)
 		if err != nil {
 			return all, locate(err, len(all)+1, one[0])
 		}
@@ -76,7 +81,7 @@ func cut(src string, toks []Token) (one, rest []Token) {
 }
 
 // parseOne recognises the statement that toks are; there is at least one.
-func parseOne(src string, toks []Token, lim Limits) (Statement, error) {
+func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, error) {
 	var st Statement
 	if err := bound(src, toks, lim); err != nil {
 		return st, err
@@ -87,7 +92,7 @@ func parseOne(src string, toks []Token, lim Limits) (Statement, error) {
 			return st, err
 		}
 	}
-	p := &parser{src: src, toks: toks}
+	p := &parser{src: src, toks: toks, mysql: mysql}
 	kind, node, err := p.statement()
 	if err != nil {
 		return st, err

@@ -19,6 +19,8 @@ type parser struct {
 	i    int
 
 	warnings []string
+
+	mysql bool // the session is in MySQL mode
 }
 
 // warn has the statement's result say something, once.

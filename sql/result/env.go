@@ -75,6 +75,8 @@ type Env struct {
 	Part *predicate.Part
 	// Analyze makes EXPLAIN run the statement and report what each step cost.
 	Analyze bool
+	// MySQL is the state of the session if it is in MySQL mode, and nil otherwise.
+	MySQL *MySQLSession
 }
 
 // Rights decides whether the caller may use a table. owner is whose rows, ""

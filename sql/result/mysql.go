@@ -1,0 +1,22 @@
+package result
+
+// MySQLSession is the state of a MySQL session that affects one statement. It is sent along when
+// the statement runs on another node. A statement must not modify it.
+type MySQLSession struct {
+	// ConnectionID is the result of CONNECTION_ID().
+	ConnectionID uint32 `json:"connection_id,omitempty"`
+	// Host is the client's host, which USER() appends to the caller's name.
+	Host string `json:"host,omitempty"`
+	// FoundRows is set if the client asked that UPDATE count matched rows, not changed rows.
+	FoundRows bool `json:"found_rows,omitempty"`
+	// SkipForeignKeyChecks is set while foreign_key_checks is 0.
+	SkipForeignKeyChecks bool `json:"skip_foreign_key_checks,omitempty"`
+	// NoAutoValueOnZero is set while sql_mode contains NO_AUTO_VALUE_ON_ZERO: inserting 0 into an
+	// AUTO_INCREMENT column then stores 0.
+	NoAutoValueOnZero bool `json:"no_auto_value_on_zero,omitempty"`
+	// TimeZone is the value of time_zone, such as "+02:00" or "Europe/Paris"; "" means UTC.
+	TimeZone string `json:"time_zone,omitempty"`
+}
+
+// ChecksForeignKeys reports whether foreign keys are enforced. s may be nil.
+func (s *MySQLSession) ChecksForeignKeys() bool { return s == nil || !s.SkipForeignKeyChecks }
