@@ -31,6 +31,8 @@ type Error struct {
 
 	Statement int // 1-based index of the statement in the request, or 0 if unknown
 	Position  int // 1-based byte offset in the request's whole SQL text, or 0 if unknown
+
+	mysql MySQLNumber // see WithMySQL; 0 for the code's default
 }
 
 // New returns an Error with a formatted message.
@@ -45,7 +47,9 @@ func Wrap(code Code, err error, format string, args ...any) *Error {
 	msg := fmt.Sprintf(format, args...)
 	var inner *Error
 	if errors.As(err, &inner) {
-		code, msg = inner.Code, msg+": "+inner.Message
+		return &Error{
+			Code: inner.Code, Message: msg + ": " + inner.Message, Err: err, mysql: inner.mysql,
+		}
 	}
 	return &Error{Code: code, Message: msg, Err: err}
 }

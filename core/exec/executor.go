@@ -272,6 +272,12 @@ type Result struct {
 	Seq       string            // "shard:seq" of a write
 	Namespace ident.NamespaceID // set by USE
 	Warnings  []string          // of what was taken and has no effect
+
+	// InsertID is the first AUTO_INCREMENT value that an INSERT generated, else the last one that
+	// it was given, else 0. It is only set for requests with a Session.
+	InsertID uint64
+	// Unchanged is how many of the Affected rows of an UPDATE already had the new values.
+	Unchanged int64
 }
 
 // Sink takes the results of a request in order. An error of its own ends the

@@ -28,6 +28,8 @@ type part struct {
 	Result    *head `json:"result,omitempty"`
 	Last      bool  `json:"last,omitempty"`      // the result has no further rows
 	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
+
+	MySQL fault.MySQLNumber `json:"mysql,omitempty"` // of the error
 }
 
 // head is an exec.Result without its rows.
@@ -41,6 +43,8 @@ type head struct {
 	Seq       string            `json:"seq,omitempty"`
 	Namespace ident.NamespaceID `json:"namespace,omitempty"`
 	Warnings  []string          `json:"warnings,omitempty"`
+	InsertID  uint64            `json:"insert_id,omitempty"`
+	Unchanged int64             `json:"unchanged,omitempty"`
 }
 
 // column is a result.Column.
@@ -58,6 +62,7 @@ func headOf(res *exec.Result) *head {
 	h := &head{
 		Kind: res.Kind.String(), Rows: res.Rows != nil, Affected: res.Affected, Message: res.Message,
 		AsUser: res.AsUser, Seq: res.Seq, Namespace: res.Namespace, Warnings: res.Warnings,
+		InsertID: res.InsertID, Unchanged: res.Unchanged,
 	}
 	if len(res.Columns) > 0 {
 		h.Columns = columnsOf(res.Columns)
@@ -85,6 +90,7 @@ func (h *head) result() *exec.Result {
 	res := &exec.Result{
 		Kind: kinds()[h.Kind], Affected: h.Affected, Message: h.Message, AsUser: h.AsUser,
 		Seq: h.Seq, Namespace: h.Namespace, Warnings: h.Warnings,
+		InsertID: h.InsertID, Unchanged: h.Unchanged,
 	}
 	if len(h.Columns) > 0 {
 		res.Columns = resultColumns(h.Columns)
@@ -124,6 +130,18 @@ func (s *sender) flush(end *remote.Step) error {
 	err := s.send(end)
 	s.part, s.data, s.kept = part{}, s.data[:0], false
 	return err
+}
+
+// noteMySQLNumber adds an error's MySQL number to the last step, unless it is the code's default.
+func (s *sender) noteMySQLNumber(err error) {
+	e := fault.From(err)
+	if e == nil || e.MySQL() == e.Code.MySQL() {
+		return
+	}
+	if !s.kept {
+		s.part, s.data, s.kept = part{}, s.data[:0], true
+	}
+	s.part.MySQL = e.MySQL()
 }
 
 // result is an exec.Sink.
@@ -199,6 +217,7 @@ func (r *Router) answer(
 	if err != nil && s.kept && !s.part.Last {
 		s.kept = false // what is left of a result that failed
 	}
+	s.noteMySQLNumber(err)
 	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
 }
 
