@@ -14,6 +14,8 @@ type AddIndex struct {
 	Columns     []string // lower case
 	Unique      bool
 	IfNotExists bool
+	Parts       []IndexPart // see [Index]
+	Comment     string
 }
 
 // DropIndex removes a secondary index. Its ID is listed in Table.Gone until its entries
@@ -31,7 +33,8 @@ func (add *AddIndex) apply(a *alteration) error {
 		return fault.New(fault.AlreadyExists, "table %s already has an index named %s",
 			a.t.FullName(), add.Name)
 	}
-	x := Index{Name: add.Name, Unique: add.Unique, Building: true}
+	x := Index{Name: add.Name, Unique: add.Unique, Building: true, Parts: add.Parts,
+		Comment: add.Comment}
 	for _, name := range add.Columns {
 		i, err := a.find(name)
 		if err != nil {

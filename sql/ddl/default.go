@@ -17,6 +17,9 @@ const (
 	FuncCurrentUserID Func = "CURRENT_USER_ID"
 )
 
+// FuncExpression marks a default whose Text is an expression, without the enclosing parentheses.
+const FuncExpression Func = "EXPRESSION"
+
 // DefaultFuncs lists the functions allowed in DEFAULT, for error messages.
 const DefaultFuncs = "SNOWFLAKE_ID(), UUID_V7(), ULID(), NOW(), CURRENT_USER_ID()"
 

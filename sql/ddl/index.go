@@ -34,6 +34,25 @@ type Index struct {
 	Unique bool `json:"unique,omitempty"`
 	// Building is true while writes maintain the index but reads do not use it yet.
 	Building bool `json:"building,omitempty"`
+	// Parts has an element for each of Columns, or is nil if all are zero; see [Index.Part].
+	Parts   []IndexPart `json:"parts,omitempty"`
+	Comment string      `json:"comment,omitempty"`
+}
+
+// IndexPart holds the options of one column of an index.
+type IndexPart struct {
+	Desc bool `json:"desc,omitempty"`
+	// Prefix is how many characters of a text, or bytes of a binary value, are indexed. Zero
+	// means all.
+	Prefix int `json:"prefix,omitempty"`
+}
+
+// Part returns the options of the i-th column of the index.
+func (x *Index) Part(i int) IndexPart {
+	if i < len(x.Parts) {
+		return x.Parts[i]
+	}
+	return IndexPart{}
 }
 
 // Index returns the secondary index with the given lower-case name, or nil.

@@ -80,6 +80,12 @@ type Column struct {
 	// Fill is the column's value in rows that were written before the column was added.
 	// Nil means NULL.
 	Fill *Default `json:"fill,omitempty"`
+	// Generated computes the column's value in every write. It is nil for an ordinary column.
+	Generated *Generated `json:"generated,omitempty"`
+	// Invisible leaves the column out of SELECT * and of an INSERT without a column list.
+	Invisible bool `json:"invisible,omitempty"`
+	// RowID marks the invisible key of a table that declares none; see [Table.Keyless].
+	RowID bool `json:"row_id,omitempty"`
 }
 
 // Table is a table's definition. PrimaryKey holds positions in Columns.
@@ -123,6 +129,11 @@ type Table struct {
 	// DeletedRetention is how long deleted rows are retained. Zero means that the
 	// server's setting applies.
 	DeletedRetention time.Duration `json:"deleted_retention,omitempty"`
+
+	// Collation is the collation of the text columns that name none, if Collated is true; see
+	// [Table.InheritCollation].
+	Collation string `json:"collation,omitempty"`
+	Collated  bool   `json:"collated,omitempty"`
 
 	Codec     serde.ID     `json:"codec"`
 	Comment   string       `json:"comment,omitempty"`

@@ -34,6 +34,13 @@ type Type struct {
 	// File is true for a FILE column, which is a Text that holds a file ID; see
 	// [Table.Refers].
 	File bool `json:"file,omitempty"`
+	// Declared is MySQL's spelling of the declared type, such as "mediumtext" or "char(32)", if
+	// the other fields don't imply it; see [Type.MySQL].
+	Declared string `json:"declared,omitempty"`
+	// Collation is the lower-case name of the collation of a Text or an Enum. Values compare by
+	// it if Collated is true, and by code point otherwise.
+	Collation string `json:"collation,omitempty"`
+	Collated  bool   `json:"collated,omitempty"`
 }
 
 // SQL returns the type in CREATE TABLE syntax, such as "VARCHAR(20)".
