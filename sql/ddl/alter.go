@@ -79,6 +79,9 @@ type alteration struct {
 	acted  bool
 
 	droppedChecks []Check
+
+	planning bool // see [Plan]
+	work     RowWork
 }
 
 // Alter applies the actions in order and returns the next version of t. If any action
@@ -87,6 +90,11 @@ type alteration struct {
 // Alter does not modify t. Stored rows need no rewrite either, because the Past field
 // of the result holds the schemas needed to read them.
 func Alter(t *Table, actions []Action, o Origin) (*Table, error) {
+	return (&alteration{origin: o}).run(t, actions)
+}
+
+func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
+	o := a.origin
 	if len(t.Past) >= MaxVersions-1 {
 		return nil, fault.New(fault.Unsupported, "table %s has reached the limit of %d schema "+
 			"versions; create a new table and copy the rows", t.FullName(), MaxVersions)
@@ -103,7 +111,7 @@ func Alter(t *Table, actions []Action, o Origin) (*Table, error) {
 			c.NextColumn = max(c.NextColumn, c.Columns[i].ID+1)
 		}
 	}
-	a := &alteration{t: &c, origin: o}
+	a.t = &c
 	for _, action := range actions {
 		if err := action.apply(a); err != nil {
 			return nil, err
