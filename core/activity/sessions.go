@@ -19,7 +19,7 @@ type Session struct {
 	Node       ident.NodeID `json:"node"`
 	User       ident.UserID `json:"user"`
 	Role       ident.Role   `json:"role"`
-	Connection string       `json:"connection"` // WebSocket or HTTP
+	Connection string       `json:"connection"` // WebSocket, HTTP or MySQL
 	Remote     string       `json:"remote,omitempty"`
 	Since      time.Time    `json:"since"`
 	Last       time.Time    `json:"last"`
@@ -31,6 +31,7 @@ type Session struct {
 const (
 	WebSocket = "websocket"
 	HTTP      = "http"
+	MySQL     = "mysql"
 )
 
 // Bounds of what is remembered of requests over HTTP.
@@ -67,7 +68,8 @@ func NewSessions(node ident.NodeID) (*Sessions, error) {
 	return &Sessions{node: node, heard: cache}, err
 }
 
-// Sockets has the WebSockets listed that f returns: their ID is a number, and Node is not set.
+// Sockets has the connections listed that f returns: their ID is a number, and Node is not set.
+// They are WebSockets unless their Connection is MySQL.
 func (s *Sessions) Sockets(f func() []Session) { s.sockets.Store(&f) }
 
 // Heard notes a request over HTTP.
@@ -114,7 +116,10 @@ func (s *Sessions) List(of ident.UserID) (all []Session) {
 	}
 	if f := s.sockets.Load(); f != nil {
 		for _, one := range (*f)() {
-			one.ID, one.Node, one.Connection = s.id(WebSocket, one.ID), s.self(), WebSocket
+			if one.Connection != MySQL {
+				one.Connection = WebSocket
+			}
+			one.ID, one.Node = s.id(one.Connection, one.ID), s.self()
 			all = append(all, one)
 		}
 	}

@@ -54,7 +54,7 @@ func (e *Engine) CountRequest(id Identity) error {
 	return e.limits.Ask(id.Caller)
 }
 
-// Sockets registers a function that returns the open WebSocket connections.
+// Sockets registers a function that returns the open WebSocket and MySQL connections.
 // system.sessions lists them, together with the clients that call Execute with
 // Request.Remote set and no Request.Session.
 func (e *Engine) Sockets(f func() []activity.Session) { e.sessions.Sockets(f) }
@@ -165,8 +165,20 @@ func (e *Engine) RunningJobs() int { return e.jobs.AtWork() }
 // OnRevoked registers a function that is called when some or all of a user's
 // credentials are revoked: the account was dropped, its role or password changed, or
 // the user logged out. The user's live queries end, unless other logins remain valid. f
-// must not block. Use Auth().Current to check whether an identity is still valid.
-func (e *Engine) OnRevoked(f func(ident.UserID)) { e.revoked.Store(&f) }
+// must not block. Use Auth().Current to check whether an identity is still valid. If several
+// functions are registered, all are called, in that order.
+func (e *Engine) OnRevoked(f func(ident.UserID)) {
+	for {
+		var callbacks []func(ident.UserID)
+		old := e.revoked.Load()
+		if old != nil {
+			callbacks = append(callbacks, *old...)
+		}
+		if callbacks = append(callbacks, f); e.revoked.CompareAndSwap(old, &callbacks) {
+			return
+		}
+	}
+}
 
 // Figures returns the engine's current metrics, ordered by name.
 func (e *Engine) Figures() (all []Figure) {

@@ -119,7 +119,7 @@ type Engine struct {
 	bulk        *bulk.Jobs
 	figures     *figures.Sources
 
-	revoked atomic.Pointer[func(ident.UserID)] // see OnRevoked
+	revoked atomic.Pointer[[]func(ident.UserID)] // see OnRevoked
 
 	stop context.CancelFunc // of what begin begins, but for the schedule
 	wg   sync.WaitGroup     // likewise
@@ -244,8 +244,10 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 // endLogins ends what goes on with logins that are void, all of a user or some. Who connected
 // with some is known to whoever has the connections.
 func (e *Engine) endLogins(u ident.UserID, all bool) {
-	if f := e.revoked.Load(); f != nil {
-		(*f)(u)
+	if callbacks := e.revoked.Load(); callbacks != nil {
+		for _, f := range *callbacks {
+			f(u)
+		}
 	}
 	if all {
 		e.hub.EndUser(u, live.Revoked, func(other ident.UserID) bool {

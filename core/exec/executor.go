@@ -236,6 +236,8 @@ type Request struct {
 	// OneRead refuses all but one statement that reads. Its rows may take as
 	// long as the statement's time allows.
 	OneRead bool
+	// OneStatement refuses a text with several statements before any of them runs.
+	OneStatement bool
 	// Remote is the client's address for the audit log, "" when not known.
 	Remote string
 	// Called is how logs and lists of statements name the request; "" for its RequestID.
@@ -274,9 +276,12 @@ type Result struct {
 	Warnings  []string          // of what was taken and has no effect
 
 	// InsertID is the first AUTO_INCREMENT value that an INSERT generated, else the last one that
-	// it was given, else 0. It is only set for requests with a Session.
+	// it was given, else 0. It is only set in a MySQL session.
 	InsertID uint64
-	// Unchanged is how many of the Affected rows of an UPDATE already had the new values.
+	// Generated is set if InsertID was generated, so that LAST_INSERT_ID() returns it from now on.
+	Generated bool
+	// Unchanged is how many rows an UPDATE matched that already had the new values. It is only set
+	// in a MySQL session, where Affected includes these rows only with MySQLOptions.FoundRows.
 	Unchanged int64
 }
 
@@ -358,6 +363,8 @@ func (x *Executor) admit(ctx context.Context, id session.Identity, req *Request)
 		return nil, err
 	}
 	switch {
+	case req.OneStatement && len(stmts) > 1:
+		return nil, errSeveralStatements
 	case len(req.Params) > 0 && len(stmts) > 1:
 		return nil, fault.New(fault.InvalidParameter,
 			"params can only be used with a single statement, but the request has %d; send them "+

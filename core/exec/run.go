@@ -43,6 +43,8 @@ type run struct {
 
 	acted []act // for other users
 
+	counts result.WriteCounts // of the write that was done
+
 	told     *statement.Answer // see statement.Call.Once
 	warnings *[]string         // see statement.Call.Warnings
 

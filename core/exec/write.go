@@ -173,6 +173,7 @@ func tells(planned *result.Result) bool {
 
 // keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
 func (r *run) keepInserted(planned *result.Result) {
+	r.counts = planned.Counts
 	if r.st.Kind == dialect.Insert && (r.req.Session != nil || len(r.rest) > 0) {
 		r.session.inserted.Keep(planned)
 	}
@@ -192,6 +193,7 @@ func (r *run) reply(a commit.Answer) *Result {
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"
 	}
+	r.countLikeMySQL(res)
 	return res
 }
 

@@ -23,7 +23,8 @@ func errorCodeRows() (rows [][]value.Value) {
 		rows = append(rows, []value.Value{
 			result.Text(i.Code), value.NewInt(value.Int32, int64(i.HTTP)),
 			value.NewInt(value.Int32, int64(i.Close)), value.NewBool(i.Retryable),
-			result.Text(i.Summary),
+			result.Text(i.Summary), result.Int(int(i.Code.MySQL())),
+			result.Text(i.Code.MySQL().SQLState()),
 		})
 	}
 	return rows

@@ -44,6 +44,7 @@ type head struct {
 	Namespace ident.NamespaceID `json:"namespace,omitempty"`
 	Warnings  []string          `json:"warnings,omitempty"`
 	InsertID  uint64            `json:"insert_id,omitempty"`
+	Generated bool              `json:"generated,omitempty"`
 	Unchanged int64             `json:"unchanged,omitempty"`
 }
 
@@ -56,13 +57,15 @@ type column struct {
 	Precision int        `json:"precision,omitempty"`
 	Scale     int        `json:"scale,omitempty"`
 	Length    int        `json:"length,omitempty"`
+
+	Details *result.ColumnDetails `json:"details,omitempty"`
 }
 
 func headOf(res *exec.Result) *head {
 	h := &head{
 		Kind: res.Kind.String(), Rows: res.Rows != nil, Affected: res.Affected, Message: res.Message,
 		AsUser: res.AsUser, Seq: res.Seq, Namespace: res.Namespace, Warnings: res.Warnings,
-		InsertID: res.InsertID, Unchanged: res.Unchanged,
+		InsertID: res.InsertID, Generated: res.Generated, Unchanged: res.Unchanged,
 	}
 	if len(res.Columns) > 0 {
 		h.Columns = columnsOf(res.Columns)
@@ -90,7 +93,7 @@ func (h *head) result() *exec.Result {
 	res := &exec.Result{
 		Kind: kinds()[h.Kind], Affected: h.Affected, Message: h.Message, AsUser: h.AsUser,
 		Seq: h.Seq, Namespace: h.Namespace, Warnings: h.Warnings,
-		InsertID: h.InsertID, Unchanged: h.Unchanged,
+		InsertID: h.InsertID, Generated: h.Generated, Unchanged: h.Unchanged,
 	}
 	if len(h.Columns) > 0 {
 		res.Columns = resultColumns(h.Columns)

@@ -1,6 +1,6 @@
 // Package app is the kalamdb-server process without its command line: it takes
-// the port, opens the engine, serves HTTP and WebSocket, and stops in the
-// reverse order.
+// the port, opens the engine, serves HTTP, WebSocket and MySQL clients, and stops
+// in the reverse order.
 //
 // It reads no flags and no environment. Run owns every goroutine of the server
 // and returns when all of them have ended.
@@ -59,6 +59,9 @@ type Options struct {
 	// Serving is called once statements are served, with the address. It may
 	// be nil and must not block.
 	Serving func(addr net.Addr)
+	// ServingMySQL is called before Serving with the address for MySQL clients, if there is one. It
+	// may be nil and must not block.
+	ServingMySQL func(addr net.Addr)
 }
 
 // Run serves until ctx ends, then stops gracefully: what is in flight may
@@ -75,13 +78,20 @@ func Run(ctx context.Context, opts Options) (err error) {
 	if err != nil {
 		return err
 	}
+	mysqlPort, err := listenMySQL(ctx, opts, log)
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	if mysqlPort != nil {
+		defer func() { _ = mysqlPort.Close() }() // it is still open only if the start failed
+	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	secure, err := openHTTPS(life, &opts.Config.Config, listener, log)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	s := newServer(life, opts, log, listener, secure)
+	s := newServer(life, opts, log, listener, mysqlPort, secure)
 	if s.node, err = openNode(ctx, s.config, s.requests, s.api, log); err != nil {
 		return errors.Join(err, listener.Close(), secure.stop())
 	}
@@ -156,10 +166,10 @@ const portTwin = config.EnvPrefix + "SERVER_PORT"
 
 // newServer puts together what serves before the engine is open.
 func newServer(
-	life context.Context, opts Options, log *slog.Logger, l net.Listener, secure *https,
+	life context.Context, opts Options, log *slog.Logger, l, mysqlPort net.Listener, secure *https,
 ) *server {
 	c := &opts.Config.Config
-	connections := connectionsFor(c.Limits.Connections, openFiles())
+	connections := connectionsFor(c.Limits.Connections, filesBeside(mysqlConnections(c, mysqlPort)))
 	if connections < c.Limits.Connections {
 		log.Warn("the open-file limit is too low for limits.connections, so fewer connections "+
 			"are accepted; raise it with ulimit -n or LimitNOFILE",
@@ -167,7 +177,7 @@ func newServer(
 	}
 	s := &server{
 		log: log, config: c, build: opts.Build,
-		listener: newLimited(l, connections), https: secure,
+		listener: newLimited(l, connections), https: secure, mysqlPort: mysqlPort,
 		api: httpapi.New(httpapi.Options{
 			Logger: log, IncludeTook: c.API.IncludeTook,
 			MaxBodyBytes:     int64(c.Limits.BodySize),
@@ -239,7 +249,10 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		PublicClients:          s.config.Live.PublicClients,
 	})
 	db.OnRevoked(s.sockets.Revoke)
-	db.Sockets(s.sockets.Sessions)
+	if err := s.serveMySQL(opts); err != nil {
+		return err
+	}
+	db.Sockets(s.sessions)
 	resumable, err := uploads.New(db.Files())
 	if err != nil {
 		return err

@@ -14,7 +14,8 @@ func (f figures) Figures() []engine.Figure {
 		Connections: f.s.listener.open(), ConnectionsLimit: f.s.listener.most(),
 		WebSockets: f.s.connections(), Requests: f.s.api.InFlight(),
 	}
-	return append(clients.Figures(), f.s.https.metrics()...)
+	all := append(clients.Figures(), f.s.https.metrics()...)
+	return append(all, metrics.MySQL(f.s.mysql.Stats()).Figures()...)
 }
 
 // Spreads implements metrics.Counts.

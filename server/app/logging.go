@@ -123,6 +123,9 @@ func (s *server) banner(opts Options, opened time.Duration) {
 	if s.config.Console.Enabled {
 		s.log.Info("web console", "url", scheme+"://"+s.browserAddress()+console.Path)
 	}
+	if s.mysqlPort != nil {
+		s.log.Info("accepting MySQL clients", "address", s.mysqlPort.Addr().String())
+	}
 	s.log.Info("listening", scheme, scheme+"://"+s.listener.Addr().String())
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"
 	"github.com/kalamdb/kalamdb-go/server/httpapi"
+	"github.com/kalamdb/kalamdb-go/server/internal/mysql"
 	"github.com/kalamdb/kalamdb-go/server/ws"
 )
 
@@ -33,6 +35,9 @@ type server struct {
 
 	db      *engine.Engine // nil until open
 	sockets *ws.Server     // nil until open
+
+	mysqlPort net.Listener  // nil if MySQL clients are not served
+	mysql     *mysql.Server // nil until open, and without mysqlPort
 }
 
 // stop stops accepting and waits for requests and sockets until the shutdown
@@ -63,6 +68,8 @@ func (s *server) stop(life context.Context, force <-chan struct{}) error {
 	}
 	cutMultiplexed := 0
 	sockets.Go(func() { cutMultiplexed = s.mux.Shutdown(ctx) })
+	cutMySQL := 0
+	sockets.Go(func() { cutMySQL = s.stopMySQL(ctx) })
 	var jobs sync.WaitGroup
 	var cutJobs []string
 	var stuck error
@@ -78,7 +85,7 @@ func (s *server) stop(life context.Context, force <-chan struct{}) error {
 		}
 	}
 	sockets.Wait()
-	cut = max(cut, cutMultiplexed) // InFlight counts both kinds
+	cut = max(cut, cutMultiplexed) + cutMySQL // InFlight counts both kinds of HTTP requests
 	nodeErr := s.node.stop(ctx)
 	s.cutRequests()
 	jobs.Wait()

@@ -25,5 +25,6 @@ type Config struct {
 	Logging        Logging
 	Metrics        Metrics
 	Console        Console
+	MySQL          MySQL
 	Cluster        Cluster
 }

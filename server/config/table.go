@@ -32,5 +32,6 @@ var table = slices.Concat(
 	signupSettings, // continues [auth], so it must follow that section
 	loggingSettings,
 	consoleSettings,
+	mysqlSettings,
 	clusterSettings,
 )

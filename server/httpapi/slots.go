@@ -41,6 +41,10 @@ func newRequestSlots(o Options) *fair.Slots {
 	})
 }
 
+// StatementSlots returns the slots that limit how many statements a user runs at once, so that
+// other protocols can share them.
+func (a *API) StatementSlots() *fair.Slots { return a.requests }
+
 func newTransferSlots() *fair.Slots {
 	return fair.NewSlots(fair.Limits{
 		Shared: maxTransfers, Reserved: reservedSlots, Wait: slotWait, ErrShared: errTransfers,

@@ -39,6 +39,9 @@ func Reference() []Section {
 	for _, f := range append(Clients{}.Figures(), Certificate("", time.Time{}, time.Time{})...) {
 		server.addFigure(f)
 	}
+	for _, f := range (MySQL{}).Figures() {
+		server.addFigure(f)
+	}
 	server.addSpread(RequestDuration("", 0, histogram.Counts{}))
 	all := []Section{server}
 	for _, from := range figures.Reference() {

@@ -30,6 +30,24 @@ func (c Clients) Figures() []engine.Figure {
 	}
 }
 
+// MySQL has the counters of the port for MySQL clients.
+type MySQL struct {
+	Connections       int
+	Refused, Commands int64
+}
+
+// Figures returns the counters with their names, units and descriptions.
+func (m MySQL) Figures() []engine.Figure {
+	return []engine.Figure{
+		{Name: "mysql_connections", Value: int64(m.Connections), Unit: "connections",
+			Help: "MySQL connections currently open."},
+		{Name: "mysql_connections_refused", Value: m.Refused, Unit: "connections", Counter: true,
+			Help: "MySQL connections that were refused or closed because of a connection limit."},
+		{Name: "mysql_commands", Value: m.Commands, Unit: "commands", Counter: true,
+			Help: "Commands received from MySQL clients, such as queries and pings."},
+	}
+}
+
 // Certificate returns the metrics of the TLS certificate of a domain, valid between two times.
 func Certificate(domain string, from, until time.Time) []engine.Figure {
 	label := engine.Label{Name: "domain", Value: domain}

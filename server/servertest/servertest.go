@@ -41,6 +41,8 @@ type Server struct {
 	Log  *Log
 	TLS  *tls.Config // with which clients trust it; nil for http
 
+	MySQLAddr string // host:port for MySQL clients; "" unless they are served
+
 	stop  context.CancelFunc
 	force chan struct{}
 	ended chan struct{}
@@ -74,6 +76,7 @@ func Config(t testing.TB, env ...string) *config.Loaded {
 	dir := t.TempDir()
 	loaded, err := config.Load(config.Input{Home: dir, Dir: dir, Environ: slices.Concat([]string{
 		"KALAMDB_SERVER_PORT=0",
+		"KALAMDB_MYSQL_PORT=0",
 		"KALAMDB_STORAGE_ENGINE=memory",
 		"KALAMDB_STORAGE_DATA_DIR=" + filepath.Join(dir, "data"),
 		"KALAMDB_AUTH_ROOT_PASSWORD=" + RootPassword,
@@ -113,6 +116,7 @@ func launch(opts app.Options) (*Server, error) {
 	addr := make(chan net.Addr, 1)
 	opts.Stderr, opts.Force = s.Log, s.force
 	opts.Serving = func(a net.Addr) { addr <- a }
+	opts.ServingMySQL = func(a net.Addr) { s.MySQLAddr = a.String() }
 	go func() { // Stop waits for it
 		defer close(s.ended)
 		s.err = app.Run(ctx, opts)

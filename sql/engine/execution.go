@@ -107,6 +107,9 @@ func (x *execution) columns(outputs []rel.Output) []result.Column {
 		if columns = append(columns, out.Column); out.Span != (syntax.Span{}) {
 			columns[i].Name = x.text.Name(out.Span)
 		}
+		if x.Env.MySQL != nil {
+			columns[i].Details = &out.Details
+		}
 	}
 	return columns
 }

@@ -17,6 +17,8 @@ type Column struct {
 	// Precision and Scale are those of a DECIMAL, and Length is how many numbers
 	// an EMBEDDING has, where the column is one of a table; 0 where it is not.
 	Precision, Scale, Length int
+	// Details is set only for the queries of a MySQL session.
+	Details *ColumnDetails
 }
 
 // Declare gives the column the type of a table's column.

@@ -39,6 +39,7 @@ type Result struct {
 	// again.
 	Resolves bool
 	RowsRead func() int64 // stored rows read so far
+	Counts   WriteCounts
 }
 
 // Returned are the rows of a RETURNING clause. They are complete but for _seq

@@ -167,15 +167,17 @@ func settings() page {
 
 func errorCodes() page {
 	t := table{columns: []string{"code", "HTTP status", "WebSocket close code", "retryable",
-		"description"}}
+		"MySQL error", "description"}}
 	for _, c := range fault.Table() {
 		t.rows = append(t.rows, []string{code(string(c.Code)), strconv.Itoa(c.HTTP),
-			strconv.Itoa(c.Close), yes(c.Retryable), c.Summary})
+			strconv.Itoa(c.Close), yes(c.Retryable),
+			strconv.Itoa(int(c.Code.MySQL())) + " (" + c.Code.MySQL().SQLState() + ")", c.Summary})
 	}
 	return page{file: "error-codes.md", title: "Error codes", parts: []table{t},
 		intro: "Every error has one of these codes in its `code` field, whether it arrives over " +
 			"HTTP, over a WebSocket or from the library. You can also query this list as " +
-			"`system.error_codes`."}
+			"`system.error_codes`. MySQL clients receive the error number and SQLSTATE instead. " +
+			"Where MySQL has a more specific number for an error, they receive that one."}
 }
 
 func allMetrics() page {

@@ -99,7 +99,7 @@ func (b *binder) outputs(columns []*column, singleTable bool) []rel.Output {
 			e = b.Convert(e, expr.DateTime)
 		}
 		out.Kind = e.Type.Kind
-		outputs[i] = rel.Output{Expr: e, Column: out, Span: c.span}
+		outputs[i] = rel.Output{Expr: e, Column: out, Details: c.details(), Span: c.span}
 	}
 	return outputs
 }

@@ -124,6 +124,9 @@ func (w *writer) changeRow(pk []byte, rec row.Record, moved *[][]value.Value) er
 	if err != nil {
 		return err
 	}
+	if w.x.Env.MySQL != nil && slices.Equal(next, old.vals[:len(next)]) {
+		w.res.Counts.Unchanged++
+	}
 	if w.movesKeys {
 		if newPK := w.def.KeyOf(next); !bytes.Equal(newPK, pk) {
 			w.noteWritten(newPK, next)

@@ -171,6 +171,9 @@ func (s *statement) appendText() bool {
 	s.set.Add(writeset.Write{Table: t.def, User: s.x.Sources[t.Table.Number].Owner, Op: row.Append,
 		PK: pk, Payload: text, Tail: s.Append.Tail})
 	s.res.Assumed, s.res.Affected = true, 1
+	if len(text) == 0 {
+		s.res.Counts.Unchanged = 1
+	}
 	f.Grow(len(text))
 	return true
 }

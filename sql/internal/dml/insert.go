@@ -143,6 +143,7 @@ func (in *inserter) insertOrResolve(pk []byte) error {
 		}
 		in.res.Affected++
 		in.markUpdated(pk)
+		in.noteInsertID(in.vals, true)
 		in.noteWritten(pk, in.vals)
 		return in.insertNew(pk, in.vals)
 	case action == rel.DoNothing:
@@ -211,6 +212,8 @@ func (in *inserter) replace(pk []byte, conflicts []*storedRow) error {
 		return err
 	}
 	in.res.Affected++
+	in.noteInsertID(in.vals, true)
+	in.countReplaced(conflicts)
 	var same *storedRow
 	for _, old := range conflicts {
 		if bytes.Equal(old.pk, pk) {
@@ -242,6 +245,7 @@ func (in *inserter) upsert(old *storedRow) error {
 	}
 	if in.Conflict.Action == rel.UpdateOnDuplicate {
 		if slices.Equal(next, old.vals[:len(next)]) {
+			in.res.Counts.Unchanged++
 			in.noteStored(old)
 			f.Tick()
 			return nil
@@ -249,6 +253,7 @@ func (in *inserter) upsert(old *storedRow) error {
 		in.res.Affected++
 	}
 	in.res.Affected++
+	in.noteInsertID(next, false)
 	pk := in.def.KeyOf(next)
 	if in.noteWritten(pk, next); !bytes.Equal(pk, old.pk) {
 		if err := in.remove(old); err != nil {

@@ -33,6 +33,8 @@ type Statement struct {
 type Output struct {
 	Expr   *expr.Expr
 	Column result.Column
+	// Details becomes Column.Details in the results of a MySQL session.
+	Details result.ColumnDetails
 	// Span, if set, is the part of the statement that names the column. It may contain
 	// literals, so the name differs between statements that share a plan.
 	Span syntax.Span
