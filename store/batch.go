@@ -110,6 +110,18 @@ func (b *Batch) Lookup(p Partition, key []byte) (value []byte, found, known bool
 	return b.ops[i].Value, true, true
 }
 
+// KeysPut returns the keys of p that the batch sets, in no particular order. A later operation
+// may have deleted them again. The caller must not modify the keys.
+func (b *Batch) KeysPut(p Partition) (keys [][]byte) {
+	prefix := p.physical(nil)
+	for i := range b.ops {
+		if key, ok := bytes.CutPrefix(b.ops[i].Key, prefix); ok && b.ops[i].Kind == OpPut {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 // Ops returns the operations in order, for use by engines. The caller must not modify
 // them.
 func (b *Batch) Ops() []Op { return b.ops }

@@ -67,6 +67,7 @@ func (s *sender) request(
 	case fault.PayloadTooLarge:
 		return 0, err
 	case fault.DuplicateKey, fault.NotNullViolation, fault.CheckViolation, fault.TypeMismatch,
+		fault.ForeignKeyViolation,
 		fault.ValueOutOfRange:
 		if f.Position > rowsAt {
 			return strings.Count(sql[rowsAt:min(f.Position, len(sql))], "(") - 1, err

@@ -22,6 +22,7 @@ const (
 	DuplicateKey          Code = "DUPLICATE_KEY"
 	NotNullViolation      Code = "NOT_NULL_VIOLATION"
 	CheckViolation        Code = "CHECK_VIOLATION"
+	ForeignKeyViolation   Code = "FOREIGN_KEY_VIOLATION"
 	TypeMismatch          Code = "TYPE_MISMATCH"
 	ValueOutOfRange       Code = "VALUE_OUT_OF_RANGE"
 	InvalidParameter      Code = "INVALID_PARAMETER"
@@ -113,6 +114,8 @@ var table = []Info{
 		"A NOT NULL column was given no value."},
 	{CheckViolation, http.StatusBadRequest, closePolicy, false,
 		"The row violates a CHECK constraint."},
+	{ForeignKeyViolation, http.StatusConflict, closePolicy, false,
+		"The row refers to a row that does not exist, or other rows still refer to it."},
 	{Raised, http.StatusBadRequest, closePolicy, false,
 		"A procedure ended with RAISE, whose text is the message; the call wrote nothing."},
 	{TypeMismatch, http.StatusBadRequest, closePolicy, false,

@@ -85,6 +85,7 @@ var mysqlNumbers = map[Code]MySQLNumber{
 	DuplicateKey:          MySQLDuplicateKey,
 	NotNullViolation:      MySQLColumnNotNull,
 	CheckViolation:        MySQLCheckViolation,
+	ForeignKeyViolation:   MySQLNoReferencedRow,
 	Raised:                MySQLSignal,
 	TypeMismatch:          MySQLIncorrectValue,
 	ValueOutOfRange:       MySQLOutOfRange,

@@ -100,7 +100,9 @@ func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 	if out = s.locked(c); out.Err != nil {
 		return out, a, true, nil
 	}
-	a, out, err = s.meet(b, v, c, s.next(c))
+	if a, out, err = s.meet(b, v, c, s.next(c)); err == nil && out.Err == nil {
+		out, err = s.checkKeys(b, v, c)
+	}
 	return out, a, out.Err != nil, err
 }
 
@@ -197,6 +199,9 @@ func (s *shard) stageWrites(
 	if err := s.moveEntries(b, v, c.Writes, a.present, carried); err != nil {
 		return Outcome{}, err
 	}
+	if err := s.raiseCounters(b, v, c.Writes); err != nil {
+		return Outcome{}, err
+	}
 	if out.Changes, err = s.changeRows(b, v, c, &a, carried, first); err != nil {
 		return Outcome{}, err
 	}
@@ -244,7 +249,7 @@ func (s *shard) changeRows(
 }
 
 // changes reports whether an operation changes its row.
-func changes(op row.Op) bool { return op != command.Check && op != command.Fill }
+func changes(op row.Op) bool { return command.ChangesRow(op) }
 
 // next is the seq that a command begins with. It is also the time that rows of
 // streams are judged by.
@@ -281,6 +286,9 @@ func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock
 	t := s.tables[w.Table]
 	if t == nil || t.fence.Dropped || w.Schema < t.fence.Min {
 		return nil, replan, nil
+	}
+	if w.Op == command.Refer || w.Op == command.Count { // see checkKeys
+		return nil, Outcome{}, nil
 	}
 	if w.Op == row.Insert && w.Expect == 0 {
 		if none, err := s.above(v, t, w); none || err != nil {

@@ -131,7 +131,7 @@ func (s *shard) carry(b *store.Batch, v *store.View, writes []command.Write,
 	for i := range writes {
 		w, rec := &writes[i], present[i]
 		t := s.tables[w.Table]
-		if t.fence.TTL == 0 || w.Op == command.Check || w.Op == command.Fill && rec == nil {
+		if t.fence.TTL == 0 || !changes(w.Op) && (w.Op != command.Fill || rec == nil) {
 			continue
 		}
 		if list == nil {

@@ -30,8 +30,16 @@ func touches(c *command.Command, f func(holder) (goOn bool)) {
 	}
 	for i := range c.Writes {
 		w := &c.Writes[i]
-		if w.Op != command.Fill && !f(rowHolder(w.Table, w.User, w.PK)) {
-			return
+		switch w.Op {
+		case command.Fill, command.Count:
+		case command.Refer:
+			if !f(parentHolder(w)) {
+				return
+			}
+		default:
+			if !f(rowHolder(w.Table, w.User, w.PK)) {
+				return
+			}
 		}
 		for _, list := range [][]row.Entry{w.Remove, w.Add} {
 			for _, e := range list {

@@ -28,7 +28,8 @@ const (
 	// Supported is the newest format that this build reads, and the highest barrier it accepts.
 	Supported = Release03
 	// Release03 is the barrier from which every node runs release 0.3 or later. Its layout adds
-	// numbered requests, and it keeps out nodes that would ignore newer definitions.
+	// numbered requests, Refer and Count, and it keeps out nodes that would ignore newer
+	// definitions.
 	Release03 Version = 10
 	// Forgets is the barrier from which on all of a user can be erased.
 	Forgets Version = 9
@@ -42,7 +43,7 @@ const (
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
-	if c.Request != nil && c.Request.Numbered {
+	if c.Request != nil && c.Request.Numbered || c.hasKeyWrites() {
 		return Release03
 	}
 	if c.Place != nil || c.Forget != nil {

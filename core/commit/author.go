@@ -29,7 +29,7 @@ func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset
 	var role ident.MemberRole
 	for one := range st.Planned.Writes.All() {
 		group, ok := one.User.Group()
-		if !ok || one.Table.Author == 0 || st.User == "" {
+		if !ok || one.Table.Author == 0 || st.User == "" || one.Keys != nil && one.Keys.Cascaded {
 			continue
 		}
 		if group != roleIn {

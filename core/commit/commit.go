@@ -133,7 +133,8 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside)
+	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside,
+		w.keyWrites(writes, c.Shard))
 	if st.Request != nil {
 		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c))
 		if err != nil {
@@ -203,7 +204,7 @@ func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.
 // changes counts the writes that change their rows, each of which has a seq.
 func changes(writes []command.Write) (n int) {
 	for i := range writes {
-		if op := writes[i].Op; op != command.Check && op != command.Fill {
+		if command.ChangesRow(writes[i].Op) {
 			n++
 		}
 	}
@@ -251,7 +252,9 @@ func (l *LastInsert) Keep(planned *result.Result) {
 	}
 	writes := planned.Writes.Writes()
 	for i := range writes {
-		if w := &writes[i]; w.Op == row.Insert && w.Table.AutoIncrement() >= 0 {
+		w := &writes[i]
+		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated) // by the client
+		if w.Op == row.Insert && w.Table.AutoIncrement() >= 0 && !chosen {
 			l.Write = writeset.Write{Table: w.Table, Payload: w.Payload}
 			return
 		}

@@ -124,6 +124,9 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	if err := tx.checkSameRules(st); err != nil {
 		return Answer{}, err
 	}
+	if err := w.checkSameKeys(tx, st); err != nil {
+		return Answer{}, err
+	}
 	if err := w.membership(st, tx.keep); err != nil {
 		return Answer{}, err
 	}
@@ -340,6 +343,7 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 	cs := make([]*command.Command, 0, len(byShard))
 	for _, c := range byShard {
 		slices.SortStableFunc(c.Writes, checksFirst)
+		c.Writes = append(c.Writes, w.keyWrites(writes, c.Shard)...)
 		cs = append(cs, c)
 	}
 	slices.SortFunc(cs, func(a, b *command.Command) int { return cmp.Compare(a.Shard, b.Shard) })

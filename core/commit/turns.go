@@ -53,6 +53,7 @@ func (t *turns) queued(writes []writeset.Write) (rows []rowID) {
 		if _, ok := t.queues[rowID{w.Table.ID, w.User, string(w.PK)}]; ok {
 			rows = append(rows, rowID{w.Table.ID, w.User, string(w.PK)})
 		}
+		rows = t.queuedParentsLocked(rows, w)
 	}
 	t.mu.Unlock()
 	slices.SortFunc(rows, rowID.compare)

@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/filelink"
 	"github.com/kalamdb/kalamdb-go/core/internal/gather"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/keys"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -145,6 +146,7 @@ func New(parts Parts, limits Limits) *Executor {
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB),
 	}
+	x.Env.Counters = keys.NewCounters(parts.Reader.Tables, parts.Reader.Alone())
 	x.bound = bound.New(bound.Parts{
 		Tables: parts.Reader.Tables, Catalog: parts.Reader.Catalog,
 		Most: limits.BoundRows, Delete: x.delete,

@@ -46,7 +46,8 @@ func (l *roomy) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 func adds(c *command.Command) bool {
 	for i := range c.Writes {
 		w := &c.Writes[i]
-		if w.Table >= catalog.FirstTableID && w.Op != row.Delete && w.Op != command.Check {
+		if w.Table >= catalog.FirstTableID && w.Op != row.Delete && w.Op != command.Check &&
+			w.Op != command.Refer {
 			return true
 		}
 	}

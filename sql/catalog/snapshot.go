@@ -18,6 +18,7 @@ type Snapshot struct {
 	namespaces map[ident.NamespaceID]*ddl.Namespace
 	tables     map[ident.NamespaceID]map[ident.TableName]*ddl.Table // ready ones
 	byID       map[ident.TableID]*entry                             // all, also unfinished ones
+	links      *linkCache
 }
 
 type entry struct {
@@ -32,6 +33,7 @@ type readerKey struct{ from, to ident.SchemaVersion }
 func newSnapshot() *Snapshot {
 	s := &Snapshot{
 		version:    1,
+		links:      new(linkCache),
 		namespaces: make(map[ident.NamespaceID]*ddl.Namespace),
 		tables:     make(map[ident.NamespaceID]map[ident.TableName]*ddl.Table),
 		byID:       make(map[ident.TableID]*entry),

@@ -79,6 +79,8 @@ type alteration struct {
 	acted  bool
 
 	droppedChecks []Check
+	droppedKeys   []ForeignKey
+	addedKeys     []*AddForeignKey
 
 	planning bool // see [Plan]
 	work     RowWork
@@ -119,6 +121,9 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 	}
 	if !a.acted {
 		return t, nil
+	}
+	if err := a.finishKeys(t); err != nil {
+		return nil, err
 	}
 	a.keepReplacedChecks()
 	if t.ListsFiles() && !c.ListsFiles() {
@@ -206,6 +211,9 @@ func (add *AddColumn) apply(a *alteration) error {
 func (a *alteration) literal(c *Column) (*Default, error) {
 	if c.Default.Func == "" {
 		return &Default{Text: c.Default.Text}, nil
+	}
+	if c.Counts() {
+		return nil, errAddCounter
 	}
 	v, err := a.origin.Eval(c.Default.Func)
 	if err == nil {

@@ -30,10 +30,11 @@ type DropCheck struct {
 // constraints that the table had before.
 type SettleChecks struct{ Accept bool }
 
-// Verifying reports whether the table has a CHECK constraint that its existing rows have
-// not been verified against.
+// Verifying reports whether the table has a CHECK constraint or a foreign key that its
+// existing rows have not been verified against.
 func (t *Table) Verifying() bool {
-	return slices.ContainsFunc(t.Checks, func(c Check) bool { return c.Unverified })
+	return slices.ContainsFunc(t.Checks, func(c Check) bool { return c.Unverified }) ||
+		slices.ContainsFunc(t.ForeignKeys, func(k ForeignKey) bool { return k.Unverified })
 }
 
 // VerifiedChecks returns the constraints that all rows are known to satisfy, without the
@@ -54,6 +55,7 @@ func settledChecks(checks []Check, accept bool) (settled []Check) {
 func (s SettleChecks) apply(a *alteration) error {
 	if a.t.Verifying() {
 		a.t.Checks, a.acted = settledChecks(a.t.Checks, s.Accept), true
+		a.t.ForeignKeys = settledKeys(a.t.ForeignKeys, s.Accept)
 	}
 	return nil
 }
@@ -100,6 +102,9 @@ func (drop *DropCheck) apply(a *alteration) error {
 		}
 		t.Checks, a.acted = slices.Delete(slices.Clone(t.Checks), i, i+1), true
 		return nil
+	}
+	if t.foreignKeyNamed(drop.Name) >= 0 { // DROP CONSTRAINT
+		return (&DropForeignKey{Name: drop.Name}).apply(a)
 	}
 	if x := t.Index(drop.Name); x != nil && x.Unique {
 		return fault.New(fault.InvalidSQL, "%s is a unique index, not a CHECK constraint; run "+

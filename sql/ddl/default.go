@@ -35,6 +35,8 @@ type Default struct {
 	Func Func   `json:"func,omitempty"`
 	Text string `json:"text"` // a literal is parsed with [Type.Parse]
 	Null bool   `json:"null,omitempty"`
+	// Undecided is set only in parsed statements; see [AutoIncrementDefault].
+	Undecided bool `json:"-"`
 }
 
 // FuncDefault returns a default that calls f.
@@ -60,6 +62,8 @@ func (d *Default) Validate(t Type) error {
 	switch d.Func {
 	case FuncSnowflake:
 		ok = t.Kind == value.Int64 || t.Kind == value.Uint64
+	case FuncCounter:
+		ok = isInteger(t.Kind)
 	case FuncUUIDv7:
 		ok = t.Kind == value.UUID || room(uuidLength)
 	case FuncULID:

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/serde"
@@ -43,7 +44,13 @@ func ShowCreate(t *Table) string {
 	for _, c := range t.VerifiedChecks() {
 		b.WriteString(",\n  " + c.SQL())
 	}
+	for _, k := range t.VerifiedForeignKeys() {
+		b.WriteString(",\n  " + t.foreignKeyDefinition(&k))
+	}
 	b.WriteString("\n)")
+	if t.CounterStart > 1 {
+		b.WriteString(" AUTO_INCREMENT = " + strconv.FormatUint(t.CounterStart, 10))
+	}
 	if opts := t.options(); len(opts) > 0 {
 		b.WriteString(" WITH (" + strings.Join(opts, ", ") + ")")
 	}
@@ -59,7 +66,9 @@ func (c *Column) definition() string {
 	if c.NotNull {
 		s += " NOT NULL"
 	}
-	if d := c.Default; d != nil {
+	if d := c.Default; c.Counts() {
+		s += " AUTO_INCREMENT"
+	} else if d != nil {
 		s += " DEFAULT " + d.SQL()
 	}
 	if c.OnUpdate {
@@ -76,6 +85,8 @@ func (d *Default) SQL() string {
 	switch {
 	case d.Null:
 		return "NULL"
+	case d.Func == FuncCounter:
+		return string(FuncCounter)
 	case d.Func != "":
 		return string(d.Func) + "()"
 	}

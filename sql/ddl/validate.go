@@ -90,6 +90,12 @@ func (t *Table) Validate() error {
 	if err := t.validateIndexes(); err != nil {
 		return err
 	}
+	if err := t.validateForeignKeys(); err != nil {
+		return err
+	}
+	if err := t.validateCounter(); err != nil {
+		return err
+	}
 	if err := t.validateAuthor(); err != nil {
 		return err
 	}

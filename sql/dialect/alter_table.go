@@ -41,6 +41,7 @@ func (p *parser) alterTable() (Kind, Node, error) {
 				maxActions)
 		}
 		if !p.acceptKind(Comma) {
+			n.Actions = append(n.Actions, p.foreignKeyActions()...)
 			return p.complete(AlterTable, n)
 		}
 	}
@@ -70,6 +71,10 @@ func (p *parser) alterAction() ([]ddl.Action, error) {
 	case p.startsForeignKey(1):
 		p.next()
 		return nil, p.foreignKey()
+	case p.accept(wordDrop, "FOREIGN", "KEY"):
+		a, err = p.dropForeignKey()
+	case p.accept("AUTO_INCREMENT"):
+		a, err = p.setCounter()
 	case p.startsAddCheck():
 		a, err = p.addCheck()
 	case p.startsDropCheck():
@@ -107,7 +112,7 @@ func (p *parser) otherAction() error {
 		"CHANGE": change, "COMMENT": "use SET (COMMENT = 's')", "CODEC": "use SET (CODEC = 'row')",
 		"ACCESS": "use SET (ACCESS = 'public')", "ORDER": "", "ENGINE": "", "CONVERT": "",
 		"DEFAULT": "", "CHARACTER": "", "ALGORITHM": "", "LOCK": "", "OWNER": "", "PARTITION": "",
-		"ENABLE": "", "DISABLE": "", "AUTO_INCREMENT": "", "TRUNCATE": "use TRUNCATE TABLE",
+		"ENABLE": "", "DISABLE": "", "TRUNCATE": "use TRUNCATE TABLE",
 	}
 	word := p.word()
 	if hint, ok := instead[word]; ok {

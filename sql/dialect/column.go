@@ -6,7 +6,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -112,7 +111,7 @@ func (b *columnBuilder) clause() (done bool, err error) {
 	case b.accept("CHARACTER", "SET"), b.accept("CHARSET"), b.accept("COLLATE"):
 		return false, b.textRules()
 	case b.is("REFERENCES"):
-		return false, b.references("REFERENCES")
+		return false, b.columnReferences(b.c.Name)
 	case b.accept("DEFAULT"):
 		if b.c.Default != nil {
 			return false, b.at(at, fault.New(fault.InvalidSQL,
@@ -190,12 +189,12 @@ func (b *columnBuilder) finish() error {
 		return fail(fault.InvalidSQL, "column %s is declared both NULL and NOT NULL; remove one")
 	case b.auto && c.Default != nil:
 		return fail(fault.InvalidSQL, "column %s has both AUTO_INCREMENT and DEFAULT; remove one")
-	case b.auto && c.Type.Kind != value.Int64 && c.Type.Kind != value.Uint64:
+	case b.auto && ddl.FuncDefault(ddl.FuncCounter).Validate(c.Type) != nil:
 		return fail(fault.Unsupported,
-			"AUTO_INCREMENT generates 64-bit values; declare column %s as BIGINT")
+			"AUTO_INCREMENT generates whole numbers; declare column %s as INT or BIGINT")
 	}
 	if b.auto {
-		c.Default = ddl.FuncDefault(ddl.FuncSnowflake)
+		c.Default = ddl.AutoIncrementDefault(c.Type)
 	}
 	c.NotNull = c.NotNull || b.key
 	return b.at(b.nameAt, c.Validate())

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -18,7 +19,8 @@ type parser struct {
 	toks []Token
 	i    int
 
-	warnings []string
+	warnings    []string
+	foreignKeys []*ddl.AddForeignKey // that the statement has declared so far
 
 	mysql bool // the session is in MySQL mode
 }

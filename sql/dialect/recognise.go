@@ -341,6 +341,8 @@ func (p *parser) create() (Kind, Node, error) {
 		return 0, nil, p.unsupported(
 			"CREATE OR REPLACE is supported only for flows and procedures; drop the object and " +
 				"create it again")
+	case p.acceptDatabase():
+		return p.createDatabase()
 	case p.is("DATABASE"), p.is("SCHEMA"):
 		return 0, nil, p.unsupported("CREATE %s is not supported; use CREATE NAMESPACE", p.word())
 	case p.is("TEMPORARY", "TABLE"):
@@ -374,6 +376,8 @@ func (p *parser) alter() (Kind, Node, error) {
 	switch {
 	case p.accept("NAMESPACE"):
 		return p.alterNamespace()
+	case p.acceptDatabase():
+		return p.alterDatabase()
 	case p.is("TABLE"), p.is("USER", "TABLE"), p.is("SHARED", "TABLE"), p.is("STREAM", "TABLE"):
 		return p.alterTable()
 	case p.accept("USER"):
@@ -396,6 +400,8 @@ func (p *parser) alter() (Kind, Node, error) {
 func (p *parser) drop() (Kind, Node, error) {
 	p.next()
 	switch {
+	case p.acceptDatabase():
+		return p.dropDatabase()
 	case p.is("DATABASE"), p.is("SCHEMA"):
 		return 0, nil, p.unsupported("DROP %s is not supported; use DROP NAMESPACE", p.word())
 	case p.is("TEMPORARY", "TABLE"):

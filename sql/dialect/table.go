@@ -222,6 +222,7 @@ func (b *tableBuilder) oneKey(at int) error {
 // the table's name.
 func (b *tableBuilder) finish(at int) error {
 	n := b.n
+	n.ForeignKeys = b.foreignKeys
 	if n.Kind == "" {
 		n.Kind = ddl.UserTable
 	}
@@ -232,6 +233,7 @@ func (b *tableBuilder) finish(at int) error {
 		n.Scope = ddl.UserScope
 	}
 	t := n.Table()
+	t.Columns = n.Columns // whose AUTO_INCREMENT depends on the namespace
 	names := upperNames(t)
 	for i, key := range b.keys {
 		pos := t.Column(key)

@@ -61,6 +61,11 @@ type Env struct {
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account
 
+	// Counters gives out the values of AUTO_INCREMENT counters; nil refuses to.
+	Counters Counters
+	// SkipsForeignKeys turns off the checks and the actions of foreign keys.
+	SkipsForeignKeys bool
+
 	// FileLinks signs the links of FILE_URL; nil refuses that function.
 	FileLinks FileLinks
 	// Target is the owner whose rows an UPDATE or DELETE of ns.*.t changes in this execution.

@@ -37,6 +37,8 @@ type Write struct {
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
 	// Expect says nothing.
 	Tail *row.Tail
+	// Keys is nil unless the write matters to a foreign key or a counter.
+	Keys *Keys
 
 	// existed is set if the key had a row before the set's first write of it. For one statement,
 	// that may be a row that its transaction inserted, whose Expect is 0.
@@ -44,7 +46,7 @@ type Write struct {
 }
 
 func (w *Write) size() int {
-	n := len(w.PK) + len(w.Payload)
+	n := len(w.PK) + len(w.Payload) + w.Keys.size()
 	if w.Old != nil {
 		n += len(w.Old.Payload)
 	}
@@ -106,11 +108,12 @@ func (s *Set) Add(w Write) {
 		s.put(&w)
 		return
 	}
-	w.Old = prev.Old
+	w.Old, w.Keys = prev.Old, prev.Keys.merged(w.Keys)
 	s.bytes += w.size() - prev.size()
 	s.letGo(prev)
 	prev.KeepsEntries = prev.KeepsEntries && w.KeepsEntries && prev.Table == w.Table
 	prev.Table, prev.Payload, prev.Entries = w.Table, w.Payload, w.Entries // of one schema version
+	prev.Keys = w.Keys
 	s.hold(prev)
 	switch {
 	case w.Op == row.Delete && prev.existed:

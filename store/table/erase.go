@@ -152,6 +152,7 @@ func (s *erasing) spaces() (list []erasable) {
 // begin notes that the user's rows go. Cursors from before are void from now on.
 func (s *erasing) begin() {
 	seq := binary.BigEndian.AppendUint64(nil, uint64(s.UpTo))
+	s.batch.Delete(s.table.Part, noteKey(noteCounter, s.User))
 	s.batch.Put(s.table.Part, noteKey(noteErasing, s.User), nil)
 	s.batch.Put(s.table.Part, noteKey(noteErased, s.User), seq)
 }

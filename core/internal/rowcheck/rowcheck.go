@@ -1,6 +1,6 @@
-// Package rowcheck verifies the stored rows of a table against the CHECK constraints that are
-// being added to it. Each shard is read by the node that leads it. The package only reads;
-// core/statement/schema makes sure that writes obey the constraints meanwhile. It starts no
+// Package rowcheck verifies the stored rows of a table against the CHECK constraints and foreign
+// keys that are being added to it. Each shard is read by the node that leads it. The package only
+// reads; core/statement/schema makes sure that writes obey the constraints meanwhile. It starts no
 // goroutines.
 package rowcheck
 
@@ -51,6 +51,8 @@ type Violation struct {
 	Expr  string       `json:"expr"`
 	// Failure is the error of a condition that could not be evaluated, and "" if it was false.
 	Failure string `json:"failure,omitempty"`
+	// ForeignKey is set instead of Check if the row has no parent.
+	ForeignKey string `json:"foreign_key,omitempty"`
 }
 
 // tableVersion identifies the definition whose new constraints are verified.
@@ -113,9 +115,20 @@ func (v *Verifier) verifyShard(
 	s.unverified.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c ddl.Check) bool {
 		return !c.Unverified
 	})
-	for _, c := range t.Columns {
-		if s.unverified.CheckOn(c.ID) != nil {
+	s.db, s.links = v.DB, UnverifiedLinks(cat, t)
+	for i, c := range t.Columns {
+		if s.unverified.CheckOn(c.ID) != nil || inLinks(s.links, i) {
 			s.columns = append(s.columns, c.ID)
+		}
+	}
+	if len(s.columns) == 0 { // the keys were added with foreign_key_checks = 0
+		return nil
+	}
+	for _, l := range s.links {
+		if l.Parent != nil && l.Parent.Kind != t.Kind { // SHARED tables are on every node
+			if err := v.Log.Barrier(ctx, l.Parent.Shard("", v.DB.Shards())); err != nil {
+				return err
+			}
 		}
 	}
 	if t.TTL > 0 {
@@ -140,6 +153,8 @@ func (v *Verifier) verifyShard(
 
 // shardScan reads the rows of one shard in key order.
 type shardScan struct {
+	db         *store.DB
+	links      []*ddl.Link // the foreign keys to verify
 	checks     Evaluator
 	cat        *catalog.Snapshot
 	def        *ddl.Table
@@ -163,7 +178,7 @@ func (s *shardScan) step(ctx context.Context, view *store.View) error {
 	for _, o := range owners {
 		rows := s.rows.RowsByKey(ctx, view, o.owner, o.keys, table.Need{Columns: s.columns})
 		for err == nil && s.found == nil && rows.Next() {
-			err = s.verifyRow(ctx, o.owner, rows.PK(), rows.Record())
+			err = s.verifyRow(ctx, view, o.owner, rows.PK(), rows.Record())
 		}
 		if closing := rows.Close(); err == nil {
 			err = closing
@@ -212,7 +227,7 @@ func (s *shardScan) nextKeys(view *store.View) (owners []ownerKeys, err error) {
 }
 
 func (s *shardScan) verifyRow(
-	ctx context.Context, owner ident.UserID, pk []byte, rec row.Record,
+	ctx context.Context, view *store.View, owner ident.UserID, pk []byte, rec row.Record,
 ) (err error) {
 	if s.reader == nil || !s.reader.Reads(rec) {
 		if s.reader, err = s.cat.Reader(s.def, rec.Schema); err != nil {
@@ -221,6 +236,12 @@ func (s *shardScan) verifyRow(
 	}
 	if err := s.reader.Read(rec, s.vals); err != nil {
 		return err
+	}
+	if l, err := MissingParent(s.db, view, s.links, owner, s.vals); err != nil {
+		return err
+	} else if l != nil {
+		s.found = &Violation{Owner: owner, Key: s.def.KeyText(pk), ForeignKey: l.Key.Name}
+		return nil
 	}
 	c, err := s.checks.Violates(ctx, &s.unverified, s.vals)
 	if c == nil || ctx.Err() != nil {

@@ -103,6 +103,9 @@ func (s *steps) free(a *Adoption) error {
 		if err := upgrade.Gate(s.Upgraded).RequireForTable(nil, t); err != nil {
 			return err
 		}
+		if err := upgrade.Gate(s.UpgradedTo03).RequireForKeys(t); err != nil {
+			return err
+		}
 		if t.Rules != nil {
 			if err := upgrade.Gate(s.UpgradedTo03).Require("grants and policies"); err != nil {
 				return err
@@ -132,7 +135,7 @@ func (s *steps) prepare(ctx context.Context, t *ddl.Table) error {
 	t.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x ddl.Index) bool {
 		return x.Building
 	})
-	t.Checks = t.VerifiedChecks()
+	t.Checks, t.ForeignKeys = t.VerifiedChecks(), t.VerifiedForeignKeys()
 	s.building.Store(id, struct{}{})
 	if err := s.Put(ctx, catalog.KeptTables, key, t, 0, taken); err != nil {
 		return err

@@ -64,6 +64,10 @@ func (s *steps) alterTable(ctx context.Context, c *statement.Call, n *ast.AlterT
 	if err != nil {
 		return "", err
 	}
+	warnOfKeys(c, next, n.Actions)
+	if err := s.checkForeignKeys(c, t, next); err != nil {
+		return "", err
+	}
 	if err := s.Storages.Exists(next.Storage); err != nil {
 		return "", err
 	}
@@ -91,10 +95,14 @@ func (s *steps) alterTable(ctx context.Context, c *statement.Call, n *ast.AlterT
 // rows of both are written and read. Then the shards are told, and take the
 // new version only. docs/adr/0006-schema-versions.md says why in this order.
 func (s *steps) alter(ctx context.Context, t, next *ddl.Table) error {
-	err := s.restate(ctx, t, func(stored *ddl.Table) {
+	children, err := s.renameInChildren(t, next)
+	if err != nil {
+		return err
+	}
+	err = s.restate(ctx, t, func(stored *ddl.Table) {
 		*stored = *next
 		stored.Unfenced, stored.Successor, stored.Former = true, 0, 0
-	})
+	}, children...)
 	if err != nil {
 		return err
 	}
@@ -102,7 +110,10 @@ func (s *steps) alter(ctx context.Context, t, next *ddl.Table) error {
 		return err
 	}
 	s.Hub.EndTable(t.ID, live.SchemaChanged)
-	return s.finishAlter(ctx, next)
+	if err := s.finishAlter(ctx, next); err != nil {
+		return err
+	}
+	return s.fenceParents(ctx, t, next)
 }
 
 func (s *steps) finishAlter(ctx context.Context, t *ddl.Table) error {

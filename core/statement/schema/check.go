@@ -109,6 +109,9 @@ func (s *Schema) verifyRows(ctx context.Context, c *statement.Call, t *ddl.Table
 	if v == nil {
 		return err
 	}
+	if v.ForeignKey != "" {
+		return orphanError(c, t, v)
+	}
 	const maxExcerpt = 200
 	text := fmt.Sprintf("cannot add CHECK %s (%s) to %s", v.Check,
 		fault.Excerpt(v.Expr, maxExcerpt), t.FullName())

@@ -26,10 +26,14 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 	case seq != 0 && n.IfNotExists:
 		return fmt.Sprintf("namespace %s already exists", n.Name), nil
 	case seq != 0:
-		return "", fault.New(fault.AlreadyExists, "namespace %s already exists", n.Name)
+		return "", fault.New(fault.AlreadyExists, "namespace %s already exists", n.Name).
+			WithMySQL(fault.MySQLDatabaseExists)
 	}
 	doc := ddl.Namespace{
-		Name: n.Name, Options: n.Options, Created: s.Now().UTC(), CreatedBy: c.ID.Caller,
+		Name: n.Name, Options: maps.Clone(n.Options), Created: s.Now().UTC(), CreatedBy: c.ID.Caller,
+	}
+	if err := s.checkCompatibility(c, doc.Options); err != nil {
+		return "", err
 	}
 	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
@@ -50,6 +54,9 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 		doc.Options = make(map[string]string)
 	}
 	maps.Copy(doc.Options, n.Set)
+	if err := s.checkCompatibility(c, doc.Options); err != nil {
+		return "", err
+	}
 	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, seq)
 	return fmt.Sprintf("namespace %s changed", n.Name), err
 }
@@ -84,6 +91,9 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 		if err := s.notBuilding(t); err != nil {
 			return "", err
 		}
+	}
+	if err := s.checkUnreferenced(c, "drop", tables...); err != nil {
+		return "", err
 	}
 	if err := s.keepPolicies(ctx, nil, tables...); err != nil {
 		return "", err

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,6 +54,9 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := upgrade.Gate(s.UpgradedTo03).RequireForReaders(t); err != nil {
 		return "", err
 	}
+	if err := s.checkForeignKeys(c, nil, t); err != nil {
+		return "", err
+	}
 	if err := s.Checks.CompileChecks(ctx, t); err != nil {
 		return "", err
 	}
@@ -65,8 +69,13 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 
 // warn adds warnings to the result of a statement.
 func warn(c *statement.Call, warnings ...string) {
-	if c.Warnings != nil {
-		*c.Warnings = append(*c.Warnings, warnings...)
+	for _, warning := range warnings {
+		if c.Warnings == nil {
+			c.Warnings = new([]string)
+		}
+		if !slices.Contains(*c.Warnings, warning) {
+			*c.Warnings = append(*c.Warnings, warning)
+		}
 	}
 }
 
@@ -101,6 +110,9 @@ func (s *steps) create(ctx context.Context, t *ddl.Table) error {
 	since, err := s.fence(ctx, t, false)
 	if err != nil {
 		return err
+	}
+	if err := s.fenceParents(ctx, nil, t); err != nil {
+		return errors.Join(err, s.drop(ctx, t))
 	}
 	return s.restate(ctx, t, func(t *ddl.Table) { t.State, t.Since = ddl.Ready, since })
 }
@@ -141,6 +153,9 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 			t.FullName(), t.Kind, n.Kind)
 	}
 	if err := s.notBuilding(t); err != nil {
+		return "", err
+	}
+	if err := s.checkUnreferenced(c, "drop", t); err != nil {
 		return "", err
 	}
 	if err := s.keepPolicies(ctx, nil, t); err != nil {

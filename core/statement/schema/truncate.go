@@ -18,6 +18,9 @@ func (s *steps) truncateTable(ctx context.Context, c *statement.Call, n *ast.Tru
 	if err == nil {
 		err = mayTruncate(c, t)
 	}
+	if err == nil {
+		err = s.checkUnreferenced(c, "truncate", t)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -53,6 +56,7 @@ func (s *steps) truncate(ctx context.Context, t *ddl.Table) error {
 	next := t.WithID(id)
 	err = s.restate(ctx, t, func(stored *ddl.Table) {
 		stored.ID, stored.Successor, stored.Former = id, 0, t.ID
+		stored.CounterStart = 0
 		next = stored
 	})
 	if err != nil {

@@ -100,6 +100,10 @@ type CreateTable struct {
 	Tier        Tier           // user and shared tables only
 	Codec       serde.ID
 	Comment     string
+
+	// ForeignKeys are all that were declared; [CreateTable.TableIn] decides which are enforced.
+	ForeignKeys  []*ddl.AddForeignKey `json:",omitempty"`
+	CounterStart uint64               `json:",omitempty"`
 }
 
 // Tier holds a table's cold tier options; see [ddl.Table].
@@ -114,7 +118,14 @@ type Tier struct {
 // state, creator and creation time are left for the catalogue to assign. The result
 // shares no memory with c, so the caller may modify it.
 func (c *CreateTable) Table() *ddl.Table {
+	t := c.declared()
+	t.DecideAutoIncrement()
+	return t
+}
+
+func (c *CreateTable) declared() *ddl.Table {
 	return &ddl.Table{
+		CounterStart:     c.CounterStart,
 		Namespace:        c.Namespace,
 		Name:             c.Name,
 		Kind:             c.Kind,

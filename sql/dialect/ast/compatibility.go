@@ -6,7 +6,18 @@ import "github.com/kalamdb/kalamdb-go/sql/ddl"
 // created in, which the parser does not know. It also returns warnings about clauses that have no
 // effect there.
 func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []string, err error) {
-	t = c.Table()
+	t = c.declared()
 	t.Namespace, t.MySQL = ns.Name, ns.MySQL()
-	return t, warnings, nil
+	t.DecideAutoIncrement()
+	if t.CounterStart != 0 && t.Counter() < 0 {
+		t.CounterStart, warnings = 0, append(warnings, ddl.NoCounterWarning)
+	}
+	for _, k := range c.ForeignKeys {
+		if warning := k.Warning(t); warning != "" {
+			warnings = append(warnings, warning)
+		} else if err := k.AddToNew(t); err != nil {
+			return nil, nil, err
+		}
+	}
+	return t, warnings, t.Validate()
 }

@@ -118,12 +118,9 @@ func lastInsertID(f *expr.Frame, _ []value.Value) value.Value {
 	if t == nil || t.AutoIncrement() < 0 {
 		return value.NewBigInt(0)
 	}
-	reader, err := f.Env.Catalog.Reader(t, t.Version)
-	if err != nil {
-		return f.Fail(err)
-	}
 	vals := make([]value.Value, len(t.Columns))
-	err = reader.Read(
+	err := t.Schema().Decode( // the table may have been dropped since
+
 		row.Record{Schema: t.Version, Codec: t.Codec, Payload: f.Env.Inserted.Payload}, vals)
 	return f.Check(value.NewBigInt(vals[t.AutoIncrement()].Int()), err)
 }

@@ -132,6 +132,7 @@ func (w *writer) changeRow(pk []byte, rec row.Record, moved *[][]value.Value) er
 			w.noteWritten(newPK, next)
 			*moved = append(*moved, next)
 			w.x.Grow(expr.SizeOf(next))
+			old.movedTo = next
 			return w.remove(old)
 		}
 	}

@@ -31,6 +31,10 @@ func (w *writer) defaultOf(i int) (v value.Value, err error) {
 		return v, fault.New(fault.NotNullViolation,
 			"column %s requires a value because it has no default", c.Name)
 	case d == nil || d.Null:
+	case i == w.counter:
+		if v, err = w.nextCount(); err != nil {
+			return v, err
+		}
 	case d.Func != "":
 		if v, err = w.x.Env.Generate(d.Func); err != nil {
 			return v, err

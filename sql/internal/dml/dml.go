@@ -46,9 +46,10 @@ type Plan struct {
 // target is a compiled [rel.Target].
 type target struct {
 	*rel.Target
-	def    *ddl.Table
-	values []expr.Eval // of Set; nil stands for DEFAULT
-	author int         // position of the AUTHOR column, or -1
+	def     *ddl.Table
+	values  []expr.Eval // of Set; nil stands for DEFAULT
+	author  int         // position of the AUTHOR column, or -1
+	counter int         // position of the column that counts, or -1
 	// stamped lists the columns with ON UPDATE CURRENT_TIMESTAMP that are not assigned.
 	stamped []int
 	// movesKeys is set if the assignments may change the primary key or a unique key.
@@ -93,7 +94,7 @@ func compileValues(c *run.Compiler, list []*expr.Expr) []expr.Eval {
 
 func compileTarget(c *run.Compiler, t *rel.Target) *target {
 	def := t.Table.Def
-	out := &target{Target: t, def: def, author: def.AuthorColumn()}
+	out := &target{Target: t, def: def, author: def.AuthorColumn(), counter: def.Counter()}
 	var values []*expr.Expr
 	for _, a := range t.Set {
 		values = append(values, a.Value)
@@ -124,6 +125,7 @@ type statement struct {
 	changed []*changedRow // for RETURNING
 	// checksUpdates is set if a policy needs the stored row of an UPDATE with one target.
 	checksUpdates bool
+	keys          *keyState // nil until a row of a table with foreign keys is written
 }
 
 // Run plans the writes of a statement into res. cells are the rows of INSERT ... VALUES, if they
@@ -143,6 +145,9 @@ func (p *Plan) Run(
 		err = s.insert(cells)
 	case p.Append == nil || !assumes || s.checksUpdates || !s.appendText():
 		err = s.change()
+	}
+	if s.keys != nil && err == nil && x.Err() == nil {
+		err = s.enforceKeys()
 	}
 	// The frame's error comes first: after it, expressions have evaluated to NULL.
 	if err = cmp.Or(x.Err(), err); err != nil || p.Returning == nil {

@@ -33,11 +33,15 @@ func (s *statement) insert(cells []syntax.Cell) error {
 		in := inserter{writer: w, given: values[:given], vals: values[given:],
 			byDefault: flags[:given], filled: flags[given:]}
 		switch {
+		case s.query != nil && w.counter >= 0:
+			return in.insertCountedQuery()
 		case s.query != nil:
 			return in.insertQuery()
 		case s.rows != nil:
+			w.block.rows = len(s.rows)
 			return in.insertRows()
 		}
+		w.block.rows = len(cells) / max(given, 1)
 		return in.insertCells(cells)
 	})
 }
@@ -106,7 +110,8 @@ func (in *inserter) insertGiven() (err error) {
 	}
 	clear(in.filled)
 	for i, c := range in.Columns {
-		if in.byDefault[i] || c == in.author && in.given[i].IsNull() {
+		if in.byDefault[i] || c == in.author && in.given[i].IsNull() ||
+			c == in.counter && in.asksForCount(in.given[i]) {
 			continue
 		}
 		if in.vals[c], err = in.assign(c, in.given[i]); err == nil && c == in.author {
@@ -123,6 +128,7 @@ func (in *inserter) insertGiven() (err error) {
 			}
 		}
 	}
+	in.block.rows--
 	if err := in.checkRow(in.vals); err != nil {
 		return err
 	}
@@ -256,6 +262,7 @@ func (in *inserter) upsert(old *storedRow) error {
 	in.noteInsertID(next, false)
 	pk := in.def.KeyOf(next)
 	if in.noteWritten(pk, next); !bytes.Equal(pk, old.pk) {
+		old.movedTo = next
 		if err := in.remove(old); err != nil {
 			return err
 		}

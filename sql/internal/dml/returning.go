@@ -77,7 +77,9 @@ func (s *statement) finishReturning() error {
 func (s *statement) writeNumbers() []int {
 	byKey := make(map[string]int)
 	for i, write := range s.set.Writes() {
-		byKey[string(write.PK)] = i + 1
+		if write.Table.ID == s.targets[0].def.ID { // and not of a cascade
+			byKey[string(write.PK)] = i + 1
+		}
 	}
 	numbers := make([]int, len(s.changed))
 	for i, c := range s.changed {

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -27,6 +28,10 @@ type writer struct {
 
 	grantee  ddl.Grantee // "" if no rules bind the statement
 	policies []Policy    // by position in the table's policies; nil until one is needed
+
+	links    *catalog.Links // nil if no foreign keys bind the statement
+	cascades bool           // the writer makes the changes of referential actions
+	block    countBlock
 }
 
 // storedRow is a row as it was when the statement read it.
@@ -35,6 +40,8 @@ type storedRow struct {
 	seq  clock.Seq     // 0 if the key was free
 	vals []value.Value // with the system columns
 	cold *row.Record   // the record, if it was fetched from a segment
+	// movedTo is the new row if this one is removed because its primary key changes.
+	movedTo []value.Value
 }
 
 // withWriter calls work with a writer for a target.
@@ -44,6 +51,9 @@ func (s *statement) withWriter(t *target, work func(*writer) error) (err error) 
 		return err
 	}
 	if w.grantee, err = s.x.Env.Grantee(t.def, w.source.Owner); err != nil {
+		return err
+	}
+	if err := w.openKeys(); err != nil {
 		return err
 	}
 	defer func() { err = cmp.Or(err, w.closePolicies()) }()
@@ -135,6 +145,9 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 			return w.duplicateEntry(e)
 		}
 		size += len(e.Columns) + entryOverhead
+	}
+	if w.links != nil || w.counter >= 0 || w.cascades {
+		write.Keys = w.noteKeys(op, vals, old)
 	}
 	w.set.Add(write)
 	w.x.Grow(size)

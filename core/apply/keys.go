@@ -1,0 +1,200 @@
+package apply
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// A command.Refer is checked against the state that its command leaves: the store, overlaid with
+// the open batch and then with the command's own writes. A scan of the store sees neither overlay,
+// and replicas end their batches at different commands, so both are searched separately.
+//
+// The check runs when a command is admitted, and not again when an intent is resolved. An intent
+// locks the parent's key instead, and every command that could break the condition touches it.
+
+var (
+	orphaned = Outcome{Err: fault.New(fault.TransactionConflict,
+		"a concurrent write changed a row that a foreign key depends on; run it again")}
+	counterTaken = Outcome{Err: fault.New(fault.TransactionConflict,
+		"another node has reserved the same AUTO_INCREMENT values; run it again")}
+	malformed = Outcome{Err: fault.New(fault.Internal,
+		"a command has a malformed condition of a foreign key or counter")}
+)
+
+// checkKeys refuses a command that would leave an orphan, or that reserves used counter values.
+//
+// REQUIRES: meet has accepted the command, so the tables of its writes exist.
+func (s *shard) checkKeys(b *store.Batch, v *store.View, c *command.Command) (
+	out Outcome, err error,
+) {
+	var after *keyOverlay
+	for i := range c.Writes {
+		switch w := &c.Writes[i]; w.Op {
+		case command.Refer:
+			if after == nil {
+				after = newKeyOverlay(b, v, c.Writes)
+			}
+			out, err = s.checkReference(after, w)
+		case command.Count:
+			out, err = s.checkRaise(b, v, w)
+		}
+		if err != nil || out.Err != nil {
+			out.Refused = i
+			return out, err
+		}
+	}
+	return Outcome{}, nil
+}
+
+func (s *shard) checkReference(after *keyOverlay, w *command.Write) (Outcome, error) {
+	ref, ok := command.ParseReference(w.Payload)
+	if !ok {
+		return malformed, nil
+	}
+	child, former := s.tables[ref.Child], s.tables[ref.Former]
+	switch {
+	case child == nil: // it is being created, and has no rows
+		return Outcome{}, nil
+	case child.fence.Dropped, ref.ChildSchema < child.fence.Min, former != nil && !former.fence.Dropped:
+		return replan, nil
+	}
+	found, err := after.has(s.tables[w.Table], ref.ParentIndex, storeKey(ref.ParentIndex, w))
+	if err != nil || found {
+		return Outcome{}, err
+	}
+	if found, err = after.hasPrefix(child, ref.ChildIndex, storeKey(ref.ChildIndex, w)); found {
+		return orphaned, err
+	}
+	return Outcome{}, err
+}
+
+// storeKey returns the key of a Refer among its user's rows, or entries of an index.
+func storeKey(index ident.IndexID, w *command.Write) []byte {
+	if index == 0 {
+		return row.Key(w.User, w.PK)
+	}
+	return row.Entry{Index: index, Unique: true, Columns: w.PK}.Key(w.User, nil)
+}
+
+// parentHolder returns the lock for the parent's key in a Refer.
+func parentHolder(w *command.Write) holder {
+	ref, _ := command.ParseReference(w.Payload) // checkReference refuses a malformed one
+	return holder{w.Table, string(storeKey(ref.ParentIndex, w))}
+}
+
+func (s *shard) checkRaise(b *store.Batch, v *store.View, w *command.Write) (Outcome, error) {
+	raise, ok := command.ParseRaise(w.Payload)
+	if !ok {
+		return malformed, nil
+	}
+	if raise.First == 0 {
+		return Outcome{}, nil
+	}
+	now, err := s.tables[w.Table].table.Counter(v, b, w.User)
+	if err == nil && now >= raise.First {
+		return counterTaken, nil
+	}
+	return Outcome{}, err
+}
+
+// raiseCounters stages the counters of an admitted command.
+func (s *shard) raiseCounters(b *store.Batch, v *store.View, writes []command.Write) error {
+	for i := range writes {
+		if w := &writes[i]; w.Op == command.Count {
+			raise, _ := command.ParseRaise(w.Payload) // checkRaise has accepted it
+			if err := s.tables[w.Table].table.RaiseCounter(v, b, w.User, raise.To); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keyOverlay tells which rows and index entries exist after a command that is not staged yet.
+type keyOverlay struct {
+	batch *store.Batch
+	view  *store.View
+	own   map[holder]bool // whether each key that the command changes exists afterwards
+	// unstored has for each table the sorted keys that the batch or the command writes.
+	unstored map[ident.TableID][][]byte
+}
+
+func newKeyOverlay(b *store.Batch, v *store.View, writes []command.Write) *keyOverlay {
+	o := &keyOverlay{batch: b, view: v, own: make(map[holder]bool)}
+	for i := range writes {
+		w := &writes[i]
+		if command.ChangesRow(w.Op) {
+			o.own[rowHolder(w.Table, w.User, w.PK)] = w.Op != row.Delete
+		}
+		for _, e := range w.Remove {
+			o.own[holder{w.Table, string(e.Key(w.User, w.PK))}] = false
+		}
+	}
+	for i := range writes { // an entry that one row gives up may go to another
+		w := &writes[i]
+		for _, e := range w.Add {
+			o.own[holder{w.Table, string(e.Key(w.User, w.PK))}] = true
+		}
+	}
+	return o
+}
+
+// has reports whether there is a live row, or for an index other than 0 an entry, under a key.
+func (o *keyOverlay) has(t *tableState, index ident.IndexID, key []byte) (bool, error) {
+	if exists, changed := o.own[holder{t.fence.Table, string(key)}]; changed {
+		return exists, nil
+	}
+	val, found, err := o.batch.Get(o.view, t.table.Part, key)
+	if err != nil || !found || index != 0 {
+		return found, err
+	}
+	rec, err := row.ParseRecord(val)
+	return !rec.Deleted, err
+}
+
+// hasPrefix is has for any key that starts with prefix.
+func (o *keyOverlay) hasPrefix(t *tableState, index ident.IndexID, prefix []byte) (
+	found bool, err error,
+) {
+	keys := o.unstoredKeys(t)
+	at, _ := slices.BinarySearchFunc(keys, prefix, bytes.Compare)
+	for ; at < len(keys) && bytes.HasPrefix(keys[at], prefix); at++ {
+		if found, err := o.has(t, index, keys[at]); found || err != nil {
+			return found, err
+		}
+	}
+	it := o.view.Scan(t.table.Part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix)})
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for it.Next() {
+		if found, err := o.has(t, index, it.Key()); found || err != nil {
+			return found, err
+		}
+	}
+	return false, it.Err()
+}
+
+func (o *keyOverlay) unstoredKeys(t *tableState) [][]byte {
+	keys, ok := o.unstored[t.fence.Table]
+	if ok {
+		return keys
+	}
+	keys = o.batch.KeysPut(t.table.Part)
+	for h, exists := range o.own {
+		if exists && h.table == t.fence.Table {
+			keys = append(keys, []byte(h.key))
+		}
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	if o.unstored == nil {
+		o.unstored = make(map[ident.TableID][][]byte)
+	}
+	o.unstored[t.fence.Table] = keys
+	return keys
+}

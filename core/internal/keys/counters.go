@@ -1,0 +1,196 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Counters gives out AUTO_INCREMENT values. It is safe for concurrent use.
+//
+// The shard stores each counter's highest committed value, which every command with such a value
+// raises. Values are given out while a statement is planned, above both the stored value and all
+// that this node has given out, so concurrent transactions never conflict on a counter.
+//
+// In a cluster, every replica of a shard plans statements, so the values are first reserved with
+// a command of their own. Reserving larger blocks would save that command, but ids would then
+// jump back and forth between the nodes.
+type Counters struct {
+	tables     *system.Tables
+	standalone bool
+
+	mu sync.Mutex
+	// The counters that were used last. When recent is full, it replaces older.
+	recent, older map[counterID]*counter
+}
+
+var _ result.Counters = (*Counters)(nil)
+
+// generationSize is the number of counters in Counters.recent at most. Forgetting a counter only
+// forgets its uncommitted values; giving one out again can cause a conflict, but no duplicate.
+const generationSize = 1 << 15
+
+// counterID includes the schema version, since a column may start to count at any ALTER TABLE.
+type counterID struct {
+	table   ident.TableID
+	version ident.SchemaVersion
+	owner   ident.UserID
+}
+
+type counter struct {
+	turn    chan struct{} // holds a token while somebody reserves values
+	scanned bool          // used covers the table's rows; guarded by turn
+	used    uint64        // the highest value given out or observed; guarded by Counters.mu
+}
+
+// NewCounters returns the counters of a node. standalone is false in a cluster.
+func NewCounters(tables *system.Tables, standalone bool) *Counters {
+	return &Counters{tables: tables, standalone: standalone}
+}
+
+func (cs *Counters) find(t *ddl.Table, owner ident.UserID) *counter {
+	id := counterID{t.ID, t.Version, owner}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if c := cs.recent[id]; c != nil {
+		return c
+	}
+	c := cs.older[id]
+	if c == nil {
+		c = &counter{turn: make(chan struct{}, 1)}
+	}
+	if cs.recent == nil || len(cs.recent) >= generationSize {
+		cs.recent, cs.older = make(map[counterID]*counter), cs.recent
+	}
+	cs.recent[id] = c
+	return c
+}
+
+// raise raises c to at least n, and returns its value.
+func (cs *Counters) raise(c *counter, n uint64) uint64 {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	c.used = max(c.used, n)
+	return c.used
+}
+
+// Observe implements result.Counters.
+func (cs *Counters) Observe(t *ddl.Table, owner ident.UserID, value uint64) {
+	cs.raise(cs.find(t, owner), value)
+}
+
+// Reserve implements result.Counters.
+func (cs *Counters) Reserve(ctx context.Context, t *ddl.Table, owner ident.UserID, n uint64) (
+	first uint64, err error,
+) {
+	c := cs.find(t, owner)
+	if !cs.standalone {
+		fair.Pause(ctx) // waiting for the log is not running time
+	}
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return 0, fault.From(ctx.Err())
+	}
+	shard := t.Shard(owner, cs.tables.DB.Shards())
+	for behind := !c.scanned; ; behind = true {
+		if behind && !cs.standalone {
+			if err := cs.tables.Log.Barrier(ctx, shard); err != nil {
+				return 0, err
+			}
+		}
+		stored, err := cs.stored(t, shard, owner, !c.scanned)
+		if err != nil {
+			return 0, err
+		}
+		c.scanned = true
+		used := cs.raise(c, max(stored, max(t.CounterStart, 1)-1))
+		if used > math.MaxUint64-n {
+			return 0, fault.New(fault.ValueOutOfRange, "the AUTO_INCREMENT counter of table %s has "+
+				"reached its highest value; give the column a value", t.FullName())
+		}
+		values := command.Raise{First: used + 1, To: used + n}
+		switch reserved, err := cs.reserve(ctx, t, shard, owner, values); {
+		case err != nil:
+			return 0, err
+		case reserved:
+			cs.raise(c, used+n)
+			return used + 1, nil
+		}
+	}
+}
+
+// reserve claims values for this node. It returns false if another node was faster.
+func (cs *Counters) reserve(ctx context.Context, t *ddl.Table, shard ident.ShardID,
+	owner ident.UserID, values command.Raise,
+) (bool, error) {
+	if cs.standalone {
+		return true, nil
+	}
+	out, err := replica.Propose(ctx, cs.tables.Log, &command.Command{
+		Shard: shard, Clock: cs.tables.Clock.Now(), Writes: []command.Write{{
+			Table: t.ID, Schema: t.Version, Op: command.Count, User: owner, Payload: values.Append(nil),
+		}},
+	})
+	switch {
+	case err != nil:
+		return false, err
+	case !out.Stale && fault.Is(out.Err, fault.TransactionConflict):
+		return false, nil
+	}
+	return true, out.Err
+}
+
+// stored returns the stored value of a counter. With scan it also considers the table's rows,
+// which may have come without raising it: from a backup, or before the column counted.
+func (cs *Counters) stored(t *ddl.Table, shard ident.ShardID, owner ident.UserID, scan bool) (
+	uint64, error,
+) {
+	part, ok := cs.tables.DB.Partition(t.Partition(shard))
+	if !ok {
+		return 0, fault.New(fault.TransactionConflict,
+			"table %s was dropped or truncated while the statement ran; run it again", t.FullName())
+	}
+	rows, v := table.Table{Part: part}, cs.tables.DB.View()
+	defer v.Release()
+	n, err := rows.Counter(v, nil, owner)
+	if err != nil || !scan {
+		return n, err
+	}
+	key, err := lastKey(t, rows, v, owner)
+	if err != nil || key == nil {
+		return n, err
+	}
+	last, _, err := value.CutKey(key, t.Columns[t.Counter()].Type.Kind)
+	return max(n, ddl.CountOf(last)), err
+}
+
+// lastKey returns the key that starts with the highest value of the column that counts, or nil.
+func lastKey(t *ddl.Table, rows table.Table, v *store.View, owner ident.UserID) (
+	key []byte, err error,
+) {
+	index, _ := t.CounterIndex()
+	if index == 0 {
+		key, _, err = rows.LastKey(v, owner)
+		return key, err
+	}
+	entries := rows.ScanIndex(v, owner, index, table.Span{Reverse: true})
+	if entries.Next() {
+		key = append(key, entries.Columns()...)
+	}
+	return key, errors.Join(entries.Err(), entries.Close())
+}

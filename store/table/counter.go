@@ -1,0 +1,59 @@
+package table
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// noteCounter begins the keys that hold the highest AUTO_INCREMENT value of each user.
+const noteCounter = "counter"
+
+// Counter returns the highest AUTO_INCREMENT value that a user has used, or 0, including what b
+// will change; a nil b changes nothing.
+func (t Table) Counter(v *store.View, b *store.Batch, u ident.UserID) (uint64, error) {
+	if b == nil {
+		return parseCounter(v.Get(t.Part, noteKey(noteCounter, u)))
+	}
+	return parseCounter(b.Get(v, t.Part, noteKey(noteCounter, u)))
+}
+
+// RaiseCounter stages n as a user's highest AUTO_INCREMENT value, unless that is higher.
+func (t Table) RaiseCounter(v *store.View, b *store.Batch, u ident.UserID, n uint64) error {
+	now, err := t.Counter(v, b, u)
+	if err == nil && n > now {
+		b.Put(t.Part, noteKey(noteCounter, u), binary.BigEndian.AppendUint64(nil, n))
+	}
+	return err
+}
+
+// Counters calls f with the counter of each user who has one, until f returns an error.
+func (t Table) Counters(v *store.View, f func(u ident.UserID, n uint64) error) (err error) {
+	prefix := noteKey(noteCounter, "")
+	it := v.Scan(t.Part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix)})
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for it.Next() {
+		n, err := parseCounter(it.Value(), true, nil)
+		if err == nil {
+			err = f(ident.UserID(it.Key()[len(prefix):]), n)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+func parseCounter(raw []byte, found bool, err error) (uint64, error) {
+	if err != nil || !found {
+		return 0, err
+	}
+	if len(raw) != 8 {
+		return 0, fault.New(fault.Corruption, "an AUTO_INCREMENT counter is damaged")
+	}
+	return binary.BigEndian.Uint64(raw), nil
+}
