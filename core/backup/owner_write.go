@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/keys"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -26,6 +27,7 @@ var errCommandFull = errors.New("the changes don't fit in one command")
 // writeAtOnce writes all differences in one command, or returns errCommandFull and writes nothing.
 func (r *rollback) writeAtOnce(ctx context.Context) error {
 	b := r.newCommand()
+	b.atOnce = true
 	err := r.compare(ctx, false, func(c *rowChange) error {
 		if b.full() {
 			return errCommandFull
@@ -65,6 +67,7 @@ func (r *rollback) writeInParts(ctx context.Context) error {
 			return err
 		}
 	}
+	r.remarkOnKeys()
 	return nil
 }
 
@@ -84,6 +87,8 @@ type commandBuilder struct {
 	puts, deletes int
 	schemas       map[*ddl.Table]*row.Schema
 	documents     map[string]bool // names of those among the writes
+	atOnce bool // the command has all changes
+	keys keys.Conditions
 }
 
 func (r *rollback) newCommand() *commandBuilder {
@@ -123,6 +128,9 @@ func (b *commandBuilder) add(c *rowChange, returns bool) (err error) {
 		b.puts++
 	}
 	b.append(w)
+	if err := b.addKeys(c); err != nil {
+		return err
+	}
 	return b.addFileNotes(c, returns)
 }
 
@@ -140,6 +148,7 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 	if g, ok := b.Owner.Group(); ok {
 		b.append(group.Unchanged(g, group.Member{})...)
 	}
+	b.append(b.keys.Writes()...)
 	if err := ctx.Err(); err != nil {
 		return fault.From(err)
 	}
@@ -147,6 +156,9 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 	defer cancel()
 	out, err := replica.Propose(ctx, b.Log,
 		&command.Command{Shard: b.shard, Clock: b.Clock.Now(), Writes: b.writes})
+	if err == nil && out.Err != nil && !out.Stale {
+		return b.keyRefusal(&b.writes[out.Refused], out.Err)
+	}
 	if err == nil && out.Err != nil {
 		return out.Err
 	}

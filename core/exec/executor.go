@@ -255,6 +255,9 @@ type Request struct {
 	// Shard is what another node lacked that has sent the request here, 0 for nothing.
 	Shard ident.ShardID
 
+	// SkipForeignKeys is foreign_key_checks = 0 for the server's own statements. It is not forwarded.
+	SkipForeignKeys bool
+
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
 	MySQL *result.MySQLSession
 

@@ -275,8 +275,8 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Part, env.Binds = r.part, r.req.Bind
 	env.MySQL = r.req.MySQL
 	// A procedure's steps may have more rights than its caller.
-	env.SkipsForeignKeys = !r.req.MySQL.ChecksForeignKeys() && r.stepOf == nil &&
-		access.MaySkipForeignKeys(r.id.Role)
+	env.SkipsForeignKeys = (r.req.SkipForeignKeys || !r.req.MySQL.ChecksForeignKeys()) &&
+		r.stepOf == nil && access.MaySkipForeignKeys(r.id.Role)
 	if r.x.Links != nil {
 		env.FileLinks = (*linkSigner)(r)
 	}

@@ -30,6 +30,10 @@ type tableImport struct {
 	key     []int             // columns of the file that are the primary key
 	aliases map[string]string // of the authors seen so far
 	present []bool            // for each row, whether the owner has it already; set by check
+
+	links []*ddl.Link // the foreign keys of t
+	parents map[*ddl.Link]*tableImport // for those whose parent is in the archive
+	cyclic bool // t is written without checking its keys; see parentsFirst
 }
 
 // Import implements ownerdata.Store.
@@ -37,6 +41,7 @@ func (s rowStore) Import(ctx context.Context, from *ownerdata.Import) (
 	steps []ownerdata.Step, err error,
 ) {
 	seen := make(map[ident.TableID]bool)
+	var tables []*tableImport
 	for _, f := range manifestOf(from.Manifest).Tables {
 		m := &tableImport{Owners: s.Owners, from: from, aliases: make(map[string]string)}
 		if err := m.open(ctx, &f); err != nil {
@@ -49,8 +54,20 @@ func (s rowStore) Import(ctx context.Context, from *ownerdata.Import) (
 			return nil, ownerdata.Invalid("it lists the table %s twice", m.t.FullName())
 		}
 		seen[m.t.ID] = true
+		tables = append(tables, m)
+	}
+	for _, m := range parentsFirst(tables) {
 		steps = append(steps,
 			ownerdata.Step{Phase: ownerdata.AddRows, Check: m.check, Apply: m.insert, Undo: m.remove})
+	}
+	nothing := func(context.Context) error { return nil }
+	for _, m := range tables { // once all are checked, or loaded
+		step := ownerdata.Step{Phase: ownerdata.AddRows, Check: m.checkParents, Apply: nothing,
+			Undo: nothing}
+		if m.cyclic {
+			step.Apply = m.verifyParents
+		}
+		steps = append(steps, step)
 	}
 	return steps, nil
 }
@@ -297,6 +314,7 @@ func (m *tableImport) tryInsert(ctx context.Context, rows [][]value.Value) error
 		return nil
 	}
 	req := exec.Request{Batch: []exec.Query{{SQL: "BEGIN"}, m.insertOf(rows), {SQL: "ROLLBACK"}}}
+	req.SkipForeignKeys = true // the parents are not stored yet; see checkParents
 	err := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 	// These two come after the constraints: the files are not stored yet, and the real INSERT is
 	// not subject to the limits of a transaction.
@@ -317,8 +335,8 @@ func (m *tableImport) insert(ctx context.Context) error {
 		}
 		if present = present[len(rows):]; len(missing) > 0 {
 			q := m.insertOf(missing)
-			err := m.Run(ctx, importer(m.from), exec.Request{SQL: q.SQL, Params: q.Params},
-				func(*exec.Result) error { return nil })
+			req := exec.Request{SQL: q.SQL, Params: q.Params, SkipForeignKeys: m.cyclic}
+			err := m.Run(ctx, importer(m.from), req, func(*exec.Result) error { return nil })
 			if err != nil {
 				return err
 			}
@@ -346,8 +364,10 @@ func (m *tableImport) remove(ctx context.Context) error {
 			return err
 		}
 		where, params := m.whereKeys(rows)
-		_, err = m.query(ctx, m.from.Owner, "DELETE FROM "+nameOf(m.t)+" WHERE "+where, params...)
-		return err
+		return m.Run(ctx, As(m.from.Owner), exec.Request{
+			SQL: "DELETE FROM " + nameOf(m.t) + " WHERE " + where, Params: params,
+			SkipForeignKeys: m.cyclic,
+		}, func(*exec.Result) error { return nil })
 	})
 }
 

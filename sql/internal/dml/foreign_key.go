@@ -220,7 +220,7 @@ func (s *statement) cascade(wave []keyChange) (err error) {
 			}
 		}
 	}
-	var moved []movedRow
+	var moved movedRows
 	for i := range wave {
 		for keys := range slices.Chunk(children[i], loadRows) {
 			if err := s.cascadeTo(&wave[i], keys, &moved); err != nil {
@@ -228,7 +228,7 @@ func (s *statement) cascade(wave []keyChange) (err error) {
 			}
 		}
 	}
-	for _, m := range moved { // now that all old keys are free
+	for _, m := range moved.list { // now that all old keys are free
 		if err := m.writer.insertNew(m.writer.def.KeyOf(m.vals), m.vals); err != nil {
 			return err
 		}
@@ -236,14 +236,31 @@ func (s *statement) cascade(wave []keyChange) (err error) {
 	return s.x.Err()
 }
 
-// movedRow is a child that gets another primary key.
+// movedRows are the children that get other primary keys in a wave.
+type movedRows struct {
+	list  []movedRow
+	byKey map[formerKey][]value.Value
+}
+
 type movedRow struct {
 	writer *writer
 	vals   []value.Value
 }
 
+type formerKey struct {
+	writer *writer
+	pk     string
+}
+
+func (m *movedRows) add(w *writer, pk []byte, vals []value.Value) {
+	if m.byKey == nil {
+		m.byKey = make(map[formerKey][]value.Value)
+	}
+	m.list, m.byKey[formerKey{w, string(pk)}] = append(m.list, movedRow{w, vals}), vals
+}
+
 // cascadeTo applies the action for a change to some children. Cold ones are fetched together.
-func (s *statement) cascadeTo(c *keyChange, keys [][]byte, moved *[]movedRow) (err error) {
+func (s *statement) cascadeTo(c *keyChange, keys [][]byte, moved *movedRows) (err error) {
 	w, err := s.relatedWriter(c.link.Child, c.owner)
 	if err != nil {
 		return err
@@ -278,14 +295,18 @@ func (s *statement) cascadeTo(c *keyChange, keys [][]byte, moved *[]movedRow) (e
 }
 
 // applyAction deletes or updates one child. old is nil if the wave has removed or moved it.
-func (w *writer) applyAction(c *keyChange, pk []byte, old *storedRow, moved *[]movedRow) error {
-	if old == nil {
-		return nil // if it was moved and still refers to the key, the final check fails
-	}
-	if c.next == nil && c.action() == ddl.Cascade {
+func (w *writer) applyAction(c *keyChange, pk []byte, old *storedRow, moved *movedRows) error {
+	deletes := c.next == nil && c.action() == ddl.Cascade
+	next := moved.byKey[formerKey{w, string(pk)}] // by another key; it is changed in place
+	switch {
+	case old == nil && (next == nil || deletes):
+		return nil // a moved row that should be deleted fails the final check
+	case deletes:
 		return w.remove(old)
+	case old != nil:
+		next = slices.Clone(old.vals[:len(w.def.Columns)])
 	}
-	next := slices.Clone(old.vals[:len(w.def.Columns)])
+	before := slices.Clone(next)
 	for i, at := range c.link.ChildColumns {
 		v := value.NullValue
 		if c.action() == ddl.Cascade {
@@ -296,11 +317,12 @@ func (w *writer) applyAction(c *keyChange, pk []byte, old *storedRow, moved *[]m
 			return fault.Wrap(fault.CodeOf(err), err, "cascade to table %s", w.def.FullName())
 		}
 	}
-	if err := cmp.Or(w.checkSameAuthor(old.vals, next), w.checkRow(next)); err != nil {
+	if err := cmp.Or(w.checkSameAuthor(before, next), w.checkRow(next)); err != nil || old == nil {
 		return err
 	}
 	if !bytes.Equal(w.def.KeyOf(next), pk) {
-		*moved, old.movedTo = append(*moved, movedRow{w, next}), next
+		moved.add(w, pk, next)
+		old.movedTo = next
 		return w.remove(old)
 	}
 	return w.add(row.Update, pk, next, old) // the commit checks unique indexes
@@ -378,7 +400,8 @@ func (s *statement) relatedWriter(def *ddl.Table, owner ident.UserID) (_ *writer
 	if w := s.keys.related[relatedTable{def.ID, owner}]; w != nil {
 		return w, nil
 	}
-	ref := &rel.Table{Def: def, Columns: make([]*expr.Expr, len(def.Columns)+len(ddl.SystemColumns()))}
+	width := len(def.Columns) + len(ddl.SystemColumns())
+	ref := &rel.Table{Def: def, Columns: make([]*expr.Expr, width)}
 	w := &writer{statement: s, source: new(scan.Source), cascades: true,
 		target: compileTarget(nil, &rel.Target{Table: ref})}
 	if err := w.source.OpenRelated(s.x.Env, ref, owner); err != nil {
