@@ -62,7 +62,8 @@ func (s *shard) checkReference(after *keyOverlay, w *command.Write) (Outcome, er
 	switch {
 	case child == nil: // it is being created, and has no rows
 		return Outcome{}, nil
-	case child.fence.Dropped, ref.ChildSchema < child.fence.Min, former != nil && !former.fence.Dropped:
+	case child.fence.Dropped, ref.ChildSchema < child.fence.Min,
+		former != nil && !former.fence.Dropped:
 		return replan, nil
 	}
 	found, err := after.has(s.tables[w.Table], ref.ParentIndex, storeKey(ref.ParentIndex, w))

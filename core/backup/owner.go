@@ -50,7 +50,7 @@ type rollback struct {
 
 	started          bool // a command may have been applied
 	written, deleted int
-	keysUnchecked bool // a table with foreign keys was written in several commands
+	keysUnchecked    bool // a table with foreign keys was written in several commands
 }
 
 // ofOwner rolls back a user or group.

@@ -87,8 +87,8 @@ type commandBuilder struct {
 	puts, deletes int
 	schemas       map[*ddl.Table]*row.Schema
 	documents     map[string]bool // names of those among the writes
-	atOnce bool // the command has all changes
-	keys keys.Conditions
+	atOnce        bool            // the command has all changes
+	keys          keys.Conditions
 }
 
 func (r *rollback) newCommand() *commandBuilder {

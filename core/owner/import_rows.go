@@ -31,9 +31,9 @@ type tableImport struct {
 	aliases map[string]string // of the authors seen so far
 	present []bool            // for each row, whether the owner has it already; set by check
 
-	links []*ddl.Link // the foreign keys of t
+	links   []*ddl.Link                // the foreign keys of t
 	parents map[*ddl.Link]*tableImport // for those whose parent is in the archive
-	cyclic bool // t is written without checking its keys; see parentsFirst
+	cyclic  bool                       // t is written without checking its keys; see parentsFirst
 }
 
 // Import implements ownerdata.Store.
