@@ -30,7 +30,7 @@ func (s *Subscription) follow(old *Subscription, q *predicate.Query) bool {
 			s.sight.held = nil // its commit is told again
 		}
 		s.opts.From, s.quiet, s.state = &cursor, true, resuming
-	case cursor == 0 && old.opts.From != nil:
+	case cursor == 0 && old.opts.From != nil && sameViews(before, q):
 		// It had not resumed yet, and does now.
 	default:
 		s.beginAgain(RowsChanged)
@@ -43,7 +43,7 @@ func (s *Subscription) follow(old *Subscription, q *predicate.Query) bool {
 // taken the place of another. One that is gone is none that the query names,
 // since it still compiles, and so is one that came since.
 func sameBase(before, now *predicate.Query) bool {
-	if now.Kind() != predicate.Rows || before.Table.ID != now.Table.ID ||
+	if now.Kind() != predicate.Rows || before.Table.ID != now.Table.ID || !sameViews(before, now) ||
 		!slices.Equal(before.Columns, now.Columns) {
 		return false
 	}
@@ -120,11 +120,12 @@ func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
 		return false
 	}
 	s.known = *k
-	if k.Version != q.Table.Version {
+	changed := k.Version != q.Table.Version || q.Views != nil // k has no versions of views
+	if changed {
 		s.out = []Message{Schema{Columns: q.Columns, Key: q.Key, SchemaVersion: q.Table.Version}}
 	}
 	switch {
-	case k.Version != q.Table.Version && (k.Cursor != 0 || k.Part):
+	case changed && (k.Cursor != 0 || k.Part):
 		s.beginAgain(RowsChanged)
 	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // which rows are shown is not known
 		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // what went is gone

@@ -133,6 +133,9 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		Columns: spec.Query.Columns, Key: spec.Query.Key, SchemaVersion: spec.Query.Table.Version,
 		BatchSize: spec.Options.BatchSize, Warnings: warnings(spec.Query),
 	}}
+	if s.kept == nil && predatesViews(spec.Options.From, spec.Query) {
+		s.beginAgain(RowsChanged)
+	}
 	return s
 }
 

@@ -50,6 +50,7 @@ const (
 	MySQLTemporaryError        MySQLNumber = 1297
 	MySQLUnknownSavepoint      MySQLNumber = 1305
 	MySQLInterrupted           MySQLNumber = 1317
+	MySQLInvalidView           MySQLNumber = 1356
 	MySQLNoDefault             MySQLNumber = 1364
 	MySQLIncorrectValue        MySQLNumber = 1366
 	MySQLTooManyPlaceholders   MySQLNumber = 1390

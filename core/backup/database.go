@@ -101,7 +101,7 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 	}
 	for _, n := range spaces {
 		n.Name, n.Restore, n.RestoredAs = cmp.Or(r.As, n.Name), r.w.Params[paramID], r.as
-		if err := unsign(n, r.erased); err != nil {
+		if err := errors.Join(unsign(n, r.erased), moveViews(n)); err != nil {
 			return nil, err
 		}
 	}

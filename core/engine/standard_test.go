@@ -24,7 +24,7 @@ func TestEngine_InformationSchema(t *testing.T) {
 		"data_type, character_maximum_length, numeric_precision, numeric_scale, column_type, column_key "+
 		"FROM INFORMATION_SCHEMA.COLUMNS c WHERE c.table_schema = 'chat' AND c.table_name = 'types' "+
 		"ORDER BY ordinal_position")
-	b.Fails(alice, fault.Unsupported, "SELECT * FROM information_schema.events")
+	b.Fails(alice, fault.Unsupported, "SELECT * FROM information_schema.plugins")
 	b.Fails(alice, fault.PermissionDenied, "DELETE FROM information_schema.tables")
 }
 

@@ -144,6 +144,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		return nil, err
 	}
 	x.settleLive(s, spec.Query.Follows())
+	x.settleViews(s, spec.Query.Views)
 	s.Settle()
 	return s, nil
 }
@@ -223,6 +224,7 @@ func (x *Executor) Follow() error {
 		return err
 	}
 	x.Hub.EndChanged(x.changed)
+	x.Hub.EndChangedViews(x.changedView)
 	return nil
 }
 

@@ -31,6 +31,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -94,6 +95,8 @@ type Viewer struct {
 	Rights  *access.Rights
 	Catalog *catalog.Snapshot
 	View    *store.View
+	// Engine is the query engine. Views have no columns unless it can describe them.
+	Engine plan.Engine
 }
 
 // Rows are the rows that a viewer may see. Values stand in the order of the columns
@@ -124,7 +127,7 @@ func (r *Rows) SystemRows(ctx context.Context, t system.Table) ([][]value.Value,
 	case system.StandardTables:
 		return r.standardTables()
 	case system.StandardColumns:
-		return r.standardColumns()
+		return r.standardColumns(ctx)
 	case system.Indexes:
 		return r.indexes()
 	case system.Schemas:
@@ -188,6 +191,9 @@ func (r *Rows) SystemRows(ctx context.Context, t system.Table) ([][]value.Value,
 		return errorCodeRows(), nil
 	case system.DataTypes:
 		return dataTypeRows(), nil
+	}
+	if def := catalog.InformationTable(string(t)); def != nil && string(def.Name) == string(t) {
+		return r.informationRows(ctx, def)
 	}
 	return nil, fault.New(fault.TableNotFound, "table system.%s does not exist", t)
 }

@@ -1,6 +1,8 @@
 package listing
 
 import (
+	"cmp"
+	"context"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -26,11 +28,17 @@ func (r *Rows) standardTables() (rows [][]value.Value, err error) {
 		})
 		return nil
 	})
+	for _, v := range r.views() {
+		rows = append(rows, []value.Value{
+			result.Text(standardCatalog), result.Text(v.Namespace), result.Text(v.Name),
+			result.Text("VIEW"), result.Text("VIEW"),
+		})
+	}
 	return rows, err
 }
 
-func (r *Rows) standardColumns() (rows [][]value.Value, err error) {
-	err = r.by.Rights.EachTable(func(t *ddl.Table) error {
+func (r *Rows) standardColumns(ctx context.Context) (rows [][]value.Value, err error) {
+	add := func(t *ddl.Table) error {
 		described := ddl.Describe(t) // name, type, NULL, key, default, extra, comment
 		for i := range t.Columns {
 			c, d := &t.Columns[i], described[i]
@@ -46,8 +54,14 @@ func (r *Rows) standardColumns() (rows [][]value.Value, err error) {
 			})
 		}
 		return nil
-	})
-	return rows, err
+	}
+	err = r.by.Rights.EachTable(add)
+	for _, v := range r.views() {
+		if t, invalid := r.lister().ViewTable(ctx, v); invalid == nil {
+			err = cmp.Or(err, add(t))
+		}
+	}
+	return rows, cmp.Or(err, ctx.Err())
 }
 
 // dataType returns the name alone of a type, such as "decimal" of "decimal(9,2)".

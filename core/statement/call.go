@@ -101,6 +101,10 @@ func (c *Call) Table(ref *ast.TableRef) (*ddl.Table, error) {
 	rights := c.Rights()
 	t, err := rights.Catalog.Table(ns, string(ref.Name))
 	if err != nil {
+		if v := c.View(ref); v != nil {
+			err = fault.New(fault.TableNotFound, "%s is a view, not a table; use SHOW CREATE VIEW, "+
+				"CREATE OR REPLACE VIEW or DROP VIEW", v.FullName())
+		}
 		return nil, err
 	}
 	if !rights.MaySee(t) {

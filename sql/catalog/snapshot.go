@@ -96,6 +96,12 @@ func (s *Snapshot) Namespaces() []*ddl.Namespace {
 // TABLE_NOT_FOUND or NAMESPACE_NOT_FOUND with the nearest name that exists.
 func (s *Snapshot) Table(ns ident.NamespaceID, name string) (*ddl.Table, error) {
 	in, ok := s.tables[ns]
+	if !ok && ns == system.Standard {
+		if t := InformationTable(name); t != nil {
+			return t, nil
+		}
+		return nil, s.Missing(ns, name)
+	}
 	if !ok {
 		known := slices.Sorted(maps.Keys(s.tables))
 		return nil, fault.New(fault.NamespaceNotFound, "namespace %s does not exist%s", ns,

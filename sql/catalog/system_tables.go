@@ -377,7 +377,7 @@ var systemTables = []*ddl.Table{
 		columnDef{"table_catalog", value.Text, "always def"},
 		columnDef{"table_schema", value.Text, "namespace of the table"},
 		columnDef{"table_name", value.Text, "name of the table"},
-		columnDef{"table_type", value.Text, "BASE TABLE or SYSTEM VIEW"},
+		columnDef{"table_type", value.Text, "BASE TABLE, VIEW or SYSTEM VIEW"},
 		columnDef{"table_comment", value.Text, "comment on the table"}),
 	systemTable(system.Statements, "Supported statements and their syntax.", 1,
 		columnDef{"kind", value.Text, "name of the statement"},
@@ -539,7 +539,7 @@ var hasFigures = map[system.Table]bool{
 // Replicated reports whether the rows of a system table are those of the system group, so that
 // a node reads them when it has what other nodes have answered. Others are of this node, or the
 // same on all.
-func Replicated(t system.Table) bool { return replicated[t] }
+func Replicated(t system.Table) bool { return replicated[t] || informationTables[t] != nil }
 
 var replicated = map[system.Table]bool{
 	system.Actions: true, system.AuditLog: true, system.Backups: true, system.ColumnDefs: true,

@@ -143,7 +143,11 @@ func (t *Table) ruleStatements() (list []string) {
 	if t.Rules == nil {
 		return nil
 	}
-	on := " ON " + quote.Ident(string(t.Namespace)) + "." + quote.Ident(string(t.Name))
+	on := " ON "
+	if t.Namespace != "" {
+		on += quote.Ident(string(t.Namespace)) + "."
+	}
+	on += quote.Ident(string(t.Name))
 	for _, g := range t.Rules.Grants {
 		statement := func(allow bool, columns string) string {
 			if allow {

@@ -288,6 +288,8 @@ type Namespace struct {
 	// the point in time that was restored.
 	Restore    string    `json:"restore,omitempty"`
 	RestoredAs time.Time `json:"restored_as,omitzero"`
+	// Views are the views of the namespace, by name.
+	Views map[ident.TableName]*View `json:"views,omitempty"`
 }
 
 // User is a user account. Secret is the encoded password hash, or empty if the account

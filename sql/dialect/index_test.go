@@ -122,7 +122,7 @@ func TestParse_RefusesIndexes(t *testing.T) {
 		"DROP INDEX n.i":                              fault.InvalidSQL,
 		"DROP INDEX i ON t CASCADE":                   fault.InvalidSQL,
 		"SHOW INDEX":                                  fault.InvalidSQL,
-		"SHOW INDEX FROM t WHERE Key_name = 'a'":      fault.Unsupported,
+		"SHOW INDEX FROM t WHERE (SELECT 1)":          fault.Unsupported,
 		"ALTER TABLE t ADD INDEX i (a), ADD c INT":    fault.Unsupported,
 		"ALTER TABLE t DROP INDEX i, ADD INDEX i (a)": fault.Unsupported,
 		"ALTER TABLE t ADD c INT UNIQUE":              fault.Unsupported,

@@ -70,7 +70,7 @@ func inlines(text string, toks []Token) bool {
 		is(0, wordCreate, wordRetry) && is(1, wordTopic) {
 		return true
 	}
-	if isProcedure(text, toks) {
+	if isProcedure(text, toks) || isFilteredShow(text, toks) {
 		return true
 	}
 	return is(0, "ACK", "CONSUME") || is(0, "SHOW") && is(1, "MEMBERS") ||

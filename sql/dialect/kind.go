@@ -134,6 +134,17 @@ const (
 	ShowTopics
 	ResetConsumerGroup
 	DropConsumerGroup
+	CreateView
+	DropView
+	ShowCreateView
+	ShowCreateDatabase
+	ShowTableStatus
+	ShowTriggers
+	ShowEvents
+	ShowRoutineStatus
+	ShowCollation
+	ShowCharacterSet
+	ShowEngines
 	kindEnd
 )
 
@@ -579,6 +590,18 @@ var kinds = [kindEnd]KindInfo{
 		Form: "COMMIT [WORK | TRANSACTION]", Example: "COMMIT"},
 	Rollback: {Area: areaTx, Text: "ROLLBACK", Who: whoAll, Class: Transaction,
 		Form: "ROLLBACK [WORK | TRANSACTION]", Example: "ROLLBACK"},
+
+	CreateView:         createViewInfo,
+	DropView:           dropViewInfo,
+	ShowCreateView:     showCreateViewInfo,
+	ShowCreateDatabase: showCreateDatabaseInfo,
+	ShowTableStatus:    showTableStatusInfo,
+	ShowTriggers:       showTriggersInfo,
+	ShowEvents:         showEventsInfo,
+	ShowRoutineStatus:  showRoutineStatusInfo,
+	ShowCollation:      showCollationInfo,
+	ShowCharacterSet:   showCharacterSetInfo,
+	ShowEngines:        showEnginesInfo,
 
 	ShowCluster: {Area: areaCluster, Text: "SHOW CLUSTER", Who: whoDBA, Class: Session,
 		Form: "SHOW CLUSTER", Example: "SHOW CLUSTER"},

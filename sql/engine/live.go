@@ -113,14 +113,14 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 				"does not depend only on the rows", strings.ToUpper(call.Name)).At(0, x.text.Offset(call.Pos))
 		}
 	}
-	if slices.ContainsFunc(st.Tables, isGroupTable) {
+	if st.Views == nil && slices.ContainsFunc(st.Tables, isGroupTable) {
 		return x.compileGroupTable(b, st)
 	}
 	follows, reads, err := liveTables(st)
 	if err != nil {
 		return nil, err
 	}
-	q := &predicate.Query{Table: follows[0], Columns: x.columns(st.Outputs)}
+	q := &predicate.Query{Table: follows[0], Columns: x.columns(st.Outputs), Views: st.Views}
 	for _, i := range st.Result.Key {
 		q.Key = append(q.Key, q.Columns[i].Name)
 	}
@@ -194,7 +194,9 @@ func leadingSharedTable(n *rel.Node) *ddl.Table {
 	case *rel.Join:
 		inputs = inputs[:1]
 	case *rel.Derived:
-		return nil
+		if !op.View {
+			return nil
+		}
 	}
 	for _, in := range inputs {
 		if def := leadingSharedTable(in); def != nil {
@@ -212,6 +214,8 @@ func checkAllGroups(st *rel.Statement, q *predicate.Query) error {
 		return t.Owner == syntax.AllGroups
 	}):
 		return nil
+	case st.Views != nil:
+		return cannotLive("a live query over all groups cannot read a view; name its table instead")
 	case q.Rerun != nil || q.Window != nil || q.Groups != nil && !slices.Contains(q.Groups.Keys, 0):
 		return cannotLive("a live query over all groups must select plain rows, or aggregates with "+
 			"%s in GROUP BY, without ORDER BY or LIMIT; use last_rows to limit the rows of each group",

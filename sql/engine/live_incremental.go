@@ -116,7 +116,7 @@ func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
 	}
 	var order []rel.Order
 	if windowed := r.Limit != nil && r.Ordered; windowed || len(list) > 0 {
-		limitArg := len(x.Args) - len(part.Key) - 1
+		limitArg := len(x.Args) - len(st.ViewArgs) - len(part.Key) - 1
 		var conditions []*expr.Expr
 		for i, v := range part.Key {
 			column, arg := list[part.Route][i], b.Arg(limitArg+1+i, false)

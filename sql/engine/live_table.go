@@ -29,6 +29,7 @@ func asSingleTable(st *rel.Statement) (s singleTable, ok bool) {
 	if len(st.Tables) != 1 || rel.Subqueries(st.Exprs()...) != nil {
 		return s, false
 	}
+	inView := false
 	for n := st.Result.Unordered; rel.Subqueries(n.Op.Exprs()...) == nil; n = n.Inputs[0] {
 		switch op := n.Op.(type) {
 		case *rel.Scan:
@@ -44,8 +45,12 @@ func asSingleTable(st *rel.Statement) (s singleTable, ok bool) {
 			if !op.Implicit {
 				return s, false
 			}
+		case *rel.Derived:
+			if inView = true; !op.View {
+				return s, false
+			}
 		case *rel.Aggregate:
-			if s.aggregate = op; s.conditions != nil || op.Rollup != nil {
+			if s.aggregate = op; inView || s.conditions != nil || op.Rollup != nil {
 				return s, false
 			}
 		default:

@@ -23,7 +23,9 @@ func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (s
 	}
 	tables := make(map[int]*rel.Table)
 	for _, t := range st.Tables {
-		tables[x.text.Offset(t.Pos)-1] = t
+		if !t.InView {
+			tables[x.text.Offset(t.Pos)-1] = t
+		}
 	}
 	var out strings.Builder
 	marks := 0
@@ -56,7 +58,7 @@ func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (s
 	for _, c := range columns {
 		out.WriteString(" " + strconv.Quote(c.Name) + " " + c.Kind.String())
 	}
-	if out.WriteString(" */"); len(st.SessionCalls) > 0 {
+	if out.WriteString(" */" + viewComments(st)); len(st.SessionCalls) > 0 {
 		out.WriteString(x.userComment())
 	}
 	return out.String(), nil

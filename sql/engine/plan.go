@@ -38,6 +38,7 @@ type planKey struct {
 	namespace  ident.NamespaceID
 	jsonParams bool
 	part       partKind
+	mysql      bool // information_schema has other columns
 }
 
 const (
@@ -80,18 +81,20 @@ func (x *execution) prepare(sql string) error {
 		return err
 	}
 	e := x.engine
-	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, x.addPartArgs()}
+	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, x.addPartArgs(),
+		x.Env.MySQL != nil}
 	variants, _ := e.plans.Get(key)
 	stale := func(p *plan) bool { return !isCurrent(p.statement, x.Env.Catalog) }
 	for _, p := range variants {
-		if e.opts.PlanAll || !p.guards.Hold(x.Args) || stale(p) {
+		args, ok := withViewArgs(x.Args, p.statement)
+		if e.opts.PlanAll || !ok || !p.guards.Hold(args) || stale(p) {
 			continue
 		}
 		if err := x.openAll(p.statement); err != nil {
 			return err
 		}
 		if x.hasIndexes(p.indexes) && !x.readsRemoteOwner() {
-			x.plan = p
+			x.plan, x.Args = p, args
 			e.hits.Add(1)
 			return nil
 		}
@@ -118,13 +121,20 @@ func isCurrent(st *rel.Statement, snapshot *catalog.Snapshot) bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(st.Views, func(v *ddl.View) bool {
+		return snapshot.View(v.Namespace, v.Name) != v
+	})
 }
 
 // openAll checks the caller's rights to the tables of a statement that was bound earlier.
 func (x *execution) openAll(st *rel.Statement) error {
 	if st.Locks && x.Env.Lock == nil {
 		return errNoTransaction
+	}
+	for _, v := range st.Views {
+		if err := x.Env.OpenView(v); err != nil {
+			return err
+		}
 	}
 	x.Sources = x.Sources[:0]
 	for _, t := range st.Tables {

@@ -286,7 +286,7 @@ func TestRun_RefusesWhatTheAllowListLacks(t *testing.T) {
 			t.Errorf("%s: got %v", sql, err)
 		}
 	}
-	for _, sql := range []string{"SELECT * FROM information_schema.events", "SELECT * FROM mysql.user",
+	for _, sql := range []string{"SELECT * FROM information_schema.plugins", "SELECT * FROM mysql.user",
 		"SELECT * FROM performance_schema.x"} {
 		w.fails(fault.Unsupported, sql)
 	}

@@ -59,6 +59,8 @@ type Query struct {
 	Project func(dst, row []value.Value) ([]value.Value, error)
 	// Whole has updates told by the whole row, also where text was only appended.
 	Whole bool
+	// Views are the views that the statement reads.
+	Views []*ddl.View
 
 	// One of these is set when a change of a row can change what the result
 	// shows of others.

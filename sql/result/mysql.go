@@ -14,6 +14,8 @@ type MySQLSession struct {
 	// NoAutoValueOnZero is set while sql_mode contains NO_AUTO_VALUE_ON_ZERO: inserting 0 into an
 	// AUTO_INCREMENT column then stores 0.
 	NoAutoValueOnZero bool `json:"no_auto_value_on_zero,omitempty"`
+	// ANSIQuotes is set while sql_mode contains ANSI_QUOTES.
+	ANSIQuotes bool `json:"ansi_quotes,omitempty"`
 	// TimeZone is the value of time_zone, such as "+02:00" or "Europe/Paris"; "" means UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 }

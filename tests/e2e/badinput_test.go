@@ -77,7 +77,7 @@ func TestBadInput_statements(t *testing.T) {
 		{"SET GLOBAL", "SET GLOBAL max_connections = 1", []string{"UNSUPPORTED"}},
 		{"CALL", "CALL anything()", []string{"NOT_FOUND"}},
 		{"CREATE DATABASE", "CREATE DATABASE x", []string{"UNSUPPORTED", "INVALID_SQL"}},
-		{"CREATE VIEW", "CREATE VIEW v AS SELECT 1", []string{"UNSUPPORTED", "INVALID_SQL"}},
+		{"CREATE SEQUENCE", "CREATE SEQUENCE s", []string{"UNSUPPORTED", "INVALID_SQL"}},
 		{"CREATE PROCEDURE", "CREATE PROCEDURE p() SELECT 1", []string{"UNSUPPORTED", "INVALID_SQL"}},
 		{"a 300 MB REPEAT", "SELECT REPEAT('x', 300000000)", []string{"RESULT_TOO_LARGE"}},
 		{"a 300 MB REPEAT inside", "SELECT LENGTH(REPEAT('x', 300000000))", []string{"RESULT_TOO_LARGE"}},

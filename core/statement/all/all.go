@@ -184,7 +184,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		Quota:  p.Quotas.Groups, Joining: p.Joining,
 	}
 	return []statement.Table{
-		changes.Statements(),
+		changes.WithViews(changes.Statements()),
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
@@ -212,7 +212,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 			Groups: p.Groups,
 		}),
 		sessions.Statements(),
-		show.Statements(p.Listing),
+		show.WithMySQL(show.Statements(p.Listing), p.SQL),
 		storages.Statements(p.Storages, changes),
 		topics.CheckedStatements(p.topics, p.Auth),
 	}

@@ -39,5 +39,6 @@ func (s *systemRows) MembersOf(ctx context.Context, group string) ([][]value.Val
 func (s *systemRows) rows() *listing.Rows {
 	return s.x.listing.For(listing.Viewer{
 		ID: s.rights.ID, Rights: s.rights, Catalog: s.state.Catalog, View: s.state.View,
+		Engine: s.x.SQL,
 	})
 }

@@ -20,6 +20,7 @@ var needUpgrade = map[dialect.Kind]string{
 var needUpgradeTo03 = map[dialect.Kind]string{
 	dialect.Grant:           "grants",
 	dialect.Revoke:          "grants",
+	dialect.CreateView:      "views",
 	dialect.CreatePolicy:    "policies",
 	dialect.CreateProcedure: "procedures",
 	dialect.RetryFlow:       "RETRY FLOW",

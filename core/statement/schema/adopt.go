@@ -89,6 +89,11 @@ func (s *steps) free(a *Adoption) error {
 		if _, ok := cat.Namespace(n.Name); ok {
 			return Taken(n.Name)
 		}
+		if len(n.Views) > 0 {
+			if err := upgrade.Gate(s.UpgradedTo03).Require("views"); err != nil {
+				return err
+			}
+		}
 	}
 	for _, t := range a.Tables {
 		_, ok := cat.Namespace(t.Namespace)

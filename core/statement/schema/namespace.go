@@ -79,10 +79,13 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 	if err != nil {
 		return "", err
 	}
-	if holds := len(tables) + len(followers); holds > 0 && !n.Cascade {
+	if holds := len(tables) + len(doc.Views) + len(followers); holds > 0 && !n.Cascade {
 		what := "tables"
 		if len(followers) > 0 {
 			what = "tables, flows, topics and procedures"
+		}
+		if len(doc.Views) > 0 {
+			what = strings.Replace(what, "tables", "tables and views", 1)
 		}
 		return "", fault.New(fault.NotEmpty, "namespace %s contains %d %s; drop them first, or "+
 			"use DROP NAMESPACE %[1]s CASCADE", n.Name, holds, what)
@@ -104,6 +107,9 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 		}
 	}
 	err = s.Write(ctx, append(followers, catalog.KeptNamespaces.Delete(string(n.Name), seq))...)
+	if err == nil && len(doc.Views) > 0 {
+		err = s.publishViews()
+	}
 	if err == nil && len(followers) > 0 {
 		err = s.FollowFlows()
 	}

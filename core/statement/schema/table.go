@@ -33,6 +33,9 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if !ok {
 		return "", statement.NoNamespace(ns)
 	}
+	if v := cat.View(ns, n.Name); v != nil && n.IfNotExists {
+		return fmt.Sprintf("view %s already exists", v.FullName()), nil
+	}
 	if t, err := cat.Table(ns, string(n.Name)); err == nil {
 		if n.IfNotExists {
 			return fmt.Sprintf("table %s already exists", t.FullName()), nil
@@ -82,6 +85,9 @@ func warn(c *statement.Call, warnings ...string) {
 // clearUnfinished removes what a change that failed half way left under a
 // table's name. REQUIRES: no other change of the catalogue runs.
 func (s *steps) clearUnfinished(ctx context.Context, key string) error {
+	if err := s.refuseView(key); err != nil {
+		return err
+	}
 	var left ddl.Table
 	seq, err := s.Get(catalog.KeptTables, key, &left)
 	if err != nil || seq == 0 {

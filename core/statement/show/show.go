@@ -88,11 +88,15 @@ func describe(_ context.Context, c *statement.Call, n *ast.DescribeTable) (
 		header := &ddl.Table{Columns: ddl.HistoryHeader()}
 		return &statement.Answer{Columns: statement.Columns(header), Rows: result.Given(rows)}, nil
 	}
+	return described(t), nil
+}
+
+func described(t *ddl.Table) *statement.Answer {
 	var cols []result.Column
 	for _, name := range ddl.DescribeHeader() {
 		cols = append(cols, result.Column{Name: name, Kind: value.Text})
 	}
-	return &statement.Answer{Columns: cols, Rows: result.Given(ddl.Describe(t))}, nil
+	return &statement.Answer{Columns: cols, Rows: result.Given(ddl.Describe(t))}
 }
 
 func createTable(_ context.Context, c *statement.Call, n *ast.ShowCreateTable) (

@@ -34,6 +34,9 @@ type binder struct {
 	// resolved lists what the column names of a policy refer to; nil in other statements.
 	resolved *[]string
 
+	inView   *viewFrame      // nil in the statement's own text
+	defining *ViewDefinition // nil unless the statement is the query of a view
+
 	fullJoins      int
 	literalsPinned bool
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
@@ -93,12 +96,14 @@ func (b *binder) outputs(columns []*column, singleTable bool) []rel.Output {
 			out.Declare(c.table.Def.Columns[c.position].Type)
 			out.Key = singleTable && c.table.Def.IsKey(c.position)
 		case c.table != nil:
+		case c.origin != nil:
+			out.Declare(c.origin.Type)
 		case kind == value.Null || kind == value.UUID:
 			e = b.Convert(e, expr.Text)
 		case kind == value.Timestamp:
 			e = b.Convert(e, expr.DateTime)
 		}
-		out.Kind = e.Type.Kind
+		out.Kind, out.Key = e.Type.Kind, out.Key || singleTable && c.viewKey
 		outputs[i] = rel.Output{Expr: e, Column: out, Details: c.details(), Span: c.span}
 	}
 	return outputs
@@ -106,7 +111,9 @@ func (b *binder) outputs(columns []*column, singleTable bool) []rel.Output {
 
 // fail records an error at a position, and returns a placeholder.
 func (b *binder) fail(pos syntax.Pos, err error) *expr.Expr {
-	if f := fault.From(err); f.Position == 0 && pos != 0 {
+	if b.inView != nil {
+		err = b.inView.explain(err)
+	} else if f := fault.From(err); f.Position == 0 && pos != 0 {
 		err = f.At(0, b.text.Offset(pos))
 	}
 	b.Fail(err)

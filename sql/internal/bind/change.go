@@ -121,6 +121,9 @@ func (b *binder) changedTables(
 func (b *binder) tableWithColumn(column syntax.Ident, tables []*syntax.TableName) string {
 	var found []string
 	for _, name := range tables {
+		if b.lookUpView(name) != nil { // it cannot be written
+			continue
+		}
 		def, err := b.lookUpTable(name)
 		if err == nil && !def.PerUser() { // or the answer would reveal the columns of a hidden table
 			err = b.Env.Rights.CheckTable(def, "", false)

@@ -9,6 +9,10 @@ import (
 func (c *column) details() result.ColumnDetails {
 	t := c.expr.Type
 	d := result.ColumnDetails{Scale: t.Scale, Zoned: t.Kind == value.Timestamp}
+	if stored := c.origin; stored != nil { // of a view
+		d.Length, d.Coarse, d.Declared = stored.Type.Length, stored.Type.Coarse, stored.Type.Declared
+		return d
+	}
 	if d.Computed = c.table == nil; d.Computed {
 		return d
 	}

@@ -54,6 +54,9 @@ func (b *binder) from(t syntax.Table, c *fromClause, left relation) relation {
 }
 
 func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
+	if v := b.lookUpView(name); v != nil {
+		return b.view(name, v)
+	}
 	def, err := b.lookUpTable(name)
 	if err != nil {
 		b.fail(name.Name.Pos, err)
@@ -69,6 +72,9 @@ func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 	t := b.newTable(def, alias, deleted)
 	t.Owner, t.OwnerArg, t.Pos, t.OwnerPos = name.Owner, name.OwnerArg, name.Name.Pos, name.OwnerPos
 	t.Write = write
+	if b.noteSource(name, def.Namespace, def.Name); b.inView != nil {
+		t.InView, t.Pos, t.OwnerPos = true, b.inView.pos, b.inView.pos
+	}
 	if err := b.open(t); err != nil {
 		b.out.Tables = b.out.Tables[:t.Number]
 		b.fail(t.Pos, err)
@@ -90,14 +96,16 @@ func (b *binder) lookUpTable(n *syntax.TableName) (*ddl.Table, error) {
 			return nil, err
 		}
 	}
-	written := cmp.Or(n.Namespace, string(b.Env.Namespace))
+	written := cmp.Or(n.Namespace, string(b.namespace()))
 	ns, name := written, n.Name.Name
 	switch ns {
 	case "":
 		return nil, fault.New(fault.NamespaceNotFound, "no namespace is selected for table %s; "+
 			"write namespace.%[1]s or select a namespace with USE", n.Name.Written)
 	case system.Standard:
-		ns, name = system.Namespace, system.StandardPrefix+name
+		if b.Env.MySQL == nil && (name == "tables" || name == "columns") {
+			ns, name = system.Namespace, system.StandardPrefix+name
+		}
 	}
 	def, err := b.Env.Catalog.Table(ident.NamespaceID(ns), name)
 	if err != nil && written == system.Standard ||

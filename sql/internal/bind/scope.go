@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -23,6 +24,11 @@ type column struct {
 	hidden   bool // a system column, which * leaves out
 	aliased  bool // an item of a select list with AS
 
+	// In a column of a view, origin is the table's column that it shows unchanged, if any, and
+	// viewKey is set if it is one of source.key.
+	origin  *ddl.Column
+	viewKey bool
+
 	id ident.ColumnID // set in the rows of a policy
 }
 
@@ -32,6 +38,7 @@ type source struct {
 	namespace string // "" if it has an alias or is not a table
 	columns   []*column
 	table     *rel.Table
+	key       []*expr.Expr // the columns that identify a row of a view, if it has such
 }
 
 // relation is a FROM clause or a part of one.
@@ -91,6 +98,7 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 			if b.resolved != nil {
 				*b.resolved = append(*b.resolved, found.identity())
 			}
+			b.noteColumn(ref, found, s.from)
 			return b.foundByName(found)
 		}
 	}

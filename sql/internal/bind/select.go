@@ -125,12 +125,14 @@ func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
 		} else if !hasFrom {
 			b.fail(0, invalid("SELECT * requires a FROM clause"))
 		}
+		first := len(s.items)
 		for _, c := range columns {
 			if !c.hidden && b.Grow(exprBytes) {
 				copied := *c
 				s.items = append(s.items, &copied)
 			}
 		}
+		b.noteStar(item, s.from, columns, s.items[first:])
 	}
 	if len(s.items) == 0 { // after an error
 		s.items = []*column{{expr: expr.Null(expr.Type{})}}
@@ -216,6 +218,10 @@ func resultKey(s *scope, rollup bool) (key []int) {
 	for _, src := range s.from.sources {
 		if len(s.groupBy) > 0 {
 			break
+		}
+		if src.key != nil {
+			columns = append(columns, src.key...)
+			continue
 		}
 		if src.table == nil || len(src.table.Def.PrimaryKey) == 0 {
 			return nil

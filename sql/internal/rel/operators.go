@@ -25,6 +25,7 @@ type Derived struct {
 	Name    string
 	Regs    []int
 	Lateral bool
+	View    bool // it is the query of a view
 }
 
 // JoinKind is the kind of a join.

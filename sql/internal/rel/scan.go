@@ -23,6 +23,7 @@ type Table struct {
 
 	Write   bool // the statement changes its rows
 	Deleted bool // deleted rows are visible
+	InView  bool // a view reads it; Pos is that of the view's name
 	Remote  bool // the rows come from another node, in no order that a plan can choose
 }
 

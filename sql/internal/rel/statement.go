@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -17,6 +18,12 @@ type Statement struct {
 	Write   *Write   // nil for a query
 	Tables  []*Table // all references to tables, in the order in which rights are checked
 	Locks   bool     // FOR UPDATE
+
+	// Views has an element for each use of a view. ViewArgs are the literals of their queries,
+	// which each execution appends to its FirstViewArg own arguments.
+	Views        []*ddl.View
+	ViewArgs     []value.Value
+	FirstViewArg int
 
 	Result Result
 	// SessionCalls lists the calls of functions whose result depends on more than the rows.

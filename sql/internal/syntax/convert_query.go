@@ -157,7 +157,7 @@ func (c *converter) items(s *ast.Select) []Item {
 	for i, e := range s.SelectExprs {
 		switch e := e.(type) {
 		case *ast.StarExpr:
-			out[i].Star = c.lastPart(e.TableName.Name.String(), 2)
+			out[i].Star, out[i].Span = c.lastPart(e.TableName.Name.String(), 2), spans[i]
 		case *ast.AliasedExpr:
 			span := spans[i]
 			if !e.As.IsEmpty() {
