@@ -189,10 +189,21 @@ func (c *conflation) judge(
 	if err != nil || e == nil {
 		return err
 	}
+	if e.Type == Update && im.respellsKey(c.query) {
+		var removal *Event
+		if removal, e, err = splitUpdate(c.query, im, e); err != nil {
+			return err
+		}
+		c.hold(removal, pk)
+	}
+	c.hold(e, pk)
+	return nil
+}
+
+func (c *conflation) hold(e *Event, pk []byte) {
 	e.id = string(pk)
 	if c.held != nil {
 		c.events = append(c.events, c.held)
 	}
 	c.held = e
-	return nil
 }

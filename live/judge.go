@@ -123,19 +123,32 @@ func (c *composer) add(out []*Event, im *images, last bool) ([]*Event, error) {
 	if err != nil {
 		return out, err
 	}
+	if e != nil && e.Type == Update && im.respellsKey(c.query) {
+		var removal *Event
+		if removal, e, err = splitUpdate(c.query, im, e); err != nil {
+			return out, err
+		}
+		out = c.hold(out, im, removal)
+	}
 	if e != nil {
-		if c.keyed {
-			e.id = string(im.pk)
-		}
-		if c.held != nil {
-			out = append(out, c.held)
-		}
-		c.held = e
+		out = c.hold(out, im, e)
 	}
 	if last {
 		out = c.flush(out)
 	}
 	return out, nil
+}
+
+// hold holds e back, and appends the event that was held before.
+func (c *composer) hold(out []*Event, im *images, e *Event) []*Event {
+	if c.keyed {
+		e.id = string(im.pk)
+	}
+	if c.held != nil {
+		out = append(out, c.held)
+	}
+	c.held = e
+	return out
 }
 
 // flush ends a commit.

@@ -20,12 +20,13 @@ type differ struct {
 	// that has moved. Where they don't, a row that moves goes and comes.
 	found bool
 	whole bool // as of predicate.Query
+	folds bool // a row's key may change its spelling
 }
 
 func newDiffer(q *predicate.Query) differ {
 	d := differ{columns: q.Columns, inKey: make([]bool, len(q.Columns)), whole: q.Whole}
 	if q.Window != nil {
-		d.ordered = true
+		d.ordered, d.folds = true, q.Table.HasFoldedKey()
 		for _, k := range q.Table.PrimaryKey {
 			c := &q.Table.Columns[k]
 			d.key = append(d.key,
@@ -72,6 +73,11 @@ type move struct {
 
 // moves returns the steps from old to now: first what goes, then what comes.
 func (d *differ) moves(old, now []*entry) []move {
+	if d.folds {
+		if rest := withoutRespelled(old, now); len(rest) < len(old) {
+			return append(d.orderedMoves(old, rest), d.orderedMoves(rest, now)...)
+		}
+	}
 	if d.ordered {
 		return d.orderedMoves(old, now)
 	}

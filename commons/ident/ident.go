@@ -215,6 +215,9 @@ func ParseTableName(s string) (TableName, error) {
 // begin with an underscore are reserved for system columns.
 func ParseColumnName(s string) (string, error) { return parseName("column", s) }
 
+// ParseIndexName validates the name of an index or a constraint and converts it to lower case.
+func ParseIndexName(s string) (string, error) { return parseName("index", s) }
+
 func parseName(what, s string) (string, error) {
 	if s == "" || len(s) > MaxName {
 		return "", fault.New(fault.InvalidParameter,
@@ -224,6 +227,7 @@ func parseName(what, s string) (string, error) {
 	for i, c := range []byte(s) {
 		switch {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z':
+		case c == '_' && (what == "table" || what == "index"): // as in _prisma_migrations
 		case i > 0 && (c == '_' || c >= '0' && c <= '9'):
 		default:
 			return "", fault.New(fault.InvalidParameter,

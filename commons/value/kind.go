@@ -47,7 +47,7 @@ type KindInfo struct {
 
 var kinds = []KindInfo{
 	{Null, "Null", "NULL", nil, false, false, ""},
-	{Bool, "Boolean", "BOOLEAN", []string{"BOOL"}, false, true, "true or false"},
+	{Bool, "Boolean", "BOOLEAN", []string{"BOOL"}, true, true, "true or false"},
 	{Int8, "TinyInt", "TINYINT", nil, true, true, "-128 to 127"},
 	{Int16, "SmallInt", "SMALLINT", nil, true, true, "-32768 to 32767"},
 	{Int32, "Int", "INT", []string{"INTEGER"}, true, true, "-2147483648 to 2147483647"},
@@ -66,7 +66,7 @@ var kinds = []KindInfo{
 		"allowed"},
 	{Float64, "Double", "DOUBLE", nil, false, true, "64 bits; NaN and infinity are not allowed"},
 	{
-		Decimal, "Decimal", "DECIMAL", []string{"NUMERIC"}, false, true,
+		Decimal, "Decimal", "DECIMAL", []string{"NUMERIC"}, true, true,
 		"(p, s): p digits in total (1 to 65), s of them after the decimal point (0 to 30); the default " +
 			"is (10, 0); values are rounded to s decimal places; a string in JSON",
 	},
@@ -75,7 +75,7 @@ var kinds = []KindInfo{
 		"UTF-8; (n): at most n characters, where n is 1 to 16777216",
 	},
 	{
-		Bytes, "Bytes", "BYTES", []string{"BLOB", "VARBINARY", "BINARY", "BYTEA"}, false, true,
+		Bytes, "Bytes", "BYTES", []string{"BLOB", "VARBINARY", "BINARY", "BYTEA"}, true, true,
 		"(n): at most n bytes, where n is 1 to 16777216; base64 in JSON",
 	},
 	{
@@ -83,7 +83,7 @@ var kinds = []KindInfo{
 		"any JSON value, nested at most 50 levels deep",
 	},
 	{Date, "Date", "DATE", nil, true, true, "0001-01-01 to 9999-12-31"},
-	{Time, "Time", "TIME", nil, false, true, "-838:59:59.999999 to 838:59:59.999999"},
+	{Time, "Time", "TIME", nil, true, true, "-838:59:59.999999 to 838:59:59.999999"},
 	{DateTime, "DateTime", "DATETIME", nil, true, true, "years 1 to 9999, microsecond precision, UTC"},
 	{
 		Timestamp, "Timestamp", "TIMESTAMP", []string{"TIMESTAMPTZ"}, true, true,
@@ -91,7 +91,7 @@ var kinds = []KindInfo{
 	},
 	{UUID, "Uuid", "UUID", nil, true, true, "with or without dashes"},
 	{
-		Enum, "Enum", "ENUM", nil, false, true,
+		Enum, "Enum", "ENUM", nil, true, true,
 		"('a', 'b', ...): 1 to 4096 case-sensitive labels of 1 to 255 characters; a value is stored as " +
 			"its label's position; ORDER BY, GROUP BY, MIN and MAX use the position; comparisons use the " +
 			"label against text and the position against numbers; MODIFY COLUMN can append labels",

@@ -300,7 +300,7 @@ func (d *tableDiff) standIn(c *rowChange) (err error) {
 		c.old.vals = make([]value.Value, len(d.live.Columns))
 		rest := c.old.pk
 		for _, k := range d.live.PrimaryKey {
-			if c.old.vals[k], rest, err = value.CutKey(rest, d.live.Columns[k].Type.Kind); err != nil {
+			if c.old.vals[k], rest, err = d.live.Columns[k].Type.CutKey(rest); err != nil {
 				return err
 			}
 		}

@@ -326,7 +326,7 @@ func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key, author ident.
 	for _, i := range t.PrimaryKey {
 		c := &t.Columns[i]
 		var v value.Value
-		if v, pk, err = value.CutKey(pk, c.Type.Kind); err != nil {
+		if v, pk, err = c.Type.CutKey(pk); err != nil {
 			return err
 		}
 		where = append(where, quoteName(c.Name)+" = ?")

@@ -66,7 +66,7 @@ func (c *shard) segment(ctx context.Context, u ident.UserID, e *manifest.Entry, 
 			e.Path, l.User.Shown(), l.Schema.Version)
 		return nil
 	}
-	if err := file.Check(ctx, cold.InfoOf(e)); err != nil {
+	if err := file.CheckKeyed(ctx, cold.InfoOf(e), c.appendKey); err != nil {
 		return err
 	}
 	return c.rows(ctx, u, e, file, f)
@@ -149,10 +149,18 @@ func (c *shard) coldRows(u ident.UserID, e *manifest.Entry, file *segment.File) 
 // keyOf returns the primary key of row i, valid until the next one.
 func (r *coldRows) keyOf(b *segment.Batch, i int) []byte {
 	r.pk = r.pk[:0]
-	for _, at := range r.key {
-		r.pk = value.AppendKey(r.pk, b.Columns[at][i])
+	for n, at := range r.key {
+		r.pk = r.shard.appendKey(r.pk, n, b.Columns[at][i])
 	}
 	return r.pk
+}
+
+// appendKey appends the value of the i-th column of the primary key.
+func (c *shard) appendKey(dst []byte, i int, v value.Value) []byte {
+	if i >= len(c.table.PrimaryKey) { // a damaged file; its keys won't match
+		return value.AppendKey(dst, v)
+	}
+	return c.table.Columns[c.table.PrimaryKey[i]].Type.AppendKey(dst, v)
 }
 
 // entries checks that every index has the entry of row i.

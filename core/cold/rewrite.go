@@ -254,6 +254,7 @@ func Layout(def *ddl.Table, u ident.UserID) segment.Layout {
 	}
 	for _, k := range def.PrimaryKey {
 		l.Key = append(l.Key, def.Columns[k].ID)
+		l.Columns[k].Folded = def.Columns[k].Type.Folded()
 	}
 	return l
 }

@@ -240,7 +240,7 @@ func (m *tableImport) check(ctx context.Context) error {
 			if err := checkUnique(r); err != nil {
 				return err
 			}
-			old, ok := stored[keyOf(r, m.key)]
+			old, ok := stored[m.keyOf(r, m.key)]
 			if m.present = append(m.present, ok); ok && !m.sameRow(old.vals, r) {
 				return fault.New(fault.DuplicateKey, "table %s already has a different row with "+
 					"the key %s; delete that row, or import as another user",
@@ -275,7 +275,7 @@ func (m *tableImport) uniqueCheck() func(row []value.Value) error {
 			if slices.ContainsFunc(key, func(i int) bool { return row[i].IsNull() }) {
 				continue
 			}
-			sum := sha256.Sum256([]byte(strconv.Itoa(n) + " " + keyOf(row, key)))
+			sum := sha256.Sum256([]byte(strconv.Itoa(n) + " " + m.keyOf(row, key)))
 			if _, ok := seen[[16]byte(sum[:])]; ok {
 				return fault.New(fault.DuplicateKey, "the export has two rows with the value %s "+
 					"for (%s), which must be unique in table %s",
@@ -357,7 +357,7 @@ func (m *tableImport) remove(ctx context.Context) error {
 			return nil
 		}
 		rows = slices.DeleteFunc(rows, func(r []value.Value) bool {
-			now := stored[keyOf(r, m.key)]
+			now := stored[m.keyOf(r, m.key)]
 			return now.seq <= m.from.Began || !m.sameRow(now.vals, r)
 		})
 		if err != nil || len(rows) == 0 {
@@ -385,7 +385,7 @@ func (m *tableImport) lookUp(ctx context.Context, rows [][]value.Value) (
 		"SELECT "+names.ColSeq+", "+m.names(nil)+" FROM "+nameOf(m.t)+" WHERE "+where, params...)
 	stored := make(map[string]storedRow, len(found.Rows))
 	for _, r := range found.Rows {
-		stored[keyOf(r[1:], m.key)] = storedRow{clock.Seq(r[0].Int()), r[1:]}
+		stored[m.keyOf(r[1:], m.key)] = storedRow{clock.Seq(r[0].Int()), r[1:]}
 	}
 	return stored, err
 }

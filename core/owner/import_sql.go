@@ -12,10 +12,10 @@ import (
 )
 
 // keyOf encodes some columns of a row.
-func keyOf(row []value.Value, columns []int) string {
+func (m *tableImport) keyOf(row []value.Value, columns []int) string {
 	var key []byte
 	for _, i := range columns {
-		key = value.AppendKey(key, row[i])
+		key = m.t.Columns[m.columns[i]].Type.AppendKey(key, row[i])
 	}
 	return string(key)
 }
@@ -63,10 +63,22 @@ func (m *tableImport) whereKeys(rows [][]value.Value) (where string, params []va
 }
 
 func (m *tableImport) insertOf(rows [][]value.Value) exec.Query {
-	row := "(?" + strings.Repeat(",?", len(m.columns)-1) + ")"
+	generated := func(i int) bool { return m.t.Columns[m.columns[i]].Generated != nil }
+	cells := slices.Repeat([]string{"?"}, len(m.columns))
+	params := make([]value.Value, 0, len(rows)*len(cells))
+	for _, r := range rows {
+		for i, v := range r {
+			if generated(i) {
+				cells[i] = "DEFAULT"
+			} else {
+				params = append(params, v)
+			}
+		}
+	}
+	row := "(" + strings.Join(cells, ",") + ")"
 	return exec.Query{
 		SQL: "INSERT INTO " + nameOf(m.t) + " (" + m.names(nil) + ") VALUES " + row +
 			strings.Repeat(","+row, len(rows)-1),
-		Params: slices.Concat(rows...),
+		Params: params,
 	}
 }

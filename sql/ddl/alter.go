@@ -166,11 +166,11 @@ func (a *alteration) notKey(i int, what string) error {
 		"create a new table and copy the rows", a.t.Columns[i].Name, what)
 }
 
-// notChecked refuses what would change the meaning of a CHECK.
+// notChecked refuses what would change the meaning of a CHECK or of a generated column.
 func (a *alteration) notChecked(i int, what string) error {
 	c := a.t.CheckOn(a.t.Columns[i].ID)
 	if c == nil {
-		return nil
+		return a.notGeneratedFrom(i, what)
 	}
 	return fault.New(fault.Unsupported, "column %s is used by CHECK constraint %s and cannot be "+
 		"%s; run ALTER TABLE %s DROP CHECK %[2]s first", a.t.Columns[i].Name, c.Name, what,

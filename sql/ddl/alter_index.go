@@ -16,6 +16,7 @@ type AddIndex struct {
 	IfNotExists bool
 	Parts       []IndexPart // see [Index]
 	Comment     string
+	Label       string
 }
 
 // DropIndex removes a secondary index. Its ID is listed in Table.Gone until its entries
@@ -34,7 +35,7 @@ func (add *AddIndex) apply(a *alteration) error {
 			a.t.FullName(), add.Name)
 	}
 	x := Index{Name: add.Name, Unique: add.Unique, Building: true, Parts: add.Parts,
-		Comment: add.Comment}
+		Comment: add.Comment, Label: add.Label}
 	for _, name := range add.Columns {
 		i, err := a.find(name)
 		if err != nil {

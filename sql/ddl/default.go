@@ -66,6 +66,12 @@ func (d *Default) Validate(t Type) error {
 		ok = isInteger(t.Kind)
 	case FuncUUIDv7:
 		ok = t.Kind == value.UUID || room(uuidLength)
+	case FuncExpression:
+		if d.Text == "" || len(d.Text) > MaxCheckBytes {
+			return fault.New(fault.InvalidParameter, "the expression of DEFAULT must have 1 to %d bytes",
+				MaxCheckBytes)
+		}
+		return nil
 	case FuncULID:
 		ok = room(ulidLength)
 	case FuncNow:

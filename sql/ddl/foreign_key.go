@@ -167,7 +167,5 @@ func (t *Table) validateForeignKey(k *ForeignKey) error {
 
 // inGenerated reports whether the column at a position is generated or an input of one that is.
 func (t *Table) inGenerated(at int) bool {
-	return t.Columns[at].Generated != nil || slices.ContainsFunc(t.Columns, func(c Column) bool {
-		return c.Generated != nil && slices.Contains(c.Generated.Columns, t.Columns[at].ID)
-	})
+	return t.Columns[at].Generated != nil || t.GeneratedFrom(t.Columns[at].Name) != nil
 }

@@ -37,6 +37,7 @@ type Index struct {
 	// Parts has an element for each of Columns, or is nil if all are zero; see [Index.Part].
 	Parts   []IndexPart `json:"parts,omitempty"`
 	Comment string      `json:"comment,omitempty"`
+	Label   string      `json:"label,omitempty"` // the name as declared, if it has capitals
 }
 
 // IndexPart holds the options of one column of an index.
@@ -122,12 +123,12 @@ func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
 		x := &t.Indexes[i]
 		start := len(buf)
 		out[i] = row.Entry{Index: x.ID, Unique: x.Unique}
-		for _, id := range x.Columns {
-			v := vals[t.position(id)]
-			if v.IsNull() {
+		for n, id := range x.Columns {
+			at := t.position(id)
+			if vals[at].IsNull() {
 				out[i].Unique = false
 			}
-			buf = value.AppendKey(buf, v)
+			buf = x.Part(n).AppendKey(buf, &t.Columns[at].Type, vals[at])
 		}
 		if len(buf)-start > MaxIndexBytes {
 			return nil, fault.New(fault.ValueOutOfRange, "the row needs %d bytes in index %s of "+
@@ -142,23 +143,20 @@ func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
 // EntryText formats the encoded columns of an entry of x as "column = value, ..." for
 // an error message. It returns "" if they cannot be decoded.
 func (t *Table) EntryText(x *Index, columns []byte) string {
-	return t.keyText(t.Positions(x), columns)
+	return t.keyText(x, t.Positions(x), columns)
 }
 
 // KeyText formats an encoded primary key in the same way as [Table.EntryText].
-func (t *Table) KeyText(pk []byte) string { return t.keyText(t.PrimaryKey, pk) }
+func (t *Table) KeyText(pk []byte) string { return t.keyText(&Index{}, t.PrimaryKey, pk) }
 
-func (t *Table) keyText(positions []int, columns []byte) string {
+func (t *Table) keyText(x *Index, positions []int, columns []byte) string {
 	const most = 64 // bytes of a value
 	parts := make([]string, 0, len(positions))
-	for _, at := range positions {
+	for n, at := range positions {
 		c := &t.Columns[at]
-		v, rest, err := value.CutKey(columns, c.Type.Kind)
+		v, rest, err := x.Part(n).CutKey(columns, &c.Type)
 		if err != nil {
 			return ""
-		}
-		if c.Type.Kind == value.Enum && !v.IsNull() {
-			v = c.Type.Label(v)
 		}
 		text := fault.Excerpt(v.Text(), most)
 		parts, columns = append(parts, c.Name+" = "+text), rest
@@ -193,13 +191,17 @@ func FreeIndexName(indexes []Index, column string) string {
 func (t *Table) indexDefinition(x *Index) string {
 	names := t.IndexColumns(x)
 	for i := range names {
-		names[i] = quote.Ident(names[i])
+		names[i] = quote.Ident(names[i]) + x.Part(i).sql()
 	}
 	s := "INDEX "
 	if x.Unique {
 		s = "UNIQUE INDEX "
 	}
-	return s + quote.Ident(x.Name) + " (" + strings.Join(names, ", ") + ")"
+	s += quote.Ident(x.Name) + " (" + strings.Join(names, ", ") + ")"
+	if x.Comment != "" {
+		s += " COMMENT " + quote.String(x.Comment)
+	}
+	return s
 }
 
 // indexed reports whether values of a kind can stand in an index: those whose
@@ -223,7 +225,7 @@ func (t *Table) validateIndexes() error {
 	names := make(map[string]bool, len(t.Indexes))
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		name, err := ident.ParseColumnName(x.Name)
+		name, err := ident.ParseIndexName(x.Name)
 		if err != nil || name != x.Name || name == PrimaryIndex {
 			return t.invalid(fault.InvalidParameter, "has invalid index name %q; use only "+
 				"letters, digits and underscores, and not the reserved name primary", x.Name)
@@ -258,6 +260,13 @@ func (t *Table) validateIndex(x *Index) error {
 			return t.invalid(fault.Unsupported, "cannot index column %s of type %s; only number, "+
 				"text, enum, uuid, date and time columns can be indexed", c.Name, c.Type.SQL())
 		}
+		if err := t.validatePart(x, x.Part(i), c); err != nil {
+			return err
+		}
+	}
+	if len(x.Comment) > MaxComment {
+		return t.invalid(fault.InvalidParameter, "has a comment longer than %d bytes on index %s",
+			MaxComment, x.Name)
 	}
 	return nil
 }

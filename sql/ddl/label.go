@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -16,11 +15,11 @@ const (
 	MaxLabelLength = 255  // in characters
 )
 
-// Labelled returns the ENUM value of type t with the given case-sensitive label. For an
+// Labelled returns the ENUM value of type t whose label equals the given one. For an
 // unknown label, it returns a fault.ValueOutOfRange error that suggests the closest
 // match and lists the first labels.
 func (t Type) Labelled(label string) (value.Value, error) {
-	if i := slices.Index(t.Labels, label); i >= 0 {
+	if i := t.indexOf(t.Labels, label); i >= 0 {
 		return value.NewEnum(i+1, t.Labels[i]), nil
 	}
 	shown := fault.Excerpt(label, MaxLabelLength)

@@ -147,7 +147,7 @@ func (t *Table) encodeKey(columns []int, vals []value.Value) (key []byte) {
 		if vals == nil || vals[i].IsNull() {
 			return nil
 		}
-		key = value.AppendKey(key, vals[i])
+		key = t.Columns[i].Type.AppendKey(key, vals[i])
 	}
 	return key
 }

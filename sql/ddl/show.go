@@ -30,14 +30,20 @@ func ShowCreate(t *Table) string {
 		b.WriteString(quote.Ident(string(t.Namespace)) + ".")
 	}
 	b.WriteString(quote.Ident(string(t.Name)) + " (\n")
+	var elements []string
 	for i := range t.Columns {
-		b.WriteString("  " + t.Columns[i].definition() + ",\n")
+		if c := &t.Columns[i]; !c.RowID {
+			elements = append(elements, c.definition(t))
+		}
 	}
 	keys := make([]string, len(t.PrimaryKey))
 	for i, k := range t.PrimaryKey {
 		keys[i] = quote.Ident(t.Columns[k].Name)
 	}
-	b.WriteString("  PRIMARY KEY (" + strings.Join(keys, ", ") + ")")
+	if !t.Keyless() {
+		elements = append(elements, "PRIMARY KEY ("+strings.Join(keys, ", ")+")")
+	}
+	b.WriteString("  " + strings.Join(elements, ",\n  "))
 	for i := range t.Indexes {
 		b.WriteString(",\n  " + t.indexDefinition(&t.Indexes[i]))
 	}
@@ -51,6 +57,9 @@ func ShowCreate(t *Table) string {
 	if t.CounterStart > 1 {
 		b.WriteString(" AUTO_INCREMENT = " + strconv.FormatUint(t.CounterStart, 10))
 	}
+	if t.Collated {
+		b.WriteString(" COLLATE " + t.Collation + " ENFORCED")
+	}
 	if opts := t.options(); len(opts) > 0 {
 		b.WriteString(" WITH (" + strings.Join(opts, ", ") + ")")
 	}
@@ -61,8 +70,17 @@ func ShowCreate(t *Table) string {
 }
 
 // definition returns the column as CREATE TABLE reads it.
-func (c *Column) definition() string {
+func (c *Column) definition(t *Table) string {
 	s := quote.Ident(c.Shown()) + " " + c.Type.SQL()
+	if t.MySQL && c.Type.Declared != "" && c.Type.Restriction == nil {
+		s = quote.Ident(c.Shown()) + " " + strings.ToUpper(c.Type.Declared)
+	}
+	if typ := &c.Type; typ.Collated && (!t.Collated || typ.Collation != t.Collation) {
+		s += " COLLATE " + typ.Collation + " ENFORCED"
+	}
+	if c.Generated != nil {
+		s += " " + c.Generated.SQL()
+	}
 	if c.NotNull {
 		s += " NOT NULL"
 	}
@@ -73,6 +91,9 @@ func (c *Column) definition() string {
 	}
 	if c.OnUpdate {
 		s += " ON UPDATE CURRENT_TIMESTAMP"
+	}
+	if c.Invisible {
+		s += " INVISIBLE"
 	}
 	if c.Comment != "" {
 		s += " COMMENT " + quote.String(c.Comment)
@@ -87,6 +108,8 @@ func (d *Default) SQL() string {
 		return "NULL"
 	case d.Func == FuncCounter:
 		return string(FuncCounter)
+	case d.Func == FuncExpression:
+		return "(" + d.Text + ")"
 	case d.Func != "":
 		return string(d.Func) + "()"
 	}
@@ -161,6 +184,12 @@ func Describe(t *Table) [][]value.Value {
 		}
 		if c.OnUpdate {
 			extra = strings.TrimSpace(extra + extraStamp)
+		}
+		if g := c.Generated; g != nil {
+			extra = map[bool]string{false: "VIRTUAL", true: "STORED"}[g.Stored] + " GENERATED"
+		}
+		if c.Invisible {
+			extra = strings.TrimSpace(extra + " INVISIBLE")
 		}
 		rows = append(rows, describeRow(c, t.keyMark(i), extra))
 	}

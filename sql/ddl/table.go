@@ -225,7 +225,7 @@ func (t *Table) KeyOf(vals []value.Value) []byte {
 	const number = 9 // bytes of one
 	key := make([]byte, 0, number*len(t.PrimaryKey))
 	for _, i := range t.PrimaryKey {
-		key = value.AppendKey(key, vals[i])
+		key = t.Columns[i].Type.AppendKey(key, vals[i])
 	}
 	return key
 }

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -41,6 +42,8 @@ type Type struct {
 	// it if Collated is true, and by code point otherwise.
 	Collation string `json:"collation,omitempty"`
 	Collated  bool   `json:"collated,omitempty"`
+	// Restriction excludes some values of the kind, or is nil.
+	Restriction *Restriction `json:"restriction,omitempty"`
 }
 
 // SQL returns the type in CREATE TABLE syntax, such as "VARCHAR(20)".
@@ -48,6 +51,10 @@ func (t Type) SQL() string {
 	switch {
 	case t.File:
 		return value.File.SQL()
+	case t.Restriction != nil && t.Restriction.Members != nil:
+		return "SET" + strings.TrimPrefix(t.Declared, "set")
+	case t.Restriction != nil:
+		return strings.ToUpper(t.Declared)
 	case t.Kind == value.Decimal && t.Precision > 0:
 		return fmt.Sprintf("%s(%d, %d)", t.Kind.SQL(), t.Precision, t.Scale)
 	case t.Coarse > 0:
@@ -153,6 +160,12 @@ func (t Type) Fit(v value.Value) (value.Value, error) {
 	if v.Kind() != t.Kind {
 		return v, fault.New(fault.TypeMismatch,
 			"cannot store a value of type %s as %s", v.Kind().SQL(), t.SQL())
+	}
+	if t.Restriction != nil {
+		var err error
+		if v, err = t.restrict(v); err != nil {
+			return v, err
+		}
 	}
 	if t.Kind == value.Decimal && t.Precision > 0 {
 		return value.Rescale(v, t.Precision, t.Scale)

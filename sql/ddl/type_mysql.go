@@ -89,6 +89,10 @@ func Charset(collation string) string {
 // table name, or else by fallback, or else by [DefaultCollation]. It applies the defaults of a
 // namespace with compatibility = 'mysql'.
 func (t *Table) EnforceCollations(fallback string) {
+	if t.ListsFiles() { // ids and paths of files are case-sensitive
+		return
+	}
+	fallback = ResolveCollation("", fallback)
 	t.Collation, t.Collated = cmp.Or(t.Collation, fallback, DefaultCollation), true
 	for i := range t.Columns {
 		t.InheritCollation(&t.Columns[i])
@@ -101,6 +105,9 @@ func (t *Table) InheritCollation(c *Column) {
 	typ := &c.Type
 	switch {
 	case typ.Collated:
+	case t.Collated && typ.Collation == "" && t.AuthorColumn() >= 0 &&
+		t.Columns[t.AuthorColumn()].Name == c.Name: // user ids are case-sensitive
+		typ.Collation, typ.Collated = BinaryCollation, true
 	case t.Collated && !typ.File && (typ.Kind == value.Text || typ.Kind == value.Enum):
 		typ.Collation, typ.Collated = cmp.Or(typ.Collation, t.Collation), true
 	default:

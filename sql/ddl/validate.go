@@ -1,6 +1,8 @@
 package ddl
 
 import (
+	"cmp"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/serde"
@@ -23,6 +25,9 @@ func (c *Column) Validate() error {
 	}
 	if err := c.Type.Validate(); err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "column %s", c.Name)
+	}
+	if err := cmp.Or(c.Type.validateCollation(), c.validateGenerated()); err != nil {
+		return err
 	}
 	if len(c.Comment) > MaxComment {
 		return fault.New(fault.InvalidParameter,
@@ -99,6 +104,9 @@ func (t *Table) Validate() error {
 	if err := t.validateAuthor(); err != nil {
 		return err
 	}
+	if err := t.validateColumnUse(); err != nil {
+		return err
+	}
 	if err := t.validateReaders(); err != nil {
 		return err
 	}
@@ -161,7 +169,7 @@ func (t *Table) validateKey() error {
 		}
 		if !info.Key {
 			return t.invalid(fault.InvalidParameter, "cannot use column %s of type %s in its "+
-				"primary key; use an integer, text, uuid, date or timestamp column",
+				"primary key; use an integer, text, binary, uuid, date or timestamp column",
 				c.Name, c.Type.SQL())
 		}
 		if !c.NotNull {

@@ -80,6 +80,9 @@ var wider = [][]value.Kind{
 // widensTo reports whether every value of a column of type t is one of type
 // next as well, and is stored or converted without loss.
 func (t Type) widensTo(next Type) bool {
+	if !t.keepsRestriction(&next) {
+		return false
+	}
 	if t.Kind != next.Kind {
 		return rank(t.Kind, next.Kind)
 	}

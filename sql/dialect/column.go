@@ -78,6 +78,7 @@ type columnBuilder struct {
 	auto    bool
 	unique  bool
 	comment bool
+	rules   textRules
 }
 
 // clause consumes one clause of the column, if there is another.
@@ -88,7 +89,7 @@ func (b *columnBuilder) clause() (done bool, err error) {
 		return false, b.once(at, &b.c.NotNull)
 	case b.accept("NULL"):
 		return false, b.once(at, &b.null)
-	case b.accept("PRIMARY"):
+	case b.accept("PRIMARY"), b.is("KEY"):
 		if err := b.expect("KEY"); err != nil {
 			return false, err
 		}
@@ -108,8 +109,18 @@ func (b *columnBuilder) clause() (done bool, err error) {
 		return false, nil
 	case b.accept("ON", "UPDATE"):
 		return false, b.onUpdate(at)
-	case b.accept("CHARACTER", "SET"), b.accept("CHARSET"), b.accept("COLLATE"):
-		return false, b.textRules()
+	case b.accept("CHARACTER", "SET"), b.accept("CHARSET"):
+		return false, b.textRule(&b.rules, false)
+	case b.accept("COLLATE"):
+		return false, b.textRule(&b.rules, true)
+	case b.accept("BINARY"):
+		b.rules.binary = true
+		return false, nil
+	case b.accept("GENERATED", "ALWAYS", "AS"), b.accept("AS"):
+		return false, b.generated(at)
+	case b.is("VISIBLE"), b.is("INVISIBLE"):
+		b.c.Invisible = b.next().Is(b.src, "INVISIBLE")
+		return false, nil
 	case b.is("REFERENCES"):
 		return false, b.columnReferences(b.c.Name)
 	case b.accept("DEFAULT"):
@@ -145,8 +156,7 @@ func (b *columnBuilder) lastClause() (bool, error) {
 	switch word := b.word(); word {
 	case "FIRST", "AFTER":
 		return false, b.unsupported("%s is not supported; new columns are always added last", word)
-	case "ON", "GENERATED", "AS", "VIRTUAL", "STORED", "INVISIBLE",
-		"VISIBLE", "CONSTRAINT", "STORAGE", "COLUMN_FORMAT", "IDENTITY", "ZEROFILL", "SRID":
+	case "ON", "GENERATED", "CONSTRAINT", "STORAGE", "COLUMN_FORMAT", "IDENTITY", "ZEROFILL", "SRID":
 		return false, b.unsupported("%s is not supported in a column definition; remove the clause",
 			word)
 	}
@@ -197,5 +207,6 @@ func (b *columnBuilder) finish() error {
 		c.Default = ddl.AutoIncrementDefault(c.Type)
 	}
 	c.NotNull = c.NotNull || b.key
+	b.applyRules()
 	return b.at(b.nameAt, c.Validate())
 }

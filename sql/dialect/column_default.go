@@ -14,35 +14,57 @@ import (
 var defaultFuncs = map[string]ddl.Func{
 	string(ddl.FuncSnowflake): ddl.FuncSnowflake, string(ddl.FuncUUIDv7): ddl.FuncUUIDv7,
 	string(ddl.FuncULID): ddl.FuncULID, string(ddl.FuncNow): ddl.FuncNow,
-	"CURRENT_TIMESTAMP": ddl.FuncNow, "LOCALTIMESTAMP": ddl.FuncNow,
+	"CURRENT_TIMESTAMP": ddl.FuncNow, "LOCALTIME": ddl.FuncNow, "LOCALTIMESTAMP": ddl.FuncNow,
 	string(ddl.FuncCurrentUserID): ddl.FuncCurrentUserID,
 }
 
-// defaultValue consumes a literal, a function or NULL, in parentheses or not,
-// and checks that it fits the type.
-func (b *tableBuilder) defaultValue(t ddl.Type) (*ddl.Default, error) {
-	parens := 0
+// defaultValue consumes a literal, a function, NULL, or an expression in parentheses. It checks
+// that a literal fits the type.
+func (b *tableBuilder) defaultValue(t ddl.Type) (d *ddl.Default, err error) {
+	if b.peek().Kind == LeftParen {
+		d, err = b.enclosedDefault(t)
+	} else {
+		d, err = b.defaultTerm(t)
+	}
+	if err == nil && b.peek().Kind == Operator {
+		return nil, b.unsupported(
+			"an expression in DEFAULT must be enclosed in parentheses, as in DEFAULT (1 + 2)")
+	}
+	return d, err
+}
+
+// enclosedDefault consumes a default in parentheses. It is an expression unless it is a literal or
+// one of defaultFuncs, which need no query engine.
+func (b *tableBuilder) enclosedDefault(t ddl.Type) (*ddl.Default, error) {
+	start, parens := b.i, 0
 	for b.acceptKind(LeftParen) {
 		parens++
 	}
+	first := b.i
 	d, err := b.defaultTerm(t)
+	literal := b.i > first && b.toks[b.i-1].Kind != Identifier && b.toks[b.i-1].Kind != LeftParen
+	for parens > 0 && b.acceptKind(RightParen) {
+		parens--
+	}
+	switch {
+	case parens > 0:
+	case err != nil && literal:
+		return nil, err
+	case err == nil && (d.Func != ddl.FuncNow || t.Kind == value.Null || d.Validate(t) == nil):
+		return d, nil
+	}
+	b.i = start
+	e, err := b.enclosedExpression("DEFAULT")
 	if err != nil {
 		return nil, err
 	}
-	for ; parens > 0; parens-- {
-		if !b.acceptKind(RightParen) {
-			return nil, b.unsupported("DEFAULT must be a literal or a single function call; " +
-				"expressions are not supported")
-		}
-	}
-	if b.peek().Kind == Operator {
-		return nil, b.unsupported(
-			"DEFAULT must be a literal or a single function call; expressions are not supported")
-	}
-	return d, nil
+	return &ddl.Default{Func: ddl.FuncExpression, Text: b.plain(e.first, e.last)}, nil
 }
 
 func (b *tableBuilder) defaultTerm(t ddl.Type) (*ddl.Default, error) {
+	if w := b.word(); strings.HasPrefix(w, "_UTF8") { // as in _utf8mb4'text'
+		b.next()
+	}
 	at := b.i
 	sign := ""
 	if b.acceptOperator("-") {
@@ -84,7 +106,7 @@ func (b *tableBuilder) defaultWord(t ddl.Type) (*ddl.Default, error) {
 	f, ok := defaultFuncs[word]
 	if !ok {
 		return nil, b.at(at, fault.New(fault.Unsupported,
-			"%s is not supported in DEFAULT; use a literal or one of %s",
+			"%s is not supported in DEFAULT; use a literal, an expression in parentheses, or one of %s",
 			fault.Excerpt(b.toks[at].Text(b.src), maxExcerpt), ddl.DefaultFuncs))
 	}
 	if err := b.defaultArguments(f, word); err != nil {

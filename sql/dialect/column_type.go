@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -24,7 +25,6 @@ var typeNames = func() map[string]value.KindInfo {
 
 // otherTypes are types of other databases, with what to write instead.
 var otherTypes = map[string]string{
-	"YEAR": "SMALLINT", "SET": "TEXT", "BIT": "BIGINT",
 	"MONEY": "DECIMAL(19, 4)", "INTERVAL": "BIGINT",
 	"GEOMETRY": "JSON", "POINT": "JSON", "ARRAY": "JSON", "HSTORE": "JSON",
 }
@@ -34,7 +34,7 @@ var sameTypes = map[string]string{
 	"MEDIUMINT": "INT", "INT2": "SMALLINT", "INT4": "INT", "INT8": "BIGINT",
 	"SERIAL": "BIGINT", "BIGSERIAL": "BIGINT", // with AUTO_INCREMENT
 	"TINYTEXT": "TEXT", "MEDIUMTEXT": "TEXT", "LONGTEXT": "TEXT", "CLOB": "TEXT",
-	"NVARCHAR": "VARCHAR", "NCHAR": "CHAR",
+	"NVARCHAR": "VARCHAR", "NCHAR": "CHAR", "CHARACTER": "CHAR", "DEC": "DECIMAL",
 	"TINYBLOB": "BYTES", "MEDIUMBLOB": "BYTES", "LONGBLOB": "BYTES",
 }
 
@@ -44,15 +44,18 @@ func isTypeName(word string) bool {
 	}
 	_, ours := typeNames[word]
 	_, other := otherTypes[word]
-	return ours || other
+	return ours || other || word == "YEAR" || word == "BIT" || word == "SET"
 }
 
 // columnType consumes a type with its length, precision and sign.
 func (b *tableBuilder) columnType() (ddl.Type, error) {
 	at := b.i
-	word := b.word()
-	if same, ok := sameTypes[word]; ok {
-		word = same
+	b.accept("NATIONAL")
+	written := b.word()
+	word := cmp.Or(sameTypes[written], written)
+	switch word {
+	case "YEAR", "BIT", "SET":
+		return b.restrictedType()
 	}
 	info, ok := typeNames[word]
 	if !ok {
@@ -72,6 +75,9 @@ func (b *tableBuilder) columnType() (ddl.Type, error) {
 	if info.Kind == value.Float64 {
 		b.accept("PRECISION")
 	}
+	if word == "CHAR" && b.accept("VARYING") {
+		word = "VARCHAR"
+	}
 	args, err := b.typeArguments()
 	if err != nil {
 		return ddl.Type{}, err
@@ -80,26 +86,35 @@ func (b *tableBuilder) columnType() (ddl.Type, error) {
 	if err != nil {
 		return ddl.Type{}, b.at(at, err)
 	}
+	t.Declared = cmp.Or(t.Declared, declaredAs(t, written, word, args))
 	return b.signedness(t)
 }
 
 // enumType consumes the labels of an ENUM whose name is at a token.
 func (b *tableBuilder) enumType(at int) (ddl.Type, error) {
-	t := ddl.Type{Kind: value.Enum}
-	if err := b.expectKind(LeftParen); err != nil {
+	labels, err := b.labels()
+	t := ddl.Type{Kind: value.Enum, Labels: labels}
+	if err != nil {
 		return t, err
+	}
+	return t, b.at(at, t.Validate())
+}
+
+// labels consumes ('a', 'b', ...).
+func (b *tableBuilder) labels() (labels []string, err error) {
+	if err := b.expectKind(LeftParen); err != nil {
+		return nil, err
 	}
 	for {
 		label, err := b.text("a label such as 'open'")
 		if err != nil {
-			return t, err
+			return nil, err
 		}
-		t.Labels = append(t.Labels, label)
-		if b.acceptKind(RightParen) {
-			return t, b.at(at, t.Validate())
+		if labels = append(labels, label); b.acceptKind(RightParen) {
+			return labels, nil
 		}
 		if err := b.expectKind(Comma); err != nil {
-			return t, err
+			return nil, err
 		}
 	}
 }
@@ -150,6 +165,9 @@ func newType(k value.Kind, name string, args []int) (ddl.Type, error) {
 	t := ddl.Type{Kind: k}
 	bad := func(why string) (ddl.Type, error) {
 		return ddl.Type{}, fault.New(fault.InvalidParameter, "type %s %s", name, why)
+	}
+	if len(args) == 2 && (k == value.Float32 || k == value.Float64) {
+		return roundedFloat(k, args[0], args[1])
 	}
 	if len(args) == 2 && k != value.Decimal {
 		return bad("does not accept two arguments")
@@ -216,12 +234,20 @@ var unsigned = map[value.Kind]value.Kind{
 // signedness consumes UNSIGNED or SIGNED behind a type.
 func (b *tableBuilder) signedness(t ddl.Type) (ddl.Type, error) {
 	kind, integer := unsigned[t.Kind]
+	fractional := t.Kind >= value.Float32 && t.Kind <= value.Decimal
 	switch {
-	case b.is("UNSIGNED") && !integer:
-		return t, b.unsupported("%s UNSIGNED is not supported; only integers can be UNSIGNED",
+	case b.is("UNSIGNED") && !integer && !fractional:
+		return t, b.unsupported("%s UNSIGNED is not supported; only numbers can be UNSIGNED",
 			strings.ToUpper(t.Kind.SQL()))
+	case fractional && b.accept("UNSIGNED"):
+		t.Declared, t.Restriction = t.MySQL()+" unsigned", cmp.Or(t.Restriction, &ddl.Restriction{})
+		t.Restriction.Unsigned = true
 	case b.accept("UNSIGNED"):
-		t.Kind = kind
+		if t.Kind = kind; t.Declared == "mediumint" {
+			t.Declared += " unsigned"
+		} else {
+			t.Declared = ""
+		}
 	case integer:
 		b.accept("SIGNED")
 	}

@@ -1,10 +1,6 @@
 package dialect
 
-import (
-	"strings"
-
-	"github.com/kalamdb/kalamdb-go/commons/fault"
-)
+import "strings"
 
 // What ORMs and migrations for MySQL write into a CREATE TABLE without need of it is
 // taken, with a warning that says what it does not do.
@@ -14,7 +10,8 @@ var foreignOptions = map[string]bool{
 	"engine": true, "row_format": true, "key_block_size": true,
 	"stats_persistent": true, "stats_auto_recalc": true, "stats_sample_pages": true, "pack_keys": true,
 	"checksum": true, "delay_key_write": true, "avg_row_length": true,
-	"max_rows": true, "min_rows": true,
+	"max_rows": true, "min_rows": true, "compression": true, "insert_method": true,
+	"tablespace": true, "autoextend_size": true,
 }
 
 // foreignOption consumes the value of a table option that has no effect, if name is one.
@@ -31,7 +28,10 @@ func (b *tableBuilder) foreignOption(name string) (bool, error) {
 		fallthrough
 	case name == "charset", name == "collate":
 		b.acceptOperator("=")
-		return true, b.textRules()
+		return true, b.textRule(&b.rules, name == "collate")
+	case name == "partition":
+		return true, b.unsupported("PARTITION BY is not supported; remove the clause, since rows " +
+			"are already spread over shards by their owner")
 	case name == "auto_increment":
 		var err error
 		b.n.CounterStart, err = b.counterStart()
@@ -40,23 +40,10 @@ func (b *tableBuilder) foreignOption(name string) (bool, error) {
 		return false, nil
 	}
 	b.acceptOperator("=")
-	if _, err := b.optionValue(); err != nil {
-		return true, err
+	v, err := b.optionValue()
+	if err != nil || b.mysql && name == "engine" && strings.EqualFold(v, "InnoDB") {
+		return true, err // MySQL's clients are told that every table has this engine
 	}
 	b.warn("%s is accepted for compatibility and has no effect", strings.ToUpper(name))
 	return true, nil
-}
-
-// textRules consumes the name of a character set or of a collation.
-func (p *parser) textRules() error {
-	name, err := p.optionValue()
-	if err != nil {
-		return err
-	}
-	name = strings.ToLower(name)
-	if !strings.HasPrefix(name, "utf8") || strings.HasSuffix(name, "_ci") {
-		p.warn("%s has no effect: text is always UTF-8, and comparisons are case-sensitive",
-			fault.Excerpt(name, maxExcerpt))
-	}
-	return nil
 }

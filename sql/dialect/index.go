@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -15,6 +17,9 @@ type indexDef struct {
 	unique    bool
 	columns   []string // lower case
 	columnsAt []int    // their tokens
+	parts     []ddl.IndexPart
+	label     string // the name as written, if it has capitals
+	comment   string
 }
 
 // startsIndex reports whether INDEX, KEY or UNIQUE comes next, or CONSTRAINT
@@ -35,7 +40,7 @@ func (p *parser) startsIndex() bool {
 // [name] UNIQUE ... of it.
 func (p *parser) index() (x indexDef, err error) {
 	if p.accept("CONSTRAINT") && !p.is("UNIQUE") {
-		if x.name, err = p.indexName(); err != nil {
+		if err = p.newIndexName(&x); err != nil {
 			return x, err
 		}
 	}
@@ -43,7 +48,7 @@ func (p *parser) index() (x indexDef, err error) {
 	_ = p.accept("INDEX") || p.accept("KEY")
 	called := p.i+1 < len(p.toks) && p.toks[p.i+1].Kind == LeftParen // even USING (a)
 	if p.peek().Kind != LeftParen && (called || !p.is("USING")) {
-		if x.name, err = p.indexName(); err != nil {
+		if err = p.newIndexName(&x); err != nil {
 			return x, err
 		}
 	}
@@ -53,7 +58,50 @@ func (p *parser) index() (x indexDef, err error) {
 	if err := p.indexColumns(&x); err != nil {
 		return x, err
 	}
-	return x, p.using()
+	return x, p.indexOptions(&x)
+}
+
+// newIndexName consumes the name of an index that is being declared.
+func (p *parser) newIndexName(x *indexDef) (err error) {
+	token := p.peek()
+	if x.name, err = p.indexName(); err != nil {
+		return err
+	}
+	if x.label = token.Name(p.src); x.label == x.name {
+		x.label = ""
+	}
+	return nil
+}
+
+// indexOptions consumes the options that follow the columns of an index.
+func (p *parser) indexOptions(x *indexDef) (err error) {
+	for err == nil {
+		switch {
+		case p.is("USING"):
+			err = p.using()
+		case p.accept("COMMENT"):
+			x.comment, err = p.text("a comment")
+		case p.accept("VISIBLE"):
+		case p.is("INVISIBLE"):
+			return p.unsupported("invisible indexes are not supported; remove INVISIBLE, or drop " +
+				"the index")
+		default:
+			return nil
+		}
+	}
+	return err
+}
+
+// buildOptions consumes ALGORITHM and LOCK after CREATE INDEX and DROP INDEX. Neither statement
+// blocks reads or writes, which satisfies every choice.
+func (p *parser) buildOptions() error {
+	for p.accept("ALGORITHM") || p.accept("LOCK") {
+		p.acceptOperator("=")
+		if _, err := p.optionValue(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // indexName consumes the name of an index.
@@ -63,19 +111,19 @@ func (p *parser) indexName() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if name, err = ident.ParseColumnName(name); err == nil && name == ddl.PrimaryIndex {
+	if name, err = ident.ParseIndexName(name); err == nil && name == ddl.PrimaryIndex {
 		err = fault.New(fault.InvalidParameter,
 			"the index name primary is reserved for the primary key; choose another name")
 	}
 	return name, p.at(at, err)
 }
 
-// using consumes USING BTREE, the one kind of index there is.
+// using consumes USING BTREE or USING HASH. As in InnoDB, both give an ordered index.
 func (p *parser) using() error {
 	if !p.accept("USING") {
 		return nil
 	}
-	if !p.accept("BTREE") {
+	if !p.accept("BTREE") && !p.accept("HASH") {
 		return p.unsupported(
 			"USING %s is not supported because all indexes are ordered; remove the clause",
 			fault.Excerpt(p.word(), maxExcerpt))
@@ -83,7 +131,7 @@ func (p *parser) using() error {
 	return nil
 }
 
-// indexColumns consumes (column [ASC], ...).
+// indexColumns consumes (column [(length)] [ASC | DESC], ...).
 func (p *parser) indexColumns(x *indexDef) error {
 	if err := p.expectKind(LeftParen); err != nil {
 		return err
@@ -91,7 +139,8 @@ func (p *parser) indexColumns(x *indexDef) error {
 	for {
 		at := p.i
 		if p.peek().Kind == LeftParen {
-			return p.unsupported("indexes on expressions are not supported; use column names")
+			return p.unsupported("indexes on expressions are not supported; add a generated " +
+				"column, as in c TEXT AS (LOWER(name)), and index that")
 		}
 		name, err := p.existingColumn()
 		if err != nil {
@@ -102,18 +151,16 @@ func (p *parser) indexColumns(x *indexDef) error {
 			return p.fail(fault.InvalidParameter, "an index can have at most %d columns",
 				ddl.MaxIndexColumns)
 		}
-		switch {
-		case p.is("DESC"):
-			return p.unsupported("descending indexes are not supported; remove DESC, since an " +
-				"index can be read in both directions")
-		case p.peek().Kind == LeftParen:
-			return p.unsupported("prefix indexes are not supported; remove the length to index "+
-				"complete values of up to %d bytes", ddl.MaxIndexBytes)
+		part, err := p.indexPart()
+		if err != nil {
+			return err
 		}
-		p.accept("ASC")
-		switch {
+		switch x.parts = append(x.parts, part); {
 		case p.acceptKind(Comma):
 		case p.acceptKind(RightParen):
+			if !slices.ContainsFunc(x.parts, func(p ddl.IndexPart) bool { return p != ddl.IndexPart{} }) {
+				x.parts = nil
+			}
 			return nil
 		default:
 			return p.failExpected("a comma or )")
@@ -121,9 +168,23 @@ func (p *parser) indexColumns(x *indexDef) error {
 	}
 }
 
+// indexPart consumes [(length)] [ASC | DESC].
+func (p *parser) indexPart() (part ddl.IndexPart, err error) {
+	if p.acceptKind(LeftParen) {
+		if part.Prefix, err = strconv.Atoi(p.peek().Text(p.src)); err != nil || part.Prefix < 1 {
+			return part, p.failExpected("a prefix length of at least 1")
+		}
+		p.next()
+		err = p.expectKind(RightParen)
+	}
+	part.Desc = !p.accept("ASC") && p.accept("DESC")
+	return part, err
+}
+
 // addIndex returns x as an action of ALTER TABLE.
 func (x *indexDef) addIndex() *ddl.AddIndex {
-	return &ddl.AddIndex{Name: x.name, Columns: x.columns, Unique: x.unique}
+	return &ddl.AddIndex{Name: x.name, Columns: x.columns, Unique: x.unique, Parts: x.parts,
+		Comment: x.comment, Label: x.label}
 }
 
 // createIndex reads [UNIQUE] INDEX [IF NOT EXISTS] i ON t (column, ...) of
@@ -139,7 +200,7 @@ func (p *parser) createIndex() (Kind, Node, error) {
 			"an index does not block writes")
 	}
 	ifNotExists := p.ifNotExists()
-	if x.name, err = p.indexName(); err != nil {
+	if err = p.newIndexName(&x); err != nil {
 		return 0, nil, err
 	}
 	if err := p.using(); err != nil {
@@ -157,10 +218,13 @@ func (p *parser) createIndex() (Kind, Node, error) {
 	if err := p.indexColumns(&x); err != nil {
 		return 0, nil, err
 	}
-	if err := p.using(); err != nil {
+	if err := p.indexOptions(&x); err != nil {
 		return 0, nil, err
 	}
-	if p.is("WHERE") || p.is("INCLUDE") || p.is("COMMENT") {
+	if err := p.buildOptions(); err != nil {
+		return 0, nil, err
+	}
+	if p.is("WHERE") || p.is("INCLUDE") {
 		return 0, nil, p.unsupported("CREATE INDEX ... %s is not supported; remove the clause",
 			p.word())
 	}
@@ -185,6 +249,9 @@ func (p *parser) dropIndex() (Kind, Node, error) {
 		return 0, nil, err
 	}
 	if n.TableRef, err = p.table(true); err != nil {
+		return 0, nil, err
+	}
+	if err := p.buildOptions(); err != nil {
 		return 0, nil, err
 	}
 	return p.complete(DropIndex, n)
@@ -212,7 +279,8 @@ func (b *tableBuilder) resolveIndexes(t *ddl.Table) error {
 		}
 	}
 	for i, def := range b.indexes {
-		x := ddl.Index{ID: ident.IndexID(i + 1), Name: def.name, Unique: def.unique}
+		x := ddl.Index{ID: ident.IndexID(i + 1), Name: def.name, Unique: def.unique,
+			Parts: def.parts, Comment: def.comment, Label: def.label}
 		for n, name := range def.columns {
 			at := t.Column(name)
 			if at < 0 {

@@ -21,19 +21,16 @@ func (p *parser) createTable() (Kind, Node, error) {
 		return 0, nil, err
 	}
 	b.n.Namespace, b.n.Name = ref.Namespace, ref.Name
-	if p.is("LIKE") || p.is("AS") || p.is(wordSelect) {
-		return 0, nil, p.unsupported("CREATE TABLE ... %s is not supported; list the columns", p.word())
+	if p.is("AS") || p.is(wordSelect) {
+		return 0, nil, p.unsupported("CREATE TABLE ... %s is not supported; list the columns or use "+
+			"CREATE TABLE ... LIKE, then run INSERT ... SELECT", p.word())
 	}
-	if err := b.elements(); err != nil {
-		return 0, nil, err
+	if b.startsLike() {
+		err = b.like()
+	} else {
+		err = b.definition(at)
 	}
-	if err := b.tableOptions(); err != nil {
-		return 0, nil, err
-	}
-	if err := p.end(); err != nil {
-		return 0, nil, err
-	}
-	if err := b.finish(at); err != nil {
+	if err != nil {
 		return 0, nil, err
 	}
 	switch b.n.Kind {
@@ -43,6 +40,48 @@ func (p *parser) createTable() (Kind, Node, error) {
 		return CreateStreamTable, b.n, nil
 	}
 	return CreateUserTable, b.n, nil
+}
+
+// definition consumes the columns and options of the table whose name is at a token.
+func (b *tableBuilder) definition(at int) error {
+	if err := b.elements(); err != nil {
+		return err
+	}
+	if err := b.tableOptions(); err != nil {
+		return err
+	}
+	if err := b.end(); err != nil {
+		return err
+	}
+	return b.finish(at)
+}
+
+// startsLike reports whether LIKE t or (LIKE t) comes next.
+func (b *tableBuilder) startsLike() bool {
+	ahead := *b.parser
+	if !ahead.acceptKind(LeftParen) {
+		return ahead.is("LIKE")
+	}
+	return ahead.accept("LIKE") && !isTypeName(ahead.word()) // not a column of that name
+}
+
+// like consumes LIKE t or (LIKE t).
+func (b *tableBuilder) like() error {
+	enclosed := b.acceptKind(LeftParen)
+	b.next()
+	source, err := b.table(false)
+	if err == nil && enclosed {
+		err = b.expectKind(RightParen)
+	}
+	if b.n.Like = &source; b.n.Kind == "" {
+		b.n.Kind = ddl.UserTable
+	} else if b.n.Kind == ddl.SharedTable {
+		b.n.Access = ddl.Private
+	}
+	if err != nil {
+		return err
+	}
+	return b.end()
 }
 
 // tableKind consumes USER, SHARED or STREAM; "" when none stands there.
@@ -72,7 +111,8 @@ type tableBuilder struct {
 	authorAt int
 	whole    bool // a whole table is read, which may have checks
 
-	defaultBytes string // of the last DEFAULT that was written as x'61' or b'1100001'
+	rules        textRules // the table's default
+	defaultBytes string    // of the last DEFAULT that was written as x'61' or b'1100001'
 }
 
 // elements consumes (column, ..., PRIMARY KEY (...)).
@@ -183,6 +223,14 @@ func (b *tableBuilder) primaryKey() error {
 	if err := b.oneKey(b.i - 2); err != nil {
 		return err
 	}
+	if b.peek().Kind != LeftParen && !b.is("USING") { // MySQL ignores the name too
+		if _, err := b.name("a list of columns in parentheses"); err != nil {
+			return err
+		}
+	}
+	if err := b.using(); err != nil {
+		return err
+	}
 	if err := b.expectKind(LeftParen); err != nil {
 		return err
 	}
@@ -193,15 +241,13 @@ func (b *tableBuilder) primaryKey() error {
 			return err
 		}
 		b.keys, b.keyAt = append(b.keys, strings.ToLower(name)), append(b.keyAt, at)
-		switch {
+		switch b.accept("ASC"); {
 		case b.acceptKind(RightParen):
-			return nil
+			return b.using()
 		case b.acceptKind(Comma):
 		case b.is("DESC"), b.peek().Kind == LeftParen:
 			return b.unsupported("DESC and prefix lengths are not supported in a primary key; " +
 				"remove them (keys can be read in both directions)")
-		case b.accept("ASC") && b.acceptKind(RightParen):
-			return nil
 		default:
 			return b.failExpected("a comma or )")
 		}
@@ -253,7 +299,14 @@ func (b *tableBuilder) finish(at int) error {
 			return b.at(b.columnAt[pos], err)
 		}
 	}
+	if len(b.keys) == 0 {
+		if err := t.AddRowID(); err != nil {
+			return b.at(at, err)
+		}
+	}
 	n.Columns, n.PrimaryKey = t.Columns, t.PrimaryKey
+	n.Collation, n.Collated = b.rules.resolved(), b.rules.enforced
+	n.CollationWarnings = append(n.CollationWarnings, b.rules.warnings()...)
 	if err := b.resolveIndexes(t); err != nil {
 		return err
 	}

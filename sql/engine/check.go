@@ -31,14 +31,14 @@ type rowCondition struct {
 
 // CompileChecks reports whether the CHECK constraints of a table can be enforced: they must name
 // columns of the table, and call only functions that depend on nothing but their arguments.
-// It returns a *fault.Error.
+// It also checks the expressions of generated columns and defaults. It returns a *fault.Error.
 func (e *Engine) CompileChecks(ctx context.Context, t *ddl.Table) error {
 	for i := range t.Checks {
 		if _, err := e.compileCheck(ctx, t, &t.Checks[i]); err != nil {
 			return err
 		}
 	}
-	return nil
+	return e.compileFormulas(ctx, t)
 }
 
 // Violates returns the first CHECK constraint of t that is false for a row, or nil if there is

@@ -59,6 +59,7 @@ type Engine struct {
 	checks *cache.Cache[checkKey, *rowCondition]
 
 	policies *cache.Cache[*ddl.Policy, *policyPlan]
+	formulas *cache.Cache[formulaKey, *formula]
 
 	hits, misses atomic.Int64
 }
@@ -81,6 +82,7 @@ func New(opts Options) *Engine {
 		live:   cache.New[liveKey, *liveQuery](opts.MaxLiveQueries),
 		checks: cache.New[checkKey, *rowCondition](maxChecks),
 
+		formulas: cache.New[formulaKey, *formula](maxChecks),
 		policies: cache.New[*ddl.Policy, *policyPlan](maxPolicies)}
 }
 

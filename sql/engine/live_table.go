@@ -124,7 +124,8 @@ func (x *execution) narrow(b *expr.Builder, s *singleTable, q *predicate.Query) 
 	equal := make(map[int]expr.Eval)
 	for column, constraints := range opt.ColumnConstraints(s.table, s.conditions) {
 		for _, k := range constraints {
-			if k.IsSingle() && k.Cmp == expr.Eq && column < len(def.Columns) {
+			if k.IsSingle() && k.Cmp == expr.Eq && column < len(def.Columns) &&
+				!def.Columns[column].Type.Folded() {
 				equal[column] = c.Compile(k.Values[0])
 			}
 		}
@@ -243,7 +244,8 @@ func (s *singleTable) cell(e *expr.Expr, keys []int) (cell predicate.Cell, ok bo
 		if cell.Call = predicate.Least; call.Name == "max" {
 			cell.Call = predicate.Greatest
 		}
-		ok = ok && (number && t.IsInteger() || t.IsFloat() || t.HasDate() || t.Kind == value.Text)
+		ok = ok && (number && t.IsInteger() || t.IsFloat() || t.HasDate() || t.Kind == value.Text) &&
+			!t.Folded()
 	default:
 		ok = false
 	}

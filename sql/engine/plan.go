@@ -226,6 +226,7 @@ func (x *execution) compile(analyze bool) (*run.Compiler, error) {
 	p := &plan{statement: st}
 	if st.Write != nil {
 		p.write = dml.Compile(c, st, x.engine.Violates, x.engine.openPolicy)
+		p.write.Formulas = x.engine
 	} else {
 		p.query, p.outputs = c.Query(st.Root, expr.FreeIn(st.Exprs()...)), c.CompileAll(st.Exprs())
 	}

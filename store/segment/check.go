@@ -17,6 +17,16 @@ const checkBytes = 1 << 20 // that are read at once
 // must encode and ascend as they are said to. What differs is a
 // fault.Corruption.
 func (f *File) Check(ctx context.Context, want Info) error {
+	return f.CheckKeyed(ctx, want, func(dst []byte, _ int, v value.Value) []byte {
+		return value.AppendKey(dst, v)
+	})
+}
+
+// KeyEncoder appends the encoding of v, which is the value of the i-th column of a primary key.
+type KeyEncoder func(dst []byte, i int, v value.Value) []byte
+
+// CheckKeyed is like Check, for a table whose primary key has its own encoding.
+func (f *File) CheckKeyed(ctx context.Context, want Info, encode KeyEncoder) error {
 	if f.size != want.Bytes || f.rows != want.Rows {
 		return f.damage("it has %d bytes and %d rows, expected %d and %d",
 			f.size, f.rows, want.Bytes, want.Rows)
@@ -36,11 +46,11 @@ func (f *File) Check(ctx context.Context, want Info) error {
 	if got := sum.Sum(nil); !bytes.Equal(got, want.Checksum[:]) {
 		return f.damage("its checksum is %x, expected %x", got, want.Checksum)
 	}
-	return f.checkRows(ctx, &want)
+	return f.checkRows(ctx, &want, encode)
 }
 
 // checkRows reads every row.
-func (f *File) checkRows(ctx context.Context, want *Info) error {
+func (f *File) checkRows(ctx context.Context, want *Info, encode KeyEncoder) error {
 	s := f.Scan(nil, Prune{})
 	defer s.Close()
 	var key, last []byte
@@ -48,7 +58,7 @@ func (f *File) checkRows(ctx context.Context, want *Info) error {
 	for s.Next(ctx) {
 		b := s.Batch()
 		for i, o := range b.Ordinals {
-			key = f.appendKey(key[:0], b, i)
+			key = f.appendKey(key[:0], b, i, encode)
 			if bytes.Compare(last, key) >= 0 {
 				return f.damage("row %d is out of key order", o)
 			}
@@ -77,9 +87,9 @@ func (f *File) checkRows(ctx context.Context, want *Info) error {
 
 // appendKey appends the encoded primary key of a row that was read with all of
 // its columns.
-func (f *File) appendKey(dst []byte, b *Batch, row int) []byte {
-	for _, id := range f.layout.Key {
-		dst = value.AppendKey(dst, b.Columns[f.layout.position(id)][row])
+func (f *File) appendKey(dst []byte, b *Batch, row int, encode KeyEncoder) []byte {
+	for i, id := range f.layout.Key {
+		dst = encode(dst, i, b.Columns[f.layout.position(id)][row])
 	}
 	return dst
 }

@@ -32,6 +32,9 @@ type Column struct {
 	Name             string
 	Precision, Scale int // of a Decimal, which has exactly Scale digits behind the point
 	Dimension        int // of an Embedding: how many numbers it has
+	// Folded marks a column of the key whose rows are not in the order of its bytes. It is used
+	// only by a Writer.
+	Folded bool
 }
 
 // Digits of a decimal of a table.

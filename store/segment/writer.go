@@ -126,6 +126,9 @@ func (l *Layout) properties() *parquet.WriterProperties {
 func (l *Layout) sorting() []parquet.SortingColumn {
 	var columns []parquet.SortingColumn
 	for _, id := range l.Key {
+		if l.Columns[l.position(id)].Folded {
+			break
+		}
 		columns = append(columns, parquet.SortingColumn{
 			ColumnIdx: int32(l.position(id)), NullsFirst: true,
 		})

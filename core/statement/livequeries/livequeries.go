@@ -151,11 +151,15 @@ func parseKey(t *ddl.Table, literals []string) ([]byte, error) {
 	}
 	var pk []byte
 	for i, k := range t.PrimaryKey {
-		v, err := value.Parse(t.Columns[k].Type.Kind, literals[i])
+		typ := &t.Columns[k].Type
+		v, err := value.Parse(typ.Kind, literals[i])
+		if typ.Kind == value.Enum {
+			v, err = typ.Labelled(literals[i])
+		}
 		if err != nil {
 			return nil, err
 		}
-		pk = value.AppendKey(pk, v)
+		pk = typ.AppendKey(pk, v)
 	}
 	return pk, nil
 }

@@ -42,7 +42,7 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 		}
 		return "", fault.New(fault.AlreadyExists, "table %s already exists", t.FullName())
 	}
-	t, warnings, err := n.TableIn(namespace)
+	t, warnings, err := newTable(c, n, namespace)
 	if err != nil {
 		return "", err
 	}
@@ -58,6 +58,9 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 		return "", err
 	}
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
+		return "", err
+	}
+	if err := upgrade.Gate(s.UpgradedTo03).RequireForColumns(t); err != nil {
 		return "", err
 	}
 	if err := s.Checks.CompileChecks(ctx, t); err != nil {

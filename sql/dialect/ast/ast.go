@@ -104,6 +104,14 @@ type CreateTable struct {
 	// ForeignKeys are all that were declared; [CreateTable.TableIn] decides which are enforced.
 	ForeignKeys  []*ddl.AddForeignKey `json:",omitempty"`
 	CounterStart uint64               `json:",omitempty"`
+
+	// Collation is the table's default collation, and Collated is true if it is ENFORCED.
+	// CollationWarnings apply if neither that nor the namespace enforces collations.
+	Collation         string   `json:",omitempty"`
+	Collated          bool     `json:",omitempty"`
+	CollationWarnings []string `json:",omitempty"`
+	// Like is the table whose definition is copied, or nil. There are no columns then.
+	Like *TableRef `json:",omitempty"`
 }
 
 // Tier holds a table's cold tier options; see [ddl.Table].
@@ -120,6 +128,7 @@ type Tier struct {
 func (c *CreateTable) Table() *ddl.Table {
 	t := c.declared()
 	t.DecideAutoIncrement()
+	c.decideCollations(t, &ddl.Namespace{})
 	return t
 }
 

@@ -1,6 +1,10 @@
 package ast
 
-import "github.com/kalamdb/kalamdb-go/sql/ddl"
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
 
 // TableIn is like [CreateTable.Table], but applies the defaults of the namespace that the table is
 // created in, which the parser does not know. It also returns warnings about clauses that have no
@@ -9,6 +13,7 @@ func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []strin
 	t = c.declared()
 	t.Namespace, t.MySQL = ns.Name, ns.MySQL()
 	t.DecideAutoIncrement()
+	warnings = c.decideCollations(t, ns)
 	if t.CounterStart != 0 && t.Counter() < 0 {
 		t.CounterStart, warnings = 0, append(warnings, ddl.NoCounterWarning)
 	}
@@ -20,4 +25,18 @@ func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []strin
 		}
 	}
 	return t, warnings, t.Validate()
+}
+
+// decideCollations gives the text columns of t the collations that are enforced, and returns
+// warnings about the others.
+func (c *CreateTable) decideCollations(t *ddl.Table, ns *ddl.Namespace) (warnings []string) {
+	if c.Collated || ns.MySQL() {
+		t.Collation = c.Collation
+		t.EnforceCollations(ns.Collation())
+		return nil
+	}
+	for i := range t.Columns {
+		t.InheritCollation(&t.Columns[i])
+	}
+	return slices.Clone(c.CollationWarnings)
 }

@@ -41,7 +41,9 @@ func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 				return false
 			}
 			left := c.Args[0]
-			if left.Op == expr.OpCast && column.Type.Kind != value.Text {
+			if column.Type.Folded() {
+				left = left.KeyedColumn()
+			} else if left.Op == expr.OpCast && column.Type.Kind != value.Text {
 				left = left.Args[0]
 			}
 			return left == column && c.Args[1].IsConstant()
@@ -59,6 +61,7 @@ func isAppendable(def *ddl.Table, position int) bool {
 	// An index that is being built fills in only rows that have not changed since it read them.
 	return c.Type.Kind == value.Text && c.Type.Length == 0 && !c.Type.File && !def.IsKey(position) &&
 		position != def.AuthorColumn() && len(def.Checks) == 0 &&
+		c.Type.Restriction == nil && !def.HasGenerated() &&
 		!slices.ContainsFunc(def.Columns, func(c ddl.Column) bool { return c.OnUpdate }) &&
 		!slices.ContainsFunc(def.Indexes, func(x ddl.Index) bool {
 			return x.Building || slices.Contains(x.Columns, c.ID)

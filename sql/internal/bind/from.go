@@ -155,6 +155,7 @@ func (b *binder) tableRelation(t *rel.Table, namespace string) relation {
 			c.label = c.name
 		} else {
 			c.name, c.label = t.Def.Columns[i].Name, t.Def.Columns[i].Shown()
+			c.invisible = t.Def.Columns[i].Invisible
 		}
 		src.columns = append(src.columns, c)
 	}
@@ -318,8 +319,10 @@ func nullable(r relation) relation {
 func (b *binder) usingColumns(j *syntax.Join, left, right relation) (pairs [][2]int) {
 	names := j.Using
 	for _, c := range left.columns {
-		common := func(other *column) bool { return other.name == c.name && !other.hidden }
-		if j.Natural && !c.hidden && slices.ContainsFunc(right.columns, common) {
+		common := func(other *column) bool {
+			return other.name == c.name && !other.hidden && !other.invisible
+		}
+		if j.Natural && !c.hidden && !c.invisible && slices.ContainsFunc(right.columns, common) {
 			names = append(names, syntax.Ident{Name: c.name, Written: c.label})
 		}
 	}

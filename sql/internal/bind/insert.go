@@ -88,7 +88,9 @@ func (b *binder) insertRows(rows [][]syntax.Expr, w *rel.Write, t *rel.Table) {
 func (b *binder) insertColumns(t *rel.Table, names []syntax.Ident) (positions []int) {
 	if len(names) == 0 {
 		for i := range t.Def.Columns {
-			positions = append(positions, i)
+			if !t.Def.Columns[i].Invisible {
+				positions = append(positions, i)
+			}
 		}
 	}
 	for _, name := range names {

@@ -24,7 +24,8 @@ type query struct {
 // query binds a query. outermost is set if the order of its rows is visible.
 func (b *binder) query(q *syntax.Query, outer *scope, outermost bool) *query {
 	if b.open == nil {
-		b.fail(0, unsupported("a subquery is not supported in a CHECK constraint"))
+		b.fail(0, unsupported("a subquery is not supported in a CHECK constraint or a column's "+
+			"definition"))
 	}
 	b.with(q.With, outer)
 	var out *query

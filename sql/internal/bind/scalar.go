@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -198,8 +199,8 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 	if !failed && b.Err() != nil && len(args) > 2 {
 		b.out.Culprit = "escape"
 	}
-	if b.Err() != nil || x.Op != expr.OpColumn || !x.Type.Equal(expr.Text) || !b.isIndexed(x.Index) ||
-		p.Op != expr.OpArg || p.Type.Kind != value.Text {
+	if b.Err() != nil || x.Op != expr.OpColumn || x.Type.Kind != value.Text ||
+		!b.isIndexed(x.Index) || p.Op != expr.OpArg || p.Type.Kind != value.Text {
 		return like
 	}
 	escape := '\\'
@@ -208,7 +209,9 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 		if !ok || v.Kind() != value.Text || len(v.Str()) != 1 {
 			return like
 		}
-		escape = rune(v.Str()[0])
+		if escape = rune(v.Str()[0]); x.Type.Folded() && unicode.IsLetter(escape) {
+			return like // its other case escapes too
+		}
 	}
 	hasPrefix := func(args []value.Value) bool {
 		return pattern.LikePrefix(args[p.Index].Str(), escape) != ""
@@ -219,10 +222,10 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 		return like
 	}
 	bound := func(op expr.Cmp, name, suffix string) *expr.Expr {
-		fn := &expr.Func{Name: name, Unary: func(_ *expr.Frame, v value.Value) value.Value {
-			return value.NewText(pattern.LikePrefix(v.Str(), escape) + suffix)
+		fn := &expr.Func{Name: name, Unary: func(f *expr.Frame, v value.Value) value.Value {
+			return value.NewText(x.Type.Collation.Key(f, pattern.LikePrefix(v.Str(), escape)) + suffix)
 		}}
-		return b.Compare(op, x, expr.Call(fn, expr.Text, p))
+		return expr.Comparison(op, b.Key(x), expr.Call(fn, expr.Text, p), expr.StringDomain)
 	}
 	// No character's encoding starts with 0xFF.
 	return expr.And(bound(expr.Ge, "prefix_start", ""), bound(expr.Lt, "prefix_end", "\xff"), like)

@@ -19,10 +19,11 @@ type column struct {
 	span  syntax.Span
 	expr  *expr.Expr
 
-	table    *rel.Table // set if it is a column of this table, unchanged
-	position int
-	hidden   bool // a system column, which * leaves out
-	aliased  bool // an item of a select list with AS
+	table     *rel.Table // set if it is a column of this table, unchanged
+	position  int
+	hidden    bool // a system column, which * leaves out
+	invisible bool // a declared column that * leaves out
+	aliased   bool // an item of a select list with AS
 
 	// In a column of a view, origin is the table's column that it shows unchanged, if any, and
 	// viewKey is set if it is one of source.key.

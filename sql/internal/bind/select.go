@@ -96,7 +96,8 @@ func (b *binder) inKeyOrder(node *rel.Node, s *scope) *rel.Node {
 	if t == nil || t.Def.Bare != nil || t.Def.Kind == ddl.SystemTable {
 		return node
 	}
-	return b.node(&rel.Sort{Implicit: true, OrderBy: rel.Ascending(t.Key())}, node)
+	node, order := b.sortKeys(node, rel.Ascending(t.Key()))
+	return b.node(&rel.Sort{Implicit: true, OrderBy: order}, node)
 }
 
 // maxColumns is the number of columns after which a select list takes no further item.
@@ -127,7 +128,7 @@ func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
 		}
 		first := len(s.items)
 		for _, c := range columns {
-			if !c.hidden && b.Grow(exprBytes) {
+			if !c.hidden && !c.invisible && b.Grow(exprBytes) {
 				copied := *c
 				s.items = append(s.items, &copied)
 			}
@@ -149,7 +150,7 @@ func (b *binder) selectItem(item syntax.Item, s *scope) *column {
 		if text := b.text.Name(item.Span); strings.IndexAny(text, "(+") == 0 {
 			c.label = text
 		}
-		c.hidden, c.aliased = false, false
+		c.hidden, c.invisible, c.aliased = false, false, false
 	} else {
 		c = column{expr: b.scalar(item.Expr, s), label: b.text.Name(item.Span), span: item.Span}
 		c.name = strings.ToLower(c.label)

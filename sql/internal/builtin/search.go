@@ -36,7 +36,7 @@ func caseOfSearch(args []*expr.Expr) expr.Collation {
 	collated := func(e *expr.Expr) bool {
 		return e.Func != nil && strings.HasPrefix(e.Func.Name, "COLLATE")
 	}
-	if hasBytes(args) || textType(args).Collation != expr.Binary ||
+	if c := textType(args).Collation; hasBytes(args) || c != expr.Binary && c != expr.OfUserID ||
 		slices.ContainsFunc(args, collated) {
 		return expr.Binary
 	}
@@ -86,7 +86,7 @@ func foldText(f *expr.Frame, c expr.Collation, s string) string {
 // sortKeys converts args to strings whose bytes compare as args do under their collation.
 func sortKeys(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
 	keys := asStrings(b, args)
-	if c := textType(args).Collation; c != expr.Binary && !hasBytes(args) {
+	if c := textType(args).Collation; !c.Exact() && !hasBytes(args) {
 		for i, e := range keys {
 			keys[i] = b.Key(b.Collate(e, c))
 		}

@@ -17,6 +17,8 @@ import (
 // version starts like that of MySQL, because clients choose their SQL by it.
 const version = "8.0.40-KalamDB"
 
+var userIDType = expr.Type{Kind: value.Text, Collation: expr.OfUserID}
+
 // sessionFunctions depend on the time, on chance or on the session.
 var sessionFunctions = []Def{
 	clockFunction("now", expr.DateTime), clockFunction("current_timestamp", expr.DateTime),
@@ -27,8 +29,8 @@ var sessionFunctions = []Def{
 	clockFunction("curdate", expr.Date), clockFunction("current_date", expr.Date),
 	clockFunction("utc_date", expr.Date),
 
-	ofSession("current_user", expr.Text, generator(ddl.FuncCurrentUserID)),
-	ofSession("current_user_id", expr.Text, generator(ddl.FuncCurrentUserID)),
+	ofSession("current_user", userIDType, generator(ddl.FuncCurrentUserID)),
+	ofSession("current_user_id", userIDType, generator(ddl.FuncCurrentUserID)),
 	ofSession("current_role", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
 		return value.NewText(string(f.Env.Role))
 	}),

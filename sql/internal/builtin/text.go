@@ -264,7 +264,7 @@ func coercibility(e *expr.Expr) int64 {
 		return null
 	case t.IsNumber() || t.IsTemporal():
 		return number
-	case t.Collation != expr.Binary:
+	case t.Collation.Explicit():
 		return explicit
 	case e.IsConstant():
 		return literal

@@ -65,7 +65,7 @@ func (w *writer) keyOf(carried []value.Value) (pk []byte) {
 		if v.IsNull() {
 			return nil
 		}
-		pk = value.AppendKey(pk, v)
+		pk = w.def.Columns[c].Type.AppendKey(pk, v)
 	}
 	return pk
 }
@@ -157,11 +157,17 @@ func (w *writer) assigned(old *storedRow) (_ []value.Value, err error) {
 			f.Regs[w.Table.First()+a.Column] = next[a.Column]
 		}
 	}
+	if err := w.generate(next); err != nil {
+		return nil, err
+	}
 	if len(w.stamped) > 0 && !slices.Equal(next, before) {
 		for _, i := range w.stamped {
 			if next[i], err = w.assign(i, value.NewTimestamp(f.Env.Now)); err != nil {
 				return nil, err
 			}
+		}
+		if err := w.generate(next); err != nil {
+			return nil, err
 		}
 	}
 	if err := w.checkSameAuthor(before, next); err != nil {

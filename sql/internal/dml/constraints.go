@@ -13,6 +13,9 @@ import (
 // assign converts a value for a column.
 func (w *writer) assign(i int, v value.Value) (value.Value, error) {
 	c := &w.def.Columns[i]
+	if c.Generated != nil {
+		return v, w.blame(c.Name, errGenerated(c))
+	}
 	if v.IsNull() && w.def.IsKey(i) {
 		return v, w.blame(c.Name, fault.New(fault.NotNullViolation,
 			"column %s is part of the primary key and must not be NULL", c.Name))
@@ -25,6 +28,8 @@ func (w *writer) assign(i int, v value.Value) (value.Value, error) {
 func (w *writer) defaultOf(i int) (v value.Value, err error) {
 	c := &w.def.Columns[i]
 	switch d := c.Default; {
+	case c.Generated != nil: // computed once the other columns are complete
+		return v, nil
 	case i == w.author:
 		v = value.NewText(string(w.x.Env.Author()))
 	case d == nil && (c.NotNull || w.def.IsKey(i)):
@@ -35,6 +40,8 @@ func (w *writer) defaultOf(i int) (v value.Value, err error) {
 		if v, err = w.nextCount(); err != nil {
 			return v, err
 		}
+	case d.Func == ddl.FuncExpression:
+		return w.Formulas.EvalDefault(w.x.Ctx, w.x.Env, w.def, i)
 	case d.Func != "":
 		if v, err = w.x.Env.Generate(d.Func); err != nil {
 			return v, err

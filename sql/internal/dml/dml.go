@@ -29,6 +29,7 @@ type Checker func(ctx context.Context, t *ddl.Table, vals []value.Value) (*ddl.C
 // Plan is a compiled write. It is immutable.
 type Plan struct {
 	*rel.Write
+	Formulas   Formulas // must be set before the plan runs
 	check      Checker
 	openPolicy OpenPolicy
 	query      *run.Query // nil for INSERT ... VALUES
@@ -54,6 +55,7 @@ type target struct {
 	stamped []int
 	// movesKeys is set if the assignments may change the primary key or a unique key.
 	movesKeys bool
+	generates bool // the table has generated columns
 }
 
 // Compile compiles a statement that writes.
@@ -94,7 +96,8 @@ func compileValues(c *run.Compiler, list []*expr.Expr) []expr.Eval {
 
 func compileTarget(c *run.Compiler, t *rel.Target) *target {
 	def := t.Table.Def
-	out := &target{Target: t, def: def, author: def.AuthorColumn(), counter: def.Counter()}
+	out := &target{Target: t, def: def, author: def.AuthorColumn(), counter: def.Counter(),
+		generates: def.HasGenerated()}
 	var values []*expr.Expr
 	for _, a := range t.Set {
 		values = append(values, a.Value)
@@ -104,7 +107,7 @@ func compileTarget(c *run.Compiler, t *rel.Target) *target {
 		assigned := slices.ContainsFunc(t.Set, func(a rel.Assignment) bool { return a.Column == i })
 		if !assigned && def.Columns[i].OnUpdate {
 			out.stamped = append(out.stamped, i)
-		} else if !assigned {
+		} else if !assigned && def.Columns[i].Generated == nil {
 			continue
 		}
 		out.movesKeys = out.movesKeys || def.IsKey(i) ||

@@ -129,6 +129,9 @@ func (in *inserter) insertGiven() (err error) {
 		}
 	}
 	in.block.rows--
+	if err := in.generate(in.vals); err != nil {
+		return err
+	}
 	if err := in.checkRow(in.vals); err != nil {
 		return err
 	}

@@ -1,52 +1,67 @@
 package expr
 
 import (
-	"slices"
-	"strings"
-	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 )
 
-// Collation says which texts are equal, and how they sort. It is a set of flags. Every
-// collation other than Binary comes from a COLLATE clause, and takes precedence over Binary.
+// Collation says which texts are equal, and how they sort. Its low bits are the rules, and its high
+// bits their origin. Where two texts meet, the greater Collation applies.
 type Collation uint8
 
-// The flags of collations.
+// The rules of collations.
 const (
-	Binary        Collation = 0 // by code point
-	PadSpace      Collation = 1 << iota
-	IgnoreAccents           // é equals e
-	IgnoreCase
+	Binary        Collation = 0 // by code point; yields to every other collation
+	PadSpace                = Collation(collation.PadSpace)
+	IgnoreAccents           = Collation(collation.IgnoreAccents)
+	IgnoreCase              = Collation(collation.IgnoreCase)
 )
 
-// ParseCollation returns the collation with one of MySQL's names, in lower case.
+// The origins of collations, by rising precedence. As in MySQL, a case-sensitive column wins over
+// a case-insensitive one.
+const (
+	fromColumn Collation = (iota + 1) << 4
+	// OfUserID is the collation of the current user's id. Ids that differ in case belong to
+	// different users, so a policy must tell them apart whatever the column's collation is.
+	OfUserID
+	fromSensitiveColumn
+	fromClause
+)
+
+// ParseCollation returns the collation that a COLLATE clause names, in lower case.
 func ParseCollation(name string) (c Collation, ok bool) {
-	charset, _, _ := strings.Cut(name, "_")
-	if !slices.Contains([]string{"utf8mb4", "utf8mb3", "utf8", "latin1", "ascii"}, charset) {
-		return Binary, name == "binary"
-	}
-	if !strings.Contains(name, "_0900_") && !strings.Contains(name, "_nopad_") {
-		c = PadSpace
-	}
-	switch {
-	case strings.HasSuffix(name, "_as_ci"):
-		return c | IgnoreCase, true
-	case strings.HasSuffix(name, "_ci"):
-		return c | IgnoreCase | IgnoreAccents, true
-	}
-	return c, strings.HasSuffix(name, "_bin") || strings.HasSuffix(name, "_cs")
+	rules, ok := collation.Parse(name)
+	return Collation(rules) | fromClause, ok
 }
+
+func columnCollation(t *ddl.Type) Collation {
+	if !t.Collated {
+		return Binary
+	}
+	rules, _ := collation.Parse(t.Collation)
+	if rules&collation.IgnoreCase == 0 {
+		return Collation(rules) | fromSensitiveColumn
+	}
+	return Collation(rules) | fromColumn
+}
+
+func (c Collation) rules() collation.Rules { return collation.Rules(c) & collation.All }
+
+// Exact reports whether only identical texts are equal.
+func (c Collation) Exact() bool { return c.rules() == 0 }
+
+// Explicit reports whether c comes from a COLLATE clause.
+func (c Collation) Explicit() bool { return c >= fromClause }
 
 // String returns the name of the closest collation of MySQL.
 func (c Collation) String() string {
 	switch {
-	case c == Binary:
+	case c.Exact():
 		return "utf8mb4_0900_bin"
-	case c == PadSpace:
+	case c&IgnoreCase == 0:
 		return "utf8mb4_bin"
 	case c&IgnoreAccents == 0:
 		return "utf8mb4_0900_as_ci"
@@ -55,6 +70,10 @@ func (c Collation) String() string {
 	}
 	return "utf8mb4_0900_ai_ci"
 }
+
+// Folded reports whether t is text whose values are compared, sorted and indexed by their keys
+// under a collation, rather than as they are.
+func (t Type) Folded() bool { return t.Kind == value.Text && !t.Collation.Exact() }
 
 // Collate returns e COLLATE c.
 func (b *Builder) Collate(e *Expr, c Collation) *Expr {
@@ -65,73 +84,77 @@ func (b *Builder) Collate(e *Expr, c Collation) *Expr {
 
 // Fold maps a character to the one that stands for all characters equal to it. Functions that
 // search in text use it, because it keeps the positions of characters.
-func (c Collation) Fold(r rune) rune {
-	if c&IgnoreAccents != 0 && r >= utf8.RuneSelf {
-		var buf [utf8.UTFMax]byte
-		if parts := norm.NFD.Properties(utf8.AppendRune(buf[:0], r)).Decomposition(); parts != nil {
-			r, _ = utf8.DecodeRune(parts)
-		}
-		if i := slices.Index(strokedLetters, unicode.ToLower(r)); i >= 0 {
-			r = rune("odlh"[i])
-		}
-	}
-	if c&IgnoreCase != 0 {
-		r = unicode.ToLower(unicode.ToUpper(r))
-	}
-	return r
-}
+func (c Collation) Fold(r rune) rune { return c.rules().Fold(r) }
 
-// strokedLetters have an accent that Unicode does not decompose.
-var strokedLetters = []rune("øđłħ")
-
-var expansions = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ﬁ': "fi", 'ﬂ': "fl"}
-
-// asciiWeights orders ASCII like the Unicode Collation Algorithm: white space, punctuation
-// and symbols come before digits and letters.
-var asciiWeights = func() (weights [utf8.RuneSelf]byte) {
-	const order = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz"
-	for c := range weights {
-		weights[c] = byte(c)
+// Key returns bytes that compare as s does under the collation.
+func (c Collation) Key(f *Frame, s string) string {
+	rules := c.rules()
+	if len(s) <= bytesPerTick || c&IgnoreCase == 0 {
+		return rules.Key(s)
 	}
-	for i := range len(order) {
-		weights[order[i]] = byte(' ' + i)
-	}
-	return weights
-}()
-
-// appendKey appends a key that compares bytewise as s does under the collation.
-func (c Collation) appendKey(f *Frame, dst []byte, s string) []byte {
-	if c&PadSpace != 0 {
-		s = strings.TrimRight(s, " ")
-	}
-	if c&IgnoreCase == 0 {
-		return append(dst, s...)
-	}
-	for i, r := range s {
-		if i%bytesPerTick == 0 && !f.Tick() {
-			break
+	weights := make([]byte, 0, len(s))
+	for len(s) > 0 && f.Tick() {
+		n := min(len(s), bytesPerTick)
+		for n < len(s) && !utf8.RuneStart(s[n]) {
+			n++
 		}
-		switch r = c.Fold(r); {
-		case r < utf8.RuneSelf:
-			dst = append(dst, asciiWeights[r])
-		case c&IgnoreAccents != 0 && unicode.Is(unicode.Mn, r):
-		case c&IgnoreAccents != 0 && expansions[r] != "":
-			dst = c.appendKey(f, dst, expansions[r])
-		case unicode.In(r, unicode.S, unicode.P, unicode.Z): // after those of ASCII, before digits
-			dst = utf8.AppendRune(append(dst, asciiWeights['$']), r)
-		default:
-			dst = utf8.AppendRune(dst, r)
-		}
+		weights, s = rules.AppendWeights(weights, s[:n]), s[n:]
 	}
-	return dst
+	return rules.Trim(string(weights))
 }
 
 // collationKey returns the key of a text under a collation.
 func collationKey(e *Expr, c Collation) *Expr {
-	if c == Binary {
+	if c.Exact() {
 		return e
 	}
-	return cast(e, Bytes, "key "+c.String(), func(f *Frame, v value.Value) value.Value {
-		return value.NewString(value.Bytes, string(c.appendKey(f, nil, v.Str())))
+	key := cast(e, Bytes, "key "+c.String(), func(f *Frame, v value.Value) value.Value {
+		return value.NewString(value.Bytes, c.Key(f, v.Str()))
+	})
+	key.Func.keyRules = c.rules()
+	return key
+}
+
+// KeyedColumn returns the column of which e is the key under that column's own collation, or nil.
+// Such keys are what the primary key and the indexes store.
+func (e *Expr) KeyedColumn() *Expr {
+	if e.Op != OpCast || e.Func.keyRules == 0 {
+		return nil
+	}
+	if c := e.Args[0]; c.Op == OpColumn && c.Type.Folded() &&
+		c.Type.Collation.rules() == e.Func.keyRules {
+		return c
+	}
+	return nil
+}
+
+// withIndexableEquality adds to an exact equality of a folded column the equality of the keys,
+// which it implies and an index can be searched for.
+func withIndexableEquality(equality *Expr) *Expr {
+	for i, column := range equality.Args {
+		other := equality.Args[1-i]
+		if column.Op == OpColumn && column.Type.Folded() && other.Type.Kind == value.Text &&
+			other.IsConstant() {
+			c := column.Type.Collation
+			return And(Comparison(Eq, collationKey(column, c), collationKey(other, c), StringDomain),
+				equality)
+		}
+	}
+	return equality
+}
+
+// asLabel replaces text by the label of an ENUM that equals it under the ENUM's collation. The
+// two can then be compared exactly, which lets an index on the ENUM be used.
+func asLabel(text *Expr, enum Type) *Expr {
+	rules := enum.Collation.rules()
+	labels := make(map[string]string, len(enum.Labels))
+	for _, label := range enum.Labels {
+		labels[rules.Key(label)] = label
+	}
+	return cast(text, Text, "label", func(f *Frame, v value.Value) value.Value {
+		if label, ok := labels[enum.Collation.Key(f, v.Str())]; ok {
+			return value.NewText(label)
+		}
+		return v
 	})
 }

@@ -139,6 +139,9 @@ func (b *Builder) GroupKey(e *Expr) *Expr { return b.Key(b.Rounded(e)) }
 // Compare returns x op y.
 func (b *Builder) Compare(op Cmp, x, y *Expr) *Expr {
 	x, y, domain := b.Comparable(x, y)
+	if op == Eq && domain == StringDomain {
+		return withIndexableEquality(Comparison(op, x, y, domain))
+	}
 	return Comparison(op, x, y, domain)
 }
 
@@ -178,10 +181,15 @@ func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 		return x, y, max(DomainOf(x.Type), DomainOf(y.Type))
 	case t.Kind == value.UUID && u.Kind == value.UUID:
 		return x, y, StringDomain
-	case t.Kind == value.UUID && u.Kind == value.Text && u.Collation == Binary:
+	case t.Kind == value.UUID && u.Kind == value.Text &&
+		(u.Collation.Exact() || !u.Collation.Explicit()):
 		return b.Convert(x, Text), cast(y, Text, "uuid", canonicalUUID), StringDomain
 	case t.Kind == value.Bytes:
 		return x, b.comparedString(b.BytesParam(y)), StringDomain
+	case t.Labels != nil && !t.Collation.Exact() && u.Equal(Text):
+		return b.Convert(x, Text), asLabel(y, t), StringDomain
+	case u.Labels != nil && !u.Collation.Exact() && t.Equal(Text):
+		return asLabel(x, u), b.Convert(y, Text), StringDomain
 	}
 	c := max(x.Type.Collation, y.Type.Collation)
 	return collationKey(b.comparedString(x), c), collationKey(b.comparedString(y), c), StringDomain

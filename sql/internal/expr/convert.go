@@ -232,7 +232,7 @@ func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
 func (b *Builder) castText(
 	e *Expr, length int, call func(*Expr, func(*Frame, value.Value) value.Value) *Expr,
 ) *Expr {
-	if length < 0 && e.Type.Kind != value.Bytes && e.Type.Collation == Binary {
+	if length < 0 && e.Type.Kind != value.Bytes && !e.Type.Collation.Explicit() {
 		return b.Convert(e, Text)
 	}
 	return call(b.Convert(e, Text), func(_ *Frame, v value.Value) value.Value {

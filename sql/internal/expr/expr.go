@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 )
 
 // Op is the operation of an expression.
@@ -81,6 +82,8 @@ type Func struct {
 	AcceptsNull bool // only for Call and Prepare
 	Total       bool // returns NULL only if an argument is NULL
 	Volatile    bool
+
+	keyRules collation.Rules // of a cast to the key of a text
 }
 
 // Subquery is a query inside an expression.

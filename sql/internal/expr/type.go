@@ -43,7 +43,8 @@ func Decimal(scale int) Type {
 // ColumnType returns the type of a column's values.
 func ColumnType(t ddl.Type) Type {
 	unknownScale := t.Kind == value.Decimal && t.Precision == 0
-	return Type{Kind: t.Kind, Scale: t.Scale, Unrounded: unknownScale, Labels: t.Labels}
+	return Type{Kind: t.Kind, Scale: t.Scale, Unrounded: unknownScale, Labels: t.Labels,
+		Collation: columnCollation(&t)}
 }
 
 // TypeOf returns the type of a literal or parameter that has the value v.

@@ -20,6 +20,9 @@ func constraintsOf(c *expr.Expr, t *rel.Table) (list []columnConstraint) {
 	independent := func(e *expr.Expr) bool { return !e.Volatile && !readsTable(e.Free, t) }
 	add := func(operand *expr.Expr, constraint rel.Constraint) {
 		column, approximate, ok := columnOf(operand, t, constraint.Cmp)
+		if operand.Type.Folded() && c.Op != expr.OpIsNull && c.Op != expr.OpNot {
+			return // compared by its bytes, but indexed by its keys
+		}
 		if ok && !(approximate && constraint.Cmp == expr.NullSafeEq) {
 			constraint.Approximate, constraint.Condition = approximate, c
 			list = append(list, columnConstraint{column, constraint})
@@ -58,7 +61,9 @@ func readsTable(regs expr.Set, t *rel.Table) bool {
 // columnOf returns the position of the stored column that e reads, if e is that column or a
 // conversion of it that keeps its order.
 func columnOf(e *expr.Expr, t *rel.Table, op expr.Cmp) (position int, approximate, ok bool) {
-	if e.Op == expr.OpCast {
+	if column := e.KeyedColumn(); column != nil {
+		e = column
+	} else if e.Op == expr.OpCast {
 		from, to := e.Args[0].Type, e.Type
 		approximate = from.IsExact() && to.IsFloat()
 		widens := from.Kind >= value.Int8 && from.Kind <= to.Kind && to.Kind <= value.Int64

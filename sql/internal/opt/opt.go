@@ -248,6 +248,7 @@ func (o *Optimizer) project(n *rel.Node, op *rel.Project, req request) planned {
 		return !req.need.Has(item.Reg)
 	})}
 	req.need = req.need.Union(expr.FreeIn(used.Exprs()...))
+	req.order = byCollatedColumns(req.order, definitions)
 	req.keepOrderOf(n.Inputs[0])
 	p := o.plan(n.Inputs[0], req)
 	if len(used.Items) > 0 {

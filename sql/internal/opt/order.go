@@ -11,7 +11,8 @@ import (
 // commonTerms returns the number of leading terms that two orders share.
 func commonTerms(a, b []rel.Order) int {
 	n := 0
-	for n < min(len(a), len(b)) && a[n].Expr.Index == b[n].Expr.Index && a[n].Desc == b[n].Desc {
+	for n < min(len(a), len(b)) && a[n].Expr.Index == b[n].Expr.Index && a[n].Desc == b[n].Desc &&
+		a[n].ByKey == b[n].ByKey {
 		n++
 	}
 	return n
@@ -111,4 +112,16 @@ func (o *Optimizer) window(n *rel.Node, op *rel.Window, req request) planned {
 
 func usedCalls(calls []*rel.Call, need expr.Set) []*rel.Call {
 	return slices.DeleteFunc(slices.Clone(calls), func(c *rel.Call) bool { return !need.Has(c.Reg) })
+}
+
+// byCollatedColumns replaces the terms of an order that are defined as keys of folded columns by
+// those columns, so that a scan can tell whether it provides them.
+func byCollatedColumns(order []rel.Order, definitions map[int]*expr.Expr) []rel.Order {
+	for i, term := range order {
+		if d := definitions[term.Expr.Index]; d != nil && d.KeyedColumn() != nil {
+			order = slices.Clone(order)
+			order[i].Expr, order[i].ByKey = d.KeyedColumn(), true
+		}
+	}
+	return order
 }

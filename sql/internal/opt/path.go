@@ -71,13 +71,16 @@ func (p *path) provides(t *rel.Table, fixed []int, order []rel.Order, groupTerms
 	for skipSettled(); terms < len(order); terms++ {
 		term := order[terms]
 		column := term.Expr.Index - t.First()
+		byBytes, part := term.Expr.Type.Folded() && !term.ByKey, rel.KeyPart(p.index, next)
+		backward := term.Desc != part.Desc
 		switch {
-		case settled(column):
+		case settled(column) && !byBytes:
 		case len(def.PrimaryKey) > 0 && !slices.ContainsFunc(def.PrimaryKey, func(c int) bool {
 			return !settled(c)
 		}):
-		case next < len(p.columns) && p.columns[next] == column && (!directed || term.Desc == reverse):
-			reverse, directed = term.Desc, true
+		case next < len(p.columns) && p.columns[next] == column && !byBytes && part.Prefix == 0 &&
+			(!directed || backward == reverse):
+			reverse, directed = backward, true
 			next++
 			skipSettled()
 		case next == len(p.columns) && p.index != nil &&
@@ -107,8 +110,12 @@ func (p *path) covers(t *rel.Table, need expr.Set) bool {
 	}
 	for _, reg := range need {
 		column := reg - t.FirstStored()
-		if column >= 0 && reg < t.First()+len(t.Columns) && !slices.Contains(p.columns, column) &&
-			!slices.Contains(def.PrimaryKey, column) {
+		if column < 0 || reg >= t.First()+len(t.Columns) {
+			continue
+		}
+		at := slices.Index(p.columns, column)
+		whole := at >= 0 && p.index.Part(at).Prefix == 0 || def.IsKey(column)
+		if !whole || def.Columns[column].Type.Folded() {
 			return false
 		}
 	}

@@ -73,7 +73,8 @@ func equalities(conditions []*expr.Expr, within, known expr.Set, outer bool) exp
 			continue
 		}
 		for i, side := range c.Args {
-			if side.Op == expr.OpCast && side.Args[0].Type.Kind != value.Text { // one to one
+			if side.Op == expr.OpCast && side.Args[0].Type.Kind != value.Text || // one to one
+				side.KeyedColumn() != nil {
 				side = side.Args[0]
 			}
 			if side.Op == expr.OpColumn && within.Has(side.Index) && determines(known, c.Args[1-i], outer) {

@@ -121,6 +121,9 @@ type Bound struct {
 type Order struct {
 	Expr *expr.Expr
 	Desc bool
+	// ByKey orders a folded column by its collation's keys rather than by its bytes. It occurs only
+	// in the orders that the optimizer asks of an operator's input.
+	ByKey bool
 }
 
 // Sort orders rows. It is stable.

@@ -96,7 +96,7 @@ func haveSameRows(a, b *Table) bool {
 
 // hasOneEncoding reports whether equal values of a type are identical.
 func hasOneEncoding(t expr.Type) bool {
-	return !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding
+	return !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding && !t.Folded()
 }
 
 // ReplaceColumn returns e with one column in the place of another. It does not look inside

@@ -93,6 +93,14 @@ type Scan struct {
 	Suggestion []string
 }
 
+// KeyPart returns the options of the i-th key column of an index, or of the primary key for nil.
+func KeyPart(x *ddl.Index, i int) ddl.IndexPart {
+	if x == nil {
+		return ddl.IndexPart{}
+	}
+	return x.Part(i)
+}
+
 // Range has, for each leading key column, the constraints on it.
 type Range [][]Constraint
 
@@ -101,7 +109,7 @@ type Constraint struct {
 	// Cmp compares the column with Values. With Eq or NullSafeEq, there may be several, and
 	// the column equals one of them. Ne stands for IS NOT NULL.
 	Cmp    expr.Cmp
-	Values []*expr.Expr
+	Values []*expr.Expr // for a folded column, the keys of its collation
 	// Subquery, if set, supplies the values instead, in its column Column.
 	Subquery *expr.Subquery
 	Column   int

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -114,11 +115,16 @@ func (c *Cursor) Next() bool {
 // SkipGroup skips the remaining rows that agree with the current one on the leading key columns.
 func (c *Cursor) SkipGroup() {
 	var prefix []byte
-	for _, i := range c.spec.KeyColumns[:c.spec.GroupPrefix] {
-		prefix = value.AppendKey(prefix, c.regs[i])
+	columns := c.spec.Table.Stored().Columns
+	for n, i := range c.spec.KeyColumns[:c.spec.GroupPrefix] {
+		prefix = rel.KeyPart(c.spec.Index, n).AppendKey(prefix, &columns[i].Type, c.regs[i])
 	}
 	if c.skipTo = prefix; !c.spec.Reverse {
 		c.skipTo = row.PrefixEnd(prefix)
+	}
+	if c.skipTo == nil { // the NULLs of a descending column come last
+		c.open, c.left = false, nil
+		return
 	}
 	c.open = c.begin(c.span)
 }

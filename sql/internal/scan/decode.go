@@ -6,7 +6,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -94,26 +96,24 @@ func (c *Cursor) decodeKeys(entry, pk []byte) bool {
 	if c.incomplete = nil; len(spec.all) == 0 {
 		return true
 	}
-	if entry != nil && !spec.fromKeys && !c.decodeKey(entry,
+	if entry != nil && !spec.fromKeys && !c.decodeKey(entry, spec.Index,
 		spec.KeyColumns[:len(spec.Index.Columns)]) {
 		return false
 	}
-	return c.decodeKey(pk, spec.Table.Stored().PrimaryKey)
+	return c.decodeKey(pk, nil, spec.Table.Stored().PrimaryKey)
 }
 
-func (c *Cursor) decodeKey(key []byte, positions []int) bool {
+func (c *Cursor) decodeKey(key []byte, x *ddl.Index, positions []int) bool {
 	columns := c.spec.Table.Stored().Columns
-	for _, i := range positions {
+	for n, i := range positions {
 		t := &columns[i].Type
-		v, rest, err := value.CutKey(key, t.Kind)
-		switch { // a key has neither the scale nor the label
+		v, rest, err := rel.KeyPart(x, n).CutKey(key, t)
+		switch { // a key does not have the scale
 		case err != nil:
 			c.frame.Fail(err)
 			return false
 		case v.Kind() == value.Decimal:
 			v = decimal.Of(v).Round(t.Scale, decimal.HalfUp).Value()
-		case v.Kind() == value.Enum:
-			v = t.Label(v)
 		}
 		c.regs[i], key = v, rest
 	}

@@ -19,6 +19,7 @@ type Span struct {
 // Ranges computes the spans that a scan reads. It is immutable.
 type Ranges struct {
 	types  []*ddl.Type // of the key columns
+	index  *ddl.Index  // nil for the primary key
 	ranges [][]columnRange
 }
 
@@ -67,6 +68,9 @@ func CompileRanges(c *expr.Compiler, def *ddl.Table, keyColumns []int, ranges []
 	return r
 }
 
+// OfIndex makes the spans those of an index. It must be called before the ranges are shared.
+func (r *Ranges) OfIndex(x *ddl.Index) { r.index = x }
+
 // SpanBuffer is the memory for spans, which a scan reuses each time that it restarts.
 type SpanBuffer struct {
 	spans          []Span
@@ -74,6 +78,7 @@ type SpanBuffer struct {
 	prefixes, next [][]byte
 	values         []value.Value
 	charged        int
+	part           ddl.IndexPart // of the key column that is being encoded
 
 	// Room for the usual single span.
 	spanRoom   [1]Span
@@ -113,7 +118,7 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 	b.prefixes = append(b.prefixes[:0], nil)
 	for i := range columns {
 		column := &columns[i]
-		if column.equal == nil {
+		if b.part = rel.KeyPart(r.index, i); column.equal == nil {
 			b.addBounded(f, r.types[i], column.bounds)
 			return
 		}
@@ -167,7 +172,11 @@ func (b *SpanBuffer) addPrefixes(whole bool) {
 func (b *SpanBuffer) addBounded(f *expr.Frame, t *ddl.Type, bounds []bound) {
 	for _, prefix := range b.prefixes {
 		s := Span{Lo: prefix, Hi: b.end(prefix)}
-		if len(bounds) > 0 { // no comparison is true for NULL
+		switch { // no comparison is true for NULL
+		case len(bounds) == 0:
+		case b.part.Desc:
+			s.Hi = b.key(prefix, value.NullValue)
+		default:
 			s.Lo = b.end(b.key(prefix, value.NullValue))
 		}
 		for _, k := range bounds {
@@ -183,10 +192,16 @@ func (b *SpanBuffer) addBounded(f *expr.Frame, t *ddl.Type, bounds []bound) {
 
 func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v value.Value) {
 	if v.IsNull() {
-		s.Hi = s.Lo
+		s.Hi = []byte{}
 		return
 	}
 	lower, upper := Limits(t, k.cmp, v, k.approximate)
+	if b.part.Prefix > 0 { // values on both sides of a limit may share its prefix
+		lower.Inclusive, upper.Inclusive = true, true
+	}
+	if b.part.Desc {
+		lower, upper = upper, lower
+	}
 	if !lower.Value.IsNull() {
 		key := b.key(prefix, lower.Value)
 		if !lower.Inclusive {
@@ -210,7 +225,7 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 // key returns prefix followed by the encoding of v.
 func (b *SpanBuffer) key(prefix []byte, v value.Value) []byte {
 	start := len(b.keys)
-	b.keys = value.AppendKey(append(b.keys, prefix...), v)
+	b.keys = b.part.AppendFolded(append(b.keys, prefix...), v)
 	return slices.Clip(b.keys[start:])
 }
 

@@ -60,7 +60,7 @@ func Compile(c *expr.Compiler, s *rel.Scan, ranges *Ranges, constraints map[int]
 			spec.late = append(spec.late, i)
 		}
 		spec.all = append(spec.all, i)
-		spec.fromKeys = spec.fromKeys && def.IsKey(i)
+		spec.fromKeys = spec.fromKeys && def.IsKey(i) && !def.Columns[i].Type.Folded()
 	}
 	spec.ids = []ident.ColumnID{}
 	for _, i := range spec.all {
@@ -83,8 +83,10 @@ func (s *Spec) compileConditions(c *expr.Compiler, constraints map[int][]rel.Con
 			continue
 		}
 		condition := coldCondition{column: column, test: c.TestAll(own)}
+		// A segment's least and greatest values are those by bytes, not by the collation.
+		folded := s.Table.Stored().Columns[column].Type.Folded()
 		for _, k := range constraints[column] {
-			if slices.Contains(own, k.Condition) && k.Cmp != expr.Ne && k.Cmp != expr.NullSafeEq {
+			if !folded && slices.Contains(own, k.Condition) && k.Cmp != expr.Ne && k.Cmp != expr.NullSafeEq {
 				condition.bounds = append(condition.bounds,
 					bound{cmp: k.Cmp, approximate: k.Approximate, values: c.CompileAll(k.Values)})
 			}

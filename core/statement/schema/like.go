@@ -1,0 +1,45 @@
+package schema
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// newTable returns the definition that a CREATE TABLE declares, or copies with LIKE.
+func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
+	t *ddl.Table, warnings []string, err error,
+) {
+	if n.Like == nil {
+		return n.TableIn(ns)
+	}
+	source, err := c.Table(n.Like)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The statement's kind has decided who may run it, so the source can't change it.
+	if source.Kind != n.Kind {
+		if source.Kind == ddl.SystemTable {
+			return nil, nil, fault.New(fault.Unsupported,
+				"the definition of system table %s can't be copied; list the columns", source.FullName())
+		}
+		return nil, nil, fault.New(fault.InvalidParameter, "%s is a %s table; write CREATE %[2]s "+
+			"TABLE %s LIKE %[1]s", source.FullName(), source.Kind, n.Name)
+	}
+	t = &ddl.Table{Namespace: ns.Name, Name: n.Name, Kind: source.Kind, MySQL: source.MySQL,
+		Columns: slices.Clone(source.Columns), PrimaryKey: source.PrimaryKey,
+		Checks: source.VerifiedChecks(), Access: n.Access, TTL: source.TTL, Scope: source.Scope,
+		Author: source.Author, Storage: source.Storage, UserStorage: source.UserStorage,
+		Flush: source.Flush, DeletedRetention: source.DeletedRetention, Collation: source.Collation,
+		Collated: source.Collated, Codec: source.Codec, Comment: source.Comment}
+	for i := range t.Columns {
+		t.Columns[i].Fill = nil
+	}
+	t.Indexes = slices.DeleteFunc(slices.Clone(source.Indexes), func(x ddl.Index) bool {
+		return x.Building
+	})
+	return t, nil, t.Validate()
+}

@@ -1,0 +1,49 @@
+package live
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+)
+
+// Under a case-insensitive collation, an UPDATE can change a primary key from 'ann' to 'Ann' and
+// leave it the same key. Clients compare keys exactly, so they are sent a delete and an insert.
+
+// respellsKey reports whether an update has changed the spelling of the primary key.
+func (im *images) respellsKey(q *predicate.Query) bool {
+	return slices.ContainsFunc(q.Table.PrimaryKey, func(k int) bool {
+		return im.before[k] != im.after[k]
+	})
+}
+
+// splitUpdate returns the delete and the insert that replace the event of an update.
+func splitUpdate(q *predicate.Query, im *images, update *Event) (removal, insert *Event, err error) {
+	old, err := project(q, im.before)
+	if err != nil {
+		return nil, nil, err
+	}
+	now, err := project(q, im.after)
+	if err != nil {
+		return nil, nil, err
+	}
+	removal = &Event{Type: Delete, Reason: Leave, Seq: im.seq, row: im.seq, old: update.old,
+		Columns: q.Columns}
+	removal.setOld(q, im.before, old, nil)
+	removal.measure()
+	insert = &Event{Type: Insert, Reason: Enter, Seq: im.seq, row: im.seq, old: update.old,
+		Columns: q.Columns}
+	insert.Rows = append(insert.Rows, now)
+	insert.measure()
+	return removal, insert, nil
+}
+
+// withoutRespelled returns old without the rows whose key is spelled differently in now.
+func withoutRespelled(old, now []*entry) []*entry {
+	byID := make(map[string]*entry, len(now))
+	for _, e := range now {
+		byID[e.id] = e
+	}
+	return slices.DeleteFunc(slices.Clone(old), func(e *entry) bool {
+		return byID[e.id] != nil && !slices.Equal(e.key, byID[e.id].key)
+	})
+}

@@ -1,0 +1,85 @@
+package ddl
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
+
+// Shown returns the index's name in the case in which it was declared.
+func (x *Index) Shown() string { return cmp.Or(x.Label, x.Name) }
+
+// AppendKey appends the encoding that an index holds for a value of a column of type t.
+func (p IndexPart) AppendKey(dst []byte, t *Type, v value.Value) []byte {
+	return p.AppendFolded(dst, t.fold(v))
+}
+
+// AppendFolded is like [IndexPart.AppendKey] for a value that is already folded.
+func (p IndexPart) AppendFolded(dst []byte, v value.Value) []byte {
+	if p.Prefix > 0 && len(v.Str()) > p.Prefix {
+		v = value.NewString(v.Kind(), prefixOf(v, p.Prefix))
+	}
+	start := len(dst)
+	if dst = value.AppendKey(dst, v); p.Desc {
+		invert(dst[start:]) // reverses the order, because no encoding is a prefix of another
+	}
+	return dst
+}
+
+// CutKey is like [Type.CutKey] for what [IndexPart.AppendKey] wrote.
+func (p IndexPart) CutKey(src []byte, t *Type) (v value.Value, rest []byte, err error) {
+	if !p.Desc {
+		return t.CutKey(src)
+	}
+	plain := slices.Clone(src)
+	invert(plain)
+	v, rest, err = t.CutKey(plain)
+	return v, src[len(src)-len(rest):], err
+}
+
+func invert(b []byte) {
+	for i := range b {
+		b[i] = ^b[i]
+	}
+}
+
+// prefixOf returns the first n characters of text, or n bytes of a longer binary value.
+func prefixOf(v value.Value, n int) string {
+	s := v.Str()
+	if v.Kind() != value.Text {
+		return s[:n]
+	}
+	for i := range s {
+		if n--; n < 0 {
+			return s[:i]
+		}
+	}
+	return s
+}
+
+// sql returns the options as they follow a column's name.
+func (p IndexPart) sql() (s string) {
+	if p.Prefix > 0 {
+		s = "(" + strconv.Itoa(p.Prefix) + ")"
+	}
+	if p.Desc {
+		s += " DESC"
+	}
+	return s
+}
+
+func (t *Table) validatePart(x *Index, p IndexPart, c *Column) error {
+	switch k := c.Type.Kind; {
+	case p.Prefix == 0:
+	case k != value.Text && k != value.Bytes:
+		return t.invalid(fault.InvalidParameter, "has a prefix length for column %s in index %s; "+
+			"only text and binary columns accept one", c.Name, x.Name)
+	case p.Prefix < 0 || p.Prefix > MaxIndexBytes:
+		return t.invalid(fault.InvalidParameter, "has the prefix length %d for column %s in index "+
+			"%s; it must be 1 to %d", p.Prefix, c.Name, x.Name, MaxIndexBytes)
+	}
+	return nil
+}
