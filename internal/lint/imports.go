@@ -81,6 +81,7 @@ var owners = []struct{ library, folder string }{
 	{"github.com/parquet-go/parquet-go", "tests/foreign"},
 	{"github.com/jackc/pgx", "tests"},
 	{"modernc.org/sqlite", "tests/oracle"},
+	{"github.com/go-sql-driver/mysql", "tests/mysqlwire"},
 	{"github.com/go-sql-driver/mysql", "tests/mariadb"},
 }
 

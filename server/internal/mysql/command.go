@@ -188,7 +188,7 @@ type killRequest struct {
 const maxKillText = 256
 
 func parseKill(sql string) (req killRequest, ok bool) {
-	if len(sql) > maxKillText || !strings.Contains(sql, "KILL") && !strings.Contains(sql, "kill") {
+	if len(sql) > maxKillText || !containsKill(sql) {
 		return req, false
 	}
 	tokens, err := dialect.Lex(sql, dialect.Limits{}.WithDefaults())
@@ -204,6 +204,15 @@ func parseKill(sql string) (req killRequest, ok bool) {
 	}
 	req.id, err = strconv.ParseUint(tokens[len(tokens)-1].Text(sql), 10, 64)
 	return req, err == nil
+}
+
+func containsKill(sql string) bool {
+	for i := 0; i+len("kill") <= len(sql); i++ {
+		if sql[i]|0x20 == 'k' && strings.EqualFold(sql[i:i+len("kill")], "kill") {
+			return true
+		}
+	}
+	return false
 }
 
 // kill ends another connection or its running statement. A connection that the caller may not

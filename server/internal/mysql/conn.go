@@ -76,7 +76,6 @@ func newConn(ctx context.Context, s *Server, socket net.Conn) *conn {
 
 // serve runs the connection until it ends.
 func (c *conn) serve() {
-	defer c.server.unregister(c)
 	defer c.recoverPanic()
 	defer c.release()
 	err := c.handshake()
@@ -104,8 +103,8 @@ func (c *conn) recoverPanic() {
 
 // release closes the socket and frees all that the connection holds.
 func (c *conn) release() {
+	c.server.unregister(c) // first, so that a client that sees the close can connect again
 	c.abort()
-	c.endCommand()
 	c.memory.Close()
 	c.statementMemory.Close()
 	if c.session != nil {
