@@ -155,7 +155,8 @@ func (a *alteration) free(name string) error {
 		return nil
 	}
 	return fault.New(fault.AlreadyExists, "table %s already has a column named %s",
-		a.t.FullName(), name)
+		a.t.FullName(), name).
+		WithMySQL(fault.MySQLDuplicateColumn)
 }
 
 func (a *alteration) notKey(i int, what string) error {

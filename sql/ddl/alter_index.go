@@ -32,7 +32,8 @@ func (add *AddIndex) apply(a *alteration) error {
 			return nil
 		}
 		return fault.New(fault.AlreadyExists, "table %s already has an index named %s",
-			a.t.FullName(), add.Name)
+			a.t.FullName(), add.Name).
+			WithMySQL(fault.MySQLDuplicateIndex)
 	}
 	x := Index{Name: add.Name, Unique: add.Unique, Building: true, Parts: add.Parts,
 		Comment: add.Comment, Label: add.Label}

@@ -44,7 +44,8 @@ func (c *Column) checkLength(v value.Value) error {
 	if n > c.Type.Length {
 		return fault.New(fault.ValueOutOfRange,
 			"value is too long for column %s: the limit is %d %s, got %d",
-			c.Name, c.Type.Length, unit, n)
+			c.Name, c.Type.Length, unit, n).
+			WithMySQL(fault.MySQLDataTooLong)
 	}
 	return nil
 }

@@ -181,7 +181,8 @@ func TestTypes(t *testing.T) {
 	nullable, _ := types[0].Nullable()
 	precision, scale, _ := types[11].DecimalSize()
 	_, computedScale, _ := types[len(types)-1].DecimalSize()
-	if got := fmt.Sprint(nullable, precision, scale, computedScale, " ", types[len(types)-2].DatabaseTypeName()); got != "false 20 4 4 BIGINT" {
+	got := fmt.Sprint(nullable, precision, scale, computedScale, " ", types[len(types)-2].DatabaseTypeName())
+	if got != "false 20 4 4 BIGINT" {
 		t.Errorf("metadata: %s", got)
 	}
 }
@@ -229,7 +230,7 @@ func TestErrors(t *testing.T) {
 		number    uint16
 		state     string
 	}{
-		{"SELECT FROM", 1064, "42000"},
+		{"SELECT 1 +* 2", 1064, "42000"},
 		{"SELECT * FROM missing", 1146, "42S02"},
 		{"SELECT missing FROM t", 1054, "42S22"},
 		{"CREATE TABLE t (id INT PRIMARY KEY)", 1050, "42S01"},

@@ -112,7 +112,7 @@ func TestServer_boundsSilentAndCutConnections(t *testing.T) {
 
 func TestServer_refusesOversizedCommands(t *testing.T) {
 	t.Parallel()
-	s := start(t, "KALAMDB_LIMITS_BODY_SIZE=64KiB")
+	s := start(t, "KALAMDB_LIMITS_BODY_SIZE=64KiB", "KALAMDB_LIMITS_SQL_SIZE=64KiB")
 	c := root(t, s)
 	id := c.prepare("SELECT LENGTH(?)")
 	piece := "\x18" + id + "\x00\x00" + strings.Repeat("x", 40_000)

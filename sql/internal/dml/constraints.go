@@ -34,7 +34,8 @@ func (w *writer) defaultOf(i int) (v value.Value, err error) {
 		v = value.NewText(string(w.x.Env.Author()))
 	case d == nil && (c.NotNull || w.def.IsKey(i)):
 		return v, fault.New(fault.NotNullViolation,
-			"column %s requires a value because it has no default", c.Name)
+			"column %s requires a value because it has no default", c.Name).
+			WithMySQL(fault.MySQLNoDefault)
 	case d == nil || d.Null:
 	case i == w.counter:
 		if v, err = w.nextCount(); err != nil {
