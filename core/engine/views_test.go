@@ -70,11 +70,14 @@ func TestEngine_ViewsOutliveChangesOfTheirTables(t *testing.T) {
 	b.Run(root, "ALTER TABLE chat.tags ADD COLUMN content TEXT")
 	b.Want(alice, "1 1 a t A", "SELECT * FROM chat.v")
 	b.Want(alice, "A", "SELECT `UPPER(content)` FROM chat.v")
-	for sql, code := range map[string]fault.Code{"ALTER TABLE chat.tags DROP COLUMN tag": fault.ColumnNotFound, "DROP TABLE chat.tags": fault.TableNotFound} {
+	for sql, code := range map[string]fault.Code{
+		"ALTER TABLE chat.tags DROP COLUMN tag": fault.ColumnNotFound, "DROP TABLE chat.tags": fault.TableNotFound,
+	} {
 		if warnings := b.Run(root, sql).Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "chat.v") {
 			t.Errorf("%s warns %q", sql, warnings)
 		}
-		if err := b.Fails(root, code, "SELECT 1 FROM chat.v"); !strings.Contains(err.Error(), "view chat.v is invalid") || fault.From(err).Position != 15 {
+		err := b.Fails(root, code, "SELECT 1 FROM chat.v")
+		if !strings.Contains(err.Error(), "view chat.v is invalid") || fault.From(err).Position != 15 {
 			t.Errorf("after %s: %+v", sql, err)
 		}
 		b.Run(root, "DROP TABLE IF EXISTS chat.tags; CREATE TABLE chat.tags (tag TEXT, id BIGINT PRIMARY KEY)")
@@ -130,7 +133,8 @@ func TestEngine_LiveQueriesReadViews(t *testing.T) {
 			v.check()
 		}
 	}
-	if _, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: "SELECT * FROM chat.titles"}); !fault.Is(err, fault.LiveSharedTable) {
+	_, err := b.DB.Subscribe(t.Context(), alice, engine.Subscription{SQL: "SELECT * FROM chat.titles"})
+	if !fault.Is(err, fault.LiveSharedTable) {
 		t.Errorf("a view of a SHARED table: %v", err)
 	}
 }
