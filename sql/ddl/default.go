@@ -35,6 +35,9 @@ type Default struct {
 	Func Func   `json:"func,omitempty"`
 	Text string `json:"text"` // a literal is parsed with [Type.Parse]
 	Null bool   `json:"null,omitempty"`
+	// Enclosed is true for a FuncNow that a MySQL client wrote in parentheses. That has the same
+	// effect, but MySQL shows it differently, and migration tools compare the text.
+	Enclosed bool `json:"enclosed,omitempty"`
 	// Undecided is set only in parsed statements; see [AutoIncrementDefault].
 	Undecided bool `json:"-"`
 }

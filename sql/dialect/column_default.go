@@ -51,6 +51,7 @@ func (b *tableBuilder) enclosedDefault(t ddl.Type) (*ddl.Default, error) {
 	case err != nil && literal:
 		return nil, err
 	case err == nil && (d.Func != ddl.FuncNow || t.Kind == value.Null || d.Validate(t) == nil):
+		d.Enclosed = b.mysql && d.Func == ddl.FuncNow
 		return d, nil
 	}
 	b.i = start

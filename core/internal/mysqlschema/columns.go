@@ -103,7 +103,7 @@ func defaultOf(t *ddl.Table, c *ddl.Column) shownDefault {
 	switch {
 	case d == nil || d.Null || autoIncrements(t, c):
 		return shownDefault{}
-	case d.Func == ddl.FuncNow:
+	case d.Func == ddl.FuncNow && !d.Enclosed:
 		return shownDefault{nowDefault, currentTimestamp(c.Type)}
 	case d.Func == ddl.FuncExpression:
 		return shownDefault{expressionDefault, backticks.expression(t, d.Text)}

@@ -27,7 +27,7 @@ func keysOf(t *ddl.Table) (keys []key) {
 	for _, unique := range []bool{true, false} {
 		for _, x := range t.Indexes {
 			if x.Unique == unique && !x.Building {
-				keys = append(keys, key{x.Name, t.Positions(&x), x})
+				keys = append(keys, key{x.Shown(), t.Positions(&x), x})
 			}
 		}
 	}

@@ -163,7 +163,9 @@ func TestShowCreateTable_replaysWithoutLoss(t *testing.T) {
 		"REVOKE DELETE ON notes FROM writer", "CREATE POLICY small ON notes FOR INSERT TO user CHECK (NEW.day < 9)",
 		"CREATE STREAM TABLE typing (id INT AUTO_INCREMENT PRIMARY KEY) WITH (TTL = '5s')",
 		"CREATE TABLE folded (id VARCHAR(9) PRIMARY KEY) COLLATE utf8mb4_general_ci ENFORCED",
-		"CREATE TABLE d.own (id BIGINT PRIMARY KEY DEFAULT SNOWFLAKE_ID(), s TEXT DEFAULT ('x'), h INT INVISIBLE)")
+		"CREATE TABLE d.own (id BIGINT PRIMARY KEY DEFAULT SNOWFLAKE_ID(), s TEXT DEFAULT ('x'), h INT INVISIBLE, "+
+			"at TIMESTAMP DEFAULT (now()))")
+	c.want("SHOW COLUMNS FROM d.own LIKE 'at'", "Field|Type|Null|Key|Default|Extra", "at|timestamp|YES||now()|DEFAULT_GENERATED")
 	for ns, tables := range map[string][]string{"d": {"p", "c", "own", "v"}, "n": {"vault", "notes", "typing", "folded"}} {
 		lines, err := c.query("SHOW CREATE DATABASE IF NOT EXISTS " + ns)
 		if err != nil {
