@@ -30,6 +30,8 @@ func TestCluster_system(t *testing.T) {
 		"CopiesNeedsMost":           testClusterCopiesNeedsMost,
 		"CopiesReadEverywhere":      testClusterCopiesReadEverywhere,
 		"CopiesSwept":               testClusterCopiesSwept,
+		"ForeignKeys":               testClusterForeignKeys,
+		"ForeignKeysWaitForUpgrade": testClusterForeignKeysWaitForUpgrade,
 		"GroupListSurvivesFailover": testClusterGroupListSurvivesFailover,
 		"Handover":                  testClusterHandover,
 		"IssuersWaitForUpgrade":     testClusterIssuersWaitForUpgrade,

@@ -35,7 +35,7 @@ var alters = map[string][]ddl.Action{
 	"ALTER TABLE t ADD COLUMN (a INT, b BIGINT AUTO_INCREMENT), DROP COLUMN c": {
 		&ddl.AddColumn{Column: ddl.Column{ID: 1, Name: "a", Type: ddl.Type{Kind: value.Int32}}},
 		&ddl.AddColumn{Column: ddl.Column{ID: 1, Name: "b", Type: ddl.Type{Kind: value.Int64},
-			Default: ddl.FuncDefault(ddl.FuncSnowflake)}},
+			Default: ddl.AutoIncrementDefault(ddl.Type{Kind: value.Int64})}},
 		&ddl.DropColumn{Name: "c"}},
 	"ALTER TABLE t DROP IF EXISTS `b`, RENAME COLUMN a TO B": {
 		&ddl.DropColumn{Name: "b", IfExists: true}, &ddl.RenameColumn{From: "a", To: "b"}},

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 func TestParse_WarnsOfWhatHasNoEffect(t *testing.T) {
@@ -28,6 +30,16 @@ func TestParse_WarnsOfWhatHasNoEffect(t *testing.T) {
 		got := ""
 		if w := stmts[0].Warnings; w != nil {
 			got = strings.Join(*w, "|")
+		}
+		// Whether a foreign key has an effect depends on the namespace.
+		switch n := stmts[0].Node.(type) {
+		case *ast.CreateTable:
+			_, warnings, err := n.TableIn(&ddl.Namespace{Name: "plain"})
+			if got += strings.Join(warnings, "|"); err != nil {
+				t.Errorf("%s: %v", text, err)
+			}
+		case *ast.AlterTable:
+			got += n.Actions[len(n.Actions)-1].(*ddl.AddForeignKey).Warning(&ddl.Table{})
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: warns %q, want %q", text, got, want)

@@ -39,7 +39,7 @@ func TestParse_CreateTable(t *testing.T) {
 		Columns: []ddl.Column{
 			{ID: 1, Name: "conversation_id", Type: ddl.Type{Kind: value.Uint64}, NotNull: true},
 			{ID: 2, Name: "id", Type: ddl.Type{Kind: value.Int64}, NotNull: true, Comment: "it's",
-				Default: ddl.FuncDefault(ddl.FuncSnowflake)},
+				Default: ddl.AutoIncrementDefault(ddl.Type{Kind: value.Int64})},
 			{ID: 3, Name: "key", Type: ddl.Type{Kind: value.Text, Length: 20}, NotNull: true,
 				Default: &ddl.Default{Text: "a'b"}},
 			{ID: 4, Name: "price", Type: ddl.Type{Kind: value.Decimal, Precision: 5, Scale: 2},
@@ -170,7 +170,7 @@ func TestParse_RefusesTables(t *testing.T) {
 		{"(a TIMESTAMP(7))", fault.InvalidParameter, 4, "must be 0 to 6"},
 		{"(a DATE(3))", fault.InvalidParameter, 4, "does not accept a length"},
 		{"(a FLOAT(7, 2))", fault.InvalidParameter, 4, "two arguments"},
-		{"(a INT AUTO_INCREMENT)", fault.Unsupported, 2, "BIGINT"},
+		{"(a TEXT AUTO_INCREMENT)", fault.Unsupported, 2, "BIGINT"},
 		{"(a BIGINT AUTO_INCREMENT DEFAULT 1)", fault.InvalidSQL, 2, "remove one"},
 		{"(a TINYINT DEFAULT 300)", fault.ValueOutOfRange, 20, ""},
 		{"(a INT UNSIGNED DEFAULT -1)", fault.ValueOutOfRange, 25, ""},

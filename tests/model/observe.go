@@ -31,6 +31,9 @@ func (s *sequence) observe(ns string) (facts []string) {
 	byKind := map[string][]string{}
 	for _, t := range schema[0].Strings() {
 		byKind[t[1]] = append(byKind[t[1]], t[0])
+		if t[0] == childTable {
+			facts = append(facts, s.observeAction(ns))
+		}
 	}
 	facts = append(facts, s.observeOwner(ns, "", byKind["SHARED"])...)
 	for _, owner := range s.owners() {

@@ -14,6 +14,7 @@ var operations = []choice[*sequence]{
 	{"write", 18, (*sequence).writeRows},
 	{"transaction", 6, (*sequence).transaction},
 	{"append", 4, (*sequence).appendText},
+	{"write with foreign keys", 8, (*sequence).writeKeyed},
 	{"put file", 6, (*sequence).putFile},
 	{"attach file", 1.5, (*sequence).attachFile},
 	{"delete file", 2, (*sequence).deleteFile},
@@ -29,6 +30,7 @@ var operations = []choice[*sequence]{
 	{"change policy", 1, (*sequence).changePolicy},
 	{"create index", 2, (*sequence).createIndex},
 	{"drop index", 1, (*sequence).dropIndex},
+	{"replace foreign key", 1, (*sequence).replaceForeignKey},
 	{"truncate", 2, (*sequence).truncate},
 	{"drop table", 2, (*sequence).dropTable},
 	{"drop namespace", 1, (*sequence).dropNamespace},
@@ -189,12 +191,13 @@ func (s *sequence) memberFor(owner string) caller {
 	return c
 }
 
-// randomTable returns a table. It creates one if there is none.
+// randomTable returns a table without foreign keys. It creates one if there is none.
 func (s *sequence) randomTable() *table {
-	if len(s.tables) == 0 {
+	plain := func() []*table { return slices.DeleteFunc(s.sortedTables(), (*table).hasKeys) }
+	if len(plain()) == 0 {
 		s.createTable()
 	}
-	return pick(s.rand, s.sortedTables())
+	return pick(s.rand, plain())
 }
 
 func (s *sequence) fullName(t *table) string { return s.ns + "." + t.name }

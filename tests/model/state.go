@@ -27,6 +27,7 @@ type table struct {
 	indexes map[string]index
 	rows    map[item]row
 	policy  string // the condition of its one policy, if any
+	action  string // of the foreign key to the table parent, if any
 }
 
 type column struct {
@@ -67,7 +68,7 @@ func (s *state) clone() *state {
 	c := &state{s.namespace, map[string]*table{}, maps.Clone(s.files), maps.Clone(s.members)}
 	for name, t := range s.tables {
 		c.tables[name] = &table{t.id, t.name, t.shared, slices.Clone(t.columns),
-			maps.Clone(t.indexes), maps.Clone(t.rows), t.policy}
+			maps.Clone(t.indexes), maps.Clone(t.rows), t.policy, t.action}
 	}
 	return c
 }
@@ -143,6 +144,9 @@ func (s *state) facts() []string {
 		}
 		if t.policy != "" {
 			lines = append(lines, policyFact(t.name, t.policy))
+		}
+		if t.action != "" {
+			lines = append(lines, actionFact(t.action))
 		}
 		for k := range t.rows {
 			lines = append(lines, t.rowFact(k))
