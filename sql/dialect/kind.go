@@ -222,7 +222,10 @@ const (
 		"[DEFAULT literal | function()] [ON UPDATE CURRENT_TIMESTAMP] [PRIMARY KEY] " +
 		"[UNIQUE] [AUTO_INCREMENT] " +
 		"[CHECK (condition)] [COMMENT 's'], ... [, PRIMARY KEY (column, ...)] " +
-		"[, [UNIQUE] INDEX [i] (column, ...)] [, [CONSTRAINT name] CHECK (condition)]) "
+		"[, [UNIQUE] INDEX [i] (column, ...)] [, [CONSTRAINT name] CHECK (condition)] " +
+		"[, " + foreignKeyForm + "]) "
+	foreignKeyForm = "[CONSTRAINT name] FOREIGN KEY (column, ...) REFERENCES [ns.]t [(column, ...)] " +
+		"[ON DELETE | UPDATE RESTRICT | CASCADE | SET NULL] [[NOT] ENFORCED]"
 )
 
 // The options of the cold tier; FLUSH ROWS n INTERVAL 's' and STORAGE 'id' may
@@ -310,6 +313,7 @@ var kinds = [kindEnd]KindInfo{
 			"ALTER [COLUMN] column SET DEFAULT literal | function() | " +
 			"ALTER [COLUMN] column DROP DEFAULT | DROP INDEX [IF EXISTS] i | " +
 			"DROP CHECK [IF EXISTS] name | DROP CONSTRAINT [IF EXISTS] name | " +
+			"ADD " + foreignKeyForm + " | DROP FOREIGN KEY [IF EXISTS] name | AUTO_INCREMENT = n | " +
 			"SET (ACCESS = 'public', " + tierOptions +
 			"USE_USER_STORAGE = true, " + authorOption + "CODEC = 'row', COMMENT = 's'); " +
 			"or only ADD [CONSTRAINT name] CHECK (condition) and DROP CHECK name, ...; " +

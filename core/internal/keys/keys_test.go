@@ -123,7 +123,10 @@ func TestForeignKey_cascadesToColdRowsAndLiveQueries(t *testing.T) {
 	defer sub.Close(live.Unsubscribed)
 	await := func(want func(live.Message) bool) {
 		for {
-			messages, more := sub.Poll(t.Context(), nil)
+			messages, more, err := sub.Poll(t.Context(), 100)
+			if err != nil {
+				t.Fatal(err)
+			}
 			for _, m := range messages {
 				if want(m) {
 					return
@@ -134,13 +137,13 @@ func TestForeignKey_cascadesToColdRowsAndLiveQueries(t *testing.T) {
 			}
 		}
 	}
-	await(func(m live.Message) bool { _, ok := m.(live.Snapshot); return ok })
+	await(func(m live.Message) bool { b, ok := m.(live.Batch); return ok && !b.HasMore })
 	c.OK("", "INSERT INTO chat.messages (room) VALUES (1); DELETE FROM chat.rooms WHERE id = 1")
 	c.OK("3,3 a", "SELECT id FROM chat.messages; SELECT message, emoji FROM chat.reactions")
 	deleted := 0
 	await(func(m live.Message) bool {
-		if changes, ok := m.(live.Changes); ok {
-			deleted += len(changes.Rows)
+		if change, ok := m.(live.Changed); ok && change.Type == live.Delete {
+			deleted++
 		}
 		return deleted == 3
 	})
@@ -215,7 +218,7 @@ func TestForeignKey_checksOff(t *testing.T) {
 	admin.OK("", "SET foreign_key_checks = 1")
 	admin.OK("2", "DELETE FROM dump.parent; SELECT id FROM dump.child")
 
-	admin.OK("", "CREATE PROCEDURE dump.put (n INT) DO (INSERT INTO dump.child VALUES (:n, :n))")
+	admin.OK("", "CREATE PROCEDURE dump.put (n INT) DO (INSERT INTO dump.child VALUES (n, n))")
 	admin.OK("", "GRANT EXECUTE ON PROCEDURE dump.put TO user")
 	user := mysql(alice)
 	user.OK("", "SET foreign_key_checks = 0")
