@@ -157,7 +157,8 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	case outcome == commit.Outdated:
 		err := r.x.Reader.CatchUp(ctx)
 		for w := range planned.Writes.All() {
-			r.overtaken = r.overtaken || r.x.changed(w.Table) != ""
+			r.overtaken = r.overtaken || r.x.changed(w.Table) != "" ||
+				w.Keys != nil && w.Table.Former != 0 // see command.Reference
 		}
 		return nil, cmp.Or(err, ctx.Err())
 	case outcome == commit.Misjudged:

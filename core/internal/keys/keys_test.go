@@ -226,6 +226,10 @@ func TestForeignKey_checksOff(t *testing.T) {
 	if _, err := user.Send("INSERT INTO dump.child VALUES (7, 7)"); err == nil || !strings.Contains(err.Error(), "only for the roles") {
 		t.Errorf("a user's insert of an orphan: %v", err)
 	}
+	admin.OK("", "CREATE TABLE dump.counted (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
+	admin.OK("1,2", "BEGIN; INSERT INTO dump.counted (n) VALUES (1); INSERT INTO dump.counted (n) VALUES (2); COMMIT; SELECT id FROM dump.counted")
+	admin.OK("", "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO'")
+	admin.OK("0", "INSERT INTO dump.counted VALUES (0, 0); SELECT MIN(id) FROM dump.counted")
 	admin.OK("", "ALTER DATABASE dump COLLATE utf8mb4_general_ci; DROP DATABASE dump; DROP SCHEMA IF EXISTS dump")
 	f.Fails(root, fault.NamespaceNotFound, "SELECT * FROM dump.child")
 }
@@ -233,6 +237,8 @@ func TestForeignKey_checksOff(t *testing.T) {
 func TestCounter_neverRepeats(t *testing.T) {
 	f := openChat(t, "CASCADE")
 	const insert = "INSERT INTO chat.rooms (title) VALUES ('a'), ('b') RETURNING id"
+	f.Run(root, "CREATE PROCEDURE chat.open () DO (INSERT INTO chat.rooms (title) VALUES ('a') RETURNING id)")
+	f.Want(root, "1", "CALL chat.open()")
 	f.Want(alice, "1\n2", insert)
 	f.Want(bob, "1\n2", insert)
 	f.Run(alice, "INSERT INTO chat.rooms (id) VALUES (10)")

@@ -16,6 +16,16 @@ type countBlock struct {
 	generated  uint64 // the last value given out
 }
 
+// openCounter makes an upsert wait for its shard now. A plan that did not wait would be discarded,
+// together with the values that it has taken.
+func (w *writer) openCounter() error {
+	env := w.x.Env
+	if w.counter < 0 || env.Reads == nil || !w.res.Resolves {
+		return nil
+	}
+	return env.Reads(w.def, w.def.Shard(w.source.Owner, env.DB.Shards()), false)
+}
+
 // nextCount returns the counter's value for the current row.
 func (w *writer) nextCount() (_ value.Value, err error) {
 	b, counters := &w.block, w.x.Env.Counters

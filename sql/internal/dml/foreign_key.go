@@ -66,7 +66,7 @@ func (w *writer) openKeys() error {
 		return nil
 	}
 	w.links = links
-	for _, l := range links.Parents { // before a counter gives out values for this attempt
+	for _, l := range links.Parents { // now, so that a discarded attempt takes no counter values
 		if env.Reads != nil && l.Parent != nil && l.Parent.Kind != w.def.Kind {
 			if err := env.Reads(l.Parent, l.Parent.Shard("", env.DB.Shards()), false); err != nil {
 				return err
