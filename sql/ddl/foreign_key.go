@@ -151,10 +151,9 @@ func (t *Table) validateForeignKey(k *ForeignKey) error {
 		case setsNull && t.Columns[at].NotNull:
 			return t.invalid(fault.InvalidSQL, "has SET NULL in foreign key %s, but column %s is NOT "+
 				"NULL; make the column nullable or choose another action", k.Name, t.Columns[at].Name)
-		case (setsNull || k.OnUpdate == Cascade) && t.inGenerated(at):
+		case (setsNull || k.OnUpdate == Cascade) && t.Columns[at].Generated != nil:
 			return t.invalid(fault.Unsupported, "cannot have SET NULL or ON UPDATE CASCADE in foreign "+
-				"key %s, because column %s is generated or used by a generated column; use RESTRICT",
-				k.Name, t.Columns[at].Name)
+				"key %s, because column %s is generated; use RESTRICT", k.Name, t.Columns[at].Name)
 		}
 	}
 	// When an unverified key fails, its index may be removed first.
@@ -163,9 +162,4 @@ func (t *Table) validateForeignKey(k *ForeignKey) error {
 			"starts with its columns, or drop the foreign key first", k.Name)
 	}
 	return nil
-}
-
-// inGenerated reports whether the column at a position is generated or an input of one that is.
-func (t *Table) inGenerated(at int) bool {
-	return t.Columns[at].Generated != nil || t.GeneratedFrom(t.Columns[at].Name) != nil
 }

@@ -317,6 +317,9 @@ func (w *writer) applyAction(c *keyChange, pk []byte, old *storedRow, moved *mov
 			return fault.Wrap(fault.CodeOf(err), err, "cascade to table %s", w.def.FullName())
 		}
 	}
+	if err := w.generate(next); err != nil {
+		return err
+	}
 	if err := cmp.Or(w.checkSameAuthor(before, next), w.checkRow(next)); err != nil || old == nil {
 		return err
 	}
