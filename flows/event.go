@@ -22,6 +22,7 @@ type events struct {
 	flow       *Flow
 	view       *store.View
 	conditions map[*Version]*ddl.Table
+	source     *ddl.Table // of the conditions; a page may have changes from before and after a rewrite
 }
 
 // startRuns queues a run for each change that the flow listens to, unless the change has had one.
@@ -93,6 +94,10 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	r := f.run(runID(f, t.id, e.Seq), e)
 	r.Version, r.of = v.Number, v
 	if v.When != "" {
+		if p.source != of {
+			p.source = of
+			clear(p.conditions)
+		}
 		if p.conditions[v] == nil {
 			p.conditions[v], err = f.conditionTable(v.withCurrentNames(of), of)
 		}

@@ -53,7 +53,8 @@ func sameBase(before, now *predicate.Query) bool {
 		if at < 0 {
 			continue
 		}
-		if is := &now.Table.Columns[at]; is.ID != was.ID || is.Type.Kind != was.Type.Kind {
+		if is := &now.Table.Columns[at]; is.ID != was.ID || is.Type.Kind != was.Type.Kind ||
+			is.Type.CollationName() != was.Type.CollationName() {
 			return false
 		}
 	}

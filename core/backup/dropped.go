@@ -130,8 +130,9 @@ func (b *Backups) Unsaved(t *ddl.Table) (clock.Seq, error) {
 	for _, l := range all {
 		from = min(from, clock.SeqAt(l.earliest))
 	}
-	if n, ok := b.Catalog.Snapshot().Namespace(t.Namespace); ok && n.Restore != "" && t.Since >= from {
-		from = 0 // restored rows keep their old seqs
+	n, ok := b.Catalog.Snapshot().Namespace(t.Namespace)
+	if (ok && n.Restore != "" || t.CopiedAt != 0) && t.Since >= from {
+		from = 0 // restored and copied rows keep their old seqs
 	}
 	return from, err
 }

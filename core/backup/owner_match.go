@@ -53,6 +53,9 @@ func sharedColumns(a, b *ddl.Table) map[ident.ColumnID]bool {
 // liveTable returns the table that takes the rows of one in the backup, nil if it was dropped. If
 // its namespace is gone and was restored under exactly one other name, that is where it is.
 func liveTable(cat *catalog.Snapshot, was *ddl.Table) *ddl.Table {
+	if renamed := renamedTable(cat, was); renamed != nil {
+		return renamed
+	}
 	_, sameName := cat.Namespace(was.Namespace)
 	var found []*ddl.Table
 	for _, t := range cat.All() {
@@ -108,6 +111,12 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 	}
 	inBackup := maps.Clone(covered)
 	anyRows := false
+	renamedFrom := make(map[*ddl.Table]*target)
+	for _, t := range r.fill.tables {
+		if live := renamedTable(cat, t.was); live != nil {
+			renamedFrom[live] = t
+		}
+	}
 	for _, id := range slices.Sorted(maps.Keys(r.fill.tables)) {
 		t := r.fill.tables[id]
 		if !inBackup[t.was.Namespace] { // a backup of one namespace lists the tables of all
@@ -118,8 +127,9 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 			return nil, err
 		}
 		live := liveTable(cat, t.was)
-		if live == nil || live.Namespace != t.was.Namespace && inBackup[live.Namespace] ||
-			paired[live.ID] {
+		renamed := renamedFrom[live] == t
+		if live == nil || !renamed && live.Namespace != t.was.Namespace && inBackup[live.Namespace] ||
+			paired[live.ID] || !renamed && renamedFrom[live] != nil {
 			if hadRows {
 				dropped = append(dropped, t.was.FullName())
 			}
@@ -132,7 +142,8 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 			}
 		}
 		anyRows = anyRows || hadRows
-		pairs, paired[live.ID], covered[live.Namespace] = append(pairs, p), true, true
+		pairs, paired[live.ID] = append(pairs, p), true
+		covered[live.Namespace] = covered[live.Namespace] || !renamed
 	}
 	const advice = "use RESTORE NAMESPACE ... AS another_name to recover them"
 	switch {
@@ -236,7 +247,7 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 	}) {
 		return mismatch(live, "it has a different primary key")
 	}
-	if live.Namespace != was.Namespace {
+	if live.FullName() != was.FullName() {
 		r.remarkf("%s is now %s", was.FullName(), live.FullName())
 	}
 	if len(added) > 0 {

@@ -99,6 +99,9 @@ func TestRestoreUser_schemaChanges(t *testing.T) {
 		{"a column is dropped and its name used again", "ALTER TABLE %s.t DROP COLUMN a;" +
 			"ALTER TABLE %s.t ADD COLUMN a TEXT NOT NULL DEFAULT 'new'", "UPDATE %s.t SET a = 'x'",
 			"1|b1|7|new 2|b2|7|new", "dropped from"},
+		{"renamed twice and copied", "RENAME TABLE %s.t TO u; ALTER TABLE %s.u RENAME TO t, ADD INDEX (a)",
+			"DELETE FROM %s.t", original, "rows written"},
+		{"narrowed", "ALTER TABLE %s.t MODIFY n TINYINT", "", "", "column n has type"},
 		{"truncated", "TRUNCATE TABLE %s.t", "INSERT INTO %s.t (id) VALUES (3)", original, "1 deleted"},
 		{"created again with wider columns in another order",
 			recreate + "(n BIGINT, id INT PRIMARY KEY, b TEXT, a TEXT, c INT DEFAULT 5)", "",

@@ -93,7 +93,9 @@ func (t *taking) surveyTables() (err error) {
 		}
 		if is != nil && t.has(is) {
 			t.delta.tableSum += uint64(is.ID)
-			if was == nil {
+			if _, renamed := t.delta.dropped[is.ID]; renamed {
+				delete(t.delta.dropped, is.ID)
+			} else if was == nil || is.Rewrite != nil || is.CreatedAs != nil { // it may have rows
 				t.delta.shown[is.ID] = true
 			}
 		}

@@ -22,7 +22,7 @@ import (
 // OfTable returns the request that deletes the files and partitions of a table
 // whose definition is gone from the catalogue.
 func OfTable(t *ddl.Table) (job.Request, error) {
-	doc, err := json.Marshal(dropped{t.ID, t.Namespace, t.Name, t.Kind, t.Scope})
+	doc, err := json.Marshal(dropped{t.ID, t.Namespace, t.Name, t.Kind, t.Scope, t.CreatedAs})
 	if err != nil {
 		return job.Request{}, fault.Wrap(fault.Internal, err, "encode table %s", t.FullName())
 	}
@@ -40,6 +40,7 @@ type dropped struct {
 	Name      ident.TableName   `json:"name"`
 	Kind      ddl.TableKind     `json:"kind"`
 	Scope     ddl.Scope         `json:"scope,omitempty"`
+	CreatedAs *ddl.TablePath    `json:"created_as,omitempty"`
 }
 
 // Empty has the partition of a dropped table removed on a shard, on each node that
@@ -109,6 +110,7 @@ func droppedOf(r job.Request) (*ddl.Table, error) {
 	}
 	return &ddl.Table{
 		ID: doc.ID, Namespace: doc.Namespace, Name: doc.Name, Kind: doc.Kind, Scope: doc.Scope,
+		CreatedAs: doc.CreatedAs,
 	}, nil
 }
 

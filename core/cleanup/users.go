@@ -211,7 +211,10 @@ func (e *eraser) pass(ctx context.Context) (more bool, err error) {
 			return false, err
 		}
 	}
-	return more, nil
+	if more {
+		return true, nil
+	}
+	return e.overtaken(tables)
 }
 
 // table removes what the user has in one table; found is false when it is nothing.

@@ -59,7 +59,7 @@ func TestEngine_AlterTableRefuses(t *testing.T) {
 	before := b.Rows(root, "SHOW CREATE TABLE chat.messages")
 	for sql, code := range map[string]fault.Code{
 		"ALTER TABLE chat.messages DROP COLUMN id":              fault.Unsupported,
-		"ALTER TABLE chat.messages MODIFY content VARCHAR(5)":   fault.Unsupported,
+		"ALTER TABLE chat.messages MODIFY content FILE":         fault.Unsupported,
 		"ALTER TABLE chat.messages ADD x INT, DROP COLUMN nope": fault.ColumnNotFound,
 		"ALTER TABLE chat.messages ADD x INT NOT NULL":          fault.InvalidSQL,
 		"ALTER TABLE chat.messages ADD content INT":             fault.AlreadyExists,

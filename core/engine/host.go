@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
@@ -119,6 +120,14 @@ func (e *Engine) flowService(ctx context.Context) (any, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// runRewrite runs the job of a rewrite, which has to know the flows and topics of its table.
+func (e *Engine) runRewrite(ctx context.Context, w *job.Work) error {
+	if _, err := e.flowService(ctx); err != nil {
+		return err
+	}
+	return e.exec.RunRewrite(ctx, w)
 }
 
 // topicService is flowService for Topics.

@@ -389,6 +389,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		checks.Comparison(parts, e.db.Shards()))
 	kinds = append(kinds, owner.Kinds(e.allOwners)...)
 	kinds = append(kinds, e.openBulkJobs()...)
+	kinds = append(kinds, job.Kind{Name: job.Rewrite, Resume: true, Run: e.runRewrite})
 	kinds = append(kinds, backup.Kinds(e.allBackups)...)
 	o := e.opts.Jobs
 	o.NewID = func() ident.JobID { return ident.JobID(e.gen.ULID()) }

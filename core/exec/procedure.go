@@ -147,7 +147,7 @@ func (r *run) tryCall(
 		res.Seq = seqs
 		return res, nil
 	case outcome == commit.Outdated:
-		return nil, r.x.Reader.CatchUp(ctx)
+		return nil, r.awaitSchema(ctx)
 	}
 	return nil, nil
 }

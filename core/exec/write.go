@@ -155,7 +155,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	case outcome == commit.Repeated:
 		return r.reply(answer), nil
 	case outcome == commit.Outdated:
-		err := r.x.Reader.CatchUp(ctx)
+		err := r.awaitSchema(ctx)
 		for w := range planned.Writes.All() {
 			r.overtaken = r.overtaken || r.x.changed(w.Table) != "" ||
 				w.Keys != nil && w.Table.Former != 0 // see command.Reference

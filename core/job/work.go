@@ -29,6 +29,8 @@ const (
 
 	Erase = "erase" // removes all that an owner has, and says so in a receipt
 
+	Rewrite = "rewrite" // verifies or copies the rows of a table for ALTER TABLE
+
 	ForUser  = "user"
 	ForGroup = "group"
 	ByPolicy = "by_policy" // asked for by the policy of the table

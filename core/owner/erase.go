@@ -249,6 +249,9 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.groupSegments(ctx); err != nil {
 		return err
 	}
+	if err := x.refuseDuringRewrite(ctx); err != nil {
+		return err
+	}
 	if err := x.awaitDroppedTables(ctx); err != nil {
 		return err
 	}

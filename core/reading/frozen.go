@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -25,6 +26,8 @@ type Frozen struct {
 	// are not among them.
 	caughtUp []ident.ShardID
 	failed   map[ident.ShardID]error
+
+	catalog *catalog.Snapshot // from before the view, on a server alone
 }
 
 // Release ends the use of the state.
@@ -34,8 +37,8 @@ func (f *Frozen) Release() { f.View.Release() }
 // answered before.
 func (r *Reader) Freeze(ctx context.Context, id session.Identity) (*Frozen, error) {
 	if r.alone {
-		at := r.Clock.Time()
-		return &Frozen{View: r.DB.View(), At: at}, nil
+		at, before := r.Clock.Time(), r.Catalog.Snapshot()
+		return &Frozen{View: r.DB.View(), At: at, catalog: before}, nil
 	}
 	caughtUp, failed, err := r.CatchUpShards(ctx, id)
 	if err != nil {

@@ -43,6 +43,8 @@ type State struct {
 
 	reader *Reader
 	waited *waited // nil where nothing has to be waited for
+
+	olderView bool // the view may be from before the catalogue; on a server alone
 }
 
 // waited is what a statement has seen to before it reads.
@@ -72,6 +74,9 @@ func (s *State) Release() { s.View.Release() }
 
 // Reads is result.Env.Reads, nil where nothing has to be waited for.
 func (s *State) Reads() func(t *ddl.Table, shard ident.ShardID, write bool) error {
+	if s.olderView {
+		return s.copyInView
+	}
 	if s.waited == nil {
 		return nil
 	}
@@ -103,7 +108,15 @@ func (s *State) fenced(t *ddl.Table, shard ident.ShardID) error {
 	if err != nil {
 		return err
 	}
+	if t.CopiedAt != 0 {
+		if err := checkCopy(s.View, part, t); err != nil {
+			return err
+		}
+	}
 	f, ok, err := apply.Told(s.View, part, t.ID)
+	if err == nil && t.WritesPaused() && !f.Dropped && f.Min == t.Version+1 {
+		return s.Require(ident.SystemShard) // which tells whether the pause is over
+	}
 	if err == nil && ok && (f.Dropped || f.Min > t.Version) {
 		s.waited.old = true
 		err = ErrAgain
@@ -134,7 +147,7 @@ func (s *State) Renew() (renewed bool, err error) {
 	if err := s.reader.Catalog.Refresh(); err != nil {
 		return false, err
 	}
-	s.Catalog = s.reader.Catalog.Snapshot()
+	s.Catalog, s.olderView = s.reader.Catalog.Snapshot(), true
 	return true, nil
 }
 
@@ -149,15 +162,9 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 	*State, error,
 ) {
 	if r.alone {
-		var v *store.View
-		if st.Frozen != nil {
-			v = st.Frozen.View.Retain()
-		} else {
-			v = r.DB.View()
-		}
-		s := r.On(v)
+		s := r.localState(st.Frozen)
 		if err := plan(s); err != nil {
-			v.Release()
+			s.Release()
 			return nil, err
 		}
 		return s, nil

@@ -19,12 +19,14 @@ type Snapshot struct {
 	tables     map[ident.NamespaceID]map[ident.TableName]*ddl.Table // ready ones
 	byID       map[ident.TableID]*entry                             // all, also unfinished ones
 	links      *linkCache
+	paused     bool // see WritesPaused
 }
 
 type entry struct {
-	def     *ddl.Table
-	schemas map[ident.SchemaVersion]*row.Schema // of all versions
-	readers sync.Map                            // of readerKey to *row.Reader
+	def      *ddl.Table
+	schemas  map[ident.SchemaVersion]*row.Schema // of all versions
+	readers  sync.Map                            // of readerKey to *row.Reader
+	replaced bool                                // see ddl.Rewrite.Previous
 }
 
 // readerKey names a reader of records of one version into rows of another.
@@ -69,6 +71,10 @@ func (s *Snapshot) addTable(t *ddl.Table) {
 		e.schemas[v.Number], _ = t.SchemaOf(v.Number)
 	}
 	s.byID[t.ID] = e
+	if s.paused = s.paused || t.WritesPaused(); t.Rewrite != nil && t.Rewrite.Previous != nil {
+		s.addTable(t.Rewrite.Previous)
+		s.byID[t.Rewrite.Previous.ID].replaced = true
+	}
 	if in := s.tables[t.Namespace]; in != nil && t.State == ddl.Ready {
 		in[t.Name] = t
 	}
@@ -76,6 +82,9 @@ func (s *Snapshot) addTable(t *ddl.Table) {
 
 // Version counts the snapshots of a catalogue, from 1.
 func (s *Snapshot) Version() uint64 { return s.version }
+
+// WritesPaused reports whether a rewrite has paused the writes to any table.
+func (s *Snapshot) WritesPaused() bool { return s.paused }
 
 // Namespace returns a namespace.
 func (s *Snapshot) Namespace(ns ident.NamespaceID) (*ddl.Namespace, bool) {
@@ -154,7 +163,9 @@ func (s *Snapshot) Tables(ns ident.NamespaceID) []*ddl.Table {
 func (s *Snapshot) All() []*ddl.Table {
 	out := make([]*ddl.Table, 0, len(s.byID))
 	for _, id := range slices.Sorted(maps.Keys(s.byID)) {
-		out = append(out, s.byID[id].def)
+		if e := s.byID[id]; !e.replaced {
+			out = append(out, e.def)
+		}
 	}
 	return out
 }

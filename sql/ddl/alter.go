@@ -35,8 +35,8 @@ type DropColumn struct {
 // [Column.Shown]), or "" to display To.
 type RenameColumn struct{ From, To, Label string }
 
-// ModifyColumn replaces the whole definition of a column, except for its name. The
-// change is rejected unless every value of the old definition fits the new one.
+// ModifyColumn replaces the whole definition of a column, except for its name. [Alter]
+// rejects it unless every value of the old definition fits the new one; see [Plan].
 type ModifyColumn struct{ Column Column }
 
 // SetDefault changes the DEFAULT of a column, or removes it if Default is nil. Existing
@@ -70,6 +70,9 @@ type Origin struct {
 	Now  time.Time
 	By   ident.UserID
 	Eval func(Func) (value.Value, error)
+	// MySQL is true for a statement of a MySQL client. Actions then follow MySQL's rules, as they
+	// always do in a table with [Table.MySQL].
+	MySQL bool
 }
 
 // alteration is a definition while actions change it.
@@ -82,6 +85,7 @@ type alteration struct {
 	droppedKeys   []ForeignKey
 	addedKeys     []*AddForeignKey
 
+	before   *Table
 	planning bool // see [Plan]
 	work     RowWork
 }
@@ -113,14 +117,17 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 			c.NextColumn = max(c.NextColumn, c.Columns[i].ID+1)
 		}
 	}
-	a.t = &c
-	for _, action := range actions {
+	a.before, a.t = t, &c
+	for _, action := range a.ordered(actions) {
 		if err := action.apply(a); err != nil {
 			return nil, err
 		}
 	}
 	if !a.acted {
 		return t, nil
+	}
+	if err := a.settleKey(); err != nil {
+		return nil, err
 	}
 	if err := a.finishKeys(t); err != nil {
 		return nil, err
@@ -155,8 +162,7 @@ func (a *alteration) free(name string) error {
 		return nil
 	}
 	return fault.New(fault.AlreadyExists, "table %s already has a column named %s",
-		a.t.FullName(), name).
-		WithMySQL(fault.MySQLDuplicateColumn)
+		a.t.FullName(), name).WithMySQL(fault.MySQLDuplicateColumn)
 }
 
 func (a *alteration) notKey(i int, what string) error {
@@ -164,7 +170,7 @@ func (a *alteration) notKey(i int, what string) error {
 		return nil
 	}
 	return fault.New(fault.Unsupported, "column %s is part of the primary key and cannot be %s; "+
-		"create a new table and copy the rows", a.t.Columns[i].Name, what)
+		"use DROP PRIMARY KEY and ADD PRIMARY KEY first", a.t.Columns[i].Name, what)
 }
 
 // notChecked refuses what would change the meaning of a CHECK or of a generated column.
@@ -186,20 +192,13 @@ func (add *AddColumn) apply(a *alteration) error {
 		}
 		return err
 	}
-	if c.NotNull && c.Default == nil {
-		return fault.New(fault.InvalidSQL,
-			"column %s is NOT NULL, so it needs a DEFAULT for the existing rows", c.Name)
-	}
+	a.t.InheritCollation(&c)
 	if err := c.Validate(); err != nil {
 		return err
 	}
 	c.ID, c.Fill = a.t.NextColumn, nil
-	if d := c.Default; d != nil && !d.Null {
-		fill, err := a.literal(&c)
-		if err != nil {
-			return err
-		}
-		c.Fill = fill
+	if err := a.fillAddedColumn(&c); err != nil {
+		return err
 	}
 	a.t.NextColumn++
 	a.t.Columns = append(a.t.Columns, c)
@@ -212,9 +211,6 @@ func (add *AddColumn) apply(a *alteration) error {
 func (a *alteration) literal(c *Column) (*Default, error) {
 	if c.Default.Func == "" {
 		return &Default{Text: c.Default.Text}, nil
-	}
-	if c.Counts() {
-		return nil, errAddCounter
 	}
 	v, err := a.origin.Eval(c.Default.Func)
 	if err == nil {
@@ -237,6 +233,11 @@ func (drop *DropColumn) apply(a *alteration) error {
 		}
 		return err
 	}
+	if a.likeMySQL() {
+		if err := a.detachColumn(i); err != nil {
+			return err
+		}
+	}
 	if err := a.notKey(i, "dropped"); err != nil {
 		return err
 	}
@@ -249,14 +250,7 @@ func (drop *DropColumn) apply(a *alteration) error {
 	if err := a.notAuthor(i); err != nil {
 		return err
 	}
-	a.dropGrantsOn(a.t.Columns[i].ID)
-	a.t.Columns = append(a.t.Columns[:i], a.t.Columns[i+1:]...)
-	for n, k := range a.t.PrimaryKey {
-		if k > i {
-			a.t.PrimaryKey[n]--
-		}
-	}
-	a.acted = true
+	a.removeColumn(i)
 	return nil
 }
 

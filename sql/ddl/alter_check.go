@@ -107,6 +107,10 @@ func (drop *DropCheck) apply(a *alteration) error {
 		return (&DropForeignKey{Name: drop.Name}).apply(a)
 	}
 	if x := t.Index(drop.Name); x != nil && x.Unique {
+		if a.likeMySQL() && a.planning { // for DROP CONSTRAINT
+			a.removeIndex(x.ID)
+			return nil
+		}
 		return fault.New(fault.InvalidSQL, "%s is a unique index, not a CHECK constraint; run "+
 			"DROP INDEX %[1]s ON %s", x.Name, t.FullName())
 	}
@@ -128,7 +132,7 @@ func (drop *DropCheck) apply(a *alteration) error {
 // keepReplacedChecks puts the dropped constraints back if new ones still have to be verified,
 // so that the table has them if the verification fails.
 func (a *alteration) keepReplacedChecks() {
-	if !a.t.Verifying() {
+	if !a.t.Verifying() || a.planning {
 		return
 	}
 	for i := range a.droppedChecks {

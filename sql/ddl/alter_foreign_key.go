@@ -158,20 +158,23 @@ func (a *alteration) finishKeys(before *Table) error {
 	t := a.t
 	t.DecideAutoIncrement()
 	if i := t.Counter(); i >= 0 && before.position(t.Columns[i].ID) < 0 {
-		return errAddCounter
+		t.Columns[i].Fill = nil
+		if err := a.require(CopyRows, errAddCounter); err != nil {
+			return err
+		}
 	}
-	// A dropped key stays until the new constraints are verified, unless its columns or its index
-	// go too; the rows are then rewritten, and the old definition stays in force meanwhile.
+	// A dropped key stays until the new constraints are verified, except in a rewrite, where the old
+	// definition stays in force meanwhile.
 	for _, k := range a.droppedKeys {
-		if k.Replaced = true; t.Verifying() && t.validateForeignKey(&k) == nil {
+		if k.Replaced = true; !a.planning && t.Verifying() && t.validateForeignKey(&k) == nil {
 			t.ForeignKeys = append(slices.Clip(t.ForeignKeys), k)
 		}
 	}
 	return a.indexForeignKeys()
 }
 
-var errAddCounter = fault.New(fault.Unsupported, "an AUTO_INCREMENT column cannot be added to an "+
-	"existing table; add a plain column, fill it, and then use MODIFY COLUMN")
+var errAddCounter = fault.New(fault.Unsupported,
+	"an AUTO_INCREMENT column cannot be added without a rewrite")
 
 // foreignKeyNamed returns the position of a key in t.ForeignKeys, or -1.
 func (t *Table) foreignKeyNamed(name string) int {

@@ -89,12 +89,16 @@ func (a *alteration) notIndexed(i int) error {
 	for n := range a.t.Indexes {
 		x := &a.t.Indexes[n]
 		if slices.Contains(x.Columns, a.t.Columns[i].ID) {
-			return fault.New(fault.InUse,
-				"column %s is used by index %s; run DROP INDEX %[2]s ON %[3]s first",
-				a.t.Columns[i].Name, x.Name, a.t.FullName())
+			return a.notIndexedError(i, x)
 		}
 	}
 	return nil
+}
+
+func (a *alteration) notIndexedError(i int, x *Index) error {
+	return fault.New(fault.InUse,
+		"column %s is used by index %s; run DROP INDEX %[2]s ON %[3]s first",
+		a.t.Columns[i].Name, x.Name, a.t.FullName())
 }
 
 // WithoutBuilding is an [Action] that drops all indexes that are still being built.

@@ -1,5 +1,10 @@
 package ddl
 
+import (
+	"cmp"
+	"slices"
+)
+
 // RowWork is what a schema change has to do with the rows that a table already has.
 type RowWork uint8
 
@@ -15,11 +20,38 @@ const (
 )
 
 // Plan is like [Alter], but also accepts the actions that need work on the existing rows. The
-// caller must do that work before it publishes the definition.
+// caller must do that work before it publishes the definition; see [NewRewrite].
 func Plan(t *Table, actions []Action, o Origin) (*Table, RowWork, error) {
-	a := &alteration{origin: o, planning: true}
+	a := &alteration{origin: o, planning: !AddsConstraints(actions)}
 	next, err := a.run(t, actions)
+	switch {
+	case err != nil || !a.planning || next == t:
+	case next.Building():
+		a.work = CopyRows
+	case next.Verifying():
+		a.work = max(a.work, VerifyRows)
+	}
 	return next, a.work, err
+}
+
+// AddsConstraints reports whether the actions add indexes or constraints and change nothing else,
+// except for constraints that new ones replace. Such a change needs no rewrite, because it can be
+// published as Building or Unverified, and withdrawn if a row does not fit.
+func AddsConstraints(actions []Action) bool {
+	var indexes, constraints, drops bool
+	for _, action := range actions {
+		switch action.(type) {
+		case *AddIndex:
+			indexes = true
+		case *AddCheck, *AddForeignKey:
+			constraints = true
+		case *DropCheck, *DropForeignKey:
+			drops = true
+		default:
+			return false
+		}
+	}
+	return constraints || indexes && !drops
 }
 
 // require records that an action needs work on the existing rows. [Alter] can't do any, so there
@@ -30,4 +62,32 @@ func (a *alteration) require(work RowWork, refusal error) error {
 	}
 	a.work = max(a.work, work)
 	return nil
+}
+
+// likeMySQL reports whether the actions follow MySQL's rules where these differ from ours.
+func (a *alteration) likeMySQL() bool { return a.origin.MySQL || a.t.MySQL }
+
+// ordered returns the actions in the order in which they apply. MySQL ignores the written order:
+// for example, ADD INDEX may come before the ADD COLUMN that it needs.
+func (a *alteration) ordered(actions []Action) []Action {
+	if !a.likeMySQL() {
+		return actions
+	}
+	return slices.SortedStableFunc(slices.Values(actions), func(x, y Action) int {
+		return cmp.Compare(phase(x), phase(y))
+	})
+}
+
+func phase(action Action) int {
+	switch action.(type) {
+	case *DropIndex, *DropCheck, *DropForeignKey, *DropPrimaryKey:
+		return 0
+	case *DropColumn, *SetCollation, *RenameIndex:
+		return 1
+	case *AddColumn, *RenameColumn, *ModifyColumn, *MoveColumn:
+		return 2
+	case *AddPrimaryKey, *AddIndex:
+		return 3
+	}
+	return 4
 }

@@ -162,6 +162,15 @@ type Table struct {
 	Former    ident.TableID   `json:"former,omitempty"`
 	Gone      []ident.IndexID `json:"gone,omitempty"`
 
+	// Rewrite is the unfinished rewrite of the table, or nil. LastRewrite is the ID of the last one
+	// that took effect. CopiedAt is the version at which the rows were last copied, or 0; a shard
+	// whose fence is below it does not have all of them yet.
+	Rewrite     *Rewrite            `json:"rewrite,omitempty"`
+	LastRewrite ident.TableID       `json:"last_rewrite,omitempty"`
+	CopiedAt    ident.SchemaVersion `json:"copied_at,omitempty"`
+	// CreatedAs is set once the table has been renamed; see [Table.OriginalPath].
+	CreatedAs *TablePath `json:"created_as,omitempty"`
+
 	// Bare is the underlying stored table if this definition came from
 	// [Table.OfGroups], and nil otherwise.
 	Bare *Table `json:"-"`
@@ -263,13 +272,14 @@ func (t *Table) Shards(shards int) []ident.ShardID {
 
 // Partition returns the name of the partition that holds t's rows on a shard.
 func (t *Table) Partition(s ident.ShardID) keyspace.Name {
+	path := t.OriginalPath()
 	switch t.Kind {
 	case UserTable:
-		return keyspace.User(t.Namespace, t.Name, t.ID, s)
+		return keyspace.User(path.Namespace, path.Name, t.ID, s)
 	case SharedTable:
-		return keyspace.Shared(t.Namespace, t.Name, t.ID)
+		return keyspace.Shared(path.Namespace, path.Name, t.ID)
 	case StreamTable:
-		return keyspace.Stream(t.Namespace, t.Name, t.ID, s)
+		return keyspace.Stream(path.Namespace, path.Name, t.ID, s)
 	}
 	name := system.Table(t.Name)
 	if s != ident.SystemShard { // rows that are kept with what they are about

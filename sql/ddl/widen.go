@@ -13,31 +13,24 @@ func (modify *ModifyColumn) apply(a *alteration) error {
 	if err != nil {
 		return err
 	}
-	if err := a.notKey(i, "modified"); err != nil {
-		return err
-	}
 	c := &a.t.Columns[i]
+	if c.RowID {
+		return a.notKey(i, "modified")
+	}
+	a.t.InheritCollation(&next)
+	next.NotNull = next.NotNull || a.t.IsKey(i)
 	if err := next.Validate(); err != nil {
 		return err
 	}
-	switch {
-	case next.NotNull && !c.NotNull:
-		return fault.New(fault.Unsupported, "column %s is nullable and cannot be changed to NOT "+
-			"NULL; add a NOT NULL column with a DEFAULT, copy the values and drop the old column",
-			c.Name)
-	case c.Type.Kind == value.Enum && next.Type.Kind == value.Enum && !c.Type.widensTo(next.Type):
-		return fault.New(fault.Unsupported, "column %s cannot be changed to %s: rows store label "+
-			"positions, so new labels must come after the existing ones in %s",
-			c.Name, next.Type.SQL(),
-			c.Type.SQL())
-	case !c.Type.widensTo(next.Type), next.Type.File && !c.Type.File:
+	if next.Type.File && !c.Type.File {
 		return fault.New(fault.Unsupported, "column %s cannot be changed from %s to %s because "+
 			"stored values might not fit; add a new column, copy the values and drop the old "+
-			"column",
-			c.Name, c.Type.SQL(), next.Type.SQL())
+			"column", c.Name, c.Type.SQL(), next.Type.SQL())
 	}
-	if next.Type.Kind != c.Type.Kind {
-		if err := a.notChecked(i, "changed to another type"); err != nil {
+	if work, reason := a.modifyWork(i, &next); work != NoRowWork {
+		err := a.require(work, fault.New(fault.Unsupported,
+			"column %s cannot be changed without a rewrite, because %s", c.Name, reason))
+		if err != nil {
 			return err
 		}
 	}
@@ -45,12 +38,57 @@ func (modify *ModifyColumn) apply(a *alteration) error {
 	if next.Label == "" {
 		next.Label = c.Label
 	}
-	if next.Fill, err = c.widenFill(next.Type); err != nil {
-		return err
+	if c.Type.widensTo(next.Type) {
+		if next.Fill, err = c.widenFill(next.Type); err != nil {
+			return err
+		}
+	} else if next.Fill = c.narrowFill(next.Type); next.Fill == nil && c.Fill != nil &&
+		a.before.position(c.ID) < 0 {
+		return fault.New(fault.TypeMismatch, "the DEFAULT that column %s is added with does not "+
+			"fit the type %s", c.Name, next.Type.SQL())
 	}
 	*c = next
 	a.acted = true
 	return nil
+}
+
+// modifyWork returns the work that redefining the column at position i needs, and the reason.
+func (a *alteration) modifyWork(i int, next *Column) (RowWork, string) {
+	c := &a.t.Columns[i]
+	from, to := c.Type, next.Type
+	unbounded := to
+	unbounded.Length = 0
+	retyped := from.Kind != to.Kind
+	recollated := from.CollationName() != to.CollationName()
+	checked := a.t.CheckOn(c.ID) != nil
+	switch {
+	case !from.widensTo(unbounded) && !from.widensTo(to):
+		return CopyRows, "stored values might not fit the type " + to.SQL()
+	case next.Generated != nil && (c.Generated == nil || c.Generated.Expr != next.Generated.Expr),
+		(retyped || recollated) && a.t.GeneratedFrom(c.Name) != nil:
+		return CopyRows, "generated values have to be computed again"
+	case retyped && a.t.IsKey(i), recollated && a.t.isIndexed(i):
+		return CopyRows, "its stored keys change"
+	case !from.widensTo(to):
+		return VerifyRows, "stored values might not fit the type " + to.SQL()
+	case next.NotNull && !c.NotNull:
+		return VerifyRows, "it is nullable and becomes NOT NULL"
+	case checked && (retyped || recollated):
+		return VerifyRows, "it is used by CHECK constraint " + a.t.CheckOn(c.ID).Name
+	}
+	return NoRowWork, ""
+}
+
+// narrowFill returns the column's fill value if a narrower type can hold it, and nil otherwise.
+// In that case a rewrite fails unless no row needs the value.
+func (c *Column) narrowFill(t Type) *Default {
+	if c.Fill == nil {
+		return nil
+	}
+	if _, err := c.Fill.Literal(t); err != nil {
+		return nil
+	}
+	return c.Fill
 }
 
 // widenFill returns the column's filling as a column of a wider type shows it:

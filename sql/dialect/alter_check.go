@@ -59,23 +59,3 @@ func (p *parser) dropCheck() (ddl.Action, error) {
 	drop.Name = strings.ToLower(name)
 	return drop, err
 }
-
-// checksApart refuses ADD CHECK together with actions on anything but CHECK constraints. The
-// existing rows may violate the constraint, and the other actions could not be undone then.
-func (p *parser) checksApart(actions []ddl.Action) error {
-	adds, others := false, false
-	for _, a := range actions {
-		switch a.(type) {
-		case *ddl.AddCheck:
-			adds = true
-		case *ddl.DropCheck:
-		default:
-			others = true
-		}
-	}
-	if !adds || !others {
-		return nil
-	}
-	return p.unsupported("ADD CHECK can only be combined with ADD CHECK and DROP CHECK; use a " +
-		"separate ALTER TABLE statement")
-}

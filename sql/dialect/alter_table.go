@@ -29,38 +29,16 @@ func (p *parser) alterTable() (Kind, Node, error) {
 			return 0, nil, err
 		}
 		n.Actions = append(n.Actions, actions...)
-		if err := p.addsApart(n.Actions); err != nil {
-			return 0, nil, err
-		}
-		if err := p.checksApart(n.Actions); err != nil {
-			return 0, nil, err
-		}
 		if len(n.Actions) > maxActions {
 			return 0, nil, p.fail(fault.InvalidParameter,
 				"ALTER TABLE has more than %d actions; split it into several statements",
 				maxActions)
 		}
-		if !p.acceptKind(Comma) {
+		if !p.acceptKind(Comma) && !p.startsTableOption() {
 			n.Actions = append(n.Actions, p.foreignKeyActions()...)
 			return p.complete(AlterTable, n)
 		}
 	}
-}
-
-// addsApart refuses ADD INDEX beside other actions: building an index may fail
-// on the rows that are there, and a statement does all or nothing.
-func (p *parser) addsApart(actions []ddl.Action) error {
-	adds := 0
-	for _, a := range actions {
-		if _, ok := a.(*ddl.AddIndex); ok {
-			adds++
-		}
-	}
-	if adds == 0 || adds == len(actions) {
-		return nil
-	}
-	return p.unsupported(
-		"ADD INDEX cannot be combined with other actions; use a separate ALTER TABLE statement")
 }
 
 // alterAction reads one action, or the columns of ADD (a INT, b INT).
@@ -79,6 +57,10 @@ func (p *parser) alterAction() ([]ddl.Action, error) {
 		a, err = p.addCheck()
 	case p.startsDropCheck():
 		a, err = p.dropCheck()
+	case p.startsAddPrimaryKey():
+		a, err = p.addPrimaryKey()
+	case p.accept(wordDrop, "PRIMARY", "KEY"):
+		a = &ddl.DropPrimaryKey{}
 	case p.accept("ADD"):
 		if b := (&tableBuilder{parser: p}); p.startsIndex() && !b.startsColumn() {
 			x, err := p.index()
@@ -90,10 +72,14 @@ func (p *parser) alterAction() ([]ddl.Action, error) {
 	case p.accept(wordDrop):
 		a, err = p.dropColumn()
 	case p.accept("RENAME"):
-		a, err = p.renameColumn()
+		a, err = p.rename()
 	case p.accept("MODIFY"):
 		p.accept("COLUMN")
-		a, err = p.modifyColumn()
+		return p.modifyColumn("")
+	case p.accept("CHANGE"):
+		return p.changeColumn()
+	case p.startsTableOption():
+		return p.alterTableOption()
 	case p.accept(wordAlter):
 		p.accept("COLUMN")
 		a, err = p.alterColumn()
@@ -107,37 +93,15 @@ func (p *parser) alterAction() ([]ddl.Action, error) {
 
 // otherAction refuses what other databases alter.
 func (p *parser) otherAction() error {
-	const change = "use RENAME COLUMN a TO b and MODIFY COLUMN"
 	instead := map[string]string{
-		"CHANGE": change, "COMMENT": "use SET (COMMENT = 's')", "CODEC": "use SET (CODEC = 'row')",
-		"ACCESS": "use SET (ACCESS = 'public')", "ORDER": "", "ENGINE": "", "CONVERT": "",
-		"DEFAULT": "", "CHARACTER": "", "ALGORITHM": "", "LOCK": "", "OWNER": "", "PARTITION": "",
-		"ENABLE": "", "DISABLE": "", "TRUNCATE": "use TRUNCATE TABLE",
+		"CODEC": "use SET (CODEC = 'row')", "ACCESS": "use SET (ACCESS = 'public')", "ORDER": "",
+		"OWNER": "", "PARTITION": "", "ENABLE": "", "DISABLE": "", "TRUNCATE": "use TRUNCATE TABLE",
 	}
 	word := p.word()
 	if hint, ok := instead[word]; ok {
 		return p.refuse("ALTER TABLE ... "+word, hint)
 	}
-	return p.failExpected("ADD, DROP, RENAME, MODIFY, ALTER or SET")
-}
-
-// newColumn consumes the declaration of a column that stands alone.
-func (p *parser) newColumn() (ddl.Column, error) {
-	b := tableBuilder{parser: p, n: &ast.CreateTable{}}
-	if err := b.column(); err != nil {
-		return ddl.Column{}, err
-	}
-	if b.hasKey {
-		return ddl.Column{}, p.at(b.keyAt[0], fault.New(fault.Unsupported,
-			"the primary key of a table cannot be changed; create a new table and copy the rows"))
-	}
-	if len(b.indexes) > 0 {
-		return ddl.Column{}, p.at(b.indexes[0].columnsAt[0], fault.New(fault.Unsupported,
-			"UNIQUE is not supported on a column in ALTER TABLE; add a unique index separately "+
-				"with ADD UNIQUE (%s)",
-			b.n.Columns[0].Name))
-	}
-	return b.n.Columns[0], nil
+	return p.failExpected("ADD, DROP, RENAME, MODIFY, CHANGE, ALTER or SET")
 }
 
 func (p *parser) addColumns() ([]ddl.Action, error) {
@@ -146,18 +110,15 @@ func (p *parser) addColumns() ([]ddl.Action, error) {
 		return nil, p.refuse("ALTER TABLE ... ADD "+p.word(), "")
 	}
 	if !p.acceptKind(LeftParen) {
-		add := &ddl.AddColumn{IfNotExists: p.ifNotExists()}
-		var err error
-		add.Column, err = p.newColumn()
-		return []ddl.Action{add}, err
+		return p.addColumn(p.ifNotExists())
 	}
 	var all []ddl.Action
 	for {
-		c, err := p.newColumn()
+		actions, err := p.addColumn(false)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &ddl.AddColumn{Column: c})
+		all = append(all, actions...)
 		if p.acceptKind(RightParen) {
 			return all, nil
 		}
@@ -194,6 +155,10 @@ func (p *parser) startsDropIndex() bool {
 // dropIndexAction consumes DROP INDEX [IF EXISTS] i.
 func (p *parser) dropIndexAction() (_ ddl.Action, err error) {
 	p.i += 2
+	if strings.EqualFold(p.peek().Name(p.src), ddl.PrimaryIndex) {
+		p.next()
+		return &ddl.DropPrimaryKey{}, nil
+	}
 	drop := &ddl.DropIndex{IfExists: p.ifExists()}
 	drop.Name, err = p.indexName()
 	return drop, err
@@ -210,10 +175,7 @@ func (p *parser) dropColumn() (ddl.Action, error) {
 	if drop.Name, err = p.existingColumn(); err != nil {
 		return nil, err
 	}
-	if p.is("CASCADE") || p.is("RESTRICT") {
-		return nil, p.unsupported("DROP COLUMN ... %s is not supported; remove the keyword",
-			p.word())
-	}
+	_ = p.accept("CASCADE") || p.accept("RESTRICT") // without effect, as in MySQL
 	return drop, nil
 }
 
@@ -231,10 +193,6 @@ func (p *parser) existingColumn() (string, error) {
 }
 
 func (p *parser) renameColumn() (ddl.Action, error) {
-	if p.is("TO") || p.is("AS") {
-		return nil, p.unsupported(
-			"renaming a table is not supported; create a new table and copy the rows")
-	}
 	if !p.accept("COLUMN") {
 		if err := p.otherPart("RENAME"); err != nil {
 			return nil, err
@@ -251,11 +209,6 @@ func (p *parser) renameColumn() (ddl.Action, error) {
 	b := tableBuilder{parser: p, n: &ast.CreateTable{}}
 	rename.To, rename.Label, err = b.columnName()
 	return rename, err
-}
-
-func (p *parser) modifyColumn() (ddl.Action, error) {
-	c, err := p.newColumn()
-	return &ddl.ModifyColumn{Column: c}, err
 }
 
 // alterColumn reads c SET DEFAULT d | DROP DEFAULT.

@@ -20,10 +20,6 @@ type pendingCheck struct {
 // check consumes CHECK (...) [ENFORCED]. name is that of its CONSTRAINT, "" for
 // none.
 func (b *tableBuilder) check(name string) error {
-	if !b.whole {
-		return b.unsupported("CHECK is not supported on a column in ALTER TABLE; add it in a " +
-			"separate statement with ALTER TABLE ... ADD CHECK (...)")
-	}
 	c := pendingCheck{name: strings.ToLower(name)}
 	if err := b.expect("CHECK"); err != nil {
 		return err

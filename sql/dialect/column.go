@@ -155,7 +155,10 @@ func (b *columnBuilder) lastClause() (bool, error) {
 	}
 	switch word := b.word(); word {
 	case "FIRST", "AFTER":
-		return false, b.unsupported("%s is not supported; new columns are always added last", word)
+		if !b.whole {
+			return true, nil
+		}
+		return false, b.unsupported("%s applies only to ALTER TABLE; list the columns in order", word)
 	case "ON", "GENERATED", "CONSTRAINT", "STORAGE", "COLUMN_FORMAT", "IDENTITY", "ZEROFILL", "SRID":
 		return false, b.unsupported("%s is not supported in a column definition; remove the clause",
 			word)

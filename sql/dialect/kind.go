@@ -145,6 +145,7 @@ const (
 	ShowCollation
 	ShowCharacterSet
 	ShowEngines
+	RenameTable
 	kindEnd
 )
 
@@ -307,18 +308,24 @@ var kinds = [kindEnd]KindInfo{
 			"WITH (TTL = '10s')"},
 	AlterTable: {Area: areaTable, Text: "ALTER TABLE", Who: whoCreators, Class: Schema,
 		Form: "ALTER [USER | SHARED | STREAM] TABLE [IF EXISTS] [ns.]t action, ... where an action is " +
-			"ADD [COLUMN] [IF NOT EXISTS] column type [NOT NULL] [DEFAULT literal | function()] " +
-			"[COMMENT 's'] | DROP [COLUMN] [IF EXISTS] column | RENAME [COLUMN] a TO b | " +
-			"MODIFY [COLUMN] column type [NOT NULL] [DEFAULT ...] [COMMENT 's'] (wider types only) | " +
+			"ADD [COLUMN] [IF NOT EXISTS] column definition [FIRST | AFTER c] | " +
+			"DROP [COLUMN] [IF EXISTS] column | RENAME [COLUMN] a TO b | " +
+			"MODIFY [COLUMN] column definition [FIRST | AFTER c] | " +
+			"CHANGE [COLUMN] a b definition [FIRST | AFTER c] | RENAME TO [ns.]name | " +
+			"ADD PRIMARY KEY (column, ...) | DROP PRIMARY KEY | " +
+			"ADD [UNIQUE] INDEX [i] (column, ...) | RENAME INDEX i TO j | " +
+			"ADD [CONSTRAINT name] CHECK (condition) | COMMENT 's' | " +
+			"[DEFAULT] COLLATE name | CONVERT TO CHARACTER SET name [COLLATE name] | " +
 			"ALTER [COLUMN] column SET DEFAULT literal | function() | " +
 			"ALTER [COLUMN] column DROP DEFAULT | DROP INDEX [IF EXISTS] i | " +
 			"DROP CHECK [IF EXISTS] name | DROP CONSTRAINT [IF EXISTS] name | " +
 			"ADD " + foreignKeyForm + " | DROP FOREIGN KEY [IF EXISTS] name | AUTO_INCREMENT = n | " +
 			"SET (ACCESS = 'public', " + tierOptions +
-			"USE_USER_STORAGE = true, " + authorOption + "CODEC = 'row', COMMENT = 's'); " +
-			"or only ADD [CONSTRAINT name] CHECK (condition) and DROP CHECK name, ...; " +
-			"or only ADD [UNIQUE] INDEX [i] (column, ...), ...",
+			"USE_USER_STORAGE = true, " + authorOption + "CODEC = 'row', COMMENT = 's')",
 		Example: "ALTER TABLE chat.messages ADD COLUMN edited BOOLEAN NOT NULL DEFAULT FALSE"},
+	RenameTable: {Area: areaTable, Text: "RENAME TABLE", Who: whoCreators, Class: Schema,
+		Form:    "RENAME TABLE [ns.]t TO [ns.]name, ...",
+		Example: "RENAME TABLE chat.messages TO chat.posts"},
 	TruncateTable: {Area: areaTable, Text: "TRUNCATE TABLE", Who: whoDBA, Class: Schema,
 		Form:    "TRUNCATE [TABLE] [ns.]t",
 		Example: "TRUNCATE TABLE chat.messages",
@@ -326,7 +333,7 @@ var kinds = [kindEnd]KindInfo{
 			"EXECUTE IN GROUP, or with X-USER-ID. To delete one owner's rows, use DELETE. " +
 			"On behalf of a user, it is refused if the table has grants or policies."},
 	DropTable: {Area: areaTable, Text: "DROP TABLE", Who: whoCreators, Class: Schema,
-		Form:    "DROP [USER | SHARED | STREAM] TABLE [IF EXISTS] [ns.]t",
+		Form:    "DROP [USER | SHARED | STREAM] TABLE [IF EXISTS] [ns.]t, ...",
 		Example: "DROP TABLE IF EXISTS chat.messages"},
 	CreateIndex: {Area: areaTable, Text: "CREATE INDEX", Who: whoCreators, Class: Schema,
 		Form:    "CREATE [UNIQUE] INDEX [IF NOT EXISTS] i ON [ns.]t (column, ...)",

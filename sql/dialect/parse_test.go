@@ -381,7 +381,7 @@ func TestParse_Refuses(t *testing.T) {
 		{"ALTER NAMESPACE n SET ()", fault.InvalidSQL, 23, "at least one option"},
 		{"DROP NAMESPACE system", fault.InvalidParameter, 16, "reserved"},
 		{"DROP TABLE system.users", fault.InvalidParameter, 12, "reserved"},
-		{"DROP TABLE a, b", fault.Unsupported, 13, "several"},
+		{"DROP TABLE a, 1", fault.InvalidSQL, 15, "a table name"},
 		{"DROP TABLE", fault.InvalidSQL, 10, "end of the statement"},
 		{"CREATE USER 'a' ROLE system", fault.InvalidParameter, 22, "unknown role"},
 		{"CREATE USER 'a' PASSWORD ''", fault.InvalidParameter, 26, "password"},

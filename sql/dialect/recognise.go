@@ -61,7 +61,7 @@ var ownWords = []string{
 	wordTrace, wordFlush, wordCompact, wordStorage, wordCheck, wordWait,
 	wordClear, wordCluster, wordSet, wordExport, wordImport, wordCopy, wordErase,
 	wordBackup, wordRun, wordReplay, wordRetry, wordConsume, wordAck, "GRANT", "REVOKE",
-	wordCall, wordCancel,
+	wordCall, wordCancel, wordRename,
 	wordJoin, wordOpen, wordBlock, wordUnblock,
 	wordExtend, wordNack, wordReset,
 }
@@ -76,7 +76,7 @@ var notOffered = map[string]string{
 	"HANDLER": "", "HELP": "",
 	"INSTALL": "", "LISTEN": "use SUBSCRIBE TO", "LOAD": "",
 	"LOCK": "", "MERGE": "", "NOTIFY": "", "OPTIMIZE": "", "PREPARE": "", "PURGE": "",
-	"REFRESH": "", "RELEASE": "", "RENAME": "", "REPAIR": "",
+	"REFRESH": "", "RELEASE": "", "REPAIR": "",
 	"RESET": "", "RESIGNAL": "", "SAVEPOINT": "",
 	"SHUTDOWN": "", "SIGNAL": "", "STOP": "",
 	"TABLE":     "use SELECT * FROM t",
@@ -121,6 +121,8 @@ func (p *parser) statement() (Kind, Node, error) {
 		return p.transaction(word)
 	case wordTruncate:
 		return p.truncateTable()
+	case wordRename:
+		return p.renameTables()
 	case wordKill:
 		return p.kill()
 	case wordRestore:

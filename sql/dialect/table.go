@@ -341,9 +341,9 @@ func (p *parser) dropTable() (Kind, Node, error) {
 	}
 	n.Namespace, n.Name = ref.Namespace, ref.Name
 	if p.peek().Kind == Comma {
-		return 0, nil, p.unsupported(
-			"dropping several tables at once is not supported; use one statement per table")
+		return p.dropTables(n)
 	}
+	_ = p.accept("CASCADE") || p.accept("RESTRICT") // without effect, as in MySQL
 	return p.complete(DropTable, n)
 }
 

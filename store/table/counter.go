@@ -13,6 +13,9 @@ import (
 // noteCounter begins the keys that hold the highest AUTO_INCREMENT value of each user.
 const noteCounter = "counter"
 
+// CounterKey returns the key of a user's counter. That of the empty id is a prefix of all others.
+func CounterKey(u ident.UserID) []byte { return noteKey(noteCounter, u) }
+
 // Counter returns the highest AUTO_INCREMENT value that a user has used, or 0, including what b
 // will change; a nil b changes nothing.
 func (t Table) Counter(v *store.View, b *store.Batch, u ident.UserID) (uint64, error) {

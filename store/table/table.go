@@ -143,7 +143,13 @@ func (t Table) Trimmed(v *store.View) (clock.Seq, error) {
 
 // Begin notes the seq behind which the history of a new partition begins.
 func (t Table) Begin(b *store.Batch, seq clock.Seq) {
-	b.Put(t.Part, row.MetaKey(counterBegun), binary.BigEndian.AppendUint64(nil, uint64(seq)))
+	key, val := BegunPair(seq)
+	b.Put(t.Part, key, val)
+}
+
+// BegunPair returns the key and the value that [Table.Begin] stores.
+func BegunPair(seq clock.Seq) (key, val []byte) {
+	return row.MetaKey(counterBegun), binary.BigEndian.AppendUint64(nil, uint64(seq))
 }
 
 // Begun returns what Begin noted, 0 for a partition of before it was noted. A

@@ -161,10 +161,11 @@ func (s *sequence) restoreUser() {
 	})
 }
 
-// tablesReplaced reports whether an owner had data in a table that was dropped since.
+// tablesReplaced reports whether an owner had data in a table that was dropped or narrowed since.
 func (s *state) tablesReplaced(old *state, owner string) bool {
-	for name, was := range old.tables {
-		if t := s.tables[name]; len(keysOf(was.rows, owner)) > 0 && (t == nil || t.id != was.id) {
+	for _, was := range old.tables {
+		t := s.tableByID(was.id)
+		if len(keysOf(was.rows, owner)) > 0 && (t == nil || t.narrowedSince(was)) {
 			return true
 		}
 	}
@@ -181,8 +182,8 @@ func (s *state) rolledBack(old *state, owner string) *state {
 			after.files[item{owner, path}] = old.files[item{owner, path}]
 		}
 	}
-	for name, was := range old.tables {
-		t := after.tables[name]
+	for _, was := range old.tables {
+		t := after.successor(old, was)
 		if t == nil || t.shared {
 			continue
 		}

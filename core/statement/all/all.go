@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
@@ -147,7 +148,8 @@ func New(p Parts, limits exec.Limits) *Executor {
 	reader := reading.New(reading.Parts{
 		Tables: p.Tables, Machine: p.Machine, Catalog: p.Catalog, Members: p.Members,
 	})
-	evaluator, _ := p.SQL.(rowcheck.Evaluator) // optional; ADD CHECK is refused without it
+	evaluator, _ := p.SQL.(rowcheck.Evaluator)  // optional; ADD CHECK is refused without it
+	expressions, _ := p.SQL.(rewrite.Evaluator) // likewise for rewrites
 	changes := schema.New(schema.Parts{
 		Tables: p.Tables, Reader: reader, Catalog: p.Catalog, Checks: p.SQL, Storages: p.Storages,
 		Jobs: p.Jobs, Hub: p.Hub, Gen: p.Gen, Now: p.Now, FollowFlows: p.followFlows,
@@ -158,6 +160,10 @@ func New(p Parts, limits exec.Limits) *Executor {
 		}),
 		Verifier: rowcheck.New(rowcheck.Dependencies{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold, Checks: evaluator,
+		}),
+		Rewriter: rewrite.New(rewrite.Dependencies{
+			Tables: p.Tables, Catalog: p.Catalog, Machine: p.Machine, Nodes: p.Nodes, Cold: p.Cold,
+			SQL: expressions, Gen: p.Gen, Now: p.Now, Followers: p.followers,
 		}),
 	})
 	x := &Executor{schema: changes, listing: p.Listing}
@@ -224,6 +230,19 @@ func (p *Parts) followFlows() error {
 		return nil
 	}
 	return p.Flows().Follow()
+}
+
+// followers returns the flows and topics for a rewrite, or nil.
+func (p *Parts) followers() (f rewrite.Followers) {
+	if p.Flows != nil {
+		f, _ = p.Flows().(rewrite.Followers)
+	}
+	return f
+}
+
+// RunRewrite runs a job of kind job.Rewrite.
+func (x *Executor) RunRewrite(ctx context.Context, w *job.Work) error {
+	return x.schema.RunRewrite(ctx, w)
 }
 
 // topics returns what runs topics, nil for none.

@@ -137,6 +137,7 @@ func (s *steps) prepare(ctx context.Context, t *ddl.Table) error {
 	}
 	t.ID, t.State = id, ddl.Creating
 	t.Successor, t.Former, t.Unfenced, t.Gone = 0, 0, false, nil
+	t.Rewrite, t.LastRewrite = nil, 0
 	t.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x ddl.Index) bool {
 		return x.Building
 	})

@@ -3,6 +3,8 @@ package schema
 import (
 	"context"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
@@ -30,7 +32,8 @@ func (s *steps) ownTable(ctx context.Context, c *statement.Call, ref *ast.TableR
 	case kind != "" && kind != t.Kind:
 		return nil, fault.New(fault.TableNotFound, "%s is a %s table, not a %s table",
 			t.FullName(), t.Kind, kind)
-	case !t.Unfenced && t.Successor == 0 && t.Former == 0 && !t.Building() && !t.Verifying():
+	case !t.Unfenced && t.Successor == 0 && t.Former == 0 && !t.Building() && !t.Verifying() &&
+		t.Rewrite == nil:
 		return t, nil
 	}
 	if err := s.notBuilding(t); err != nil {
@@ -45,49 +48,86 @@ func (s *steps) ownTable(ctx context.Context, c *statement.Call, ref *ast.TableR
 	return c.Table(ref)
 }
 
+// alterTable runs an ALTER TABLE whose actions never need a rewrite.
 func (s *steps) alterTable(ctx context.Context, c *statement.Call, n *ast.AlterTable) (
 	string, error,
 ) {
+	message, _, err := s.alterOrBeginRewrite(ctx, c, n)
+	return message, err
+}
+
+// alterOrBeginRewrite changes a table at once, or returns it with a rewrite for completeRewrite.
+func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *ast.AlterTable) (
+	message string, begun *ddl.Table, err error,
+) {
 	t, err := s.ownTable(ctx, c, &n.TableRef, n.Kind, n.IfExists)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if t == nil {
-		return fmt.Sprintf("table %s does not exist", n.Name), nil
+		return fmt.Sprintf("table %s does not exist", n.Name), nil, nil
 	}
 	env := &result.Env{
 		Gen: s.Gen, Now: s.Now(), Caller: c.ID.Caller, Role: c.ID.Role, User: c.ID.Acting(),
 	}
-	next, err := ddl.Alter(t, n.Actions, ddl.Origin{
-		Now: env.Now.UTC(), By: c.ID.Caller, Eval: env.Generate,
+	next, work, err := ddl.Plan(t, resolveRenames(c, n.Actions), ddl.Origin{
+		Now: env.Now.UTC(), By: c.ID.Caller, Eval: env.Generate, MySQL: c.MySQL != nil,
 	})
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	warnOfKeys(c, next, n.Actions)
 	if err := s.checkForeignKeys(c, t, next); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if err := s.Storages.Exists(next.Storage); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if err := upgrade.Gate(s.Upgraded).RequireForTable(t, next); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if err := s.admitChecks(ctx, next); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if err := upgrade.Gate(s.UpgradedTo03).RequireForReaders(next); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if next == t {
-		return fmt.Sprintf("table %s is unchanged", t.FullName()), nil
+		return fmt.Sprintf("table %s is unchanged", t.FullName()), nil, nil
+	}
+	if err := s.admitColumns(ctx, t, next); err != nil {
+		return "", nil, err
 	}
 	if err := s.keepPolicies(ctx, next, t); err != nil {
-		return "", err
+		return "", nil, err
 	}
-	return fmt.Sprintf("table %s changed, its schema version is %d", t.FullName(), next.Version),
-		s.alter(ctx, t, next)
+	if err := s.admitName(t, next); err != nil {
+		return "", nil, err
+	}
+	if err := s.warnOfMentions(c, t, next); err != nil {
+		return "", nil, err
+	}
+	if work != ddl.NoRowWork {
+		begun, err = s.beginRewrite(ctx, t, next, work)
+		return "", begun, err
+	}
+	return fmt.Sprintf("table %s changed, its schema version is %d", next.FullName(), next.Version),
+		nil, s.alter(ctx, t, next)
+}
+
+// admitColumns refuses new columns and indexes that older nodes would misread, and expressions of
+// columns that can't be evaluated.
+func (s *steps) admitColumns(ctx context.Context, t, next *ddl.Table) error {
+	if err := upgrade.Gate(s.UpgradedTo03).RequireForColumns(next); err != nil {
+		return err
+	}
+	hasFormula := slices.ContainsFunc(next.Columns, func(c ddl.Column) bool {
+		return c.Generated != nil || c.Default != nil && c.Default.Func == ddl.FuncExpression
+	})
+	if !hasFormula || reflect.DeepEqual(t.Columns, next.Columns) {
+		return nil
+	}
+	return s.Checks.CompileChecks(ctx, next)
 }
 
 // alter makes the next version of a table the present one. The definition
@@ -99,11 +139,7 @@ func (s *steps) alter(ctx context.Context, t, next *ddl.Table) error {
 	if err != nil {
 		return err
 	}
-	err = s.restate(ctx, t, func(stored *ddl.Table) {
-		*stored = *next
-		stored.Unfenced, stored.Successor, stored.Former = true, 0, 0
-	}, children...)
-	if err != nil {
+	if err := s.replace(ctx, []*ddl.Table{t}, []*ddl.Table{next}, children...); err != nil {
 		return err
 	}
 	if err := s.Catalog.Refresh(); err != nil {
@@ -131,6 +167,16 @@ func (s *steps) settle(ctx context.Context, t *ddl.Table) error {
 			return err
 		}
 	}
+	if t.Rewrite != nil {
+		if err := s.endRewrite(ctx, t); err != nil {
+			return err
+		}
+	}
+	if t.Verifying() {
+		if err := s.rejectChecks(ctx, t); err != nil {
+			return err
+		}
+	}
 	switch {
 	case t.Former != 0:
 		return s.finishTruncate(ctx, t)
@@ -138,8 +184,6 @@ func (s *steps) settle(ctx context.Context, t *ddl.Table) error {
 		return s.undoTruncate(ctx, t)
 	case t.Building():
 		return s.giveUpIndexes(ctx, t)
-	case t.Verifying():
-		return s.rejectChecks(ctx, t)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
@@ -32,14 +31,6 @@ import (
 // Verifying before the fence would spare writers from errors about a constraint that is then
 // rejected, but it would miss the rows that are written during the scan.
 
-// addsChecks reports whether an ALTER TABLE adds a CHECK constraint.
-func addsChecks(n *ast.AlterTable) bool {
-	return slices.ContainsFunc(n.Actions, func(a ddl.Action) bool {
-		_, ok := a.(*ddl.AddCheck)
-		return ok
-	})
-}
-
 // admitChecks refuses a definition with new constraints that can't be enforced.
 func (s *steps) admitChecks(ctx context.Context, next *ddl.Table) error {
 	if !next.Verifying() {
@@ -55,8 +46,8 @@ func (s *steps) admitChecks(ctx context.Context, next *ddl.Table) error {
 	return s.Checks.CompileChecks(ctx, next)
 }
 
-// addChecks runs an ALTER TABLE that adds constraints. Other tables may be changed while the
-// rows are verified.
+// addChecks runs an ALTER TABLE that adds constraints, and maybe indexes. Other tables may be
+// changed while the rows are verified.
 func (s *Schema) addChecks(ctx context.Context, c *statement.Call, n *ast.AlterTable) (
 	string, error,
 ) {
@@ -67,7 +58,7 @@ func (s *Schema) addChecks(ctx context.Context, c *statement.Call, n *ast.AlterT
 		message, err := in.alterTable(ctx, c, n)
 		// The new version may be stored despite an error, if a shard could not be fenced.
 		now, lookup := c.Table(&n.TableRef)
-		if lookup == nil && now.Verifying() && s.notBuilding(now) == nil {
+		if lookup == nil && (now.Verifying() || now.Building()) && s.notBuilding(now) == nil {
 			t = now
 			s.building.Store(t.ID, struct{}{})
 		}
@@ -81,11 +72,21 @@ func (s *Schema) addChecks(ctx context.Context, c *statement.Call, n *ast.AlterT
 	}
 	defer s.building.Delete(t.ID)
 	ctx = context.WithoutCancel(ctx)
-	if err == nil {
+	if err == nil && t.Verifying() {
 		err = s.verifyRows(ctx, c, t)
+	}
+	if err == nil && t.Building() {
+		filling, cancel := context.WithTimeout(ctx, buildTimeout)
+		err = s.Indexing.Fill(filling, t)
+		cancel()
 	}
 	if err == nil {
 		message, err = s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
+			if t.Building() {
+				if err := in.completeIndexes(ctx, t); err != nil || !t.Verifying() {
+					return message + "; the index is built and in use", err
+				}
+			}
 			return in.acceptChecks(ctx, t)
 		})
 	}
@@ -93,7 +94,10 @@ func (s *Schema) addChecks(ctx context.Context, c *statement.Call, n *ast.AlterT
 		return message, nil
 	}
 	_, undo := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
-		return "", in.rejectChecks(ctx, t)
+		if err := in.rejectChecks(ctx, t); err != nil || !t.Building() {
+			return "", err
+		}
+		return "", in.giveUpIndexes(ctx, t)
 	})
 	if undo != nil {
 		return "", errors.Join(err, fmt.Errorf("remove the unverified CHECK constraint: %w", undo))

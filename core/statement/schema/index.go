@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -30,13 +31,23 @@ const buildTimeout = 6 * time.Hour
 func (s *Schema) changeTable(ctx context.Context, c *statement.Call, n *ast.AlterTable) (
 	string, error,
 ) {
-	if addsIndexes(n) {
+	switch {
+	case addsIndexes(n):
 		return s.addIndexes(ctx, c, n)
-	}
-	if addsChecks(n) {
+	case ddl.AddsConstraints(n.Actions):
 		return s.addChecks(ctx, c, n)
 	}
-	return inTurn(s, (*steps).alterTable)(ctx, c)
+	var begun *ddl.Table
+	message, err := inTurn(s, func(
+		in *steps, ctx context.Context, c *statement.Call, n *ast.AlterTable,
+	) (message string, err error) {
+		message, begun, err = in.alterOrBeginRewrite(ctx, c, n)
+		return message, err
+	})(ctx, c)
+	if begun != nil {
+		return s.completeRewrite(ctx, c, begun)
+	}
+	return message, err
 }
 
 func (s *Schema) createIndex(ctx context.Context, c *statement.Call, n *ast.CreateIndex) (
@@ -54,14 +65,12 @@ func (s *Schema) dropIndex(ctx context.Context, c *statement.Call, n *ast.DropIn
 	})
 }
 
-// addsIndexes reports whether an ALTER TABLE adds indexes, which is all that it
-// does then.
+// addsIndexes reports whether an ALTER TABLE does nothing but add indexes.
 func addsIndexes(n *ast.AlterTable) bool {
-	if len(n.Actions) == 0 { // foreign keys, which are not enforced
-		return false
-	}
-	_, ok := n.Actions[0].(*ddl.AddIndex)
-	return ok
+	return len(n.Actions) > 0 && !slices.ContainsFunc(n.Actions, func(a ddl.Action) bool {
+		_, ok := a.(*ddl.AddIndex)
+		return !ok
+	})
 }
 
 // addIndexes defines indexes and builds them. Other changes of the catalogue
@@ -111,7 +120,7 @@ func (s *Schema) notBuilding(t *ddl.Table) error {
 			"an index of table %s is being built, or a CHECK constraint is being verified; run the "+
 				"statement again when that is complete", t.FullName())
 	}
-	return nil
+	return s.notRewriting(t)
 }
 
 // completeIndexes makes built indexes readable. REQUIRES: no other change of

@@ -97,6 +97,14 @@ func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Sn
 // keepPolicies refuses to replace tables by next, or to drop them if next is nil, if a policy could
 // no longer be evaluated or one of its names would mean another column.
 func (s *steps) keepPolicies(ctx context.Context, next *ddl.Table, replaced ...*ddl.Table) error {
+	if next == nil {
+		return s.keepPoliciesOf(ctx, nil, replaced)
+	}
+	return s.keepPoliciesOf(ctx, []*ddl.Table{next}, replaced)
+}
+
+// keepPoliciesOf is keepPolicies for any number of new definitions.
+func (s *steps) keepPoliciesOf(ctx context.Context, next, replaced []*ddl.Table) error {
 	before := s.Catalog.Snapshot()
 	tables := before.All()
 	if !slices.ContainsFunc(tables, func(t *ddl.Table) bool { return len(t.Policies()) > 0 }) {
@@ -106,9 +114,7 @@ func (s *steps) keepPolicies(ctx context.Context, next *ddl.Table, replaced ...*
 		return t.State != ddl.Ready ||
 			slices.ContainsFunc(replaced, func(other *ddl.Table) bool { return other.ID == t.ID })
 	})
-	if next != nil {
-		tables = append(tables, next)
-	}
+	tables = append(tables, next...)
 	namespaces := slices.DeleteFunc(before.Namespaces(), func(n *ddl.Namespace) bool {
 		return n.Name == system.Namespace
 	})

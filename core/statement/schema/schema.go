@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/indexing"
+	"github.com/kalamdb/kalamdb-go/core/internal/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/reading"
@@ -43,6 +44,7 @@ type Parts struct {
 	Hub      *live.Hub
 	Indexing *indexing.Filler
 	Verifier *rowcheck.Verifier // nil refuses ADD CHECK
+	Rewriter *rewrite.Rewriter  // nil refuses changes that rewrite rows
 	Gen      *clock.Generator
 	Now      func() time.Time
 	// FollowFlows reads again which flows and topics there are.
@@ -61,7 +63,9 @@ type Schema struct {
 	Parts
 	turn     chan struct{} // holds a token: one change of the catalogue at a time
 	term     uint64        // of the last change, as the leader of a cluster; of who has the token
-	building sync.Map      // of ident.TableID: tables whose indexes are being built
+	building sync.Map      // of ident.TableID: tables whose indexes are being built, and rewrites
+
+	awaitedRewrites sync.Map // of ident.TableID to chan rewriteOutcome
 }
 
 // steps are what a change of the catalogue does while no other one runs. Its tables, and their
@@ -88,7 +92,8 @@ func (s *Schema) Statements() statement.Table {
 		dialect.CreateStreamTable: {Change: inTurn(s, (*steps).createTable), Who: access.Makers},
 		dialect.CreateSharedTable: {Change: inTurn(s, (*steps).createTable), Who: access.DBA},
 		dialect.AlterTable:        {Change: statement.Change(s.changeTable), Who: access.Creators},
-		dialect.DropTable:         {Change: inTurn(s, (*steps).dropTable), Who: access.Creators},
+		dialect.DropTable:         {Change: inTurn(s, (*steps).dropAny), Who: access.Creators},
+		dialect.RenameTable:       {Change: inTurn(s, (*steps).renameTables), Who: access.Creators},
 		dialect.TruncateTable:     {Change: inTurn(s, (*steps).truncateTable), Who: access.DBA},
 		dialect.CreateIndex:       {Change: statement.Change(s.createIndex), Who: access.Creators},
 		dialect.Grant:             {Change: inTurn(s, (*steps).changeRules), Who: access.Makers},
@@ -227,6 +232,11 @@ func (s *Schema) Recover(ctx context.Context) error {
 		return err
 	}
 	for _, t := range s.Catalog.Snapshot().All() {
+		if s.rewriting(t) { // its job may have to wait for a turn, but writes must not
+			if err := in.resumeWrites(ctx, t); err != nil {
+				return fault.Wrap(fault.Internal, err, "resume the writes to table %s", t.FullName())
+			}
+		}
 		if s.notBuilding(t) != nil { // by this node, which goes on
 			continue
 		}

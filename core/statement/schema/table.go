@@ -154,14 +154,7 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 		}
 		return "", err
 	}
-	switch {
-	case t.Kind == ddl.SystemTable:
-		return "", fault.New(fault.PermissionDenied, "system table %s can't be dropped", t.FullName())
-	case n.Kind != "" && n.Kind != t.Kind:
-		return "", fault.New(fault.TableNotFound, "%s is a %s table, not a %s table; use DROP TABLE",
-			t.FullName(), t.Kind, n.Kind)
-	}
-	if err := s.notBuilding(t); err != nil {
+	if err := s.mayDrop(t, n.Kind); err != nil {
 		return "", err
 	}
 	if err := s.checkUnreferenced(c, "drop", t); err != nil {
@@ -171,6 +164,18 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 		return "", err
 	}
 	return fmt.Sprintf("table %s dropped", t.FullName()), s.drop(ctx, t)
+}
+
+// mayDrop refuses a table that can't be dropped, or that is not of the kind, unless that is "".
+func (s *steps) mayDrop(t *ddl.Table, kind ddl.TableKind) error {
+	switch {
+	case t.Kind == ddl.SystemTable:
+		return fault.New(fault.PermissionDenied, "system table %s can't be dropped", t.FullName())
+	case kind != "" && kind != t.Kind:
+		return fault.New(fault.TableNotFound, "%s is a %s table, not a %s table; use DROP TABLE",
+			t.FullName(), t.Kind, kind)
+	}
+	return s.notBuilding(t)
 }
 
 // drop removes a table in steps that a restart can finish: the definition as
@@ -187,6 +192,9 @@ func (s *steps) drop(ctx context.Context, t *ddl.Table) error {
 }
 
 func (s *steps) finishDrop(ctx context.Context, t *ddl.Table) error {
+	if err := s.removeUnusedCopy(ctx, t); err != nil {
+		return err
+	}
 	for _, id := range []ident.TableID{t.ID, t.Successor, t.Former} {
 		if id == 0 {
 			continue

@@ -1,0 +1,73 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+// AddPrimaryKey gives a primary key to a table that has none, and makes its columns NOT NULL.
+type AddPrimaryKey struct{ Columns []string }
+
+// DropPrimaryKey removes the primary key. Unless the same change adds another one, the table
+// becomes [Table.Keyless].
+type DropPrimaryKey struct{}
+
+func (add *AddPrimaryKey) apply(a *alteration) error {
+	t := a.t
+	if t.Keyless() {
+		at := t.PrimaryKey[0]
+		t.PrimaryKey = nil
+		a.removeColumn(at)
+	}
+	if len(t.PrimaryKey) > 0 {
+		return fault.New(fault.InvalidSQL, "table %s already has a primary key; to replace it, "+
+			"use DROP PRIMARY KEY, ADD PRIMARY KEY (...)", t.FullName())
+	}
+	for _, name := range add.Columns {
+		i, err := a.find(name)
+		if err != nil {
+			return err
+		}
+		c := &t.Columns[i]
+		if c.NotNull = true; c.Default != nil && c.Default.Null {
+			c.Default = nil
+		}
+		t.PrimaryKey = append(t.PrimaryKey, i)
+	}
+	a.acted = true
+	return nil
+}
+
+func (*DropPrimaryKey) apply(a *alteration) error {
+	if len(a.t.PrimaryKey) == 0 || a.t.Keyless() {
+		return fault.New(fault.NotFound, "table %s has no primary key", a.t.FullName()).
+			WithMySQL(fault.MySQLDropUnknownKey)
+	}
+	a.t.PrimaryKey, a.acted = nil, true
+	return nil
+}
+
+// KeyColumnIDs returns the IDs of the columns of the primary key, in key order.
+func (t *Table) KeyColumnIDs() []ident.ColumnID {
+	ids := make([]ident.ColumnID, len(t.PrimaryKey))
+	for i, at := range t.PrimaryKey {
+		ids[i] = t.Columns[at].ID
+	}
+	return ids
+}
+
+// settleKey completes the primary key after all actions, and compares it with the earlier one.
+func (a *alteration) settleKey() error {
+	if len(a.t.PrimaryKey) == 0 {
+		if err := a.t.AddRowID(); err != nil {
+			return err
+		}
+	}
+	if slices.Equal(a.before.KeyColumnIDs(), a.t.KeyColumnIDs()) {
+		return nil
+	}
+	return a.require(CopyRows, fault.New(fault.Unsupported,
+		"the primary key of table %s cannot be changed without a rewrite", a.t.FullName()))
+}

@@ -1,0 +1,65 @@
+package ddl
+
+import (
+	"cmp"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+// TablePath is the namespace and the name of a table.
+type TablePath struct {
+	Namespace ident.NamespaceID `json:"namespace"`
+	Name      ident.TableName   `json:"name"`
+}
+
+// OriginalPath returns the names that t was created with, which its partitions keep.
+func (t *Table) OriginalPath() TablePath {
+	if t.CreatedAs != nil {
+		return *t.CreatedAs
+	}
+	return TablePath{t.Namespace, t.Name}
+}
+
+// RenameTable gives the table another name, and moves it to another namespace unless To.Namespace
+// is "". The caller must check that the name is free.
+type RenameTable struct{ To TablePath }
+
+func (rename *RenameTable) apply(a *alteration) error {
+	t := a.t
+	to := TablePath{cmp.Or(rename.To.Namespace, t.Namespace), rename.To.Name}
+	moves := to.Namespace != t.Namespace
+	switch {
+	case !moves && to.Name == t.Name:
+		return nil
+	case t.ListsFiles() || to.Name == FilesTable:
+		return fault.New(fault.Unsupported, "a table cannot be renamed from or to %s, because the "+
+			"server stores file records under that name", FilesTable)
+	case moves && t.Refers():
+		return fault.New(fault.Unsupported, "table %s cannot move to another namespace, because "+
+			"its FILE columns refer to the files of namespace %s", t.FullName(), t.Namespace)
+	case moves && len(t.Policies()) > 0:
+		return fault.New(fault.InUse, "table %s cannot move to another namespace, because its "+
+			"policies would read other tables there; drop the policies first", t.FullName())
+	}
+	original := t.OriginalPath()
+	t.Namespace, t.Name, t.CreatedAs = to.Namespace, to.Name, &original
+	a.acted = true
+	return nil
+}
+
+// RenameIndex renames a secondary index. From and To are in lower case; see [Index] for Label.
+type RenameIndex struct{ From, To, Label string }
+
+func (rename *RenameIndex) apply(a *alteration) error {
+	x := a.t.Index(rename.From)
+	if x == nil {
+		return (&DropIndex{Name: rename.From}).apply(a) // reports the missing index
+	}
+	if other := a.t.Index(rename.To); other != nil && other != x {
+		return fault.New(fault.AlreadyExists, "table %s already has an index named %s",
+			a.t.FullName(), rename.To).WithMySQL(fault.MySQLDuplicateIndex)
+	}
+	x.Name, x.Label, a.acted = rename.To, rename.Label, true
+	return nil
+}
