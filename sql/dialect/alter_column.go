@@ -134,7 +134,7 @@ func (p *parser) alterTableOption() ([]ddl.Action, error) {
 	return nil, nil
 }
 
-// setCollation consumes [CONVERT TO | DEFAULT] [CHARACTER SET [=] name] [[DEFAULT] COLLATE [=] name].
+// setCollation consumes [CONVERT TO | DEFAULT] [CHARACTER SET name] [[DEFAULT] COLLATE name].
 func (p *parser) setCollation() (_ []ddl.Action, err error) {
 	set := &ddl.SetCollation{Convert: p.accept("CONVERT", "TO")}
 	var charset, collation string

@@ -67,7 +67,8 @@ func (p *parser) rename() (ddl.Action, error) {
 	second := *p
 	second.next()
 	switch kind := second.peek().Kind; {
-	case p.accept("TO"), p.accept("AS"), !p.is("COLUMN") && (kind == 0 || kind == Comma || kind == Dot):
+	case p.accept("TO"), p.accept("AS"),
+		!p.is("COLUMN") && (kind == 0 || kind == Comma || kind == Dot):
 		to, err := p.table(true)
 		return &ddl.RenameTable{To: ddl.TablePath{Namespace: to.Namespace, Name: to.Name}}, err
 	case second.is("TO") || !p.accept("INDEX") && !p.accept("KEY"): // a column may be called index

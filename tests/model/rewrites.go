@@ -11,7 +11,7 @@ import (
 // narrowColumn gives a column a narrower type. That must succeed exactly if all values fit.
 func (s *sequence) narrowColumn() {
 	t, c := s.randomColumn()
-	i := slices.IndexFunc(columnTypes, func(from *columnType) bool { return from.widensTo == c.typ.sql })
+	i := slices.IndexFunc(columnTypes, func(x *columnType) bool { return x.widensTo == c.typ.sql })
 	if i < 0 || c.typ.sql == "DOUBLE" { // the model doesn't round
 		return
 	}

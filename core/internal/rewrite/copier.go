@@ -130,9 +130,9 @@ func (c *copier) find(v *store.View, owner ident.UserID, pk []byte) (
 }
 
 // remove removes the copy of a row with its index entries, unless current accepts its seq.
-func (c *copier) remove(v *store.View, owner ident.UserID, pk []byte, current func(clock.Seq) bool) (
-	removed bool, err error,
-) {
+func (c *copier) remove(
+	v *store.View, owner ident.UserID, pk []byte, current func(clock.Seq) bool,
+) (removed bool, err error) {
 	newKey, rec, found, err := c.find(v, owner, pk)
 	key := row.Key(owner, newKey)
 	if err != nil || !found || current(rec.Seq) || c.touched[string(key)] {

@@ -5,7 +5,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// RenameTables is RENAME TABLE a TO b, .... The renames apply in order, and all or none take effect.
+// RenameTables is RENAME TABLE a TO b, .... The renames apply in order, all or none.
 type RenameTables struct{ Renames []TableRename } // never empty
 
 // TableRename is one rename of [RenameTables].
