@@ -554,4 +554,5 @@ func (e *Engine) openRoute() {
 		o.Wire, o.Former, o.Timeout, o.AtOnce = c.Calls, c.Former, c.ForwardTimeout, c.RequestsAtOnce
 	}
 	e.route = route.New(context.Background(), o)
+	e.exec.RouteSessions(e.route)
 }

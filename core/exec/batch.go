@@ -19,6 +19,9 @@ type Query struct {
 // parse returns the statements of a request. Those of an atomic batch stand between a
 // BEGIN and a COMMIT.
 func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
+	if req.parsed != nil {
+		return []dialect.Statement{*req.parsed}, nil
+	}
 	if len(req.Batch) == 0 {
 		if req.Atomic {
 			return nil, fault.New(fault.InvalidParameter,
@@ -83,19 +86,23 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 func (x *Executor) parseOne(text string, params *[]value.Value, mysql bool) (
 	[]dialect.Statement, error,
 ) {
+	parseCached, parse := x.plans.Parse, dialect.Parse
 	if mysql {
-		return dialect.ParseMySQL(text, x.limits.SQL)
+		parseCached, parse = x.plans.ParseMySQL, dialect.ParseMySQL
 	}
-	list, refused := x.plans.Parse(text)
+	list, refused := parseCached(text)
 	if !fault.Is(refused, fault.Unsupported) || params == nil || len(*params) == 0 {
 		return list, refused
+	}
+	if mysql {
+		text = dialect.MySQLSyntax{}.Normalize(text)
 	}
 	whole, ok, err := dialect.Inline(text, *params, x.limits.SQL)
 	if err != nil || !ok {
 		return nil, cmp.Or(err, refused)
 	}
 	*params = nil
-	return dialect.Parse(whole, x.limits.SQL)
+	return parse(whole, x.limits.SQL)
 }
 
 // textSize returns the number of bytes of SQL in the request.

@@ -25,9 +25,6 @@ func (r *run) call() *statement.Call {
 func (r *run) answer(emit Sink, a *statement.Answer) error {
 	if a.Namespace != "" {
 		r.req.Namespace = a.Namespace // for the statements behind it
-		if m := r.session.mysql; m != nil {
-			m.database = a.Namespace
-		}
 	}
 	if a.Staleness != nil {
 		r.session.staleness = *a.Staleness

@@ -8,6 +8,7 @@ package exec
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/filelink"
 	"github.com/kalamdb/kalamdb-go/core/internal/gather"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/internal/keys"
+	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -106,6 +109,9 @@ type Executor struct {
 	gather *gather.Reader // likewise; nil without it
 
 	procedures *procedure.Cache
+
+	router SessionRouter // see RouteSessions; nil without it
+	locks  locktable.Table
 
 	transactions sync.Map // of *transaction, the open ones
 
@@ -260,6 +266,10 @@ type Request struct {
 
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
 	MySQL *result.MySQLSession
+	// Hosted is set by the engine if Session hosts the transaction and locks of that MySQL session.
+	Hosted *hosting.Options
+
+	parsed *dialect.Statement // the only statement of SQL, if it is already parsed
 
 	as      ident.UserID  // the identity's acting user
 	group   ident.GroupID // the identity's
@@ -303,15 +313,30 @@ const longText = 8 << 10
 // before it stay done, and the *fault.Error names its number and, where known,
 // the position in the text.
 func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, sink Sink) error {
+	s := req.Session
+	if s != nil && s.mysql != nil {
+		return x.runMySQL(ctx, id, req, sink)
+	}
+	if s == nil || s.isHost || x.Reader.Alone() {
+		return x.runHere(ctx, id, req, sink)
+	}
+	if handled, err := s.continueElsewhere(ctx, id, &req, sink); handled {
+		return err
+	}
+	err := x.runHere(ctx, id, req, sink)
+	if e, ok := errors.AsType[*replica.Elsewhere](err); ok && x.beginsElsewhere(req, e) {
+		return x.beginElsewhere(ctx, id, req, sink, e.Shard)
+	}
+	return err
+}
+
+func (x *Executor) runHere(ctx context.Context, id session.Identity, req Request, sink Sink) error {
 	both := new(begun)
 	task := &both.task // one for all statements, so that many short ones take turns as well
 	task.Init(x.Hub.Scheduler(), id.Caller, id.Role)
 	defer task.Pause()
 	if req.textSize() > longText || task.UserIsWaiting() { // parsing and planning don't yield
 		task.TakeTurn(ctx)
-	}
-	if settings := req.Session.mysqlSettings(); settings != nil {
-		req.MySQL, req.Namespace = settings, req.Session.mysql.database
 	}
 	stmts, err := x.admit(ctx, id, &req)
 	if err != nil {
@@ -380,6 +405,9 @@ func (x *Executor) admit(ctx context.Context, id session.Identity, req *Request)
 	case req.OneRead && (len(stmts) > 1 || !reads(stmts[0].Kind)):
 		return nil, fault.New(fault.InvalidParameter, "only a single read-only statement can be "+
 			"streamed; send other requests with Accept: application/json")
+	}
+	if req.Hosted != nil {
+		return stmts, x.placeHosted(req.Hosted.Lead)
 	}
 	if err := x.placed(id, stmts, req.Shard); err != nil {
 		if refused := x.checkForwarding(ctx, stmts); refused != nil {

@@ -71,7 +71,12 @@ func pendingSize(rows, bytes int) int64 {
 
 func (tx *transaction) memorySize() int64 {
 	size := tx.Size()
-	return pendingSize(size.Rows, size.Bytes)
+	n := pendingSize(size.Rows, size.Bytes) + tx.savepointBytes
+	if tx.locking != nil {
+		locks, _ := tx.locking.holder.Counts()
+		n += int64(locks) * lockBytes
+	}
+	return n
 }
 
 // chargeLocks charges the open transaction for the rows that a SELECT ... FOR UPDATE has locked.

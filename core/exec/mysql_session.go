@@ -4,6 +4,9 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -31,25 +34,80 @@ type SessionStatus struct {
 	Warnings int
 }
 
-// mysqlState is the part of a Session that exists only in MySQL mode.
+// mysqlState is the part of a Session that exists only in MySQL mode. Such a session runs no
+// statement on rows itself. It sends writes, locking reads and transactions to a host, and all
+// else through plain like any other request; see docs/adr/0049-mysql-sessions.md.
 type mysqlState struct {
 	opts     MySQLOptions
 	database ident.NamespaceID
+
+	system        sysvar.Values
+	userVariables map[string]value.Value
+	sessionActor  actor // SET SESSION kalam_user and kalam_group
+
+	// These are derived from system; see applyVariables.
+	settings         result.MySQLSession
+	syntax           dialect.MySQLSyntax
+	autocommit       bool
+	modes            transactionModes
+	lockWait         time.Duration
+	maxExecutionTime time.Duration
+	selectLimit      uint64
+
+	tx        *mysqlTransaction // nil if none is open
+	nextModes *transactionModes // of SET TRANSACTION
+
+	plain        *Session
+	hosts        map[ident.NodeID]*host
+	homes        map[ident.ShardID]*host // the host that last ran a statement for a shard
+	tablesLocked bool
+
+	diagnostics []diagnostic // of the last statement
 }
 
 // NewMySQLSession returns a session that follows MySQL's rules. The caller must close it.
 func (x *Executor) NewMySQLSession(opts MySQLOptions) *Session {
 	s := x.NewSession()
-	s.mysql = &mysqlState{opts: opts}
+	s.mysql = new(mysqlState)
+	s.mysql.init(x, opts, "")
 	return s
 }
 
-// Status returns the state of a MySQL session. Unlike the other methods, it may be called from the
-// Sink of a running request, and then reflects the statement whose result the Sink was given.
-func (s *Session) Status() SessionStatus {
-	return SessionStatus{
-		Database: s.mysql.database, InTransaction: s.tx != nil, Autocommit: true, TimeZone: time.UTC,
+func (m *mysqlState) init(x *Executor, opts MySQLOptions, database ident.NamespaceID) {
+	*m = mysqlState{
+		opts: opts, database: database, system: sysvar.Values{Server: opts.Variables},
+		plain: x.NewSession(), hosts: map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
+		settings: result.MySQLSession{
+			ConnectionID: opts.ConnectionID, Host: opts.Host, FoundRows: opts.FoundRows,
+		},
 	}
+	m.applyVariables()
+}
+
+// close rolls back the transaction and releases all locks.
+func (m *mysqlState) close() {
+	for _, h := range m.hosts {
+		m.dropHost(h)
+	}
+	m.tx = nil
+}
+
+// Status returns the state of a MySQL session. Call it between requests, or from the Sink of a
+// running one; it then reflects the statement whose result the Sink was given.
+func (s *Session) Status() SessionStatus {
+	m := s.mysql
+	if m == nil {
+		return SessionStatus{InTransaction: s.tx != nil, Autocommit: true, TimeZone: time.UTC}
+	}
+	status := SessionStatus{
+		Database: m.database, InTransaction: m.tx != nil, Autocommit: m.autocommit,
+		NoBackslashEscapes: m.syntax.NoBackslashEscapes, TimeZone: m.settings.Zone,
+		Warnings: len(m.diagnostics),
+	}
+	if status.TimeZone == nil {
+		status.TimeZone = time.UTC
+	}
+	return status
 }
 
 // SetDatabase selects the database of a MySQL session, or none for "". It does not check that the
@@ -57,7 +115,9 @@ func (s *Session) Status() SessionStatus {
 func (s *Session) SetDatabase(name ident.NamespaceID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mysql.database = name
+	if s.mysql != nil {
+		s.mysql.database = name
+	}
 }
 
 // Reset returns a MySQL session to its initial state, except for its database. It rolls back the
@@ -65,7 +125,10 @@ func (s *Session) SetDatabase(name ident.NamespaceID) {
 func (s *Session) Reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.endLocked(nil)
+	if m := s.mysql; m != nil {
+		m.close()
+		m.init(s.x, m.opts, m.database)
+	}
 }
 
 // mysqlSettings returns the settings for the next statement, or nil outside MySQL mode.
@@ -73,8 +136,5 @@ func (s *Session) mysqlSettings() *result.MySQLSession {
 	if s == nil || s.mysql == nil {
 		return nil
 	}
-	opts := &s.mysql.opts
-	return &result.MySQLSession{
-		ConnectionID: opts.ConnectionID, Host: opts.Host, FoundRows: opts.FoundRows,
-	}
+	return new(s.mysql.settings)
 }

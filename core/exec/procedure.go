@@ -133,6 +133,9 @@ func (r *run) tryCall(
 	if first != nil {
 		return r.replyAgain(first)
 	}
+	if err := r.locks.acquire(s, c.tx.Pending()); err != nil {
+		return nil, err
+	}
 	st := commit.Statement{View: s.View, Planned: planned, Owner: r.id.Owner(), Turn: turn}
 	if c.procedure.Writes {
 		st.Request = request
@@ -203,7 +206,10 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 	})
 	var answer commit.Answer
 	if err == nil {
+		err = r.locks.acquire(s, tx.Pending())
 		s.Release()
+	}
+	if err == nil {
 		r.memory.Set(returnedSize(planned)) // the transaction takes over the charge for the writes
 		err = tx.memory.Resize(tx.memorySize())
 	}

@@ -61,6 +61,8 @@ type run struct {
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
 
+	locks *statementLocks // nil unless the statement runs for a MySQL session on its host
+
 	// These are set while the statement is planned.
 	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
 	readsProfile bool           // a user's rows are read through the option READERS
@@ -194,6 +196,9 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	if err := r.session.checkLocked(r.id); err != nil {
 		return false, err
 	}
+	if r.req.Hosted != nil && (r.st.Kind == dialect.Commit || r.st.Kind == dialect.Rollback) {
+		return true, r.dispatchHosted(ctx, emit) // whoever began a transaction may end it
+	}
 	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
 		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
 	}
@@ -205,6 +210,9 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 		return false, fault.New(fault.Unsupported,
 			"%s can't run in a transaction; end the transaction with COMMIT or ROLLBACK first",
 			r.st.Kind)
+	}
+	if r.req.Hosted != nil {
+		return true, r.dispatchHosted(ctx, emit)
 	}
 	return true, r.dispatch(ctx, emit)
 }
@@ -286,6 +294,9 @@ func (r *run) env(s *reading.State) *result.Env {
 	if tx := r.session.tx; tx != nil {
 		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.reads.At
 	}
+	if r.locks != nil {
+		r.locks.adjust(&env, rights)
+	}
 	if r.stepOf != nil {
 		r.stepOf.adjust(&env, s, r)
 	}
@@ -312,6 +323,11 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 		return err
 	}
 	defer s.Release()
+	if r.locks != nil {
+		if res.Rows, err = r.locks.lockQuery(ctx, s, res.Rows); err != nil {
+			return err
+		}
+	}
 	out := &Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r}}
 	if r.ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
@@ -358,7 +374,9 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 		Inserts: r.x.row(r.st).inserts,
 	}
 	if tx := r.session.tx; tx != nil {
-		st.Frozen = tx.reads
+		if st.Frozen = tx.reads; tx.locking != nil {
+			st.Frozen, st.Inserts = r.locks.frozen(), false
+		}
 	}
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {

@@ -33,6 +33,10 @@ func own() map[dialect.Kind]*kind {
 		dialect.Commit:   {own: (*run).commit},
 		dialect.Rollback: {own: (*run).rollback},
 
+		dialect.Savepoint:           {own: (*run).savepoint},
+		dialect.RollbackToSavepoint: {own: (*run).savepoint},
+		dialect.ReleaseSavepoint:    {own: (*run).savepoint},
+
 		dialect.ClearCache: {own: (*run).clearCache, Row: statement.Row{Who: access.DBA, Local: true}},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/bound"
 	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -35,6 +36,10 @@ type Session struct {
 	lost *fault.Error
 
 	mysql *mysqlState // nil unless the session is in MySQL mode
+	host  *host       // has the open transaction if that is on another node; else nil
+
+	isHost bool          // it runs the requests of another session
+	locks  *sessionLocks // nil unless that one is in MySQL mode
 }
 
 // NewSession returns a session, which its connection closes.
@@ -45,6 +50,15 @@ func (s *Session) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endLocked(nil)
+	switch {
+	case s.mysql != nil:
+		s.mysql.close()
+	case s.host != nil:
+		s.host.close()
+		s.host = nil
+	case s.locks != nil:
+		s.locks.holder.Release(func(locktable.Key) bool { return true })
+	}
 }
 
 // Unbind deletes the rows that are bound to the session; who sends requests
@@ -61,7 +75,7 @@ func (s *Session) Unbind(ctx context.Context) error {
 func (s *Session) InTransaction() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.tx != nil
+	return s.tx != nil || s.host != nil || s.mysql != nil && s.mysql.tx != nil
 }
 
 // transaction reads one state, with its own writes over it.
@@ -77,6 +91,11 @@ type transaction struct {
 	afterCommit []func() error // see runner.Write
 
 	calls map[allowedCall]struct{} // see run.recheckCalls
+
+	savepoints     []savepoint
+	savepointBytes int64
+
+	locking *lockingTransaction // nil outside MySQL mode
 }
 
 // endLocked closes the open transaction without committing it. why is told to
@@ -87,6 +106,9 @@ func (s *Session) endLocked(why *fault.Error) {
 	}
 	s.tx.expiry.Stop()
 	s.tx.reads.Release()
+	if s.tx.locking != nil {
+		s.tx.locking.end()
+	}
 	s.tx.memory.Close()
 	s.x.transactions.Delete(s.tx)
 	s.tx, s.lost = nil, why
@@ -96,6 +118,10 @@ func (s *Session) endLocked(why *fault.Error) {
 func (s *Session) expire(tx *transaction) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.tx == tx && tx.isRenewable() {
+		s.endLocked(nil)
+		s.locks.renewTransaction = true
+	}
 	if s.tx == tx {
 		s.endLocked(fault.New(fault.StatementTimeout,
 			"the transaction was open for more than %s (limits.transaction_timeout) and was "+
@@ -134,6 +160,15 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	if err != nil {
 		return err
 	}
+	r.openTransaction(reads)
+	if err := r.recallCommit(); err != nil {
+		return err
+	}
+	return emit(&Result{Message: "transaction begun"})
+}
+
+// openTransaction gives the session a transaction, which takes over reads.
+func (r *run) openTransaction(reads *reading.Frozen) *transaction {
 	s, limits := r.session, &r.x.limits
 	tx := &transaction{
 		id: r.x.Env.Gen.ULID(), caller: r.id.Caller, started: r.x.Now(), reads: reads,
@@ -145,10 +180,7 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	tx.expiry = time.AfterFunc(limits.TransactionTimeout, func() { s.expire(tx) })
 	s.tx = tx
 	r.x.transactions.Store(tx, struct{}{})
-	if err := r.recallCommit(); err != nil {
-		return err
-	}
-	return emit(&Result{Message: "transaction begun"})
+	return tx
 }
 
 // recallCommit looks whether the transaction that begins here was committed by an earlier copy
@@ -187,6 +219,9 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	}
 	defer s.Release()
 	defer planned.Rows.Close()
+	if err := r.locks.acquire(s, planned.Writes); err != nil {
+		return err
+	}
 	st := commit.Statement{View: s.View, Planned: planned, User: r.id.Acting()}
 	if r.req.storing != nil {
 		st.Stores, st.Beside = true, r.req.storing.beside
@@ -243,7 +278,7 @@ func (r *run) commitAgain(ctx context.Context, emit Sink) error {
 			return emit(&Result{Message: committed, Seq: first.Seq()})
 		}
 	}
-	return fault.New(fault.InvalidSQL, "no transaction is open; send BEGIN first")
+	return errNoTransaction
 }
 
 // Transactions returns the rows of system.transactions that a caller may see.

@@ -3,7 +3,6 @@ package exec
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -19,16 +18,10 @@ func (x *Executor) checkForwarding(ctx context.Context, stmts []dialect.Statemen
 		if newSyntax == nil {
 			continue
 		}
-		feature := newSyntax(st.Node)
-		if feature == "" || x.owners.Upgraded.Require(feature) == nil {
-			continue
-		}
-		// This node may not have applied a CLUSTER UPGRADE that was just answered.
-		if err := x.Reader.Log.Barrier(ctx, ident.SystemShard); err != nil {
-			return err
-		}
-		if err := x.owners.Upgraded.Require(feature); err != nil {
-			return err
+		if feature := newSyntax(st.Node); feature != "" {
+			if err := x.requireUpgrade(ctx, feature); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

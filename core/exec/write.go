@@ -121,6 +121,9 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	if r.jobTable != nil {
 		return r.startJob(ctx, request)
 	}
+	if err := r.locks.acquire(s, planned.Writes); err != nil {
+		return nil, err
+	}
 	if err := r.chargeWrites(planned); err != nil {
 		return nil, err
 	}

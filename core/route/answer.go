@@ -30,6 +30,8 @@ type part struct {
 	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
 
 	MySQL fault.MySQLNumber `json:"mysql,omitempty"` // of the error
+
+	Session *sessionReply `json:"session,omitempty"` // in the last step of funcRunInSession
 }
 
 // head is an exec.Result without its rows.

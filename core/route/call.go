@@ -39,6 +39,7 @@ type asked struct {
 	Trace      trace.Context     `json:"trace,omitzero"`
 	Depth      int               `json:"depth,omitempty"`
 	Called     string            `json:"called,omitempty"`
+	MySQL      *mysqlSession     `json:"mysql,omitempty"`
 }
 
 func callOf(id session.Identity, req *exec.Request) (*remote.Call, error) {
@@ -46,7 +47,7 @@ func callOf(id session.Identity, req *exec.Request) (*remote.Call, error) {
 		Identity: id, Remote: req.Remote, Namespace: req.Namespace, RequestID: req.RequestID,
 		MinSeq: req.MinSeq, Retry: req.Retry, JSONParams: req.JSONParams, Batch: len(req.Batch) > 0,
 		Atomic: req.Atomic, OneRead: req.OneRead, Shard: req.Shard, Attached: req.Attached,
-		Trace: req.Trace, Depth: req.Depth, Called: req.Called,
+		Trace: req.Trace, Depth: req.Depth, Called: req.Called, MySQL: encodeMySQL(req.MySQL),
 	})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "send a request to another node")
@@ -80,6 +81,9 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 		Remote: a.Remote, Namespace: a.Namespace, RequestID: a.RequestID, MinSeq: a.MinSeq,
 		Retry: a.Retry, JSONParams: a.JSONParams, Atomic: a.Atomic, OneRead: a.OneRead,
 		Shard: a.Shard, Attached: a.Attached, Trace: a.Trace, Depth: a.Depth, Called: a.Called,
+	}
+	if req.MySQL, err = a.MySQL.decode(); err != nil {
+		return id, req, malformed(err)
 	}
 	for data := serde.NewValues(c.Data); data.More(); {
 		q, err := readQuery(data)

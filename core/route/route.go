@@ -107,6 +107,9 @@ type Router struct {
 	leave   context.CancelFunc
 	opened  sync.Map // of ident.LiveID: a *live.Subscription, those that are open here for others
 
+	hosted      sync.Map // of *hostedSession, by id
+	hostedCount atomic.Int64
+
 	wg     sync.WaitGroup
 	mu     sync.Mutex
 	closed bool // nothing is added to wg any more
@@ -134,6 +137,8 @@ func New(ctx context.Context, o Options) *Router {
 		o.Nodes.Handle(funcRun, r.answer)
 		o.Nodes.Handle(funcFollow, r.serve)
 		o.Nodes.Handle(funcMore, r.giveMore)
+		o.Nodes.Handle(funcSession, r.hostSession)
+		o.Nodes.Handle(funcRunInSession, r.runInSession)
 	}
 	return r
 }

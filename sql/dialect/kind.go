@@ -146,6 +146,9 @@ const (
 	ShowCharacterSet
 	ShowEngines
 	RenameTable
+	Savepoint
+	RollbackToSavepoint
+	ReleaseSavepoint
 	kindEnd
 )
 
@@ -601,6 +604,8 @@ var kinds = [kindEnd]KindInfo{
 		Form: "COMMIT [WORK | TRANSACTION]", Example: "COMMIT"},
 	Rollback: {Area: areaTx, Text: "ROLLBACK", Who: whoAll, Class: Transaction,
 		Form: "ROLLBACK [WORK | TRANSACTION]", Example: "ROLLBACK"},
+	Savepoint: savepointInfo, RollbackToSavepoint: rollbackToSavepointInfo,
+	ReleaseSavepoint: releaseSavepointInfo,
 
 	CreateView:         createViewInfo,
 	DropView:           dropViewInfo,

@@ -1,6 +1,8 @@
 package dialect
 
 import (
+	"strings"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
@@ -12,8 +14,15 @@ import (
 // without a statement fails with fault.EmptySQL.
 func Parse(text string, lim Limits) ([]Statement, error) { return parseText(text, lim, false) }
 
-// ParseMySQL is like [Parse] for a session in MySQL mode, which accepts more statements.
-func ParseMySQL(text string, lim Limits) ([]Statement, error) { return parseText(text, lim, true) }
+// ParseMySQL is like [Parse] for a session in MySQL mode, which accepts more statements and
+// versioned comments. For a text that has only comments, it returns no statements and no error.
+func ParseMySQL(text string, lim Limits) ([]Statement, error) {
+	all, err := parseText(MySQLSyntax{}.Normalize(text), lim, true)
+	if fault.Is(err, fault.EmptySQL) && strings.Trim(text, "; \t\r\n") != "" {
+		return nil, nil
+	}
+	return all, err
+}
 
 func parseText(text string, lim Limits, mysql bool) ([]Statement, error) {
 	lim = lim.WithDefaults()
@@ -86,6 +95,7 @@ func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, erro
 	if err := bound(src, toks, lim); err != nil {
 		return st, err
 	}
+	source := src[toks[0].Start:toks[len(toks)-1].End]
 	if toks[0].Is(src, wordExecute) {
 		var err error
 		if toks, err = st.execute(src, toks); err != nil {
@@ -103,7 +113,10 @@ func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, erro
 		st.Warnings = &warnings
 	}
 	st.Text, st.Offset = src[start:end], int(start)
-	return st, nil
+	if mysql {
+		err = p.inspect(&st, source)
+	}
+	return st, err
 }
 
 // execute reads EXECUTE [AS [USER] 'id'] [IN GROUP 'id'] (statement [;]), notes in st who and

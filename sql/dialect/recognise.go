@@ -63,7 +63,7 @@ var ownWords = []string{
 	wordBackup, wordRun, wordReplay, wordRetry, wordConsume, wordAck, "GRANT", "REVOKE",
 	wordCall, wordCancel, wordRename,
 	wordJoin, wordOpen, wordBlock, wordUnblock,
-	wordExtend, wordNack, wordReset,
+	wordExtend, wordNack, wordReset, wordSavepoint,
 }
 
 // notOffered are the first words of statements that are SQL, or will be ours,
@@ -77,7 +77,7 @@ var notOffered = map[string]string{
 	"INSTALL": "", "LISTEN": "use SUBSCRIBE TO", "LOAD": "",
 	"LOCK": "", "MERGE": "", "NOTIFY": "", "OPTIMIZE": "", "PREPARE": "", "PURGE": "",
 	"REFRESH": "", "RELEASE": "", "REPAIR": "",
-	"RESET": "", "RESIGNAL": "", "SAVEPOINT": "",
+	"RESET": "", "RESIGNAL": "",
 	"SHUTDOWN": "", "SIGNAL": "", "STOP": "",
 	"TABLE":     "use SELECT * FROM t",
 	"UNINSTALL": "", "UNLISTEN": "", "UNLOCK": "", "VACUUM": "", "XA": "",
@@ -95,6 +95,14 @@ func (p *parser) statement() (Kind, Node, error) {
 	}
 	if parse := p.acceptCatalogStatement(); parse != nil {
 		return parse()
+	}
+	if kind := p.acceptSavepointStatement(); kind != 0 {
+		return p.savepoint(kind)
+	}
+	if p.mysql {
+		if kind, node, err := p.sessionStatement(word); node != nil || err != nil {
+			return kind, node, err
+		}
 	}
 	switch word {
 	case "":

@@ -31,6 +31,8 @@ type Statement struct {
 	// Warnings describes clauses that were accepted but have no effect, or is nil if
 	// there are none. It is a pointer so that Statement is comparable.
 	Warnings *[]string
+	// MySQL is set by [ParseMySQL], and nil otherwise.
+	MySQL *MySQLTraits
 }
 
 // Node is the syntax tree of one of KalamDB's own statements, such as

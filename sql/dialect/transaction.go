@@ -17,8 +17,8 @@ func (p *parser) transaction(word string) (Kind, Node, error) {
 	case p.is("ISOLATION"), p.is("READ"), p.is("WITH"):
 		return 0, nil, p.unsupported(
 			"transaction modes are not supported; all transactions use snapshot isolation")
-	case p.is("TO"), p.is("AND"), p.is("RELEASE"):
-		return 0, nil, p.unsupported("savepoints and chained transactions are not supported")
+	case p.is("AND"), p.is("RELEASE"):
+		return 0, nil, p.unsupported("chained transactions are not supported")
 	}
 	if err := p.end(); err != nil {
 		return 0, nil, err

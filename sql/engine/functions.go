@@ -68,7 +68,7 @@ var own = map[string][2]string{
 	"snowflake_id": {"", "a new time-ordered BIGINT"},
 	"ulid":         {"", "a new time-ordered ULID, as text"},
 	"version": {"", "the MySQL version that the SQL dialect follows, and the name of this database: " +
-		"8.0.40-KalamDB"},
+		"8.0.40-KalamDB, or 8.4.0-KalamDB over the MySQL protocol"},
 	"uuid_v7": {"", "a new time-ordered UUID (version 7)"},
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
@@ -38,7 +39,8 @@ type planKey struct {
 	namespace  ident.NamespaceID
 	jsonParams bool
 	part       partKind
-	mysql      bool // information_schema has other columns
+	mysql      bool   // information_schema has other columns
+	timeZone   string // of a MySQL session; "" for UTC
 }
 
 const (
@@ -56,7 +58,11 @@ const (
 
 // scan tokenizes the statement. Texts with parameters are cached, since they are sent again.
 func (x *execution) scan(sql string) (err error) {
-	cacheable := len(x.Env.Params) > 0 && len(sql) <= maxCachedText
+	var variables map[string]value.Value
+	if x.Env.MySQL != nil {
+		variables = x.Env.MySQL.Variables
+	}
+	cacheable := len(x.Env.Params) > 0 && len(sql) <= maxCachedText && variables == nil
 	if cacheable {
 		x.text, _ = x.engine.texts.Get(sql)
 	}
@@ -64,7 +70,7 @@ func (x *execution) scan(sql string) (err error) {
 		if cacheable {
 			sql = strings.Clone(sql)
 		}
-		if x.text, err = syntax.Scan(sql); err != nil {
+		if x.text, err = syntax.ScanWithVariables(sql, variables); err != nil {
 			return err
 		}
 		if cacheable {
@@ -82,7 +88,10 @@ func (x *execution) prepare(sql string) error {
 	}
 	e := x.engine
 	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, x.addPartArgs(),
-		x.Env.MySQL != nil}
+		x.Env.MySQL != nil, ""}
+	if x.Env.MySQL != nil {
+		key.timeZone = x.Env.MySQL.TimeZone
+	}
 	variants, _ := e.plans.Get(key)
 	stale := func(p *plan) bool { return !isCurrent(p.statement, x.Env.Catalog) }
 	for _, p := range variants {

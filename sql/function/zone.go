@@ -19,6 +19,9 @@ const (
 	maxZoneName = 64
 )
 
+// Zone returns the time zone with a name such as Europe/Paris, or with an offset such as +02:00.
+func Zone(name string) (*time.Location, bool) { return zone(name) }
+
 // zone finds a time zone by its name, or by an offset such as +02:00.
 func zone(name string) (*time.Location, bool) {
 	switch {

@@ -28,6 +28,8 @@ type Cache struct {
 	limits dialect.Limits
 	parsed *cache.Cache[string, []dialect.Statement]
 	engine *engine.Engine
+
+	parsedMySQL *cache.Cache[string, []dialect.Statement]
 }
 
 // New returns an empty Cache.
@@ -36,7 +38,8 @@ func New(opts Options) *Cache {
 		opts.MaxPlans = 8192
 	}
 	return &Cache{limits: opts.Limits, parsed: cache.New[string, []dialect.Statement](opts.MaxPlans),
-		engine: engine.New(engine.Options{})}
+		engine:      engine.New(engine.Options{}),
+		parsedMySQL: cache.New[string, []dialect.Statement](opts.MaxPlans)}
 }
 
 // maxText bounds the length of a cached text, in bytes.
@@ -75,6 +78,7 @@ func (c *Cache) Figures() (f Figures) {
 // Clear empties the cache, and returns the number of statements that had a plan.
 func (c *Cache) Clear() int {
 	c.parsed.Clear()
+	c.parsedMySQL.Clear()
 	return c.engine.ClearPlans()
 }
 

@@ -82,6 +82,11 @@ type Env struct {
 	Analyze bool
 	// MySQL is the state of the session if it is in MySQL mode, and nil otherwise.
 	MySQL *MySQLSession
+	// LockRow, if set, is called instead of Lock, and only for stored rows that pass the filters
+	// on their table. If it returns false, the row is skipped. It must not retain pk.
+	LockRow func(t *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) (bool, error)
+	// NamedLocks implements GET_LOCK and the related functions; nil refuses them.
+	NamedLocks NamedLocks
 }
 
 // Rights decides whether the caller may use a table. owner is whose rows, ""

@@ -1,5 +1,11 @@
 package result
 
+import (
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
+
 // MySQLSession is the state of a MySQL session that affects one statement. It is sent along when
 // the statement runs on another node. A statement must not modify it.
 type MySQLSession struct {
@@ -18,6 +24,16 @@ type MySQLSession struct {
 	ANSIQuotes bool `json:"ansi_quotes,omitempty"`
 	// TimeZone is the value of time_zone, such as "+02:00" or "Europe/Paris"; "" means UTC.
 	TimeZone string `json:"time_zone,omitempty"`
+	// Zone is the location that TimeZone names, or nil for UTC.
+	Zone *time.Location `json:"-"`
+	// RowCount and LastInsertID are the results of ROW_COUNT() and LAST_INSERT_ID().
+	RowCount     int64  `json:"row_count,omitempty"`
+	LastInsertID uint64 `json:"last_insert_id,omitempty"`
+	// Variables has the values of the variables that the statement reads, by their names as
+	// written but in lower case: "@a", "@@session.b".
+	Variables map[string]value.Value `json:"-"`
+	// ANSIQuotes is set while sql_mode contains ANSI_QUOTES.
+	ANSIQuotes bool `json:"ansi_quotes,omitempty"`
 }
 
 // ChecksForeignKeys reports whether foreign keys are enforced. s may be nil.

@@ -351,13 +351,20 @@ type WaitForJob struct {
 }
 
 // Begin is BEGIN [WORK] or START TRANSACTION.
-type Begin struct{}
+type Begin struct {
+	// The modes of START TRANSACTION, which only MySQL mode accepts.
+	ReadOnly, ReadWrite, ConsistentSnapshot bool
+}
 
 // Commit is COMMIT [WORK].
-type Commit struct{}
+type Commit struct {
+	Chain bool // AND CHAIN, which only MySQL mode accepts
+}
 
 // Rollback is ROLLBACK [WORK].
-type Rollback struct{}
+type Rollback struct {
+	Chain bool // AND CHAIN, which only MySQL mode accepts
+}
 
 func (*FlushTable) node()      {}
 func (*FlushAll) node()        {}

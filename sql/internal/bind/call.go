@@ -13,15 +13,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
 
-// refusedFunctions are MySQL's functions that wait, read files or describe the connection, and
-// others that are not offered. So are those that start with spatialPrefix.
+// refusedFunctions are MySQL's functions that wait or read files, and others that are not
+// supported. So are those that start with spatialPrefix.
 var refusedFunctions = strings.Fields(`
-	benchmark compress connection_id database found_rows geomcollection geometrycollection get_lock
-	gtid_subtract icu_version is_free_lock is_used_lock json_schema_valid
-	json_schema_validation_report json_storage_free json_storage_size json_table last_insert_uuid
-	linestring load_file master_pos_wait multilinestring multipoint multipolygon name_const point
-	polygon release_all_locks release_lock row_count schema session_user sleep sysdate system_user
-	uncompress uncompressed_length user uuid_short validate_password_strength values`)
+	benchmark compress found_rows geomcollection geometrycollection gtid_subtract icu_version
+	json_schema_valid json_schema_validation_report json_storage_free json_storage_size json_table
+	last_insert_uuid linestring load_file master_pos_wait multilinestring multipoint multipolygon
+	name_const point polygon sleep sysdate uncompress uncompressed_length uuid_short
+	validate_password_strength values`)
 
 const spatialPrefix = "st_"
 

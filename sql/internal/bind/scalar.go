@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/pattern"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -66,7 +67,7 @@ func (b *binder) bindScalar(e syntax.Expr, s *scope) *expr.Expr {
 	case *syntax.Const:
 		return expr.Const(e.Value)
 	case *syntax.Column:
-		return b.resolve(e, s).expr
+		return builtin.InSessionZone(b.Builder, b.resolve(e, s).expr)
 	case *syntax.Cast:
 		return b.Cast(b.scalar(e.Expr, s), e.Type.Kind, e.Type.Length, e.Type.Scale)
 	case *syntax.Case:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -134,6 +135,9 @@ func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
 			}
 		}
 		b.noteStar(item, s.from, columns, s.items[first:])
+	}
+	for _, c := range s.items {
+		c.expr = builtin.InSessionZone(b.Builder, c.expr)
 	}
 	if len(s.items) == 0 { // after an error
 		s.items = []*column{{expr: expr.Null(expr.Type{})}}

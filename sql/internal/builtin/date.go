@@ -261,7 +261,7 @@ func buildFromUnixTime(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 			}
 			return value.NewInt(value.DateTime, micros.Int())
 		})
-	if len(args) == 1 {
+	if at = fromUTC(b, at); len(args) == 1 {
 		return at
 	}
 	return buildDateFormat(b, []*expr.Expr{at, args[1]})
@@ -269,7 +269,7 @@ func buildFromUnixTime(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 
 func buildUnixTimestamp(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	if len(args) == 0 {
-		args = []*expr.Expr{now(0)}
+		args = []*expr.Expr{fromUTC(b, now(0))}
 	}
 	x := args[0]
 	t := expr.Decimal(secondDigits(b, x))
@@ -287,7 +287,7 @@ func buildUnixTimestamp(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		exact := decimal.FromInt(micros).Shift(-ddl.SecondDigits)
 		return exact.Round(t.Scale, decimal.Truncate).Value()
 	}
-	return unaryCall("unix_timestamp", t, withDate(b, x), seconds)
+	return unaryCall("unix_timestamp", t, inUTC(b, withDate(b, x)), seconds)
 }
 
 // secondDigits returns how many digits the seconds of a point in time have after the decimal
@@ -305,6 +305,8 @@ func secondDigits(b *expr.Builder, e *expr.Expr) int {
 		return digits
 	case e.Op == expr.OpCall && e.Func == nowFuncs[0]:
 		return 0
+	case e.Op == expr.OpCall && e.Func == localTimeFunc:
+		return secondDigits(b, e.Args[0])
 	case e.Op == expr.OpCall && isShift(e) && !strings.HasSuffix(e.Args[1].Func.Name, fractional):
 		return secondDigits(b, e.Args[0])
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -46,7 +47,10 @@ var sessionFunctions = []Def{
 		}
 		return value.NewText(string(f.Env.Namespace))
 	}),
-	ofSession("version", expr.Text, func(*expr.Frame, []value.Value) value.Value {
+	ofSession("version", expr.Text, func(f *expr.Frame, _ []value.Value) value.Value {
+		if f.Env.MySQL != nil {
+			return value.NewText(result.MySQLVersion)
+		}
 		return value.NewText(version)
 	}),
 	ofSession("last_insert_id", expr.BigInt, lastInsertID),
@@ -78,22 +82,29 @@ var nowFuncs = func() (funcs [ddl.SecondDigits + 1]*expr.Func) {
 
 func now(digits int64) *expr.Expr { return expr.Call(nowFuncs[digits], expr.DateTime) }
 
-// clockFunction defines a function that returns the current date, time or both, in UTC.
+// clockFunction defines a function that returns the current date, time or both: in UTC if
+// its name starts with utc_, else in the session's time zone.
 func clockFunction(name string, t expr.Type) Def {
 	d := Def{Name: name, Max: 1, Session: true}
 	if t.Kind == value.Date {
 		d.Max = 0
 	}
+	current := func(b *expr.Builder, digits int64) *expr.Expr {
+		if strings.HasPrefix(name, "utc_") {
+			return b.Convert(now(digits), t)
+		}
+		return b.Convert(fromUTC(b, now(digits)), t)
+	}
 	d.Build = func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		if len(args) == 0 {
-			return b.Convert(now(0), t)
+			return current(b, 0)
 		}
 		digits, ok := b.Constant(args[0])
 		if !ok || !args[0].Type.IsInteger() || digits.Uint() > ddl.SecondDigits {
 			return b.Errorf(fault.InvalidSQL, "the precision of %s must be a constant from 0 to %d",
 				strings.ToUpper(name), ddl.SecondDigits)
 		}
-		return b.Convert(now(digits.Int()), t)
+		return current(b, digits.Int())
 	}
 	return d
 }
@@ -116,6 +127,9 @@ func generator(fn ddl.Func) expr.Impl {
 
 // lastInsertID decodes the inserted row only now, so that an INSERT need not do anything for it.
 func lastInsertID(f *expr.Frame, _ []value.Value) value.Value {
+	if s := f.Env.MySQL; s != nil { // whose INSERT may have run on another node
+		return value.NewBigInt(int64(s.LastInsertID))
+	}
 	t := f.Env.Inserted.Table
 	if t == nil || t.AutoIncrement() < 0 {
 		return value.NewBigInt(0)

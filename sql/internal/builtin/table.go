@@ -36,7 +36,8 @@ const Variadic = math.MaxInt
 // An argument INTERVAL n unit is passed as two: n, and the unit in upper case as a constant.
 // Only date_add, date_sub, adddate and subdate accept one, as their second argument. The
 // operators x + INTERVAL and x - INTERVAL are "+ interval" and "- interval" (x, n, unit).
-var table = index(conditionals, scalarFunctions, jsonFunctions, fileFunctions)
+var table = index(conditionals, scalarFunctions, jsonFunctions, fileFunctions,
+	connectionFunctions)
 
 func index(lists ...[]Def) map[string]*Def {
 	byName := make(map[string]*Def)

@@ -20,6 +20,9 @@ func (w *writer) assign(i int, v value.Value) (value.Value, error) {
 		return v, w.blame(c.Name, fault.New(fault.NotNullViolation,
 			"column %s is part of the primary key and must not be NULL", c.Name))
 	}
+	if w.x.Env.Zone() != nil {
+		v = applyZone(w.x.Env, c.Type.Kind, v)
+	}
 	v, err := c.Assign(v)
 	return v, w.blame(c.Name, err)
 }

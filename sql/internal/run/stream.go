@@ -60,7 +60,7 @@ func (it *scanIterator) Open() {
 
 func (it *scanIterator) Next() bool {
 	for it.cursor.Next() {
-		if it.filter == nil || it.filter(it.frame) {
+		if (it.filter == nil || it.filter(it.frame)) && it.cursor.LockRow() {
 			complete := it.cursor.Complete()
 			if it.skipsGroups {
 				it.cursor.SkipGroup()

@@ -45,6 +45,10 @@ type Cursor struct {
 	ahead    bool            // reader is on a row that has not been returned
 	ended    bool            // reader has no more rows in the span
 
+	// The current row, until it is locked; see LockRow.
+	lockKey []byte
+	lockSeq clock.Seq
+
 	system [][]value.Value // the rows of a system table
 	loaded bool
 	at     int // the next row of system or of a batch
@@ -225,7 +229,13 @@ func (c *Cursor) load() bool {
 	} else if spec.locks || spec.fromKeys {
 		pk = c.storedPK()
 	}
-	if spec.locks && !rec.Deleted {
+	switch {
+	case !spec.locks:
+	case f.Env.LockRow != nil:
+		if c.lockKey, c.lockSeq = pk, rec.Seq; rec.Deleted || c.write != nil {
+			c.lockKey = nil
+		}
+	case !rec.Deleted:
 		f.Env.Lock(spec.Table.Stored(), c.owner.Owner, pk, rec.Seq)
 	}
 	if spec.system {

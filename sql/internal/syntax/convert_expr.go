@@ -145,7 +145,7 @@ func (c *converter) value(v *ast.SQLVal) Expr {
 }
 
 func (c *converter) arg(i int) *Arg {
-	if !c.isLiteral(i) && c.kind(i) != dialect.Parameter {
+	if !c.isLiteral(i) && c.kind(i) != dialect.Parameter && !c.isVariable(i) {
 		c.fail(c.syntaxError(max(i, 0)))
 		return &Arg{}
 	}

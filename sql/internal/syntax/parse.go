@@ -110,7 +110,7 @@ func newParser(t *Text, isName []bool) *parser {
 		case tok.Kind == dialect.Parameter:
 			p.args[i] = paramNumber(t.text(i), params) - 1
 			params++
-		case t.isLiteral(i) || t.isOwnerID(i):
+		case t.isLiteral(i) || t.isOwnerID(i) || t.isVariable(i):
 			p.args[i] = t.Params + literals
 			literals++
 		}

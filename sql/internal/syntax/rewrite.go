@@ -113,7 +113,10 @@ func (r *rewriter) token(i int) (last int, err error) {
 	case rowsToken:
 		r.operand(i, "()")
 	case dialect.Variable:
-		return 0, r.errorAt(i, fault.Unsupported, "variables (%s) are not supported", text)
+		if !r.isVariable(i) {
+			return 0, r.errorAt(i, fault.Unsupported, "variables (%s) are not supported", text)
+		}
+		r.operand(i, reference(i))
 	case dialect.LeftParen:
 		r.open(i)
 	case dialect.RightParen:

@@ -16,12 +16,15 @@ const maxParams = 65535
 
 // Scan tokenizes one statement, and extracts its shape and its literals. It does not check
 // the grammar.
-func Scan(sql string) (*Text, error) {
+func Scan(sql string) (*Text, error) { return scan(sql, nil) }
+
+func scan(sql string, variables map[string]value.Value) (*Text, error) {
 	tokens, err := dialect.Lex(sql, dialect.Limits{})
 	if err != nil {
 		return nil, err
 	}
 	t := &Text{SQL: sql, tokenList: tokenList{src: sql, tokens: normalize(tokens)}}
+	t.variables = variables
 	t.markOwnerSets()
 	if err := t.countParams(); err != nil {
 		return nil, err
@@ -94,7 +97,7 @@ func (t *Text) extractLiterals() error {
 	count, size, hasParam := 0, 0, false
 	for i, tok := range t.tokens {
 		switch {
-		case t.isLiteral(i) || t.isOwnerID(i):
+		case t.isLiteral(i) || t.isOwnerID(i) || t.isVariable(i):
 			count++
 			size += len("#s ")
 		case tok.Kind == rowsToken:
@@ -119,6 +122,9 @@ func (t *Text) extractLiterals() error {
 			}
 			t.literals = append(t.literals, v)
 			shape.WriteString(t.mark(i))
+		case t.isVariable(i):
+			t.literals = append(t.literals, t.variable(i))
+			shape.WriteString("#v")
 		case tok.Kind == rowsToken:
 			shape.WriteString("#rows")
 			shape.WriteString(strconv.Itoa(t.width))

@@ -25,6 +25,8 @@ type Text struct {
 	literals   []value.Value // literals and owner ids outside Cells, in source order
 	width      int           // number of cells in a row
 	cellParams int           // number of parameters among Cells
+
+	variables map[string]value.Value // nil unless variables are allowed
 }
 
 // Cell is a value in a row of INSERT ... VALUES.

@@ -1,0 +1,50 @@
+package commit
+
+import (
+	"context"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Undo is like RollbackTo for a savepoint that the client made. It keeps the results of the undone
+// statements, because a repeated request runs those statements again.
+func (tx *Transaction) Undo(sp *Savepoint) {
+	withResults := *sp
+	withResults.answers = len(tx.outcome.Affected)
+	tx.RollbackTo(&withResults)
+}
+
+// Rebase prepares a transaction whose statements read different states to be committed on v, which
+// must be at least as new as all of them.
+func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) error {
+	for one := range tx.set.All() {
+		// Commit checks only the write, which may have seen a newer version than the lock.
+		if l, ok := tx.locks[lockKey{one.Table.ID, one.User, string(one.PK)}]; ok &&
+			l.Expect != one.Expect {
+			w.conflicts.Add(1)
+			return fault.New(fault.TransactionConflict, "a concurrent write changed a row of %s "+
+				"that the transaction had locked; run the transaction again", one.Table.FullName())
+		}
+		if one.Expect == 0 || one.Old != nil || !one.Table.HasColdTier() {
+			continue
+		}
+		part, ok := w.DB.Partition(one.Table.Partition(one.Table.Shard(one.User, w.DB.Shards())))
+		if !ok {
+			continue // the write will be refused
+		}
+		// If the row was flushed since it was read, v lacks its old values.
+		rows := table.Table{Part: part, Cold: w.Cold}
+		rec, found, err := rows.Peek(v, one.User, one.PK)
+		if err == nil && found && rec.Cold {
+			if rec, found, err = rows.Get(ctx, v, one.User, one.PK); found {
+				one.Old = new(rec)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,366 @@
+package exec
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
+	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// A statement of a MySQL session is planned first and locks afterwards:
+//
+//  1. It is planned on the newest state. A plan has no effects.
+//  2. It tries to lock the rows that the plan writes or reads FOR UPDATE, and the unique index
+//     entries that it adds. If one is taken, it drops the plan, waits, and starts over.
+//  3. Another transaction may have committed and released a lock between steps 1 and 2. So if any
+//     lock was released meanwhile, it checks that what it has newly locked is unchanged, and
+//     starts over if not.
+//
+// It keeps its locks when it starts over, so no row makes it start over twice.
+//
+// Invariant: when a statement ends, its transaction has the newest version of each row that it has
+// locked, as far as other MySQL sessions are concerned. Other protocols take no locks, and COMMIT
+// checks every row as it always does, so their writes fail the transaction instead of being lost.
+//
+// Waiting inside the scan, as InnoDB does, would save the second plan. But the scan would have to
+// switch to a newer state halfway, for one row, and would keep its view open while it waits.
+//
+// A caller locks only tables that it may write. Otherwise any reader of a table could stall its
+// writers. Rows that it reads FOR UPDATE in other tables are only checked at COMMIT.
+
+// lockBytes estimates the memory of one lock.
+const lockBytes = 250
+
+var errPlanAgain = fault.New(fault.Internal, "the statement must be planned again")
+
+var errNoWait = fault.New(fault.InUse,
+	"a row is locked by another transaction, and the statement has NOWAIT").
+	WithMySQL(fault.MySQLLockNoWait)
+
+// statementLocks takes the locks for one attempt of a statement.
+type statementLocks struct {
+	run      *run
+	holder   *locktable.Holder
+	traits   *dialect.MySQLTraits
+	releases uint64          // Table.Releases before the statement's state was taken
+	snapshot *reading.Frozen // that the statement reads; nil for the newest state
+
+	rights access.Rights
+	tables []*usedTable
+	reads  []lockedRow // that COMMIT must check
+	fresh  []lockedRow // that this attempt has newly locked
+
+	planAgain bool
+	blocked   *locktable.Request // to wait for before the next attempt
+}
+
+// usedTable is one owner's rows of a table.
+type usedTable struct {
+	def   *ddl.Table
+	owner ident.UserID
+
+	opened            bool // the plan names it
+	checked, writable bool
+	hasIntent         bool
+}
+
+// lockedRow is a row or a unique index entry, as the statement saw it.
+type lockedRow struct {
+	table *usedTable
+	pk    []byte
+	seq   clock.Seq  // 0 if there was no row
+	entry *row.Entry // instead of pk
+}
+
+func newStatementLocks(r *run) *statementLocks {
+	return &statementLocks{
+		run: r, holder: r.session.locks.holder, traits: r.st.MySQL, releases: r.x.locks.Releases(),
+	}
+}
+
+// frozen returns the state that a statement in a MySQL transaction reads, or nil for the newest.
+// l is nil in a nested run.
+func (l *statementLocks) frozen() *reading.Frozen {
+	if l == nil {
+		return nil
+	}
+	return l.snapshot
+}
+
+// adjust makes a plan report the tables and rows that it reads.
+func (l *statementLocks) adjust(env *result.Env, rights *access.Rights) {
+	r := l.run
+	l.reads, l.rights = l.reads[:0], *rights
+	l.rights.Seen = nil
+	if env.ReadAt = r.x.Reader.Clock.Time(); l.snapshot != nil {
+		env.ReadAt = l.snapshot.At
+	}
+	if l.traits.LocksRows || r.session.tx != nil {
+		env.Lock = func(t *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) {
+			if seq != 0 {
+				l.reads = append(l.reads, lockedRow{table: l.use(t, owner), pk: bytes.Clone(pk), seq: seq})
+			}
+		}
+	}
+	switch {
+	case l.traits.LocksRows:
+		env.LockRow = l.lockScanned
+	case l.traits.UsesNamedLocks && r.st.Kind == dialect.Select:
+		env.NamedLocks = (*namedLocks)(r)
+	}
+	if r.req.Hosted.TableLock != 0 {
+		audit := rights.Seen
+		rights.Seen = func(t *ddl.Table, owner ident.UserID) {
+			if l.use(t, owner).opened = true; audit != nil {
+				audit(t, owner)
+			}
+		}
+	}
+}
+
+func (l *statementLocks) use(def *ddl.Table, owner ident.UserID) *usedTable {
+	for i := len(l.tables) - 1; i >= 0; i-- {
+		if t := l.tables[i]; t.def.ID == def.ID && t.owner == owner {
+			return t
+		}
+	}
+	l.tables = append(l.tables, &usedTable{def: def, owner: owner})
+	return l.tables[len(l.tables)-1]
+}
+
+func (l *statementLocks) mayLock(t *usedTable) bool {
+	if !t.checked {
+		t.checked = true
+		t.writable = t.def.Kind != ddl.SystemTable && t.owner != access.EveryOwner &&
+			l.rights.CheckTable(t.def, t.owner, true) == nil
+	}
+	return t.writable
+}
+
+func (t *usedTable) request(kind locktable.Kind, name []byte, mode locktable.Mode,
+) locktable.Request {
+	key := locktable.Key{Kind: kind, Table: t.def.ID, Owner: t.owner, Name: string(name)}
+	return locktable.Request{Key: key, Mode: mode}
+}
+
+// try locks a row or an index entry. If that is not possible now, it returns what to wait for.
+func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Request {
+	t := r.table
+	if mode == locktable.Exclusive && !t.hasIntent {
+		intent := t.request(locktable.WholeTable, nil, locktable.Intent)
+		if t.hasIntent = l.holder.Try(intent) != locktable.Blocked; !t.hasIntent {
+			return new(intent)
+		}
+	}
+	req := t.request(locktable.Row, r.pk, mode)
+	if r.entry != nil {
+		req = t.request(locktable.UniqueEntry, r.entry.Key(t.owner, nil), mode)
+	}
+	switch l.holder.Try(req) {
+	case locktable.Blocked:
+		return new(req)
+	case locktable.Acquired:
+		l.fresh = append(l.fresh, r)
+	}
+	return nil
+}
+
+// startOver ends the attempt. blocked may be nil.
+func (l *statementLocks) startOver(blocked *locktable.Request) error {
+	l.planAgain, l.blocked = true, blocked
+	return errPlanAgain
+}
+
+// lockScanned is result.Env.LockRow.
+func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) (
+	bool, error,
+) {
+	if most := l.run.x.limits.TransactionRows; len(l.reads) >= most {
+		return false, fault.New(fault.PayloadTooLarge, "the statement would lock more than %d rows "+
+			"(limits.transaction_rows); narrow its condition, or use LOCK TABLES", most)
+	}
+	read, mode := lockedRow{table: l.use(def, owner), pk: bytes.Clone(pk), seq: seq}, locktable.Shared
+	if l.traits.Exclusive {
+		mode = locktable.Exclusive
+	}
+	if l.mayLock(read.table) {
+		switch blocked := l.try(read, mode); {
+		case blocked == nil:
+		case l.traits.SkipLocked:
+			return false, nil
+		case l.traits.NoWait:
+			return false, errNoWait
+		default:
+			return false, l.startOver(blocked)
+		}
+	}
+	l.reads = append(l.reads, read)
+	return true, nil
+}
+
+// lockQuery takes the locks of a planned query, and returns its rows. It reads those of a locking
+// query in advance, since the query may have to start over. After an error, rows is closed.
+func (l *statementLocks) lockQuery(ctx context.Context, s *reading.State, rows result.Rows) (
+	result.Rows, error,
+) {
+	r := l.run
+	var err error
+	if l.traits.UsesNamedLocks {
+		err = (*namedLocks)(r).authorize()
+	}
+	if err == nil && l.traits.LocksRows {
+		all, err := r.readRows(ctx, rows, true, &r.memory)
+		if err != nil {
+			return nil, err
+		}
+		rows = result.Given(all)
+	}
+	if err == nil {
+		err = l.acquire(s, nil)
+	}
+	if err != nil {
+		return nil, errors.Join(err, rows.Close())
+	}
+	return rows, nil
+}
+
+// acquire takes the locks of a statement that was planned on s, and is about to add writes, which
+// may be nil. It does nothing outside MySQL mode, where l is nil.
+func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
+	if l == nil {
+		return nil
+	}
+	if err := l.lockTables(); err != nil {
+		return err
+	}
+	if err := l.lockWrites(writes); err != nil {
+		return err
+	}
+	for _, read := range l.reads {
+		if !l.mayLock(read.table) {
+			continue
+		}
+		if blocked := l.try(read, locktable.Shared); blocked != nil {
+			return l.startOver(blocked)
+		}
+	}
+	tx := l.run.session.tx
+	// A write outside a transaction is checked by its commit, which follows at once.
+	if (tx != nil || len(l.reads) > 0) && len(l.fresh) > 0 && l.othersReleased() {
+		if err := l.verify(s.View); err != nil {
+			return err
+		}
+	}
+	if tx == nil {
+		return l.run.memory.Grow(int64(len(l.fresh)) * lockBytes)
+	}
+	for _, read := range l.reads {
+		tx.Lock(read.table.def, read.table.owner, read.pk, read.seq)
+	}
+	return nil
+}
+
+func (l *statementLocks) othersReleased() bool { return l.run.x.locks.Releases() != l.releases }
+
+// lockTables takes the locks of LOCK TABLES, and of a SERIALIZABLE transaction.
+func (l *statementLocks) lockTables() error {
+	opts, acquired := l.run.req.Hosted, false
+	for _, t := range l.tables {
+		if !t.opened {
+			continue
+		}
+		if !l.mayLock(t) {
+			if opts.TableLock == locktable.Exclusive {
+				return fault.New(fault.PermissionDenied,
+					"you may not lock %s for writing, because you may not write to it", t.def.FullName())
+			}
+			continue
+		}
+		if _, held := l.holder.Counts(); opts.KeepTableLock && held >= maxSessionLocks {
+			return errTooManySessionLocks
+		}
+		req := t.request(locktable.WholeTable, nil, opts.TableLock)
+		req.Session = opts.KeepTableLock
+		outcome := l.holder.Try(req)
+		if outcome == locktable.Blocked {
+			return l.startOver(new(req))
+		}
+		acquired = acquired || outcome == locktable.Acquired
+	}
+	if acquired && l.othersReleased() {
+		return l.startOver(nil)
+	}
+	return nil
+}
+
+func (l *statementLocks) lockWrites(writes *writeset.Set) error {
+	for w := range writes.All() {
+		t := l.use(w.Table, w.User)
+		blocked := l.try(lockedRow{table: t, pk: w.PK, seq: w.Expect}, locktable.Exclusive)
+		for i := 0; blocked == nil && !w.KeepsEntries && i < len(w.Entries); i++ {
+			if w.Entries[i].Unique {
+				blocked = l.try(lockedRow{table: t, entry: &w.Entries[i]}, locktable.Exclusive)
+			}
+		}
+		if blocked != nil {
+			return l.startOver(blocked)
+		}
+	}
+	return nil
+}
+
+// verify starts the statement over if something that it has newly locked has changed since planned.
+func (l *statementLocks) verify(planned *store.View) error {
+	db := l.run.x.Env.DB
+	present := db.View()
+	defer present.Release()
+	for _, r := range l.fresh {
+		def := r.table.def
+		part, ok := db.Partition(def.Partition(def.Shard(r.table.owner, db.Shards())))
+		if !ok {
+			continue // the table was dropped, so the commit will fail
+		}
+		changed, err := r.changed(table.Table{Part: part}, planned, present)
+		if err != nil {
+			return err
+		}
+		if changed {
+			return l.startOver(nil)
+		}
+	}
+	return nil
+}
+
+func (r *lockedRow) changed(rows table.Table, planned, present *store.View) (bool, error) {
+	owner := r.table.owner
+	if r.entry != nil {
+		now, taken, err := rows.Owner(present, nil, owner, *r.entry)
+		if err != nil || !taken {
+			return false, err
+		}
+		before, _, err := rows.Owner(planned, nil, owner, *r.entry)
+		return !bytes.Equal(now, before), err
+	}
+	now, found, err := rows.Peek(present, owner, r.pk)
+	switch exists := found && !now.Deleted; {
+	case err != nil || !exists:
+		return r.seq != 0, err
+	case r.seq != 0:
+		return now.Seq != r.seq, nil
+	}
+	before, _, err := rows.Peek(planned, owner, r.pk) // an expired row of a stream counts as none
+	return now.Seq != before.Seq, err
+}

@@ -1,0 +1,283 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// mysqlRequest is a running request of a MySQL session, whose mutex is held.
+type mysqlRequest struct {
+	*mysqlState
+	x     *Executor
+	login session.Identity
+	req   Request // Params are those of the current statement
+	sink  Sink
+
+	previous []diagnostic // of the statement before the current one
+}
+
+// runMySQL is Run for a session in MySQL mode.
+func (x *Executor) runMySQL(ctx context.Context, id session.Identity, req Request, sink Sink,
+) error {
+	s := req.Session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := &mysqlRequest{mysqlState: s.mysql, x: x, login: id, req: req, sink: sink}
+	stmts, err := m.parse(ctx)
+	if err != nil {
+		x.Board.Refuse(fault.CodeOf(err))
+		m.diagnostics = nil
+		m.noteError(err)
+		return err
+	}
+	if len(stmts) == 0 { // only comments
+		return sink(&Result{Kind: dialect.MySQLControl})
+	}
+	for i := range stmts {
+		m.previous, m.diagnostics = m.diagnostics, nil
+		if err := m.runStatement(ctx, &stmts[i]); err != nil {
+			m.noteError(err)
+			return fault.From(err).At(i+1, 0)
+		}
+	}
+	return nil
+}
+
+func (m *mysqlRequest) parse(ctx context.Context) ([]dialect.Statement, error) {
+	req := &m.req
+	if len(req.Batch) > 0 || req.Atomic || req.Bind || req.RequestID != "" {
+		return nil, fault.New(fault.InvalidParameter, "a MySQL session accepts only SQL text and "+
+			"parameters; send lists of statements, request ids and bound rows in another session")
+	}
+	if len(req.SQL) > longText { // parsing does not yield
+		var task fair.Task
+		task.Init(m.x.Hub.Scheduler(), m.login.Caller, m.login.Role)
+		defer task.Pause()
+		task.TakeTurn(ctx)
+	}
+	text := req.SQL
+	if m.syntax != (dialect.MySQLSyntax{}) {
+		text = m.syntax.Normalize(text)
+	}
+	stmts, err := m.x.parseOne(text, &req.Params, true)
+	switch {
+	case fault.Is(err, fault.EmptySQL) && text != req.SQL: // its comments became spaces
+		return nil, nil
+	case err == nil && len(req.Params) > 0 && len(stmts) != 1:
+		return nil, fault.New(fault.InvalidParameter,
+			"parameters can only be used with a single statement, but the request has %d", len(stmts))
+	}
+	return stmts, err
+}
+
+func (m *mysqlRequest) runStatement(ctx context.Context, st *dialect.Statement) error {
+	class := st.Kind.Info().Class
+	switch {
+	case st.Kind == dialect.MySQLControl || class == dialect.Transaction:
+		if st.As != "" || st.Group != "" {
+			return fault.New(fault.Unsupported, "EXECUTE cannot run a statement about the session or "+
+				"its transaction; use SET kalam_user or SET kalam_group")
+		}
+		return m.runSessionStatement(ctx, st)
+	case len(st.MySQL.Into) > 0:
+		return m.selectInto(ctx, st)
+	case st.Kind != dialect.Select:
+	case m.maxExecutionTime > 0:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, m.maxExecutionTime)
+		defer cancel()
+	}
+	return m.execute(ctx, st, m.req.Params, func(res *Result) error {
+		m.noteResult(st, res)
+		if st.Kind == dialect.Select && !st.MySQL.HasLimit && m.selectLimit != math.MaxUint64 {
+			res.Rows = &limitedRows{Rows: res.Rows, left: m.selectLimit}
+		}
+		return m.sink(res)
+	})
+}
+
+// runSessionStatement runs a statement about the session or its transaction.
+func (m *mysqlRequest) runSessionStatement(ctx context.Context, st *dialect.Statement) (err error) {
+	res := &Result{Kind: st.Kind}
+	switch n := st.Node.(type) {
+	case *ast.ShowWarnings:
+		m.diagnostics = m.previous
+		res = m.showWarnings(n)
+	case *ast.ShowVariables:
+		res, err = m.showVariables(ctx, n)
+	case *ast.SetVariables:
+		err = m.setVariables(ctx, n)
+	case *ast.Do:
+		_, _, err = m.queryText(ctx, "SELECT "+n.Expressions, m.req.Params, 1)
+	case *ast.LockTables:
+		err = m.lockTables(ctx, n)
+	case *ast.UnlockTables:
+		if m.tablesLocked {
+			err = errors.Join(m.commit(ctx, nil), m.unlockTables(ctx))
+		}
+	case *ast.MaintenanceHint:
+		if err = m.commit(ctx, nil); err == nil && n.Table != "" { // it must exist
+			_, _, err = m.queryText(ctx, tableProbe(n.Table), nil, 0)
+			err = errors.Join(err, m.commit(ctx, nil))
+		}
+	default:
+		err = m.controlTransaction(ctx, st, res)
+	}
+	if err != nil {
+		return err
+	}
+	if m.settings.RowCount = 0; res.Rows != nil {
+		m.settings.RowCount = -1
+	}
+	return m.sink(res)
+}
+
+// noteResult updates the session from the result of a statement.
+func (m *mysqlRequest) noteResult(st *dialect.Statement, res *Result) {
+	for _, message := range res.Warnings {
+		m.note(diagnostic{code: fault.MySQLUnknownError, message: message})
+	}
+	switch m.settings.RowCount = res.Affected; {
+	case res.Rows != nil && st.Kind.Info().Class != dialect.Write:
+		m.settings.RowCount = -1
+	case !m.opts.FoundRows:
+		m.settings.RowCount -= res.Unchanged
+	}
+	if res.InsertID != 0 {
+		m.settings.LastInsertID = res.InsertID
+	}
+	if res.Namespace != "" {
+		m.database = res.Namespace
+	}
+	if n, ok := st.Node.(*ast.DropNamespace); ok && n.Name == m.database {
+		m.database = ""
+	}
+}
+
+// queryText runs a SELECT for the session itself; see query.
+func (m *mysqlRequest) queryText(ctx context.Context, text string, params []value.Value, most int) (
+	[]result.Column, [][]value.Value, error,
+) {
+	st, err := m.parseOwn(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	columns, rows, err := m.query(ctx, st, params, most)
+	return columns, rows, withoutPosition(err)
+}
+
+// parseOwn parses one statement that the session has composed.
+func (m *mysqlRequest) parseOwn(text string) (*dialect.Statement, error) {
+	stmts, err := m.x.plans.ParseMySQL(text)
+	if err != nil {
+		return nil, withoutPosition(err)
+	}
+	return &stmts[0], nil
+}
+
+// withoutPosition drops the position of an error in a text that the client did not send.
+func withoutPosition(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := *fault.From(err)
+	e.Position = 0
+	return &e
+}
+
+// query runs a SELECT and returns at most the given number of its rows.
+func (m *mysqlRequest) query(
+	ctx context.Context, st *dialect.Statement, params []value.Value, most int,
+) (columns []result.Column, rows [][]value.Value, err error) {
+	err = m.execute(ctx, st, params, func(res *Result) (err error) {
+		columns = slices.Clone(res.Columns)
+		rows, err = result.All(ctx, &limitedRows{Rows: res.Rows, left: uint64(most)})
+		return err
+	})
+	return columns, rows, err
+}
+
+// limitedRows ends after a number of rows.
+type limitedRows struct {
+	result.Rows
+	left uint64
+}
+
+// Next implements result.Rows.
+func (r *limitedRows) Next(ctx context.Context) ([]value.Value, error) {
+	if r.left == 0 {
+		return nil, io.EOF
+	}
+	r.left--
+	return r.Rows.Next(ctx)
+}
+
+// maxDiagnostics is the default of MySQL's max_error_count.
+const maxDiagnostics = 1024
+
+// diagnostic is a row of SHOW WARNINGS.
+type diagnostic struct {
+	isError bool
+	code    fault.MySQLNumber
+	message string
+}
+
+func (m *mysqlState) note(d diagnostic) {
+	if len(m.diagnostics) < maxDiagnostics {
+		m.diagnostics = append(m.diagnostics, d)
+	}
+}
+
+func (m *mysqlState) noteError(err error) {
+	e := fault.From(err)
+	m.note(diagnostic{isError: true, code: e.MySQL(), message: e.Message})
+	m.settings.RowCount = -1
+}
+
+func onlyErrors(all []diagnostic) []diagnostic {
+	return slices.DeleteFunc(slices.Clone(all), func(d diagnostic) bool { return !d.isError })
+}
+
+func (m *mysqlRequest) showWarnings(n *ast.ShowWarnings) *Result {
+	list, counter := m.diagnostics, "@@session.warning_count"
+	if n.ErrorsOnly {
+		list, counter = onlyErrors(list), "@@session.error_count"
+	}
+	res := &Result{Kind: dialect.MySQLControl}
+	if n.Count {
+		res.Columns = []result.Column{{Name: counter, Kind: value.Int64, NotNull: true}}
+		res.Rows = result.Given([][]value.Value{{value.NewBigInt(int64(len(list)))}})
+		return res
+	}
+	if list = list[min(n.Offset, len(list)):]; n.Limit >= 0 {
+		list = list[:min(n.Limit, len(list))]
+	}
+	var rows [][]value.Value
+	for _, d := range list {
+		level := "Warning"
+		if d.isError {
+			level = "Error"
+		}
+		rows = append(rows, []value.Value{
+			value.NewText(level), value.NewUint(value.Uint32, uint64(d.code)), value.NewText(d.message),
+		})
+	}
+	res.Columns = []result.Column{
+		{Name: "Level", Kind: value.Text, NotNull: true},
+		{Name: "Code", Kind: value.Uint32, NotNull: true},
+		{Name: "Message", Kind: value.Text, NotNull: true},
+	}
+	res.Rows = result.Given(rows)
+	return res
+}

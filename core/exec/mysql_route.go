@@ -1,0 +1,193 @@
+package exec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// This file decides where the statements of a MySQL session run.
+
+// outgoing is a statement of a MySQL session, ready to be sent.
+type outgoing struct {
+	id   session.Identity
+	req  Request
+	st   *dialect.Statement
+	sink Sink
+}
+
+// outgoingAs prepares a statement for the given identity.
+func (m *mysqlRequest) outgoingAs(id session.Identity, st *dialect.Statement, sink Sink) outgoing {
+	req := m.req
+	req.SQL, req.parsed, req.Params = st.MySQL.Source, st, nil
+	req.Namespace, req.MySQL = m.database, new(m.settings)
+	return outgoing{id: id, req: req, st: st, sink: sink}
+}
+
+// prepare prepares a statement for the user and the group that the session acts for.
+func (m *mysqlRequest) prepare(ctx context.Context, st *dialect.Statement, sink Sink) (
+	outgoing, error,
+) {
+	who := m.sessionActor
+	if m.tx != nil {
+		who = m.tx.actor.over(who)
+	}
+	id, err := m.identity(ctx, who)
+	if err != nil {
+		return outgoing{}, err
+	}
+	out := m.outgoingAs(id, st, sink)
+	if out.req.MySQL.Variables, err = m.readVariables(st); err != nil {
+		return outgoing{}, err
+	}
+	if !m.x.Reader.Alone() && st.Kind != dialect.ClusterUpgrade {
+		err = m.x.requireUpgrade(ctx, "MySQL sessions")
+	}
+	return out, err
+}
+
+// execute runs a statement that is not about the session itself.
+func (m *mysqlRequest) execute(
+	ctx context.Context, st *dialect.Statement, params []value.Value, sink Sink,
+) error {
+	traits, class := st.MySQL, st.Kind.Info().Class
+	if m.tx != nil && m.tx.aborted && traits.UsesTables {
+		return errAborted
+	}
+	out, err := m.prepare(ctx, st, sink)
+	if err != nil {
+		return err
+	}
+	out.req.Params = params
+	changesSchema := class == dialect.Schema || class == dialect.Account
+	if changesSchema {
+		if err := m.commit(ctx, nil); err != nil {
+			return err
+		}
+	}
+	writes := class == dialect.Write || st.Kind == dialect.RunFlow
+	usesRows := traits.UsesTables && (writes || class == dialect.Read)
+	if usesRows {
+		if err := m.beginImplicitly(); err != nil {
+			return err
+		}
+	}
+	if m.currentModes().readOnly && (writes || changesSchema || traits.Exclusive) {
+		return errReadOnly
+	}
+	opts := hosting.Options{LockWait: m.lockWait}
+	switch {
+	case usesRows && m.tx != nil:
+		m.tx.configure(&opts, st)
+	case class != dialect.Write && !traits.LocksRows && !traits.UsesNamedLocks:
+		return m.runPlain(ctx, out)
+	}
+	switch err = m.runHosted(ctx, out, opts); {
+	case !replica.IsElsewhere(err):
+		return err
+	case opts.Transaction:
+		return notInTransaction(err)
+	}
+	return m.runPlain(ctx, out) // it names the rows of an owner on another node
+}
+
+// runPlain runs a statement outside the session's transaction, and without locks.
+func (m *mysqlRequest) runPlain(ctx context.Context, out outgoing) error {
+	if out.req.Session = m.plain; m.x.router == nil {
+		return m.x.Run(ctx, out.id, out.req, out.sink)
+	}
+	return m.x.router.Run(ctx, out.id, out.req, out.sink)
+}
+
+// runHosted runs a statement where its transaction is, or else on the leader of its owner's shard.
+// All sessions that act for one owner thus meet in one lock table.
+func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts hosting.Options) error {
+	if opts.Transaction && m.tx.host != nil {
+		_, err := m.runOn(ctx, m.tx.host, out, opts)
+		return err
+	}
+	try := func(node ident.NodeID) (accepted bool, err error) {
+		h := m.hosts[node]
+		if h == nil {
+			if h, err = m.x.openHost(ctx, node); err != nil {
+				return false, err
+			}
+			m.hosts[node] = h
+		}
+		return m.runOn(ctx, h, out, opts)
+	}
+	if m.x.Reader.Alone() {
+		_, err := try(m.x.Reader.Log.Node())
+		return err
+	}
+	shard := m.homeShard(out)
+	if home := m.homes[shard]; home != nil {
+		if !home.state.HoldsLocks { // which stay where they are if the leader changes
+			opts.Lead = shard
+		}
+		if accepted, err := try(home.node); accepted {
+			return err
+		}
+	}
+	opts.Lead = shard
+	return m.x.tryReplicas(ctx, shard, func(node ident.NodeID) (bool, error) {
+		accepted, err := try(node)
+		if accepted {
+			m.homes[shard] = m.hosts[node]
+		}
+		return accepted, err
+	})
+}
+
+func (m *mysqlRequest) homeShard(out outgoing) ident.ShardID {
+	id := out.id
+	id.As, id.Group = cmp.Or(out.st.As, id.As), cmp.Or(out.st.Group, id.Group)
+	return keyspace.ShardOf(id.Owner(), m.x.Env.DB.Shards())
+}
+
+// runOn runs a statement on a host. If it is not accepted, nothing has happened, and the caller may
+// try another node.
+func (m *mysqlRequest) runOn(ctx context.Context, h *host, out outgoing, opts hosting.Options) (
+	accepted bool, err error,
+) {
+	hadTransaction, hadLocks := m.tx != nil && m.tx.host == h, h.state.HoldsLocks
+	if hadTransaction {
+		opts.Transaction, opts.Renewable, opts.Lead = true, m.tx.renewable(), 0
+	}
+	out.req.Hosted = new(opts)
+	err = h.run(ctx, out.id, out.req, out.sink)
+	if h.state.Lost {
+		m.dropHost(h)
+		if h.state.NotRun && !hadTransaction && !hadLocks {
+			return false, err
+		}
+		err = lostHost(h, err)
+	}
+	switch {
+	case opts.Lead != 0 && errors.Is(err, replica.NotLeading(opts.Lead)):
+		return false, err
+	case !opts.Transaction:
+	case h.state.InTransaction:
+		m.tx.host = h
+	case err != nil && (hadTransaction || h.state.Lost || fault.Is(err, fault.TransactionConflict)):
+		m.abort(ctx)
+	}
+	return true, err
+}
+
+func (m *mysqlState) dropHost(h *host) {
+	h.close()
+	h.state.Lost = true
+	delete(m.hosts, h.node)
+	maps.DeleteFunc(m.homes, func(_ ident.ShardID, home *host) bool { return home == h })
+}

@@ -1,0 +1,43 @@
+// Package hosting defines the messages between a client's session and the session that hosts its
+// transaction and locks, which may be on another node. It has only types.
+package hosting
+
+import (
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
+)
+
+// Options specify how a host runs one statement of a MySQL session.
+type Options struct {
+	// Lead is a shard that the host's node must lead, or 0 for none.
+	Lead ident.ShardID `json:"lead,omitempty"`
+	// Transaction makes the statement part of a transaction, which it begins if none is open.
+	Transaction bool `json:"transaction,omitempty"`
+	// Renewable lets that transaction start over without an error if it times out before it has
+	// written or locked anything.
+	Renewable bool `json:"renewable,omitempty"`
+	// Snapshot makes a query read the transaction's snapshot, which the first such query takes.
+	// Other statements read the newest state.
+	Snapshot bool `json:"snapshot,omitempty"`
+	// TableLock, if not 0, is the mode in which the statement locks all tables that it uses: until
+	// UnlockTables if KeepTableLock is set, and otherwise until the transaction ends.
+	TableLock     locktable.Mode `json:"table_lock,omitempty"`
+	KeepTableLock bool           `json:"keep_table_lock,omitempty"`
+	UnlockTables  bool           `json:"unlock_tables,omitempty"`
+	// LockWait bounds each wait for a row or a table.
+	LockWait time.Duration `json:"lock_wait,omitempty"`
+}
+
+// State describes a host after a request.
+type State struct {
+	InTransaction bool `json:"in_transaction,omitempty"`
+	// HoldsLocks is set if it has named locks, or locks of LOCK TABLES.
+	HoldsLocks bool `json:"holds_locks,omitempty"`
+
+	// Lost is set by the sender if the host is gone or did not respond completely.
+	Lost bool `json:"-"`
+	// NotRun is set along with Lost if the request certainly had no effect.
+	NotRun bool `json:"-"`
+}

@@ -1,0 +1,284 @@
+package route
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/serde"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// A node hosts a session for another node for as long as a call of funcSession lasts. So the
+// session's transaction and locks end as soon as the client or its node goes away, without leases.
+const (
+	funcSession      = "session"
+	funcRunInSession = "run_in_session"
+)
+
+// maxHostedSessions bounds the sessions that a node hosts for all other nodes.
+const maxHostedSessions = 50_000
+
+var _ exec.SessionRouter = (*Router)(nil)
+
+// sessionOpener is a Here that has sessions.
+type sessionOpener interface{ NewSession() *exec.Session }
+
+// mysqlSession is a result.MySQLSession with its variables encoded.
+type mysqlSession struct {
+	result.MySQLSession
+	Encoded map[string][]byte `json:"variables,omitempty"`
+}
+
+func encodeMySQL(s *result.MySQLSession) *mysqlSession {
+	if s == nil {
+		return nil
+	}
+	out := &mysqlSession{MySQLSession: *s, Encoded: make(map[string][]byte, len(s.Variables))}
+	for name, v := range s.Variables {
+		out.Encoded[name] = serde.AppendValue(nil, v)
+	}
+	return out
+}
+
+func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
+	if s == nil {
+		return nil, nil
+	}
+	out := &s.MySQLSession
+	if out.Zone = sysvar.Zone(s.TimeZone); len(s.Encoded) > 0 {
+		out.Variables = make(map[string]value.Value, len(s.Encoded))
+	}
+	for name, data := range s.Encoded {
+		if out.Variables[name], err = serde.NewValues(data).Next(); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// sessionRequest are the arguments of funcRunInSession.
+type sessionRequest struct {
+	Session string           `json:"session"`
+	Options *hosting.Options `json:"options,omitempty"`
+	Request json.RawMessage  `json:"request"` // as for funcRun
+}
+
+// sessionReply is part of the last step of a response to funcRunInSession.
+type sessionReply struct {
+	hosting.State
+	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
+}
+
+// hostedSession is a session of this node that another node uses.
+type hostedSession struct {
+	life    context.Context // of the call that keeps it open
+	mu      sync.Mutex      // held while a request runs, and while the session is closed
+	session *exec.Session
+}
+
+// hostSession keeps a session open until the call ends. It is a remote.Handler.
+func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*remote.Step) error,
+) error {
+	count := r.hostedCount.Add(1)
+	defer r.hostedCount.Add(-1)
+	opener, ok := r.opts.Here.(sessionOpener)
+	if !ok || count > maxHostedSessions {
+		return send(&remote.Step{Error: wire.ErrorOf(fault.New(fault.RateLimitExceeded,
+			"the node cannot host more sessions; close some connections"))})
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	id, hosted := rand.Text(), &hostedSession{life: ctx, session: opener.NewSession().AsHost()}
+	r.hosted.Store(id, hosted)
+	defer func() {
+		cancel()
+		r.hosted.Delete(id)
+		hosted.mu.Lock()
+		defer hosted.mu.Unlock()
+		hosted.session.Close()
+	}()
+	if err := send(&remote.Step{Value: json.RawMessage(`"` + id + `"`)}); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+	case <-r.serving.Done():
+	}
+	return nil
+}
+
+// runInSession runs a request in a hosted session. It is a remote.Handler. It takes none of the
+// router's slots: statements that wait for a lock could use them up, and block the COMMIT that
+// they wait for. A session runs one request at a time.
+func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*remote.Step) error,
+) error {
+	var args sessionRequest
+	if err := json.Unmarshal(c.Args, &args); err != nil {
+		return malformed(err)
+	}
+	id, req, err := read(&remote.Call{Args: args.Request, Data: c.Data})
+	if err != nil {
+		return err
+	}
+	if args.Options != nil && req.MySQL == nil {
+		return malformed(errors.New("it has options, but no MySQL session"))
+	}
+	s := &sender{send: send}
+	found, _ := r.hosted.Load(args.Session)
+	hosted, ok := found.(*hostedSession)
+	if ok {
+		hosted.mu.Lock()
+		defer hosted.mu.Unlock()
+	}
+	if !ok || hosted.life.Err() != nil {
+		s.kept, s.part.Untouched = true, true
+		return s.flush(&remote.Step{Error: wire.ErrorOf(fault.New(fault.NotFound,
+			"the session is no longer open"))})
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(hosted.life, cancel)()
+	req.Session, req.Hosted = hosted.session, args.Options
+	err = r.guarded(func() error {
+		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
+	})
+	reply := &sessionReply{State: hosted.session.HostState(), Elsewhere: elsewhere(err)}
+	if reply.Elsewhere != nil {
+		err = nil
+	} else if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
+		r.opts.Logger.Error("a forwarded request failed", "trace_id", req.Trace.ID(), "error", err)
+	}
+	if !s.part.Last { // drop what is left of a result that failed
+		s.part, s.data = part{}, nil
+	}
+	s.kept, s.part.Session = true, reply
+	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
+}
+
+// Replicas implements exec.SessionRouter.
+func (r *Router) Replicas(shard ident.ShardID) (nodes []ident.NodeID) {
+	leader, _ := r.opts.Places.Leader(shard)
+	for _, n := range r.opts.Places.Holders(shard) {
+		if n.ID == leader {
+			nodes = slices.Insert(nodes, 0, n.ID)
+		} else {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
+}
+
+// remoteSession is a session that another node hosts.
+type remoteSession struct {
+	router *Router
+	node   cluster.Node
+	id     string
+	cancel context.CancelFunc // ends the call that keeps it open
+}
+
+// OpenSession implements exec.SessionRouter.
+func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.RemoteSession, error) {
+	nodes := Candidates(r.opts.Places, &replica.Elsewhere{Node: node})
+	if len(nodes) == 0 || r.opts.Wire == nil {
+		return nil, fault.New(fault.ForwardFailed, "node %d is not a member of the cluster", node)
+	}
+	life, cancel := context.WithCancel(r.ctx)
+	opened, ended := make(chan string, 1), make(chan error, 1)
+	started := r.begin(func() {
+		call := &remote.Call{Func: funcSession, Lasting: true}
+		ended <- whyLost(r.opts.Wire.Call(life, nodes[0], call, func(s *remote.Step) error {
+			if s.Error != nil {
+				return s.Error.Fault()
+			}
+			var id string
+			err := json.Unmarshal(s.Value, &id)
+			if err == nil && len(opened) == 0 {
+				opened <- id
+			}
+			return err
+		}))
+	})
+	if !started {
+		ended <- errStopping
+	}
+	ctx, stop := context.WithTimeout(ctx, r.opts.Timeout)
+	defer stop()
+	var err error
+	select {
+	case id := <-opened:
+		return &remoteSession{router: r, node: nodes[0], id: id, cancel: cancel}, nil
+	case err = <-ended:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	cancel()
+	return nil, err
+}
+
+// Close implements exec.RemoteSession.
+func (s *remoteSession) Close() { s.cancel() }
+
+// Run implements exec.RemoteSession.
+func (s *remoteSession) Run(
+	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
+) (hosting.State, error) {
+	c, err := callOf(id, &req)
+	if err == nil {
+		c.Func = funcRunInSession
+		c.Args, err = json.Marshal(sessionRequest{Session: s.id, Options: req.Hosted, Request: c.Args})
+	}
+	if err != nil {
+		return hosting.State{Lost: true, NotRun: true}, err
+	}
+	s.router.sent.Add(1)
+	var lost error
+	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
+		lost = s.router.opts.Wire.Call(ctx, s.node, c, func(step *remote.Step) error {
+			if !yield(step) {
+				return errEnough
+			}
+			return nil
+		})
+	})
+	defer stop()
+	// The state comes last, so the response is read to its end even after the sink has failed.
+	a := &answer{next: next}
+	var refused error
+	err = a.tell(func(res *exec.Result) error {
+		if refused == nil {
+			refused = sink(res)
+		}
+		return nil
+	})
+	next() // reads the end of the response, so that its connection is used again
+	reply := a.part.Session
+	switch {
+	case reply == nil:
+		s.router.failed.Add(1)
+		if lost != nil {
+			err = lost
+		}
+		_, untouched := errors.AsType[*remote.Untouched](err)
+		return hosting.State{Lost: true, NotRun: untouched}, whyLost(err)
+	case reply.Elsewhere != nil:
+		err = reply.Elsewhere
+	case err == nil:
+		err = refused
+	}
+	return reply.State, err
+}

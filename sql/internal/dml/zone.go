@@ -1,0 +1,30 @@
+package dml
+
+import (
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// applyZone prepares a value for a column of the given kind, in a session whose time zone is not
+// UTC. A TIMESTAMP is an instant, and all other dates and times are wall-clock times in that zone.
+func applyZone(env *result.Env, column value.Kind, v value.Value) value.Value {
+	switch from := v.Kind(); {
+	case v.IsNull(), from == column:
+	case from == value.Timestamp:
+		return value.NewInt(value.DateTime, env.ToLocal(v.Int()))
+	case column == value.Timestamp && (from != value.Text || !hasOffset(v.Str())):
+		// If the conversion fails, so does the assignment, with a better message.
+		if local, err := value.Convert(value.DateTime, v); err == nil {
+			return value.NewInt(value.Timestamp, env.FromLocal(local.Int()))
+		}
+	}
+	return v
+}
+
+// hasOffset reports whether a date and time ends with Z or an offset such as +02:00.
+func hasOffset(s string) bool {
+	_, clock, _ := strings.Cut(s, ":")
+	return strings.ContainsAny(clock, "Zz+-")
+}

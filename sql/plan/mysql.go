@@ -1,0 +1,23 @@
+package plan
+
+import (
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// ParseMySQL is like [Cache.Parse] for dialect.ParseMySQL.
+func (c *Cache) ParseMySQL(text string) ([]dialect.Statement, error) {
+	if len(text) > maxText || !strings.Contains(text, "?") {
+		return dialect.ParseMySQL(text, c.limits)
+	}
+	if list, ok := c.parsedMySQL.Get(text); ok {
+		return list, nil
+	}
+	text = strings.Clone(text)
+	list, err := dialect.ParseMySQL(text, c.limits)
+	if err == nil {
+		c.parsedMySQL.Put(text, list, 1)
+	}
+	return list, err
+}
