@@ -43,6 +43,8 @@ func TestCluster_system(t *testing.T) {
 		"MaintenanceAsFlows":        testClusterMaintenanceAsFlows,
 		"Members":                   testClusterMembers,
 		"MoreNodesThanReplicas":     testClusterMoreNodesThanReplicas,
+		"MySQLSessions":             testClusterMySQLSessions,
+		"MySQLWaitsForUpgrade":      testClusterMySQLWaitsForUpgrade,
 		"NewClusterNeedsNoUpgrade":  testClusterNewClusterNeedsNoUpgrade,
 		"NewFeaturesWaitForUpgrade": testClusterNewFeaturesWaitForUpgrade,
 		"NewSyntaxIsNotForwarded":   testClusterNewSyntaxIsNotForwarded,

@@ -44,7 +44,7 @@ func (x *Executor) Describe(
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if req.MySQL = s.mysqlSettings(); s.mysql != nil {
-		req.Namespace = s.mysql.database
+		req.Namespace, req.SQL = s.mysql.database, s.mysql.syntax.Normalize(req.SQL)
 	}
 	count, err := countParams(req.SQL, x.limits.SQL)
 	if err != nil {
@@ -61,6 +61,12 @@ func (x *Executor) Describe(
 		return Description{}, errSeveralStatements
 	case len(stmts) == 0 || !isPlanned(stmts[0].Kind):
 		return unbound, nil
+	}
+	if s.mysql != nil {
+		m := &mysqlRequest{mysqlState: s.mysql, x: x, login: id}
+		if req.MySQL.Variables, err = m.readVariables(&stmts[0]); err != nil {
+			return Description{}, err
+		}
 	}
 	r := &run{x: x, id: id, req: &req, session: s, st: &stmts[0], number: 1}
 	d, err := r.describe(ctx, describe)

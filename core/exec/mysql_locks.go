@@ -23,8 +23,9 @@ import (
 // A statement of a MySQL session is planned first and locks afterwards:
 //
 //  1. It is planned on the newest state. A plan has no effects.
-//  2. It tries to lock the rows that the plan writes or reads FOR UPDATE, and the unique index
-//     entries that it adds. If one is taken, it drops the plan, waits, and starts over.
+//  2. It tries to lock the rows that the plan writes or reads FOR UPDATE, the unique index
+//     entries that it adds, and the parent keys that it uses or removes. If one is taken, it drops
+//     the plan, waits, and starts over.
 //  3. Another transaction may have committed and released a lock between steps 1 and 2. So if any
 //     lock was released meanwhile, it checks that what it has newly locked is unchanged, and
 //     starts over if not.
@@ -63,6 +64,8 @@ type statementLocks struct {
 	reads  []lockedRow // that COMMIT must check
 	fresh  []lockedRow // that this attempt has newly locked
 
+	removesParent bool // a key in fresh is given up by its parent
+
 	planAgain bool
 	blocked   *locktable.Request // to wait for before the next attempt
 }
@@ -83,6 +86,9 @@ type lockedRow struct {
 	pk    []byte
 	seq   clock.Seq  // 0 if there was no row
 	entry *row.Entry // instead of pk
+	// isParentKey is set if pk is a value that a foreign key refers to. It has its own lock, so that
+	// a new child delays the deletion of its parent, but not an update of the parent's other columns.
+	isParentKey bool
 }
 
 func newStatementLocks(r *run) *statementLocks {
@@ -166,7 +172,9 @@ func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Reques
 		}
 	}
 	req := t.request(locktable.Row, r.pk, mode)
-	if r.entry != nil {
+	if r.isParentKey {
+		req.Key.Kind = locktable.ParentKey
+	} else if r.entry != nil {
 		req = t.request(locktable.UniqueEntry, r.entry.Key(t.owner, nil), mode)
 	}
 	switch l.holder.Try(req) {
@@ -315,6 +323,9 @@ func (l *statementLocks) lockWrites(writes *writeset.Set) error {
 				blocked = l.try(lockedRow{table: t, entry: &w.Entries[i]}, locktable.Exclusive)
 			}
 		}
+		if blocked == nil && w.Keys != nil {
+			blocked = l.lockParentKeys(w)
+		}
 		if blocked != nil {
 			return l.startOver(blocked)
 		}
@@ -322,8 +333,28 @@ func (l *statementLocks) lockWrites(writes *writeset.Set) error {
 	return nil
 }
 
+// lockParentKeys locks the keys that a write refers to as shared, and those that it gives up as
+// exclusive. An update of a table that refers to itself may do either.
+func (l *statementLocks) lockParentKeys(w *writeset.Write) *locktable.Request {
+	for _, ref := range w.Keys.References {
+		mode, locked := locktable.Shared, len(l.fresh)
+		if ref.Link.Parent.ID == w.Table.ID && w.Op != row.Insert {
+			mode = locktable.Exclusive
+		}
+		key := lockedRow{table: l.use(ref.Link.Parent, w.User), pk: ref.Key, isParentKey: true}
+		if blocked := l.try(key, mode); blocked != nil {
+			return blocked
+		}
+		l.removesParent = l.removesParent || mode == locktable.Exclusive && len(l.fresh) > locked
+	}
+	return nil
+}
+
 // verify starts the statement over if something that it has newly locked has changed since planned.
 func (l *statementLocks) verify(planned *store.View) error {
+	if l.removesParent { // which may have a new child
+		return l.startOver(nil)
+	}
 	db := l.run.x.Env.DB
 	present := db.View()
 	defer present.Release()
@@ -356,6 +387,12 @@ func (r *lockedRow) changed(rows table.Table, planned, present *store.View) (boo
 	}
 	now, found, err := rows.Peek(present, owner, r.pk)
 	switch exists := found && !now.Deleted; {
+	case err == nil && r.isParentKey:
+		if exists {
+			return false, nil
+		}
+		before, existed, err := rows.Peek(planned, owner, r.pk)
+		return existed && !before.Deleted, err
 	case err != nil || !exists:
 		return r.seq != 0, err
 	case r.seq != 0:

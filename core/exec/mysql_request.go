@@ -74,6 +74,8 @@ func (m *mysqlRequest) parse(ctx context.Context) ([]dialect.Statement, error) {
 	switch {
 	case fault.Is(err, fault.EmptySQL) && text != req.SQL: // its comments became spaces
 		return nil, nil
+	case err == nil && req.OneStatement && len(stmts) > 1:
+		return nil, errSeveralStatements
 	case err == nil && len(req.Params) > 0 && len(stmts) != 1:
 		return nil, fault.New(fault.InvalidParameter,
 			"parameters can only be used with a single statement, but the request has %d", len(stmts))
@@ -148,13 +150,11 @@ func (m *mysqlRequest) noteResult(st *dialect.Statement, res *Result) {
 	for _, message := range res.Warnings {
 		m.note(diagnostic{code: fault.MySQLUnknownError, message: message})
 	}
-	switch m.settings.RowCount = res.Affected; {
-	case res.Rows != nil && st.Kind.Info().Class != dialect.Write:
+	m.settings.RowCount = res.Affected
+	if res.Rows != nil && st.Kind.Info().Class != dialect.Write {
 		m.settings.RowCount = -1
-	case !m.opts.FoundRows:
-		m.settings.RowCount -= res.Unchanged
 	}
-	if res.InsertID != 0 {
+	if res.Generated {
 		m.settings.LastInsertID = res.InsertID
 	}
 	if res.Namespace != "" {

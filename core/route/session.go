@@ -167,6 +167,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 		s.part, s.data = part{}, nil
 	}
 	s.kept, s.part.Session = true, reply
+	s.noteMySQLNumber(err)
 	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
 }
 

@@ -275,7 +275,7 @@ func TestRun_RefusesWhatTheAllowListLacks(t *testing.T) {
 		"DROP TABLE messages", "CREATE TABLE x (a INT)", "ALTER TABLE messages ADD COLUMN x INT", "BEGIN",
 		"LOCK TABLES messages READ", "FLUSH TABLES", "ANALYZE TABLE messages", "PREPARE x FROM 'SELECT 1'",
 		"SELECT SLEEP(1)", "SELECT LOAD_FILE('/etc/passwd')", "SELECT GET_LOCK('a', 1)", "SELECT BENCHMARK(1, 1)",
-		"SELECT CONNECTION_ID()", "SELECT USER()", "SELECT DATABASE()",
+		"SELECT CONNECTION_ID()", "SELECT USER()",
 		"SELECT * FROM messages WHERE MATCH (body) AGAINST ('x')", "SELECT SQL_CALC_FOUND_ROWS 1",
 		"INSERT INTO messages VALUES (1, 1, 'a', 'b') ON CONFLICT (id) DO NOTHING",
 		"UPDATE IGNORE messages SET body = 'x'", "SELECT * FROM messages AS OF '2020-01-01'",

@@ -32,8 +32,6 @@ type MySQLSession struct {
 	// Variables has the values of the variables that the statement reads, by their names as
 	// written but in lower case: "@a", "@@session.b".
 	Variables map[string]value.Value `json:"-"`
-	// ANSIQuotes is set while sql_mode contains ANSI_QUOTES.
-	ANSIQuotes bool `json:"ansi_quotes,omitempty"`
 }
 
 // ChecksForeignKeys reports whether foreign keys are enforced. s may be nil.

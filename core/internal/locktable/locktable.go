@@ -34,6 +34,7 @@ type Kind uint8
 const (
 	Row Kind = iota
 	UniqueEntry
+	ParentKey  // a value that a foreign key refers to
 	WholeTable // one owner's rows of a table
 	Named
 )

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 // Logins use caching_sha2_password, always with its full authentication: the client sends the
@@ -28,7 +29,7 @@ import (
 
 const (
 	protocolVersion = 10
-	serverVersion   = "8.4.0-KalamDB"
+	serverVersion   = result.MySQLVersion
 	authPlugin      = "caching_sha2_password"
 	nonceSize       = 20
 	// maxLoginPacket bounds what a client can send before it has logged in.

@@ -1,0 +1,68 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+)
+
+func testClusterMySQLSessions(t *testing.T) {
+	ns := startNodesWith(t, 3, 1)
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	home := ns.leader(keyspace.ShardOf("alice", ns.shards))
+	second, third := home%3+1, (home+1)%3+1
+	connect := func(node ident.NodeID) *sessionClient { return connectMySQL(t, ns.engine(node), enginetest.Alice) }
+	service := connectMySQL(t, ns.engine(second), enginetest.Service)
+	connectMySQL(t, ns.engine(third), root).ok("", "CREATE DATABASE app; "+sessionTable)
+	a, b := connect(second), connect(third)
+
+	service.ok("1,0", "BEGIN; SET kalam_user = 'alice', @n = 20; INSERT INTO t (n) VALUES (10), (@n); SAVEPOINT s; DELETE FROM t; "+
+		"ROLLBACK TO s; COMMIT; SELECT LAST_INSERT_ID(); SELECT COUNT(*) FROM t")
+	a.ok("2 1", "SET time_zone = '+01:00', @n = 20; SELECT id, HOUR(FROM_UNIXTIME(0)) FROM t WHERE n = @n")
+	a.ok("", "BEGIN; UPDATE t SET n = n + 1 WHERE id = 1")
+	a.fails(fault.MySQLDuplicateKey, "INSERT INTO t (id) VALUES (2)")
+	b.fails(fault.MySQLLockNoWait, "SELECT n FROM t FOR UPDATE NOWAIT")
+	finish := blocked(t, ns.engine(home), func() { b.ok("12,20", "UPDATE t SET n = n + 1 WHERE id = 1; SELECT n FROM t") })
+	a.ok("", "COMMIT")
+	finish()
+	transferConcurrently([]*sessionClient{a, b, connect(home), connect(second)}, 5)
+	a.ok("32,40,1", "SELECT n FROM t WHERE id <= 2; SELECT GET_LOCK('m', 0)")
+	finish = blocked(t, ns.engine(home), func() { b.ok("1", "SELECT GET_LOCK('m', 30)") })
+	a.Close()
+	finish()
+
+	// A transaction over the WebSocket also reaches rows on another node.
+	socket := &sessionClient{t, ns.engine(third), enginetest.Alice, ns.engine(third).NewSession()}
+	defer socket.Close()
+	socket.ok("", "BEGIN")
+	socket.ok("", "DELETE FROM app.t WHERE id > 1")
+	b.ok("2", "SELECT id FROM t WHERE id = 2")
+	socket.ok("", "COMMIT")
+	b.ok("1", "SELECT id FROM t; BEGIN; DELETE FROM t")
+
+	ns.stop(home)
+	if _, err := b.send("COMMIT"); err == nil || b.Status().InTransaction {
+		t.Errorf("COMMIT after the transaction's node stopped: %v, %+v", err, b.Status())
+	}
+}
+
+func testClusterMySQLWaitsForUpgrade(t *testing.T) {
+	ns := newNodes(t, 1)
+	reads := command.Release03 - 1
+	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
+	ns.start(1, ns.list, false)
+	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
+	ns.stop(1)
+	reads = command.Supported
+	ns.start(1, ns.list, false)
+	ns.must(1, root, "CREATE NAMESPACE app")
+	c := connectMySQL(t, ns.engine(1), root)
+	c.fails(fault.MySQLNotSupported, "SELECT 1")
+	c.ok("", "SET NAMES utf8mb4; CLUSTER UPGRADE")
+	c.ok("1", "SELECT 1")
+}
