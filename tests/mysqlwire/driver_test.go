@@ -146,6 +146,9 @@ func TestTypes(t *testing.T) {
 		{"ENUM('a', 'b')", "ENUM", "b", "b"},
 		{"UUID", "CHAR", "01890a5d-ac96-774b-bcce-b302099a8057", "01890a5d-ac96-774b-bcce-b302099a8057"},
 		{"EMBEDDING(2)", "VARCHAR", "[1,0.5]", "[1,0.5]"},
+		{"YEAR", "YEAR", 2026, "2026"},
+		{"BIT(10)", "BIT", 0x141, "\x01A"},
+		{"CHAR(3)", "CHAR", "abc", "abc"},
 		{"INT", "INT", nil, "NULL"},
 	}
 	definition, args, want := "id INT PRIMARY KEY", []any{0}, []string{""}
@@ -278,6 +281,74 @@ func TestLargeValues(t *testing.T) {
 	got := firstRow(t, db, "SELECT REPEAT(body, 25), REPEAT(body, 25) FROM messages WHERE id = ?", 1) // two frames
 	if want := strings.Repeat(body, 25); got[0] != want || got[1] != want {
 		t.Errorf("got %d and %d bytes", len(got[0]), len(got[1]))
+	}
+}
+
+func TestPreparedStatements_acceptParametersAnywhere(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "INSERT INTO messages VALUES (1, 'a_b')")
+	for _, c := range []struct {
+		query, want string
+		args        []any
+	}{
+		{"SELECT body FROM messages LIMIT ? OFFSET ?", "a_b", []any{"1", 0.0}},
+		{"SELECT ROUND(1.256, ?)", "1.26", []any{2}},
+		{"SELECT DATE('2026-01-01') + INTERVAL ? DAY", "2026-01-03", []any{2}},
+		{"SELECT DATE_FORMAT('2026-01-01', ?)", "2026", []any{"%Y"}},
+		{"SELECT id FROM messages WHERE body LIKE ? ESCAPE ?", "1", []any{"a!_b", "!"}},
+		{"SELECT id FROM messages WHERE body REGEXP ?", "1", []any{"^a"}},
+		{"SELECT NTILE(?) OVER (ORDER BY id) FROM messages", "1", []any{2}},
+		{"SELECT LAG(id, ?, 7) OVER (ORDER BY id) FROM messages", "7", []any{1}},
+		{"SELECT JSON_EXTRACT('[5]', ?)", "5", []any{"$[0]"}},
+		{"SELECT n FROM JSON_TABLE(?, '$[*]' COLUMNS (n INT PATH '$')) j", "4", []any{"[4]"}},
+		{"SELECT /*!80000 ? + */ ? /* ? */", "3", []any{1, 2}},
+		{"SELECT @@autocommit + ?", "2", []any{1}},
+		{"UPDATE messages SET body = ? RETURNING body", "c", []any{"c"}},
+	} {
+		t.Run(c.query, func(t *testing.T) {
+			if got := firstRow(t, db, c.query, c.args...); got[0] != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestTimestamps_areInTheSessionsTimeZone(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE TABLE t (id INT PRIMARY KEY, ts TIMESTAMP(0), dt DATETIME(0))")
+	mustExec(t, db, "INSERT INTO t VALUES (1, '2026-01-01 23:00:00', '2026-01-01 23:00:00')")
+	mustExec(t, db, "SET time_zone = '+02:00'")
+	const want = "2026-01-02 01:00:00,2026-01-01 23:00:00,2026-01-02 01:00:00"
+	const query = "SELECT ts, dt, MAX(ts) FROM t WHERE id = %s GROUP BY ts, dt"
+	for _, row := range [][]string{firstRow(t, db, fmt.Sprintf(query, "1")), firstRow(t, db, fmt.Sprintf(query, "?"), 1)} {
+		if got := strings.TrimSuffix(strings.Join(row, ","), ".000000"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// Each shard is on one of three nodes, so two of them must forward each statement.
+func TestCluster_forwardsMetadata_system(t *testing.T) {
+	t.Parallel()
+	nodes := servertest.StartNodes(t, 3, enabled, "KALAMDB_CLUSTER_REPLICAS=1")
+	nodes[0].MustSQL(t, servertest.Root(), "CREATE NAMESPACE chat WITH (compatibility = 'mysql')")
+	mustExec(t, open(t, nodes[0]), "CREATE USER TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(2), at DATETIME(3))")
+	for i, node := range nodes {
+		db := open(t, node)
+		res := mustExec(t, db, "INSERT INTO t (v, at) VALUES (?, '2026-01-01')", "a")
+		if id, _ := res.LastInsertId(); id != int64(i+1) {
+			t.Errorf("node %d: insert id %d", i+1, id)
+		}
+		if changed, _ := mustExec(t, db, "UPDATE t SET v = 'a'").RowsAffected(); changed != 0 {
+			t.Errorf("node %d: %d rows changed", i+1, changed)
+		}
+		if got := firstRow(t, db, "SELECT at FROM t WHERE id = ?", 1); got[0] != "2026-01-01 00:00:00.000" {
+			t.Errorf("node %d: got %s", i+1, got)
+		}
+		_, err := db.Exec("UPDATE t SET v = 'long'")
+		wantError(t, err, 1406, "22001")
 	}
 }
 
