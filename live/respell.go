@@ -17,7 +17,9 @@ func (im *images) respellsKey(q *predicate.Query) bool {
 }
 
 // splitUpdate returns the delete and the insert that replace the event of an update.
-func splitUpdate(q *predicate.Query, im *images, update *Event) (removal, insert *Event, err error) {
+func splitUpdate(q *predicate.Query, im *images, update *Event) (
+	removal, insert *Event, err error,
+) {
 	old, err := project(q, im.before)
 	if err != nil {
 		return nil, nil, err

@@ -101,7 +101,7 @@ func TestParseName_folds_and_checks(t *testing.T) {
 		if _, err := ident.ParseNamespaceID(bad); !fault.Is(err, fault.InvalidParameter) {
 			t.Errorf("namespace %q: %v", bad, err)
 		}
-		if _, err := ident.ParseTableName(bad); !fault.Is(err, fault.InvalidParameter) {
+		if _, err := ident.ParseTableName(bad); fault.Is(err, fault.InvalidParameter) == (bad == "_a") { // as in _prisma_migrations
 			t.Errorf("table %q: %v", bad, err)
 		}
 		if _, err := ident.ParseColumnName(bad); !fault.Is(err, fault.InvalidParameter) {

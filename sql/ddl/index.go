@@ -197,7 +197,11 @@ func (t *Table) indexDefinition(x *Index) string {
 	if x.Unique {
 		s = "UNIQUE INDEX "
 	}
-	s += quote.Ident(x.Name) + " (" + strings.Join(names, ", ") + ")"
+	name := x.Name
+	if t.MySQL {
+		name = x.Shown()
+	}
+	s += quote.Ident(name) + " (" + strings.Join(names, ", ") + ")"
 	if x.Comment != "" {
 		s += " COMMENT " + quote.String(x.Comment)
 	}

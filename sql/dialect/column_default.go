@@ -28,7 +28,7 @@ func (b *tableBuilder) defaultValue(t ddl.Type) (d *ddl.Default, err error) {
 	}
 	if err == nil && b.peek().Kind == Operator {
 		return nil, b.unsupported(
-			"an expression in DEFAULT must be enclosed in parentheses, as in DEFAULT (1 + 2)")
+			"expressions in DEFAULT must be enclosed in parentheses, as in DEFAULT (1 + 2)")
 	}
 	return d, err
 }

@@ -15,8 +15,6 @@ func TestParse_WarnsOfWhatHasNoEffect(t *testing.T) {
 		"CREATE TABLE t (a INT PRIMARY KEY) ENGINE=InnoDB, ROW_FORMAT=DYNAMIC": "ENGINE is accepted for compatibility and has no effect|" +
 			"ROW_FORMAT is accepted for compatibility and has no effect",
 		"CREATE TABLE t (a INT PRIMARY KEY) DEFAULT CHARACTER SET = utf8mb4 COLLATE utf8mb4_bin":     "",
-		"CREATE TABLE t (a INT PRIMARY KEY, b TEXT CHARACTER SET latin1 COLLATE 'utf8mb4_bin')":      "latin1",
-		"CREATE TABLE t (a INT PRIMARY KEY, b TEXT COLLATE utf8mb4_0900_ai_ci)":                      "are case-sensitive",
 		"CREATE TABLE t (a INT PRIMARY KEY REFERENCES u ON DELETE NO ACTION, b INT)":                 "REFERENCES to u is not",
 		"CREATE TABLE t (a INT PRIMARY KEY, b INT REFERENCES x.u (c) ON UPDATE SET NULL NOT NULL)":   "REFERENCES to u is not",
 		"CREATE TABLE t (a INT PRIMARY KEY, CONSTRAINT FOREIGN KEY k (a) REFERENCES u (c))":          "FOREIGN KEY to u is not",

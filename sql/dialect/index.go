@@ -138,7 +138,8 @@ func (p *parser) indexColumns(x *indexDef) error {
 	}
 	for {
 		at := p.i
-		if p.peek().Kind == LeftParen {
+		call := p.i+2 < len(p.toks) && p.toks[p.i+1].Kind == LeftParen && p.toks[p.i+2].Kind != Number
+		if p.peek().Kind == LeftParen || call {
 			return p.unsupported("indexes on expressions are not supported; add a generated " +
 				"column, as in c TEXT AS (LOWER(name)), and index that")
 		}

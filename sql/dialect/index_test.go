@@ -41,7 +41,7 @@ func TestParse_IndexesOfTables(t *testing.T) {
 		if got := strings.Join(got, ", "); got != want {
 			t.Errorf("%s: %s, want %s", body, got, want)
 		}
-		def.Name, def.Namespace = "t", "n"
+		def.Name, def.Namespace, def.MySQL = "t", "n", true // which keeps the capitals of names
 		again, ok := mustParse(t, ddl.ShowCreate(def)).Node.(*ast.CreateTable)
 		if !ok || fmt.Sprint(again.Indexes) != fmt.Sprint(n.Indexes) {
 			t.Errorf("%s is not read back", ddl.ShowCreate(def))
@@ -70,7 +70,7 @@ func TestParse_IndexStatements(t *testing.T) {
 		var got string
 		switch n := mustParse(t, text).Node.(type) {
 		case *ast.CreateIndex:
-			got = fmt.Sprintf("create %s.%s %v", n.Namespace, n.Name, n.Index)
+			got = fmt.Sprintf("create %s.%s %s", n.Namespace, n.Name, actionTexts([]ddl.Action{&n.Index}))
 		case *ast.DropIndex:
 			got = fmt.Sprintf("drop %s.%s %v", n.Namespace, n.Name, n.Index)
 		case *ast.ShowIndexes:
@@ -88,7 +88,7 @@ func actionTexts(actions []ddl.Action) (s string) {
 	for _, a := range actions {
 		switch a := a.(type) {
 		case *ddl.AddIndex:
-			s += fmt.Sprint(*a)
+			s += fmt.Sprintf("{%s %v %t %t}", a.Name, a.Columns, a.Unique, a.IfNotExists)
 		case *ddl.DropIndex:
 			s += fmt.Sprint(*a)
 		case *ddl.DropColumn:

@@ -126,10 +126,6 @@ func (c *Cursor) SkipGroup() {
 	if c.skipTo = prefix; !c.spec.Reverse {
 		c.skipTo = row.PrefixEnd(prefix)
 	}
-	if c.skipTo == nil { // the NULLs of a descending column come last
-		c.open, c.left = false, nil
-		return
-	}
 	c.open = c.begin(c.span)
 }
 
