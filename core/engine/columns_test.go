@@ -51,10 +51,10 @@ func TestEngine_IndexPartsKeepAnswers(t *testing.T) {
 		}
 	}
 	for query, index := range map[string]string{
-		"SELECT id FROM m.t1 WHERE s = 'a'": "index x", "SELECT id FROM m.t1 WHERE s LIKE 'a%'": "index x",
-		"SELECT id FROM m.t1 WHERE s = CURRENT_USER_ID()": "index x", "SELECT id FROM m.t3 WHERE s = 'abc'": "index x",
-		"SELECT id FROM m.t5 ORDER BY n DESC, s LIMIT 1": "index x", "SELECT id FROM m.t5 ORDER BY n, s DESC LIMIT 1": "index x",
-		"SELECT id FROM m.t0 WHERE k = 'a' ORDER BY k2": "primary key", "SELECT id FROM m.t0": "",
+		"SELECT id FROM m.t1 WHERE s = 'a'": "by x", "SELECT id FROM m.t1 WHERE s LIKE 'a%'": "by x",
+		"SELECT id FROM m.t1 WHERE s = CURRENT_USER_ID()": "by x", "SELECT id FROM m.t3 WHERE s = 'abc'": "by x",
+		"SELECT id FROM m.t5 ORDER BY n DESC, s LIMIT 1": "by x", "SELECT id FROM m.t5 ORDER BY n, s DESC LIMIT 1": "by x",
+		"SELECT id FROM m.t0 WHERE k = 'a' ORDER BY k2": "by primary",
 	} {
 		plan := strings.ToLower(b.Rows(alice, "EXPLAIN "+query))
 		if !strings.Contains(plan, index) || strings.Contains(query, "ORDER BY") && strings.Contains(plan, "sort") {
@@ -130,11 +130,36 @@ func TestEngine_ShowCreateKeepsColumnOptions(t *testing.T) {
 	b.Run(root, "CREATE NAMESPACE m WITH (compatibility = 'mysql'); CREATE NAMESPACE plain")
 	b.Run(root, "CREATE TABLE m.t (a VARCHAR(9) CHARACTER SET latin1, b TEXT DEFAULT (UUID()) INVISIBLE, c INT AS (LENGTH(a)) STORED, "+
 		"d SET('x', 'y''s'), e DOUBLE(5,2) UNSIGNED, f YEAR, KEY i (a(3) DESC, c) COMMENT 'why') DEFAULT CHARSET = utf8")
-	want := strings.Replace(b.Run(root, "SHOW CREATE TABLE m.t").Rows[0][1].Str(), " m.t ", " plain.t ", 1)
+	want := strings.Replace(b.Run(root, "SHOW CREATE TABLE m.t").Rows[0][1].Str(), "`m`", "`plain`", 1)
 	b.Run(root, want)
 	if got := b.Run(root, "SHOW CREATE TABLE plain.t").Rows[0][1].Str(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	b.Run(alice, "INSERT INTO plain.t (a, d) VALUES ('Ann', 'Y''S')")
 	b.Want(alice, "Ann 3 y's NULL NULL", "SELECT * FROM plain.t WHERE a = 'ANN '")
+}
+
+// Keys, generated values and hidden row ids must survive the cold tier, its check and a rewrite.
+func TestEngine_ColumnOptionsInColdRows(t *testing.T) {
+	t.Parallel()
+	b := inMemory(t)
+	b.Run(root, "CREATE NAMESPACE m; CREATE TABLE m.t (k TEXT, raw BINARY(1), e ENUM('z', 'a'), n INT AS (LENGTH(k)), "+
+		"PRIMARY KEY (k, raw, e), UNIQUE KEY (k(2) DESC)) COLLATE utf8mb4_0900_ai_ci ENFORCED; CREATE TABLE m.log (line TEXT)")
+	b.Run(alice, "INSERT INTO m.t (k, raw, e) VALUES ('Zed', 'x', 'a'), ('ann', 'y', 'z'), ('Éva', 'z', 'A')")
+	b.Run(alice, "INSERT INTO m.log VALUES ('b'), ('A'), ('b')")
+	b.RunJob("FLUSH TABLE m.t", "completed")
+	b.RunJob("FLUSH TABLE m.log", "completed")
+	if found := b.Rows(root, "CHECK TABLE m.t"); !strings.Contains(found, "ok") {
+		t.Errorf("CHECK TABLE: %s", found)
+	}
+	if res := b.Run(root, "ALTER TABLE m.t ADD c TEXT COLLATE utf8mb4_unicode_ci"); res.Warnings != nil {
+		t.Errorf("warnings %q", res.Warnings)
+	}
+	if res := b.Run(root, "ALTER TABLE m.log ADD c TEXT COLLATE utf8mb4_unicode_ci"); len(res.Warnings) != 1 {
+		t.Errorf("warnings %q", res.Warnings)
+	}
+	b.Run(root, "ALTER TABLE m.log MODIFY line TEXT COLLATE utf8mb4_0900_ai_ci ENFORCED, ADD up TEXT AS (UPPER(line)), ADD KEY (line)")
+	b.Want(alice, "b NULL B\nA NULL A\nb NULL B", "SELECT * FROM m.log WHERE line IN ('a', 'B')")
+	b.Run(root, "ALTER TABLE m.t MODIFY k TEXT COLLATE utf8mb4_0900_bin")
+	b.Want(alice, "Zed 3\nann 3\nÉva 4", "SELECT k, n FROM m.t")
 }

@@ -122,11 +122,13 @@ func (b *columnBuilder) applyRules() {
 		return
 	}
 	t.Collation, t.Collated = b.rules.resolved(), b.rules.enforced
-	for _, warning := range b.rules.warnings() {
-		if !b.whole {
-			b.collationWarnings = append(b.collationWarnings, warning)
-		} else if !slices.Contains(b.n.CollationWarnings, warning) {
-			b.n.CollationWarnings = append(b.n.CollationWarnings, warning)
+	b.noteCollationWarnings(&b.rules)
+}
+
+func (p *parser) noteCollationWarnings(r *textRules) {
+	for _, warning := range r.warnings() {
+		if !slices.Contains(p.collationWarnings, warning) {
+			p.collationWarnings = append(p.collationWarnings, warning)
 		}
 	}
 }

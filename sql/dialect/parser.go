@@ -21,7 +21,7 @@ type parser struct {
 
 	warnings    []string
 	foreignKeys []*ddl.AddForeignKey // that the statement has declared so far
-	// collationWarnings are those of an ALTER TABLE, if its table does not enforce collations.
+	// collationWarnings apply only if the table turns out not to enforce collations.
 	collationWarnings []string
 
 	mysql bool // the session is in MySQL mode

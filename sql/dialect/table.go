@@ -306,7 +306,8 @@ func (b *tableBuilder) finish(at int) error {
 	}
 	n.Columns, n.PrimaryKey = t.Columns, t.PrimaryKey
 	n.Collation, n.Collated = b.rules.resolved(), b.rules.enforced
-	n.CollationWarnings = append(n.CollationWarnings, b.rules.warnings()...)
+	b.noteCollationWarnings(&b.rules)
+	n.CollationWarnings = b.collationWarnings
 	if err := b.resolveIndexes(t); err != nil {
 		return err
 	}

@@ -77,6 +77,9 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return "", nil, err
 	}
 	warnOfKeys(c, next, n.Actions)
+	if !next.Collated {
+		warn(c, n.CollationWarnings...)
+	}
 	if err := s.checkForeignKeys(c, t, next); err != nil {
 		return "", nil, err
 	}

@@ -180,6 +180,8 @@ type AlterTable struct {
 	Kind     ddl.TableKind
 	IfExists bool
 	Actions  []ddl.Action
+	// CollationWarnings apply unless the table enforces collations.
+	CollationWarnings []string `json:",omitempty"`
 }
 
 // Wants returns the table kind that the statement specifies, or "" if any kind matches.
