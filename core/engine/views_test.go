@@ -23,7 +23,7 @@ func TestEngine_ViewsReadTheCallersRows(t *testing.T) {
 		b.Want(alice, []string{"1 a!\n2 b!", "2 b!", ""}[id], fmt.Sprintf("SELECT * FROM chat.first WHERE id > %d ORDER BY id", id))
 		b.Want(bob, "9 z!", "SELECT late.id, f.loud FROM chat.late JOIN chat.first f USING (id) WHERE id > ?", id)
 	}
-	b.Run(alice, "CREATE GROUP 'team'")
+	b.Run(root, "CREATE GROUP 'team'; ALTER GROUP 'team' ADD MEMBER 'alice'")
 	b.Run(alice, "EXECUTE IN GROUP 'team' (INSERT INTO chat.messages SELECT 1, 7, 'ours')")
 	b.Want(alice, "7 ours!", "EXECUTE IN GROUP 'team' (SELECT * FROM chat.late)")
 	b.Fails(bob, fault.GroupNotFound, "EXECUTE IN GROUP 'team' (SELECT * FROM chat.late)")
@@ -113,11 +113,12 @@ func TestEngine_LiveQueriesReadViews(t *testing.T) {
 	b.Run(root, "CREATE VIEW chat.big AS SELECT conv, id, n * 2 AS twice, topic FROM notes WHERE n > 20")
 	b.Run(root, "CREATE VIEW chat.totals AS SELECT topic, COUNT(*) AS n FROM big WHERE id <> 99 GROUP BY topic")
 	b.Run(root, "CREATE VIEW chat.titles AS SELECT * FROM topics")
+	b.Run(root, "CREATE VIEW chat.small AS SELECT topic, n FROM notes WHERE n < 50")
 	var viewers []*viewer
 	for sql, kind := range map[string]string{
 		"SELECT * FROM chat.big WHERE id < 9":                                                              "rows",
 		"SELECT conv, id FROM chat.big ORDER BY twice DESC LIMIT 2":                                        "window",
-		"SELECT topic, SUM(twice) FROM chat.big GROUP BY topic":                                            "aggregate",
+		"SELECT topic, SUM(n) FROM chat.small GROUP BY topic":                                              "aggregate",
 		"SELECT * FROM chat.totals WHERE n > 0":                                                            "re-evaluated",
 		"SELECT b.conv, b.id, t.* FROM chat.big b JOIN chat.titles t USING (topic) ORDER BY twice LIMIT 3": "re-evaluated",
 	} {
@@ -180,8 +181,10 @@ func TestEngine_ViewsSurviveRestartsAndRestores(t *testing.T) {
 	b.Close()
 	b.Open()
 	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
-	b.RunJob("BACKUP NAMESPACE chat TO STORAGE 'safe'", "completed")
-	b.RunJob("RESTORE NAMESPACE chat AS other FROM STORAGE 'safe'", "completed")
+	for _, sql := range []string{"BACKUP NAMESPACE chat TO STORAGE 'safe'", "RESTORE NAMESPACE chat AS other FROM STORAGE 'safe'"} {
+		row := b.Run(root, sql).Rows[0]
+		b.Run(root, "WAIT FOR JOB '"+row[len(row)-1].Str()+"'")
+	}
 	b.Run(alice, "UPDATE other.messages SET content = 'b'")
 	b.Want(alice, "a\na", "SELECT * FROM chat.v")
 	b.Want(alice, "b\nb", "SELECT * FROM other.v")
