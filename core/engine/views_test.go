@@ -72,6 +72,7 @@ func TestEngine_ViewsOutliveChangesOfTheirTables(t *testing.T) {
 	b.Want(alice, "A", "SELECT `UPPER(content)` FROM chat.v")
 	for sql, code := range map[string]fault.Code{
 		"ALTER TABLE chat.tags DROP COLUMN tag": fault.ColumnNotFound, "DROP TABLE chat.tags": fault.TableNotFound,
+		"RENAME TABLE chat.tags TO chat.labels": fault.TableNotFound,
 	} {
 		if warnings := b.Run(root, sql).Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "chat.v") {
 			t.Errorf("%s warns %q", sql, warnings)

@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -73,7 +72,7 @@ func (add *AddCheck) apply(a *alteration) error {
 	}
 	c := Check{Name: add.Name, Expr: add.Expr, Unverified: true}
 	for n := 1; c.Name == "" || t.checkNamed(c.Name) >= 0; n++ {
-		c.Name = "chk_" + strconv.Itoa(n)
+		c.Name = t.checkName(n)
 	}
 	for _, name := range add.Identifiers {
 		if i := t.Column(name); i >= 0 && !slices.Contains(c.Columns, t.Columns[i].ID) {

@@ -124,7 +124,11 @@ func (a *alteration) indexForeignKeys() error {
 		if err != nil || name == PrimaryIndex || a.t.Index(name) != nil {
 			name = ""
 		}
-		if err := (&AddIndex{Name: name, Columns: add.Columns}).apply(a); err != nil {
+		index := &AddIndex{Name: name, Columns: add.Columns}
+		if written := cmp.Or(add.Name, add.IndexName); name != "" && written != name {
+			index.Label = written
+		}
+		if err := index.apply(a); err != nil {
 			return err
 		}
 	}

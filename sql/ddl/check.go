@@ -2,6 +2,8 @@ package ddl
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -43,6 +45,36 @@ func (t *Table) CheckOn(id ident.ColumnID) *Check {
 		}
 	}
 	return nil
+}
+
+// checkName returns the n-th name for a constraint that was declared without one. With MySQL's
+// defaults it starts with the table's name, because clients join on the names of constraints.
+func (t *Table) checkName(n int) string {
+	name := "chk_" + strconv.Itoa(n)
+	if !t.MySQL {
+		return name
+	}
+	table := strings.TrimLeft(string(t.Name), "_")
+	prefixed := table[:min(len(table), ident.MaxName-len(name)-1)] + "_" + name
+	if _, err := ident.ParseColumnName(prefixed); err != nil {
+		return name
+	}
+	return prefixed
+}
+
+// NameChecks names the constraints of a new table at the given positions in t.Checks, which were
+// declared without a name.
+func (t *Table) NameChecks(unnamed []int) {
+	for _, i := range unnamed {
+		t.Checks[i].Name = ""
+	}
+	n := 1
+	for _, i := range unnamed {
+		for t.checkNamed(t.checkName(n)) >= 0 {
+			n++
+		}
+		t.Checks[i].Name = t.checkName(n)
+	}
 }
 
 func (t *Table) validateChecks() error {

@@ -317,6 +317,11 @@ func (b *tableBuilder) finish(at int) error {
 		return err
 	}
 	n.Checks = t.Checks
+	for i, c := range b.checks {
+		if c.name == "" {
+			n.UnnamedChecks = append(n.UnnamedChecks, i)
+		}
+	}
 	if b.author != "" {
 		i := t.Column(b.author)
 		if i < 0 {

@@ -72,7 +72,8 @@ func persistence(g *ddl.Generated) string {
 	return "VIRTUAL"
 }
 
-func fractionDigits(t ddl.Type) int { return ddl.SecondDigits - t.Coarse }
+// fractionDigits returns the declared digits of a time. If that is 0, six are stored all the same.
+func fractionDigits(t ddl.Type) int { return min(typeArguments(t)[0], ddl.SecondDigits) }
 
 func currentTimestamp(t ddl.Type) string {
 	if n := fractionDigits(t); n > 0 {
@@ -134,6 +135,9 @@ func literalDefault(t ddl.Type, d *ddl.Default) shownDefault {
 		text = strconv.FormatInt(v.Int(), 10)
 	case kind == value.DateTime || kind == value.Timestamp:
 		layout := strings.TrimSuffix(time.DateTime+"."+strings.Repeat("0", fractionDigits(t)), ".")
+		if v.Int()%1e6 != 0 && fractionDigits(t) == 0 {
+			layout += ".000000"
+		}
 		text = time.UnixMicro(v.Int()).UTC().Format(layout)
 	}
 	return shownDefault{stringDefault, text}

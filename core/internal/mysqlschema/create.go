@@ -80,7 +80,7 @@ func (q Quoting) tableOptions(t *ddl.Table) string {
 		text += " COMMENT=" + stringLiteral(t.Comment)
 	}
 	options, rules := t.Extensions()
-	if options != nil {
+	if len(options) > 0 {
 		text += " WITH (" + q.statement(strings.Join(options, ", ")) + ")"
 	}
 	for _, rule := range rules {

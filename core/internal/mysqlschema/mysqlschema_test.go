@@ -154,7 +154,7 @@ func TestShowCreateTable_hasMySQLsText(t *testing.T) {
 func TestShowCreateTable_replaysWithoutLoss(t *testing.T) {
 	c := shop(t)
 	c.run("CREATE NAMESPACE n", "USE n",
-		`CREATE SHARED TABLE vault (id UUID PRIMARY KEY DEFAULT UUID_V7(), v EMBEDDING(3), raw BYTES DEFAULT x'00ff')
+		`CREATE SHARED TABLE vault (id UUID PRIMARY KEY DEFAULT UUID_V7(), v EMBEDDING(3), raw BYTES DEFAULT x'6162')
 			WITH (ACCESS = 'private', FLUSH_POLICY = 'none')`,
 		`CREATE TABLE notes (id BIGINT PRIMARY KEY DEFAULT SNOWFLAKE_ID(), who TEXT NOT NULL, f FILE,
 			tag VARCHAR(9) COLLATE utf8mb4_general_ci ENFORCED, doc JSON DEFAULT '{}', day INT, at TIMESTAMP DEFAULT NOW(),
@@ -263,6 +263,9 @@ func TestInformationSchema_answersClients(t *testing.T) {
 	c.want(`SELECT DISTINCT TABLESPACE_NAME, FILE_NAME FROM INFORMATION_SCHEMA.FILES WHERE FILE_TYPE = 'DATAFILE' AND
 		TABLESPACE_NAME IN (SELECT DISTINCT TABLESPACE_NAME FROM INFORMATION_SCHEMA.PARTITIONS WHERE TABLE_SCHEMA IN ('d'))`,
 		"TABLESPACE_NAME|FILE_NAME")
+	c.want("SELECT FILE_NAME, EXTRA FROM INFORMATION_SCHEMA.FILES GROUP BY FILE_NAME, ENGINE", "FILE_NAME|EXTRA")
+	c.run("ALTER TABLE p ADD CHECK (n > 0)", "ALTER TABLE p DROP CHECK p_chk_1")
+	c.want("SELECT constraint_name n FROM information_schema.check_constraints", "n", "p_chk_2")
 	c.want(`SELECT JSON_EXTRACT(HISTOGRAM, '$."number-of-buckets-specified"') n FROM information_schema.COLUMN_STATISTICS`, "n")
 }
 

@@ -185,21 +185,10 @@ func (s *steps) admitRename(t, next *ddl.Table) error {
 	return upgrade.Gate(s.UpgradedTo03).Require("renaming tables")
 }
 
-// warnOfMentions warns of the views, flows and procedures whose text has the old name of a table.
+// warnOfMentions warns of the flows and procedures whose text has the old name of a table.
 func (s *steps) warnOfMentions(c *statement.Call, t, next *ddl.Table) error {
 	if t.FullName() == next.FullName() {
 		return nil
-	}
-	for _, ns := range s.Catalog.Snapshot().Namespaces() {
-		for _, name := range slices.Sorted(maps.Keys(ns.Views)) {
-			view := ns.Views[name]
-			if slices.ContainsFunc(view.Sources, func(source ddl.ViewSource) bool {
-				return view.NamespaceOf(source) == t.Namespace && source.Name == t.Name
-			}) {
-				warn(c, fmt.Sprintf("view %s refers to %s by its old name; replace it",
-					view.FullName(), t.FullName()))
-			}
-		}
 	}
 	v := s.DB.View()
 	defer v.Release()

@@ -84,22 +84,23 @@ func (r TableRef) Target() (ident.NamespaceID, ident.TableName) { return r.Names
 // order, starting at 1, and primary key columns are NOT NULL. PrimaryKey holds
 // positions in Columns, in key order.
 type CreateTable struct {
-	Namespace   ident.NamespaceID // "" for the current namespace
-	Name        ident.TableName
-	Kind        ddl.TableKind
-	IfNotExists bool
-	Columns     []ddl.Column
-	PrimaryKey  []int
-	Checks      []ddl.Check
-	Indexes     []ddl.Index    // IDs start at 1
-	Access      ddl.Access     // shared tables only
-	TTL         time.Duration  // stream tables only
-	Scope       ddl.Scope      // stream tables only
-	Author      ident.ColumnID // user and stream tables only; 0 for none
-	Readers     ddl.Readers    // per-user tables only
-	Tier        Tier           // user and shared tables only
-	Codec       serde.ID
-	Comment     string
+	Namespace     ident.NamespaceID // "" for the current namespace
+	Name          ident.TableName
+	Kind          ddl.TableKind
+	IfNotExists   bool
+	Columns       []ddl.Column
+	PrimaryKey    []int
+	Checks        []ddl.Check
+	UnnamedChecks []int          // positions in Checks of those whose names were generated
+	Indexes       []ddl.Index    // IDs start at 1
+	Access        ddl.Access     // shared tables only
+	TTL           time.Duration  // stream tables only
+	Scope         ddl.Scope      // stream tables only
+	Author        ident.ColumnID // user and stream tables only; 0 for none
+	Readers       ddl.Readers    // per-user tables only
+	Tier          Tier           // user and shared tables only
+	Codec         serde.ID
+	Comment       string
 
 	// ForeignKeys are all that were declared; [CreateTable.TableIn] decides which are enforced.
 	ForeignKeys  []*ddl.AddForeignKey `json:",omitempty"`

@@ -13,6 +13,7 @@ func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []strin
 	t = c.declared()
 	t.Namespace, t.MySQL = ns.Name, ns.MySQL()
 	t.DecideAutoIncrement()
+	t.NameChecks(c.UnnamedChecks)
 	warnings = c.decideCollations(t, ns)
 	if t.CounterStart != 0 && t.Counter() < 0 {
 		t.CounterStart, warnings = 0, append(warnings, ddl.NoCounterWarning)

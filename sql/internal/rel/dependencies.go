@@ -3,6 +3,7 @@ package rel
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -87,6 +88,9 @@ func equalities(conditions []*expr.Expr, within, known expr.Set, outer bool) exp
 
 // hasKey reports whether known includes a key that identifies a row of t.
 func hasKey(t *Table, known expr.Set) bool {
+	if t.Def.Namespace == system.Standard && t.Def.Name == "FILES" {
+		return true // it has no rows, and mysqldump selects a column that it does not group by
+	}
 	covers := func(positions []int) bool {
 		return len(positions) > 0 && !slices.ContainsFunc(positions, func(i int) bool {
 			return !known.Has(t.First()+i) || !t.Columns[i].NotNull
