@@ -260,6 +260,7 @@ func transferConcurrently(clients []*sessionClient, rounds int) {
 	var wg sync.WaitGroup
 	for i, c := range clients {
 		wg.Go(func() {
+			defer c.ok("", "ROLLBACK") // so that a failure does not block the others
 			for round := range rounds {
 				sql := "UPDATE t SET n = n + 1 WHERE id = 1; INSERT INTO t (name) VALUES ('r%d') ON DUPLICATE KEY UPDATE n = 0; " +
 					"SELECT n INTO @n FROM t WHERE id = 2 FOR UPDATE; UPDATE t SET n = @n + 1 WHERE id = 2"

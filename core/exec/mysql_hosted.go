@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -170,7 +171,7 @@ var errTooManySessionLocks = fault.New(fault.QuotaExceeded,
 type namedLocks run
 
 func (n *namedLocks) key(name string) locktable.Key {
-	return locktable.Key{Kind: locktable.Named, Owner: n.id.Owner(), Name: name}
+	return locktable.Key{Kind: locktable.Named, Owner: n.id.Owner(), Name: strings.Clone(name)}
 }
 
 // authorize checks that the caller may use the locks of the statement's group.

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
@@ -77,6 +78,7 @@ func (tx *transaction) addSavepoint(name string) error {
 	if replaced >= 0 {
 		tx.dropSavepoints(replaced, replaced+1)
 	}
+	name = strings.Clone(name) // which is part of the request's text
 	tx.savepoints = append(tx.savepoints, savepoint{name, tx.Savepoint(), len(tx.afterCommit), bytes})
 	tx.savepointBytes += bytes
 	return nil

@@ -28,6 +28,19 @@ func TestMySQLSyntax_Normalize(t *testing.T) {
 	}
 }
 
+func TestParseMySQL_removesSessionClauses(t *testing.T) {
+	for text, want := range map[string]string{
+		"SELECT a INTO @a, @b FROM t FOR SHARE OF t, u.v SKIP LOCKED": "SELECT a  FROM t FOR UPDATE",
+		"SELECT (SELECT t.for FROM t LOCK IN SHARE MODE) + 1":         "SELECT (SELECT t.for FROM t FOR UPDATE) + 1",
+		"SELECT 1 FROM t FOR UPDATE":                                  "SELECT 1 FROM t FOR UPDATE",
+	} {
+		stmts, err := dialect.ParseMySQL(text, dialect.Limits{})
+		if err != nil || stmts[0].Text != want || !stmts[0].MySQL.LocksRows {
+			t.Errorf("%s: %+v, %v", text, stmts, err)
+		}
+	}
+}
+
 // A statement that is sent to another node must mean the same there.
 func FuzzParseMySQL(f *testing.F) {
 	for _, seed := range []string{

@@ -43,7 +43,8 @@ func (p *parser) inspect(st *Statement, source string) error {
 		copied = p.toks[p.i-1].End
 	}
 	for p.i = 0; p.i < len(p.toks); {
-		first, t := p.i, p.next()
+		first := p.i
+		t := p.next()
 		switch {
 		case t.Kind == LeftParen:
 			depth++

@@ -83,7 +83,7 @@ func (vs *Values) Put(name string, v value.Value) {
 	if vs.changed == nil {
 		vs.changed = make(map[string]value.Value)
 	}
-	vs.changed[name] = v
+	vs.changed[strings.Clone(name)] = v
 	switch name { // these two imply each other
 	case characterSetConnection:
 		vs.changed[collationConnection] = value.NewText(defaultCollations[v.Str()])
