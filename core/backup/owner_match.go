@@ -213,6 +213,10 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 			}
 			return old.Name == c.Name
 		})
+		if g := c.Generated; g != nil &&
+			(at < 0 || was.Columns[at].Generated == nil || was.Columns[at].Generated.Expr != g.Expr) {
+			return mismatch(live, "generated column %s was added or changed since the backup", c.Name)
+		}
 		if p.positions[i] = at; at >= 0 {
 			if old := &was.Columns[at]; !widens(was, old, c.Type) {
 				return mismatch(live, "column %s has type %s, but %s in the backup",
@@ -243,7 +247,8 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 		}
 	}
 	if !slices.EqualFunc(live.PrimaryKey, was.PrimaryKey, func(now, then int) bool {
-		return p.positions[now] == then
+		return p.positions[now] == then &&
+			live.Columns[now].Type.CollationName() == was.Columns[then].Type.CollationName()
 	}) {
 		return mismatch(live, "it has a different primary key")
 	}

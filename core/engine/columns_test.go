@@ -149,8 +149,10 @@ func TestEngine_ColumnOptionsInColdRows(t *testing.T) {
 	b.Run(alice, "INSERT INTO m.log VALUES ('b'), ('A'), ('b')")
 	b.RunJob("FLUSH TABLE m.t", "completed")
 	b.RunJob("FLUSH TABLE m.log", "completed")
-	if found := b.Rows(root, "CHECK TABLE m.t"); !strings.Contains(found, "ok") {
-		t.Errorf("CHECK TABLE: %s", found)
+	for _, row := range b.Run(root, "CHECK TABLE m.t").Rows {
+		if row[4].Str() != "ok" {
+			t.Errorf("CHECK TABLE: %s: %s", row[4].Str(), row[5].Text())
+		}
 	}
 	if res := b.Run(root, "ALTER TABLE m.t ADD c TEXT COLLATE utf8mb4_unicode_ci"); res.Warnings != nil {
 		t.Errorf("warnings %q", res.Warnings)

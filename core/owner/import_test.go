@@ -290,3 +290,19 @@ func TestImport_everyType(t *testing.T) {
 		b.Want(bob, b.Rows(alice, "SELECT * FROM a.t ORDER BY id"), "SELECT * FROM a.t ORDER BY id")
 	}
 }
+
+func TestImport_generatedColumnsAndHiddenKeys(t *testing.T) {
+	t.Parallel()
+	const schema = "CREATE NAMESPACE a WITH (compatibility = 'mysql'); CREATE TABLE a.log (line TEXT, size INT AS (LENGTH(line))); " +
+		"CREATE TABLE a.tags (name TEXT PRIMARY KEY)"
+	from, to := inMemory(t), inMemory(t)
+	from.Run(root, schema)
+	from.Run(alice, "INSERT INTO a.log (line) VALUES ('same'), ('same'); INSERT INTO a.tags VALUES ('Zig'), ('go')")
+	to.Run(root, schema)
+	archive := from.exportOf(alice, "")
+	for range 2 {
+		to.wantImport(alice, archive, "completed")
+		to.Want(alice, "same 4\nsame 4", "SELECT * FROM a.log")
+		to.Want(alice, "go\nZig", "SELECT * FROM a.tags")
+	}
+}
