@@ -235,6 +235,9 @@ func TestErrors(t *testing.T) {
 	}{
 		{"SELECT 1 +* 2", 1064, "42000"},
 		{"SELECT * FROM missing", 1146, "42S02"},
+		{"DROP TABLE missing", 1051, "42S02"},
+		{"DROP DATABASE missing", 1008, "HY000"},
+		{"CREATE DATABASE chat", 1007, "HY000"},
 		{"SELECT missing FROM t", 1054, "42S22"},
 		{"CREATE TABLE t (id INT PRIMARY KEY)", 1050, "42S01"},
 		{"INSERT INTO t VALUES (1, 'a')", 1062, "23000"},

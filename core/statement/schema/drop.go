@@ -33,7 +33,7 @@ func (s *steps) dropTables(ctx context.Context, c *statement.Call, n *ast.DropTa
 		if n.IfExists && fault.Is(err, fault.TableNotFound) {
 			continue
 		}
-		if err == nil {
+		if err = asDropError(err); err == nil {
 			err = access.MayRun(c.ID.Role, c.Statement.Kind, access.Creators, t.Kind)
 		}
 		if err == nil {
@@ -89,4 +89,15 @@ func (s *steps) hide(ctx context.Context, tables []*ddl.Table) error {
 		return err
 	}
 	return s.Catalog.Refresh()
+}
+
+// asDropError gives the error for a missing table or namespace the number that MySQL uses in DROP.
+func asDropError(err error) error {
+	switch fault.CodeOf(err) {
+	case fault.TableNotFound:
+		return fault.From(err).WithMySQL(fault.MySQLDropUnknownTable)
+	case fault.NamespaceNotFound:
+		return fault.From(err).WithMySQL(fault.MySQLDropUnknownDatabase)
+	}
+	return err
 }

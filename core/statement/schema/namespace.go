@@ -72,7 +72,7 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 	case seq == 0 && n.IfExists:
 		return fmt.Sprintf("namespace %s does not exist", n.Name), nil
 	case seq == 0:
-		return "", statement.NoNamespace(n.Name)
+		return "", asDropError(statement.NoNamespace(n.Name))
 	}
 	tables := s.Catalog.Snapshot().Tables(n.Name)
 	followers, err := s.followers(n.Name)

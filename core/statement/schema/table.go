@@ -152,7 +152,7 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 		if n.IfExists && fault.Is(err, fault.TableNotFound) {
 			return fmt.Sprintf("table %s does not exist", n.Name), nil
 		}
-		return "", err
+		return "", asDropError(err)
 	}
 	if err := s.mayDrop(t, n.Kind); err != nil {
 		return "", err
