@@ -2,6 +2,7 @@ package keys_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
 var (
@@ -152,7 +154,7 @@ func TestForeignKey_cascadesToColdRowsAndLiveQueries(t *testing.T) {
 
 func TestForeignKey_cascadesToOtherAuthors(t *testing.T) {
 	f := openChat(t, "CASCADE")
-	f.Client(root).OK("", "CREATE USER 'alice' PASSWORD 'a long password' ROLE user; CREATE USER 'bob' PASSWORD 'a long password' ROLE user;"+
+	f.Client(root).OK("team", "CREATE USER 'alice' PASSWORD 'a long password' ROLE user; CREATE USER 'bob' PASSWORD 'a long password' ROLE user;"+
 		"CREATE GROUP 'team'; ALTER GROUP 'team' ADD MEMBER 'alice' ROLE writer; ALTER GROUP 'team' ADD MEMBER 'bob' ROLE writer;"+
 		"REVOKE DELETE ON chat.reactions FROM writer")
 	a, b := f.Client(alice), f.Client(bob)
@@ -170,30 +172,36 @@ func TestForeignKey_importsAndRestores(t *testing.T) {
 	admin.OK("", "ALTER TABLE chat.rooms ADD pinned BIGINT; ALTER TABLE chat.rooms ADD FOREIGN KEY (pinned) REFERENCES messages (id)")
 	c.OK("", `INSERT INTO chat.rooms (id) VALUES (1); INSERT INTO chat.messages (room) VALUES (1), (1);
 		INSERT INTO chat.reactions (message, emoji) VALUES (2, 'a'); UPDATE chat.rooms SET pinned = 2`)
-	export := func() string {
-		f.RunJob("EXPORT USER DATA FOR 'alice'", "completed")
-		return f.Rows(root, "SELECT MAX(id) FROM system.exports")
+	// runJob runs a statement that starts a job, and returns the first value of its result.
+	runJob := func(sql, status string) string {
+		t.Helper()
+		started := f.Run(root, sql)
+		at := slices.IndexFunc(started.Columns, func(c result.Column) bool { return c.Name == "job_id" })
+		if got := f.Rows(root, "WAIT FOR JOB '"+started.Rows[0][at].Text()+"'"); !strings.Contains(got, status) {
+			t.Fatalf("%s: %s, want %s", sql, got, status)
+		}
+		return started.Rows[0][0].Text()
 	}
-	f.RunJob("IMPORT USER DATA FROM '"+export()+"' AS 'bob'", "completed")
+	export := func() string { return runJob("EXPORT USER DATA FOR 'alice'", "completed") }
+	runJob("IMPORT USER DATA FROM '"+export()+"' AS 'bob'", "completed")
 	f.Client(bob).OK("3,2", "INSERT INTO chat.messages (room) VALUES (1) RETURNING id; SELECT pinned FROM chat.rooms")
 
-	f.RunJob("BACKUP DATABASE TO STORAGE 'local' PATH 'valid'", "completed")
+	runJob("BACKUP DATABASE TO STORAGE 'local' PATH 'valid'", "completed")
 	admin.OK("", "ALTER TABLE chat.messages DROP FOREIGN KEY in_room")
 	c.OK("", "INSERT INTO chat.messages (id, room) VALUES (9, 404)")
 	withOrphan := export()
-	f.RunJob("BACKUP DATABASE TO STORAGE 'local' PATH 'orphan'", "completed")
+	runJob("BACKUP DATABASE TO STORAGE 'local' PATH 'orphan'", "completed")
 	c.OK("", "DELETE FROM chat.messages WHERE id = 9")
 	admin.OK("", "ALTER TABLE chat.messages ADD FOREIGN KEY (room) REFERENCES rooms (id)")
-	f.RunJob("IMPORT USER DATA FROM '"+withOrphan+"' AS 'carol'", "failed")
-	f.RunJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'orphan'", "failed")
-	f.Want(root, "2", "SELECT COUNT(*) FROM system.jobs WHERE error LIKE 'FOREIGN_KEY_VIOLATION%'")
+	runJob("IMPORT USER DATA FROM '"+withOrphan+"' AS 'carol'", "FOREIGN_KEY_VIOLATION")
+	runJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'orphan'", "FOREIGN_KEY_VIOLATION")
 	c.OK("0", countOrphans)
 
 	c.OK("", "UPDATE chat.rooms SET pinned = NULL; DELETE FROM chat.messages; DELETE FROM chat.rooms")
-	f.RunJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'valid'", "completed")
+	runJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'valid'", "completed")
 	c.OK("1,2", "SELECT id FROM chat.messages")
 
-	f.RunJob("RESTORE NAMESPACE chat AS copy FROM STORAGE 'local' PATH 'valid'", "completed")
+	runJob("RESTORE NAMESPACE chat AS copy FROM STORAGE 'local' PATH 'valid'", "completed")
 	c.OK("2", "INSERT INTO chat.rooms (title) VALUES ('only in chat') RETURNING id")
 	c.Refused(fault.ForeignKeyViolation, "INSERT INTO copy.messages (room) VALUES (2)")
 	c.OK("2", "INSERT INTO copy.rooms (title) VALUES ('next') RETURNING id")
