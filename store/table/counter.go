@@ -2,12 +2,10 @@ package table
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // noteCounter begins the keys that hold the highest AUTO_INCREMENT value of each user.
@@ -32,23 +30,6 @@ func (t Table) RaiseCounter(v *store.View, b *store.Batch, u ident.UserID, n uin
 		b.Put(t.Part, noteKey(noteCounter, u), binary.BigEndian.AppendUint64(nil, n))
 	}
 	return err
-}
-
-// Counters calls f with the counter of each user who has one, until f returns an error.
-func (t Table) Counters(v *store.View, f func(u ident.UserID, n uint64) error) (err error) {
-	prefix := noteKey(noteCounter, "")
-	it := v.Scan(t.Part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix)})
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for it.Next() {
-		n, err := parseCounter(it.Value(), true, nil)
-		if err == nil {
-			err = f(ident.UserID(it.Key()[len(prefix):]), n)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return it.Err()
 }
 
 func parseCounter(raw []byte, found bool, err error) (uint64, error) {

@@ -89,7 +89,7 @@ func (t Table) ErasedUpTo(v *store.View, u ident.UserID) (clock.Seq, error) {
 }
 
 // HasOf reports whether a partition has anything of a user but segments: rows,
-// history, or an erasure that goes on.
+// history, a counter, or an erasure that goes on.
 func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 	s := &erasing{table: t, view: v, Erasure: Erasure{User: u, UpTo: clock.MaxSeq - 1}}
 	for _, space := range s.spaces() {
@@ -98,6 +98,9 @@ func (t Table) HasOf(v *store.View, u ident.UserID) (bool, error) {
 		if err := it.Close(); err != nil || found {
 			return found, err
 		}
+	}
+	if n, err := t.Counter(v, nil, u); n > 0 || err != nil {
+		return n > 0, err
 	}
 	return t.Erasing(v, u)
 }

@@ -160,3 +160,19 @@ func TestTable_Erase_inOneBatch(t *testing.T) {
 		t.Errorf("left are %q", after)
 	}
 }
+
+// A counter outlives its user's rows and history, and its key has the user's id.
+func TestTable_Erase_counter(t *testing.T) {
+	f := memory(t)
+	wantLeft := func(want bool) {
+		f.change(func(v *store.View, _ *store.Batch) {
+			if has, err := f.table.HasOf(v, "a"); has != want || err != nil {
+				t.Errorf("HasOf is %v, %v; want %v", has, err, want)
+			}
+		})
+	}
+	f.change(func(v *store.View, b *store.Batch) { f.must(f.table.RaiseCounter(v, b, "a", 7)) })
+	wantLeft(true)
+	f.erase(table.Erasure{User: "a", UpTo: 100, Limit: 5})
+	wantLeft(false)
+}

@@ -154,7 +154,8 @@ func TestForeignKey_cascadesToColdRowsAndLiveQueries(t *testing.T) {
 
 func TestForeignKey_cascadesToOtherAuthors(t *testing.T) {
 	f := openChat(t, "CASCADE")
-	f.Client(root).OK("team", "CREATE USER 'alice' PASSWORD 'a long password' ROLE user; CREATE USER 'bob' PASSWORD 'a long password' ROLE user;"+
+	f.Client(root).OK("team", "CREATE USER 'alice' PASSWORD 'a long password' ROLE user;"+
+		"CREATE USER 'bob' PASSWORD 'a long password' ROLE user;"+
 		"CREATE GROUP 'team'; ALTER GROUP 'team' ADD MEMBER 'alice' ROLE writer; ALTER GROUP 'team' ADD MEMBER 'bob' ROLE writer;"+
 		"REVOKE DELETE ON chat.reactions FROM writer")
 	a, b := f.Client(alice), f.Client(bob)
@@ -235,7 +236,8 @@ func TestForeignKey_checksOff(t *testing.T) {
 		t.Errorf("a user's insert of an orphan: %v", err)
 	}
 	admin.OK("", "CREATE TABLE dump.counted (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
-	admin.OK("1,2", "BEGIN; INSERT INTO dump.counted (n) VALUES (1); INSERT INTO dump.counted (n) VALUES (2); COMMIT; SELECT id FROM dump.counted")
+	admin.OK("1,2", "BEGIN; INSERT INTO dump.counted (n) VALUES (1); INSERT INTO dump.counted (n) VALUES (2); COMMIT;"+
+		"SELECT id FROM dump.counted")
 	admin.OK("", "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO'")
 	admin.OK("0", "INSERT INTO dump.counted VALUES (0, 0); SELECT MIN(id) FROM dump.counted")
 	admin.OK("", "ALTER DATABASE dump COLLATE utf8mb4_general_ci; DROP DATABASE dump; DROP SCHEMA IF EXISTS dump")
