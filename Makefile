@@ -120,6 +120,7 @@ test-clients: ## the part of test-packages with other languages and browsers
 	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
 	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "Python client" python3 $(MAKE) python
+	@.ci/suite "MySQL drivers, ORMs and tools" "" $(MAKE) mysql-clients
 	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
 
 go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
@@ -283,6 +284,10 @@ MESSAGES ?= 10000
 bench-sql: build ## measure an app's statements beside MariaDB, and inserts under its live queries, with MESSAGES= rows
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
+.PHONY: bench-mysql
+bench-mysql: build ## run sysbench's oltp_point_select and oltp_read_write beside MariaDB, each for BENCHTIME= (needs both)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sysbench$$'
+
 # All parts but those that need other programs, or 10 GB.
 BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
 bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 25 minutes in which nothing else may run
@@ -388,6 +393,17 @@ python: build ## check the example client in Python and run it against a server 
 	$(PYTHON)/pip install -q -r examples/python/requirements.txt mypy ruff types-requests
 	cd examples/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
 	    $(PYTHON)/mypy . && $(PYTHON)/python -m unittest
+
+MYSQL_CLIENTS := $(CURDIR)/.cache/mysqlclients
+mysqlclients = KALAM_MYSQL_CLIENTS=$(MYSQL_CLIENTS) KALAM_TEST_BINARIES=$(abspath $(BIN)) \
+    go test -count=1 -vet=off -timeout 20m -v ./tests/mysqlclients
+.PHONY: mysql-clients mysql-clients-oracle mysql-clients-install
+mysql-clients-install:
+	@$(MAKE) -s -j5 -C tests/mysqlclients INTO=$(MYSQL_CLIENTS)
+mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
+	$(mysqlclients) -run '^TestKalamDB'
+mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)
+	$(mysqlclients) -run '^TestMySQL'
 
 # What a release hands out. Platforms that are not among SERVERS get the shell alone.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64

@@ -120,6 +120,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"rescue", b.rescue, true},
 		{"flows", b.flows, true},
 		{"sql", b.app, true},
+		{"sysbench", b.sysbench, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {

@@ -12,6 +12,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -60,6 +61,11 @@ func StartMySQL(ctx context.Context, common, more []string) (*Server, error) {
 	}
 	return launch(ctx, server, []string{server, "--initialize-insecure"}, common,
 		append(more, "--mysqlx=0"))
+}
+
+// ListenOn returns the options with which a server also accepts TCP connections from this host.
+func ListenOn(port int) []string {
+	return []string{"--skip-networking=0", "--bind-address=127.0.0.1", "--port=" + strconv.Itoa(port)}
 }
 
 // launch creates a data directory with the command install, and starts server on it.

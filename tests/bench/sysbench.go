@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strconv"
+
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+)
+
+// sysbenchRows is the size of sysbench's table. It fits in the default caches of both servers.
+const sysbenchRows = 100_000
+
+var sysbenchResult = regexp.MustCompile(
+	`(?s)transactions: +\d+ +\(([\d.]+) per sec.*ignored errors: +(\d+)`)
+
+// A sysbenchTarget is a server on this host whose database sbtest is used by root.
+type sysbenchTarget struct {
+	prefix, name string // of its figures, and for their conditions
+	port         int
+}
+
+// sysbench measures sysbench's OLTP loads over the MySQL protocol, on KalamDB and on MariaDB.
+// Both have their default settings, which sync every commit, and are reached over TCP.
+func (b *bench) sysbench(ctx context.Context) (err error) {
+	if _, err := exec.LookPath("sysbench"); err != nil {
+		return fmt.Errorf("install sysbench first: %w", err)
+	}
+	ours := sysbenchTarget{name: "KalamDB"}
+	theirs := sysbenchTarget{prefix: "mariadb_", name: "MariaDB"}
+	if ours.port, err = blackbox.FreePort(); err != nil {
+		return err
+	}
+	s, err := b.launch(ctx, "KALAMDB_MYSQL_ENABLED=true",
+		"KALAMDB_MYSQL_PORT="+strconv.Itoa(ours.port))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	_, err = s.root().SQL(ctx, "CREATE NAMESPACE sbtest WITH (compatibility = 'mysql')")
+	if err != nil {
+		return err
+	}
+
+	if theirs.port, err = blackbox.FreePort(); err != nil {
+		return err
+	}
+	peer, err := mariadb.Start(ctx, nil, mariadb.ListenOn(theirs.port))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, peer.Close()) }()
+	db, err := peer.Open("")
+	if err != nil {
+		return err
+	}
+	_, err = db.ExecContext(ctx, "CREATE DATABASE sbtest CHARACTER SET utf8mb4")
+	if err := errors.Join(err, db.Close()); err != nil {
+		return err
+	}
+	return b.compareSysbench(ctx, ours, theirs)
+}
+
+// compareSysbench runs each load on one target after the other, so that they meet the same noise.
+func (b *bench) compareSysbench(ctx context.Context, targets ...sysbenchTarget) error {
+	for _, t := range targets {
+		if _, err := t.run(ctx, "oltp_read_write", "prepare"); err != nil {
+			return err
+		}
+	}
+	for _, load := range []string{"oltp_point_select", "oltp_read_write"} {
+		if !b.loads.MatchString(load) {
+			continue
+		}
+		for _, clients := range []int{1, 16} {
+			for _, t := range targets {
+				if err := b.measureSysbench(ctx, t, load, clients); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (b *bench) measureSysbench(
+	ctx context.Context, t sysbenchTarget, load string, clients int,
+) error {
+	seconds := max(1, int(b.duration.Seconds()))
+	out, err := t.run(ctx, load, "--threads="+strconv.Itoa(clients),
+		"--time="+strconv.Itoa(seconds), "run")
+	if err != nil {
+		return err
+	}
+	result := sysbenchResult.FindStringSubmatch(out)
+	if result == nil {
+		return fmt.Errorf("sysbench printed no result: %s", out)
+	}
+	rate, err := strconv.ParseFloat(result[1], 64)
+	if err != nil {
+		return err
+	}
+	return b.report(Figure{
+		Name: t.prefix + load, Value: rate, Unit: "transactions/s", Clients: clients,
+		Durability: "sync",
+		Conditions: fmt.Sprintf("sysbench on %s over TCP, %d rows, %d s, %s transactions retried",
+			t.name, sysbenchRows, seconds, result[2]),
+	})
+}
+
+// run runs sysbench and returns its output.
+func (t sysbenchTarget) run(ctx context.Context, load string, more ...string) (string, error) {
+	arguments := append([]string{
+		load, "--db-driver=mysql", "--mysql-host=127.0.0.1", "--mysql-port=" + strconv.Itoa(t.port),
+		"--mysql-user=" + blackbox.RootUser, "--mysql-password=" + blackbox.RootPassword,
+		"--table-size=" + strconv.Itoa(sysbenchRows),
+	}, more...)
+	out, err := exec.CommandContext(ctx, "sysbench", arguments...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("sysbench %s on %s: %w: %s", load, t.name, err, out)
+	}
+	return string(out), nil
+}

@@ -1,0 +1,10 @@
+from contextlib import contextmanager
+
+from django.db import connection, transaction
+
+
+@contextmanager
+def as_user(user):
+    with transaction.atomic(durable=True), connection.cursor() as cursor:
+        cursor.execute("SET kalam_user = %s", [user])
+        yield
