@@ -32,7 +32,8 @@ type Error struct {
 	Statement int // 1-based index of the statement in the request, or 0 if unknown
 	Position  int // 1-based byte offset in the request's whole SQL text, or 0 if unknown
 
-	mysql MySQLNumber // see WithMySQL; 0 for the code's default
+	mysql        MySQLNumber // see WithMySQL; 0 for the code's default
+	mysqlMessage string      // see WithMySQLMessage
 }
 
 // New returns an Error with a formatted message.

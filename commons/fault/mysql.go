@@ -140,6 +140,22 @@ func (e *Error) MySQL() MySQLNumber {
 	return e.Code.MySQL()
 }
 
+// WithMySQLMessage returns a copy of e that MySQL clients receive with another message. It is for
+// the messages of MySQL that clients parse. [Wrap] drops it, since the new message says more.
+func (e *Error) WithMySQLMessage(message string) *Error {
+	c := *e
+	c.mysqlMessage = message
+	return &c
+}
+
+// MySQLMessage returns the message that MySQL clients receive for e.
+func (e *Error) MySQLMessage() string {
+	if e.mysqlMessage != "" {
+		return e.mysqlMessage
+	}
+	return e.Message
+}
+
 // SQLState returns the five-character SQLSTATE that MySQL sends with n.
 func (n MySQLNumber) SQLState() string {
 	switch n {

@@ -29,7 +29,8 @@ type part struct {
 	Last      bool  `json:"last,omitempty"`      // the result has no further rows
 	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
 
-	MySQL fault.MySQLNumber `json:"mysql,omitempty"` // of the error
+	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
+	MySQLMessage string            `json:"mysql_message,omitempty"`
 
 	Session *sessionReply `json:"session,omitempty"` // in the last step of funcRunInSession
 }
@@ -137,16 +138,17 @@ func (s *sender) flush(end *remote.Step) error {
 	return err
 }
 
-// noteMySQLNumber adds an error's MySQL number to the last step, unless it is the code's default.
+// noteMySQLNumber adds an error's MySQL number and message to the last step, unless they are the
+// defaults.
 func (s *sender) noteMySQLNumber(err error) {
 	e := fault.From(err)
-	if e == nil || e.MySQL() == e.Code.MySQL() {
+	if e == nil || e.MySQL() == e.Code.MySQL() && e.MySQLMessage() == e.Message {
 		return
 	}
 	if !s.kept {
 		s.part, s.data, s.kept = part{}, s.data[:0], true
 	}
-	s.part.MySQL = e.MySQL()
+	s.part.MySQL, s.part.MySQLMessage = e.MySQL(), e.MySQLMessage()
 }
 
 // result is an exec.Sink.

@@ -204,7 +204,7 @@ func (a *answer) step() error {
 	case a.part.Untouched:
 		a.last = &remote.Untouched{Err: s.Error.Fault()}
 	case s.Error != nil:
-		a.last = s.Error.Fault().WithMySQL(a.part.MySQL)
+		a.last = s.Error.Fault().WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
 	}
 	return nil
 }

@@ -150,25 +150,41 @@ func (t *Table) EntryText(x *Index, columns []byte) string {
 func (t *Table) KeyText(pk []byte) string { return t.keyText(&Index{}, t.PrimaryKey, pk) }
 
 func (t *Table) keyText(x *Index, positions []int, columns []byte) string {
+	parts := t.keyValues(x, positions, columns)
+	for n := range parts {
+		parts[n] = t.Columns[positions[n]].Name + " = " + parts[n]
+	}
+	return strings.Join(parts, ", ")
+}
+
+// keyValues returns the shortened texts of the values of an encoded key, or nil if it is invalid.
+func (t *Table) keyValues(x *Index, positions []int, columns []byte) []string {
 	const most = 64 // bytes of a value
 	parts := make([]string, 0, len(positions))
 	for n, at := range positions {
-		c := &t.Columns[at]
-		v, rest, err := x.Part(n).CutKey(columns, &c.Type)
+		v, rest, err := x.Part(n).CutKey(columns, &t.Columns[at].Type)
 		if err != nil {
-			return ""
+			return nil
 		}
-		text := fault.Excerpt(v.Text(), most)
-		parts, columns = append(parts, c.Name+" = "+text), rest
+		parts, columns = append(parts, fault.Excerpt(v.Text(), most)), rest
 	}
-	return strings.Join(parts, ", ")
+	return parts
+}
+
+// DuplicateEntry returns MySQL's message for a second row with the given values in a unique key.
+// Prisma, Sequelize and Hibernate read the name of the key from it.
+func (t *Table) DuplicateEntry(key string, values []string) string {
+	const most = 192 // bytes, so that the name fits in the message that clients receive
+	return "Duplicate entry '" + fault.Excerpt(strings.Join(values, "-"), most) + "' for key '" +
+		string(t.Name) + "." + key + "'"
 }
 
 // Duplicate returns the fault.DuplicateKey error for a row that violates the unique
 // index x.
 func (t *Table) Duplicate(x *Index, columns []byte) error {
 	return fault.New(fault.DuplicateKey, "table %s already has a row with %s in unique index %s",
-		t.FullName(), t.EntryText(x, columns), x.Name)
+		t.FullName(), t.EntryText(x, columns), x.Name).
+		WithMySQLMessage(t.DuplicateEntry(x.Shown(), t.keyValues(x, t.Positions(x), columns)))
 }
 
 // FreeIndexName generates a name for an unnamed index: the name of its first column,

@@ -41,6 +41,7 @@ type planKey struct {
 	part       partKind
 	mysql      bool   // information_schema has other columns
 	timeZone   string // of a MySQL session; "" for UTC
+	ungrouped  bool   // sql_mode lacks ONLY_FULL_GROUP_BY
 }
 
 const (
@@ -88,9 +89,9 @@ func (x *execution) prepare(sql string) error {
 	}
 	e := x.engine
 	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, x.addPartArgs(),
-		x.Env.MySQL != nil, ""}
+		x.Env.MySQL != nil, "", false}
 	if x.Env.MySQL != nil {
-		key.timeZone = x.Env.MySQL.TimeZone
+		key.timeZone, key.ungrouped = x.Env.MySQL.TimeZone, x.Env.MySQL.AllowUngrouped
 	}
 	variants, _ := e.plans.Get(key)
 	stale := func(p *plan) bool { return !isCurrent(p.statement, x.Env.Catalog) }

@@ -237,6 +237,8 @@ func TestRun_AnswersUsualQueries(t *testing.T) {
 		{"SELECT GROUP_CONCAT(author ORDER BY id SEPARATOR '-') FROM messages WHERE conversation_id = 1", "u1-u2-u0-u1-u2-u0"},
 		{"SELECT JSON_EXTRACT('{\"a\": [1, 2]}', '$.a[1]')", "2"},
 		{"SELECT * FROM JSON_TABLE('[1,2]', '$[*]' COLUMNS (n INT PATH '$')) t", "1; 2"},
+		{`SELECT k FROM JSON_TABLE('["a"]', '$[*]' COLUMNS (k VARCHAR(9) CHARACTER SET utf8mb4 PATH '$')) t`, "a"},
+		{`SELECT k FROM JSON_TABLE('["a","b"]', '$[*]' COLUMNS (k TEXT COLLATE utf8mb4_0900_ai_ci PATH '$')) t WHERE k = 'B'`, "b"},
 		{"SELECT NOW(6), CURRENT_DATE(), UTC_TIMESTAMP(6)", "2026-03-04T05:06:07.123456Z|2026-03-04|2026-03-04T05:06:07.123456Z"},
 		{"SELECT'', '' AS x, CONCAT('a', ''), '' LIKE ''", "||a|true"},
 		{"SELECT CURRENT_USER_ID(), CURRENT_ROLE(), CURRENT_NAMESPACE()", "alice|user|chat"},

@@ -22,6 +22,9 @@ type MySQLSession struct {
 	NoAutoValueOnZero bool `json:"no_auto_value_on_zero,omitempty"`
 	// ANSIQuotes is set while sql_mode contains ANSI_QUOTES.
 	ANSIQuotes bool `json:"ansi_quotes,omitempty"`
+	// AllowUngrouped is set while sql_mode lacks ONLY_FULL_GROUP_BY: a column that is neither
+	// grouped nor in an aggregate then has its value in any row of the group.
+	AllowUngrouped bool `json:"allow_ungrouped,omitempty"`
 	// TimeZone is the value of time_zone, such as "+02:00" or "Europe/Paris"; "" means UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 	// Zone is the location that TimeZone names, or nil for UTC.

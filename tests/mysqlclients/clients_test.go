@@ -120,7 +120,9 @@ func (a account) env(database string) []string {
 	return []string{
 		"DB_HOST=127.0.0.1", "DB_PORT=" + strconv.Itoa(a.port), "DB_USER=" + a.user, "DB_PASSWORD=" + a.password,
 		"DB_NAME=" + database,
-		fmt.Sprintf("DATABASE_URL=mysql://%s@127.0.0.1:%d/%s", url.UserPassword(a.user, a.password), a.port, database),
+		// mysql2 needs this option or TLS for a full login, also with MySQL.
+		fmt.Sprintf("DATABASE_URL=mysql://%s@127.0.0.1:%d/%s?allowPublicKeyRetrieval=true",
+			url.UserPassword(a.user, a.password), a.port, database),
 	}
 }
 

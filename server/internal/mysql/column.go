@@ -62,6 +62,11 @@ func formatOf(c *result.Column) (f columnFormat) {
 		// As in MySQL. Drivers would take a computed TINYINT(1) for a boolean.
 		f = fixedFormats[value.Int64]
 		f.flags = fixedFormats[kind].flags
+	case strings.HasPrefix(details.Declared, "mediumint"):
+		f = columnFormat{typ: typeInt24, length: 9}
+		if kind == value.Uint32 {
+			f.length, f.flags = 8, flagUnsigned
+		}
 	case details.Declared == "year":
 		f = columnFormat{typ: typeYear, length: 4, flags: flagUnsigned}
 	case strings.HasPrefix(details.Declared, "bit"):
@@ -118,9 +123,27 @@ func stringFormat(kind value.Kind, details *result.ColumnDetails) columnFormat {
 		strings.HasPrefix(declared, "set"):
 		f.typ = typeString
 	case details.Table != "" && details.Length == 0: // TEXT or BLOB
-		f.typ, f.length, f.flags = typeBlob, math.MaxUint32, f.flags|flagBlob
+		f.typ, f.length, f.flags = typeBlob, blobLength(declared, f.text), f.flags|flagBlob
 	}
 	return f
+}
+
+// blobLength returns the length by which drivers tell TINYTEXT, TEXT, MEDIUMTEXT and LONGTEXT
+// apart, and likewise the BLOB types.
+func blobLength(declared string, text bool) uint32 {
+	length := uint32(1<<16 - 1)
+	switch {
+	case strings.HasPrefix(declared, "long"):
+		return math.MaxUint32
+	case strings.HasPrefix(declared, "medium"):
+		length = 1<<24 - 1
+	case strings.HasPrefix(declared, "tiny"):
+		length = 1<<8 - 1
+	}
+	if text {
+		length *= bytesPerChar
+	}
+	return length
 }
 
 // appendColumn appends the payload of a column definition.

@@ -165,7 +165,7 @@ func (c *conn) writeError(err error) {
 		c.server.opts.Logger.Error("a MySQL command failed", "connection", c.id,
 			"remote", c.host, "error", err)
 	}
-	number, message := e.MySQL(), e.Message
+	number, message := e.MySQL(), e.MySQLMessage()
 	if number == fault.MySQLUnknownError || number == fault.MySQLTemporaryError {
 		message = string(e.Code) + ": " + message // many codes share these numbers
 	}

@@ -122,7 +122,7 @@ func appendBinary(b []byte, v value.Value, f columnFormat, zone *time.Location) 
 	_ []byte, err error,
 ) {
 	switch f.typ {
-	case typeTiny, typeShort, typeYear, typeLong, typeLongLong:
+	case typeTiny, typeShort, typeYear, typeInt24, typeLong, typeLongLong:
 		if v.Kind() > value.Uint64 {
 			v, err = value.Convert(value.Int64, v)
 		}

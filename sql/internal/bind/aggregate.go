@@ -244,6 +244,10 @@ var anyValue = &expr.Func{Name: "any_value", Unary: func(_ *expr.Frame, v value.
 
 // checkGrouped fails if e reads a column that may differ between the rows of a group.
 func (b *binder) checkGrouped(e *expr.Expr, s *scope, varying expr.Set) {
+	// A view must also work for those who query it in other modes.
+	if b.defining == nil && b.Env != nil && b.Env.MySQL != nil && b.Env.MySQL.AllowUngrouped {
+		return
+	}
 	e.Walk(func(e *expr.Expr) bool {
 		if e.Func == anyValue || !e.Free.Overlaps(varying) {
 			return false

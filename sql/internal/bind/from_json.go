@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -31,7 +32,7 @@ func (b *binder) jsonLevel(
 			continue
 		}
 		bound := rel.JSONColumn{Reg: b.NewRegs(1), Ordinality: c.Ordinality, Exists: c.Exists,
-			Column:  ddl.Column{Name: c.Name.Name, Type: jsonColumnType(c)},
+			Column:  ddl.Column{Name: c.Name.Name, Type: b.jsonColumnType(c)},
 			OnEmpty: b.jsonDefault(c.OnEmpty, s), OnError: b.jsonDefault(c.OnError, s),
 			ErrorOnEmpty: c.ErrorOnEmpty, ErrorOnError: c.ErrorOnError}
 		if !c.Ordinality {
@@ -44,7 +45,7 @@ func (b *binder) jsonLevel(
 	return level
 }
 
-func jsonColumnType(c syntax.JSONColumn) ddl.Type {
+func (b *binder) jsonColumnType(c syntax.JSONColumn) ddl.Type {
 	t := ddl.Type{Kind: c.Type.Kind}
 	switch {
 	case c.Ordinality:
@@ -53,6 +54,13 @@ func jsonColumnType(c syntax.JSONColumn) ddl.Type {
 		t.Precision, t.Scale = cmp.Or(max(c.Type.Length, 0), ddl.DefaultPrecision), c.Type.Scale
 	case t.Kind == value.Text || t.Kind == value.Bytes:
 		t.Length = max(c.Type.Length, 0)
+	}
+	if c.Collation != "" {
+		t.Collation, t.Collated = ddl.ResolveCollation("", c.Collation), true
+		if _, known := collation.Parse(t.Collation); !known || t.Kind != value.Text {
+			b.fail(c.Name.Pos, invalid("column %s cannot have the collation %s; use a text type and a "+
+				"collation of utf8mb4", c.Name.Name, fault.Excerpt(c.Collation, maxExcerpt)))
+		}
 	}
 	return t
 }

@@ -183,8 +183,12 @@ func (w *writer) insertNew(pk []byte, vals []value.Value) error {
 	}
 	if taken {
 		w.suspect(w.def.PrimaryKey)
+		key := make([]string, len(w.def.PrimaryKey))
+		for i, c := range w.def.PrimaryKey {
+			key[i] = vals[c].Text()
+		}
 		return fault.New(fault.DuplicateKey, "table %s already has a row with %s",
-			w.def.FullName(), w.keyText(vals))
+			w.def.FullName(), w.keyText(vals)).WithMySQLMessage(w.def.DuplicateEntry("PRIMARY", key))
 	}
 	if !w.res.Assumed {
 		if err := w.checkUnique(pk, vals); err != nil {

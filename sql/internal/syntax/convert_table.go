@@ -137,7 +137,8 @@ func (c *converter) jsonColumns(spec *ast.JSONTableSpec) []JSONColumn {
 		opts := def.Opts
 		out = append(out, JSONColumn{
 			Name: c.ident(def.Name.String()), Type: c.columnType(def.Type),
-			Path: c.ident(opts.Path).Written, Ordinality: bool(def.Type.Autoincrement),
+			Collation: c.collations[c.resolve(def.Name.String())],
+			Path:      c.ident(opts.Path).Written, Ordinality: bool(def.Type.Autoincrement),
 			Exists: opts.Exists, ErrorOnEmpty: opts.ErrorOnEmpty, ErrorOnError: opts.ErrorOnError,
 			OnEmpty: c.jsonDefault(opts.ValOnEmpty), OnError: c.jsonDefault(opts.ValOnError),
 		})

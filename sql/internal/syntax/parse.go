@@ -86,6 +86,7 @@ type parser struct {
 	after      map[int]string   // what it reads after a token
 	casts      map[int]CastType // by the index of :: or of a function's name
 	hasKeyword map[int]bool     // calls that have FROM or IN between their arguments
+	collations map[int]string   // of the columns of JSON_TABLE, by the index of their name
 }
 
 func newParser(t *Text, isName []bool) *parser {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -55,6 +56,7 @@ type group struct {
 	window   bool   // a window definition
 	frame    bool   // after the ROWS or RANGE of a window definition
 	columns  bool   // the COLUMNS of JSON_TABLE
+	column   int    // there, the index of the current column's name
 }
 
 func reference(i int) string       { return strconv.Itoa(i + 1) }
@@ -190,7 +192,7 @@ func (r *rewriter) unquotedWord(i int) (last int, err error) {
 	word, g := r.word(i), r.group()
 	switch {
 	case g.columns:
-		return r.jsonTableWord(i), nil
+		return r.jsonTableWord(i)
 	case g.frame:
 		return r.frameWord(i)
 	case r.isName[i], r.kind(i+1) == dialect.Dot, r.isKeyword(i-1, "COLLATE"),
@@ -329,12 +331,34 @@ func (r *rewriter) frameWord(i int) (last int, err error) {
 
 // jsonTableWord rewrites a word in the COLUMNS of JSON_TABLE, where only the first word of a
 // definition is a name.
-func (r *rewriter) jsonTableWord(i int) (last int) {
+func (r *rewriter) jsonTableWord(i int) (last int, err error) {
 	first := r.kind(i-1) == dialect.LeftParen || r.kind(i-1) == dialect.Comma
 	nested := r.is(i, "NESTED") && (r.is(i+1, "PATH") || r.kind(i+1) == dialect.String)
-	if first && !nested {
-		return r.name(i)
+	switch {
+	case first && !nested:
+		r.group().column = i
+		return r.name(i), nil
+	case r.startsWith(i, "CHARACTER", "SET"):
+		return i + 2, r.jsonTableCharset(i + 2)
+	case r.is(i, "CHARSET"):
+		return i + 1, r.jsonTableCharset(i + 1)
+	case r.is(i, "COLLATE") && (r.isWord(i+1) || r.kind(i+1) == dialect.String):
+		if r.collations == nil {
+			r.collations = map[int]string{}
+		}
+		r.collations[r.group().column] = r.content(i + 1)
+		return i + 1, nil
 	}
 	r.operator(i, r.text(i))
-	return i
+	return i, nil
+}
+
+// jsonTableCharset checks the character set that token i gives to a column of JSON_TABLE.
+func (r *rewriter) jsonTableCharset(i int) error {
+	kind, err := r.charset(i)
+	if err == nil && kind != value.Text {
+		return r.errorAt(i, fault.Unsupported,
+			"CHARACTER SET binary is not supported in JSON_TABLE; use VARBINARY")
+	}
+	return err
 }

@@ -148,6 +148,7 @@ type JSONTable struct {
 type JSONColumn struct {
 	Name                       Ident
 	Type                       CastType
+	Collation                  string // "" if none is given
 	Path                       string
 	Ordinality, Exists         bool
 	OnEmpty, OnError           Expr // DEFAULT values; nil for NULL

@@ -2,13 +2,14 @@
 
 import os
 from contextlib import contextmanager
+from urllib.parse import quote
 
 HOST = os.environ["DB_HOST"]
 PORT = int(os.environ["DB_PORT"])
 USER = os.environ["DB_USER"]
 PASSWORD = os.environ["DB_PASSWORD"]
 NAME = os.environ["DB_NAME"]
-SQLALCHEMY_URL = os.environ["DATABASE_URL"].replace("mysql:", "mysql+pymysql:", 1)
+SQLALCHEMY_URL = f"mysql+pymysql://{USER}:{quote(PASSWORD)}@{HOST}:{PORT}/{NAME}"
 
 TEXT = "Grüße, 世界 🙂 'single' \"double\" back\\slash\nline"
 BYTES = bytes(range(256))

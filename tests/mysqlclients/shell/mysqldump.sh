@@ -26,3 +26,11 @@ done
 # A dump also replaces the tables that exist.
 sql < locked.sql
 sql < read.sql | diff -u expected.txt -
+
+# A large table is dumped as INSERT statements of a megabyte each.
+sql -e 'CREATE TABLE numbers (a INT, b INT, c INT, note VARCHAR(20), PRIMARY KEY (a, b))'
+sql -e "INSERT INTO numbers WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250)
+    SELECT x.i, y.i, -x.i, IF(y.i % 2, NULL, 'even') FROM n x, n y"
+dump > large.sql
+sql < large.sql
+equal '62500 -7843750 31250' "SELECT CONCAT_WS(' ', COUNT(*), SUM(c), COUNT(note)) FROM numbers"

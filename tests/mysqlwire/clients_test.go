@@ -1,0 +1,55 @@
+package mysqlwire_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/kalamdb/kalamdb-go/server/servertest"
+)
+
+func TestErrors_duplicateEntryInMySQLsWords(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE TABLE t (id INT PRIMARY KEY, a INT, b VARCHAR(5), UNIQUE KEY ByBoth (a, b))")
+	mustExec(t, db, "INSERT INTO t VALUES (1, 2, 'x')")
+	for statement, want := range map[string]string{
+		"INSERT INTO t VALUES (1, 3, 'x')":              "Duplicate entry '1' for key 't.PRIMARY'",
+		"INSERT INTO t VALUES (2, 2, 'x')":              "Duplicate entry '2-x' for key 't.ByBoth'",
+		"INSERT INTO t VALUES (2, 5, 'y'), (3, 5, 'y')": "Duplicate entry '5-y' for key 't.ByBoth'",
+	} {
+		_, err := db.Exec(statement)
+		if e, ok := errors.AsType[*mysql.MySQLError](err); !ok || e.Message != want {
+			t.Errorf("%s: got %v, want %s", statement, err, want)
+		}
+	}
+}
+
+func TestQueries_ungroupedColumnsFollowSQLMode(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT)")
+	mustExec(t, db, "INSERT INTO t VALUES (1, 1, 7), (2, 1, 7), (3, 2, 8)")
+	const query = "SELECT a, b, COUNT(*) AS n FROM t GROUP BY a ORDER BY b"
+	refused := func(statement string) {
+		t.Helper()
+		if _, err := db.Exec(statement); err == nil || !strings.Contains(err.Error(), "neither grouped") {
+			t.Errorf("%s: %v", statement, err)
+		}
+	}
+	mustExec(t, db, "SET sql_mode = ''")
+	for query, want := range map[string][]string{
+		query:                                    {"1", "7", "2"},
+		"SELECT b, COUNT(*) FROM t WHERE id > 9": {"NULL", "0"},
+	} {
+		if got := firstRow(t, db, query); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", query, got, want)
+		}
+	}
+	refused("CREATE VIEW v AS " + query)
+	mustExec(t, db, "SET sql_mode = DEFAULT")
+	refused(query)
+}
