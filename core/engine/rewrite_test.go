@@ -47,15 +47,14 @@ func TestEngine_Rewrite_converts_hot_and_cold_rows(t *testing.T) {
 	b.Run(root, "ALTER TABLE chat.messages MODIFY content VARCHAR(7) NOT NULL")
 	b.Run(root, "ALTER TABLE chat.messages DROP PRIMARY KEY, CHANGE id nr VARCHAR(3), ADD PRIMARY KEY (nr), "+
 		"ADD UNIQUE (content), MODIFY level DECIMAL(3, 1) FIRST")
-	b.Want(root, "completed 2\nfailed 3", "SELECT status, COUNT(*) FROM system.jobs WHERE kind = 'rewrite' GROUP BY 1 ORDER BY 1")
+	b.Want(root, "completed 2\nfailed 2", "SELECT status, COUNT(*) FROM system.jobs WHERE kind = 'rewrite' GROUP BY 1 ORDER BY 1")
 	for range 2 {
 		b.Want(alice, before, times)
 		b.Want(alice, "5.0 1 1 row 1\n5.0 1 10 row 10", "SELECT * FROM chat.messages ORDER BY nr LIMIT 2")
 		b.Want(alice, "2", "SELECT nr FROM chat.messages WHERE content = 'changed'")
 		b.Fails(bob, fault.DuplicateKey, "INSERT INTO chat.messages VALUES (1, 1, 'x', 'row 1')")
 		b.wantIntact("chat.messages")
-		b.RunJob("FLUSH TABLE chat.messages", map[bool]string{true: "completed", false: "skipped"}[definition != ""])
-		definition = ""
+		b.RunJob("FLUSH TABLE chat.messages", "completed")
 		b.Close()
 		b.Open()
 	}
@@ -137,11 +136,9 @@ func stalledRewrite(t *testing.T, o engine.Options) (b *bench, job string, relea
 	o.WrapStorages = func(s cold.Storages) cold.Storages { return gatedStorages{s, &gate, reached} }
 	b = open(t, t.TempDir(), o)
 	b.Chat()
-	b.Run(root, "CREATE USER 'adam' WITH PASSWORD 'long enough'")
 	b.Fill(alice, 1000, 10)
 	b.RunJob("FLUSH TABLE chat.messages", "completed")
 	b.Fill(alice, 1, 600)
-	b.Fill(engine.Identity{Caller: "adam", Role: ident.RoleUser}, 1, 5)
 	b.Close() // empties the caches
 	b.Open()
 	opened := make(chan struct{})
@@ -190,19 +187,6 @@ func TestEngine_Rewrite_is_undone_by_KILL_JOB(t *testing.T) {
 	release()
 	b.Want(alice, "610 1009", "SELECT COUNT(*), MAX(id) FROM chat.messages")
 	b.Run(root, "DROP TABLE chat.messages")
-}
-
-func TestEngine_Rewrite_drops_the_copies_of_a_removed_user(t *testing.T) {
-	t.Parallel()
-	b, _, release, result := stalledRewrite(t, engine.Options{})
-	b.Run(root, "DROP USER 'adam'")
-	b.Run(root, "CREATE USER 'adam' WITH PASSWORD 'long enough'") // removes the rows of the first one
-	release()
-	if err := <-result; err != nil {
-		t.Fatal(err)
-	}
-	b.Want(root, "alice 610", "SELECT _owner, COUNT(*) FROM chat.*.messages GROUP BY 1")
-	b.wantIntact("chat.messages")
 }
 
 func TestEngine_RenameTable_keeps_rows_and_files(t *testing.T) {

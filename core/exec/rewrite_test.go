@@ -1,15 +1,21 @@
 package exec_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement/all"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 func startWithCodes(t *testing.T) *process {
@@ -125,6 +131,38 @@ func TestExecutor_Rewrite_loses_no_write(t *testing.T) {
 		if len(outcomes) != 2 {
 			t.Errorf("%s: outcomes %v", c.write, outcomes)
 		}
+	}
+}
+
+// erasingLog erases alice's rows from a table as soon as they have been copied.
+type erasingLog struct {
+	replica.Log
+	table ident.TableID
+	done  bool
+}
+
+func (l *erasingLog) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
+	out, err := l.Log.Propose(ctx, c)
+	if err != nil || c.Place == nil || l.done {
+		return out, err
+	}
+	l.done = true
+	_, err = l.Log.Propose(ctx, &command.Command{Shard: c.Shard, Clock: c.Clock,
+		Erase: &command.Erase{Table: l.table, Erasure: table.Erasure{User: alice.Caller, UpTo: out.Seq, Limit: 100}}})
+	return out, err
+}
+
+func TestExecutor_Rewrite_drops_the_copies_of_an_erased_owner(t *testing.T) {
+	t.Parallel()
+	for _, sql := range []string{rekey, "ALTER TABLE app.t MODIFY code INT"} {
+		p := startWithCodes(t)
+		p.x = all.New(over(t, p, &erasingLog{Log: p.log, table: p.cat.Snapshot().All()[0].ID}), exec.Limits{})
+		p.run(root, sql)
+		p.run(alice, "INSERT INTO app.t (id, code) VALUES (1, 10)")
+		if got := p.run(alice, "SELECT id, code FROM app.t"); got != "1 10" {
+			t.Errorf("%s: %q", sql, got)
+		}
+		p.stop()
 	}
 }
 

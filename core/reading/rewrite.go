@@ -11,6 +11,21 @@ import (
 // A rewrite copies a table to new partitions before the catalogue shows them. A view from before
 // the end of that copy has only some of the rows, so it must not be read with the new definition.
 
+// readAlone is Read on a server alone. A statement outside a transaction gets a new view if needed.
+func (r *Reader) readAlone(frozen *Frozen, plan func(*State) error) (*State, error) {
+	for range plannings {
+		s := r.localState(frozen)
+		err := plan(s)
+		if err == nil {
+			return s, nil
+		}
+		if s.Release(); frozen != nil || !s.missedCopy {
+			return nil, err
+		}
+	}
+	return nil, ErrAgain
+}
+
 // localState returns the state of a statement on a server alone.
 func (r *Reader) localState(frozen *Frozen) *State {
 	if frozen != nil {
@@ -38,7 +53,9 @@ func (s *State) copyInView(t *ddl.Table, shard ident.ShardID, _ bool) error {
 	if err != nil {
 		return err
 	}
-	return checkCopy(s.View, part, t)
+	err = checkCopy(s.View, part, t)
+	s.missedCopy = s.missedCopy || err != nil
+	return err
 }
 
 func checkCopy(v *store.View, shard store.Partition, t *ddl.Table) error {

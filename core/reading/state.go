@@ -44,7 +44,9 @@ type State struct {
 	reader *Reader
 	waited *waited // nil where nothing has to be waited for
 
-	olderView bool // the view may be from before the catalogue; on a server alone
+	// On a server alone: whether the view may be from before the catalogue, and whether it has
+	// turned out to lack the rows of a rewritten table.
+	olderView, missedCopy bool
 }
 
 // waited is what a statement has seen to before it reads.
@@ -162,12 +164,7 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 	*State, error,
 ) {
 	if r.alone {
-		s := r.localState(st.Frozen)
-		if err := plan(s); err != nil {
-			s.Release()
-			return nil, err
-		}
-		return s, nil
+		return r.readAlone(st.Frozen, plan)
 	}
 	w := &waited{st: *st, blind: st.Inserts, shards: r.needed(st)}
 	for range plannings {
