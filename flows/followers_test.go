@@ -16,7 +16,7 @@ func TestFlow_sees_each_change_once_across_rewrites(t *testing.T) {
 	s := start(t, t.TempDir(), flows.Options{})
 	s.schema()
 	s.run(root, "CREATE FLOW shop.log ON INSERT OF shop.orders WHEN NEW.state = 'new' DO "+
-		"INSERT INTO shop.mails (about) VALUES (NEW.id)")
+		"(INSERT INTO shop.mails (about) VALUES (NEW.id))")
 	s.run(root, "CREATE TOPIC orders; ALTER TOPIC orders ADD SOURCE shop.orders ON INSERT")
 	var stop atomic.Bool
 	var wg sync.WaitGroup

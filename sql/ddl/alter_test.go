@@ -153,7 +153,7 @@ func TestAlter_WidensOnly(t *testing.T) {
 		{"d", ddl.Type{Kind: value.Decimal, Precision: 9, Scale: 3}, false},
 		{"s", ddl.Type{Kind: value.Text, Length: 11}, true}, {"s", ddl.Type{Kind: value.Text}, true},
 		{"s", ddl.Type{Kind: value.Text, Length: 9}, false}, {"s", ddl.Type{Kind: value.Bytes}, false},
-		{"id", ddl.Type{Kind: value.Int64}, false},
+		{"id", ddl.Type{Kind: value.Int32}, false},
 		{"e", enum("a", "b"), true}, {"e", enum("a", "b", "c"), true}, {"e", enum("a"), false},
 		{"e", enum("b", "a"), false}, {"e", enum("a", "c", "b"), false},
 		{"e", ddl.Type{Kind: value.Text}, false},
