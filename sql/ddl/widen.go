@@ -74,7 +74,8 @@ func (a *alteration) modifyWork(i int, next *Column) (RowWork, string) {
 	case next.NotNull && !c.NotNull:
 		return VerifyRows, "it is nullable and becomes NOT NULL"
 	case checked && (retyped || recollated):
-		return VerifyRows, "it is used by CHECK constraint " + a.t.CheckOn(c.ID).Name
+		return VerifyRows, "it is changed to another type or collation, and used by CHECK " +
+			"constraint " + a.t.CheckOn(c.ID).Name
 	}
 	return NoRowWork, ""
 }
