@@ -266,6 +266,8 @@ func (lx *lexer) variable() error {
 	}
 	n := lx.span(at, part)
 	switch c := lx.peek(n); {
+	case c == '`' && n == 1 && lx.followsDefiner():
+		lx.emit(Operator, 1)
 	case c == '`', at == 2 && (c == '\'' || c == '"'):
 		return lx.fail(lx.pos, "quoted variables are not supported; write @name")
 	case n > at:

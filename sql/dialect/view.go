@@ -50,6 +50,23 @@ func (p *parser) acceptDefiner() bool {
 	return true
 }
 
+var wordsBeforeDefiner = []string{
+	wordCreate, wordAlter, "REPLACE", "UNDEFINED", "MERGE", "TEMPTABLE",
+}
+
+// followsDefiner reports whether the last tokens are DEFINER = name, so that an @ continues an
+// account, as in `root`@`%`.
+func (lx *lexer) followsDefiner() bool {
+	n := len(lx.tokens)
+	if n < 4 || !lx.tokens[n-3].Is(lx.src, "DEFINER") || lx.tokens[n-2].Text(lx.src) != "=" {
+		return false
+	}
+	// In a query, definer is the name of a column.
+	return slices.ContainsFunc(wordsBeforeDefiner, func(word string) bool {
+		return lx.tokens[n-4].Is(lx.src, word)
+	})
+}
+
 func (p *parser) createView() (Kind, Node, error) {
 	n := &ast.CreateView{MustExist: p.next().Is(p.src, wordAlter)}
 	n.Replace = n.MustExist || p.accept("OR", "REPLACE")

@@ -65,7 +65,7 @@ type Item struct {
 	Expr  Expr  // nil for * and t.*
 	Star  Ident // the t of t.*
 	Alias Ident
-	Span  Span // the tokens of Expr, which name the column if there is no alias
+	Span  Span // the tokens of the * or of Expr, which name a column without an alias
 }
 
 // SetOp is a UNION, INTERSECT or EXCEPT.
