@@ -100,7 +100,7 @@ func (t *Table) AutoIncrement() int {
 		return i
 	}
 	for i := range t.Columns {
-		if d := t.Columns[i].Default; d != nil && d.Func == FuncSnowflake {
+		if d := t.Columns[i].Default; d != nil && d.Func == FuncSnowflake && !t.Columns[i].RowID {
 			return i
 		}
 	}
