@@ -19,6 +19,9 @@ func (c *Column) Assign(v value.Value) (value.Value, error) {
 		}
 		return v, nil
 	}
+	if c.Type.IsBits() && v.Kind() == value.Bytes {
+		v = bitsOf(v)
+	}
 	out, err := c.Type.Convert(loosen(c.Type.Kind, v))
 	if err != nil {
 		return v, fault.Wrap(fault.TypeMismatch, err, "column %s", c.Name)

@@ -55,6 +55,23 @@ func (t *Type) restrict(v value.Value) (value.Value, error) {
 	return v, nil
 }
 
+// IsBits reports whether t is BIT(n).
+func (t *Type) IsBits() bool { return t.Restriction != nil && t.Restriction.Bits > 0 }
+
+// bitsOf reads bytes as a big-endian number, which is how MySQL's clients send a BIT value. It
+// returns v itself if that is too long.
+func bitsOf(v value.Value) value.Value {
+	bytes := strings.TrimLeft(v.Str(), "\x00")
+	if len(bytes) > 8 {
+		return v
+	}
+	var n uint64
+	for i := range len(bytes) {
+		n = n<<8 | uint64(bytes[i])
+	}
+	return value.NewUint(value.Uint64, n)
+}
+
 // orderMembers returns the value of a SET with each member once, in the declared order.
 func (t *Type) orderMembers(list string) (value.Value, error) {
 	members := t.Restriction.Members

@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -18,8 +19,15 @@ func (b *tableBuilder) column() error {
 	}
 	cb := columnBuilder{tableBuilder: b, nameAt: at, auto: b.is("SERIAL") || b.is("BIGSERIAL")}
 	cb.c.ID, cb.c.Name, cb.c.Label = ident.ColumnID(len(b.n.Columns)+1), name, label
+	serial := b.is("SERIAL")
 	if cb.c.Type, err = b.columnType(); err != nil {
 		return err
+	}
+	if serial {
+		b.n.Serials = append(b.n.Serials, len(b.n.Columns))
+		if b.mysql { // ALTER TABLE must not make the column signed again
+			cb.c.Type.Kind, cb.c.NotNull = value.Uint64, true
+		}
 	}
 	for {
 		done, err := cb.clause()

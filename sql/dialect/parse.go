@@ -92,6 +92,9 @@ func cut(src string, toks []Token) (one, rest []Token) {
 // parseOne recognises the statement that toks are; there is at least one.
 func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, error) {
 	var st Statement
+	if mysql && len(toks) > lim.MaxTokens {
+		lim.MaxTokens += constantRowTokens(src, toks)
+	}
 	if err := bound(src, toks, lim); err != nil {
 		return st, err
 	}

@@ -53,3 +53,38 @@ func TestQueries_ungroupedColumnsFollowSQLMode(t *testing.T) {
 	mustExec(t, db, "SET sql_mode = DEFAULT")
 	refused(query)
 }
+
+func TestInsert_constantRowsAreExemptFromTheTokenLimit(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled, "KALAMDB_LIMITS_SQL_TOKENS=100"))
+	mustExec(t, db, "CREATE TABLE t (a INT, b BLOB)")
+	insert := "INSERT INTO t VALUES " + strings.Repeat("(-1, _binary 'x'), (NULL, _binary x'ff'), ", 20)
+	mustExec(t, db, insert+"(2, 0x00)")
+	if got := firstRow(t, db, "SELECT SUM(a), HEX(MAX(b)) FROM t"); !slices.Equal(got, []string{"-18", "FF"}) {
+		t.Errorf("got %v", got)
+	}
+	for _, end := range []string{"(1 + 1, '')", "(1)", "(1, '') ON DUPLICATE KEY UPDATE a = 1", "(1, ", ""} {
+		if _, err := db.Exec(insert + end); err == nil || !strings.Contains(err.Error(), "limits.sql_tokens") {
+			t.Errorf("ending in %q: %v", end, err)
+		}
+	}
+}
+
+func TestTypes_bitAndSerial(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE DATABASE app")
+	mustExec(t, db, "CREATE TABLE app.t (id SERIAL, b BIT(8))")
+	mustExec(t, db, "INSERT INTO app.t (b) VALUES (?), (?), (_binary '1')", []byte("1"), 49)
+	mustExec(t, db, "UPDATE app.t SET b = ? WHERE id = 1", []byte("1"))
+	if got := firstRow(t, db, "SELECT SUM(id) FROM app.t WHERE b = 49"); got[0] != "6" {
+		t.Errorf("got %v", got)
+	}
+	_, err := db.Exec("INSERT INTO app.t (b) VALUES (?)", []byte{1, 0})
+	wantError(t, err, 1264, "22003")
+	_, err = db.Exec("INSERT INTO app.t (id) VALUES (1)")
+	wantError(t, err, 1062, "23000")
+	if got := firstRow(t, db, "DESCRIBE app.t"); got[1] != "bigint unsigned" || got[2] != "NO" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -105,6 +105,8 @@ type CreateTable struct {
 	// ForeignKeys are all that were declared; [CreateTable.TableIn] decides which are enforced.
 	ForeignKeys  []*ddl.AddForeignKey `json:",omitempty"`
 	CounterStart uint64               `json:",omitempty"`
+	// Serials are the positions of the columns of type SERIAL.
+	Serials []int `json:"-"`
 
 	// Collation is the table's default collation, and Collated is true if it is ENFORCED.
 	// CollationWarnings apply if neither that nor the namespace enforces collations.

@@ -3,6 +3,8 @@ package ast
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -12,6 +14,9 @@ import (
 func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []string, err error) {
 	t = c.declared()
 	t.Namespace, t.MySQL = ns.Name, ns.MySQL()
+	if t.MySQL {
+		c.expandSerials(t)
+	}
 	t.DecideAutoIncrement()
 	t.NameChecks(c.UnnamedChecks)
 	warnings = c.decideCollations(t, ns)
@@ -26,6 +31,19 @@ func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []strin
 		}
 	}
 	return t, warnings, t.Validate()
+}
+
+// expandSerials gives SERIAL its meaning in MySQL: BIGINT UNSIGNED NOT NULL AUTO_INCREMENT UNIQUE.
+// drizzle-kit recognizes the type only by all of these, even on a primary key.
+func (c *CreateTable) expandSerials(t *ddl.Table) {
+	for _, at := range c.Serials {
+		column := &t.Columns[at]
+		column.Type.Kind, column.NotNull = value.Uint64, true
+		t.Indexes = append(t.Indexes, ddl.Index{
+			ID: ident.IndexID(len(t.Indexes) + 1), Name: ddl.FreeIndexName(t.Indexes, column.Name),
+			Columns: []ident.ColumnID{column.ID}, Unique: true,
+		})
+	}
 }
 
 // decideCollations gives the text columns of t the collations that are enforced, and returns

@@ -179,7 +179,7 @@ func (b *binder) assignedValue(e syntax.Expr, s *scope, t *rel.Table, column int
 // stored prepares a value for a column. The column itself converts and checks it.
 func (b *binder) stored(e *expr.Expr, t *rel.Table, column int) *expr.Expr {
 	to := t.Columns[column].Type
-	b.expect(e, to)
+	b.expect(e, b.sentAs(t, column))
 	switch {
 	case to.Kind == value.Bytes:
 		return b.BytesParam(b.Rounded(e))

@@ -57,9 +57,17 @@ func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
 func (b *binder) expectCells(t *rel.Table, columns []int) {
 	for i, cell := range b.text.Cells {
 		if cell.Param > 0 {
-			b.out.Params[cell.Param-1] = t.Columns[columns[i%len(columns)]].Type
+			b.out.Params[cell.Param-1] = b.sentAs(t, columns[i%len(columns)])
 		}
 	}
+}
+
+// sentAs returns the type in which a client sends a parameter for a column.
+func (b *binder) sentAs(t *rel.Table, column int) expr.Type {
+	if b.Env.MySQL != nil && column < len(t.Def.Columns) && t.Def.Columns[column].Type.IsBits() {
+		return expr.Bytes
+	}
+	return t.Columns[column].Type
 }
 
 func (b *binder) checkRowWidth(row, got, want int) bool {

@@ -314,6 +314,11 @@ func (l *tokenList) cell(i, params int) (c Cell, n int, err error) {
 	case (s == "-" || s == "+") && l.kind(i+1) == dialect.Number && !l.isHex(i+1):
 		c.Value, err = l.number(i+1, strings.TrimPrefix(s, "+")+l.text(i+1))
 		return c, 2, err
+	case l.is(i, "_BINARY") && (l.kind(i+1) == dialect.String || l.kind(i+1) == dialect.BitString):
+		if c.Value, err = l.literal(i + 1); c.Value.Kind() == value.Text {
+			c.Value = value.NewString(value.Bytes, c.Value.Str())
+		}
+		return c, 2, err
 	case l.is(i, "TRUE", "FALSE"):
 		c.Value = value.NewBool(l.is(i, "TRUE"))
 	case l.is(i, "DEFAULT"):
