@@ -4,7 +4,7 @@ CONNECTOR_J := 9.4.0
 MYSQL       := 8.4
 
 # with PROGRAM,TARGET,CLIENTS
-with = @if command -v $(1) > /dev/null; then $(MAKE) -s $(INTO)/$(2); \
+with = +@if command -v $(1) > /dev/null; then $(MAKE) -s $(INTO)/$(2); \
     else ../../.ci/skip "$(3) ($(1) is not installed)"; fi
 
 .PHONY: all node python gorm jdbc shell
