@@ -33,6 +33,10 @@ var namedLockFunctions = []string{
 // inspect sets st.MySQL, and removes from st.Text what only the session understands. p has the
 // tokens of st.Text.
 func (p *parser) inspect(st *Statement, source string) error {
+	if strings.HasSuffix(source, "--") { // another node would read that as a comment
+		return p.at(len(p.toks)-1, fault.New(fault.InvalidSQL,
+			"the statement ends with a minus sign; add an operand, or a space after -- for a comment"))
+	}
 	traits := &MySQLTraits{Source: source, UsesTables: st.Kind != Select}
 	st.MySQL = traits
 	var text strings.Builder
