@@ -172,7 +172,8 @@ func checkDeclaredType(c scalarCall) (problem string) {
 }
 
 func TestTable_NamesAreUnique(t *testing.T) {
-	if defined := len(conditionals) + len(scalarFunctions) + len(jsonFunctions) + len(fileFunctions); defined != len(table) {
+	defined := len(conditionals) + len(scalarFunctions) + len(jsonFunctions) + len(fileFunctions) + len(connectionFunctions)
+	if defined != len(table) {
 		t.Errorf("%d definitions have %d names", defined, len(table))
 	}
 }
