@@ -185,8 +185,8 @@ func TestShowCreateTable_replaysWithoutLoss(t *testing.T) {
 			own := func(ns string) string {
 				return strings.ReplaceAll(c.Rows(enginetest.Root, "SHOW CREATE TABLE "+ns+"."+table), "`"+ns+"`.", "")
 			}
-			// Only the spelling of expressions may differ.
-			plain := strings.NewReplacer("`", "", "(", "", ")", "")
+			// Only the spelling of expressions may differ, and whether DEFAULT NULL is written out.
+			plain := strings.NewReplacer("`", "", "(", "", ")", "", " DEFAULT NULL", "")
 			if was, is := own(ns), own("copy_"+ns); plain.Replace(was) != plain.Replace(is) {
 				t.Errorf("replaying\n%s\nturns\n%s\ninto\n%s", text, was, is)
 			}
