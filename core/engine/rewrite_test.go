@@ -241,5 +241,9 @@ func testClusterRewrite(t *testing.T) {
 		if got := ns.must(ident.NodeID(3-i), person(i), "SELECT COUNT(v) FROM app.u"); got != fmt.Sprintf("[%d ]", 5+n) {
 			t.Errorf("person %d has %s rows, want %d", i, got, 5+n)
 		}
+		want := fmt.Sprintf("[%d ]", 5*people+added[0]+added[1]+added[2])
+		if got := ns.must(ident.NodeID(1+i), root, "SELECT COUNT(v) FROM app.*.u"); got != want {
+			t.Errorf("all owners have %s rows, want %s", got, want)
+		}
 	}
 }

@@ -46,7 +46,7 @@ func (r *Reader) localState(frozen *Frozen) *State {
 
 // copyInView refuses a table whose rows were copied after the view was taken.
 func (s *State) copyInView(t *ddl.Table, shard ident.ShardID, _ bool) error {
-	if t.CopiedAt == 0 {
+	if !copiedOn(t, shard) {
 		return nil
 	}
 	part, err := s.reader.Machine.Partition(shard)
@@ -56,6 +56,12 @@ func (s *State) copyInView(t *ddl.Table, shard ident.ShardID, _ bool) error {
 	err = checkCopy(s.View, part, t)
 	s.missedCopy = s.missedCopy || err != nil
 	return err
+}
+
+// copiedOn reports whether a rewrite has copied the rows that t has on a shard. A statement over
+// several owners also opens t on the system shard, which has none of them.
+func copiedOn(t *ddl.Table, shard ident.ShardID) bool {
+	return t.CopiedAt != 0 && shard != ident.SystemShard
 }
 
 func checkCopy(v *store.View, shard store.Partition, t *ddl.Table) error {

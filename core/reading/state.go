@@ -110,7 +110,7 @@ func (s *State) fenced(t *ddl.Table, shard ident.ShardID) error {
 	if err != nil {
 		return err
 	}
-	if t.CopiedAt != 0 {
+	if copiedOn(t, shard) {
 		if err := checkCopy(s.View, part, t); err != nil {
 			return err
 		}
