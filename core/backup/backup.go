@@ -74,6 +74,9 @@ type Parts struct {
 	Now      func() time.Time
 	// Violates returns the first CHECK constraint that a row violates, or nil.
 	Violates func(context.Context, *ddl.Table, []value.Value) (*ddl.Check, error)
+	// ComputeGenerated sets the generated columns of a row. If it is nil, RESTORE USER refuses a
+	// backup in which they were defined differently.
+	ComputeGenerated func(context.Context, *ddl.Table, []value.Value) error
 	// UpgradedTo03 reports whether all nodes have release 0.3. Nil means that they do.
 	UpgradedTo03 func() bool
 }

@@ -50,7 +50,6 @@ type rollback struct {
 
 	started          bool // a command may have been applied
 	written, deleted int
-	keysUnchecked    bool // a table with foreign keys was written in several commands
 }
 
 // ofOwner rolls back a user or group.
@@ -137,7 +136,7 @@ func (r *rollback) run(ctx context.Context) (previous string, err error) {
 	if err := r.createFileTables(ctx); err != nil {
 		return "", err
 	}
-	if err := r.compare(ctx, false, func(*rowChange) error { return nil }); err != nil {
+	if err := r.compare(ctx, false, nil); err != nil {
 		return "", err
 	}
 	if previous, err = r.export(ctx); err != nil {
@@ -176,7 +175,8 @@ func (r *rollback) export(ctx context.Context) (previous string, err error) {
 const commandTimeout = time.Minute
 
 // compare calls emit with every difference between the backup and the live tables. Files come
-// before the rows that refer to them, or with filesLast after them.
+// before the rows that refer to them, or with filesLast after them. A nil emit makes it the dry
+// run, which also checks the foreign keys.
 func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowChange) error) error {
 	if err := r.Log.Barrier(ctx, ident.SystemShard, r.shard); err != nil {
 		return err
@@ -200,16 +200,20 @@ func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowCh
 	if err != nil {
 		return err
 	}
+	var keys *keyCheck
+	if emit == nil {
+		keys, emit = newKeyCheck(cat, pairs), func(*rowChange) error { return nil }
+	}
 	for _, files := range []bool{!filesLast, filesLast} {
 		for _, p := range pairs {
 			if p.live.ListsFiles() != files {
 				continue
 			}
-			d := &tableDiff{rollback: r, tablePair: p, cat: cat, view: view, emit: emit}
+			d := &tableDiff{rollback: r, tablePair: p, cat: cat, view: view, emit: emit, keys: keys}
 			if err := d.run(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	return keys.verify()
 }

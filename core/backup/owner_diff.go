@@ -43,6 +43,7 @@ type tableDiff struct {
 	cat  *catalog.Snapshot
 	view *store.View
 	emit func(*rowChange) error
+	keys *keyCheck // nil except in the dry run
 
 	rows        table.Table              // the live ones
 	damaged     map[ident.SegmentID]bool // segments of the live table
@@ -123,6 +124,7 @@ func (d *tableDiff) merge(ctx context.Context, live, backup *table.Rows) (err er
 		} else if order == 0 && slices.Equal(old.vals, next.vals) {
 			continue
 		}
+		d.keys.noteChange(c)
 		if err := d.emit(c); err != nil {
 			return err
 		}
@@ -184,6 +186,9 @@ func (d *tableDiff) nextOfBackup(ctx context.Context, rows *table.Rows) (*rowIma
 		if err == nil {
 			vals, err = d.convert(vals)
 		}
+		if err == nil && d.generates {
+			err = d.generate(ctx, d.live, rows.PK(), vals)
+		}
 		if err == nil {
 			err = d.checkRow(ctx, d.live, vals)
 		}
@@ -202,6 +207,7 @@ func (d *tableDiff) nextOfBackup(ctx context.Context, rows *table.Rows) (*rowIma
 				continue
 			}
 		}
+		d.keys.noteRow(d.live, vals)
 		entries, err := d.live.Entries(vals)
 		if err == nil {
 			err = d.checkUnique(entries)

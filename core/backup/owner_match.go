@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type tablePair struct {
 	// For each live column: its position in the source or -1, and the value to use for -1.
 	positions []int
 	defaults  []value.Value
+	generates bool // the generated columns are computed instead of copied
 }
 
 // sharedColumns returns the ids of the columns in the schema versions that both tables have had.
@@ -213,6 +215,10 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 			}
 			return old.Name == c.Name
 		})
+		if c.Generated != nil && r.ComputeGenerated != nil && !live.IsKey(i) {
+			p.positions[i], p.defaults[i], p.generates = at, value.NullValue, true
+			continue
+		}
 		if g := c.Generated; g != nil &&
 			(at < 0 || was.Columns[at].Generated == nil || was.Columns[at].Generated.Expr != g.Expr) {
 			return mismatch(live, "generated column %s was added or changed since the backup", c.Name)
@@ -268,7 +274,7 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 
 // widens reports whether a column has a type, or ALTER TABLE could give it that type.
 func widens(t *ddl.Table, c *ddl.Column, to ddl.Type) bool {
-	if reflect.DeepEqual(c.Type, to) {
+	if reflect.DeepEqual(c.Type, to) || c.Type.WidensInteger(to) {
 		return true
 	}
 	bare := *t
@@ -289,6 +295,9 @@ func (p *tablePair) convert(old []value.Value) (vals []value.Value, err error) {
 	vals = slices.Clone(p.defaults)
 	for i, at := range p.positions {
 		c := &p.live.Columns[i]
+		if p.generates && c.Generated != nil {
+			continue
+		}
 		if at >= 0 {
 			vals[i] = old[at]
 		}
@@ -302,6 +311,21 @@ func (p *tablePair) convert(old []value.Value) (vals []value.Value, err error) {
 		}
 	}
 	return vals, nil
+}
+
+// generate computes the generated columns of a row of the backup, whose stored key is pk. They may
+// have been added or changed since.
+func (r *rollback) generate(ctx context.Context, live *ddl.Table, pk []byte,
+	vals []value.Value,
+) error {
+	if err := r.ComputeGenerated(ctx, live, vals); err != nil {
+		return fault.Wrap(fault.CodeOf(err), err, "the row with %s in the backup does not fit table %s",
+			live.KeyText(pk), live.FullName())
+	}
+	if !bytes.Equal(live.KeyOf(vals), pk) {
+		return mismatch(live, "its primary key is generated differently")
+	}
+	return nil
 }
 
 // checkRow refuses a row of the backup that violates a CHECK constraint of the live table, which

@@ -67,7 +67,6 @@ func (r *rollback) writeInParts(ctx context.Context) error {
 			return err
 		}
 	}
-	r.remarkOnKeys()
 	return nil
 }
 

@@ -513,7 +513,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Files: e.files, Owners: e.owners, Jobs: e.jobs, Gen: e.gen, Adopt: e.exec.Adopt,
 		Follow: e.follow, Run: e.route.Run, Erasures: e.erasures, Violates: e.sql.Violates,
 		Alone: !e.InCluster(), Database: e.storages.Database(), Release: e.opts.Release,
-		Now: e.opts.Now, UpgradedTo03: e.upgradedTo03,
+		Now: e.opts.Now, UpgradedTo03: e.upgradedTo03, ComputeGenerated: e.sql.ComputeGenerated,
 	}, e.opts.Backups)
 	*e.figures = figures.Sources{
 		DB: e.db, Disk: e.disk, Log: e.log, Machine: e.machine, Exec: e.exec.Executor, Auth: e.auth,

@@ -140,6 +140,10 @@ func (t Type) widensTo(next Type) bool {
 	return true
 }
 
+// WidensInteger reports whether t and next are integer types, and next holds every value of t.
+// Equal values of such types have the same bytes in keys.
+func (t Type) WidensInteger(next Type) bool { return isInteger(t.Kind) && t.widensTo(next) }
+
 // rank reports whether to stands behind from in one of the lists.
 func rank(from, to value.Kind) bool {
 	for _, kinds := range wider {
