@@ -161,11 +161,8 @@ func (drop *DropForeignKey) apply(a *alteration) error {
 func (a *alteration) finishKeys(before *Table) error {
 	t := a.t
 	t.DecideAutoIncrement()
-	if i := t.Counter(); i >= 0 && before.position(t.Columns[i].ID) < 0 {
-		t.Columns[i].Fill = nil
-		if err := a.require(CopyRows, errAddCounter); err != nil {
-			return err
-		}
+	if err := a.finishCounter(before); err != nil {
+		return err
 	}
 	// A dropped key stays until the new constraints are verified, except in a rewrite, where the old
 	// definition stays in force meanwhile.
@@ -175,6 +172,21 @@ func (a *alteration) finishKeys(before *Table) error {
 		}
 	}
 	return a.indexForeignKeys()
+}
+
+func (a *alteration) finishCounter(before *Table) error {
+	i := a.t.Counter()
+	if i < 0 {
+		return nil
+	}
+	switch was := before.position(a.t.Columns[i].ID); {
+	case was < 0:
+		a.t.Columns[i].Fill = nil
+		return a.require(CopyRows, errAddCounter)
+	case !before.Columns[was].NotNull:
+		return a.require(VerifyRows, errAddCounter)
+	}
+	return nil
 }
 
 var errAddCounter = fault.New(fault.Unsupported,

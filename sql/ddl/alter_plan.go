@@ -31,6 +31,11 @@ func Plan(t *Table, actions []Action, o Origin) (*Table, RowWork, error) {
 	case next.Verifying():
 		a.work = max(a.work, VerifyRows)
 	}
+	if err == nil && a.work == CopyRows && next != t {
+		for i := range next.Indexes { // the copy builds them, so foreign keys can rely on them
+			next.Indexes[i].Building = false
+		}
+	}
 	return next, a.work, err
 }
 
@@ -73,9 +78,37 @@ func (a *alteration) ordered(actions []Action) []Action {
 	if !a.likeMySQL() {
 		return actions
 	}
-	return slices.SortedStableFunc(slices.Values(actions), func(x, y Action) int {
+	return a.vacateNames(slices.SortedStableFunc(slices.Values(actions), func(x, y Action) int {
 		return cmp.Compare(phase(x), phase(y))
-	})
+	}))
+}
+
+// vacateNames lets a column take a name that a later action frees, as in CHANGE a b, CHANGE b a.
+// The column that has the name gets a temporary one in between.
+func (a *alteration) vacateNames(actions []Action) []Action {
+	for i := 0; i < len(actions); i++ {
+		rename, ok := actions[i].(*RenameColumn)
+		if !ok || a.before.Column(rename.From) < 0 {
+			continue
+		}
+		taker := slices.IndexFunc(actions[:i], func(earlier Action) bool {
+			switch earlier := earlier.(type) {
+			case *RenameColumn:
+				return earlier.To == rename.From && earlier.From != rename.From
+			case *AddColumn:
+				return earlier.Column.Name == rename.From && !earlier.IfNotExists
+			}
+			return false
+		})
+		if taker < 0 {
+			continue
+		}
+		temporary := rename.From + " (before)"
+		actions[i] = &RenameColumn{From: temporary, To: rename.To, Label: rename.Label}
+		actions = slices.Insert(actions, taker, Action(&RenameColumn{From: rename.From, To: temporary}))
+		i++
+	}
+	return actions
 }
 
 func phase(action Action) int {

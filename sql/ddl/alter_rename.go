@@ -2,6 +2,8 @@ package ddl
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -42,10 +44,35 @@ func (rename *RenameTable) apply(a *alteration) error {
 		return fault.New(fault.InUse, "table %s cannot move to another namespace, because its "+
 			"policies would read other tables there; drop the policies first", t.FullName())
 	}
+	if a.likeMySQL() {
+		t.renameConstraints(to.Name)
+	}
 	original := t.OriginalPath()
 	t.Namespace, t.Name, t.CreatedAs = to.Namespace, to.Name, &original
 	a.acted = true
 	return nil
+}
+
+// renameConstraints makes generated names such as posts_ibfk_1 follow the table, as MySQL does.
+// Later migrations drop constraints by these names. A name that is too long or taken stays.
+func (t *Table) renameConstraints(to ident.TableName) {
+	renamed := func(name, infix string) (string, bool) {
+		suffix, ok := strings.CutPrefix(strings.ToLower(name), string(t.Name)+infix)
+		name = string(to) + infix + suffix
+		return name, ok && len(name) <= ident.MaxName
+	}
+	t.ForeignKeys, t.Checks = slices.Clone(t.ForeignKeys), slices.Clone(t.Checks)
+	for i, k := range t.ForeignKeys {
+		if name, ok := renamed(k.Name, "_ibfk_"); ok && t.foreignKeyNamed(name) < 0 {
+			t.ForeignKeys[i].Name = name
+		}
+	}
+	for i, c := range t.Checks {
+		name, ok := renamed(c.Name, "_chk_")
+		if ok && !slices.ContainsFunc(t.Checks, func(c Check) bool { return c.Name == name }) {
+			t.Checks[i].Name = name
+		}
+	}
 }
 
 // RenameIndex renames a secondary index. From and To are in lower case; see [Index] for Label.

@@ -34,6 +34,10 @@ func (t *Table) validateAuthor() error {
 			"has AUTHOR column %s of type %s; use TEXT so that it can hold any user id",
 			c.Name, c.Type.SQL())
 	}
+	if g := t.GeneratedFrom(c.Name); g != nil {
+		return t.invalid(fault.Unsupported, "cannot generate column %s from the AUTHOR column %s, "+
+			"because old versions of it would keep the ids of erased users; use a view", g.Name, c.Name)
+	}
 	return nil
 }
 

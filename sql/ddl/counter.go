@@ -58,16 +58,18 @@ func AutoIncrementDefault(t Type) *Default {
 }
 
 // DecideAutoIncrement chooses between counters and snowflake ids for the columns whose default
-// came from [AutoIncrementDefault].
+// came from [AutoIncrementDefault]. As in MySQL, a column that counts becomes NOT NULL.
 func (t *Table) DecideAutoIncrement() {
 	for i := range t.Columns {
-		switch c := &t.Columns[i]; {
+		c := &t.Columns[i]
+		switch {
 		case c.Default == nil || !c.Default.Undecided:
 		case t.MySQL:
 			c.Default = FuncDefault(FuncCounter)
 		default:
 			c.Default = FuncDefault(FuncSnowflake)
 		}
+		c.NotNull = c.NotNull || c.Counts()
 	}
 }
 

@@ -167,45 +167,123 @@ func TestForeignKey_cascadesToOtherAuthors(t *testing.T) {
 	a.OK("0", "DELETE FROM chat.messages; SELECT COUNT(*) FROM chat.reactions")
 }
 
+// runJob runs a statement that starts a job, and returns the first value of its result.
+func runJob(f *enginetest.Fixture, sql, status string) string {
+	f.T.Helper()
+	started := f.Run(root, sql)
+	at := slices.IndexFunc(started.Columns, func(c result.Column) bool { return c.Name == "job_id" })
+	if got := f.Rows(root, "WAIT FOR JOB '"+started.Rows[0][at].Text()+"'"); !strings.Contains(got, status) {
+		f.T.Fatalf("%s: %s, want %s", sql, got, status)
+	}
+	return started.Rows[0][0].Text()
+}
+
 func TestForeignKey_importsAndRestores(t *testing.T) {
 	f := openChat(t, "RESTRICT")
 	admin, c := f.Client(root), f.Client(alice)
 	admin.OK("", "ALTER TABLE chat.rooms ADD pinned BIGINT; ALTER TABLE chat.rooms ADD FOREIGN KEY (pinned) REFERENCES messages (id)")
 	c.OK("", `INSERT INTO chat.rooms (id) VALUES (1); INSERT INTO chat.messages (room) VALUES (1), (1);
 		INSERT INTO chat.reactions (message, emoji) VALUES (2, 'a'); UPDATE chat.rooms SET pinned = 2`)
-	// runJob runs a statement that starts a job, and returns the first value of its result.
-	runJob := func(sql, status string) string {
-		t.Helper()
-		started := f.Run(root, sql)
-		at := slices.IndexFunc(started.Columns, func(c result.Column) bool { return c.Name == "job_id" })
-		if got := f.Rows(root, "WAIT FOR JOB '"+started.Rows[0][at].Text()+"'"); !strings.Contains(got, status) {
-			t.Fatalf("%s: %s, want %s", sql, got, status)
-		}
-		return started.Rows[0][0].Text()
-	}
-	export := func() string { return runJob("EXPORT USER DATA FOR 'alice'", "completed") }
-	runJob("IMPORT USER DATA FROM '"+export()+"' AS 'bob'", "completed")
+	export := func() string { return runJob(f, "EXPORT USER DATA FOR 'alice'", "completed") }
+	runJob(f, "IMPORT USER DATA FROM '"+export()+"' AS 'bob'", "completed")
 	f.Client(bob).OK("3,2", "INSERT INTO chat.messages (room) VALUES (1) RETURNING id; SELECT pinned FROM chat.rooms")
 
-	runJob("BACKUP DATABASE TO STORAGE 'local' PATH 'valid'", "completed")
+	runJob(f, "BACKUP DATABASE TO STORAGE 'local' PATH 'valid'", "completed")
 	admin.OK("", "ALTER TABLE chat.messages DROP FOREIGN KEY in_room")
 	c.OK("", "INSERT INTO chat.messages (id, room) VALUES (9, 404)")
 	withOrphan := export()
-	runJob("BACKUP DATABASE TO STORAGE 'local' PATH 'orphan'", "completed")
+	runJob(f, "BACKUP DATABASE TO STORAGE 'local' PATH 'orphan'", "completed")
 	c.OK("", "DELETE FROM chat.messages WHERE id = 9")
 	admin.OK("", "ALTER TABLE chat.messages ADD FOREIGN KEY (room) REFERENCES rooms (id)")
-	runJob("IMPORT USER DATA FROM '"+withOrphan+"' AS 'carol'", "FOREIGN_KEY_VIOLATION")
-	runJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'orphan'", "FOREIGN_KEY_VIOLATION")
+	runJob(f, "IMPORT USER DATA FROM '"+withOrphan+"' AS 'carol'", "FOREIGN_KEY_VIOLATION")
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local' PATH 'orphan'", "FOREIGN_KEY_VIOLATION")
 	c.OK("0", countOrphans)
 
 	c.OK("", "UPDATE chat.rooms SET pinned = NULL; DELETE FROM chat.messages; DELETE FROM chat.rooms")
-	runJob("RESTORE USER 'alice' FROM STORAGE 'local' PATH 'valid'", "completed")
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local' PATH 'valid'", "completed")
 	c.OK("1,2", "SELECT id FROM chat.messages")
 
-	runJob("RESTORE NAMESPACE chat AS copy FROM STORAGE 'local' PATH 'valid'", "completed")
+	runJob(f, "RESTORE NAMESPACE chat AS copy FROM STORAGE 'local' PATH 'valid'", "completed")
 	c.OK("2", "INSERT INTO chat.rooms (title) VALUES ('only in chat') RETURNING id")
 	c.Refused(fault.ForeignKeyViolation, "INSERT INTO copy.messages (room) VALUES (2)")
 	c.OK("2", "INSERT INTO copy.rooms (title) VALUES ('next') RETURNING id")
+}
+
+// The rows take more than one command, so the shard cannot check their keys.
+func TestForeignKey_largeRestoreLeavesNoOrphans(t *testing.T) {
+	f := openChat(t, "RESTRICT")
+	admin, c := f.Client(root), f.Client(alice)
+	admin.OK("", "ALTER TABLE chat.messages DROP FOREIGN KEY in_room")
+	c.OK("", "INSERT INTO chat.messages (room) VALUES (1)")
+	for range 18 {
+		c.OK("", "INSERT INTO chat.rooms (title) VALUES (REPEAT('x', 1000000))")
+	}
+	runJob(f, "BACKUP DATABASE TO STORAGE 'local' PATH 'valid'", "completed")
+	c.OK("", "INSERT INTO chat.messages (room) VALUES (404)")
+	runJob(f, "BACKUP DATABASE TO STORAGE 'local' PATH 'orphan'", "completed")
+	c.OK("", "DELETE FROM chat.messages; DELETE FROM chat.rooms WHERE id < 10; DELETE FROM chat.rooms")
+	admin.OK("", "ALTER TABLE chat.messages ADD FOREIGN KEY (room) REFERENCES rooms (id)")
+
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local' PATH 'orphan'", "FOREIGN_KEY_VIOLATION")
+	c.OK("0", "SELECT COUNT(*) FROM chat.rooms")
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local' PATH 'valid'", "19 rows written")
+	c.OK("0", countOrphans)
+}
+
+func TestRestoreUser_afterRewrites(t *testing.T) {
+	f := openChat(t, "RESTRICT")
+	admin, c := f.Client(root), f.Client(alice)
+	admin.OK("", "ALTER TABLE chat.rooms ADD size INT AS (LENGTH(title))")
+	c.OK("", "INSERT INTO chat.rooms (id, title) VALUES (-1, 'a'), (300, 'abc'); INSERT INTO chat.messages (room) VALUES (300)")
+	runJob(f, "BACKUP DATABASE TO STORAGE 'local'", "completed")
+	c.OK("", "DELETE FROM chat.messages; DELETE FROM chat.rooms WHERE id = 300")
+	admin.OK("", "ALTER TABLE chat.rooms MODIFY id BIGINT AUTO_INCREMENT, MODIFY size TINYINT AS (10 * LENGTH(title)), "+
+		"ADD loud VARCHAR(9) AS (UPPER(title)) NOT NULL UNIQUE")
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local'", "2 rows written, 0 deleted")
+	c.OK("330", "SELECT id + size FROM chat.rooms WHERE loud = 'ABC'")
+	c.OK("0", countOrphans)
+
+	c.OK("", "UPDATE chat.rooms SET title = 'b' WHERE id = 300")
+	admin.OK("", "ALTER TABLE chat.rooms MODIFY size TINYINT AS (100 * LENGTH(title))")
+	runJob(f, "RESTORE USER 'alice' FROM STORAGE 'local'", "the row with id = 300 in the backup does not fit")
+}
+
+// On a single server, the transaction's view is older than the catalogue.
+func TestRewrite_allOwnersInATransaction(t *testing.T) {
+	f := openChat(t, "RESTRICT")
+	admin := f.Client(root)
+	f.Client(alice).OK("", "INSERT INTO chat.rooms (title) VALUES ('a')")
+	admin.OK("", "ALTER TABLE chat.rooms ADD size INT AS (LENGTH(title))")
+	admin.OK("0", "BEGIN; SELECT COUNT(*) FROM chat.rooms")
+	f.Client(root).OK("", "CREATE TABLE chat.other (id INT PRIMARY KEY)")
+	admin.OK("1", "SELECT size FROM chat.*.rooms")
+}
+
+func TestAuthor_isNeitherCascadedNorCopied(t *testing.T) {
+	f := openChat(t, "RESTRICT")
+	admin, c := f.Client(root), f.Client(alice)
+	admin.OK("", `CREATE TABLE chat.members (name TEXT COLLATE utf8mb4_0900_bin PRIMARY KEY);
+		ALTER TABLE chat.messages ADD FOREIGN KEY (sender) REFERENCES members (name) ON UPDATE CASCADE ON DELETE SET NULL`)
+	c.OK("", "INSERT INTO chat.members VALUES ('alice'); INSERT INTO chat.messages () VALUES ()")
+	for _, sql := range []string{"UPDATE chat.members SET name = 'bob'", "DELETE FROM chat.members"} {
+		if _, err := f.DB.Query(t.Context(), alice, sql); !fault.Is(err, fault.PermissionDenied) ||
+			!strings.Contains(err.Error(), "messages_ibfk_1 would change the AUTHOR column") {
+			t.Errorf("%s: %v", sql, err)
+		}
+	}
+	admin.Refused(fault.Unsupported, "ALTER TABLE chat.messages ADD signature TEXT AS (CONCAT('by ', sender))")
+}
+
+func TestForeignKey_warnsOfOneAuthorColumn(t *testing.T) {
+	f := openChat(t, "RESTRICT")
+	f.Run(root, "CREATE TABLE chat.members (name TEXT PRIMARY KEY) WITH (AUTHOR = 'name')")
+	const child = " (id INT PRIMARY KEY, who TEXT COLLATE utf8mb4_0900_bin REFERENCES members (name))"
+	if got := f.Run(root, "CREATE TABLE chat.mentions"+child).Warnings; !strings.Contains(fmt.Sprint(got), "ERASE USER") {
+		t.Errorf("a key to an AUTHOR column has the warnings %q", got)
+	}
+	if got := f.Run(root, "CREATE TABLE chat.notes"+child+" WITH (AUTHOR = 'who')").Warnings; len(got) > 0 {
+		t.Errorf("a key between AUTHOR columns has the warnings %q", got)
+	}
 }
 
 func TestForeignKey_checksOff(t *testing.T) {

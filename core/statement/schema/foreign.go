@@ -77,8 +77,16 @@ func (s *steps) checkParent(c *statement.Call, before, next *ddl.Table, k *ddl.F
 			k.ParentColumns = append(k.ParentColumns, parent.Columns[i].Name)
 		}
 	}
-	if _, err := ddl.NewLink(next, k, parent); err != nil || !isNew {
+	link, err := ddl.NewLink(next, k, parent)
+	if err != nil || !isNew {
 		return err
+	}
+	for i, at := range link.ChildColumns {
+		if (at == next.AuthorColumn()) != (link.ParentColumns[i] == parent.AuthorColumn()) {
+			warn(c, fmt.Sprintf("foreign key %s has an AUTHOR column on only one side; ERASE USER "+
+				"replaces the id in that column, which leaves rows of %s without a parent", k.Name,
+				next.FullName()))
+		}
 	}
 	if parent.Kind != next.Kind {
 		warn(c, fmt.Sprintf("foreign key %s refers to the SHARED table %s, so it is checked only when "+

@@ -95,6 +95,10 @@ func (s *steps) planRenames(ctx context.Context, c *statement.Call, n *ast.Renam
 			return nil, nil, err
 		}
 		t := tables[catalog.TableKey(ns, r.From.Name)]
+		if v := cat.View(ns, r.From.Name); v != nil && rights.MaySeeView(v) {
+			return nil, nil, fault.New(fault.Unsupported, "%s is a view, which cannot be renamed; "+
+				"create it with the new name, then drop it", v.FullName())
+		}
 		if t == nil || !rights.MaySee(t) {
 			return nil, nil, cat.Missing(ns, string(r.From.Name))
 		}

@@ -110,8 +110,13 @@ func (r *rewriteRun) awaitJob(ctx context.Context, c *statement.Call, t *ddl.Tab
 	if err != nil {
 		return r.undoIfFailed(ctx, err)
 	}
-	if record, err = r.Jobs.Wait(ctx, record.ID); err != nil {
-		return err // the job goes on after the restart, or on the next leader
+	id := record.ID
+	if record, err = r.Jobs.Wait(ctx, id); fault.Is(err, fault.ShuttingDown) {
+		return fault.New(fault.ShuttingDown, "the server that was changing table %s is stopping or is "+
+			"no longer the leader, but the change will continue; run WAIT FOR JOB '%s' for its result",
+			t.FullName(), id)
+	} else if err != nil {
+		return err
 	}
 	select {
 	case o := <-outcome:

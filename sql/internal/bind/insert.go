@@ -82,8 +82,9 @@ func (b *binder) checkRowWidth(row, got, want int) bool {
 func (b *binder) insertRows(rows [][]syntax.Expr, w *rel.Write, t *rel.Table) {
 	s := &scope{clause: "VALUES"}
 	w.Rows = make([][]*expr.Expr, len(rows))
+	allDefaults := !slices.ContainsFunc(rows, func(row []syntax.Expr) bool { return len(row) > 0 })
 	for i, row := range rows {
-		if (len(row) > 0 || len(rows) > 1) && !b.checkRowWidth(i, len(row), len(w.Columns)) {
+		if !allDefaults && !b.checkRowWidth(i, len(row), len(w.Columns)) {
 			return
 		}
 		for j, e := range row {

@@ -24,14 +24,16 @@ import (
 //     that gave up a key, and only then changes them, so that parents can exchange their keys.
 //     Those changes start the next wave.
 //  2. Each key that a row gained or gave up is checked in the resulting state: a parent has it, or
-//     no child refers to it.
+//     no child refers to it. A key that restricts must have no children even if another row has
+//     taken it, because they would get another parent.
 //
 // So the order of rows within a statement does not matter. The checks read the statement's
 // snapshot. The writes carry the same conditions to the shard, which checks them again when it
 // applies the command; see docs/adr/0051-foreign-keys.md.
 //
-// The actions and checks ignore grants, policies and AUTHOR columns: they are part of the schema,
-// and a child that the caller may not touch must not become an orphan.
+// The actions and checks ignore grants, policies and who wrote a row: they are part of the schema,
+// and a child that the caller may not touch must not become an orphan. An action that would change
+// an AUTHOR column fails instead.
 
 // maxCascadeDepth bounds the waves, since updates can cascade in a cycle.
 const maxCascadeDepth = 100
@@ -116,8 +118,21 @@ func (w *writer) noteKeyChanges(old, next, movedTo []value.Value) {
 		}
 	}
 	for _, l := range w.links.Children {
-		note(&w.keys.released, l, l.Released(old, next))
+		key := l.Released(old, next)
+		if key == nil && cascadesSpelling(l, old, next) {
+			key = l.ParentKey(old)
+		}
+		note(&w.keys.released, l, key)
 	}
+}
+
+// cascadesSpelling reports whether the children of a parent row that keeps its key have to take
+// its new values, as when 'ann' becomes 'Ann' in a column that ignores case.
+func cascadesSpelling(l *ddl.Link, old, next []value.Value) bool {
+	if old == nil || next == nil || l.ChildOnly || l.Key.Unverified || l.Key.OnUpdate != ddl.Cascade {
+		return false
+	}
+	return slices.ContainsFunc(l.ParentColumns, func(i int) bool { return old[i] != next[i] })
 }
 
 // enforceKeys runs the referential actions, and then checks all keys that the statement changed.
@@ -139,10 +154,10 @@ func (s *statement) enforceKeys() (err error) {
 			return err
 		}
 	}
-	if c, err := s.firstOrphan(k.released); c != nil || err != nil {
+	if c, err := s.firstOrphan(k.released, true); c != nil || err != nil {
 		return s.keyError(c, err, true)
 	}
-	c, err := s.firstOrphan(k.gained)
+	c, err := s.firstOrphan(k.gained, false)
 	return s.keyError(c, err, false)
 }
 
@@ -160,14 +175,17 @@ func (s *statement) keyError(c *keyChange, err error, released bool) error {
 	return missing
 }
 
-// firstOrphan returns the first change whose key a child refers to although no parent has it.
-func (s *statement) firstOrphan(changes []keyChange) (*keyChange, error) {
+// firstOrphan returns the first change whose key a child refers to although no parent has it, or
+// although its parent has released it and the key restricts.
+func (s *statement) firstOrphan(changes []keyChange, released bool) (*keyChange, error) {
 	for i := 0; i < len(changes) && s.x.Tick(); i++ {
 		c := &changes[i]
-		if found, err := s.hasParent(c); err != nil {
-			return nil, err
-		} else if found {
-			continue
+		if !released || c.action() != "" {
+			if found, err := s.hasParent(c); err != nil {
+				return nil, err
+			} else if found {
+				continue
+			}
 		}
 		if c.link.ChildOnly {
 			return c, nil
@@ -320,7 +338,12 @@ func (w *writer) applyAction(c *keyChange, pk []byte, old *storedRow, moved *mov
 	if err := w.generate(next); err != nil {
 		return err
 	}
-	if err := cmp.Or(w.checkSameAuthor(before, next), w.checkRow(next)); err != nil || old == nil {
+	if w.checkSameAuthor(before, next) != nil {
+		return fault.New(fault.PermissionDenied, "foreign key %s would change the AUTHOR column %s of "+
+			"table %s, which nobody may change; delete the rows that refer to this one first",
+			c.link.Key.Name, w.def.Columns[w.author].Name, w.def.FullName())
+	}
+	if err := w.checkRow(next); err != nil || old == nil {
 		return err
 	}
 	if !bytes.Equal(w.def.KeyOf(next), pk) {

@@ -27,5 +27,5 @@ func (w *writer) generate(vals []value.Value) error {
 
 func errGenerated(c *ddl.Column) error {
 	return fault.New(fault.InvalidSQL, "column %s is generated and cannot be assigned; omit it, or "+
-		"write DEFAULT", c.Name)
+		"write DEFAULT", c.Name).WithMySQL(fault.MySQLGeneratedColumnValue)
 }
