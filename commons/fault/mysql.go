@@ -36,6 +36,7 @@ const (
 	MySQLUnknownTable          MySQLNumber = 1146
 	MySQLPacketTooLarge        MySQLNumber = 1153
 	MySQLPacketsOutOfOrder     MySQLNumber = 1156
+	MySQLTooManyRows           MySQLNumber = 1172
 	MySQLUnknownVariable       MySQLNumber = 1193
 	MySQLLockWaitTimeout       MySQLNumber = 1205
 	MySQLWrongArguments        MySQLNumber = 1210
@@ -48,6 +49,7 @@ const (
 	MySQLAuthNotSupported      MySQLNumber = 1251
 	MySQLOutOfRange            MySQLNumber = 1264
 	MySQLTemporaryError        MySQLNumber = 1297
+	MySQLUnknownTimeZone       MySQLNumber = 1298
 	MySQLUnknownSavepoint      MySQLNumber = 1305
 	MySQLInterrupted           MySQLNumber = 1317
 	MySQLInvalidView           MySQLNumber = 1356
@@ -64,6 +66,8 @@ const (
 	MySQLDuplicateForeignKey   MySQLNumber = 1826
 	MySQLMalformedPacket       MySQLNumber = 1835
 	MySQLQueryTimeout          MySQLNumber = 3024
+	MySQLWrongLockName         MySQLNumber = 3057
+	MySQLNamedLockDeadlock     MySQLNumber = 3058
 	MySQLGeneratedColumnValue  MySQLNumber = 3105
 	MySQLAccountLocked         MySQLNumber = 3118
 	MySQLInsecureTransport     MySQLNumber = 3159
@@ -180,7 +184,8 @@ func (n MySQLNumber) SQLState() string {
 		return "40001"
 	case MySQLUnknownDatabase, MySQLDuplicateIndex, MySQLSyntax, MySQLEmptyQuery,
 		MySQLDropUnknownKey, MySQLResultTooBig, MySQLTableAccessDenied, MySQLUserLimit,
-		MySQLWrongVariableValue, MySQLNotSupported, MySQLUnknownSavepoint, MySQLTooManyStatements:
+		MySQLWrongVariableValue, MySQLNotSupported, MySQLUnknownSavepoint, MySQLTooManyStatements,
+		MySQLTooManyRows, MySQLWrongLockName:
 		return "42000"
 	case MySQLTableExists:
 		return "42S01"

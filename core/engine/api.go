@@ -33,7 +33,7 @@ import (
 // forwarded to a node that can run them.
 func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sink) error {
 	if req.Attached == nil { // a form was counted as an upload
-		if err := e.CountRequest(id); err != nil {
+		if err := e.CountRequest(id); err != nil && !req.Session.EndsTransaction(req.SQL) {
 			e.exec.Refuse(fault.CodeOf(err))
 			return err
 		}

@@ -32,6 +32,15 @@ func testClusterMySQLSessions(t *testing.T) {
 	finish()
 	transferConcurrently([]*sessionClient{a, b, connect(home), connect(second)}, 5)
 	a.ok("32,40,1", "SELECT n FROM t WHERE id <= 2; SELECT GET_LOCK('m', 0)")
+
+	// A cancelled statement leaves its transaction open on the other node.
+	b.ok("", "BEGIN; UPDATE t SET n = 0 WHERE id = 1; SET max_execution_time = 100")
+	b.fails(fault.MySQLQueryTimeout, "SELECT GET_LOCK('m', 30)")
+	b.ok("0", "SET max_execution_time = 0; SELECT n FROM t WHERE id = 1; ROLLBACK")
+
+	for _, user := range []string{"alice", "u1", "u2", "u3", "u4"} {
+		service.ok("1,1", "BEGIN; SET kalam_user = '"+user+"'; SELECT GET_LOCK('job', 0); COMMIT; SELECT RELEASE_LOCK('job')")
+	}
 	finish = blocked(t, ns.engine(home), func() { b.ok("1", "SELECT GET_LOCK('m', 30)") })
 	a.Close()
 	finish()

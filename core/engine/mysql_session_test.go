@@ -118,10 +118,13 @@ func TestMySQLSession_variables(t *testing.T) {
 	c.ok("5 two 3", "SELECT @p, @q, ?", 3)
 	c.fails(fault.MySQLWrongVariableValue, "SET @p = 6, autocommit = 2")
 	c.ok("5", "SELECT @p")
-	for _, sql := range []string{"SET NAMES latin1", "SET sql_mode = 'PIPES_AS_CONCAT'", "SET time_zone = 'Nowhere'",
+	for _, sql := range []string{"SET NAMES latin1", "SET sql_mode = 'PIPES_AS_CONCAT'",
 		"SET sql_safe_updates = 1", "SET version = '9'"} {
 		c.fails(fault.MySQLWrongVariableValue, sql)
 	}
+	c.fails(fault.MySQLUnknownTimeZone, "SET time_zone = 'Nowhere'")
+	c.fails(fault.MySQLTooManyRows, "SELECT n INTO @p FROM t")
+	c.fails(fault.MySQLWrongLockName, "SELECT GET_LOCK('', 0)")
 	c.fails(fault.MySQLNotSupported, "SET GLOBAL autocommit = 0")
 	c.fails(fault.MySQLNotSupported, "SELECT @p := 1")
 	c.fails(fault.MySQLUserLimit, "SET @big = REPEAT('x', 2000000)")
@@ -149,6 +152,7 @@ func TestMySQLSession_timeZone(t *testing.T) {
 	paris.ok("2", "SELECT id FROM e WHERE at = (SELECT MAX(at) FROM e) AND UNIX_TIMESTAMP(at) = UNIX_TIMESTAMP()")
 	paris.ok("2026-07-02T01:00:00Z 1", "SELECT at, COUNT(*) FROM e GROUP BY at ORDER BY at DESC LIMIT 1")
 	paris.ok("0", "SELECT UNIX_TIMESTAMP('1970-01-01 01:00:00')")
+	paris.ok("8", "INSERT INTO e (id, wall) VALUES (4, '2026-01-01 12:00:00+05:00'); SELECT HOUR(wall) FROM e WHERE id = 4")
 }
 
 func TestMySQLSession_transactions(t *testing.T) {
@@ -181,6 +185,8 @@ func TestMySQLSession_transactions(t *testing.T) {
 	dba := connectMySQL(t, f.DB, enginetest.Root)
 	dba.ok("1", "BEGIN; INSERT INTO t (n) VALUES (1); CREATE TABLE u (id INT PRIMARY KEY); ROLLBACK; SELECT n FROM t")
 	dba.ok("true", "DROP DATABASE app; SELECT DATABASE() IS NULL")
+	dba.fails(fault.MySQLNoDatabase, "SELECT * FROM t")
+	dba.fails(fault.MySQLNoDatabase, "CREATE TABLE u (id INT PRIMARY KEY)")
 }
 
 func TestMySQLSession_transactionTimeout(t *testing.T) {

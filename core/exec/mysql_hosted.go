@@ -167,6 +167,10 @@ const maxSessionLocks = 4096
 var errTooManySessionLocks = fault.New(fault.QuotaExceeded,
 	"a session can hold at most %d named locks and table locks; release some", maxSessionLocks)
 
+var errNamedLockDeadlock = fault.New(fault.InUse, "waiting for the named lock would cause a "+
+	"deadlock; release your locks or roll back, and try again").
+	WithMySQL(fault.MySQLNamedLockDeadlock)
+
 // namedLocks implements result.NamedLocks for one statement.
 type namedLocks run
 
@@ -202,10 +206,13 @@ func (n *namedLocks) Acquire(ctx context.Context, name string, timeout time.Dura
 			timeout = 2 * n.x.limits.StatementTimeout // so that the statement times out first
 		}
 		fair.Pause(ctx)
-		if err := locks.holder.Wait(ctx, req, timeout); errors.Is(err, locktable.ErrTimeout) {
+		switch err := locks.holder.Wait(ctx, req, timeout); {
+		case errors.Is(err, locktable.ErrTimeout):
 			return false, nil
-		} else if err != nil {
-			return false, lockError(err)
+		case errors.Is(err, locktable.ErrDeadlock):
+			return false, errNamedLockDeadlock
+		case err != nil:
+			return false, err
 		}
 	}
 	if locks.named == nil {
@@ -215,9 +222,14 @@ func (n *namedLocks) Acquire(ctx context.Context, name string, timeout time.Dura
 	return true, nil
 }
 
-// Release implements result.NamedLocks.
+// Release implements result.NamedLocks. If the session doesn't hold the current owner's lock of
+// that name, it releases another owner's: programs release a lock after the COMMIT that has ended
+// their kalam_user.
 func (n *namedLocks) Release(name string) bool {
 	locks, key := n.session.locks, n.key(name)
+	if locks.named[key] == 0 {
+		key = locks.anyNamed(key)
+	}
 	count := locks.named[key]
 	if locks.named[key] > 1 {
 		locks.named[key]--
@@ -228,19 +240,26 @@ func (n *namedLocks) Release(name string) bool {
 	return count > 0
 }
 
-// ReleaseAll implements result.NamedLocks. It releases the locks of the current owner only, since
-// those of others may be on other nodes.
-func (n *namedLocks) ReleaseAll() (released int) {
-	locks, owner := n.session.locks, n.id.Owner()
-	for key, count := range locks.named {
-		if key.Owner == owner {
-			released += count
-			delete(locks.named, key)
+// anyNamed returns a held lock with the name of key, that of the first owner if there are several.
+// It returns key if there is none.
+func (s *sessionLocks) anyNamed(key locktable.Key) locktable.Key {
+	found := false
+	for held := range s.named {
+		if held.Name == key.Name && (!found || held.Owner < key.Owner) {
+			key, found = held, true
 		}
 	}
-	locks.holder.Release(func(key locktable.Key) bool {
-		return key.Kind == locktable.Named && key.Owner == owner
-	})
+	return key
+}
+
+// ReleaseAll implements result.NamedLocks. It releases the locks of all owners.
+func (n *namedLocks) ReleaseAll() (released int) {
+	locks := n.session.locks
+	for _, count := range locks.named {
+		released += count
+	}
+	locks.named = nil
+	locks.holder.Release(func(key locktable.Key) bool { return key.Kind == locktable.Named })
 	return released
 }
 

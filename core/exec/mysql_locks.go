@@ -30,6 +30,9 @@ import (
 //     lock was released meanwhile, it checks that what it has newly locked is unchanged, and
 //     starts over if not.
 //
+// A plan doesn't see the uncommitted rows of others. So a lookup of a complete primary or unique
+// key also waits in step 1 if that key is locked, since the row may be about to match.
+//
 // It keeps its locks when it starts over, so no row makes it start over twice.
 //
 // Invariant: when a statement ends, its transaction has the newest version of each row that it has
@@ -50,6 +53,10 @@ var errPlanAgain = fault.New(fault.Internal, "the statement must be planned agai
 var errNoWait = fault.New(fault.InUse,
 	"a row is locked by another transaction, and the statement has NOWAIT").
 	WithMySQL(fault.MySQLLockNoWait)
+
+// A lock of LOCK TABLES has no time limit, and would outlast its holder's membership.
+var errLocksGroup = fault.New(fault.PermissionDenied, "role user may not use LOCK TABLES on a "+
+	"group's rows; use a transaction, or mysqldump --single-transaction")
 
 // statementLocks takes the locks for one attempt of a statement.
 type statementLocks struct {
@@ -78,6 +85,7 @@ type usedTable struct {
 	opened            bool // the plan names it
 	checked, writable bool
 	hasIntent         bool
+	hasDefinition     bool
 }
 
 // lockedRow is a row or a unique index entry, as the statement saw it.
@@ -126,6 +134,11 @@ func (l *statementLocks) adjust(env *result.Env, rights *access.Rights) {
 		env.LockRow = l.lockScanned
 	case l.traits.UsesNamedLocks && r.st.Kind == dialect.Select:
 		env.NamedLocks = (*namedLocks)(r)
+	case r.st.Kind == dialect.Insert: // for ON DUPLICATE KEY UPDATE
+		env.LockRow = l.lockScanned
+	}
+	if (l.traits.LocksRows || r.st.Kind.Info().Class == dialect.Write) && !l.traits.SkipLocked {
+		env.AwaitKey = l.awaitKey
 	}
 	if r.req.Hosted.TableLock != 0 {
 		audit := rights.Seen
@@ -162,6 +175,25 @@ func (t *usedTable) request(kind locktable.Kind, name []byte, mode locktable.Mod
 	return locktable.Request{Key: key, Mode: mode}
 }
 
+func (r *lockedRow) request(mode locktable.Mode) locktable.Request {
+	switch t := r.table; {
+	case r.isParentKey:
+		return t.request(locktable.ParentKey, r.pk, mode)
+	case r.entry != nil:
+		return t.request(locktable.UniqueEntry, r.entry.Key(t.owner, nil), mode)
+	default:
+		return t.request(locktable.Row, r.pk, mode)
+	}
+}
+
+// rowMode returns the mode in which the statement locks the rows that it finds.
+func (l *statementLocks) rowMode() locktable.Mode {
+	if l.traits.LocksRows && !l.traits.Exclusive {
+		return locktable.Shared
+	}
+	return locktable.Exclusive
+}
+
 // try locks a row or an index entry. If that is not possible now, it returns what to wait for.
 func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Request {
 	t := r.table
@@ -171,12 +203,7 @@ func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Reques
 			return new(intent)
 		}
 	}
-	req := t.request(locktable.Row, r.pk, mode)
-	if r.isParentKey {
-		req.Key.Kind = locktable.ParentKey
-	} else if r.entry != nil {
-		req = t.request(locktable.UniqueEntry, r.entry.Key(t.owner, nil), mode)
-	}
+	req := r.request(mode)
 	switch l.holder.Try(req) {
 	case locktable.Blocked:
 		return new(req)
@@ -200,12 +227,9 @@ func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []by
 		return false, fault.New(fault.PayloadTooLarge, "the statement would lock more than %d rows "+
 			"(limits.transaction_rows); narrow its condition, or use LOCK TABLES", most)
 	}
-	read, mode := lockedRow{table: l.use(def, owner), pk: bytes.Clone(pk), seq: seq}, locktable.Shared
-	if l.traits.Exclusive {
-		mode = locktable.Exclusive
-	}
+	read := lockedRow{table: l.use(def, owner), pk: bytes.Clone(pk), seq: seq}
 	if l.mayLock(read.table) {
-		switch blocked := l.try(read, mode); {
+		switch blocked := l.try(read, l.rowMode()); {
 		case blocked == nil:
 		case l.traits.SkipLocked:
 			return false, nil
@@ -217,6 +241,22 @@ func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []by
 	}
 	l.reads = append(l.reads, read)
 	return true, nil
+}
+
+// awaitKey is result.Env.AwaitKey. It locks the key only if it has to wait for it.
+func (l *statementLocks) awaitKey(def *ddl.Table, owner ident.UserID, index *ddl.Index, key []byte,
+) error {
+	wanted := lockedRow{table: l.use(def, owner), pk: key}
+	if index != nil {
+		wanted.entry = &row.Entry{Index: index.ID, Unique: true, Columns: key}
+	}
+	switch {
+	case !l.holder.IsBlocked(wanted.request(locktable.Shared)) || !l.mayLock(wanted.table):
+		return nil
+	case l.traits.NoWait:
+		return errNoWait
+	}
+	return l.startOver(l.try(wanted, l.rowMode()))
 }
 
 // lockQuery takes the locks of a planned query, and returns its rows. It reads those of a locking
@@ -250,6 +290,12 @@ func (l *statementLocks) lockQuery(ctx context.Context, s *reading.State, rows r
 func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
 	if l == nil {
 		return nil
+	}
+	if l.planAgain { // an earlier plan of this attempt met a lock
+		return errPlanAgain
+	}
+	if err := l.lockDefinitions(writes); err != nil {
+		return err
 	}
 	if err := l.lockTables(); err != nil {
 		return err
@@ -296,6 +342,10 @@ func (l *statementLocks) lockTables() error {
 					"you may not lock %s for writing, because you may not write to it", t.def.FullName())
 			}
 			continue
+		}
+		if _, ofGroup := t.owner.Group(); ofGroup && opts.KeepTableLock &&
+			l.run.id.Role == ident.RoleUser {
+			return errLocksGroup
 		}
 		if _, held := l.holder.Counts(); opts.KeepTableLock && held >= maxSessionLocks {
 			return errTooManySessionLocks

@@ -119,19 +119,21 @@ func (m *mysqlRequest) runSessionStatement(ctx context.Context, st *dialect.Stat
 	case *ast.ShowVariables:
 		res, err = m.showVariables(ctx, n)
 	case *ast.SetVariables:
-		err = m.setVariables(ctx, n)
+		if err = m.setVariables(ctx, n); err != nil {
+			m.abortUnchosen(ctx, n)
+		}
 	case *ast.Do:
 		_, _, err = m.queryText(ctx, "SELECT "+n.Expressions, m.req.Params, 1)
 	case *ast.LockTables:
 		err = m.lockTables(ctx, n)
 	case *ast.UnlockTables:
 		if m.tablesLocked {
-			err = errors.Join(m.commit(ctx, nil), m.unlockTables(ctx))
+			err = errors.Join(m.commitImplicitly(ctx), m.unlockTables(ctx))
 		}
 	case *ast.MaintenanceHint:
-		if err = m.commit(ctx, nil); err == nil && n.Table != "" { // it must exist
+		if err = m.commitImplicitly(ctx); err == nil && n.Table != "" { // it must exist
 			_, _, err = m.queryText(ctx, tableProbe(n.Table), nil, 0)
-			err = errors.Join(err, m.commit(ctx, nil))
+			err = errors.Join(err, m.commitImplicitly(ctx))
 		}
 	default:
 		err = m.controlTransaction(ctx, st, res)

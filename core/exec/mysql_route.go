@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -61,7 +62,7 @@ func (m *mysqlRequest) execute(
 	ctx context.Context, st *dialect.Statement, params []value.Value, sink Sink,
 ) error {
 	traits, class := st.MySQL, st.Kind.Info().Class
-	if m.tx != nil && m.tx.aborted && traits.UsesTables {
+	if m.tx != nil && m.tx.aborted && (traits.UsesTables || takesLocks(traits)) {
 		return errAborted
 	}
 	out, err := m.prepare(ctx, st, sink)
@@ -71,7 +72,7 @@ func (m *mysqlRequest) execute(
 	out.req.Params = params
 	changesSchema := class == dialect.Schema || class == dialect.Account
 	if changesSchema {
-		if err := m.commit(ctx, nil); err != nil {
+		if err := m.commitImplicitly(ctx); err != nil {
 			return err
 		}
 	}
@@ -84,6 +85,13 @@ func (m *mysqlRequest) execute(
 	}
 	if m.currentModes().readOnly && (writes || changesSchema || traits.Exclusive) {
 		return errReadOnly
+	}
+	if class == dialect.Schema {
+		release, err := m.awaitWriters(ctx, st)
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	opts := hosting.Options{LockWait: m.lockWait}
 	switch {
@@ -99,6 +107,10 @@ func (m *mysqlRequest) execute(
 		return notInTransaction(err)
 	}
 	return m.runPlain(ctx, out) // it names the rows of an owner on another node
+}
+
+func takesLocks(traits *dialect.MySQLTraits) bool {
+	return traits.UsesNamedLocks && !traits.ReleasesLocks
 }
 
 // runPlain runs a statement outside the session's transaction, and without locks.
@@ -131,6 +143,10 @@ func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts hosting
 		return err
 	}
 	shard := m.homeShard(out)
+	if h := m.releasingHost(out.st, shard); h != nil {
+		_, err := m.runOn(ctx, h, out, opts)
+		return err
+	}
 	if home := m.homes[shard]; home != nil {
 		if !home.state.HoldsLocks { // which stay where they are if the leader changes
 			opts.Lead = shard
@@ -147,6 +163,21 @@ func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts hosting
 		}
 		return accepted, err
 	})
+}
+
+// releasingHost returns the host for a statement that only releases named locks, if the session
+// has none at the home of shard. It may have taken them for another owner.
+func (m *mysqlRequest) releasingHost(st *dialect.Statement, shard ident.ShardID) *host {
+	home := m.homes[shard]
+	if !st.MySQL.ReleasesLocks || st.MySQL.UsesTables || home != nil && home.state.HoldsLocks {
+		return nil
+	}
+	for _, node := range slices.Sorted(maps.Keys(m.hosts)) {
+		if h := m.hosts[node]; h.state.HoldsLocks {
+			return h
+		}
+	}
+	return nil
 }
 
 func (m *mysqlRequest) homeShard(out outgoing) ident.ShardID {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -129,6 +130,17 @@ func (s *Session) Reset() {
 		m.close()
 		m.init(s.x, m.opts, m.database)
 	}
+}
+
+// EndsTransaction reports whether sql is a plain COMMIT or ROLLBACK of a MySQL session's open
+// transaction. No limit on requests may refuse that, or a pool would get the connection back with
+// its locks and its kalam_group. s may be nil. Call it between requests.
+func (s *Session) EndsTransaction(sql string) bool {
+	if s == nil || s.mysql == nil || s.mysql.tx == nil {
+		return false
+	}
+	sql = strings.Trim(sql, "; \t\r\n")
+	return strings.EqualFold(sql, "COMMIT") || strings.EqualFold(sql, "ROLLBACK")
 }
 
 // mysqlSettings returns the settings for the next statement, or nil outside MySQL mode.

@@ -24,8 +24,8 @@ type mysqlTransaction struct {
 	actor    actor // SET kalam_user and kalam_group
 	host     *host // nil until it needs one
 
-	// aborted is set if the server rolled back a transaction that acted for somebody. Until the
-	// client ends it, statements fail; they would otherwise run on the caller's own rows.
+	// aborted is set if the server rolled back a transaction that acted for somebody, or was meant
+	// to. Until the client ends it, statements fail; they would otherwise use another owner's rows.
 	aborted bool
 }
 
@@ -36,7 +36,7 @@ type transactionModes struct {
 
 var (
 	errAborted = fault.New(fault.TransactionConflict, "the transaction was rolled back after an "+
-		"error, which also ended its kalam_user and kalam_group; send ROLLBACK and run it again")
+		"error, so it can't act for its kalam_user or kalam_group; send ROLLBACK and run it again")
 	errReadOnly = fault.New(fault.InvalidSQL, "the statement cannot run in a READ ONLY transaction").
 			WithMySQL(fault.MySQLReadOnlyTransaction)
 )
@@ -202,6 +202,19 @@ func (m *mysqlRequest) commit(ctx context.Context, res *Result) error {
 	return err
 }
 
+// commitImplicitly commits before a statement that can't be part of a transaction. If that
+// transaction acts for somebody, another one continues it with the same kalam_user and
+// kalam_group: the client has not ended it, and its next statements are still meant for them.
+func (m *mysqlRequest) commitImplicitly(ctx context.Context) error {
+	tx := m.tx
+	err := m.commit(ctx, nil)
+	if tx != nil && (tx.aborted || tx.actor != (actor{})) {
+		tx.host, tx.aborted = nil, err != nil
+		m.tx = tx
+	}
+	return err
+}
+
 // cleanupTime bounds a request that a host must get even if the client's request was cancelled.
 const cleanupTime = 5 * time.Second
 
@@ -231,6 +244,22 @@ func (m *mysqlRequest) abort(ctx context.Context) {
 	}
 }
 
+// abortUnchosen rolls back a transaction whose SET kalam_user or kalam_group has failed, so that a
+// client that ignores the error does not go on with the previous owner's rows.
+func (m *mysqlRequest) abortUnchosen(ctx context.Context, n *ast.SetVariables) {
+	if m.tx == nil && m.autocommit || !slices.ContainsFunc(n.Assignments, choosesForTransaction) {
+		return
+	}
+	aborted := &mysqlTransaction{transactionModes: m.currentModes(), aborted: true}
+	m.rollback(ctx)
+	m.tx = aborted
+}
+
+func choosesForTransaction(a ast.VariableAssignment) bool {
+	return (a.Name == variableUser || a.Name == variableGroup) &&
+		a.Scope != ast.ScopeUser && a.Scope != ast.ScopeSession
+}
+
 // tableProbe returns a query that opens a table or a view, and reads nothing.
 func tableProbe(name string) string { return "SELECT 1 FROM " + name + " LIMIT 0" }
 
@@ -240,7 +269,7 @@ func (m *mysqlRequest) lockTables(ctx context.Context, n *ast.LockTables) error 
 		return cmp.Compare(a.Name, b.Name)
 	})
 	probes := make([]outgoing, len(tables))
-	for i, t := range tables { // before the commit, which ends kalam_user
+	for i, t := range tables {
 		st, err := m.parseOwn(tableProbe(t.Name))
 		if err == nil {
 			probes[i], err = m.prepare(ctx, st, discard)
@@ -249,7 +278,7 @@ func (m *mysqlRequest) lockTables(ctx context.Context, n *ast.LockTables) error 
 			return err
 		}
 	}
-	if err := errors.Join(m.commit(ctx, nil), m.unlockTables(ctx)); err != nil {
+	if err := errors.Join(m.commitImplicitly(ctx), m.unlockTables(ctx)); err != nil {
 		return err
 	}
 	m.tablesLocked = true

@@ -347,7 +347,8 @@ func (m *mysqlRequest) selectInto(ctx context.Context, st *dialect.Statement) er
 		return fault.New(fault.InvalidSQL, "the query has %d columns, but INTO lists %d variables",
 			len(columns), len(names))
 	case len(rows) > 1:
-		return fault.New(fault.InvalidSQL, "SELECT ... INTO found more than one row; add LIMIT 1")
+		return fault.New(fault.InvalidSQL, "SELECT ... INTO found more than one row; add LIMIT 1").
+			WithMySQL(fault.MySQLTooManyRows)
 	case len(rows) == 0:
 		m.note(diagnostic{code: fault.MySQLUnknownError,
 			message: "SELECT ... INTO found no row, so its variables are unchanged"})

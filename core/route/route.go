@@ -139,6 +139,7 @@ func New(ctx context.Context, o Options) *Router {
 		o.Nodes.Handle(funcMore, r.giveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
 		o.Nodes.Handle(funcRunInSession, r.runInSession)
+		o.Nodes.Handle(funcInterrupt, r.interruptInSession)
 	}
 	return r
 }

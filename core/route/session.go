@@ -29,6 +29,7 @@ import (
 const (
 	funcSession      = "session"
 	funcRunInSession = "run_in_session"
+	funcInterrupt    = "interrupt_in_session"
 )
 
 // maxHostedSessions bounds the sessions that a node hosts for all other nodes.
@@ -72,9 +73,10 @@ func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
 	return out, nil
 }
 
-// sessionRequest are the arguments of funcRunInSession.
+// sessionRequest are the arguments of funcRunInSession. Those of funcInterrupt are the first two.
 type sessionRequest struct {
 	Session string           `json:"session"`
+	Number  uint64           `json:"number,omitempty"` // counts the session's requests from 1
 	Options *hosting.Options `json:"options,omitempty"`
 	Request json.RawMessage  `json:"request"` // as for funcRun
 }
@@ -90,6 +92,8 @@ type hostedSession struct {
 	life    context.Context // of the call that keeps it open
 	mu      sync.Mutex      // held while a request runs, and while the session is closed
 	session *exec.Session
+
+	interrupts interrupts
 }
 
 // hostSession keeps a session open until the call ends. It is a remote.Handler.
@@ -153,9 +157,12 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(hosted.life, cancel)()
+	requestCtx, done := hosted.interrupts.begin(ctx, args.Number)
+	defer done()
 	req.Session, req.Hosted = hosted.session, args.Options
 	err = r.guarded(func() error {
-		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
+		return r.opts.Here.Run(requestCtx, id, req,
+			func(res *exec.Result) error { return s.result(requestCtx, res) })
 	})
 	reply := &sessionReply{State: hosted.session.HostState(), Elsewhere: elsewhere(err)}
 	if reply.Elsewhere != nil {
@@ -190,6 +197,7 @@ type remoteSession struct {
 	node   cluster.Node
 	id     string
 	cancel context.CancelFunc // ends the call that keeps it open
+	sent   uint64             // the number of its latest request
 }
 
 // OpenSession implements exec.SessionRouter.
@@ -238,18 +246,23 @@ func (s *remoteSession) Close() { s.cancel() }
 func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) (hosting.State, error) {
+	s.sent++
 	c, err := callOf(id, &req)
 	if err == nil {
 		c.Func = funcRunInSession
-		c.Args, err = json.Marshal(sessionRequest{Session: s.id, Options: req.Hosted, Request: c.Args})
+		c.Args, err = json.Marshal(sessionRequest{
+			Session: s.id, Number: s.sent, Options: req.Hosted, Request: c.Args,
+		})
 	}
 	if err != nil {
 		return hosting.State{Lost: true, NotRun: true}, err
 	}
 	s.router.sent.Add(1)
+	callCtx, endCall := s.interruptible(ctx)
+	defer endCall()
 	var lost error
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
-		lost = s.router.opts.Wire.Call(ctx, s.node, c, func(step *remote.Step) error {
+		lost = s.router.opts.Wire.Call(callCtx, s.node, c, func(step *remote.Step) error {
 			if !yield(step) {
 				return errEnough
 			}
@@ -280,6 +293,8 @@ func (s *remoteSession) Run(
 		err = reply.Elsewhere
 	case err == nil:
 		err = refused
+	case ctx.Err() != nil && fault.Is(err, fault.Cancelled):
+		err = ctx.Err() // which may be a timeout
 	}
 	return reply.State, err
 }

@@ -87,7 +87,8 @@ func (c *Call) In(named ident.NamespaceID) (ident.NamespaceID, error) {
 	}
 	if c.Namespace == "" {
 		return "", fault.New(fault.InvalidSQL,
-			"no namespace is selected; use namespace.table, or run USE first")
+			"no namespace is selected; use namespace.table, or run USE first").
+			WithMySQL(fault.MySQLNoDatabase)
 	}
 	return c.Namespace, nil
 }

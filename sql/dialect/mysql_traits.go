@@ -19,6 +19,7 @@ type MySQLTraits struct {
 
 	UsesTables     bool // false for a SELECT without FROM
 	UsesNamedLocks bool // it calls GET_LOCK or a related function
+	ReleasesLocks  bool // it calls RELEASE_LOCK or RELEASE_ALL_LOCKS, and no related function
 	HasLimit       bool // outside parentheses
 
 	// LocksRows is set if there is a locking clause, which Statement.Text has as plain FOR UPDATE.
@@ -73,8 +74,7 @@ func (p *parser) inspect(st *Statement, source string) error {
 		case p.lockingClause(t, traits):
 			replace(first, "FOR UPDATE")
 		case p.peek().Kind == LeftParen:
-			traits.UsesNamedLocks = traits.UsesNamedLocks || slices.ContainsFunc(namedLockFunctions,
-				func(name string) bool { return t.Is(p.src, name) })
+			p.noteCall(t, traits)
 		}
 	}
 	if text.Len() > 0 {
@@ -83,6 +83,17 @@ func (p *parser) inspect(st *Statement, source string) error {
 	slices.Sort(traits.Variables)
 	traits.Variables = slices.Compact(traits.Variables)
 	return nil
+}
+
+// noteCall updates traits for a call of the given function.
+func (p *parser) noteCall(function Token, traits *MySQLTraits) {
+	for _, name := range namedLockFunctions {
+		if function.Is(p.src, name) {
+			traits.ReleasesLocks = strings.HasPrefix(name, "RELEASE_") &&
+				(traits.ReleasesLocks || !traits.UsesNamedLocks)
+			traits.UsesNamedLocks = true
+		}
+	}
 }
 
 func (p *parser) intoVariables(traits *MySQLTraits) error {

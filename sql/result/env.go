@@ -85,6 +85,10 @@ type Env struct {
 	// LockRow, if set, is called instead of Lock, and only for stored rows that pass the filters
 	// on their table. If it returns false, the row is skipped. It must not retain pk.
 	LockRow func(t *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) (bool, error)
+	// AwaitKey, if set, is called when a write or a locking read looks up a primary key, or a key of
+	// the given unique index. It fails if another transaction is changing that key's row, which
+	// may not be visible yet. It must not retain key.
+	AwaitKey func(t *ddl.Table, owner ident.UserID, index *ddl.Index, key []byte) error
 	// NamedLocks implements GET_LOCK and the related functions; nil refuses them.
 	NamedLocks NamedLocks
 }

@@ -37,6 +37,7 @@ const (
 	ParentKey  // a value that a foreign key refers to
 	WholeTable // one owner's rows of a table
 	Named
+	Definition // a table's definition, for all owners
 )
 
 // Mode is the strength of a lock. Two holders can have a lock together if both have it only as
@@ -138,6 +139,14 @@ func (h *Holder) Try(req Request) Outcome {
 	h.table.mu.Lock()
 	defer h.table.mu.Unlock()
 	return h.tryLocked(req)
+}
+
+// IsBlocked reports whether Try would return Blocked. It takes no lock.
+func (h *Holder) IsBlocked(req Request) bool {
+	h.table.mu.Lock()
+	defer h.table.mu.Unlock()
+	l := h.table.locks[req.Key]
+	return l != nil && l.anyBlocker(h, req.Mode, l.queue, anyHolder)
 }
 
 func (h *Holder) tryLocked(req Request) Outcome {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -276,7 +277,8 @@ func checkTimeZone(name string, v value.Value) (value.Value, error) {
 		zone = zone[:1] + "0" + zone[1:]
 	}
 	if _, ok := function.Zone(zone); !ok {
-		return v, wrongValue(name, v, "use an offset such as '+02:00' or a name such as 'Europe/Paris'")
+		return v, wrongValue(name, v, "use an offset such as '+02:00' or a name such as 'Europe/Paris'").
+			WithMySQL(fault.MySQLUnknownTimeZone)
 	}
 	return value.NewText(zone), nil
 }

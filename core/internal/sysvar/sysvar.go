@@ -118,7 +118,7 @@ func (vs *Values) Shown(global bool) (map[string]string, error) {
 // Names returns the sorted names of all defined variables.
 func Names() []string { return slices.Sorted(maps.Keys(definitions)) }
 
-func wrongValue(name string, v value.Value, advice string) error {
+func wrongValue(name string, v value.Value, advice string) *fault.Error {
 	return fault.New(fault.InvalidParameter, "variable '%s' can't be set to '%s'; %s", name,
 		fault.Excerpt(v.Text(), maxExcerpt), advice).WithMySQL(fault.MySQLWrongVariableValue)
 }

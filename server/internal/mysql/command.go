@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -96,6 +97,9 @@ func (c *conn) execute(sql string, params []value.Value, prepared bool) error {
 	req := c.request(sql)
 	req.Params, req.OneStatement = params, prepared || !c.multiStatements
 	c.response = response{binary: prepared}
+	if isAlterUser(sql) {
+		c.altersUser.Store(true)
+	}
 	err := c.run(req, c.sink)
 	c.endResponse(err)
 	return err
@@ -111,7 +115,7 @@ func (c *conn) run(req engine.Request, sink engine.Sink) error {
 	c.startWatch()
 	defer c.stopWatch()
 	// The user's other statements may hold all slots while they wait for this transaction's locks.
-	if !endsTransaction(req.SQL) {
+	if !c.session.EndsTransaction(req.SQL) {
 		slot, err := c.acquireSlot()
 		if err != nil {
 			return err
@@ -126,8 +130,18 @@ func (c *conn) acquireSlot() (fair.Slot, error) {
 		fair.Claim{User: c.who.Caller, Role: c.who.Role, Unshared: true})
 }
 
-func endsTransaction(sql string) bool {
-	return strings.EqualFold(sql, "COMMIT") || strings.EqualFold(sql, "ROLLBACK")
+// isAlterUser reports whether sql is a single ALTER USER statement.
+func isAlterUser(sql string) bool {
+	const keyword, longest = "ALTER", 4 << 10
+	sql = strings.TrimSpace(sql)
+	if len(sql) < len(keyword) || len(sql) > longest ||
+		!strings.EqualFold(sql[:len(keyword)], keyword) {
+		return false
+	}
+	tokens, err := dialect.Lex(sql, dialect.Limits{}.WithDefaults())
+	return err == nil && len(tokens) > 2 && tokens[1].Is(sql, "USER") &&
+		!slices.ContainsFunc(tokens[:len(tokens)-1],
+			func(t dialect.Token) bool { return t.Kind == dialect.Semicolon })
 }
 
 func (c *conn) useDatabase(name string) error {

@@ -51,6 +51,7 @@ type conn struct {
 	lastActive atomic.Int64 // nanoseconds since 1970
 	commands   atomic.Int64
 	recheck    atomic.Bool // a call of abortIfRevoked is pending
+	altersUser atomic.Bool // the latest command is ALTER USER
 
 	mu sync.Mutex
 	// who, ctx and cancel are written by the connection's goroutine, which may read them freely.
@@ -199,7 +200,11 @@ func (c *conn) identity() engine.Identity {
 
 func (c *conn) abortIfRevoked() {
 	c.recheck.Store(false)
-	if c.server.opts.Engine.Auth().Current(c.identity()) != nil {
+	switch {
+	case c.server.opts.Engine.Auth().Current(c.identity()) == nil:
+	case c.altersUser.Load(): // it may have revoked its own login, and its result has the new key
+		c.closeWhenIdle()
+	default:
 		c.abort()
 	}
 }
@@ -215,6 +220,7 @@ func (c *conn) beginCommand() bool {
 		c.ctx, c.cancel = context.WithCancel(c.life)
 	}
 	c.running = true
+	c.altersUser.Store(false)
 	return true
 }
 

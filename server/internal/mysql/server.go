@@ -271,13 +271,17 @@ func (s *Server) errFull() error {
 }
 
 // admit counts a connection for the account that has logged in. Accounts with the role user can't
-// take the last quarter of the connections, which stays free for services and operators.
+// take the last quarter of the connections, which stays free for services and operators, and only
+// a dba gets the very last one.
 func (s *Server) admit(c *conn, id engine.Identity) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.uncountLocked(c)
 	switch {
 	case s.conns[c.id] != c: // it was evicted
+		return s.errFull()
+	case !c.admitted && id.Role != ident.RoleDBA && id.Role != ident.RoleSystem && s.isLastLocked():
+		s.refused.Add(1)
 		return s.errFull()
 	case id.Role != ident.RoleUser:
 	case s.perUser[id.Caller] >= s.opts.UserConnections:
@@ -294,6 +298,21 @@ func (s *Server) admit(c *conn, id engine.Identity) error {
 	}
 	c.admitted = true
 	return nil
+}
+
+// isLastLocked reports whether one more login would use up the connections.
+func (s *Server) isLastLocked() bool {
+	most := s.opts.MaxConnections
+	if most == 1 || len(s.conns) < most {
+		return false
+	}
+	admitted := 0
+	for _, c := range s.conns {
+		if c.admitted {
+			admitted++
+		}
+	}
+	return admitted >= most-1
 }
 
 func (s *Server) uncountLocked(c *conn) {

@@ -314,3 +314,25 @@ func TestServer_port(t *testing.T) {
 		t.Errorf("with a busy port and without --dev: %v", err)
 	}
 }
+
+func TestServer_answersAChangeOfItsOwnCredentials(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.MustSQL(t, servertest.Root(), "CREATE USER 'ana' WITH PASSWORD 'password-0'")
+	for i := range 3 {
+		c := login(t, s, "ana", fmt.Sprint("password-", i))
+		c.exec(fmt.Sprintf("ALTER USER 'ana' SET PASSWORD 'password-%d';", i+1))
+		c.wantClosed()
+	}
+}
+
+func TestServer_keepsTheLastConnectionForADBA(t *testing.T) {
+	t.Parallel()
+	s := start(t, "KALAMDB_MYSQL_CONNECTIONS=2")
+	s.MustSQL(t, servertest.Root(), "CREATE USER 'worker' WITH PASSWORD 'first-password' ROLE service")
+	login(t, s, "worker", "first-password")
+	c, last := tryLogin(t, s, "worker", "first-password")
+	c.want(last, 1040)
+	c.wantClosed()
+	root(t, s)
+}

@@ -101,7 +101,8 @@ func (b *binder) lookUpTable(n *syntax.TableName) (*ddl.Table, error) {
 	switch ns {
 	case "":
 		return nil, fault.New(fault.NamespaceNotFound, "no namespace is selected for table %s; "+
-			"write namespace.%[1]s or select a namespace with USE", n.Name.Written)
+			"write namespace.%[1]s or select a namespace with USE", n.Name.Written).
+			WithMySQL(fault.MySQLNoDatabase)
 	case system.Standard:
 		if b.Env.MySQL == nil && (name == "tables" || name == "columns") {
 			ns, name = system.Namespace, system.StandardPrefix+name

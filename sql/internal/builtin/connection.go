@@ -28,10 +28,11 @@ var connectionFunctions = []Def{
 
 	lockFunction("get_lock", 2, getLock),
 	lockFunction("release_lock", 1, func(f *expr.Frame, args []value.Value) value.Value {
-		if _, held := f.Env.NamedLocks.Holder(args[0].Str()); !held {
+		released := f.Env.NamedLocks.Release(args[0].Str())
+		if _, held := f.Env.NamedLocks.Holder(args[0].Str()); !released && !held {
 			return value.NullValue
 		}
-		return oneOrZero(f.Env.NamedLocks.Release(args[0].Str()))
+		return oneOrZero(released)
 	}),
 	lockFunction("release_all_locks", 0, func(f *expr.Frame, _ []value.Value) value.Value {
 		return value.NewBigInt(int64(f.Env.NamedLocks.ReleaseAll()))
@@ -73,6 +74,10 @@ func ofConnection(name string, t expr.Type, impl func(*result.Env) value.Value) 
 // maxLockName is MySQL's limit, in characters.
 const maxLockName = 64
 
+var errLockName = fault.New(fault.InvalidParameter,
+	"the name of a lock must have 1 to %d characters", maxLockName).
+	WithMySQL(fault.MySQLWrongLockName)
+
 // lockFunction defines a function whose arguments are the first n of a lock's name and a timeout.
 // impl gets a valid name in lower case.
 func lockFunction(name string, n int, impl expr.Impl) Def {
@@ -86,8 +91,7 @@ func lockFunction(name string, n int, impl expr.Impl) Def {
 		}
 		lock := args[0].Str()
 		if lock == "" || utf8.RuneCountInString(lock) > maxLockName {
-			return f.Failf(fault.InvalidParameter, "the name of a lock must have 1 to %d characters",
-				maxLockName)
+			return f.Check(value.NullValue, errLockName)
 		}
 		return impl(f, append([]value.Value{value.NewText(strings.ToLower(lock))}, args[1:]...))
 	}

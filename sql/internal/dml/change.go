@@ -19,6 +19,9 @@ import (
 func (s *statement) change() error {
 	f := &s.x.Frame
 	var found []value.Value // the registers of Carry, row after row
+	for _, t := range s.targets {
+		s.x.Sources[t.Table.Number].Changed = true
+	}
 	rows := s.query.New(s.x)
 	for rows.Open(); rows.Next(); {
 		for _, reg := range s.Carry {

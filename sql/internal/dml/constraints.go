@@ -172,6 +172,9 @@ func (w *writer) checkEntries(
 			return err
 		}
 		if other != nil && !bytes.Equal(other, pk) {
+			if err := w.awaitRow(other); err != nil {
+				return err
+			}
 			return w.duplicateEntry(e)
 		}
 	}

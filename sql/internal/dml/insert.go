@@ -188,10 +188,11 @@ func (in *inserter) conflicts(pk []byte) (rows []*storedRow, err error) {
 			return nil
 		}
 		old, err := in.current(pk, c.Action != rel.DoNothing)
-		if old != nil {
-			rows = append(rows, old)
+		if old == nil || err != nil {
+			return err
 		}
-		return err
+		rows = append(rows, old)
+		return in.awaitRow(pk)
 	}
 	if c.Action == rel.Fail {
 		return nil, nil
@@ -257,7 +258,7 @@ func (in *inserter) upsert(old *storedRow) error {
 			in.res.Counts.Unchanged++
 			in.noteStored(old)
 			f.Tick()
-			return nil
+			return in.lockUnchanged(old)
 		}
 		in.res.Affected++
 	}
@@ -277,4 +278,15 @@ func (in *inserter) upsert(old *storedRow) error {
 		}
 	}
 	return in.add(row.Update, pk, next, old)
+}
+
+// lockUnchanged locks a row that an upsert leaves alone. Programs use ON DUPLICATE KEY UPDATE
+// id = id to create a row if it is missing, and to lock it either way.
+func (in *inserter) lockUnchanged(old *storedRow) error {
+	lock := in.x.Env.LockRow
+	if lock == nil || in.written(old.pk) != nil || in.source.Pending(old.pk) != nil {
+		return nil
+	}
+	_, err := lock(in.def, in.source.Owner, old.pk, old.seq)
+	return err
 }

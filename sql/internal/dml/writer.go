@@ -97,6 +97,15 @@ func (w *writer) current(pk []byte, whole bool) (*storedRow, error) {
 	return w.decode(pk, rec)
 }
 
+// awaitRow calls Env.AwaitKey for a row that a new one conflicts with. Another transaction may be
+// deleting it.
+func (w *writer) awaitRow(pk []byte) error {
+	if w.x.Env.AwaitKey == nil {
+		return nil
+	}
+	return w.x.Env.AwaitKey(w.def, w.source.Owner, nil, pk)
+}
+
 func (w *writer) decode(pk []byte, rec row.Record) (_ *storedRow, err error) {
 	if w.reader == nil || !w.reader.Reads(rec) {
 		if w.reader, err = w.x.Env.Catalog.Reader(w.def, rec.Schema); err != nil {
@@ -182,6 +191,9 @@ func (w *writer) insertNew(pk []byte, vals []value.Value) error {
 		taken = found != nil
 	}
 	if taken {
+		if err := w.awaitRow(pk); err != nil {
+			return err
+		}
 		w.suspect(w.def.PrimaryKey)
 		key := make([]string, len(w.def.PrimaryKey))
 		for i, c := range w.def.PrimaryKey {

@@ -14,6 +14,10 @@ func applyZone(env *result.Env, column value.Kind, v value.Value) value.Value {
 	case v.IsNull(), from == column:
 	case from == value.Timestamp:
 		return value.NewInt(value.DateTime, env.ToLocal(v.Int()))
+	case column == value.DateTime && from == value.Text && hasOffset(v.Str()):
+		if instant, err := value.Convert(value.Timestamp, v); err == nil {
+			return value.NewInt(value.DateTime, env.ToLocal(instant.Int()))
+		}
 	case column == value.Timestamp && (from != value.Text || !hasOffset(v.Str())):
 		// If the conversion fails, so does the assignment, with a better message.
 		if local, err := value.Convert(value.DateTime, v); err == nil {

@@ -162,6 +162,7 @@ func (c *Cursor) begin(s Span) bool {
 	if s.Hi != nil && bytes.Compare(s.Lo, s.Hi) >= 0 {
 		return false
 	}
+	c.awaitKey(s)
 	c.span = s
 	c.seek(s)
 	if c.overlaid {

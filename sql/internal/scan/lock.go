@@ -11,3 +11,12 @@ func (c *Cursor) lockCurrentRow() bool {
 	c.frame.Fail(err)
 	return locked && err == nil
 }
+
+// awaitKey calls Env.AwaitKey if a span is a single key of a row that the statement would lock.
+func (c *Cursor) awaitKey(s Span) {
+	await, index := c.frame.Env.AwaitKey, c.spec.Index
+	if await != nil && s.Whole && (c.spec.locks || c.source.Changed) &&
+		(index == nil || index.Unique) {
+		c.frame.Fail(await(c.spec.Table.Stored(), c.owner.Owner, index, s.Lo))
+	}
+}

@@ -36,6 +36,8 @@ type Source struct {
 	Groups []*Source
 	// CurrentOnly is set if the caller reads through the option READERS, and so sees no deleted rows.
 	CurrentOnly bool
+	// Changed is set if the statement updates or deletes the rows that it finds.
+	Changed bool
 
 	// others are the owners that are opened one by one during a scan, or nil.
 	others result.OwnerSource
