@@ -105,7 +105,7 @@ var storageSettings = []Setting{
 		Doc:   "Memory for open cold-tier files. Each open file takes a few KiB.",
 		field: func(c *Config) any { return &c.Storage.ColdFilesSize }},
 	{Section: "storage.pebble", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
-		Doc:   "Size of pebble's block cache.",
+		Doc:   "Size of pebble's block cache. Rows read by key take up to an eighth more.",
 		field: func(c *Config) any { return &c.Storage.Pebble.CacheSize }},
 	{Section: "storage.badger", Key: "cache_size", Default: "64MiB", Min: int64(MiB),
 		Doc:   "Size of badger's block cache.",

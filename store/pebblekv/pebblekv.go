@@ -31,7 +31,8 @@ const Name = "pebble"
 // Options configures [Open]. The zero value suits a server with little memory.
 type Options struct {
 	// CacheBytes is the size of the block cache, which fills as data is read. The
-	// default is 32 MiB. Memtables don't count against it.
+	// default is 32 MiB. Memtables don't count against it. Small values that were
+	// read by key take up to an eighth more.
 	CacheBytes int64
 	// MemTableBytes is the size of one memtable. The default is 16 MiB. Under load
 	// there are two to four memtables. A batch larger than half a memtable is still
@@ -84,7 +85,8 @@ type Engine struct {
 	renewed *atomic.Int32 // see zeroFill
 	reader
 
-	keeper *cacheKeeper
+	keeper  *cacheKeeper
+	lookups *lookupCache
 
 	mu     sync.Mutex
 	broken error // of the first write that failed
@@ -138,7 +140,7 @@ func Open(dir string, o Options) (*Engine, error) {
 	}
 	go keeper.run(db)
 	return &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
-		reader: reader{db}}, nil
+		lookups: newLookupCache(o.CacheBytes), reader: reader{db}}, nil
 }
 
 // Work implements store.Meter.
@@ -156,7 +158,7 @@ func (e *Engine) Apply(b *store.Batch, sync bool) error {
 	return e.write("write a batch", func() error {
 		w, err := e.encode(b)
 		if err == nil {
-			err = e.db.Apply(w, writeOptions(sync))
+			err = e.lookups.write(b, func() error { return e.db.Apply(w, writeOptions(sync)) })
 		}
 		if err != nil {
 			return err
@@ -173,7 +175,7 @@ func (e *Engine) ApplyAsync(b *store.Batch) (wait func() error, err error) {
 		if w, err = e.encode(b); err != nil {
 			return err
 		}
-		return e.db.ApplyNoSyncWait(w, pebble.Sync)
+		return e.lookups.write(b, func() error { return e.db.ApplyNoSyncWait(w, pebble.Sync) })
 	})
 	if err != nil {
 		return nil, err
@@ -243,8 +245,9 @@ func (e *Engine) Sync() error {
 
 // Snapshot returns a view of everything applied so far.
 func (e *Engine) Snapshot() (store.Snapshot, error) {
+	number := e.lookups.applied.Load() // first; see lookupCache
 	s := e.db.NewSnapshot()
-	return snapshot{s, reader{s}}, nil
+	return &snapshot{snap: s, reader: reader{s}, lookups: e.lookups, number: number}, nil
 }
 
 // Size returns the disk space that the engine's directory uses, in bytes. Unlike

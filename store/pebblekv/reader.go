@@ -49,9 +49,15 @@ func (r reader) Scan(lo, hi []byte, reverse bool) store.Iterator {
 type snapshot struct {
 	snap *pebble.Snapshot
 	reader
+	lookups *lookupCache
+	number  uint64 // see lookupCache
 }
 
-func (s snapshot) Close() error { return mapError(s.snap.Close(), "close a snapshot") }
+func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
+	return s.lookups.get(s.reader, s.number, key)
+}
+
+func (s *snapshot) Close() error { return mapError(s.snap.Close(), "close a snapshot") }
 
 type iterator struct {
 	it      *pebble.Iterator
