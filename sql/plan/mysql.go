@@ -6,9 +6,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// ParseMySQL is like [Cache.Parse] for dialect.ParseMySQL.
+// ParseMySQL is like [Cache.Parse] for dialect.ParseMySQL. It also caches the statements that begin
+// and end a transaction.
 func (c *Cache) ParseMySQL(text string) ([]dialect.Statement, error) {
-	if len(text) > maxText || !strings.Contains(text, "?") {
+	if len(text) > maxText || !strings.Contains(text, "?") && !isTransactionControl(text) {
 		return dialect.ParseMySQL(text, c.limits)
 	}
 	if list, ok := c.parsedMySQL.Get(text); ok {
@@ -20,4 +21,9 @@ func (c *Cache) ParseMySQL(text string) ([]dialect.Statement, error) {
 		c.parsedMySQL.Put(text, list, 1)
 	}
 	return list, err
+}
+
+func isTransactionControl(text string) bool {
+	return strings.EqualFold(text, "BEGIN") || strings.EqualFold(text, "START TRANSACTION") ||
+		strings.EqualFold(text, "COMMIT") || strings.EqualFold(text, "ROLLBACK")
 }

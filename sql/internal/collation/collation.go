@@ -123,6 +123,7 @@ func (r Rules) Trim(weights string) string {
 //
 // REQUIRES: r has IgnoreCase.
 func (r Rules) AppendWeights(dst []byte, s string) []byte {
+	dst, s = appendASCIIWeights(dst, s)
 	for _, c := range s {
 		if c >= utf8.RuneSelf {
 			c = r.Fold(c)
@@ -140,6 +141,22 @@ func (r Rules) AppendWeights(dst []byte, s string) []byte {
 		}
 	}
 	return dst
+}
+
+// appendASCIIWeights appends the weights of the ASCII characters that s starts with, and returns
+// the rest of s.
+func appendASCIIWeights(dst []byte, s string) (_ []byte, rest string) {
+	start := len(dst)
+	dst = slices.Grow(dst, len(s))
+	weights := dst[start : start+len(s)]
+	for i := range weights {
+		c := s[i]
+		if c >= utf8.RuneSelf {
+			return dst[:start+i], s[i:]
+		}
+		weights[i] = asciiWeights[c]
+	}
+	return dst[:start+len(s)], ""
 }
 
 // Text returns a text that has the given key. It lacks whatever the rules ignore.

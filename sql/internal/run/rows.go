@@ -14,7 +14,8 @@ type rowBuffer struct {
 }
 
 const (
-	chunkRows = 256
+	// chunkRows is small because the first chunk grows by doubling, which leaves garbage.
+	chunkRows = 32
 	// rowOverhead covers what operators keep for each row besides its values.
 	rowOverhead = 16
 )

@@ -89,6 +89,7 @@ func (it *sortIterator) Next() bool {
 	if it.at < 0 {
 		it.at = 0
 		it.read()
+		it.addEntries()
 		slices.SortFunc(it.entries, it.compare)
 	}
 	if it.at == len(it.entries) || !it.frame.Tick() {
@@ -111,11 +112,13 @@ func (it *sortIterator) read() {
 			if !it.rows.add(f) {
 				return
 			}
-			it.entries = append(it.entries, sortEntry{arrival, arrival})
 			continue
 		}
-		for i := len(it.entries) / 2; int64(arrival) == limit && i >= 0; i-- {
-			it.siftDown(i)
+		if int64(arrival) == limit {
+			it.addEntries()
+			for i := len(it.entries) / 2; i >= 0; i-- {
+				it.siftDown(i)
+			}
 		}
 		last := &it.entries[0]
 		switch row := it.rows.row(last.row); {
@@ -126,6 +129,14 @@ func (it *sortIterator) read() {
 			last.arrival = arrival
 			it.siftDown(0)
 		}
+	}
+}
+
+// addEntries adds entries for the stored rows that have none, with one allocation.
+func (it *sortIterator) addEntries() {
+	it.entries = slices.Grow(it.entries, it.rows.len-len(it.entries))
+	for row := len(it.entries); row < it.rows.len; row++ {
+		it.entries = append(it.entries, sortEntry{row, row})
 	}
 }
 
