@@ -64,6 +64,7 @@ type conn struct {
 }
 
 func newConn(ctx context.Context, s *Server, socket net.Conn) *conn {
+	socket = newDirectSocket(socket)
 	c := &conn{server: s, socket: socket, opened: time.Now(), host: socket.RemoteAddr().String()}
 	if peer, err := netip.ParseAddrPort(c.host); err == nil {
 		c.host, c.loopback = peer.Addr().Unmap().String(), peer.Addr().Unmap().IsLoopback()
