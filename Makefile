@@ -285,7 +285,7 @@ bench-sql: build ## measure an app's statements beside MariaDB, and inserts unde
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
 .PHONY: bench-mysql
-bench-mysql: build ## run sysbench's oltp_point_select and oltp_read_write beside MariaDB, each for BENCHTIME= (needs both)
+bench-mysql: build ## run sysbench's oltp_point_select and oltp_read_write beside MariaDB, in rounds of BENCHTIME= (needs both)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sysbench$$'
 
 # All parts but those that need other programs, or 10 GB.

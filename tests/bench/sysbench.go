@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/mariadb"
@@ -15,13 +17,17 @@ import (
 // sysbenchRows is the size of sysbench's table. It fits in the default caches of both servers.
 const sysbenchRows = 100_000
 
+// sysbenchRounds is how often each load runs. The median leaves out a round in which a server
+// warms up, or KalamDB flushes the new table to the cold tier.
+const sysbenchRounds = 5
+
 var sysbenchResult = regexp.MustCompile(
-	`(?s)transactions: +\d+ +\(([\d.]+) per sec.*ignored errors: +(\d+)`)
+	`(?s)transactions: +([1-9]\d*) +\(([\d.]+) per sec.*ignored errors: +(\d+)`)
 
 // A sysbenchTarget is a server on this host whose database sbtest is used by root.
 type sysbenchTarget struct {
 	prefix, name string // of its figures, and for their conditions
-	port         int
+	port, pid    int
 }
 
 // sysbench measures sysbench's OLTP loads over the MySQL protocol, on KalamDB and on MariaDB.
@@ -62,10 +68,11 @@ func (b *bench) sysbench(ctx context.Context) (err error) {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
+	ours.pid, theirs.pid = s.PID(), peer.PID()
 	return b.compareSysbench(ctx, ours, theirs)
 }
 
-// compareSysbench runs each load on one target after the other, so that they meet the same noise.
+// compareSysbench runs each load on the targets in turn, so that they meet the same noise.
 func (b *bench) compareSysbench(ctx context.Context, targets ...sysbenchTarget) error {
 	for _, t := range targets {
 		if _, err := t.run(ctx, "oltp_read_write", "prepare"); err != nil {
@@ -77,10 +84,8 @@ func (b *bench) compareSysbench(ctx context.Context, targets ...sysbenchTarget) 
 			continue
 		}
 		for _, clients := range []int{1, 16} {
-			for _, t := range targets {
-				if err := b.measureSysbench(ctx, t, load, clients); err != nil {
-					return err
-				}
+			if err := b.measureSysbench(ctx, targets, load, clients); err != nil {
+				return err
 			}
 		}
 	}
@@ -88,11 +93,64 @@ func (b *bench) compareSysbench(ctx context.Context, targets ...sysbenchTarget) 
 }
 
 func (b *bench) measureSysbench(
-	ctx context.Context, t sysbenchTarget, load string, clients int,
+	ctx context.Context, targets []sysbenchTarget, load string, clients int,
 ) error {
-	seconds := max(1, int(b.duration.Seconds()))
+	seconds := max(1, int(b.duration.Seconds())) // sysbench takes no fractions
+	measured := make([]sysbenchSamples, len(targets))
+	for range sysbenchRounds {
+		for i, t := range targets {
+			if err := t.measure(ctx, load, clients, seconds, &measured[i]); err != nil {
+				return err
+			}
+		}
+	}
+	for i, t := range targets {
+		m := &measured[i]
+		slices.Sort(m.rates)
+		slices.Sort(m.micros)
+		f := Figure{
+			Name: t.prefix + load, Value: m.rates[sysbenchRounds/2], Unit: "transactions/s",
+			Clients: clients, Durability: "sync",
+			Conditions: fmt.Sprintf("sysbench on %s over TCP, %d rows, median of %d rounds of %d s, "+
+				"from %.0f to %.0f; %d transactions retried", t.name, sysbenchRows, sysbenchRounds,
+				seconds, m.rates[0], m.rates[sysbenchRounds-1], m.retried),
+		}
+		if err := b.report(f); err != nil {
+			return err
+		}
+		f.Name, f.Value, f.Unit = f.Name+"_cpu", m.micros[sysbenchRounds/2], "µs"
+		f.Conditions = "CPU time of " + t.name + " for a transaction in these rounds, including logins"
+		if f.Value == 0 { // the system does not report it
+			continue
+		}
+		if err := b.report(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sysbenchSamples has the results of the rounds of one load on one target.
+type sysbenchSamples struct {
+	rates   []float64
+	micros  []float64 // of the server's CPU time for each transaction
+	retried int
+}
+
+// measure runs one round, and adds its results to samples.
+func (t sysbenchTarget) measure(
+	ctx context.Context, load string, clients, seconds int, samples *sysbenchSamples,
+) error {
+	before, err := cpuOf(t.pid)
+	if err != nil {
+		return err
+	}
 	out, err := t.run(ctx, load, "--threads="+strconv.Itoa(clients),
 		"--time="+strconv.Itoa(seconds), "run")
+	if err != nil {
+		return err
+	}
+	after, err := cpuOf(t.pid)
 	if err != nil {
 		return err
 	}
@@ -100,16 +158,15 @@ func (b *bench) measureSysbench(
 	if result == nil {
 		return fmt.Errorf("sysbench printed no result: %s", out)
 	}
-	rate, err := strconv.ParseFloat(result[1], 64)
-	if err != nil {
+	var count, rate float64
+	var retried int
+	if _, err := fmt.Sscan(strings.Join(result[1:], " "), &count, &rate, &retried); err != nil {
 		return err
 	}
-	return b.report(Figure{
-		Name: t.prefix + load, Value: rate, Unit: "transactions/s", Clients: clients,
-		Durability: "sync",
-		Conditions: fmt.Sprintf("sysbench on %s over TCP, %d rows, %d s, %s transactions retried",
-			t.name, sysbenchRows, seconds, result[2]),
-	})
+	samples.rates = append(samples.rates, rate)
+	samples.micros = append(samples.micros, float64(after.since(before).server.Microseconds())/count)
+	samples.retried += retried
+	return nil
 }
 
 // run runs sysbench and returns its output.
