@@ -91,6 +91,54 @@ func (t Type) mayRefer(to Type) bool {
 		slices.Equal(t.Labels[:shared], to.Labels[:shared])
 }
 
+// CheckValuesKept refuses to change a table from before to next if that could change the values
+// that the key links: a rewrite neither cascades them nor verifies the key again. next is the
+// link's child, its parent, or both.
+func (l *Link) CheckValuesKept(before, next *Table) error {
+	var columns []int
+	if l.Child == next {
+		columns = l.ChildColumns
+	}
+	if l.Parent == next {
+		columns = slices.Concat(columns, l.ParentColumns)
+	}
+	for _, i := range columns {
+		if !next.keepsValues(before, i) {
+			return fault.New(fault.InUse, "this change could give column %s other values, which "+
+				"would break foreign key %s of table %s; drop the key first, and add it again afterwards",
+				next.Columns[i].Name, l.Key.Name, l.Child.FullName()).
+				WithMySQL(fault.MySQLCannotAddForeignKey)
+		}
+	}
+	return nil
+}
+
+// keepsValues reports whether the column at position i has the same values, and compares them in
+// the same way, as in an earlier definition. A value that no longer fits fails the rewrite.
+func (t *Table) keepsValues(before *Table, i int) bool {
+	c := &t.Columns[i]
+	at := before.position(c.ID)
+	if at < 0 {
+		return false
+	}
+	was := &before.Columns[at]
+	neverRounded := c.Type.Restriction == nil && (isInteger(c.Type.Kind) && isInteger(was.Type.Kind) ||
+		c.Type.Kind == was.Type.Kind && (c.Type.Kind == value.Text || c.Type.Kind == value.Bytes))
+	if c.Type.CollationName() != was.Type.CollationName() ||
+		!neverRounded && !was.Type.widensTo(c.Type) {
+		return false
+	}
+	if c.Generated == nil {
+		return true
+	}
+	return was.Generated != nil && was.Generated.Expr == c.Generated.Expr &&
+		!slices.ContainsFunc(c.Generated.Names, func(name string) bool {
+			source := t.Column(name) // generated columns refer only to earlier generated ones
+			return source >= 0 && (source < i || t.Columns[source].Generated == nil) &&
+				!t.keepsValues(before, source)
+		})
+}
+
 // indexStartingWith returns the primary key, as 0, or an index whose first columns are the given
 // ones, whole and ascending. It prefers an index that is complete.
 func (t *Table) indexStartingWith(columns []int) (id ident.IndexID, ok bool) {

@@ -78,8 +78,11 @@ func (s *steps) checkParent(c *statement.Call, before, next *ddl.Table, k *ddl.F
 		}
 	}
 	link, err := ddl.NewLink(next, k, parent)
-	if err != nil || !isNew {
+	if err != nil {
 		return err
+	}
+	if !isNew {
+		return link.CheckValuesKept(before, next)
 	}
 	for i, at := range link.ChildColumns {
 		if (at == next.AuthorColumn()) != (link.ParentColumns[i] == parent.AuthorColumn()) {
@@ -114,9 +117,16 @@ func (s *steps) checkChildren(before, next *ddl.Table) error {
 			if ns, name := child.ParentOf(k); ns != next.Namespace || name != next.Name {
 				continue
 			}
-			if _, err := ddl.NewLink(child, k, next); err != nil {
+			link, err := ddl.NewLink(child, k, next)
+			if err != nil {
 				return fault.New(fault.InUse, "%s, or drop that foreign key first",
 					fault.From(err).Message).WithMySQL(fault.MySQLCannotAddForeignKey)
+			}
+			if before == nil {
+				continue
+			}
+			if err := link.CheckValuesKept(before, next); err != nil {
+				return err
 			}
 		}
 	}
