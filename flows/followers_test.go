@@ -48,3 +48,28 @@ func TestFlow_sees_each_change_once_across_rewrites(t *testing.T) {
 		t.Errorf("warnings %q", got)
 	}
 }
+
+func TestErase_waits_for_a_rewrite_that_waits_for_a_flow(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.schema()
+	s.run(root, "CREATE FLOW shop.log ON INSERT OF shop.orders DO (INSERT INTO shop.mails (about) VALUES (NEW.id))")
+	s.run(root, "ALTER FLOW shop.log PAUSE")
+	for _, name := range []string{"alice", "bob"} {
+		s.run(root, "EXECUTE AS USER '"+name+"' (INSERT INTO shop.orders (id, n, state) VALUES (1, 1, 'new'))")
+	}
+	altered := make(chan error, 1)
+	go func() {
+		_, err := s.Query(t.Context(), root, "ALTER TABLE shop.orders MODIFY n TEXT")
+		altered <- err
+	}()
+	s.eventually(root, "SELECT COUNT(*) FROM system.jobs WHERE message LIKE 'waiting for flow%'", "1")
+	s.run(root, "ERASE USER 'bob'")
+	s.eventually(root, "SELECT COUNT(*) FROM system.jobs WHERE message LIKE 'waiting for ALTER TABLE%'", "1")
+	s.run(root, "ALTER FLOW shop.log RESUME")
+	if err := <-altered; err != nil {
+		t.Fatal(err)
+	}
+	s.eventually(root, "SELECT status, attempts FROM system.jobs WHERE kind = 'erase'", "completed|1")
+	s.eventually(root, "SELECT _owner FROM shop.*.orders", "alice")
+}

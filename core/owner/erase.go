@@ -239,6 +239,9 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.remove(ctx, x.stores.authors); err != nil {
 		return err
 	}
+	if err := x.awaitRewrites(ctx); err != nil {
+		return err
+	}
 	// A flush or compaction that has read the rows may still write them into a new segment.
 	if _, err := x.catchUp(ctx); err != nil {
 		return err
@@ -249,7 +252,7 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.groupSegments(ctx); err != nil {
 		return err
 	}
-	if err := x.refuseDuringRewrite(ctx); err != nil {
+	if err := x.refuseDuringRewrite(); err != nil {
 		return err
 	}
 	if err := x.awaitDroppedTables(ctx); err != nil {

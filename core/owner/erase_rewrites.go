@@ -2,14 +2,23 @@ package owner
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// refuseDuringRewrite postpones the rest of an erasure while a table is being rewritten. The copy
-// may still have the user's rows, and needs the record of their erasure to remove them.
-func (x *erasing) refuseDuringRewrite(ctx context.Context) error {
+// rewritePoll is how often an erasure checks whether a rewrite has ended.
+const rewritePoll = 20 * time.Millisecond
+
+// awaitRewrites waits up to droppedWait for the rewrites in progress, so that short ones don't use
+// up the attempts of the erasure's job.
+func (x *erasing) awaitRewrites(ctx context.Context) error {
+	waiting, cancel := context.WithTimeout(ctx, droppedWait)
+	defer cancel()
 	for _, t := range x.Catalog.Snapshot().All() {
 		if t.Rewrite == nil {
 			continue
@@ -22,8 +31,26 @@ func (x *erasing) refuseDuringRewrite(ctx context.Context) error {
 				return err
 			}
 		}
-		return fault.New(fault.TransactionConflict, "ALTER TABLE is rewriting %s; the erasure will "+
-			"continue once that has ended", t.FullName())
+		x.w.Say("waiting for ALTER TABLE, which is rewriting %s", t.FullName())
+		for slices.ContainsFunc(x.Catalog.Snapshot().All(), func(now *ddl.Table) bool {
+			return now.Rewrite != nil && now.Rewrite.ID == t.Rewrite.ID
+		}) {
+			if retry.Sleep(waiting, rewritePoll) != nil {
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
+}
+
+// refuseDuringRewrite postpones the rest of an erasure while a table is being rewritten. The copy
+// may still have the user's rows, and needs the record of their erasure to remove them.
+func (x *erasing) refuseDuringRewrite() error {
+	for _, t := range x.Catalog.Snapshot().All() {
+		if t.Rewrite != nil {
+			return fault.New(fault.TransactionConflict, "ALTER TABLE is rewriting %s; the erasure will "+
+				"continue once that has ended", t.FullName())
+		}
 	}
 	return nil
 }
