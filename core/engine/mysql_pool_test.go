@@ -1,12 +1,15 @@
 package engine_test
 
 import (
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 func TestMySQLSession_refusedUserAbortsTheTransaction(t *testing.T) {
@@ -106,6 +109,19 @@ func TestMySQLSession_schemaChangesWaitForTransactions(t *testing.T) {
 		finish()
 	}
 	b.ok("12,22", "SELECT n FROM t ORDER BY id")
+
+	// A transaction that queues behind the change holds no rows that an earlier one needs.
+	a.ok("", "BEGIN; UPDATE t SET n = 0 WHERE id = 1")
+	altered := blocked(t, f.DB, func() { dba.ok("", "ALTER TABLE t ADD z INT") })
+	var queued sync.WaitGroup
+	queued.Go(func() { b.ok("0", "BEGIN; SELECT n FROM t WHERE id = 2 FOR UPDATE; COMMIT") })
+	testkit.Eventually(t, 20*time.Second, "both wait", func() bool {
+		got, err := a.send("SHOW STATUS LIKE 'innodb_row_lock_current_waits'")
+		return err == nil && strings.HasSuffix(got, " 2")
+	})
+	a.ok("", "UPDATE t SET n = 0 WHERE id = 2; COMMIT")
+	altered()
+	queued.Wait()
 
 	// An idle transaction can't hold the change back.
 	a.ok("", "BEGIN; DELETE FROM t")

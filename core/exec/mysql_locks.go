@@ -229,6 +229,9 @@ func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []by
 	}
 	read := lockedRow{table: l.use(def, owner), pk: bytes.Clone(pk), seq: seq}
 	if l.mayLock(read.table) {
+		if err := l.lockDefinition(read.table); err != nil {
+			return false, err
+		}
 		switch blocked := l.try(read, l.rowMode()); {
 		case blocked == nil:
 		case l.traits.SkipLocked:
@@ -255,6 +258,9 @@ func (l *statementLocks) awaitKey(def *ddl.Table, owner ident.UserID, index *ddl
 		return nil
 	case l.traits.NoWait:
 		return errNoWait
+	}
+	if err := l.lockDefinition(wanted.table); err != nil {
+		return err
 	}
 	return l.startOver(l.try(wanted, l.rowMode()))
 }

@@ -34,7 +34,7 @@ func definitionLock(t *ddl.Table, mode locktable.Mode) locktable.Request {
 }
 
 // lockDefinitions locks the definitions of the tables whose versions COMMIT will check because of
-// this statement. A statement outside a transaction needs none, since it is planned again.
+// this statement.
 func (l *statementLocks) lockDefinitions(writes *writeset.Set) error {
 	if l.run.session.tx == nil {
 		return nil
@@ -55,8 +55,10 @@ func (l *statementLocks) lockDefinitions(writes *writeset.Set) error {
 	return nil
 }
 
+// lockDefinition must precede the table's row locks: a transaction that the change waits for may
+// need those rows. A statement outside a transaction takes no such lock, since it is planned again.
 func (l *statementLocks) lockDefinition(t *usedTable) error {
-	if t.hasDefinition {
+	if t.hasDefinition || l.run.session.tx == nil {
 		return nil
 	}
 	req := definitionLock(t.def, locktable.Shared)
