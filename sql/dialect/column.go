@@ -26,7 +26,7 @@ func (b *tableBuilder) column() error {
 	if serial {
 		b.n.Serials = append(b.n.Serials, len(b.n.Columns))
 		if b.mysql { // ALTER TABLE must not make the column signed again
-			cb.c.Type.Kind, cb.c.NotNull = value.Uint64, true
+			cb.c.Type.Kind = value.Uint64
 		}
 	}
 	for {
@@ -38,6 +38,8 @@ func (b *tableBuilder) column() error {
 			break
 		}
 	}
+	// After the clauses, since drizzle-kit writes SERIAL AUTO_INCREMENT NOT NULL.
+	cb.c.NotNull = cb.c.NotNull || serial && b.mysql
 	if err := cb.finish(); err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func TestTypes_bitAndSerial(t *testing.T) {
 	t.Parallel()
 	db := open(t, servertest.WithMessages(t, enabled))
 	mustExec(t, db, "CREATE DATABASE app")
-	mustExec(t, db, "CREATE TABLE app.t (id SERIAL, b BIT(8))")
+	mustExec(t, db, "CREATE TABLE app.t (id SERIAL AUTO_INCREMENT NOT NULL, b BIT(8))")
 	mustExec(t, db, "INSERT INTO app.t (b) VALUES (?), (?), (_binary '1')", []byte("1"), 49)
 	mustExec(t, db, "UPDATE app.t SET b = ? WHERE id = 1", []byte("1"))
 	if got := firstRow(t, db, "SELECT SUM(id) FROM app.t WHERE b = 49"); got[0] != "6" {
