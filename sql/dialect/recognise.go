@@ -251,6 +251,10 @@ func (p *parser) explain() (Kind, Node, error) {
 	}
 	n := &ast.Explain{Analyze: p.accept("ANALYZE")}
 	n.Live = !n.Analyze && p.accept("LIVE")
+	// A plan is always shown as a tree, and Django asks for that format.
+	if at := p.i; !p.accept("FORMAT") || !p.acceptOperator("=") || !p.accept("TREE") {
+		p.i = at
+	}
 	start := p.peek()
 	switch word := p.word(); word {
 	case wordSelect, wordWith, wordValues:

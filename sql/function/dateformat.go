@@ -36,13 +36,7 @@ func FormatDate(t time.Time, format string) string {
 // Numeric parts of a date are zero.
 func FormatTime(v value.Value, format string) (s string, ok bool) {
 	d, ok := span(v)
-	for i := 0; ok && i+1 < len(format); i++ {
-		if format[i] == '%' {
-			i++
-			ok = strings.IndexByte("abDjMUuVvWwXx", format[i]) < 0
-		}
-	}
-	if !ok {
+	if !ok || hasSpecifier(format, calendarSpecifiers) {
 		return "", false
 	}
 	sign := ""
@@ -52,6 +46,25 @@ func FormatTime(v value.Value, format string) (s string, ok bool) {
 	c := calendar{hour: int(d / time.Hour), minute: int(d / time.Minute % 60),
 		second: int(d / time.Second % 60), micros: int(d % time.Second / time.Microsecond)}
 	return c.format(sign, format), true
+}
+
+// FormatNeedsDate reports whether a format of DATE_FORMAT has a specifier for a part of the date.
+func FormatNeedsDate(format string) bool {
+	return hasSpecifier(format, calendarSpecifiers+"cdemYy")
+}
+
+// calendarSpecifiers are the specifiers that have no value for the zero date.
+const calendarSpecifiers = "abDjMUuVvWwXx"
+
+func hasSpecifier(format, specifiers string) bool {
+	for i := 0; i+1 < len(format); i++ {
+		if format[i] == '%' {
+			if i++; strings.IndexByte(specifiers, format[i]) >= 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // calendar is a point in time, split into its fields.

@@ -88,3 +88,19 @@ func TestTypes_bitAndSerial(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+// Django sends these for Trunc on a TimeField and for QuerySet.explain.
+func TestQueries_formatOfTimeAndOfPlan(t *testing.T) {
+	t.Parallel()
+	db := open(t, servertest.WithMessages(t, enabled))
+	mustExec(t, db, "CREATE TABLE t (a TIME, b TIME)")
+	mustExec(t, db, "INSERT INTO t VALUES ('12:34:56', '-30:00:00')")
+	got := firstRow(t, db, "SELECT DATE_FORMAT(a, '%H:%i:00'), DATE_FORMAT(b, '%T %%Y'), DATE_FORMAT(a, '%Y') FROM t")
+	if want := []string{"12:34:00", "18:00:00 %Y", "NULL"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	got = firstRow(t, db, "EXPLAIN FORMAT=TREE SELECT a FROM t")
+	if want := firstRow(t, db, "EXPLAIN SELECT a FROM t"); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -184,15 +184,22 @@ func timeFormat(f *expr.Frame, v, format value.Value) value.Value {
 	return value.NullValue
 }
 
+// buildDateFormat also formats a TIME, unless the format needs a date. MySQL supplies the current
+// date there, which would bar the function from live queries.
 func buildDateFormat(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-	fn := &expr.Func{Name: "date_format", Total: true,
+	at := args[0]
+	if at.Type.Kind != value.Time {
+		at = withDate(b, at)
+	}
+	fn := &expr.Func{Name: "date_format", Total: at.Type.Kind != value.Time,
 		Binary: func(f *expr.Frame, v, format value.Value) value.Value {
-			if !f.Fits("date_format", function.FormattedSize(format.Str())) {
+			if v.Kind() == value.Time && function.FormatNeedsDate(format.Str()) ||
+				!f.Fits("date_format", function.FormattedSize(format.Str())) {
 				return value.NullValue
 			}
 			return value.NewText(function.FormatDate(timeOf(v), format.Str()))
 		}}
-	return expr.Call(fn, expr.Text, withDate(b, args[0]), asString(b, args[1]))
+	return expr.Call(fn, expr.Text, at, asString(b, args[1]))
 }
 
 // standardFormats are the formats of GET_FORMAT for a date, a time, and both.
