@@ -399,7 +399,7 @@ mysqlclients = KALAM_MYSQL_CLIENTS=$(MYSQL_CLIENTS) KALAM_TEST_BINARIES=$(abspat
     go test -count=1 -vet=off -timeout 20m -v ./tests/mysqlclients
 .PHONY: mysql-clients mysql-clients-oracle mysql-clients-install
 mysql-clients-install:
-	@$(MAKE) -s -j5 -C tests/mysqlclients INTO=$(MYSQL_CLIENTS)
+	@$(MAKE) -s -j5 -C tests/mysqlclients INTO=$(MYSQL_CLIENTS) all lint
 mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
 	$(mysqlclients) -run '^TestKalamDB'
 mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)

@@ -23,28 +23,30 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // envClients names the folder that the clients are installed in; make mysql-clients sets it.
 const envClients = "KALAM_MYSQL_CLIENTS"
 
-// A program runs in a subfolder, and needs a file of the installation. In its command, $CLIENTS is
-// the installation's folder.
-type program struct{ name, folder, needs, command string }
+// A program runs in a subfolder. It needs a file of the installation, which is missing on a machine
+// without the installer. In its command, $CLIENTS is the installation's folder.
+type program struct{ name, folder, needs, installer, command string }
 
 func shell(name string) program {
-	return program{name, "shell", "mysql/installed", "sh " + name + ".sh"}
+	return program{name, "shell", "mysql/installed", "micromamba", "sh " + name + ".sh"}
 }
 
 func python(name string) program {
-	return program{name, "python", "python/installed", "$CLIENTS/python/bin/python with_" + name + ".py"}
+	return program{name, "python", "python/installed", "Python 3.11 with venv",
+		"$CLIENTS/python/bin/python with_" + name + ".py"}
 }
 
 func node(name string) program {
-	return program{name, "node", "node/installed", "node " + name + ".mjs"}
+	return program{name, "node", "node/installed", "npm", "node " + name + ".mjs"}
 }
 
 var programs = []program{
 	shell("mysql"), shell("mysqldump"),
 	python("pymysql"), python("sqlalchemy"), python("django"),
 	node("mysql2"), node("drizzle"), node("knex"), node("prisma"),
-	{"gorm", ".", "gorm", "$CLIENTS/gorm"},
-	{"jdbc", "jdbc", "jdbc/installed", "java -XX:TieredStopAtLevel=1 -Dfile.encoding=UTF-8 -cp $CLIENTS/jdbc/* Chat.java"},
+	{"gorm", ".", "gorm", "Go", "$CLIENTS/gorm"},
+	{"jdbc", "jdbc", "jdbc/installed", "Maven with a JDK",
+		"java -XX:TieredStopAtLevel=1 -Dfile.encoding=UTF-8 -cp $CLIENTS/jdbc/* Chat.java"},
 }
 
 func TestKalamDB_clients(t *testing.T) {
@@ -75,7 +77,6 @@ func runPrograms(t *testing.T, root account) {
 		t.Run(p.name, func(t *testing.T) {
 			database := "with_" + p.name
 			root.exec(t, "CREATE DATABASE "+database)
-			// Some clients mix up constraints that have the same name in two databases.
 			defer root.exec(t, "DROP DATABASE "+database)
 			p.run(t, root.env(database))
 		})
@@ -90,6 +91,16 @@ func installation(t *testing.T) string {
 		t.Skip("skipped: MySQL drivers, ORMs and tools; run make mysql-clients")
 	}
 	return dir
+}
+
+// skip skips a test that needs a missing tool, and marks the suite as incomplete in the summary
+// of .ci/run.
+func skip(t *testing.T, client, tool string) {
+	t.Helper()
+	reason := fmt.Sprintf("MySQL client %s (%s is not installed)", client, tool)
+	out, err := exec.CommandContext(t.Context(), "../../.ci/skip", reason).Output()
+	must(t, err)
+	t.Skip(strings.TrimSpace(string(out)))
 }
 
 func startKalamDB(t *testing.T, env ...string) (*testkit.Server, account) {
@@ -120,8 +131,9 @@ func (a account) env(database string) []string {
 	return []string{
 		"DB_HOST=127.0.0.1", "DB_PORT=" + strconv.Itoa(a.port), "DB_USER=" + a.user, "DB_PASSWORD=" + a.password,
 		"DB_NAME=" + database,
-		// mysql2 needs this option or TLS for a full login, also with MySQL.
-		fmt.Sprintf("DATABASE_URL=mysql://%s@127.0.0.1:%d/%s?allowPublicKeyRetrieval=true",
+		// mysql2 needs the first option or TLS for a full login, also with MySQL. The second is for
+		// busy machines.
+		fmt.Sprintf("DATABASE_URL=mysql://%s@127.0.0.1:%d/%s?allowPublicKeyRetrieval=true&connectTimeout=120000",
 			url.UserPassword(a.user, a.password), a.port, database),
 	}
 }
@@ -131,7 +143,7 @@ func (p program) run(t *testing.T, env []string) {
 	t.Helper()
 	clients := installation(t)
 	if _, err := os.Stat(filepath.Join(clients, p.needs)); err != nil {
-		t.Skipf("skipped: %s is not installed: %v", p.name, err)
+		skip(t, p.name, p.installer)
 	}
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS(".")))

@@ -103,7 +103,8 @@ public class Chat {
         "chats_title title; PRIMARY id");
     equal(rows(meta.getImportedKeys(name, null, "messages"), "FK_NAME", "FKCOLUMN_NAME", "PKTABLE_NAME", "DELETE_RULE"),
         "messages_chat chat_id chats 0; messages_reply reply_to messages 2");
-    equal(rows(meta.getExportedKeys(name, null, "chats"), "FK_NAME"), "messages_chat");
+    // Not chats: Connector/J repeats an exported key for each unique key of the parent.
+    equal(rows(meta.getExportedKeys(name, null, "messages"), "FK_NAME", "PK_NAME"), "messages_reply PRIMARY");
   }
 
   /** Returns the given columns of all rows as one string. */

@@ -13,7 +13,10 @@ export const messages = d.mysqlTable("messages", {
   id: d.serial().primaryKey(),
   chatId: d.int().notNull().references(() => chats.id, { onDelete: "cascade" }),
   body: d.text().notNull(),
-  ...(version >= 2 && { tokens: d.int().notNull().default(0) }),
+  ...(version >= 2 && {
+    tokens: d.int().notNull().default(0),
+    replyTo: d.bigint({ mode: "number", unsigned: true }).references(() => messages.id, { onDelete: "set null" }),
+  }),
 }, (t) => [d.index("messages_by_chat").on(t.chatId, t.id)]);
 
 const samplesTable = d.mysqlTable("samples", {

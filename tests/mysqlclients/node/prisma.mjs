@@ -17,6 +17,7 @@ const prisma = new PrismaClient({
   adapter: new PrismaMariaDb({
     host: DB_HOST, port: Number(DB_PORT), user: DB_USER, password: DB_PASSWORD, database: DB_NAME,
     allowPublicKeyRetrieval: true,
+    connectTimeout: 120_000, acquireTimeout: 120_000, initializationTimeout: 120_000, // for busy machines
   }),
   transactionOptions: { maxWait: 60_000, timeout: 60_000 },
 });
@@ -33,6 +34,7 @@ const sample = {
   id: 1, c_bool: true, c_tiny: -128, c_small: -32768, c_medium: -8388608, c_int: -2147483648,
   c_big: -(2n ** 63n), c_unsigned: 2n ** 63n - 1n, c_float: 1.5, c_double: 0.1,
   c_decimal: new Prisma.Decimal("-1234567890123456.7891"), c_char: "abc", c_varchar: text, c_text: text,
+  c_bit: new Uint8Array([10, 1]), c_binary: new Uint8Array(bytes.subarray(0, 4)),
   c_varbinary: new Uint8Array(bytes), c_blob: new Uint8Array(bytes), c_enum: "assistant", c_json: json,
   c_year: 2024, c_date: new Date("2024-02-29"), c_time: new Date("1970-01-01T12:34:56.789Z"),
   c_datetime: moment, c_timestamp: moment,

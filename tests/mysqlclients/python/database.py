@@ -1,6 +1,7 @@
 """The database that the test runner provides, and checks shared by the Python programs."""
 
 import os
+from collections.abc import Iterator
 from contextlib import contextmanager
 from urllib.parse import quote
 
@@ -16,12 +17,12 @@ BYTES = bytes(range(256))
 DOCUMENT = {"tags": ["a", "ü"], "n": 1.5, "ok": True, "none": None}
 
 
-def equal(got, want):
+def equal(got: object, want: object) -> None:
     assert got == want, f"got {got!r}, want {want!r}"
 
 
 @contextmanager
-def fails(error_type, number=None):
+def fails(error_type: type[Exception], number: int | None = None) -> Iterator[None]:
     """Expects the block to raise error_type, with the given MySQL error number."""
     try:
         yield

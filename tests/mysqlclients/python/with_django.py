@@ -12,7 +12,7 @@ from django.contrib.auth import authenticate
 from django.core.management import call_command
 from django.db import IntegrityError, connection, models, transaction
 from django.db.models import Count, F, Sum, Window
-from django.db.models.functions import RowNumber, TruncMonth
+from django.db.models.functions import RowNumber, TruncMinute, TruncMonth
 
 from database import BYTES, DOCUMENT, TEXT, equal, fails
 
@@ -43,7 +43,7 @@ SAMPLE = {
 }
 
 
-def check_types():
+def check_types() -> None:
     Sample.objects.create(**SAMPLE)
     equal(Sample.objects.values(*SAMPLE).get(), SAMPLE)
     for lookup, value in {
@@ -67,9 +67,11 @@ def check_types():
     equal(Sample.objects.filter(char__contains="GR").count(), 0)
     month = Sample.objects.values_list(TruncMonth("moment"), flat=True).get()
     equal(month, datetime(2024, 2, 1, tzinfo=UTC))
+    equal(Sample.objects.values_list(TruncMinute("time"), flat=True).get(), time(12, 34))
+    assert Sample.objects.explain()
 
 
-def check_rows():
+def check_rows() -> None:
     ana = User.objects.create_user("ana", password="secret")
     ana.user_permissions.add(Permission.objects.get(codename="add_message"))
     assert authenticate(username="ana", password="secret").has_perm("django_chat.add_message")
@@ -91,7 +93,7 @@ def check_rows():
     equal([(c.title, c.n, c.tokens) for c in totals], [("First", 2, 4)])
 
 
-def check_changes():
+def check_changes() -> None:
     """Makes the changes of later migrations, on tables that have rows, and reverts them."""
     added = models.PositiveSmallIntegerField(default=7, db_index=True)
     added.set_attributes_from_name("priority")
@@ -111,7 +113,7 @@ def check_changes():
     equal(Message.objects.count(), 2)
 
 
-def check_schema():
+def check_schema() -> None:
     out = io.StringIO()
     call_command("inspectdb", stdout=out)
     assert "Unable to inspect" not in out.getvalue(), out.getvalue()

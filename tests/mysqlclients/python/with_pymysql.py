@@ -49,12 +49,12 @@ connection = pymysql.connect(
 cursor = connection.cursor()
 
 
-def query(sql, *params):
+def query(sql: str, *params: object) -> list[tuple[object, ...]]:
     cursor.execute(sql, params or None)
     return list(cursor.fetchall())
 
 
-def migrate(file):
+def migrate(file: str) -> None:
     for statement in Path("../schema", file).read_text().split(";")[:-1]:
         cursor.execute(statement)
 

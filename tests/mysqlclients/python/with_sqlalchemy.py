@@ -1,7 +1,9 @@
 """Uses SQLAlchemy's ORM and reflection, with migrations by Alembic."""
 
+from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from typing import Any
 from uuid import UUID
 
 import sqlalchemy as sa
@@ -39,7 +41,7 @@ class Message(Base):
     sent_at = mapped_column(sa.DateTime, server_default=sa.func.now(), nullable=False)
 
 
-SAMPLES = [
+SAMPLES: list[tuple[sa.types.TypeEngine[Any], object]] = [
     (sa.Boolean(), True),
     (sa.SmallInteger(), -32768),
     (sa.Integer(), -(2**31)),
@@ -67,7 +69,7 @@ SAMPLES = [
 engine = sa.create_engine(SQLALCHEMY_URL, pool_pre_ping=True)
 
 
-def alembic(run, *arguments):
+def alembic(run: Callable[..., object], *arguments: str) -> None:
     config = Config()
     config.set_main_option("script_location", "alembic_migrations")
     with engine.begin() as connection:
@@ -75,7 +77,7 @@ def alembic(run, *arguments):
         run(config, *arguments)
 
 
-def check_types():
+def check_types() -> None:
     columns = [sa.Column(f"c{i}", kind) for i, (kind, _) in enumerate(SAMPLES)]
     values = tuple(value for _, value in SAMPLES)
     samples = sa.Table("samples", sa.MetaData(), *columns)
@@ -95,7 +97,7 @@ def check_types():
     samples.metadata.drop_all(engine)
 
 
-def check_rows():
+def check_rows() -> None:
     with Session(engine) as session, session.begin():
         session.add(Chat(title="Second", messages=[Message(body="one"), Message(body="two")]))
         with fails(sa.exc.IntegrityError, 1452), session.begin_nested():
@@ -115,7 +117,7 @@ def check_rows():
         equal(session.scalars(sa.select(Message.body)).all(), ["old"])
 
 
-def check_schema():
+def check_schema() -> None:
     inspector = sa.inspect(engine)
     equal(inspector.get_table_names(), ["alembic_version", "chats", "messages"])
     equal(inspector.get_pk_constraint("messages")["constrained_columns"], ["id"])

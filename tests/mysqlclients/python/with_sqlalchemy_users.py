@@ -20,8 +20,8 @@ class Note(Base):
 engine = sa.create_engine(SQLALCHEMY_URL, pool_size=1, max_overflow=0)
 
 
-def bodies(session):
-    return session.scalars(sa.select(Note.body)).all()
+def bodies(session: Session) -> list[str]:
+    return list(session.scalars(sa.select(Note.body)))
 
 
 for user in ("ana", "ben"):

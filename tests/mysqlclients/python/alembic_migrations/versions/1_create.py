@@ -5,7 +5,7 @@ revision = "1"
 down_revision = None
 
 
-def upgrade():
+def upgrade() -> None:
     op.create_table(
         "chats",
         sa.Column("id", sa.Integer, primary_key=True),
@@ -23,6 +23,6 @@ def upgrade():
     )
 
 
-def downgrade():
+def downgrade() -> None:
     op.drop_table("message")
     op.drop_table("chats")

@@ -5,7 +5,7 @@ revision = "2"
 down_revision = "1"
 
 
-def upgrade():
+def upgrade() -> None:
     op.rename_table("message", "messages")
     op.alter_column(
         "messages", "text", new_column_name="body", existing_type=sa.Text, nullable=False
@@ -19,7 +19,7 @@ def upgrade():
     )
 
 
-def downgrade():
+def downgrade() -> None:
     op.drop_constraint("messages_reply", "messages", type_="foreignkey")
     op.drop_column("messages", "reply_to")
     op.drop_constraint("messages_tokens", "messages", type_="check")
