@@ -92,6 +92,7 @@ func TestMySQLSession_variables(t *testing.T) {
 		{"SELECT ROW_COUNT(), LAST_INSERT_ID()", "2 1"},
 		{"SET NAMES 'utf8mb4' COLLATE utf8mb4_bin; SELECT @@collation_connection", "utf8mb4_bin"},
 		{"SELECT DATABASE(), USER(), CONNECTION_ID(), VERSION(), @@version", "app alice@here 7 8.4.0-KalamDB 8.4.0-KalamDB"},
+		{"SELECT SCHEMA(), SESSION_USER(), SYSTEM_USER()", "app alice@here alice@here"},
 		{"select @@version_comment limit 1", "KalamDB"},
 		{"SELECT @@lower_case_table_names, @@default_storage_engine, @@SESSION.sql_auto_is_null, @@transaction_isolation",
 			"1 InnoDB 0 REPEATABLE-READ"},

@@ -15,6 +15,10 @@ import (
 var notInMySQL = strings.Fields(`DATETIME DISTANCE FIRST FROM_VECTOR IS_BINARY LAST STRING_TO_VECTOR TO_VECTOR VECTOR_TO_STRING
 	VEC_DISTANCE VEC_DISTANCE_COSINE VEC_DISTANCE_EUCLIDEAN VEC_DISTANCE_L2_SQUARED VEC_FROMTEXT VEC_TOTEXT`)
 
+// ofConnection lists the functions that report on a connection, so that two servers can't agree on them.
+var ofConnection = strings.Fields(`CONNECTION_ID DATABASE GET_LOCK IS_FREE_LOCK IS_USED_LOCK RELEASE_ALL_LOCKS RELEASE_LOCK
+	ROW_COUNT SCHEMA SESSION_USER SYSTEM_USER USER`)
+
 // generated returns the text of many statements.
 func generated() string {
 	var all strings.Builder
@@ -46,7 +50,7 @@ func TestGenerator_CoversFunctionsAndConstructs(t *testing.T) {
 	functions := 0
 	for _, row := range regexp.MustCompile(`(?m)^\| (?:live-safe|allowed)[^|]*\| (.*) \|$`).FindAllStringSubmatch(string(page), -1) {
 		for name := range strings.SplitSeq(row[1], ", ") {
-			if functions++; !called[name] && !slices.Contains(notInMySQL, name) {
+			if functions++; !called[name] && !slices.Contains(notInMySQL, name) && !slices.Contains(ofConnection, name) {
 				t.Errorf("no statement calls %s; add a template to functions.go", name)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
 )
 
 // TestStatements_haveOneRow asks for a row of each kind, which runs it in one way, and
@@ -50,7 +51,7 @@ func TestStatements_haveOneRow(t *testing.T) {
 	tables := &system.Tables{}
 	p := Parts{Tables: tables, Nodes: remote.NewNodes(remote.Options{})}
 	reader := reading.New(reading.Parts{Tables: tables})
-	subjects := p.statements(reader, schema.New(schema.Parts{Tables: tables}))
+	subjects := p.statements(reader, schema.New(schema.Parts{Tables: tables, Checks: sqlengine.New(sqlengine.Options{})}))
 	rows := exec.New(exec.Parts{Reader: reader}, exec.Limits{})
 	count := make(map[dialect.Kind]int)
 	for _, table := range subjects {
