@@ -2,11 +2,13 @@ package engine_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -107,5 +109,32 @@ func TestEngine_FlushAll(t *testing.T) {
 	}
 	if len(rows) != 3 || skipped == 0 {
 		t.Errorf("with a full queue it is %v", rows)
+	}
+}
+
+// testClusterWaitFollowsTheJob moves the jobs to another node while a statement waits for one.
+func testClusterWaitFollowsTheJob(t *testing.T) {
+	kind, let := heldFlush()
+	ns := withPeople(t, 3, func(_ ident.NodeID, o *engine.Options) { o.JobKinds = []job.Kind{kind} })
+	first := ns.leader(ident.SystemShard)
+	id := ns.job(first, "FLUSH TABLE app.t")
+	ns.until(first, root, "SELECT status FROM system.jobs", "[running ]")
+	answer := make(chan string, 1)
+	go func() {
+		rows, err := ns.ask(first, root, "WAIT FOR JOB '"+id+"' TIMEOUT '2m'")
+		answer <- fmt.Sprint(rows, err)
+	}()
+	ns.until(first, root, "SELECT COUNT(*) > 0 FROM system.processes WHERE kind = 'WAIT FOR JOB'", "[true ]")
+	ns.must(first, root, fmt.Sprintf("CLUSTER TRANSFER LEADER OF 0 TO %d", first%3+1))
+	ns.until(first, root, "SELECT attempts > 1 FROM system.jobs", "[true ]")
+	for {
+		select {
+		case let <- nil: // once for each node that still runs it
+		case got := <-answer:
+			if !strings.Contains(got, " completed ") || !strings.HasSuffix(got, "<nil>") {
+				t.Errorf("the statement returned %s", got)
+			}
+			return
+		}
 	}
 }

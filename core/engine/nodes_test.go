@@ -26,6 +26,7 @@ func TestCluster_system(t *testing.T) {
 		"AddCheck":                  testClusterAddCheck,
 		"AddCheckWaitsForUpgrade":   testClusterAddCheckWaitsForUpgrade,
 		"Rewrite":                   testClusterRewrite,
+		"WaitFollowsTheJob":         testClusterWaitFollowsTheJob,
 		"AnyNode":                   testClusterAnyNode,
 		"AuditsActsForOthers":       testClusterAuditsActsForOthers,
 		"CopiesNeedsMost":           testClusterCopiesNeedsMost,

@@ -109,6 +109,29 @@ func (m *Manager) awaitShift(ctx context.Context) {
 	}
 }
 
+// WaitAsLeader is like Wait, but it reports moved if the job has not ended and another node has
+// taken over the jobs, or is about to. The caller should then wait on that node.
+func (m *Manager) WaitAsLeader(ctx context.Context, id ident.JobID) (
+	r Record, moved bool, err error,
+) {
+	for {
+		m.awaitShift(ctx)
+		r, err = m.Wait(ctx, id)
+		m.mu.Lock()
+		stopping := m.ended
+		m.mu.Unlock()
+		interrupted := fault.Is(err, fault.ShuttingDown)
+		switch {
+		case stopping || m.opts.Leads == nil:
+			return r, false, err
+		case !m.opts.Leads() && (interrupted || err == nil && !r.State.Ended()):
+			return r, true, nil
+		case !interrupted: // otherwise this node has lost the jobs and has them again
+			return r, false, err
+		}
+	}
+}
+
 // Rest cuts the jobs that run and leaves all of them to another node. They have not
 // failed: they stay as they are stored. It returns when all goroutines of the shift
 // have ended; one that does not is an error. At rest, and once Close has been called,

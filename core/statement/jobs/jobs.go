@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -168,7 +169,10 @@ func (j jobs) wait(ctx context.Context, c *statement.Call, n *ast.WaitForJob) (
 	if _, err := j.own(c, n.ID); err != nil {
 		return nil, err
 	}
-	rec, err := j.Wait(ctx, n.ID)
+	rec, moved, err := j.WaitAsLeader(ctx, n.ID)
+	if moved {
+		return nil, replica.NotLeading(ident.SystemShard)
+	}
 	if fault.Is(err, fault.StatementTimeout) {
 		return nil, fault.New(fault.StatementTimeout, "job %s is still %s after the timeout; "+
 			"wait for it again, or check it with SHOW JOBS", n.ID, rec.State)
