@@ -2,6 +2,7 @@ package badgerkv
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -77,6 +78,36 @@ func TestEngine_FullDisk(t *testing.T) {
 	})
 	if got := count(t, e); got != rows-1 {
 		t.Errorf("%d rows are there, want %d", got, rows-1)
+	}
+}
+
+// TestEngine_FullSmallDisk fills a disk that is too small for logs with blocks, after a write was admitted.
+func TestEngine_FullSmallDisk(t *testing.T) {
+	dir := testkit.Disk(t, 40)
+	disk, err := store.OpenDisk(dir, store.DiskOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e, err := Open(filepath.Join(dir, "badger"), Options{MemTableBytes: 8 << 20, Disk: disk})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closed(t, e)
+	filler := filepath.Join(dir, "filler")
+	if err := os.WriteFile(filler, make([]byte, 40<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("filling the disk: %v", err)
+	}
+	var b store.Batch
+	b.Put(part, []byte("key"), make([]byte, 100_000))
+	disk.Close() // so that the write does not wait for space
+	if err := e.Apply(&b, true); !fault.Is(err, fault.StorageFull) {
+		t.Errorf("a write to a full disk: %v", err)
+	}
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.Apply(&b, true); err != nil {
+		t.Error(err)
 	}
 }
 
