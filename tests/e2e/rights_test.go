@@ -85,7 +85,7 @@ var placeholders = strings.NewReplacer(
 func ofTables(k dialect.KindInfo) bool {
 	switch k.Kind {
 	case dialect.CreateUserTable, dialect.CreateSharedTable, dialect.CreateStreamTable,
-		dialect.ShowTables, dialect.Call:
+		dialect.ShowTables, dialect.ShowTableStatus, dialect.DropView, dialect.ShowCreateView, dialect.Call:
 		return false
 	}
 	return k.Class == dialect.Read || k.Class == dialect.Write || k.Area == "table" ||
