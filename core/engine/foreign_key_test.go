@@ -16,6 +16,7 @@ func testClusterForeignKeys(t *testing.T) {
 	ns := startNodesWith(t, 3, 2)
 	for id := range ns.open {
 		ns.until(id, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[3 ]")
+		ns.until(id, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
 	}
 	for _, sql := range []string{
 		"CREATE NAMESPACE app WITH (compatibility = 'mysql')",

@@ -112,7 +112,8 @@ func TestBadInput_statements(t *testing.T) {
 		testkit.WantCode(t, root, "CREATE NAMESPACE "+ns, "ALREADY_EXISTS")
 		testkit.WantCode(t, root, "CREATE NAMESPACE system", "ALREADY_EXISTS", "INVALID_PARAMETER")
 		testkit.WantCode(t, root, "CREATE USER TABLE "+ns+".t (id BIGINT PRIMARY KEY)", "ALREADY_EXISTS")
-		testkit.WantCode(t, root, "CREATE USER TABLE "+ns+".u (id BIGINT, PRIMARY KEY (nothing))", "COLUMN_NOT_FOUND", "INVALID_SQL", "INVALID_PARAMETER")
+		testkit.WantCode(t, root, "CREATE USER TABLE "+ns+".u (id BIGINT, PRIMARY KEY (nothing))",
+			"COLUMN_NOT_FOUND", "INVALID_SQL", "INVALID_PARAMETER")
 		testkit.WantCode(t, root, "CREATE USER TABLE "+ns+".u (id BIGINT PRIMARY KEY, id TEXT)",
 			"ALREADY_EXISTS", "INVALID_SQL", "INVALID_PARAMETER")
 		testkit.WantCode(t, root, "CREATE USER TABLE "+ns+".u (_seq BIGINT PRIMARY KEY)",
