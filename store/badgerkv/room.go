@@ -31,8 +31,15 @@ const (
 )
 
 // smallDisk is how many logs of a memtable a disk has room for at least, for them to get
-// their blocks ahead: on a smaller one they would take what rows need.
-const smallDisk = 16
+// all their blocks ahead: on a smaller one they would take what rows need. There, a log gets
+// blocks for each batch and for smallStep bytes more, and the value log gets none.
+const (
+	smallDisk = 16
+	smallStep = 1 << 20
+)
+
+// entryOverhead is the most that a log stores for an entry beyond its key and value.
+const entryOverhead = 64
 
 // room gives logs their blocks. A nil room leaves them to the moment.
 type room struct {
@@ -43,15 +50,25 @@ type room struct {
 	next   string // the log that waits for badger
 	values string // the value log that has blocks, up to
 	upTo   int64
+
+	// On a small disk:
+	small     bool
+	current   string // the log that badger writes to
+	used      int64  // how much of it may be written
+	allocated int64  // how much of it has blocks
+	lastBatch int64  // bytes of the last batch, which may have started a new log
 }
 
-// newRoom returns the room for the logs in dir, nil where the disk is not watched or small.
+// newRoom returns the room for the logs in dir, or nil if the disk is not watched.
 func newRoom(dir string, o Options) *room {
 	// A log is left once it is as long as a memtable, by a batch of up to 15 % of that and
 	// what stands between its pairs.
 	r := &room{disk: o.Disk, dir: dir, log: o.MemTableBytes + o.MemTableBytes/4}
-	if o.Disk == nil || !allocates || o.Disk.Total() < smallDisk*r.log {
+	if o.Disk == nil || !allocates {
 		return nil
+	}
+	if r.small = o.Disk.Total() < smallDisk*r.log; r.small {
+		r.log = smallStep
 	}
 	return r
 }
@@ -92,13 +109,41 @@ func (r *room) ready() error {
 	if err != nil {
 		return err
 	}
+	r.current, r.used, r.allocated = last, r.lastBatch, 0
 	r.next = filepath.Join(r.dir, fmt.Sprintf("%05d", n+1)+filepath.Ext(logs))
 	return r.take(r.next, r.log)
 }
 
+// forBatch gives blocks for b to the logs on a small disk. It does not know how many keys a range
+// delete writes, so it only catches up with those afterwards.
+func (r *room) forBatch(b *store.Batch) error {
+	if r == nil || !r.small {
+		return nil
+	}
+	r.lastBatch = int64(b.Bytes() + (b.Len()+2)*entryOverhead)
+	size, err := store.FolderSize(r.current)
+	if err != nil {
+		return err
+	}
+	if r.allocated > 0 && size > r.allocated+smallStep/16 { // more than rounding to blocks
+		r.used = size
+	}
+	if r.used += r.lastBatch; r.used > r.allocated {
+		want := r.used + smallStep
+		if err := r.grow(r.current, want, max(want-size, 0)); err != nil {
+			return err
+		}
+		r.allocated = want
+	}
+	if r.lastBatch > r.log {
+		return r.take(r.next, r.lastBatch)
+	}
+	return nil
+}
+
 // forValues has room in the value log for n bytes of values, which is all of a batch.
 func (r *room) forValues(n int64) error {
-	if r == nil || n == 0 {
+	if r == nil || r.small || n == 0 {
 		return nil
 	}
 	name, err := newest(r.dir, valueLogs)
@@ -114,16 +159,19 @@ func (r *room) forValues(n int64) error {
 }
 
 // take gives the file its first n bytes on the disk, and waits until there is room for them.
-func (r *room) take(name string, n int64) error {
+func (r *room) take(name string, n int64) error { return r.grow(name, n, n) }
+
+// grow is take for a file that lacks only some of those bytes.
+func (r *room) grow(name string, n, missing int64) error {
 	for {
-		err := r.disk.Need(n)
+		err := r.disk.Need(missing)
 		if err == nil {
 			err = allocate(name, n)
 			if !errors.Is(err, syscall.ENOSPC) {
 				return err
 			}
 		}
-		if !r.disk.Await(n) {
+		if !r.disk.Await(missing) {
 			return err
 		}
 	}

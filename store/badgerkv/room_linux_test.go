@@ -81,7 +81,7 @@ func TestEngine_FullDisk(t *testing.T) {
 	}
 }
 
-// TestEngine_FullSmallDisk fills a disk that is too small for logs with blocks, after a write was admitted.
+// TestEngine_FullSmallDisk fills a disk that is too small for whole logs, after writes were admitted.
 func TestEngine_FullSmallDisk(t *testing.T) {
 	dir := testkit.Disk(t, 40)
 	disk, err := store.OpenDisk(dir, store.DiskOptions{})
@@ -93,20 +93,32 @@ func TestEngine_FullSmallDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closed(t, e)
+	put := func(size int) error {
+		var b store.Batch
+		b.Put(part, []byte("key"), make([]byte, size))
+		return e.Apply(&b, true)
+	}
+	for range 12 { // less than a memtable, whose flush would need space too
+		if err := put(600_000); err != nil {
+			t.Fatal(err)
+		}
+	}
 	filler := filepath.Join(dir, "filler")
 	if err := os.WriteFile(filler, make([]byte, 40<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("filling the disk: %v", err)
 	}
-	var b store.Batch
-	b.Put(part, []byte("key"), make([]byte, 100_000))
-	disk.Close() // so that the write does not wait for space
-	if err := e.Apply(&b, true); !fault.Is(err, fault.StorageFull) {
-		t.Errorf("a write to a full disk: %v", err)
+	disk.Close() // so that a write does not wait for space
+	written := 0
+	for err = put(20_000); err == nil && written < 100; err = put(20_000) {
+		written++
+	}
+	if written == 0 || !fault.Is(err, fault.StorageFull) {
+		t.Errorf("after %d writes to a full disk: %v", written, err)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	if err := e.Apply(&b, true); err != nil {
+	if err := put(20_000); err != nil {
 		t.Error(err)
 	}
 }

@@ -22,14 +22,11 @@ const noteKey = 0xFF
 // keysPerLook is how many keys are deleted between two looks at badger's logs.
 const keysPerLook = 100
 
-// spaceMargin is the free space, beyond its keys and values, that a batch waits for.
-const spaceMargin = 1 << 20
-
 var errDamagedNote = errors.New("badgerkv: the record of an unfinished range delete is damaged")
 
 // Apply writes b atomically, and always syncs it.
 func (e *Engine) Apply(b *store.Batch, _ bool) error {
-	err := errors.Join(e.room.ready(), e.room.forValues(e.logged(b)), e.awaitSpace(b))
+	err := errors.Join(e.room.ready(), e.room.forValues(e.logged(b)), e.room.forBatch(b))
 	if err != nil {
 		return mapError(err, "reserve disk space for badger's logs")
 	}
@@ -38,19 +35,6 @@ func (e *Engine) Apply(b *store.Batch, _ bool) error {
 		err = e.applyNoted(b)
 	}
 	return mapError(err, "write a batch")
-}
-
-// awaitSpace waits until the disk has space for b, if the logs don't get their blocks in advance.
-// The disk may have filled up since the write was admitted, and Badger would then crash.
-func (e *Engine) awaitSpace(b *store.Batch) error {
-	if e.room != nil {
-		return nil
-	}
-	n := int64(b.Bytes()) + spaceMargin
-	if err := e.disk.Need(n); err != nil && !e.disk.Await(n) {
-		return err
-	}
-	return nil
 }
 
 // logged returns the bytes of the values that go to the value log.
