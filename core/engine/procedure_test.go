@@ -72,23 +72,16 @@ func testClusterProcedures(t *testing.T) {
 		open = append(open, ns.engine(ident.NodeID(node+1)).NewSession())
 		defer open[node].Close()
 		if err := send(node, "BEGIN; CALL app.take()"); err != nil {
-			t.Logf("node %d can't hold the transaction: %v", node+1, err)
+			t.Fatalf("a transaction at node %d: %v", node+1, err)
 		}
 	}
 	ns.must(1, root, "REVOKE EXECUTE ON PROCEDURE app.take FROM user")
-	refused := 0
 	for node := range 3 {
 		if _, err := take(ident.NodeID(node+1), "u0", ""); !fault.Is(err, fault.PermissionDenied) {
 			t.Errorf("node %d after REVOKE: %v", node+1, err)
 		}
-		if open[node].InTransaction() {
-			if err := send(node, "COMMIT"); !fault.Is(err, fault.PermissionDenied) {
-				t.Errorf("COMMIT on node %d after REVOKE: %v", node+1, err)
-			}
-			refused++
+		if err := send(node, "COMMIT"); !fault.Is(err, fault.PermissionDenied) {
+			t.Errorf("COMMIT on node %d after REVOKE: %v", node+1, err)
 		}
-	}
-	if refused != 2 {
-		t.Errorf("%d nodes had the transaction, want the 2 with the user's shard", refused)
 	}
 }
