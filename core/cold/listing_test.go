@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -168,6 +169,7 @@ func TestListing_Fails(t *testing.T) {
 	var written atomic.Int64
 	b := open(t, dir, engine.Options{
 		RootPassword: "a password",
+		FlushCheck:   time.Hour, // background work would write listings too
 		WrapStorages: func(s cold.Storages) cold.Storages { return lists{s, &failing, &written} },
 	})
 	b.Chat()

@@ -71,7 +71,7 @@ func TestEngine_WarnsOfOwnRows(t *testing.T) {
 // finished waits for a job, and returns its status, message and error.
 func (b *bench) finished(job string) string {
 	b.T.Helper()
-	b.Run(root, "WAIT FOR JOB '"+job+"'")
+	b.Run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '5m'") // the largest jobs take a minute under the race detector
 	return strings.TrimSpace(b.Rows(root, "SELECT status, message, error FROM system.jobs WHERE job_id = $1", job))
 }
 
