@@ -128,8 +128,8 @@ func (c *shard) entries(
 	if err != nil {
 		return err
 	}
-	for i, e := range all {
-		x := &c.table.Indexes[i]
+	for _, e := range all {
+		x := c.table.IndexByID(e.Index)
 		if x.Building {
 			continue
 		}
@@ -155,6 +155,9 @@ func (c *shard) entries(
 func (c *shard) index(ctx context.Context, x *ddl.Index, f *Finding) (err error) {
 	if x.Building {
 		f.Message = "the index is being built"
+		return nil
+	}
+	if !x.Ordinary() {
 		return nil
 	}
 	lo, hi := row.IndexSpace(x.ID)

@@ -215,8 +215,8 @@ func (w *walk) row(
 	}
 	add := command.Write{Table: w.t.ID, Schema: w.t.Version, Op: command.Fill, User: user,
 		Expect: rec.Seq, PK: append([]byte(nil), pk...)}
-	for i, e := range all { // in the order of the indexes
-		if w.t.Indexes[i].Building {
+	for _, e := range all {
+		if w.t.IndexByID(e.Index).Building {
 			add.Add = append(add.Add, e)
 			w.bytes += len(user) + len(pk) + len(e.Columns)
 		}

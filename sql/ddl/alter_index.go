@@ -17,6 +17,8 @@ type AddIndex struct {
 	Parts       []IndexPart // see [Index]
 	Comment     string
 	Label       string
+	Kind        IndexKind
+	Language    string
 }
 
 // DropIndex removes a secondary index. Its ID is listed in Table.Gone until its entries
@@ -36,7 +38,7 @@ func (add *AddIndex) apply(a *alteration) error {
 			WithMySQL(fault.MySQLDuplicateIndex)
 	}
 	x := Index{Name: add.Name, Unique: add.Unique, Building: true, Parts: add.Parts,
-		Comment: add.Comment, Label: add.Label}
+		Comment: add.Comment, Label: add.Label, Kind: add.Kind, Language: add.Language}
 	for _, name := range add.Columns {
 		i, err := a.find(name)
 		if err != nil {

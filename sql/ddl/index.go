@@ -38,6 +38,9 @@ type Index struct {
 	Parts   []IndexPart `json:"parts,omitempty"`
 	Comment string      `json:"comment,omitempty"`
 	Label   string      `json:"label,omitempty"` // the name as declared, if it has capitals
+	Kind    IndexKind   `json:"kind,omitempty"`
+	// Language selects how a full-text index splits and stems words.
+	Language string `json:"language,omitempty"`
 }
 
 // IndexPart holds the options of one column of an index.
@@ -109,7 +112,7 @@ func (t *Table) IndexColumns(x *Index) []string {
 	return names
 }
 
-// Entries returns a row's entry for each secondary index of t. vals must be in the
+// Entries returns a row's entry for each index of t that stores entries. vals must be in the
 // order of t.Columns. It fails with fault.ValueOutOfRange if an entry exceeds
 // [MaxIndexBytes].
 func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
@@ -117,16 +120,19 @@ func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
 		return nil, nil
 	}
 	const column = 16 // bytes of a usual one
-	out := make([]row.Entry, len(t.Indexes))
+	out := make([]row.Entry, 0, len(t.Indexes))
 	buf := make([]byte, 0, column*len(t.Indexes))
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if !x.Ordinary() {
+			continue
+		}
 		start := len(buf)
-		out[i] = row.Entry{Index: x.ID, Unique: x.Unique}
+		e := row.Entry{Index: x.ID, Unique: x.Unique}
 		for n, id := range x.Columns {
 			at := t.position(id)
 			if vals[at].IsNull() {
-				out[i].Unique = false
+				e.Unique = false
 			}
 			buf = x.Part(n).AppendKey(buf, &t.Columns[at].Type, vals[at])
 		}
@@ -135,7 +141,8 @@ func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
 				"table %s, but the limit is %d; shorten the values or index other columns",
 				len(buf)-start, x.Name, t.FullName(), MaxIndexBytes)
 		}
-		out[i].Columns = buf[start:len(buf):len(buf)]
+		e.Columns = buf[start:len(buf):len(buf)]
+		out = append(out, e)
 	}
 	return out, nil
 }
@@ -212,12 +219,17 @@ func (t *Table) indexDefinition(x *Index) string {
 	s := "INDEX "
 	if x.Unique {
 		s = "UNIQUE INDEX "
+	} else if !x.Ordinary() {
+		s = x.Kind.SQL() + " INDEX "
 	}
 	name := x.Name
 	if t.MySQL {
 		name = x.Shown()
 	}
 	s += quote.Ident(name) + " (" + strings.Join(names, ", ") + ")"
+	if x.Language != "" && x.Language != DefaultLanguage {
+		s += " WITH (language = " + quote.String(x.Language) + ")"
+	}
 	if x.Comment != "" {
 		s += " COMMENT " + quote.String(x.Comment)
 	}
@@ -276,9 +288,8 @@ func (t *Table) validateIndex(x *Index) error {
 		if slices.Contains(x.Columns[:i], c.ID) {
 			return t.invalid(fault.InvalidSQL, "has column %s twice in index %s", c.Name, x.Name)
 		}
-		if !indexed(c.Type.Kind) {
-			return t.invalid(fault.Unsupported, "cannot index column %s of type %s; only number, "+
-				"text, enum, uuid, date and time columns can be indexed", c.Name, c.Type.SQL())
+		if err := t.validateIndexedType(x, c); err != nil {
+			return err
 		}
 		if err := t.validatePart(x, x.Part(i), c); err != nil {
 			return err
@@ -288,5 +299,5 @@ func (t *Table) validateIndex(x *Index) error {
 		return t.invalid(fault.InvalidParameter, "has a comment longer than %d bytes on index %s",
 			MaxComment, x.Name)
 	}
-	return nil
+	return t.validateKind(x)
 }

@@ -174,7 +174,7 @@ func (t *Table) uniqueIndexOn(columns []int) (id ident.IndexID, ok bool) {
 
 // plain reports whether the first n columns of the index are whole and ascending.
 func (x *Index) plain(n int) bool {
-	return !slices.ContainsFunc(x.Parts[:min(n, len(x.Parts))], func(p IndexPart) bool {
+	return x.Ordinary() && !slices.ContainsFunc(x.Parts[:min(n, len(x.Parts))], func(p IndexPart) bool {
 		return p != IndexPart{}
 	})
 }

@@ -20,14 +20,17 @@ type indexDef struct {
 	parts     []ddl.IndexPart
 	label     string // the name as written, if it has capitals
 	comment   string
+	kind      ddl.IndexKind
+	language  string
 }
 
-// startsIndex reports whether INDEX, KEY or UNIQUE comes next, or CONSTRAINT
-// name UNIQUE.
+// startsIndex reports whether the definition of an index comes next.
 func (p *parser) startsIndex() bool {
 	switch p.word() {
-	case "INDEX", "KEY", "UNIQUE":
+	case "INDEX", "KEY", "UNIQUE", "FULLTEXT":
 		return true
+	case "VECTOR":
+		return p.is("VECTOR", "INDEX") || p.is("VECTOR", "KEY")
 	case "CONSTRAINT":
 		ahead := *p
 		ahead.i++
@@ -36,7 +39,7 @@ func (p *parser) startsIndex() bool {
 	return false
 }
 
-// index consumes [UNIQUE] [INDEX | KEY] [name] (column, ...), or CONSTRAINT
+// index consumes [UNIQUE | FULLTEXT | VECTOR] [INDEX | KEY] [name] (column, ...), or CONSTRAINT
 // [name] UNIQUE ... of it.
 func (p *parser) index() (x indexDef, err error) {
 	if p.accept("CONSTRAINT") && !p.is("UNIQUE") {
@@ -44,7 +47,7 @@ func (p *parser) index() (x indexDef, err error) {
 			return x, err
 		}
 	}
-	x.unique = p.accept("UNIQUE")
+	p.indexKind(&x)
 	_ = p.accept("INDEX") || p.accept("KEY")
 	called := p.i+1 < len(p.toks) && p.toks[p.i+1].Kind == LeftParen // even USING (a)
 	if p.peek().Kind != LeftParen && (called || !p.is("USING")) {
@@ -81,6 +84,8 @@ func (p *parser) indexOptions(x *indexDef) (err error) {
 			err = p.using()
 		case p.accept("COMMENT"):
 			x.comment, err = p.text("a comment")
+		case x.kind != ddl.OrdinaryIndex && p.accept("WITH"):
+			err = p.searchOptions(x)
 		case p.accept("VISIBLE"):
 		case p.is("INVISIBLE"):
 			return p.unsupported("invisible indexes are not supported; remove INVISIBLE, or drop " +
@@ -185,16 +190,16 @@ func (p *parser) indexPart() (part ddl.IndexPart, err error) {
 // addIndex returns x as an action of ALTER TABLE.
 func (x *indexDef) addIndex() *ddl.AddIndex {
 	return &ddl.AddIndex{Name: x.name, Columns: x.columns, Unique: x.unique, Parts: x.parts,
-		Comment: x.comment, Label: x.label}
+		Comment: x.comment, Label: x.label, Kind: x.kind, Language: x.language}
 }
 
-// createIndex reads [UNIQUE] INDEX [IF NOT EXISTS] i ON t (column, ...) of
+// createIndex reads [UNIQUE | FULLTEXT | VECTOR] INDEX [IF NOT EXISTS] i ON t (column, ...) of
 // CREATE.
 func (p *parser) createIndex() (Kind, Node, error) {
 	n := &ast.CreateIndex{}
 	var x indexDef
 	var err error
-	x.unique = p.accept("UNIQUE")
+	p.indexKind(&x)
 	p.accept("INDEX")
 	if p.is("CONCURRENTLY") {
 		return 0, nil, p.unsupported("CONCURRENTLY is not supported; remove it, since building " +
@@ -281,7 +286,8 @@ func (b *tableBuilder) resolveIndexes(t *ddl.Table) error {
 	}
 	for i, def := range b.indexes {
 		x := ddl.Index{ID: ident.IndexID(i + 1), Name: def.name, Unique: def.unique,
-			Parts: def.parts, Comment: def.comment, Label: def.label}
+			Parts: def.parts, Comment: def.comment, Label: def.label, Kind: def.kind,
+			Language: def.language}
 		for n, name := range def.columns {
 			at := t.Column(name)
 			if at < 0 {

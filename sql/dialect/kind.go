@@ -339,7 +339,8 @@ var kinds = [kindEnd]KindInfo{
 		Form:    "DROP [USER | SHARED | STREAM] TABLE [IF EXISTS] [ns.]t, ...",
 		Example: "DROP TABLE IF EXISTS chat.messages"},
 	CreateIndex: {Area: areaTable, Text: "CREATE INDEX", Who: whoCreators, Class: Schema,
-		Form:    "CREATE [UNIQUE] INDEX [IF NOT EXISTS] i ON [ns.]t (column, ...)",
+		Form: "CREATE [UNIQUE | FULLTEXT | VECTOR] INDEX [IF NOT EXISTS] i ON [ns.]t (column, ...) " +
+			"[WITH (language = 'l')]",
 		Example: "CREATE INDEX by_sender ON chat.messages (sender, id)"},
 	DropIndex: {Area: areaTable, Text: "DROP INDEX", Who: whoCreators, Class: Schema,
 		Form:    "DROP INDEX [IF EXISTS] i ON [ns.]t",

@@ -327,7 +327,7 @@ func TestParse_Refuses(t *testing.T) {
 		{"CREATE TRIGGER t", fault.Unsupported, 1, "CREATE TRIGGER"},
 		{"CREATE DATABASE d", fault.Unsupported, 8, "CREATE NAMESPACE"},
 		{"CREATE STREAM s (id INT)", fault.InvalidSQL, 15, "TABLE"},
-		{"CREATE FULLTEXT INDEX i ON t (a)", fault.Unsupported, 1, "CREATE FULLTEXT"},
+		{"CREATE SPATIAL INDEX i ON t (a)", fault.Unsupported, 1, "CREATE SPATIAL"},
 		{"CREATE STORAGE s", fault.InvalidSQL, 16, "TYPE"},
 		{"CREATE STORAGE 'a b' TYPE s3", fault.InvalidParameter, 16, "storage id"},
 		{"CREATE STORAGE s TYPE s3", fault.InvalidSQL, 24, "WITH"},

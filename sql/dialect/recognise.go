@@ -369,7 +369,7 @@ func (p *parser) create() (Kind, Node, error) {
 		return p.createNamespace()
 	case p.is("TABLE"), p.is("USER", "TABLE"), p.is("SHARED", "TABLE"), p.is("STREAM", "TABLE"):
 		return p.createTable()
-	case p.is("INDEX"), p.is("UNIQUE", "INDEX"):
+	case p.is("INDEX"), p.is("UNIQUE", "INDEX"), p.is("FULLTEXT", "INDEX"), p.is("VECTOR", "INDEX"):
 		return p.createIndex()
 	case p.accept("USER"):
 		return p.createUser()

@@ -204,17 +204,13 @@ func (b *tableBuilder) tableIndex() error {
 // enforced and can't be yet.
 func (b *tableBuilder) refusedClause() bool {
 	switch b.word() {
-	case "FULLTEXT", "SPATIAL", "EXCLUDE", "PERIOD":
+	case "SPATIAL", "EXCLUDE", "PERIOD":
 		return true
 	}
 	return false
 }
 
 func (b *tableBuilder) refuseClause() error {
-	if word := b.word(); word == "FULLTEXT" {
-		return b.unsupported(
-			"FULLTEXT is not supported; remove the index and search with LIKE '%%word%%'")
-	}
 	return b.unsupported("%s is not supported; remove the clause", b.word())
 }
 

@@ -180,11 +180,11 @@ func (c *copier) add(
 		}
 		entries = append(entries, c.mapEntry(pk))
 	}
-	for i, e := range entries {
+	for _, e := range entries {
 		entryKey := e.Key(owner, newKey)
 		if e.Unique && e.Index != c.keyMap {
 			if err := c.claim(v, entryKey, func() string {
-				return "the same values in unique index " + c.target.Indexes[i].Name
+				return "the same values in unique index " + c.target.IndexByID(e.Index).Name
 			}); err != nil {
 				return err
 			}

@@ -43,6 +43,8 @@ func columnFeature(t *ddl.Table) string {
 	}
 	for i := range t.Indexes {
 		switch x := &t.Indexes[i]; {
+		case !x.Ordinary():
+			return x.Kind.SQL() + " indexes"
 		case x.Parts != nil:
 			return "descending and prefix indexes"
 		case strings.HasPrefix(x.Name, "_"):

@@ -237,7 +237,7 @@ func (b *binder) isIndexed(reg int) bool {
 	for _, t := range b.out.Tables {
 		if i := reg - t.First(); i >= 0 && i < len(t.Def.Columns) {
 			return t.Def.IsKey(i) || slices.ContainsFunc(t.Stored().Indexes, func(x ddl.Index) bool {
-				return slices.Contains(x.Columns, t.Def.Columns[i].ID)
+				return x.Ordinary() && slices.Contains(x.Columns, t.Def.Columns[i].ID)
 			})
 		}
 	}

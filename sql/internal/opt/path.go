@@ -30,7 +30,8 @@ func (o *Optimizer) paths(t *rel.Table) []*path {
 	paths := []*path{primaryPath(def)}
 	for i := range def.Indexes {
 		x := &def.Indexes[i]
-		if t.Deleted || x.Building || !o.opts.Usable(t, x) { // deleted rows are in no index
+		// Deleted rows are in no index.
+		if t.Deleted || x.Building || !x.Ordinary() || !o.opts.Usable(t, x) {
 			continue
 		}
 		p := &path{index: x, columns: def.Positions(x)}
