@@ -1,6 +1,6 @@
 module github.com/kalamdb/kalamdb-go/internal
 
-go 1.26
+go 1.26.0
 
 require (
 	github.com/kalamdb/kalamdb-go/commons v0.0.0
@@ -8,8 +8,10 @@ require (
 )
 
 require (
+	github.com/blevesearch/snowballstem v0.9.0
 	github.com/oklog/ulid/v2 v2.1.2 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
+	golang.org/x/text v0.43.0
 )
 
 replace github.com/kalamdb/kalamdb-go/commons => ../commons

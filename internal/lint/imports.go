@@ -65,6 +65,7 @@ var owners = []struct{ library, folder string }{
 	{"github.com/Azure", "store/object/cloud"},
 	{"cloud.google.com/go", "store/object/cloud"},
 	{"github.com/dolthub/vitess", "sql/internal/syntax"},
+	{"github.com/blevesearch/snowballstem", "internal/textsearch"},
 	{"github.com/gobwas/ws", "server/ws"},
 	{"github.com/gobwas/ws", "server/former"},
 	{"github.com/coder/websocket", "cli/client"},
