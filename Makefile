@@ -388,11 +388,13 @@ example: build examples/team-chat/node_modules ## play the examples chat, team-c
 	cd examples/agent && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 PYTHON := $(CURDIR)/.cache/python/bin
-python: build ## check the example client in Python and run it against a server (needs Python 3.10 with venv)
-	python3 -m venv .cache/python
-	$(PYTHON)/pip install -q -r examples/python/requirements.txt mypy ruff types-requests
-	cd examples/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
-	    $(PYTHON)/mypy . && $(PYTHON)/python -m unittest
+.cache/python/installed: sdk/python/requirements-dev.txt
+	python3 -m venv --clear .cache/python
+	$(PYTHON)/pip install -q --no-compile --no-deps --disable-pip-version-check -r $<
+	@touch $@
+python: build .cache/python/installed ## check the Python package and test it against a server (needs Python 3.11 with venv)
+	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && $(PYTHON)/mypy && \
+	    KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q
 
 MYSQL_CLIENTS := $(CURDIR)/.cache/mysqlclients
 mysqlclients = KALAM_MYSQL_CLIENTS=$(MYSQL_CLIENTS) KALAM_TEST_BINARIES=$(abspath $(BIN)) \

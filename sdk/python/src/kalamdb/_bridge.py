@@ -1,0 +1,26 @@
+"""Lets an adapter write its logic once, and offer it blocking and async with either client.
+
+The logic is a coroutine function that takes an AsyncClient and awaits nothing but its methods.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeAlias, TypeVar
+
+from kalamdb._client import AsyncClient, Client, blocking_view
+from kalamdb._runtime import run_blocking
+
+T = TypeVar("T")
+Operation: TypeAlias = Callable[[AsyncClient], Coroutine[Any, Any, T]]
+
+
+def run_sync(client: Client | AsyncClient, operation: Operation[T]) -> T:
+    """Run an operation in the calling thread. It needs no event loop, even for an AsyncClient."""
+    return run_blocking(operation(blocking_view(client)))
+
+
+async def run_async(client: Client | AsyncClient, operation: Operation[T]) -> T:
+    """Run an operation without blocking the event loop."""
+    if isinstance(client, AsyncClient):
+        return await operation(client)
+    return await asyncio.to_thread(run_sync, client, operation)

@@ -1,0 +1,263 @@
+"""HTTP requests, with credentials and retries."""
+
+import datetime as dt
+import math
+import random
+import secrets
+import ssl
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, BinaryIO, TypeAlias
+
+import httpx
+
+from kalamdb._errors import KalamError, decode_error, new_error, unreachable
+from kalamdb._runtime import AsyncRuntime, BlockingRuntime, Runtime
+from kalamdb._values import Result, decode_results, encode_json
+
+TokenSource: TypeAlias = str | Callable[[], str | Awaitable[str]]
+
+REFUSED_TOKEN = frozenset({"TOKEN_EXPIRED", "INVALID_CREDENTIALS"})
+# A statement that took too long would do so again, and an account stays locked for minutes.
+_NOT_WORTH_RETRYING = frozenset({"STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCKED"})
+# Until the server has responded once, the URL may be wrong, so the client gives up early.
+_ATTEMPTS_BEFORE_CONTACT = 4
+_CONNECT_TIMEOUT = 10.0
+_RENEW_AHEAD = 30.0
+
+
+def backoff(failures: int) -> float:
+    """Return the seconds to wait after a number of consecutive failures."""
+    return min(5.0, 0.1 * 2.0 ** min(failures - 1, 10)) * random.uniform(0.5, 1)
+
+
+def new_request_id() -> str:
+    """Return a unique id. It starts with the time, because increasing ids make writes cheaper."""
+    return f"{time.time_ns():016x}{secrets.token_hex(8)}"
+
+
+@dataclass
+class Endpoint:
+    """The state that a client shares with the clients derived from it."""
+
+    url: str
+    user: str | None
+    password: str | None = field(repr=False)
+    token_source: TokenSource | None = field(repr=False)
+    timeout: float
+    retry_for: float
+    ssl_context: ssl.SSLContext | None
+
+    def __post_init__(self) -> None:
+        url = httpx.URL(self.url)
+        if url.scheme not in ("http", "https") or not url.host or url.userinfo or url.query:
+            raise ValueError("url must look like http://host:port, without credentials or a query")
+        if (self.user is None) != (self.password is None):
+            raise ValueError("pass user and password together; to act for a user, call as_user")
+        if self.user is not None and self.token_source is not None:
+            raise ValueError("pass either user and password, or token")
+        self.url = str(url).rstrip("/")
+        self.access_token = self.token_source if isinstance(self.token_source, str) else None
+        self.renewable = self.user is not None or callable(self.token_source)
+        self.refresh_token: str | None = None
+        self.renew_at = math.inf
+        self.reached = False
+        self.closed = False
+        self.blocking = BlockingRuntime(self.ssl_context)
+        self.asynchronous = AsyncRuntime(self.ssl_context)
+
+
+@dataclass(frozen=True)
+class Transport:
+    """Sends requests for one owner. Every request that it sends must be safe to repeat."""
+
+    endpoint: Endpoint
+    runtime: Runtime
+    namespace: str | None = None
+    acting_user: str | None = None
+    group: str | None = None
+
+    async def sql(
+        self, body: Mapping[str, object], request_id: str | None = None, min_seq: str | None = None
+    ) -> list[Result]:
+        """Run the statements in the body of a SQL request."""
+        body = {**body, "request_id": request_id or new_request_id()}
+        if self.namespace is not None:
+            body["namespace_id"] = self.namespace
+        headers = {"X-Min-Seq": min_seq} if min_seq else {}
+        response = await self.request("POST", "/v1/api/sql", json=body, headers=headers)
+        return decode_results(parse_body(response))
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        json: object = None,
+        headers: Mapping[str, str] | None = None,
+        source: BinaryIO | None = None,
+        sink: BinaryIO | None = None,
+        anonymous: bool = False,
+    ) -> httpx.Response:
+        """Return a successful response, or raise KalamError.
+
+        `source` is sent from its current position, and `sink` is overwritten.
+        """
+        endpoint = self.endpoint
+        fields = {"X-Types": "own", **(headers or {})}
+        body = None
+        if json is not None:
+            fields["Content-Type"] = "application/json"
+            body = encode_json(json).encode()
+        if self.acting_user is not None and not anonymous:
+            fields["X-USER-ID"] = self.acting_user
+        if self.group is not None and not anonymous:
+            fields["X-Group-ID"] = self.group
+        start = source.tell() if source is not None else 0
+        timeout = httpx.Timeout(endpoint.timeout, connect=min(endpoint.timeout, _CONNECT_TIMEOUT))
+
+        refused: str | None = None
+        failures = 0
+        deadline = math.inf
+        while True:
+            self.check_open()
+            token = None if anonymous else await self.token(refused)
+            if token is not None:
+                fields["Authorization"] = f"Bearer {token}"
+            if source is not None:
+                source.seek(start)
+            if sink is not None:
+                sink.seek(0)
+                sink.truncate()
+            request = httpx.Request(
+                method,
+                endpoint.url + path,
+                headers=[(name.encode(), value.encode()) for name, value in fields.items()],
+                content=body if source is None else self.runtime.stream(source),
+                extensions={"timeout": timeout.as_dict()},
+            )
+            wait = 0.0
+            try:
+                response = await self.runtime.send(request, sink)
+            except httpx.LocalProtocolError:  # its message may contain the token
+                raise ValueError("a token, id or other header has an invalid character") from None
+            except httpx.RequestError as cause:
+                error = unreachable(endpoint.url, cause)
+            else:
+                endpoint.reached = True
+                if response.is_success:
+                    return response
+                error = _response_error(response)
+                retry_after = response.headers.get("Retry-After", "")
+                wait = float(retry_after) if retry_after.isdecimal() else 0.0
+
+            if error.code in REFUSED_TOKEN and token and endpoint.renewable and refused is None:
+                refused = token
+                continue
+            failures += 1
+            wait = max(wait, backoff(failures))
+            deadline = min(deadline, time.monotonic() + endpoint.retry_for)
+            if (
+                not error.retryable
+                or error.code in _NOT_WORTH_RETRYING
+                or time.monotonic() + wait > deadline
+                or (not endpoint.reached and failures >= _ATTEMPTS_BEFORE_CONTACT)
+            ):
+                raise error
+            fields["X-Retry"] = "true"
+            refused = None  # the new token can expire too while the server is away
+            await self.runtime.sleep(wait)
+
+    def check_open(self) -> None:
+        """Raise an error if the client was closed."""
+        if self.endpoint.closed:
+            raise RuntimeError("the client is closed")
+
+    async def token(self, refused: str | None = None) -> str | None:
+        """Return an access token. It is renewed if it is `refused` or is about to expire."""
+        endpoint = self.endpoint
+
+        def stale() -> bool:
+            return endpoint.access_token in (None, refused) or time.time() >= endpoint.renew_at
+
+        async def renew() -> None:
+            if stale():  # another request may have renewed it meanwhile
+                await self._renew()
+
+        if endpoint.renewable and stale():
+            await self.runtime.exclusively(renew)
+        return endpoint.access_token
+
+    async def _renew(self) -> None:
+        endpoint = self.endpoint
+        if callable(endpoint.token_source):
+            token = await self.runtime.call(endpoint.token_source)
+            if not isinstance(token, str) or not token:
+                raise new_error("AUTH_REQUIRED", "the token function did not return a token")
+            endpoint.access_token = token
+            return
+        if endpoint.refresh_token:
+            try:
+                await self._log_in("refresh", {"refresh_token": endpoint.refresh_token})
+            except KalamError as error:
+                if error.code not in REFUSED_TOKEN:
+                    raise
+                endpoint.refresh_token = None
+            else:
+                return
+        await self._log_in("login", {"user": endpoint.user, "password": endpoint.password})
+
+    async def _log_in(self, route: str, body: object) -> None:
+        endpoint = self.endpoint
+        response = await self.request("POST", f"/v1/api/auth/{route}", json=body, anonymous=True)
+        tokens = parse_body(response)
+        endpoint.access_token = tokens["access_token"]
+        endpoint.refresh_token = tokens.get("refresh_token") or endpoint.refresh_token
+        expiry = dt.datetime.fromisoformat(tokens["expires_at"][:19] + "+00:00").timestamp()
+        left = expiry - time.time()
+        # If the clocks disagree, wait for the server to refuse the token.
+        endpoint.renew_at = expiry - min(_RENEW_AHEAD, left / 5) if left > 0 else math.inf
+
+
+def parse_body(response: httpx.Response) -> dict[str, Any]:
+    """Return the JSON object in a successful response."""
+    body = _json_object(response)
+    if body is None:
+        raise new_error("INTERNAL", "the response is not from a KalamDB server; check the URL")
+    return body
+
+
+def _json_object(response: httpx.Response) -> dict[str, Any] | None:
+    try:
+        body = response.json()
+    except ValueError:
+        return None
+    return body if isinstance(body, dict) else None
+
+
+_PROXY_CODES = {
+    401: "INVALID_CREDENTIALS",
+    403: "PERMISSION_DENIED",
+    404: "NOT_FOUND",
+    413: "PAYLOAD_TOO_LARGE",
+    429: "RATE_LIMIT_EXCEEDED",
+    502: "UNREACHABLE",
+    503: "UNREACHABLE",
+    504: "UNREACHABLE",
+}
+
+
+def _response_error(response: httpx.Response) -> KalamError:
+    body = _json_object(response) or {}
+    status = response.status_code
+    retryable = status in (429, 502, 503, 504)
+    match body:
+        case {"error": {"code": str()} as fields}:
+            error = decode_error(fields)
+            error.results = decode_results(body)
+            return error
+        case {"error": str(message), "code": str(code)}:  # the routes of topics
+            return new_error(code, message, retryable)
+    message = f"HTTP status {status} from a proxy or another server: {response.text[:200]}"
+    return new_error(_PROXY_CODES.get(status, "INTERNAL"), message, retryable)

@@ -1,0 +1,104 @@
+"""A real server for tests."""
+
+import json
+import os
+import secrets
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from kalamdb import AsyncClient, Client
+
+REPOSITORY = Path(__file__).parents[3]
+PASSWORD = "a password for tests"
+PATIENCE = 120.0  # seconds; only a failing test waits this long
+
+
+def unique(prefix: str) -> str:
+    """Return a name that no other test uses."""
+    return f"{prefix}_{secrets.token_hex(6)}"
+
+
+def until(condition: Callable[[], object], what: str) -> None:
+    """Poll until the condition holds."""
+    deadline = time.monotonic() + PATIENCE
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out waiting until {what}"
+        time.sleep(0.02)
+
+
+class Server:
+    """A server process. It keeps its data and its port across restarts."""
+
+    def __init__(self, folder: Path, **settings: str) -> None:
+        """Start a server. Settings are environment variables without KALAMDB_."""
+        self.folder = folder
+        self.settings = settings
+        self.url = ""
+        self.start()
+
+    def start(self) -> None:
+        binaries = Path(os.environ.get("KALAM_TEST_BINARIES", REPOSITORY / "bin")).resolve()
+        settings = {
+            "STORAGE_DATA_DIR": str(self.folder / "data"),
+            "SERVER_PORT": self.url.rpartition(":")[2] or "0",
+            "AUTH_ROOT_PASSWORD": PASSWORD,
+            "LOGGING_FORMAT": "json",
+            **self.settings,
+        }
+        env = {k: v for k, v in os.environ.items() if not k.startswith("KALAMDB_")}
+        env |= {f"KALAMDB_{name}": value for name, value in settings.items()}
+        log = self.folder / "server.log"
+        with log.open("wb") as output:
+            self.process = subprocess.Popen(
+                [binaries / "kalamdb-server"],
+                cwd=self.folder,
+                env=env,
+                stdout=output,
+                stderr=output,
+            )
+
+        def ready() -> bool:
+            text = log.read_text(errors="replace")
+            assert self.process.poll() is None, f"the server has stopped:\n{text}"
+            for line in text.split("\n")[:-1]:
+                if '"listening"' in line:
+                    self.url = json.loads(line)["http"]
+                    return httpx.get(f"{self.url}/readyz", timeout=PATIENCE).is_success
+            return False
+
+        try:
+            until(ready, "the server is ready")
+        except BaseException:
+            self.kill()
+            raise
+
+    def kill(self) -> None:
+        """End the server with SIGKILL."""
+        self.process.kill()
+        self.process.wait()
+
+    def restart(self) -> None:
+        """Kill the server and start it again."""
+        self.kill()
+        self.start()
+
+    def client(self, user: str = "root", **options: Any) -> Client:
+        return Client(self.url, **self._options(user, options))
+
+    def async_client(self, user: str = "root", **options: Any) -> AsyncClient:
+        return AsyncClient(self.url, **self._options(user, options))
+
+    def _options(self, user: str, options: dict[str, Any]) -> dict[str, Any]:
+        return {"user": user, "password": PASSWORD, "retry_for": PATIENCE, **options}
+
+    def create_user(self, role: str = "user") -> str:
+        """Create an account whose password is PASSWORD, and return its id."""
+        name = unique(role)
+        with self.client() as root:
+            root.query(f"CREATE USER '{name}' WITH PASSWORD '{PASSWORD}' ROLE {role}")
+        return name
