@@ -181,6 +181,9 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 ) error {
 	for i := range writes {
 		w := &writes[i]
+		if w.Op == command.Fill && present[i] == nil {
+			continue
+		}
 		remove := w.Remove
 		if carried != nil {
 			remove = append(carried[i].had, remove...)

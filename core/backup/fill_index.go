@@ -34,6 +34,7 @@ func (f *filling) compareIndexes() error {
 			// again, duplicates in between would leave rows without an entry.
 			x, now := &old.Indexes[i], t.is.IndexByID(old.Indexes[i].ID)
 			if !x.Building && now != nil && slices.Equal(x.Columns, now.Columns) &&
+				x.Kind == now.Kind && x.Language == now.Language &&
 				x.Unique == now.Unique && (!x.Unique || old.Version == t.is.Version) {
 				f.backedUp[t][x.ID] = true
 			}

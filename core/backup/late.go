@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -216,14 +217,19 @@ func (r *revision) entries(rec *row.Record) ([]row.Entry, error) {
 	if len(r.t.is.Indexes) == 0 {
 		return nil, nil
 	}
-	reader, err := r.Catalog.Snapshot().Reader(r.t.is, rec.Schema)
-	if err == nil {
-		err = reader.Read(*rec, r.vals)
-	}
-	if err != nil {
+	if err := r.decode(rec); err != nil {
 		return nil, err
 	}
 	return r.t.is.Entries(r.vals)
+}
+
+// decode reads a record into r.vals.
+func (r *revision) decode(rec *row.Record) error {
+	reader, err := r.Catalog.Snapshot().Reader(r.t.is, rec.Schema)
+	if err != nil {
+		return err
+	}
+	return reader.Read(*rec, r.vals)
 }
 
 // removeEntries removes what indexes have of the row that is there. A unique entry may be another
@@ -236,7 +242,12 @@ func (r *revision) removeEntries(b *batch, u ident.UserID, pk []byte) error {
 	if err != nil || !found {
 		return err
 	}
-	entries, err := r.entries(&old)
+	if err := r.decode(&old); err != nil {
+		return err
+	}
+	stored := fulltext.Row{View: r.view, Part: r.from.Part, Table: r.t.is, Owner: u, PK: pk,
+		Values: r.vals}
+	entries, err := stored.Removal()
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -165,7 +166,9 @@ func (d *tableDiff) nextLive(ctx context.Context, rows *table.Rows) (_ *rowImage
 		if image.vals, err = d.decode(d.live, rec); err != nil {
 			return nil, err
 		}
-		image.entries, err = d.live.Entries(image.vals)
+		stored := fulltext.Row{View: d.view, Part: d.rows.Part, Table: d.live, Owner: d.Owner,
+			PK: image.pk, Values: image.vals}
+		image.entries, err = stored.Removal()
 		return image, err
 	}
 	return nil, rows.Err()

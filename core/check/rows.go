@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -124,7 +125,9 @@ func (c *shard) entries(
 	if err != nil || leaving {
 		return err
 	}
-	all, err := c.table.Entries(vals)
+	stored := fulltext.Row{View: c.view, Part: c.part, Table: c.table, Owner: user, PK: pk,
+		Values: vals}
+	all, err := stored.Entries()
 	if err != nil {
 		return err
 	}
@@ -156,6 +159,9 @@ func (c *shard) index(ctx context.Context, x *ddl.Index, f *Finding) (err error)
 	if x.Building {
 		f.Message = "the index is being built"
 		return nil
+	}
+	if x.Kind == ddl.FullTextIndex {
+		return c.fullTextIndex(ctx, x, f)
 	}
 	if !x.Ordinary() {
 		return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -43,6 +44,8 @@ type Parts struct {
 	Limits *limit.Keeper
 	// Quotas are charged for the writes.
 	Quotas quota.Ledgers
+	// Settler is told of rows whose appended text is not indexed yet. It may be nil.
+	Settler *fulltext.Settler
 }
 
 // Writer takes writes through the log. It is safe for concurrent use.

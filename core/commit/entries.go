@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -35,6 +36,9 @@ func (w *Writer) indexWrite(v *store.View, one *writeset.Write, c *command.Write
 	if len(one.Table.Indexes) == 0 {
 		return nil
 	}
+	if one.Table.HasFullText() {
+		return w.indexWithText(v, one, c)
+	}
 	c.Add = one.Entries
 	if one.Expect == 0 {
 		return nil
@@ -53,25 +57,41 @@ func (w *Writer) indexWrite(v *store.View, one *writeset.Write, c *command.Write
 // storedEntries returns what the indexes hold of the stored row of a write. Of
 // a table that is gone they hold nothing: the write will be refused.
 func (w *Writer) storedEntries(v *store.View, one *writeset.Write) ([]row.Entry, error) {
+	_, vals, err := w.storedValues(v, one)
+	if vals == nil {
+		return nil, err
+	}
+	return one.Table.Entries(vals)
+}
+
+// storedValues returns the partition of a write and its stored row, or nil if there is none.
+func (w *Writer) storedValues(v *store.View, one *writeset.Write) (
+	store.Partition, []value.Value, error,
+) {
 	part, ok := w.DB.Partition(one.Table.Partition(one.Table.Shard(one.User, w.DB.Shards())))
 	if !ok {
-		return nil, nil
+		return part, nil, nil
 	}
 	rec, found, err := table.Table{Part: part}.Peek(v, one.User, one.PK)
 	if err != nil || !found || rec.Deleted {
-		return nil, err
+		return part, nil, err
 	}
 	if rec.Cold && one.Old != nil {
 		rec = *one.Old
 	}
 	vals, err := w.values(one.Table, rec)
-	if fault.Is(err, fault.TableNotFound) {
-		return nil, nil
-	}
 	if err != nil {
-		return nil, err
+		return part, nil, ignoreDropped(err)
 	}
-	return one.Table.Entries(vals)
+	return part, vals, nil
+}
+
+// ignoreDropped returns nil for the error of a table that is gone, whose write will be refused.
+func ignoreDropped(err error) error {
+	if fault.Is(err, fault.TableNotFound) {
+		return nil
+	}
+	return err
 }
 
 // moved returns what of a row's entries has to be removed and added. An entry

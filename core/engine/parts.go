@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
 	"github.com/kalamdb/kalamdb-go/store"
 
@@ -93,6 +94,7 @@ type Engine struct {
 	jobs        *job.Manager
 	schedule    *schedule.Scheduler
 	maintenance *maintenance.Work
+	settler     *fulltext.Settler
 	upkeep      *flows.System // maintenance as flows
 	actions     *action.Watcher
 	retention   *retention.Keeper
@@ -449,6 +451,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	board := activity.NewBoard(activity.Options{
 		Node: e.self.Node, Slow: e.opts.SlowStatements, Logger: e.opts.Logger,
 	})
+	e.settler = &fulltext.Settler{Tables: e.tables, Catalog: e.catalog, Cold: e.cold}
 	parts := all.Parts{
 		Tables: e.tables, Accounts: e.accounts, Machine: e.machine, Catalog: e.catalog, SQL: e.sql,
 		Gen: e.gen, Audit: e.audit, Jobs: e.jobs, Work: e.parts, Storages: e.storages, Nodes: e.nodes,
@@ -457,7 +460,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Signup:   e.opts.Signup.Enabled,
 		Attached: e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows,
-		Joining: e.joining, GroupWatch: e.groupWatch,
+		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{
 			DB: e.db, Log: e.tables.Log, Catalog: e.catalog, Audit: e.audit, Jobs: e.jobs, Groups: e.groups,

@@ -1,6 +1,7 @@
 package listing
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -70,19 +71,20 @@ func keyNames(t *ddl.Table) string {
 
 func (r *Rows) indexes() (rows [][]value.Value, err error) {
 	err = r.by.Rights.EachTable(func(t *ddl.Table) error {
-		add := func(name string, unique bool, columns, state string) {
+		add := func(name string, unique bool, columns, state string, kind ddl.IndexKind) {
 			rows = append(rows, []value.Value{
 				result.Text(t.Namespace), result.Text(t.Name), result.Text(name),
 				value.NewBool(unique), result.Text(columns), result.Text(state),
+				result.Text(cmp.Or(string(kind), "ordinary")),
 			})
 		}
-		add("PRIMARY", true, keyNames(t), "ready")
+		add("PRIMARY", true, keyNames(t), "ready", ddl.OrdinaryIndex)
 		for i := range t.Indexes {
 			x, state := &t.Indexes[i], "ready"
 			if x.Building {
 				state = "building"
 			}
-			add(x.Name, x.Unique, strings.Join(t.IndexColumns(x), ", "), state)
+			add(x.Name, x.Unique, strings.Join(t.IndexColumns(x), ", "), state, x.Kind)
 		}
 		return nil
 	})

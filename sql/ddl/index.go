@@ -112,10 +112,8 @@ func (t *Table) IndexColumns(x *Index) []string {
 	return names
 }
 
-// Entries returns a row's entry for each index of t that stores entries. vals must be in the
-// order of t.Columns. It fails with fault.ValueOutOfRange if an entry exceeds
-// [MaxIndexBytes].
-func (t *Table) Entries(vals []value.Value) ([]row.Entry, error) {
+// OrdinaryEntries is like [Table.Entries], but only for the ordinary indexes.
+func (t *Table) OrdinaryEntries(vals []value.Value) ([]row.Entry, error) {
 	if len(t.Indexes) == 0 {
 		return nil, nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/textsearch"
 )
 
 // IndexKind says what an index is for.
@@ -18,7 +19,7 @@ const (
 )
 
 // DefaultLanguage is the language of a full-text index that does not name one.
-const DefaultLanguage = "english"
+const DefaultLanguage = textsearch.DefaultLanguage
 
 // SQL returns the keyword that precedes INDEX, or "" for an ordinary index.
 func (k IndexKind) SQL() string { return strings.ToUpper(string(k)) }
@@ -43,6 +44,8 @@ func (t *Table) validateKind(x *Index) error {
 	case x.Kind == VectorIndex && len(x.Columns) != 1:
 		return t.invalid(fault.InvalidParameter, "has %d columns in VECTOR index %s; create one "+
 			"index for each column", len(x.Columns), x.Name)
+	case x.Kind == FullTextIndex:
+		return t.validateFullText(x)
 	}
 	return nil
 }

@@ -174,9 +174,9 @@ func (t *Table) uniqueIndexOn(columns []int) (id ident.IndexID, ok bool) {
 
 // plain reports whether the first n columns of the index are whole and ascending.
 func (x *Index) plain(n int) bool {
-	return x.Ordinary() && !slices.ContainsFunc(x.Parts[:min(n, len(x.Parts))], func(p IndexPart) bool {
-		return p != IndexPart{}
-	})
+	parts := x.Parts[:min(n, len(x.Parts))]
+	return x.Ordinary() &&
+		!slices.ContainsFunc(parts, func(p IndexPart) bool { return p != IndexPart{} })
 }
 
 // ChildKey returns the encoded value by which a child row refers to its parent, or nil if the row

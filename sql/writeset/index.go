@@ -55,8 +55,10 @@ func (s *Set) hold(w *Write) {
 func (s *Set) letGo(w *Write) {
 	for _, e := range w.Entries {
 		s.held = nil
-		k := unique{w.Table.ID, string(e.Key(w.User, nil))}
-		if e.Unique && s.unique[k] == w {
+		if !e.Unique {
+			continue
+		}
+		if k := (unique{w.Table.ID, string(e.Key(w.User, nil))}); s.unique[k] == w {
 			delete(s.unique, k)
 		}
 	}

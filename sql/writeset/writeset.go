@@ -29,7 +29,7 @@ type Write struct {
 	// cold.
 	Old *row.Record
 	// Entries are what the indexes of Table hold of the new row; none for
-	// Delete.
+	// Delete. See ddl.Table.UpdatedEntries for those of full-text indexes.
 	Entries []row.Entry
 	// KeepsEntries may be set for an Update whose Entries are those of the stored row, which then
 	// need not be read again.

@@ -163,8 +163,14 @@ func (q Quoting) key(t *ddl.Table, k key) string {
 		text = "PRIMARY KEY"
 	} else if k.index.Unique {
 		text = "UNIQUE " + text
+	} else if !k.index.Ordinary() {
+		text = k.index.Kind.SQL() + " " + text
 	}
-	if text += " (" + strings.Join(columns, ",") + ")"; k.index.Comment != "" {
+	text += " (" + strings.Join(columns, ",") + ")"
+	if language := k.index.Language; language != "" && language != ddl.DefaultLanguage {
+		text += " WITH (language = " + stringLiteral(language) + ")"
+	}
+	if k.index.Comment != "" {
 		text += " COMMENT " + stringLiteral(k.index.Comment)
 	}
 	return text

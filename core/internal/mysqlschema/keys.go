@@ -45,6 +45,10 @@ func statisticsRows(_ *Lister, t *ddl.Table) (rows []row) {
 			if k.index.Unique {
 				r["NON_UNIQUE"] = 0
 			}
+			if !k.index.Ordinary() {
+				r["INDEX_TYPE"] = k.index.Kind.SQL()
+				delete(r, "COLLATION")
+			}
 			if part.Desc {
 				r["COLLATION"] = "D"
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/indexing"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
@@ -121,6 +122,8 @@ type Parts struct {
 	Board  *activity.Board // of what runs here; nil for one of its own
 	Limits *limit.Keeper   // of users and groups; nil for none
 	Quotas quota.Ledgers   // take precedence over the quotas of Limits
+	// Settler indexes appended text. It may be nil.
+	Settler *fulltext.Settler
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
 	// UpgradedTo03 is Upgraded for release 0.3.
@@ -171,6 +174,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Reader: reader, Commits: commit.New(commit.Parts{
 			Tables: p.Tables, Machine: p.Machine, Catalog: p.Catalog, Cold: p.Cold,
 			MemberRole: group.Reader{DB: p.DB}.Role, Limits: p.Limits, Quotas: p.Quotas,
+			Settler: p.Settler,
 		}),
 		Accounts: p.Auth, Statements: p.guard(p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,

@@ -18,7 +18,8 @@ const maxLayouts = 8
 
 // appendOf recognizes UPDATE t SET c = CONCAT(c, ...) WHERE key = .... Its row is read where
 // the write is applied, so that concurrent appends don't conflict. That is possible only if
-// nothing else depends on the column: no key, index, check or limit on its length.
+// nothing else depends on the column: no key, check or limit on its length, and no index other
+// than a full-text index.
 func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 	filter, ok := query.Op.(*rel.Filter)
 	t := target.Table
@@ -35,6 +36,11 @@ func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 		return nil
 	}
 	a := &rel.Append{Pieces: e.Args[1:], Tail: tailOf(t.Def, t.Def.Columns[set.Column].ID)}
+	for i := range t.Def.Indexes {
+		if x := &t.Def.Indexes[i]; slices.Contains(x.Columns, a.Tail.Column) {
+			a.Entries = append(a.Entries, x.PendingEntry())
+		}
+	}
 	for _, column := range t.Key() {
 		i := slices.IndexFunc(filter.Conditions, func(c *expr.Expr) bool {
 			if c.Op != expr.OpCompare || c.Cmp != expr.Eq || c.Domain == expr.FloatDomain {
@@ -64,7 +70,7 @@ func isAppendable(def *ddl.Table, position int) bool {
 		c.Type.Restriction == nil && !def.HasGenerated() &&
 		!slices.ContainsFunc(def.Columns, func(c ddl.Column) bool { return c.OnUpdate }) &&
 		!slices.ContainsFunc(def.Indexes, func(x ddl.Index) bool {
-			return x.Building || slices.Contains(x.Columns, c.ID)
+			return x.Building || x.Kind != ddl.FullTextIndex && slices.Contains(x.Columns, c.ID)
 		})
 }
 

@@ -104,7 +104,7 @@ func (w *writer) uniqueEntries(vals []value.Value) ([]row.Entry, error) {
 	if !slices.ContainsFunc(w.def.Indexes, func(x ddl.Index) bool { return x.Unique }) {
 		return nil, nil
 	}
-	entries, err := w.def.Entries(vals)
+	entries, err := w.def.OrdinaryEntries(vals)
 	return slices.DeleteFunc(entries, func(e row.Entry) bool { return !e.Unique }), err
 }
 

@@ -177,7 +177,7 @@ func (s *statement) appendText() bool {
 		}
 	}
 	s.set.Add(writeset.Write{Table: t.def, User: s.x.Sources[t.Table.Number].Owner, Op: row.Append,
-		PK: pk, Payload: text, Tail: s.Append.Tail})
+		PK: pk, Payload: text, Tail: s.Append.Tail, Entries: s.Append.Entries})
 	s.res.Assumed, s.res.Affected = true, 1
 	if len(text) == 0 {
 		s.res.Counts.Unchanged = 1

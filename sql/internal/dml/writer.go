@@ -139,7 +139,7 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		if err := w.checkBound(vals); err != nil {
 			return err
 		}
-		if write.Entries, err = w.def.Entries(vals); err != nil {
+		if write.Entries, err = w.def.UpdatedEntries(old.vals, vals); err != nil {
 			return err
 		}
 	}
@@ -148,12 +148,17 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	if old.cold != nil {
 		size += len(old.cold.Payload)
 	}
+	if old.vals != nil && !write.KeepsEntries {
+		size += removedTextBytes(w.def, old.vals)
+	}
 	for _, e := range write.Entries {
+		if size += len(e.Columns) + entryOverhead; !e.Unique {
+			continue
+		}
 		if holder := w.set.Holder(w.def.ID, w.source.Owner, e); holder != nil &&
 			!bytes.Equal(holder.PK, pk) {
 			return w.duplicateEntry(e)
 		}
-		size += len(e.Columns) + entryOverhead
 	}
 	if w.links != nil || w.counter >= 0 || w.cascades {
 		write.Keys = w.noteKeys(op, vals, old)
@@ -163,6 +168,20 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	w.x.Tick()
 	w.x.TickBytes(size)
 	return w.x.Err()
+}
+
+// removedTextBytes estimates the memory of the full-text entries that are removed with a row's
+// values at commit. A long text has few distinct words for its length.
+func removedTextBytes(def *ddl.Table, vals []value.Value) (size int) {
+	const perByte, shortText = 8, 2 << 10
+	for i := range def.Indexes {
+		if x := &def.Indexes[i]; x.Kind == ddl.FullTextIndex {
+			for _, text := range def.Texts(x, vals) {
+				size += min(perByte*len(text), perByte*shortText+len(text))
+			}
+		}
+	}
+	return size
 }
 
 func (w *writer) sameIndexedValues(before, after []value.Value) bool {

@@ -137,6 +137,8 @@ type Append struct {
 	Key    []*expr.Expr // constants, in the order of the primary key
 	Pieces []*expr.Expr // constant texts
 	Tail   *row.Tail
+	// Entries mark the row as pending in the full-text indexes of the column.
+	Entries []row.Entry
 }
 
 // Exprs returns the expressions that the statement evaluates outside of Root.
