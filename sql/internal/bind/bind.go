@@ -37,6 +37,7 @@ type binder struct {
 	inView   *viewFrame      // nil in the statement's own text
 	defining *ViewDefinition // nil unless the statement is the query of a view
 
+	matches        []*expr.Expr // the different calls of MATCH
 	fullJoins      int
 	literalsPinned bool
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.

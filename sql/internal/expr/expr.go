@@ -83,6 +83,8 @@ type Func struct {
 	Total       bool // returns NULL only if an argument is NULL
 	Volatile    bool
 
+	Match *Match // nil unless the function is MATCH
+
 	keyRules collation.Rules // of a cast to the key of a text
 }
 

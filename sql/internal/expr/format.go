@@ -120,6 +120,8 @@ func (p *printer) operator(e *Expr, nested bool) {
 
 func (p *printer) function(e *Expr, nested bool) {
 	switch name := strings.ToUpper(e.Func.Name); {
+	case e.Func.Match != nil:
+		p.match(e)
 	case e.Func.Implicit:
 		p.print(e.Args[0], nested)
 	case e.Func.Distinct:

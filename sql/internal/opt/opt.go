@@ -18,6 +18,7 @@ package opt
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -29,6 +30,8 @@ type Options struct {
 	Usable func(*rel.Table, *ddl.Index) bool
 	// Locks is set if the statement locks the rows that it reads, so it must read no others.
 	Locks bool
+	// Constant evaluates an expression, and restricts the plan to the arguments that it reads.
+	Constant func(*expr.Expr) (value.Value, bool)
 }
 
 // Optimizer plans the parts of one statement.
@@ -83,6 +86,10 @@ type request struct {
 	// the first is needed.
 	groupTerms int
 	top        *rel.Limit // the operator right above, if it is one
+
+	// score, if set, is a call of MATCH whose descending order is desirable instead of order. A
+	// scan that provides it counts that as one sorted term.
+	score *expr.Expr
 
 	repeated bool // the node will be restarted many times
 }
@@ -249,6 +256,7 @@ func (o *Optimizer) project(n *rel.Node, op *rel.Project, req request) planned {
 	})}
 	req.need = req.need.Union(expr.FreeIn(used.Exprs()...))
 	req.order = byCollatedColumns(req.order, definitions)
+	req.score = leadingScore(req, definitions, n.Inputs[0])
 	req.keepOrderOf(n.Inputs[0])
 	p := o.plan(n.Inputs[0], req)
 	if len(used.Items) > 0 {

@@ -150,6 +150,10 @@ func (o *Optimizer) choosePath(t *rel.Table, req request) access {
 		}
 		candidates, rows = append(candidates, a), min(rows, a.rows)
 	}
+	if match := o.requiredMatch(t, req.filters); match != nil {
+		a := accessByMatch(t, match, req)
+		candidates, rows = append(candidates, a), min(rows, a.rows)
+	}
 	for i := range candidates {
 		candidates[i].rows = rows
 		candidates[i].price(req)
@@ -223,6 +227,11 @@ func (o *Optimizer) scan(t *rel.Table, req request) planned {
 	}
 	req.filters = o.narrowPicks(t, req.filters)
 	a := o.choosePath(t, req)
+	if req.score != nil {
+		if p, ok := o.scanByScore(t, a, req); ok {
+			return p
+		}
+	}
 	if a.scan.Ranges == nil && !(a.scan.Few && len(req.order) > 0 && !req.keyOrder) {
 		if p, ok := o.indexUnion(t, req); ok {
 			return p
@@ -239,7 +248,9 @@ func (o *Optimizer) scan(t *rel.Table, req request) planned {
 func (o *Optimizer) scanBy(a access, req request) planned {
 	s := a.scan
 	s.Needed = req.need.Intersect(s.Table.Regs())
-	s.Suggestion = o.suggestIndex(a, req)
+	if s.Match == nil {
+		s.Suggestion = o.suggestIndex(a, req)
+	}
 	if s.Index != nil && !s.Covering && !s.Point && a.sorted == 0 && req.limit == 0 && !req.repeated {
 		key := rel.Ascending(s.Table.Key())
 		terms, _, _ := (&path{s.Index, s.KeyColumns}).provides(s.Table,

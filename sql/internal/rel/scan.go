@@ -86,6 +86,11 @@ type Scan struct {
 	// leading key columns, and skips the others.
 	GroupPrefix int
 
+	// Match, if set, is a call of MATCH. Only the rows that it finds are read, in the order of the
+	// primary key, or by descending score if ByScore is set. Index and Ranges are then nil.
+	Match   *expr.Expr
+	ByScore bool
+
 	Filters []*expr.Expr
 	Needed  expr.Set // the registers that the operators above read
 	Few     bool     // the operators above probably stop after a few rows

@@ -195,6 +195,9 @@ func (e *explainer) aggregate(op *rel.Aggregate) string {
 }
 
 func (e *explainer) scan(op *rel.Scan) result.Step {
+	if op.Match != nil {
+		return e.matchStep(op)
+	}
 	t, key := op.Table, result.KeyIndex
 	if op.Index != nil {
 		key = op.Index.Name

@@ -21,9 +21,12 @@ type scanIterator struct {
 }
 
 func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
-	t := op.Table
-	if op.Index != nil && !slices.Contains(c.Indexes, IndexUse{t.Number, op.Index}) {
-		c.Indexes = append(c.Indexes, IndexUse{t.Number, op.Index})
+	t, index := op.Table, op.Index
+	if op.Match != nil {
+		index = op.Match.Match().Index
+	}
+	if index != nil && !slices.Contains(c.Indexes, IndexUse{t.Number, index}) {
+		c.Indexes = append(c.Indexes, IndexUse{t.Number, index})
 	}
 	ranges := scan.CompileRanges(&c.Compiler, t.Stored(), op.KeyColumns, op.Ranges, c.valueList)
 	ranges.OfIndex(op.Index)

@@ -27,6 +27,8 @@ type Cursor struct {
 	others *otherOwners  // read after groups; nil if the source has none
 	regs   []value.Value // of the stored table's columns and the system columns
 
+	matches *matchQueue // nil unless the scan has a Match
+
 	buffer SpanBuffer
 	spans  []Span
 	left   []Span // those not begun
@@ -66,6 +68,10 @@ func (c *Cursor) Init(f *expr.Frame, spec *Spec, source *Source) {
 // that the scan's ranges depend on.
 func (c *Cursor) Start() {
 	c.open, c.batch, c.at, c.skipTo = false, nil, 0, nil
+	if c.spec.Match != nil {
+		c.startMatches()
+		return
+	}
 	c.spans = c.spec.ranges.Spans(c.frame, &c.buffer)
 	if c.spec.locks && (c.source.others != nil || c.source.CurrentOnly) {
 		c.frame.Fail(errLocksOthers)
@@ -86,6 +92,9 @@ func (c *Cursor) Start() {
 // Stop makes Next return false until the next Start.
 func (c *Cursor) Stop() {
 	c.open, c.batch, c.left, c.groups, c.at = false, nil, nil, nil, math.MaxInt
+	if c.matches != nil {
+		c.matches.rows = nil
+	}
 	if c.others != nil {
 		c.others.next, c.others.records = nil, nil
 	}
@@ -132,7 +141,7 @@ func (c *Cursor) SkipGroup() {
 func (c *Cursor) nextSpan() bool {
 	for len(c.left) == 0 {
 		if len(c.groups) == 0 {
-			return c.nextOther()
+			return c.nextMatches() || c.nextOther()
 		}
 		c.frame.Fail(c.reader.close())
 		c.owner, c.groups, c.left = c.groups[0], c.groups[1:], c.spans

@@ -9,7 +9,8 @@ import (
 // ColdStep describes the segments that a scan of the primary key would read. ok is false if
 // there are none.
 func (s *Spec) ColdStep(f *expr.Frame, source *Source) (step result.Step, ok bool, err error) {
-	if s.Index != nil || s.Point || source.Store.Part.Name == "" || source.CurrentOnly {
+	if s.Index != nil || s.Match != nil || s.Point ||
+		source.Store.Part.Name == "" || source.CurrentOnly {
 		return step, false, nil
 	}
 	w := table.Wanted{Part: source.Store.Part, User: source.Owner, Columns: s.ids, Reverse: s.Reverse,

@@ -45,7 +45,8 @@ type Source struct {
 	restricted bool
 	keys       *table.Span
 
-	env *result.Env
+	searches []*Search
+	env      *result.Env
 }
 
 // deletedRights is implemented by a result.Rights that restricts the contents of deleted rows.
@@ -160,6 +161,9 @@ func (s *Source) openPartition() error {
 // IndexComplete reports whether an index may be read in the execution's view.
 func (s *Source) IndexComplete(x *ddl.Index) (bool, error) {
 	if s.restricted { // only the primary key can be cut to the keys that may change
+		return false, nil
+	}
+	if x.Kind == ddl.FullTextIndex && s.others != nil { // a search starts with all owners open
 		return false, nil
 	}
 	if s.Table.Def.Bare == nil && s.others == nil {

@@ -20,6 +20,7 @@ type Spec struct {
 	ranges *Ranges
 	locks  bool
 	group  expr.Eval // see compileGroup
+	query  expr.Eval // of Match
 
 	// Positions in the stored table. The early columns are decoded for every row, and the
 	// late ones only for rows that pass the filters.
@@ -66,7 +67,9 @@ func Compile(c *expr.Compiler, s *rel.Scan, ranges *Ranges, constraints map[int]
 	for _, i := range spec.all {
 		spec.ids = append(spec.ids, def.Columns[i].ID)
 	}
-	if def.HasColdTier() && s.Index == nil && !s.Point {
+	if s.Match != nil {
+		spec.query = c.Compile(s.Match.Args[0])
+	} else if def.HasColdTier() && s.Index == nil && !s.Point {
 		spec.compileConditions(c, constraints)
 	}
 	spec.compileGroup(c, constraints[0])

@@ -92,6 +92,8 @@ func (c *converter) specialForm(i int, call *Call) (e Expr, ok bool) {
 			}
 		}
 		return nil, false
+	case "MATCH":
+		return call, c.match(i, call)
 	case "POSITION":
 		call.Name = "locate"
 		return call, n == 2 && c.hasKeyword[i]

@@ -26,6 +26,7 @@ import (
 //	JSON_ARRAYAGG(x ORDER BY y)    GROUP_CONCAT(:mk, x ORDER BY y)
 //	CAST(x AS type)                `k`(x), with the type in parser.casts
 //	SUBSTRING(x FROM a FOR b)      `k`(x, a, b); likewise TRIM, EXTRACT and POSITION
+//	MATCH (a, b) AGAINST (x)       `k`(a, b, x)
 //	EXISTS (query)                 `k`((query))
 //
 // A marker :mk is attached with |, which binds more loosely than any other operator within an
@@ -44,7 +45,8 @@ type rewriter struct {
 	// afterOperand is true if the previous token ended an operand, so that an operator or a
 	// keyword is expected rather than a name.
 	afterOperand bool
-	values       int // index of the VALUES keyword of an INSERT, or -1
+	values       int         // index of the VALUES keyword of an INSERT, or -1
+	matches      map[int]int // from the index of AGAINST to the Pos of its MATCH
 }
 
 // group is the rewriter's state within one pair of parentheses.
@@ -130,6 +132,8 @@ func (r *rewriter) token(i int) (last int, err error) {
 	case dialect.Comma:
 		if r.group().function == "CONVERT" {
 			return r.castTarget(i)
+		} else if r.group().function == againstFunction {
+			return 0, r.syntaxError(i)
 		}
 		r.operator(i, text)
 	default:
@@ -193,6 +197,10 @@ func (r *rewriter) unquotedWord(i int) (last int, err error) {
 	switch {
 	case g.columns:
 		return r.jsonTableWord(i)
+	case r.matches[i] != 0:
+		return r.against(i), nil
+	case g.function == againstFunction && r.afterOperand && (word == "IN" || word == "WITH"):
+		return r.searchMode(i)
 	case g.frame:
 		return r.frameWord(i)
 	case r.isName[i], r.kind(i+1) == dialect.Dot, r.isKeyword(i-1, "COLLATE"),

@@ -27,7 +27,7 @@ func (r *rewriter) call(i int, word string) error {
 	r.name(i)
 	switch {
 	case word == "MATCH" && r.is(closing+1, "AGAINST"):
-		return refuse("MATCH ... AGAINST is not supported; use LIKE")
+		return r.startMatch(i)
 	case word == "ROLLUP" && r.startsWith(i-2, "GROUP", "BY"):
 		return r.errorAt(i-2, fault.Unsupported,
 			"ROLLUP (...) is not supported; use GROUP BY ... WITH ROLLUP")

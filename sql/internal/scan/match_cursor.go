@@ -1,0 +1,124 @@
+package scan
+
+import (
+	"bytes"
+	"cmp"
+	"container/heap"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+)
+
+// matchQueue holds the matching rows that a cursor has yet to read. If they are read one at a time,
+// it is a heap, so that a LIMIT does not pay for sorting all of them.
+type matchQueue struct {
+	rows             []queuedMatch
+	owners           []*Source
+	byScore, reverse bool
+	bytes            int // charged for rows
+}
+
+type queuedMatch struct {
+	*match
+	owner int // position in owners
+}
+
+// queuedBytes estimates the memory for a row in the queue and in a list of keys.
+const queuedBytes = 64
+
+func (q *matchQueue) Len() int      { return len(q.rows) }
+func (q *matchQueue) Swap(i, j int) { q.rows[i], q.rows[j] = q.rows[j], q.rows[i] }
+func (q *matchQueue) Push(any)      {} // all rows are there from the start
+
+func (q *matchQueue) Pop() any {
+	q.rows = q.rows[:len(q.rows)-1]
+	return nil
+}
+
+func (q *matchQueue) Less(i, j int) bool {
+	a, b := q.rows[i], q.rows[j]
+	if q.byScore && a.score != b.score {
+		return a.score > b.score
+	}
+	return cmp.Or(a.owner-b.owner, cmp.Compare(a.key, b.key)) < 0 != q.reverse
+}
+
+// readsOneByOne reports whether the matches are fetched by key, rather than an owner at a time.
+func (s *Spec) readsOneByOne() bool { return s.ByScore || s.Few || s.Reverse }
+
+// startMatches is Start for a scan of the rows that a word search finds.
+func (c *Cursor) startMatches() {
+	f, spec := c.frame, c.spec
+	if spec.locks && c.source.CurrentOnly {
+		f.Fail(errLocksOthers)
+	}
+	if c.matches == nil {
+		c.matches = &matchQueue{byScore: spec.ByScore, reverse: spec.Reverse}
+	}
+	q, search := c.matches, c.source.Search(f, spec.Match.Match(), spec.query(f).Str())
+	q.rows, q.owners = q.rows[:0], []*Source{c.source}
+	if spec.Table.Def.Bare != nil {
+		q.owners = c.source.Groups
+	}
+	for n, source := range q.owners {
+		owner := ""
+		if spec.Table.Def.Bare != nil {
+			owner = source.Owner.Shown()
+		}
+		if spec.Owners != nil && !slices.ContainsFunc(spec.Owners, func(eval expr.Eval) bool {
+			return eval(f).Str() == owner
+		}) {
+			continue
+		}
+		rows := search.of(owner, source).rows
+		if !f.Poll() || !f.Reserve(&q.bytes, queuedBytes*(len(q.rows)+len(rows))) {
+			break
+		}
+		q.rows = slices.Grow(q.rows, len(rows))
+		for i := range rows {
+			if rows[i].score > 0 {
+				q.rows = append(q.rows, queuedMatch{&rows[i], n})
+			}
+		}
+	}
+	if spec.readsOneByOne() {
+		heap.Init(q)
+	}
+}
+
+// nextMatches starts to read the next match or the next owner's matches, and reports whether there
+// are any.
+func (c *Cursor) nextMatches() bool {
+	q := c.matches
+	if q == nil || len(q.rows) == 0 {
+		return false
+	}
+	first := q.rows[0]
+	if owner := q.owners[first.owner]; owner != c.owner || !c.spec.readsOneByOne() {
+		c.frame.Fail(c.reader.close())
+		c.owner = owner
+	}
+	if c.spec.readsOneByOne() {
+		heap.Pop(q)
+		end := append([]byte(first.key), 0)
+		c.open = c.begin(Span{Lo: end[:len(end)-1], Hi: end, Whole: true})
+		return true
+	}
+	var keys [][]byte
+	c.pending, c.ahead, c.ended = nil, false, false
+	for ; len(q.rows) > 0 && q.rows[0].owner == first.owner; q.rows = q.rows[1:] {
+		key := []byte(q.rows[0].key)
+		if w := c.owner.Pending(key); w != nil {
+			c.pending = append(c.pending, writeset.Held{Key: key, Write: w})
+		} else {
+			keys = append(keys, key)
+		}
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	slices.SortFunc(c.pending, func(a, b writeset.Held) int { return bytes.Compare(a.Key, b.Key) })
+	f := c.frame
+	c.keyed = c.owner.Store.RowsByKey(f.Ctx, f.Env.View, c.owner.Owner, keys, c.need())
+	c.mode, c.open = bySortedKeys, true
+	return true
+}
