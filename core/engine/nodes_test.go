@@ -34,6 +34,8 @@ func TestCluster_system(t *testing.T) {
 		"CopiesSwept":               testClusterCopiesSwept,
 		"ForeignKeys":               testClusterForeignKeys,
 		"ForeignKeysWaitForUpgrade": testClusterForeignKeysWaitForUpgrade,
+		"FullText":                  testClusterFullText,
+		"FullTextWaitsForUpgrade":   testClusterFullTextWaitsForUpgrade,
 		"GroupListSurvivesFailover": testClusterGroupListSurvivesFailover,
 		"Handover":                  testClusterHandover,
 		"IssuersWaitForUpgrade":     testClusterIssuersWaitForUpgrade,

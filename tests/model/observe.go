@@ -3,7 +3,11 @@ package model
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/kalamdb/kalamdb-go/internal/textsearch"
 )
 
 // observe reads a namespace from the server, in the form of state.facts.
@@ -99,7 +103,11 @@ func (s *sequence) expectIndexes(ns string, want *state) {
 		for name, x := range t.indexes {
 			c, _ := t.byID(x.column)
 			for _, owner := range append(s.owners(), "") {
-				s.expectLookup(ns, t, name, c, owner)
+				if x.words {
+					s.expectMatch(ns, t, name, c, owner)
+				} else {
+					s.expectLookup(ns, t, name, c, owner)
+				}
 			}
 		}
 	}
@@ -125,6 +133,39 @@ func (s *sequence) expectLookup(ns string, t *table, index string, c column, own
 		got = append(got, values[0])
 	}
 	if difference := diff(want, got); difference != "" {
+		s.fail("wrong index", "index %s: %s%s:%s", index, s.rootFor(owner), sql, difference)
+	}
+}
+
+// expectMatch searches a full-text index for the last word of a row, which may have been appended.
+func (s *sequence) expectMatch(ns string, t *table, index string, c column, owner string) {
+	analyzer, err := textsearch.For("none")
+	if err != nil {
+		s.fail("wrong index", "%v", err)
+	}
+	word, rowsWith := "", map[string][]string{}
+	for _, key := range keysOf(t.rows, owner) {
+		v := t.rows[item{owner, key}].value(c)
+		if v == null {
+			continue
+		}
+		for token := range analyzer.Tokens(v) {
+			isASCII := utf8.RuneCountInString(token.Term) == len(token.Term)
+			if isASCII && !slices.Contains(rowsWith[token.Term], key) {
+				word, rowsWith[token.Term] = token.Term, append(rowsWith[token.Term], key)
+			}
+		}
+	}
+	if word == "" {
+		return
+	}
+	var got []string
+	sql := fmt.Sprintf("SELECT id FROM %s.%s WHERE MATCH (%s) AGAINST (%s)", ns, t.name, c.name,
+		c.typ.literal(word))
+	for _, values := range s.query(s.rootFor(owner), sql)[0].Strings() {
+		got = append(got, values[0])
+	}
+	if difference := diff(rowsWith[word], got); difference != "" {
 		s.fail("wrong index", "index %s: %s%s:%s", index, s.rootFor(owner), sql, difference)
 	}
 }

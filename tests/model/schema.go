@@ -168,11 +168,16 @@ func (s *sequence) createIndex() {
 	if !c.typ.indexable || t.indexed(c) {
 		return
 	}
-	name, x := fmt.Sprint("i", s.newID()), index{c.id, s.oneIn(2)}
+	name, x := fmt.Sprint("i", s.newID()), index{column: c.id, unique: s.oneIn(2)}
+	x.words = !x.unique && (c.typ.sql == "TEXT" || c.typ.widensTo == "TEXT")
 	s.change(func() {
-		if x.unique {
+		switch {
+		case x.unique:
 			s.exec("CREATE UNIQUE INDEX %s ON %s (%s, id)", name, s.fullName(t), c.name)
-		} else {
+		case x.words:
+			s.exec("CREATE FULLTEXT INDEX %s ON %s (%s) WITH (language = 'none')", name, s.fullName(t),
+				c.name)
+		default:
 			s.exec("CREATE INDEX %s ON %s (%s)", name, s.fullName(t), c.name)
 		}
 		t.indexes[name] = x

@@ -41,6 +41,7 @@ type column struct {
 type index struct {
 	column int
 	unique bool
+	words  bool // a FULLTEXT index
 }
 
 // row holds values by column id, as a SELECT prints them. Versions share rows, so a row is

@@ -1,0 +1,246 @@
+package engine_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+)
+
+// notesModel is one owner's rows of chat.notes: a title and a body by id.
+type notesModel map[int][2]string
+
+// scores computes the scores of the matching rows without an index.
+func (m notesModel) scores(t *testing.T, text string, boolean bool) map[int]float64 {
+	t.Helper()
+	analyzer, err := textsearch.For("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := analyzer.Natural(text)
+	if boolean {
+		if q, err = analyzer.Boolean(text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stats := textsearch.Stats{Docs: int64(len(m)), DocFreqs: make([]int64, len(q.Terms))}
+	docs := map[int]*textsearch.Document{}
+	for id, texts := range m {
+		docs[id] = new(textsearch.Document)
+		q.Read(docs[id], texts[:]...)
+		stats.Tokens += int64(docs[id].Length)
+		for i, n := range docs[id].Freqs {
+			stats.DocFreqs[i] += int64(min(n, 1))
+		}
+	}
+	scorer, scores := q.Scorer(stats), map[int]float64{}
+	for id, doc := range docs {
+		if score := scorer.ScoreDocument(doc); score > 0 {
+			scores[id] = score
+		}
+	}
+	return scores
+}
+
+// searchRun applies random operations to the engine and to a model of each user's rows.
+type searchRun struct {
+	*searchBench
+	rand    *rand.Rand
+	clients [2]*enginetest.Client
+	models  [2]notesModel
+}
+
+func (r *searchRun) word() string {
+	words := strings.Fields("run runs running runner cat cats dog the of Café cafe walk walked 東京 京都 ing")
+	return words[r.rand.IntN(len(words))]
+}
+
+func (r *searchRun) text() string {
+	words := make([]string, r.rand.IntN(7))
+	for i := range words {
+		words[i] = r.word()
+	}
+	return strings.Join(words, " ")
+}
+
+func (r *searchRun) connect() {
+	r.clients = [2]*enginetest.Client{r.Client(alice), r.Client(bob)}
+}
+
+func (r *searchRun) write(user int) {
+	c, m, id := r.clients[user], r.models[user], r.rand.IntN(25)
+	texts, exists := m[id]
+	update := func(set string) { c.OK("", fmt.Sprintf("UPDATE chat.notes SET %s WHERE id = %d", set, id)) }
+	switch op := r.rand.IntN(10); {
+	case !exists || op == 0:
+		texts = [2]string{r.text(), r.text()}
+		c.OK("", fmt.Sprintf("REPLACE INTO chat.notes (id, title, body) VALUES (%d, NULLIF('%s', ''), '%s')", id, texts[0], texts[1]))
+	case op == 1:
+		c.OK("", fmt.Sprint("DELETE FROM chat.notes WHERE id = ", id))
+		delete(m, id)
+		return
+	case op == 2:
+		update("n = n + 1")
+	case op == 3:
+		texts[0] = r.text()
+		update("title = '" + texts[0] + "'")
+	case op == 4:
+		texts[1] = r.text()
+		update("body = '" + texts[1] + "'")
+	default: // without a space, the piece changes the last word
+		piece := []string{"", " "}[r.rand.IntN(2)] + r.word()
+		texts[1] += piece
+		update("body = CONCAT(body, '" + piece + "')" + []string{"", "", ", n = n + 1"}[r.rand.IntN(3)])
+	}
+	m[id] = texts
+}
+
+// transaction lets the settler run between the writes and their commit.
+func (r *searchRun) transaction(user int) {
+	before := maps.Clone(r.models[user])
+	r.clients[user].OK("", "BEGIN")
+	for range 1 + r.rand.IntN(12) {
+		r.write(user)
+	}
+	r.search(user)
+	if r.rand.IntN(2) == 0 {
+		r.settle()
+	}
+	if r.rand.IntN(4) == 0 {
+		r.clients[user].OK("", "ROLLBACK")
+		r.models[user] = before
+	} else {
+		r.clients[user].OK("", "COMMIT")
+	}
+}
+
+func (r *searchRun) search(user int) {
+	text, mode := r.text(), ""
+	if r.rand.IntN(2) == 0 {
+		forms := []string{"+%s %s", "%s -%s", `"%s %s"`, "%.3s* %s", "+%.2s* +(%s cat)"}
+		text, mode = fmt.Sprintf(forms[r.rand.IntN(len(forms))], r.word(), r.word()), " IN BOOLEAN MODE"
+	}
+	m, match := r.models[user], "MATCH (body, title) AGAINST ('"+text+"'"+mode+")"
+	scores := m.scores(r.T, text, mode != "")
+	all, found := slices.Sorted(maps.Keys(m)), slices.Sorted(maps.Keys(scores))
+	best := func(ids []int) []int {
+		return slices.SortedStableFunc(slices.Values(ids), func(a, b int) int { return cmp.Compare(scores[b], scores[a]) })
+	}
+	first := func(n int, ids []int) []int { return ids[:min(n, len(ids))] }
+	backward := slices.Clone(found)
+	slices.Reverse(backward)
+	for _, c := range []struct {
+		clauses string
+		want    []int
+	}{
+		{"", all},
+		{"WHERE " + match, found},
+		{"WHERE " + match + " ORDER BY id DESC LIMIT 3", first(3, backward)},
+		{"WHERE " + match + " > 0 ORDER BY score DESC LIMIT 4", first(4, best(found))},
+		{"ORDER BY " + match + " DESC, id LIMIT 12", first(12, best(all))},
+	} {
+		sql := "SELECT id, " + match + " AS score, LENGTH(body) FROM chat.notes " + c.clauses
+		got, err := r.clients[user].Send(sql)
+		rows := strings.FieldsFunc(got, func(r rune) bool { return r == ',' })
+		if err != nil || !slices.EqualFunc(rows, c.want, func(row string, id int) bool {
+			cells := strings.Fields(row)
+			score, err := strconv.ParseFloat(cells[1], 64)
+			return err == nil && cells[0] == strconv.Itoa(id) && math.Abs(score-scores[id]) < 1e-9 && cells[2] == strconv.Itoa(len(m[id][1]))
+		}) {
+			r.T.Fatalf("%s: %s, %v; want the rows %v with the scores %v", sql, got, err, c.want, scores)
+		}
+	}
+}
+
+func (r *searchRun) maintain() {
+	switch r.rand.IntN(10) {
+	case 0, 1, 2:
+		r.settle()
+	case 3, 4:
+		r.MoveRows("notes", "alice", false)
+	case 5:
+		for _, c := range r.clients {
+			c.Session.Close()
+		}
+		r.Close()
+		r.Open()
+		r.connect()
+	case 6:
+		r.Run(root, "DROP INDEX words ON chat.notes")
+		r.Run(root, "ALTER TABLE chat.notes ADD FULLTEXT words (title, body)")
+	case 7:
+		r.Run(root, "ALTER TABLE chat.notes ADD COLUMN extra INT, ADD INDEX extra (extra)") // copies the table
+		r.Run(root, "ALTER TABLE chat.notes DROP INDEX extra, DROP COLUMN extra")
+	}
+	r.wantSound("chat.notes")
+}
+
+func TestFullText_agreesWithModel(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(seed, 1)), models: [2]notesModel{{}, {}}}
+			r.connect()
+			for step := 0; step < 400 && !t.Failed(); step++ {
+				switch user, op := r.rand.IntN(4)/3, r.rand.IntN(20); {
+				case op < 11:
+					r.write(user)
+				case op < 13:
+					r.transaction(user)
+				case op < 18:
+					r.search(user)
+				default:
+					r.maintain()
+				}
+				r.move(time.Millisecond)
+			}
+			r.settle()
+			r.Run(alice, "DELETE FROM chat.notes")
+			r.Run(bob, "DELETE FROM chat.notes")
+			r.wantSound("chat.notes")
+		})
+	}
+}
+
+// With many rows the statistics come from a sample, which must not depend on what is indexed yet.
+func TestFullText_estimatesStatistics(t *testing.T) {
+	t.Parallel()
+	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(1, 1))}
+	m, rows := notesModel{}, []string(nil)
+	for id := range 4000 {
+		m[id] = [2]string{"", "x " + r.text()}
+		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, m[id][1]))
+	}
+	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
+	const (
+		extend = "UPDATE chat.notes SET body = CONCAT(body, ' zebra dog') WHERE id < 300"
+		search = "SELECT id, MATCH (title, body) AGAINST ('zebra dog') s FROM chat.notes ORDER BY s DESC LIMIT 20"
+	)
+	for id := range 300 {
+		m[id] = [2]string{"", m[id][1] + " zebra dog"}
+	}
+	c := r.Client(alice)
+	uncommitted, err := c.Send("BEGIN; " + extend + "; " + search + "; COMMIT")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.OK(uncommitted, search)
+	r.settle()
+	c.OK(uncommitted, search)
+	exact := m.scores(t, "zebra dog", false)
+	for _, row := range r.Run(alice, search).Rows {
+		if got, want := row[1].Float(), exact[int(row[0].Int())]; math.Abs(got/want-1) > 0.06 {
+			t.Errorf("row %s has the score %v, want about %v", row[0].Text(), got, want)
+		}
+	}
+}
