@@ -16,7 +16,8 @@ const (
 	MaxQueryDepth = 16  // nested parentheses
 )
 
-// questionWeight scales the score of words such as "what" and "did" in a natural query.
+// questionWeight scales the score of words such as "what" and "did" in a natural query that has
+// a question mark or starts with such a word.
 const questionWeight = 0.25
 
 // Term is a word or prefix that a query looks for.
@@ -99,12 +100,21 @@ func (a *Analyzer) eachTerm(text string, visit func(Term, Token) bool) {
 
 // Natural returns the query that matches documents with any word of text. Punctuation has no
 // meaning. Words past the limits are ignored, and a query without words matches nothing.
-func (a *Analyzer) Natural(text string) *Query {
+func (a *Analyzer) Natural(text string) *Query { return a.anyWord(text, false) }
+
+func (a *Analyzer) anyWord(text string, prefixes bool) *Query {
 	q := a.newQuery()
-	a.eachTerm(truncate(text, MaxQueryBytes), func(term Term, t Token) bool {
+	text = truncate(text, MaxQueryBytes)
+	question := strings.Contains(text, "?")
+	a.eachTerm(text, func(term Term, t Token) bool {
+		if prefixes && strings.HasPrefix(text[t.End:], "*") {
+			term = Term{Text: t.Word(), Prefix: true}
+		}
+		asks := a.english && isQuestionWord(t.Word())
+		question = question || asks && t.Pos == 0
 		if i := q.add(term); i == len(q.root.children) {
 			q.root.children = append(q.root.children, clause{kind: termClause, index: i})
-			if a.english && isQuestionWord(t.Word()) {
+			if asks && question {
 				q.weights[i] = questionWeight
 			}
 		}
@@ -193,7 +203,7 @@ func (p *parser) clause(depth int) (c clause, err error) {
 		}
 		var prefix bool
 		p.rest, prefix = strings.CutPrefix(rest, "*")
-		c, err = p.phrase(text, prefix)
+		c, err = p.phrase(text, prefix || strings.HasSuffix(text, "*"))
 	default:
 		text := p.word()
 		c, err = p.phrase(text, strings.HasSuffix(text, "*"))
