@@ -62,6 +62,12 @@ var own = map[string][2]string{
 	"file_url": {"file_id [, seconds]", "a signed path from which anyone can download a file, for " +
 		"an hour or the given time, at most seven days; NULL if an argument is NULL. Append &w=320 " +
 		"for a thumbnail"},
+	"hybrid_score": {"score, distance", "a ranking from 0 to 2 that combines a word search with a " +
+		"vector search; higher is better. It scales the score and the distance over the query's rows " +
+		"and adds them; NULL adds nothing. Only in the select list and ORDER BY"},
+	"snippet": {"text, words [, length]", "an excerpt of at most 160 characters, or the given " +
+		"length, around the search words, as escaped HTML with the matches in `<mark>` elements; " +
+		"NULL if an argument is NULL"},
 	"last_insert_id": {"", "the AUTO_INCREMENT value of the first row added by the session's last " +
 		"INSERT, or 0 if there is none. A request that is not part of a session counts as its own " +
 		"session"},
@@ -86,7 +92,9 @@ func Functions() []FunctionInfo {
 		list = append(list, f)
 	}
 	for _, name := range bind.RowFunctions() {
-		list = append(list, FunctionInfo{Name: strings.ToUpper(name), Use: Allowed, Aggregate: true})
+		doc, isOwn := own[name]
+		list = append(list, FunctionInfo{Name: strings.ToUpper(name), Use: Allowed, Aggregate: true,
+			Own: isOwn, Args: doc[0], About: doc[1]})
 	}
 	for _, name := range bind.RefusedFunctions() {
 		list = append(list, FunctionInfo{Name: strings.ToUpper(name), Use: Refused})

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
 
@@ -31,7 +32,7 @@ func RefusedFunctions() []string { return slices.Clone(refusedFunctions) }
 func RowFunctions() []string {
 	return slices.Concat(slices.Collect(maps.Keys(aggregateArgs)),
 		slices.Collect(maps.Keys(windowArgs)),
-		[]string{"any_value", "grouping"})
+		[]string{"any_value", "grouping", rel.HybridScore})
 }
 
 func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
@@ -48,6 +49,8 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 		return b.fail(c.Pos, noFunction(c.Name))
 	case c.Star && c.Name != "count":
 		return b.fail(c.Pos, invalid("* is allowed only in COUNT(*), not in %s", name))
+	case c.Name == rel.HybridScore:
+		return b.hybridScore(c, s)
 	case c.Over != nil:
 		return b.windowCall(c, s)
 	case isWindow:
@@ -87,6 +90,9 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 	}
 	if c.Name == builtin.FileURL {
 		return b.fileURL(c, args, s)
+	}
+	if c.Name == builtin.Snippet {
+		return b.snippet(c, args, s)
 	}
 	if c.Name == "nullif" {
 		b.checkJSONParam(args[0], args[1])

@@ -217,7 +217,7 @@ func (b *binder) namedSource(
 		}
 		e := exprs[i]
 		named.expr = expr.Column(e.Index, e.Type, alias.Name+"."+named.name, e.NotNull)
-		named.expr.Source = e.Source
+		named.expr.Source, named.language = e.Source, c.searchLanguage()
 		src.columns = append(src.columns, named)
 	}
 	return src

@@ -30,6 +30,8 @@ type column struct {
 	origin  *ddl.Column
 	viewKey bool
 
+	language string // of the full-text index on the column that a subquery's column shows
+
 	id ident.ColumnID // set in the rows of a policy
 }
 

@@ -48,7 +48,7 @@ func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *que
 	grouped := len(s.groupBy) > 0 || len(s.aggregates) > 0
 	out.result.Key, out.result.OneRow = resultKey(s, sel.Rollup), grouped && len(s.groupBy) == 0
 	if grouped && s.dependsOnRowOrder() ||
-		!grouped && (len(order) == 0 && (outermost || q.Limit != nil) || len(s.windows) > 0) {
+		!grouped && (len(order) == 0 && (outermost || q.Limit != nil) || s.windowsDependOnRowOrder()) {
 		node = b.inKeyOrder(node, s)
 	}
 

@@ -264,8 +264,13 @@ func (b *binder) windows(node *rel.Node, s *scope) *rel.Node {
 	sameOrder := func(x, y rel.Order) bool { return x.Desc == y.Desc && b.Same(x.Expr, y.Expr) }
 	for left := slices.Clone(s.windows); len(left) > 0 && b.Poll(); {
 		first, op := left[0], &rel.Window{}
+		if first.isHybrid() {
+			node, left = b.hybridWindow(node, first.call), left[1:]
+			continue
+		}
 		left = slices.DeleteFunc(left, func(w *windowCall) bool {
-			same := w == first || slices.EqualFunc(w.partition, first.partition, b.Same) &&
+			same := w == first || !w.isHybrid() &&
+				slices.EqualFunc(w.partition, first.partition, b.Same) &&
 				slices.EqualFunc(w.order, first.order, sameOrder)
 			if same {
 				op.Calls = append(op.Calls, w.call)

@@ -172,7 +172,8 @@ func checkDeclaredType(c scalarCall) (problem string) {
 }
 
 func TestTable_NamesAreUnique(t *testing.T) {
-	defined := len(conditionals) + len(scalarFunctions) + len(jsonFunctions) + len(fileFunctions) + len(connectionFunctions)
+	defined := len(conditionals) + len(scalarFunctions) + len(jsonFunctions) + len(fileFunctions) + len(connectionFunctions) +
+		len(snippetFunctions)
 	if defined != len(table) {
 		t.Errorf("%d definitions have %d names", defined, len(table))
 	}

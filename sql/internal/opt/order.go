@@ -68,8 +68,8 @@ func (o *Optimizer) sortBeforeJoin(
 
 func (o *Optimizer) limit(n *rel.Node, op *rel.Limit, req request) planned {
 	above := req.split(never)
-	p := o.plan(n.Inputs[0], request{need: req.need, limit: o.limitRows(op), top: op,
-		repeated: req.repeated})
+	p := o.plan(limitHybrid(n.Inputs[0], op), request{need: req.need, limit: o.limitRows(op),
+		top: op, repeated: req.repeated})
 	if sort, ok := n.Inputs[0].Op.(*rel.Sort); ok {
 		p.sorted = commonTerms(req.order, sort.OrderBy)
 	}

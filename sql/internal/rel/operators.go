@@ -99,7 +99,16 @@ type Window struct {
 	OrderBy   []Order
 	Calls     []*Call
 	Carry     []int // physical: the registers that are stored for each row
+	// Top is physical, and only for HYBRID_SCORE: rows that cannot be within this limit, in
+	// descending order of the score, may be dropped.
+	Top *Limit
 }
+
+// HybridScore is the name of a window function that is always the only call of its operator.
+const HybridScore = "hybrid_score"
+
+// IsHybrid reports whether the operator computes HYBRID_SCORE.
+func (w *Window) IsHybrid() bool { return len(w.Calls) == 1 && w.Calls[0].Name == HybridScore }
 
 // Frame is the frame of a window function.
 type Frame struct {

@@ -27,6 +27,9 @@ type windowIterator struct {
 }
 
 func (c *Compiler) window(op *rel.Window, input factory) factory {
+	if op.IsHybrid() {
+		return c.hybrid(op, input)
+	}
 	partitionKeys, order := sortKeys(rel.Ascending(op.Partition), op.Carry), sortKeys(op.OrderBy,
 		op.Carry)
 	var calls []*windowFunction
