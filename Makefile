@@ -284,6 +284,10 @@ MESSAGES ?= 10000
 bench-sql: build ## measure an app's statements beside MariaDB, and inserts under its live queries, with MESSAGES= rows
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
+.PHONY: bench-search
+bench-search: build ## measure word search over 100,000 messages beside PostgreSQL, and inserts with a full-text index
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^search$$'
+
 .PHONY: bench-mysql
 bench-mysql: build ## run sysbench's oltp_point_select and oltp_read_write beside MariaDB, in rounds of BENCHTIME= (needs both)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sysbench$$'

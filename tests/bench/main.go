@@ -121,6 +121,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"flows", b.flows, true},
 		{"sql", b.app, true},
 		{"sysbench", b.sysbench, true},
+		{"search", b.search, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {

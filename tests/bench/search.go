@@ -1,0 +1,220 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	kalam "github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/demo"
+)
+
+// searchRounds is how often the two sides of a comparison take turns, so that other work on the
+// machine affects both alike.
+const searchRounds = 3
+
+// searchBench is a server with the same messages in the tables indexed and plain, for one user.
+type searchBench struct {
+	*bench
+	server   *server
+	db       *kalam.Client
+	messages []demo.Message
+	rows     map[string]int // by table
+}
+
+// search measures word search beside PostgreSQL with a GIN index, and inserts into a table with
+// a full-text index beside those into a table without one.
+func (b *bench) search(ctx context.Context) (err error) {
+	path, whole := demo.Find(".")
+	if !whole {
+		fmt.Fprintln(b.notes, "search: repeating the sample of 500 messages; set KALAM_DATA")
+	}
+	s := &searchBench{bench: b, rows: map[string]int{}}
+	if s.messages, err = demo.Read(path); err != nil {
+		return err
+	}
+	const columns = " (id BIGINT PRIMARY KEY, content TEXT NOT NULL)" + hot
+	s.server, err = b.setUp(ctx, []string{
+		"CREATE USER TABLE bench.plain" + columns, "CREATE USER TABLE bench.indexed" + columns,
+		"CREATE FULLTEXT INDEX words ON bench.indexed (content)",
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.server.close()) }()
+	token := strings.TrimPrefix(blackbox.Bearer("searcher", time.Now()), "Bearer ")
+	if s.db, err = kalam.New(kalam.Options{URL: s.server.URL, Token: token}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.db.Close()) }()
+	for _, table := range []string{"plain", "indexed"} {
+		for size := b.million / 10; s.rows[table] < size; {
+			if err := s.insert(ctx, table, min(200, size-s.rows[table])); err != nil {
+				return err
+			}
+		}
+	}
+	if err := s.compareSearches(ctx); err != nil {
+		return err
+	}
+	return s.compareInserts(ctx)
+}
+
+func (s *searchBench) content(id int) string { return s.messages[id%len(s.messages)].Content }
+
+func (s *searchBench) insert(ctx context.Context, table string, n int) error {
+	var params []any
+	for range n {
+		params = append(params, s.rows[table], s.content(s.rows[table]))
+		s.rows[table]++
+	}
+	_, err := s.db.Query(ctx,
+		"INSERT INTO bench."+table+" VALUES (?, ?)"+strings.Repeat(", (?, ?)", n-1), params...)
+	return err
+}
+
+func (s *searchBench) compareInserts(ctx context.Context) error {
+	for _, n := range []int{1, 100} {
+		into := func(table string) side {
+			return side{table, s.server.PID(), func(int) error { return s.insert(ctx, table, n) }}
+		}
+		err := s.compareSides(ctx, Figure{Name: fmt.Sprint("search_insert_", n), Durability: "sync",
+			Conditions: fmt.Sprintf("messages per statement: %d", n)}, into("indexed"), into("plain"))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *searchBench) compareSearches(ctx context.Context) (err error) {
+	pg, err := startPostgres(ctx)
+	if errors.Is(err, errNoPostgres) {
+		fmt.Fprintln(s.notes, "skipped: search beside postgres: not installed")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, pg.close()) }()
+	conn, err := pgx.Connect(ctx, pg.url)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close(context.WithoutCancel(ctx))) }()
+	if err := s.fillPostgres(ctx, conn); err != nil {
+		return err
+	}
+	for _, kind := range []struct {
+		name              string
+		words, minLetters int
+	}{{"word", 1, 5}, {"words", 3, 5}, {"sentence", 8, 1}} {
+		searches := demo.Searches(s.messages, 100, kind.words, kind.minLetters)
+		own := side{"kalamdb", s.server.PID(), func(n int) error {
+			_, err := s.db.Query(ctx, "SELECT id, content, MATCH (content) AGAINST ($1) AS score "+
+				"FROM bench.indexed WHERE MATCH (content) AGAINST ($1) ORDER BY score DESC LIMIT 10",
+				strings.Join(searches[n%len(searches)], " "))
+			return err
+		}}
+		other := side{"postgres", pg.pid(), func(n int) error {
+			_, err := conn.Exec(ctx, "SELECT id, content, ts_rank(words, q) AS score FROM messages, "+
+				"to_tsquery('english', $1) q WHERE words @@ q ORDER BY score DESC LIMIT 10",
+				strings.Join(searches[n%len(searches)], " | "))
+			return err
+		}}
+		err := s.compareSides(ctx, Figure{Name: "search_" + kind.name, Durability: "none",
+			Conditions: fmt.Sprintf("top 10 of %d messages for any of %d words", s.rows["indexed"],
+				kind.words)}, own, other)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fillPostgres stores each message's tsvector, so that ranking does not parse the text again.
+func (s *searchBench) fillPostgres(ctx context.Context, conn *pgx.Conn) error {
+	_, err := conn.Exec(ctx, "CREATE TABLE messages (id BIGINT PRIMARY KEY, content TEXT NOT NULL, "+
+		"words TSVECTOR GENERATED ALWAYS AS (to_tsvector('english', content)) STORED)")
+	if err != nil {
+		return err
+	}
+	_, err = conn.CopyFrom(ctx, pgx.Identifier{"messages"}, []string{"id", "content"},
+		pgx.CopyFromSlice(s.rows["indexed"], func(id int) ([]any, error) {
+			return []any{id, s.content(id)}, nil
+		}))
+	if err != nil {
+		return err
+	}
+	if _, err := conn.Exec(ctx, "CREATE INDEX ON messages USING GIN (words)"); err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, "VACUUM ANALYZE messages")
+	return err
+}
+
+// side is one of two loads that are compared.
+type side struct {
+	name string
+	pid  int // of its server
+	step func(n int) error
+}
+
+// compareSides reports the mean time and processor time of a step on each side, and the ratios of
+// the first side to the second. Both sides run the same steps, after a warm-up.
+func (s *searchBench) compareSides(ctx context.Context, f Figure, sides ...side) error {
+	if !s.loads.MatchString(f.Name) {
+		return nil
+	}
+	var warmUps []int
+	for _, side := range sides {
+		o, err := drive(ctx, side.pid, 1, s.duration/searchRounds, func(int) (client, error) {
+			return client{step: side.step}, nil
+		})
+		if err != nil {
+			return err
+		}
+		warmUps = append(warmUps, len(o.latencies))
+	}
+	steps := max(slices.Min(warmUps), 1)
+	var elapsed, cpu [2]time.Duration
+	for round := range searchRounds {
+		for i, side := range sides {
+			took, used, err := side.measure(round*steps, steps)
+			if err != nil {
+				return err
+			}
+			elapsed[i], cpu[i] = elapsed[i]+took, cpu[i]+used
+		}
+	}
+	name, all := f.Name, float64(searchRounds*steps)
+	report := func(suffix, unit string, value float64) error {
+		f.Name, f.Unit, f.Value, f.Clients = name+suffix, unit, value, 1
+		return s.report(f)
+	}
+	compare := func(suffix string, d [2]time.Duration) error {
+		return errors.Join(report("_"+sides[0].name+suffix, "ms", millis(d[0])/all),
+			report("_"+sides[1].name+suffix, "ms", millis(d[1])/all),
+			report(suffix+"_ratio", "times", float64(d[0])/float64(max(d[1], 1))))
+	}
+	return errors.Join(compare("", elapsed), compare("_cpu", cpu))
+}
+
+func (s side) measure(first, steps int) (elapsed, cpu time.Duration, err error) {
+	before, err := cpuOf(s.pid)
+	start := time.Now()
+	for n := first; n < first+steps && err == nil; n++ {
+		err = s.step(n)
+	}
+	if elapsed = time.Since(start); err != nil {
+		return 0, 0, err
+	}
+	after, err := cpuOf(s.pid)
+	return elapsed, after.since(before).server, err
+}
