@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -48,11 +49,9 @@ func TestHybridScore_ScalesOverTheRowsOfTheQuery(t *testing.T) {
 
 	// A row outside the result changes the scale, and so the scores of a live query.
 	live := follow(b, "SELECT id, HYBRID_SCORE(s, d) AS h FROM app.t ORDER BY h DESC LIMIT 1")
-	before := live.rows()
-	b.Run(alice, "INSERT INTO app.t (id, s, d) VALUES (7, 0, 4)")
-	if after := live.rows(); !strings.Contains(before, "1.25") || !strings.Contains(after, "1.5") {
-		t.Errorf("the live query showed %q and then %q", before, after)
-	}
+	testkit.Eventually(t, time.Minute, "the first score", func() bool { return live.rows() == "2 1.25" })
+	b.Run(alice, "INSERT INTO app.t (id, s, d) VALUES (7, 0, 2.5)")
+	testkit.Eventually(t, time.Minute, "the rescaled score", func() bool { return live.rows() == "2 1.3" })
 }
 
 // With a LIMIT, rows are dropped before the scales are known. The result must not change.
