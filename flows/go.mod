@@ -10,6 +10,8 @@ require (
 	github.com/kalamdb/kalamdb-go/store v0.0.0
 )
 
+require github.com/blevesearch/snowballstem v0.9.0 // indirect
+
 require (
 	cel.dev/expr v0.25.3 // indirect
 	cloud.google.com/go v0.123.0 // indirect

@@ -10,7 +10,10 @@ require (
 	golang.org/x/text v0.43.0
 )
 
-require go.uber.org/goleak v1.3.0 // indirect
+require (
+	github.com/blevesearch/snowballstem v0.9.0 // indirect
+	go.uber.org/goleak v1.3.0 // indirect
+)
 
 require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
