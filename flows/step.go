@@ -366,7 +366,7 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	if err != nil {
 		return id, err
 	}
-	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch,
+	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch, ReadOnly: by.ReadOnly,
 		ExemptFromRules: by.Role != ident.RoleUser}
 	group, ofGroup := r.Event.Owner.Group()
 	switch {

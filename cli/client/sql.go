@@ -51,6 +51,10 @@ type Request struct {
 	// MinSeq is the Result.Seq of an earlier write. It guarantees that a read sees that
 	// write, on any node.
 	MinSeq string
+
+	// ReadOnly makes every statement that would change something fail with PERMISSION_DENIED.
+	// Servers before release 0.3 ignore it.
+	ReadOnly bool
 }
 
 // Attachment is a file that is uploaded with a [Request].
@@ -170,6 +174,9 @@ func form(b *sqlBody, files map[string]Attachment, header http.Header) ([]byte, 
 			_ = w.WriteField(member[0], member[1])
 		}
 	}
+	if b.ReadOnly {
+		_ = w.WriteField("read_only", "true")
+	}
 	for name, f := range files {
 		part, _ := w.CreateFormFile("file:"+name, cmp.Or(f.Name, name))
 		_, _ = part.Write(f.Content)
@@ -198,7 +205,7 @@ func (c *Client) body(r *Request) (*sqlBody, error) {
 	}
 	b := &sqlBody{SQL: r.SQL, Atomic: len(r.Statements) > 0, SQLRequest: wire.SQLRequest{
 		Params: params, RequestID: r.RequestID, NamespaceID: cmp.Or(r.Namespace, c.opts.Namespace),
-		Group: cmp.Or(r.Group, c.opts.Group)}}
+		Group: cmp.Or(r.Group, c.opts.Group), ReadOnly: r.ReadOnly}}
 	for i, st := range r.Statements {
 		if st.Params, err = encodeParams(st.Params); err != nil {
 			return nil, fault.From(err).At(i+1, 0)

@@ -74,6 +74,8 @@ type SQLRequest struct {
 	// empty, they refer to the acting user's own rows.
 	Group     string `json:"group,omitempty"`
 	RequestID string `json:"request_id,omitempty"`
+	// ReadOnly makes every statement that would change something fail with PERMISSION_DENIED.
+	ReadOnly bool `json:"read_only,omitempty"`
 
 	// Statements replaces SQL and Params with a list of statements, each with its own
 	// parameters. If Atomic is set, they run in one transaction.

@@ -250,6 +250,9 @@ func (s *Service) endLogin(u *ddl.User, id session.Identity) {
 // LogoutEverywhere ends all logins of the caller's account. The caller's own token ends even if its
 // issuer's clock is ahead, which makes it seem newer than the logout.
 func (s *Service) LogoutEverywhere(ctx context.Context, id session.Identity) error {
+	if err := id.CheckWrite("ending all logins"); err != nil {
+		return err
+	}
 	var ended ddl.User
 	err := s.change(ctx, id.Caller, func(u *ddl.User, _ clock.Seq) bool {
 		now := s.opts.Now()

@@ -240,7 +240,9 @@ func (s *Service) verify(
 }
 
 func identityOf(u *ddl.User, expires time.Time) session.Identity {
-	return session.Identity{Caller: u.ID, Role: u.Role, ExpiresAt: expires, Epoch: u.Epoch}
+	return session.Identity{
+		Caller: u.ID, Role: u.Role, ExpiresAt: expires, Epoch: u.Epoch, ReadOnly: u.ReadOnly,
+	}
 }
 
 func (s *Service) check(ctx context.Context, user, password string) (*ddl.User, error) {

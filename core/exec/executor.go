@@ -241,8 +241,8 @@ type Request struct {
 	// deleted by its Unbind, or when the database is opened again.
 	Bind bool
 
-	// OneRead refuses all but one statement that reads. Its rows may take as
-	// long as the statement's time allows.
+	// OneRead refuses all but one statement of the classes Read and Session. Its rows may take as
+	// long as the statement's time allows. To prevent changes, set the identity's ReadOnly.
 	OneRead bool
 	// OneStatement refuses a text with several statements before any of them runs.
 	OneStatement bool
@@ -405,6 +405,11 @@ func (x *Executor) admit(ctx context.Context, id session.Identity, req *Request)
 	case req.OneRead && (len(stmts) > 1 || !reads(stmts[0].Kind)):
 		return nil, fault.New(fault.InvalidParameter, "only a single read-only statement can be "+
 			"streamed; send other requests with Accept: application/json")
+	}
+	if id.ReadOnly {
+		if err := x.admitReadOnly(ctx, id, req, stmts); err != nil {
+			return nil, err
+		}
 	}
 	if req.Hosted != nil {
 		return stmts, x.placeHosted(req.Hosted.Lead)

@@ -35,6 +35,9 @@ func (r *run) countLikeMySQL(res *Result) {
 func (x *Executor) AuthorizeKill(
 	ctx context.Context, id session.Identity, owner ident.UserID, remote string,
 ) (bool, error) {
+	if err := id.CheckWrite("KILL"); err != nil {
+		return false, err
+	}
 	if err := x.Deny.Check(id.Role, dialect.KillQuery, &ast.KillQuery{}); err != nil {
 		return false, err
 	}

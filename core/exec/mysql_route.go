@@ -86,7 +86,7 @@ func (m *mysqlRequest) execute(
 	if m.currentModes().readOnly && (writes || changesSchema || traits.Exclusive) {
 		return errReadOnly
 	}
-	if class == dialect.Schema {
+	if class == dialect.Schema && !out.id.ReadOnly { // a refused statement must not hold up writers
 		release, err := m.awaitWriters(ctx, st)
 		if err != nil {
 			return err

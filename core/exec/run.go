@@ -158,7 +158,7 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		return sink(res)
 	}
 	ran, err := r.once(ctx, emit)
-	if !told && err != nil {
+	if !told && err != nil && !r.id.ReadOnly {
 		var made bool
 		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
 			r.id = asked
@@ -195,6 +195,11 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	r.memory.Open(r.x.Memory, payerOf(r.id))
 	if err := r.session.checkLocked(r.id); err != nil {
 		return false, err
+	}
+	if r.id.ReadOnly {
+		if err := r.checkReadOnly(); err != nil {
+			return true, err // so that the audit log counts it like other refusals
+		}
 	}
 	if r.req.Hosted != nil && (r.st.Kind == dialect.Commit || r.st.Kind == dialect.Rollback) {
 		return true, r.dispatchHosted(ctx, emit) // whoever began a transaction may end it
@@ -281,7 +286,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Verify = r.assumed || r.x.PlanAll
 	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
 	env.Part, env.Binds = r.part, r.req.Bind
-	env.MySQL = r.req.MySQL
+	env.MySQL, env.ReadOnly = r.req.MySQL, r.id.ReadOnly
 	// A procedure's steps may have more rights than its caller.
 	env.SkipsForeignKeys = (r.req.SkipForeignKeys || !r.req.MySQL.ChecksForeignKeys()) &&
 		r.stepOf == nil && access.MaySkipForeignKeys(r.id.Role)

@@ -29,6 +29,10 @@ type Identity struct {
 	// the steps of a definer's procedure and of a service's or dba's flow, never by a client, and
 	// EXECUTE AS USER clears it.
 	ExemptFromRules bool `json:",omitempty"`
+	// ReadOnly makes the engine refuse every statement that changes something, takes a lock or
+	// stops other work. It is set for READ ONLY accounts and for requests with read_only, and it
+	// stays set when the caller acts for another user.
+	ReadOnly bool `json:",omitempty"`
 }
 
 // Acting returns the user whose rows `.user.` means: a caller of role user is

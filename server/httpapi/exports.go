@@ -242,6 +242,9 @@ func (a *API) readPart(x *exchange, id session.Identity, part *multipart.Part, t
 	name := part.FormName()
 	file, ok := strings.CutPrefix(name, "file:")
 	if ok || part.FileName() != "" && !sqljson.IsMember(name) {
+		if err := id.CheckWrite("attaching a file"); err != nil {
+			return nil, err
+		}
 		if len(attached) == maxFiles {
 			return nil, fault.New(fault.PayloadTooLarge, "the request has more than %d files", maxFiles)
 		}

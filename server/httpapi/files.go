@@ -344,7 +344,8 @@ func (a *API) listFiles(x *exchange, id session.Identity, ns ident.NamespaceID) 
 	t, err := query(x.r.Context(), x, id, "SELECT path, content_type, size, sha256, updated_at, id "+
 		"FROM "+listOf(ns)+" WHERE path >= $1 AND path < $2 AND path > $3 ORDER BY path LIMIT $4",
 		prefix, prefix+"\U0010FFFF", after, most+1)
-	if err != nil {
+	// The table of files is created at its first use, but not for a read-only caller.
+	if err != nil && (!id.ReadOnly || !fault.Is(err, fault.TableNotFound)) {
 		return err
 	}
 	out := filesAnswer{Status: wire.Success, Files: []listed{}}

@@ -5,6 +5,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/server/caller"
+	"net/http"
 )
 
 // metrics answers with the figures of the server, to callers on this host, to role monitor, to a
@@ -47,6 +48,9 @@ func (x *exchange) identify() (session.Identity, error) {
 	if err == nil && id.Role == ident.RoleMonitor {
 		err = fault.New(fault.PermissionDenied,
 			"role %s can only read monitoring data, not user data", id.Role)
+	}
+	if err == nil && x.r.Method != http.MethodGet && x.r.Method != http.MethodHead {
+		err = id.CheckWrite("changing files or exports")
 	}
 	if err != nil {
 		return id, err

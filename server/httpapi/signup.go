@@ -94,7 +94,7 @@ func (a *API) sendVerification(x *exchange, client string) error {
 		return err
 	}
 	id, err := x.Callers.Identify(x.r)
-	if err != nil {
+	if err = cmp.Or(err, id.CheckWrite("verifying an email address")); err != nil {
 		return err
 	}
 	return a.acknowledge(x, x.Signup.SendVerification(x.r.Context(), client, id))
@@ -129,7 +129,8 @@ func (a *API) changePassword(x *exchange, client string) error {
 		return err
 	}
 	id, err := x.Callers.Identify(x.r)
-	err = cmp.Or(err, x.require("current", body.Current), x.require("password", body.Password))
+	err = cmp.Or(err, id.CheckWrite("changing the password"),
+		x.require("current", body.Current), x.require("password", body.Password))
 	if err != nil {
 		return err
 	}

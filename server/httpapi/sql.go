@@ -136,7 +136,7 @@ func (a *API) readSQL(x *exchange) (
 	}
 	req.Retry = x.r.Header.Get(wire.HeaderRetry) == "true"
 	req.MinSeq = strings.Join(x.r.Header[wire.HeaderMinSeq], ",")
-	req.SQL = body.SQL
+	req.SQL, id.ReadOnly = body.SQL, id.ReadOnly || body.ReadOnly
 	req.Namespace = ident.NamespaceID(strings.ToLower(body.NamespaceID))
 	req.Params, req.JSONParams = body.Params, true
 	req.Batch, req.Atomic = body.Batch, body.Atomic

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -127,6 +128,9 @@ func (a *API) topic(f endpoint) endpoint {
 		if err == nil {
 			x.chargeTo(id)
 			err = access.MayRun(id.Role, dialect.Consume, access.Makers, "")
+		}
+		if err == nil && x.r.URL.Path != wire.PathOffsets {
+			err = id.CheckWrite("consuming a topic")
 		}
 		if err == nil && x.Topics == nil {
 			err = topics.Missing()

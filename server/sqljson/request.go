@@ -16,7 +16,7 @@ type Request struct {
 	Group                       string // whose rows plain names mean
 	Params                      []value.Value
 	Batch                       []engine.Query // in place of SQL and Params
-	Atomic                      bool
+	Atomic, ReadOnly            bool
 	Warnings                    []string // of members that are unknown
 }
 
@@ -35,19 +35,25 @@ func ReadRequest(body []byte) (Request, error) {
 // IsMember reports whether requests have a member of that name.
 func IsMember(name string) bool {
 	switch name {
-	case "sql", "params", "namespace_id", "request_id", "group", "statements", "atomic":
+	case "sql", "params", "namespace_id", "request_id", "group", "statements", "atomic", "read_only":
 		return true
 	}
 	return false
 }
 
-// AppendMember adds a part of a form to the begin of a body: params as the JSON that it is, all
+// AppendMember adds a part of a form to the begin of a body: params and read_only as JSON, all
 // else as a text.
 func AppendMember(body []byte, name string, part []byte) ([]byte, error) {
 	if len(body) > 1 {
 		body = append(body, ',')
 	}
 	body = append(value.AppendJSONString(body, name), ':')
+	if name == "read_only" {
+		if text := string(part); text != "true" && text != "false" {
+			return nil, fault.New(fault.MalformedRequest, "the form field read_only must be true or false")
+		}
+		return append(body, part...), nil
+	}
 	if name != "params" {
 		return value.AppendJSONString(body, string(part)), nil
 	}
@@ -66,7 +72,7 @@ func readStrictly(body []byte) (Request, error) {
 	}
 	unknown := wire.FindUnknown(body, &m)
 	r := Request{SQL: m.SQL, NamespaceID: m.NamespaceID, RequestID: m.RequestID, Atomic: m.Atomic,
-		Group:    m.Group,
+		Group: m.Group, ReadOnly: m.ReadOnly,
 		Warnings: wire.Warnings(unknown)}
 	if m.SQL == "" && m.Statements == nil && len(unknown) > 0 {
 		return r, wire.Missing(fault.EmptySQL, "sql", unknown)

@@ -131,6 +131,9 @@ func (c *conn) authenticate(msg []byte) error {
 	if err != nil && len(c.unknown) > 0 {
 		err = c.lacking(&m, err)
 	}
+	if err == nil && len(m.OnDisconnect) > 0 {
+		err = id.CheckWrite("on_disconnect")
+	}
 	before, unknown := c.identity()
 	if err == nil && unknown == nil && before.Caller == id.Caller && before.As != "" {
 		// A newer token of the same caller goes on acting for whom the upgrade has named.
@@ -324,6 +327,7 @@ func (c *conn) execute(
 	if who.Group, err = caller.NamedGroup(m.Group); err != nil {
 		return err
 	}
+	who.ReadOnly = who.ReadOnly || m.ReadOnly
 	slot, err := c.acquire(who)
 	if err != nil {
 		return err

@@ -69,6 +69,9 @@ func consumes(sql string) (*ast.Consume, error) {
 }
 
 func mayConsume(who session.Identity) error {
+	if err := who.CheckWrite("consuming a topic"); err != nil {
+		return err
+	}
 	return access.MayRun(who.Role, dialect.Consume, access.Makers, "")
 }
 

@@ -312,6 +312,8 @@ type User struct {
 	// APIKey is the hash of the API key that a service signs in with, or "" if there is
 	// none.
 	APIKey string `json:"api_key,omitempty"`
+	// ReadOnly is true if the account may only read, with any of its credentials.
+	ReadOnly bool `json:"read_only,omitempty"`
 	// Issuer is the iss claim of the outside provider whose tokens open the account, or "" if
 	// no provider's tokens do.
 	Issuer string `json:"issuer,omitempty"`

@@ -22,6 +22,7 @@ type account struct {
 	email    *string
 	storage  *ident.StorageID
 	key      bool
+	readOnly *bool
 }
 
 func (p *parser) createUser() (Kind, Node, error) {
@@ -38,6 +39,7 @@ func (p *parser) createUser() (Kind, Node, error) {
 		}
 	}
 	n.Password, n.APIKey = a.password, a.key
+	n.ReadOnly = a.readOnly != nil && *a.readOnly
 	if a.role != nil {
 		n.Role = *a.role
 	}
@@ -70,11 +72,11 @@ func (p *parser) alterUser() (Kind, Node, error) {
 		}
 	}
 	n.Password, n.Role, n.Email, n.Storage = a.password, a.role, a.email, a.storage
-	n.APIKey = a.key
+	n.APIKey, n.ReadOnly = a.key, a.readOnly
 	return AlterUser, n, nil
 }
 
-// accountClause consumes PASSWORD 'p', API KEY, ROLE r, EMAIL 'e' or STORAGE 'id'.
+// accountClause consumes one clause of CREATE USER or ALTER USER.
 func (p *parser) accountClause(a *account) error {
 	at := p.i
 	clause, given := p.word(), false
@@ -94,10 +96,14 @@ func (p *parser) accountClause(a *account) error {
 		a.storage, err = p.userStorage()
 	case p.accept("API", "KEY"):
 		clause, given, a.key = "API KEY", a.key, true
+	case p.accept("READ", "ONLY"):
+		clause, given, a.readOnly = "READ ONLY or READ WRITE", a.readOnly != nil, new(true)
+	case p.accept("READ", "WRITE"):
+		clause, given, a.readOnly = "READ ONLY or READ WRITE", a.readOnly != nil, new(false)
 	case p.is("OAUTH"):
 		return p.unsupported("%s is not supported for users; use PASSWORD", clause)
 	default:
-		return p.failExpected("PASSWORD 'p', API KEY, ROLE r, EMAIL 'e' or STORAGE 'id'")
+		return p.failExpected("PASSWORD 'p', API KEY, READ ONLY, ROLE r, EMAIL 'e' or STORAGE 'id'")
 	}
 	if given && err == nil {
 		return p.at(at, fault.New(fault.InvalidSQL, "%s is specified twice; remove one", clause))

@@ -138,8 +138,8 @@ func isCurrent(st *rel.Statement, snapshot *catalog.Snapshot) bool {
 
 // openAll checks the caller's rights to the tables of a statement that was bound earlier.
 func (x *execution) openAll(st *rel.Statement) error {
-	if st.Locks && x.Env.Lock == nil {
-		return errNoTransaction
+	if err := x.checkLocking(st.Locks); err != nil {
+		return err
 	}
 	for _, v := range st.Views {
 		if err := x.Env.OpenView(v); err != nil {
@@ -157,6 +157,20 @@ func (x *execution) openAll(st *rel.Statement) error {
 
 var errNoTransaction = fault.New(fault.Unsupported,
 	"SELECT ... FOR UPDATE requires a transaction; run BEGIN first")
+
+var errReadOnlyLock = fault.New(fault.PermissionDenied,
+	"SELECT ... FOR UPDATE is not allowed with read-only access; remove FOR UPDATE")
+
+// checkLocking returns an error if the statement locks rows but may not.
+func (x *execution) checkLocking(locks bool) error {
+	switch {
+	case locks && x.Env.ReadOnly:
+		return errReadOnlyLock
+	case locks && x.Env.Lock == nil:
+		return errNoTransaction
+	}
+	return nil
+}
 
 func (x *execution) open(t *rel.Table) error {
 	x.Sources = append(x.Sources, scan.Source{})
@@ -202,8 +216,9 @@ func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
 	x.Sources = x.Sources[:0]
 	b := &expr.Builder{Frame: &x.Frame}
 	st := bind.Statement(b, x.text, tree, x.open)
-	if x.culprit.Name = st.Culprit; st.Locks && x.Env.Lock == nil {
-		return nil, nil, errNoTransaction
+	x.culprit.Name = st.Culprit
+	if err := x.checkLocking(st.Locks); err != nil {
+		return nil, nil, err
 	}
 	return b, st, x.Err()
 }

@@ -57,6 +57,8 @@ type Env struct {
 	Params []value.Value
 	// JSONParams says that Params came as JSON; see ParamFor.
 	JSONParams bool
+	// ReadOnly refuses locking reads. The caller refuses the statements that write.
+	ReadOnly bool
 	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account

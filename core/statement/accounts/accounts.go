@@ -47,6 +47,8 @@ type Parts struct {
 	Now      func() time.Time
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
+	// UpgradedTo03 is Upgraded for release 0.3.
+	UpgradedTo03 func() bool
 	// Quotas charge groups to their creator only while that is an active account with the role user.
 	Quotas quota.Ledgers
 }
@@ -55,8 +57,9 @@ type Parts struct {
 func Statements(p Parts) statement.Table {
 	a := &accounts{p}
 	return statement.Table{
-		dialect.CreateUser:  {Change: statement.Change(a.create), Who: access.Makers, Secret: true},
-		dialect.AlterUser:   {Change: statement.Change(a.alter), Secret: true},
+		dialect.CreateUser: {Change: statement.Change(a.create), Who: access.Makers, Secret: true,
+			NewSyntax: newSyntax},
+		dialect.AlterUser:   {Change: statement.Change(a.alter), Secret: true, NewSyntax: newSyntax},
 		dialect.DropUser:    {Change: statement.Change(a.drop), Who: access.DBA},
 		dialect.RestoreUser: {Change: statement.Change(a.restore), Who: access.DBA},
 		dialect.ShowUsers:   {Run: statement.RowsOf(system.Users), Who: access.DBA},
@@ -85,7 +88,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	case old != nil && old.Deleted == nil:
 		return "", fault.New(fault.AlreadyExists, "user %s already exists", n.ID)
 	}
-	if err := a.supported(n.APIKey, &n.Role); err != nil {
+	if err := a.supported(n, n.APIKey, &n.Role); err != nil {
 		return "", err
 	}
 	var warning string
@@ -117,7 +120,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	if old != nil {
 		u.Issuer = a.Auth.IssuerOfReusedID(u)
 	}
-	u.Storage = n.Storage
+	u.Storage, u.ReadOnly = n.Storage, n.ReadOnly
 	leave, err := a.Groups.Reserve(ctx, string(n.ID))
 	if err != nil {
 		return "", err
@@ -130,9 +133,22 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	return fmt.Sprintf("user %s created%s", n.ID, warning), err
 }
 
-// supported refuses an API key and the role monitor until every node knows them. role may be nil.
-func (a *accounts) supported(apiKey bool, role *ident.Role) error {
-	switch {
+// newSyntax names the clause that release 0.2 can't read, or returns "". Such a node would let a
+// read-only account write.
+func newSyntax(node dialect.Node) string {
+	create, _ := node.(*ast.CreateUser)
+	alter, _ := node.(*ast.AlterUser)
+	if create != nil && create.ReadOnly || alter != nil && alter.ReadOnly != nil {
+		return "read-only accounts"
+	}
+	return ""
+}
+
+// supported refuses the clauses of n that not every node knows yet. role may be nil.
+func (a *accounts) supported(n dialect.Node, apiKey bool, role *ident.Role) error {
+	switch feature := newSyntax(n); {
+	case feature != "":
+		return upgrade.Gate(a.UpgradedTo03).Require(feature)
 	case apiKey:
 		return upgrade.Gate(a.Upgraded).Require("API keys")
 	case role != nil && *role == ident.RoleMonitor:
@@ -170,7 +186,8 @@ func (a *accounts) editable(id ident.UserID) (*ddl.User, clock.Seq, error) {
 // password, and hears the same of an account that is missing or another's.
 func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUser) (string, error) {
 	dba := c.ID.Role == ident.RoleDBA || c.ID.Role == ident.RoleSystem
-	own := n.ID == c.ID.Caller && !n.APIKey && n.Role == nil && n.Email == nil && n.Storage == nil
+	own := n.ID == c.ID.Caller && !n.APIKey && n.Role == nil && n.Email == nil &&
+		n.Storage == nil && n.ReadOnly == nil
 	if !dba && !own {
 		return "", fault.New(fault.PermissionDenied, "you may only change your own password")
 	}
@@ -182,11 +199,14 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 		return "", fault.New(fault.UserNotFound, "user %s does not exist", n.ID)
 	case n.ID == system.RootUser && n.Role != nil && *n.Role != ident.RoleDBA:
 		return "", fault.New(fault.InvalidParameter, "root must keep the role dba")
+	case n.ID == system.RootUser && n.ReadOnly != nil && *n.ReadOnly:
+		return "", fault.New(fault.InvalidParameter,
+			"root can't be read-only; create another account with READ ONLY ROLE dba")
 	case n.Password != nil && !maySetPassword(c, u):
 		return "", fault.New(fault.PermissionDenied, "user %s has no password, and an account can't "+
 			"give itself its first one; ask a dba to run ALTER USER ... SET PASSWORD", n.ID)
 	}
-	if err := a.supported(n.APIKey, n.Role); err != nil {
+	if err := a.supported(n, n.APIKey, n.Role); err != nil {
 		return "", err
 	}
 	if n.Password != nil {
@@ -204,6 +224,10 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 	}
 	if n.Role != nil && *n.Role != u.Role {
 		u.Role = *n.Role
+		auth.EndLogins(u, a.Now())
+	}
+	if n.ReadOnly != nil && *n.ReadOnly != u.ReadOnly {
+		u.ReadOnly = *n.ReadOnly
 		auth.EndLogins(u, a.Now())
 	}
 	if n.Email != nil && *n.Email != u.Email {

@@ -198,7 +198,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
-			Quotas: p.Quotas,
+			Quotas: p.Quotas, UpgradedTo03: p.UpgradedTo03,
 		}),
 		groups.Statements(groupParts),
 		groups.JoiningStatements(groupParts),

@@ -231,6 +231,7 @@ type CreateUser struct {
 	Email       string
 	Storage     ident.StorageID // "" for none
 	IfNotExists bool
+	ReadOnly    bool
 }
 
 // Object returns the name of the account.
@@ -245,6 +246,7 @@ type AlterUser struct {
 	Role     *ident.Role
 	Email    *string
 	Storage  *ident.StorageID
+	ReadOnly *bool // READ ONLY or READ WRITE
 }
 
 // Object returns the name of the account.
