@@ -54,6 +54,7 @@ func TestCluster_system(t *testing.T) {
 		"OtherOwners":               testClusterOtherOwners,
 		"PopularRow":                testClusterPopularRow,
 		"Procedures":                testClusterProcedures,
+		"ReadOnlyWaitsForUpgrade":   testClusterReadOnlyWaitsForUpgrade,
 		"Ready":                     testClusterReady,
 		"RecoverAloneSomeShards":    testClusterRecoverAloneSomeShards,
 		"RecoverAloneStorages":      testClusterRecoverAloneStorages,

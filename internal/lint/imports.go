@@ -72,6 +72,8 @@ var owners = []struct{ library, folder string }{
 	{"github.com/prometheus/client_golang", "server/metrics"},
 	{"github.com/BurntSushi/toml", "server/config"},
 	{"golang.org/x/crypto/acme", "server/certs"},
+	{"github.com/modelcontextprotocol/go-sdk", "server/internal/mcpserver"},
+	{"github.com/modelcontextprotocol/go-sdk", "tests/e2e"},
 	{"github.com/wneessen/go-mail", "server/internal/mailer"},
 	{"github.com/emersion/go-smtp", "server/internal/mailer"},
 	{"github.com/vmihailenco/msgpack", "commons/serde"},

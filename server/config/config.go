@@ -25,6 +25,7 @@ type Config struct {
 	Logging        Logging
 	Metrics        Metrics
 	Console        Console
+	MCP            MCP
 	MySQL          MySQL
 	Cluster        Cluster
 }

@@ -32,6 +32,7 @@ var table = slices.Concat(
 	signupSettings, // continues [auth], so it must follow that section
 	loggingSettings,
 	consoleSettings,
+	mcpSettings,
 	mysqlSettings,
 	clusterSettings,
 )

@@ -50,6 +50,8 @@ func (l *Loaded) validate(in Input) error {
 	c := &l.Config
 	checks := []check{
 		{c.Storage.DataDir == "", "storage.data_dir is empty; set it to a directory"},
+		{c.MCP.URL != "" && !isMCPURL(c.MCP.URL),
+			"mcp.url must be an http or https URL that ends in /mcp, such as https://db.example.com/mcp"},
 		{hasPort(c.Server.Host),
 			"server.host must not include a port; set the port in server.port"},
 		{c.Storage.Durability == DurabilityInterval && c.Storage.SyncInterval <= 0,

@@ -123,6 +123,8 @@ type Parts struct {
 	Memory *memory.Budget
 	// Scheduler shares the processors between uploads, large bodies and statements; nil for none.
 	Scheduler *fair.Scheduler
+	// MCP serves the Model Context Protocol; nil for none.
+	MCP *MCP
 }
 
 // API is an http.Handler. It is safe for concurrent use.
@@ -207,6 +209,7 @@ func (a *API) routes() {
 	a.route(wire.PathLogout, map[string]endpoint{http.MethodPost: byAddress(a.logout)})
 	a.route(wire.PathSetup, map[string]endpoint{http.MethodPost: a.setup})
 	a.signupRoutes()
+	a.mcpRoutes()
 	a.route(wire.PathMe, map[string]endpoint{http.MethodGet: byAddress(a.me)})
 	a.route(wire.PathStatus, map[string]endpoint{http.MethodGet: byAddress(a.status)})
 	a.route(wire.PathWS, map[string]endpoint{http.MethodGet: byAddress(a.socket)})
@@ -346,6 +349,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request, f endpoint, allow st
 	}
 	if origin := r.Header.Get("Origin"); origin != "" {
 		allowOrigin(w.Header(), origin, allow)
+		allowMCPHeaders(w.Header(), r.URL.Path)
 	}
 	if f == nil && r.Method != http.MethodOptions {
 		w.Header().Set("Allow", allow)

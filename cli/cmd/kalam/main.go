@@ -75,7 +75,7 @@ func run(args []string) int {
 	cmd.AddCommand(exportCommand(&started), openCommand(&started), receiptCommand(&started))
 	cmd.AddCommand(backupCommand(&started), restoreCommand(&started))
 	cmd.AddCommand(flowsCommand(&started), doctorCommand(&started), benchCommand(&started))
-	cmd.AddCommand(initCommand(&started), migrateCommand(&started))
+	cmd.AddCommand(initCommand(&started), migrateCommand(&started), mcpCommand(&started))
 	cmd.PreRun = func(*cobra.Command, []string) { started = true }
 	called, err := cmd.ExecuteContextC(ctx)
 	if err != nil && !started {

@@ -1,0 +1,174 @@
+package mcpserver
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+)
+
+const defaultSearchLimit = 10
+
+type searchArguments struct {
+	Table        string    `json:"table"`
+	Namespace    string    `json:"namespace"`
+	Group        string    `json:"group"`
+	AllGroups    bool      `json:"all_groups"`
+	Query        string    `json:"query"`
+	Vector       []float32 `json:"vector"`
+	TextColumns  []string  `json:"text_columns"`
+	VectorColumn string    `json:"vector_column"`
+	Columns      []string  `json:"columns"`
+	Where        string    `json:"where"`
+	Params       []any     `json:"params"`
+	Limit        *int      `json:"limit"`
+}
+
+func (c *toolCall) search(ctx context.Context, a *searchArguments) (*output, error) {
+	table, err := parseTableName(a.Table, a.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	limit, err := c.rowLimit("limit", a.Limit, defaultSearchLimit)
+	if err != nil {
+		return nil, err
+	}
+	if a.Limit != nil && *a.Limit > limit {
+		limit++ // so that the result says if it was cut
+	}
+	switch a.Query = strings.TrimSpace(a.Query); {
+	case a.Query == "" && len(a.Vector) == 0:
+		return nil, fault.New(fault.InvalidParameter, "search needs query, vector or both")
+	case a.AllGroups && a.Group != "":
+		return nil, fault.New(fault.InvalidParameter, "use either group or all_groups")
+	}
+	if err := c.chooseColumns(ctx, table, a); err != nil {
+		return nil, err
+	}
+	if a.Query != "" && len(a.TextColumns) == 0 {
+		if a.TextColumns, err = c.fullTextColumns(ctx, table); err != nil {
+			return nil, err
+		}
+	}
+	sql, err := searchSQL(table, a, limit)
+	if err != nil {
+		return nil, err
+	}
+	st := statement{sql: sql, params: a.Params, namespace: table.namespace, group: a.Group}
+	out, err := c.runCapped(ctx, st, c.MaxRows)
+	if err != nil {
+		e := *fault.From(err)
+		e.Position = 0 // the caller does not see the statement's text
+		return nil, &e
+	}
+	return out, nil
+}
+
+// chooseColumns sets the defaults of Columns and VectorColumn.
+func (c *toolCall) chooseColumns(ctx context.Context, table tableName, a *searchArguments) error {
+	rows, err := c.readCatalog(ctx, "DESCRIBE "+table.sql())
+	if err != nil {
+		return err
+	}
+	var readable, embeddings []string
+	for _, row := range rows {
+		switch name, kind, extra := row[0].Str(), row[1].Str(), row[5].Str(); {
+		case strings.HasPrefix(kind, "EMBEDDING"):
+			embeddings = append(embeddings, name)
+		case extra != "SYSTEM" && !strings.Contains(extra, "INVISIBLE") && !isBinary(kind):
+			readable = append(readable, name)
+		}
+	}
+	if len(a.Columns) == 0 {
+		a.Columns = readable
+	}
+	switch {
+	case len(a.Vector) == 0 || a.VectorColumn != "":
+	case len(embeddings) == 0:
+		return fault.New(fault.InvalidParameter, "the table has no EMBEDDING column; omit vector")
+	case len(embeddings) > 1:
+		return fault.New(fault.InvalidParameter, "the table has several EMBEDDING columns; set "+
+			"vector_column to one of %s", strings.Join(embeddings, ", "))
+	default:
+		a.VectorColumn = embeddings[0]
+	}
+	return nil
+}
+
+func isBinary(columnType string) bool {
+	name, _, _ := strings.Cut(columnType, "(")
+	return name == "BYTES" || strings.HasSuffix(name, "BLOB") || strings.HasSuffix(name, "BINARY")
+}
+
+// fullTextColumns returns the columns of the table's only full-text index.
+func (c *toolCall) fullTextColumns(ctx context.Context, table tableName) ([]string, error) {
+	rows, err := c.readCatalog(ctx, `SELECT index_name, column_name FROM information_schema.statistics
+		WHERE table_schema = ? AND table_name = ? AND index_type = 'FULLTEXT'
+		ORDER BY index_name, seq_in_index`, table.namespace, table.name)
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, fault.New(fault.InvalidParameter, "the table has no FULLTEXT index; ask for one "+
+			"to be created with CREATE FULLTEXT INDEX, or use the tool query with LIKE")
+	}
+	var columns []string
+	for _, row := range rows {
+		if row[0].Str() != rows[0][0].Str() {
+			return nil, fault.New(fault.InvalidParameter, "the table has several FULLTEXT indexes; set "+
+				"text_columns to the columns of one, which describe_table shows")
+		}
+		columns = append(columns, row[1].Str())
+	}
+	return columns, nil
+}
+
+// searchSQL returns the statement for a search. The words and the vector are literals, which leaves
+// the placeholders to Where. Where is the caller's own SQL, with no more rights than in query.
+func searchSQL(table tableName, a *searchArguments, limit int) (string, error) {
+	vector, err := json.Marshal(a.Vector)
+	if err != nil {
+		return "", fault.New(fault.InvalidParameter, "vector must be a list of finite numbers")
+	}
+	embedding := quote.Ident(a.VectorColumn)
+	distance := fmt.Sprintf("COSINE_DISTANCE(%s, '%s')", embedding, vector)
+	match := fmt.Sprintf("MATCH (%s) AGAINST (%s)",
+		strings.Join(quoteAll(a.TextColumns), ", "), quote.String(a.Query))
+
+	var score string
+	var conditions []string
+	order := "_score DESC"
+	switch {
+	case len(a.Vector) == 0:
+		score, conditions = match, []string{match}
+	case a.Query == "":
+		score, order, conditions = "1 - "+distance, distance, []string{embedding + " IS NOT NULL"}
+	default:
+		score = fmt.Sprintf("HYBRID_SCORE(%s, %s)", match, distance)
+	}
+	if strings.TrimSpace(a.Where) != "" {
+		conditions = append(conditions, "("+a.Where+"\n)") // it may end in a comment
+	}
+
+	columns, from := quoteAll(a.Columns), table.sql()
+	if a.AllGroups {
+		columns = append([]string{"_owner"}, columns...)
+		from = quote.Ident(table.namespace) + ".groups." + quote.Ident(table.name)
+	}
+	sql := "SELECT " + strings.Join(append(columns, score+" AS _score"), ", ") + " FROM " + from
+	if len(conditions) > 0 {
+		sql += " WHERE " + strings.Join(conditions, " AND ")
+	}
+	return fmt.Sprintf("%s ORDER BY %s LIMIT %d", sql, order, limit), nil
+}
+
+func quoteAll(names []string) []string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = quote.Ident(name)
+	}
+	return quoted
+}
