@@ -24,7 +24,7 @@ func TestMCP_overStandardInputAndOutput(t *testing.T) {
 	for _, revision := range []string{"2026-07-28", "2025-11-25"} {
 		cmd := exec.Command(testkit.Binary(t, "kalam"), "mcp", "--url", s.Root().URL, "--user", bot)
 		home := t.TempDir()
-		cmd.Env = append(os.Environ(), "KALAM_PASSWORD=plum-Kettle-47", "HOME="+home, "KALAM_HOME="+home)
+		cmd.Env = append(os.Environ(), "KALAM_PASSWORD=plum-Kettle-47", "HOME="+home)
 		session, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(),
 			&mcp.CommandTransport{Command: cmd, TerminateDuration: time.Minute}, &mcp.ClientSessionOptions{ProtocolVersion: revision})
 		if err != nil {
