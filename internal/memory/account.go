@@ -48,7 +48,7 @@ func (a *Account) Grow(n int64) error {
 	if a == nil || a.needed(a.used.Add(n)) <= a.reserved.Load() {
 		return nil
 	}
-	err := a.reserve(false)
+	err := a.reserve()
 	if err != nil {
 		a.used.Add(-n)
 	}
@@ -59,7 +59,7 @@ func (a *Account) Grow(n int64) error {
 // refused, such as the result of a committed write.
 func (a *Account) Force(n int64) {
 	if a != nil && a.needed(a.used.Add(n)) > a.reserved.Load() {
-		_ = a.reserve(true) // a forced reservation can't fail
+		a.tryReserve(true)
 	}
 }
 
@@ -150,11 +150,27 @@ func (a *Account) needed(n int64) int64 {
 	return n
 }
 
-// reserve makes the reservation cover the current use, and a chunk more if there is room.
-func (a *Account) reserve(force bool) error {
+// reserve is tryReserve, but takes memory from caches before it refuses.
+func (a *Account) reserve() error {
+	exceeded := a.tryReserve(false)
+	for exceeded != noLimit && a.reclaim(exceeded) {
+		exceeded = a.tryReserve(false)
+	}
+	if exceeded == noLimit {
+		return nil
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	a.budget.refusals++
+	return a.budget.refusal(exceeded, a.live)
+}
+
+// tryReserve makes the reservation cover the current use, and a chunk more if there is room. It
+// returns the limit that prevents this.
+func (a *Account) tryReserve(force bool) limitKind {
 	b := a.budget
 	if b == nil {
-		return nil
+		return noLimit
 	}
 	a.shared.Store(true)
 	b.mu.Lock()
@@ -162,17 +178,16 @@ func (a *Account) reserve(force bool) error {
 	need := a.needed(a.used.Load())
 	n := need - a.reserved.Load()
 	if n <= 0 || a.closed.Load() {
-		return nil
+		return noLimit
 	}
 	if ahead := n + chunk(need); b.exceededLocked(a, ahead) == noLimit {
 		n = ahead
 	} else if exceeded := b.exceededLocked(a, n); exceeded != noLimit && !force {
-		b.refusals++
-		return b.refusal(exceeded, a.live)
+		return exceeded
 	}
 	b.addLocked(a.payer, n, a.live)
 	a.reserved.Add(n)
-	return nil
+	return noLimit
 }
 
 // trim returns the part of the reservation that exceeds the current use.

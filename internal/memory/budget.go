@@ -79,6 +79,8 @@ type Budget struct {
 	total    usage
 	payers   map[Payer]usage
 	refusals int64
+
+	reclaimer Reclaimer
 }
 
 // usage is reserved memory in bytes. live is a part of all, and untrusted a part of live.
