@@ -292,6 +292,11 @@ bench-search: build ## measure word search over 100,000 messages beside PostgreS
 bench-mysql: build ## run sysbench's oltp_point_select and oltp_read_write beside MariaDB, in rounds of BENCHTIME= (needs both)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sysbench$$'
 
+VECTORS ?= 20000,200000
+.PHONY: bench-vectors
+bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN= is the folder of a PostgreSQL that has it
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^vectors$$' -vectors $(VECTORS)
+
 # All parts but those that need other programs, or 10 GB.
 BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
 bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 25 minutes in which nothing else may run

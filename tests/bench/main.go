@@ -48,6 +48,8 @@ type bench struct {
 	million  int       // size of what is large
 	messages int       // rows of the part sql
 	notes    io.Writer // what was skipped, for people
+
+	vectorRows []int // the sizes of the part vectors
 }
 
 func main() {
@@ -66,16 +68,18 @@ func main() {
 	duration := flag.Duration("time", 5*time.Second, "how long each load runs")
 	million := flag.Int("million", 1_000_000, "how many users, or rows, the large parts have")
 	messages := flag.Int("messages", 10_000, "how many messages the part sql has")
+	vectors := flag.String("vectors", "20000,200000", "how many rows the part vectors has, in turn")
 	table := flag.Bool("table", false, "print the page docs/benchmarks-full.md instead of JSON")
 	flag.Parse()
 	parts, err := regexp.Compile(*only)
 	wanted, loadsErr := regexp.Compile(*loads)
-	if err := errors.Join(err, loadsErr); err != nil {
+	vectorRows, sizesErr := parseSizes(*vectors)
+	if err := errors.Join(err, loadsErr, sizesErr); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(2)
 	}
 	b := &bench{binary: *bin, duration: *duration, only: parts, loads: wanted, million: *million,
-		messages: *messages, notes: os.Stderr}
+		messages: *messages, notes: os.Stderr, vectorRows: vectorRows}
 	b.print = func(f Figure) error { return json.NewEncoder(os.Stdout).Encode(f) }
 	if *table {
 		fmt.Print(page + "| figure | value | unit | clients | durability | conditions |\n" +
@@ -122,6 +126,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"sql", b.app, true},
 		{"sysbench", b.sysbench, true},
 		{"search", b.search, true},
+		{"vectors", b.vectors, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {

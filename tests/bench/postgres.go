@@ -59,8 +59,11 @@ func startPostgres(ctx context.Context) (*cluster, error) {
 }
 
 // postgresBin finds the folder of the server's programs: Debian keeps them out
-// of the PATH.
+// of the PATH. POSTGRES_BIN chooses another installation.
 func postgresBin() (string, error) {
+	if dir := os.Getenv("POSTGRES_BIN"); dir != "" {
+		return filepath.Abs(dir)
+	}
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if err == nil && len(found) > 0 {
 		return filepath.Dir(found[len(found)-1]), nil
