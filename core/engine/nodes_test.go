@@ -62,6 +62,7 @@ func TestCluster_system(t *testing.T) {
 		"RollingUpgrade":            testClusterRollingUpgrade,
 		"NamedGroupOnAThirdNode":    testClusterNamedGroupOnAThirdNode,
 		"Rules":                     testClusterRules,
+		"VectorIndex":               testClusterVectorIndex,
 		"NumberedWaitsForUpgrade":   testClusterNumberedWaitsForUpgrade,
 		"RulesWaitForUpgrade":       testClusterRulesWaitForUpgrade,
 		"Schedules":                 testClusterSchedules,

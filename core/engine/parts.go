@@ -444,6 +444,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	}
 	quotas := e.openQuotas()
 	e.sql = sqlengine.New(e.opts.SQL)
+	e.sql.UseVectorIndexes(e.memory, e.appliedSeq)
 	if e.sessions, err = activity.NewSessions(e.self.Node); err != nil {
 		return err
 	}
@@ -503,6 +504,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 
 		Quotas: quotas, Board: board, Sessions: e.sessions, Logger: e.opts.Logger,
 		Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
+		ForgetCached: e.sql.ForgetOwners,
 	}
 	if e.InCluster() {
 		owners.Renew, owners.Barrier = e.self.Log, e.machine.CommandVersion

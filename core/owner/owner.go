@@ -63,6 +63,8 @@ type Parts struct {
 	Copies   *cold.Copies
 	Renew    Renewer                // nil for a server alone
 	Barrier  func() command.Version // newest format of commands that all nodes take
+	// ForgetCached, if set, drops what this node has in memory of erased owners' rows.
+	ForgetCached func([]ident.UserID)
 	// Tell has all backups know who was erased, as a restore elsewhere asks them.
 	Tell func(context.Context) error
 

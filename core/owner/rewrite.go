@@ -111,6 +111,9 @@ func (o *Owners) rewriteHere(
 		}
 		return emit(r)
 	}
+	if o.ForgetCached != nil {
+		o.ForgetCached(what.Owners)
+	}
 	note := func(place string, n int) {
 		r.Places = append(r.Places, receipt.Place{Place: place, Node: int(o.Log.Node()), Count: int64(n),
 			At: o.Now().UTC().Truncate(time.Second)})

@@ -41,6 +41,9 @@ func (t *Table) validateKind(x *Index) error {
 	case x.Unique || x.Parts != nil:
 		return t.invalid(fault.InvalidParameter, "has UNIQUE, DESC or a prefix length in %s index "+
 			"%s; list only the names of its columns", x.Kind.SQL(), x.Name)
+	case x.Kind == VectorIndex && t.Kind == StreamTable:
+		return t.invalid(fault.Unsupported, "is a STREAM table and cannot have VECTOR index %s; "+
+			"search it without an index, or use a USER or SHARED table", x.Name)
 	case x.Kind == VectorIndex && len(x.Columns) != 1:
 		return t.invalid(fault.InvalidParameter, "has %d columns in VECTOR index %s; create one "+
 			"index for each column", len(x.Columns), x.Name)

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+	"github.com/kalamdb/kalamdb-go/sql/internal/vector"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -47,8 +48,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Engine plans and runs statements. It is safe for concurrent use and holds nothing of the
-// data that it reads.
+// Engine plans and runs statements. It is safe for concurrent use. Apart from the arrays of
+// vector indexes, it holds nothing of the data that it reads.
 type Engine struct {
 	opts   Options
 	limits expr.Limits
@@ -60,6 +61,8 @@ type Engine struct {
 
 	policies *cache.Cache[*ddl.Policy, *policyPlan]
 	formulas *cache.Cache[formulaKey, *formula]
+
+	vectors *vector.Cache // nil until UseVectorIndexes
 
 	hits, misses atomic.Int64
 }

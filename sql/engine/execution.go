@@ -36,6 +36,7 @@ var _ result.Rows = (*execution)(nil)
 func (e *Engine) newExecution(ctx context.Context, env *result.Env) *execution {
 	x := &execution{engine: e}
 	x.Ctx, x.Env, x.Limits, x.Sources = ctx, env, e.limits, x.firstSource[:0]
+	x.Vectors = e.vectors
 	return x
 }
 

@@ -8,18 +8,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/vector"
 )
 
 var embeddingType = expr.Type{Kind: value.Embedding}
 
 // vectorFunctions are the functions on embeddings.
 var vectorFunctions = []Def{
-	distanceFunction("cosine_distance", cosineDistance, fault.ValueOutOfRange),
+	distanceFunction("cosine_distance", vector.CosineDistance, fault.ValueOutOfRange),
 	distanceFunction("l2_distance", euclideanDistance, fault.ValueOutOfRange),
-	distanceFunction("vec_distance_cosine", cosineDistance, fault.InvalidSQL),
+	distanceFunction("vec_distance_cosine", vector.CosineDistance, fault.InvalidSQL),
 	distanceFunction("vec_distance_euclidean", euclideanDistance, fault.InvalidSQL),
-	distanceFunction("vec_distance_l2_squared", squaredDistance, fault.InvalidSQL),
-	distanceFunction("vec_distance", squaredDistance, fault.InvalidSQL),
+	distanceFunction("vec_distance_l2_squared", vector.SquaredDistance, fault.InvalidSQL),
+	distanceFunction("vec_distance", vector.SquaredDistance, fault.InvalidSQL),
 	fixed(expr.Func{Name: "distance", Call: namedDistance}, expr.Double, 3, 3,
 		embeddingType, embeddingType, expr.Text),
 	conversion("string_to_vector", embeddingType), conversion("to_vector", embeddingType),
@@ -31,38 +32,7 @@ var vectorFunctions = []Def{
 // float32s. It returns NaN if there is none.
 type metric func(a, b string) float64
 
-const float32Size = 4
-
-func firstFloat(s string) float64 {
-	bits := uint32(s[0]) | uint32(s[1])<<8 | uint32(s[2])<<16 | uint32(s[3])<<24
-	return float64(math.Float32frombits(bits))
-}
-
-// cosineDistance is 1 minus the cosine of the angle between a and b. A vector of zeros has no
-// direction.
-func cosineDistance(a, b string) float64 {
-	var dot, aa, bb float64
-	for ; len(a) >= float32Size && len(b) >= float32Size; a, b = a[float32Size:], b[float32Size:] {
-		x, y := firstFloat(a), firstFloat(b)
-		dot += x * y
-		aa += x * x
-		bb += y * y
-	}
-	if aa == 0 || bb == 0 {
-		return math.NaN()
-	}
-	return 1 - max(-1, min(1, dot/math.Sqrt(aa*bb)))
-}
-
-func squaredDistance(a, b string) (sum float64) {
-	for ; len(a) >= float32Size && len(b) >= float32Size; a, b = a[float32Size:], b[float32Size:] {
-		d := firstFloat(a) - firstFloat(b)
-		sum += d * d
-	}
-	return sum
-}
-
-func euclideanDistance(a, b string) float64 { return math.Sqrt(squaredDistance(a, b)) }
+func euclideanDistance(a, b string) float64 { return math.Sqrt(vector.SquaredDistance(a, b)) }
 
 // between applies m for the named function, and fails with the code mismatch if the lengths differ.
 func (m metric) between(
@@ -87,11 +57,11 @@ func namedDistance(f *expr.Frame, args []value.Value) value.Value {
 	var m metric
 	switch name := args[2].Str(); {
 	case strings.EqualFold(name, "COSINE"):
-		m = cosineDistance
+		m = vector.CosineDistance
 	case strings.EqualFold(name, "EUCLIDEAN"):
 		m = euclideanDistance
 	case strings.EqualFold(name, "L2_SQUARED"):
-		m = squaredDistance
+		m = vector.SquaredDistance
 	default:
 		return f.Failf(fault.InvalidSQL,
 			`DISTANCE must be "EUCLIDEAN", "L2_SQUARED", or "COSINE", got %s`,

@@ -37,8 +37,9 @@ func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit)
 	req.need = req.need.Union(expr.FreeIn(op.Exprs()...))
 	p := o.plan(n.Inputs[0], req)
 	if p.sorted < len(op.OrderBy) {
-		p = o.over(p, &rel.Sort{OrderBy: op.OrderBy, Presorted: p.sorted, Top: top,
-			Carry: carried(p.node, req.need)})
+		sort := &rel.Sort{OrderBy: op.OrderBy, Presorted: p.sorted, Top: top,
+			Carry: carried(p.node, req.need)}
+		p.node = o.useVectorIndex(o.node(sort, p.node), sort)
 	}
 	p.sorted = provided
 	return o.filter(p, above)

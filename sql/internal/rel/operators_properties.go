@@ -61,6 +61,9 @@ func (t *JSONTable) Exprs() []*expr.Expr { return []*expr.Expr{t.Doc} }
 // Exprs implements Op.
 func (s *Scan) Exprs() []*expr.Expr {
 	list := slices.Clone(s.Filters)
+	if s.Nearest != nil {
+		list = append(list, s.Nearest.Query)
+	}
 	for _, r := range s.Ranges {
 		for _, c := range slices.Concat(r...) {
 			list = append(list, c.Condition)

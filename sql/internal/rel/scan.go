@@ -96,6 +96,8 @@ type Scan struct {
 	Few     bool     // the operators above probably stop after a few rows
 	// Suggestion lists the columns of an index that would avoid reading or sorting all rows.
 	Suggestion []string
+	// Nearest, if set, makes the scan use a vector index. The path above is then its fallback.
+	Nearest *Nearest
 }
 
 // KeyPart returns the options of the i-th key column of an index, or of the primary key for nil.

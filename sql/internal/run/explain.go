@@ -231,6 +231,13 @@ func (e *explainer) scan(op *rel.Scan) result.Step {
 	case probes:
 		step.Access = result.AccessLookup
 	}
+	if op.Nearest != nil {
+		step.Text = "Nearest rows of " + step.Table + " by " + op.Nearest.Index.Name
+		if step.Range != "" {
+			step.Text += ", or range by " + key + ": " + step.Range
+		}
+		step.Access, step.Key = result.AccessRange, op.Nearest.Index.Name
+	}
 	for _, note := range []struct {
 		applies bool
 		text    string

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/opt"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
+	"github.com/kalamdb/kalamdb-go/sql/internal/vector"
 )
 
 // Iterator produces rows in registers.
@@ -41,6 +42,8 @@ type Execution struct {
 	expr.Frame
 	// Sources has one element for each table of the statement.
 	Sources []scan.Source
+	// Vectors has the arrays of vector indexes. It may be nil.
+	Vectors *vector.Cache
 
 	cursors *scanIterator // a list
 	stats   map[*rel.Node]*stats
@@ -144,6 +147,9 @@ func (c *Compiler) node(n *rel.Node) factory {
 func (c *Compiler) operator(n *rel.Node, inputs []factory) factory {
 	switch op := n.Op.(type) {
 	case *rel.Scan:
+		if op.Nearest != nil {
+			return c.nearest(n, op)
+		}
 		return c.scan(n, op)
 	case *rel.Filter:
 		return c.filter(op, inputs[0])
