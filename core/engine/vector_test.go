@@ -138,6 +138,16 @@ func TestVectorIndex_queries(t *testing.T) {
 	b.Fails(alice, fault.PermissionDenied, indexedSQL(b.nearest("app.t")))
 }
 
+func TestVectorIndex_withMatch(t *testing.T) {
+	t.Parallel()
+	b := inMemory(t)
+	b.Run(root, "CREATE NAMESPACE app")
+	b.Run(root, "CREATE TABLE app.t (body TEXT, e EMBEDDING(2), FULLTEXT INDEX words (body), VECTOR INDEX near (e), id INT PRIMARY KEY)")
+	b.Run(alice, "INSERT INTO app.t VALUES ('cat', '[1, 0]', 1), ('dog', '[1, 1]', 2), ('dog', '[1, 0.5]', 3), ('cow', '[1, 0.1]', 4)")
+	b.Want(alice, "3\n2", "SELECT id FROM app.t WHERE MATCH (body) AGAINST ('dog') ORDER BY e <=> '[1, 0]' LIMIT 3")
+	b.Want(alice, "1\n4", "SELECT id FROM app.t WHERE MATCH (body) AGAINST ('dog') = 0 ORDER BY e <=> '[1, 0]' LIMIT 3")
+}
+
 func TestVectorIndex_model(t *testing.T) {
 	t.Parallel()
 	b := withVectors(open(t, t.TempDir(), engine.Options{Shards: 1}), 6)
@@ -229,20 +239,27 @@ func TestVectorIndex_followsTheTable(t *testing.T) {
 	}
 	refill()
 	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
-	b.Run(root, "WAIT FOR JOB '"+b.Run(root, "BACKUP DATABASE TO STORAGE safe").Rows[0][1].Str()+"'")
+	runJob := func(id engine.Identity, sql string) (firstColumn string) {
+		t.Helper()
+		started := b.Run(id, sql).Rows[0]
+		if r := b.Run(root, "WAIT FOR JOB '"+started[len(started)-1].Str()+"'").Rows[0]; r[2].Str() != "completed" {
+			t.Fatalf("%s: %v", sql, r)
+		}
+		return started[0].Str()
+	}
+	runJob(root, "BACKUP DATABASE TO STORAGE safe")
 	query := b.nearest("app.t")
 	saved := b.Rows(alice, plainSQL(query))
 	refill()
-	b.RunJob("RESTORE USER 'alice' FROM STORAGE safe", "completed")
+	runJob(root, "RESTORE USER 'alice' FROM STORAGE safe")
 	b.Want(alice, saved, indexedSQL(query))
-	b.RunJob("RESTORE NAMESPACE app AS back FROM STORAGE safe", "completed")
+	runJob(root, "RESTORE NAMESPACE app AS back FROM STORAGE safe")
 	b.searches(alice, b.nearest("back.t"))
 
-	export := b.Run(alice, "EXPORT USER DATA").Rows[0]
-	b.Run(root, "WAIT FOR JOB '"+export[1].Str()+"'")
+	export := runJob(alice, "EXPORT USER DATA")
 	b.Run(alice, "DELETE FROM app.t")
 	b.Want(alice, "", indexedSQL(query))
-	b.Run(root, "WAIT FOR JOB '"+b.Job(alice, "IMPORT USER DATA FROM '"+export[0].Str()+"'")+"'")
+	runJob(alice, "IMPORT USER DATA FROM '"+export+"'")
 	b.Want(alice, saved, indexedSQL(query))
 
 	for _, sql := range []string{
@@ -266,7 +283,7 @@ func TestVectorIndex_followsTheTable(t *testing.T) {
 	if used := b.DB.MemoryBudget().Stats().Used; used < before+1000*64 {
 		t.Errorf("an array of 1,000 rows is charged %d bytes", used-before)
 	}
-	b.RunJob("ERASE USER 'carol'", "completed")
+	runJob(root, "ERASE USER 'carol'")
 	testkit.Eventually(t, time.Minute, "the array is released", func() bool { return b.DB.MemoryBudget().Stats().Used <= before })
 
 	b.Close()

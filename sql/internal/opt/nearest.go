@@ -45,7 +45,7 @@ func (o *Optimizer) useVectorIndex(n *rel.Node, sort *rel.Sort) *rel.Node {
 		between = append(between, input.Op)
 	}
 	scan, ok := input.Op.(*rel.Scan)
-	if !ok {
+	if !ok || scan.Match != nil {
 		return n
 	}
 	nearest := nearestBy(distance, scan)
