@@ -1,10 +1,12 @@
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from harness import Server, unique
-from kalamdb import Client
+from clients import Connect, new_client
+from harness import PASSWORD, PATIENCE, Server, unique
+from kalamdb import AsyncClient, Client
 
 
 @pytest.fixture(scope="session")
@@ -35,3 +37,36 @@ def namespace(root: Client) -> str:
     name = unique("ns")
     root.query(f"CREATE NAMESPACE {name}")
     return name
+
+
+@pytest.fixture
+def user(server: Server, root: Client, namespace: str) -> str:
+    """A new account. It also creates the table `messages` in the test's namespace."""
+    root.query(f"CREATE USER TABLE {namespace}.messages (id BIGINT PRIMARY KEY, text TEXT)")
+    return server.create_user()
+
+
+@pytest.fixture(params=["async", "blocking"])
+def kind(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+@pytest.fixture
+async def connect(kind: str) -> AsyncIterator[Connect]:
+    """Creates clients, by default for root. The test runs once for each kind of client."""
+    clients: list[AsyncClient] = []
+
+    def connect(url: str, **options: Any) -> AsyncClient:
+        login = {} if "token" in options else {"user": "root", "password": PASSWORD}
+        clients.append(new_client(kind, url, **{"retry_for": PATIENCE, **login, **options}))
+        return clients[-1]
+
+    yield connect
+    for client in clients:
+        await client.close()
+
+
+@pytest.fixture
+def db(server: Server, connect: Connect, user: str, namespace: str) -> AsyncClient:
+    """A client of each kind for `user`, in the test's namespace."""
+    return connect(server.url, user=user, namespace=namespace)

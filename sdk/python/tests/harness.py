@@ -88,12 +88,13 @@ class Server:
         self.start()
 
     def client(self, user: str = "root", **options: Any) -> Client:
-        return Client(self.url, **self._options(user, options))
+        return Client(self.url, **self.options(user, **options))
 
     def async_client(self, user: str = "root", **options: Any) -> AsyncClient:
-        return AsyncClient(self.url, **self._options(user, options))
+        return AsyncClient(self.url, **self.options(user, **options))
 
-    def _options(self, user: str, options: dict[str, Any]) -> dict[str, Any]:
+    def options(self, user: str, **options: Any) -> dict[str, Any]:
+        """Return the arguments of a client for an account whose password is PASSWORD."""
         return {"user": user, "password": PASSWORD, "retry_for": PATIENCE, **options}
 
     def create_user(self, role: str = "user") -> str:

@@ -1,13 +1,234 @@
-from harness import Server
-from kalamdb import Client
+import array
+import asyncio
+import datetime as dt
+import inspect
+import pickle
+import re
+from decimal import Decimal
+from typing import Any
+from uuid import UUID
+
+import pytest
+
+import kalamdb
+from clients import Connect
+from harness import PASSWORD, PATIENCE, REPOSITORY, Server, unique
+from kalamdb import AsyncClient, Client, Json
+from kalamdb._errors import _CLASSES
+from kalamdb._runtime import run_blocking
+from relay import Relay
+
+VALUES: dict[str, list[object]] = {
+    "BOOLEAN": [True, False],
+    "TINYINT": [-128],
+    "INT UNSIGNED": [2**32 - 1],
+    "BIGINT": [-(2**63), 2**53 + 1, 2**63 - 1],
+    "BIGINT UNSIGNED": [2**64 - 1],
+    "FLOAT": [1.5, 2.0],
+    "DOUBLE": [0.1, 3.0, 1e300, 5e-324],
+    "DECIMAL(40, 10)": [
+        Decimal("123456789012345678901234567890.0123456789"),
+        Decimal("1E-10"),
+        Decimal("123456789012345678901234567890.0123456788"),
+        Decimal("-1E+3"),
+    ],
+    "TEXT": ["", "it's; -- $1 ? 'né' \U0001f98a \x00 \\"],
+    "BYTES": [b"", bytes(range(256))],
+    "JSON": [{"a": [1, None, 2**62 + 1, 0.5], "é": {}}, [1, "2"]],
+    "DATE": [dt.date.min, dt.date(2026, 2, 28), dt.date.max],
+    "TIME": [dt.timedelta(hours=838, microseconds=10), dt.timedelta(seconds=-0.5), dt.timedelta()],
+    "DATETIME": [dt.datetime.min.replace(tzinfo=dt.UTC), dt.datetime.max.replace(tzinfo=dt.UTC)],
+    "TIMESTAMP": [dt.datetime(2026, 7, 1, 1, 2, 3, 450000, dt.timezone(dt.timedelta(hours=5.5)))],
+    "UUID": [UUID("01234567-89ab-cdef-0123-456789abcdef")],
+    "ENUM('a', 'b')": ["b"],
+    "EMBEDDING(3)": [[1.0, -0.25, 0.0]],
+}
 
 
-def test_smoke(root: Client, namespace: str) -> None:
-    root.exec(f"CREATE TABLE {namespace}.t (id BIGINT PRIMARY KEY, b BYTES)")
-    root.transaction([(f"INSERT INTO {namespace}.t VALUES ($1, $2)", [2**62, b"\xff"])])
-    assert root.query(f"SELECT * FROM {namespace}.t").rows == [{"id": 2**62, "b": b"\xff"}]
+@pytest.mark.parametrize("column", VALUES)
+def test_values_round_trip(root: Client, namespace: str, column: str) -> None:
+    table, values = f"{namespace}.t", [*VALUES[column], None]
+    root.query(f"CREATE USER TABLE {table} (id INT PRIMARY KEY, v {column})")
+    root.transaction((f"INSERT INTO {table} VALUES (?, ?)", row) for row in enumerate(values))
+    sql = f"SELECT id, v FROM {table} ORDER BY id LIMIT 10"
+    with root.live(sql) as live:
+        for rows in root.query(sql).rows, live.next(PATIENCE):
+            assert [(type(r["v"]), r["v"]) for r in rows] == [(type(v), v) for v in values]
+    for i, value in enumerate(VALUES[column]):
+        assert root.query(f"SELECT id FROM {table} WHERE v = $1", [value]).rows == [{"id": i}]
+        if not isinstance(value, list | dict):
+            found = root.query(f"SELECT id FROM {table} WHERE v IN ($1)", [[value]])
+            assert found.rows == [{"id": i}]
 
 
-async def test_async(server: Server) -> None:
-    async with server.async_client() as db:
-        assert (await db.query("SELECT 1 AS n")).rows == [{"n": 1}]
+def test_other_parameter_types(root: Client, namespace: str) -> None:
+    cases: list[tuple[str, object, object]] = [
+        ("JSON", Json("text"), "text"),
+        ("JSON", '{"parsed": true}', {"parsed": True}),
+        ("JSON", Json(None), None),
+        ("BYTES", memoryview(b"\xff"), b"\xff"),
+        ("TIME", dt.time(1, 2), dt.timedelta(minutes=62)),
+        ("EMBEDDING(2)", array.array("f", [1, 2]), [1.0, 2.0]),
+    ]
+    for i, (column, sent, received) in enumerate(cases):
+        root.query(f"CREATE TABLE {namespace}.t{i} (id INT PRIMARY KEY, v {column} NOT NULL)")
+        sql = f"INSERT INTO {namespace}.t{i} VALUES (1, $1) RETURNING v"
+        assert root.query(sql, [sent]).rows == [{"v": received}]
+    assert root.query("SELECT FROM_BASE64($1) AS b", [b"\xff"]).rows == [{"b": b"\xff"}]
+
+
+@pytest.mark.parametrize(
+    "params",
+    ["a", {"a": 1}, [object()], [float("nan")], [Decimal("NaN")], [dt.datetime.min], ["\ud83e"]],
+)
+def test_invalid_parameters_are_refused(root: Client, params: Any) -> None:
+    with pytest.raises((TypeError, ValueError)):
+        root.query("SELECT $1", params)
+
+
+@pytest.mark.parametrize(
+    "options", [{"url": "localhost"}, {"user": "a"}, {"user": "a", "password": "b", "token": "c"}]
+)
+def test_invalid_options_are_refused(server: Server, options: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=r"url|user"):
+        Client(**{"url": server.url, **options})
+
+
+async def test_a_transaction_is_atomic_and_a_script_is_not(db: AsyncClient) -> None:
+    insert = "INSERT INTO messages VALUES (1, 'a')"
+    with pytest.raises(kalamdb.DuplicateKeyError) as caught:
+        await db.transaction([insert, ("INSERT INTO messages VALUES ($1, 'b')", [1])])
+    assert (caught.value.statement, caught.value.results) == (2, [])
+    assert (await db.query("SELECT * FROM messages")).rows == []
+    with pytest.raises(kalamdb.ConstraintError) as failed:
+        await db.exec(f"{insert}; {insert}")
+    assert [result.row_count for result in failed.value.results] == [1]
+    results = await db.transaction(["DELETE FROM messages", "SELECT COUNT(*) AS n FROM messages"])
+    assert (results[0].row_count, results[1].rows) == (1, [{"n": 0}])
+    assert await db.transaction([]) == []
+
+
+async def test_errors_are_typed(db: AsyncClient) -> None:
+    with pytest.raises(kalamdb.InvalidRequestError) as caught:
+        await db.query("SELECT 1 FROM )")
+    copy = pickle.loads(pickle.dumps(caught.value))
+    assert (copy.code, copy.position, copy.retryable) == ("INVALID_SQL", 15, False)
+    with pytest.raises(kalamdb.InvalidRequestError):
+        await db.query("SELECT 1; SELECT 2")
+    with pytest.raises(kalamdb.NotFoundError, match="mesages"):
+        await db.query("SELECT * FROM mesages")
+    with pytest.raises(kalamdb.PermissionDeniedError):
+        await db.as_user("root").query("SELECT * FROM messages")
+    await db.close()
+    with pytest.raises(RuntimeError, match="closed"):
+        await db.query("SELECT 1")
+
+
+def test_error_codes_exist_on_the_server() -> None:
+    page = (REPOSITORY / "docs/reference/error-codes.md").read_text()
+    assert set(_CLASSES) - set(re.findall(r"`([A-Z_]+)`", page)) == {"UNREACHABLE"}
+
+
+async def test_acting_for_users_and_groups(
+    server: Server, connect: Connect, db: AsyncClient, user: str, namespace: str
+) -> None:
+    service = connect(server.url, user=server.create_user("service"), namespace=namespace)
+    group = unique("g")
+    await service.exec(f"CREATE GROUP '{group}'; ALTER GROUP '{group}' ADD MEMBER '{user}'")
+    await service.as_user(user).query("INSERT INTO messages VALUES (1, 'own')")
+    await service.as_user(user).in_group(group).query("INSERT INTO messages VALUES (1, 'group')")
+    for client, text in (db, "own"), (db.in_group(group), "group"), (service.as_user(user), "own"):
+        assert (await client.query("SELECT text FROM messages")).rows == [{"text": text}]
+        async with client.live("SELECT text FROM messages") as live:
+            assert await live.next(PATIENCE) == [{"text": text}]
+    missing: Any
+    for missing in "", None, f" {user}":
+        with pytest.raises(ValueError, match="valid user id"):
+            service.as_user(missing)
+
+
+async def test_a_write_whose_response_is_lost_applies_once(
+    server: Server, connect: Connect, user: str, db: AsyncClient, namespace: str
+) -> None:
+    async with Relay(server) as relay:
+        relayed = connect(relay.url, user=user, namespace=namespace)
+        await relayed.query("INSERT INTO messages VALUES (1, '')")
+        relay.cut_after = 0
+        result = await relayed.query("UPDATE messages SET text = CONCAT(text, 'x')")
+        assert (relay.cuts, result.row_count) == (1, 1)
+    for _ in range(2):
+        await db.query("UPDATE messages SET text = CONCAT(text, 'y')", request_id="mine")
+    assert (await db.query("SELECT text FROM messages")).rows == [{"text": "xy"}]
+
+
+async def test_a_request_waits_for_a_restart(own_server: Server, connect: Connect) -> None:
+    db, impatient = connect(own_server.url), connect(own_server.url, retry_for=0)
+    await db.query("CREATE NAMESPACE a")
+    own_server.kill()
+    writing = asyncio.ensure_future(db.query("CREATE TABLE a.t (id INT PRIMARY KEY)"))
+    with pytest.raises(kalamdb.UnavailableError, match="UNREACHABLE"):
+        await impatient.query("SELECT 1")
+    await asyncio.to_thread(own_server.start)
+    await writing
+    assert (await db.query("SELECT * FROM a.t")).rows == []
+
+
+async def test_credentials(server: Server, root: Client, connect: Connect, user: str) -> None:
+    with pytest.raises(kalamdb.AuthenticationError, match="INVALID_CREDENTIALS"):
+        await connect(server.url, user=user, password="wrong").query("SELECT 1")
+
+    name = unique("worker")
+
+    def new_key(sql: str) -> str:
+        [row] = root.query(sql)
+        return str(row["api_key"])
+
+    keys = [new_key(f"CREATE USER '{name}' WITH API KEY ROLE service")]
+    calls: list[str] = []
+
+    def current_key() -> str:
+        calls.append(keys[-1])
+        return keys[-1]
+
+    fixed, renewed = connect(server.url, token=keys[0]), connect(server.url, token=current_key)
+    await asyncio.gather(fixed.query("SELECT 1"), *(renewed.query("SELECT 1") for _ in range(4)))
+    keys.append(new_key(f"ALTER USER '{name}' SET API KEY"))
+    await asyncio.gather(*(renewed.query("SELECT 1") for _ in range(4)))
+    assert calls == keys
+    with pytest.raises(kalamdb.AuthenticationError):
+        await fixed.query("SELECT 1")
+
+
+async def test_concurrent_requests_share_a_failed_login(server: Server, user: str) -> None:
+    async with server.async_client(user, password="wrong") as db:
+        queries = (db.query("SELECT 1") for _ in range(30))
+        errors = await asyncio.gather(*queries, return_exceptions=True)
+    assert {getattr(error, "code", None) for error in errors} == {"INVALID_CREDENTIALS"}
+
+
+def test_tokens_are_refreshed(server: Server, user: str) -> None:
+    with server.client(user) as db:
+        endpoint = db._transport.endpoint
+        db.query("SELECT 1")
+        first = endpoint.access_token
+        endpoint.renew_at, endpoint.password = 0, "only the refresh token can work"
+        db.query("SELECT 1")
+        assert endpoint.renew_at > 0
+
+        endpoint.password = PASSWORD
+        run_blocking(db._transport.request("POST", "/v1/api/auth/logout"))
+        db.query("SELECT 1")
+        assert endpoint.access_token != first
+
+
+async def test_a_blocking_client_works_inside_an_event_loop(root: Client) -> None:
+    assert root.query("SELECT 1 AS n").rows == [{"n": 1}]
+
+
+@pytest.mark.parametrize("name", ["Client", "Files", "Subscription"])
+def test_both_kinds_have_the_same_methods(name: str) -> None:
+    def methods(cls: type) -> dict[str, object]:
+        found = inspect.getmembers(cls, inspect.isfunction)
+        return {n: inspect.signature(f).parameters for n, f in found if not n.startswith("_")}
+
+    assert methods(getattr(kalamdb, name)) == methods(getattr(kalamdb, f"Async{name}"))

@@ -1,5 +1,6 @@
 """The Python client for KalamDB."""
 
+from kalamdb._changes import Append, Change, Commit, Snapshot
 from kalamdb._client import AsyncClient, Client
 from kalamdb._errors import (
     AuthenticationError,
@@ -13,16 +14,26 @@ from kalamdb._errors import (
     PermissionDeniedError,
     UnavailableError,
 )
+from kalamdb._files import AsyncFiles, FileInfo, Files
+from kalamdb._live import AsyncSubscription, Subscription
+from kalamdb._topics import TopicMessage
 from kalamdb._values import Column, Json, Params, Result, Row, Statement
 
 __all__ = [
+    "Append",
     "AsyncClient",
+    "AsyncFiles",
+    "AsyncSubscription",
     "AuthenticationError",
+    "Change",
     "Client",
     "Column",
+    "Commit",
     "ConflictError",
     "ConstraintError",
     "DuplicateKeyError",
+    "FileInfo",
+    "Files",
     "InvalidRequestError",
     "Json",
     "KalamError",
@@ -32,6 +43,9 @@ __all__ = [
     "PermissionDeniedError",
     "Result",
     "Row",
+    "Snapshot",
     "Statement",
+    "Subscription",
+    "TopicMessage",
     "UnavailableError",
 ]

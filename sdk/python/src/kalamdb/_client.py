@@ -1,16 +1,21 @@
 """The two clients."""
 
 import copy
+import inspect
 import ssl
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import TypeVar
+from typing import Self
 
+from kalamdb._changes import Commit, Snapshot
+from kalamdb._errors import KalamError
+from kalamdb._feed import Feed
+from kalamdb._files import AsyncFiles, Files
+from kalamdb._live import AsyncSubscription, EventSubscription, ResultSubscription, Subscription
 from kalamdb._runtime import Runtime, run_blocking
+from kalamdb._topics import Consumer, StopFlag, TopicMessage
 from kalamdb._transport import Endpoint, TokenSource, Transport
-from kalamdb._values import Params, Result, Statement, check_params
-
-_Self = TypeVar("_Self", bound="_BaseClient")
+from kalamdb._values import Params, Result, Row, Statement, check_params
 
 
 class _BaseClient:
@@ -45,21 +50,21 @@ class _BaseClient:
     def _runtime(self, endpoint: Endpoint) -> Runtime:
         raise NotImplementedError
 
-    def as_user(self: _Self, user: str) -> _Self:
+    def as_user(self, user: str) -> Self:
         """Return a client that acts for a user. This needs the role service or dba.
 
         It shares this client's login and connections, so it is cheap and needs no closing.
         """
         return self._derive(replace(self._transport, acting_user=_check_id("user", user)))
 
-    def in_group(self: _Self, group: str) -> _Self:
+    def in_group(self, group: str) -> Self:
         """Return a client for which plain table names and files refer to those of a group.
 
         It shares this client's login and connections, so it is cheap and needs no closing.
         """
         return self._derive(replace(self._transport, group=_check_id("group", group)))
 
-    def _derive(self: _Self, transport: Transport) -> _Self:
+    def _derive(self, transport: Transport) -> Self:
         derived = copy.copy(self)
         derived._transport = transport
         return derived
@@ -109,7 +114,65 @@ class AsyncClient(_BaseClient):
         if not pairs:
             return []
         listed = [{"sql": sql, "params": check_params(params)} for sql, params in pairs]
-        return await self._transport.sql({"statements": listed, "atomic": True}, request_id)
+        try:
+            return await self._transport.sql({"statements": listed, "atomic": True}, request_id)
+        except KalamError as error:
+            error.results = []  # those statements were rolled back
+            raise
+
+    def live(self, sql: str, params: Params = ()) -> AsyncSubscription[list[Row]]:
+        """Return an iterator that yields a query's result, and again after each change to it."""
+        return ResultSubscription(Feed(self._transport, sql, params, None))
+
+    def subscribe(
+        self, sql: str, params: Params = (), *, cursor: str | None = None
+    ) -> AsyncSubscription[Snapshot | Commit]:
+        """Return an iterator that yields a query's result, and then the changes of each commit.
+
+        With the `cursor` of an earlier subscription, it starts with the commits after that. If the
+        server no longer has them, it yields a new snapshot instead.
+        """
+        return EventSubscription(Feed(self._transport, sql, params, cursor))
+
+    def files(self, namespace: str | None = None) -> AsyncFiles:
+        """Return the files in a namespace, which defaults to the client's."""
+        return AsyncFiles(self._transport, namespace)
+
+    async def consume(
+        self,
+        topic: str,
+        handler: Callable[[TopicMessage], object],
+        *,
+        group: str,
+        concurrency: int = 1,
+        visibility: float = 60.0,
+        retry_delay: float = 5.0,
+        from_latest: bool = False,
+        stop: StopFlag | None = None,
+    ) -> None:
+        """Call a handler for each message of a topic, at least once, until `stop` is set.
+
+        Args:
+            topic: The topic's name.
+            handler: An async function, or a plain one, which runs in the loop's executor.
+            group: The consumer group, whose consumers share the messages.
+            concurrency: How many handlers run at once.
+            visibility: For how many seconds a message stays hidden after this process dies.
+            retry_delay: How many seconds a message waits after the handler has raised an error.
+            from_latest: Whether a new group skips the existing messages.
+            stop: An event that ends the call, once the running handlers have finished.
+        """
+        await Consumer(
+            self._transport,
+            topic,
+            handler,
+            group,
+            concurrency,
+            visibility,
+            retry_delay,
+            from_latest,
+            stop,
+        ).run()
 
     async def close(self) -> None:
         """Close the connections, which all clients derived from the same one share."""
@@ -118,7 +181,7 @@ class AsyncClient(_BaseClient):
         endpoint.blocking.close()
         await endpoint.asynchronous.close()
 
-    async def __aenter__(self) -> "AsyncClient":
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -164,12 +227,69 @@ class Client(_BaseClient):
         """Run statements atomically. Each is SQL text, or a pair of SQL text and parameters."""
         return run_blocking(blocking_view(self).transaction(statements, request_id=request_id))
 
+    def live(self, sql: str, params: Params = ()) -> Subscription[list[Row]]:
+        """Return an iterator that yields a query's result, and again after each change to it."""
+        return Subscription(blocking_view(self).live(sql, params))
+
+    def subscribe(
+        self, sql: str, params: Params = (), *, cursor: str | None = None
+    ) -> Subscription[Snapshot | Commit]:
+        """Return an iterator that yields a query's result, and then the changes of each commit.
+
+        With the `cursor` of an earlier subscription, it starts with the commits after that. If the
+        server no longer has them, it yields a new snapshot instead.
+        """
+        return Subscription(blocking_view(self).subscribe(sql, params, cursor=cursor))
+
+    def files(self, namespace: str | None = None) -> Files:
+        """Return the files in a namespace, which defaults to the client's."""
+        return Files(blocking_view(self).files(namespace))
+
+    def consume(
+        self,
+        topic: str,
+        handler: Callable[[TopicMessage], object],
+        *,
+        group: str,
+        concurrency: int = 1,
+        visibility: float = 60.0,
+        retry_delay: float = 5.0,
+        from_latest: bool = False,
+        stop: StopFlag | None = None,
+    ) -> None:
+        """Call a handler for each message of a topic, at least once, until `stop` is set.
+
+        Args:
+            topic: The topic's name.
+            handler: A function. With a concurrency above 1, it is called from several threads.
+            group: The consumer group, whose consumers share the messages.
+            concurrency: How many handlers run at once.
+            visibility: For how many seconds a message stays hidden after this process dies.
+            retry_delay: How many seconds a message waits after the handler has raised an error.
+            from_latest: Whether a new group skips the existing messages.
+            stop: An event that ends the call, once the running handlers have finished.
+        """
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("an async handler needs an AsyncClient")
+        consumer = Consumer(
+            self._transport,
+            topic,
+            handler,
+            group,
+            concurrency,
+            visibility,
+            retry_delay,
+            from_latest,
+            stop,
+        )
+        run_blocking(consumer.run())
+
     def close(self) -> None:
         """Close the connections, which all clients derived from the same one share."""
         self._transport.endpoint.closed = True
         self._transport.endpoint.blocking.close()
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

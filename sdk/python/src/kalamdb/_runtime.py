@@ -15,6 +15,7 @@ import inspect
 import ssl
 import threading
 import time
+import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, BinaryIO, Protocol, TypeAlias, TypeVar
@@ -106,8 +107,9 @@ class _AsyncSocket:
 
     async def receive(self, timeout: float) -> str | bytes | None:
         try:
-            return await asyncio.wait_for(self._socket.recv(), timeout)
-        except asyncio.TimeoutError:
+            async with asyncio.timeout(timeout):
+                return await self._socket.recv()
+        except TimeoutError:
             return None
 
     async def close(self) -> None:
@@ -117,8 +119,9 @@ class _AsyncSocket:
 class _AsyncEvent(asyncio.Event):
     async def wait_for(self, timeout: float) -> bool:
         try:
-            return await asyncio.wait_for(self.wait(), timeout)
-        except asyncio.TimeoutError:
+            async with asyncio.timeout(timeout):
+                return await self.wait()
+        except TimeoutError:
             return self.is_set()
 
 
@@ -140,6 +143,7 @@ class AsyncRuntime:
             )
         self._http = httpx.AsyncClient(verify=self._ssl_context or True, limits=_LIMITS)
         self._lock = asyncio.Lock()
+        self._sockets: weakref.WeakSet[Socket] = weakref.WeakSet()
         self._loop = loop
 
     async def send(self, request: httpx.Request, sink: BinaryIO | None) -> httpx.Response:
@@ -160,10 +164,13 @@ class AsyncRuntime:
             yield chunk
 
     async def connect(self, url: str, headers: dict[str, str]) -> Socket:
+        self._bind()
         options = _socket_options(url, self._ssl_context)
-        return _AsyncSocket(
+        socket = _AsyncSocket(
             await websockets.asyncio.client.connect(url, additional_headers=headers, **options)
         )
+        self._sockets.add(socket)
+        return socket
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -200,7 +207,7 @@ class AsyncRuntime:
 
     async def close(self) -> None:
         if self._loop is asyncio.get_running_loop():
-            await self._http.aclose()
+            await asyncio.gather(self._http.aclose(), *(s.close() for s in self._sockets))
 
 
 class _BlockingSocket:
@@ -231,11 +238,12 @@ class BlockingRuntime:
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
         self._http: httpx.Client | None = None  # created on first use: loading certificates is slow
-        self._http_lock = threading.Lock()
+        self._sockets: weakref.WeakSet[Socket] = weakref.WeakSet()
+        self._connections_lock = threading.Lock()  # guards the two fields above
         self._lock = threading.Lock()
 
     async def send(self, request: httpx.Request, sink: BinaryIO | None) -> httpx.Response:
-        with self._http_lock:
+        with self._connections_lock:
             if self._http is None:
                 self._http = httpx.Client(verify=self._ssl_context or True, limits=_LIMITS)
             http = self._http
@@ -256,7 +264,10 @@ class BlockingRuntime:
     async def connect(self, url: str, headers: dict[str, str]) -> Socket:
         options = _socket_options(url, self._ssl_context)
         connecting = websockets.sync.client.connect(url, additional_headers=headers, **options)
-        return _BlockingSocket(connecting.__enter__())
+        socket = _BlockingSocket(connecting.__enter__())
+        with self._connections_lock:
+            self._sockets.add(socket)
+        return socket
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
@@ -286,7 +297,10 @@ class BlockingRuntime:
             future.result()
 
     def close(self) -> None:
-        with self._http_lock:
+        with self._connections_lock:
             http, self._http = self._http, None
+            sockets = list(self._sockets)
+        for socket in sockets:
+            run_blocking(socket.close())
         if http is not None:
             http.close()

@@ -1,5 +1,6 @@
 """HTTP requests, with credentials and retries."""
 
+import copy
 import datetime as dt
 import math
 import random
@@ -22,7 +23,7 @@ REFUSED_TOKEN = frozenset({"TOKEN_EXPIRED", "INVALID_CREDENTIALS"})
 # A statement that took too long would do so again, and an account stays locked for minutes.
 _NOT_WORTH_RETRYING = frozenset({"STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCKED"})
 # Until the server has responded once, the URL may be wrong, so the client gives up early.
-_ATTEMPTS_BEFORE_CONTACT = 4
+ATTEMPTS_BEFORE_CONTACT = 4
 _CONNECT_TIMEOUT = 10.0
 _RENEW_AHEAD = 30.0
 
@@ -39,7 +40,7 @@ def new_request_id() -> str:
 
 @dataclass
 class Endpoint:
-    """The state that a client shares with the clients derived from it."""
+    """The state that a client shares with the clients derived from it: login and connections."""
 
     url: str
     user: str | None
@@ -62,6 +63,7 @@ class Endpoint:
         self.renewable = self.user is not None or callable(self.token_source)
         self.refresh_token: str | None = None
         self.renew_at = math.inf
+        self.renew_error: KalamError | None = None
         self.reached = False
         self.closed = False
         self.blocking = BlockingRuntime(self.ssl_context)
@@ -70,7 +72,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Transport:
-    """Sends requests for one owner. Every request that it sends must be safe to repeat."""
+    """Sends requests for one owner."""
 
     endpoint: Endpoint
     runtime: Runtime
@@ -79,14 +81,21 @@ class Transport:
     group: str | None = None
 
     async def sql(
-        self, body: Mapping[str, object], request_id: str | None = None, min_seq: str | None = None
+        self,
+        body: Mapping[str, object],
+        request_id: str | None = None,
+        min_seq: str | None = None,
+        *,
+        retry: bool = True,
     ) -> list[Result]:
         """Run the statements in the body of a SQL request."""
         body = {**body, "request_id": request_id or new_request_id()}
         if self.namespace is not None:
             body["namespace_id"] = self.namespace
         headers = {"X-Min-Seq": min_seq} if min_seq else {}
-        response = await self.request("POST", "/v1/api/sql", json=body, headers=headers)
+        response = await self.request(
+            "POST", "/v1/api/sql", json=body, headers=headers, retry=retry
+        )
         return decode_results(parse_body(response))
 
     async def request(
@@ -99,10 +108,12 @@ class Transport:
         source: BinaryIO | None = None,
         sink: BinaryIO | None = None,
         anonymous: bool = False,
+        retry: bool = True,
     ) -> httpx.Response:
         """Return a successful response, or raise KalamError.
 
-        `source` is sent from its current position, and `sink` is overwritten.
+        With `retry`, the request must be safe to repeat. `source` is sent from its current
+        position, and `sink` is overwritten.
         """
         endpoint = self.endpoint
         fields = {"X-Types": "own", **(headers or {})}
@@ -159,10 +170,10 @@ class Transport:
             wait = max(wait, backoff(failures))
             deadline = min(deadline, time.monotonic() + endpoint.retry_for)
             if (
-                not error.retryable
+                not (retry and error.retryable)
                 or error.code in _NOT_WORTH_RETRYING
                 or time.monotonic() + wait > deadline
-                or (not endpoint.reached and failures >= _ATTEMPTS_BEFORE_CONTACT)
+                or (not endpoint.reached and failures >= ATTEMPTS_BEFORE_CONTACT)
             ):
                 raise error
             fields["X-Retry"] = "true"
@@ -181,9 +192,20 @@ class Transport:
         def stale() -> bool:
             return endpoint.access_token in (None, refused) or time.time() >= endpoint.renew_at
 
+        earlier_error = endpoint.renew_error
+
         async def renew() -> None:
-            if stale():  # another request may have renewed it meanwhile
+            # Requests that waited for another's renewal share its outcome. Otherwise each would
+            # wait for an absent server in turn, or send a wrong password until the account locks.
+            if not stale():
+                return
+            if endpoint.renew_error is not None and endpoint.renew_error is not earlier_error:
+                raise copy.copy(endpoint.renew_error)
+            try:
                 await self._renew()
+            except KalamError as error:
+                endpoint.renew_error = error
+                raise
 
         if endpoint.renewable and stale():
             await self.runtime.exclusively(renew)
@@ -214,7 +236,7 @@ class Transport:
         tokens = parse_body(response)
         endpoint.access_token = tokens["access_token"]
         endpoint.refresh_token = tokens.get("refresh_token") or endpoint.refresh_token
-        expiry = dt.datetime.fromisoformat(tokens["expires_at"][:19] + "+00:00").timestamp()
+        expiry = dt.datetime.fromisoformat(tokens["expires_at"]).timestamp()
         left = expiry - time.time()
         # If the clocks disagree, wait for the server to refuse the token.
         endpoint.renew_at = expiry - min(_RENEW_AHEAD, left / 5) if left > 0 else math.inf

@@ -77,15 +77,14 @@ def _encode_value(value: object) -> object:
         case dt.datetime():
             if value.utcoffset() is None:
                 raise ValueError(f"{value} has no time zone; set tzinfo, such as timezone.utc")
-            return value.astimezone(dt.timezone.utc).replace(tzinfo=None).isoformat() + "Z"
+            return value.astimezone(dt.UTC).replace(tzinfo=None).isoformat() + "Z"
         case dt.date() | dt.time():
             return value.isoformat()
         case dt.timedelta():
             seconds, micros = divmod(abs(value) // dt.timedelta(microseconds=1), 1_000_000)
             sign = "-" if value < dt.timedelta() else ""
-            return (
-                f"{sign}{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}.{micros:06}"
-            )
+            hours, seconds = divmod(seconds, 3600)
+            return f"{sign}{hours:02}:{seconds // 60:02}:{seconds % 60:02}.{micros:06}"
         case UUID():
             return str(value)
         case Mapping():
@@ -93,12 +92,6 @@ def _encode_value(value: object) -> object:
     if hasattr(value, "tolist"):  # array.array, and the arrays and numbers of NumPy and PyTorch
         return value.tolist()
     raise TypeError(f"a parameter of type {type(value).__name__} is not supported")
-
-
-def _decode_timestamp(text: str) -> dt.datetime:
-    # Before Python 3.11, fromisoformat accepts neither Z nor fractions of every length.
-    whole, _, fraction = text.removesuffix("Z").partition(".")
-    return dt.datetime.fromisoformat(f"{whole}.{fraction:0<6.6}+00:00")
 
 
 def _decode_time(text: str) -> dt.timedelta:
@@ -119,8 +112,8 @@ _DECODERS: dict[str, Callable[[Any], object]] = {
     "Bytes": base64.b64decode,
     "Date": dt.date.fromisoformat,
     "Time": _decode_time,
-    "DateTime": _decode_timestamp,
-    "Timestamp": _decode_timestamp,
+    "DateTime": dt.datetime.fromisoformat,
+    "Timestamp": dt.datetime.fromisoformat,
     "Uuid": UUID,
     "Embedding": lambda numbers: [float(n) for n in numbers],
 }
