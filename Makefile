@@ -419,7 +419,7 @@ mysql-clients-oracle: mysql-clients-install ## run the same programs against MyS
 # What a release hands out. Platforms that are not among SERVERS get the shell alone.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 SERVERS   ?= $(filter-out windows/%,$(PLATFORMS))
-dist: ## build archives, Debian packages, container images and the npm package in bin/dist, for PLATFORMS= (needs xz)
+dist: ## build archives, Debian packages, container images, the npm package and the Python wheel in bin/dist, for PLATFORMS= (needs xz)
 	@mkdir -p .cache
 	GOWORK=off go -C packaging/dist build -o ../../.cache/dist .
 	.cache/dist -out $(BIN)/dist -version $(VERSION) -revision $(REVISION) \

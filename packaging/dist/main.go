@@ -1,6 +1,6 @@
 // Command dist builds what a release hands out, for each platform: an archive, and for
-// servers on Linux a Debian package and a container image; and the client for npm. `make dist`
-// runs it in the root of the repository.
+// servers on Linux a Debian package and a container image; and the clients for npm and
+// Python. `make dist` runs it in the root of the repository.
 //
 // The same commit gives the same bytes: times are those of the commit, names are sorted,
 // owners are numbers, and no path of the machine gets in. Go and xz have to be of the same
@@ -83,6 +83,9 @@ func run(args []string) (err error) {
 		}
 	}
 	if err := r.npm(); err != nil {
+		return err
+	}
+	if err := r.wheel(); err != nil {
 		return err
 	}
 	return r.sums()

@@ -21,6 +21,8 @@ var small = map[string]string{
 	"store/doc.go": "package store\n",
 	"tests/go.mod": "module " + prefix + "tests\n",
 
+	"sdk/python/pyproject.toml": "[project]\nname = \"kalamdb\"\nversion = \"0.1.0\"\n",
+
 	"sdk/typescript/package.json": `{
   "name": "@kalamdb/client",
   "version": "0.1.0"
@@ -100,6 +102,9 @@ func TestRelease(t *testing.T) {
 	if len(sum) != 5 || !strings.HasPrefix(sum[1], prefix+"commons v0.2.0 h1:") ||
 		!strings.HasPrefix(sum[2], prefix+"commons v0.2.0/go.mod h1:") {
 		t.Errorf("store/go.sum is %q", sum)
+	}
+	if text := git("show", "v0.2.0:sdk/python/pyproject.toml"); !strings.Contains(text, `version = "0.2.0"`) {
+		t.Errorf("pyproject.toml lacks the version of the release:\n%s", text)
 	}
 	for name, count := range map[string]int{"package.json": 1, "package-lock.json": 2} {
 		text := git("show", "v0.2.0:sdk/typescript/"+name)

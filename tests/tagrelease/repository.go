@@ -111,7 +111,7 @@ func (r repository) commit(version string, modules []*module) (commit string, er
 	if _, err := r.git("", "read-tree", "HEAD"); err != nil {
 		return "", err
 	}
-	if err := r.versionClient(version); err != nil {
+	if err := r.versionClients(version); err != nil {
 		return "", err
 	}
 	tree := ""
@@ -141,22 +141,27 @@ func (r repository) commit(version string, modules []*module) (commit string, er
 	return r.git("Release "+version+"\n", "commit-tree", "-p", "HEAD", tree)
 }
 
-// clientVersion is where the files of npm have the version of the client itself.
-var clientVersion = regexp.MustCompile(`("name": "@kalamdb/client",\s+"version": ")[^"]*`)
+// These match a client's own version, after the text in their first group.
+var (
+	npmVersion    = regexp.MustCompile(`("name": "@kalamdb/client",\s+"version": ")[^"]*`)
+	pythonVersion = regexp.MustCompile(`(name = "kalamdb"\s+version = ")[^"]*`)
+)
 
-// versionClient gives the TypeScript client the version of the release.
-func (r repository) versionClient(version string) error {
-	for _, name := range []string{"package.json", "package-lock.json"} {
-		name = "sdk/typescript/" + name
+// versionClients gives the TypeScript and Python clients the version of the release.
+func (r repository) versionClients(version string) error {
+	for name, pattern := range map[string]*regexp.Regexp{
+		"sdk/typescript/package.json":      npmVersion,
+		"sdk/typescript/package-lock.json": npmVersion,
+		"sdk/python/pyproject.toml":        pythonVersion,
+	} {
 		text, err := r.file(name)
 		if err != nil {
 			return err
 		}
-		if !clientVersion.MatchString(text) {
-			return fmt.Errorf("%s has no version behind the client's name", name)
+		if !pattern.MatchString(text) {
+			return fmt.Errorf("%s has no version after the client's name", name)
 		}
-		text = clientVersion.ReplaceAllString(text, "${1}"+version[1:])
-		if err := r.stage(name, text); err != nil {
+		if err := r.stage(name, pattern.ReplaceAllString(text, "${1}"+version[1:])); err != nil {
 			return err
 		}
 	}
