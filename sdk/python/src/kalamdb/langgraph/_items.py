@@ -1,0 +1,242 @@
+"""The store's tables and statements."""
+
+import json
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import takewhile
+from typing import Any
+
+from langgraph.store.base import GetOp, Item, ListNamespacesOp, PutOp, SearchItem, SearchOp
+
+from kalamdb import AsyncClient, KalamError, Row, Statement
+from kalamdb.langgraph._filters import (
+    compile_filter,
+    encode_value,
+    namespace_matches,
+    required_texts,
+)
+from kalamdb.langgraph._sql import batches, create_tables, insert
+
+_ITEMS = """prefix TEXT, item_key TEXT, value TEXT NOT NULL, has_vectors BOOLEAN NOT NULL,
+    created_at TIMESTAMP NOT NULL, updated_at TIMESTAMP NOT NULL,
+    ttl_micros BIGINT, expires_at TIMESTAMP, PRIMARY KEY (prefix, item_key)"""
+_VECTORS = """prefix TEXT, item_key TEXT, ordinal INT, embedding EMBEDDING({dims}) NOT NULL,
+    PRIMARY KEY (prefix, item_key, ordinal), FOREIGN KEY (prefix, item_key)
+    REFERENCES {namespace}.store_items (prefix, item_key) ON DELETE CASCADE ENFORCED"""
+
+_COLUMNS = "i.prefix, i.item_key, i.value, i.created_at, i.updated_at, i.ttl_micros"
+_UNEXPIRED = "(expires_at IS NULL OR expires_at > NOW(6))"
+_BY_KEY = "prefix = ? AND item_key = ?"
+_PAGE = 500
+_BATCH_STATEMENTS = 48
+_BATCH_BYTES = 512 << 10
+_NUMBER_BYTES = 22  # in JSON
+
+
+def _prefix(namespace: Iterable[str]) -> str:
+    """Ends each label with a dot, so that ("a",) is a prefix of ("a", "b") but not of ("ab",)."""
+    return "".join(f"{label}." for label in namespace)
+
+
+def _labels(prefix: str) -> tuple[str, ...]:
+    return tuple(prefix.split(".")[:-1])
+
+
+def _within(namespace: Iterable[str], column: str = "prefix") -> tuple[str, list[object]]:
+    prefix = _prefix(namespace)
+    if not prefix:
+        return "TRUE", []
+    return f"{column} >= ? AND {column} < ?", [prefix, prefix[:-1] + "/"]  # "/" follows "."
+
+
+def _fields(row: Row) -> dict[str, Any]:
+    return {
+        "namespace": _labels(row["prefix"]),
+        "key": row["item_key"],
+        "value": json.loads(row["value"]),
+        "created_at": row["created_at"],
+        "updated_at": row["updated_at"],
+    }
+
+
+@dataclass(frozen=True)
+class Items:
+    """One call's access to the items of a user. dims is None without an index."""
+
+    db: AsyncClient
+    namespace: str
+    dims: int | None
+
+    @property
+    def _items(self) -> str:
+        return f"{self.namespace}.store_items"
+
+    @property
+    def _vectors(self) -> str:
+        return f"{self.namespace}.store_vectors"
+
+    async def create(self) -> None:
+        tables = {"store_items": _ITEMS}
+        if self.dims is not None:
+            tables["store_vectors"] = _VECTORS.format(dims=self.dims, namespace=self.namespace)
+        await create_tables(self.db, self.namespace, tables)
+        if self.dims is None:
+            return
+        found = await self.db.query(
+            "SELECT column_type AS type FROM information_schema.columns WHERE table_schema = ?"
+            " AND table_name = 'store_vectors' AND column_name = 'embedding'",
+            [self.namespace],
+        )
+        if not (stored := found.rows[0]["type"]).endswith(f"({self.dims})"):
+            raise ValueError(
+                f"{self._vectors} holds {stored}, but dims is {self.dims}; use another"
+                " namespace, or drop that table and put the items again"
+            )
+
+    async def get(self, op: GetOp) -> Item | None:
+        found = await self.db.query(
+            f"SELECT {_COLUMNS} FROM {self._items} i WHERE {_BY_KEY} AND {_UNEXPIRED}",
+            [_prefix(op.namespace), op.key],
+        )
+        if op.refresh_ttl:
+            await self._refresh(found.rows)
+        return Item(**_fields(found.rows[0])) if found.rows else None
+
+    async def search(self, op: SearchOp, vector: Sequence[float] | None) -> list[SearchItem]:
+        matches = compile_filter(op.filter or {})
+        # Without a filter the server can skip the offset. With one, only matches count.
+        position, skip = (0, op.offset) if op.filter else (op.offset, 0)
+        page_size = _PAGE
+        last: Row | None = None
+        found: list[Row] = []
+        while len(found) < op.limit:
+            size = page_size if op.filter else min(page_size, op.limit - len(found))
+            try:
+                page = await self.db.query(*self._search_page(op, vector, size, position, last))
+            except KalamError as error:
+                if error.code != "RESULT_TOO_LARGE" or size == 1:
+                    raise
+                page_size = max(size // 8, 1)
+                continue
+            matching = [row for row in page if not op.filter or matches(json.loads(row["value"]))]
+            found += matching[skip:][: op.limit - len(found)]
+            skip = max(skip - len(matching), 0)
+            if len(page.rows) < size:
+                break
+            position, last = position + size, page.rows[-1]
+        if op.refresh_ttl:
+            await self._refresh(found)
+        return [SearchItem(**_fields(row), score=row.get("score")) for row in found]
+
+    def _search_page(
+        self,
+        op: SearchOp,
+        vector: Sequence[float] | None,
+        size: int,
+        position: int,
+        last: Row | None,
+    ) -> tuple[str, list[object]]:
+        where, params = _within(op.namespace_prefix, "i.prefix")
+        where += f" AND {_UNEXPIRED}"
+        for text in required_texts(op.filter or {}):
+            where += " AND LOCATE(?, i.value) > 0"
+            params.append(text)
+        if vector is None:
+            if last is not None:
+                where += " AND (i.prefix, i.item_key) > (?, ?)"
+                params += [last["prefix"], last["item_key"]]
+                position = 0
+            sql = f"SELECT {_COLUMNS} FROM {self._items} i WHERE {where}"
+            return f"{sql} ORDER BY i.prefix, i.item_key LIMIT ? OFFSET ?", [
+                *params,
+                size,
+                position,
+            ]
+        within, bounds = _within(op.namespace_prefix)
+        return (
+            f"""SELECT {_COLUMNS}, v.score FROM {self._items} i LEFT JOIN (
+                SELECT prefix, item_key,
+                    MAX(1 - COALESCE(COSINE_DISTANCE(embedding, ?), 1)) AS score
+                FROM {self._vectors} WHERE {within} GROUP BY prefix, item_key
+            ) v ON v.prefix = i.prefix AND v.item_key = i.item_key AND i.has_vectors
+            WHERE {where} ORDER BY v.score DESC, i.prefix, i.item_key LIMIT ? OFFSET ?""",
+            [vector, *bounds, *params, size, position],
+        )
+
+    async def _refresh(self, rows: Iterable[Row]) -> None:
+        sql = (
+            f"UPDATE {self._items} SET expires_at = TIMESTAMPADD(MICROSECOND, ttl_micros, NOW(6))"
+            f" WHERE {_BY_KEY}"
+        )
+        keys = [[row["prefix"], row["item_key"]] for row in rows if row["ttl_micros"] is not None]
+        for batch in batches(keys, _BATCH_STATEMENTS):
+            await self.db.transaction([(sql, key) for key in batch])
+
+    async def list_namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
+        conditions = op.match_conditions or ()
+        start = next((c.path for c in conditions if c.match_type == "prefix"), ())
+        within, bounds = _within(takewhile(lambda label: label != "*", start))
+        found: set[tuple[str, ...]] = set()
+        last = ""
+        while True:
+            page = await self.db.query(
+                f"SELECT DISTINCT prefix FROM {self._items} WHERE {within} AND prefix > ?"
+                f" AND {_UNEXPIRED} ORDER BY prefix LIMIT {_PAGE}",
+                [*bounds, last],
+            )
+            for namespace in (_labels(row["prefix"]) for row in page):
+                if all(namespace_matches(condition, namespace) for condition in conditions):
+                    found.add(namespace[: op.max_depth])
+            if len(page.rows) < _PAGE:
+                return sorted(found)[op.offset : op.offset + op.limit]
+            last = page.rows[-1]["prefix"]
+
+    async def put(self, puts: Sequence[tuple[PutOp, list[list[float]]]]) -> None:
+        """Writes or deletes items. An item and its vectors share a transaction."""
+        # Encode all values first, so that an invalid one fails before anything is written.
+        texts = [None if op.value is None else encode_value(dict(op.value)) for op, _ in puts]
+        statements: list[Statement] = []
+        size = 0
+        for (op, vectors), text in zip(puts, texts, strict=True):
+            item_size = len(text or "") + _NUMBER_BYTES * sum(map(len, vectors))
+            if len(statements) >= _BATCH_STATEMENTS or size + item_size > _BATCH_BYTES:
+                await self.db.transaction(statements)
+                statements, size = [], 0
+            statements += self._put_statements(op, text, vectors)
+            size += item_size
+        await self.db.transaction(statements)
+
+    def _put_statements(
+        self, op: PutOp, text: str | None, vectors: list[list[float]]
+    ) -> list[Statement]:
+        key = [_prefix(op.namespace), op.key]
+        if text is None:
+            return [(f"DELETE FROM {self._items} WHERE {_BY_KEY}", key)]
+        ttl = None if op.ttl is None else round(op.ttl * 60e6)
+        statements: list[Statement] = [
+            (
+                f"""INSERT INTO {self._items} (prefix, item_key, value, has_vectors, ttl_micros,
+                    expires_at, created_at, updated_at)
+                VALUES (?, ?, ?, ?, ?, TIMESTAMPADD(MICROSECOND, ?, NOW(6)), NOW(6), NOW(6))
+                ON CONFLICT (prefix, item_key) DO UPDATE SET value = EXCLUDED.value,
+                    has_vectors = EXCLUDED.has_vectors, ttl_micros = EXCLUDED.ttl_micros,
+                    expires_at = EXCLUDED.expires_at, updated_at = EXCLUDED.updated_at""",
+                [*key, text, bool(vectors), ttl, ttl],
+            )
+        ]
+        if self.dims is not None:
+            statements.append((f"DELETE FROM {self._vectors} WHERE {_BY_KEY}", key))
+        if vectors:
+            rows = [
+                {"prefix": key[0], "item_key": op.key, "ordinal": ordinal, "embedding": vector}
+                for ordinal, vector in enumerate(vectors)
+            ]
+            statements.append(insert(self._vectors, rows, ""))
+        return statements
+
+    async def delete_expired(self) -> int:
+        total = 0
+        sql = f"DELETE FROM {self._items} WHERE expires_at <= NOW(6) LIMIT {_PAGE}"
+        while deleted := (await self.db.query(sql)).row_count:
+            total += deleted
+        return total

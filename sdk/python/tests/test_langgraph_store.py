@@ -1,0 +1,200 @@
+"""KalamStore, compared with LangGraph's InMemoryStore."""
+
+import random
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import pytest
+from langgraph.store.base import (
+    BaseStore,
+    GetOp,
+    IndexConfig,
+    InvalidNamespaceError,
+    PutOp,
+    SearchItem,
+)
+from langgraph.store.memory import InMemoryStore
+
+from harness import Server
+from kalamdb import Client
+from kalamdb.langgraph import KalamStore, _items
+
+LABELS = ["a", "ab", "a-", "a/", "%", "é'"]
+TEXTS = ["x", "X", 'quo"te', "back\\slash", "line\n", "😀", "1", ""]
+
+
+def embed(texts: Sequence[str]) -> list[list[float]]:
+    return [[random.Random(f"{text}{i}").uniform(-1, 1) for i in range(4)] for text in texts]
+
+
+INDEX: IndexConfig = {"dims": 4, "embed": embed, "fields": ["text", "parts[*]"]}
+
+
+@pytest.fixture
+def db(server: Server, root: Client) -> Iterator[Client]:
+    KalamStore(root, index=INDEX).setup()
+    with server.client(server.create_user()) as client:
+        yield client
+
+
+def contents(items: list[SearchItem]) -> list[tuple[tuple[str, ...], str, Any]]:
+    return [(item.namespace, item.key, item.value) for item in items]
+
+
+def random_filter(rng: random.Random) -> dict[str, Any] | None:
+    comparison = rng.choice(["$eq", "$ne", "$gt", "$gte", "$lt", "$lte"])
+    choices: dict[str, Any] = {
+        "n": rng.choice([rng.randrange(4), 1.0, {comparison: rng.randrange(4)}]),
+        "tag": rng.choice([*TEXTS, {"$ne": "x"}]),
+        "nested": rng.choice([{"tag": rng.choice(TEXTS)}, {"list": [1, rng.random() < 0.5]}]),
+        "absent": None,
+    }
+    return dict(rng.sample(sorted(choices.items()), rng.choice([0, 1, 1, 2]))) or None
+
+
+def random_value(rng: random.Random, step: int) -> dict[str, Any]:
+    return {
+        "n": rng.randrange(4),
+        "tag": rng.choice(TEXTS),
+        "nested": {"tag": rng.choice(TEXTS), "list": [1, rng.random() < 0.5]},
+        "text": f"text {step}",
+        "parts": [f"part {step} {i}" for i in range(rng.randrange(3))],
+        "exact": [2**70, 0.1, "\0"],
+    }
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_operations(db: Client, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_items, "_PAGE", 4)
+    rng = random.Random(seed)
+    store, model = KalamStore(db, index=INDEX), InMemoryStore(index=INDEX)
+
+    def labels(least: int, most: int, choices: list[str] = LABELS) -> tuple[str, ...]:
+        return tuple(rng.choices(choices, k=rng.randint(least, most)))
+
+    for step in range(400):
+        namespace, key = labels(1, 3, LABELS[: rng.choice([1, 6])]), rng.choice(TEXTS)
+        limit, offset = rng.choice([0, 1, 3, 10, 1000]), rng.choice([0, 0, 1, 5])
+        prefix, wanted = labels(0, 1), random_filter(rng)
+        match rng.choice(["put", "put", "put", "delete", "get", "search", "rank", "list"]):
+            case "put":
+                value = random_value(rng, step)
+                index: Any = rng.choice([None, None, False, ["text"]])
+                model.delete(namespace, key)  # InMemoryStore would keep the old embeddings
+                for each in (store, model):
+                    each.put(namespace, key, value, index)
+            case "delete":
+                store.delete(namespace, key)
+                model.delete(namespace, key)
+            case "get":
+                got, expected = store.get(namespace, key), model.get(namespace, key)
+                assert (got and got.value) == (expected and expected.value)
+            case "search":
+                everything = contents(model.search(prefix, filter=wanted, limit=1000))
+                everything.sort(key=lambda item: (".".join(item[0]) + ".", item[1]))
+                found = store.search(prefix, filter=wanted, limit=limit, offset=offset)
+                assert contents(found) == everything[offset : offset + limit]
+            case "rank":
+                ranked = model.search(prefix, query=str(step), filter=wanted, limit=1000)
+                ranked.sort(key=lambda i: (-(i.score or -2), ".".join(i.namespace) + ".", i.key))
+                ranked = ranked[offset : offset + limit]
+                found = store.search(
+                    prefix, query=str(step), filter=wanted, limit=limit, offset=offset
+                )
+                assert contents(found) == contents(ranked)
+                scores = pytest.approx([item.score for item in ranked], abs=1e-5)
+                assert [item.score for item in found] == scores
+            case "list":
+                options: dict[str, Any] = {
+                    "prefix": labels(0, 2, [*LABELS, "*", "*"]),
+                    "suffix": labels(0, 1, [*LABELS, "*"]),
+                    "max_depth": rng.choice([None, 1, 2]),
+                    "limit": limit,
+                    "offset": offset,
+                }
+                listed = without_empty_namespaces(model).list_namespaces(**options)
+                assert store.list_namespaces(**options) == listed
+
+
+def without_empty_namespaces(store: BaseStore) -> BaseStore:
+    """InMemoryStore lists every namespace that was ever read or written."""
+    copy = InMemoryStore()
+    copy.batch([PutOp(i.namespace, i.key, i.value) for i in store.search((), limit=1000)])
+    return copy
+
+
+async def test_async_batches_and_isolation(server: Server, db: Client) -> None:
+    async def embed_later(texts: Sequence[str]) -> list[list[float]]:
+        return embed(texts)
+
+    async with server.async_client(server.create_user()) as client:
+        store = KalamStore(client, index={**INDEX, "embed": embed_later})
+        await store.asetup()
+        puts = [PutOp(("n",), str(i % 70), {"text": str(i)}) for i in range(100)]
+        assert await store.abatch([*puts, GetOp(("n",), "0")]) == [None] * 101
+        [best] = await store.asearch((), query="70", limit=1)
+        assert best.key == "0"
+        assert best.score == pytest.approx(1)
+        assert len(store.search(("n",), limit=100)) == 70
+    assert await KalamStore(db, index=INDEX).asearch((), query="70") == []
+
+
+def test_a_store_without_the_index_leaves_no_stale_embeddings(db: Client) -> None:
+    indexed, plain = KalamStore(db, index=INDEX), KalamStore(db)
+    indexed.put(("n",), "k", {"text": "old"})
+    [before] = indexed.search(("n",))
+    plain.put(("n",), "k", {"text": "new"})
+    [after] = indexed.search(("n",), query="old")
+    assert (after.value, after.score) == ({"text": "new"}, None)
+    assert after.created_at == before.created_at < after.updated_at
+    plain.delete(("n",), "k")
+    assert db.query("SELECT * FROM langgraph.store_vectors").rows == []
+
+
+def test_expiry(db: Client) -> None:
+    def advance(minutes: int) -> None:
+        earlier = "TIMESTAMPADD(MINUTE, ?, expires_at)"
+        db.query(f"UPDATE langgraph.store_items SET expires_at = {earlier}", [-minutes])
+
+    store = KalamStore(db, index=INDEX, ttl={"default_ttl": 100})
+    for name in ("read", "searched", "peeked"):
+        store.put((name,), "k", {"text": name})
+    store.put(("forever",), "k", {}, ttl=None)
+    advance(60)
+    assert store.get(("read",), "k")
+    assert store.search(("searched",))
+    assert store.get(("peeked",), "k", refresh_ttl=False)
+    advance(60)
+    assert store.get(("peeked",), "k") is None
+    assert store.search(("peeked",), query="peeked") == []
+    assert store.list_namespaces() == [("forever",), ("read",), ("searched",)]
+    assert store.sweep_ttl() == 1
+    advance(60)
+    KalamStore(db, ttl={"sweep_interval_minutes": 5}).put(("forever",), "k", {})
+    assert db.query("SELECT prefix FROM langgraph.store_items").rows == [{"prefix": "forever."}]
+
+
+def test_orderings_skip_values_of_other_types(db: Client) -> None:
+    store = KalamStore(db)
+    for key, value in {"a": "2026-02-01", "b": "2025-02-01", "c": 7, "d": None}.items():
+        store.put(("n",), key, {"v": value})
+    assert [item.key for item in store.search((), filter={"v": {"$gt": "2026-01-01"}})] == ["a"]
+    assert [item.key for item in store.search((), filter={"v": {"$gt": 1}})] == ["c"]
+
+
+def test_mistakes_are_refused(db: Client) -> None:
+    store = KalamStore(db)
+    with pytest.raises(InvalidNamespaceError):
+        store.batch([PutOp(("a.b",), "k", {})])
+    with pytest.raises(TypeError, match="not JSON serializable"):
+        store.batch([PutOp(("n",), "fine", {}), PutOp(("n",), "k", {"v": object()})])
+    with pytest.raises(ValueError, match=r"\$in is not supported"):
+        store.search((), filter={"v": {"$in": [1]}})
+    with pytest.raises(ValueError, match="ttl must be a positive"):
+        store.put(("n",), "k", {}, ttl=0)
+    wider = KalamStore(db, index={**INDEX, "dims": 5})
+    with pytest.raises(ValueError, match="but dims is 5; use another namespace"):
+        wider.setup()
+    with pytest.raises(ValueError, match="embed returned 4 dimensions"):
+        wider.put(("n",), "k", {"text": "x"})
+    assert store.search(()) == []
