@@ -21,11 +21,12 @@ from langgraph.checkpoint.base import BaseCheckpointSaver, empty_checkpoint
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
+from langgraph.checkpoint.serde.types import _TranscriptWrite
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command, Send, interrupt
 
 from harness import PASSWORD, PATIENCE, REPOSITORY, Server
-from kalamdb import Client, LimitError, PermissionDeniedError
+from kalamdb import Client, KalamError, LimitError, PermissionDeniedError
 from kalamdb._runtime import BlockingRuntime
 from kalamdb.langgraph import KalamSaver, KalamStore, ThreadConflictError
 from kalamdb.langgraph._threads import TABLES
@@ -257,29 +258,36 @@ async def test_parallel_subgraphs(server: Server, user: str) -> None:
         assert (await graph.aget_state(THREAD)).values == {"log": ["same " * 200] * 20}
 
 
+# Every turn adds three checkpoints. A chat of 500 turns takes a minute, so it runs on request.
+CHATS = [(1000, 2)] if os.environ.get("KALAM_LONG_CHAT") else [(1000, 10), (150, 1)]
+
+
+@pytest.mark.parametrize(("count", "per_turn"), CHATS)
 def test_a_long_thread_takes_at_most_twice_its_text(
-    db: Client, monkeypatch: pytest.MonkeyPatch
+    db: Client, monkeypatch: pytest.MonkeyPatch, count: int, per_turn: int
 ) -> None:
     rng = random.Random(3)
     # Random printable characters compress far less than prose does.
     alphabet = [chr(code) for code in range(32, 127)]
-    texts = ["".join(rng.choices(alphabet, k=4096)) for _ in range(1000)]
+    texts = ["".join(rng.choices(alphabet, k=4096)) for _ in range(count)]
 
     def answer(state: MessagesState) -> dict[str, Any]:
-        return {"messages": [AIMessage(texts[len(state["messages"])])]}
+        answers = texts[len(state["messages"]) :][: per_turn - 1]
+        return {"messages": [AIMessage(text) for text in answers]}
 
     graph = chain(KalamSaver(db), answer, state=MessagesState)
     traffic: list[int] = []
     intercept(monkeypatch, lambda sent, got: traffic.append(len(sent.content) + len(got.content)))
-    for question in texts[::2]:
+    for question in texts[::per_turn]:
         traffic.clear()
         graph.invoke({"messages": [("user", question)]}, THREAD)
     last_turn = sum(traffic)
     usage = db.query("SHOW USAGE").rows
     stored = sum(int(row["hot_bytes"]) + int(row["cold_bytes"]) for row in usage)
-    print(f"stored {stored / 4096_000:.2f} times the text; the last turn moved {last_turn} bytes")
-    assert 3_000_000 < stored <= 2 * 4096 * 1000
-    assert last_turn < 100_000
+    ratio = stored / (4096 * count)
+    print(f"stored {ratio:.2f} times the text; the last turn moved {last_turn} bytes")
+    assert 0.8 < ratio <= 2
+    assert last_turn < 40_000 + 12_000 * per_turn
     fresh = chain(KalamSaver(db), answer, state=MessagesState)
     assert [message.content for message in fresh.get_state(THREAD).values["messages"]] == texts
 
@@ -366,6 +374,17 @@ def test_an_encrypting_serializer_sees_everything(db: Client) -> None:
     assert latest(saver) == "secret " * 1000
     with pytest.raises(NotImplementedError, match="reversed"):
         latest(KalamSaver(db))
+
+
+def test_unsupported_writes_store_nothing(db: Client) -> None:
+    saver = KalamSaver(db)
+    with pytest.raises(TypeError, match="does not store transcripts"):
+        put(saver, THREAD, _TranscriptWrite("id", 0, 0))
+    config = put(saver, THREAD, 0)
+    saver.put_writes(config, [("channel", 0)] * 5000, "fits")
+    with pytest.raises(KalamError, match="sql_tokens"):
+        saver.put_writes(config, [("channel", 0)] * 6000, "too many")
+    assert row_counts(db)["writes"] == 5000
 
 
 def test_values_past_the_limits_of_the_server(tmp_path: Path) -> None:
