@@ -39,7 +39,8 @@ test("the package, installed elsewhere", async (t) => {
   await t.test("has code, types, licence and README, and nothing to install beside it", async () => {
     const files = await consumer.run("find", "node_modules", "-type", "f", "-not", "-name", "*.map");
     for (const name of ["LICENSE", "README.md", "dist/index.js", "dist/index.d.ts", "dist/react.js",
-      "dist/react.d.ts", "dist/offline/index.js", "dist/offline/index.d.ts", "dist/kalamdb.min.js"]) {
+      "dist/react.d.ts", "dist/offline/index.js", "dist/offline/index.d.ts", "dist/ai/index.js", "dist/ai/index.d.ts",
+      "dist/kalamdb.min.js"]) {
       assert.match(files, new RegExp(`^node_modules/@kalamdb/client/${name}$`, "m"));
     }
     assert.doesNotMatch(files, /^node_modules\/(?!@kalamdb\/client\/|\.package-lock)/m);

@@ -1,0 +1,200 @@
+import type { UIMessage, UIMessageChunk } from "ai";
+import { sleep } from "../backoff.js";
+import type { Client } from "../client.js";
+import { asError, KalamError } from "../errors.js";
+import { callSafely } from "../listeners.js";
+import { messageOf } from "./messages.js";
+import { ChatTable, type AnswerStatus, type TableOptions } from "./table.js";
+import { beginTurn, parseRequest, Refusal, type Turn } from "./turn.js";
+
+/** The pause between two appends. Chunks that arrive meanwhile are written together. */
+const appendPauseMs = 40;
+/** How often the writer checks for a stop. It polls so that the server needs no WebSocket. */
+const pollMs = 250;
+/** The number of unwritten characters above which the model's stream is not read. */
+const maxPending = 1 << 20;
+const heartbeatsPerTimeout = 6;
+
+/** Calls the model with the chat's stored history. Pass `abortSignal` on, so that a stop ends the call. */
+export type Generate<M extends UIMessage = UIMessage> = (call: { messages: M[]; abortSignal: AbortSignal }) =>
+  ReadableStream<UIMessageChunk> | PromiseLike<ReadableStream<UIMessageChunk>>;
+
+/** Options for {@link streamAnswer}. */
+export interface AnswerOptions extends TableOptions {
+  /** How long devices wait for a sign of life from this process before the answer fails. Defaults to 30000. */
+  timeoutMs?: number;
+  /** Receives the errors of `generate` and of writing the answer. Defaults to `console.error`. */
+  onError?: (error: unknown) => void;
+}
+
+/** The result of {@link streamAnswer}. */
+export interface Answer {
+  /** The response for the transport. Its status is 400 or 409 if the request was refused. */
+  response: Response;
+  /** Resolves when the answer has ended, and never rejects. A serverless function must wait for it. */
+  done: Promise<void>;
+}
+
+/**
+ * Handles a request of `KalamChatTransport`, given its parsed JSON body. Stores the new messages,
+ * and returns while the stream from `generate` is being written to the table.
+ */
+export async function streamAnswer<M extends UIMessage = UIMessage>(
+  db: Client, body: unknown, generate: Generate<M>, options: AnswerOptions = {},
+): Promise<Answer> {
+  const { timeoutMs = 30_000, onError = console.error } = options;
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1000 || timeoutMs > 86_400_000) {
+    throw new KalamError("INVALID_PARAMETER", `timeoutMs must be an integer from 1000 to 86400000, got ${timeoutMs}`);
+  }
+  try {
+    const request = parseRequest(body);
+    const table = new ChatTable(db, request.id, options);
+    const turn = await beginTurn(table, request, timeoutMs);
+    const writer = new AnswerWriter(table, turn, timeoutMs, (error) => callSafely(() => onError(error)));
+    return { response: Response.json({ answerId: turn.rowId }), done: writer.run(generate) };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return { response: new Response(error.message, { status: error.status }), done: Promise.resolve() };
+  }
+}
+
+/**
+ * Appends a stream to the row of an answer. One append is in flight at a time, and the client
+ * retries it under the same request id, so every chunk is stored once and in order. Appends name
+ * only the row's key: with a condition on the status, the server would rewrite the row each time.
+ */
+class AnswerWriter {
+  /** Aborted when the answer ends early. */
+  private readonly abort = new AbortController();
+  private status: AnswerStatus = "streaming";
+  private error: string | null = null;
+  private pending = "";
+  private written = "";
+  private appending: Promise<void> | undefined;
+  private appendFailed = false;
+
+  constructor(
+    private readonly table: ChatTable,
+    private readonly turn: Turn,
+    private readonly timeoutMs: number,
+    private readonly onError: (error: unknown) => void,
+  ) {}
+
+  async run<M extends UIMessage>(generate: Generate<M>): Promise<void> {
+    const { signal } = this.abort;
+    const polling = this.poll();
+    const heartbeat = setInterval(() => this.appending ?? this.append("\n"), this.timeoutMs / heartbeatsPerTimeout);
+    // A generator that ignores the signal must not keep the answer open.
+    await new Promise((resolve) => {
+      signal.addEventListener("abort", resolve);
+      void this.copy(generate).catch((error) => signal.aborted || this.fail(error)).then(resolve);
+    });
+    clearInterval(heartbeat);
+    await this.appending;
+    this.end("done");
+    await this.finish().catch(this.onError);
+    await polling;
+  }
+
+  private async copy<M extends UIMessage>(generate: Generate<M>): Promise<void> {
+    const { signal } = this.abort;
+    const messages = structuredClone(this.turn.messages) as M[];
+    const reader = (await generate({ messages, abortSignal: signal })).getReader();
+    // Cancelling rejects if the stream has already failed, and read reports that.
+    const cancel = (): void => void reader.cancel().catch(() => undefined);
+    if (signal.aborted) return cancel();
+    signal.addEventListener("abort", cancel);
+    for (;;) {
+      const { done, value: chunk } = await reader.read();
+      if (done || signal.aborted) return;
+      if (typeof chunk?.type !== "string") {
+        throw new TypeError("generate must return a stream of UI message chunks, such as toUIMessageStream()");
+      }
+      if (chunk.type === "error") return this.end("error", chunk.errorText);
+      if (chunk.type === "abort") return this.end("stopped");
+      // The message already has an id.
+      this.append(`${JSON.stringify(chunk.type === "start" ? { ...chunk, messageId: undefined } : chunk)}\n`);
+      if (this.pending.length > maxPending) await this.appending;
+    }
+  }
+
+  /** Ends the answer once its row is stopped, timed out or deleted. */
+  private async poll(): Promise<void> {
+    const { table, turn } = this;
+    for (;;) {
+      await sleep(pollMs);
+      if (this.status !== "streaming") return;
+      try {
+        const { rows } = await table.query(`SELECT status FROM ${table.name} WHERE chat_id = $1 AND id = $2`, turn.rowId);
+        if (rows[0]?.status !== "streaming") this.end("stopped");
+      } catch (error) {
+        if (!asError(error).retryable) this.fail(error);
+      }
+    }
+  }
+
+  private append(lines: string): void {
+    this.pending += lines;
+    if (!this.appendFailed) this.appending ??= this.appendPending();
+  }
+
+  private async appendPending(): Promise<void> {
+    const { table, turn } = this;
+    try {
+      while (this.pending !== "") {
+        const lines = this.pending;
+        this.pending = "";
+        await table.query(`UPDATE ${table.name} SET chunks = CONCAT(chunks, $3) WHERE chat_id = $1 AND id = $2`,
+          turn.rowId, lines);
+        this.written += lines;
+        await sleep(appendPauseMs);
+      }
+    } catch (error) {
+      this.appendFailed = true;
+      this.fail(error);
+    }
+    this.appending = undefined;
+  }
+
+  /** The error's message is not stored, because it may contain secrets. */
+  private fail(error: unknown): void {
+    this.onError(error);
+    this.end("error");
+  }
+
+  private end(status: AnswerStatus, error: string | null = null): void {
+    if (this.status !== "streaming") return;
+    this.status = status;
+    this.error = error;
+    if (status !== "done") this.abort.abort();
+  }
+
+  /** Stores the complete message, and the status unless a device has already set one. */
+  private async finish(): Promise<void> {
+    const { table, turn } = this;
+    const where = "WHERE chat_id = $1 AND id = $2";
+    const message = await messageOf(
+      { message: null, base: JSON.stringify(turn.base), chunks: this.written, status: this.status },
+      (error) => {
+        this.onError(error);
+        this.status = "error";
+      });
+    const setStatus = {
+      sql: `UPDATE ${table.name} SET status = $3, error = $4 ${where} AND status = 'streaming'`,
+      params: [table.chatId, turn.rowId, this.status, this.error],
+    };
+    const setMessage = {
+      sql: `UPDATE ${table.name} SET message = $3 ${where}`, params: [table.chatId, turn.rowId, JSON.stringify(message)],
+    };
+    // A failed append may still have been applied. Readers then build the message from the chunks.
+    if (!this.appendFailed) {
+      try {
+        await table.db.transaction([setMessage, setStatus], table.options);
+        return;
+      } catch (error) {
+        this.onError(error); // for example a quota, which the status alone does not exceed
+      }
+    }
+    await table.db.transaction([setStatus], table.options);
+  }
+}

@@ -1,0 +1,86 @@
+import type { UIMessage } from "ai";
+import { asError, type KalamError } from "../errors.js";
+import { callSafely } from "../listeners.js";
+import { isEmptyAnswer, messageOf, unsentMessages, withToolResults } from "./messages.js";
+import { errorTextOf, type AnswerStatus, type ChatTable, type MessageRow } from "./table.js";
+import { Watchdog } from "./watchdog.js";
+
+/** Updates a chat's messages, like `setMessages` from `useChat`. */
+export type SetMessages<M extends UIMessage = UIMessage> = (update: (current: M[]) => M[]) => void;
+
+/** Options for `watch`. */
+export interface WatchOptions {
+  /** Called after each update, with the state of the chat's last answer. An empty chat is "done". */
+  onStatus?: (status: AnswerStatus, errorText: string | undefined) => void;
+  /** Called if the updates end permanently. Without a handler, the error is thrown as uncaught. */
+  onError?: (error: KalamError) => void;
+}
+
+/** Copies the stored messages of a chat into its local state, and keeps them up to date. */
+export class ChatWatcher<M extends UIMessage> {
+  private stopQuery: (() => void) | undefined;
+  /** The ids of all messages that were ever stored, which tell a deleted message from an unsent one. */
+  private readonly storedIds = new Set<string>();
+  /** Finished messages by their JSON, so that their objects stay the same for React. */
+  private parsed = new Map<string | null, M>();
+  private version = 0;
+  private closed = false;
+
+  constructor(
+    readonly table: ChatTable,
+    private readonly setMessages: SetMessages<M>,
+    private readonly options: WatchOptions,
+  ) {}
+
+  /** Starts with a new snapshot, which is never older than what the device has already shown. */
+  resume(): void {
+    if (this.stopQuery || this.closed) return;
+    const { table } = this;
+    const onError = (error: unknown): void => this.fail(asError(error));
+    const stop = table.db.live<MessageRow>(table.select, (unordered) => {
+      const rows = [...unordered].sort((a, b) => a.position - b.position);
+      watchdog.observe(rows.at(-1));
+      this.show(rows).catch(onError);
+    }, { ...table.options, params: [table.chatId], onError });
+    const watchdog = new Watchdog(table, onError);
+    this.stopQuery = () => {
+      stop();
+      watchdog.close();
+    };
+  }
+
+  pause(): void {
+    this.version++;
+    this.stopQuery?.();
+    this.stopQuery = undefined;
+  }
+
+  close(): void {
+    this.closed = true;
+    this.pause();
+  }
+
+  private async show(rows: MessageRow[]): Promise<void> {
+    const version = ++this.version;
+    const stored = await Promise.all(rows.map(async (row) => this.parsed.get(row.message) ?? await messageOf(row) as M));
+    if (version !== this.version) return;
+    this.parsed = new Map(rows.map((row, i) => [row.message, stored[i]!]));
+    this.parsed.delete(null);
+    for (const { id } of stored) this.storedIds.add(id);
+    callSafely(() => this.setMessages((current) => {
+      const local = new Map(current.map((m) => [m.id, m]));
+      return [...stored.filter((m) => !isEmptyAnswer(m)).map((m) => withToolResults(m, local.get(m.id))),
+        ...unsentMessages(current, this.storedIds)];
+    }));
+    const last = rows.at(-1);
+    callSafely(() => this.options.onStatus?.(last?.status ?? "done", last?.status === "error" ? errorTextOf(last) : undefined));
+  }
+
+  private fail(error: KalamError): void {
+    this.close();
+    callSafely(() => {
+      if (!this.options.onError) throw error;
+      this.options.onError(error);
+    });
+  }
+}

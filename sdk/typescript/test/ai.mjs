@@ -1,0 +1,104 @@
+// A scripted language model, a chat route and devices, for the tests of the AI SDK's transport.
+import { Chat } from "@ai-sdk/react";
+import { convertToModelMessages, streamText } from "ai";
+import { MockLanguageModelV3 } from "ai/test";
+import { KalamChatTransport, streamAnswer } from "../dist/ai/index.js";
+import { createClient } from "../dist/index.js";
+import { block } from "./consumer.mjs";
+import { Server, tokenOf, until } from "./server.mjs";
+
+export const example = (name) => block(name, "../../docs/ai-sdk.md");
+
+export async function chatServer(t, env) {
+  const server = await Server.start(t, env);
+  await server.sql(example("schema.sql"));
+  return server;
+}
+
+/** Returns the text of each message. */
+export function texts(messages) {
+  return messages.map((m) => m.parts.map((part) => part.type === "text" ? part.text : "").join(""));
+}
+
+/** Returns a mock model, and a function that waits for its next call. The test supplies each call's output. */
+export function scriptedModel() {
+  const calls = [];
+  const model = new MockLanguageModelV3({
+    async doStream({ prompt, abortSignal }) {
+      let controller;
+      let inText = false;
+      const stream = new ReadableStream({ start: (c) => void (controller = c) });
+      abortSignal.addEventListener("abort", () => controller.error(abortSignal.reason));
+      const emit = (...parts) => parts.forEach((part) => controller.enqueue(part));
+      const say = (delta) => {
+        if (!inText) emit({ type: "text-start", id: "t" });
+        inText = true;
+        emit({ type: "text-delta", id: "t", delta });
+      };
+      const finish = (text, unified = "stop") => {
+        if (text) say(text);
+        if (inText) emit({ type: "text-end", id: "t" });
+        emit({ type: "finish", finishReason: { unified }, usage: { inputTokens: {}, outputTokens: {} } });
+        controller.close();
+      };
+      const callTool = (toolName, toolCallId) => {
+        emit({ type: "tool-call", toolName, toolCallId, input: '{"city":"Oslo"}' });
+        finish("", "tool-calls");
+      };
+      calls.push({ prompt, abortSignal, emit, say, finish, callTool, seen: texts(prompt.map((m) => ({ parts: m.content }))) });
+      return { stream };
+    },
+  });
+  return { model, calls, nextCall: () => until(() => calls.shift(), "a call of the model") };
+}
+
+let users = 0;
+
+/** Returns a new user's route and devices. `settings` go to streamText, and `options` to streamAnswer. */
+export function app(t, server, { settings, generate, options, routeClient, user = `user${++users}` } = {}) {
+  const { model, calls, nextCall } = scriptedModel();
+  // A client gives up if maxBackoffMs is below the Retry-After of a starting server.
+  const client = (more) => createClient({ url: server.url, auth: { token: tokenOf(user) }, maxBackoffMs: 1000, ...more });
+  const db = client(routeClient);
+  const errors = [];
+  const answers = [];
+  t.after(async () => { // ends the answer that a failed test has left running
+    if (answers.length > 0 && server.process.exitCode === null) await db.query("DELETE FROM ai.messages");
+  });
+  generate ??= async ({ messages, abortSignal }) => streamText({
+    model, abortSignal, onError() {}, ...settings,
+    messages: await convertToModelMessages(messages, { ignoreIncompleteToolCalls: true }),
+  }).toUIMessageStream({ sendSources: true, onError: (e) => e.message,
+    messageMetadata: ({ part }) => part.type === "start" ? { model: "mock" } : undefined });
+  const post = async (body) => {
+    const { response, done } = await streamAnswer(db, body, generate, { onError: (e) => errors.push(e), ...options });
+    answers.push(done);
+    return response;
+  };
+  const device = ({ watch, url = server.url, transport: more, ...init } = {}) => {
+    const db = client({ url });
+    const transport = new KalamChatTransport(db, { fetch: (_, { body }) => post(JSON.parse(body)), ...more });
+    const chat = new Chat({ id: "c", transport, ...init });
+    const d = {
+      db, transport, chat,
+      shows: (...want) => until(() => JSON.stringify(texts(chat.messages)) === JSON.stringify(want), `the texts ${want}`),
+      stored: async () => texts(await transport.loadMessages("c")),
+      /** Sends or regenerates, lets the model answer, and returns the texts that the model was given. */
+      async turn(request, answer) {
+        const sent = typeof request === "string" ? chat.sendMessage({ text: request }) : request;
+        const call = await nextCall();
+        call.finish(answer);
+        await sent;
+        return call.seen;
+      },
+    };
+    const unwatch = watch && transport.watch("c", (update) => (chat.messages = update(chat.messages)),
+      { onStatus: (status, errorText) => Object.assign(d, { status, errorText }) });
+    t.after(() => {
+      if (unwatch) unwatch();
+      db.close();
+    });
+    return d;
+  };
+  return { user, db, calls, nextCall, errors, post, device, finished: () => Promise.all(answers) };
+}
