@@ -166,7 +166,7 @@ func TestServer_catalogAndGroups(t *testing.T) {
 		t.Errorf("describe_table: %s", out.text)
 	}
 	alice.want("[[id BIGINT NO  <nil>  ]]", "describe_table", args{"table": "ids", "namespace": "chat"})
-	alice.fails("PERMISSION_DENIED", "describe_table", args{"table": "chat.secrets"})
+	alice.fails("TABLE_NOT_FOUND", "describe_table", args{"table": "chat.secrets"})
 	alice.fails("TABLE_NOT_FOUND", "describe_table", args{"table": "chat.nothing"})
 	alice.fails("INVALID_PARAMETER", "describe_table", args{"table": "messages"})
 
