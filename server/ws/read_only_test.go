@@ -33,7 +33,7 @@ func TestReadOnly(t *testing.T) {
 	c.subscribe("s", "SELECT * FROM chat.messages")
 
 	c = dial(t, s, nil)
-	c.send(`{"type":"authenticate","token":%q,"on_disconnect":[%q]}`, key, insert)
+	c.send(`{"type":"authenticate","method":"jwt","token":%q,"on_disconnect":[%q]}`, key, insert)
 	if m := c.recv(); m.text("type") != string(wire.TypeAuthError) || m.text("code") != "PERMISSION_DENIED" {
 		t.Errorf("with on_disconnect: %v", m)
 	}
