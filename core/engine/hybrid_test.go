@@ -120,3 +120,15 @@ func TestHybridScore_WithALimitNeedsLittleMemory(t *testing.T) {
 	b.Fails(alice, fault.ResultTooLarge, sql+" LIMIT 10")
 	b.Run(alice, "SELECT id FROM app.t ORDER BY HYBRID_SCORE(id, LENGTH(body))") // does not store body
 }
+
+func TestHybridScore_CombinesWordsAndMeaning(t *testing.T) {
+	t.Parallel()
+	b := inMemory(t)
+	b.Run(root, "CREATE NAMESPACE app")
+	b.Run(root, "CREATE TABLE app.t (id INT PRIMARY KEY, body TEXT, e EMBEDDING(2), FULLTEXT INDEX words (body))")
+	b.Run(alice, "INSERT INTO app.t VALUES (1, 'Ann''s flights', '[1, 1]'), (2, 'a plane', '[1, 0]'), (3, 'lunch', '[0, 1]'), "+
+		"(4, 'the flight was late', NULL), (5, 'dinner', '[0, 1]'), (6, 'flight', '[1, 0]')")
+	b.Want(alice, "1 Ann&#39;s <mark>flights</mark>\n2 a plane\n4 the <mark>flight</mark> was late",
+		"SELECT id, SNIPPET(body, $1) FROM app.t WHERE id < 6 "+
+			"ORDER BY HYBRID_SCORE(MATCH (body) AGAINST ($1), COSINE_DISTANCE(e, $2)) DESC LIMIT 3", "Which flight?", []float32{1, 0})
+}
