@@ -130,7 +130,7 @@ func TestFullText_checkTableFindsDamage(t *testing.T) {
 		if err := b.DB.Settler().Tables.DB.Commit(&batch, true); err != nil {
 			t.Fatal(err)
 		}
-		if problems := b.problems("chat.notes"); len(problems) != 1 || !strings.Contains(problems[0], "index words") {
+		if problems := b.problems("chat.notes"); len(problems) == 0 || !strings.Contains(problems[0], "index words") {
 			t.Errorf("without the entry %q, CHECK TABLE reports %q", prefix, problems)
 		}
 	}

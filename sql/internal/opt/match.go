@@ -96,6 +96,9 @@ func (o *Optimizer) scanByScore(t *rel.Table, other access, req request) (p plan
 	}
 	unmatched := expr.Comparison(expr.Eq, req.score, zeroScore, expr.FloatDomain)
 	rest := request{filters: append(slices.Clone(req.filters), unmatched), need: req.need}
+	if t.Def.Bare == nil { // like the matches that tie
+		rest.order, rest.orderCost, rest.keyOrder = rel.Ascending(t.Key()), sortCost, true
+	}
 	p.node = o.node(&rel.SetOp{}, p.node, o.scanBy(o.choosePath(t, rest), rest).node)
 	return p, true
 }

@@ -58,9 +58,8 @@ func (s *Search) Score(row []value.Value) float64 {
 	for i, position := range def.PrimaryKey {
 		s.key = def.Columns[position].Type.AppendKey(s.key, row[i])
 	}
-	found := s.of(owner, nil)
-	if i, ok := found.byKey[string(s.key)]; ok {
-		return found.rows[i].score
+	if found := s.of(owner, nil).find(s.key); found != nil {
+		return found.score
 	}
 	return 0
 }

@@ -15,20 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// matches are the rows of one owner that a search has seen. Those that match have a score above 0.
-type matches struct {
-	byKey map[string]int32 // positions in rows
-	rows  []match
-}
-
-type match struct {
-	key    string
-	score  float64
-	length int32 // in words
-	// last is the row's latest element of collector.postings, 0 for none, or unindexed.
-	last int32
-}
-
 // unindexed marks a row whose index entries are ignored, because they may be out of date.
 const unindexed = -1
 
@@ -47,9 +33,9 @@ type sampledRow struct {
 	length int
 }
 
-// Estimates of memory, including the spare capacity of slices and maps.
+// Estimates of memory, including the spare capacity of slices.
 const (
-	matchBytes    = 112
+	matchBytes    = 80
 	postingBytes  = 24
 	analyzedBytes = 256
 )
@@ -81,7 +67,6 @@ type collector struct {
 
 func newCollector(s *Search, found *matches) *collector {
 	def := s.source.Table.Stored()
-	found.byKey = make(map[string]int32)
 	return &collector{matches: found, frame: s.frame, def: def, index: s.match.Index, query: s.query,
 		postings: make([]posting, 1), rowsWith: make([]int64, len(s.query.Terms)),
 		values: make([]value.Value, len(def.Columns))}
@@ -97,12 +82,9 @@ func (c *collector) growTemporarily(n int) bool {
 
 // add returns the position of a row, which it adds if it is new.
 func (c *collector) add(pk []byte) int32 {
-	i, ok := c.byKey[string(pk)]
-	if !ok {
-		c.frame.Grow(matchBytes + len(pk))
-		key := string(pk)
-		i, c.rows = int32(len(c.rows)), append(c.rows, match{key: key})
-		c.byKey[key] = i
+	i, added := c.insert(pk)
+	if added {
+		c.frame.Grow(matchBytes + 2*len(pk))
 	}
 	return i
 }
@@ -116,8 +98,8 @@ func (c *collector) ignore(pk []byte) bool {
 }
 
 func (c *collector) isIgnored(pk []byte) bool {
-	i, ok := c.byKey[string(pk)]
-	return ok && c.rows[i].last == unindexed
+	r := c.find(pk)
+	return r != nil && r.last == unindexed
 }
 
 // search scores the rows of an owner on this node.
@@ -262,6 +244,9 @@ func (c *collector) readPostings(entries *table.Entries, term int, prefix string
 		case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
 			c.postings[r.last].count += int32(p.Count)
 		case c.growTemporarily(postingBytes):
+			if len(c.postings) == cap(c.postings) { // append grows a large slice by only a quarter
+				c.postings = slices.Grow(c.postings, len(c.postings))
+			}
 			c.postings = append(c.postings, posting{int32(term), int32(p.Count), r.last})
 			r.last, r.length = int32(len(c.postings)-1), int32(p.Length)
 			c.rowsWith[term]++
@@ -324,13 +309,13 @@ func (c *collector) score(s *Source) error {
 		}
 		if !c.query.HasPhrases() {
 			r.score = scorer.Score(counts, int(r.length))
-		} else if c.query.MayMatch(counts) && c.growTemporarily(2*sliceBytes+len(r.key)) {
-			candidates = append(candidates, []byte(r.key))
+		} else if c.query.MayMatch(counts) && c.growTemporarily(2*sliceBytes) {
+			candidates = append(candidates, c.key(int32(i)))
 		}
 	}
 	slices.SortFunc(candidates, bytes.Compare)
 	return c.readRows(s, candidates, func(pk []byte) {
 		c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
-		c.rows[c.byKey[string(pk)]].score = scorer.ScoreDocument(&c.document)
+		c.find(pk).score = scorer.ScoreDocument(&c.document)
 	})
 }

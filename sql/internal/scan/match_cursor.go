@@ -2,7 +2,6 @@ package scan
 
 import (
 	"bytes"
-	"cmp"
 	"container/heap"
 	"slices"
 
@@ -15,17 +14,19 @@ import (
 type matchQueue struct {
 	rows             []queuedMatch
 	owners           []*Source
+	found            []*matches // by owner
 	byScore, reverse bool
 	bytes            int // charged for rows
 }
 
 type queuedMatch struct {
-	*match
-	owner int // position in owners
+	score float64
+	owner int32 // position in owners
+	row   int32 // position among the owner's matches
 }
 
 // queuedBytes estimates the memory for a row in the queue and in a list of keys.
-const queuedBytes = 64
+const queuedBytes = 48
 
 func (q *matchQueue) Len() int      { return len(q.rows) }
 func (q *matchQueue) Swap(i, j int) { q.rows[i], q.rows[j] = q.rows[j], q.rows[i] }
@@ -41,8 +42,13 @@ func (q *matchQueue) Less(i, j int) bool {
 	if q.byScore && a.score != b.score {
 		return a.score > b.score
 	}
-	return cmp.Or(a.owner-b.owner, cmp.Compare(a.key, b.key)) < 0 != q.reverse
+	if a.owner != b.owner {
+		return (a.owner < b.owner) != q.reverse
+	}
+	return (bytes.Compare(q.key(a), q.key(b)) < 0) != q.reverse
 }
+
+func (q *matchQueue) key(m queuedMatch) []byte { return q.found[m.owner].key(m.row) }
 
 // readsOneByOne reports whether the matches are fetched by key, rather than an owner at a time.
 func (s *Spec) readsOneByOne() bool { return s.ByScore || s.Few || s.Reverse }
@@ -61,6 +67,7 @@ func (c *Cursor) startMatches() {
 	if spec.Table.Def.Bare != nil {
 		q.owners = c.source.Groups
 	}
+	q.found = make([]*matches, len(q.owners))
 	for n, source := range q.owners {
 		owner := ""
 		if spec.Table.Def.Bare != nil {
@@ -71,14 +78,15 @@ func (c *Cursor) startMatches() {
 		}) {
 			continue
 		}
-		rows := search.of(owner, source).rows
+		q.found[n] = search.of(owner, source)
+		rows := q.found[n].rows
 		if !f.Poll() || !f.Reserve(&q.bytes, queuedBytes*(len(q.rows)+len(rows))) {
 			break
 		}
 		q.rows = slices.Grow(q.rows, len(rows))
 		for i := range rows {
 			if rows[i].score > 0 {
-				q.rows = append(q.rows, queuedMatch{&rows[i], n})
+				q.rows = append(q.rows, queuedMatch{rows[i].score, int32(n), int32(i)})
 			}
 		}
 	}
@@ -101,14 +109,14 @@ func (c *Cursor) nextMatches() bool {
 	}
 	if c.spec.readsOneByOne() {
 		heap.Pop(q)
-		end := append([]byte(first.key), 0)
-		c.open = c.begin(Span{Lo: end[:len(end)-1], Hi: end, Whole: true})
+		key := q.key(first)
+		c.open = c.begin(Span{Lo: key, Hi: slices.Concat(key, []byte{0}), Whole: true})
 		return true
 	}
 	var keys [][]byte
 	c.pending, c.ahead, c.ended = nil, false, false
 	for ; len(q.rows) > 0 && q.rows[0].owner == first.owner; q.rows = q.rows[1:] {
-		key := []byte(q.rows[0].key)
+		key := q.key(q.rows[0])
 		if w := c.owner.Pending(key); w != nil {
 			c.pending = append(c.pending, writeset.Held{Key: key, Write: w})
 		} else {
