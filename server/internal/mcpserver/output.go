@@ -50,6 +50,10 @@ func newOutput(maxBytes int) *output {
 
 // fill copies a result until it ends or reaches a limit.
 func (o *output) fill(ctx context.Context, res *engine.Result, maxRows int) error {
+	if res.Kind == dialect.UseNamespace {
+		return fault.New(fault.Unsupported,
+			"USE has no effect on later calls; pass the argument namespace in each call instead")
+	}
 	o.Message, o.Warnings = res.Message, res.Warnings
 	if res.Kind.Info().Class == dialect.Write {
 		o.AffectedRows = new(res.Affected)
@@ -94,7 +98,9 @@ func (o *output) addRow(row []value.Value) error {
 	if err != nil {
 		return err
 	}
-	if encoded == nil {
+	if encoded == nil && o.RowCount == 0 {
+		o.truncate("the first row does not fit in %d bytes; select fewer columns", o.maxBytes)
+	} else if encoded == nil {
 		o.truncate("only the first %d rows fit in %d bytes; select fewer or shorter columns, or read "+
 			"the rest with ORDER BY, LIMIT and OFFSET", o.RowCount, o.maxBytes)
 	}

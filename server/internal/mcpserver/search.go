@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -42,6 +43,9 @@ func (c *toolCall) search(ctx context.Context, a *searchArguments) (*output, err
 	switch a.Query = strings.TrimSpace(a.Query); {
 	case a.Query == "" && len(a.Vector) == 0:
 		return nil, fault.New(fault.InvalidParameter, "search needs query, vector or both")
+	case len(a.Vector) > 0 && slices.Min(a.Vector) == 0 && slices.Max(a.Vector) == 0:
+		return nil, fault.New(fault.InvalidParameter,
+			"vector has only zeros; pass a real embedding, or omit vector and use query")
 	case a.AllGroups && a.Group != "":
 		return nil, fault.New(fault.InvalidParameter, "use either group or all_groups")
 	}
@@ -145,7 +149,9 @@ func searchSQL(table tableName, a *searchArguments, limit int) (string, error) {
 	case len(a.Vector) == 0:
 		score, conditions = match, []string{match}
 	case a.Query == "":
-		score, order, conditions = "1 - "+distance, distance, []string{embedding + " IS NOT NULL"}
+		score, order = "1 - "+distance, distance
+		// The distance is also NULL for an embedding of zeros, and NULL would sort first.
+		conditions = []string{embedding + " IS NOT NULL", distance + " IS NOT NULL"}
 	default:
 		score = fmt.Sprintf("HYBRID_SCORE(%s, %s)", match, distance)
 	}

@@ -17,7 +17,7 @@ func TestSearch(t *testing.T) {
 		CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'alice' ROLE writer`)
 	s.MustSQL(t, user("alice"), `INSERT INTO chat.notes (id, title, body, e) VALUES (1, 'Dogs', 'a dog barks', '[0,1]'),
 		(2, 'Pets', 'my dog and my cat are old', '[1,0.2]'), (3, 'Tax', 'it''s due', '[1,0]'), (4, 'Food', 'rice', NULL),
-		(5, 'Work', 'a meeting', '[-1,0]'), (6, 'Trip', 'the train', '[-1,1]');
+		(5, 'Work', 'a meeting', '[-1,0]'), (6, 'Trip', 'the train', '[-1,1]'), (7, 'Draft', 'empty', '[0,0]');
 		EXECUTE IN GROUP 'room' (INSERT INTO chat.notes (id, body, e) VALUES (9, 'our dog', '[1,1]'))`)
 	search := func(c client, arguments args) (out output, firstColumn []any) {
 		all := args{"table": "chat.notes"}
@@ -53,6 +53,7 @@ func TestSearch(t *testing.T) {
 	}
 	bob.want("[]", "search", args{"table": "chat.notes", "query": "dog", "vector": east})
 	bob.fails("INVALID_PARAMETER", "search", args{"table": "chat.notes"})
+	bob.fails("INVALID_PARAMETER", "search", args{"table": "chat.notes", "vector": []float32{0, 0}})
 	bob.fails("INVALID_PARAMETER", "search", args{"table": "chat.messages", "query": "dog"})
 	bob.fails("INVALID_PARAMETER", "search", args{"table": "chat.messages", "vector": east})
 	s.MustSQL(t, servertest.Root(), "CREATE FULLTEXT INDEX titles ON chat.notes (title)")

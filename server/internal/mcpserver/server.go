@@ -124,8 +124,11 @@ func decodeArguments(text json.RawMessage, args any) error {
 		return err
 	}
 	if unknown := wire.FindUnknown(text, args); len(unknown) > 0 {
-		return fault.New(fault.InvalidParameter,
-			"%s; use only the arguments in the tool's input schema", unknown[0].String())
+		advice := "use only the arguments in the tool's input schema"
+		if near := unknown[0].Near; near != "" {
+			advice = "did you mean " + near + "?"
+		}
+		return fault.New(fault.InvalidParameter, "argument %q is unknown; %s", unknown[0].Name, advice)
 	}
 	return nil
 }

@@ -169,6 +169,16 @@ func TestServer_catalogAndGroups(t *testing.T) {
 	alice.fails("TABLE_NOT_FOUND", "describe_table", args{"table": "chat.secrets"})
 	alice.fails("TABLE_NOT_FOUND", "describe_table", args{"table": "chat.nothing"})
 	alice.fails("INVALID_PARAMETER", "describe_table", args{"table": "messages"})
+	for _, table := range []string{"system.tables", "information_schema.columns"} {
+		if out := alice.call("describe_table", args{"table": table}); len(out.Rows) == 0 {
+			t.Errorf("describe_table %s: %s", table, out.text)
+		}
+	}
+	alice.fails("UNSUPPORTED", "query", args{"sql": "USE chat"})
+	const misspelled = `argument "namespase" is unknown; did you mean namespace?`
+	if out := alice.call("list_tables", args{"namespase": "chat"}); out.Error.Message != misspelled {
+		t.Errorf("a misspelled argument: %s", out.text)
+	}
 
 	const read = "SELECT body FROM chat.messages"
 	alice.want("[]", "execute", args{"sql": "INSERT INTO chat.messages VALUES (1, 'ours')", "group": "room"})
@@ -194,6 +204,9 @@ func TestServer_cutsResults(t *testing.T) {
 		t.Errorf("RETURNING: %s", out.text)
 	}
 	c.want("[[1] [2] [3]]", "query", args{"sql": "SELECT id FROM chat.messages WHERE id < 4 ORDER BY id"})
+	if out := c.call("describe_table", args{"table": "chat.messages"}); !strings.Contains(out.Note, "information_schema.columns") {
+		t.Errorf("describe_table: %s", out.text)
+	}
 	for _, test := range []struct {
 		columns       string
 		maxRows, rows int
@@ -205,6 +218,7 @@ func TestServer_cutsResults(t *testing.T) {
 		{"id, REPEAT('é\"', 50000)", 3, 1, "[cut; 150000 bytes in total]"},
 		{"UNHEX(REPEAT('00', 5000))", 3, 1, "[cut; 5000 bytes in total]"},
 		{"id" + strings.Repeat(", id", 100), 3, 0, "list of columns"},
+		{"id" + strings.Repeat(", REPEAT(body, 99) AS a", 25), 3, 0, "the first row does not fit"},
 	} {
 		out := c.call("query", args{"sql": "SELECT " + test.columns + " FROM chat.messages", "max_rows": test.maxRows})
 		if !out.Truncated || len(out.Rows) != test.rows || !strings.Contains(out.text, test.contains) ||

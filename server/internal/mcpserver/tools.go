@@ -120,6 +120,12 @@ func (c *toolCall) describeTable(ctx context.Context, a *describeTableArguments)
 	if err != nil {
 		return nil, err
 	}
+	if out.Truncated {
+		out.Note = "not all columns are shown; read the rest from information_schema.columns"
+	}
+	if table.namespace == "system" || table.namespace == "information_schema" {
+		return out, nil // built-in tables have no CREATE statement
+	}
 	rows, err := c.readCatalog(ctx, "SHOW CREATE TABLE "+table.sql())
 	switch {
 	case fault.Is(err, fault.TableNotFound): // a view
