@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net/http"
 	"os"
 	"os/signal"
@@ -29,7 +30,8 @@ func mcpCommand(started *bool) *cobra.Command {
 		Short: "serve the Model Context Protocol on standard input and output",
 		Long: "Connects an MCP client, such as an AI assistant, to a server. The client gets the\n" +
 			"rights of the user who logs in, and can only read unless the server has mcp.writes.\n" +
-			"Put a token or an API key in " + tokenVariable + ", or log in as with the shell.",
+			"Put a token or an API key in " + tokenVariable + ", or log in as with the shell.\n" +
+			"Without a token or a user, that is root, who can read every user's rows.",
 		Example: "  " + tokenVariable + "=kalam_... kalam mcp --url https://db.example.com",
 		Args:    cobra.NoArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },
@@ -50,8 +52,13 @@ func (f *flags) serveMCP(ctx context.Context) error {
 	if f.user == "" && f.passwordFile == "" {
 		f.token = cmp.Or(f.token, os.Getenv(tokenVariable))
 	}
+	anonymous := f.user == "" && f.token == ""
 	if err := f.settle(home); err != nil {
 		return usageError{err}
+	}
+	if anonymous && f.user == system.RootUser {
+		fmt.Fprintln(os.Stderr, "warning: logging in as root, who can read every user's rows; "+
+			"set "+tokenVariable+" or --user to give the client less access")
 	}
 	who, err := f.identity(home)
 	if err != nil {
