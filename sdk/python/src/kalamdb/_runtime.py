@@ -12,6 +12,7 @@ The shared logic must not use asyncio or asynchronous generators.
 
 import asyncio
 import inspect
+import os
 import ssl
 import threading
 import time
@@ -130,6 +131,10 @@ class AsyncRuntime:
 
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
+        self.forget_connections()
+        _runtimes.add(self)
+
+    def forget_connections(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def _bind(self) -> None:
@@ -237,6 +242,10 @@ class BlockingRuntime:
 
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
+        self.forget_connections()
+        _runtimes.add(self)
+
+    def forget_connections(self) -> None:
         self._http: httpx.Client | None = None  # created on first use: loading certificates is slow
         self._sockets: weakref.WeakSet[Socket] = weakref.WeakSet()
         self._connections_lock = threading.Lock()  # guards the two fields above
@@ -304,3 +313,16 @@ class BlockingRuntime:
             run_blocking(socket.close())
         if http is not None:
             http.close()
+
+
+_runtimes: weakref.WeakSet[AsyncRuntime | BlockingRuntime] = weakref.WeakSet()
+
+
+def _after_fork() -> None:
+    # Processes that share a connection can get each other's responses, and so another user's rows.
+    for runtime in _runtimes:
+        runtime.forget_connections()
+
+
+if hasattr(os, "register_at_fork"):  # Windows has no fork
+    os.register_at_fork(after_in_child=_after_fork)
