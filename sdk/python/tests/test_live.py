@@ -2,6 +2,7 @@ import asyncio
 import random
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -208,8 +209,9 @@ async def test_a_query_outlives_its_token(brief_tokens: Server) -> None:
             first = endpoint.access_token
             async with asyncio.timeout(PATIENCE):
                 while endpoint.access_token == first:
-                    with pytest.raises(TimeoutError):
-                        await live.next(0.1)
+                    # On a stalled machine, the token can expire first and the query start again.
+                    with suppress(TimeoutError):
+                        assert await live.next(0.1) == []
             await db.query("INSERT INTO a.messages VALUES (1, 'a')")
             [row] = await live.next(PATIENCE)
             assert row["day"].isoformat() == "2026-01-31"
