@@ -5,6 +5,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import pytest
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.store.base import (
     BaseStore,
     GetOp,
@@ -15,9 +17,9 @@ from langgraph.store.base import (
 )
 from langgraph.store.memory import InMemoryStore
 
-from harness import Server
+from harness import Server, unique
 from kalamdb import Client
-from kalamdb.langgraph import KalamStore, _items
+from kalamdb.langgraph import KalamSaver, KalamStore, _items
 
 LABELS = ["a", "ab", "a-", "a/", "%", "é'"]
 TEXTS = ["x", "X", 'quo"te', "back\\slash", "line\n", "😀", "1", ""]
@@ -198,3 +200,29 @@ def test_mistakes_are_refused(db: Client) -> None:
     with pytest.raises(ValueError, match="embed returned 4 dimensions"):
         wider.put(("n",), "k", {"text": "x"})
     assert store.search(()) == []
+
+
+def test_a_reader_of_a_group_gets_items_that_expire(root: Client, db: Client) -> None:
+    group, [me] = unique("g"), db.query("SELECT CURRENT_USER() AS id")
+    root.exec(f"CREATE GROUP '{group}'; ALTER GROUP '{group}' ADD MEMBER '{me['id']}' ROLE reader")
+    KalamStore(root.in_group(group)).put(("n",), "k", {}, ttl=1000)
+    store = KalamStore(db.in_group(group))
+    assert store.get(("n",), "k")
+    assert len(store.search(("n",))) == 1
+
+
+def test_ids_stay_distinct_in_a_namespace_for_mysql(root: Client) -> None:
+    namespace = unique("ns")
+    root.query(f"CREATE NAMESPACE {namespace} WITH (compatibility = 'mysql')")
+    store = KalamStore(root, namespace=namespace, index=INDEX)
+    saver = KalamSaver(root, namespace=namespace)
+    store.setup()
+    saver.setup()
+    for name in "a", "A", "á", "a ":
+        thread: RunnableConfig = {"configurable": {"thread_id": name, "checkpoint_ns": ""}}
+        assert saver.get_tuple(thread) is None
+        saver.put(thread, empty_checkpoint(), {}, {})
+        assert store.get(("keys",), name) is None
+        store.put(("keys",), name, {"text": name})
+        assert store.search((name,), query=name) == []
+        store.put((name,), "k", {"text": name})

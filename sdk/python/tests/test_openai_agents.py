@@ -8,7 +8,7 @@ from agents import Agent, Runner, SQLiteSession, function_tool, set_tracing_disa
 from agents.testing import ScriptedModel, assistant_message, function_call
 
 from harness import Server, unique
-from kalamdb import AsyncClient, Client, NotFoundError
+from kalamdb import AsyncClient, Client, NotFoundError, PermissionDeniedError
 from kalamdb.openai_agents import KalamSession
 
 set_tracing_disabled(True)
@@ -123,3 +123,22 @@ def test_an_async_client_serves_one_loop_after_another(server: Server) -> None:
     session = KalamSession("s", server.async_client(), table=f"{unique('ns')}.items")
     asyncio.run(session.add_items([said("a")]))
     assert asyncio.run(session.get_items()) == [said("a")]
+
+
+async def test_ids_stay_distinct_in_a_namespace_for_mysql(root: Client) -> None:
+    namespace = unique("ns")
+    root.query(f"CREATE NAMESPACE {namespace} WITH (compatibility = 'mysql')")
+    for name in "a", "A", "á", "a ":
+        session = KalamSession(name, root, table=f"{namespace}.items")
+        await session.add_items([said(name)])
+        assert await session.get_items() == [said(name)]
+
+
+async def test_anybody_can_repeat_setup(server: Server, root: Client, user: str) -> None:
+    table = f"{unique('ns')}.items"
+    with server.client(user) as db:
+        session = KalamSession("s", db, table=table)
+        with pytest.raises(PermissionDeniedError):
+            await session.setup()
+        await KalamSession("s", root, table=table).setup()
+        await session.setup()

@@ -13,6 +13,9 @@ from kalamdb._runtime import run_blocking
 T = TypeVar("T")
 Operation: TypeAlias = Callable[[AsyncClient], Coroutine[Any, Any, T]]
 
+# A table option. Without it, the ids "a" and "A" are equal in a namespace that is set up for MySQL.
+EXACT_TEXT = "COLLATE utf8mb4_0900_bin"
+
 
 def run_sync(client: Client | AsyncClient, operation: Operation[T]) -> T:
     """Run an operation in the calling thread. It needs no event loop, even for an AsyncClient."""

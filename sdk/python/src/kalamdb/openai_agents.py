@@ -5,7 +5,7 @@ import re
 from dataclasses import replace
 from typing import Any
 
-from kalamdb._bridge import run_async
+from kalamdb._bridge import EXACT_TEXT, run_async
 from kalamdb._client import AsyncClient, Client
 from kalamdb._errors import DuplicateKeyError, NotFoundError, PermissionDeniedError
 from kalamdb._values import Params, Result
@@ -56,8 +56,15 @@ class KalamSession(SessionABC):
                 position BIGINT NOT NULL,
                 item TEXT NOT NULL,
                 created_at TIMESTAMP NOT NULL DEFAULT NOW(),
-                PRIMARY KEY (session_id, position))"""
-        await run_async(self._client._derive(transport), lambda db: db.exec(script))
+                PRIMARY KEY (session_id, position)) {EXACT_TEXT}"""
+        client = self._client._derive(transport)
+        try:
+            await run_async(client, lambda db: db.exec(script))
+        except PermissionDeniedError as denied:
+            try:  # any role will do if the table exists
+                await run_async(client, lambda db: db.query(f"SELECT 1 FROM {self._table} LIMIT 0"))
+            except NotFoundError:
+                raise denied from None
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         """Return the latest `limit` items, or all of them, oldest first."""

@@ -2,13 +2,14 @@
 
 import json
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import takewhile
 from typing import Any
 
 from langgraph.store.base import GetOp, Item, ListNamespacesOp, PutOp, SearchItem, SearchOp
 
-from kalamdb import AsyncClient, KalamError, Row, Statement
+from kalamdb import AsyncClient, KalamError, PermissionDeniedError, Row, Statement
 from kalamdb.langgraph._filters import (
     compile_filter,
     encode_value,
@@ -169,8 +170,9 @@ class Items:
             f" WHERE {_BY_KEY}"
         )
         keys = [[row["prefix"], row["item_key"]] for row in rows if row["ttl_micros"] is not None]
-        for batch in batches(keys, _BATCH_STATEMENTS):
-            await self.db.transaction([(sql, key) for key in batch])
+        with suppress(PermissionDeniedError):  # a client that may only read still gets the items
+            for batch in batches(keys, _BATCH_STATEMENTS):
+                await self.db.transaction([(sql, key) for key in batch])
 
     async def list_namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         conditions = op.match_conditions or ()

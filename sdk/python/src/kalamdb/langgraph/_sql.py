@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable, Generator, Iterable, Iterator, 
 from typing import TypeVar
 
 from kalamdb import AsyncClient, KalamError, PermissionDeniedError
+from kalamdb._bridge import EXACT_TEXT
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -38,7 +39,9 @@ async def create_tables(db: AsyncClient, namespace: str, tables: Mapping[str, st
         if not existing:
             await db.query(f"CREATE NAMESPACE IF NOT EXISTS {namespace}")
         for name in missing:
-            await db.query(f"CREATE USER TABLE IF NOT EXISTS {namespace}.{name} ({tables[name]})")
+            await db.query(
+                f"CREATE USER TABLE IF NOT EXISTS {namespace}.{name} ({tables[name]}) {EXACT_TEXT}"
+            )
     except PermissionDeniedError as error:
         raise PermissionDeniedError(
             error.code,
