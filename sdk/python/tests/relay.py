@@ -20,7 +20,11 @@ class Relay:
         self.cuts = 0
 
     async def __aenter__(self) -> Self:
-        self._listener = await asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=self._tls)
+        # An idle client doesn't answer a TLS shutdown, and the default is to wait 30 seconds.
+        shutdown = 1 if self._tls else None
+        self._listener = await asyncio.start_server(
+            self._accept, "127.0.0.1", 0, ssl=self._tls, ssl_shutdown_timeout=shutdown
+        )
         scheme = "https" if self._tls else "http"
         self.url = f"{scheme}://127.0.0.1:{self._listener.sockets[0].getsockname()[1]}"
         return self
