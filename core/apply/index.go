@@ -2,6 +2,8 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -194,16 +196,44 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 			}
 		}
 	}
+	var postings []addition
 	for i := range writes {
 		w := &writes[i]
 		if w.Op == command.Fill && present[i] == nil {
 			continue
 		}
-		for _, e := range w.Add {
-			s.tables[w.Table].table.PutEntry(b, w.User, w.PK, e)
+		for j, e := range w.Add {
+			if e.Unique || len(w.Add) < manyEntries || len(writes) == 1 {
+				s.tables[w.Table].table.PutEntry(b, w.User, w.PK, e)
+				continue
+			}
+			var start [8]byte
+			copy(start[:], e.Columns)
+			postings = append(postings, addition{binary.BigEndian.Uint64(start[:]), int32(i), int32(j)})
 		}
 	}
+	// The store inserts a key much faster right after its neighbor, and rows share many words.
+	slices.SortFunc(postings, func(a, b addition) int {
+		if a.start != b.start {
+			return cmp.Compare(a.start, b.start)
+		}
+		return bytes.Compare(writes[a.write].Add[a.entry].Columns, writes[b.write].Add[b.entry].Columns)
+	})
+	for _, p := range postings {
+		w := &writes[p.write]
+		s.tables[w.Table].table.PutEntry(b, w.User, w.PK, w.Add[p.entry])
+	}
 	return nil
+}
+
+// manyEntries is the number of a row's entries from which they are probably those of a full-text
+// index, and worth sorting. The order of entries that are not unique has no effect on the result.
+const manyEntries = 8
+
+// addition refers to an entry that a write adds.
+type addition struct {
+	start        uint64 // the first bytes of its columns
+	write, entry int32
 }
 
 // setIndexes stages what became of indexes. A table that is not there has none.
