@@ -138,6 +138,7 @@ func (r *searchRun) search(user int) {
 	first := func(n int, ids []int) []int { return ids[:min(n, len(ids))] }
 	backward := slices.Clone(found)
 	slices.Reverse(backward)
+	everyThird := slices.DeleteFunc(slices.Clone(found), func(id int) bool { return id%3 != 0 })
 	for _, c := range []struct {
 		clauses string
 		want    []int
@@ -147,6 +148,8 @@ func (r *searchRun) search(user int) {
 		{"WHERE " + match + " ORDER BY id DESC LIMIT 3", first(3, backward)},
 		{"WHERE " + match + " > 0 ORDER BY score DESC LIMIT 4", first(4, best(found))},
 		{"ORDER BY " + match + " DESC, id LIMIT 12", first(12, best(all))},
+		{"WHERE " + match + " ORDER BY score DESC LIMIT 1000", best(found)},
+		{"WHERE " + match + " AND id % 3 = 0 ORDER BY score DESC LIMIT 2", first(2, best(everyThird))},
 	} {
 		sql := "SELECT id, " + match + " AS score, LENGTH(body) FROM chat.notes " + c.clauses
 		got, err := r.clients[user].Send(sql)
@@ -209,6 +212,25 @@ func TestFullText_agreesWithModel(t *testing.T) {
 			r.Run(bob, "DELETE FROM chat.notes")
 			r.wantSound("chat.notes")
 		})
+	}
+}
+
+// Rows that have only common words are scored late, and must still appear in their place.
+func TestFullText_ranksRowsWithOnlyCommonWords(t *testing.T) {
+	t.Parallel()
+	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}}
+	r.connect()
+	var rows []string
+	for id := range 300 {
+		body := r.text() + strings.Repeat(" the", id%4) + strings.Repeat(" of", id%3) + strings.Repeat(" x", id%7*id%40)
+		r.models[0][id] = [2]string{"", body}
+		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, body))
+	}
+	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
+	r.wantSound("chat.notes")
+	for range 40 {
+		r.write(0)
+		r.search(0)
 	}
 }
 

@@ -21,6 +21,8 @@ type Search struct {
 	query  *textsearch.Query   // nil if it is invalid
 	owners map[string]*matches // by the column _owner, or "" if the table has none
 	key    []byte
+
+	bestFirst bool // a scan reads the matches in the order of their scores
 }
 
 // Search returns the search for a call of MATCH on the source.
@@ -58,7 +60,13 @@ func (s *Search) Score(row []value.Value) float64 {
 	for i, position := range def.PrimaryKey {
 		s.key = def.Columns[position].Type.AppendKey(s.key, row[i])
 	}
-	if found := s.of(owner, nil).find(s.key); found != nil {
+	rows := s.of(owner, nil)
+	found := rows.find(s.key)
+	if found == nil && rows.postponed != nil {
+		rows.finish()
+		found = rows.find(s.key)
+	}
+	if found != nil {
 		return found.score
 	}
 	return 0

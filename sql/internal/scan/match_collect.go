@@ -53,6 +53,10 @@ type collector struct {
 	index *ddl.Index
 	query *textsearch.Query
 
+	// postpones says that the query is for any of its terms, and the best rows are wanted first.
+	postpones bool
+	lists     []postingList
+
 	postings []posting
 	analyzed []analyzedRow
 	sample   []sampledRow
@@ -69,7 +73,8 @@ func newCollector(s *Search, found *matches) *collector {
 	def := s.source.Table.Stored()
 	return &collector{matches: found, frame: s.frame, def: def, index: s.match.Index, query: s.query,
 		postings: make([]posting, 1), rowsWith: make([]int64, len(s.query.Terms)),
-		values: make([]value.Value, len(def.Columns))}
+		values:    make([]value.Value, len(def.Columns)),
+		postpones: s.bestFirst && !s.match.Boolean && len(s.query.Terms) > 1}
 }
 
 func (c *collector) growTemporarily(n int) bool {
@@ -136,7 +141,7 @@ func (c *collector) search(s *Source) (err error) {
 			return err
 		}
 	}
-	if len(c.postings) == 1 && len(c.analyzed) == 0 {
+	if len(c.postings) == 1 && len(c.analyzed) == 0 && len(c.lists) == 0 {
 		return nil
 	}
 	if err := c.readSample(entries, indexedOnly); err != nil {
@@ -213,6 +218,9 @@ func (c *collector) addUnindexed(pk []byte) {
 // readTerm collects the postings of one of the query's terms.
 func (c *collector) readTerm(entries *table.Entries, term int) error {
 	t := c.query.Terms[term]
+	if !t.Prefix && c.postpones {
+		return c.copyPostings(entries, term)
+	}
 	if !t.Prefix {
 		return c.readPostings(entries, term, t.Text+"\x00")
 	}
@@ -243,16 +251,24 @@ func (c *collector) readPostings(entries *table.Entries, term int, prefix string
 		case r.last == unindexed:
 		case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
 			c.postings[r.last].count += int32(p.Count)
-		case c.growTemporarily(postingBytes):
-			if len(c.postings) == cap(c.postings) { // append grows a large slice by only a quarter
-				c.postings = slices.Grow(c.postings, len(c.postings))
-			}
-			c.postings = append(c.postings, posting{int32(term), int32(p.Count), r.last})
-			r.last, r.length = int32(len(c.postings)-1), int32(p.Length)
+		default:
+			c.link(r, int32(term), int32(p.Count), int32(p.Length))
 			c.rowsWith[term]++
 		}
 	}
 	return entries.Err()
+}
+
+// link adds a posting to an indexed row.
+func (c *collector) link(r *match, term, count, length int32) {
+	if !c.growTemporarily(postingBytes) {
+		return
+	}
+	if len(c.postings) == cap(c.postings) { // append grows a large slice by only a quarter
+		c.postings = slices.Grow(c.postings, len(c.postings))
+	}
+	c.postings = append(c.postings, posting{term, count, r.last})
+	r.last, r.length = int32(len(c.postings)-1), length
 }
 
 // readSample adds the indexed rows with the lowest hashes to the sample.
@@ -296,9 +312,20 @@ func (c *collector) score(s *Source) error {
 	for i := range c.analyzed {
 		c.rows[c.analyzed[i].position].score = scorer.ScoreDocument(&c.analyzed[i].document)
 	}
-	var candidates [][]byte // the index has no positions, so phrases are looked for in the rows
+	c.postponeCommon(scorer)
+	candidates := c.scoreIndexed(scorer, 0)
+	slices.SortFunc(candidates, bytes.Compare)
+	return c.readRows(s, candidates, func(pk []byte) {
+		c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
+		c.find(pk).score = scorer.ScoreDocument(&c.document)
+	})
+}
+
+// scoreIndexed scores the indexed rows at or after a position. The index has no positions of words,
+// so for a query with phrases it instead returns the keys of the rows to look for them in.
+func (c *collector) scoreIndexed(scorer *textsearch.Scorer, from int) (candidates [][]byte) {
 	counts := make([]uint32, len(c.query.Terms))
-	for i := 0; i < len(c.rows) && c.frame.Tick(); i++ {
+	for i := from; i < len(c.rows) && c.frame.Tick(); i++ {
 		r := &c.rows[i]
 		if r.last <= 0 {
 			continue
@@ -313,9 +340,5 @@ func (c *collector) score(s *Source) error {
 			candidates = append(candidates, c.key(int32(i)))
 		}
 	}
-	slices.SortFunc(candidates, bytes.Compare)
-	return c.readRows(s, candidates, func(pk []byte) {
-		c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
-		c.find(pk).score = scorer.ScoreDocument(&c.document)
-	})
+	return candidates
 }

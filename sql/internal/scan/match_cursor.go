@@ -15,6 +15,8 @@ type matchQueue struct {
 	rows             []queuedMatch
 	owners           []*Source
 	found            []*matches // by owner
+	queued           []int      // by owner, how many of its matches were considered for rows
+	ceiling          float64    // no match that has yet to be considered has a higher score
 	byScore, reverse bool
 	bytes            int // charged for rows
 }
@@ -67,7 +69,8 @@ func (c *Cursor) startMatches() {
 	if spec.Table.Def.Bare != nil {
 		q.owners = c.source.Groups
 	}
-	q.found = make([]*matches, len(q.owners))
+	q.found, q.queued = make([]*matches, len(q.owners)), make([]int, len(q.owners))
+	search.bestFirst = spec.ByScore
 	for n, source := range q.owners {
 		owner := ""
 		if spec.Table.Def.Bare != nil {
@@ -78,19 +81,38 @@ func (c *Cursor) startMatches() {
 		}) {
 			continue
 		}
-		q.found[n] = search.of(owner, source)
-		rows := q.found[n].rows
+		if q.found[n] = search.of(owner, source); !f.Poll() {
+			break
+		}
+	}
+	c.queueMatches(!spec.ByScore)
+}
+
+// queueMatches adds the matches that are new to the queue. If all is not set, it leaves out those
+// that the search has postponed.
+func (c *Cursor) queueMatches(all bool) {
+	f, q := c.frame, c.matches
+	q.ceiling = 0
+	for n, found := range q.found {
+		if found == nil {
+			continue
+		}
+		if all {
+			found.finish()
+		}
+		from, rows := q.queued[n], found.rows[q.queued[n]:]
+		q.queued[n], q.ceiling = len(found.rows), max(q.ceiling, found.ceiling)
 		if !f.Poll() || !f.Reserve(&q.bytes, queuedBytes*(len(q.rows)+len(rows))) {
 			break
 		}
 		q.rows = slices.Grow(q.rows, len(rows))
 		for i := range rows {
 			if rows[i].score > 0 {
-				q.rows = append(q.rows, queuedMatch{rows[i].score, int32(n), int32(i)})
+				q.rows = append(q.rows, queuedMatch{rows[i].score, int32(n), int32(from + i)})
 			}
 		}
 	}
-	if spec.readsOneByOne() {
+	if c.spec.readsOneByOne() {
 		heap.Init(q)
 	}
 }
@@ -99,6 +121,9 @@ func (c *Cursor) startMatches() {
 // are any.
 func (c *Cursor) nextMatches() bool {
 	q := c.matches
+	if q != nil && q.ceiling > 0 && (len(q.rows) == 0 || q.rows[0].score <= q.ceiling) {
+		c.queueMatches(true)
+	}
 	if q == nil || len(q.rows) == 0 {
 		return false
 	}

@@ -14,6 +14,9 @@ type matches struct {
 	rows  []match
 	keys  []byte
 	slots []slot // a power of two of them, at most half in use
+
+	postponed func()  // adds the rows that are still missing, or is nil
+	ceiling   float64 // no missing row has a higher score
 }
 
 type match struct {
