@@ -46,6 +46,10 @@ func TestHybridScore_ScalesOverTheRowsOfTheQuery(t *testing.T) {
 	} {
 		b.Fails(alice, fault.InvalidSQL, sql)
 	}
+	err := b.Fails(alice, fault.InvalidSQL, "SELECT HYBRID_SCORE(s, d) h FROM app.t HAVING h > 1")
+	if !strings.Contains(fmt.Sprint(err), "HYBRID_SCORE") {
+		t.Errorf("the error does not name the function: %v", err)
+	}
 
 	// A row outside the result changes the scale, and so the scores of a live query.
 	live := follow(b, "SELECT id, HYBRID_SCORE(s, d) AS h FROM app.t ORDER BY h DESC LIMIT 1")

@@ -123,6 +123,9 @@ func (t *Table) OrdinaryEntries(vals []value.Value) ([]row.Entry, error) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if !x.Ordinary() {
+			if err := t.checkKeyLength(x, vals); err != nil {
+				return nil, err
+			}
 			continue
 		}
 		start := len(buf)
@@ -143,6 +146,20 @@ func (t *Table) OrdinaryEntries(vals []value.Value) ([]row.Entry, error) {
 		out = append(out, e)
 	}
 	return out, nil
+}
+
+// checkKeyLength limits the primary key for a full-text index, which stores it with every word.
+func (t *Table) checkKeyLength(x *Index, vals []value.Value) error {
+	const maxBytes = 1024
+	n := 0
+	for _, i := range t.PrimaryKey {
+		n += len(vals[i].Str())
+	}
+	if n > maxBytes && x.Kind == FullTextIndex {
+		return fault.New(fault.ValueOutOfRange, "a primary key in table %s has %d bytes, but "+
+			"FULLTEXT index %s allows %d; use a shorter key", t.FullName(), n, x.Name, maxBytes)
+	}
+	return nil
 }
 
 // EntryText formats the encoded columns of an entry of x as "column = value, ..." for

@@ -53,6 +53,11 @@ func (w *Write) size() int {
 	for _, e := range w.Entries {
 		n += len(e.Columns)
 	}
+	// A full-text index stores the key with every word. Short keys are part of the usual overhead.
+	const shortKey = 64
+	if len(w.PK) > shortKey && len(w.Entries) > 1 && w.Table.HasFullText() {
+		n += len(w.Entries) * (len(w.PK) - shortKey)
+	}
 	return n
 }
 

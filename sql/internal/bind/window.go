@@ -253,7 +253,13 @@ func (b *binder) reach(
 // checkNoWindows fails if an expression reads a window function through an alias.
 func (b *binder) checkNoWindows(s *scope, exprs ...*expr.Expr) {
 	free := expr.FreeIn(exprs...)
-	if slices.ContainsFunc(s.windows, func(w *windowCall) bool { return free.Has(w.call.Reg) }) {
+	i := slices.IndexFunc(s.windows, func(w *windowCall) bool { return free.Has(w.call.Reg) })
+	switch {
+	case i < 0:
+	case s.windows[i].isHybrid():
+		b.fail(0, invalid("GROUP BY and HAVING cannot refer to HYBRID_SCORE; compute it in a "+
+			"subquery and filter or group in the outer query"))
+	default:
 		b.fail(0, invalid("GROUP BY and HAVING cannot refer to window functions; compute them in a "+
 			"subquery and filter or group in the outer query"))
 	}

@@ -171,6 +171,9 @@ func (s *statement) appendText() bool {
 		}
 		pk = value.AppendKey(pk, v)
 	}
+	if indexesAtOnce(t.def, pk) {
+		return false
+	}
 	for _, eval := range s.pieces {
 		if text = append(text, eval(f).Str()...); len(text) > f.Limits.String {
 			return false

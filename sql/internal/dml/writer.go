@@ -139,7 +139,11 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		if err := w.checkBound(vals); err != nil {
 			return err
 		}
-		if write.Entries, err = w.def.UpdatedEntries(old.vals, vals); err != nil {
+		before := old.vals
+		if indexesAtOnce(w.def, pk) {
+			before = nil
+		}
+		if write.Entries, err = w.def.UpdatedEntries(before, vals); err != nil {
 			return err
 		}
 	}
@@ -168,6 +172,13 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	w.x.Tick()
 	w.x.TickBytes(size)
 	return w.x.Err()
+}
+
+// indexesAtOnce reports whether appended text is indexed by the statement, within its limits,
+// instead of in the background. With a long key, the entries can be far larger than the text.
+func indexesAtOnce(def *ddl.Table, pk []byte) bool {
+	const longKey = 256
+	return len(pk) > longKey && def.HasFullText()
 }
 
 // removedTextBytes estimates the memory of the full-text entries that are removed with a row's
