@@ -1,7 +1,6 @@
 package listing
 
 import (
-	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -71,20 +70,19 @@ func keyNames(t *ddl.Table) string {
 
 func (r *Rows) indexes() (rows [][]value.Value, err error) {
 	err = r.by.Rights.EachTable(func(t *ddl.Table) error {
-		add := func(name string, unique bool, columns, state string, kind ddl.IndexKind) {
+		add := func(name string, unique bool, columns, state string) {
 			rows = append(rows, []value.Value{
 				result.Text(t.Namespace), result.Text(t.Name), result.Text(name),
 				value.NewBool(unique), result.Text(columns), result.Text(state),
-				result.Text(cmp.Or(string(kind), "ordinary")),
 			})
 		}
-		add("PRIMARY", true, keyNames(t), "ready", ddl.OrdinaryIndex)
+		add("PRIMARY", true, keyNames(t), "ready")
 		for i := range t.Indexes {
 			x, state := &t.Indexes[i], "ready"
 			if x.Building {
 				state = "building"
 			}
-			add(x.Name, x.Unique, strings.Join(t.IndexColumns(x), ", "), state, x.Kind)
+			add(x.Name, x.Unique, strings.Join(t.IndexColumns(x), ", "), state)
 		}
 		return nil
 	})

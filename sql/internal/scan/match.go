@@ -21,19 +21,20 @@ type Search struct {
 	query  *textsearch.Query   // nil if it is invalid
 	owners map[string]*matches // by the column _owner, or "" if the table has none
 	key    []byte
+	next   *Search // of the same source
 
 	bestFirst bool // a scan reads the matches in the order of their scores
 }
 
 // Search returns the search for a call of MATCH on the source.
 func (s *Source) Search(f *expr.Frame, m *expr.Match, text string) *Search {
-	for _, known := range s.searches {
+	for known := s.searches; known != nil; known = known.next {
 		if known.match == *m && known.text == text {
 			return known
 		}
 	}
 	search := &Search{frame: f, source: s, match: *m, text: text, owners: map[string]*matches{}}
-	s.searches = append(s.searches, search)
+	search.next, s.searches = s.searches, search
 	analyzer, err := textsearch.For(m.Index.Language)
 	switch {
 	case err != nil:

@@ -30,22 +30,22 @@ type Source struct {
 	Store table.Table
 	// Expired is the seq below which the rows of a stream have expired.
 	Expired clock.Seq
-	// Redacts is set if the caller may not see the contents of deleted rows.
-	Redacts bool
 	// Groups has the source of each group for ns.groups.t.
 	Groups []*Source
+	// Redacts is set if the caller may not see the contents of deleted rows.
+	Redacts bool
 	// CurrentOnly is set if the caller reads through the option READERS, and so sees no deleted rows.
 	CurrentOnly bool
 	// Changed is set if the statement updates or deletes the rows that it finds.
 	Changed bool
 
-	// others are the owners that are opened one by one during a scan, or nil.
-	others result.OwnerSource
 	// If restricted is set, a write to ns.*.t changes only the rows in keys; none if that is nil.
 	restricted bool
 	keys       *table.Span
+	// others are the owners that are opened one by one during a scan, or nil.
+	others result.OwnerSource
 
-	searches []*Search
+	searches *Search // a list
 	env      *result.Env
 }
 
