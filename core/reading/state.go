@@ -117,7 +117,7 @@ func (s *State) fenced(t *ddl.Table, shard ident.ShardID) error {
 	}
 	f, ok, err := apply.Told(s.View, part, t.ID)
 	if err == nil && t.WritesPaused() && !f.Dropped && f.Min == t.Version+1 {
-		return s.Require(ident.SystemShard) // which tells whether the pause is over
+		return s.Require(ident.SystemShard) // it records the end of the pause
 	}
 	if err == nil && ok && (f.Dropped || f.Min > t.Version) {
 		s.waited.old = true
