@@ -38,7 +38,10 @@ func (m *Manager) forgetActor(a *actor) {
 func (m *Manager) takeUp(ctx context.Context) error {
 	var left []Record
 	err := m.store.Each(func(r Record) error {
-		if !r.State.Ended() {
+		m.mu.Lock()
+		startedMeanwhile := m.actors[r.ID] != nil
+		m.mu.Unlock()
+		if !r.State.Ended() && !startedMeanwhile {
 			left = append(left, r)
 		}
 		return nil

@@ -276,14 +276,11 @@ func (m *Manager) KillOf(table ident.TableID, reason string, kinds ...string) {
 // Kill asks a job to end and returns it as it is then. by is who asks. It does
 // not wait for the end.
 func (m *Manager) Kill(id ident.JobID, by ident.UserID) (Record, error) {
-	m.mu.Lock()
-	a := m.actors[id]
-	m.mu.Unlock()
+	a, r, err := m.awaitActor(id)
 	if a != nil {
 		a.kill("killed by " + string(by))
-		return a.record(), nil
+		return r, nil
 	}
-	r, err := m.Get(id)
 	if err == nil {
 		err = fault.New(fault.InvalidParameter, "job %s has already ended with state %s",
 			id, r.State)
@@ -324,13 +321,17 @@ func (m *Manager) Wait(ctx context.Context, id ident.JobID) (Record, error) {
 		select {
 		case <-a.ended:
 		case <-left:
-			return a.record(), fault.New(fault.ShuttingDown,
-				"the server is stopping; wait for job %s again after it restarts", id)
+			return a.record(), errStoppedWaiting(id)
 		case <-ctx.Done():
 			return a.record(), fault.From(ctx.Err())
 		}
 	}
 	return m.Get(id)
+}
+
+func errStoppedWaiting(id ident.JobID) error {
+	return fault.New(fault.ShuttingDown,
+		"the server is stopping; wait for job %s again after it restarts", id)
 }
 
 // List returns all jobs that are kept, in the order of their ids.

@@ -87,7 +87,7 @@ func (m *Manager) TakeUp(ctx context.Context) error {
 	return nil
 }
 
-// How long a new job waits for TakeUp, and how often it looks.
+// How long a new job or a kill waits for TakeUp, and how often it looks.
 const (
 	takeUpTime = 5 * time.Second
 	takeUpLook = 5 * time.Millisecond
@@ -115,19 +115,43 @@ func (m *Manager) WaitAsLeader(ctx context.Context, id ident.JobID) (
 	r Record, moved bool, err error,
 ) {
 	for {
-		m.awaitShift(ctx)
 		r, err = m.Wait(ctx, id)
 		m.mu.Lock()
 		stopping := m.ended
 		m.mu.Unlock()
-		interrupted := fault.Is(err, fault.ShuttingDown)
+		unfinished := fault.Is(err, fault.ShuttingDown) || err == nil && !r.State.Ended()
 		switch {
-		case stopping || m.opts.Leads == nil:
+		case !unfinished || m.opts.Leads == nil:
 			return r, false, err
-		case !m.opts.Leads() && (interrupted || err == nil && !r.State.Ended()):
+		case stopping:
+			return r, false, errStoppedWaiting(id)
+		case !m.opts.Leads():
 			return r, true, nil
-		case !interrupted: // otherwise this node has lost the jobs and has them again
-			return r, false, err
+		}
+		// This node leads, but has not taken up the job yet.
+		if err := retry.Sleep(ctx, takeUpLook); err != nil {
+			return r, false, fault.From(err)
+		}
+	}
+}
+
+// awaitActor returns a job's current record and, unless the job has ended, its actor. A node that
+// has just become the leader gets a moment to take up the job.
+func (m *Manager) awaitActor(id ident.JobID) (*actor, Record, error) {
+	for end := time.Now().Add(takeUpTime); ; time.Sleep(takeUpLook) {
+		m.mu.Lock()
+		a, stopping := m.actors[id], m.ended
+		m.mu.Unlock()
+		if a != nil {
+			return a, a.record(), nil
+		}
+		r, err := m.Get(id)
+		if err != nil || r.State.Ended() {
+			return nil, r, err
+		}
+		if stopping || m.opts.Leads == nil || !m.opts.Leads() || time.Now().After(end) {
+			return nil, r, fault.New(fault.NotLeader,
+				"job %s is not running on this node; try again in a moment", id)
 		}
 	}
 }

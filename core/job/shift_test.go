@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -168,4 +170,64 @@ func TestManager_startsAsItComesToLead(t *testing.T) {
 	if err := errors.Join(m.TakeUp(t.Context()), <-started); err != nil {
 		t.Error(err)
 	}
+}
+
+// slowListing is a Store whose Each waits until proceed is closed.
+type slowListing struct {
+	*memory
+	proceed chan struct{}
+}
+
+func (s slowListing) Each(f func(job.Record) error) error {
+	<-s.proceed
+	return s.memory.Each(f)
+}
+
+// TestManager_duringTakeUp sends statements to a new leader that is still reading the stored jobs.
+func TestManager_duringTakeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := slowListing{newMemory(), make(chan struct{})}
+		s.rows["awaited"] = job.Record{ID: "awaited", Request: job.Request{Kind: "k"}, State: job.Running}
+		s.rows["killed"] = job.Record{ID: "killed", Request: job.Request{Kind: "held"}, State: job.Running}
+		var runs atomic.Int64
+		m := open(t, s, job.Options{Resting: true, Running: 4, Leads: func() bool { return true }},
+			job.Kind{Name: "k", Resume: true, Run: func(context.Context, *job.Work) error { return nil }},
+			job.Kind{Name: "new", Run: func(context.Context, *job.Work) error { runs.Add(1); return nil }},
+			job.Kind{Name: "held", Resume: true, Run: func(ctx context.Context, _ *job.Work) error {
+				<-ctx.Done()
+				return ctx.Err()
+			}})
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			if err := m.TakeUp(t.Context()); err != nil {
+				t.Error(err)
+			}
+			m.Begin()
+		})
+		synctest.Wait()
+		calls.Go(func() {
+			r, moved, err := m.WaitAsLeader(t.Context(), "awaited")
+			if err != nil || moved || r.State != job.Completed {
+				t.Errorf("the wait ended with a job that is %s; moved: %t; %v", r.State, moved, err)
+			}
+		})
+		calls.Go(func() {
+			if _, err := m.Kill("killed", "root"); err != nil {
+				t.Errorf("the kill failed: %v", err)
+			}
+		})
+		if _, err := m.Start(t.Context(), job.Request{Kind: "new"}); err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+		close(s.proceed)
+		calls.Wait()
+		synctest.Wait()
+		if r, err := m.Get("killed"); err != nil || r.State != job.Cancelled {
+			t.Errorf("the killed job is %s: %v", r.State, err)
+		}
+		if runs.Load() != 1 {
+			t.Errorf("the new job ran %d times", runs.Load())
+		}
+	})
 }
