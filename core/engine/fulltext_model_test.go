@@ -12,15 +12,47 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/internal/textindex"
 	"github.com/kalamdb/kalamdb-go/internal/textsearch"
 )
 
 // notesModel is one owner's rows of chat.notes: a title and a body by id.
 type notesModel map[int][2]string
 
+// sampleRows is the documented number of rows up to which the statistics are exact.
+const sampleRows = 1024
+
+// statistics returns those of the documents. Counts above limit are estimated from a sample.
+func statistics(q *textsearch.Query, docs map[int]*textsearch.Document, limit int) textsearch.Stats {
+	hashes := map[int]uint64{}
+	for id := range docs {
+		hashes[id] = textindex.Hash(value.AppendKey(nil, value.NewInt(value.Int32, int64(id))))
+	}
+	ids := slices.SortedFunc(maps.Keys(docs), func(a, b int) int { return cmp.Compare(hashes[a], hashes[b]) })
+	stats := textsearch.Stats{Docs: int64(len(ids))}
+	for i, term := range q.Terms {
+		with := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return docs[id].Freqs[i] == 0 })
+		n := len(with)
+		if n > limit && !term.Prefix {
+			n = max(limit+1, int(float64(limit)*0x1p16/(float64(hashes[with[limit]]>>48)+0.5)))
+		}
+		stats.DocFreqs = append(stats.DocFreqs, int64(n))
+	}
+	for _, id := range ids[:min(len(ids), limit)] {
+		stats.Tokens += int64(docs[id].Length)
+	}
+	if len(ids) > limit {
+		rows := float64(limit) * 0x1p64 / float64(hashes[ids[limit]])
+		rows = max(rows, float64(slices.Max(append([]int64{int64(limit + 1)}, stats.DocFreqs...))))
+		stats.Docs, stats.Tokens = int64(rows), int64(rows*float64(stats.Tokens)/float64(limit))
+	}
+	return stats
+}
+
 // scores computes the scores of the matching rows without an index.
-func (m notesModel) scores(t *testing.T, text string, boolean bool) map[int]float64 {
+func (m notesModel) scores(t *testing.T, text string, boolean bool, sample int) map[int]float64 {
 	t.Helper()
 	analyzer, err := textsearch.For("")
 	if err != nil {
@@ -32,17 +64,12 @@ func (m notesModel) scores(t *testing.T, text string, boolean bool) map[int]floa
 			t.Fatal(err)
 		}
 	}
-	stats := textsearch.Stats{Docs: int64(len(m)), DocFreqs: make([]int64, len(q.Terms))}
 	docs := map[int]*textsearch.Document{}
 	for id, texts := range m {
 		docs[id] = new(textsearch.Document)
 		q.Read(docs[id], texts[:]...)
-		stats.Tokens += int64(docs[id].Length)
-		for i, n := range docs[id].Freqs {
-			stats.DocFreqs[i] += int64(min(n, 1))
-		}
 	}
-	scorer, scores := q.Scorer(stats), map[int]float64{}
+	scorer, scores := q.Scorer(statistics(q, docs, sample)), map[int]float64{}
 	for id, doc := range docs {
 		if score := scorer.ScoreDocument(doc); score > 0 {
 			scores[id] = score
@@ -57,15 +84,22 @@ type searchRun struct {
 	rand    *rand.Rand
 	clients [2]*enginetest.Client
 	models  [2]notesModel
+	skewed  bool // a few words are very common, and many are rare
 }
 
 func (r *searchRun) word() string {
+	if r.skewed && r.rand.IntN(5) > 0 {
+		return fmt.Sprint("w", int(math.Pow(60, r.rand.Float64()*r.rand.Float64())))
+	}
 	words := strings.Fields("run runs running runner cat cats dog the of Café cafe walk walked 東京 京都 ing")
 	return words[r.rand.IntN(len(words))]
 }
 
 func (r *searchRun) text() string {
 	words := make([]string, r.rand.IntN(7))
+	if r.skewed {
+		words = make([]string, r.rand.IntN(14))
+	}
 	for i := range words {
 		words[i] = r.word()
 	}
@@ -125,12 +159,12 @@ func (r *searchRun) transaction(user int) {
 
 func (r *searchRun) search(user int) {
 	text, mode := r.text(), ""
-	if r.rand.IntN(2) == 0 {
+	if r.rand.IntN(2) == 0 && (!r.skewed || r.rand.IntN(2) == 0) {
 		forms := []string{"+%s %s", "%s -%s", `"%s %s"`, "%.3s* %s", "+%.2s* +(%s cat)"}
 		text, mode = fmt.Sprintf(forms[r.rand.IntN(len(forms))], r.word(), r.word()), " IN BOOLEAN MODE"
 	}
 	m, match := r.models[user], "MATCH (body, title) AGAINST ('"+text+"'"+mode+")"
-	scores := m.scores(r.T, text, mode != "")
+	scores := m.scores(r.T, text, mode != "", sampleRows)
 	all, found := slices.Sorted(maps.Keys(m)), slices.Sorted(maps.Keys(scores))
 	best := func(ids []int) []int {
 		return slices.SortedStableFunc(slices.Values(ids), func(a, b int) int { return cmp.Compare(scores[b], scores[a]) })
@@ -148,7 +182,8 @@ func (r *searchRun) search(user int) {
 		{"WHERE " + match + " ORDER BY id DESC LIMIT 3", first(3, backward)},
 		{"WHERE " + match + " > 0 ORDER BY score DESC LIMIT 4", first(4, best(found))},
 		{"ORDER BY " + match + " DESC, id LIMIT 12", first(12, best(all))},
-		{"WHERE " + match + " ORDER BY score DESC LIMIT 1000", best(found)},
+		{"WHERE " + match + " ORDER BY score DESC LIMIT 100", first(100, best(found))},
+		{"WHERE " + match + " ORDER BY score DESC LIMIT 9000", best(found)},
 		{"WHERE " + match + " AND id % 3 = 0 ORDER BY score DESC LIMIT 2", first(2, best(everyThird))},
 	} {
 		sql := "SELECT id, " + match + " AS score, LENGTH(body) FROM chat.notes " + c.clauses
@@ -159,7 +194,7 @@ func (r *searchRun) search(user int) {
 			score, err := strconv.ParseFloat(cells[1], 64)
 			return err == nil && cells[0] == strconv.Itoa(id) && math.Abs(score-scores[id]) < 1e-9 && cells[2] == strconv.Itoa(len(m[id][1]))
 		}) {
-			r.T.Fatalf("%s: %s, %v; want the rows %v with the scores %v", sql, got, err, c.want, scores)
+			r.T.Fatalf("%s: %.2000s, %v; want the rows %v with the scores %.2000s", sql, got, err, first(100, c.want), fmt.Sprint(scores))
 		}
 	}
 }
@@ -215,23 +250,28 @@ func TestFullText_agreesWithModel(t *testing.T) {
 	}
 }
 
-// Rows that have only common words are scored late, and must still appear in their place.
-func TestFullText_ranksRowsWithOnlyCommonWords(t *testing.T) {
+// A large owner has words whose postings a search for the best rows does not read.
+func TestFullText_agreesWithModelForCommonWords(t *testing.T) {
 	t.Parallel()
-	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}}
+	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}, skewed: true}
 	r.connect()
 	var rows []string
-	for id := range 300 {
-		body := r.text() + strings.Repeat(" the", id%4) + strings.Repeat(" of", id%3) + strings.Repeat(" x", id%7*id%40)
-		r.models[0][id] = [2]string{"", body}
-		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, body))
+	for id := range 5000 {
+		r.models[0][id] = [2]string{"", r.text()}
+		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, r.models[0][id][1]))
 	}
 	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
-	r.wantSound("chat.notes")
-	for range 40 {
-		r.write(0)
-		r.search(0)
+	for step := range 40 {
+		switch r.write(0); {
+		case step == 30:
+			r.MoveRows("notes", "alice", false)
+		case step%10 == 9:
+			r.transaction(0)
+		default:
+			r.search(0)
+		}
 	}
+	r.wantSound("chat.notes")
 }
 
 // With many rows the statistics come from a sample, which must not depend on what is indexed yet.
@@ -246,7 +286,7 @@ func TestFullText_estimatesStatistics(t *testing.T) {
 	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
 	const (
 		extend = "UPDATE chat.notes SET body = CONCAT(body, ' zebra dog') WHERE id < 300"
-		search = "SELECT id, MATCH (title, body) AGAINST ('zebra dog') s FROM chat.notes ORDER BY s DESC LIMIT 20"
+		search = "SELECT id, MATCH (title, body) AGAINST ('zebra dog x') s FROM chat.notes ORDER BY s DESC LIMIT 20"
 	)
 	for id := range 300 {
 		m[id] = [2]string{"", m[id][1] + " zebra dog"}
@@ -259,7 +299,7 @@ func TestFullText_estimatesStatistics(t *testing.T) {
 	c.OK(uncommitted, search)
 	r.settle()
 	c.OK(uncommitted, search)
-	exact := m.scores(t, "zebra dog", false)
+	exact := m.scores(t, "zebra dog x", false, len(m))
 	for _, row := range r.Run(alice, search).Rows {
 		if got, want := row[1].Float(), exact[int(row[0].Int())]; math.Abs(got/want-1) > 0.06 {
 			t.Errorf("row %s has the score %v, want about %v", row[0].Text(), got, want)

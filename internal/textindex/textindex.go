@@ -24,18 +24,22 @@ const (
 	Pending = "\x00p"
 )
 
-const hashBytes = 8
+const (
+	hashBytes      = 8
+	shortHashBytes = 2
+)
 
 // Entries returns the document entry and the postings of a row. texts are its indexed columns.
 func Entries(a *textsearch.Analyzer, pk []byte, texts []string) [][]byte {
 	var room [64]textsearch.KeyCount
 	keys, length := a.Count(room[:0], texts...)
-	const numbers = 5 // the usual bytes after a word
+	const numbers = 7 // the usual bytes after a word
 	size := len(Documents) + hashBytes + numbers*(1+len(texts)+len(keys))
 	for _, k := range keys {
 		size += len(k.Key)
 	}
-	buf := append(appendDocumentPrefix(make([]byte, 0, size), pk), textsearch.Version)
+	hash := Hash(pk)
+	buf := append(appendDocumentPrefix(make([]byte, 0, size), hash), textsearch.Version)
 	buf = binary.AppendUvarint(buf, uint64(length))
 	for _, text := range texts {
 		buf = binary.AppendUvarint(buf, uint64(len(text)))
@@ -43,7 +47,8 @@ func Entries(a *textsearch.Analyzer, pk []byte, texts []string) [][]byte {
 	entries := append(make([][]byte, 0, 1+len(keys)), buf[:len(buf):len(buf)])
 	for _, k := range keys {
 		start := len(buf)
-		buf = binary.AppendUvarint(append(append(buf, k.Key...), 0), uint64(k.Count))
+		buf = AppendPostingPrefix(buf, k.Key, ShortHash(hash))
+		buf = binary.AppendUvarint(buf, uint64(k.Count))
 		buf = binary.AppendUvarint(buf, uint64(length))
 		entries = append(entries, buf[start:len(buf):len(buf)])
 	}
@@ -62,11 +67,20 @@ func Hash(pk []byte) uint64 {
 	return h ^ h>>31
 }
 
-// DocumentPrefix returns the start of a row's document entry. Other rows may share it.
-func DocumentPrefix(pk []byte) []byte { return appendDocumentPrefix(nil, pk) }
+// ShortHash returns the part of a row's hash by which the postings of a word are ordered. So the
+// first postings are a sample of the rows with the word, and a row's posting can be looked up.
+func ShortHash(hash uint64) uint16 { return uint16(hash >> (64 - 8*shortHashBytes)) }
 
-func appendDocumentPrefix(dst, pk []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, Documents...), Hash(pk))
+// AppendPostingPrefix appends the start of the postings of a word in the rows with a short hash.
+func AppendPostingPrefix(dst []byte, key string, shortHash uint16) []byte {
+	return binary.BigEndian.AppendUint16(append(append(dst, key...), 0), shortHash)
+}
+
+// DocumentPrefix returns the start of a row's document entry. Other rows may share it.
+func DocumentPrefix(pk []byte) []byte { return appendDocumentPrefix(nil, Hash(pk)) }
+
+func appendDocumentPrefix(dst []byte, hash uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, Documents...), hash)
 }
 
 // Document is a row's document entry.
@@ -107,23 +121,25 @@ func (d Document) Indexed(texts []string) ([]string, error) {
 
 // Posting says that a row contains a word.
 type Posting struct {
-	Key    []byte // see textsearch.KeyCount
-	Count  int
-	Length int // of the row, in words
+	Key       []byte // see textsearch.KeyCount
+	ShortHash uint16
+	Count     int
+	Length    int // of the row, in words
 }
 
 // ParsePosting parses a posting. The result aliases it.
 func ParsePosting(entry []byte) (Posting, error) {
 	end := bytes.IndexByte(entry, 0)
-	if end <= 0 {
+	if end <= 0 || len(entry) <= end+shortHashBytes {
 		return Posting{}, errEntry
 	}
-	count, rest, hasCount := cutNumber(entry[end+1:])
+	count, rest, hasCount := cutNumber(entry[end+1+shortHashBytes:])
 	length, rest, hasLength := cutNumber(rest)
 	if !hasCount || !hasLength || len(rest) > 0 {
 		return Posting{}, errEntry
 	}
-	return Posting{Key: entry[:end], Count: count, Length: length}, nil
+	return Posting{Key: entry[:end], ShortHash: binary.BigEndian.Uint16(entry[end+1:]),
+		Count: count, Length: length}, nil
 }
 
 // IsTerm reports whether the key is a term, rather than the unstemmed form of one. The counts of a

@@ -23,7 +23,8 @@ func TestEntries_keepTheirFormat(t *testing.T) {
 	for _, e := range textindex.Entries(english(t), []byte("k"), []string{"Cats", "a cat"}) {
 		got = append(got, string(e))
 	}
-	want := []string{"\x00d\x8b\x51\xfa\xab\xf1\x45\x2e\x60\x01\x03\x04\x05", "\x01cats\x00\x01\x03", "a\x00\x01\x03", "cat\x00\x02\x03"}
+	want := []string{"\x00d\x8b\x51\xfa\xab\xf1\x45\x2e\x60\x01\x03\x04\x05",
+		"\x01cats\x00\x8b\x51\x01\x03", "a\x00\x8b\x51\x01\x03", "cat\x00\x8b\x51\x02\x03"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the entries are %q, want %q", got, want)
 	}
@@ -31,7 +32,7 @@ func TestEntries_keepTheirFormat(t *testing.T) {
 
 func FuzzEntries(f *testing.F) {
 	f.Add("running cats", " 東京")
-	f.Add("\x00d12345678\x01\x02\x03", "cat\x00\x01\x01")
+	f.Add("\x00d12345678\x01\x02\x03", "cat\x00ab\x01\x01")
 	f.Fuzz(func(t *testing.T, text, appended string) {
 		if doc, err := textindex.ParseDocument([]byte(text)); err == nil {
 			_, _ = doc.Indexed([]string{appended}) // it must not panic
@@ -50,7 +51,7 @@ func FuzzEntries(f *testing.F) {
 		words := 0
 		for _, e := range entries[1:] {
 			p, err := textindex.ParsePosting(e)
-			if err != nil || p.Length != doc.Length {
+			if err != nil || p.Length != doc.Length || p.ShortHash != textindex.ShortHash(doc.Hash) {
 				t.Fatalf("posting %q is %+v, %v", e, p, err)
 			}
 			if p.IsTerm() {

@@ -193,6 +193,9 @@ func (s *Scorer) TermScore(term int, freq uint32, length int) float64 {
 		(f + saturation*(1-lengthEffect) + float64(s.perToken*float64(length)))
 }
 
+// MaxTermScore returns a number that no [Scorer.TermScore] of a term exceeds.
+func (s *Scorer) MaxTermScore(term int) float64 { return s.weights[term] }
+
 // Score returns the score of a document with these term frequencies: positive if it matches, and
 // otherwise 0. For a query with phrases, use [Scorer.ScoreDocument] instead.
 func (s *Scorer) Score(freqs []uint32, length int) float64 {

@@ -63,8 +63,8 @@ func (s *Search) Score(row []value.Value) float64 {
 	}
 	rows := s.of(owner, nil)
 	found := rows.find(s.key)
-	if found == nil && rows.postponed != nil {
-		rows.finish()
+	if rows.unfinished != nil && (found == nil || found.last != ignored) {
+		rows.scoreMore(true)
 		found = rows.find(s.key)
 	}
 	if found != nil {
@@ -94,8 +94,9 @@ func (s *Search) of(owner string, local *Source) *matches {
 	} else if s.source.others != nil {
 		err = s.searchOther(c, owner)
 	}
-	s.frame.Fail(err)
-	s.frame.Shrink(c.temporary)
+	if s.frame.Fail(err); found.unfinished == nil {
+		c.release()
+	}
 	return found
 }
 

@@ -3,7 +3,6 @@ package scan
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -15,22 +14,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// unindexed marks a row whose index entries are ignored, because they may be out of date.
-const unindexed = -1
-
-// posting says how often a row has a term of the query.
-type posting struct{ term, count, previous int32 }
-
 // analyzedRow is an unindexed row that has a term of the query.
 type analyzedRow struct {
 	position int32
 	document textsearch.Document
-}
-
-// sampledRow is a row's share in the statistics.
-type sampledRow struct {
-	hash   uint64
-	length int
 }
 
 // Estimates of memory, including the spare capacity of slices.
@@ -39,10 +26,6 @@ const (
 	postingBytes  = 24
 	analyzedBytes = 256
 )
-
-// sampleRows is the number of rows up to which the statistics are exact. With more rows, their
-// number and average length are estimated from so many, to within about 3%.
-const sampleRows = 1024
 
 // collector searches the rows of one owner. It first collects the occurrences of the query's terms,
 // from the index and from the rows that the index does not describe, and then scores the rows.
@@ -53,14 +36,15 @@ type collector struct {
 	index *ddl.Index
 	query *textsearch.Query
 
-	// postpones says that the query is for any of its terms, and the best rows are wanted first.
-	postpones bool
-	lists     []postingList
-
 	postings []posting
+	unread   []unreadList
 	analyzed []analyzedRow
-	sample   []sampledRow
-	rowsWith []int64 // the number of rows with each term
+	sample   sample
+	scorer   *textsearch.Scorer // nil until the sample is complete
+
+	// wanted is the number of best rows to score at least, or 0 if all rows are scored at once.
+	wanted int
+	source *Source // of the index, or nil if it is not used
 
 	reader    *row.Reader
 	values    []value.Value // of the row that was decoded last
@@ -71,10 +55,13 @@ type collector struct {
 
 func newCollector(s *Search, found *matches) *collector {
 	def := s.source.Table.Stored()
-	return &collector{matches: found, frame: s.frame, def: def, index: s.match.Index, query: s.query,
-		postings: make([]posting, 1), rowsWith: make([]int64, len(s.query.Terms)),
-		values:    make([]value.Value, len(def.Columns)),
-		postpones: s.bestFirst && !s.match.Boolean && len(s.query.Terms) > 1}
+	c := &collector{matches: found, frame: s.frame, def: def, index: s.match.Index, query: s.query,
+		postings: make([]posting, 1), values: make([]value.Value, len(def.Columns)),
+		sample: sample{terms: make([]termSample, len(s.query.Terms))}}
+	if s.bestFirst && s.query.AnyTerm() && len(s.query.Terms) > 1 {
+		c.wanted = firstWanted
+	}
+	return c
 }
 
 func (c *collector) growTemporarily(n int) bool {
@@ -83,6 +70,12 @@ func (c *collector) growTemporarily(n int) bool {
 		c.temporary += n
 	}
 	return ok
+}
+
+// release ends the search, whose scores are all final.
+func (c *collector) release() {
+	c.frame.Shrink(c.temporary)
+	c.temporary, c.ceiling, c.unfinished = 0, 0, nil
 }
 
 // add returns the position of a row, which it adds if it is new.
@@ -97,14 +90,14 @@ func (c *collector) add(pk []byte) int32 {
 // ignore makes the search ignore a row's index entries, and reports whether that is new.
 func (c *collector) ignore(pk []byte) bool {
 	i := c.add(pk)
-	isNew := c.rows[i].last != unindexed
-	c.rows[i].last = unindexed
+	isNew := c.rows[i].last != ignored
+	c.rows[i].last = ignored
 	return isNew
 }
 
 func (c *collector) isIgnored(pk []byte) bool {
 	r := c.find(pk)
-	return r != nil && r.last == unindexed
+	return r != nil && r.last == ignored
 }
 
 // search scores the rows of an owner on this node.
@@ -124,6 +117,7 @@ func (c *collector) search(s *Source) (err error) {
 	if !complete {
 		return cmp.Or(c.readAllRows(s), c.score(nil))
 	}
+	c.source = s
 	entries := s.Store.ScanIndex(f.Env.View, s.Owner, c.index.ID, prefixSpan(textindex.Pending))
 	defer closeWith(&err, entries)
 	var pending [][]byte
@@ -141,13 +135,13 @@ func (c *collector) search(s *Source) (err error) {
 			return err
 		}
 	}
-	if len(c.postings) == 1 && len(c.analyzed) == 0 && len(c.lists) == 0 {
+	if len(c.postings) == 1 && len(c.analyzed) == 0 {
 		return nil
 	}
 	if err := c.readSample(entries, indexedOnly); err != nil {
 		return err
 	}
-	return c.score(s)
+	return c.score(entries)
 }
 
 func prefixSpan(prefix string) table.Span {
@@ -200,12 +194,13 @@ func (c *collector) readAllRows(s *Source) error {
 // addUnindexed analyzes the row that was decoded last.
 func (c *collector) addUnindexed(pk []byte) {
 	c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
-	c.sample = append(c.sample, sampledRow{textindex.Hash(pk), c.document.Length})
+	hash := textindex.Hash(pk)
+	c.sample.rows = append(c.sample.rows, sampledRow{hash, c.document.Length})
 	c.growTemporarily(postingBytes)
 	hasTerm := false
 	for term, count := range c.document.Freqs {
 		if count > 0 {
-			c.rowsWith[term]++
+			c.sample.terms[term].add(c.query.Terms[term], textindex.ShortHash(hash))
 			hasTerm = true
 		}
 	}
@@ -215,127 +210,64 @@ func (c *collector) addUnindexed(pk []byte) {
 	}
 }
 
-// readTerm collects the postings of one of the query's terms.
-func (c *collector) readTerm(entries *table.Entries, term int) error {
-	t := c.query.Terms[term]
-	if !t.Prefix && c.postpones {
-		return c.copyPostings(entries, term)
-	}
-	if !t.Prefix {
-		return c.readPostings(entries, term, t.Text+"\x00")
-	}
-	for _, prefix := range t.KeyPrefixes() {
-		if err := c.readPostings(entries, term, prefix); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *collector) readPostings(entries *table.Entries, term int, prefix string) error {
-	key, counts := "", false
-	for entries.Seek(prefixSpan(prefix)); entries.Next() && c.frame.Tick(); {
-		p, err := textindex.ParsePosting(entries.Columns())
-		if err != nil {
-			return err
-		}
-		if string(p.Key) != key {
-			key = string(p.Key)
-			counts = c.query.Counts(term, key)
-		}
-		if !counts {
-			continue
-		}
-		i := c.add(entries.PK())
-		switch r := &c.rows[i]; {
-		case r.last == unindexed:
-		case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
-			c.postings[r.last].count += int32(p.Count)
-		default:
-			c.link(r, int32(term), int32(p.Count), int32(p.Length))
-			c.rowsWith[term]++
-		}
-	}
-	return entries.Err()
-}
-
-// link adds a posting to an indexed row.
-func (c *collector) link(r *match, term, count, length int32) {
-	if !c.growTemporarily(postingBytes) {
-		return
-	}
-	if len(c.postings) == cap(c.postings) { // append grows a large slice by only a quarter
-		c.postings = slices.Grow(c.postings, len(c.postings))
-	}
-	c.postings = append(c.postings, posting{term, count, r.last})
-	r.last, r.length = int32(len(c.postings)-1), length
-}
-
 // readSample adds the indexed rows with the lowest hashes to the sample.
 func (c *collector) readSample(entries *table.Entries, indexedOnly bool) error {
 	entries.Seek(prefixSpan(textindex.Documents))
+	c.sample.rows = slices.Grow(c.sample.rows, min(len(c.rows), sampleRows+1))
 	for n := 0; n <= sampleRows && entries.Next() && c.frame.Tick(); {
 		doc, err := textindex.ParseDocument(entries.Columns())
 		if err != nil {
 			return err
 		}
 		if indexedOnly || !c.isIgnored(entries.PK()) {
-			c.sample = append(c.sample, sampledRow{doc.Hash, doc.Length})
+			c.sample.rows = append(c.sample.rows, sampledRow{doc.Hash, doc.Length})
 			n++
 		}
 	}
 	return entries.Err()
 }
 
-// statistics returns those of the owner's rows. They depend only on the keys and texts of the rows,
-// and not on which of them are indexed.
-func (c *collector) statistics() textsearch.Stats {
-	slices.SortFunc(c.sample, func(a, b sampledRow) int { return cmp.Compare(a.hash, b.hash) })
-	sample := c.sample[:min(len(c.sample), sampleRows)]
-	stats := textsearch.Stats{Docs: int64(len(sample)), DocFreqs: c.rowsWith}
-	for _, r := range sample {
-		stats.Tokens += int64(r.length)
+// score scores the rows once the sample is complete. entries is nil if the index is not used.
+func (c *collector) score(entries *table.Entries) error {
+	stats := c.sample.statistics()
+	c.scorer = c.query.Scorer(stats)
+	for i := range c.analyzed {
+		c.rows[c.analyzed[i].position].score = c.scorer.ScoreDocument(&c.analyzed[i].document)
 	}
-	if len(c.sample) > sampleRows {
-		// The sample is the same fraction of the rows as its hashes are of all possible hashes.
-		const minFraction = 1e-7
-		fraction := max(float64(c.sample[sampleRows].hash)/math.MaxUint64, minFraction)
-		rows := max(sampleRows/fraction, sampleRows+1, float64(slices.Max(c.rowsWith)))
-		stats.Docs, stats.Tokens = int64(rows), int64(rows*float64(stats.Tokens)/sampleRows)
+	if c.wanted > 0 && len(c.unread) > 0 {
+		return c.startBest(entries, stats)
 	}
-	return stats
+	return c.scoreAll(entries)
 }
 
-// score scores the rows that were collected. s is their source, or nil if none of them is indexed.
-func (c *collector) score(s *Source) error {
-	scorer := c.query.Scorer(c.statistics())
-	for i := range c.analyzed {
-		c.rows[c.analyzed[i].position].score = scorer.ScoreDocument(&c.analyzed[i].document)
+// scoreAll reads the remaining postings and scores all indexed rows.
+func (c *collector) scoreAll(entries *table.Entries) error {
+	defer c.release()
+	for c.wanted = 0; len(c.unread) > 0; {
+		if err := c.readNextList(entries); err != nil {
+			return err
+		}
 	}
-	c.postponeCommon(scorer)
-	candidates := c.scoreIndexed(scorer, 0)
+	candidates := c.scoreIndexed()
 	slices.SortFunc(candidates, bytes.Compare)
-	return c.readRows(s, candidates, func(pk []byte) {
+	return c.readRows(c.source, candidates, func(pk []byte) {
 		c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
-		c.find(pk).score = scorer.ScoreDocument(&c.document)
+		c.find(pk).score = c.scorer.ScoreDocument(&c.document)
 	})
 }
 
-// scoreIndexed scores the indexed rows at or after a position. The index has no positions of words,
-// so for a query with phrases it instead returns the keys of the rows to look for them in.
-func (c *collector) scoreIndexed(scorer *textsearch.Scorer, from int) (candidates [][]byte) {
+// scoreIndexed scores the indexed rows by their postings. The index has no positions of words, so
+// for a query with phrases it instead returns the keys of the rows to look for them in.
+func (c *collector) scoreIndexed() (candidates [][]byte) {
 	counts := make([]uint32, len(c.query.Terms))
-	for i := from; i < len(c.rows) && c.frame.Tick(); i++ {
+	for i := 0; i < len(c.rows) && c.frame.Tick(); i++ {
 		r := &c.rows[i]
 		if r.last <= 0 {
 			continue
 		}
-		clear(counts)
-		for at := r.last; at > 0; at = c.postings[at].previous {
-			counts[c.postings[at].term] = uint32(c.postings[at].count)
-		}
+		c.countTerms(r, counts)
 		if !c.query.HasPhrases() {
-			r.score = scorer.Score(counts, int(r.length))
+			r.score = c.scorer.Score(counts, int(r.length))
 		} else if c.query.MayMatch(counts) && c.growTemporarily(2*sliceBytes) {
 			candidates = append(candidates, c.key(int32(i)))
 		}

@@ -3,6 +3,7 @@ package scan
 import (
 	"bytes"
 	"container/heap"
+	"math"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -15,8 +16,8 @@ type matchQueue struct {
 	rows             []queuedMatch
 	owners           []*Source
 	found            []*matches // by owner
-	queued           []int      // by owner, how many of its matches were considered for rows
-	ceiling          float64    // no match that has yet to be considered has a higher score
+	queued           []float64  // by owner, the score above which its matches were added to rows
+	ceiling          float64    // the highest of queued
 	byScore, reverse bool
 	bytes            int // charged for rows
 }
@@ -69,7 +70,8 @@ func (c *Cursor) startMatches() {
 	if spec.Table.Def.Bare != nil {
 		q.owners = c.source.Groups
 	}
-	q.found, q.queued = make([]*matches, len(q.owners)), make([]int, len(q.owners))
+	q.found = make([]*matches, len(q.owners))
+	q.queued = slices.Repeat([]float64{math.Inf(1)}, len(q.owners))
 	search.bestFirst = spec.ByScore
 	for n, source := range q.owners {
 		owner := ""
@@ -85,32 +87,33 @@ func (c *Cursor) startMatches() {
 			break
 		}
 	}
-	c.queueMatches(!spec.ByScore)
+	c.queueMatches()
 }
 
-// queueMatches adds the matches that are new to the queue. If all is not set, it leaves out those
-// that the search has postponed.
-func (c *Cursor) queueMatches(all bool) {
+// queueMatches adds more matches to the queue: all of them, unless the best are wanted first.
+func (c *Cursor) queueMatches() {
 	f, q := c.frame, c.matches
 	q.ceiling = 0
 	for n, found := range q.found {
-		if found == nil {
+		if found == nil || q.queued[n] == 0 {
 			continue
 		}
-		if all {
-			found.finish()
+		if !q.byScore || q.queued[n] == found.ceiling {
+			found.scoreMore(!q.byScore)
 		}
-		from, rows := q.queued[n], found.rows[q.queued[n]:]
-		q.queued[n], q.ceiling = len(found.rows), max(q.ceiling, found.ceiling)
-		if !f.Poll() || !f.Reserve(&q.bytes, queuedBytes*(len(q.rows)+len(rows))) {
+		if !f.Poll() || !f.Reserve(&q.bytes, queuedBytes*(len(q.rows)+len(found.rows))) {
+			q.ceiling = 0
 			break
 		}
-		q.rows = slices.Grow(q.rows, len(rows))
-		for i := range rows {
-			if rows[i].score > 0 {
-				q.rows = append(q.rows, queuedMatch{rows[i].score, int32(n), int32(from + i)})
+		if found.unfinished == nil {
+			q.rows = slices.Grow(q.rows, len(found.rows))
+		}
+		for i := range found.rows {
+			if score := found.rows[i].score; score > found.ceiling && score <= q.queued[n] {
+				q.rows = append(q.rows, queuedMatch{score, int32(n), int32(i)})
 			}
 		}
+		q.queued[n], q.ceiling = found.ceiling, max(q.ceiling, found.ceiling)
 	}
 	if c.spec.readsOneByOne() {
 		heap.Init(q)
@@ -121,8 +124,8 @@ func (c *Cursor) queueMatches(all bool) {
 // are any.
 func (c *Cursor) nextMatches() bool {
 	q := c.matches
-	if q != nil && q.ceiling > 0 && (len(q.rows) == 0 || q.rows[0].score <= q.ceiling) {
-		c.queueMatches(true)
+	for q != nil && q.ceiling > 0 && (len(q.rows) == 0 || q.rows[0].score <= q.ceiling) {
+		c.queueMatches()
 	}
 	if q == nil || len(q.rows) == 0 {
 		return false

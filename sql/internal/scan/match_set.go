@@ -15,17 +15,23 @@ type matches struct {
 	keys  []byte
 	slots []slot // a power of two of them, at most half in use
 
-	postponed func()  // adds the rows that are still missing, or is nil
-	ceiling   float64 // no missing row has a higher score
+	// While a search for the best rows is unfinished, rows may be missing or have a partial score.
+	// None of those has a score above the ceiling.
+	unfinished *collector
+	ceiling    float64
 }
 
 type match struct {
 	score  float64
 	keyEnd int   // in matches.keys; the key starts where the previous row's ends
 	length int32 // in words
-	// last is the row's latest element of collector.postings, 0 for none, or unindexed.
+	// last is the row's latest element of collector.postings, 0 for none, or ignored.
 	last int32
 }
+
+// ignored marks a row whose index entries are not needed: they may be out of date, so its text is
+// analyzed instead, or its score is final already.
+const ignored = -1
 
 type slot struct {
 	hash uint32

@@ -1,0 +1,120 @@
+package scan
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/internal/textindex"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// posting says how often a row has a term of the query.
+type posting struct{ term, count, previous int32 }
+
+// unreadList is the rest of the postings of a common term, after those in the sample.
+type unreadList struct {
+	term int
+	from uint16 // the first short hash
+	rows int    // an estimate; it is set only for a search for the best rows
+}
+
+// readTerm collects the postings of one of the query's terms. If a whole term has more than the
+// sample needs, it adds the rest to c.unread.
+func (c *collector) readTerm(entries *table.Entries, term int) error {
+	t := c.query.Terms[term]
+	if t.Prefix {
+		for _, prefix := range t.KeyPrefixes() {
+			if err := c.readPrefix(entries, term, prefix); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var previous uint16
+	entries.Seek(prefixSpan(t.Text + "\x00"))
+	for n := 0; entries.Next() && c.frame.Tick(); {
+		p, err := textindex.ParsePosting(entries.Columns())
+		if err != nil {
+			return err
+		}
+		if n > sampleRows && p.ShortHash != previous {
+			c.unread = append(c.unread, unreadList{term: term, from: p.ShortHash})
+			break
+		}
+		if i := c.add(entries.PK()); c.rows[i].last != ignored {
+			c.link(&c.rows[i], term, p)
+			c.sample.terms[term].add(t, p.ShortHash)
+			n, previous = n+1, p.ShortHash
+		}
+	}
+	return entries.Err()
+}
+
+// readPrefix collects the postings of a term from the words that start with prefix.
+func (c *collector) readPrefix(entries *table.Entries, term int, prefix string) error {
+	key, counts := "", false
+	for entries.Seek(prefixSpan(prefix)); entries.Next() && c.frame.Tick(); {
+		p, err := textindex.ParsePosting(entries.Columns())
+		if err != nil {
+			return err
+		}
+		if string(p.Key) != key {
+			key = string(p.Key)
+			counts = c.query.Counts(term, key)
+		}
+		if !counts {
+			continue
+		}
+		i := c.add(entries.PK())
+		switch r := &c.rows[i]; {
+		case r.last == ignored:
+		case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
+			c.postings[r.last].count += int32(p.Count)
+		default:
+			c.link(r, term, p)
+			c.sample.terms[term].add(c.query.Terms[term], p.ShortHash)
+		}
+	}
+	return entries.Err()
+}
+
+// readNextList collects the postings of the first unread list. In a search for the best rows, it
+// adds the term to their partial scores.
+func (c *collector) readNextList(entries *table.Entries) error {
+	list := c.unread[0]
+	c.unread = c.unread[1:]
+	word := c.query.Terms[list.term].Text
+	entries.Seek(table.Span{Lo: textindex.AppendPostingPrefix(nil, word, list.from),
+		Hi: []byte(word + "\x01")})
+	for entries.Next() && c.frame.Tick() {
+		p, err := textindex.ParsePosting(entries.Columns())
+		if err != nil {
+			return err
+		}
+		if i := c.add(entries.PK()); c.rows[i].last != ignored {
+			if c.link(&c.rows[i], list.term, p); c.wanted > 0 {
+				c.rows[i].score += c.scorer.TermScore(list.term, uint32(p.Count), p.Length)
+			}
+		}
+	}
+	return entries.Err()
+}
+
+// link adds a posting to an indexed row.
+func (c *collector) link(r *match, term int, p textindex.Posting) {
+	if !c.growTemporarily(postingBytes) {
+		return
+	}
+	if len(c.postings) == cap(c.postings) { // append grows a large slice by only a quarter
+		c.postings = slices.Grow(c.postings, len(c.postings))
+	}
+	c.postings = append(c.postings, posting{int32(term), int32(p.Count), r.last})
+	r.last, r.length = int32(len(c.postings)-1), int32(p.Length)
+}
+
+// countTerms sets counts to how often a row has each term. A posting may be linked twice.
+func (c *collector) countTerms(r *match, counts []uint32) {
+	clear(counts)
+	for at := r.last; at > 0; at = c.postings[at].previous {
+		counts[c.postings[at].term] = uint32(c.postings[at].count)
+	}
+}
