@@ -39,10 +39,17 @@ func mcpCommand(started *bool) *cobra.Command {
 	}
 	f.addLogin(cmd)
 	f.addOwner(cmd)
+	cmd.Flags().Lookup("as").Hidden = true // it exists only to be refused with advice
 	return cmd
 }
 
 func (f *flags) serveMCP(ctx context.Context) error {
+	if f.as != "" {
+		// Running as that user instead would hide the real caller from the audit log, and let a
+		// service change the user's password.
+		return usageError{fmt.Errorf("--as would not limit the client to the rights of %q; "+
+			"put that user's token or API key in %s, or log in with --user", f.as, tokenVariable)}
+	}
 	// A read from standard input can't be interrupted, and there is nothing to clean up.
 	signal.Reset(syscall.SIGTERM, syscall.SIGHUP)
 	home, err := openHome()
@@ -64,7 +71,7 @@ func (f *flags) serveMCP(ctx context.Context) error {
 	if err != nil {
 		return usageError{err}
 	}
-	c, err := who.connect(ctx, shell.Target{URL: f.url, As: f.as})
+	c, err := who.connect(ctx, shell.Target{URL: f.url})
 	if err != nil {
 		return err
 	}
@@ -74,12 +81,10 @@ func (f *flags) serveMCP(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if token == "" && f.user != system.RootUser { // a development server; see identity.trusted
-		f.as = cmp.Or(f.as, f.user)
-	}
 	header := make(http.Header)
-	if f.as != "" {
-		header.Set(wire.HeaderUserID, f.as)
+	// A development server gives the named user's own role; see identity.trusted.
+	if token == "" && f.user != "" && f.user != system.RootUser {
+		header.Set(wire.HeaderUserID, f.user)
 	}
 	if f.group != "" {
 		header.Set(wire.HeaderGroupID, f.group)
