@@ -138,8 +138,11 @@ func TestReadOnly_account(t *testing.T) {
 	f.Fails(enginetest.Root, fault.InvalidParameter, "ALTER USER 'root' SET READ ONLY")
 	f.Fails(enginetest.Root, fault.InvalidSQL, "ALTER USER 'bot' SET READ ONLY READ WRITE")
 	f.Fails(enginetest.Alice, fault.PermissionDenied, "ALTER USER 'alice' SET READ ONLY")
+	const listed = "SELECT id FROM system.users WHERE read_only"
+	f.Want(enginetest.Root, "bot", listed)
 
 	f.Run(enginetest.Root, "ALTER USER 'bot' SET READ WRITE")
+	f.Want(enginetest.Root, "", listed)
 	writer := signIn(key)
 	f.Run(writer, "CREATE NAMESPACE app")
 	f.Run(enginetest.Root, "ALTER USER 'bot' SET READ ONLY")

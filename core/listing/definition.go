@@ -135,7 +135,7 @@ func (r *Rows) users() (rows [][]value.Value, err error) {
 		rows = append(rows, []value.Value{
 			result.Text(u.ID), result.Text(u.Role), result.TextOrNull(u.Email),
 			result.TextOrNull(u.Storage),
-			result.Time(u.Created), deleted, value.NewBool(u.EmailVerified),
+			result.Time(u.Created), deleted, value.NewBool(u.EmailVerified), value.NewBool(u.ReadOnly),
 		})
 		return nil
 	})

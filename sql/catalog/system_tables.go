@@ -496,7 +496,8 @@ var systemTables = []*ddl.Table{
 			"storage that the user's rows are flushed to, in tables with USE_USER_STORAGE"},
 		columnDef{"created_at", value.Timestamp, "when it was created"},
 		columnDef{"deleted_at", value.Timestamp, "when the user was dropped; NULL otherwise"},
-		columnDef{"email_verified", value.Bool, "whether the user has verified the email address"}),
+		columnDef{"email_verified", value.Bool, "whether the user has verified the email address"},
+		columnDef{"read_only", value.Bool, "whether the account is READ ONLY"}),
 }
 
 // systemTable makes the definition of a system table whose key is the first
