@@ -108,6 +108,24 @@ async def test_a_transaction_is_atomic_and_a_script_is_not(db: AsyncClient) -> N
     assert await db.transaction([]) == []
 
 
+async def test_read_only(db: AsyncClient) -> None:
+    read, write = "SELECT id FROM messages", "DELETE FROM messages"
+    await db.query("INSERT INTO messages VALUES (1, 'a')")
+    with pytest.raises(kalamdb.PermissionDeniedError):
+        await db.query(write, read_only=True)
+    with pytest.raises(kalamdb.PermissionDeniedError):
+        await db.exec(f"{read}; {write}", read_only=True)
+    with pytest.raises(kalamdb.PermissionDeniedError):
+        await db.transaction([read, write], read_only=True)
+    results = [
+        await db.query(read, read_only=True),
+        *await db.exec(read, read_only=True),
+        *await db.transaction([read], read_only=True),
+    ]
+    assert [result.rows for result in results] == [[{"id": 1}]] * 3
+    assert (await db.query(write)).row_count == 1
+
+
 async def test_errors_are_typed(db: AsyncClient) -> None:
     with pytest.raises(kalamdb.InvalidRequestError) as caught:
         await db.query("SELECT 1 FROM )")

@@ -91,21 +91,29 @@ class AsyncClient(_BaseClient):
         *,
         request_id: str | None = None,
         min_seq: str | None = None,
+        read_only: bool = False,
     ) -> Result:
         """Run one statement, with `params` as the values for $1 or ?.
 
         The server applies a write with a given `request_id` only once in 24 hours; the default is
         a new id. A read with the `seq` of a write as `min_seq` sees that write on any node.
+        With `read_only`, the server refuses a statement that would change something.
         """
         body = {"statements": [{"sql": sql, "params": check_params(params)}]}
-        return (await self._transport.sql(body, request_id, min_seq))[0]
+        return (await self._transport.sql(body, request_id, min_seq, read_only=read_only))[0]
 
-    async def exec(self, sql: str, *, request_id: str | None = None) -> list[Result]:
+    async def exec(
+        self, sql: str, *, request_id: str | None = None, read_only: bool = False
+    ) -> list[Result]:
         """Run statements that are separated by semicolons. It stops at the first error."""
-        return await self._transport.sql({"sql": sql}, request_id)
+        return await self._transport.sql({"sql": sql}, request_id, read_only=read_only)
 
     async def transaction(
-        self, statements: Iterable[Statement], *, request_id: str | None = None
+        self,
+        statements: Iterable[Statement],
+        *,
+        request_id: str | None = None,
+        read_only: bool = False,
     ) -> list[Result]:
         """Run statements atomically. Each is SQL text, or a pair of SQL text and parameters."""
         if isinstance(statements, str):
@@ -114,8 +122,9 @@ class AsyncClient(_BaseClient):
         if not pairs:
             return []
         listed = [{"sql": sql, "params": check_params(params)} for sql, params in pairs]
+        body = {"statements": listed, "atomic": True}
         try:
-            return await self._transport.sql({"statements": listed, "atomic": True}, request_id)
+            return await self._transport.sql(body, request_id, read_only=read_only)
         except KalamError as error:
             error.results = []  # those statements were rolled back
             raise
@@ -208,24 +217,38 @@ class Client(_BaseClient):
         *,
         request_id: str | None = None,
         min_seq: str | None = None,
+        read_only: bool = False,
     ) -> Result:
         """Run one statement, with `params` as the values for $1 or ?.
 
         The server applies a write with a given `request_id` only once in 24 hours; the default is
         a new id. A read with the `seq` of a write as `min_seq` sees that write on any node.
+        With `read_only`, the server refuses a statement that would change something.
         """
         view = blocking_view(self)
-        return run_blocking(view.query(sql, params, request_id=request_id, min_seq=min_seq))
+        return run_blocking(
+            view.query(sql, params, request_id=request_id, min_seq=min_seq, read_only=read_only)
+        )
 
-    def exec(self, sql: str, *, request_id: str | None = None) -> list[Result]:
+    def exec(
+        self, sql: str, *, request_id: str | None = None, read_only: bool = False
+    ) -> list[Result]:
         """Run statements that are separated by semicolons. It stops at the first error."""
-        return run_blocking(blocking_view(self).exec(sql, request_id=request_id))
+        view = blocking_view(self)
+        return run_blocking(view.exec(sql, request_id=request_id, read_only=read_only))
 
     def transaction(
-        self, statements: Iterable[Statement], *, request_id: str | None = None
+        self,
+        statements: Iterable[Statement],
+        *,
+        request_id: str | None = None,
+        read_only: bool = False,
     ) -> list[Result]:
         """Run statements atomically. Each is SQL text, or a pair of SQL text and parameters."""
-        return run_blocking(blocking_view(self).transaction(statements, request_id=request_id))
+        view = blocking_view(self)
+        return run_blocking(
+            view.transaction(statements, request_id=request_id, read_only=read_only)
+        )
 
     def live(self, sql: str, params: Params = ()) -> Subscription[list[Row]]:
         """Return an iterator that yields a query's result, and again after each change to it."""

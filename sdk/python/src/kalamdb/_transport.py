@@ -86,12 +86,15 @@ class Transport:
         request_id: str | None = None,
         min_seq: str | None = None,
         *,
+        read_only: bool = False,
         retry: bool = True,
     ) -> list[Result]:
         """Run the statements in the body of a SQL request."""
         body = {**body, "request_id": request_id or new_request_id()}
         if self.namespace is not None:
             body["namespace_id"] = self.namespace
+        if read_only:
+            body["read_only"] = True
         headers = {"X-Min-Seq": min_seq} if min_seq else {}
         response = await self.request(
             "POST", "/v1/api/sql", json=body, headers=headers, retry=retry
