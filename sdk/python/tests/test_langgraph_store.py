@@ -184,12 +184,45 @@ def test_orderings_skip_values_of_other_types(db: Client) -> None:
     assert [item.key for item in store.search((), filter={"v": {"$gt": 1}})] == ["c"]
 
 
+def test_words_are_not_numbers(db: Client) -> None:
+    store = KalamStore(db)
+    for name in "Infinity", "Nan", "Zoe":
+        store.put(("n",), name, {"v": name})
+    assert [item.key for item in store.search((), filter={"v": {"$gte": "Nan"}})] == ["Nan", "Zoe"]
+    assert store.search((), filter={"v": {"$gt": 1}}) == []
+
+
+@pytest.mark.parametrize(
+    "value", [{1: "a"}, {1: None}, {"v": {1: "a", None: 2, 0.5: 3}}, {"v": [{False: (1, 2)}]}]
+)
+def test_a_filter_is_converted_like_a_value(db: Client, value: Any) -> None:
+    store = KalamStore(db)
+    store.put(("n",), "same", value)
+    store.put(("n",), "other", {"1": "b", "v": {"1": "b"}})
+    for wanted in value, {key: {"$eq": field} for key, field in value.items()}:
+        assert [item.key for item in store.search((), filter=wanted)] == ["same"]
+
+
+@pytest.mark.parametrize(
+    "invalid", [{"v": [float("nan")]}, {"v": {(1, 2): 3}}, {"v": {"$ne": {1}}}, {"v": b""}, "v"]
+)
+def test_only_json_is_stored_and_searched_for(db: Client, invalid: Any) -> None:
+    store = KalamStore(db)
+    with pytest.raises((TypeError, ValueError), match=r"^a value "):
+        store.put(("n",), "k", invalid)
+    with pytest.raises((TypeError, ValueError), match=r"^a filter "):
+        store.search((), filter=invalid)
+    assert store.search(()) == []
+
+
 def test_mistakes_are_refused(db: Client) -> None:
     store = KalamStore(db)
     with pytest.raises(InvalidNamespaceError):
         store.batch([PutOp(("a.b",), "k", {})])
     with pytest.raises(TypeError, match="not JSON serializable"):
         store.batch([PutOp(("n",), "fine", {}), PutOp(("n",), "k", {"v": object()})])
+    with pytest.raises(TypeError, match="key must be a string"):
+        store.batch([GetOp(("n",), 0)])  # type: ignore[arg-type]
     with pytest.raises(ValueError, match=r"\$in is not supported"):
         store.search((), filter={"v": {"$in": [1]}})
     with pytest.raises(ValueError, match="ttl must be a positive"):

@@ -71,6 +71,14 @@ async def test_random_operations_match_a_list(session: KalamSession) -> None:
         assert await session.get_items(limit) == (model[-limit:] if limit > 0 else [])
 
 
+async def test_only_json_is_stored(session: KalamSession) -> None:
+    invalid: Any
+    for invalid in {"n": float("nan")}, {"n": [float("-inf")]}, {"n": b""}, {(1, 2): 3}, None:
+        with pytest.raises((TypeError, ValueError), match=r"^an item "):
+            await session.add_items([said("valid"), invalid])
+    assert await session.get_items() == []
+
+
 async def test_concurrent_calls(session: KalamSession) -> None:
     batches = [[said(f"{i}.{j}") for j in range(3)] for i in range(12)]
     await asyncio.gather(*map(session.add_items, batches))

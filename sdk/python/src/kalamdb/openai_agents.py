@@ -7,6 +7,7 @@ from typing import Any
 
 from kalamdb._bridge import EXACT_TEXT, run_async
 from kalamdb._client import AsyncClient, Client
+from kalamdb._documents import encode_document
 from kalamdb._errors import DuplicateKeyError, NotFoundError, PermissionDeniedError
 from kalamdb._values import Params, Result
 
@@ -121,6 +122,6 @@ class KalamSession(SessionABC):
 
 
 def _encode(item: TResponseInputItem) -> str:
-    text = json.dumps(item, ensure_ascii=False, separators=(",", ":"))
+    text = encode_document(item, "an item")
     # UTF-8 has no form for half of a surrogate pair, but JSON has this escape.
     return text.encode(errors="backslashreplace").decode()

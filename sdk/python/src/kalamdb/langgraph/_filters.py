@@ -1,24 +1,30 @@
 """The store's filters on values, and its conditions on namespaces."""
 
 import json
+import math
 import operator
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
 from langgraph.store.base import MatchCondition
 
+from kalamdb._documents import encode_document
+
 Predicate: TypeAlias = Callable[[Any], bool]
 
 _ORDERINGS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": operator.le}
 
 
-def encode_value(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+def normalize_filter(wanted: object) -> dict[str, Any]:
+    """Converts a filter as values are converted when they are stored, so that equal ones match."""
+    normalized: dict[str, Any] = json.loads(encode_document(wanted, "a filter"))
+    return normalized
 
 
 def required_texts(wanted: Mapping[str, Any]) -> list[str]:
     """Returns text that every matching value contains, so that the server can skip the others."""
-    return [encode_value({k: v})[1:-1] for k, v in wanted.items() if isinstance(v, str)]
+    strings = ({key: value} for key, value in wanted.items() if isinstance(value, str))
+    return [encode_document(field, "a filter")[1:-1] for field in strings]
 
 
 def compile_filter(wanted: Mapping[str, Any]) -> Predicate:
@@ -32,7 +38,7 @@ def _compile(wanted: Any) -> Predicate:
             return compile_filter(wanted)
         tests = [_comparison(name, operand) for name, operand in wanted.items()]
         return lambda value: all(test(value) for test in tests)
-    if isinstance(wanted, list | tuple):
+    if isinstance(wanted, list):
         elements = [_compile(element) for element in wanted]
         return lambda value: (
             isinstance(value, list)
@@ -59,9 +65,10 @@ def _number(value: Any) -> float | None:
     if isinstance(value, int | float):
         return value
     try:
-        return float(value)
+        number = float(value)
     except (TypeError, ValueError):
         return None
+    return number if math.isfinite(number) else None  # "Nan" and "Infinity" are words
 
 
 def namespace_matches(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:

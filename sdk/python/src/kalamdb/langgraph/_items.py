@@ -10,10 +10,11 @@ from typing import Any
 from langgraph.store.base import GetOp, Item, ListNamespacesOp, PutOp, SearchItem, SearchOp
 
 from kalamdb import AsyncClient, KalamError, PermissionDeniedError, Row, Statement
+from kalamdb._documents import encode_document
 from kalamdb.langgraph._filters import (
     compile_filter,
-    encode_value,
     namespace_matches,
+    normalize_filter,
     required_texts,
 )
 from kalamdb.langgraph._sql import batches, create_tables, insert
@@ -104,6 +105,7 @@ class Items:
         return Item(**_fields(found.rows[0])) if found.rows else None
 
     async def search(self, op: SearchOp, vector: Sequence[float] | None) -> list[SearchItem]:
+        op = op._replace(filter=normalize_filter(op.filter or {}))
         matches = compile_filter(op.filter or {})
         # Without a filter the server can skip the offset. With one, only matches count.
         position, skip = (0, op.offset) if op.filter else (op.offset, 0)
@@ -196,7 +198,9 @@ class Items:
     async def put(self, puts: Sequence[tuple[PutOp, list[list[float]]]]) -> None:
         """Writes or deletes items. An item and its vectors share a transaction."""
         # Encode all values first, so that an invalid one fails before anything is written.
-        texts = [None if op.value is None else encode_value(dict(op.value)) for op, _ in puts]
+        texts = [
+            None if op.value is None else encode_document(op.value, "a value") for op, _ in puts
+        ]
         statements: list[Statement] = []
         size = 0
         for (op, vectors), text in zip(puts, texts, strict=True):

@@ -47,6 +47,8 @@ def _validate(op: Op) -> None:
     if not isinstance(op, GetOp | PutOp | SearchOp | ListNamespacesOp):
         raise ValueError(f"{type(op).__name__} is not an operation of a store")
     validate_op_namespace(op)
+    if isinstance(op, GetOp | PutOp) and not isinstance(op.key, str):
+        raise TypeError(f"a key must be a string, not {type(op.key).__name__}")
     if isinstance(op, SearchOp | ListNamespacesOp) and min(op.limit, op.offset) < 0:
         raise ValueError("limit and offset must not be negative")
     if isinstance(op, PutOp) and op.value is not None:
