@@ -1,8 +1,8 @@
 """A real server for tests."""
 
-import json
 import os
 import secrets
+import socket
 import subprocess
 import time
 from collections.abc import Callable
@@ -31,6 +31,30 @@ def until(condition: Callable[[], object], what: str) -> None:
         time.sleep(0.02)
 
 
+_port_claims: list[socket.socket] = []
+
+
+def free_port() -> int:
+    """Return a TCP port that stays free while its server restarts.
+
+    The system doesn't hand out ports in this range. As in internal/blackbox, binding the UDP port
+    of the same number keeps other tests off it.
+    """
+    for _ in range(100):
+        port = 20000 + secrets.randbelow(12768)
+        claim = socket.socket(type=socket.SOCK_DGRAM)
+        try:
+            # Claim it first, or the probe could take the port from a server that is restarting.
+            claim.bind(("127.0.0.1", port))
+            socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            claim.close()
+        else:
+            _port_claims.append(claim)
+            return port
+    raise OSError("found no free port")
+
+
 class Server:
     """A server process. It keeps its data and its port across restarts."""
 
@@ -38,14 +62,15 @@ class Server:
         """Start a server. Settings are environment variables without KALAMDB_."""
         self.folder = folder
         self.settings = settings
-        self.url = ""
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.port}"
         self.start()
 
     def start(self) -> None:
         binaries = Path(os.environ.get("KALAM_TEST_BINARIES", REPOSITORY / "bin")).resolve()
         settings = {
             "STORAGE_DATA_DIR": str(self.folder / "data"),
-            "SERVER_PORT": self.url.rpartition(":")[2] or "0",
+            "SERVER_PORT": str(self.port),
             "AUTH_ROOT_PASSWORD": PASSWORD,
             "LOGGING_FORMAT": "json",
             **self.settings,
@@ -65,11 +90,9 @@ class Server:
         def ready() -> bool:
             text = log.read_text(errors="replace")
             assert self.process.poll() is None, f"the server has stopped:\n{text}"
-            for line in text.split("\n")[:-1]:
-                if '"listening"' in line:
-                    self.url = json.loads(line)["http"]
-                    return httpx.get(f"{self.url}/readyz", timeout=PATIENCE).is_success
-            return False
+            if '"listening"' not in text:
+                return False
+            return httpx.get(f"{self.url}/readyz", timeout=PATIENCE).is_success
 
         try:
             until(ready, "the server is ready")

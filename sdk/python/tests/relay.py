@@ -11,7 +11,7 @@ from harness import Server
 class Relay:
     def __init__(self, server: Server, tls: ssl.SSLContext | None = None) -> None:
         self._tls = tls
-        self._port = int(server.url.rpartition(":")[2])
+        self._port = server.port
         self._tasks: set[asyncio.Task[None]] = set()
         self._writers: set[asyncio.StreamWriter] = set()
         self._muted: set[asyncio.StreamWriter] = set()
