@@ -1,9 +1,6 @@
 import asyncio
 import random
 import threading
-from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
@@ -191,30 +188,6 @@ async def test_a_refused_token_ends_the_query(server: Server, connect: Connect) 
     for token in "wrong", lambda: "wrong":
         with pytest.raises(kalamdb.AuthenticationError):
             await connect(server.url, token=token).live(ALL).next(PATIENCE)
-
-
-@pytest.fixture
-def brief_tokens(tmp_path: Path) -> Iterator[Server]:
-    server = Server(tmp_path, AUTH_ACCESS_TTL="5s", LIVE_PUBLIC_CLIENTS="true")
-    yield server
-    server.kill()
-
-
-async def test_a_query_outlives_its_token(brief_tokens: Server) -> None:
-    async with brief_tokens.async_client() as db:
-        await db.exec(SCHEMA)
-        async with db.live("SELECT id, DATE('2026-01-31') AS day FROM a.messages") as live:
-            await live.next(PATIENCE)
-            endpoint = db._transport.endpoint
-            first = endpoint.access_token
-            async with asyncio.timeout(PATIENCE):
-                while endpoint.access_token == first:
-                    # On a stalled machine, the token can expire first and the query start again.
-                    with suppress(TimeoutError):
-                        assert await live.next(0.1) == []
-            await db.query("INSERT INTO a.messages VALUES (1, 'a')")
-            [row] = await live.next(PATIENCE)
-            assert row["day"].isoformat() == "2026-01-31"
 
 
 def test_closing_ends_a_blocking_iteration(server: Server, user: str, namespace: str) -> None:

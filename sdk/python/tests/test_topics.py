@@ -1,5 +1,4 @@
 import asyncio
-import itertools
 import threading
 from typing import Any
 
@@ -57,7 +56,7 @@ async def test_a_slow_handler_extends_its_message(
 ) -> None:
     await db.query("INSERT INTO messages VALUES (1, 'a')")
     stop, extended = threading.Event(), threading.Event()
-    send, attempts = Consumer._send, itertools.count(1)
+    send = Consumer._send
 
     async def observe(consumer: Any, verb: str, *args: Any, **options: Any) -> None:
         await send(consumer, verb, *args, **options)
@@ -65,13 +64,12 @@ async def test_a_slow_handler_extends_its_message(
             extended.set()
 
     def handle(_: TopicMessage) -> None:
-        # On a stalled machine, the message can expire before it is extended. Then try again.
-        if not extended.wait(10) and next(attempts) < 4:
-            raise TimeoutError
+        extended.wait(PATIENCE)
         stop.set()
 
     monkeypatch.setattr(Consumer, "_send", observe)
-    await connect(server.url).consume(topic, handle, group="g", visibility=4, stop=stop)
+    monkeypatch.setattr("kalamdb._topics._EXTEND_AFTER", 0.1 / 3600)
+    await connect(server.url).consume(topic, handle, group="g", visibility=3600, stop=stop)
     assert extended.is_set()
 
 

@@ -17,6 +17,7 @@ from kalamdb._values import Row
 _log = logging.getLogger("kalamdb")
 
 _WAIT = 2.0  # seconds that one CONSUME waits, and so the time that it takes to notice `stop`
+_EXTEND_AFTER = 0.25  # the fraction of the visibility after which a running handler extends it
 _MAX_DURATION = 30 * 24 * 3600.0
 
 
@@ -160,7 +161,7 @@ class Consumer:
 
     async def _keep_hidden(self, delivery: _Delivery, handled: Event) -> None:
         message = delivery.message
-        while not await handled.wait_for(self.visibility / 4):
+        while not await handled.wait_for(self.visibility * _EXTEND_AFTER):
             sent = time.monotonic()
             if sent >= delivery.hidden_until:
                 _log.warning("another consumer may get %s", self._describe(message))
