@@ -98,7 +98,7 @@ test("the AI SDK's chat", async (t) => {
     await tab.chat.stop();
     release();
     (await a.nextCall()).finish("a");
-    await until(async () => (await tab.stored()).length === 2, "an answer");
+    await until(async () => String(await tab.stored()) === "q,a", "the whole answer");
 
     release = undefined;
     const sent = tab.chat.sendMessage({ text: "more" });
