@@ -3,6 +3,7 @@ package pebblekv
 import (
 	"bytes"
 	"hash/maphash"
+	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/store"
@@ -14,13 +15,16 @@ const (
 	// cacheBytesPerSlot limits the cached lookups to about an eighth of the block cache's size.
 	cacheBytesPerSlot = 8 * maxLookupBytes
 	maxLookupSlots    = 1 << 20
+	// slotsPerSet is the number of slots that can hold a given key's value.
+	slotsPerSet = 4
 )
 
 // lookupCache has the values that snapshots have recently found by key. Pebble builds an iterator
 // over its memtables and levels for each key, which takes a fifth of the time of a SELECT by key
 // even if all blocks are in memory. It is safe for concurrent use, with one writer at a time.
 //
-// Batches are numbered, and each key hashes to one slot. The invariants are:
+// Batches are numbered, and each key hashes to one slot, which records its writes. Its value may be
+// in any slot of that slot's set. The invariants are:
 //
 //  1. Before Pebble gets a batch, its number is stored in the slots of all its keys, or in
 //     rangeDeleted if it deletes a range.
@@ -32,16 +36,18 @@ const (
 // order in which readers fill a slot, so there are no locks.
 //
 // Missing keys are not cached, since most of them are about to be inserted. Writes don't fill the
-// cache either, since most of them are history and index entries that nobody looks up.
+// cache either, since most of them are history and index entries that nobody looks up. The first
+// read of a key only reserves a slot, so keys that are read once are never copied.
 type lookupCache struct {
 	seed         maphash.Seed
-	slots        []lookupSlot
+	sets         [][slotsPerSet]lookupSlot
 	applied      atomic.Uint64 // the number of the last batch that new snapshots contain
 	rangeDeleted atomic.Uint64 // the number of the last batch that deleted a range
 }
 
 type lookupSlot struct {
 	written atomic.Uint64 // the number of the last batch that had a key of this slot
+	hash    atomic.Uint64 // of the key that the slot is reserved for; entry may be another key's
 	entry   atomic.Pointer[lookupEntry]
 }
 
@@ -52,12 +58,15 @@ type lookupEntry struct {
 }
 
 func newLookupCache(cacheBytes int64) *lookupCache {
-	slots := min(max(cacheBytes/cacheBytesPerSlot, 1), maxLookupSlots)
-	return &lookupCache{seed: maphash.MakeSeed(), slots: make([]lookupSlot, slots)}
+	sets := max(min(cacheBytes/cacheBytesPerSlot, maxLookupSlots)/slotsPerSet, 1)
+	return &lookupCache{seed: maphash.MakeSeed(), sets: make([][slotsPerSet]lookupSlot, sets)}
 }
 
-func (c *lookupCache) slot(key []byte) *lookupSlot {
-	return &c.slots[maphash.Bytes(c.seed, key)%uint64(len(c.slots))]
+// locate returns the key's hash, its set, and the number of its slot's last write.
+func (c *lookupCache) locate(key []byte) (uint64, *[slotsPerSet]lookupSlot, *atomic.Uint64) {
+	hash := maphash.Bytes(c.seed, key)
+	set := &c.sets[hash>>32*uint64(len(c.sets))>>32]
+	return hash, set, &set[hash%slotsPerSet].written
 }
 
 // write calls apply, which must make b visible to new snapshots, and invalidates b's keys.
@@ -67,7 +76,8 @@ func (c *lookupCache) write(b *store.Batch, apply func() error) error {
 		if op.Kind == store.OpDeleteRange {
 			c.rangeDeleted.Store(number)
 		} else {
-			c.slot(op.Key).written.Store(number)
+			_, _, written := c.locate(op.Key)
+			written.Store(number)
 		}
 	}
 	if err := apply(); err != nil {
@@ -77,18 +87,47 @@ func (c *lookupCache) write(b *store.Batch, apply func() error) error {
 	return nil
 }
 
-// get is like r.Get, where r is a snapshot with the given number.
-func (c *lookupCache) get(r reader, snapshot uint64, key []byte) ([]byte, bool, error) {
-	slot := c.slot(key)
-	entry := slot.entry.Load() // first, so that written covers all that the entry's snapshot had
-	written := max(slot.written.Load(), c.rangeDeleted.Load())
-	if entry != nil && written <= min(entry.snapshot, snapshot) && bytes.Equal(entry.key, key) {
-		return bytes.Clone(entry.value), true, nil
+// lookup is a read of one key in a snapshot.
+type lookup struct {
+	set      *[slotsPerSet]lookupSlot // nil if the snapshot may be too old to share the key's value
+	slot     *lookupSlot              // reserved for the key, or nil
+	hash     uint64
+	snapshot uint64
+}
+
+// find returns the key's value in the snapshot with the given number, if it is cached. The caller
+// must not modify it. Otherwise the caller reads the key, and passes what it finds to keep.
+func (c *lookupCache) find(snapshot uint64, key []byte) (value []byte, cached bool, l lookup) {
+	hash, set, lastWrite := c.locate(key)
+	l = lookup{hash: hash, snapshot: snapshot}
+	var entry *lookupEntry
+	for i := range set {
+		if set[i].hash.Load() == hash {
+			l.slot = &set[i]
+			entry = l.slot.entry.Load() // first, so that written covers all that its snapshot had
+			break
+		}
 	}
-	value, found, err := r.Get(key)
-	if size := len(key) + len(value); found && written <= snapshot && size <= maxLookupBytes {
+	written := max(lastWrite.Load(), c.rangeDeleted.Load())
+	if written > snapshot {
+		return nil, false, l
+	}
+	if entry != nil && written <= entry.snapshot && bytes.Equal(entry.key, key) {
+		return entry.value, true, l
+	}
+	l.set = set
+	return nil, false, l
+}
+
+// keep reserves a slot for a key that was found, or copies its value there if it has one.
+func (l lookup) keep(key, value []byte) {
+	size := len(key) + len(value)
+	switch {
+	case l.set == nil || size > maxLookupBytes:
+	case l.slot == nil:
+		l.set[rand.IntN(slotsPerSet)].hash.Store(l.hash)
+	default:
 		both := append(append(make([]byte, 0, size), key...), value...)
-		slot.entry.Store(&lookupEntry{key: both[:len(key)], value: both[len(key):], snapshot: snapshot})
+		l.slot.entry.Store(&lookupEntry{both[:len(key)], both[len(key):], l.snapshot})
 	}
-	return value, found, err
 }

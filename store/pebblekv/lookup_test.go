@@ -1,6 +1,7 @@
 package pebblekv_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -32,7 +33,7 @@ func closeOrFail(t *testing.T, c interface{ Close() error }) {
 	}
 }
 
-func TestSnapshot_Get_returnsTheValueOfItsOwnState(t *testing.T) {
+func TestSnapshot_readsTheValuesOfItsOwnState(t *testing.T) {
 	t.Parallel()
 	e, r := openWithFewSlots(t), rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	key := func() []byte { return []byte{'a' + byte(r.IntN(12))} }
@@ -70,7 +71,7 @@ func TestSnapshot_Get_returnsTheValueOfItsOwnState(t *testing.T) {
 		states[i] = maps.Clone(state)
 		for range 30 {
 			i, k := r.IntN(min(step+1, len(snapshots))), physical(key())
-			got, found, err := snapshots[i].Get(k)
+			got, found, err := readEitherWay(snapshots[i], k, r.IntN(2) == 0)
 			if want, exists := states[i][string(k)]; err != nil || found != exists || string(got) != want {
 				t.Fatalf("step %d, key %q: got %.8q, %v, %v; want %.8q", step, k, got, found, err, want)
 			}
@@ -80,6 +81,17 @@ func TestSnapshot_Get_returnsTheValueOfItsOwnState(t *testing.T) {
 	for _, s := range snapshots {
 		closeOrFail(t, s)
 	}
+}
+
+// readEitherWay returns a copy of a key's value, which it reads by Get or through an iterator.
+func readEitherWay(s store.Snapshot, key []byte, seek bool) ([]byte, bool, error) {
+	if !seek {
+		return s.Get(key)
+	}
+	it := s.Scan(nil, nil, false).(store.Seeker)
+	value, found := it.Find(key)
+	value = bytes.Clone(value)
+	return value, found, it.Close()
 }
 
 func physical(key []byte) []byte {

@@ -54,7 +54,23 @@ type snapshot struct {
 }
 
 func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
-	return s.lookups.get(s.reader, s.number, key)
+	value, cached, l := s.lookups.find(s.number, key)
+	if cached {
+		return bytes.Clone(value), true, nil
+	}
+	value, found, err := s.reader.Get(key)
+	if found {
+		l.keep(key, value)
+	}
+	return value, found, err
+}
+
+func (s *snapshot) Scan(lo, hi []byte, reverse bool) store.Iterator {
+	it := s.reader.Scan(lo, hi, reverse)
+	if i, ok := it.(*iterator); ok {
+		i.snapshot = s
+	}
+	return it
 }
 
 func (s *snapshot) Close() error { return mapError(s.snap.Close(), "close a snapshot") }
@@ -67,6 +83,8 @@ type iterator struct {
 	err     error
 
 	// State of Find.
+	snapshot                *snapshot // nil if it reads the database itself
+	finds                   int
 	limit                   []byte
 	backoff, seeksLeft      int
 	stepRuns, internalSteps int

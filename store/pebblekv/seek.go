@@ -25,11 +25,28 @@ const (
 	maxBackoff = 64
 )
 
+// maxCachedFinds lets a page of rows use the lookup cache, but keeps a long read from emptying it.
+const maxCachedFinds = 256
+
 // Find implements store.Seeker.
 func (i *iterator) Find(key []byte) ([]byte, bool) {
 	if i.closed || i.err != nil {
 		return nil, false
 	}
+	if i.finds++; i.snapshot == nil || i.finds > maxCachedFinds {
+		return i.moveTo(key)
+	}
+	value, found, l := i.snapshot.lookups.find(i.snapshot.number, key)
+	if !found {
+		if value, found = i.moveTo(key); found {
+			l.keep(key, value)
+		}
+	}
+	return value, found
+}
+
+// moveTo is Find without the cache.
+func (i *iterator) moveTo(key []byte) ([]byte, bool) {
 	// The limit keeps Pebble from skipping a long run of deleted keys beyond key.
 	i.limit = append(append(i.limit[:0], key...), 0)
 	found, decided := i.stepTo(key)
