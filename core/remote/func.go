@@ -134,7 +134,9 @@ func (f *Func[A, R]) On(ctx context.Context, node ident.NodeID, args A) (list []
 		return nil
 	}
 	if node == f.nodes.opts.Log.Node() {
-		err = f.here(ctx, ident.SystemShard, args, take)
+		err = anyway(ctx, ident.SystemShard, func(ctx context.Context) error {
+			return f.here(ctx, ident.SystemShard, args, take)
+		})
 	} else {
 		_, err = f.call(ctx, node, nil, args, take)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
 // Call asks a node for a function.
@@ -212,6 +213,8 @@ func (n *Nodes) Answer(ctx context.Context, c *Call, send func(*Step) error) err
 			return ctx.Err()
 		case errors.As(failed, &lost):
 			return lost.err
+		case fault.CodeOf(failed) == fault.Internal: // the caller does not get its cause
+			n.opts.Logger.Error("a shard task failed", "function", c.Func, "shard", s, "error", failed)
 		}
 		err := send(&Step{Shard: s, Done: failed == nil, Error: wire.ErrorOf(failed)})
 		if err != nil || failed != nil {
@@ -223,5 +226,9 @@ func (n *Nodes) Answer(ctx context.Context, c *Call, send func(*Step) error) err
 
 // anyway is Nodes.whileLed for what is about no shard.
 func anyway(ctx context.Context, _ ident.ShardID, work func(context.Context) error) error {
-	return work(ctx)
+	err := work(ctx)
+	if replica.IsElsewhere(err) { // a replica left the node during the work
+		return &lostError{err}
+	}
+	return err
 }

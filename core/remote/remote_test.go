@@ -151,6 +151,17 @@ func TestFunc_List(t *testing.T) {
 	}
 }
 
+func TestFunc_On_canBeRetriedAfterAReplicaLeaves(t *testing.T) {
+	w := newWorld(t, func(context.Context, ident.NodeID, ident.ShardID, func(string) error) error {
+		return replica.NotHere(2)
+	})
+	for _, node := range []ident.NodeID{1, 2} {
+		if _, err := w.counts[1].On(t.Context(), node, 1); !fault.Is(err, fault.ForwardFailed) {
+			t.Errorf("on node %d: %v", node, err)
+		}
+	}
+}
+
 // A shard that nobody leads holds up no others, and is not left out in silence.
 func TestFunc_withoutLeader(t *testing.T) {
 	w := newWorld(t, nil)
