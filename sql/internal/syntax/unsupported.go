@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -60,6 +61,9 @@ func (l *tokenList) explain(err error) error {
 				"UPDATE ... FROM is not supported; use UPDATE t JOIN u ON ... SET ...")
 		case depth == 0 && i == using:
 			return l.errorAt(i, fault.Unsupported, noDeleteUsing)
+		case l.text(i) == "<=>" && l.startsRange(i+2):
+			return l.errorAt(i, fault.InvalidSQL,
+				"put a distance in parentheses to compare it, as in (embedding <=> ?) < 0.5")
 		}
 		for _, c := range foreignClauses {
 			if first, rest, _ := strings.Cut(c.words, " "); l.is(i, first) &&
@@ -69,6 +73,11 @@ func (l *tokenList) explain(err error) error {
 		}
 	}
 	return err
+}
+
+// startsRange reports whether token i is BETWEEN or an inequality.
+func (l *tokenList) startsRange(i int) bool {
+	return l.is(i, "BETWEEN") || slices.Contains([]string{"<", "<=", ">", ">="}, l.text(i))
 }
 
 // deleteUsing returns the index of the USING in DELETE FROM t USING, or -1.
