@@ -145,11 +145,15 @@ func (f *fixture) write(u ident.UserID, id int, op row.Op) {
 // flush moves the owner's rows that choose accepts into a new segment. It returns a function
 // that makes the records point to it.
 func (f *fixture) flush(choose func(id int, cold bool) bool) (swap func()) {
+	return f.flushOf(owner, choose)
+}
+
+func (f *fixture) flushOf(u ident.UserID, choose func(id int, cold bool) bool) (swap func()) {
 	f.segment++
-	s := table.Swap{User: owner, Segment: f.segment}
+	s := table.Swap{User: u, Segment: f.segment}
 	v := f.db.View()
 	defer v.Release()
-	rows := f.table.Headers(v, owner, table.Span{})
+	rows := f.table.Headers(v, u, table.Span{})
 	for rows.Next() {
 		if rec := rows.Present(); !rec.Deleted && choose(int(binary.BigEndian.Uint32(rows.PK())), rec.Cold) {
 			s.Rows = append(s.Rows, table.Moved{PK: slices.Clone(rows.PK()), Seq: rec.Seq, From: rec.Place().Segment,
@@ -159,16 +163,16 @@ func (f *fixture) flush(choose func(id int, cold bool) bool) (swap func()) {
 	if f.must(rows.Close()); len(s.Rows) == 0 {
 		return func() {}
 	}
-	info := f.writeFile(pathOf(s.Segment), s.Rows)
+	info := f.writeFile(u, pathOf(s.Segment), s.Rows)
 	f.commit(func(_ *store.View, b *store.Batch) {
-		manifest.Put(b, f.table.Part, owner, &manifest.Entry{ID: s.Segment, State: manifest.There, Storage: "local",
+		manifest.Put(b, f.table.Part, u, &manifest.Entry{ID: s.Segment, State: manifest.There, Storage: "local",
 			Path: pathOf(s.Segment), Schema: 1, Rows: uint32(info.Rows), Bytes: info.Bytes, MinKey: info.MinKey,
 			MaxKey: info.MaxKey, MinSeq: info.MinSeq, MaxSeq: info.MaxSeq, Checksum: info.Checksum})
 	})
 	return func() {
 		for piece := range slices.Chunk(s.Rows, 20_000) {
 			f.commit(func(v *store.View, b *store.Batch) {
-				_, err := f.table.Swap(v, b, table.Swap{User: owner, Segment: s.Segment, Rows: piece}, f.seq)
+				_, err := f.table.Swap(v, b, table.Swap{User: u, Segment: s.Segment, Rows: piece}, f.seq)
 				f.must(err)
 			})
 		}
@@ -179,8 +183,8 @@ func (f *fixture) flushAll() { f.flush(func(int, bool) bool { return true })() }
 
 func pathOf(id ident.SegmentID) string { return fmt.Sprintf("s%d.parquet", uint64(id)) }
 
-func (f *fixture) writeFile(path string, rows []table.Moved) (info segment.Info) {
-	layout := segment.Layout{Table: 1, User: owner, Schema: schema, Key: schema.IDs[:1]}
+func (f *fixture) writeFile(u ident.UserID, path string, rows []table.Moved) (info segment.Info) {
+	layout := segment.Layout{Table: 1, User: u, Schema: schema, Key: schema.IDs[:1]}
 	for _, id := range schema.IDs {
 		layout.Columns = append(layout.Columns, segment.Column{Name: fmt.Sprint("c", uint32(id))})
 	}

@@ -2,8 +2,8 @@
 // by their places, long runs by a scan. What writes segments is core/cold.
 //
 // A Reader is safe for concurrent use. What it holds in memory is bounded, whatever
-// the number of rows, users and segments. Its only goroutines are those of scans,
-// which read ahead and end with them.
+// the number of rows, users and segments. Its only goroutines read ahead, and end with
+// the scan or the fetch that started them.
 package cold
 
 import (
@@ -52,6 +52,8 @@ type Reader struct {
 	notes  *cache[uint64, *notes]    // by file.serial
 	serial atomic.Uint64             // of the last file
 	meter  meter
+
+	preloads chan struct{} // has a token for each owner that is being preloaded
 }
 
 // NewReader returns a Reader.
@@ -62,6 +64,8 @@ func NewReader(o Options) *Reader {
 		blocks: newCache[blockKey, *block](o.CacheBytes),
 		missed: newCache[missKey, struct{}](o.CacheBytes / 2),
 		notes:  newCache[uint64, *notes](notesBytes),
+
+		preloads: make(chan struct{}, maxPreloads),
 	}
 }
 

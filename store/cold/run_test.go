@@ -316,7 +316,7 @@ func TestBatches_ReplacedFile(t *testing.T) {
 	}
 	rows[2000].Seq = 1
 	f.must(f.bucket.Delete(t.Context(), pathOf(1)))
-	f.writeFile(pathOf(1), rows)
+	f.writeFile(owner, pathOf(1), rows)
 	f.reader.Forget(f.table.Part.ID, 1)
 	v := f.db.View()
 	defer v.Release()

@@ -27,6 +27,20 @@ type Cold interface {
 	Outlook(ctx context.Context, v *store.View, w Wanted) (Outlook, error)
 }
 
+// Preloader is a [Cold] that can read the segments of several owners at once.
+type Preloader interface {
+	Cold
+
+	// ForOwners returns a Cold for one statement, which is likely to read owners in this order.
+	ForOwners(owners []Owner) Cold
+}
+
+// Owner names one owner's rows of a table.
+type Owner struct {
+	Part store.Partition
+	User ident.UserID
+}
+
 // thaw returns a cold record whole.
 func (t Table) thaw(
 	ctx context.Context, v *store.View, u ident.UserID, rec row.Record,

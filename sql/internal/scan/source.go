@@ -120,7 +120,24 @@ func (s *Source) openGroups() error {
 		}
 		s.Groups, s.Redacts = append(s.Groups, group), s.Redacts || group.Redacts
 	}
+	s.preloadGroups()
 	return nil
+}
+
+// preloadGroups lets a scan read the cold rows of many groups at once.
+func (s *Source) preloadGroups() {
+	preloader, ok := s.env.Cold.(table.Preloader)
+	if !ok {
+		return
+	}
+	owners := make([]table.Owner, len(s.Groups))
+	for i, group := range s.Groups {
+		owners[i] = table.Owner{Part: group.Store.Part, User: group.Owner}
+	}
+	cold := preloader.ForOwners(owners)
+	for _, group := range s.Groups {
+		group.Store.Cold = cold
+	}
 }
 
 func (s *Source) openStore() error {

@@ -1,0 +1,136 @@
+package cold_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/store/object"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// coldOwners gives n owners a segment each, whose one row has the owner's position as its id.
+func (f *fixture) coldOwners(n int) (owners []table.Owner) {
+	for i := range n {
+		u := ident.UserID(fmt.Sprint("user", i))
+		f.write(u, i, row.Insert)
+		f.flushOf(u, func(int, bool) bool { return true })()
+		owners = append(owners, table.Owner{Part: f.table.Part, User: u})
+	}
+	f.table.Cold = f.reader.ForOwners(owners)
+	return owners
+}
+
+// readOwner reads and checks the row that coldOwners gave to an owner.
+func (f *fixture) readOwner(owners []table.Owner, i int) error {
+	v := f.db.View()
+	defer v.Release()
+	rec, _, err := f.table.Get(f.t.Context(), v, owners[i].User, keyOf(i))
+	if err != nil {
+		return err
+	}
+	p, vals := projectionOf([]int{colBody})
+	f.must(p.Read(&rec, vals))
+	if got, want := vals[colBody].Str(), valuesOf(i, rec.Seq)[colBody].Str(); got != want {
+		f.t.Errorf("owner %d has %q, want %q", i, got, want)
+	}
+	return nil
+}
+
+func TestPreload_followsOnlySequentialReads(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name               string
+		read               []int
+		opened, fromMemory int64
+	}{
+		{"one owner", []int{40}, 1, 0},
+		{"far apart", []int{0, 20, 40, 60}, 4, 0},
+		{"backward", []int{3, 2, 1, 0}, 4, 0},
+		{"in order", []int{0, 1, 2, 3}, 1 + 2 + 4, 3},
+		{"with small gaps", []int{0, 3, 6}, 1 + 2 + 4, 2},
+		{"the last ones", []int{66, 67, 68, 69}, 4, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			f := newFixture(t, 32<<20)
+			owners := f.coldOwners(70)
+			for _, i := range c.read {
+				f.must(f.readOwner(owners, i))
+			}
+			if got := f.reader.Figures(); got.FilesOpened != c.opened || got.RowsCached != c.fromMemory {
+				t.Errorf("opened %d files and found %d rows in memory, want %d and %d",
+					got.FilesOpened, got.RowsCached, c.opened, c.fromMemory)
+			}
+		})
+	}
+}
+
+// meetingBucket lets Open return only when all the expected calls have arrived.
+type meetingBucket struct {
+	object.Bucket
+	missing atomic.Int64
+	met     chan struct{}
+	giveUp  func()
+}
+
+func (b *meetingBucket) Open(ctx context.Context, path string) (object.Reader, error) {
+	if b.missing.Add(-1) == 0 {
+		close(b.met)
+	}
+	select {
+	case <-b.met:
+	case <-time.After(time.Minute):
+		b.giveUp()
+	}
+	return b.Bucket.Open(ctx, path)
+}
+
+func TestPreload_opensAWindowConcurrently(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 32<<20)
+	owners := f.coldOwners(100)
+	const before, window = 1 + 2 + 4 + 8 + 16 + 32, 32
+	for i := range before {
+		f.must(f.readOwner(owners, i))
+	}
+	meeting := &meetingBucket{Bucket: f.bucket, met: make(chan struct{}),
+		giveUp: sync.OnceFunc(func() { t.Error("the files were not opened at the same time") })}
+	meeting.missing.Store(window)
+	f.bucket = meeting
+	f.must(f.readOwner(owners, before))
+	if opened := f.reader.Figures().FilesOpened; opened != before+window {
+		t.Errorf("opened %d files, want %d", opened, before+window)
+	}
+}
+
+func TestPreload_damageFailsOnlyItsOwner(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 32<<20)
+	owners := f.coldOwners(10)
+	const damaged = 5
+	f.must(f.bucket.Delete(t.Context(), pathOf(damaged+1)))
+	for i := range owners {
+		err := f.readOwner(owners, i)
+		if i == damaged && !fault.Is(err, fault.Corruption) || i != damaged && err != nil {
+			t.Errorf("owner %d: %v", i, err)
+		}
+	}
+}
+
+func TestPreload_readsNoRowsThatTheCacheCannotKeep(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	owners := f.coldOwners(10)
+	for i := range owners {
+		f.must(f.readOwner(owners, i))
+	}
+	if read := f.reader.Figures().RowsRead; read != int64(len(owners)) {
+		t.Errorf("read %d rows from files, want %d", read, len(owners))
+	}
+}
