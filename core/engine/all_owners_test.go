@@ -182,8 +182,12 @@ func TestEngine_WriteAllOwnersResumes_system(t *testing.T) {
 	o := engine.Options{Shards: 2}
 	o.Jobs.Attempts = 100
 	b := withProfiles(t, t.TempDir(), o)
-	b.withCounters(24, 1100)
-	const total = 24 * 1100
+	owners := 24
+	if testing.Short() {
+		owners = 8
+	}
+	b.withCounters(owners, 1100)
+	total := owners * 1100
 	changed := func() int { return int(b.Run(root, "SELECT COUNT(*) FROM app.*.c WHERE n > 0").Rows[0][0].Int()) }
 	job, interrupted := b.Job(root, "UPDATE app.*.c SET n = n + 1"), 0
 	for done := 0; done < total && interrupted < 4; interrupted++ {
@@ -196,7 +200,7 @@ func TestEngine_WriteAllOwnersResumes_system(t *testing.T) {
 		b.Open()
 	}
 	t.Logf("interrupted %d times", interrupted)
-	if got, want := b.finished(job), fmt.Sprintf("completed %d rows of 24 owners updated", total); got != want {
+	if got, want := b.finished(job), fmt.Sprintf("completed %d rows of %d owners updated", total, owners); got != want {
 		t.Errorf("the job ended as %q, want %q", got, want)
 	}
 	b.Want(root, fmt.Sprint("1 ", total), "SELECT n, COUNT(*) FROM app.*.c GROUP BY n")

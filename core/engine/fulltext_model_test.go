@@ -261,9 +261,13 @@ func TestFullText_agreesWithModelForCommonWords(t *testing.T) {
 		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, r.models[0][id][1]))
 	}
 	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
-	for step := range 40 {
+	steps := 40
+	if testing.Short() {
+		steps = 10
+	}
+	for step := range steps {
 		switch r.write(0); {
-		case step == 30:
+		case step == steps*3/4:
 			r.MoveRows("notes", "alice", false)
 		case step%10 == 9:
 			r.transaction(0)

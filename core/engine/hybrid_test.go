@@ -64,7 +64,11 @@ func TestHybridScore_AgreesWithAModel(t *testing.T) {
 	b := inMemory(t)
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	b.Run(root, "CREATE NAMESPACE app")
-	for round, distinct := range [][2]int{{1, 1}, {2, 3}, {1, 1000}, {1000, 1}, {5, 1000}, {1000, 1000}} {
+	rounds := [][2]int{{1, 1}, {2, 3}, {1, 1000}, {1000, 1}, {5, 1000}, {1000, 1000}}
+	if testing.Short() {
+		rounds = rounds[4:]
+	}
+	for round, distinct := range rounds {
 		const rows, null = 2500, -1
 		var parts [rows][2]float64
 		var values []string

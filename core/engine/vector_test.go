@@ -180,7 +180,11 @@ func TestVectorIndex_model(t *testing.T) {
 	}
 	direct, tx := b.Client(alice), b.Client(alice)
 	send(tx, "BEGIN")
-	for step := 0; step < 300 && !t.Failed(); step++ {
+	steps := 300
+	if testing.Short() {
+		steps = 60
+	}
+	for step := 0; step < steps && !t.Failed(); step++ {
 		switch n := b.r.IntN(100); {
 		case n < 55:
 			send(direct, write(0))
