@@ -9,7 +9,11 @@ MODULES := commons store sql live core flows server cli internal tests
 export CGO_ENABLED ?= 0
 # The tag drops 13 MB of Google's storage client that only its gRPC transport needs; we use HTTP.
 TAGS := disable_grpc_modules
-export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS)
+# Building takes a quarter less time without debug information, which the linker would drop, and
+# with fewer garbage collections. Through -toolexec, that setting does not reach the tests.
+COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
+export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) -gcflags=all=-dwarf=false \
+    '-toolexec=$(COLLECT_LESS)'
 
 PKGS      := $(MODULES:%=./%/...)
 BIN       := bin
@@ -106,22 +110,22 @@ test-packages: ## run the tests with archives, other languages, browsers and out
 	@$(MAKE) test-deployment
 	@$(MAKE) test-clients
 
-test-deployment: ## the part of test-packages with archives and outside servers
+test-deployment: ## the part of test-packages with archives and outside programs
 	@.ci/suite "Go tests with outside programs" "" $(MAKE) go-packages
 	@.ci/suite "a real S3 server" "" $(MAKE) s3
 	@.ci/suite "go get and go install" "" $(MAKE) test-release
 	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
 	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
+	@.ci/suite "Rust client" cargo $(MAKE) official
+	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
 
-test-clients: ## the part of test-packages with other languages and browsers
+test-clients: ## the part of test-packages with our clients, database drivers and browsers
 	@.ci/suite "TypeScript client" npm $(MAKE) sdk
 	@.ci/suite "web console in a browser" "npm chromium" $(MAKE) test-console
 	@.ci/suite "example apps in a browser" "npm chromium" $(MAKE) example
 	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
-	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "Python client" python3 $(MAKE) python
 	@.ci/suite "MySQL drivers, ORMs and tools" "" $(MAKE) mysql-clients
-	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
 
 go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
 	@$(call gotest,system-whole) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
@@ -165,7 +169,7 @@ fix-lint:
 	@go test -count=1 ./internal/lint/... || true
 
 verify-static: $(STATICCHECK)
-	$(STATICCHECK) $(PKGS)
+	GOGC=300 $(STATICCHECK) $(PKGS)
 fix-static:
 	@$(MAKE) -s verify-static || echo "fix these by hand"
 

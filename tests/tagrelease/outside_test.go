@@ -113,7 +113,7 @@ func publish(t *testing.T, root string) (clone, version string) {
 		"GOMODCACHE":        modules,
 		"GOWORK":            "off",
 		// As everywhere else, so that third parties are not compiled again.
-		"GOFLAGS": "-trimpath -modcacherw '-ldflags=-s -w'",
+		"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false -modcacherw '-ldflags=-s -w'",
 	} {
 		t.Setenv(name, value)
 	}
