@@ -97,6 +97,21 @@ test("a list", async (t) => {
     await list(all, { pageSize: 2 }, device.client()).shows("5999,6000");
   });
 
+  await run("stops waiting for the network when its client is closed", 1, async (list, db, device) => {
+    let attempts = 0, error;
+    device.intercept = () => {
+      attempts++;
+      throw new TypeError("offline");
+    };
+    const view = list(all, {}, db);
+    view.handle.loadOlder().catch((thrown) => (error = thrown));
+    await until(() => attempts > 0, "the list has sent a request");
+    db.close();
+    await until(() => error, "the load has ended").finally(() => view.handle.close());
+    assert.equal(error.code, "CANCELLED");
+    assert.equal(view.error, undefined);
+  });
+
   await run("says what is wrong with a query", 0, async (list, db) => {
     assert.throws(() => list(`${all} ORDER BY id`, {}, db), /without ORDER BY/);
     assert.throws(() => list(all, { pageSize: 0 }, db), /pageSize/);

@@ -61,7 +61,7 @@ export class OfflineClient extends Client {
     if (auth && saveLogin) throw new KalamError("INVALID_PARAMETER", 'the options "auth" and "saveLogin" exclude each other; remove one');
     this.connection.suspensions++; // until someone is signed in
     this.host = {
-      connection: this.connection, logins: this.auth.changes, lives: new Set(),
+      connection: this.connection, logins: this.auth.changes, lives: new Set(), lists: new Set(),
       session: async () => {
         await this.auth.loading;
         return this.signedIn ? this.session : undefined;
@@ -171,8 +171,9 @@ export class OfflineClient extends Client {
     for (const result of results) if (result.status === "rejected") throw asError(result.reason);
   }
 
-  /** Also stops sending. The promises of pending writes reject, but stored ones are sent by the next client. */
+  /** Also closes lists and stops sending. The promises of pending writes reject, but stored ones are sent by the next client. */
   override close(): void {
+    for (const list of this.host.lists) list.close();
     for (const live of this.host.lives) live.stop();
     this.closed = true;
     this.session?.close(new KalamError("CANCELLED", "the client was closed; if the write is stored, the next client sends it"));

@@ -92,6 +92,7 @@ export class PagedList implements List {
     this.pageSize = pageSize;
     this.query = new RangeQuery(sql, key, (text) => client.query(text, options.params, { ...options, signal: this.closing.signal }));
     this.name = `list${queryName(host.connection, sql, { ...options, key: [key] })}`;
+    host.lists.add(this);
     this.opened = this.open();
     this.opened.catch((thrown) => this.fail(asError(thrown)));
   }
@@ -122,6 +123,7 @@ export class PagedList implements List {
 
   close(error = new KalamError("CANCELLED", "the list was closed")): void {
     this.closing.abort(error);
+    this.host.lists.delete(this);
     for (const live of this.running) live.stop();
     this.running.clear();
   }

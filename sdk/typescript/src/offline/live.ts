@@ -31,6 +31,7 @@ export interface Host {
   session(): Promise<Session | undefined>;
   readonly logins: Listeners;
   readonly lives: Set<LocalLive>;
+  readonly lists: Set<{ close(): void }>;
 }
 
 /** Reports whether an error means that the user may no longer see the rows, or that there are none. */
