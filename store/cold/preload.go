@@ -115,17 +115,13 @@ func (r *Reader) preloadOwner(ctx context.Context, v *store.View, o table.Owner)
 		if err != nil {
 			return err
 		}
-		blocks := (f.NumRows() + int64(f.rows) - 1) / int64(f.rows)
-		size := blocks * f.blockSize()
-		if size > budget {
+		// Of several blocks, the statement may need only one, and we can't tell which.
+		size := f.blockSize()
+		if f.NumRows() > int64(f.rows) || size > budget {
 			continue
 		}
 		budget -= size
-		numbers := make([]uint32, blocks)
-		for i := range numbers {
-			numbers[i] = uint32(i)
-		}
-		err = r.readClaimed(ctx, f, key, numbers, map[uint32]*block{}, map[uint32]<-chan struct{}{})
+		err = r.readClaimed(ctx, f, key, []uint32{0}, map[uint32]*block{}, map[uint32]<-chan struct{}{})
 		if err != nil {
 			return err
 		}

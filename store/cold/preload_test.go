@@ -134,3 +134,30 @@ func TestPreload_readsNoRowsThatTheCacheCannotKeep(t *testing.T) {
 		t.Errorf("read %d rows from files, want %d", read, len(owners))
 	}
 }
+
+// Reading whole segments for one row of each would push everything else out of the cache.
+func TestPreload_readsNoMoreRowsOfALargerSegmentThanAFetch(t *testing.T) {
+	t.Parallel()
+	rowsRead := func(preload bool) int64 {
+		f := newFixture(t, 32<<20)
+		var owners []table.Owner
+		for i := range 4 {
+			u := ident.UserID(fmt.Sprint("user", i))
+			for id := range 600 {
+				f.write(u, id, row.Insert)
+			}
+			f.flushOf(u, func(int, bool) bool { return true })()
+			owners = append(owners, table.Owner{Part: f.table.Part, User: u})
+		}
+		if preload {
+			f.table.Cold = f.reader.ForOwners(owners)
+		}
+		for i := range owners {
+			f.must(f.readOwner(owners, i))
+		}
+		return f.reader.Figures().RowsRead
+	}
+	if got, want := rowsRead(true), rowsRead(false); got != want {
+		t.Errorf("read %d rows from files, want %d as without preloading", got, want)
+	}
+}
