@@ -79,6 +79,30 @@ test("a user behind a proxy with a prefix", async (t) => {
   });
 });
 
+test("a page that redirects does not undo a newer navigation", async (t) => {
+  const server = await chatServer(t);
+  const page = await openConsole(t, server.url);
+  await cell(page, "of alice").waitFor();
+  const target = "#/tables/app.notes/schema";
+  for (const redirecting of ["#/", "#/tables"]) {
+    for (const eventIsLate of [false, true]) {
+      const reached = await page.evaluate(async ([from, to, late]) => {
+        const report = () => dispatchEvent(new Event("hashchange"));
+        history.pushState(null, "", from);
+        report();
+        await Promise.resolve(); // the page has rendered, and redirects after the next paint
+        history.pushState(null, "", to);
+        if (!late) report();
+        for (let i = 0; i < 3; i++) await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
+        report();
+        return location.hash;
+      }, [redirecting, target, eventIsLate]);
+      assert.equal(reached, target, `from ${redirecting}, late event: ${eventIsLate}`);
+      await see(page, "Policies");
+    }
+  }
+});
+
 test("a monitor sees operations and no data", async (t) => {
   const server = await chatServer(t);
   const [{ api_key: key }] = await server.rows("CREATE USER 'watcher' WITH API KEY ROLE monitor");

@@ -60,14 +60,16 @@ export function selectOwner(owner: Owner): void {
   location.hash = format({ path: route.value.path, query: withOwner(route.value.query, owner) });
 }
 
+/** The location changes before `hashchange` reports it. A navigation in between wins over `next`. */
 function replace(next: Route): void {
+  if (format(parse()) !== format(route.value)) return;
   history.replaceState(null, "", format(next));
   route.set(next);
 }
 
-/** Goes to a page without adding an entry to the browser's history. */
-export function redirect(path: string[]): void {
-  replace({ path, query: route.value.query });
+/** Goes from one page to another without an entry in the browser's history, unless the user has already left. */
+export function redirect(from: string[], to: string[]): void {
+  if (route.value.path.join("/") === from.join("/")) replace({ path: to, query: route.value.query });
 }
 
 /** Sets a parameter of the current page, or removes it if the value is empty. */

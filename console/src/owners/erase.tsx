@@ -4,7 +4,7 @@ import { saveFile } from "../lib/download";
 import { formatNumber } from "../lib/format";
 import { waitForJob, type Progress } from "../lib/jobs";
 import { select, useLoad, useRows } from "../lib/load";
-import { redirect, route } from "../lib/router";
+import { redirect } from "../lib/router";
 import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
 import { ActionDialog } from "../ui/action";
@@ -38,7 +38,7 @@ export function EraseDialog({ id, countable }: { id: string; countable: boolean 
     if (id === session().user.id) return (await session().db.query(sql)).message;
     const [erasure] = await select<{ id: string; job_id: string }>(sql);
     // From now on, the user's page could show only errors and old numbers.
-    if (route.value.path.join("/") === `owners/users/${id}`) redirect(["owners", "erasures"]);
+    redirect(["owners", "users", id], ["owners", "erasures"]);
     await waitForJob(erasure!.job_id, progress);
     return <ReceiptDialog id={erasure!.id} />;
   };

@@ -103,9 +103,9 @@ function Home(): JSX.Element {
   const state = sessionState.value;
   const role = state.status === "signed in" && state.user.role;
   useEffect(() => {
-    if (role === "monitor") redirect(["operations"]);
+    if (role === "monitor") redirect([], ["operations"]);
     else if (catalog.data) {
-      redirect([role === "dba" && catalog.data.every(({ kind }) => kind === "SYSTEM") ? "start" : "tables"]);
+      redirect([], [role === "dba" && catalog.data.every(({ kind }) => kind === "SYSTEM") ? "start" : "tables"]);
     }
   }, [catalog.data]);
   return <Await loaded={catalog}>{() => null}</Await>;

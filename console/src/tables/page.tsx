@@ -17,7 +17,7 @@ export function TablesPage({ path: [id, tab = "rows"], owner }: { path: string[]
   const table = tables?.find((candidate) => candidate.id === id);
   useEffect(() => {
     const first = tables?.find((candidate) => !listsFiles(candidate)) ?? tables?.[0];
-    if (id === undefined && first) redirect(["tables", first.id]);
+    if (id === undefined && first) redirect(["tables"], ["tables", first.id]);
   });
   if (!tables?.length) {
     return (
