@@ -102,8 +102,10 @@ func command(args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return serve(app.Options{Config: loaded, Build: build, Dev: *dev, Stderr: stderr,
-		Reread: func() (*config.Loaded, error) { return load(*file) }})
+	return withProfile(func() error {
+		return serve(app.Options{Config: loaded, Build: build, Dev: *dev, Stderr: stderr,
+			Reread: func() (*config.Loaded, error) { return load(*file) }})
+	})
 }
 
 func usage(flags *flag.FlagSet) {

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime/pprof"
+)
+
+// profileVariable names a folder for a profile of the server's processor time.
+const profileVariable = "KALAM_CPU_PROFILES"
+
+// withProfile calls f. If profileVariable is set, it records a profile of the call in a new file.
+func withProfile(f func() error) error {
+	dir := os.Getenv(profileVariable)
+	if dir == "" {
+		return f()
+	}
+	file, err := os.CreateTemp(dir, "cpu-*.pprof")
+	if err != nil {
+		return fmt.Errorf("%s must name an existing, writable folder: %w", profileVariable, err)
+	}
+	if err := pprof.StartCPUProfile(file); err != nil {
+		return errors.Join(err, file.Close())
+	}
+	err = f()
+	pprof.StopCPUProfile()
+	return errors.Join(err, file.Close())
+}
