@@ -12,8 +12,12 @@ TAGS := disable_grpc_modules
 # Building takes a quarter less time without debug information, which the linker would drop, and
 # with fewer garbage collections. Through -toolexec, that setting does not reach the tests.
 COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
+# With PGO=yes, the compiler optimises what this profile shows to be hot. Compiling then takes
+# longer and shares nothing with other builds, so it is the default only for make dist.
+PROFILE := packaging/cpu.pgo
+export PGO ?= $(if $(filter dist,$(MAKECMDGOALS)),yes,no)
 export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) -gcflags=all=-dwarf=false \
-    '-toolexec=$(COLLECT_LESS)'
+    '-toolexec=$(COLLECT_LESS)' $(if $(filter yes,$(PGO)),'-pgo=$(CURDIR)/$(PROFILE)')
 
 PKGS      := $(MODULES:%=./%/...)
 BIN       := bin
@@ -63,7 +67,7 @@ help: ## list the targets
 run: build ## build and start the server; its data is in bin/data
 	@exec $(BIN)/kalamdb-server
 
-build: ## build bin/kalamdb-server and bin/kalam
+build: ## build bin/kalamdb-server and bin/kalam; PGO=yes optimises them like the packages
 	$(GOBUILD) -o $(BIN)/kalamdb-server ./server/cmd/kalamdb-server
 	$(GOBUILD) -o $(BIN)/kalam ./cli/cmd/kalam
 
@@ -306,6 +310,15 @@ BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|roo
 bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 25 minutes in which nothing else may run
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -only '$(BENCH_DOCS)' -table > $(BIN)/benchmarks-full.md
 	mv $(BIN)/benchmarks-full.md docs/benchmarks-full.md
+
+# A profile records the path of its program, so the server runs from a temporary folder.
+PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$
+.PHONY: profile
+profile: build ## record the profile that guides the compiler, from the benchmarks (12 minutes; needs sysbench and MariaDB)
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; cp $(BIN)/kalamdb-server $$dir; \
+	KALAM_CPU_PROFILES=$$dir go run ./tests/bench -bin $$dir/kalamdb-server -time 3s -million 100000 \
+	    -only '$(PROFILED)' > /dev/null; \
+	go tool pprof -proto -output $(PROFILE) $$(find $$dir -name '*.pprof' -size +0)
 
 demo: build ## load real messages into a server of its own, with a live query running
 	@go run ./tests/demo/cmd/kalamdb-demo -bin $(BIN)/kalamdb-server
