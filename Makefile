@@ -114,21 +114,21 @@ test-packages: ## run the tests with archives, other languages, browsers and out
 	@$(MAKE) test-deployment
 	@$(MAKE) test-clients
 
-test-deployment: ## the part of test-packages with archives and outside programs
+test-deployment: ## the part of test-packages with archives, outside programs, Python and Rust
 	@.ci/suite "Go tests with outside programs" "" $(MAKE) go-packages
 	@.ci/suite "a real S3 server" "" $(MAKE) s3
 	@.ci/suite "go get and go install" "" $(MAKE) test-release
 	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
 	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
+	@.ci/suite "Python client" python3 $(MAKE) python
 	@.ci/suite "Rust client" cargo $(MAKE) official
 	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
 
-test-clients: ## the part of test-packages with our clients, database drivers and browsers
+test-clients: ## the part of test-packages with the TypeScript client, database drivers and browsers
 	@.ci/suite "TypeScript client" npm $(MAKE) sdk
 	@.ci/suite "web console in a browser" "npm chromium" $(MAKE) test-console
 	@.ci/suite "example apps in a browser" "npm chromium" $(MAKE) example
 	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
-	@.ci/suite "Python client" python3 $(MAKE) python
 	@.ci/suite "MySQL drivers, ORMs and tools" "" $(MAKE) mysql-clients
 
 go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
