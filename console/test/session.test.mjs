@@ -101,6 +101,19 @@ test("a page that redirects does not undo a newer navigation", async (t) => {
       await see(page, "Policies");
     }
   }
+
+  await t.test("and still redirects if that navigation leads to the same page", async () => {
+    await page.evaluate(async () => {
+      const report = () => dispatchEvent(new Event("hashchange"));
+      history.pushState(null, "", "#/");
+      report();
+      await Promise.resolve();
+      history.pushState(null, "", "#/?user=bob");
+      for (let i = 0; i < 3; i++) await new Promise((painted) => requestAnimationFrame(() => setTimeout(painted)));
+      report();
+    });
+    await cell(page, "of bob").waitFor();
+  });
 });
 
 test("a monitor sees operations and no data", async (t) => {

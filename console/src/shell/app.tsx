@@ -107,7 +107,7 @@ function Home(): JSX.Element {
     else if (catalog.data) {
       redirect([], [role === "dba" && catalog.data.every(({ kind }) => kind === "SYSTEM") ? "start" : "tables"]);
     }
-  }, [catalog.data]);
+  });
   return <Await loaded={catalog}>{() => null}</Await>;
 }
 
