@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"os"
@@ -20,10 +21,11 @@ func withProfile(f func() error) error {
 	if err != nil {
 		return fmt.Errorf("%s must name an existing, writable folder: %w", profileVariable, err)
 	}
-	if err := pprof.StartCPUProfile(file); err != nil {
+	w := bufio.NewWriter(file) // pprof ignores write errors, and Flush returns the first one
+	if err := pprof.StartCPUProfile(w); err != nil {
 		return errors.Join(err, file.Close())
 	}
 	err = f()
 	pprof.StopCPUProfile()
-	return errors.Join(err, file.Close())
+	return errors.Join(err, w.Flush(), file.Close())
 }
