@@ -16,6 +16,7 @@ COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
 # longer and shares nothing with other builds, so it is the default only for make dist.
 PROFILE := packaging/cpu.pgo
 export PGO ?= $(if $(filter dist,$(MAKECMDGOALS)),yes,no)
+$(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
 export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) -gcflags=all=-dwarf=false \
     '-toolexec=$(COLLECT_LESS)' $(if $(filter yes,$(PGO)),'-pgo=$(CURDIR)/$(PROFILE)')
 
@@ -315,6 +316,8 @@ bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes
 PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$
 .PHONY: profile
 profile: build ## record the profile that guides the compiler, from the benchmarks (12 minutes; needs sysbench and MariaDB)
+	@for program in sysbench mariadbd; do PATH="$$PATH:/usr/sbin" command -v $$program > /dev/null || \
+	    { echo "install $$program: without it, the profile would leave out some benchmarks"; exit 1; }; done
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; cp $(BIN)/kalamdb-server $$dir; \
 	KALAM_CPU_PROFILES=$$dir go run ./tests/bench -bin $$dir/kalamdb-server -time 3s -million 100000 \
 	    -only '$(PROFILED)' > /dev/null; \
