@@ -42,8 +42,9 @@ func (m *Machine) readable(barrier command.Version) error {
 	if barrier <= m.reads {
 		return nil
 	}
-	return fault.New(fault.Unsupported, "the cluster uses command format %d, but this release "+
-		"reads formats up to %d; upgrade this node", barrier, m.reads)
+	return fault.New(fault.Unsupported, "the data uses features of a newer release (command "+
+		"format %d, but this release reads formats up to %d); upgrade this node, or restore a "+
+		"backup from before the upgrade into an empty data directory", barrier, m.reads)
 }
 
 // Limit has the machine read commands up to v only, as a build from before does. It is

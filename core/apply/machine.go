@@ -118,7 +118,7 @@ const (
 
 // Open loads the state of all shards and makes what a new store lacks.
 func Open(db *store.DB) (*Machine, error) {
-	m := &Machine{db: db, reads: command.Supported}
+	m := &Machine{db: db, reads: command.MaxVersion()}
 	for id := ident.SystemShard; id <= keyspace.SharedShard(db.Shards()); id++ {
 		part, err := db.CreatePartition(keyspace.Shard(id))
 		if err != nil {

@@ -132,21 +132,21 @@ func TestBarrier(t *testing.T) {
 		_, err := x.m.Apply(new(store.Batch), v, []*command.Command{c})
 		return err
 	}
-	x.must(raise(command.Supported))
-	if got := x.m.CommandVersion(); got != command.Supported {
+	x.must(raise(command.MaxVersion()))
+	if got := x.m.CommandVersion(); got != command.MaxVersion() {
 		t.Fatalf("the barrier is %d", got)
 	}
 	x.must(raise(1))
-	if got := x.m.CommandVersion(); got != command.Supported {
+	if got := x.m.CommandVersion(); got != command.MaxVersion() {
 		t.Fatalf("the barrier went down to %d", got)
 	}
-	if err := raise(command.Supported + 1); !fault.Is(err, fault.Unsupported) {
+	if err := raise(command.MaxVersion() + 1); !fault.Is(err, fault.Unsupported) {
 		t.Fatalf("a barrier above what is read gave %v", err)
 	}
 	part, err := x.m.Partition(ident.SystemShard)
 	x.must(err)
 	b := new(store.Batch)
-	b.Put(part, []byte("v"), []byte{byte(command.Supported) + 1})
+	b.Put(part, []byte("v"), []byte{byte(command.MaxVersion()) + 1})
 	x.must(x.db.Commit(b, true))
 	if _, err := apply.Open(x.db); !fault.Is(err, fault.Unsupported) {
 		t.Fatalf("the data of a newer build gave %v", err)

@@ -296,7 +296,7 @@ func TestParse_Versions(t *testing.T) {
 			t.Errorf("format %d is read as %+v, %v", format, got, err)
 		}
 	}
-	b := []byte{byte(command.Supported) + 1, 'w', 'h', 'a', 't'}
+	b := []byte{byte(command.MaxVersion()) + 1, 'w', 'h', 'a', 't'}
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 	if _, err := command.Parse(b); !fault.Is(err, fault.Unsupported) {
 		t.Errorf("a newer command gave %v", err)

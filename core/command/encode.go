@@ -134,7 +134,7 @@ func Parse(b []byte) (*Command, error) {
 	if crc32.Checksum(body, castagnoli) != sum {
 		return nil, fault.New(fault.Corruption, "a command has the wrong checksum")
 	}
-	if v := Version(b[0]); v > Supported {
+	if v := Version(b[0]); v > MaxVersion() {
 		return nil, errNewer(v)
 	}
 	r := &reader{b: body[1:], format: Version(b[0])}

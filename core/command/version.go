@@ -23,10 +23,15 @@ const (
 	unentered Version = 7 // nothing of journals
 	unplaced  Version = 8 // no places, forgets no keys
 
-	// Newest is the newest layout of commands in release 0.2. See Supported.
+	// Newest is the newest layout of commands in release 0.2. See MaxVersion.
 	Newest Version = 9
-	// Supported is the newest format that this build reads, and the highest barrier it accepts.
+	// Supported is the newest format that release 0.3 reads.
+	//
+	// Deprecated: use [MaxVersion].
 	Supported = Release03
+	// Release04 is the barrier from which every node runs release 0.4 or later. It has the layout
+	// of Release03.
+	Release04 Version = 11
 	// Release03 is the barrier from which every node runs release 0.3 or later. Its layout adds
 	// numbered requests, Refer and Count, and it keeps out nodes that would ignore newer
 	// definitions.
@@ -40,6 +45,9 @@ const (
 	// this format.
 	First = unmarked
 )
+
+// MaxVersion returns the newest format that this build reads, and the highest barrier it accepts.
+func MaxVersion() Version { return Release04 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
@@ -80,5 +88,5 @@ func (barrier Version) Allow(c *Command) error {
 // errNewer is what Parse says of a whole command that a newer build has written.
 func errNewer(v Version) error {
 	return fault.New(fault.Unsupported, "a command has format %d, but this release supports only "+
-		"up to %d; upgrade this node so that it can continue", v, Supported)
+		"up to %d; upgrade this node so that it can continue", v, MaxVersion())
 }

@@ -279,7 +279,7 @@ func testClusterAuditsActsForOthers(t *testing.T) {
 	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
 	for id := range ns.open {
 		ns.until(id, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'",
-			fmt.Sprintf("[%d ]", command.Supported))
+			fmt.Sprintf("[%d ]", command.MaxVersion()))
 	}
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
 	for i := range users {

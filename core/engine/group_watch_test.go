@@ -303,7 +303,7 @@ func testClusterJoiningWaitsForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	ns.must(1, root, "CREATE GROUP 'g'; ALTER GROUP 'g' ADD MEMBER 'alice' ROLE admin")
 	ns.must(1, alice, "ALTER GROUP 'g' ADD MEMBER 'bob'; SHOW INVITES; SHOW OPEN GROUPS; SHOW BLOCKED USERS")

@@ -81,7 +81,7 @@ func testClusterIssuersWaitForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	_, err := ns.engine(1).Auth().Verify(t.Context(), p.Token("ana", nil))
 	if !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {

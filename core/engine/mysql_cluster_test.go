@@ -67,7 +67,7 @@ func testClusterMySQLWaitsForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	ns.must(1, root, "CREATE NAMESPACE app")
 	c := connectMySQL(t, ns.engine(1), root)

@@ -104,7 +104,7 @@ func testClusterNumberedWaitsForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY); INSERT INTO app.t VALUES (0)")
 	send := func(number int, want fault.Code) {

@@ -290,7 +290,7 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Cluster != nil {
 		c := *o.Cluster
-		c.Reads, c.Replicas = cmp.Or(c.Reads, command.Supported), cmp.Or(c.Replicas, usualReplicas)
+		c.Reads, c.Replicas = cmp.Or(c.Reads, command.MaxVersion()), cmp.Or(c.Replicas, usualReplicas)
 		o.Cluster = &c
 	}
 	return o

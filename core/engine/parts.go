@@ -39,6 +39,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/memberwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -260,7 +261,7 @@ func (e *Engine) endLogins(u ident.UserID, all bool) {
 
 // openNodes makes what has work on a shard done by the node that leads it, and what writes to
 // all of them.
-func (e *Engine) openNodes(context.Context) error {
+func (e *Engine) openNodes(ctx context.Context) (err error) {
 	o := remote.Options{Log: e.log, Logger: e.opts.Logger}
 	if c := e.opts.Cluster; c != nil {
 		o.Wire, o.Patience, o.Term, o.Holders = c.Calls, c.QuorumTimeout, e.self.Duty.Term, e.Holders
@@ -277,6 +278,8 @@ func (e *Engine) openNodes(context.Context) error {
 	e.tables.Log = replica.Roomy(e.log, e.room.Admit)
 	if e.InCluster() {
 		e.tables.Log = remote.Fencing(e.nodes, e.tables.Log, e.log)
+	} else if e.tables.Log, err = upgrade.Protect(ctx, e.tables, e.machine); err != nil {
+		return err
 	}
 	e.gen = clock.NewGenerator(e.opts.Now, uint16(e.self.Node), e.clock.Now())
 	e.audit = audit.New(audit.Parts{
@@ -297,6 +300,9 @@ func (e *Engine) upgraded() bool { return e.hasBarrier(command.Spread) }
 
 // upgradedTo03 is upgraded for release 0.3.
 func (e *Engine) upgradedTo03() bool { return e.hasBarrier(command.Release03) }
+
+// upgradedTo04 is upgraded for release 0.4.
+func (e *Engine) upgradedTo04() bool { return e.hasBarrier(command.Release04) }
 
 func (e *Engine) hasBarrier(v command.Version) bool {
 	if !e.InCluster() || e.machine.CommandVersion() >= v {
@@ -460,7 +466,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		UserGroups: e.groups, UsersCreate: e.opts.UserGroups, MakeFiles: e.makeFiles,
 		Signup:   e.opts.Signup.Enabled,
 		Attached: e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
-		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows,
+		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
 		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{

@@ -158,7 +158,7 @@ func testClusterReadOnlyWaitsForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	const create = "CREATE USER 'bot' WITH API KEY READ ONLY ROLE user"
 	for sql, id := range map[string]engine.Identity{create: root, "SELECT 1": asReadOnly(root)} {

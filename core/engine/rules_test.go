@@ -41,7 +41,7 @@ func testClusterRulesWaitForUpgrade(t *testing.T) {
 	ns.start(1, ns.list, false)
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
 	rules := []string{"REVOKE ALL ON app.t FROM user", "GRANT ALL ON app.t TO reader", "CREATE POLICY p ON app.t CHECK (id > 0)"}

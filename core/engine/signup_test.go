@@ -109,7 +109,7 @@ func testClusterSignUpWaitsForUpgrade(t *testing.T) {
 	ns.until(1, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'", fmt.Sprintf("[%d ]", reads))
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	signUp := func() error {
 		_, _, err := ns.engine(1).Signup().SignUp(t.Context(), "", "ana", "long enough", "")

@@ -59,15 +59,15 @@ func testClusterRollingUpgrade(t *testing.T) {
 		t.Helper()
 		return ns.must(1, root, "CHECK TABLE app.t")
 	}
-	become(1, command.Supported)
-	become(2, command.Supported)
+	become(1, command.MaxVersion())
+	become(2, command.MaxVersion())
 	become(2, old)
 	testkit.Eventually(t, time.Minute, "replicas are not compared in the middle of an upgrade",
 		func() bool { return strings.Contains(compared(), "run CLUSTER UPGRADE") })
-	become(2, command.Supported)
+	become(2, command.MaxVersion())
 	ns.must(1, root, "CLUSTER UPGRADE")
 	barrier(fmt.Sprint(old)) // node 3 reads no more
-	become(3, command.Supported)
+	become(3, command.MaxVersion())
 	ns.stop(2)
 	ns.until(1, root, "SELECT node FROM system.nodes WHERE NOT answers", "[2 ]")
 	if _, err := ns.ask(1, root, "CLUSTER UPGRADE"); !fault.Is(err, fault.ForwardFailed) {
@@ -75,7 +75,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 	}
 	ns.start(2, ns.list, false)
 	ns.must(1, root, "CLUSTER UPGRADE")
-	barrier(fmt.Sprint(command.Supported))
+	barrier(fmt.Sprint(command.MaxVersion()))
 	testkit.Eventually(t, time.Minute, "replicas are compared after an upgrade", func() bool {
 		got := compared()
 		return strings.Contains(got, "replicas") && strings.Count(got, " ok ") == strings.Count(got, "shared.app.t")
@@ -107,7 +107,7 @@ func testClusterNewFeaturesWaitForUpgrade(t *testing.T) {
 	ns.until(1, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'", "[7 ]")
 	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 	ns.stop(1)
-	reads = command.Supported
+	reads = command.MaxVersion()
 	ns.start(1, ns.list, false)
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(1, root, "CREATE USER 'bob' WITH PASSWORD 'a password' ROLE user")

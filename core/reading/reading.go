@@ -50,7 +50,11 @@ func New(p Parts) *Reader {
 
 // alone reports whether no other node proposes to a log.
 func alone(log replica.Log) bool {
-	if l, ok := log.(interface{ Below() replica.Log }); ok {
+	for {
+		l, ok := log.(interface{ Below() replica.Log })
+		if !ok {
+			break
+		}
 		log = l.Below()
 	}
 	_, ok := log.(*replica.Local)

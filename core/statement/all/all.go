@@ -128,6 +128,8 @@ type Parts struct {
 	Upgraded func() bool
 	// UpgradedTo03 is Upgraded for release 0.3.
 	UpgradedTo03 func() bool
+	// UpgradedTo04 is Upgraded for release 0.4.
+	UpgradedTo04 func() bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // nil for none
@@ -157,7 +159,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Tables: p.Tables, Reader: reader, Catalog: p.Catalog, Checks: p.SQL, Storages: p.Storages,
 		Jobs: p.Jobs, Hub: p.Hub, Gen: p.Gen, Now: p.Now, FollowFlows: p.followFlows,
 		BackedUp: p.backedUp,
-		Upgraded: p.Upgraded, UpgradedTo03: p.UpgradedTo03,
+		Upgraded: p.Upgraded, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
 		Indexing: indexing.New(indexing.Parts{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold,
 		}),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 )
@@ -14,12 +15,7 @@ import (
 // files. A start does neither.
 func (p *nodes) upgradeAll(ctx context.Context, _ *statement.Call) (string, error) {
 	if p.Members == nil {
-		f, err := p.upgradeStore()
-		if err == nil && f.Before == f.After {
-			return "nothing to do: the store already has the newest format of this release", nil
-		}
-		return fmt.Sprintf("the store now has format %d instead of %d; earlier releases can no "+
-			"longer open it", f.After, f.Before), err
+		return p.upgradeStandalone(ctx)
 	}
 	commands, err := p.upgradeCommands(ctx)
 	if err != nil {
@@ -27,6 +23,19 @@ func (p *nodes) upgradeAll(ctx context.Context, _ *statement.Call) (string, erro
 	}
 	stores, err := p.upgradeStores(ctx)
 	return commands + "; " + stores, err
+}
+
+func (p *nodes) upgradeStandalone(ctx context.Context) (string, error) {
+	before := p.Machine.CommandVersion()
+	if err := p.Raise(ctx, command.MaxVersion()); err != nil {
+		return "", err
+	}
+	f, err := p.upgradeStore()
+	if err == nil && f.Before == f.After && before == command.MaxVersion() {
+		return "nothing to do: the store already has the newest format of this release", nil
+	}
+	return "the store now has the newest format of this release; earlier releases can no longer " +
+		"open it", err
 }
 
 // upgradeCommands allows the commands that all nodes read now. Nodes that read less can't

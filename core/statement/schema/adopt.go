@@ -105,18 +105,7 @@ func (s *steps) free(a *Adoption) error {
 		if _, err := cat.Table(t.Namespace, string(t.Name)); err == nil {
 			return fault.New(fault.AlreadyExists, "table %s already exists", t.FullName())
 		}
-		if err := upgrade.Gate(s.Upgraded).RequireForTable(nil, t); err != nil {
-			return err
-		}
-		if err := upgrade.Gate(s.UpgradedTo03).RequireForKeys(t); err != nil {
-			return err
-		}
-		if t.Rules != nil {
-			if err := upgrade.Gate(s.UpgradedTo03).Require("grants and policies"); err != nil {
-				return err
-			}
-		}
-		if err := upgrade.Gate(s.UpgradedTo03).RequireForReaders(t); err != nil {
+		if err := s.requireRelease(nil, t); err != nil {
 			return err
 		}
 	}

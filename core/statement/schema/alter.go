@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -86,13 +85,10 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	if err := s.Storages.Exists(next.Storage); err != nil {
 		return "", nil, err
 	}
-	if err := upgrade.Gate(s.Upgraded).RequireForTable(t, next); err != nil {
+	if err := s.requireRelease(t, next); err != nil {
 		return "", nil, err
 	}
 	if err := s.admitChecks(ctx, next); err != nil {
-		return "", nil, err
-	}
-	if err := upgrade.Gate(s.UpgradedTo03).RequireForReaders(next); err != nil {
 		return "", nil, err
 	}
 	if next == t {
@@ -118,12 +114,8 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		nil, s.alter(ctx, t, next)
 }
 
-// admitColumns refuses new columns and indexes that older nodes would misread, and expressions of
-// columns that can't be evaluated.
+// admitColumns refuses expressions of columns that can't be evaluated.
 func (s *steps) admitColumns(ctx context.Context, t, next *ddl.Table) error {
-	if err := upgrade.Gate(s.UpgradedTo03).RequireForColumns(next); err != nil {
-		return err
-	}
 	hasFormula := slices.ContainsFunc(next.Columns, func(c ddl.Column) bool {
 		return c.Generated != nil || c.Default != nil && c.Default.Func == ddl.FuncExpression
 	})

@@ -34,9 +34,6 @@ func (s *steps) checkForeignKeys(c *statement.Call, before, next *ddl.Table) err
 	if next == before {
 		return nil
 	}
-	if err := upgrade.Gate(s.UpgradedTo03).RequireForKeys(next); err != nil {
-		return err
-	}
 	if before != nil {
 		if before.Namespace != next.Namespace &&
 			(len(next.ForeignKeys) > 0 || len(s.childrenOf(before)) > 0) {

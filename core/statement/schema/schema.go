@@ -56,6 +56,8 @@ type Parts struct {
 	Upgraded func() bool
 	// UpgradedTo03 is Upgraded for release 0.3.
 	UpgradedTo03 func() bool
+	// UpgradedTo04 is Upgraded for release 0.4.
+	UpgradedTo04 func() bool
 }
 
 // Schema changes the catalogue. It is safe for concurrent use.

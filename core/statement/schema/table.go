@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/cold"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -51,16 +50,10 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}
-	if err := upgrade.Gate(s.Upgraded).RequireForTable(nil, t); err != nil {
-		return "", err
-	}
-	if err := upgrade.Gate(s.UpgradedTo03).RequireForReaders(t); err != nil {
+	if err := s.requireRelease(nil, t); err != nil {
 		return "", err
 	}
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
-		return "", err
-	}
-	if err := upgrade.Gate(s.UpgradedTo03).RequireForColumns(t); err != nil {
 		return "", err
 	}
 	if err := s.Checks.CompileChecks(ctx, t); err != nil {

@@ -1,0 +1,123 @@
+package upgrade
+
+import (
+	"encoding/json"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
+
+// documentRule finds the barrier that the documents of one stored system table need.
+type documentRule struct {
+	table *catalog.Kept
+	// highest is the highest result of needs. From that barrier on, documents are not decoded.
+	highest command.Version
+	needs   func(decode func(doc any) error) (command.Version, error)
+}
+
+// documentRules lists the definitions that an earlier release would ignore, or would damage by
+// storing them again without the fields that it lacks. Tables with many documents come last.
+var documentRules = []documentRule{
+	byContent(catalog.KeptTables, command.MaxVersion(), tableNeeds),
+	byContent(catalog.KeptNamespaces, command.Release03, namespaceNeeds),
+	byContent(catalog.KeptFlows, command.Release03, flowNeeds),
+	byContent(catalog.KeptTopics, command.Release03, topicNeeds),
+	always(catalog.KeptProcedures, command.Release03),
+	always(catalog.KeptInvites, command.Release03),
+	always(catalog.KeptBlocks, command.Release03),
+	always(catalog.KeptDirectGroups, command.Release03),
+	always(catalog.KeptOpenGroups, command.Release03),
+	always(catalog.KeptGroups, Release02),
+	always(catalog.KeptContents, Release02),
+	always(catalog.KeptErasures, Release02),
+	byContent(catalog.KeptUsers, command.Release03, accountNeeds),
+}
+
+func ruleFor(id ident.TableID) *documentRule {
+	if id >= catalog.FirstTableID {
+		return nil
+	}
+	for i := range documentRules {
+		if documentRules[i].table.Table().ID == id {
+			return &documentRules[i]
+		}
+	}
+	return nil
+}
+
+func always(table *catalog.Kept, v command.Version) documentRule {
+	return documentRule{table, v, func(func(any) error) (command.Version, error) { return v, nil }}
+}
+
+func byContent[T any](
+	table *catalog.Kept, highest command.Version, needs func(*T) command.Version,
+) documentRule {
+	return documentRule{table, highest, func(decode func(any) error) (command.Version, error) {
+		var doc T
+		if err := decode(&doc); err != nil {
+			return 0, err
+		}
+		return needs(&doc), nil
+	}}
+}
+
+func tableNeeds(t *ddl.Table) (v command.Version) {
+	for _, feature := range TableFeatures(t) {
+		v = max(v, feature.Since)
+	}
+	if t.Rewrite != nil && t.Rewrite.Target != nil {
+		v = max(v, tableNeeds(t.Rewrite.Target))
+	}
+	return v
+}
+
+func namespaceNeeds(n *ddl.Namespace) command.Version {
+	if len(n.Views) > 0 || n.MySQL() {
+		return command.Release03
+	}
+	return 0
+}
+
+func accountNeeds(u *ddl.User) command.Version {
+	switch {
+	case u.ReadOnly || u.Issuer != "" || u.EmailVerified || u.Reused != 0:
+		return command.Release03
+	case u.APIKey != "" || u.Role == ident.RoleMonitor:
+		return Release02
+	}
+	return 0
+}
+
+// storedFlow and storedTopic are the parts of these documents that matter here; see
+// docs/format/flows.md and topics.md.
+type (
+	storedFlow struct {
+		State json.RawMessage `json:"state"` // present if the flow uses features of release 0.3
+	}
+	storedTopic struct {
+		ByOwner bool `json:"by_owner"`
+		Sources []struct {
+			ByService bool `json:"by_service"`
+		} `json:"sources"`
+	}
+)
+
+func flowNeeds(f *storedFlow) command.Version {
+	if f.State != nil {
+		return command.Release03
+	}
+	return Release02
+}
+
+func topicNeeds(t *storedTopic) command.Version {
+	isNew := t.ByOwner
+	for _, source := range t.Sources {
+		isNew = isNew || source.ByService
+	}
+	if isNew {
+		return command.Release03
+	}
+	return Release02
+}

@@ -1,0 +1,135 @@
+package upgrade_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/backend"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+func TestMain(m *testing.M) {
+	passwordcost.LowerForTests()
+	os.Exit(m.Run())
+}
+
+func newServer(t *testing.T) *enginetest.Fixture {
+	t.Helper()
+	f := enginetest.New(t, t.TempDir(), engine.Options{Shards: 2})
+	f.Run(enginetest.Root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, s VARCHAR(9))")
+	return f
+}
+
+// takeBarrier closes the server and returns its barrier. It removes it from the store, which is
+// then as a single server of release 0.3 leaves it.
+func takeBarrier(t *testing.T, f *enginetest.Fixture) command.Version {
+	t.Helper()
+	f.Close()
+	s, err := backend.Open(f.Dir, backend.Options{Engine: backend.Pebble})
+	if err != nil {
+		t.Fatal(err)
+	}
+	barrier, err := apply.StoredBarrier(s.DB)
+	part, _ := s.Partition(keyspace.Shard(ident.SystemShard))
+	var b store.Batch
+	b.Delete(part, []byte("v"))
+	if err := errors.Join(err, s.Commit(&b, true), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return barrier
+}
+
+func TestProtect_definitions(t *testing.T) {
+	for want, statements := range map[command.Version][]string{
+		command.First: {
+			"ALTER TABLE app.t ADD n INT; CREATE UNIQUE INDEX x ON app.t (s); SELECT * FROM app.*.t",
+		},
+		upgrade.Release02: {
+			"ALTER TABLE app.t ADD at DATETIME(3)",
+			"CREATE GROUP 'room'",
+			"CREATE USER 'worker' WITH API KEY ROLE service",
+		},
+		command.Release03: {
+			"CREATE TABLE app.u (id INT PRIMARY KEY, s VARCHAR(9) COLLATE utf8mb4_0900_ai_ci ENFORCED UNIQUE)",
+			"CREATE TABLE app.u (id INT PRIMARY KEY, twice INT AS (id * 2))",
+			"CREATE TABLE app.u (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES app.t (id) ENFORCED)",
+			"CREATE INDEX x ON app.t (s DESC)",
+			"CREATE FULLTEXT INDEX x ON app.t (s)",
+			"ALTER TABLE app.t MODIFY s INT",
+			"RENAME TABLE app.t TO app.u",
+			"REVOKE INSERT ON app.t FROM user",
+			"CREATE VIEW app.v AS SELECT id FROM app.t",
+			"CREATE PROCEDURE app.p() DO (DELETE FROM app.t)",
+			"CREATE USER 'ana' WITH PASSWORD 'a password'; ALTER USER 'ana' SET READ ONLY",
+			"CREATE USER 'ana' WITH PASSWORD 'a password'; BLOCK USER 'ana'",
+		},
+	} {
+		for _, sql := range statements {
+			t.Run(sql, func(t *testing.T) {
+				t.Parallel()
+				f := newServer(t)
+				f.Run(enginetest.Root, sql)
+				if got := takeBarrier(t, f); got != want {
+					t.Errorf("the barrier after the statement is %d, want %d", got, want)
+				}
+				f.Open()
+				if got := takeBarrier(t, f); got != want {
+					t.Errorf("the barrier after a start is %d, want %d", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestProtect_rejectedStatementAllowsRollback(t *testing.T) {
+	t.Parallel()
+	f := newServer(t)
+	f.Fails(enginetest.Root, fault.TableNotFound, "CREATE VIEW app.v AS SELECT id FROM app.missing")
+	if got := takeBarrier(t, f); got != command.First {
+		t.Errorf("the barrier is %d, want %d", got, command.First)
+	}
+}
+
+func TestProtect_restore(t *testing.T) {
+	t.Parallel()
+	storage := fmt.Sprintf("CREATE STORAGE safe TYPE filesystem WITH (uri = '%s')", t.TempDir())
+	source, target := newServer(t), newServer(t)
+	source.Run(enginetest.Root, storage+"; CREATE INDEX x ON app.t (s DESC)")
+	runJob(source, "BACKUP NAMESPACE app TO STORAGE safe")
+	target.Run(enginetest.Root, storage)
+	runJob(target, "RESTORE NAMESPACE app AS copy FROM STORAGE safe")
+	if got := takeBarrier(t, target); got != command.Release03 {
+		t.Errorf("the barrier is %d, want %d", got, command.Release03)
+	}
+}
+
+func TestClusterUpgrade_singleServer(t *testing.T) {
+	t.Parallel()
+	f := newServer(t)
+	f.Run(enginetest.Root, "CLUSTER UPGRADE")
+	if got := takeBarrier(t, f); got != command.MaxVersion() {
+		t.Errorf("the barrier is %d, want %d", got, command.MaxVersion())
+	}
+}
+
+func runJob(f *enginetest.Fixture, sql string) {
+	f.T.Helper()
+	started := f.Run(enginetest.Root, sql)
+	column := slices.IndexFunc(started.Columns, func(c result.Column) bool { return c.Name == "job_id" })
+	if r := f.Run(enginetest.Root, "WAIT FOR JOB '"+started.Rows[0][column].Str()+"'").Rows[0]; r[2].Str() != "completed" {
+		f.T.Fatalf("%s: %v", sql, r)
+	}
+}

@@ -1,0 +1,29 @@
+package schema
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
+
+// requireRelease refuses the features that next adds to previous while the cluster may have nodes
+// that lack them. previous is nil for a new table.
+func (s *steps) requireRelease(previous, next *ddl.Table) error {
+	gates := map[command.Version]upgrade.Gate{
+		upgrade.Release02: s.Upgraded,
+		command.Release03: s.UpgradedTo03,
+		command.Release04: s.UpgradedTo04,
+	}
+	used := upgrade.TableFeatures(previous)
+	for _, feature := range upgrade.TableFeatures(next) {
+		if slices.Contains(used, feature) {
+			continue
+		}
+		if err := gates[feature.Since].Require(feature.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
