@@ -99,6 +99,12 @@ func (p *parser) restore() (Kind, Node, error) {
 			return 0, nil, err
 		}
 	}
+	if p.accept("WITH") {
+		if err := p.expect("DROPPED", "USERS"); err != nil {
+			return 0, nil, err
+		}
+		n.WithDroppedUsers = true
+	}
 	if p.accept("VERIFY") {
 		if err := p.expect("ONLY"); err != nil {
 			return 0, nil, err

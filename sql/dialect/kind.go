@@ -249,7 +249,8 @@ const (
 // What the forms of backups and restores share.
 const (
 	backupTo    = " TO STORAGE 'id' [PATH 'p'] [INCREMENTAL | CONTINUOUS]"
-	restoreFrom = " FROM STORAGE 'id' [PATH 'p'] [UNTIL 'timestamp'] [VERIFY ONLY]"
+	restoreFrom = " FROM STORAGE 'id' [PATH 'p'] [UNTIL 'timestamp'] [WITH DROPPED USERS] " +
+		"[VERIFY ONLY]"
 )
 
 var kinds = [kindEnd]KindInfo{

@@ -108,6 +108,8 @@ type Import struct {
 	FileIDs map[FileID]string
 	// Growth is what the import adds to the owner's usage. The steps' checks add to it.
 	Growth limit.Has
+	// Rounded counts the values that have more digits than their columns store.
+	Rounded int64
 	// Progress reports further rows, tables and files as done.
 	Progress func(rows int64, tables, files int) error
 }

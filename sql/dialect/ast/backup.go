@@ -36,6 +36,8 @@ type Restore struct {
 	Path       string // "" for the default
 	Until      time.Time
 	VerifyOnly bool
+	// WithDroppedUsers gives the data of dropped users to the accounts that have their ids now.
+	WithDroppedUsers bool
 }
 
 // Object returns the namespace, user or group to back up, or "" for the whole database.
