@@ -160,6 +160,9 @@ func (w *writer) assigned(old *storedRow) (_ []value.Value, err error) {
 			f.Regs[w.Table.First()+a.Column] = next[a.Column]
 		}
 	}
+	if w.replacesAuthor() {
+		return next, nil
+	}
 	if err := w.generate(next); err != nil {
 		return nil, err
 	}
@@ -179,8 +182,11 @@ func (w *writer) assigned(old *storedRow) (_ []value.Value, err error) {
 	if err := w.checkPolicies(ddl.UpdatePrivilege, old.vals, next); err != nil {
 		return nil, err
 	}
-	if w.x.Env.KeepsAuthors() && len(w.Set) == 1 && w.Set[0].Column == w.author {
-		return next, nil // a CHECK must not keep an erasure from replacing the author
-	}
 	return next, w.checkRow(next)
+}
+
+// replacesAuthor reports whether the server is replacing the id of an erased user. That is not an
+// edit: no other column changes, and no CHECK, policy or foreign key may prevent it.
+func (w *writer) replacesAuthor() bool {
+	return w.x.Env.KeepsAuthors() && len(w.Set) == 1 && w.Set[0].Column == w.author
 }

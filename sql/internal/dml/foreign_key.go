@@ -62,9 +62,7 @@ type relatedTable struct {
 func (w *writer) openKeys() error {
 	env := w.x.Env
 	links := env.Catalog.Links(w.def.ID)
-	// A key must not keep an erasure from replacing the author.
-	if links == nil || env.SkipsForeignKeys ||
-		env.KeepsAuthors() && len(w.Set) == 1 && w.Set[0].Column == w.author {
+	if links == nil || env.SkipsForeignKeys || w.replacesAuthor() {
 		return nil
 	}
 	w.links = links
