@@ -47,14 +47,23 @@ func (r *Rows) tables() (rows [][]value.Value, err error) {
 		row = append(row, tierValues(t)...)
 		rows = append(rows, append(row,
 			result.TextOrNull(t.Comment), result.Time(t.Created), result.TextOrNull(t.CreatedBy),
-			author(t), result.TextOrNull(t.Readers)))
+			columnName(t, t.AuthorColumn()), result.TextOrNull(t.Readers), retainPeriod(t),
+			columnName(t, t.RetainColumn())))
 		return nil
 	})
 	return rows, err
 }
 
-func author(t *ddl.Table) value.Value {
-	if i := t.AuthorColumn(); i >= 0 {
+func retainPeriod(t *ddl.Table) value.Value {
+	if t.Retain == 0 {
+		return value.NullValue
+	}
+	return result.Text(ddl.FormatTTL(t.Retain))
+}
+
+// columnName returns the name of the column at position i, or NULL for -1.
+func columnName(t *ddl.Table, i int) value.Value {
+	if i >= 0 {
 		return result.Text(t.Columns[i].Name)
 	}
 	return value.NullValue

@@ -435,7 +435,9 @@ var systemTables = []*ddl.Table{
 		columnDef{"created_at", value.Timestamp, "when it was created"},
 		columnDef{"created_by", value.Text, "user who created it"},
 		columnDef{"author", value.Text, "column that records who inserted each row"},
-		columnDef{"readers", value.Text, "users, if every user may read the other users' rows"}),
+		columnDef{"readers", value.Text, "users, if every user may read the other users' rows"},
+		columnDef{"retain", value.Text, "age at which rows are deleted; NULL if they never expire"},
+		columnDef{"retain_by", value.Text, "column from which a row's age is counted"}),
 	systemTable(system.TopicLetters, "Messages that reached the delivery limit without being "+
 		"acknowledged by a consumer group. Use RETRY TOPIC to deliver them again. Visible to the roles "+
 		"service and dba.", 4,

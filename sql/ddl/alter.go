@@ -62,6 +62,9 @@ type SetOptions struct {
 	UserStorage      *bool
 	Flush            *FlushPolicy
 	DeletedRetention *time.Duration
+
+	Retain   *time.Duration // 0 removes RETAIN and RETAIN_BY
+	RetainBy *string        // name of the column
 }
 
 // Origin describes when and by whom a table is altered. Eval computes the value that
@@ -307,6 +310,9 @@ func (set *SetOptions) apply(a *alteration) error {
 	assign(&a.t.Flush, set.Flush)
 	assign(&a.t.DeletedRetention, set.DeletedRetention)
 	a.acted = true
+	if err := a.setRetain(set); err != nil {
+		return err
+	}
 	if set.Author != nil {
 		return a.setAuthor(*set.Author)
 	}

@@ -144,6 +144,10 @@ func (t *Table) options() []string {
 	if t.DeletedRetention != 0 {
 		opts = append(opts, "DELETED_RETENTION = "+quote.String(FormatTTL(t.DeletedRetention)))
 	}
+	if i := t.RetainColumn(); i >= 0 {
+		opts = append(opts, "RETAIN = "+quote.String(FormatTTL(t.Retain)),
+			"RETAIN_BY = "+quote.String(t.Columns[i].Name))
+	}
 	if c, err := serde.ByID(t.Codec); err == nil && t.Codec != serde.Row {
 		opts = append(opts, "CODEC = "+quote.String(c.Name()))
 	}

@@ -7,7 +7,7 @@ import (
 
 // extensionOptions are the table options that MySQL lacks.
 var extensionOptions = []string{"ACCESS", "TTL", "SCOPE", "AUTHOR", "READERS", "STORAGE",
-	"USE_USER_STORAGE", "FLUSH_POLICY", "DELETED_RETENTION", "CODEC"}
+	"USE_USER_STORAGE", "FLUSH_POLICY", "DELETED_RETENTION", "RETAIN", "RETAIN_BY", "CODEC"}
 
 // Extensions returns the parts of [ShowCreate] that MySQL's syntax cannot express: the options of
 // WITH (...), and the statements for the rules, which name the table without its namespace.

@@ -129,6 +129,10 @@ type Table struct {
 	// DeletedRetention is how long deleted rows are retained. Zero means that the
 	// server's setting applies.
 	DeletedRetention time.Duration `json:"deleted_retention,omitempty"`
+	// Retain is how long after the time in column RetainBy a row is deleted. Both are zero if rows
+	// never expire.
+	Retain   time.Duration  `json:"retain,omitempty"`
+	RetainBy ident.ColumnID `json:"retain_by,omitempty"`
 
 	// Collation is the collation of the text columns that name none, if Collated is true; see
 	// [Table.InheritCollation].

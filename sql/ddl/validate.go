@@ -107,6 +107,9 @@ func (t *Table) Validate() error {
 	if err := t.validateColumnUse(); err != nil {
 		return err
 	}
+	if err := t.validateRetain(); err != nil {
+		return err
+	}
 	if err := t.validateReaders(); err != nil {
 		return err
 	}

@@ -280,8 +280,16 @@ func setTableOption(set *ddl.SetOptions, o option) error {
 	case optComment:
 		set.Comment = &o.value
 	case optAuthor:
-		name, err := authorOf(o.value)
+		name, err := columnOption(o.value)
 		set.Author = &name
+		return err
+	case optRetain:
+		period, err := retainPeriod(o.value)
+		set.Retain = &period
+		return err
+	case optRetainBy:
+		name, err := columnOption(o.value)
+		set.RetainBy = &name
 		return err
 	case optReaders:
 		readers, err := ddl.ParseReaders(o.value)

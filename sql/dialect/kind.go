@@ -235,7 +235,7 @@ const (
 // The options of the cold tier; FLUSH ROWS n INTERVAL 's' and STORAGE 'id' may
 // also stand outside of WITH.
 const tierOptions = "STORAGE = 'id', FLUSH_POLICY = 'rows:n,interval:s' | 'none' | 'default', " +
-	"DELETED_RETENTION = 's', "
+	"DELETED_RETENTION = 's', RETAIN = 's' | 'none', RETAIN_BY = 'column', "
 
 // The options of USER and STREAM tables.
 const authorOption = "AUTHOR = 'column', READERS = 'users', "

@@ -109,7 +109,10 @@ type tableBuilder struct {
 	indexes  []indexDef
 	author   string // the column that AUTHOR names, "" for none
 	authorAt int
-	whole    bool // a whole table is read, which may have checks
+
+	retainBy   string // the RETAIN_BY column, and the token of that option
+	retainByAt int
+	whole      bool // a whole table is read, which may have checks
 
 	rules        textRules // the table's default
 	defaultBytes string    // of the last DEFAULT that was written as x'61' or b'1100001'
@@ -318,17 +321,14 @@ func (b *tableBuilder) finish(at int) error {
 			n.UnnamedChecks = append(n.UnnamedChecks, i)
 		}
 	}
-	if b.author != "" {
-		i := t.Column(b.author)
-		if i < 0 {
-			return b.at(b.authorAt, fault.New(fault.ColumnNotFound,
-				"AUTHOR column %s does not exist in the table%s",
-				fault.Excerpt(b.author, maxExcerpt),
-				strings.ToLower(suggest(strings.ToUpper(b.author), names))))
-		}
-		n.Author = t.Columns[i].ID
-		t.Author = n.Author
+	var err error
+	if n.Author, err = b.optionColumn(t, "AUTHOR", b.author, b.authorAt); err != nil {
+		return err
 	}
+	if n.RetainBy, err = b.optionColumn(t, "RETAIN_BY", b.retainBy, b.retainByAt); err != nil {
+		return err
+	}
+	t.Author, t.RetainBy = n.Author, n.RetainBy
 	return b.at(at, t.Validate())
 }
 

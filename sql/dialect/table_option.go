@@ -3,6 +3,7 @@ package dialect
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -22,6 +23,9 @@ const (
 	optAuthor  = "author"
 	optReaders = "readers"
 
+	optRetain   = "retain"
+	optRetainBy = "retain_by"
+
 	optStorage     = "storage"
 	optUserStorage = "use_user_storage"
 	optFlush       = "flush_policy"
@@ -39,7 +43,7 @@ var unitOptions = map[string]struct{ name, unit, suffix string }{
 
 // tableOptionNames are the options that messages list.
 const tableOptionNames = "ACCESS, AUTHOR, CODEC, COMMENT, DELETED_RETENTION, FLUSH_POLICY, " +
-	"READERS, SCOPE, STORAGE, TTL, TYPE and USE_USER_STORAGE"
+	"READERS, RETAIN, RETAIN_BY, SCOPE, STORAGE, TTL, TYPE and USE_USER_STORAGE"
 
 // tableOptions consumes what stands behind the columns: WITH (k = v, ...) and
 // the bare forms k 'v' and k = 'v', in any order, with commas or without.
@@ -118,7 +122,7 @@ func (b *tableBuilder) bareOption() ([]option, error) {
 func tableOptionKnown(name string) bool {
 	switch name {
 	case optAccess, optCodec, optType, optComment, optTTL, optScope, optAuthor, optReaders,
-		optStorage, optUserStorage, optFlush, optDeleted:
+		optStorage, optUserStorage, optFlush, optDeleted, optRetain, optRetainBy:
 		return true
 	}
 	return optionAliases[name] != "" || unitOptions[name].name != ""
@@ -174,8 +178,16 @@ func (b *tableBuilder) tableOption(o option) error {
 				"unknown scope %q; use user or namespace", fault.Excerpt(o.value, maxExcerpt))
 		}
 	case optAuthor:
-		name, err := authorOf(o.value)
+		name, err := columnOption(o.value)
 		b.author, b.authorAt = name, o.at
+		return err
+	case optRetain:
+		period, err := retainPeriod(o.value)
+		b.n.Retain = period
+		return err
+	case optRetainBy:
+		name, err := columnOption(o.value)
+		b.retainBy, b.retainByAt = name, o.at
 		return err
 	case optReaders:
 		readers, err := ddl.ParseReaders(o.value)
@@ -209,8 +221,36 @@ func tierOption(to *ast.Tier, o option) (err error) {
 	return err
 }
 
-// authorOf returns the name of a column, in lower case, or "" for none.
-func authorOf(v string) (string, error) {
+// retainPeriod parses the value of RETAIN, and returns 0 for none. It requires a unit, because
+// reading 90 as seconds would delete nearly all rows.
+func retainPeriod(v string) (time.Duration, error) {
+	if v == "" || strings.EqualFold(v, "none") {
+		return 0, nil
+	}
+	if _, err := strconv.ParseUint(v, 10, 64); err == nil {
+		return 0, fault.New(fault.InvalidParameter, "RETAIN needs a unit, as in '90d' or '12h'")
+	}
+	return ddl.ParseSpan("RETAIN", v)
+}
+
+// optionColumn returns the id of the column that the option at a token names, or 0 for "".
+func (b *tableBuilder) optionColumn(t *ddl.Table, option, name string, at int) (
+	ident.ColumnID, error,
+) {
+	if name == "" {
+		return 0, nil
+	}
+	i := t.Column(name)
+	if i < 0 {
+		return 0, b.at(at, fault.New(fault.ColumnNotFound, "%s column %s does not exist in the table%s",
+			option, fault.Excerpt(name, maxExcerpt),
+			strings.ToLower(suggest(strings.ToUpper(name), upperNames(t)))))
+	}
+	return t.Columns[i].ID, nil
+}
+
+// columnOption returns the name of a column, in lower case, or "" for none.
+func columnOption(v string) (string, error) {
 	if v == "" {
 		return "", nil
 	}

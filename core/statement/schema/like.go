@@ -34,7 +34,8 @@ func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 		Checks: source.VerifiedChecks(), Access: n.Access, TTL: source.TTL, Scope: source.Scope,
 		Author: source.Author, Storage: source.Storage, UserStorage: source.UserStorage,
 		Flush: source.Flush, DeletedRetention: source.DeletedRetention, Collation: source.Collation,
-		Collated: source.Collated, Codec: source.Codec, Comment: source.Comment}
+		Collated: source.Collated, Codec: source.Codec, Comment: source.Comment,
+		Retain: source.Retain, RetainBy: source.RetainBy}
 	for i := range t.Columns {
 		t.Columns[i].Fill = nil
 	}

@@ -102,6 +102,10 @@ type CreateTable struct {
 	Codec         serde.ID
 	Comment       string
 
+	// Retain and RetainBy are zero if rows never expire; see [ddl.Table].
+	Retain   time.Duration  `json:",omitempty"`
+	RetainBy ident.ColumnID `json:",omitempty"`
+
 	// ForeignKeys are all that were declared; [CreateTable.TableIn] decides which are enforced.
 	ForeignKeys  []*ddl.AddForeignKey `json:",omitempty"`
 	CounterStart uint64               `json:",omitempty"`
@@ -154,6 +158,8 @@ func (c *CreateTable) declared() *ddl.Table {
 		UserStorage:      c.Tier.UserStorage,
 		Flush:            c.Tier.Flush,
 		DeletedRetention: c.Tier.DeletedRetention,
+		Retain:           c.Retain,
+		RetainBy:         c.RetainBy,
 		Codec:            c.Codec,
 		Comment:          c.Comment,
 	}
