@@ -96,7 +96,7 @@ func (k *incremental) scanHistory(
 		return false, errGone
 	}
 	rows := table.Table{Part: part, Cold: opts.Cold}
-	if floor, err := rows.Trimmed(g.view); err != nil || since < floor {
+	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || since < floor {
 		return false, err
 	}
 	changes := rows.Changes(ctx, g.view, g.user, since)

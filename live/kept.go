@@ -244,7 +244,7 @@ func (r *keptResult) unchanged(ctx context.Context, cursor, pos clock.Seq) (Resy
 func (g *glance) unchanged(
 	ctx context.Context, t *ddl.Table, rows table.Table, lo, hi clock.Seq,
 ) (why ResyncReason, err error) {
-	if floor, err := rows.Trimmed(g.view); err != nil || lo < floor {
+	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || lo < floor {
 		return HistoryTrimmed, err
 	}
 	if t.TTL > 0 { // what has expired since is not told by changes

@@ -126,7 +126,7 @@ func (s *Subscription) open() (*reading, error) {
 // covers returns errTrimmed unless the view still has every change after seq
 // and every version that was current at it.
 func (r *reading) covers(seq clock.Seq) error {
-	floor, err := r.rows.Trimmed(r.view)
+	floor, err := r.rows.HistoryFloor(r.view, r.user)
 	if err == nil && seq < floor {
 		err = errTrimmed
 	}

@@ -361,7 +361,7 @@ func (g *glance) why(ctx context.Context, m *move, before clock.Seq) (MatchReaso
 	case m.now.seq <= before:
 		return Enter, nil
 	}
-	floor, err := g.rows.Trimmed(g.view)
+	floor, err := g.rows.HistoryFloor(g.view, g.user)
 	if err != nil || before < floor {
 		return "", err
 	}
@@ -379,6 +379,6 @@ func (g *glance) why(ctx context.Context, m *move, before clock.Seq) (MatchReaso
 
 // covers reports whether history has every change after seq.
 func (g *glance) covers(seq clock.Seq) (bool, error) {
-	floor, err := g.rows.Trimmed(g.view)
+	floor, err := g.rows.HistoryFloor(g.view, g.user)
 	return err == nil && seq >= floor, err
 }

@@ -39,6 +39,9 @@ func (s *shard) forget(b *store.Batch, v *store.View, c *command.Command) (Outco
 		if err != nil {
 			return out, err
 		}
+		if old.Cold {
+			continue // a flush has moved it meanwhile, and the segment counts this pointer
+		}
 		if next, err := row.ParseRecord(k.Record); err == nil && next.Seq == old.Seq {
 			b.Put(part, k.Key, k.Record)
 		}

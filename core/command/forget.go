@@ -11,7 +11,7 @@ import (
 type Forget struct{ Keys []Forgotten }
 
 // Forgotten is a key in the partition of a table, or in the shard's own for no table. With a Record
-// it stays, and has this in place of the one of the same seq, if that is there.
+// it stays, and has this in place of the one of the same seq, if that is there and hot.
 type Forgotten struct {
 	Table  ident.TableID
 	Key    []byte

@@ -45,6 +45,8 @@ type Erasure struct {
 	// Groups are owners of rows that the owner has written, until these are another's.
 	Groups []ident.UserID `json:"groups,omitempty"`
 	Job    ident.JobID    `json:"job,omitempty"`
+	// Authors identifies the AUTHOR columns that older backups may have as ordinary columns.
+	Authors []string `json:"authors,omitempty"`
 	// Places are those from which something was removed so far.
 	Places  []receipt.Place `json:"places,omitempty"`
 	Receipt json.RawMessage `json:"receipt,omitempty"` // once it has ended
@@ -127,6 +129,16 @@ func (l *List) Last(owner ident.UserID) *Erasure {
 	return &all[len(all)-1]
 }
 
+// Covering returns the erasure that removed what an owner wrote at a seq, nil for none.
+func (l *List) Covering(owner ident.UserID, seq clock.Seq) *Erasure {
+	for _, e := range l.of(owner) {
+		if seq <= e.UpTo() {
+			return &e
+		}
+	}
+	return nil
+}
+
 // of returns the erasures of an owner, oldest first.
 func (l *List) of(owner ident.UserID) (all []Erasure) {
 	if len(l.Erased) == 0 {
@@ -169,7 +181,7 @@ func (r *Register) List(ctx context.Context) (*List, error) {
 			return err
 		}
 		l.Erased = append(l.Erased, Erasure{ID: e.ID, Hash: e.Hash, Time: e.Time, Ended: e.Ended,
-			Epoch: e.Epoch, Receipt: e.Receipt})
+			Epoch: e.Epoch, Receipt: e.Receipt, Authors: e.Authors})
 		return ctx.Err()
 	})
 	if err != nil {

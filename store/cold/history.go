@@ -72,6 +72,10 @@ func (h *history) since(from clock.Seq) (keys [][]byte, ok bool) {
 }
 
 func (h *history) readKeys(from clock.Seq) (keys [][]byte, ok bool) {
+	rekeyed, err := table.Table{Part: h.part}.Rekeyed(h.view, h.user)
+	if err != nil || from < rekeyed {
+		return nil, false
+	}
 	if h.trimmed > from {
 		if _, found, err := h.view.Get(h.part, row.ChangeKey(h.user, from)); err != nil || !found {
 			return nil, false

@@ -156,6 +156,7 @@ func (s *erasing) spaces() (list []erasable) {
 func (s *erasing) begin() {
 	seq := binary.BigEndian.AppendUint64(nil, uint64(s.UpTo))
 	s.batch.Delete(s.table.Part, noteKey(noteCounter, s.User))
+	s.batch.Delete(s.table.Part, noteKey(noteRekeyed, s.User))
 	s.batch.Put(s.table.Part, noteKey(noteErasing, s.User), nil)
 	s.batch.Put(s.table.Part, noteKey(noteErased, s.User), seq)
 }

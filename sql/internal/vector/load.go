@@ -102,7 +102,7 @@ func (l *loader) snapshot() (Snapshot, error) {
 	erasing, err1 := l.Store.Erasing(view, l.Owner)
 	erased, err2 := l.Store.ErasedUpTo(view, l.Owner)
 	begun, err3 := l.Store.Begun(view)
-	trimmed, err4 := l.Store.Trimmed(view)
+	trimmed, err4 := l.Store.HistoryFloor(view, l.Owner)
 	if err := cmp.Or(err1, err2, err3, err4); err != nil || erasing {
 		return Snapshot{}, err
 	}
