@@ -4,25 +4,180 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"sync"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/erasure"
+	"github.com/kalamdb/kalamdb-go/core/internal/redact"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// authors has somebody without a name be the author of what erased users have written in groups, as
-// their erasure does.
-func (f *filling) authors() error {
-	if f.gone.none() {
+// A restore replaces the ids of erased users in the rows of groups, as their erasure did. It does
+// so before a row or key reaches the log, whose files would keep the id. Indexes that hold authors
+// are therefore rebuilt. A segment that names an erased author is copied, but its rows become hot
+// at once, and the next sweep deletes the file.
+
+// erasedAuthors is the state of that replacement in one restore.
+type erasedAuthors struct {
+	columns map[*target][]ident.ColumnID // empty if nobody was erased since the full backup
+	rekeyed sync.Map                     // has the sumKey of each owner with a replaced key
+	// unindexed is set while the indexes that will be rebuilt have no entries to remove.
+	unindexed bool
+}
+
+// findAuthors finds the columns that may hold erased users: the AUTHOR in the backup, and any
+// column that has become the AUTHOR since.
+func (f *filling) findAuthors() error {
+	f.authors.columns = make(map[*target][]ident.ColumnID)
+	tags, erased := make(map[string]bool), false
+	for _, l := range f.gone {
+		for i := range l.Erased {
+			if e := &l.Erased[i]; f.isAfterBackup(e) {
+				erased = true
+				for _, tag := range e.Authors {
+					tags[tag] = true
+				}
+			}
+		}
+	}
+	if !erased {
 		return nil
 	}
-	for _, t := range f.tables {
-		if t.is.AuthorColumn() < 0 {
-			continue
+	for _, t := range f.Catalog.Snapshot().All() { // erasures of release 0.3 list no columns
+		if t.Author != 0 {
+			tags[redact.ColumnTag(t, t.Author)] = true
 		}
+	}
+	for _, t := range f.tables {
+		for _, c := range t.was.Columns {
+			if c.ID == t.was.Author || c.Type.Kind == value.Text && tags[redact.ColumnTag(t.was, c.ID)] {
+				f.authors.columns[t] = append(f.authors.columns[t], c.ID)
+			}
+		}
+		isAuthor := func(id ident.ColumnID) bool { return slices.Contains(f.authors.columns[t], id) }
+		inKey := slices.ContainsFunc(t.was.PrimaryKey, func(i int) bool {
+			return isAuthor(t.was.Columns[i].ID)
+		})
+		for _, x := range t.is.Indexes {
+			if inKey || slices.ContainsFunc(x.Columns, isAuthor) {
+				delete(f.backedUp[t], x.ID)
+			}
+		}
+	}
+	return nil
+}
+
+// isAfterBackup reports whether an erasure ended after the full backup was taken.
+func (f *filling) isAfterBackup(e *erasure.Erasure) bool {
+	return e.UpTo() >= clock.SeqAt(f.links[0].At)
+}
+
+// mayNameErased reports whether an owner's rows of a table may have erased authors.
+func (f *filling) mayNameErased(t *target, u ident.UserID) bool {
+	_, isGroup := u.Group()
+	return isGroup && len(f.authors.columns[t]) > 0
+}
+
+// aliases returns the function that replaces erased authors in a row written at a seq.
+func (f *filling) aliases(t *target, seq clock.Seq) redact.Func {
+	return func(column ident.ColumnID, v value.Value) value.Value {
+		if v.Kind() != value.Text || !slices.Contains(f.authors.columns[t], column) {
+			return v
+		}
+		for _, l := range f.gone {
+			if e := l.Covering(ident.UserID(v.Str()), seq); e != nil && f.isAfterBackup(e) {
+				return value.NewText(e.Author())
+			}
+		}
+		return v
+	}
+}
+
+// replaceAuthors replaces erased authors in a record, and returns its primary key from now on. Of a
+// cold row only the key changes.
+func (f *filling) replaceAuthors(t *target, u ident.UserID, pk []byte, rec *row.Record) (
+	newPK []byte, changed bool, err error,
+) {
+	if !f.mayNameErased(t, u) {
+		return pk, false, nil
+	}
+	aliases, replaced := f.aliases(t, rec.Seq), make(map[ident.ColumnID]value.Value)
+	if !rec.Cold && len(rec.Payload) > 0 && rec.Schema <= t.was.Version {
+		changed, err = redact.Record(t.was, rec, func(c ident.ColumnID, v value.Value) value.Value {
+			replaced[c] = aliases(c, v)
+			return replaced[c]
+		})
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	newPK, err = redact.Key(t.was, pk, func(c ident.ColumnID, v value.Value) value.Value {
+		switch {
+		case !slices.Contains(f.authors.columns[t], c):
+		case !ignoresCase(t.was, c):
+			return aliases(c, v)
+		case changed:
+			return replaced[c]
+		}
+		return v
+	})
+	if newPK == nil {
+		return pk, changed, err
+	}
+	f.authors.rekeyed.Store(sumKey{t.was.ID, u}, true)
+	return newPK, true, nil
+}
+
+// ignoresCase reports whether keys lack the exact spelling of a column, as they may have before it
+// became the AUTHOR.
+func ignoresCase(t *ddl.Table, id ident.ColumnID) bool {
+	return slices.ContainsFunc(t.Columns, func(c ddl.Column) bool {
+		return c.ID == id && c.Type.Folded()
+	})
+}
+
+// hasReplacedKeys reports whether an owner's keys differ from those in the backup's digest.
+func (f *filling) hasReplacedKeys(k sumKey) bool {
+	_, found := f.authors.rekeyed.Load(k)
+	return found
+}
+
+// replaceAuthorsInBounds replaces erased authors in the first and last key of a segment. The bounds
+// are then wrong, but no row stays in such a segment.
+func (f *filling) replaceAuthorsInBounds(t *target, u ident.UserID, e *manifest.Entry) error {
+	if !f.mayNameErased(t, u) || slices.ContainsFunc(f.authors.columns[t],
+		func(c ident.ColumnID) bool { return ignoresCase(t.was, c) }) {
+		return nil
+	}
+	for _, bound := range []*[]byte{&e.MinKey, &e.MaxKey} {
+		next, err := redact.Key(t.was, *bound, f.aliases(t, e.MaxSeq))
+		if err != nil {
+			return err
+		}
+		if next != nil {
+			*bound = next
+		}
+	}
+	return nil
+}
+
+// replaceColdAuthors empties the segments of the full backup that name erased authors.
+func (f *filling) replaceColdAuthors() error {
+	f.authors.unindexed = true
+	defer func() { f.authors.unindexed = false }()
+	return f.replaceStoredAuthors(false)
+}
+
+// replaceStoredAuthors replaces erased authors in the cold rows that are in place, and optionally
+// in the hot ones.
+func (f *filling) replaceStoredAuthors(hot bool) error {
+	for t := range f.authors.columns {
 		for _, s := range t.is.Shards(f.DB.Shards()) {
 			p, err := f.partition(t, s)
 			if err != nil {
@@ -31,10 +186,10 @@ func (f *filling) authors() error {
 			v := f.DB.View()
 			look := &taking{Backups: f.Backups, ctx: f.ctx, view: v}
 			err = look.owners(p, func(u ident.UserID) error {
-				if _, ok := u.Group(); !ok {
+				if !f.mayNameErased(t, u) {
 					return nil
 				}
-				return f.rename(t, p, v, u)
+				return f.replaceInGroup(t, table.Table{Part: p, Cold: f.Tier}, v, u, hot)
 			})
 			v.Release()
 			if err != nil {
@@ -45,76 +200,59 @@ func (f *filling) authors() error {
 	return f.apply()
 }
 
-// rename notes the rows of a group with other authors. Where files of cold rows name one, all rows
-// leave them, and the files go.
-func (f *filling) rename(t *target, p store.Partition, v *store.View, g ident.UserID) error {
-	named := false // in a file
-	err := f.eachAuthor(t, p, v, g, func(_ []byte, _ row.Record, isCold, changed bool) error {
-		named = named || isCold && changed
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return f.eachAuthor(t, p, v, g, func(pk []byte, rec row.Record, isCold, changed bool) error {
-		if !changed && (!isCold || !named) {
+// segmentsNamingErased returns the segments of a group whose files have an erased author.
+func (f *filling) segmentsNamingErased(t *target, p store.Partition, v *store.View, g ident.UserID,
+) (map[ident.SegmentID]bool, error) {
+	naming := make(map[ident.SegmentID]bool)
+	return naming, manifest.Of(v, p, g, func(e *manifest.Entry) error {
+		if e.State != manifest.There {
 			return nil
 		}
-		rec.Payload, rec.Values, rec.Run = bytes.Clone(rec.Payload), nil, 0
-		f.note(t, g, pk, rec)
-		if f.late.count >= lateRows || f.late.bytes >= lateBytes {
-			return f.apply()
-		}
-		return nil
+		return f.Tier.EachWritten(f.ctx, v, p, g, e.ID, f.authors.columns[t], func(r row.Record) error {
+			named, err := redact.Record(t.was, &r, f.aliases(t, r.Seq))
+			if named {
+				naming[e.ID] = true
+			}
+			return err
+		})
 	})
 }
 
-// eachAuthor calls do with the rows of a group, as they are to be. changed says that they had
-// another author.
-func (f *filling) eachAuthor(t *target, p store.Partition, v *store.View, g ident.UserID,
-	do func(pk []byte, rec row.Record, isCold, changed bool) error,
+func (f *filling) replaceInGroup(
+	t *target, from table.Table, v *store.View, g ident.UserID, hot bool,
 ) (err error) {
-	headers := table.Table{Part: p}.Headers(v, g, table.Span{})
-	defer func() { err = errors.Join(err, headers.Close()) }()
-	rows := table.Table{Part: p, Cold: f.Tier}.Scan(f.ctx, v, g, table.Span{})
+	naming, err := f.segmentsNamingErased(t, from.Part, v, g)
+	if err != nil || len(naming) == 0 && !hot {
+		return err
+	}
+	rows := from.Headers(v, g, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
-	for rows.Next() && headers.Next() {
-		rec := rows.Record()
-		if rec.Deleted {
+	for rows.Next() {
+		rec, pk := rows.Record(), rows.PK()
+		moves := naming[rec.Place().Segment]
+		if moves {
+			if rec, _, err = from.Get(f.ctx, v, g, pk); err != nil {
+				return err
+			}
+		} else if !hot || rec.Cold || rec.Deleted {
 			continue
 		}
-		changed, err := f.otherAuthor(t, &rec)
+		newPK, changed, err := f.replaceAuthors(t, g, pk, &rec)
 		if err != nil {
 			return err
 		}
-		if err := do(rows.PK(), rec, headers.Present().Cold, changed); err != nil {
-			return err
+		if !bytes.Equal(newPK, pk) {
+			f.note(t, g, pk, row.Record{Deleted: true})
+		}
+		if changed || moves {
+			rec.Payload, rec.Run = bytes.Clone(rec.Payload), 0
+			f.note(t, g, newPK, rec)
+		}
+		if f.late.count >= lateRows || f.late.bytes >= lateBytes {
+			if err := f.apply(); err != nil {
+				return err
+			}
 		}
 	}
-	return errors.Join(rows.Err(), headers.Err())
-}
-
-// otherAuthor gives a row another author if its own was erased since.
-func (f *filling) otherAuthor(t *target, rec *row.Record) (changed bool, err error) {
-	schema, ok := t.was.SchemaOf(rec.Schema)
-	if !ok {
-		return false, fault.New(fault.Corruption,
-			"the backup has a row of table %s with unknown schema version %d",
-			t.was.FullName(), rec.Schema)
-	}
-	i := slices.Index(schema.IDs, t.was.Author)
-	if i < 0 {
-		return false, nil
-	}
-	vals := make([]value.Value, len(schema.Kinds))
-	if err := schema.Decode(*rec, vals); err != nil || vals[i].IsNull() {
-		return false, err
-	}
-	e := f.gone.last(ident.UserID(vals[i].Str()))
-	if e == nil || rec.Seq > e.UpTo() {
-		return false, nil
-	}
-	vals[i] = value.NewText(e.Author())
-	rec.Payload, err = schema.Encode(vals)
-	return true, err
+	return nil
 }

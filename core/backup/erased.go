@@ -358,5 +358,8 @@ func (r *restoring) fillWithoutErased(ctx context.Context, f *filling) error {
 	if err := f.apply(); err != nil {
 		return err
 	}
-	return f.authors()
+	if err := f.findAuthors(); err != nil {
+		return err
+	}
+	return f.replaceStoredAuthors(true)
 }

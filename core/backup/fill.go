@@ -37,6 +37,8 @@ type filling struct {
 	pace   func(context.Context) // rests, where nobody waits
 	late   late
 
+	authors erasedAuthors
+
 	filesChecked bool // a trial has read all shared files already
 
 	// backedUp has for each table the indexes whose entries come from the full backup.
@@ -54,7 +56,8 @@ func (f *filling) fill() error {
 		return err
 	}
 	for _, step := range []func() error{
-		f.checkHoles, f.compareIndexes, f.full, f.increments, f.apply, f.buildIndexes, f.authors,
+		f.checkHoles, f.compareIndexes, f.findAuthors, f.full, f.replaceColdAuthors,
+		f.increments, f.apply, f.buildIndexes,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -219,6 +222,15 @@ func (w *placer) row(t *target, u ident.UserID, key, val []byte) error {
 		rec.Run = 0
 		val = row.AppendRecord(nil, rec)
 	}
+	if w.mayNameErased(t, u) {
+		pk, changed, err := w.replaceAuthors(t, u, key[len(row.UserPrefix(u, 0)):], &rec)
+		if err != nil {
+			return err
+		}
+		if changed {
+			key, val = row.Key(u, pk), row.AppendRecord(nil, rec)
+		}
+	}
 	isCold := int64(0)
 	if rec.Cold {
 		isCold = 1
@@ -238,6 +250,9 @@ func (w *placer) segment(
 		return err
 	}
 	e.ID = id
+	if err := w.replaceAuthorsInBounds(t, u, &e); err != nil {
+		return err
+	}
 	s := t.is.Shard(u, w.DB.Shards())
 	if e.Storage, err = w.Storages.For(t.is, u); err != nil {
 		return err

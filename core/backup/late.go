@@ -68,7 +68,11 @@ func (f *filling) change(t *target, u ident.UserID, c *changed) error {
 		return errLaterSchema(t.was)
 	}
 	rec.Run = 0
-	f.note(t, u, c.pk, rec)
+	pk, _, err := f.replaceAuthors(t, u, c.pk, &rec)
+	if err != nil {
+		return err
+	}
+	f.note(t, u, pk, rec)
 	return nil
 }
 
@@ -252,6 +256,9 @@ func (r *revision) removeEntries(b *batch, u ident.UserID, pk []byte) error {
 		return err
 	}
 	for _, e := range entries {
+		if r.authors.unindexed && !r.backedUp[r.t][e.Index] {
+			continue
+		}
 		if e.Unique {
 			holder, found, err := r.from.Owner(r.view, new(store.Batch), u, e)
 			if err != nil {

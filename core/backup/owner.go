@@ -72,9 +72,8 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 		return err
 	}
 	is := copies(was)
-	for i, t := range is {
-		followAuthor(r.Catalog.Snapshot(), was[i])
-		t.Name, t.Author = schema.HiddenName(t.Name, r.Gen.ULID()), was[i].Author
+	for _, t := range is {
+		t.Name = schema.HiddenName(t.Name, r.Gen.ULID())
 		t.Storage, t.UserStorage = "", false
 	}
 	previous := "" // set once the restore is complete

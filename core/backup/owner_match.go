@@ -72,15 +72,6 @@ func liveTable(cat *catalog.Snapshot, was *ddl.Table) *ddl.Table {
 	return found[0]
 }
 
-// followAuthor gives a table of the backup the AUTHOR that it has got since, so that erased users
-// are replaced in that column.
-func followAuthor(cat *catalog.Snapshot, was *ddl.Table) {
-	live := liveTable(cat, was)
-	if was.Author == 0 && live != nil && sharedColumns(was, live)[live.Author] {
-		was.Author = live.Author
-	}
-}
-
 // hasRows reports whether the owner has a row in a table.
 func (r *rollback) hasRows(v *store.View, t *ddl.Table) (bool, error) {
 	p, ok := r.DB.Partition(t.Partition(r.shard))

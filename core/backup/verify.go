@@ -234,7 +234,9 @@ func (f *filling) compare(t *target, sums map[sumKey]sumOf) (owners int, err err
 			}
 			owners++
 			k := sumKey{t.was.ID, u}
-			if was, ok := sums[k]; !was.unknown && (!ok || was.rows != d.rows || was.sum != d.sum.Sum64()) {
+			was, ok := sums[k]
+			sameKeys := was.sum == d.sum.Sum64() || f.hasReplacedKeys(k)
+			if !was.unknown && (!ok || was.rows != d.rows || !sameKeys) {
 				return fault.New(fault.Corruption, "the restored table %s has %d rows of %s, "+
 					"which do not match the %d rows that were backed up",
 					t.was.FullName(), d.rows, u.Shown(), was.rows)

@@ -7,8 +7,8 @@ import (
 )
 
 // Place puts what a table had elsewhere into its partition as it is: rows with their seqs, entries
-// of indexes, the manifest. Whoever proposes it knows that nobody reads or writes the table yet. It
-// gives no change, no history and no precondition.
+// of indexes, the manifest. Whoever proposes it knows that nobody reads or writes the table yet, or
+// that no statement writes these keys. It gives no change, no history and no precondition.
 type Place struct {
 	Table ident.TableID
 	Rows  int64    // by how many the live rows become more, or fewer

@@ -510,7 +510,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 
 		Quotas: quotas, Board: board, Sessions: e.sessions, Logger: e.opts.Logger,
 		Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
-		ForgetCached: e.sql.ForgetOwners,
+		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictExpired,
 	}
 	if e.InCluster() {
 		owners.Renew, owners.Barrier = e.self.Log, e.machine.CommandVersion

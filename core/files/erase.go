@@ -45,6 +45,8 @@ func (f *Files) EraseKept(ctx context.Context, owner ident.UserID, k *Kept) erro
 
 // ReplaceAuthor changes created_by from user to alias in a group's rows of a table of files, which
 // ordinary statements may not do. It returns the number of rows. This node must lead the shard.
+//
+// Deprecated: it changes all rows in one statement. ERASE USER does the same in batches.
 func (f *Files) ReplaceAuthor(
 	ctx context.Context, t *ddl.Table, group, user ident.UserID, alias string,
 ) (int64, error) {

@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -10,14 +9,17 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
+	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
-	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/core/internal/redact"
+	"github.com/kalamdb/kalamdb-go/core/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // What a user has written in a group belongs to the group and stays. Where the table has a
@@ -29,6 +31,9 @@ type authoring struct {
 	User   ident.UserID   `json:"user"`
 	Name   string         `json:"name,omitempty"`   // in place of the user; "" to look only
 	Groups []ident.UserID `json:"groups,omitempty"` // whose rows are changed
+	// KeepKeys leaves the id in the primary keys of deleted rows. It is for an id that is reused:
+	// a restore doesn't know that alias, and needs the deletions under the keys that it has.
+	KeepKeys bool `json:"keep_keys,omitempty"`
 }
 
 type authored struct {
@@ -75,6 +80,12 @@ func (s authorStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, er
 	if err != nil || len(found) == 0 {
 		return 0, err
 	}
+	if slices.ContainsFunc(s.tables(), hasAuthorKey) && s.Barrier != nil &&
+		s.Barrier() < command.Release04 {
+		return 0, fault.New(fault.Unsupported, "the cluster may have nodes whose release can't erase "+
+			"an AUTHOR from a primary key; upgrade all nodes and run CLUSTER UPGRADE, and the erasure "+
+			"will continue")
+	}
 	e, err := s.Erasures.Change(ctx, of.Erasure, func(e *erasure.Erasure) error {
 		for _, g := range found {
 			if !slices.Contains(e.Groups, g) {
@@ -105,6 +116,11 @@ func (o *Owners) writtenHere(
 	v.Release()
 	if err != nil {
 		return err
+	}
+	if a.Name != "" && len(groups) > 0 && o.EvictExpired != nil { // UPDATE can't see expired rows
+		if err := o.EvictExpired(ctx); err != nil {
+			return err
+		}
 	}
 	for _, g := range groups {
 		did := authored{Group: g}
@@ -137,24 +153,38 @@ type writtenBy struct {
 	authoring
 }
 
+func (w *writtenBy) rows() table.Table { return table.Table{Part: w.part, Cold: w.Tier} }
+
 // liveRows returns the number of the user's live rows. With a Name they get it.
 func (w *writtenBy) liveRows(ctx context.Context) (int64, error) {
-	ctx = quota.Exempt(ctx) // the alias may be longer than the user's id
-	column := quote.Ident(w.t.Columns[w.t.AuthorColumn()].Name)
-	where, user := " WHERE "+column+" = $1", text(string(w.User))
-	switch {
-	case w.Name == "":
-		t, err := w.query(ctx, w.group, "SELECT COUNT(*) FROM "+nameOf(w.t)+where, user)
-		if err != nil {
-			return 0, err
-		}
-		return t.Rows[0][0].Int(), nil
-	case w.t.ListsFiles():
-		return w.Files.ReplaceAuthor(ctx, w.t, w.group, w.User, w.Name)
+	// This fails for a dropped group, whose rows may still be stored but can't be updated.
+	if _, err := w.query(ctx, w.group, "SELECT 1 FROM "+nameOf(w.t)+" LIMIT 1"); err != nil {
+		return 0, err
 	}
-	t, err := w.query(ctx, w.group, "UPDATE "+nameOf(w.t)+" SET "+column+" = $2"+where, user,
-		text(w.Name))
-	return t.Affected, err
+	column, user := quote.Ident(w.t.Columns[w.t.AuthorColumn()].Name), text(string(w.User))
+	update := rowbatch.Write{DB: w.DB, Rows: w.rows(), Table: w.t, Owner: w.group,
+		Condition: row.Condition{Column: w.t.Author, Kind: value.Text, Min: user, Max: user,
+			Meets: func(v value.Value) bool { return v == user }},
+		Statement: "UPDATE " + nameOf(w.t) + " SET " + column + " = $2", Where: column + " = $1",
+		Params: []value.Value{user, text(w.Name)}, Exec: w.update}
+	if w.Name == "" {
+		return update.Count(ctx)
+	}
+	return update.Run(quota.Exempt(ctx)) // the alias may be longer than the user's id
+}
+
+func (w *writtenBy) update(ctx context.Context, sql string, params []value.Value) (int64, error) {
+	if !w.t.ListsFiles() {
+		t, err := w.query(ctx, w.group, sql, params...)
+		return t.Affected, err
+	}
+	// Ordinary statements may not change created_by.
+	done, err := w.Files.Exec.StoreFile(ctx, As(w.group),
+		[]exec.Query{{SQL: sql, Params: params}}, nil)
+	if err != nil {
+		return 0, err
+	}
+	return done[0].Affected, nil
 }
 
 // replace returns how many rows and versions there are. With a Name they get it.
@@ -167,70 +197,19 @@ func (w *writtenBy) replace(ctx context.Context) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	old, err := w.history()
-	if err != nil || w.Name == "" {
-		return n + int64(len(old)), err
+	old, err := w.history(ctx)
+	if w.Name == "" {
+		n += old
 	}
-	for len(old) > 0 {
-		some := old[:min(len(old), versionsAtOnce)]
-		out, err := replica.Propose(ctx, w.Log, &command.Command{Shard: w.shard, Clock: w.Clock.Now(),
-			Forget: &command.Forget{Keys: some}})
-		if err == nil {
-			err = out.Err
-		}
-		if err != nil {
-			return n, err
-		}
-		old = old[len(some):]
-	}
-	return n, nil
+	return n, err
 }
 
-// versionsAtOnce bounds the records of one command.
-const versionsAtOnce = 100
-
-// history returns the records beside live rows that the user has written, with the other name.
-func (w *writtenBy) history() (keys []command.Forgotten, err error) {
-	v := w.DB.View()
-	defer v.Release()
-	for _, prefix := range [][]byte{row.VersionPrefix(w.group), row.UserPrefix(w.group, 0)} {
-		it := v.Scan(w.part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix)})
-		for err == nil && it.Next() {
-			var next []byte
-			if next, err = w.renamed(it.Value(), prefix[0] == row.UserPrefix(w.group, 0)[0]); next != nil {
-				keys = append(keys, command.Forgotten{Table: w.t.ID, Key: slices.Clone(it.Key()), Record: next})
-			}
-		}
-		if err = errors.Join(err, it.Close()); err != nil {
-			return nil, err
+// alteredAuthors returns the tags of the AUTHOR columns that may once have been ordinary columns.
+func (o *Owners) alteredAuthors() (tags []string) {
+	for _, t := range o.tables() {
+		if t.Author != 0 && t.HasColdTier() && len(t.Past) > 0 {
+			tags = append(tags, redact.ColumnTag(t, t.Author))
 		}
 	}
-	return keys, nil
-}
-
-// renamed returns a record with the other name, nil for one that the user has not written, or
-// that is cold. Of rows those that are live are left to the UPDATE.
-func (w *writtenBy) renamed(b []byte, isRow bool) ([]byte, error) {
-	rec, err := row.ParseRecord(b)
-	if err != nil || rec.Cold || isRow && !rec.Deleted {
-		return nil, err
-	}
-	schema, ok := w.t.SchemaOf(rec.Schema)
-	if !ok {
-		return nil, fault.New(fault.Corruption, "table %s has a row with unknown schema version %d",
-			w.t.FullName(), rec.Schema)
-	}
-	i := slices.Index(schema.IDs, w.t.Author)
-	if i < 0 {
-		return nil, nil
-	}
-	vals := make([]value.Value, len(schema.Kinds))
-	if err := schema.Decode(rec, vals); err != nil || vals[i] != value.NewText(string(w.User)) {
-		return nil, err
-	}
-	vals[i] = value.NewText(w.Name)
-	if rec.Payload, err = schema.Encode(vals); err != nil {
-		return nil, err
-	}
-	return row.AppendRecord(nil, rec), nil
+	return tags
 }

@@ -115,7 +115,8 @@ func (o *Owners) beginErasing(ctx context.Context, user ident.UserID) (erasure.E
 		next.Role, next.Created, next.Epoch = u.Role, u.Created, u.Epoch
 	}
 	auth.EndLogins(&next, now)
-	e := erasure.Erasure{ID: o.Gen.ULID(), Time: now, Owner: user, Epoch: next.Epoch}
+	e := erasure.Erasure{ID: o.Gen.ULID(), Time: now, Owner: user, Epoch: next.Epoch,
+		Authors: o.alteredAuthors()}
 	next.Deleted, next.Erasing, next.Erasure = &now, &now, e.ID
 	write, err := o.Erasures.Begin(ctx, &e)
 	if err != nil {
@@ -186,7 +187,7 @@ func (o *Owners) runErase(ctx context.Context, w *job.Work) error {
 	if _, err := o.Cleaner.Forget(ctx, "", []ident.ShardID{ident.SystemShard}); err != nil {
 		return err
 	}
-	places, err := o.rewrite(ctx)
+	places, err := o.rewrite(ctx, w)
 	if err == nil {
 		err = o.Erasures.Note(ctx, e.Name(), places...)
 	}
@@ -236,14 +237,11 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.remove(ctx, x.stores.owned...); err != nil {
 		return err
 	}
-	if err := x.remove(ctx, x.stores.authors); err != nil {
-		return err
-	}
-	if err := x.awaitRewrites(ctx); err != nil {
+	if err := x.replaceAuthors(ctx); err != nil {
 		return err
 	}
 	// A flush or compaction that has read the rows may still write them into a new segment.
-	if _, err := x.catchUp(ctx); err != nil {
+	if _, err := x.catchUp(ctx, x.w); err != nil {
 		return err
 	}
 	if err := x.remove(ctx, x.stores.owned...); err != nil {
@@ -265,7 +263,7 @@ func (x *erasing) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	places, err := x.rewrite(ctx, append(e.Groups, x.user)...)
+	places, err := x.rewrite(ctx, x.w, append(e.Groups, x.user)...)
 	if err == nil {
 		err = x.Erasures.Note(ctx, x.name, places...)
 	}
@@ -277,9 +275,12 @@ func (x *erasing) run(ctx context.Context) error {
 
 // remove erases the user from stores, until none of them has anything left.
 func (x *erasing) remove(ctx context.Context, stores ...ownerdata.Store) error {
-	for {
+	for first := true; ; first = false {
 		of := ownerdata.Subject{User: x.user, Alias: x.alias, Erasure: x.name, Before: x.Clock.Now()}
 		for _, s := range stores {
+			if first {
+				x.w.Say("erasing: %s", s.List().Name)
+			}
 			n, err := s.Erase(ctx, of)
 			if err := errors.Join(err, x.note(ctx, s.List().Name, n)); err != nil {
 				return err
@@ -289,7 +290,11 @@ func (x *erasing) remove(ctx context.Context, stores ...ownerdata.Store) error {
 		if err != nil || left == nil {
 			return err
 		}
-		x.w.Say("waiting for %s", left.List().Name)
+		reason := ""
+		if _, ok := left.(fileStore); ok {
+			reason = ": the sender of an unfinished upload may store parts for up to two more minutes"
+		}
+		x.w.Say("waiting for %s%s", left.List().Name, reason)
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}

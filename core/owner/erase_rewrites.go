@@ -48,9 +48,26 @@ func (x *erasing) awaitRewrites(ctx context.Context) error {
 func (x *erasing) refuseDuringRewrite() error {
 	for _, t := range x.Catalog.Snapshot().All() {
 		if t.Rewrite != nil {
-			return fault.New(fault.TransactionConflict, "ALTER TABLE is rewriting %s; the erasure will "+
-				"continue once that has ended", t.FullName())
+			return errRewriting(t)
 		}
 	}
 	return nil
+}
+
+func errRewriting(t *ddl.Table) error {
+	return fault.New(fault.TransactionConflict, "ALTER TABLE is rewriting %s; the erasure will "+
+		"continue once that has ended", t.FullName())
+}
+
+// replaceAuthors replaces the user in the rows of groups, and waits for the rewrites in progress.
+// Keys can be replaced only after those.
+func (x *erasing) replaceAuthors(ctx context.Context) error {
+	conflict := x.remove(ctx, x.stores.authors)
+	if conflict != nil && !fault.Is(conflict, fault.TransactionConflict) {
+		return conflict
+	}
+	if err := x.awaitRewrites(ctx); err != nil || conflict == nil {
+		return err
+	}
+	return x.remove(ctx, x.stores.authors)
 }

@@ -65,6 +65,8 @@ type Parts struct {
 	Barrier  func() command.Version // newest format of commands that all nodes take
 	// ForgetCached, if set, drops what this node has in memory of erased owners' rows.
 	ForgetCached func([]ident.UserID)
+	// EvictExpired, if set, removes the expired rows of streams from the shards that this node leads.
+	EvictExpired func(context.Context) error
 	// Tell has all backups know who was erased, as a restore elsewhere asks them.
 	Tell func(context.Context) error
 

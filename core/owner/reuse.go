@@ -115,9 +115,10 @@ func (r *idReuse) removeJobs(ctx context.Context, user ident.UserID) error {
 
 func (r *idReuse) replaceAuthor(ctx context.Context, of ownerdata.Subject) error {
 	authors := authorStore{r.Owners}
-	groups, _, err := authors.inAllGroups(ctx, authoring{User: of.User})
+	groups, _, err := authors.inAllGroups(ctx, authoring{User: of.User, KeepKeys: true})
 	if err == nil && len(groups) > 0 {
-		_, _, err = authors.inAllGroups(ctx, authoring{User: of.User, Name: of.Alias, Groups: groups})
+		_, _, err = authors.inAllGroups(ctx,
+			authoring{User: of.User, Name: of.Alias, Groups: groups, KeepKeys: true})
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/receipt"
+	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -38,14 +39,15 @@ type rewritten struct {
 }
 
 // rewrite has all nodes write their files anew. Each has to answer.
-func (o *Owners) rewrite(ctx context.Context, owners ...ident.UserID) (
+func (o *Owners) rewrite(ctx context.Context, w *job.Work, owners ...ident.UserID) (
 	places []receipt.Place, err error,
 ) {
-	reached, err := o.catchUp(ctx)
+	reached, err := o.catchUp(ctx, w)
 	if err != nil {
 		return nil, err
 	}
 	for _, node := range append(o.others(), o.Log.Node()) {
+		w.Say("waiting for node %d to rewrite the files of its log and store", node)
 		r, err := o.ask(ctx, node, rewriting{Owners: owners, Reached: reached})
 		if err != nil {
 			return places, err
@@ -57,9 +59,10 @@ func (o *Owners) rewrite(ctx context.Context, owners ...ident.UserID) (
 
 // catchUp waits until every node has applied all that was answered, and nobody there reads an
 // earlier state. It returns up to where all nodes have applied the logs.
-func (o *Owners) catchUp(ctx context.Context) (map[ident.ShardID]uint64, error) {
+func (o *Owners) catchUp(ctx context.Context, w *job.Work) (map[ident.ShardID]uint64, error) {
 	reached := map[ident.ShardID]uint64{ident.SystemShard: 0}
 	for _, node := range append(o.others(), o.Log.Node()) {
+		w.Say("waiting for node %d to catch up with its shards and finish older reads", node)
 		r, err := o.ask(ctx, node, rewriting{})
 		if err != nil {
 			return nil, err

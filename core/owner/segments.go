@@ -19,7 +19,8 @@ func (x *erasing) groupSegments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, g := range e.Groups {
+	for i, g := range e.Groups {
+		x.w.Say("replacing the segments of group %d of %d", i+1, len(e.Groups))
 		err := x.compacts.Each(ctx, []ident.ShardID{x.shard(g)}, g,
 			func(ident.ShardID, struct{}) error { return nil })
 		if err != nil {
