@@ -19,7 +19,7 @@ func (s *Service) ofDroppedGroup(e *event) (bool, error) {
 	}
 	v := s.DB.View()
 	defer v.Release()
-	exists, err := group.Reader{DB: s.DB}.ExistsSince(v, id, e.Seq)
+	exists, err := group.Reader{DB: s.DB}.ExistsSince(v, id, max(e.Seq, e.Adopted))
 	return !exists && err == nil, err
 }
 

@@ -219,7 +219,8 @@ func (t *stream) storePages(r *run, rows []record) error {
 func (t *stream) pageWrite(r *run, at int, rows []record) (writeset.Write, error) {
 	t.mu.Lock()
 	page := t.redacted(&run{ID: r.pageName(r.Step, at), Flow: r.Flow, Name: r.Name,
-		Version: r.Version, State: loopPage, Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner},
+		Version: r.Version, State: loopPage,
+		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted},
 		Loops: []loop{{Step: r.Step, At: at, Rows: rows}}, erased: r.erased})
 	t.mu.Unlock()
 	v := t.DB.View()

@@ -95,7 +95,7 @@ func (r *run) childID(f *Flow, s ident.ShardID) string {
 func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f *Flow, args string,
 ) (err error) {
 	child := f.run(r.childID(f, t.id), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
-		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1})
+		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted})
 	child.Parent = r.ID
 	if args != "" {
 		if child.Event.About, err = t.sql(ctx, r, id, "SELECT "+args); err != nil {

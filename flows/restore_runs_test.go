@@ -156,3 +156,20 @@ func TestRestore_leavesOutErasedUsers(t *testing.T) {
 	s.fillSums(1)
 	s.eventually(user("bob"), "SELECT LEFT(text, 7) FROM shop.mails", "erased-")
 }
+
+func TestRestore_runsOfAGroupThatWasCreatedAgain(t *testing.T) {
+	t.Parallel()
+	s := withBackups(t, t.TempDir(), "", flows.Options{})
+	s.schema()
+	s.define("WAIT UNTIL SELECT 1 FROM shop.sums; <NEW.state>")
+	for _, group := range []string{"room", "gone"} {
+		s.run(root, "CREATE GROUP '"+group+"'")
+		s.run(root, "INSERT INTO shop."+group+".orders (id, state) VALUES (1, 'new')")
+	}
+	s.eventually(root, runStates, "waiting|2")
+	s.completes("BACKUP NAMESPACE shop TO STORAGE safe")
+	s.run(root, "DROP NAMESPACE shop CASCADE; DROP GROUP 'gone'; DROP GROUP 'room'; CREATE GROUP 'room'")
+	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe", "restore again): gone")
+	s.fillSums(1)
+	s.eventually(root, "SELECT text FROM shop.room.mails", "new")
+}

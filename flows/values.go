@@ -21,6 +21,8 @@ type event struct {
 	Old    record        `json:"old,omitempty"`
 	About  record        `json:"about,omitempty"` // object, outcome, detail of an action
 	Depth  int           `json:"depth,omitempty"` // see depth.go
+	// Adopted is set by a restore that gave the run to a group created after Seq: the group's start.
+	Adopted clock.Seq `json:"adopted,omitempty"`
 }
 
 // columns returns the event itself as a row.

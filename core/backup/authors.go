@@ -27,22 +27,18 @@ import (
 type erasedAuthors struct {
 	columns map[*target][]ident.ColumnID // empty if nobody was erased since the full backup
 	rekeyed sync.Map                     // has the sumKey of each owner with a replaced key
-	// unindexed is set while the indexes that will be rebuilt have no entries to remove.
-	unindexed bool
 }
 
 // findAuthors finds the columns that may hold erased users: the AUTHOR in the backup, and any
 // column that has become the AUTHOR since.
 func (f *filling) findAuthors() error {
 	f.authors.columns = make(map[*target][]ident.ColumnID)
-	tags, erased := make(map[string]bool), false
-	for _, l := range f.gone {
-		for i := range l.Erased {
-			if e := &l.Erased[i]; f.isAfterBackup(e) {
-				erased = true
-				for _, tag := range e.Authors {
-					tags[tag] = true
-				}
+	tags, erased := make(map[string]bool), len(f.gone.reused) > 0
+	for i := range f.gone.erased.Erased {
+		if e := &f.gone.erased.Erased[i]; f.isAfterBackup(e) {
+			erased = true
+			for _, tag := range e.Authors {
+				tags[tag] = true
 			}
 		}
 	}
@@ -90,10 +86,13 @@ func (f *filling) aliases(t *target, seq clock.Seq) redact.Func {
 		if v.Kind() != value.Text || !slices.Contains(f.authors.columns[t], column) {
 			return v
 		}
-		for _, l := range f.gone {
-			if e := l.Covering(ident.UserID(v.Str()), seq); e != nil && f.isAfterBackup(e) {
-				return value.NewText(e.Author())
-			}
+		u := ident.UserID(v.Str())
+		e := f.gone.erased.Covering(u, seq)
+		if reused, ok := f.gone.reused[u]; ok && seq <= reused && (e == nil || reused < e.UpTo()) {
+			return value.NewText(idReuse(reused).Author())
+		}
+		if e != nil && f.isAfterBackup(e) {
+			return value.NewText(e.Author())
 		}
 		return v
 	}
@@ -168,11 +167,7 @@ func (f *filling) replaceAuthorsInBounds(t *target, u ident.UserID, e *manifest.
 }
 
 // replaceColdAuthors empties the segments of the full backup that name erased authors.
-func (f *filling) replaceColdAuthors() error {
-	f.authors.unindexed = true
-	defer func() { f.authors.unindexed = false }()
-	return f.replaceStoredAuthors(false)
-}
+func (f *filling) replaceColdAuthors() error { return f.replaceStoredAuthors(false) }
 
 // replaceStoredAuthors replaces erased authors in the cold rows that are in place, and optionally
 // in the hot ones.

@@ -106,7 +106,7 @@ func (f *changeFrame) storeFiles() error {
 		return nil
 	}
 	return spread(f.ctx, giveAll(files), func(ctx context.Context, k kept) error {
-		if err := f.content(ctx, k); !fault.Is(err, fault.NotFound) {
+		if err := f.content(ctx, f.def, k); !fault.Is(err, fault.NotFound) {
 			return err
 		}
 		return nil // the content was replaced and swept; a restore names the file

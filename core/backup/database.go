@@ -17,7 +17,7 @@ import (
 
 // whole restores the database or a namespace. Its message names everything that does not come back.
 func (r *restoring) whole(ctx context.Context) error {
-	if err := r.addRelativesErasures(ctx); err != nil {
+	if err := r.findGoneUsers(ctx); err != nil {
 		return err
 	}
 	was, err := r.tables(r.Scope)
@@ -57,6 +57,7 @@ func (r *restoring) whole(ctx context.Context) error {
 			if err := r.documents(ctx); err != nil {
 				return err
 			}
+			r.noteReusedIDs()
 			if err := r.noteNewerAccounts(f); err != nil {
 				return err
 			}

@@ -177,10 +177,10 @@ func (r *restoring) restores(k *catalog.Kept, key docKey, seq clock.Seq) bool {
 // unnamed returns the payload of a document without users who were erased since, nil for one that
 // is about them only.
 func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte, error) {
-	take := cleanup.Unsign
+	take, users := cleanup.Unsign, r.gone
 	switch k {
 	case catalog.KeptAudit:
-		take = audit.Without
+		take, users.reused = audit.Without, nil // the audit log keeps the ids of dropped users
 	case catalog.KeptGroups, catalog.KeptMembers:
 	case catalog.KeptInvites, catalog.KeptReceivedInvites, catalog.KeptBlocks,
 		catalog.KeptDirectGroups:
@@ -195,7 +195,7 @@ func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte
 	if err := k.Decode(rec, &text); err != nil {
 		return nil, err
 	}
-	left, changed, err := take(text, r.gone.at(rec.Seq))
+	left, changed, err := take(text, users.at(rec.Seq))
 	if err != nil || !changed {
 		return rec.Payload, err
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
@@ -159,41 +159,6 @@ func (p *place) spareErasureList(ctx context.Context, name string) (*erasure.Lis
 	return nil, err
 }
 
-// gone is who was erased, as several databases know it.
-type gone []*erasure.List
-
-// since reports whether an owner was erased from what there was at a time.
-func (g gone) since(u ident.UserID, at time.Time) bool {
-	return slices.ContainsFunc(g, func(l *erasure.List) bool { return l.Since(u, at) })
-}
-
-// last returns the newest erasure of an owner, nil for none.
-func (g gone) last(u ident.UserID) (last *erasure.Erasure) {
-	for _, l := range g {
-		if e := l.Last(u); e != nil && (last == nil || e.UpTo() > last.UpTo()) {
-			last = e
-		}
-	}
-	return last
-}
-
-// upTo returns the seq up to which nothing that an owner had is restored.
-func (g gone) upTo(u ident.UserID) clock.Seq {
-	if e := g.last(u); e != nil {
-		return e.UpTo()
-	}
-	return 0
-}
-
-// at returns who is gone for what was written at a seq.
-func (g gone) at(seq clock.Seq) func(ident.UserID) bool {
-	return func(u ident.UserID) bool { return u != "" && seq <= g.upTo(u) }
-}
-
-func (g gone) none() bool {
-	return !slices.ContainsFunc(g, func(l *erasure.List) bool { return len(l.Erased) > 0 })
-}
-
 // unsign takes users who are gone out of a definition that says who has made it.
 func unsign[T any](def *T, gone func(ident.UserID) bool) error {
 	text, err := json.Marshal(def)
@@ -211,7 +176,7 @@ func unsign[T any](def *T, gone func(ident.UserID) bool) error {
 }
 
 // erasures returns the erasures that this database knows of, and those listed in a place.
-func (b *Backups) erasures(ctx context.Context, at *place) (gone, error) {
+func (b *Backups) erasures(ctx context.Context, at *place) (*erasure.List, error) {
 	own, err := b.Erasures.List(ctx)
 	if err != nil {
 		return nil, err
@@ -237,7 +202,7 @@ func (b *Backups) erasures(ctx context.Context, at *place) (gone, error) {
 			return nil, err
 		}
 	}
-	return gone{erasure.Merge(own, lists...)}, nil
+	return erasure.Merge(own, lists...), nil
 }
 
 func (p *place) erasureList(ctx context.Context, name string) (*erasure.List, error) {
@@ -257,8 +222,8 @@ func (p *place) erasureList(ctx context.Context, name string) (*erasure.List, er
 // their erasures don't count.
 func (r *restoring) addRelativesErasures(ctx context.Context) error {
 	source := r.links[0].Database
-	all := erasure.Merge(r.gone[0], &erasure.List{Databases: []string{source}})
-	r.gone = gone{all}
+	all := erasure.Merge(r.gone.erased, &erasure.List{Databases: []string{source}})
+	r.gone.erased = all
 	if source == r.Backups.Database {
 		return nil
 	}
@@ -296,31 +261,35 @@ func (r *restoring) addRelativesErasures(ctx context.Context) error {
 				"that is newer than the backup (%v)", id, err)
 		}
 	}
-	r.gone = gone{all}
+	r.gone.erased = all
 	return nil
 }
 
 // inheritErasures makes the restore's erasures this database's own. A namespace comes without
 // accounts and so without erasures, but later erasures here must still hold for its source.
 func (r *restoring) inheritErasures(ctx context.Context) (added int, err error) {
-	from := r.gone[0]
+	from := r.gone.erased
 	if r.Scope != (Scope{}) {
 		from = &erasure.List{Databases: from.Databases}
 	}
 	return r.Erasures.Inherit(ctx, from)
 }
 
-// addNewErasures adds the erasures that this database has accepted since the restore began, and
-// reports whether there are any.
+// addNewErasures adds the erasures and the reused ids from after the restore began, and reports
+// whether there are any.
 func (r *restoring) addNewErasures(ctx context.Context) (bool, error) {
 	own, err := r.Erasures.List(ctx)
 	if err != nil {
 		return false, err
 	}
 	own.Databases = nil
-	before := len(r.gone[0].Erased)
-	r.gone = gone{erasure.Merge(r.gone[0], own)}
-	return len(r.gone[0].Erased) > before, nil
+	before := r.gone
+	r.gone.erased = erasure.Merge(r.gone.erased, own)
+	if err := r.loadReusedIDs(); err != nil {
+		return false, err
+	}
+	return len(r.gone.erased.Erased) > len(before.erased.Erased) ||
+		!maps.Equal(r.gone.reused, before.reused), nil
 }
 
 // fillWithoutErased fills the tables, and then removes the users who were erased meanwhile: their

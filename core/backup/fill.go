@@ -21,7 +21,12 @@ import (
 )
 
 // target is a table that is filled: as it was, and as it is to be.
-type target struct{ was, is *ddl.Table }
+type target struct {
+	was, is *ddl.Table
+	// indexed has only the indexes whose entries exist so far. Earlier versions of a row need not fit
+	// the others: a value may have been too long before its index was created.
+	indexed *ddl.Table
+}
 
 // filling puts the rows of a chain into tables that nobody sees yet: first all of the full backup,
 // as it is, then what has changed since.
@@ -56,7 +61,7 @@ func (f *filling) fill() error {
 		return err
 	}
 	for _, step := range []func() error{
-		f.checkHoles, f.compareIndexes, f.findAuthors, f.full, f.replaceColdAuthors,
+		f.checkHoles, f.compareIndexes, f.findAuthors, f.postponeIndexes, f.full, f.replaceColdAuthors,
 		f.increments, f.apply, f.buildIndexes,
 	} {
 		if err := step(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -30,15 +32,26 @@ func (f *filling) compareIndexes() error {
 	for _, old := range before {
 		t := f.tables[old.ID]
 		for i := 0; t != nil && i < len(old.Indexes); i++ {
-			// The id of a dropped index may be used again. If a unique one was dropped and created
-			// again, duplicates in between would leave rows without an entry.
+			// If a unique index was dropped and created again, duplicates in between would leave rows
+			// without an entry.
 			x, now := &old.Indexes[i], t.is.IndexByID(old.Indexes[i].ID)
-			if !x.Building && now != nil && slices.Equal(x.Columns, now.Columns) &&
-				x.Kind == now.Kind && x.Language == now.Language &&
-				x.Unique == now.Unique && (!x.Unique || old.Version == t.is.Version) {
+			if now != nil && tabledef.SameEntries(old, x, t.is, now) &&
+				(!x.Unique || old.Version == t.is.Version) {
 				f.backedUp[t][x.ID] = true
 			}
 		}
+	}
+	return nil
+}
+
+// postponeIndexes keeps changes away from the indexes that buildIndexes will write.
+func (f *filling) postponeIndexes() error {
+	for _, t := range f.tables {
+		partial := *t.is
+		partial.Indexes = slices.DeleteFunc(slices.Clone(partial.Indexes), func(x ddl.Index) bool {
+			return !f.backedUp[t][x.ID]
+		})
+		t.indexed = &partial
 	}
 	return nil
 }
@@ -56,6 +69,7 @@ func (f *filling) keepsEntry(t *target, u ident.UserID, key []byte) bool {
 // buildIndexes writes the entries of the indexes that the full backup lacks.
 func (f *filling) buildIndexes() error {
 	for _, t := range f.tables {
+		t.indexed = t.is
 		if len(f.backedUp[t]) == len(t.is.Indexes) {
 			continue
 		}

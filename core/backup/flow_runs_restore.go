@@ -44,8 +44,9 @@ type runHeader struct {
 	State   string
 	Parent  string
 	Event   struct {
-		Seq   clock.Seq
-		Owner ident.UserID
+		Seq     clock.Seq
+		Owner   ident.UserID
+		Adopted clock.Seq
 	}
 	Steps    []struct{ Name string }
 	Restored struct {
@@ -68,6 +69,7 @@ type runSet struct {
 	byOldID map[int]jsonObject // the definitions, which have their new numbers
 	runs    map[string]*storedRun
 	pages   []*storedRun
+	adopted map[*storedRun]clock.Seq   // see adoptGroupRuns
 	used    map[int]map[int]jsonObject // the versions that runs need, by the flow's old number
 }
 
@@ -87,6 +89,9 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) e
 			return err
 		}
 		if err := s.readProgress(); err != nil {
+			return err
+		}
+		if err := s.adoptGroupRuns(); err != nil {
 			return err
 		}
 	}
@@ -247,6 +252,9 @@ func (s *runSet) document(r, of *storedRun) (w writeset.Write, shard ident.Shard
 	doc["id"], doc["flow"] = id, s.byOldID[r.Flow]["id"]
 	if event := doc.object("event"); event != nil {
 		event["shard"] = shard
+		if seq := s.adopted[of]; seq != 0 {
+			event["adopted"] = seq
+		}
 	}
 	if r.Parent != "" {
 		doc["parent"], _ = s.newID(r.Parent, r.Event.Owner)

@@ -77,7 +77,7 @@ func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, err
 		return nil, err
 	}
 	all := make(map[string]jsonObject)
-	var renamed, taken, ofErased []string
+	var renamed, taken, ofErased, ofDropped []string
 	for key, rec := range docs {
 		name := nameOf(key.pk)
 		if ns := f.Scope.Namespace; ns != "" && !strings.HasPrefix(name, string(ns)+".") {
@@ -95,6 +95,8 @@ func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, err
 		switch gone := f.gone.at(rec.Seq); {
 		case err != nil:
 			return nil, err
+		case k == catalog.KeptFlows && gone(creator.By) && f.gone.erased.Last(creator.By) == nil:
+			ofDropped = append(ofDropped, name)
 		case k == catalog.KeptFlows && gone(creator.By):
 			ofErased = append(ofErased, name)
 		case f.As != "" && f.As != f.Scope.Namespace:
@@ -113,6 +115,7 @@ func (f *flowSet) read(k *catalog.Kept, noun string) (map[string]jsonObject, err
 	f.noteNames("these "+noun+" are not restored under another name, because they refer to the "+
 		"original tables", renamed)
 	f.noteNames("these "+noun+" are not restored, because their names are taken", taken)
+	f.noteNames("these "+noun+" are not restored, because their creator's id was reused", ofDropped)
 	if len(ofErased) > 0 { // a name could identify its creator
 		f.notef("%d %s of erased users are not restored", len(ofErased), noun)
 	}

@@ -218,13 +218,13 @@ func (r *revision) row(s ident.ShardID, u ident.UserID, pk []byte, rec row.Recor
 }
 
 func (r *revision) entries(rec *row.Record) ([]row.Entry, error) {
-	if len(r.t.is.Indexes) == 0 {
+	if len(r.t.indexed.Indexes) == 0 {
 		return nil, nil
 	}
 	if err := r.decode(rec); err != nil {
 		return nil, err
 	}
-	return r.t.is.Entries(r.vals)
+	return r.t.indexed.Entries(r.vals)
 }
 
 // decode reads a record into r.vals.
@@ -239,7 +239,7 @@ func (r *revision) decode(rec *row.Record) error {
 // removeEntries removes what indexes have of the row that is there. A unique entry may be another
 // row's by now.
 func (r *revision) removeEntries(b *batch, u ident.UserID, pk []byte) error {
-	if len(r.t.is.Indexes) == 0 {
+	if len(r.t.indexed.Indexes) == 0 {
 		return nil
 	}
 	old, found, err := r.from.Get(r.ctx, r.view, u, pk)
@@ -249,16 +249,13 @@ func (r *revision) removeEntries(b *batch, u ident.UserID, pk []byte) error {
 	if err := r.decode(&old); err != nil {
 		return err
 	}
-	stored := fulltext.Row{View: r.view, Part: r.from.Part, Table: r.t.is, Owner: u, PK: pk,
+	stored := fulltext.Row{View: r.view, Part: r.from.Part, Table: r.t.indexed, Owner: u, PK: pk,
 		Values: r.vals}
 	entries, err := stored.Removal()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if r.authors.unindexed && !r.backedUp[r.t][e.Index] {
-			continue
-		}
 		if e.Unique {
 			holder, found, err := r.from.Owner(r.view, new(store.Batch), u, e)
 			if err != nil {

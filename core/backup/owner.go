@@ -54,12 +54,17 @@ type rollback struct {
 
 // ofOwner rolls back a user or group.
 func (r *restoring) ofOwner(ctx context.Context) error {
-	if err := r.addRelativesErasures(ctx); err != nil {
+	if err := r.findGoneUsers(ctx); err != nil {
 		return err
 	}
-	if r.gone.since(r.Owner, r.as) {
+	if r.gone.erased.Since(r.Owner, r.as) {
 		return fault.New(fault.UserNotFound, "%s was erased after the backup and can't be restored",
 			r.Owner.Shown())
+	}
+	if r.gone.reusedSince(r.Owner, r.as) {
+		return fault.New(fault.UserNotFound, "as of %s, the id %s belonged to a user who has been "+
+			"dropped; restore to a later time, or add WITH DROPPED USERS to give that user's data to "+
+			"the present account", formatTime(r.as), r.Owner.Shown())
 	}
 	rb := &rollback{restoring: r, shard: keyspace.ShardOf(r.Owner, r.DB.Shards()),
 		intact: make(map[string]bool), lostFiles: make(map[string]bool)}
@@ -193,7 +198,8 @@ func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowCh
 	} else if u, _, err := r.Owners.Accounts.Account(r.Owner); err != nil {
 		return err
 	} else if u != nil && u.Erasing != nil {
-		return fault.New(fault.UserNotFound, "the user was dropped or erased; run CREATE USER first")
+		return fault.New(fault.UserNotFound, "the user was dropped or erased; run CREATE USER first, "+
+			"and restore WITH DROPPED USERS")
 	}
 	pairs, err := r.pairTables(cat, view)
 	if err != nil {

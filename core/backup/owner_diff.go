@@ -63,20 +63,25 @@ func (d *tableDiff) run(ctx context.Context) (err error) {
 	if err := d.findDamage(ctx); err != nil {
 		return err
 	}
-	var live, backup *table.Rows
+	var live *table.Rows
 	if len(d.damaged) > 0 {
 		live = d.rows.Headers(d.view, d.Owner, table.Span{})
 	} else {
 		live = d.rows.Scan(ctx, d.view, d.Owner, table.Span{})
 	}
 	defer func() { err = errors.Join(err, live.Close()) }()
+	backup := noRows
 	if d.source != nil {
-		hidden, failed := d.fill.partition(d.source, d.shard)
+		part, failed := d.fill.partition(d.source, d.shard)
 		if failed != nil {
 			return failed
 		}
-		backup = table.Table{Part: hidden, Cold: d.Tier}.Scan(ctx, d.view, d.Owner, table.Span{})
-		defer func() { err = errors.Join(err, backup.Close()) }()
+		hidden := table.Table{Part: part, Cold: d.Tier}
+		scan := hidden.Scan(ctx, d.view, d.Owner, table.Span{})
+		defer func() { err = errors.Join(err, scan.Close()) }()
+		if backup, err = d.backupRows(ctx, hidden, scan); err != nil {
+			return err
+		}
 	}
 	if err := d.merge(ctx, live, backup); err != nil {
 		return err
@@ -88,7 +93,7 @@ func (d *tableDiff) run(ctx context.Context) (err error) {
 }
 
 // merge walks both sets of rows in the order of their keys.
-func (d *tableDiff) merge(ctx context.Context, live, backup *table.Rows) (err error) {
+func (d *tableDiff) merge(ctx context.Context, live *table.Rows, backup rowSource) (err error) {
 	var old, next *rowImage
 	for order := 0; ; {
 		if order <= 0 {
@@ -176,26 +181,14 @@ func (d *tableDiff) nextLive(ctx context.Context, rows *table.Rows) (_ *rowImage
 
 // nextOfBackup returns the next row of the backup, nil at the end. It fails for a row that the live
 // table would refuse.
-func (d *tableDiff) nextOfBackup(ctx context.Context, rows *table.Rows) (*rowImage, error) {
-	if rows == nil {
-		return nil, nil
-	}
-	for rows.Next() {
-		rec := rows.Record()
-		if rec.Deleted {
-			continue
+func (d *tableDiff) nextOfBackup(ctx context.Context, next rowSource) (*rowImage, error) {
+	for {
+		image, err := next()
+		if image == nil || err != nil {
+			return nil, err
 		}
-		vals, err := d.decode(d.source.is, rec)
-		if err == nil {
-			vals, err = d.convert(vals)
-		}
-		if err == nil && d.generates {
-			err = d.generate(ctx, d.live, rows.PK(), vals)
-		}
-		if err == nil {
-			err = d.checkRow(ctx, d.live, vals)
-		}
-		if err != nil {
+		vals := image.vals
+		if err := d.checkRow(ctx, d.live, vals); err != nil {
 			return nil, err
 		}
 		if d.live.ListsFiles() {
@@ -211,13 +204,11 @@ func (d *tableDiff) nextOfBackup(ctx context.Context, rows *table.Rows) (*rowIma
 			}
 		}
 		d.keys.noteRow(d.live, vals)
-		entries, err := d.live.Entries(vals)
-		if err == nil {
-			err = d.checkUnique(entries)
+		if image.entries, err = d.live.Entries(vals); err != nil {
+			return nil, err
 		}
-		return &rowImage{pk: bytes.Clone(rows.PK()), seq: rec.Seq, vals: vals, entries: entries}, err
+		return image, d.checkUnique(image.entries)
 	}
-	return nil, rows.Err()
 }
 
 // checkUnique refuses rows that break a unique index created after the backup.

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -30,7 +30,8 @@ type tablePair struct {
 	// For each live column: its position in the source or -1, and the value to use for -1.
 	positions []int
 	defaults  []value.Value
-	generates bool // the generated columns are computed instead of copied
+	retyped   []bool // for each live column, whether its values must be converted
+	generates bool   // the generated columns are computed instead of copied
 }
 
 // sharedColumns returns the ids of the columns in the schema versions that both tables have had.
@@ -197,6 +198,7 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 	shared := sharedColumns(was, live)
 	p.source = t
 	p.positions, p.defaults = make([]int, len(live.Columns)), make([]value.Value, len(live.Columns))
+	p.retyped = make([]bool, len(live.Columns))
 	var added, dropped []string
 	for i := range live.Columns {
 		c := &live.Columns[i]
@@ -215,11 +217,12 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 			return mismatch(live, "generated column %s was added or changed since the backup", c.Name)
 		}
 		if p.positions[i] = at; at >= 0 {
-			if old := &was.Columns[at]; !widens(was, old, c.Type) {
+			old := was.Columns[at].Type
+			if !tabledef.Convertible(old, c.Type) {
 				return mismatch(live, "column %s has type %s, but %s in the backup",
-					c.Name, c.Type.SQL(),
-					old.Type.SQL())
+					c.Name, c.Type.SQL(), old.SQL())
 			}
+			p.retyped[i] = !reflect.DeepEqual(old, c.Type)
 			continue
 		}
 		added = append(added, c.Name)
@@ -244,8 +247,7 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 		}
 	}
 	if !slices.EqualFunc(live.PrimaryKey, was.PrimaryKey, func(now, then int) bool {
-		return p.positions[now] == then &&
-			live.Columns[now].Type.CollationName() == was.Columns[then].Type.CollationName()
+		return p.positions[now] == then
 	}) {
 		return mismatch(live, "it has a different primary key")
 	}
@@ -261,18 +263,6 @@ func (r *rollback) matchColumns(p *tablePair, t *target) error {
 			live.FullName(), listNames(dropped))
 	}
 	return nil
-}
-
-// widens reports whether a column has a type, or ALTER TABLE could give it that type.
-func widens(t *ddl.Table, c *ddl.Column, to ddl.Type) bool {
-	if reflect.DeepEqual(c.Type, to) || c.Type.WidensInteger(to) {
-		return true
-	}
-	bare := *t
-	bare.Name, bare.Checks, bare.Past = "t", nil, nil
-	_, err := ddl.Alter(&bare,
-		[]ddl.Action{&ddl.ModifyColumn{Column: ddl.Column{Name: c.Name, Type: to}}}, ddl.Origin{})
-	return err == nil
 }
 
 func mismatch(live *ddl.Table, format string, args ...any) error {
@@ -295,28 +285,15 @@ func (p *tablePair) convert(old []value.Value) (vals []value.Value, err error) {
 		switch {
 		case vals[i].IsNull() && c.NotNull:
 			return nil, mismatch(p.live, "column %s is NOT NULL, and a row has no value for it", c.Name)
-		case !vals[i].IsNull() && at >= 0 && p.source.was.Columns[at].Type.Kind != c.Type.Kind:
-			if vals[i], err = value.Convert(c.Type.Kind, vals[i]); err != nil {
-				return nil, err
+		case p.retyped[i]:
+			var rounded bool
+			if vals[i], rounded, err = tabledef.Convert(vals[i], c); err != nil || rounded {
+				return nil, mismatch(p.live, "column %s has type %s, which can't hold the value of the "+
+					"row with %s", c.Name, c.Type.SQL(), p.source.was.KeyText(p.source.was.KeyOf(old)))
 			}
 		}
 	}
 	return vals, nil
-}
-
-// generate computes the generated columns of a row of the backup, whose stored key is pk. They may
-// have been added or changed since.
-func (r *rollback) generate(ctx context.Context, live *ddl.Table, pk []byte,
-	vals []value.Value,
-) error {
-	if err := r.ComputeGenerated(ctx, live, vals); err != nil {
-		return fault.Wrap(fault.CodeOf(err), err, "the row with %s in the backup does not fit table %s",
-			live.KeyText(pk), live.FullName())
-	}
-	if !bytes.Equal(live.KeyOf(vals), pk) {
-		return mismatch(live, "its primary key is generated differently")
-	}
-	return nil
 }
 
 // checkRow refuses a row of the backup that violates a CHECK constraint of the live table, which

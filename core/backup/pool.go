@@ -105,7 +105,7 @@ func (p *pool) add(ctx context.Context, sum fileSum, open func() (io.Reader, err
 	}
 	if err == nil {
 		p.inherit(name)
-	} else if fault.Is(err, fault.NotFound) { // another owner may still have the same content
+	} else if isLost(err) { // another owner or node may still have the same content
 		p.forget(name)
 	}
 	return err
@@ -185,7 +185,7 @@ func (p *pool) upload(
 		}
 		if !bytes.Equal(got.Sum(nil), sum[:]) {
 			return fault.New(fault.Corruption,
-				"can't back up a damaged file: its checksum should be %x", sum)
+				"it is a damaged file: its checksum should be %x", sum)
 		}
 		err = w.end()
 		p.mu.Lock()

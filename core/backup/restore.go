@@ -33,6 +33,8 @@ type Restore struct {
 	// VerifyOnly restores into tables that nobody sees, compares, and removes them.
 	VerifyOnly bool         `json:"verify_only,omitempty"`
 	By         ident.UserID `json:"by"` // who asked for it
+	// WithDroppedUsers gives the data of dropped users to the accounts that have their ids now.
+	WithDroppedUsers bool `json:"with_dropped_users,omitempty"`
 }
 
 // Restore starts a job that restores. It reports at once the mistakes that are quick to find.
@@ -172,7 +174,7 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 		run.notef("that is the last shipment before the requested time, since a cluster restores only " +
 			"whole shipments")
 	}
-	run.gone, err = b.erasures(ctx, c.place)
+	run.gone.erased, err = b.erasures(ctx, c.place)
 	return run, err
 }
 

@@ -51,7 +51,7 @@ func (t *taking) table(def *ddl.Table, p store.Partition) error {
 			return err
 		}
 	}
-	return spread(t.ctx, func(give func(manifest.Entry) error) error {
+	return spread(t.ctx, func(give func(ownedSegment) error) error {
 		err := manifest.All(t.view, p, t.Owner, func(u ident.UserID, e *manifest.Entry) error {
 			if t.Owner != "" && u != t.Owner {
 				return errEnd
@@ -63,7 +63,7 @@ func (t *taking) table(def *ddl.Table, p store.Partition) error {
 				return err
 			}
 			t.pace(t.ctx)
-			return give(*e)
+			return give(ownedSegment{*e, def, u})
 		})
 		if errors.Is(err, errEnd) {
 			err = nil
@@ -231,7 +231,7 @@ type kept struct {
 func (t *taking) contents(def *ddl.Table, p store.Partition) error {
 	return spread(t.ctx, func(give func(kept) error) error {
 		return t.owners(p, func(u ident.UserID) error { return t.eachKept(def, p, u, give) })
-	}, t.content)
+	}, func(ctx context.Context, k kept) error { return t.content(ctx, def, k) })
 }
 
 // eachKept calls do with the files of an owner that have a content.
@@ -292,34 +292,62 @@ func schemaOf(def *ddl.Table, rec *row.Record) (*row.Schema, error) {
 }
 
 // content has the content of a file be in the backup.
-func (t *taking) content(ctx context.Context, k kept) error {
+func (t *taking) content(ctx context.Context, def *ddl.Table, k kept) error {
 	sum, err := parseSum(k.sum)
 	if err != nil {
 		return err
 	}
-	return t.pool.add(ctx, sum, func() (io.Reader, error) {
+	err = t.pool.add(ctx, sum, func() (io.Reader, error) {
 		return t.Files.ContentAt(ctx, t.view, k.owner, k.sum)
 	})
+	if isLost(err) {
+		return fault.Wrap(fault.CodeOf(err), err, "can't back up the file of %s with sha256 = '%s' in "+
+			"table %s; delete the file, or recover it with RESTORE USER", k.owner.Shown(), k.sum,
+			def.FullName())
+	}
+	return err
 }
 
-// segment has a file of cold rows be in the backup.
-func (t *taking) segment(ctx context.Context, e manifest.Entry) error {
-	return t.pool.add(ctx, e.Checksum, func() (io.Reader, error) {
-		bucket, err := t.Storages.Bucket(ctx, e.Storage)
+// isLost reports whether an error means that a file is missing or damaged.
+func isLost(err error) bool {
+	return fault.Is(err, fault.NotFound) || fault.Is(err, fault.Corruption)
+}
+
+// ownedSegment is a segment with its table and owner.
+type ownedSegment struct {
+	manifest.Entry
+	table *ddl.Table
+	owner ident.UserID
+}
+
+// segment adds a file of cold rows to the backup.
+func (t *taking) segment(ctx context.Context, s ownedSegment) error {
+	open := func() (io.Reader, error) {
+		bucket, err := t.Storages.Bucket(ctx, s.Storage)
 		if err != nil {
 			return nil, err
 		}
-		r, err := bucket.Open(ctx, e.Path)
-		if fault.Is(err, fault.NotFound) { // another node may have it
-			if ok, failed := t.Tier.Restore(ctx, &e); ok {
-				r, err = bucket.Open(ctx, e.Path)
-			} else if failed != nil {
-				return nil, failed
-			}
-		}
+		r, err := bucket.Open(ctx, s.Path)
 		if err != nil {
 			return nil, err
 		}
 		return io.NewSectionReader(r.At(ctx), 0, r.Size()), nil
-	})
+	}
+	err := t.pool.add(ctx, s.Checksum, open)
+	if isLost(err) { // another node may have an intact copy
+		if ok, failed := t.Tier.Restore(ctx, &s.Entry); ok {
+			err = t.pool.add(ctx, s.Checksum, open)
+		} else if failed != nil {
+			err = failed
+		}
+	}
+	if !isLost(err) {
+		return err
+	}
+	advice := "recover its rows with RESTORE NAMESPACE ... AS"
+	if s.owner != "" {
+		advice = "recover its rows with RESTORE USER '" + s.owner.Shown() + "' FROM STORAGE"
+	}
+	return fault.Wrap(fault.CodeOf(err), err, "can't back up segment %s:%s of table %s; %s, and run "+
+		"CHECK TABLE to find any other damage", s.Storage, s.Path, s.table.FullName(), advice)
 }

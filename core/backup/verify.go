@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/check"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -156,8 +157,8 @@ func (r *restoring) checkObjects(ctx context.Context) error {
 	return cmp.Or(err, files)
 }
 
-// verify restores into tables that nobody sees, reads each row there, and compares the digests of
-// what each owner has.
+// verify restores into tables that nobody sees, reads each row there, compares each owner's digest,
+// and checks the keys and indexes.
 func (r *restoring) verify(ctx context.Context) error {
 	if err := r.checkObjects(ctx); err != nil {
 		return err
@@ -193,6 +194,9 @@ func (r *restoring) verify(ctx context.Context) error {
 				if owners += n; err != nil {
 					return err
 				}
+				if err := f.checkTable(t); err != nil {
+					return err
+				}
 			}
 			return nil
 		}})
@@ -213,7 +217,8 @@ func (r *restoring) verify(ctx context.Context) error {
 		how = "every row was read, and each part matches its digest, except for recently changed " +
 			"parts that have no digest yet"
 	}
-	r.w.Say("%s as of %s can be restored: %d tables with %d row versions, in %d parts by owner; %s%s",
+	r.w.Say("%s as of %s can be restored: %d tables with %d row versions, in %d parts by owner; "+
+		"keys and indexes match the rows; %s%s",
 		r.Scope, formatTime(r.as), len(is), r.w.Rows(), owners, how, r.warnings())
 	return nil
 }
@@ -250,6 +255,26 @@ func (f *filling) compare(t *target, sums map[sumKey]sumOf) (owners int, err err
 		}
 	}
 	return owners, nil
+}
+
+// checkTable runs the checks of CHECK TABLE on a restored table.
+func (f *filling) checkTable(t *target) error {
+	env := check.Env{DB: f.DB, Catalog: f.Catalog.Snapshot(), Files: f.Storages.Bucket}
+	for _, s := range t.is.Shards(f.DB.Shards()) {
+		err := check.Shard(f.ctx, env, t.is, s, func(found check.Finding) error {
+			if found.Status == check.OK || found.Kind == "listing" { // a trial writes no listings
+				return nil
+			}
+			return fault.New(fault.Code(found.Status), "the restored table %s fails its check: %s; run "+
+				"CHECK TABLE %[1]s on the original, repair it if necessary, and take a full backup",
+				t.was.FullName(), found.Message)
+		})
+		if err != nil {
+			return err
+		}
+		f.pace(f.ctx)
+	}
+	return nil
 }
 
 // read reads each row of an owner as a SELECT would.

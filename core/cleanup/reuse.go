@@ -2,11 +2,10 @@ package cleanup
 
 import (
 	"context"
-	"crypto/rand"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
 
@@ -47,6 +46,13 @@ func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error
 		if err := c.user(ctx, w, id); err != nil { // it skips all but dropped users
 			return err
 		}
+	case u.Reused == 0: // a restore may have brought rows and memberships back since their removal
+		if err := c.Groups.Forget(ctx, id); err != nil {
+			return err
+		}
+		if _, err := c.rows(ctx, w, id); err != nil {
+			return err
+		}
 	}
 	u, seq, err := c.Accounts.Account(id)
 	switch {
@@ -58,7 +64,7 @@ func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error
 	cleared := *u
 	cleared.Reused = c.Clock.Now()
 	if disown != nil {
-		if err := disown(ctx, id, "dropped-"+strings.ToLower(rand.Text()[:8])); err != nil {
+		if err := disown(ctx, id, ownerdata.DroppedAlias(cleared.Reused)); err != nil {
 			return err
 		}
 	}

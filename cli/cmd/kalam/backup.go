@@ -85,7 +85,7 @@ func restoreCommand(started *bool) *cobra.Command {
 	var f flags
 	var s scope
 	var as, until string
-	var verify bool
+	var verify, withDropped bool
 	cmd := &cobra.Command{
 		Use:   "restore STORAGE",
 		Short: "restore from backups in one of the server's storages",
@@ -113,6 +113,9 @@ func restoreCommand(started *bool) *cobra.Command {
 			if until != "" {
 				sql += " UNTIL " + sqltext.String(until)
 			}
+			if withDropped {
+				sql += " WITH DROPPED USERS"
+			}
 			if verify {
 				sql += " VERIFY ONLY"
 			}
@@ -126,6 +129,8 @@ func restoreCommand(started *bool) *cobra.Command {
 	s.add(cmd)
 	cmd.Flags().StringVar(&as, "as", "", "restore the namespace under this name")
 	cmd.Flags().StringVar(&until, "until", "", "point in time to restore, in UTC or with an offset")
+	cmd.Flags().BoolVar(&withDropped, "with-dropped-users", false,
+		"give the data of dropped users to the accounts that have their ids now")
 	cmd.Flags().BoolVar(&verify, "verify", false,
 		"test the restore and compare, without changing anything")
 	return cmd

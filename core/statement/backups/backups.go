@@ -74,6 +74,7 @@ func (s backups) restore(ctx context.Context, c *statement.Call, n *ast.Restore)
 	rec, err := s.of().Restore(ctx, backup.Restore{
 		Scope: backup.Scope{Namespace: n.Namespace, Owner: owner}, As: n.As,
 		Storage: n.Storage, Path: n.Path, Until: n.Until, VerifyOnly: n.VerifyOnly, By: c.ID.Caller,
+		WithDroppedUsers: n.WithDroppedUsers,
 	})
 	if err != nil {
 		return statement.Started{}, err
