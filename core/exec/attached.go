@@ -161,8 +161,7 @@ func (r *run) storeAttached(
 	if err := r.x.Reader.CatchUp(ctx); err != nil { // another node may have taken the files
 		return err
 	}
-	asked, who := r.id, r.id
-	asked.As, asked.Group = r.req.as, r.req.group
+	asked, who := r.sender(), r.id
 	if owner := first.User; owner != who.Owner() {
 		if g, ok := owner.Group(); ok {
 			who.Group = g
@@ -183,6 +182,13 @@ func (r *run) storeAttached(
 	}
 	r.files = stored
 	return nil
+}
+
+// sender returns the identity of the request, without the user and group of an EXECUTE AS.
+func (r *run) sender() session.Identity {
+	id := r.id
+	id.As, id.Group = r.req.as, r.req.group
+	return id
 }
 
 // releaseFiles frees the contents that a statement has not stored.

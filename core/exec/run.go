@@ -154,6 +154,9 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		if r.st.Kind == dialect.TruncateTable {
 			warnOfTruncate(r.id, res)
 		}
+		if r.session.tx != nil {
+			warnOfJobInTransaction(res)
+		}
 		told = true
 		return sink(res)
 	}

@@ -37,6 +37,8 @@ type TableFile struct {
 	Rows      int64             `json:"rows"`
 	NDJSON    string            `json:"ndjson"`
 	Parquet   string            `json:"parquet,omitempty"` // "" if there are no rows
+	// Standalone is like Create, for a server that has no other tables. Release 0.3 did not write it.
+	Standalone string `json:"standalone,omitempty"`
 }
 
 // ContentOf is a file in an archive.

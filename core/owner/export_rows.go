@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/segment"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -73,12 +74,11 @@ func (e *tableExport) write(ctx context.Context) error {
 		}
 	}
 	at := e.folder() + keyspace.EscapePath(string(e.t.Name))
-	plain := *e.t // without what another server may not have
-	plain.Storage, plain.UserStorage = "", false
-	definition := ddl.ShowCreate(&plain)
+	plain := tabledef.Portable(e.t)
+	definition := ddl.ShowCreate(plain)
 	plain.Rules = nil // readers of the manifest expect one statement
-	f := TableFile{Namespace: e.t.Namespace, Name: e.t.Name, Create: ddl.ShowCreate(&plain),
-		NDJSON: at + ".ndjson"}
+	f := TableFile{Namespace: e.t.Namespace, Name: e.t.Name, Create: ddl.ShowCreate(plain),
+		Standalone: ddl.ShowCreate(tabledef.Standalone(e.t)), NDJSON: at + ".ndjson"}
 	err := e.to.Entry(f.NDJSON, true, func(w io.Writer) (err error) {
 		f.Rows, err = e.ndjson(ctx, w)
 		return err

@@ -35,6 +35,7 @@ type imported struct {
 	Files  int   `json:"files"`
 	// GroupRows is the number of rows that the user wrote in groups, which are not imported.
 	GroupRows int64 `json:"group_rows,omitempty"`
+	Rounded   int64 `json:"rounded,omitempty"` // see ownerdata.Import
 }
 
 // importOf is the parameter of the jobs that take archives in.
@@ -144,6 +145,9 @@ func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {
 		if done.GroupRows > 0 {
 			left = fmt.Sprintf("; %d rows written in groups were left out, since they belong to the groups",
 				done.GroupRows)
+		}
+		if done.Rounded > 0 {
+			left += fmt.Sprintf("; warning: %d values were rounded to fit their columns", done.Rounded)
 		}
 		w.Say("%d rows in %d tables and %d files%s", done.Rows, done.Tables, done.Files, left+note)
 		return nil

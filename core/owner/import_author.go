@@ -66,17 +66,33 @@ func (m *tableImport) sign(row []value.Value) []value.Value {
 	return row
 }
 
+// aliasOf returns the name under which an exported author's rows are added to a group: an alias if
+// the user was erased after the export, or if the id has gone to another account since.
+func (m *tableImport) aliasOf(author string) (string, error) {
+	exported := manifestOf(m.from.Manifest).At
+	e, err := m.Erasures.Last(ident.UserID(author))
+	if err != nil {
+		return "", err
+	}
+	if e != nil && (e.Ended == nil || !exported.After(*e.Ended)) {
+		return e.Author(), nil
+	}
+	u, _, err := m.Accounts.Account(ident.UserID(author))
+	if u != nil && u.Reused != 0 && exported.Before(u.Created) {
+		return ownerdata.DroppedAlias(u.Reused), err
+	}
+	return author, err
+}
+
 // sameRow reports whether a stored row is a row of the archive, as it was exported or as an import
-// writes it, with a missing author filled in.
+// writes it, with a missing author filled in and generated columns computed.
 func (m *tableImport) sameRow(stored, row []value.Value) bool {
-	if slices.Equal(stored, row) {
-		return true
+	for i, c := range m.columns {
+		signed := c == m.t.AuthorColumn() && row[i].IsNull() &&
+			stored[i] == text(string(importer(m.from).User()))
+		if stored[i] != row[i] && !signed && !m.recomputes(c) {
+			return false
+		}
 	}
-	i := m.authorInFile()
-	if i < 0 || !row[i].IsNull() {
-		return false
-	}
-	row = slices.Clone(row)
-	row[i] = text(string(importer(m.from).User()))
-	return slices.Equal(stored, row)
+	return true
 }

@@ -3,9 +3,7 @@ package owner
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -15,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/segment"
 )
@@ -30,6 +29,7 @@ type tableImport struct {
 	key     []int             // columns of the file that are the primary key
 	aliases map[string]string // of the authors seen so far
 	present []bool            // for each row, whether the owner has it already; set by check
+	rounded int64             // the values that the last call of each has rounded
 
 	links   []*ddl.Link                // the foreign keys of t
 	parents map[*ddl.Link]*tableImport // for those whose parent is in the archive
@@ -111,14 +111,17 @@ func (m *tableImport) matchColumns(layout *segment.Layout) error {
 	for i := range layout.Columns {
 		name := layout.Columns[i].Name
 		c := m.t.Column(name)
-		switch {
-		case c < 0:
+		if c < 0 {
 			return fault.New(fault.ColumnNotFound,
 				"table %s is missing the exported column %s; add the column first",
 				m.t.FullName(), name)
-		case m.t.Columns[c].Type.Kind != layout.Schema.Kinds[i]:
+		}
+		// The layout has no FILE type, so fileCheck verifies each value.
+		to := m.t.Columns[c].Type
+		from := ddl.Type{Kind: layout.Schema.Kinds[i], File: to.File}
+		if !tabledef.Convertible(from, to) && !m.recomputes(c) {
 			return fault.New(fault.TypeMismatch,
-				"column %s of table %s has type %s, but %s in the export",
+				"column %s of table %s has type %s, but %s in the export; change the column's type first",
 				name, m.t.FullName(), m.t.Columns[c].Type.SQL(), layout.Schema.Kinds[i])
 		}
 		m.columns = append(m.columns, c)
@@ -153,11 +156,15 @@ func (m *tableImport) each(ctx context.Context, f func(rows [][]value.Value) err
 	defer s.Close()
 	var rows [][]value.Value
 	size := 0
+	m.rounded = 0
 	for s.Next(ctx) {
 		b := s.Batch()
 		for i := range b.Len() {
 			vals := make([]value.Value, len(m.columns))
 			b.Row(i, vals)
+			if err := m.convert(vals); err != nil {
+				return err
+			}
 			if err := m.translate(vals); err != nil {
 				return err
 			}
@@ -188,7 +195,7 @@ func sizeOf(vals []value.Value) (n int) {
 }
 
 // translate replaces the ids of files with the ids that they get here, and, in a group's rows, an
-// author who was erased after the export with their alias.
+// author who was erased or replaced after the export with their alias.
 func (m *tableImport) translate(vals []value.Value) (err error) {
 	m.adoptAuthor(vals)
 	_, ofGroup := m.from.Owner.Group()
@@ -214,14 +221,6 @@ func (m *tableImport) translate(vals []value.Value) (err error) {
 
 func (m *tableImport) fileID(v value.Value) ownerdata.FileID {
 	return ownerdata.FileID{Namespace: m.t.Namespace, ID: v.Str()}
-}
-
-func (m *tableImport) aliasOf(author string) (string, error) {
-	e, err := m.Erasures.Last(ident.UserID(author))
-	if e == nil || err != nil || e.Ended != nil && manifestOf(m.from.Manifest).At.After(*e.Ended) {
-		return author, err
-	}
-	return e.Author(), nil
 }
 
 // check finds the rows that the owner has already, and verifies that the others can be inserted.
@@ -258,33 +257,6 @@ func (m *tableImport) check(ctx context.Context) error {
 		}
 		return m.tryInsert(ctx, missing)
 	})
-}
-
-// uniqueCheck returns a function that finds duplicates among the archive's own rows, which
-// tryInsert can't see across batches. It keeps 16 bytes for each row and unique key.
-func (m *tableImport) uniqueCheck() func(row []value.Value) error {
-	keys := [][]int{m.key}
-	for i := range m.t.Indexes {
-		if key := m.inFile(m.t.Positions(&m.t.Indexes[i])); m.t.Indexes[i].Unique && key != nil {
-			keys = append(keys, key)
-		}
-	}
-	seen := make(map[[16]byte]struct{})
-	return func(row []value.Value) error {
-		for n, key := range keys {
-			if slices.ContainsFunc(key, func(i int) bool { return row[i].IsNull() }) {
-				continue
-			}
-			sum := sha256.Sum256([]byte(strconv.Itoa(n) + " " + m.keyOf(row, key)))
-			if _, ok := seen[[16]byte(sum[:])]; ok {
-				return fault.New(fault.DuplicateKey, "the export has two rows with the value %s "+
-					"for (%s), which must be unique in table %s",
-					shown(row, key), m.names(key), m.t.FullName())
-			}
-			seen[[16]byte(sum[:])] = struct{}{}
-		}
-		return nil
-	}
 }
 
 // fileCheck returns a function that verifies that the files of a row are in the archive, or are
@@ -346,6 +318,7 @@ func (m *tableImport) insert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.from.Rounded += m.rounded
 	return m.from.Progress(0, 1, 0)
 }
 

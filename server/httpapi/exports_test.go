@@ -36,9 +36,16 @@ func TestExports(t *testing.T) {
 		t.Errorf("another user fetches it: %d", res.StatusCode)
 	}
 
+	const load = "IMPORT USER DATA FROM FILE('mine.zip')"
+	importByForm(t, s, archive, user("bob"), load, "bob")
+	importByForm(t, s, archive, servertest.Root(), "EXECUTE AS USER 'carol' ("+load+")", "carol")
+}
+
+func importByForm(t *testing.T, s *servertest.Server, archive []byte, sender servertest.Header, sql, owner string) {
+	t.Helper()
 	var form bytes.Buffer
 	w := multipart.NewWriter(&form)
-	if err := w.WriteField("sql", "IMPORT USER DATA FROM FILE('mine.zip')"); err != nil {
+	if err := w.WriteField("sql", sql); err != nil {
 		t.Fatal(err)
 	}
 	part, err := w.CreateFormFile("file:mine.zip", "mine.zip")
@@ -48,14 +55,14 @@ func TestExports(t *testing.T) {
 	if err != nil || w.Close() != nil {
 		t.Fatal(err)
 	}
-	res, b = s.Do(t, http.MethodPost, wire.PathSQL, &form, user("bob"),
+	res, b := s.Do(t, http.MethodPost, wire.PathSQL, &form, sender,
 		servertest.With("Content-Type", w.FormDataContentType()))
 	var answer wire.SQLResponse
 	if err := json.Unmarshal(b, &answer); err != nil || answer.Error != nil {
 		t.Fatalf("sent as a form: %d %s", res.StatusCode, b)
 	}
 	servertest.Eventually(t, "the rows are there", func() bool {
-		rows := s.MustSQL(t, user("bob"), "SELECT body FROM chat.messages")[0].Rows
+		rows := s.MustSQL(t, user(owner), "SELECT body FROM chat.messages")[0].Rows
 		return len(rows) == 1 && rows[0][0] == "hi"
 	})
 }

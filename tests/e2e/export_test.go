@@ -2,6 +2,9 @@ package e2e_test
 
 import (
 	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -114,5 +117,30 @@ func TestExport_readmeCommands(t *testing.T) {
 	}
 	if got := kalam("--as", "alice", "-c", "SELECT v FROM "+ns+".notes"); !strings.Contains(got, "her note") {
 		t.Errorf("after %s she has %s", commands[1][0], got)
+	}
+}
+
+// Release 0.3 exported only the statement with foreign keys.
+func TestExport_openWithoutStandaloneStatement(t *testing.T) {
+	t.Parallel()
+	const key = ",\n  CONSTRAINT `k` FOREIGN KEY (`id`) REFERENCES `p` (`id`) ON DELETE CASCADE ENFORCED"
+	var archive bytes.Buffer
+	z := zip.NewWriter(&archive)
+	manifest, err := z.CreateHeader(&zip.FileHeader{Name: "manifest.json"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	create := "CREATE USER TABLE `a`.`t` (\n  `id` INT COMMENT 'it''s" + key + "',\n  PRIMARY KEY (`id`)" + key + key + "\n)"
+	err = json.NewEncoder(manifest).Encode(map[string]any{"version": 1, "owner": "alice",
+		"tables": []any{map[string]any{"namespace": "a", "name": "t", "create": create}}})
+	file := filepath.Join(t.TempDir(), "old.zip")
+	if err := errors.Join(err, z.Close(), os.WriteFile(file, archive.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Binary(t, "kalamdb-server") // which kalam finds beside itself
+	cmd := exec.CommandContext(t.Context(), testkit.Binary(t, "kalam"), "open", file, "--format", "csv", "-c", "DESCRIBE a.t")
+	cmd.Env = []string{"HOME=" + t.TempDir()}
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "it's"+key) {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -191,7 +191,7 @@ func (s *state) imported(e export, owner string) (after *state, obstacle string)
 			existing, r := to.rows[item{owner, key}], to.defaults()
 			for _, old := range from.columns {
 				c, ok := to.byName(old.name)
-				if !ok || c.typ.family() != old.typ.family() {
+				if !ok || c.typ.family() != old.typ.family() && c.typ.sql != old.typ.widensTo {
 					return nil, "column " + old.name + " is missing or has another type"
 				}
 				r[c.id] = from.rows[item{e.owner, key}].value(old)

@@ -107,21 +107,43 @@ func (t *columnType) literal(value string) string {
 	return "'" + strings.ReplaceAll(value, "'", "''") + "'"
 }
 
-// family returns the type without its size: an import accepts a column of the same family.
+// family returns the same name for all types that differ only in which values they admit.
 func (t *columnType) family() string {
-	name, _, _ := strings.Cut(t.sql, "(")
-	return strings.Replace(name, "VARCHAR", "TEXT", 1)
+	switch name, _, _ := strings.Cut(t.sql, "("); {
+	case strings.Contains(name, "INT"):
+		return "INT"
+	case name == "VARCHAR" || name == "ENUM":
+		return "TEXT"
+	case name == "DATETIME":
+		return "TIMESTAMP"
+	default:
+		return name
+	}
 }
+
+var integerBits = map[string]int{"TINYINT": 8, "SMALLINT": 16, "INT": 32, "BIGINT": 64}
 
 // holds reports whether a value of the same family fits into the type.
 func (t *columnType) holds(value string) bool {
+	switch name, unsigned := strings.CutSuffix(t.sql, " UNSIGNED"); {
+	case value == null:
+		return true
+	case unsigned:
+		_, err := strconv.ParseUint(value, 10, integerBits[name])
+		return err == nil
+	case integerBits[name] > 0:
+		_, err := strconv.ParseInt(value, 10, integerBits[name])
+		return err == nil
+	}
 	switch t.sql {
 	case "VARCHAR(40)":
 		return len([]rune(value)) <= 40
 	case "DECIMAL(6, 2)":
 		return len(value) <= len("-9999.99")
 	case "ENUM('a', 'b')":
-		return value != "c"
+		return value == "a" || value == "b"
+	case "ENUM('a', 'b', 'c')":
+		return value == "a" || value == "b" || value == "c"
 	}
 	return true
 }

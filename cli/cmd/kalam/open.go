@@ -69,7 +69,23 @@ type exportedTable struct {
 	Create    string `json:"create"`
 	Rows      int64  `json:"rows"`
 	Parquet   string `json:"parquet"`
+
+	Standalone string `json:"standalone,omitempty"`
 }
+
+// statement returns the CREATE TABLE for the temporary server. It has no foreign keys, because an
+// export lacks the parents that are shared or empty, or that other members of a group wrote.
+func (t *exportedTable) statement() string {
+	if t.Standalone != "" {
+		return t.Standalone
+	}
+	return quotedOrForeignKey.ReplaceAllString(t.Create, "$1") // an export of release 0.3 or earlier
+}
+
+// quotedOrForeignKey matches a foreign key as release 0.3 exported it. It also matches quoted text,
+// as group 1, so that no key is found inside a comment or a default.
+var quotedOrForeignKey = regexp.MustCompile(`((?s:'(?:[^'\\]|\\.)*')|"[^"]*"|` + "`[^`]*`)|" +
+	",\n  CONSTRAINT (?:`[^`]*`)+ FOREIGN KEY .* ENFORCED")
 
 // allTables returns the user's own tables and those in the groups, each once.
 func (e *exported) allTables() []exportedTable {
@@ -102,10 +118,11 @@ func readExport(name string) (e exported, err error) {
 		return e, usageError{fmt.Errorf("%s is damaged: %w", name, err)}
 	}
 	for _, t := range e.allTables() {
-		if !makesTable.MatchString(t.Create) || len(new(shell.Splitter).Feed(t.Create)) > 0 {
+		create := t.statement()
+		if !makesTable.MatchString(create) || len(new(shell.Splitter).Feed(create)) > 0 {
 			return e, usageError{fmt.Errorf(
 				"%s is not a KalamDB export: its manifest has the unexpected statement %.60q", name,
-				t.Create)}
+				create)}
 		}
 	}
 	return e, nil
@@ -160,7 +177,7 @@ func (f *flags) fill(ctx context.Context, name string, e *exported) error {
 	for _, t := range e.allTables() {
 		statements = append(statements, "CREATE NAMESPACE IF NOT EXISTS "+sqltext.Ident(t.Namespace))
 		if t.Name != "user_files" { // which the server makes
-			statements = append(statements, t.Create)
+			statements = append(statements, t.statement())
 		}
 	}
 	for _, sql := range statements {

@@ -3,7 +3,6 @@
 package owners
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -55,9 +54,12 @@ func (s owners) take(ctx context.Context, c *statement.Call, n *ast.ImportUserDa
 		return statement.Started{}, err
 	}
 	var archive files.Kept
-	if id := cmp.Or(n.Export, c.Attached(n.File)); id != "" {
-		archive, err = s.of().Exported(ctx, c.ID, id)
-	} else {
+	switch attached := c.Attached(n.File); {
+	case n.Export != "":
+		archive, err = s.of().Exported(ctx, c.ID, n.Export)
+	case attached != "":
+		archive, err = s.of().Exported(ctx, c.Sender, attached)
+	default:
 		archive, err = s.of().Uploaded(ctx, c.ID, n.File)
 	}
 	if err != nil {
