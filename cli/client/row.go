@@ -75,6 +75,16 @@ func (r Row) IsNull(column string) bool {
 	return err != nil || isNull(raw)
 }
 
+// IsJSONNull reports whether the column at zero-based index i holds JSON's null, which the other
+// methods treat like NULL. It is always false for the rows of a live query, and with a server
+// before release 0.4.
+func (r Row) IsJSONNull(i int) bool {
+	return len(r.values[i]) > 0 && &r.values[i][0] == &jsonNull[0]
+}
+
+// jsonNull has the same text as NULL, and is recognized by its address.
+var jsonNull = json.RawMessage("null")
+
 func isNull(raw json.RawMessage) bool {
 	return len(raw) == 0 || string(raw) == "null"
 }

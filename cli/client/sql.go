@@ -261,6 +261,8 @@ type answer struct {
 	Results []struct {
 		wire.Result
 		Rows [][]json.RawMessage `json:"rows"`
+		// JSONNulls has the row and column of each null that is a JSON value rather than NULL.
+		JSONNulls [][2]uint `json:"json_nulls"`
 	} `json:"results"`
 }
 
@@ -273,6 +275,11 @@ func (a *answer) results(requestID string) *Results {
 		from := &a.Results[i]
 		r := &Result{Schema: newSchema(from.Schema), RowCount: from.RowCount,
 			Message: from.Message, AsUser: from.AsUser, Seq: from.Seq}
+		for _, at := range from.JSONNulls {
+			if at[0] < uint(len(from.Rows)) && at[1] < uint(len(from.Rows[at[0]])) {
+				from.Rows[at[0]][at[1]] = jsonNull
+			}
+		}
 		for _, values := range from.Rows {
 			r.Rows = append(r.Rows, Row{schema: r.Schema, values: values})
 		}

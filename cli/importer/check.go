@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
@@ -142,6 +143,7 @@ func (j *job) checkRecord(rec *record) error {
 	}
 	for i, x := range rec.cells {
 		if c := j.goal[i]; c != nil {
+			c.sawNull = c.sawNull || x.form == jsonNull
 			if err := c.check(x, rec.line); err != nil {
 				return &misfit{j.source.unit(), rec.line, c.name, x.text, err}
 			}
@@ -207,6 +209,9 @@ func (j *job) settle() error {
 		why := c.settle(separator, clear)
 		if why != nil && (j.SkipErrors == "" || c.ways != c.ways.first()) {
 			return why // else the rows are left out when they come
+		}
+		if c.sawNull && c.kind == value.JSON && c.nullable && !c.jsonNull {
+			j.note("null in column %s is read as NULL; use --json-null to store JSON's null", c.name)
 		}
 		if c.guided {
 			j.note("column %s is ambiguous, so it uses the format of the other columns: %q is "+

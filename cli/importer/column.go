@@ -24,7 +24,7 @@ func (c *column) read(x cell, way ways) (any, error) {
 		}
 		return nil, fault.New(fault.NotNullViolation, "is missing, but the column requires a value")
 	case jsonNull:
-		if c.kind == value.JSON && !c.nullable {
+		if c.kind == value.JSON && (!c.nullable || c.jsonNull) {
 			return "null", nil
 		}
 		return c.nothing()
@@ -166,7 +166,7 @@ func (c *column) fit(text string) (any, error) {
 			return nil, fault.New(fault.ValueOutOfRange, "is longer than %s",
 				plural.Count(c.length, "character"))
 		}
-		return text, nil
+		return text, c.checkMembers(text)
 	case value.Enum:
 		if !slices.Contains(c.labels, text) {
 			return nil, fault.New(fault.ValueOutOfRange, "is not one of %s",
@@ -181,6 +181,9 @@ func (c *column) fit(text string) (any, error) {
 		return text, nil
 	}
 	v, err := c.parse(text)
+	if err == nil && !c.admits(v) {
+		err = fault.New(fault.ValueOutOfRange, "out of range")
+	}
 	if err != nil {
 		return nil, c.misfit(err)
 	}

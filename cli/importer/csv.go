@@ -130,9 +130,9 @@ func (l *lines) unclosed(line int64) error {
 }
 
 func (l *lines) behindQuote(line []byte) (rest []byte, more bool, err error) {
-	line = bytes.TrimLeft(bytes.TrimSuffix(line, []byte{'\r'}), " ")
+	line = bytes.TrimLeft(line, " ") // a final CR may be inside the quotes of a later field
 	switch {
-	case len(line) == 0:
+	case len(line) == 0 || string(line) == "\r":
 		return nil, false, nil
 	case line[0] == l.separator && l.separator != noSeparator:
 		return line[1:], true, nil

@@ -58,6 +58,8 @@ type Options struct {
 	Null      *string           // text that stands for NULL besides empty fields
 	// KeepEmptyRows imports CSV rows whose fields are all empty, instead of skipping them.
 	KeepEmptyRows bool
+	// JSONNull stores null from a JSON file as JSON's null in JSON columns, instead of as NULL.
+	JSONNull bool
 
 	SkipErrors   string // file for rows that do not fit, which are left out; "" for none
 	SkipExisting bool   // leave rows out whose key is in the table
@@ -315,6 +317,9 @@ func (j *job) resolve() error {
 		if to, ok := j.renamed(field); c == nil && (to != "" || !ok) && field != "" &&
 			!system.IsColumn(field) {
 			unknown = append(unknown, cmp.Or(to, field))
+		}
+		if c != nil && c.generated {
+			c = nil
 		}
 		if c != nil && slices.Contains(j.goal, c) {
 			return fault.New(fault.InvalidParameter,

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -30,12 +31,16 @@ type column struct {
 	nullable   bool
 	hasDefault bool
 	key        bool
+	generated  bool // the server computes it
+	restriction
 
-	null   *string // what the user said stands for NULL; nil for nothing said
-	ways   ways    // in which all values so far can be read
-	proven bool    // a value has struck some of them
-	guided bool    // other columns have decided
-	fixed  bool    // a flag has set the way
+	null     *string // what the user said stands for NULL; nil for nothing said
+	jsonNull bool    // null in a JSON file is JSON's null, even if the column allows NULL
+	sawNull  bool    // the file has such a null
+	ways     ways    // in which all values so far can be read
+	proven   bool    // a value has struck some of them
+	guided   bool    // other columns have decided
+	fixed    bool    // a flag has set the way
 	doubt
 }
 
@@ -59,7 +64,9 @@ func describe(ctx context.Context, c *client.Client, o *Options) (*table, error)
 			continue
 		}
 		col := &column{name: field("Field"), declared: field("Type"), nullable: field("Null") == "YES",
-			hasDefault: !row.IsNull("Default"), key: field("Key") == "PRI"}
+			hasDefault: !row.IsNull("Default"), key: field("Key") == "PRI", jsonNull: o.JSONNull}
+		col.generated = slices.Contains(strings.Fields(field("Extra")), "GENERATED")
+		col.hasDefault = col.hasDefault || col.generated
 		if err := col.parseType(); err != nil {
 			return nil, err
 		}
@@ -87,7 +94,7 @@ func tableID(ctx context.Context, c *client.Client, o *Options) (string, error) 
 func (c *column) parseType() error {
 	name, rest, _ := strings.Cut(c.declared, "(")
 	args, behind, _ := cutLast(rest, ")")
-	name = strings.TrimSpace(name + behind)
+	name, args = c.restriction.parse(strings.TrimSpace(name+behind), args)
 	for _, k := range value.Kinds() {
 		if strings.EqualFold(k.SQL, name) {
 			c.kind = k.Kind

@@ -47,6 +47,8 @@ func TestRun_stores_the_values_in_the_file_system(t *testing.T) {
 		"an unnamed field with a column": {content: ",text\n5,a\n", o: importer.Options{Columns: map[string]string{"": "n"}},
 			column: "n", want: []string{"5"}},
 		"line ends in quotes": {content: "text\r\n\"a\r\nb\nc\"\r\n", column: "text", want: []string{"a\r\nb\nc"}},
+		"line ends in a second quoted field": {content: "n,text\r\n\"1\",\"a\r\nb\" \r\n\"2\",\r\n", column: "text",
+			want: []string{"a\r\nb", "NULL"}},
 		"titles": {content: "Report\n\nMarch\nn,text\n1,a\n", column: "n", want: []string{"1"},
 			note: "skipped 2 lines above the header, starting at line 1"},
 		"empty rows": {content: "n,text\n1,a\n,\n\n", column: "n", want: []string{"1"},
@@ -117,4 +119,23 @@ func TestRun_reads_null_as_JSON_where_NULL_is_not_allowed_system(t *testing.T) {
 	}
 	testkit.WantRows(t, p.server.Root(), "SELECT CAST(a AS CHAR), CAST(b AS CHAR), c IS NULL, n FROM "+table+" ORDER BY id",
 		[]string{"null", "null", "true", "7"}, []string{`"null"`, "1", "true", "7"})
+	if !strings.Contains(notes, "null in column c is read as NULL") {
+		t.Errorf("the notes are %q", notes)
+	}
+	_, notes, err = p.run("b.ndjson", `{"id":3,"a":1,"c":null}{"id":4,"a":1}`, importer.Options{Table: table, JSONNull: true})
+	if err != nil {
+		t.Fatal(err, notes)
+	}
+	testkit.WantRows(t, p.server.Root(), "SELECT CAST(c AS CHAR) FROM "+table+" WHERE id > 2 ORDER BY id",
+		[]string{"null"}, []string{"NULL"})
+}
+
+func TestRun_checks_the_types_of_MySQL_before_it_writes_system(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t)
+	table := p.table("t", "(y YEAR, b BIT(2), s SET('r', 'w'), d DECIMAL(3, 1) UNSIGNED)")
+	_, notes, err := p.run("a.csv", "y,b,s,d\n99,3,\"w,r\",0\n1900,,,\n,4,,\n,,x,\n,,,-1\n", importer.Options{Table: table})
+	if err == nil || !strings.Contains(err.Error(), "errors in 4 of 5 rows") {
+		t.Error(err, notes)
+	}
 }

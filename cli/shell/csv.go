@@ -38,11 +38,11 @@ func writeCSV(b *bytes.Buffer, r *client.Result, safe bool) {
 }
 
 // fieldText returns a value as CSV has it. A JSON column keeps its JSON text, so that the string
-// "5" stays distinct from the number 5. A result has the same form for NULL and JSON's null, so
-// they can be told apart only in a NOT NULL column.
+// "5" stays distinct from the number 5. Servers before release 0.4 don't mark JSON's null, which
+// is then recognized only in a NOT NULL column.
 func fieldText(row client.Row, i int, c *wire.Column) (text string, null bool) {
 	raw := row.Raw(i)
-	null = len(raw) == 0 || string(raw) == "null"
+	null = len(raw) == 0 || string(raw) == "null" && !row.IsJSONNull(i)
 	if c.DataType == value.JSON.String() && (!null || slices.Contains(c.Flags, wire.NotNull)) {
 		return string(raw), false
 	}

@@ -11,8 +11,10 @@ package sqljson
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +48,8 @@ type Encoder struct {
 	// committed is set while the result of a write is added. A retryable error would make the
 	// client write again, so memory is not refused.
 	committed bool
+	// jsonNulls lists the cells of the current result that hold JSON's null, as ",[row,column]" each.
+	jsonNulls []byte
 }
 
 // NewEncoder returns an Encoder for an answer whose results take at most limit
@@ -107,6 +111,7 @@ func (e *Encoder) add(ctx context.Context, res *engine.Result) error {
 		e.buf = AppendSchema(e.buf, res.Columns)
 	}
 	e.buf = append(e.buf, `,"rows":[`...)
+	defer func() { e.jsonNulls = nil }()
 	count, err := e.rows(ctx, res)
 	if err != nil {
 		return err
@@ -116,6 +121,13 @@ func (e *Encoder) add(ctx context.Context, res *engine.Result) error {
 	}
 	e.buf = append(e.buf, `],"row_count":`...)
 	e.buf = strconv.AppendInt(e.buf, count, 10)
+	if len(e.jsonNulls) > 0 {
+		if err := e.reserve(len(e.jsonNulls)); err != nil {
+			return err
+		}
+		e.buf = append(append(append(e.buf, `,"json_nulls":[`...), e.jsonNulls[1:]...), ']')
+		e.jsonNulls = nil
+	}
 	e.member("message", res.Message)
 	e.member("as_user", string(res.AsUser))
 	e.member("seq", res.Seq)
@@ -147,13 +159,13 @@ func (e *Encoder) rows(ctx context.Context, res *engine.Result) (int64, error) {
 		if count++; count > 1 {
 			e.buf = append(e.buf, ',')
 		}
-		if err := e.row(row); err != nil {
+		if err := e.row(count-1, row); err != nil {
 			return 0, err
 		}
 	}
 }
 
-func (e *Encoder) row(row []value.Value) (err error) {
+func (e *Encoder) row(index int64, row []value.Value) (err error) {
 	write := value.AppendJSON
 	if e.public {
 		write = AppendPublicValue
@@ -169,6 +181,9 @@ func (e *Encoder) row(row []value.Value) (err error) {
 		if e.buf, err = write(e.buf, v); err != nil {
 			return err
 		}
+		if v.Kind() == value.JSON && !e.public && strings.TrimSpace(v.Str()) == "null" {
+			e.jsonNulls = fmt.Appendf(e.jsonNulls, ",[%d,%d]", index, i)
+		}
 		if err = e.checkLimit(); err != nil {
 			return err
 		}
@@ -178,7 +193,7 @@ func (e *Encoder) row(row []value.Value) (err error) {
 }
 
 func (e *Encoder) checkLimit() error {
-	if len(e.buf)-e.prefix-headRoom > e.limit {
+	if len(e.buf)+len(e.jsonNulls)-e.prefix-headRoom > e.limit {
 		return fault.New(fault.ResultTooLarge,
 			"the results are larger than %d bytes (limits.result_size); add a LIMIT or select fewer "+
 				"columns", e.limit)

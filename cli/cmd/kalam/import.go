@@ -104,6 +104,8 @@ func (i *importFlags) addReading(cmd *cobra.Command) {
 	set.StringArrayVar(&i.columns, "column", nil,
 		"map a field to a column, as FIELD=COLUMN; FIELD= skips the field, = an unnamed one")
 	set.StringVar(&i.null, "null", "", "text to read as NULL, in addition to an empty field")
+	set.BoolVar(&i.o.JSONNull, "json-null", false,
+		"in JSON columns, store null from a JSON file as JSON's null instead of NULL")
 	set.BoolVar(&i.o.KeepEmptyRows, "keep-empty-rows", false,
 		"import CSV rows whose fields are all empty, instead of skipping them")
 }
