@@ -19,6 +19,8 @@ var _ table.BlockCache = (*Reader)(nil)
 const (
 	blockBytes = 16 << 10
 	mostRows   = 256 // of a block
+	// maxDecodedBytes bounds a block of large rows that compress well.
+	maxDecodedBytes = 1 << 20
 )
 
 // Memory beside the payloads or values.

@@ -376,7 +376,11 @@ func (r *Reader) openEntry(ctx context.Context, e *manifest.Entry) (*file, error
 		return nil, err
 	}
 	r.meter.opened.Add(1)
-	return &file{File: s, name: name, rows: blockRows(e), serial: r.serial.Add(1)}, nil
+	f := &file{File: s, name: name, rows: blockRows(e), serial: r.serial.Add(1)}
+	for f.rows > 1 && f.blockSize() > maxDecodedBytes {
+		f.rows /= 2
+	}
+	return f, nil
 }
 
 // blockRows returns how many rows a block of a segment has.
