@@ -19,10 +19,15 @@ type choice struct {
 	expired clock.Seq // rows that died before are to be gone; 0 for none
 	merge   bool      // small and worn ones are chosen
 	asked   bool      // somebody asked for it
+	// stale are the schema versions whose segments are rewritten to remove dropped columns.
+	stale map[ident.SchemaVersion]bool
 }
 
 func (u *Upkeep) choice(t *ddl.Table, kind string, asked bool) choice {
 	c := choice{wear: u.Wear, merge: kind == job.Compact, asked: asked}
+	if c.merge && asked {
+		c.stale = versionsWithDropped(t)
+	}
 	if kind == job.Retain {
 		c.expired = clock.SeqAt(u.Now().Add(-cmp.Or(t.DeletedRetention, u.Wear.DeletedRetention)))
 	}
@@ -43,7 +48,7 @@ func (c *choice) of(all []manifest.Entry) (list []ident.SegmentID) {
 		dead := int64(e.Rows) - int64(e.Live)
 		worn := dead > 0 && (c.asked || dead*100 >= int64(e.Rows)*int64(c.wear.DeadPercent))
 		switch {
-		case merge && int(e.Rows) < c.wear.SmallRows, c.merge && worn,
+		case merge && int(e.Rows) < c.wear.SmallRows, c.merge && worn, c.stale[e.Schema],
 			e.DeadSince != 0 && e.DeadSince < c.expired:
 			list = append(list, e.ID)
 		}

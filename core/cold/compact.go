@@ -13,12 +13,18 @@ import (
 // small ones and rewrites those with many rows that nothing points to, or a
 // retention, which rewrites those with such rows from before the time for which
 // deleted ones are kept. When somebody asked for a compaction, users with two
-// segments or a single such row are enough.
+// segments or a single such row are enough, and the values of dropped columns are removed.
 func (u *Upkeep) compact(ctx context.Context, w *job.Work) error {
 	return u.Parts.OfTable(w, func(t *ddl.Table) error {
 		return u.Parts.Run(ctx, w, t.Shards(u.Tier.DB.Shards()), func(all *job.Done) string {
-			return fmt.Sprintf("%d segments of %d users compacted into %d, %d rows written",
+			message := fmt.Sprintf("%d segments of %d users compacted into %d, %d rows written",
 				all.Old, all.Users, all.Files, all.Rows)
+			if all.Waiting > 0 {
+				message += fmt.Sprintf("; warning: %d row versions still have the values of dropped "+
+					"columns, because a backup or the history needs them, or CLUSTER UPGRADE has not run; "+
+					"run COMPACT TABLE again after live.history_retention", all.Waiting)
+			}
+			return message
 		})
 	})
 }
@@ -65,5 +71,8 @@ func (u *Upkeep) compactShard(ctx context.Context, p *job.Part) error {
 			return err
 		}
 	}
-	return nil
+	if len(choice.stale) == 0 {
+		return nil
+	}
+	return u.finishPurge(ctx, p, t, part, choice.stale)
 }

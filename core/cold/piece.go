@@ -2,6 +2,7 @@ package cold
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
@@ -23,12 +24,17 @@ type pieces struct {
 	bytes      int64 // of payloads in the piece
 	allRows    int   // of the segment
 	allBytes   int64
+
+	// maxRows bounds the piece if it has cold rows, whose size is known only once they are fetched.
+	// It follows the size of the previous piece.
+	maxRows int
 }
 
 // Bounds of a piece.
 const (
-	pieceRows  = 512
-	pieceBytes = 4 << 20
+	firstPieceRows = 16
+	pieceRows      = 512
+	pieceBytes     = 4 << 20
 )
 
 // add adds a row. When the segment is full, the end of the rewrite is behind it.
@@ -44,7 +50,8 @@ func (p *pieces) add(ctx context.Context, pk []byte, rec *row.Record) error {
 	p.rows++
 	p.allRows++
 	full := p.allRows == p.tier.opts.SegmentRows
-	if !full && p.rows < pieceRows && p.size < pieceBytes {
+	if !full && p.rows < pieceRows && len(p.recs) < cmp.Or(p.maxRows, firstPieceRows) &&
+		p.size < pieceBytes {
 		return nil
 	}
 	err := p.end(ctx)
@@ -85,6 +92,7 @@ func (p *pieces) end(ctx context.Context) error {
 		p.pace.rest(ctx)
 	}
 	p.allBytes += p.bytes
+	p.maxRows = max(1, int(min(pieceRows, int64(p.rows)*pieceBytes/max(p.bytes, 1))))
 	p.rows, p.size, p.bytes = 0, 0, 0
 	return nil
 }

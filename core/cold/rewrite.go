@@ -70,14 +70,8 @@ func (t *Tier) Rewrite(ctx context.Context, id ident.TableID, s ident.ShardID, u
 	r.table.Cold, r.pace = t, newPace(t.changes)
 	r.view = t.DB.View()
 	defer r.leave()
-	var err error
-	if r.trimmed, err = r.table.Trimmed(r.view); err != nil {
+	if err := r.loadLimits(); err != nil {
 		return Report{}, err
-	}
-	if r.unsaved = clock.MaxSeq; t.Unsaved != nil && !which.Urgent && len(r.def.Past) > 0 {
-		if r.unsaved, err = t.Unsaved(r.def); err != nil {
-			return Report{}, err
-		}
 	}
 	for {
 		more, err := r.seek()
@@ -93,6 +87,17 @@ func (t *Tier) Rewrite(ctx context.Context, id ident.TableID, s ident.ShardID, u
 		}
 		r.next = r.end
 	}
+}
+
+// loadLimits finds out which rows the history and the backups need in their own schema version.
+func (r *rewrite) loadLimits() (err error) {
+	if r.trimmed, err = r.table.Trimmed(r.view); err != nil {
+		return err
+	}
+	if r.unsaved = clock.MaxSeq; r.tier.Unsaved != nil && !r.which.Urgent && len(r.def.Past) > 0 {
+		r.unsaved, err = r.tier.Unsaved(r.def)
+	}
+	return err
 }
 
 // leave gives up the view, once. While one is held the store keeps what is written
@@ -140,7 +145,8 @@ func (r *rewrite) chosen(rec *row.Record) bool {
 	case rec.Seq >= r.unsaved && rec.Schema != r.def.Version:
 		return false // a restore to a moment before the ALTER needs the row as it was written
 	case rec.Cold:
-		return slices.Contains(r.which.Segments, rec.Place().Segment)
+		return slices.Contains(r.which.Segments, rec.Place().Segment) &&
+			(r.which.Urgent || r.movable(rec))
 	}
 	return r.which.Hot && r.movable(rec)
 }

@@ -39,7 +39,7 @@ type Done struct {
 	Rows    int64 `json:"rows,omitempty"`   // written or removed
 	Bytes   int64 `json:"bytes,omitempty"`
 	Users   int   `json:"users,omitempty"`   // whose rows were moved
-	Waiting int   `json:"waiting,omitempty"` // users who have too few rows
+	Waiting int   `json:"waiting,omitempty"` // left for later: users by a flush, rows by a compaction
 	Files   int   `json:"files,omitempty"`   // written or deleted
 	Old     int   `json:"old,omitempty"`     // segments that were merged into others
 	Tables  int   `json:"tables,omitempty"`  // in which a dropped user had something

@@ -247,6 +247,11 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.remove(ctx, x.stores.owned...); err != nil {
 		return err
 	}
+	if len(x.alteredAuthors()) > 0 { // removing a dropped column may have written old records back
+		if err := x.replaceAuthors(ctx); err != nil {
+			return err
+		}
+	}
 	if err := x.groupSegments(ctx); err != nil {
 		return err
 	}
