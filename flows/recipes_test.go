@@ -27,19 +27,15 @@ func (a *mockAPI) createRecipes(names ...string) {
 	}
 }
 
-func TestRecipe_retentionAndDigest(t *testing.T) {
+func TestRecipe_digest(t *testing.T) {
 	t.Parallel()
 	s := openAPI(t, nil)
-	s.createRecipes("retention", "digest")
+	s.createRecipes("digest")
 	for name, zone := range map[string]string{"alice": "Asia/Tokyo", "bob": "America/New_York"} {
 		s.run(user(name), "INSERT INTO chat.settings VALUES (1, '"+zone+"', 8); INSERT INTO chat.messages (text, created) "+
 			"VALUES ('old', '2026-05-01'), ('new', '2026-07-02 09:00:00')")
 	}
-	s.run(root, "CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'bob'")
-	s.run(user("bob"), "EXECUTE IN GROUP 'room' (INSERT INTO chat.messages (text, created) VALUES ('old', '2026-05-01'))")
-	s.pass(15 * time.Hour)
-	s.eventually(root, "SELECT _owner, text FROM chat.*.messages ORDER BY 1", "alice|new bob|new")
-	s.pass(7 * time.Hour)
+	s.pass(22 * time.Hour)
 	s.eventually(root, "SELECT owner_id, DAY(next_at), HOUR(next_at) FROM system.flow_runs WHERE status = 'waiting' ORDER BY 1",
 		"alice|2|23 bob|3|12")
 	s.pass(13 * time.Hour)

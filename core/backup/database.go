@@ -86,7 +86,7 @@ func (r *restoring) whole(ctx context.Context) error {
 // redefine adapts the namespaces to this server, and returns the tables adapted likewise.
 func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.Table, error) {
 	is := copies(was)
-	var moved, streams []string
+	var moved, streams, expiring []string
 	for _, t := range is {
 		if err := unsign(t, r.erased); err != nil {
 			return nil, err
@@ -94,6 +94,9 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 		t.Namespace = cmp.Or(r.As, t.Namespace)
 		if t.Kind == ddl.StreamTable {
 			streams = append(streams, t.FullName())
+		}
+		if t.Retain != 0 {
+			expiring = append(expiring, t.FullName())
 		}
 		if r.Storages.Exists(t.Storage) != nil {
 			moved = append(moved, fmt.Sprintf("%s (%s)", t.FullName(), t.Storage))
@@ -109,6 +112,8 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 	r.noteNames("these tables now use storage local, because their own storage is missing or "+
 		"belongs to another database", moved)
 	r.noteNames("these stream tables are empty, because backups don't contain their rows", streams)
+	r.noteNames("these tables have RETAIN, so their expired rows are deleted again unless the flow "+
+		"system.delete_old_rows is paused", expiring)
 	return is, nil
 }
 

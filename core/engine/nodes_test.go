@@ -52,6 +52,7 @@ func TestCluster_system(t *testing.T) {
 		"NewFeaturesWaitForUpgrade": testClusterNewFeaturesWaitForUpgrade,
 		"NewSyntaxIsNotForwarded":   testClusterNewSyntaxIsNotForwarded,
 		"OtherOwners":               testClusterOtherOwners,
+		"Upkeep":                    testClusterUpkeep,
 		"PopularRow":                testClusterPopularRow,
 		"Procedures":                testClusterProcedures,
 		"ReadOnlyWaitsForUpgrade":   testClusterReadOnlyWaitsForUpgrade,

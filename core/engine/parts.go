@@ -382,7 +382,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 	}
 	upkeep := &cold.Upkeep{
 		Tier: e.cold, Wear: policy.Wear(), Now: e.opts.Now, Parts: parts, Purge: e.retention.Purge,
-		Orphans: e.storages.SweepOrphans,
+		Orphans: e.storages.SweepOrphans, UpgradedTo04: e.upgradedTo04,
 	}
 	e.cleaner = &cleanup.Cleaner{
 		DB: e.db, Catalog: e.catalog, Accounts: e.accounts, Groups: e.groups, Clock: e.clock,
@@ -397,6 +397,8 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		checks.Comparison(parts, e.db.Shards()))
 	kinds = append(kinds, owner.Kinds(e.allOwners)...)
 	kinds = append(kinds, e.openBulkJobs()...)
+	expiry := e.newExpiry()
+	kinds = append(kinds, expiry.Kind())
 	kinds = append(kinds, job.Kind{Name: job.Rewrite, Resume: true, Run: e.runRewrite})
 	kinds = append(kinds, backup.Kinds(e.allBackups)...)
 	o := e.opts.Jobs
@@ -417,7 +419,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		Audit: e.audit, Retention: e.retention, Flushes: flushes, Cleaner: e.cleaner, Jobs: e.jobs,
 		Storages: e.storages, Copies: e.copies, EvictEvery: e.opts.EvictInterval,
 		FlushEvery: e.opts.FlushCheck, FlushTimes: policy.Times, Groups: e.groups,
-		Invitations: e.joining.Sweep,
+		Invitations: e.joining.Sweep, OldRows: expiry.StartDue,
 		Flows: func(ctx context.Context) error {
 			if f := e.Flows(); f != nil {
 				return f.Trim(ctx)

@@ -30,6 +30,8 @@ type Work struct {
 	Storages  *storage.Registry
 	Copies    *cold.Copies
 	Flows     func(context.Context) error // removes old runs of flows
+	// OldRows starts the jobs that enforce the table option RETAIN. It may be nil.
+	OldRows func(context.Context) error
 	// Invitations removes expired invitations. It may be nil.
 	Invitations func(context.Context) error
 
@@ -78,6 +80,10 @@ func (w *Work) Entries() []schedule.Entry {
 		all = append(all, schedule.Entry{Name: "replace dropped admins of groups",
 			Times: schedule.Every(soon), First: schedule.AtOnce, Place: schedule.SystemLeader,
 			Run: w.Groups.ReplaceDroppedAdmins})
+	}
+	if w.OldRows != nil {
+		all = append(all, schedule.Entry{Name: "delete old rows", Flow: "delete_old_rows",
+			Times: schedule.Every(w.EvictEvery), Place: schedule.SystemLeader, Run: w.OldRows})
 	}
 	if w.Invitations != nil {
 		all = append(all, schedule.Entry{Name: "remove expired invitations",

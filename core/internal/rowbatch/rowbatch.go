@@ -166,17 +166,17 @@ func (w *Write) nextBatches(ctx context.Context, from []byte) (
 	if err != nil {
 		return nil, nil, err
 	}
-	first, size := 0, 0
+	keys := make([][]byte, len(found))
 	for i := range found {
-		rec, _, err := w.Rows.Get(ctx, v, w.Owner, found[i].pk)
-		if err != nil {
-			return nil, nil, err
-		}
-		if size += len(rec.Payload); size >= batchBytes || i == len(found)-1 {
-			batches, first, size = append(batches, found[first:i+1]), i+1, 0
+		keys[i] = found[i].pk
+	}
+	rows := w.Rows.RowsByKey(ctx, v, w.Owner, keys, table.Need{Transient: true})
+	for first, end, size := 0, 1, 0; rows.Next(); end++ {
+		if size += len(rows.Record().Payload); size >= batchBytes || end == len(found) {
+			batches, first, size = append(batches, found[first:end]), end, 0
 		}
 	}
-	return batches, next, nil
+	return batches, next, cmp.Or(rows.Err(), rows.Close())
 }
 
 // change runs the statement for a batch. It halves a batch that is refused, because cascades and
