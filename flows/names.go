@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -37,6 +39,7 @@ type nameResolver struct {
 	// skipMissing treats tables that don't exist as having no columns. An earlier step, or a later
 	// statement of a schema file, may create them.
 	skipMissing bool
+	tables      *catalog.Snapshot // nil for the current catalogue
 }
 
 // resolverOf returns the resolver for the next step of a run.
@@ -129,7 +132,7 @@ func (n *nameResolver) relationHas(r *steps.Relation, column string) (bool, erro
 		return false, err
 	}
 	rights := access.Rights{ID: session.Identity{Caller: n.version.By, Role: ident.RoleUser},
-		Catalog: n.service.Catalog.Snapshot()}
+		Catalog: cmp.Or(n.tables, n.service.Catalog.Snapshot())}
 	if by != nil {
 		rights.ID.Role = by.Role
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -73,17 +74,22 @@ func (s *Service) warnings(ctx context.Context, c *statement.Call, f *Flow) ([]s
 		if warning := names.warnOfCreatorRows(env.Catalog); warning != "" {
 			warnings = append(warnings, warning)
 		}
-		switch {
-		case step.HTTP != nil:
-			returned[stepRow+"."+step.Name] = callColumns(step.HTTP)
-		case step.Loop != nil:
-			returned[stepRow+"."+step.Name] = []string{"rows", skippedColumn}
-			returned[eachRow+"."+step.Loop.Name] = columns
-		case step.SQL != "" || step.Until != "":
-			returned[stepRow+"."+step.Name] = columns
-		}
+		noteReturned(returned, step, columns)
 	}
 	return warnings, nil
+}
+
+// noteReturned records the columns that later steps can use, given those of a step's query.
+func noteReturned(returned map[string][]string, step *ast.FlowStep, columns []string) {
+	switch {
+	case step.HTTP != nil:
+		returned[stepRow+"."+step.Name] = callColumns(step.HTTP)
+	case step.Loop != nil:
+		returned[stepRow+"."+step.Name] = []string{"rows", skippedColumn}
+		returned[eachRow+"."+step.Loop.Name] = columns
+	case step.SQL != "" || step.Until != "":
+		returned[stepRow+"."+step.Name] = columns
+	}
 }
 
 // checkQuery returns the columns of a statement of a step, if they are known, and why it would

@@ -281,6 +281,15 @@ func testClusterOtherOwners(t *testing.T) {
 
 	ns.ends(3, ns.job(2, "UPDATE app.*.t SET n = n + 1"), "completed 54 rows of 18 owners updated")
 	everywhere(root, "SELECT SUM(n) FROM app.*.t", "[207 ]")
+	ns.must(1, root, "CREATE TABLE app.copy LIKE app.t")
+	ns.must(1, root, "CREATE SHARED TABLE app.s (who TEXT PRIMARY KEY)")
+	ns.must(1, root, "INSERT INTO app.s SELECT DISTINCT _owner FROM app.*.t")
+	ns.ends(3, ns.job(2, "INSERT INTO app.*.copy SELECT * FROM app.*.t"), "completed 54 rows of 18 owners inserted")
+	ns.ends(1, ns.job(3, "INSERT INTO app.*.copy SELECT who, 10, 1, '' FROM app.s"), "completed 18 rows inserted")
+	for id := range ns.open {
+		ns.must(id, root, fmt.Sprintf("INSERT INTO app.*.copy (_owner, id, n) VALUES ('u1', 2%d, 1), ('u2', 2%[1]d, 1), ('g3', 2%[1]d, 1)", id))
+	}
+	everywhere(root, "SELECT COUNT(*), SUM(n) FROM app.*.copy", "[81 234 ]")
 	ns.must(1, root, "ALTER TABLE app.t SET (READERS = '')")
 	for id := range ns.open {
 		if _, err := ns.ask(id, person(1), "SELECT COUNT(*) FROM app.*.t"); !fault.Is(err, fault.PermissionDenied) {

@@ -28,6 +28,8 @@ type OwnerServices struct {
 	Members  *memberwatch.Watcher
 	Jobs     *bulk.Jobs
 	Upgraded upgrade.Gate // to release 0.3
+
+	UpgradedTo04 upgrade.Gate
 }
 
 // ServeOwners enables the table names that refer to other owners. Call it before the first

@@ -6,17 +6,20 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// An UPDATE or DELETE of ns.*.t is first planned over no rows, which checks its names, types and
+// A write to ns.*.t is first planned over no rows, which checks its names, types and
 // rights, and then starts a job. The job sends the same text back for each step.
 
 // OpenTarget implements result.Owners.
@@ -34,24 +37,54 @@ func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 	}
 	if step == nil {
 		if r.session.tx != nil || j.step != nil || len(r.req.Attached) > 0 {
-			return nil, fault.New(fault.Unsupported, "an UPDATE or DELETE for all owners runs as a "+
+			return nil, fault.New(fault.Unsupported, "a write for all owners runs as a "+
 				"job, so it cannot be part of a transaction or procedure, or store files; send it by "+
 				"itself")
 		}
 		r.jobTable = t
 		return nil, nil
 	}
-	if env.Reads != nil {
-		if err := env.Reads(t, t.Shard(step.Owner, env.DB.Shards()), true); err != nil {
+	inserts := r.x.row(r.st).inserts
+	if env.Reads != nil { // an INSERT would skip the barrier, which the checkpoint needs
+		if err := env.Reads(t, step.Shard(), !inserts); err != nil {
 			return nil, err
 		}
 	}
-	visible, err := rights.Visibility(t, result.AllOwners, step.Owner)
+	if inserts { // OpenInsert follows, once the source is known
+		return nil, nil
+	}
+	return j.openStep(env, bulk.Tables{Target: t, Source: t, ByOwner: true, ByKey: true})
+}
+
+// OpenInsert returns the part of an INSERT into ns.*.t that this execution does. The query engine
+// calls it after OpenTarget.
+func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, byKey bool) (
+	ident.ShardID, *table.Span, error,
+) {
+	r, tables := j.run, bulk.Tables{Target: target, Source: source, ByOwner: byOwner, ByKey: byKey}
+	if r.req.step != nil {
+		keys, err := j.openStep(env, tables)
+		return r.req.step.Shard(), keys, err
+	}
+	if r.req.Bind {
+		return 0, nil, fault.New(fault.Unsupported, "rows for all owners can't be bound to a "+
+			"connection; name one owner")
+	}
+	r.jobSource = tables.AsSource()
+	return 0, nil, r.x.owners.UpgradedTo04.Require("INSERT INTO ns.*.t")
+}
+
+func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
+	step := j.run.req.step
+	if step.Owner == "" { // the query engine checks the owner of each row
+		return step.Open(env.View, tables, true)
+	}
+	visible, err := j.run.rights(j.state).Visibility(tables.Target, result.AllOwners, step.Owner)
 	if err != nil {
 		return nil, err
 	}
 	env.Target = step.Owner
-	return step.Open(env.View, t, visible == result.AllRows)
+	return step.Open(env.View, tables, visible == result.AllRows)
 }
 
 // startJob starts the job for a statement that has been planned, and returns the job's row.
@@ -68,18 +101,29 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		defer release()
 		identified = request.Command()
 	}
-	kind := bulk.Update
-	if r.st.Kind == dialect.Delete {
+	kind := bulk.Insert
+	switch r.st.Kind {
+	case dialect.Update:
+		kind = bulk.Update
+	case dialect.Delete:
 		kind = bulk.Delete
 	}
 	rec, err := r.x.owners.Jobs.Start(ctx, kind, r.jobTable, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
-		JSONParams: r.req.JSONParams}, identified)
+		JSONParams: r.req.JSONParams, Source: r.jobSource}, identified)
+	if err == nil && kind == bulk.Insert && r.jobSource.Table == 0 {
+		// It has one step for each shard. Scripts expect their next statement to see the rows.
+		fair.Pause(ctx)
+		rec, err = r.x.owners.Jobs.Await(ctx, rec.ID)
+	}
 	if err != nil {
 		return nil, err
 	}
 	res := &Result{Message: fmt.Sprintf("job %s is %s; wait for it with WAIT FOR JOB '%[1]s'",
 		rec.ID, rec.State)}
+	if kind == bulk.Insert && rec.State == job.Completed {
+		res.Message, res.Affected = rec.Message, rec.Rows
+	}
 	for _, name := range []string{"job_id", "kind", "status", "namespace", "table_name", "message"} {
 		res.Columns = append(res.Columns, result.Column{Name: name, Kind: value.Text})
 	}
@@ -90,7 +134,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	return res, nil
 }
 
-// RunStep runs one step of an UPDATE or DELETE for all owners. It is for the job, on the node that
+// RunStep runs one step of a write for all owners. It is for the job, on the node that
 // leads the owner's shard.
 func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.Step) error {
 	req := Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/activity"
+	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -67,6 +68,7 @@ type run struct {
 	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
 	readsProfile bool           // a user's rows are read through the option READERS
 	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
+	jobSource    bulk.Source    // of that job, if it inserts
 	ownTable     *ddl.Table     // see noteOwnTable
 }
 

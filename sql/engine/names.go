@@ -5,8 +5,12 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
+	"github.com/kalamdb/kalamdb-go/sql/internal/dml"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -21,27 +25,51 @@ import (
 // table, and does so before it reveals anything about the table. Of env, it uses only Catalog,
 // Namespace, Rights and Caller.
 func (e *Engine) CheckNames(ctx context.Context, sql string, env *result.Env) ([]string, error) {
-	// NULL fits a parameter of any type, except where a count is required, as in a window frame.
-	names, err := e.bindWith(ctx, sql, env, value.NullValue)
-	if fault.Is(err, fault.InvalidSQL) {
-		names, err = e.bindWith(ctx, sql, env, value.NewBigInt(1))
+	b, _ := e.bindWithStandIns(ctx, sql, &result.Env{Catalog: env.Catalog, Namespace: env.Namespace,
+		Rights: env.Rights, Caller: env.Caller})
+	return b.Labels, b.Err
+}
+
+// BindStored binds a statement of a view, procedure, flow or topic to a catalogue, and reports the
+// columns that it uses. It checks no rights. It is for the database engine, which compares the
+// results for two catalogues; programs don't need it.
+func (e *Engine) BindStored(
+	ctx context.Context, tables *catalog.Snapshot, ns ident.NamespaceID, sql string,
+) dependant.Binding {
+	// Any acting user will do for ns.user.t, since no rows are read.
+	b, st := e.bindWithStandIns(ctx, sql,
+		&result.Env{Catalog: tables, Namespace: ns, Rights: unrestricted{}, User: "any"})
+	if b.Err == nil && st.Write != nil && st.Write.Kind == rel.Insert {
+		b.Err = dml.CheckOmittedColumns(st.Write)
 	}
-	return names, err
+	return b
+}
+
+func (e *Engine) bindWithStandIns(ctx context.Context, sql string, env *result.Env) (
+	dependant.Binding, *rel.Statement,
+) {
+	// NULL fits a parameter of any type, except where a count is required, as in a window frame.
+	b, st := e.bindWith(ctx, sql, env, value.NullValue)
+	if fault.Is(b.Err, fault.InvalidSQL) {
+		return e.bindWith(ctx, sql, env, value.NewBigInt(1))
+	}
+	return b, st
 }
 
 // bindWith binds a statement with the same value for all of its parameters.
 func (e *Engine) bindWith(
 	ctx context.Context, sql string, env *result.Env, param value.Value,
-) (names []string, err error) {
+) (b dependant.Binding, st *rel.Statement) {
 	open := func(t *rel.Table) error {
 		if def := t.Stored(); def.PerUser() {
 			return env.Rights.CheckTable(def, env.Caller, t.Write)
 		}
 		return env.Rights.CheckTable(t.Stored(), "", false)
 	}
-	local := &result.Env{Catalog: env.Catalog, Namespace: env.Namespace, Rights: env.Rights}
+	local := &result.Env{Catalog: env.Catalog, Namespace: env.Namespace, Rights: env.Rights,
+		User: env.User}
 	x := e.newExecution(ctx, local)
-	err = x.guard(func() (err error) {
+	b.Err = x.guard(func() (err error) {
 		if x.text, err = syntax.Scan(sql); err != nil {
 			return err
 		}
@@ -56,7 +84,7 @@ func (e *Engine) bindWith(
 		if err != nil {
 			return err
 		}
-		st := bind.Statement(&expr.Builder{Frame: &x.Frame}, x.text, tree, open)
+		st, b.Columns = bind.StatementWithUses(&expr.Builder{Frame: &x.Frame}, x.text, tree, open)
 		if x.Err() != nil {
 			return x.Err()
 		}
@@ -65,9 +93,9 @@ func (e *Engine) bindWith(
 			outputs = st.Write.Returning
 		}
 		for _, c := range x.columns(outputs) {
-			names = append(names, c.Name)
+			b.Labels = append(b.Labels, c.Name)
 		}
 		return nil
 	})
-	return names, err
+	return b, st
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
 	"github.com/kalamdb/kalamdb-go/sql/internal/dml"
@@ -161,9 +163,26 @@ func policyError(t *ddl.Table, policy *ddl.Policy, err error) error {
 func (e *Engine) CompilePolicy(
 	ctx context.Context, t *ddl.Table, policy *ddl.Policy, env *result.Env,
 ) (columns []string, err error) {
+	b := e.checkPolicy(ctx, t, policy, env)
+	for _, c := range b.Columns {
+		columns = append(columns, c.Identity)
+	}
+	return columns, policyError(t, policy, b.Err)
+}
+
+// BindPolicy is [Engine.BindStored] for a policy of t.
+func (e *Engine) BindPolicy(
+	ctx context.Context, tables *catalog.Snapshot, t *ddl.Table, policy *ddl.Policy,
+) dependant.Binding {
+	return e.checkPolicy(ctx, t, policy, &result.Env{Catalog: tables})
+}
+
+func (e *Engine) checkPolicy(
+	ctx context.Context, t *ddl.Table, policy *ddl.Policy, env *result.Env,
+) (b dependant.Binding) {
 	rights := cmp.Or[result.Rights](env.Rights, unrestricted{})
 	x := e.newExecution(ctx, &result.Env{Catalog: env.Catalog, Namespace: t.Namespace, Rights: rights})
-	err = x.guard(func() error {
+	b.Err = x.guard(func() error {
 		_, bound, err := x.bindPolicy(t, policy, func(read *rel.Table) error {
 			if read.Def.PerUser() {
 				return nil
@@ -173,10 +192,10 @@ func (e *Engine) CompilePolicy(
 		if err != nil {
 			return err
 		}
-		columns = bound.Columns
+		b.Columns = bound.Columns
 		return checkRowsExist(policy, bound)
 	})
-	return columns, policyError(t, policy, err)
+	return b
 }
 
 // checkRowsExist refuses a policy that refers to a row which none of its writes has.

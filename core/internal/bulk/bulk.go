@@ -1,4 +1,4 @@
-// Package bulk runs an UPDATE or DELETE of ns.*.t as a job.
+// Package bulk runs an INSERT, UPDATE or DELETE of ns.*.t as a job.
 //
 // The job runs the statement on the leader of each shard, for one owner after another, and for an
 // owner with many rows in steps over ranges of the primary key. Each step is an ordinary write. It
@@ -10,6 +10,9 @@
 //  2. When a shard is finished, its summary is written before the checkpoints are deleted. Every
 //     step has the condition that there is no summary, so a delayed command can't be applied again.
 //  3. A summary is deleted only after the job has been recorded as ended, by a later job.
+//
+// An INSERT walks the table that it reads instead of the one that it changes; see Source. If its
+// rows don't stay with their owners, each shard has one series of steps, for the owner "".
 //
 // One checkpoint per shard would be cheaper, but it would name a user whom an erasure could not
 // remove without losing the position. Request ids would need no new table, but they expire.
@@ -45,11 +48,31 @@ import (
 
 // The kinds of jobs.
 const (
+	Insert = "insert"
 	Update = "update"
 	Delete = "delete"
 )
 
-// Statement is an UPDATE or DELETE of ns.*.t, with what it needs to run again.
+// Source is the table whose rows a job divides into steps.
+type Source struct {
+	Table ident.TableID // 0 if there is none, as in INSERT ... VALUES
+	// ByOwner is set if each step is for one owner. Otherwise it is for all owners of a shard.
+	ByOwner bool
+}
+
+// sourceOf returns the source of a job. That of an UPDATE or DELETE is the table that it changes.
+func sourceOf(r *job.Request) (Source, error) {
+	if r.Kind != Insert {
+		return Source{r.TableID, true}, nil
+	}
+	id, err := strconv.ParseUint(r.Params[paramSource], 10, 32)
+	if err != nil {
+		return Source{}, fault.Wrap(fault.Corruption, err, "decode the source of the job")
+	}
+	return Source{ident.TableID(id), r.Params[paramByOwner] == "true"}, nil
+}
+
+// Statement is a write to ns.*.t, with what it needs to run again.
 type Statement struct {
 	By         session.Identity // only Caller and Role are stored
 	SQL        string
@@ -57,6 +80,7 @@ type Statement struct {
 	Params     []value.Value
 	JSONParams bool
 	Depth      int
+	Source     Source // of an INSERT, for Start
 }
 
 // Options are the dependencies of Jobs. The functions are not called before the first job.
@@ -88,6 +112,7 @@ func New(o Options) *Jobs {
 // Kinds returns the kinds of jobs to register. One job at a time changes a table.
 func (j *Jobs) Kinds() []job.Kind {
 	return []job.Kind{
+		{Name: Insert, Group: "all owners", Resume: true, Run: j.run},
 		{Name: Update, Group: "all owners", Resume: true, Run: j.run},
 		{Name: Delete, Group: "all owners", Resume: true, Run: j.run},
 	}
@@ -99,6 +124,8 @@ const (
 	paramSQL         = "sql"
 	paramNamespace   = "namespace"
 	paramJSON        = "json_params"
+	paramSource      = "source"
+	paramByOwner     = "by_owner"
 	paramRole        = "role"
 	paramAccountRole = "account_role" // when the job was started; a token may claim another
 	paramRequest     = "request"      // a hash of the request id, a colon, and that of the request
@@ -127,6 +154,10 @@ func (j *Jobs) Start(
 		paramRole: string(st.By.Role), paramAccountRole: string(account.Role),
 		paramJSON: strconv.FormatBool(st.JSONParams),
 	}
+	if kind == Insert {
+		params[paramSource] = strconv.FormatUint(uint64(st.Source.Table), 10)
+		params[paramByOwner] = strconv.FormatBool(st.Source.ByOwner)
+	}
 	size := len(st.SQL)
 	for i, p := range st.Params {
 		encoded := encodeParam(p)
@@ -134,7 +165,8 @@ func (j *Jobs) Start(
 	}
 	if size > maxStatement {
 		return job.Record{}, fault.New(fault.PayloadTooLarge, "a statement for all owners and its "+
-			"parameters may have at most %d bytes; put long lists into a SHARED table", maxStatement)
+			"parameters may have at most %d bytes; split it, or put long lists into a SHARED table",
+			maxStatement)
 	}
 	if request != nil {
 		id := digest(request.ID) + ":"
@@ -145,6 +177,27 @@ func (j *Jobs) Start(
 	}
 	return j.opts.Manager().Start(ctx, job.Request{Kind: kind, Namespace: t.Namespace, Table: t.Name,
 		TableID: t.ID, Params: params, Owner: st.By.Caller})
+}
+
+// Await waits until a job has completed, and otherwise returns its error.
+func (j *Jobs) Await(ctx context.Context, id ident.JobID) (job.Record, error) {
+	rec, err := j.opts.Manager().Wait(ctx, id)
+	if err == nil && !rec.State.Ended() {
+		err = fault.New(fault.NotLeader, "another node has taken over the jobs")
+	}
+	switch {
+	case err != nil:
+		return rec, fault.New(fault.CodeOf(err), "%s; job %s continues, so wait for it with "+
+			"WAIT FOR JOB '%[2]s'", fault.From(err).Message, id)
+	case rec.State == job.Completed:
+		return rec, nil
+	}
+	code, message, ok := strings.Cut(rec.Error, ": ")
+	if !ok || code != strings.ToUpper(code) || fault.Code(code).Info().Retryable {
+		code, message = string(fault.Cancelled), rec.Error // a repeat would find the same job
+	}
+	return rec, fault.New(fault.Code(code), "job %s ended as %s after %d rows: %s", id, rec.State,
+		rec.Rows, message)
 }
 
 // startedBy finds the job that a request id has started.

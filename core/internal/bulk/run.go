@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -52,13 +53,23 @@ type ownerError struct {
 
 // run is one attempt at a job, on the leader of the system shard.
 func (j *Jobs) run(ctx context.Context, w *job.Work) error {
+	source, err := sourceOf(&w.Request)
+	if err != nil {
+		return err
+	}
 	shards := gather.UserShards(j.opts.Tables.DB.Shards())
 	w.Expect(int64(len(shards)))
 	byShard := make(map[ident.ShardID]summary)
 	var total summary
-	say := func() { w.Say("%d rows of %d owners %sd", total.Rows, total.Owners, w.Kind) }
+	say := func() {
+		if done := strings.TrimSuffix(w.Kind, "e") + "ed"; source.ByOwner {
+			w.Say("%d rows of %d owners %s", total.Rows, total.Owners, done)
+		} else {
+			w.Say("%d rows %s", total.Rows, done)
+		}
+	}
 	say()
-	err := j.shards.Each(ctx, shards, shardRequest{Job: w.Request},
+	err = j.shards.Each(ctx, shards, shardRequest{Job: w.Request},
 		func(s ident.ShardID, now summary) error {
 			before := byShard[s] // a shard that starts again counts again from 0
 			byShard[s] = now
@@ -73,7 +84,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 		})
 	switch {
 	case err == nil:
-		return outcome(shards, byShard)
+		return outcome(source, shards, byShard)
 	case job.Killed(ctx), ctx.Err() == nil && !fault.CodeOf(err).Info().Retryable:
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
@@ -87,7 +98,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 }
 
 // outcome returns the error of a job that has finished all shards, or nil if no owner failed.
-func outcome(shards []ident.ShardID, byShard map[ident.ShardID]summary) error {
+func outcome(source Source, shards []ident.ShardID, byShard map[ident.ShardID]summary) error {
 	var failed int64
 	var messages []string
 	code := fault.InvalidSQL
@@ -105,6 +116,11 @@ func outcome(shards []ident.ShardID, byShard map[ident.ShardID]summary) error {
 	if failed == 0 {
 		return nil
 	}
+	if !source.ByOwner {
+		return fault.New(code, "%s. Rows of other owners may be missing too; correct the statement, "+
+			"and repeat it with INSERT IGNORE",
+			cmp.Or(strings.Join(slices.Compact(messages), ". "), "a row could not be inserted"))
+	}
 	return fault.New(code, "the statement failed for %d owners, and was applied to all others. %s",
 		failed, strings.Join(messages, ". "))
 }
@@ -115,6 +131,7 @@ type shardRun struct {
 	id      ident.ShardID
 	request *job.Request
 	key     string
+	source  Source
 	tables  *system.Tables
 	done    summary
 }
@@ -122,8 +139,12 @@ type shardRun struct {
 func (j *Jobs) runShard(
 	ctx context.Context, s ident.ShardID, req shardRequest, emit func(summary) error,
 ) error {
+	source, err := sourceOf(&req.Job)
+	if err != nil {
+		return err
+	}
 	r := &shardRun{Jobs: j, id: s, request: &req.Job, key: req.Job.Params[paramKey],
-		tables: j.opts.Tables.On(s)}
+		source: source, tables: j.opts.Tables.On(s)}
 	if err := r.tables.Tell(ctx, catalog.KeptCheckpoints); err != nil {
 		return err
 	}
@@ -178,7 +199,7 @@ func (r *shardRun) changeOwners(ctx context.Context, emit func(summary) error) e
 		for i, owner := range owners {
 			fatal = cmp.Or(fatal, r.count(owner, rows[i], errs[i]))
 		}
-		if err := cmp.Or(ctx.Err(), emit(r.done), fatal); err != nil {
+		if err := cmp.Or(ctx.Err(), emit(r.done), fatal); err != nil || !r.source.ByOwner {
 			return err
 		}
 	}
@@ -186,8 +207,11 @@ func (r *shardRun) changeOwners(ctx context.Context, emit func(summary) error) e
 
 // nextOwners returns the next few owners. It holds no view while their rows are changed.
 func (r *shardRun) nextOwners(after ident.UserID) (owners []ident.UserID, err error) {
+	if !r.source.ByOwner {
+		return []ident.UserID{""}, nil
+	}
 	db := r.tables.DB
-	t, ok := r.opts.Catalog.Snapshot().TableByID(r.request.TableID)
+	t, ok := r.opts.Catalog.Snapshot().TableByID(r.source.Table)
 	if !ok {
 		return nil, errTableGone
 	}
@@ -247,12 +271,13 @@ func (r *shardRun) count(owner ident.UserID, rows int64, err error) error {
 		return err
 	}
 	if r.done.Failed++; len(r.done.Errors) < maxNamedErrors {
-		kind := "User"
+		message := fault.From(err).Message
 		if _, ok := owner.Group(); ok {
-			kind = "Group"
+			message = fmt.Sprintf("Group %s: %s", owner.Shown(), message)
+		} else if owner != "" {
+			message = fmt.Sprintf("User %s: %s", owner.Shown(), message)
 		}
-		r.done.Errors = append(r.done.Errors, ownerError{code,
-			fmt.Sprintf("%s %s: %s", kind, owner.Shown(), fault.From(err).Message)})
+		r.done.Errors = append(r.done.Errors, ownerError{code, message})
 	}
 	return nil
 }
@@ -302,7 +327,7 @@ func (r *shardRun) runningJobs(ctx context.Context) (map[string]bool, error) {
 	}
 	keys := make(map[string]bool)
 	return keys, job.Kept{Tables: r.opts.Tables}.Each(func(rec job.Record) error {
-		if (rec.Kind == Update || rec.Kind == Delete) && !rec.State.Ended() {
+		if (rec.Kind == Insert || rec.Kind == Update || rec.Kind == Delete) && !rec.State.Ended() {
 			keys[rec.Params[paramKey]] = true
 		}
 		return nil

@@ -40,7 +40,7 @@ func OwnerOf(document []byte) (ident.UserID, error) {
 // Step is the job's position in the rows of one owner. The executor calls Open each time that it
 // plans the statement, and Checkpoint before it proposes the writes.
 type Step struct {
-	Owner ident.UserID
+	Owner ident.UserID // "" for all owners of the shard
 
 	shard *shardRun
 	limit int    // of rows
@@ -54,12 +54,29 @@ type Step struct {
 
 func (s *Step) name() string { return s.shard.key + "/" + digest(string(s.Owner)) }
 
-// Open returns the primary keys that the statement may change in a view, or nil for none. writable
-// is false if the caller has no right to the owner's rows.
-func (s *Step) Open(v *store.View, t *ddl.Table, writable bool) (*table.Span, error) {
+// Shard returns the shard whose rows the step changes.
+func (s *Step) Shard() ident.ShardID { return s.shard.id }
+
+// Tables are the tables of a statement, as it was planned for a step.
+type Tables struct {
+	Target, Source *ddl.Table // Source may be nil
+	ByOwner        bool       // see Source
+	ByKey          bool       // a step may read a part of the source's keys
+}
+
+// AsSource returns the source of a job with these tables.
+func (t Tables) AsSource() Source {
+	if t.Source == nil {
+		return Source{}
+	}
+	return Source{t.Source.ID, t.ByOwner}
+}
+
+// Open returns the primary keys of the source that the statement may read in a view, or nil if it
+// is to do nothing. writable is false if the caller has no right to the owner's rows.
+func (s *Step) Open(v *store.View, t Tables, writable bool) (*table.Span, error) {
 	db, kept := s.shard.opts.Tables.DB, s.shard.checkpoints()
-	part, ok := db.Partition(t.Partition(s.shard.id))
-	if !ok || t.ID != s.shard.request.TableID {
+	if t.Target.ID != s.shard.request.TableID || t.AsSource() != s.shard.source {
 		return nil, errTableGone
 	}
 	if finished, err := kept.Seq(db, v, s.shard.key); err != nil || finished != 0 {
@@ -78,6 +95,16 @@ func (s *Step) Open(v *store.View, t *ddl.Table, writable bool) (*table.Span, er
 	finished := s.stored != 0 && s.after.Next == nil
 	if s.after.Next = nil; finished || !writable {
 		return nil, nil
+	}
+	if !t.ByKey {
+		if s.limit = 1; keys.Lo != nil { // a smaller step is not possible
+			return nil, fault.New(fault.InvalidSQL, "a view that the statement reads was replaced")
+		}
+		return keys, nil
+	}
+	part, ok := db.Partition(t.Source.Partition(t.Source.Shard(s.Owner, db.Shards())))
+	if !ok {
+		return nil, errTableGone
 	}
 	rows := table.Table{Part: part}.Headers(v, s.Owner, *keys)
 	for count, size := 0, 0; rows.Next(); count++ {

@@ -103,9 +103,6 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	if err := s.admitName(t, next); err != nil {
 		return "", nil, err
 	}
-	if err := s.warnOfMentions(c, t, next); err != nil {
-		return "", nil, err
-	}
 	if work != ddl.NoRowWork {
 		begun, err = s.beginRewrite(ctx, t, next, work)
 		return "", begun, err

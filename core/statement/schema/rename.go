@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,14 +9,12 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -42,9 +39,6 @@ func (s *steps) renameTables(ctx context.Context, c *statement.Call, n *ast.Rena
 			continue
 		}
 		if err := s.admitRename(t, after[i]); err != nil {
-			return "", err
-		}
-		if err := s.warnOfMentions(c, t, after[i]); err != nil {
 			return "", err
 		}
 		renamed = append(renamed, fmt.Sprintf("%s renamed to %s", t.FullName(), after[i].FullName()))
@@ -187,59 +181,6 @@ func (s *steps) admitRename(t, next *ddl.Table) error {
 		}
 	}
 	return upgrade.Gate(s.UpgradedTo03).Require("renaming tables")
-}
-
-// warnOfMentions warns of the flows and procedures whose text has the old name of a table.
-func (s *steps) warnOfMentions(c *statement.Call, t, next *ddl.Table) error {
-	if t.FullName() == next.FullName() {
-		return nil
-	}
-	v := s.DB.View()
-	defer v.Release()
-	for _, kind := range []struct {
-		noun string
-		of   *catalog.Kept
-	}{{"flow", catalog.KeptFlows}, {"procedure", catalog.KeptProcedures}} {
-		found, err := kind.of.Documents(s.DB, v, func(d *catalog.Document) (bool, error) {
-			var doc struct {
-				Namespace ident.NamespaceID `json:"namespace"`
-				Text      string            `json:"text"`
-			}
-			err := json.Unmarshal(d.Text, &doc)
-			return mentions(doc.Text, doc.Namespace, t), err
-		})
-		if err != nil {
-			return err
-		}
-		for _, d := range found {
-			warn(c, fmt.Sprintf("%s %s seems to refer to %s by its old name; replace it",
-				kind.noun, d.Name, t.FullName()))
-		}
-	}
-	return nil
-}
-
-// mentions reports whether SQL that runs in a namespace has a word that may be the name of t.
-func mentions(sql string, ns ident.NamespaceID, t *ddl.Table) bool {
-	tokens, err := dialect.Lex(sql, dialect.Limits{})
-	if err != nil {
-		return strings.Contains(strings.ToLower(sql), string(t.Name))
-	}
-	is := func(i int, name string) bool {
-		kind := tokens[i].Kind
-		return (kind == dialect.Identifier || kind == dialect.QuotedIdentifier) &&
-			strings.EqualFold(tokens[i].Name(sql), name)
-	}
-	for i := range tokens {
-		if !is(i, string(t.Name)) {
-			continue
-		}
-		if qualified := i >= 2 && tokens[i-1].Kind == dialect.Dot; !qualified && ns == t.Namespace ||
-			qualified && is(i-2, string(t.Namespace)) {
-			return true
-		}
-	}
-	return false
 }
 
 // replace stores definitions in place of others, whose names they may change or exchange. The

@@ -3,12 +3,10 @@ package schema
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -92,50 +90,6 @@ func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Sn
 		}
 	}
 	return condition
-}
-
-// keepPolicies refuses to replace tables by next, or to drop them if next is nil, if a policy could
-// no longer be evaluated or one of its names would mean another column.
-func (s *steps) keepPolicies(ctx context.Context, next *ddl.Table, replaced ...*ddl.Table) error {
-	if next == nil {
-		return s.keepPoliciesOf(ctx, nil, replaced)
-	}
-	return s.keepPoliciesOf(ctx, []*ddl.Table{next}, replaced)
-}
-
-// keepPoliciesOf is keepPolicies for any number of new definitions.
-func (s *steps) keepPoliciesOf(ctx context.Context, next, replaced []*ddl.Table) error {
-	before := s.Catalog.Snapshot()
-	tables := before.All()
-	if !slices.ContainsFunc(tables, func(t *ddl.Table) bool { return len(t.Policies()) > 0 }) {
-		return nil
-	}
-	tables = slices.DeleteFunc(tables, func(t *ddl.Table) bool {
-		return t.State != ddl.Ready ||
-			slices.ContainsFunc(replaced, func(other *ddl.Table) bool { return other.ID == t.ID })
-	})
-	tables = append(tables, next...)
-	namespaces := slices.DeleteFunc(before.Namespaces(), func(n *ddl.Namespace) bool {
-		return n.Name == system.Namespace
-	})
-	after := catalog.NewSnapshot(namespaces, tables)
-	for _, t := range tables {
-		previous, _ := before.TableByID(t.ID)
-		for _, p := range t.Policies() {
-			was, broken := s.compilePolicy(ctx, previous, &p, &result.Env{Catalog: before})
-			switch now, err := s.compilePolicy(ctx, t, &p, &result.Env{Catalog: after}); {
-			case broken != nil: // the change may be the repair
-			case err != nil:
-				return fault.New(fault.InUse, "the change would break %s; replace or drop that "+
-					"policy first", fault.From(err).Message)
-			case !slices.Equal(was, now):
-				return fault.New(fault.InUse, "the change would make a name in policy %s of table %s "+
-					"refer to another column; qualify the name, as in NEW.column, or drop the policy first",
-					p.Name, t.FullName())
-			}
-		}
-	}
-	return ctx.Err()
 }
 
 // mayTruncate refuses TRUNCATE on behalf of a user where a table has rules, since it would remove

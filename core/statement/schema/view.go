@@ -23,73 +23,26 @@ import (
 // viewCompiler is implemented by a Checks that supports views.
 type viewCompiler interface {
 	CompileView(ctx context.Context, v *ddl.View, env *result.Env) error
-	ViewColumns(ctx context.Context, v *ddl.View, s *catalog.Snapshot) ([]ddl.Column, error)
 }
 
 // WithViews adds the statements about views to the table that [Schema.Statements] returned, and
-// makes its other statements warn of the views that they break.
+// makes the statements that can break stored SQL name the objects that they affect.
 func (s *Schema) WithViews(statements statement.Table) statement.Table {
-	compiler, ok := s.Checks.(viewCompiler)
-	if !ok {
+	if _, ok := s.Checks.(viewCompiler); !ok {
 		return statements
 	}
 	statements[dialect.CreateView] = &statement.Row{
 		Change: inTurn(s, (*steps).createView), Who: access.Makers}
 	statements[dialect.DropView] = &statement.Row{
 		Change: inTurn(s, (*steps).dropView), Who: access.Makers}
-	for _, row := range statements {
-		change := row.Change
-		if change == nil {
-			continue
-		}
-		row.Change = func(ctx context.Context, c *statement.Call) (string, error) {
-			before := s.Catalog.Snapshot()
-			message, err := change(ctx, c)
-			if err == nil {
-				warnOfBrokenViews(ctx, c, compiler, before)
-			}
-			return message, err
+	for _, kind := range []dialect.Kind{dialect.AlterTable, dialect.RenameTable, dialect.DropTable,
+		dialect.DropIndex, dialect.DropNamespace, dialect.CreateView, dialect.DropView,
+	} {
+		if row := statements[kind]; row != nil && row.Change != nil {
+			row.Change = s.namingDependants(row.Change)
 		}
 	}
 	return statements
-}
-
-// warnOfBrokenViews names the views that were valid before a statement and no longer are. As in
-// MySQL, the statement is not refused: migrations and dumps drop tables before their views.
-func warnOfBrokenViews(
-	ctx context.Context, c *statement.Call, compiler viewCompiler, before *catalog.Snapshot,
-) {
-	now := c.Rights()
-	earlier := &access.Rights{ID: now.ID, Catalog: before}
-	var broken []string
-	for _, n := range before.Namespaces() {
-		for _, v := range earlier.Views(n) {
-			if live.ViewChange(v, now.Catalog.View(v.Namespace, v.Name)) != "" ||
-				!sourcesMayDiffer(v, before, now.Catalog) {
-				continue
-			}
-			if _, err := compiler.ViewColumns(ctx, v, now.Catalog); err == nil {
-				continue
-			}
-			if _, err := compiler.ViewColumns(ctx, v, before); err == nil {
-				broken = append(broken, v.FullName())
-			}
-		}
-	}
-	if broken != nil {
-		warn(c, fmt.Sprintf("these views are now invalid: %s; replace or drop them",
-			strings.Join(broken, ", ")))
-	}
-}
-
-// sourcesMayDiffer reports whether a view reads another view, or a table that is not the same in
-// both catalogues.
-func sourcesMayDiffer(v *ddl.View, before, now *catalog.Snapshot) bool {
-	return slices.ContainsFunc(v.Sources, func(s ddl.ViewSource) bool {
-		was, wasMissing := before.Table(v.NamespaceOf(s), string(s.Name))
-		is, isMissing := now.Table(v.NamespaceOf(s), string(s.Name))
-		return wasMissing != nil || isMissing != nil || was.ID != is.ID || was.Version != is.Version
-	})
 }
 
 func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.CreateView) (

@@ -31,8 +31,8 @@ type binder struct {
 	// insertValues are the columns that VALUES(column) refers to in an upsert.
 	insertValues []*column
 
-	// resolved lists what the column names of a policy refer to; nil in other statements.
-	resolved *[]string
+	uses     *columnUses // nil unless the caller asks for them
+	policyOf *ddl.Table  // nil unless the statement is a policy of this table
 
 	inView   *viewFrame      // nil in the statement's own text
 	defining *ViewDefinition // nil unless the statement is the query of a view
@@ -58,6 +58,11 @@ func Statement(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open,
 ) *rel.Statement {
 	b := newBinder(builder, text, st, open)
+	b.statement(st)
+	return b.out
+}
+
+func (b *binder) statement(st *syntax.Statement) {
 	b.Strict = st.Query == nil
 	switch {
 	case st.Insert != nil:
@@ -69,7 +74,6 @@ func Statement(
 		b.out.Root, b.out.Result = q.node, q.result
 		b.out.Outputs = b.outputs(q.columns, q.singleTable)
 	}
-	return b.out
 }
 
 // Condition binds the WHERE clause of a SELECT without FROM as a condition on the rows of a

@@ -178,9 +178,10 @@ func (b *binder) assignedValue(e syntax.Expr, s *scope, t *rel.Table, column int
 
 // stored prepares a value for a column. The column itself converts and checks it.
 func (b *binder) stored(e *expr.Expr, t *rel.Table, column int) *expr.Expr {
-	to := t.Columns[column].Type
-	b.expect(e, b.sentAs(t, column))
-	switch {
+	if b.expect(e, b.sentAs(t, column)); column == ownerPosition {
+		return e
+	}
+	switch to := t.Columns[column].Type; {
 	case to.Kind == value.Bytes:
 		return b.BytesParam(b.Rounded(e))
 	case to.IsNumber() && e.Hex:

@@ -13,11 +13,6 @@ import (
 )
 
 func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
-	if ins.Table.Owner == syntax.AllOwners {
-		b.fail(ins.Table.Name.Pos, invalid("cannot insert for all owners at once; name one owner, "+
-			`as in ns."id".t`))
-		return
-	}
 	b.writes = map[*syntax.TableName]bool{ins.Table: true}
 	from := b.table(ins.Table, &fromClause{})
 	if b.Err() != nil {
@@ -25,7 +20,11 @@ func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
 	}
 	t := from.sources[0].table
 	w := &rel.Write{Kind: rel.Insert, Targets: []*rel.Target{{Table: t}}}
-	b.out.Write, w.Columns = w, b.insertColumns(t, ins.Columns)
+	if b.out.Write = w; t.Owner == syntax.AllOwners {
+		w.Columns = b.ownersInsertColumns(t, ins.Columns)
+	} else {
+		w.Columns = b.insertColumns(t, ins.Columns)
+	}
 	b.with(ins.With, nil)
 	b.conflict(ins, w, from)
 	if b.Err() != nil {
@@ -52,6 +51,9 @@ func (b *binder) insert(ins *syntax.Insert, returning []syntax.Item) {
 	}
 	b.Assigning = false
 	b.returning(returning, w, from.sources[0])
+	if t.Owner == syntax.AllOwners && b.Err() == nil {
+		b.finishOwnersInsert(w)
+	}
 }
 
 func (b *binder) expectCells(t *rel.Table, columns []int) {
@@ -64,6 +66,9 @@ func (b *binder) expectCells(t *rel.Table, columns []int) {
 
 // sentAs returns the type in which a client sends a parameter for a column.
 func (b *binder) sentAs(t *rel.Table, column int) expr.Type {
+	if column == ownerPosition {
+		return expr.Text
+	}
 	if b.Env.MySQL != nil && column < len(t.Def.Columns) && t.Def.Columns[column].Type.IsBits() {
 		return expr.Bytes
 	}
@@ -165,7 +170,9 @@ func (b *binder) newRow(ins *syntax.Insert, w *rel.Write, name string) *source {
 	default:
 		src.table, src.columns = nil, nil
 		for i, renamed := range names {
-			src.columns = append(src.columns, &column{name: renamed.Name, expr: exprs[w.Columns[i]]})
+			if c := w.Columns[i]; c != ownerPosition {
+				src.columns = append(src.columns, &column{name: renamed.Name, expr: exprs[c]})
+			}
 		}
 	}
 	return src

@@ -22,7 +22,7 @@ func (b *binder) match(c *syntax.Call, s *scope) *expr.Expr {
 	switch {
 	case len(c.Args) < 2:
 		return b.fail(c.Pos, noFunction(c.Name))
-	case b.open == nil || b.resolved != nil || s.clause == "RETURNING":
+	case b.open == nil || b.policyOf != nil || s.clause == "RETURNING":
 		return b.fail(c.Pos, unsupported("MATCH is not supported in %s, because a score depends on "+
 			"other rows; use it in a SELECT, or in the WHERE of an UPDATE or DELETE", s.clause))
 	}

@@ -1,9 +1,9 @@
 package bind
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/internal/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -18,7 +18,7 @@ type Policy struct {
 	// the row that plain column names mean: the written one, or in a DELETE the stored one.
 	New, Old, Row int
 	// Columns identifies the column that each name refers to, in the order of binding.
-	Columns []string
+	Columns []dependant.Column
 }
 
 // PolicyOf binds the WHERE clause of a SELECT without FROM as a policy of a table.
@@ -27,7 +27,7 @@ func PolicyOf(
 ) *Policy {
 	b := newBinder(builder, text, st, open)
 	p := &Policy{Statement: b.out}
-	b.resolved = &p.Columns
+	b.uses, b.policyOf = newColumnUses(), def
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
 		p.Condition = b.fail(0, unsupported("the expression is not a valid condition"))
 		return p
@@ -39,6 +39,7 @@ func PolicyOf(
 	s := &scope{clause: "a policy",
 		from: relation{sources: []*source{written, stored, plain}, columns: plain.columns}}
 	p.Condition = b.condition(st.Query.Select.Where, s)
+	p.Columns = b.uses.list
 	return p
 }
 
@@ -56,12 +57,4 @@ func (b *binder) policyRow(def *ddl.Table, name string, withSystemColumns bool) 
 			expr: expr.Column(first+i, expr.ColumnType(c.Type), name+"."+c.Name, false)})
 	}
 	return src
-}
-
-// identity returns a text that changes if the column's name comes to mean another column.
-func (c *column) identity() string {
-	if c.table != nil && !c.hidden {
-		return fmt.Sprint(c.table.Number, " ", c.table.Def.Columns[c.position].ID)
-	}
-	return fmt.Sprint(c.name, " ", c.id)
 }

@@ -98,9 +98,7 @@ func (b *binder) resolve(ref *syntax.Column, innermost *scope) *column {
 			sourceExists, found = true, b.find(src.columns, ref, nil)
 		}
 		if found != nil {
-			if b.resolved != nil {
-				*b.resolved = append(*b.resolved, found.identity())
-			}
+			b.noteUse(name, found, false)
 			b.noteColumn(ref, found, s.from)
 			return b.foundByName(found)
 		}

@@ -134,6 +134,7 @@ func (b *binder) selectList(items []syntax.Item, s *scope, hasFrom bool) {
 				s.items = append(s.items, &copied)
 			}
 		}
+		b.noteStarUses(s.items[first:])
 		b.noteStar(item, s.from, columns, s.items[first:])
 	}
 	for _, c := range s.items {

@@ -102,7 +102,7 @@ func (b *binder) checkViewUse(name *syntax.TableName, v *ddl.View) error {
 	case name.Owner != syntax.DefaultOwner:
 		return unsupported("the name of view %s cannot contain an owner; select the owner with "+
 			"EXECUTE AS USER or EXECUTE IN GROUP", v.FullName())
-	case b.resolved != nil:
+	case b.policyOf != nil:
 		return unsupported("a policy cannot read view %s; read its tables instead", v.FullName())
 	case b.defining != nil && b.defining.view.FullName() == v.FullName():
 		return unsupported("view %s cannot read itself, directly or through other views", v.FullName())

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -33,12 +34,12 @@ func (w *writer) defaultOf(i int) (v value.Value, err error) {
 	switch d := c.Default; {
 	case c.Generated != nil: // computed once the other columns are complete
 		return v, nil
+	case i == w.author && w.Owners != nil:
+		return w.ownerAsAuthor()
 	case i == w.author:
 		v = value.NewText(string(w.x.Env.Author()))
-	case d == nil && (c.NotNull || w.def.IsKey(i)):
-		return v, fault.New(fault.NotNullViolation,
-			"column %s requires a value because it has no default", c.Name).
-			WithMySQL(fault.MySQLNoDefault)
+	case requiresValue(w.def, i):
+		return v, errNoDefault(c)
 	case d == nil || d.Null:
 	case i == w.counter:
 		if v, err = w.nextCount(); err != nil {
@@ -56,6 +57,29 @@ func (w *writer) defaultOf(i int) (v value.Value, err error) {
 		}
 	}
 	return w.assign(i, v)
+}
+
+// requiresValue reports whether every INSERT must give a column a value.
+func requiresValue(t *ddl.Table, i int) bool {
+	c := &t.Columns[i]
+	return c.Default == nil && (c.NotNull || t.IsKey(i)) && c.Generated == nil && i != t.AuthorColumn()
+}
+
+func errNoDefault(c *ddl.Column) error {
+	return fault.New(fault.NotNullViolation, "column %s requires a value because it has no default",
+		c.Name).WithMySQL(fault.MySQLNoDefault)
+}
+
+// CheckOmittedColumns returns the error that every row of an INSERT gets for a column that the
+// statement leaves out, or nil.
+func CheckOmittedColumns(w *rel.Write) error {
+	t := w.Targets[0].Table.Def
+	for i := range t.Columns {
+		if requiresValue(t, i) && !slices.Contains(w.Columns, i) {
+			return errNoDefault(&t.Columns[i])
+		}
+	}
+	return nil
 }
 
 // checkRow refuses a row that violates a CHECK constraint.

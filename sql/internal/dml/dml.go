@@ -143,6 +143,8 @@ func (p *Plan) Run(
 	err := s.checkGrants()
 	switch {
 	case err != nil:
+	case p.Owners != nil:
+		err = s.insertForOwners(cells)
 	case p.Kind == rel.Insert:
 		res.Assumed = assumes && p.blind
 		err = s.insert(cells)

@@ -93,10 +93,10 @@ func (in *inserter) insertCells(cells []syntax.Cell) (err error) {
 	return nil
 }
 
-func (in *inserter) cellValue(cell syntax.Cell, kind value.Kind) (value.Value, error) {
+func (s *statement) cellValue(cell syntax.Cell, kind value.Kind) (value.Value, error) {
 	switch {
 	case cell.Param > 0:
-		return in.x.Env.ParamFor(kind, in.x.Args[cell.Param-1])
+		return s.x.Env.ParamFor(kind, s.x.Args[cell.Param-1])
 	case cell.Value.Kind() == value.Bytes && (expr.Type{Kind: kind}).IsNumber():
 		return expr.HexNumber(cell.Value), nil
 	}
@@ -110,11 +110,12 @@ func (in *inserter) insertGiven() (err error) {
 	}
 	clear(in.filled)
 	for i, c := range in.Columns {
-		if in.byDefault[i] || c == in.author && in.given[i].IsNull() ||
+		ownAuthor := c == in.author && in.Owners == nil // a copy for all owners keeps its authors
+		if in.byDefault[i] || ownAuthor && in.given[i].IsNull() ||
 			c == in.counter && in.asksForCount(in.given[i]) {
 			continue
 		}
-		if in.vals[c], err = in.assign(c, in.given[i]); err == nil && c == in.author {
+		if in.vals[c], err = in.assign(c, in.given[i]); err == nil && ownAuthor {
 			err = in.checkAuthor(in.vals[c])
 		}
 		if in.filled[c] = true; err != nil {

@@ -25,6 +25,8 @@ type Table struct {
 	Deleted bool // deleted rows are visible
 	InView  bool // a view reads it; Pos is that of the view's name
 	Remote  bool // the rows come from another node, in no order that a plan can choose
+
+	InKeyRanges bool // a job reads one range of the primary key at a time; see OwnersInsert
 }
 
 // Stored returns the definition of the stored table.

@@ -87,12 +87,27 @@ type Write struct {
 	Columns  []int
 	Rows     [][]*expr.Expr // nil stands for DEFAULT; an empty row has only defaults
 	Conflict Conflict
+	Owners   *OwnersInsert // set for INSERT INTO ns.*.t
 
 	// Append is set for UPDATE t SET c = CONCAT(c, ...) WHERE the primary key equals
 	// constants, which can be committed without reading the row.
 	Append *Append
 	// Returning is evaluated with a changed row in the registers of the only target.
 	Returning []Output
+}
+
+// OwnersInsert describes an INSERT into ns.*.t, which a job runs in steps. Each step inserts rows
+// on one shard.
+type OwnersInsert struct {
+	// Position is that of _owner among a row's values. Write.Columns lists the others.
+	Position int
+	// Source is the table of which each step reads only a part, or nil.
+	Source *Table
+	// ByOwner is set if each row stays with its owner in Source, so that a step reads one owner.
+	// Otherwise a step discards the rows that belong to other shards.
+	ByOwner bool
+	// ByKey is set if a step may read only a range of Source's primary key.
+	ByKey bool
 }
 
 // Target is a table that a statement changes.

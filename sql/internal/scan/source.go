@@ -39,7 +39,7 @@ type Source struct {
 	// Changed is set if the statement updates or deletes the rows that it finds.
 	Changed bool
 
-	// If restricted is set, a write to ns.*.t changes only the rows in keys; none if that is nil.
+	// If restricted is set, a write to ns.*.t reads only the rows in keys; none if that is nil.
 	restricted bool
 	keys       *table.Span
 	// others are the owners that are opened one by one during a scan, or nil.
@@ -177,7 +177,7 @@ func (s *Source) openPartition() error {
 
 // IndexComplete reports whether an index may be read in the execution's view.
 func (s *Source) IndexComplete(x *ddl.Index) (bool, error) {
-	if s.restricted { // only the primary key can be cut to the keys that may change
+	if s.restricted || s.Table.InKeyRanges { // only the primary key can be cut to a step's keys
 		return false, nil
 	}
 	if x.Kind == ddl.FullTextIndex && s.others != nil { // a search starts with all owners open

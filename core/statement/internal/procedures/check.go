@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -75,11 +73,8 @@ func checkSteps(ctx context.Context, checker nameChecker, env *result.Env, n *as
 	returned := make(map[string][]string) // the columns of the steps that could be resolved
 	for i := range all {
 		step, position := &all[i], n.Steps[i].Offset+1
-		for _, ref := range step.References {
-			columns, known := returned[strings.ToLower(ref.Path[0])]
-			if ref.Of == steps.Prefix && known && !slices.Contains(columns, ref.Column()) {
-				return nil, fault.From(procedure.NoColumn(ref)).At(0, position)
-			}
+		if err := step.CheckReferences(returned); err != nil {
+			return nil, fault.From(err).At(0, position)
 		}
 		labels, err := checker.CheckNames(ctx, step.SQL, env)
 		switch e := fault.From(err); {
