@@ -23,6 +23,8 @@ type migrateFlags struct {
 	flags
 	project string
 	assume  string
+
+	dryRun, allowDataLoss bool
 }
 
 // migrateCommand returns the command that applies migrations. started is set once its command line
@@ -62,6 +64,10 @@ func migrateCommand(started *bool) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&f.assume, "assume", "",
 		"treat the statement at which the last run stopped as applied or not-applied")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false,
+		"print the pending statements and check them for data loss, without running them")
+	cmd.Flags().BoolVar(&f.allowDataLoss, "allow-data-loss", false,
+		"drop other owners' values even if a write has moved only your own")
 	cmd.AddCommand(status)
 	return cmd
 }
@@ -74,6 +80,9 @@ func (f *migrateFlags) with(ctx context.Context, args []string,
 	case "", migrate.AssumeApplied, migrate.AssumeNotApplied:
 	default:
 		return usageError{fmt.Errorf("--assume must be applied or not-applied, not %q", f.assume)}
+	}
+	if f.dryRun && f.assume != "" {
+		return usageError{errors.New("--assume changes the history; remove it or --dry-run")}
 	}
 	if f.project == "" {
 		return usageError{errors.New("--project needs a name")}
@@ -95,7 +104,7 @@ func (f *migrateFlags) with(ctx context.Context, args []string,
 	}
 	defer c.Close() // it has no subscriptions
 	m, err := migrate.New(ctx, migrate.Options{Client: c, Project: f.project, Out: os.Stdout,
-		Warnings: os.Stderr})
+		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss})
 	if err != nil {
 		return err
 	}
@@ -110,6 +119,13 @@ func exists(path string) bool {
 func (f *migrateFlags) apply(
 	ctx context.Context, m *migrate.Migrator, files []*migrate.File,
 ) error {
+	if f.dryRun {
+		n, err := m.DryRun(ctx, files)
+		if err == nil {
+			_, err = fmt.Printf("nothing was changed; %s pending\n", plural.Count(n, "migration"))
+		}
+		return err
+	}
 	n, err := m.Apply(ctx, files, migrate.Assumption(f.assume))
 	if failed := new(migrate.StatementError); errors.As(err, &failed) {
 		fmt.Fprintln(os.Stderr, failed)

@@ -105,6 +105,9 @@ func TestParseSteps(t *testing.T) {
 		"USE a\nSELECT 1":                       "expected USE",
 		"\\as ana\nSELECT 1":                    "commands of the shell",
 		"SELECT 1; /* open\nSELECT 2;":          "ends inside a comment",
+		"-- Up\nSELECT 1;\n\n-- Down\nSELECT 2": "line 4 of f starts a section",
+		"SELECT 1;\n# == DOWN: ==\nSELECT 2;":   "line 2 of f starts a section",
+		"SELECT 1;\n--Down Migration\nSELECT 2": "line 2 of f starts a section",
 		"SELECT 1;\n-- +goose Down\nSELECT 2; ": "line 2 of f starts a section",
 	} {
 		steps, err := parseSteps("f", text)

@@ -1,10 +1,12 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
@@ -25,12 +27,14 @@ const (
 	AssumeNotApplied Assumption = "not-applied"
 )
 
-// Options configure a Migrator. All are required.
+// Options configure a Migrator. All but AllowDataLoss are required.
 type Options struct {
 	Client  *client.Client
 	Project string
 	// Out gets the progress and the rows that statements return, and Warnings the server's warnings.
 	Out, Warnings io.Writer
+	// AllowDataLoss runs statements that destroy values which a write has moved only for the caller.
+	AllowDataLoss bool
 }
 
 // Migrator applies files to one database. It is not safe for concurrent use, but any number of
@@ -39,6 +43,7 @@ type Migrator struct {
 	Options
 	history history
 	user    string
+	guard   *guard // of the current call of Apply
 }
 
 // New returns a Migrator, after checking that the client's user may read the history.
@@ -75,6 +80,7 @@ func (m *Migrator) Status(ctx context.Context, files []*File) ([]Entry, error) {
 // nothing if the status of any file is a problem. A failed statement returns a *StatementError.
 func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) (int, error) {
 	applied := 0
+	m.guard = nil
 	for {
 		pending, err := m.pending(ctx, files)
 		if err != nil {
@@ -86,6 +92,11 @@ func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) 
 			}
 			assume = ""
 			continue
+		}
+		if m.guard == nil && len(pending) > 0 {
+			if m.guard, err = m.newGuard(ctx, files, pending, false); err != nil {
+				return applied, err
+			}
 		}
 		for _, e := range pending {
 			if err = m.applyFile(ctx, e.file, e.record); err != nil {
@@ -100,6 +111,36 @@ func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) 
 			return applied, err
 		}
 	}
+}
+
+// DryRun prints the statements that Apply would run, and returns the number of their files. It
+// warns and stops as Apply would with the present rows, and changes nothing.
+func (m *Migrator) DryRun(ctx context.Context, files []*File) (int, error) {
+	pending, err := m.pending(ctx, files)
+	if err != nil || len(pending) == 0 {
+		return 0, err
+	}
+	g, err := m.newGuard(ctx, files, pending, true)
+	if err != nil {
+		return 0, err
+	}
+	var stop error
+	for _, e := range pending {
+		m.printf("would apply %s", e.File)
+		for i := e.record.StepsDone; i < len(e.file.steps); i++ {
+			s := &e.file.steps[i]
+			if s.rolledBack {
+				continue
+			}
+			for _, st := range s.statements {
+				const maxShown = 200
+				m.printf("  %d: %s", st.Line,
+					fault.Excerpt(strings.Join(strings.Fields(st.Text), " "), maxShown))
+			}
+			stop = cmp.Or(stop, g.check(ctx, s))
+		}
+	}
+	return len(pending), stop
 }
 
 // pending returns the entries that remain to be applied, or the first problem.

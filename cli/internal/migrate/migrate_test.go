@@ -154,6 +154,8 @@ func TestMigrator_system(t *testing.T) {
 	s.Process(t)
 	for name, test := range map[string]func(*testing.T, *testkit.Server){
 		"a run dies at each request":         testDiesAtEachRequest,
+		"it stops before a loss":             testStopsBeforeLoss,
+		"its advice is followed":             testFollowsAdvice,
 		"runs at once":                       testRunsAtOnce,
 		"a failed statement is fixed":        testFailedStatement,
 		"files disagree with the history":    testDisagreement,

@@ -108,6 +108,10 @@ var (
 	// downSection matches the comments with which other tools start the undo part of a file.
 	downSection = regexp.MustCompile(
 		`(?im)^[ \t]*--[ \t]*(migrate:down|\+goose down|\+migrate down)\b`)
+	// downHeading matches a comment that consists of such a heading, as in "-- Down".
+	downHeading = regexp.MustCompile(`(?i)^\s*(?:--|#|/\*)\W*(?:migrat(?:e|ion)\W+)?` +
+		`(?:downs?|downgrade|undo|rollback|revert|create above / drop below)` +
+		`(?:\W+(?:migration|section|script|sql))?\W*$`)
 )
 
 func keyword(sql string) string { return strings.ToUpper(firstWord.FindString(sql)) }
@@ -116,9 +120,7 @@ func keyword(sql string) string { return strings.ToUpper(firstWord.FindString(sq
 // file unapplied without an error, or apply what was not meant to be.
 func parseSteps(name, text string) ([]step, error) {
 	if at := downSection.FindStringIndex(text); at != nil {
-		return nil, invalid("line %d of %s starts a section that undoes the migration; remove it, "+
-			"because all statements in a file are applied",
-			1+strings.Count(text[:at[0]], "\n"), name)
+		return nil, errDownSection(name, 1+strings.Count(text[:at[0]], "\n"))
 	}
 	var splitter shell.Splitter
 	statements := splitter.Feed(text + "\n")
@@ -128,6 +130,9 @@ func parseSteps(name, text string) ([]step, error) {
 			return nil, invalid("%s ends inside a comment; close it with */", name)
 		}
 		statements = append(statements, last)
+	}
+	if line := findDownHeading(text, statements); line > 0 {
+		return nil, errDownSection(name, line)
 	}
 	var steps []step
 	var next step
@@ -170,6 +175,26 @@ func parseSteps(name, text string) ([]step, error) {
 			"of the file", next.line(), name)
 	}
 	return steps, nil
+}
+
+func errDownSection(name string, line int) error {
+	return invalid("line %d of %s starts a section that undoes the migration; remove it, "+
+		"because all statements in a file are applied", line, name)
+}
+
+// findDownHeading returns the line of a downHeading between two statements, or 0. Elsewhere it is
+// harmless: inside a statement, or above an undo part that is commented out.
+func findDownHeading(text string, statements []shell.Statement) int {
+	lines := strings.Split(text, "\n")
+	for i := 1; i < len(statements); i++ {
+		previous, next := statements[i-1], statements[i]
+		for n := previous.Line + strings.Count(previous.Text, "\n") + 1; n < next.Line; n++ {
+			if downHeading.MatchString(lines[n-1]) && keyword(next.Text) != "ROLLBACK" {
+				return n
+			}
+		}
+	}
+	return 0
 }
 
 var plainRollback = regexp.MustCompile(

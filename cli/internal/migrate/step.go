@@ -62,9 +62,14 @@ func (s *step) fitsInTransaction() bool {
 
 // mayStartJob reports whether a job_id in the step's result names a job that the step started.
 func (s *step) mayStartJob() bool {
+	t := tokenize(s.statements[0].Text)
+	if t.is(0, "execute") {
+		t = t.inParentheses()
+	}
+	if _, target := t.write(); isAllOwners(target) {
+		return true
+	}
 	switch s.verb() {
-	case "UPDATE", "DELETE":
-		return allOwners.MatchString(s.statements[0].Text)
 	case "FLUSH", "COMPACT", "EXPORT", "IMPORT", "COPY", "ERASE", "BACKUP", "RESTORE":
 		return true
 	}
@@ -92,6 +97,9 @@ func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, erro
 	if s.rolledBack {
 		m.warn(f, s, "the transaction ends with ROLLBACK, so its statements were not sent")
 		return next, m.history.save(ctx, next)
+	}
+	if err := m.guard.check(ctx, s); err != nil {
+		return r, m.history.explain(ctx, next, err)
 	}
 	if s.isTransaction() || s.fitsInTransaction() {
 		failure, err := m.commitWith(ctx, f, s, next)
@@ -372,6 +380,10 @@ func (m *Migrator) show(f *File, s *step, rs *client.Results) {
 }
 
 func (m *Migrator) warn(f *File, s *step, text string) {
-	fmt.Fprintf(m.Warnings, "warning: %s:%d: %s\n", shell.Printable(f.Name), s.line(),
+	m.warnAt(location{f.Name, s.line()}, text)
+}
+
+func (m *Migrator) warnAt(at location, text string) {
+	fmt.Fprintf(m.Warnings, "warning: %s:%d: %s\n", shell.Printable(at.file), at.line,
 		shell.Printable(text))
 }

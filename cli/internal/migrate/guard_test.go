@@ -1,0 +1,121 @@
+package migrate_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+// withOwners returns a project in which root and another owner have a row in the table people.
+func withOwners(t *testing.T, s *testkit.Server, name, owner string) *project {
+	p := newProject(t, s, name)
+	testkit.Must(t, s.Root(), fmt.Sprintf(`CREATE NAMESPACE %s; USE %[1]s;
+		CREATE TABLE people (id INT PRIMARY KEY, name TEXT, title TEXT, spare TEXT);
+		CREATE TABLE copy (id INT PRIMARY KEY, name TEXT);
+		CREATE VIEW names AS SELECT id, name AS label FROM people;
+		CREATE PROCEDURE move() DO (SELECT 1; STEP s UPDATE people SET title = name);
+		INSERT INTO people (id, name) VALUES (1, 'Root');
+		INSERT INTO %[1]s."%s".people (id, name) VALUES (2, 'Other')`, name, owner))
+	return p
+}
+
+func (p *project) dryRun() error {
+	return p.with(nil, &p.out, func(m *migrate.Migrator, files []*migrate.File) error {
+		_, err := m.DryRun(p.t.Context(), files)
+		return err
+	})
+}
+
+const (
+	moveOwn  = "UPDATE people SET title = name;\n"
+	moveAll  = "UPDATE {ns}.*.people SET title = name;\n"
+	copyOwn  = "INSERT INTO copy SELECT id, name FROM people;\n"
+	dropName = "ALTER TABLE people DROP COLUMN name;\n"
+)
+
+func testStopsBeforeLoss(t *testing.T, s *testkit.Server) {
+	testkit.Must(t, s.Root(), "CREATE GROUP 'guarded'")
+	for i, tt := range []struct {
+		sql   string
+		stops bool
+	}{
+		{moveOwn + dropName, true},
+		{"BEGIN; " + moveOwn + "COMMIT; ALTER TABLE `{ns}`.People ADD x INT, DROP /* it's old */ \"Name\";", true},
+		{moveOwn + "ALTER TABLE people CHANGE name old TEXT; RENAME TABLE people TO p; ALTER TABLE p DROP old;", true},
+		{"ALTER TABLE people RENAME TO p; INSERT INTO copy SELECT id, name FROM p; DROP TABLE IF EXISTS q, p;", true},
+		{copyOwn + "TRUNCATE people;", true},
+		{copyOwn + "DELETE FROM {ns}.*.people;", true},
+		{copyOwn + "DROP NAMESPACE {ns} CASCADE;", true},
+		{moveOwn + "UPDATE {ns}.*.people SET name = NULL;", true},
+		{moveOwn + "UPDATE {ns}.*.people SET title = '' WHERE title IS NULL;" + dropName, true},
+		{moveOwn + "UPDATE {ns}.*.people SET spare = LEFT(name, 1);" + dropName, true},
+		{"CREATE TABLE twin LIKE people; REPLACE twin SELECT * FROM people;" + dropName, true},
+		{"INSERT INTO copy SELECT id, name FROM {ns}.*.people; DROP TABLE people;", true},
+		{"INSERT INTO copy SELECT id, label FROM names;" + dropName, true},
+		{"WITH p AS (SELECT id, name FROM people) UPDATE copy c JOIN p USING (id) SET c.name = p.name;" + dropName, true},
+		{"CALL move();" + dropName, true},
+		{"CREATE PROCEDURE m() DO (UPDATE people SET title = name); CALL m();" + dropName, true},
+
+		{dropName, false},
+		{moveAll + dropName, false},
+		{moveOwn + moveAll + dropName, false},
+		{moveOwn + "ALTER TABLE people DROP spare, DROP title, ALTER name DROP DEFAULT;", false},
+		{"UPDATE people SET name = TRIM(name);" + dropName, false},
+		{"INSERT INTO people (id, name) VALUES (5, 'seed'); DROP TABLE people;", false},
+		{"EXECUTE AS USER 'root' (UPDATE people SET title = name);" + dropName, false},
+		{"UPDATE copy SET id = LENGTH(name); DROP TABLE copy;", false},
+		{"CREATE SHARED TABLE s (id INT PRIMARY KEY); INSERT INTO s SELECT id FROM {ns}.*.people; DROP TABLE people;", false},
+		{"SELECT 1\n-- down\n;\n-- Down\n-- DROP TABLE people;", false},
+	} {
+		p := withOwners(t, s, fmt.Sprint("loss", i), []string{"ana", "guarded"}[i%2])
+		p.write("1.sql", "USE {ns};\n"+tt.sql)
+		dry := p.dryRun()
+		p.wantStatus("pending")
+		for run, err := range []error{dry, p.apply(nil, &p.out, ""), p.apply(nil, &p.out, "")} {
+			if (err != nil) != tt.stops || err != nil && !strings.Contains(err.Error(), "--allow-data-loss") {
+				t.Errorf("run %d of %s: %v", run, tt.sql, err)
+			}
+		}
+	}
+}
+
+func testFollowsAdvice(t *testing.T, s *testkit.Server) {
+	p := withOwners(t, s, "edited", "ana")
+	p.write("1.sql", "USE {ns};\n"+moveOwn+dropName)
+	p.want("", "Edit that write: to cover all owners, write UPDATE edited.*.people")
+	p.write("1.sql", "USE {ns};\nWITH unused AS (SELECT 1) "+moveAll+dropName)
+	p.want("", "")
+	p.wantValue("SELECT GROUP_CONCAT(title ORDER BY id) FROM {ns}.*.people", "Root,Other")
+	if out := p.out.String(); !strings.Contains(out, "warning: 1.sql:3: procedure edited.move (step s) is now invalid") {
+		t.Errorf("the output names no dependant:\n%s", out)
+	}
+
+	p = withOwners(t, s, "later", "ana")
+	p.write("1.sql", "USE {ns};\n"+copyOwn+"RENAME TABLE people TO old;")
+	p.want("", "")
+	if out := p.out.String(); !strings.Contains(out, "warning: 1.sql:2: the statement reaches only the rows of root in later.people") {
+		t.Errorf("the output has no warning:\n%s", out)
+	}
+	p.write("2.sql", "DROP TABLE {ns}.old;")
+	p.want("", "repeat it before line 1 of 2.sql")
+	const repeat = "INSERT INTO {ns}.*.copy (_owner, id, name) SELECT _owner, id, name FROM {ns}.*.old"
+	p.write("2.sql", repeat+" WHERE id = 1; DROP TABLE {ns}.old;")
+	p.want("", "ended with the status failed")
+	p.write("2.sql", repeat+" WHERE _owner <> CURRENT_USER(); DROP TABLE {ns}.old;")
+	p.want("", "")
+	p.wantValue("SELECT GROUP_CONCAT(_owner, name ORDER BY id) FROM {ns}.*.copy", "rootRoot,anaOther")
+
+	p = withOwners(t, s, "forced", "ana")
+	p.write("1.sql", "USE {ns};\n"+moveOwn+dropName)
+	err := p.with(nil, &p.out, func(m *migrate.Migrator, files []*migrate.File) error {
+		m.AllowDataLoss = true
+		_, err := m.Apply(t.Context(), files, "")
+		return err
+	})
+	if out := p.out.String(); err != nil || !strings.Contains(out, "destroys other owners' values of column name") {
+		t.Errorf("with AllowDataLoss: %v\n%s", err, out)
+	}
+}
