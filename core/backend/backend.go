@@ -33,6 +33,9 @@ type Options struct {
 	Redis               store.RedisOptions
 	Logger              *slog.Logger
 	Now                 func() time.Time
+	// DiscardDamagedLog drops the writes from the damage in a write-ahead log onward.
+	// Without it, Open fails with CORRUPTION.
+	DiscardDamagedLog bool
 }
 
 // Store is an open store, with what watches the room for it.
@@ -75,7 +78,9 @@ func (o *Options) open(dir string) (store.Engine, *store.Disk, Room, error) {
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		e, err := pebblekv.Opener(pebblekv.Options{CacheBytes: o.CacheBytes, Disk: disk})(dir)
+		e, err := pebblekv.Opener(pebblekv.Options{
+			CacheBytes: o.CacheBytes, Disk: disk, DiscardDamagedLog: o.DiscardDamagedLog,
+		})(dir)
 		return e, disk, disk, err
 	}
 	return o.openLarge(dir)

@@ -36,7 +36,9 @@ func (o *Options) openLarge(dir string) (store.Engine, *store.Disk, Room, error)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		e, err := badgerkv.Opener(badgerkv.Options{CacheBytes: o.CacheBytes, Disk: disk})(dir)
+		e, err := badgerkv.Opener(badgerkv.Options{
+			CacheBytes: o.CacheBytes, Disk: disk, DiscardDamagedLog: o.DiscardDamagedLog,
+		})(dir)
 		return e, disk, disk, err
 	}
 	return nil, nil, nil, fault.New(fault.InvalidParameter,

@@ -8,8 +8,8 @@
 // value over 32 MiB.
 //
 // Badger's iterators stop silently at a damaged block, so [Open] verifies the checksums
-// of all table files; see Options.SkipVerify. A damaged log is indistinguishable from
-// one that a crash truncated: everything after the damage is lost without an error.
+// of all table files; see Options.SkipVerify. It also reports damage in a log, except
+// in the last batch, which a crash may have torn.
 //
 // The engine owns one goroutine, which reclaims space in the value log. Close waits for
 // it and for Badger's own goroutines.
@@ -28,6 +28,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -47,6 +48,9 @@ type Options struct {
 	// SkipVerify disables the check in Open, which reads every table file once. Without
 	// the check, a damaged block can hide rows or crash the process.
 	SkipVerify bool
+	// DiscardDamagedLog drops the writes from the damage in a write-ahead log onward.
+	// Without it, Open fails with CORRUPTION.
+	DiscardDamagedLog bool
 	// Disk, if not nil, is checked for free space at startup and before Badger's logs
 	// grow. Badger writes to memory-mapped files, so a full disk crashes the process.
 	// Writers should therefore call Disk.Admit first, on a Disk whose Low option is
@@ -137,6 +141,11 @@ func Opener(o Options) func(dir string) (store.Engine, error) {
 func Open(dir string, o Options) (e *Engine, err error) {
 	o = o.withDefaults()
 	room := newRoom(dir, o)
+	if err := checkLogs(dir, o.DiscardDamagedLog); errors.Is(err, wal.ErrDamaged) {
+		return nil, err
+	} else if err != nil {
+		return nil, mapError(err, "check badger's logs")
+	}
 	if err := removeUnused(dir); err != nil {
 		return nil, mapError(err, "open badger")
 	}

@@ -20,7 +20,7 @@ func (s snapshot) Get(key []byte) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, mapError(err, "read a key")
 	}
-	value, err := item.ValueCopy(nil)
+	value, err := valueOf(item, nil)
 	if err != nil {
 		return nil, false, mapError(err, "read a value")
 	}
@@ -117,7 +117,7 @@ func (i *iterator) Value() []byte {
 	if i.loaded {
 		return i.value
 	}
-	value, err := i.it.Item().ValueCopy(i.value[:0])
+	value, err := valueOf(i.it.Item(), i.value[:0])
 	if err != nil {
 		i.err = mapError(err, "load a value")
 		return nil

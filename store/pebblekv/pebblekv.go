@@ -1,9 +1,8 @@
 // Package pebblekv implements a [store.Engine] on Pebble. It is KalamDB's default
 // engine, and the only package that imports Pebble.
 //
-// Damage in the write-ahead log is reported if Pebble can tell that the damaged part
-// had been synced, which it usually can for small batches. Otherwise, especially near
-// the end of the log, damage is treated as the end of the log.
+// Damage in the write-ahead log is reported if the damaged part is known to have been
+// synced; see internal/wal. After a power loss, that may exclude the last seconds.
 //
 // Pebble makes a batch visible before its sync completes; [store.DB] hides this by
 // publishing views only after the sync. Close stops Pebble's goroutines.
@@ -22,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/kalamdb/kalamdb-go/internal/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -43,6 +43,9 @@ type Options struct {
 	// Disk is asked to free space when the disk is full. If it is nil, a write that
 	// runs out of space fails, and so do all later writes.
 	Disk *store.Disk
+	// DiscardDamagedLog drops the writes from the damage in a write-ahead log onward.
+	// Without it, Open fails with CORRUPTION.
+	DiscardDamagedLog bool
 
 	fs vfs.FS // tests replace the file system
 }
@@ -88,6 +91,9 @@ type Engine struct {
 	keeper  *cacheKeeper
 	lookups *lookupCache
 
+	reclaimer    sync.WaitGroup
+	deletedRange atomic.Bool // a range was deleted since reclaim last flushed
+
 	mu     sync.Mutex
 	broken error // of the first write that failed
 }
@@ -132,15 +138,22 @@ func Open(dir string, o Options) (*Engine, error) {
 		po.Levels[i].BlockSize = blockBytes
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 	}
-	db, err := openRoomy(dir, po, room)
+	db, err := openRoomy(dir, po, room, o.DiscardDamagedLog)
+	if errors.Is(err, wal.ErrDamaged) {
+		return nil, err
+	}
 	if err != nil {
 		corrupt := pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) ||
 			strings.Contains(err.Error(), sizeMismatch)
 		return nil, store.EngineFault(err, corrupt, "open pebble")
 	}
 	go keeper.run(db)
-	return &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
-		lookups: newLookupCache(o.CacheBytes), reader: reader{db}}, nil
+	e := &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
+		lookups: newLookupCache(o.CacheBytes), reader: reader{db}}
+	if o.Disk != nil {
+		e.reclaimer.Go(func() { e.reclaim(o, keeper.stopped) })
+	}
+	return e, nil
 }
 
 // Work implements store.Meter.
@@ -158,7 +171,7 @@ func (e *Engine) Apply(b *store.Batch, sync bool) error {
 	return e.write("write a batch", func() error {
 		w, err := e.encode(b)
 		if err == nil {
-			err = e.lookups.write(b, func() error { return e.db.Apply(w, writeOptions(sync)) })
+			err = e.commit(b, func() error { return e.db.Apply(w, writeOptions(sync)) })
 		}
 		if err != nil {
 			return err
@@ -175,7 +188,7 @@ func (e *Engine) ApplyAsync(b *store.Batch) (wait func() error, err error) {
 		if w, err = e.encode(b); err != nil {
 			return err
 		}
-		return e.lookups.write(b, func() error { return e.db.ApplyNoSyncWait(w, pebble.Sync) })
+		return e.commit(b, func() error { return e.db.ApplyNoSyncWait(w, pebble.Sync) })
 	})
 	if err != nil {
 		return nil, err
@@ -188,6 +201,18 @@ func (e *Engine) ApplyAsync(b *store.Batch) (wait func() error, err error) {
 			return w.Close()
 		})
 	}, nil
+}
+
+// commit calls apply, which writes b, and updates the state that depends on the content of b.
+func (e *Engine) commit(b *store.Batch, apply func() error) error {
+	err := e.lookups.write(b, apply)
+	for _, op := range b.Ops() {
+		if op.Kind == store.OpDeleteRange {
+			e.deletedRange.Store(true)
+			break
+		}
+	}
+	return err
 }
 
 // write runs f unless a write has failed before.
@@ -275,6 +300,7 @@ func (e *Engine) Close() error {
 		return nil
 	}
 	<-e.keeper.done // not after a failed write, when it may wait for Pebble's lock for ever
+	e.reclaimer.Wait()
 	return mapError(guard(e.db.Close), "close pebble")
 }
 

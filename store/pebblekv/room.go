@@ -112,10 +112,18 @@ func (f *roomFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// Preallocate implements vfs.File. On a full disk, a new log must not take the space for deletes.
+func (f *roomFile) Preallocate(offset, length int64) error {
+	if f.fs.disk.Admit(true) != nil {
+		return nil
+	}
+	return f.File.Preallocate(offset, length)
+}
+
 // openRoomy opens a database. Pebble writes what its log holds into tables then, and tries
 // that for ever on a full disk. Who is told of the full disk ends the process or opens the
 // folder later: once there is room, the goroutine that is left here closes the database.
-func openRoomy(dir string, o *pebble.Options, room *roomFS) (*pebble.DB, error) {
+func openRoomy(dir string, o *pebble.Options, room *roomFS, discard bool) (*pebble.DB, error) {
 	type opened struct {
 		db  *pebble.DB
 		err error
@@ -126,7 +134,7 @@ func openRoomy(dir string, o *pebble.Options, room *roomFS) (*pebble.DB, error) 
 		var db *pebble.DB
 		err := guard(func() (err error) {
 			if o.FormatMajorVersion, err = formatOf(dir, room.FS); err == nil {
-				db, err = pebble.Open(dir, o)
+				db, err = openChecked(dir, o, discard)
 			}
 			return err
 		})

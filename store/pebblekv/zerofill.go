@@ -63,7 +63,7 @@ func (fs zeroFill) reopen(f vfs.File, name string, c vfs.DiskWriteCategory) (vfs
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &logFile{File: f, filled: info.Size()}, nil
+	return markLog(fs.FS, name, &logFile{File: f, filled: info.Size()})
 }
 
 // logFile is a log that is being written, from its begin on and by one

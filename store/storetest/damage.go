@@ -21,8 +21,8 @@ import (
 type Files struct {
 	// Table files hold sorted data. Damage in one is reported or harmless.
 	Table string
-	// Log files hold the latest batches. Damage in one is reported, or reads
-	// as an end of the log: no engine tells all damage from a cut by a crash.
+	// Log files hold the latest batches. Damage in one is reported, except that
+	// a cut or a damaged last batch may read as the end of the log.
 	Log string
 }
 
@@ -90,7 +90,7 @@ func damage(t *testing.T, o Opener, from []sparseFile, ending string, all int, i
 			if !isLog && !fault.Is(err, fault.Corruption) {
 				t.Fatalf("%s: %v, want %s", what, err, fault.Corruption)
 			}
-		case batches < all && !isLog:
+		case batches < all && !isLog, batches < all-1 && !cut:
 			t.Fatalf("%s: %d of %d batches were read, without an error",
 				what, batches, all)
 		}
