@@ -62,6 +62,15 @@ func (s *skip) Error() string { return s.reason }
 // do, and why.
 func Skip(format string, args ...any) error { return &skip{fmt.Sprintf(format, args...)} }
 
+// finalError ends a job although its code is retryable.
+type finalError struct{ error }
+
+// Unwrap returns the job's error.
+func (f finalError) Unwrap() error { return f.error }
+
+// Final wraps an error, which must not be nil, so that the job fails without another attempt.
+func Final(err error) error { return finalError{err} }
+
 var errKilled = fmt.Errorf("the job was killed: %w", context.Canceled)
 
 // Killed reports whether the context of a Kind's Run ended because the job was killed. Unlike a job
@@ -71,7 +80,8 @@ func Killed(ctx context.Context) bool { return errors.Is(context.Cause(ctx), err
 // retryable reports whether the same work may succeed later.
 func retryable(err error) bool {
 	var s *skip
-	return !errors.As(err, &s) && fault.CodeOf(err).Info().Retryable
+	return !errors.As(err, &s) && !errors.As(err, new(finalError)) &&
+		fault.CodeOf(err).Info().Retryable
 }
 
 // Work is one attempt at a job, as its Run sees it. It is safe for concurrent

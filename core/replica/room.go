@@ -44,6 +44,9 @@ func (l *roomy) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 
 // adds reports whether a command brings data of users.
 func adds(c *command.Command) bool {
+	if c.Place != nil && c.Place.Rows > 0 { // of a rewrite or a restore
+		return true
+	}
 	for i := range c.Writes {
 		w := &c.Writes[i]
 		if w.Table >= catalog.FirstTableID && w.Op != row.Delete && w.Op != command.Check &&

@@ -172,6 +172,13 @@ func (s *Schema) RunRewrite(ctx context.Context, w *job.Work) error {
 	case job.Killed(ctx):
 		err = fault.New(fault.Cancelled, "the job that was changing table %s.%s was killed",
 			w.Namespace, w.Table)
+	case fault.Is(err, fault.StorageFull) && run.isCopying():
+		// Waiting for space would hold on to the partial copy that has taken it.
+		err = fault.Wrap(fault.StorageFull, err, "table %s.%s was not changed, because the change "+
+			"needs space for a second copy of its rows", w.Namespace, w.Table)
+		if err = run.undoIfFailed(context.WithoutCancel(ctx), err); run.isCopying() {
+			return err // not even deletes work now, so a later attempt removes the copy
+		}
 	case ctx.Err() != nil || fault.CodeOf(err).Info().Retryable:
 		return err // a later attempt continues
 	}
@@ -180,8 +187,8 @@ func (s *Schema) RunRewrite(ctx context.Context, w *job.Work) error {
 		outcome.(chan rewriteOutcome) <- rewriteOutcome{run.rewriteResult, err} // has room
 	}
 	if err != nil {
-		return explainMisfit(err, &ddl.Table{Namespace: w.Namespace, Name: w.Table},
-			func(ident.UserID) bool { return w.Params[paramShowRows] != "" })
+		return job.Final(explainMisfit(err, &ddl.Table{Namespace: w.Namespace, Name: w.Table},
+			func(ident.UserID) bool { return w.Params[paramShowRows] != "" }))
 	}
 	if w.Say("%s", run.message); run.warning != "" {
 		w.Say("%s; %s", run.message, run.warning)

@@ -117,6 +117,12 @@ func (r *rewriteRun) table() (*ddl.Table, error) {
 	return nil, errRewriteGone
 }
 
+// isCopying reports whether the rewrite has a copy of the rows that is not published yet.
+func (r *rewriteRun) isCopying() bool {
+	t, err := r.table()
+	return err == nil && t.Rewrite != nil && t.Rewrite.Work == ddl.CopyRows && t.Rewrite.Target != nil
+}
+
 // prepare finishes what an earlier attempt has left, and creates the partitions of a copy.
 func (r *rewriteRun) prepare(ctx context.Context, in *steps, t *ddl.Table) error {
 	if err := in.resumeWrites(ctx, t); err != nil {
