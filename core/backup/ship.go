@@ -149,6 +149,17 @@ func current(all []*record) (list []*record) {
 	return slices.DeleteFunc(list, func(r *record) bool { return r.Dropping })
 }
 
+// ShippingTo returns the ids of the continuous backups that ship to a storage.
+func (b *Backups) ShippingTo(storage ident.StorageID) (ids []string, err error) {
+	all, err := b.records()
+	for _, r := range current(all) {
+		if r.Storage == storage {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids, err
+}
+
 // covers reports whether a backup of this scope has everything that one of another has.
 func (s Scope) covers(other Scope) bool { return s == Scope{} || s == other }
 

@@ -225,7 +225,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		}),
 		sessions.Statements(),
 		show.WithMySQL(show.Statements(p.Listing), p.SQL),
-		storages.Statements(p.Storages, changes),
+		storages.WithBackupWarnings(storages.Statements(p.Storages, changes), p.Backups),
 		topics.CheckedStatements(p.topics, p.Auth),
 	}
 }
