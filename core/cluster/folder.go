@@ -26,7 +26,7 @@ func LogDir(dir string) string { return filepath.Join(dir, folder, "log") }
 // that is taken for a log.
 func RemoveLog(dir string) error {
 	lost := filepath.Join(dir, lostFolder)
-	_, err := os.Stat(LogDir(dir))
+	_, err := os.Stat(filepath.Join(dir, folder))
 	if err == nil {
 		err = os.Rename(filepath.Join(dir, folder), lost)
 	}

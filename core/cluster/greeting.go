@@ -20,6 +20,10 @@ type Greeting struct {
 	// belongs to no cluster yet it is the one that it would found a cluster with.
 	Barrier int       `json:"barrier"`
 	Clock   time.Time `json:"clock"` // when it was said
+	// Stamp is the sender's latest stamp, and Seen the receiver's highest stamp that the sender
+	// knows. They reveal an older copy of a data directory; 0 means none.
+	Stamp int64 `json:"stamp,omitempty"`
+	Seen  int64 `json:"seen,omitempty"`
 }
 
 // fits returns why a node can't share data with another, as the one that has no

@@ -57,6 +57,11 @@ type Setup struct {
 
 	// MeetEvery is the delay between the rounds of greetings in Meet; 0 means 500 ms.
 	MeetEvery time.Duration
+	// ListenFirst is how long a node that lists only itself waits before it founds a cluster. If it
+	// has lost its disk, the members of its cluster greet it meanwhile.
+	ListenFirst time.Duration
+	// OnRejected, if not nil, is called once when [Member.Rejected] begins to return an error.
+	OnRejected func(error)
 }
 
 // Member is this node's belonging to a cluster. It is safe for concurrent use.
@@ -67,7 +72,8 @@ type Setup struct {
 // second cluster beside the first. The others wait until they hear of an id. A
 // number stays with the data directory that it was met with first.
 type Member struct {
-	setup Setup
+	setup    Setup
+	standing *standing
 
 	mu     sync.Mutex
 	record Record
@@ -98,6 +104,12 @@ func NewMember(s Setup) (*Member, error) {
 				"cluster may have; start node %d with it, and this node with an empty data "+
 				"directory",
 			s.Dir, s.Nodes[0].ID)
+	}
+	if m.standing, err = readStanding(s.Dir); err != nil {
+		return nil, err
+	}
+	if err := m.Rejected(); err != nil {
+		return nil, err
 	}
 	m.record.Node = s.Node
 	return m, nil
@@ -143,9 +155,19 @@ func (m *Member) greetingLocked() Greeting {
 // Answer takes the greeting of another node and returns this one's, or why it may
 // not take part.
 func (m *Member) Answer(theirs Greeting) (Greeting, error) {
+	stamp, seen := m.standing.stampsFor(theirs.Node)
+	m.checkStamps(&theirs)
+	if m.displacesFounder(&theirs) {
+		m.reject(secondCluster)
+	}
+	if m.Rejected() != nil {
+		return m.Greeting(), fault.New(fault.StorageUnavailable,
+			"node %d has lost data and is stopping; replace it with CLUSTER REPLACE", m.setup.Node)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	mine := m.greetingLocked()
+	mine.Stamp, mine.Seen = stamp, seen
 	// Clocks are judged by the greeter, who knows how long the way took.
 	if err := mine.fits(&theirs, 0, m.setup.MaxClockOffset); err != nil {
 		return mine, err
@@ -169,9 +191,12 @@ func (m *Member) rememberLocked(theirs *Greeting) error {
 // when it may not, or when ctx ends before that is known. A node that belongs to
 // the cluster already starts whoever answers.
 func (m *Member) Meet(ctx context.Context, greet Greet) error {
+	if err := m.listenFirst(ctx); err != nil {
+		return err
+	}
 	for {
-		heard, missing, err := m.round(ctx, greet)
-		if err != nil {
+		heard, missing, err := m.round(ctx, m.Stamped(greet))
+		if err := cmp.Or(m.Rejected(), err); err != nil {
 			return err
 		}
 		if done, err := m.decide(heard); done || err != nil {
@@ -184,6 +209,23 @@ func (m *Member) Meet(ctx context.Context, greet Greet) error {
 				"%s; start them, or increase cluster.start_timeout", strings.Join(missing, "; "))
 		}
 	}
+}
+
+// listenFirst waits for Setup.ListenFirst if this node could found a cluster without asking anyone.
+// It leaves half of a short start timeout for the rest of the start.
+func (m *Member) listenFirst(ctx context.Context) error {
+	if !m.founder() || len(m.setup.Nodes) > 1 || m.ID() != "" {
+		return nil
+	}
+	wait := m.setup.ListenFirst
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	m.setup.Logger.Info("listening for an existing cluster before founding one", "wait", wait.String())
+	if err := retry.Sleep(ctx, wait); err != nil {
+		return fault.From(err)
+	}
+	return nil
 }
 
 // heard is who answered a round of greetings.
@@ -220,7 +262,7 @@ func (m *Member) round(ctx context.Context, greet Greet) (h heard, missing []str
 		a := <-answers
 		var refused *Refusal
 		switch {
-		case errors.As(a.err, &refused):
+		case errors.As(a.err, &refused) && !fault.Is(refused.Err, fault.StorageUnavailable):
 			err = errors.Join(err, fault.New(fault.CodeOf(refused.Err),
 				"node %d rejected this node: %v", a.node.ID, message(refused.Err)))
 			continue

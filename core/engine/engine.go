@@ -134,6 +134,7 @@ func (e *Engine) begin(starting context.Context) error {
 		e.follower.Again()
 		unbind := func(ctx context.Context) { e.exec.Unbind(ctx, e.opts.Logger) }
 		serve = append(e.self.Begin(e.jobs, e.exec.Recover), unbind, e.follower.Serve)
+		serve = append(serve, e.storages.AdoptClaims)
 	} else {
 		if err := e.exec.Recover(starting); err != nil {
 			return err
@@ -258,4 +259,13 @@ type Recovered = recovery.Result
 func RecoverAlone(ctx context.Context, dir string, opts Options) (Recovered, error) {
 	opts = opts.withDefaults()
 	return recovery.Alone(ctx, dir, opts.backend(), opts.node())
+}
+
+// DiscardDamagedLog makes a data directory usable that [Open] refuses because a write-ahead log
+// is damaged. The writes from the damage onward are lost; the result's Discarded field is false
+// if there was no damage. If opts.Cluster is set, it also does what [RecoverAlone] does, because a
+// node that has lost writes must not return to its cluster.
+func DiscardDamagedLog(ctx context.Context, dir string, opts Options) (Recovered, error) {
+	opts = opts.withDefaults()
+	return recovery.DiscardDamagedLog(ctx, dir, opts.backend(), opts.node())
 }

@@ -213,7 +213,7 @@ type Cluster struct {
 	Met func(*cluster.Member)
 
 	// Failed, if not nil, is called once if the node can't continue because its store no longer
-	// accepts writes. The process should then exit. Failed must not block.
+	// accepts writes or has lost data. The process should then exit. Failed must not block.
 	Failed func(error)
 
 	// Reads is the newest command format that this node accepts. The default is the newest that

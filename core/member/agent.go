@@ -268,7 +268,7 @@ func (a *Agent) catchUp(ctx context.Context, s *Shard) error {
 func (a *Agent) retire(ctx context.Context, nodes []Node, shards []Shard) error {
 	for _, n := range nodes {
 		left := n.State == Leaving && !slices.ContainsFunc(shards, func(s Shard) bool {
-			return s.has(n.ID) || s.wants(n.ID)
+			return s.has(n.ID) || s.wants(n.ID) || s.awaitsSuccessor(n, nodes)
 		})
 		if !left {
 			continue

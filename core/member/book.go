@@ -193,8 +193,10 @@ func (st *state) add(n Node) error {
 			return fault.New(fault.AlreadyExists,
 				"node %d is or was a member of the cluster; a node that rejoins needs a new number",
 				n.ID)
+		case o.ID == n.Replaces, o.State == Leaving && n.Replaces != 0: // n may take over its address
 		case o.State != Gone && (o.Raft == n.Raft || o.API == n.API):
-			return fault.New(fault.AlreadyExists, "node %d already uses that address", o.ID)
+			return fault.New(fault.AlreadyExists, "node %d already uses that address; choose "+
+				"another, or replace that node with CLUSTER REPLACE", o.ID)
 		}
 	}
 	if len(st.shards) == 0 {
@@ -248,7 +250,8 @@ func (st *state) leave(id ident.NodeID, now time.Time) error {
 	return fault.New(fault.InvalidParameter, "node %d cannot leave because it is the last node", id)
 }
 
-// Replace has a new node take over the shards of another, which may be dead.
+// Replace has a new node take over the shards of another, which may be dead. If the new node has
+// the address of that one, the caller must have checked that it is stopped.
 func (b *Book) Replace(ctx context.Context, old ident.NodeID, n Node) error {
 	return b.change(ctx, func(st *state) error {
 		if n.Replaces, n.State, n.Since = old, Present, b.Now().UTC(); n.ID == old {

@@ -14,6 +14,7 @@ package member
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -65,6 +66,14 @@ func (s *Shard) left(n ident.NodeID, id replica.ReplicaID) bool {
 		return false
 	}
 	return !s.wants(n) || s.Replicas[n] != uint64(id)
+}
+
+// awaitsSuccessor reports whether a node that took over the address of old still lacks the shard.
+// In that case old has left the group before its successor joined.
+func (s *Shard) awaitsSuccessor(old Node, nodes []Node) bool {
+	return slices.ContainsFunc(nodes, func(n Node) bool {
+		return strings.EqualFold(n.Raft, old.Raft) && s.wants(n.ID) && !s.has(n.ID)
+	})
 }
 
 // replan gives shards the places that a plan has for the nodes that stay.

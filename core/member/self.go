@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -92,7 +93,8 @@ type Self struct {
 	Watch *Watch // likewise
 	Duty  Duty
 
-	member *cluster.Member
+	member   *cluster.Member
+	failOnce sync.Once
 
 	mu   sync.Mutex
 	next int
@@ -106,6 +108,7 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 		Nodes: s.Nodes, Join: s.Join, Shards: s.DB.Shards(), Release: s.Release,
 		Commands: int(s.Reads), Barrier: s.storedBarrier, MaxClockOffset: s.MaxClockOffset,
 		Now: s.Now, NewID: cluster.NewID, Logger: s.Logger, MeetEvery: s.ticks(5),
+		ListenFirst: s.ticks(50), OnRejected: s.fail,
 	})
 	if err != nil {
 		return err
@@ -113,7 +116,11 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 	if s.Met != nil {
 		s.Met(s.member)
 	}
-	return s.member.Meet(ctx, s.Greet)
+	restarted := s.ID() != ""
+	if err := s.member.Meet(ctx, s.Greet); err != nil || !restarted {
+		return err
+	}
+	return s.greetStoredMembers(ctx)
 }
 
 // storedBarrier returns the newest format of commands that may be in the log, 0 when it
@@ -148,7 +155,9 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 	o.Dir, o.Timeout = cluster.LogDir(s.DB.Dir()), s.QuorumTimeout
 	o.RTT, o.SnapshotEntries = max(s.ticks(1), minRaftTick), failpoint.LogEntries()
 	o.TLS = replica.GroupTLS{Server: s.Credentials.Server(), Client: s.Credentials.ClientAt}
-	o.OnLeader, o.OnFailed, o.Logger = s.led, s.Failed, s.Logger
+	o.OnLeader, o.OnFailed, o.Logger = s.led, s.fail, s.Logger
+	o.OnLostEntries, o.Rejected = s.member.RejectOlderCopy, s.member.Rejected
+	defer func() { err = cmp.Or(s.member.Rejected(), err) }()
 	if s.Log, err = open(o); err != nil {
 		return err
 	}
@@ -158,15 +167,14 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 			return err
 		}
 	}
-	return Await(ctx, s.Log, s.Logger.With("nodes", len(s.Nodes)))
+	return s.awaitSystemShard(ctx)
 }
 
 // Read begins to read what is kept of the nodes and their shards.
 func (s *Self) Read(tables *system.Tables) {
 	s.Book = &Book{Tables: tables, Replicas: s.Replicas, Now: s.Now}
-	s.Watch = &Watch{
-		Book: s.Book, Mine: s.member.Greeting, Greet: s.Greet, Logger: s.Logger, every: s.ticks(20),
-	}
+	s.Watch = s.newWatch(s.Book, s.Logger)
+	s.Watch.beforeRound = s.stampSaver()
 }
 
 // resolveEvery is how often it is looked for transactions over several shards whose
@@ -199,14 +207,14 @@ func (s *Self) ID() string {
 }
 
 // FormerIDs returns the ids that the database had before: of clusters that it was taken out of,
-// and in a cluster that of its directory.
+// and in a cluster those of the nodes' directories, one of which may have been a single server.
 func (s *Self) FormerIDs() (ids []string, err error) {
 	if dir := s.DB.Dir(); dir != "" {
 		record, err := cluster.ReadRecord(dir)
 		if err != nil {
 			return nil, err
 		}
-		ids = record.Was
+		ids = append(record.Was, slices.Sorted(maps.Values(record.Peers))...)
 	}
 	if s.member != nil {
 		ids = append(ids, s.DB.ID())
@@ -237,7 +245,7 @@ func (s *Self) CaughtUp(ctx context.Context) bool {
 		return true
 	}
 	follows := slices.DeleteFunc(s.Log.Follows(), s.lostMajority)
-	return caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
+	return s.member.Rejected() == nil && caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
 }
 
 // lostMajority reports whether half or more of the nodes that have a shard give no answer.

@@ -28,7 +28,8 @@ type Watch struct {
 	Greet  cluster.Greet
 	Logger *slog.Logger // is told who goes away and comes back
 
-	every time.Duration // between greetings; 0 means watchEvery
+	every       time.Duration // between greetings; 0 means watchEvery
+	beforeRound func()        // called by Serve, unless nil
 
 	mu    sync.Mutex
 	heard map[ident.NodeID]Heard
@@ -50,6 +51,9 @@ func (w *Watch) Serve(ctx context.Context) {
 	tick := time.NewTicker(cmp.Or(w.every, watchEvery))
 	defer tick.Stop()
 	for {
+		if w.beforeRound != nil {
+			w.beforeRound()
+		}
 		// Where the members can't be read, what was heard before stays.
 		_, _ = w.look(ctx)
 		select {

@@ -135,8 +135,8 @@ const entriesAtOnce = 16 << 20
 // changes of members itself: after a start, the library's list lacks them for a while.
 func (g *group) votes() (votes bool, err error) {
 	id := g.replica.Load()
-	if id == 0 {
-		return false, nil
+	if id == 0 || g.founded {
+		return id != 0, nil
 	}
 	log, err := g.r.host.GetLogReader(raftShard(g.shard))
 	if errors.Is(err, dragonboat.ErrLogDBNotCreatedOrClosed) { // it has stopped: it was removed

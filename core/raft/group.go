@@ -19,6 +19,8 @@ type group struct {
 	part    store.Partition
 	held    atomic.Bool   // a replica is here and readers may read it
 	replica atomic.Uint64 // its replica.ReplicaID
+	durable atomic.Pointer[replicaLog]
+	founded bool // Open started the group anew, so its members may not be in the log yet
 
 	// The proposer. Only its goroutine gives numbers.
 	queue   chan *proposal

@@ -61,6 +61,12 @@ func withDefaults(o Options) Options {
 	if o.OnLost == nil {
 		o.OnLost = func(ident.ShardID) {}
 	}
+	if o.OnLostEntries == nil {
+		o.OnLostEntries = func() {}
+	}
+	if o.Rejected == nil {
+		o.Rejected = func() error { return nil }
+	}
 	if o.OnFailed == nil {
 		o.OnFailed = func(error) {}
 	}
@@ -112,6 +118,8 @@ type Log struct {
 	still    bool           // none is any more; guarded by moving
 	closeErr error
 	failed   atomic.Pointer[fault.Error]
+
+	lostEntries atomic.Bool // see inboundFilter
 }
 
 var _ replica.Log = (*Log)(nil)
@@ -213,7 +221,8 @@ func (r *Log) openHost() error {
 	}
 	c := hostConfig(r.opts)
 	c.NodeHostDir, c.RaftEventListener = dir, (*listener)(r)
-	if r.host, err = dragonboat.NewNodeHost(c); err != nil {
+	c.Expert.TransportFactory = inboundFilter{c.Expert.TransportFactory, r}
+	if r.host, err = newCheckedHost(c); err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "open the Raft log in %s", dir)
 	}
 	for _, g := range r.groups {
@@ -229,7 +238,7 @@ func (r *Log) openHost() error {
 func hostConfig(o Options) config.NodeHostConfig {
 	logDB := config.GetTinyMemLogDBConfig()
 	logDB.Shards = 1
-	logDB.KVWriteBufferSize = 16 << 20
+	logDB.KVWriteBufferSize = writeBufferBytes
 	logDB.KVTargetFileSizeBase = 4 << 20
 	logDB.KVTargetFileSizeMultiplier = 1
 	wire := wireFactory{tls: o.TLS, log: o.Logger}
@@ -251,6 +260,9 @@ func hostConfig(o Options) config.NodeHostConfig {
 		},
 	}
 }
+
+// writeBufferBytes is the size of a memtable in the library's storage engine.
+const writeBufferBytes = 16 << 20
 
 // maxQueue bounds, in bytes, the messages to and from a node; what is more is
 // dropped and sent again later.

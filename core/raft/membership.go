@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
@@ -74,6 +75,9 @@ func (r *Log) add(
 		id = m.Replica(n)
 		switch {
 		case id == 0:
+			if err := r.vacate(ctx, s, m, addr); err != nil {
+				return err
+			}
 			id = m.Next(n)
 		case !votes, m.Voting[id] != "":
 			return nil
@@ -84,6 +88,25 @@ func (r *Log) add(
 		return r.host.SyncRequestAddNonVoting(ctx, raftShard(s), uint64(id), addr, 0)
 	})
 	return id, err
+}
+
+// vacate removes the member whose address a new one takes over, since the library allows an address
+// only once in a group. That member can't be running, so the group loses no working replica.
+func (r *Log) vacate(
+	ctx context.Context, s ident.ShardID, m replica.Membership, addr string,
+) error {
+	for _, list := range []map[replica.ReplicaID]string{m.Voting, m.NonVoting} {
+		for id, at := range list {
+			switch {
+			case !strings.EqualFold(at, addr):
+			case id.Node() == r.opts.Node:
+				return fault.New(fault.InUse, "node %d is still running at %s; stop it", id.Node(), at)
+			default:
+				return r.host.SyncRequestDeleteReplica(ctx, raftShard(s), uint64(id), 0)
+			}
+		}
+	}
+	return nil
 }
 
 // RemoveReplica ends the membership of a node. The node then calls StopGroup. It

@@ -40,8 +40,8 @@ func (f renewedFiles) ReuseForWrite(old, name string) (vfs.File, error) {
 	return f.Create(name)
 }
 
-// renewFiles has the library use renewedFiles from its next start on.
-var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{vfs.Default} })
+// renewFiles has the library use renewedFiles and markedFiles from its next start on.
+var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{markedFiles{vfs.Default}} })
 
 // Reached returns up to where this node has applied the logs of its replicas: behind all that was
 // answered, since the library keeps the last one of the entries that are cut.

@@ -104,6 +104,9 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "start the replica of shard %d", s)
 	}
+	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // else it was removed meanwhile
+		g.durable.Store(&replicaLog{log, uint64(id)})
+	}
 	g.replica.Store(uint64(id))
 	g.held.Store(true)
 	return nil
@@ -167,6 +170,7 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 			return err
 		}
 	}
+	g.founded = true
 	return r.start(s, replica.FirstReplica(r.opts.Node), members, false)
 }
 

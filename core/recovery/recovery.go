@@ -1,5 +1,5 @@
 // Package recovery makes the data directory of a node whose cluster has lost its majority for
-// good that of a server alone.
+// good that of a server alone, and makes one with a damaged write-ahead log usable again.
 package recovery
 
 import (
@@ -26,6 +26,8 @@ type Result struct {
 	Old, New string // ids of the clusters
 	// Without are the shards that this node had no whole replica of.
 	Without []ident.ShardID
+	// Discarded is true if writes in a damaged log were dropped.
+	Discarded bool
 }
 
 // Alone makes the directory that of a server alone; see engine.RecoverAlone. The node is
@@ -81,8 +83,14 @@ func (l *leftover) recover(ctx context.Context) (out Result, err error) {
 	if out.Old, err = cluster.BeginAlone(l.dir, l.node.Node, cluster.NewID); err != nil {
 		return out, err
 	}
-	if _, err := os.Stat(cluster.LogDir(l.dir)); err == nil {
-		if out.Without, err = l.finish(ctx, out.Old); err != nil {
+	_, err = os.Stat(cluster.LogDir(l.dir))
+	hasLog := !os.IsNotExist(err)
+	groups, err := l.groupsToRestart(hasLog)
+	if err != nil {
+		return out, err
+	}
+	if hasLog || len(groups) > 0 {
+		if out.Without, err = l.finish(ctx, out.Old, groups); err != nil {
 			return out, err
 		}
 	}
@@ -99,10 +107,13 @@ func (l *leftover) recover(ctx context.Context) (out Result, err error) {
 
 // finish applies all that the log of the old cluster has, keeps the secrets that its nodes
 // shared in files, and removes from the system tables what they say of the nodes.
-func (l *leftover) finish(ctx context.Context, old string) (without []ident.ShardID, err error) {
+func (l *leftover) finish(
+	ctx context.Context, old string, groups map[ident.ShardID]replica.Members,
+) (without []ident.ShardID, err error) {
 	log, err := backend.OpenGroups(ctx, l.DB, l.machine, l.clock, replica.GroupOptions{
 		Node: l.node.Node, Cluster: cluster.LogID(old), Advertise: l.address, Alone: true,
 		Dir: cluster.LogDir(l.dir), Timeout: l.node.QuorumTimeout, Logger: l.node.Logger,
+		Groups: groups,
 	})
 	if err != nil {
 		return nil, err

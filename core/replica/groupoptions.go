@@ -66,6 +66,10 @@ type GroupOptions struct {
 	// OnFailed is told, once, that the store takes no more writes. The node can't go
 	// on; the process is to end.
 	OnFailed func(error)
+	// OnLostEntries is called before OnFailed if the log lacks entries that it had acknowledged.
+	OnLostEntries func()
+	// Rejected returns an error once the node must neither vote nor accept entries.
+	Rejected func() error
 	Logger   *slog.Logger
 
 	// Again is after how long an entry without an answer is proposed again; 0 means 1 s.

@@ -22,6 +22,14 @@ type claim struct {
 	Format   int             `json:"format"`
 	Database string          `json:"database"` // id of the data directory or the cluster
 	Storage  ident.StorageID `json:"storage"`
+	// Left is the cluster from which a recovered single server took the storage. That cluster knows
+	// the server's directory as one of its own, and must not take the storage back.
+	Left string `json:"left,omitempty"`
+}
+
+func (c claim) sameOwner(other claim) bool {
+	c.Left = other.Left
+	return c == other
 }
 
 // maxClaim bounds the file in bytes.
@@ -36,7 +44,11 @@ func (r *Registry) own(id ident.StorageID) claim {
 	if database == "" {
 		database = memoryType // which lasts no longer than the process
 	}
-	return claim{claimFormat, database, id}
+	c := claim{Format: claimFormat, Database: database, Storage: id}
+	if r.Cluster == "" && len(r.Was) > 0 {
+		c.Left = r.Was[len(r.Was)-1]
+	}
+	return c
 }
 
 // Database returns the name by which storages know this database.
@@ -62,7 +74,8 @@ func readClaim(ctx context.Context, b object.Bucket) (c claim, ok bool, err erro
 // before is given the one that it has.
 func (r *Registry) whose(ctx context.Context, b object.Bucket) (c claim, ok bool, err error) {
 	c, ok, err = readClaim(ctx, b)
-	if err != nil || !ok || !slices.Contains(r.Was, c.Database) {
+	if err != nil || !ok || !slices.Contains(r.Was, c.Database) ||
+		c.Left != "" && c.Left == r.Cluster {
 		return c, ok, err
 	}
 	c = r.own(c.Storage)
@@ -109,7 +122,7 @@ func (r *Registry) holds(ctx context.Context, b object.Bucket, id ident.StorageI
 		return err
 	case !ok:
 		return fault.New(fault.NotFound, "the location of storage %s has no file %s", id, claimFile)
-	case found != r.own(id):
+	case !found.sameOwner(r.own(id)):
 		return fault.New(fault.InUse, "the location of storage %s belongs to storage %s of "+
 			"database %s; check its uri", id, found.Storage, found.Database)
 	}
@@ -124,7 +137,7 @@ func (r *Registry) exists(id ident.StorageID) bool {
 // disclaim removes the file by which a storage is ours.
 func (r *Registry) disclaim(ctx context.Context, b object.Bucket, id ident.StorageID) error {
 	found, ok, err := r.whose(ctx, b)
-	if err != nil || !ok || found != r.own(id) {
+	if err != nil || !ok || !found.sameOwner(r.own(id)) {
 		return err
 	}
 	return b.Delete(ctx, claimFile)

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// After a power loss, any part of a log's unsynced end may be missing, and the holes hold whatever a
+// After a power loss, any part of a log's unsynced end may be missing, and the holes hold what a
 // reused file had there. So an intact record after a broken one proves nothing. Instead, each sync
 // is followed by a mark in a second file, which says how much of the log is durable. The mark is
 // never synced itself: an outdated or missing one is still a true lower bound.
@@ -101,8 +101,8 @@ func (p Pebble) readMark() (number uint64, synced int64, err error) {
 	return littleEndian.Uint64(b[1:]), int64(littleEndian.Uint64(b[9:])), nil
 }
 
-// Scan returns where a log stops being readable. intact is the length of its valid chunks, which may
-// include the start of an unfinished batch.
+// Scan returns where a log stops being readable. intact is the length of its valid chunks, which
+// may include the start of an unfinished batch.
 func (p Pebble) Scan(number uint64) (end *Damage, intact int64, err error) {
 	end = &Damage{File: filepath.Join(p.Dir, fmt.Sprintf("%06d.log", number))}
 	names, err := p.List(p.Dir)

@@ -133,7 +133,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 			served <- err
 			log.Error("stopped serving", "error", err)
 		case failed = <-s.node.failure():
-			log.Error("the store has failed; stopping this node so that the others can continue",
+			log.Error("this node has failed; stopping it so that the others can continue",
 				"error", failed)
 		}
 	}

@@ -13,8 +13,24 @@ import (
 // RecoverAlone takes the data directory of a configured node out of a cluster that has lost its
 // majority for good, and tells out what to do next. The server must not run.
 func RecoverAlone(ctx context.Context, opts Options, out io.Writer) (err error) {
+	return Recover(ctx, opts, Recovery{Alone: true}, out)
+}
+
+// Recovery holds the flags of "kalamdb-server recover". At least one must be set.
+type Recovery struct {
+	Alone             bool // see [engine.RecoverAlone]
+	DiscardDamagedLog bool // see [engine.DiscardDamagedLog]
+}
+
+// Recover makes the data directory of a stopped server usable, and writes the next steps to out.
+func Recover(ctx context.Context, opts Options, r Recovery, out io.Writer) (err error) {
 	c := &opts.Config.Config
-	if !c.Cluster.On() {
+	if c.Cluster.On() && !r.Alone {
+		return fault.New(fault.InvalidParameter, "a node that discards writes can't return to its "+
+			"cluster; replace it with CLUSTER REPLACE, which loses nothing. If no other node has the "+
+			"data, add --alone to make this one a single server")
+	}
+	if !c.Cluster.On() && r.Alone {
 		return fault.New(fault.InvalidParameter, "recover requires the node's original [cluster] "+
 			"settings: cluster.node, cluster.nodes and cluster.secret")
 	}
@@ -24,15 +40,30 @@ func RecoverAlone(ctx context.Context, opts Options, out io.Writer) (err error) 
 	}
 	defer func() { err = errors.Join(err, log.close()) }()
 	n := new(node)
-	if err := n.identify(&c.Cluster); err != nil {
+	options := engineOptions(opts.Config, log.Logger)
+	if r.Alone {
+		if err := n.identify(&c.Cluster); err != nil {
+			return err
+		}
+		options.Cluster = &engine.Cluster{
+			Node: n.self.ID, Nodes: n.nodes, Sealer: n.sealer, QuorumTimeout: c.Cluster.QuorumTimeout,
+		}
+	}
+	run := engine.RecoverAlone
+	if r.DiscardDamagedLog {
+		run = engine.DiscardDamagedLog
+	}
+	done, err := run(ctx, c.Storage.DataDir, options)
+	if err != nil {
 		return err
 	}
-	options := engineOptions(opts.Config, log.Logger)
-	options.Cluster = &engine.Cluster{
-		Node: n.self.ID, Nodes: n.nodes, Sealer: n.sealer, QuorumTimeout: c.Cluster.QuorumTimeout,
+	if done.Discarded {
+		_, err = fmt.Fprintln(out, "The damaged log was discarded, so the latest writes may be lost. "+
+			"After the next start,\nrun CHECK TABLE on your tables, end all logins and take a full backup.")
+	} else if r.DiscardDamagedLog {
+		_, err = fmt.Fprintln(out, "No log is damaged, so nothing was discarded.")
 	}
-	done, err := engine.RecoverAlone(ctx, c.Storage.DataDir, options)
-	if err != nil {
+	if err != nil || !r.Alone {
 		return err
 	}
 	if len(done.Without) > 0 {

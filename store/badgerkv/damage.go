@@ -16,8 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/wal"
 )
 
-// Badger truncates a memtable's log at the first broken entry, and goes on with the next log. But it
-// syncs each transaction before it writes another, and never reuses a file. So a crash can tear only
+// Badger truncates a memtable's log at the first broken entry, and then reads the next log. But it
+// syncs each transaction before it writes another, and never reuses a file. So a crash tears only
 // the last transaction, and an entry of a later one proves that the broken entry was damaged.
 //
 // An entry has two bytes of flags, three varints (key length, value length, expiry), the key with
@@ -100,7 +100,7 @@ func scanLog(data []byte) (end int, continues bool) {
 	return end, false
 }
 
-// parseEntry returns the size and timestamp of the entry at the start of b, or zeros if it is broken.
+// parseEntry returns the size and timestamp of the entry at the start of b, or zeros if broken.
 func parseEntry(b []byte) (size int, ts uint64) {
 	var fields [3]int
 	at := min(2, len(b))

@@ -29,7 +29,7 @@ func (r *replayFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return r.FS.Open(name, opts...)
 }
 
-// openChecked opens a database unless a log is damaged. With discard, it cuts the log there instead.
+// openChecked opens a database unless a log is damaged. With discard, it cuts the log there.
 func openChecked(dir string, o *pebble.Options, discard bool) (*pebble.DB, error) {
 	files := &replayFS{FS: o.FS}
 	o.FS = files

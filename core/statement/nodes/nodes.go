@@ -5,6 +5,7 @@ package nodes
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -12,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -102,10 +104,41 @@ func (p *nodes) leave(ctx context.Context, n *ast.ClusterLeave) (string, error) 
 func (p *nodes) replace(ctx context.Context, n *ast.ClusterReplace) (string, error) {
 	node, err := newNode(n.Address)
 	if err == nil {
+		err = p.checkAddressReuse(ctx, node)
+	}
+	if err == nil {
 		err = p.Members.Replace(ctx, n.Node, node)
 	}
 	return fmt.Sprintf("node %d is replacing node %d: start it with cluster.join = true; see "+
 		"system.shards for progress", node.ID, n.Node), err
+}
+
+// checkAddressReuse fails if a replacement has a member's address and can't take it over.
+func (p *nodes) checkAddressReuse(ctx context.Context, next member.Node) error {
+	list, err := p.Members.Nodes()
+	if err != nil {
+		return err
+	}
+	reused, outdated := false, ident.NodeID(0)
+	for _, n := range list {
+		switch heard := p.Watch.Heard(n.ID); {
+		case n.State == member.Gone || n.ID == next.ID:
+		case strings.EqualFold(n.Raft, next.Raft) || strings.EqualFold(n.API, next.API):
+			if reused = true; p.Watch.Answers(ctx, n.ID) == nil {
+				return fault.New(fault.AlreadyExists, "node %d already uses that address and is "+
+					"running; give the replacement another address, or stop the node that it replaces",
+					n.ID)
+			}
+		case heard.Err == nil && heard.Reads != 0 && heard.Reads < command.Release04:
+			outdated = n.ID
+		}
+	}
+	// This can't wait for CLUSTER UPGRADE, which is refused while a node is down.
+	if reused && outdated != 0 {
+		return fault.New(fault.Unsupported, "a replacement can keep the address only if the other "+
+			"nodes run release 0.4 or later; upgrade node %d, or use another address", outdated)
+	}
+	return nil
 }
 
 func (p *nodes) transfer(ctx context.Context, n *ast.ClusterTransfer) (string, error) {

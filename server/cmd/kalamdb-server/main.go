@@ -4,6 +4,7 @@
 //	kalamdb-server [--config FILE] [--dev]
 //	kalamdb-server config print | check [FILE] | reference
 //	kalamdb-server [--config FILE] recover --alone
+//	kalamdb-server [--config FILE] recover --discard-damaged-log [--alone]
 //	kalamdb-server --version
 package main
 
@@ -112,6 +113,7 @@ func usage(flags *flag.FlagSet) {
 	fmt.Fprint(flags.Output(), `usage: kalamdb-server [--config FILE] [--dev]
        kalamdb-server config print | check [FILE] | reference
        kalamdb-server [--config FILE] recover --alone
+       kalamdb-server [--config FILE] recover --discard-damaged-log [--alone]
        kalamdb-server --version
 
 `)
@@ -174,11 +176,16 @@ func load(file string) (*config.Loaded, error) {
 }
 
 // recoverCommand takes the data directory of a node out of a cluster that has lost its
-// majority.
+// majority, or discards a damaged log.
 func recoverCommand(
 	args []string, file string, build app.Build, stdout, stderr io.Writer, flags *flag.FlagSet,
 ) error {
-	if len(args) != 1 || args[0] != "--alone" && args[0] != "-alone" {
+	var r app.Recovery
+	own := flag.NewFlagSet("recover", flag.ContinueOnError)
+	own.SetOutput(io.Discard)
+	own.BoolVar(&r.Alone, "alone", false, "")
+	own.BoolVar(&r.DiscardDamagedLog, "discard-damaged-log", false, "")
+	if own.Parse(args) != nil || own.NArg() > 0 || r == (app.Recovery{}) {
 		flags.Usage()
 		return errUsage
 	}
@@ -188,7 +195,7 @@ func recoverCommand(
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	return app.RecoverAlone(ctx, app.Options{Config: loaded, Build: build, Stderr: stderr}, stdout)
+	return app.Recover(ctx, app.Options{Config: loaded, Build: build, Stderr: stderr}, r, stdout)
 }
 
 // serve runs until the first signal; a second one stops at once.

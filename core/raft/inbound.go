@@ -1,0 +1,69 @@
+package raft
+
+import (
+	"slices"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+// inboundFilter drops what the library must not receive: messages and snapshots for a previous
+// node at this address, and everything once this node is known to have lost entries.
+type inboundFilter struct {
+	config.TransportFactory
+	r *Log
+}
+
+// replicaLog is the durable log of a started replica.
+type replicaLog struct {
+	dragonboat.ReadonlyLogReader
+	replica uint64
+}
+
+// Create implements config.TransportFactory.
+func (f inboundFilter) Create(
+	c config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler,
+) raftio.ITransport {
+	return f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
+		if batch.DeploymentId == c.GetDeploymentID() { // the library drops the others
+			batch.Requests = slices.DeleteFunc(batch.Requests, f.drops)
+		}
+		if !f.halted() {
+			messages(batch)
+		}
+	}, func(chunk raftpb.Chunk) bool {
+		return nodeOf(chunk.ReplicaID) == f.r.opts.Node && !f.halted() && chunks(chunk)
+	})
+}
+
+func (f inboundFilter) halted() bool {
+	return f.r.lostEntries.Load() || f.r.opts.Rejected() != nil
+}
+
+// drops reports whether to drop a message. A heartbeat commits only entries that its receiver has
+// acknowledged, and those are in the durable log first. The library panics if they are missing.
+func (f inboundFilter) drops(m raftpb.Message) bool {
+	g := f.r.group(ident.ShardID(m.ShardID - 1))
+	if g == nil || nodeOf(m.To) != f.r.opts.Node {
+		return true
+	}
+	if m.Type != raftpb.Heartbeat || m.Commit == 0 {
+		return false
+	}
+	log := g.durable.Load()
+	if log == nil || log.replica != m.To {
+		return true // the replica is still starting
+	}
+	_, last := log.GetRange()
+	if m.Commit > last && !f.r.lostEntries.Swap(true) {
+		f.r.opts.OnLostEntries()
+		f.r.fail(fault.New(fault.Corruption, "the log of shard %d ends at entry %d, but this node "+
+			"has acknowledged entry %d; replace the node with CLUSTER REPLACE", g.shard, last, m.Commit))
+	}
+	return m.Commit > last
+}
