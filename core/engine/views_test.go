@@ -120,6 +120,7 @@ func TestEngine_LiveQueriesReadViews(t *testing.T) {
 		"SELECT * FROM chat.big WHERE id < 9":                                                              "rows",
 		"SELECT conv, id FROM chat.big ORDER BY twice DESC LIMIT 2":                                        "window",
 		"SELECT topic, SUM(n) FROM chat.small GROUP BY topic":                                              "aggregate",
+		"SELECT COUNT(*), SUM(b.twice) FROM chat.big b JOIN chat.small s ON s.topic = b.topic":             "re-evaluated",
 		"SELECT * FROM chat.totals WHERE n > 0":                                                            "re-evaluated",
 		"SELECT b.conv, b.id, t.* FROM chat.big b JOIN chat.titles t USING (topic) ORDER BY twice LIMIT 3": "re-evaluated",
 	} {

@@ -31,9 +31,9 @@ func partialTotals(st *rel.Statement) (partial *rel.Statement, calls []*rel.Call
 		return nil, nil
 	}
 	root = rel.New(&rel.Aggregate{Keys: []*expr.Expr{key}, Calls: op.Calls}, root.Inputs[0])
-	partial = &rel.Statement{Root: root, Tables: st.Tables, Params: st.Params,
-		Result:  rel.Result{Unordered: root, Key: []int{0}},
-		Outputs: []rel.Output{{Expr: key, Column: result.Column{Kind: key.Type.Kind, Key: true}}}}
+	partial = new(*st)
+	partial.Root, partial.Result = root, rel.Result{Unordered: root, Key: []int{0}}
+	partial.Outputs = []rel.Output{{Expr: key, Column: result.Column{Kind: key.Type.Kind, Key: true}}}
 	for _, c := range op.Calls {
 		partial.Outputs = append(partial.Outputs, rel.Output{
 			Expr: expr.Column(c.Reg, c.Type, "", false), Column: result.Column{Kind: c.Type.Kind}})
