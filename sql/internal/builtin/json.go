@@ -60,6 +60,8 @@ var jsonFunctions = []Def{
 //	c  a document; any other type is first converted to text
 //	v  a value to be put in a document, so that text becomes a JSON string
 //	t  text, such as a path or a key
+//
+// Unlike in MySQL, a BOOLEAN, DECIMAL, DATE or TIME is also a document, as it was in release 0.2.
 type jsonSignature struct {
 	result      expr.Type
 	first       string // the leading parameters
@@ -101,7 +103,8 @@ func convertJSONArgument(b *expr.Builder, name string, parameter byte, arg *expr
 	switch kind := arg.Type.Kind; {
 	case parameter == 't':
 		return b.Convert(arg, expr.Text)
-	case parameter == 'v', kind == value.JSON, kind == value.Embedding, kind == value.File:
+	case parameter == 'v', kind == value.JSON, kind == value.Embedding, kind == value.File,
+		kind == value.Bool, kind == value.Decimal, kind == value.Date, kind == value.Time:
 		return b.ToJSON(arg)
 	case parameter == 'c', arg.Type.IsString(), kind == value.Enum, kind == value.Null:
 		return b.Convert(arg, expr.Text)

@@ -86,14 +86,18 @@ func (c *jsonCall) pretty(args []value.Value) value.Value {
 }
 
 func buildJSONQuote(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-	if t := args[0].Type; !t.IsString() && t.Kind != value.Enum && t.Kind != value.Null {
+	arg := args[0]
+	if arg.Type.Kind == value.UUID {
+		arg = b.Convert(arg, expr.Text)
+	}
+	if t := arg.Type; !t.IsString() && t.Kind != value.Enum && t.Kind != value.Null {
 		return b.Errorf(fault.TypeMismatch, "JSON_QUOTE requires a text argument, not %s",
 			t.Kind.SQL())
 	}
 	quote := func(_ *expr.Frame, v value.Value) value.Value {
 		return value.NewText(string(value.AppendJSONString(nil, v.Str())))
 	}
-	return expr.Call(&expr.Func{Name: "json_quote", Unary: quote, Total: true}, expr.Text, args...)
+	return expr.Call(&expr.Func{Name: "json_quote", Unary: quote, Total: true}, expr.Text, arg)
 }
 
 func buildJSONUnquote(b *expr.Builder, args []*expr.Expr) *expr.Expr {
