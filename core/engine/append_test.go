@@ -69,6 +69,52 @@ func TestAppend_AnswersLikeAnUpdate(t *testing.T) {
 	}
 }
 
+func TestAppend_ChangesTheRowsThatSelectFinds(t *testing.T) {
+	t.Parallel()
+	b := answers(t, engine.Options{})
+	table := 0
+	for keyType, keys := range map[string][]string{
+		"BIGINT":         {"0", "5", "9007199254740992", "9007199254740993"},
+		"INT UNSIGNED":   {"0", "5"},
+		"BOOLEAN":        {"0", "1"},
+		"DECIMAL(4, 1)":  {"0", "5.0", "5.4"},
+		"VARBINARY(9)":   {"5", "05"},
+		"TEXT":           {"5", "05"},
+		"ENUM('2', '1')": {"1", "2"},
+		"DATE":           {"1970-01-01", "2024-01-15"},
+		"DATETIME":       {"1970-01-01", "2024-01-15", "2024-01-15 10:00:00"},
+		"TIME":           {"00:00:00", "00:00:05"},
+		"UUID":           {"0190a000-0000-7000-8000-00000000000a"},
+		"VARCHAR(9) COLLATE utf8mb4_0900_ai_ci ENFORCED": {"a", "B"},
+	} {
+		table++
+		name := fmt.Sprint("ai.t", table)
+		b.Run(root, "CREATE TABLE "+name+" (id "+keyType+" PRIMARY KEY, body TEXT)")
+		operands := []string{"1", "5", "20240115", "DATE '2024-01-15'"}
+		for _, key := range keys {
+			b.Run(alice, "INSERT INTO "+name+" VALUES ('"+key+"', '')")
+			operands = append(operands, "'"+key+"'", "'"+strings.ToUpper(key)+"'")
+		}
+		client, appends := b.Client(alice), 0
+		for _, left := range []string{"id", "id::text", "id::date", "CAST(id AS BINARY)", "CAST(id AS JSON)", "CAST(id AS DOUBLE)"} {
+			for _, right := range operands {
+				where, piece := left+" = "+right, fmt.Sprintf("<%d>", appends)
+				if _, err := client.Send("UPDATE " + name + " SET body = CONCAT(body, '" + piece + "') WHERE " + where); err != nil {
+					continue // writes refuse to compare some types
+				}
+				appends++
+				got := b.Rows(alice, "SELECT id FROM "+name+" WHERE body LIKE '%"+piece+"' ORDER BY id")
+				if want := b.Rows(alice, "SELECT id FROM "+name+" WHERE "+where+" ORDER BY id"); got != want {
+					t.Errorf("%s, %s: appended to %q, want %q", keyType, where, got, want)
+				}
+			}
+		}
+		if appends < len(operands) {
+			t.Errorf("%s: only %d appends were accepted", keyType, appends)
+		}
+	}
+}
+
 func TestAppend_SharedTables(t *testing.T) {
 	t.Parallel()
 	b := answers(t, engine.Options{})

@@ -46,13 +46,9 @@ func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 			if c.Op != expr.OpCompare || c.Cmp != expr.Eq || c.Domain == expr.FloatDomain {
 				return false
 			}
-			left := c.Args[0]
-			if column.Type.Folded() {
-				left = left.KeyedColumn()
-			} else if left.Op == expr.OpCast && column.Type.Kind != value.Text {
-				left = left.Args[0]
-			}
-			return left == column && c.Args[1].IsConstant()
+			left, _ := c.Args[0].IndexOperand(expr.Eq)
+			// A folded column without its collation key is compared by its bytes.
+			return left == column && !c.Args[0].Type.Folded() && c.Args[1].IsConstant()
 		})
 		if i < 0 {
 			return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 )
@@ -151,6 +152,28 @@ func Comparison(op Cmp, x, y *Expr, domain Domain) *Expr {
 		NotNull: op == NullSafeEq || x.NotNull && y.NotNull})
 }
 
+// IndexOperand returns e without a conversion that keeps the outcome of op, so that a key or index
+// can be searched for the other operand. approximate is set for a conversion to floating point,
+// which can make different values equal.
+func (e *Expr) IndexOperand(op Cmp) (operand *Expr, approximate bool) {
+	if column := e.KeyedColumn(); column != nil {
+		return column, false
+	}
+	if e.Op != OpCast {
+		return e, false
+	}
+	switch from, to := e.Args[0].Type, e.Type; {
+	case from.IsExact() && to.IsFloat():
+		return e.Args[0], true
+	case from.Kind >= value.Int8 && from.Kind <= to.Kind && to.Kind <= value.Int64,
+		from.Kind == value.Date && to.IsInstant(),
+		from.Kind == value.UUID && to.Kind == value.Text,
+		from.Kind == value.Enum && to.Kind == value.Text && op&Ne == 0:
+		return e.Args[0], false
+	}
+	return e, false
+}
+
 // Comparable converts two operands to the domain in which they are compared.
 func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 	if comparisonRank(x.Type) > comparisonRank(y.Type) {
@@ -172,6 +195,8 @@ func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 		return b.instant(x), b.instant(y), IntDomain
 	case t.HasDate() && !u.IsNumber():
 		return b.instant(x), b.comparedTime(y, DateTime), IntDomain
+	case t.HasDate() && x.Op == OpColumn && len(y.Free) == 0:
+		return b.exactNumber(x, inComparison), b.dateDigits(y, t), ExactDomain
 	case t.Kind == value.Time && !u.IsNumber():
 		return x, b.comparedTime(y, Time), IntDomain
 	case t.IsFloat() || u.IsFloat():
@@ -238,6 +263,41 @@ func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
 		return f.Failf(fault.TypeMismatch, "%q can't be read as %s; write it as in "+
 			"'2026-01-31 23:59:59'", fault.Excerpt(v.Str(), maxExcerpt), t.Kind.SQL())
 	})
+}
+
+// dateDigits converts a constant number that is compared with a column of type t to the digits of
+// that type, as MySQL does: beside a DATETIME, 20240115 is 20240115000000. A number that is not a
+// date stays as it is. With too few or too many digits it would match all rows or none, which is an
+// error in a statement that writes.
+func (b *Builder) dateDigits(e *Expr, t Type) *Expr {
+	e = b.exactNumber(e, inComparison)
+	example, strict := "20260131235959", b.Strict
+	if t.Kind == value.Date {
+		example = "20260131"
+	}
+	return cast(e, Type{Kind: value.Decimal, Unrounded: true}, "digits of "+t.Kind.SQL(),
+		func(f *Frame, v value.Value) value.Value {
+			number := decimal.Of(v).Trim().Value()
+			whole, _, _ := strings.Cut(number.Str(), ".")
+			if len(whole) == len(example) || whole == "0" {
+				return number
+			}
+			if len(whole) == len("YYMMDD") { // which would otherwise be read as a time
+				whole = whole[:2] + "-" + whole[2:4] + "-" + whole[4:]
+			}
+			date := function.DateTime(value.NewText(whole), 0)
+			switch {
+			case date.IsNull() && strict:
+				return f.Failf(fault.TypeMismatch, "the number %s can't be read as %s; write it as "+
+					"in %s, or use FROM_UNIXTIME for seconds since 1970",
+					fault.Excerpt(number.Str(), maxExcerpt), t.Kind.SQL(), example)
+			case date.IsNull():
+				return number
+			case t.Kind == value.Date:
+				date = function.Date(date)
+			}
+			return value.NewString(value.Decimal, function.Number(date).Text('f'))
+		})
 }
 
 func canonicalUUID(_ *Frame, v value.Value) value.Value {

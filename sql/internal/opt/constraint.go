@@ -61,19 +61,7 @@ func readsTable(regs expr.Set, t *rel.Table) bool {
 // columnOf returns the position of the stored column that e reads, if e is that column or a
 // conversion of it that keeps its order.
 func columnOf(e *expr.Expr, t *rel.Table, op expr.Cmp) (position int, approximate, ok bool) {
-	if column := e.KeyedColumn(); column != nil {
-		e = column
-	} else if e.Op == expr.OpCast {
-		from, to := e.Args[0].Type, e.Type
-		approximate = from.IsExact() && to.IsFloat()
-		widens := from.Kind >= value.Int8 && from.Kind <= to.Kind && to.Kind <= value.Int64
-		if !approximate && !widens && !(from.Kind == value.Date && to.IsInstant()) &&
-			!(from.Kind == value.UUID && to.Kind == value.Text) &&
-			!(from.Kind == value.Enum && to.Kind == value.Text && op&expr.Ne == 0) {
-			return 0, false, false
-		}
-		e = e.Args[0]
-	}
+	e, approximate = e.IndexOperand(op)
 	position = e.Index - t.FirstStored()
 	return position, approximate,
 		e.Op == expr.OpColumn && position >= 0 && e.Index < t.First()+len(t.Columns)
