@@ -357,13 +357,13 @@ test-release: ## release the last commit in a clone, and use it by go get and go
 
 # The previous release, which verify-api also compares with, built from the git history.
 # Releases up to 0.2 need the tag gms_pure_go, and their query engine takes minutes to compile.
-# FORMER=18c7545 is release 0.1.
-FORMER ?= 45871678
+# FORMER=45871678 is release 0.2, and 18c7545 is 0.1.
+FORMER ?= d955520c
 FORMER_SERVER := .cache/release-$(FORMER)/kalamdb-server
 $(FORMER_SERVER):
 	@rm -rf $(@D) && mkdir -p $(@D)/src
 	git archive $(FORMER) | tar -x -C $(@D)/src
-	go -C $(@D)/src build -tags=gms_pure_go -ldflags "-s -w -X main.version=$(FORMER)" \
+	go -C $(@D)/src build -tags=gms_pure_go,$(TAGS) -ldflags "-s -w -X main.version=$(FORMER)" \
 	    -o ../kalamdb-server ./server/cmd/kalamdb-server
 	@rm -rf $(@D)/src
 
@@ -372,7 +372,7 @@ rolling: build ## test a cluster that mixes this release with the previous one, 
 	    .ci/skip "a cluster of mixed releases (this clone lacks commit $(FORMER))"; exit 0; fi; \
 	$(MAKE) $(FORMER_SERVER) && \
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(FORMER_SERVER)) \
-	    go test -count=1 -vet=off -run TestRolling ./tests/cluster
+	    go test -count=1 -vet=off -run 'TestRolling|TestRollback' ./tests/cluster
 
 duckdb: ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
 	cd tests/foreign/duckdb && npm ci --no-fund --no-audit
