@@ -118,7 +118,10 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 	}
 	// A program may define its flows at each start, which must not replay them each time.
 	if old != nil && f.is(&old.Version) {
-		if intact, err := s.rightsIntact(&old.Version); intact || err != nil {
+		// Replacing a flow of release 0.2 confirms its present meaning.
+		changes, _ := s.changesSince02(ctx, old)
+		confirms := len(changes) > 0 && (n.Start == nil || *n.Start == startNow)
+		if intact, err := s.rightsIntact(&old.Version); intact && !confirms || err != nil {
 			return said("flow %s is unchanged, version %d", name, old.Number), err
 		}
 	}

@@ -36,6 +36,9 @@ func (s *Service) Rows(ctx context.Context, t system.Table, id session.Identity)
 	if t == system.Flows {
 		return s.flowRows(visible)
 	}
+	if t == system.UpgradeWarnings {
+		return s.upgradeWarnings(ctx, visible), nil
+	}
 	if len(visible) == 0 {
 		return nil, nil
 	}

@@ -68,6 +68,9 @@ func TestExamine(t *testing.T) {
 		want    []string      // how the findings begin
 	}{
 		{name: "all is well"},
+		{name: "definitions of release 0.2", rows: map[string][][]string{"system.upgrade_warnings": {
+			{"check", "a.t.c", "false", "it rounds", "ALTER TABLE a.t"}, {"flow", "a.f", "true", "no", ""}}},
+			want: []string{"urgent old definitions: The flow a.f is", "soon old definitions: The check a.t.c may"}},
 		{name: "a full disk", metrics: map[string]float64{"kalamdb_disk_free_bytes": 4e9,
 			"kalamdb_disk_size_bytes": 100e9},
 			want: []string{"urgent disk: The data disk has only 4.0 GB (4%) free."}},

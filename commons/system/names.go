@@ -73,6 +73,8 @@ const (
 	Usage        Table = "usage"
 	Erasures     Table = "erasures"
 
+	UpgradeWarnings Table = "upgrade_warnings"
+
 	// The SQL standard's information_schema.tables and information_schema.columns.
 	StandardTables  Table = "standard_tables"
 	StandardColumns Table = "standard_columns"

@@ -161,6 +161,8 @@ func (r *Rows) SystemRows(ctx context.Context, t system.Table) ([][]value.Value,
 		return r.topics(ctx, t)
 	case system.Backups:
 		return r.Backups().List()
+	case system.UpgradeWarnings:
+		return r.upgradeWarnings(ctx)
 	case system.Usage:
 		return r.Owners().UsageFor(ctx, r.by.ID)
 	case system.Storages:

@@ -30,6 +30,7 @@ var checks = []struct {
 	{"jobs", jobs},
 	{"schedule", schedule},
 	{"flows", flows},
+	{"old definitions", oldDefinitions},
 	{"clock", clocks},
 	{"settings", settings},
 	{"disk speed", diskSpeed},

@@ -480,6 +480,14 @@ var systemTables = []*ddl.Table{
 		columnDef{"started_at", value.Timestamp, "when the transaction started"},
 		columnDef{"rows", value.Int64, "number of rows written or locked"},
 		columnDef{"bytes", value.Int64, "number of bytes written"}),
+	systemTable(system.UpgradeWarnings, "CHECK constraints and flows from release 0.2 whose meaning "+
+		"may have changed. Constraints from release 0.3 can't be told from them, and are listed too. "+
+		"Defining one again removes it from the list.", 2,
+		columnDef{"kind", value.Text, "check or flow"},
+		columnDef{"name", value.Text, "namespace.table.constraint, or namespace.flow"},
+		columnDef{"fails", value.Bool, "whether the table's writes or the flow's runs now fail"},
+		columnDef{"message", value.Text, "what has changed"},
+		columnDef{"statement", value.Text, "for a check, the statement that defines it again"}),
 	systemTable(system.Usage, "Space that each user or group uses in each table. Callers see their "+
 		"own usage; a dba sees everyone's, up to 100,000 rows.", 3,
 		columnDef{"owner_id", value.Text, "id of the user or group"},
@@ -529,6 +537,7 @@ var onlyDBA = map[system.Table]bool{
 	system.Partitions: true, system.Settings: true,
 	system.Nodes: true, system.Schedules: true, system.Shards: true,
 	system.Stats: true, system.Storages: true, system.Erasures: true,
+	system.UpgradeWarnings: true,
 }
 
 // HasFigures reports whether a system table has figures of the server, and nothing of users.
@@ -550,4 +559,5 @@ var replicated = map[system.Table]bool{
 	system.Manifest: true, system.Namespaces: true, system.Partitions: true, system.Schemas: true,
 	system.Storages: true, system.Streams: true, system.Tables: true, system.Users: true,
 	system.StandardColumns: true, system.StandardTables: true, system.Erasures: true,
+	system.UpgradeWarnings: true,
 }

@@ -29,7 +29,13 @@ type Check struct {
 	// being verified. Replaced marks a constraint that is removed once they pass.
 	Unverified bool `json:"unverified,omitempty"`
 	Replaced   bool `json:"replaced,omitempty"`
+
+	// Dialect is the [CheckDialect] of the release that defined the constraint, or 0 before 0.4.
+	Dialect int `json:"dialect,omitempty"`
 }
+
+// CheckDialect returns a number that grows when a release changes the results of expressions.
+func CheckDialect() int { return 1 }
 
 // SQL returns the constraint in CREATE TABLE syntax.
 func (c *Check) SQL() string {

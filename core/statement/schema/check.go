@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
@@ -43,7 +44,12 @@ func (s *steps) admitChecks(ctx context.Context, next *ddl.Table) error {
 	if err := upgrade.Gate(s.UpgradedTo03).Require("ALTER TABLE ... ADD CHECK"); err != nil {
 		return err
 	}
-	return s.Checks.CompileChecks(ctx, next)
+	recordDialect(next)
+	// An existing constraint that this release can't evaluate must not prevent its replacement.
+	added := *next
+	added.Checks = slices.DeleteFunc(slices.Clone(next.Checks),
+		func(c ddl.Check) bool { return !c.Unverified })
+	return s.Checks.CompileChecks(ctx, &added)
 }
 
 // addChecks runs an ALTER TABLE that adds constraints, and maybe indexes. Other tables may be

@@ -27,3 +27,14 @@ func (s *steps) requireRelease(previous, next *ddl.Table) error {
 	}
 	return nil
 }
+
+// recordDialect marks the constraints that a statement defines as written for this release, which
+// keeps them out of system.upgrade_warnings.
+func recordDialect(t *ddl.Table) {
+	t.Checks = slices.Clone(t.Checks)
+	for i := range t.Checks {
+		if t.State == ddl.Creating || t.Checks[i].Unverified {
+			t.Checks[i].Dialect = ddl.CheckDialect()
+		}
+	}
+}
