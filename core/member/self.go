@@ -244,8 +244,11 @@ func (s *Self) CaughtUp(ctx context.Context) bool {
 	if s.Log == nil {
 		return true
 	}
+	if s.member != nil && s.member.Rejected() != nil {
+		return false
+	}
 	follows := slices.DeleteFunc(s.Log.Follows(), s.lostMajority)
-	return s.member.Rejected() == nil && caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
+	return caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
 }
 
 // lostMajority reports whether half or more of the nodes that have a shard give no answer.
