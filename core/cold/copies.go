@@ -3,9 +3,9 @@ package cold
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/object"
@@ -110,6 +111,40 @@ func (t *Tier) Spread(ctx context.Context, s ident.ShardID, c Copy) error {
 	return nil
 }
 
+// WatchReplicas returns a function that spreads files again if the shard's replicas have changed
+// since this call. A move copies only the files that are committed when it checks them. So a writer
+// calls WatchReplicas before Spread, and the result between its commit and its acknowledgement:
+// either the move finds the file, or the writer finds the new replicas.
+func (t *Tier) WatchReplicas(s ident.ShardID) (respread func(context.Context, ...Copy) error) {
+	if t.Peers == nil {
+		return func(context.Context, ...Copy) error { return nil }
+	}
+	before := t.Peers.Others(s)
+	return func(ctx context.Context, copies ...Copy) error {
+		if len(copies) == 0 {
+			return nil
+		}
+		if own, err := t.Own(copies[0].Storage); err != nil || !own {
+			return err
+		}
+		if err := t.Log.Barrier(ctx, ident.SystemShard); err != nil {
+			return err
+		}
+		if slices.Equal(before, t.Peers.Others(s)) {
+			return nil
+		}
+		for _, c := range copies {
+			if _, err := t.Lend(ctx, c.Storage, c.Path); err != nil { // NOT_FOUND if it was swept
+				return err
+			}
+			if err := t.Spread(ctx, s, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
 // send sends a file of this node to others at once, and returns how many have it.
 func (t *Tier) send(ctx context.Context, to []ident.NodeID, enough int, c Copy) (
 	sent int, err error,
@@ -150,8 +185,7 @@ func (t *Tier) send(ctx context.Context, to []ident.NodeID, enough int, c Copy) 
 
 // Accept stores a file that another node sends, unless it is here.
 func (t *Tier) Accept(ctx context.Context, c Copy, r io.Reader) error {
-	bucket, err := t.ownBucket(ctx, &c)
-	if err != nil {
+	if _, err := t.ownBucket(ctx, &c); err != nil {
 		return err
 	}
 	done, err := t.turn(ctx, folder{c.Storage, c.Path})
@@ -159,7 +193,7 @@ func (t *Tier) Accept(ctx context.Context, c Copy, r io.Reader) error {
 		return err
 	}
 	defer done()
-	whole, err := isWhole(ctx, bucket, &c)
+	whole, err := t.FileStore().Has(ctx, shardfiles.Single(shardfiles.Object(c)), true)
 	if err != nil || whole {
 		return err
 	}
@@ -168,7 +202,7 @@ func (t *Tier) Accept(ctx context.Context, c Copy, r io.Reader) error {
 			return err
 		}
 	}
-	return keep(ctx, bucket, &c, r)
+	return t.FileStore().Put(ctx, shardfiles.Object(c), r)
 }
 
 // Lend returns a file of this node for another one.
@@ -194,54 +228,47 @@ func (t *Tier) ownBucket(ctx context.Context, c *Copy) (object.Bucket, error) {
 	return t.Storages.Bucket(ctx, c.Storage)
 }
 
-// keep stores a file, or nothing if it is not what it should be.
-func keep(ctx context.Context, bucket object.Bucket, c *Copy, r io.Reader) error {
-	return bucket.Put(ctx, c.Path, func(w io.Writer) error {
-		sum := sha256.New()
-		n, err := io.Copy(io.MultiWriter(w, sum), io.LimitReader(r, c.Bytes+1))
-		switch {
-		case err != nil:
-			return fault.New(fault.StorageUnavailable,
-				"the file %s was not received completely from another node: %v", c.Path, err)
-		case n != c.Bytes || [sha256.Size]byte(sum.Sum(nil)) != c.Checksum:
-			return errOther
-		}
-		return nil
-	})
+// FileStore returns the store that verifies and repairs this node's files. It is for the engine's
+// own use.
+func (t *Tier) FileStore() *shardfiles.Store {
+	return &shardfiles.Store{
+		Bucket: t.Storages.Bucket, Get: t.getCopy,
+		Peers: func() []ident.NodeID { return t.Peers.Others(ident.SystemShard) },
+		Lock: func(ctx context.Context, o shardfiles.Object) (func(), error) {
+			return t.turn(ctx, folder{o.Storage, o.Path})
+		},
+		Restored: func() { t.meter.restored.Add(1) },
+	}
 }
 
-// errOther is that a file has not the bytes that it should have.
-var errOther = fault.New(fault.Corruption, "the file is damaged on the other node")
+// getCopy opens another node's copy of a file, with a time limit for the transfer.
+func (t *Tier) getCopy(ctx context.Context, from ident.NodeID, o shardfiles.Object) (
+	io.ReadCloser, error,
+) {
+	c := Copy(o)
+	ctx, cancel := context.WithTimeout(ctx, c.limit())
+	r, err := t.Peers.Get(ctx, from, c)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return transfer{r, cancel}, nil
+}
 
-// isWhole reports whether a file is here as it should be.
-func isWhole(ctx context.Context, bucket object.Bucket, c *Copy) (bool, error) {
-	r, err := bucket.Open(ctx, c.Path)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		return false, nil
-	case err != nil:
-		return false, err
-	case r.Size() != c.Bytes:
-		return false, nil
-	}
-	sum := sha256.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(r.At(ctx), 0, c.Bytes)); err != nil {
-		return false, err
-	}
-	return [sha256.Size]byte(sum.Sum(nil)) == c.Checksum, nil
+type transfer struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+// Close implements io.Closer.
+func (t transfer) Close() error {
+	defer t.cancel()
+	return t.ReadCloser.Close()
 }
 
 // Has reports whether the file of a segment is here and has its size.
 func (t *Tier) Has(ctx context.Context, e *manifest.Entry) (bool, error) {
-	bucket, err := t.Storages.Bucket(ctx, e.Storage)
-	if err != nil {
-		return false, err
-	}
-	r, err := bucket.Open(ctx, e.Path)
-	if fault.Is(err, fault.NotFound) {
-		return false, nil
-	}
-	return err == nil && r.Size() == e.Bytes, err
+	return t.FileStore().Has(ctx, shardfiles.Single(shardfiles.Object(copyOf(e))), false)
 }
 
 // Restore has the file of a segment be whole here, from another node if it is not.
@@ -257,54 +284,7 @@ func (t *Tier) RestoreCopy(ctx context.Context, c Copy) (ok bool, err error) {
 	if err != nil || !own {
 		return false, err
 	}
-	bucket, err := t.Storages.Bucket(ctx, c.Storage)
-	if err != nil {
-		return false, err
-	}
-	done, err := t.turn(ctx, folder{c.Storage, c.Path})
-	if err != nil {
-		return false, err
-	}
-	defer done()
-	whole, err := isWhole(ctx, bucket, &c)
-	if err != nil || whole {
-		return whole, err
-	}
-	var away error
-	for _, node := range t.Peers.Others(ident.SystemShard) { // all that there are
-		err := t.fetchCopy(ctx, bucket, node, &c)
-		switch {
-		case err == nil:
-			t.meter.restored.Add(1)
-			return true, nil
-		case ctx.Err() != nil:
-			return false, fault.From(ctx.Err())
-		case fault.Is(err, fault.NotFound), errors.Is(err, errOther):
-		case fault.Is(err, fault.StorageFull):
-			return false, err
-		default:
-			away = err
-		}
-	}
-	if away != nil {
-		return false, fault.New(fault.StorageUnavailable, "the cold tier file %s is missing or "+
-			"damaged on this node, and a node that may have it is not responding (%v); start "+
-			"that node and try again",
-			c.Path, away)
-	}
-	return false, nil
-}
-
-func (t *Tier) fetchCopy(
-	ctx context.Context, bucket object.Bucket, from ident.NodeID, c *Copy,
-) error {
-	ctx, cancel := context.WithTimeout(ctx, c.limit())
-	defer cancel()
-	r, err := t.Peers.Get(ctx, from, *c)
-	if err != nil {
-		return err
-	}
-	return errors.Join(keep(ctx, bucket, c, r), r.Close())
+	return t.FileStore().Restore(ctx, shardfiles.Single(shardfiles.Object(c)))
 }
 
 // mend restores a segment that could not be read because of damage.

@@ -208,6 +208,7 @@ func (r *rewrite) segment(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	respread := t.WatchReplicas(r.shard)
 	if err := t.spread(ctx, r.shard, &r.entry); err != nil {
 		return err
 	}
@@ -217,6 +218,9 @@ func (r *rewrite) segment(ctx context.Context) error {
 		return err
 	}
 	failpoint.Here(failpoint.SegmentThere)
+	if err := respread(ctx, copyOf(&r.entry)); err != nil {
+		return err
+	}
 	if err := r.list(ctx, folderOf(&r.entry)); err != nil {
 		return err
 	}

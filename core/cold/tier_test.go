@@ -265,6 +265,8 @@ func (w *world) fetch(v *store.View, u ident.UserID, rec *row.Record) error {
 // others are nodes that share the storages with this one.
 type others struct{ cold.Peers }
 
+func (others) Others(ident.ShardID) []ident.NodeID { return nil }
+
 func (others) Own(ident.StorageID) (bool, error) { return false, nil }
 
 // A file that other nodes share may be read there for a while after nothing points to it.

@@ -235,15 +235,15 @@ func (e *Engine) LendFile(ctx context.Context, id ident.StorageID, path string) 
 	return e.copies.Lend(ctx, id, path)
 }
 
-// FillCold fetches from other nodes the files that are listed in the manifests of this
-// node's shards but are missing here. It returns the number of files that it could not
+// FillCold fetches from other nodes the segments, uploads and exports of this
+// node's shards that are missing here. It returns the number of files that it could not
 // fetch, and the last error. The engine also does this periodically.
 func (e *Engine) FillCold(ctx context.Context) (missing int64, err error) {
 	return e.copies.Fill(ctx)
 }
 
 // SweepOwn deletes segments from this node's local storages if they are older than
-// before and no manifest of the node's shards lists them. The engine also does this
+// before and no manifest of any shard lists them. The engine also does this
 // periodically.
 func (e *Engine) SweepOwn(ctx context.Context, before time.Time) error {
 	return e.copies.SweepOwn(ctx, before)

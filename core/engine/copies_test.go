@@ -31,7 +31,8 @@ type trio struct {
 func startTrio(t *testing.T) *trio {
 	t.Helper()
 	c := &trio{nodes: newNodes(t, 3), away: map[ident.NodeID]bool{}}
-	c.shards, c.files = 1, counted{c.node, c}
+	c.shards = 1
+	c.adjust = func(id ident.NodeID, o *engine.Options) { o.Cluster.Files = counted{c.node, c, id} }
 	return c
 }
 
@@ -95,13 +96,20 @@ func (w wires) Call(
 // counted counts the files that came.
 type counted struct {
 	wires
-	c *trio
+	c    *trio
+	self ident.NodeID
 }
 
 // GetFile implements engine.Files.
 func (w counted) GetFile(ctx context.Context, from cluster.Node, c cold.Copy) (
 	io.ReadCloser, error,
 ) {
+	w.c.mu.Lock()
+	away := w.c.away[w.self]
+	w.c.mu.Unlock()
+	if away {
+		return nil, errAway(from)
+	}
 	r, err := w.wires.GetFile(ctx, from, c)
 	if err == nil {
 		w.c.mu.Lock()

@@ -350,13 +350,14 @@ func (e *Engine) openCold(context.Context) error {
 	o := e.opts.Cold
 	if c := e.opts.Cluster; c != nil {
 		parts.Peers = &cold.Nodes{
-			Self: c.Node, Holders: e.Holders, Storage: e.storages, Files: c.Files,
+			Self: c.Node, Holders: filePlacement{e}.fileHolders, Storage: e.storages, Files: c.Files,
 		}
 		o.ReadElsewhere = e.opts.Limits.LongestRead() + c.QuorumTimeout
 	}
 	e.cold = cold.New(parts, o)
 	e.source.Cold = e.cold
 	e.copies = &cold.Copies{Tier: e.cold, Registry: e.storages}
+	e.openShardFiles()
 	e.held = cold.NewHoldings(e.cold, e.nodes)
 	return nil
 }
@@ -384,6 +385,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		Tier: e.cold, Wear: policy.Wear(), Now: e.opts.Now, Parts: parts, Purge: e.retention.Purge,
 		Orphans: e.storages.SweepOrphans, UpgradedTo04: e.upgradedTo04,
 	}
+	e.copies.Upkeep = upkeep
 	e.cleaner = &cleanup.Cleaner{
 		DB: e.db, Catalog: e.catalog, Accounts: e.accounts, Groups: e.groups, Clock: e.clock,
 		Parts: parts, Machine: e.machine, Now: e.opts.Now, Retention: e.opts.UserRetention,
@@ -394,7 +396,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		},
 	}
 	kinds := append(upkeep.Kinds(e.nodes), flusher.Kind(), e.cleaner.Kind(),
-		checks.Comparison(parts, e.db.Shards()))
+		checks.Comparison(parts, e.db.Shards()), e.copies.Manager.ScrubKind())
 	kinds = append(kinds, owner.Kinds(e.allOwners)...)
 	kinds = append(kinds, e.openBulkJobs()...)
 	expiry := e.newExpiry()
@@ -475,7 +477,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 			DB: e.db, Log: e.tables.Log, Catalog: e.catalog, Audit: e.audit, Jobs: e.jobs, Groups: e.groups,
 			Schedule: e.schedule, Storages: e.storages, Hub: e.hub, Members: e.self.Book,
 			Watch: e.self.Watch, OthersLive: e.self.LiveQueries, Settings: e.opts.Settings,
-			Figures: e.figures.Rows, Nodes: e.nodes, Held: e.held,
+			Figures: e.figures.Rows, Nodes: e.nodes, Held: e.held, Files: e.copies.Manager,
 			Processes: remote.NewPoll(e.nodes, "processes", board.List).All,
 			Slow:      remote.NewPoll(e.nodes, "slow", board.Slow).All,
 			Sessions:  remote.NewPoll(e.nodes, "sessions", e.sessions.List).All,
@@ -501,7 +503,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.files = files.New(files.Parts{
 		Tables: e.tables, Catalog: e.catalog, Exec: e.exec.Executor, Storages: e.storages,
 		Nodes: e.nodes, Run: e.route.Run, Gen: e.gen, Tier: e.cold, Spread: e.spread,
-		Now: e.opts.Now, Quota: quotas.Files, Upgraded: e.upgradedTo03,
+		Now: e.opts.Now, Quota: quotas.Files, Upgraded: e.upgradedTo03, Logger: e.opts.Logger,
 	}, e.opts.Files)
 	owners := owner.Parts{
 		Tables: e.tables, Catalog: e.catalog, Nodes: e.nodes, Tier: e.cold, Files: e.files,

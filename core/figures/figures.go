@@ -80,7 +80,8 @@ type Sources struct {
 // All returns the figures, by name.
 func (s *Sources) All() []Figure {
 	all := slices.Concat(s.process(), s.statements(), s.stored(), s.shards(), s.cluster(), s.topics(),
-		coldTier(s.Tier.Figures(), s.Copies.Missing()), jobs(s.Jobs.Figures()), s.storages(),
+		coldTier(s.Tier.Figures(), s.Copies.Missing(), s.Copies.Manager.Status()),
+		jobs(s.Jobs.Figures()), s.storages(),
 		s.backups(), s.erasures(), s.flows())
 	slices.SortStableFunc(all, func(a, b Figure) int { return strings.Compare(a.full(), b.full()) })
 	return all

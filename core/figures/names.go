@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -258,7 +259,7 @@ func forwards(s cluster.Sent) []Figure {
 	}
 }
 
-func coldTier(f cold.Figures, missing int64) []Figure {
+func coldTier(f cold.Figures, missing int64, all shardfiles.Status) []Figure {
 	return []Figure{
 		count("cold_files_written", f.Segments, "files",
 			"Segments that this node wrote to the cold tier."),
@@ -269,10 +270,14 @@ func coldTier(f cold.Figures, missing int64) []Figure {
 		count("cold_files_deleted", f.FilesDeleted, "files",
 			"Segment files that sweeps deleted because they were no longer in use."),
 		count("cold_files_restored", f.FilesRestored, "files",
-			"Files fetched from another node because this node's copy was missing or damaged."),
+			"Files fetched from another node or a backup because they were missing or damaged here."),
 		now("cold_files_missing", missing, "files",
-			"Segment files that this node needs but could not fetch from other nodes at the last "+
+			"Segments, uploads and exports that were missing or damaged on this node at the last "+
 				"check."),
+		now("cold_copies_missing", all.Missing(), "files",
+			"The sum of cold_files_missing over all nodes that respond."),
+		now("cold_files_lost", all.Lost(), "files",
+			"Segments, uploads and exports of which no node has an intact copy."),
 		now("cold_cache_bytes", f.CacheBytes, "bytes",
 			"Bytes of memory used for cached cold rows and open segment files."),
 		now("cold_files_open", f.OpenFiles, "files",

@@ -55,7 +55,7 @@ func Reference() []Section {
 				forwards(cluster.Sent{}), shardReplica(0, 0, replica.GroupFigures{})),
 		},
 		topicsSection(),
-		{Title: "Cold tier", Figures: coldTier(cold.Figures{}, 0)},
+		{Title: "Cold tier", Figures: coldTier(cold.Figures{}, 0, nil)},
 		{
 			Title: "Storages", Note: "A storage appears once the server has used it.",
 			Figures: append(oneStorage(storage.Figures{Storage: "any"}), failingStorages(0)...),

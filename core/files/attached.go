@@ -7,6 +7,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/exec"
@@ -50,13 +51,23 @@ func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, n
 	file := f.Gen.ULID()
 	sent := Sent{Ref: Ref{Namespace: t.Namespace, Path: folder + "/" + file + "/" + name}, Type: kind,
 		Keep: file}
+	respread := f.Tier.WatchReplicas(f.shard(id.Owner()))
 	c, err := f.bring(ctx, id, sent, size, r, paidBy)
 	if err != nil {
+		return nil, err
+	}
+	if c.replaces, err = f.lostDuplicate(ctx, id.Owner(), c.Sum); err != nil {
+		f.abandon(ctx, id.Owner(), c.Draft)
 		return nil, err
 	}
 	plan := func(again bool) (exec.Query, []command.Write, error) { return f.attached(&c, again) }
 	release := func(ctx context.Context) {
 		f.abandon(ctx, id.Owner(), c.Draft) // does nothing if the content became a file
+		err := respread(ctx, c.copies()...)
+		if err != nil && !fault.Is(err, fault.NotFound) && ctx.Err() == nil {
+			f.Logger.Warn("could not send a file to the new replicas of its shard; they will "+
+				"fetch it at their next check", "error", err)
+		}
 	}
 	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan, Release: release}, nil
 }

@@ -34,7 +34,7 @@ type objects struct {
 	Parts   []part          `json:"parts,omitempty"`
 }
 
-// part is one object. Its sum is kept where nodes send it each other.
+// part is one object. It has a sum in a folder, unless a single server before 0.4 stored it.
 type part struct {
 	Size int64  `json:"size"`
 	Sum  []byte `json:"sha256,omitempty"`
@@ -125,9 +125,12 @@ func (o *objects) take(ctx context.Context, bucket object.Bucket, b *body, of pi
 		return nil //nolint:nilerr // the body has ended, which ended and cut tell
 	}
 	size, own := int64(0), sha256.New()
+	if b.size == 0 { // the first part's sum is that of the content so far
+		own = b.sum
+	}
 	err := bucket.Put(ctx, o.path(len(o.Parts)), func(w io.Writer) error {
 		to := io.MultiWriter(w, b.sum)
-		if of.summed {
+		if of.summed && b.size > 0 {
 			to = io.MultiWriter(w, b.sum, own)
 		}
 		if _, err := to.Write(first); err != nil {
@@ -197,6 +200,13 @@ func (r *Reader) Read(p []byte) (int, error) {
 
 func (r *Reader) readAt(p []byte) (int, error) {
 	n, err := r.object.At(r.ctx).ReadAt(p, r.at-r.from)
+	if fault.Is(err, fault.NotFound) { // a node without the shard has deleted its copy
+		r.open = 0
+		if err := r.seekPart(); err != nil {
+			return 0, err
+		}
+		n, err = r.object.At(r.ctx).ReadAt(p, r.at-r.from)
+	}
 	if n == len(p) && errors.Is(err, io.EOF) {
 		err = nil
 	}
@@ -247,8 +257,8 @@ func (r *Reader) seekPart() error {
 			return err
 		}
 		o, err := bucket.Open(r.ctx, r.c.path(i))
-		if fault.Is(err, fault.NotFound) { // another node may have it
-			if ok, failed := r.f.Tier.RestoreCopy(r.ctx, r.c.copyOf(i)); ok {
+		if fault.Is(err, fault.NotFound) || err == nil && o.Size() != p.Size {
+			if ok, failed := r.f.fetchPart(r.ctx, &r.c, i); ok && failed == nil {
 				o, err = bucket.Open(r.ctx, r.c.path(i))
 			} else if failed != nil {
 				return failed

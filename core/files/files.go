@@ -13,11 +13,14 @@ package files
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -78,6 +81,7 @@ type Files struct {
 	erases  *remote.Func[erasing, Erased]
 	usages  *remote.Func[ident.UserID, Usage]
 	joiner  joiner
+	removed *lru.Cache[[sha256.Size]byte, time.Time] // by the hash of objects.Base
 
 	thumbnails thumbnails
 }
@@ -94,6 +98,7 @@ func New(p Parts, l Limits) *Files {
 		l.Size = defaultSize
 	}
 	f := &Files{Parts: p, limits: l, clouds: make(chan struct{}, inClouds)}
+	f.removed, _ = lru.New[[sha256.Size]byte, time.Time](removalsRemembered) // fails only for size 0
 	if f.Quota == nil {
 		f.Quota = quota.New(quota.Options{Limits: quota.Amount{FileBytes: l.Quota}, Now: p.Now,
 			Count: func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {

@@ -224,6 +224,8 @@ type storing struct {
 	// Ended is the upload by which the content came, whose row is there; nil for none.
 	Ended *Upload `json:"ended,omitempty"`
 	Content
+
+	replaces string // see lostDuplicate
 }
 
 // Stored is what became of a content that was sent.
@@ -237,6 +239,7 @@ type Stored struct {
 func (f *Files) Put(
 	ctx context.Context, id session.Identity, sent Sent, size int64, r io.Reader,
 ) (Stored, error) {
+	respread := f.Tier.WatchReplicas(f.shard(id.Owner()))
 	c, err := f.bring(ctx, id, sent, size, r, "")
 	if err != nil {
 		return Stored{}, err
@@ -245,8 +248,13 @@ func (f *Files) Put(
 	stored, err := on(ctx, f.stores, f.shard(c.Who.Owner()), c)
 	if err != nil {
 		f.abandon(ctx, c.Who.Owner(), c.Draft)
+		return stored, err
 	}
-	return stored, err
+	// Objects that are gone were swept as the duplicate of a content that the owner had.
+	if err := respread(ctx, c.copies()...); !fault.Is(err, fault.NotFound) {
+		return stored, err
+	}
+	return stored, nil
 }
 
 // bring stores a content that no file has yet. paidBy is that of beginning.
@@ -310,7 +318,7 @@ func (f *Files) receive(
 		return err
 	}
 	defer leave()
-	renewed := time.Now()
+	renewed, respread := time.Now(), f.Tier.WatchReplicas(f.shard(owner))
 	for !b.ended() {
 		of := piece{most: min(pieceBytes, most-b.size+1), least: 1, until: time.Now().Add(renewEvery)}
 		if err := f.take(ctx, owner, &d.objects, b, of); err != nil {
@@ -328,7 +336,10 @@ func (f *Files) receive(
 		}
 		renewed = time.Now()
 	}
-	return nil
+	if b.cut() != nil {
+		return nil // the caller reports it
+	}
+	return respread(ctx, d.copies()...) // the shard may have moved during a long transfer
 }
 
 // take stores what comes of a body as one more object, on as many nodes as have to have it.
@@ -342,9 +353,11 @@ func (f *Files) take(
 	if bucket, err = f.chargeMemory(bucket, o.Storage, owner); err != nil {
 		return err
 	}
-	if of.summed, err = f.Tier.Own(o.Storage); err != nil {
+	cloud, err := f.Storages.InCloud(o.Storage)
+	if err != nil {
 		return err
 	}
+	of.summed = !cloud // a single server may become a cluster
 	before := len(o.Parts)
 	if err := o.take(ctx, bucket, b, of); err != nil || len(o.Parts) == before || !of.summed {
 		return err
@@ -408,6 +421,9 @@ func (f *Files) storeHere(
 	var unreserved int64 // a node of release 0.2 reserves nothing while it receives
 	if seq > 0 && !d.Dead {
 		unreserved = max(0, c.Size-d.charge(f.Now()))
+	}
+	if c.replaces, err = f.lostDuplicate(ctx, owner, c.Sum); err != nil {
+		return err
 	}
 	var out Stored
 	if err := f.charged(ctx, owner, unreserved, func() error {
@@ -534,14 +550,18 @@ func (f *Files) contentOf(s ident.ShardID, c *storing) (
 	if err != nil {
 		return nil, "", err
 	}
-	next := draft{ID: d.ID, Until: f.Now().UTC(), Dead: true, Ended: c.Ended}
-	if c.Ended != nil {
-		next.Until = next.Until.Add(uploadTime)
-	}
-	is := c.Content
+	next := draft{ID: d.ID, Dead: true, Ended: c.Ended}
+	is, unusedFrom := c.Content, f.Now().UTC()
 	if seq > 0 {
 		next.objects, is = c.objects, old
 		is.Uses++
+		if c.replaces != "" && c.replaces == old.Base {
+			next.objects, is.objects = old.objects, c.objects
+			unusedFrom = unusedFrom.Add(readTime) // another node may have a copy, and a reader
+		}
+	}
+	if next.Until = unusedFrom; c.Ended != nil {
+		next.Until = next.Until.Add(uploadTime)
 	}
 	put, err := contents.Put(c.Sum, is, seq)
 	if err != nil {
@@ -550,7 +570,7 @@ func (f *Files) contentOf(s ident.ShardID, c *storing) (
 	writes = []writeset.Write{put}
 	if seq > 0 && c.Ended != nil { // the record of an upload stays for a day, its duplicate need not
 		id := f.Gen.ULID()
-		duplicate, err := uploads.Put(id, dead(id, c.objects, f.Now()), 0)
+		duplicate, err := uploads.Put(id, dead(id, next.objects, unusedFrom), 0)
 		if err != nil {
 			return nil, "", err
 		}

@@ -177,8 +177,8 @@ func (f *Files) loosen(ctx context.Context, s ident.ShardID, owner ident.UserID,
 		if err != nil || seq == 0 {
 			return err
 		}
-		used, err := f.used(ctx, owner, sum)
-		if err != nil || used {
+		table, err := f.usedIn(ctx, owner, sum)
+		if err != nil || table != "" {
 			return err
 		}
 		id := f.Gen.ULID()
@@ -190,11 +190,13 @@ func (f *Files) loosen(ctx context.Context, s ident.ShardID, owner ident.UserID,
 	})
 }
 
-// used reports whether a file of an owner has a content, in whatever namespace.
-func (f *Files) used(ctx context.Context, owner ident.UserID, sum string) (found bool, err error) {
+// usedIn returns the name of a table in which a file of an owner has a content, or "" for none.
+func (f *Files) usedIn(ctx context.Context, owner ident.UserID, sum string) (
+	found string, err error,
+) {
 	id := asOwner(owner)
 	for _, t := range f.Catalog.Snapshot().All() {
-		if found || err != nil {
+		if found != "" || err != nil {
 			break
 		}
 		if t.State != ddl.Ready || !t.ListsFiles() {
@@ -204,12 +206,14 @@ func (f *Files) used(ctx context.Context, owner ident.UserID, sum string) (found
 			" WHERE sha256 = $1 LIMIT 1"
 		err = f.Exec.Run(ctx, id, exec.Request{SQL: sql, Params: []value.Value{value.NewText(sum)}},
 			func(r *exec.Result) error {
-				t, err := r.Whole(ctx)
-				found = len(t.Rows) > 0
+				result, err := r.Whole(ctx)
+				if len(result.Rows) > 0 {
+					found = t.FullName()
+				}
 				return err
 			})
 		if fault.Is(err, fault.GroupNotFound) { // it was dropped
-			return false, nil
+			return "", nil
 		}
 	}
 	return found, err
@@ -236,20 +240,20 @@ func (f *Files) remove(ctx context.Context, d *draft) error {
 		return nil
 	}
 	if err != nil || !own {
-		return errors.Join(err, f.delete(ctx, &gone))
+		return errors.Join(err, f.removeHere(ctx, &gone))
 	}
 	for _, node := range f.Tier.Peers.Others(ident.SystemShard) {
 		if _, err := f.deletes.On(ctx, node, gone); err != nil {
 			return err
 		}
 	}
-	return f.delete(ctx, &gone)
+	return f.removeHere(ctx, &gone)
 }
 
 func (f *Files) deleteHere(
 	ctx context.Context, _ ident.ShardID, o objects, emit func(struct{}) error,
 ) error {
-	return errors.Join(f.delete(ctx, &o), emit(struct{}{}))
+	return errors.Join(f.removeHere(ctx, &o), emit(struct{}{}))
 }
 
 // delete deletes objects out of a storage as this node has it: all that there are of a draft whose

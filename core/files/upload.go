@@ -278,7 +278,7 @@ func (f *Files) Append(
 			return came, fault.New(fault.FileTooLarge,
 				"the upload has more than %d pieces; start it again with larger pieces", mostParts)
 		}
-		before := b.size
+		before, respread := b.size, f.Tier.WatchReplicas(f.shard(id.Owner()))
 		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts),
 			until: time.Now().Add(pieceTime)}
 		if err := f.take(ctx, id.Owner(), &d.objects, b, of); err != nil || b.size == before {
@@ -291,12 +291,16 @@ func (f *Files) Append(
 		if err != nil {
 			return came, err
 		}
+		added := d.copyOf(len(d.Parts) - 1)
 		d, err = f.advance(ctx, id, advance{ID: upload, Offset: before,
 			Part: d.Parts[len(d.Parts)-1], Sum: state})
 		if err != nil {
 			return came, err
 		}
 		came += b.size - before
+		if err := respread(ctx, added); err != nil {
+			return came, err
+		}
 	}
 	return came, nil
 }

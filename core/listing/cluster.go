@@ -20,7 +20,12 @@ func (r *Rows) nodes() (rows [][]value.Value, err error) {
 	if err != nil {
 		return nil, err
 	}
+	files := r.Files.Status()
 	for _, n := range nodes {
+		missing := value.NullValue
+		if own := files.OfNode(n.ID); len(own) > 0 {
+			missing = value.NewBigInt(own.Missing())
+		}
 		has, leads := 0, 0
 		for _, sh := range shards {
 			if slices.Contains(sh.Has, n.ID) {
@@ -35,7 +40,7 @@ func (r *Rows) nodes() (rows [][]value.Value, err error) {
 			result.Int(int(n.ID)), result.TextOrNull(n.Raft), result.TextOrNull(n.API),
 			result.Text(n.State), answers, release,
 			result.Int(has), result.Int(leads), value.NewBool(n.ID == log.Node()),
-			result.Time(n.Since), last,
+			result.Time(n.Since), last, missing,
 		})
 	}
 	return rows, nil
@@ -63,7 +68,9 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 		return nil, err
 	}
 	last := keyspace.SharedShard(r.DB.Shards())
+	status := r.Files.Status()
 	for _, sh := range shards {
+		files := status.OfShard(sh.ID)
 		holds := "users"
 		switch sh.ID {
 		case ident.SystemShard:
@@ -84,7 +91,8 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 			result.Int(int(sh.ID)), result.Text(holds), now, value.NewBigInt(int64(term)),
 			result.Text(numbers(sh.Has)), result.Text(numbers(sh.Wanted)),
 			result.Int(int(sh.Leader)), result.Text(state),
-			value.NewBool(log.Holds(sh.ID)),
+			value.NewBool(log.Holds(sh.ID)), value.NewBigInt(files.Missing()),
+			value.NewBigInt(files.Lost()), result.TextOrNull(files.LostFrom()),
 		})
 	}
 	return rows, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/owner"
@@ -70,6 +71,7 @@ type Sources struct {
 	// Backups are there once statements are run, too.
 	Backups func() *backup.Backups
 	Actions *action.Watcher
+	Files   *shardfiles.Manager // nil reports no missing files
 	// Flows are nil in a program without the module flows.
 	Flows func() flows.Flows
 }

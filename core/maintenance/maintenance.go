@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
@@ -71,6 +72,11 @@ func (w *Work) Entries() []schedule.Entry {
 			Place: schedule.SystemLeader, Run: w.Jobs.Forget},
 		{Name: "remove old runs of flows", Flow: "remove_old_flow_runs", Needed: gone,
 			Times: schedule.Every(time.Minute), Place: schedule.ShardLeaders, Run: w.Flows},
+		{Name: "scrub files", Flow: "scrub_files", Times: scrubTimes, Place: schedule.SystemLeader,
+			Run: func(ctx context.Context) error {
+				_, err := w.Jobs.Start(ctx, job.Request{Kind: shardfiles.ScrubJob})
+				return err
+			}},
 		{Name: "check failing storages", Times: schedule.Every(30 * time.Second),
 			Run: func(ctx context.Context) error { w.Storages.Probe(ctx); return nil }},
 		{Name: "remove abandoned uploads", Times: schedule.Every(time.Hour), First: schedule.AtOnce,
@@ -105,6 +111,9 @@ func (w *Work) Entries() []schedule.Entry {
 
 // weekly is the night to Sunday, which reads.
 var weekly, _ = schedule.Parse("0 2 * * 0")
+
+// scrubTimes is a day before the comparison of replicas, which also reads everything.
+var scrubTimes, _ = schedule.Parse("0 2 * * 6")
 
 // Duty is schedule.Options.Duty. What the leaders of shards do looks itself which ones this node
 // leads.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -41,8 +42,12 @@ type Agent struct {
 	Begin  func(context.Context) error
 	Every  time.Duration // how often it looks; 0 means 1 second
 	Logger *slog.Logger
+	// Files makes moves wait for the files of a shard. If it is nil, they wait only for the log.
+	Files replicaFiles
 
-	moved map[ident.ShardID]time.Time // when it last asked to lead
+	tasks   map[ident.ShardID]*fileTask
+	running sync.WaitGroup              // the tasks
+	moved   map[ident.ShardID]time.Time // when it last asked to lead
 }
 
 // Pace of an Agent.
@@ -58,6 +63,7 @@ func (a *Agent) interval() time.Duration { return cmp.Or(a.Every, lookEvery) }
 func (a *Agent) Serve(ctx context.Context) {
 	tick := time.NewTicker(a.interval())
 	defer tick.Stop()
+	defer a.running.Wait()
 	for {
 		if err := a.Look(ctx); err != nil && ctx.Err() == nil {
 			a.Logger.Debug("failed to update shard replicas or leaders; will retry", "error", err)
@@ -73,6 +79,7 @@ func (a *Agent) Serve(ctx context.Context) {
 // Look does the next steps, as far as they can be done now, and returns the first
 // error. It is not for concurrent use.
 func (a *Agent) Look(ctx context.Context) (first error) {
+	defer a.endUnwantedTasks()
 	me := a.Groups.Node()
 	if !a.Groups.Holds(ident.SystemShard) && a.Groups.Figures(ident.SystemShard).Replica == 0 {
 		return a.Groups.StartGroup(ident.SystemShard, replica.FirstReplica(me), false)
@@ -109,7 +116,7 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		case s.wants(me) && s.has(me):
 			keep(a.lead(ctx, s))
 		case s.wants(me):
-			keep(a.catchUp(ctx, s))
+			keep(a.catchUp(ctx, s, shards[0].has(me)))
 		}
 	}
 	if a.leads(ident.SystemShard) {
@@ -179,7 +186,7 @@ func (a *Agent) add(
 	if at < 0 {
 		return fault.New(fault.Internal, "shard %d is assigned to unknown node %d", s.ID, n)
 	}
-	if id != 0 && slices.Contains(s.Ready, n) {
+	if id != 0 && s.Replicas[n] == uint64(id) && slices.Contains(s.Ready, n) {
 		_, err := a.Groups.AddReplica(ctx, s.ID, n, nodes[at].Raft)
 		return err
 	}
@@ -197,24 +204,36 @@ func (a *Agent) add(
 			d.Replicas = make(map[ident.NodeID]uint64)
 		}
 		d.Replicas[n] = uint64(id)
+		// An earlier replica of the node may have been ready when its move was called off.
+		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), func(o ident.NodeID) bool { return o == n })
 	})
 }
 
-// remove ends the membership of nodes that are not wanted, one at a time.
+// remove ends the membership of nodes that are not wanted, one at a time. A voter stays until
+// the others have the files.
 func (a *Agent) remove(
 	ctx context.Context, shards []Shard, s *Shard, m replica.Membership,
 ) error {
 	me := a.Groups.Node()
-	for _, list := range []map[replica.ReplicaID]string{m.NonVoting, m.Voting} {
-		for id := range list {
+	unwanted := func(members map[replica.ReplicaID]string) (list []ident.NodeID) {
+		for id := range members {
 			n := id.Node()
 			if s.wants(n) || n == me || s.ID == ident.SystemShard && holdsOther(shards, n) {
 				continue
 			}
-			return a.Groups.RemoveReplica(ctx, s.ID, n)
+			list = append(list, n)
 		}
+		slices.Sort(list)
+		return list
 	}
-	return nil
+	if list := unwanted(m.NonVoting); len(list) > 0 {
+		return a.Groups.RemoveReplica(ctx, s.ID, list[0])
+	}
+	list := unwanted(m.Voting)
+	if len(list) == 0 || !a.mayRetire(ctx, shards, s, list) {
+		return nil
+	}
+	return a.Groups.RemoveReplica(ctx, s.ID, list[0])
 }
 
 // lead has this node lead a group where it is to. It asks for that itself, when it has all
@@ -245,8 +264,9 @@ func holdsOther(shards []Shard, n ident.NodeID) bool {
 }
 
 // catchUp starts the replica that the group has given to this node, and says when it
-// has all that the group had answered.
-func (a *Agent) catchUp(ctx context.Context, s *Shard) error {
+// has all that the group had answered, and the shard's files. These wait until the node has joined
+// the system shard, because only then do the others send it new files and deletions.
+func (a *Agent) catchUp(ctx context.Context, s *Shard, joined bool) error {
 	me := a.Groups.Node()
 	if slices.Contains(s.Ready, me) {
 		return nil
@@ -257,6 +277,9 @@ func (a *Agent) catchUp(ctx context.Context, s *Shard) error {
 			return nil // not taken up yet
 		}
 		return a.Groups.StartGroup(s.ID, id, false)
+	}
+	if s.ID != ident.SystemShard && (!joined || !a.hasFiles(ctx, s.ID)) {
+		return nil
 	}
 	if err := a.Groups.Barrier(ctx, s.ID); err != nil {
 		return err

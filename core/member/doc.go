@@ -8,8 +8,8 @@
 // step follows from the documents and from what the group says of itself, so one that
 // was interrupted is done again.
 //
-// A Book is safe for concurrent use. An Agent has no goroutine of its own; its owner
-// runs Serve.
+// A Book is safe for concurrent use. An Agent's owner runs Serve, which waits for the
+// goroutines that copy files.
 package member
 
 import (

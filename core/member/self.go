@@ -92,6 +92,7 @@ type Self struct {
 	Book  *Book  // see Read
 	Watch *Watch // likewise
 	Duty  Duty
+	Files replicaFiles // see Agent.Files; set before Begin
 
 	member   *cluster.Member
 	failOnce sync.Once
@@ -185,7 +186,7 @@ const resolveEvery = time.Second
 func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(context.Context) {
 	s.Duty.Log, s.Duty.Jobs, s.Duty.Recover, s.Duty.Logger = s.Log, jobs, recover, s.Logger
 	agent := &Agent{
-		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10),
+		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		// A new cluster has no older release to wait for.
 		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },
 	}

@@ -21,6 +21,7 @@ var checks = []struct {
 	{"damage", damage},
 	{"nodes", nodes},
 	{"shards", shards},
+	{"files", storedFiles},
 	{"disk", disk},
 	{"certificate", certificate},
 	{"backups", backups},

@@ -227,6 +227,9 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 			Node: uint16(n.ID), Answers: answers, Leads: leads[n.ID],
 		})
 	}
+	if db.MissingFiles() > 0 {
+		h.Status = wire.Degraded
+	}
 	if h.Status == wire.Healthy && !db.CaughtUp(ctx) { // it waits for a second
 		h.Status = wire.Degraded
 	}

@@ -227,8 +227,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} is missing {{ $value }} files that other nodes have'
+          summary: '{{ $labels.instance }} is missing {{ $value }} files'
           runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfilesmissing
+      - alert: KalamdbFilesLost
+        expr: 'max by (job) (kalamdb_cold_files_lost) > 0'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'no node has an intact copy of {{ $value }} files'
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfileslost
   - name: kalamdb-topics
     rules:
       - alert: KalamdbTopicLag
