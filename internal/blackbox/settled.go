@@ -32,7 +32,7 @@ func (c *Client) CheckSettled(ctx context.Context, node int) error {
 			return fmt.Errorf("the leader of shard %s is %s, want %s", shard, leader, wantedLeader)
 		}
 	}
-	away, err := c.SQL(ctx, "SELECT node FROM system.nodes WHERE NOT answers")
+	away, err := c.SQL(ctx, "SELECT node FROM system.nodes WHERE NOT answers AND state <> 'gone'")
 	if err == nil && len(away.Rows) > 0 {
 		err = fmt.Errorf("nodes %v are not responding", away.Strings())
 	}
