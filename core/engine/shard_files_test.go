@@ -100,9 +100,15 @@ func TestEngine_Scrub(t *testing.T) {
 		b.RunJob("FLUSH TABLE app.t", "completed")
 		uploadText(t, b.DB, id, "a", "of "+string(id.Caller))
 	}
+	complete := func(kind, sql string) {
+		b.Run(root, sql)
+		testkit.Eventually(t, testkit.Patience, sql, func() bool {
+			return query("SELECT status FROM system.jobs WHERE kind = '"+kind+"'") == "completed"
+		})
+	}
 	saved, unsaved := person(1), person(2)
 	write(saved)
-	b.RunJob("BACKUP DATABASE TO STORAGE safe", "completed")
+	complete("backup", "BACKUP DATABASE TO STORAGE safe")
 	write(unsaved)
 	wantScrub(t, query, "completed 4 files checked, 0 repaired")
 
@@ -118,10 +124,7 @@ func TestEngine_Scrub(t *testing.T) {
 		t.Errorf("after the upload, %d files are missing: %v", missing, err)
 	}
 
-	b.Run(root, "ERASE USER 'u2'")
-	testkit.Eventually(t, testkit.Patience, "the erasure ends", func() bool {
-		return query("SELECT status FROM system.jobs WHERE kind = 'erase'") == "completed"
-	})
+	complete("erase", "ERASE USER 'u2'")
 	b.Want(root, "0", "SELECT COUNT(*) FROM system.jobs WHERE error LIKE '%u2%'")
 	for _, path := range storedObjects(t, dir, "") {
 		noError(t, os.Remove(path))
