@@ -203,7 +203,7 @@ func TestExamine_noQuorum(t *testing.T) {
 		return query(ctx, sql)
 	}
 	want := []string{"urgent shards: Statements fail on 6 shards without a leader.",
-		"urgent jobs, flows: Not checked, because the cluster has no quorum."}
+		"urgent files, jobs, flows: Not checked, because the cluster has no quorum."}
 	if got := examine(t, s); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
