@@ -35,6 +35,8 @@ func TestEngine_InsertAllOwnersSelect(t *testing.T) {
 		"SELECT _owner, id, COUNT(*) OVER () FROM app.*.c":                                       false,
 		"SELECT _owner, id, n FROM app.*.c ORDER BY id, _owner LIMIT 8":                          false,
 		"SELECT _owner, id, 0 FROM app.*.p UNION SELECT _owner, id, 1 FROM app.*.m":              false,
+		"SELECT p._owner, p.id, m.id FROM app.*.m m JOIN app.*.p p ON p._owner = m.sender":       true,
+		"SELECT p._owner, p.id, m.id FROM app.*.p p, app.*.m m WHERE p._owner <> m._owner":       true,
 		"SELECT sender, id, 0 FROM app.*.m":                                                      false,
 		"SELECT who, id, 0 FROM app.s WHERE who >= 'room'":                                       false,
 		"SELECT who, COUNT(*), 0 FROM app.s GROUP BY who":                                        false,

@@ -81,11 +81,8 @@ func hasUnorderedLimit(n *rel.Node) bool {
 // from, or else a SHARED table.
 func (b *binder) chooseSource(o *rel.OwnersInsert, owner *expr.Expr) {
 	for _, t := range b.out.Tables {
-		isOwner := func(e *expr.Expr) bool {
-			return t.Def.Bare != nil && e.Op == expr.OpColumn && e.Index == t.First()
-		}
-		switch d := divisionOf(b.out.Root, t, isOwner); {
-		case d != undivided && isOwner(owner):
+		switch d := divisionOf(b.out.Root, t); {
+		case d != undivided && isOwnerOf(t, owner):
 			o.Source, o.ByOwner, o.ByKey = t, true, d == byKey
 		case d == byKey && o.Source == nil && t.Def.Kind == ddl.SharedTable && b.matches == nil:
 			o.Source, o.ByKey = t, true
@@ -94,6 +91,50 @@ func (b *binder) chooseSource(o *rel.OwnersInsert, owner *expr.Expr) {
 	if o.ByKey {
 		o.Source.InKeyRanges = true
 	}
+	if o.ByOwner {
+		o.OneOwner = b.joinedByOwner(o.Source)
+	}
+}
+
+func isOwnerOf(t *rel.Table, e *expr.Expr) bool {
+	return t.Def.Bare != nil && e.Op == expr.OpColumn && e.Index == t.First()
+}
+
+// joinedByOwner returns source and the tables whose _owner equals that of source in every row of
+// the query. A join that starts with one of them would otherwise scan all owners in every step.
+func (b *binder) joinedByOwner(source *rel.Table) []*rel.Table {
+	tables, conditions := []*rel.Table{source}, innerConditions(b.out.Root)
+	for i := 0; i < len(tables); i++ {
+		for _, t := range b.out.Tables {
+			equates := func(c *expr.Expr) bool {
+				return c.Op == expr.OpCompare && c.Cmp == expr.Eq &&
+					(isOwnerOf(tables[i], c.Args[0]) && isOwnerOf(t, c.Args[1]) ||
+						isOwnerOf(tables[i], c.Args[1]) && isOwnerOf(t, c.Args[0]))
+			}
+			if !slices.Contains(tables, t) && slices.ContainsFunc(conditions, equates) &&
+				divisionOf(b.out.Root, t) != undivided {
+				tables = append(tables, t)
+			}
+		}
+	}
+	return tables
+}
+
+// innerConditions returns the conditions of filters and inner joins, except in the optional side of
+// an outer join.
+func innerConditions(n *rel.Node) (list []*expr.Expr) {
+	switch op := n.Op.(type) {
+	case *rel.Filter:
+		list = op.Conditions
+	case *rel.Join:
+		if op.Kind == rel.InnerJoin {
+			list = slices.Concat(op.On, innerConditions(n.Inputs[1]))
+		}
+	}
+	if len(n.Inputs) == 0 {
+		return list
+	}
+	return slices.Concat(list, innerConditions(n.Inputs[0]))
 }
 
 // division says into which parts a table can be cut, so that the results of a query over the parts
@@ -106,8 +147,8 @@ const (
 	byKey
 )
 
-func divisionOf(n *rel.Node, t *rel.Table, isOwner func(*expr.Expr) bool) division {
-	input := func(i int) division { return divisionOf(n.Inputs[i], t, isOwner) }
+func divisionOf(n *rel.Node, t *rel.Table) division {
+	input := func(i int) division { return divisionOf(n.Inputs[i], t) }
 	var keys []*expr.Expr
 	switch op := n.Op.(type) {
 	case *rel.Scan:
@@ -132,7 +173,7 @@ func divisionOf(n *rel.Node, t *rel.Table, isOwner func(*expr.Expr) bool) divisi
 	case *rel.Window:
 		keys = op.Partition
 	}
-	if slices.ContainsFunc(keys, isOwner) {
+	if slices.ContainsFunc(keys, func(e *expr.Expr) bool { return isOwnerOf(t, e) }) {
 		return min(input(0), byOwner)
 	}
 	return undivided

@@ -106,6 +106,8 @@ type OwnersInsert struct {
 	// ByOwner is set if each row stays with its owner in Source, so that a step reads one owner.
 	// Otherwise a step discards the rows that belong to other shards.
 	ByOwner bool
+	// OneOwner lists the tables of which a step needs only that owner's rows, including Source.
+	OneOwner []*Table
 	// ByKey is set if a step may read only a range of Source's primary key.
 	ByKey bool
 }

@@ -35,13 +35,15 @@ func (s *Source) OpenInsert(o *rel.OwnersInsert, sources []Source) (
 	if err != nil || keys == nil || def == nil {
 		return shard, keys != nil, err
 	}
-	from := &sources[o.Source.Number]
-	if from.restricted, from.keys = o.ByKey, keys; o.ByOwner {
-		owner := &Source{Table: from.Table, env: s.env}
-		from.Groups, from.others = []*Source{owner}, nil
-		err = owner.SetOwner(s.env.Target)
+	sources[o.Source.Number].restricted, sources[o.Source.Number].keys = o.ByKey, keys
+	for _, t := range o.OneOwner {
+		owner := &Source{Table: t, env: s.env}
+		if err := owner.SetOwner(s.env.Target); err != nil {
+			return 0, false, err
+		}
+		sources[t.Number].Groups, sources[t.Number].others = []*Source{owner}, nil
 	}
-	return shard, true, err
+	return shard, true, nil
 }
 
 // SetOwner makes s the rows of an owner to which the caller has the rights.
