@@ -8,6 +8,9 @@ import (
 )
 
 func flows(ctx context.Context, s *Server) (found []Finding, err error) {
+	if found, err = pausedRetention(ctx, s); err != nil {
+		return nil, err
+	}
 	rows, err := s.Query(ctx, "SELECT name, message FROM system.flows WHERE status = 'stopped'")
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/plural"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -147,7 +148,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 			func(_ ident.ShardID, p progress) error {
 				total.add(p)
 				w.Wrote(p.Rows, 0)
-				w.Say("%d rows deleted", total.Rows)
+				w.Say("%s deleted", plural.Count(total.Rows, "row"))
 				return nil
 			})
 	}
@@ -157,7 +158,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 	if err != nil || total.Failed == 0 {
 		return err
 	}
-	return fault.New(total.Code, "%d owners keep some expired rows, and the next job will try "+
-		"again; all other expired rows were deleted. The first error is for %s", total.Failed,
+	return fault.New(total.Code, "some expired rows of %s remain, and the next job will try again; "+
+		"all others were deleted. The first error is for %s", plural.Count(total.Failed, "owner"),
 		total.Error)
 }
