@@ -91,11 +91,21 @@ func (f *filling) aliases(t *target, seq clock.Seq) redact.Func {
 		if reused, ok := f.gone.reused[u]; ok && seq <= reused && (e == nil || reused < e.UpTo()) {
 			return value.NewText(idReuse(reused).Author())
 		}
-		if e != nil && f.isAfterBackup(e) {
+		if e != nil && f.isAfterBackup(e) && !f.keptKeys(t.was, column, e) {
 			return value.NewText(e.Author())
 		}
 		return v
 	}
+}
+
+// keptKeys reports whether an erasure before the restored time left a key column as it was, because
+// it became the AUTHOR only later. The increments then go on changing rows under those keys.
+func (f *filling) keptKeys(t *ddl.Table, column ident.ColumnID, e *erasure.Erasure) bool {
+	if e.Ended == nil || e.Ended.After(f.as) || column == t.Author && t.Changed.Before(e.Time) {
+		return false
+	}
+	isKey := slices.ContainsFunc(t.PrimaryKey, func(i int) bool { return t.Columns[i].ID == column })
+	return isKey && !slices.Contains(e.Authors, redact.ColumnTag(t, column))
 }
 
 // replaceAuthors replaces erased authors in a record, and returns its primary key from now on. Of a

@@ -182,6 +182,29 @@ func TestErase_columnBecameAuthorAfterBackup(t *testing.T) {
 	other.Sound("app.t")
 }
 
+// The table late is not touched by the erasure, and the table early is altered after it.
+func TestErase_columnBecameAuthorAfterErasure(t *testing.T) {
+	t.Parallel()
+	b := open(t, t.TempDir(), engine.Options{Shards: 1})
+	b.openRoom()
+	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	tables := map[string]string{"late": "", "early": "AUTHOR 'who'"}
+	for name, option := range tables {
+		b.Run(root, "CREATE TABLE app."+name+" (who TEXT PRIMARY KEY, n INT) "+option)
+		b.Run(inRoom(leaver), "INSERT INTO app."+name+" VALUES ($1, 1)", leaver)
+	}
+	b.Complete("BACKUP NAMESPACE app TO STORAGE safe")
+	b.Complete("ERASE USER '" + leaver + "'")
+	for name := range tables {
+		b.Run(root, "UPDATE app.room."+name+" SET n = 2; ALTER TABLE app."+name+" SET (AUTHOR = 'who')")
+	}
+	b.Complete("BACKUP NAMESPACE app TO STORAGE safe INCREMENTAL")
+	b.Complete("RESTORE NAMESPACE app AS copy FROM STORAGE safe")
+	for name := range tables {
+		b.Want(root, b.Rows(root, "SELECT * FROM app.room."+name), "SELECT * FROM copy.room."+name)
+	}
+}
+
 func TestErase_authorOfMoreThanTheMemoryBudget_system(t *testing.T) {
 	t.Parallel()
 	b := open(t, t.TempDir(), engine.Options{Shards: 1, Jobs: job.Options{Attempts: 1},

@@ -32,7 +32,7 @@ type authoring struct {
 	Name   string         `json:"name,omitempty"`   // in place of the user; "" to look only
 	Groups []ident.UserID `json:"groups,omitempty"` // whose rows are changed
 	// KeepKeys leaves the id in the primary keys of deleted rows. It is for an id that is reused:
-	// a restore doesn't know that alias, and needs the deletions under the keys that it has.
+	// a restore may not know that alias, and needs the deletions under the keys that it has.
 	KeepKeys bool `json:"keep_keys,omitempty"`
 }
 
@@ -87,6 +87,7 @@ func (s authorStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, er
 			"will continue")
 	}
 	e, err := s.Erasures.Change(ctx, of.Erasure, func(e *erasure.Erasure) error {
+		e.Authors = slices.Compact(slices.Sorted(slices.Values(append(e.Authors, s.authorTags()...))))
 		for _, g := range found {
 			if !slices.Contains(e.Groups, g) {
 				e.Groups = append(e.Groups, g)
@@ -204,12 +205,15 @@ func (w *writtenBy) replace(ctx context.Context) (n int64, err error) {
 	return n, err
 }
 
-// alteredAuthors returns the tags of the AUTHOR columns that may once have been ordinary columns.
-func (o *Owners) alteredAuthors() (tags []string) {
+// authorTags returns the tags of the AUTHOR columns that a restore can't infer from its backup:
+// those that may once have been ordinary columns, and those in primary keys.
+func (o *Owners) authorTags() (tags []string) {
 	for _, t := range o.tables() {
-		if t.Author != 0 && t.HasColdTier() && len(t.Past) > 0 {
+		if t.HasColdTier() && (isAlteredWithAuthor(t) || hasAuthorKey(t)) {
 			tags = append(tags, redact.ColumnTag(t, t.Author))
 		}
 	}
 	return tags
 }
+
+func isAlteredWithAuthor(t *ddl.Table) bool { return t.Author != 0 && len(t.Past) > 0 }

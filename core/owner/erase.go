@@ -116,7 +116,7 @@ func (o *Owners) beginErasing(ctx context.Context, user ident.UserID) (erasure.E
 	}
 	auth.EndLogins(&next, now)
 	e := erasure.Erasure{ID: o.Gen.ULID(), Time: now, Owner: user, Epoch: next.Epoch,
-		Authors: o.alteredAuthors()}
+		Authors: o.authorTags()}
 	next.Deleted, next.Erasing, next.Erasure = &now, &now, e.ID
 	write, err := o.Erasures.Begin(ctx, &e)
 	if err != nil {
@@ -247,7 +247,8 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.remove(ctx, x.stores.owned...); err != nil {
 		return err
 	}
-	if len(x.alteredAuthors()) > 0 { // removing a dropped column may have written old records back
+	// Removing a dropped column may have written old records back.
+	if slices.ContainsFunc(x.tables(), isAlteredWithAuthor) {
 		if err := x.replaceAuthors(ctx); err != nil {
 			return err
 		}
