@@ -96,6 +96,7 @@ func (c *column) check(x cell, line int64) error {
 // most of what is imported, it does not make the parameter.
 func (c *column) accept(x cell) error {
 	switch {
+	case c.members != nil: // a SET does not accept every text
 	case c.kind == value.Text && c.length == 0 && (x.form == quoted || x.form == jsonString):
 		return nil
 	case c.kind == value.Text && c.length == 0 && x.form == typed && c.null == nil &&
