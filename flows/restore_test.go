@@ -102,3 +102,15 @@ func TestFlow_secretsAfterARestore(t *testing.T) {
 		})
 	}
 }
+
+func TestRestore_leavesOutTheFlowsOfAReusedID(t *testing.T) {
+	t.Parallel()
+	s := withBackups(t, t.TempDir(), "", flows.Options{})
+	s.schema()
+	s.run(root, "CREATE USER 'carol'")
+	s.run(user("carol"), "CREATE FLOW shop.hers ON RUN DO (DELETE FROM shop.orders)")
+	s.completes("BACKUP NAMESPACE shop TO STORAGE safe")
+	s.run(root, "DROP NAMESPACE shop CASCADE; DROP USER 'carol'; CREATE USER 'carol'")
+	s.completes("RESTORE NAMESPACE shop FROM STORAGE safe", "id was reused: shop.hers")
+	s.eventually(user("carol"), "SELECT COUNT(*) FROM system.flows", "0")
+}
