@@ -96,10 +96,19 @@ func (c Column) typeOf(types map[value.Kind]string) string {
 	return text
 }
 
+// storedKinds are the kinds of the declared types that have none of their own.
+var storedKinds = map[string]value.Kind{
+	"YEAR": value.Int16, "BIT": value.Uint64, "SET": value.Text, "FILE": value.Text,
+	"FLOAT UNSIGNED": value.Float32, "DOUBLE UNSIGNED": value.Float64,
+}
+
 // kind returns what a declared type is. One that this program does not know is JSON, as
 // everything is that a server sends.
 func (c Column) kind() value.Kind {
 	name, _, _ := strings.Cut(c.Type, "(")
+	if kind, ok := storedKinds[name]; ok {
+		return kind
+	}
 	for _, info := range value.Kinds() {
 		if info.SQL == name || slices.Contains(info.Alias, name) {
 			return info.Kind

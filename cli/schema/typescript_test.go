@@ -69,3 +69,16 @@ func TestTypeScript_gives_each_interface_a_name_of_its_own(t *testing.T) {
 		}
 	}
 }
+
+func TestTypeScript_types_that_are_stored_as_others(t *testing.T) {
+	for declared, want := range map[string]string{
+		"YEAR": "number", "BIT(3)": "string", "SET('a', 'b')": "string", "FILE": "string",
+		"FLOAT UNSIGNED": "number", "DOUBLE UNSIGNED": "number", "DOUBLE(5, 2) UNSIGNED": "number",
+		"DECIMAL(5, 2) UNSIGNED": "string",
+	} {
+		got := schema.TypeScript([]schema.Table{{Name: "t", Columns: []schema.Column{{Name: "c", Type: declared}}}}, false)
+		if !strings.Contains(got, "  c: "+want+";") || strings.Contains(got, "Json") {
+			t.Errorf("%s is not a %s:\n%s", declared, want, got)
+		}
+	}
+}
