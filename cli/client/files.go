@@ -3,7 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"hash"
 	"io"
 	"iter"
 	"mime"
@@ -156,7 +159,8 @@ type Content struct {
 	path     string // of the request
 	from     kept
 	at       int64
-	failures int // since the last byte
+	hash     hash.Hash // of the bytes before at
+	failures int       // since the last byte
 }
 
 // kept is an answer that is read later.
@@ -186,7 +190,7 @@ func (f *Files) Get(ctx context.Context, path string) (*Content, error) {
 
 // get starts the download from an address.
 func (f *Files) get(ctx context.Context, at, path string) (_ *Content, err error) {
-	r := &Content{f: f, ctx: ctx, path: at}
+	r := &Content{f: f, ctx: ctx, path: at, hash: sha256.New()}
 	if err := r.open(); err != nil {
 		return nil, err
 	}
@@ -226,13 +230,17 @@ func (r *Content) open() error {
 func (r *Content) Read(p []byte) (int, error) {
 	for {
 		if r.at == r.Size {
-			return 0, io.EOF
+			return 0, cmp.Or(r.verify(), io.EOF)
 		}
 		r.from.limit.again()
 		n, err := r.from.body.Read(p)
 		r.from.limit.pause()
 		if r.at += int64(n); n > 0 {
 			r.failures = 0
+			r.hash.Write(p[:n])
+			if err := r.verify(); err != nil {
+				return 0, err
+			}
 			return n, nil
 		}
 		if err == nil {
@@ -249,6 +257,15 @@ func (r *Content) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+}
+
+// verify compares a complete download with its checksum, unless a proxy has changed the ETag.
+func (r *Content) verify() error {
+	if r.at < r.Size || len(r.Sum) != 2*sha256.Size || r.Sum == hex.EncodeToString(r.hash.Sum(nil)) {
+		return nil
+	}
+	return fault.New(fault.Corruption, "the download of file %.100q has the wrong checksum; "+
+		"download it again", r.Path)
 }
 
 // Close implements io.Closer.

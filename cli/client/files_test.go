@@ -1,9 +1,11 @@
 package client_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -92,5 +94,22 @@ func TestFiles_Get_does_not_wait_for_ever(t *testing.T) {
 	defer r.Close()
 	if b, err := io.ReadAll(r); string(b) != "abcdef" || err != nil {
 		t.Errorf("read %q, %v", b, err)
+	}
+}
+
+func TestFiles_Get_verifies_the_checksum(t *testing.T) {
+	files := behind(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256([]byte("right"))))
+		http.ServeContent(w, r, "", time.Now(), strings.NewReader(path.Base(r.URL.Path)))
+	}, nil)
+	for name, damaged := range map[string]bool{"right": false, "wrong": true} {
+		r, err := files.Get(soon(t), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		if b, err := io.ReadAll(r); fault.Is(err, fault.Corruption) != damaged || (string(b) == name) == damaged {
+			t.Errorf("file %s: read %q, %v", name, b, err)
+		}
 	}
 }
