@@ -19,6 +19,9 @@ var operations = []choice[*sequence]{
 	{"attach file", 1.5, (*sequence).attachFile},
 	{"delete file", 2, (*sequence).deleteFile},
 	{"flush", 4, (*sequence).flush},
+	{"insert for all owners", 3, (*sequence).insertForOwners},
+	{"expire rows", 1.5, (*sequence).expireRows},
+	{"scrub", 1, (*sequence).scrub},
 
 	{"create table", 2, (*sequence).createTable},
 	{"add column", 2, (*sequence).addColumn},
