@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -28,6 +29,8 @@ type NewFile struct {
 	Plan func(again bool) (row Query, beside []command.Write, err error)
 	// Release frees the content unless it has become a file. It may be nil.
 	Release func(context.Context)
+	// Committed is called between the commit and its acknowledgement. It may be nil.
+	Committed func(context.Context) error
 }
 
 // Attached returns a file that came with a request of id's under a name of the server's, to be
@@ -189,6 +192,16 @@ func (r *run) sender() session.Identity {
 	id := r.id
 	id.As, id.Group = r.req.as, r.req.group
 	return id
+}
+
+// filesCommitted calls Committed for the files that the statement has stored.
+func (r *run) filesCommitted(ctx context.Context) (err error) {
+	for _, f := range r.files {
+		if f.Committed != nil {
+			err = cmp.Or(err, f.Committed(ctx))
+		}
+	}
+	return err
 }
 
 // releaseFiles frees the contents that a statement has not stored.

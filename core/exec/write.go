@@ -43,6 +43,9 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	if err == nil {
 		res, err = r.writeInTurn(ctx, request)
 	}
+	if err == nil && r.files != nil {
+		err = r.filesCommitted(ctx)
+	}
 	if err = restore(err); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (f *Files) Attach(
 func (f *Files) AttachKept(ctx context.Context, id session.Identity, t *ddl.Table,
 	name, kind string, from ident.UserID, k Kept,
 ) (*exec.NewFile, error) {
-	return f.attach(ctx, id, t, name, kind, k.Size, f.Read(ctx, k), from)
+	return f.attach(ctx, id, t, name, kind, k.Size, f.Read(ctx, k).Verified(), from)
 }
 
 func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, name, kind string,
@@ -63,13 +63,19 @@ func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, n
 	plan := func(again bool) (exec.Query, []command.Write, error) { return f.attached(&c, again) }
 	release := func(ctx context.Context) {
 		f.abandon(ctx, id.Owner(), c.Draft) // does nothing if the content became a file
-		err := respread(ctx, c.copies()...)
-		if err != nil && !fault.Is(err, fault.NotFound) && ctx.Err() == nil {
-			f.Logger.Warn("could not send a file to the new replicas of its shard; they will "+
-				"fetch it at their next check", "error", err)
-		}
 	}
-	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan, Release: release}, nil
+	committed := func(ctx context.Context) error {
+		err := respread(ctx, c.copies()...)
+		if err == nil || fault.Is(err, fault.NotFound) { // swept as a duplicate
+			return nil
+		}
+		// The cause is not wrapped, because some causes make the server run the statement again.
+		return fault.New(fault.StorageUnavailable, "the statement was committed, but its file may not "+
+			"be on a majority of the replicas yet (%v); start the nodes that are down, and repeat the "+
+			"statement only with the same request_id", err)
+	}
+	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan, Release: release,
+		Committed: committed}, nil
 }
 
 // attached returns what makes a content a file: the statement for its row, and what goes beside. It

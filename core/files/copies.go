@@ -149,15 +149,20 @@ func (o *objects) copies() []cold.Copy {
 // fetchPart gets one part of a content from another node, or all parts if only the whole has a
 // checksum. It returns false if no node has it.
 func (f *Files) fetchPart(ctx context.Context, c *Content, n int) (bool, error) {
-	if own, err := f.Tier.Own(c.Storage); err != nil || !own {
-		return false, err
-	}
 	stored, err := c.stored()
 	if err != nil {
 		return false, err
 	}
 	if c.Parts[n].Sum != nil {
 		stored = shardfiles.Single(stored.Parts[n])
+	}
+	return f.fetch(ctx, c, stored)
+}
+
+// fetch replaces the missing or damaged ones among some objects of c with another node's.
+func (f *Files) fetch(ctx context.Context, c *Content, stored shardfiles.Content) (bool, error) {
+	if own, err := f.Tier.Own(c.Storage); err != nil || !own {
+		return false, err
 	}
 	if ok, err := f.Tier.FileStore().Restore(ctx, stored); !ok {
 		return false, err

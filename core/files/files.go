@@ -82,6 +82,7 @@ type Files struct {
 	usages  *remote.Func[ident.UserID, Usage]
 	joiner  joiner
 	removed *lru.Cache[[sha256.Size]byte, time.Time] // by the hash of objects.Base
+	damaged *lru.Cache[[sha256.Size]byte, struct{}]  // likewise; see verifiedReader
 
 	thumbnails thumbnails
 }
@@ -99,6 +100,7 @@ func New(p Parts, l Limits) *Files {
 	}
 	f := &Files{Parts: p, limits: l, clouds: make(chan struct{}, inClouds)}
 	f.removed, _ = lru.New[[sha256.Size]byte, time.Time](removalsRemembered) // fails only for size 0
+	f.damaged, _ = lru.New[[sha256.Size]byte, struct{}](damageRemembered)
 	if f.Quota == nil {
 		f.Quota = quota.New(quota.Options{Limits: quota.Amount{FileBytes: l.Quota}, Now: p.Now,
 			Count: func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {

@@ -21,7 +21,7 @@ func ThumbnailWidth(text string) (int, error) { return thumbnail.ParseWidth(text
 // file's owner is charged for the thumbnail's memory until the caller calls release.
 func (r *Reader) Thumbnail(width int) (t Thumbnail, release func(), err error) {
 	source := thumbnail.Source{Owner: r.owner, Sum: r.c.Sum}
-	image, release, err := r.f.thumbnails.Get(r.ctx, source, r, r.c.Size, width)
+	image, release, err := r.f.thumbnails.Get(r.ctx, source, r.Verified(), r.c.Size, width)
 	return Thumbnail(image), release, err
 }
 

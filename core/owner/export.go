@@ -121,7 +121,16 @@ func (o *Owners) export(
 
 // Attach keeps an archive that somebody sends, from which it can be imported.
 func (o *Owners) Attach(ctx context.Context, id session.Identity, r io.Reader) (Export, error) {
-	return o.AttachFile(ctx, id, "", "", r)
+	resend := o.Files.WatchReplicas(id.Owner())
+	e, err := o.AttachFile(ctx, id, "", "", r)
+	if err != nil {
+		return e, err
+	}
+	if err := resend(ctx, *e.Archive); err != nil {
+		_ = o.Detach(ctx, id, []string{e.ID}) // otherwise it expires by itself
+		return e, err
+	}
+	return e, nil
 }
 
 // maxLabel bounds the name and the type of an attached file, which no quota counts.
@@ -285,9 +294,10 @@ func (o *Owners) archive(ctx context.Context, export string) (archive files.Kept
 		return archive, err
 	case seq == 0:
 		return archive, job.Skip("the export was deleted")
-	case e.Archive != nil:
-		return *e.Archive, nil
+	case e.Archive != nil: // an earlier attempt may have ended before it resent the archive
+		return *e.Archive, o.Files.Resend(ctx, e.Owner, *e.Archive)
 	}
+	resend := o.Files.WatchReplicas(e.Owner)
 	err = o.writes.Each(ctx, []ident.ShardID{o.shard(e.Owner)}, e,
 		func(_ ident.ShardID, k files.Kept) error {
 			archive = k
@@ -299,8 +309,9 @@ func (o *Owners) archive(ctx context.Context, export string) (archive files.Kept
 	if err := o.change(ctx, e.ID, func(e *Export) { e.Archive = &archive }); err != nil {
 		return archive, err
 	}
+	unsent := resend(ctx, archive)
 	if seq, err = o.Get(catalog.KeptExports, export, new(Export)); err != nil || seq != 0 {
-		return archive, err
+		return archive, cmp.Or(err, unsent)
 	}
 	// The export was removed while its archive was written, for example with its group.
 	return archive, cmp.Or(o.Files.Drop(ctx, e.Owner, archive.ID()),

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/cold"
@@ -218,7 +219,10 @@ func (e *tableExport) contents(ctx context.Context) error {
 		m := manifestOf(e.to.Manifest)
 		m.Files = append(m.Files, f)
 		return e.to.Entry(f.Entry, false, func(w io.Writer) error {
-			_, err := io.Copy(w, r)
+			_, err := io.Copy(w, r.Verified())
+			if fault.Is(err, fault.Corruption) {
+				return fault.Wrap(fault.Corruption, err, "export file %s of namespace %s", f.ID, f.Namespace)
+			}
 			return err
 		})
 	})

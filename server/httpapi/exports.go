@@ -119,9 +119,7 @@ func (a *API) fetchExport(x *exchange) error {
 		map[string]string{"filename": exportName(&e)}))
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("ETag", `"`+e.Archive.Sum+`"`)
-	http.ServeContent(&paced{ResponseWriter: x.w, timeout: a.opts.StreamWriteTimeout}, x.r, "",
-		e.Created, r)
-	return nil
+	return a.download(x, e.Created, r)
 }
 
 // deleteExport removes an export or an uploaded archive.

@@ -80,9 +80,7 @@ func (a *API) file(x *exchange) error {
 			return nil
 		}
 	}
-	to := &paced{ResponseWriter: x.w, timeout: a.opts.StreamWriteTimeout}
-	http.ServeContent(to, x.r, "", file.Updated, content)
-	return nil
+	return a.download(x, file.Updated, content)
 }
 
 // describe sets the headers of a file. Whatever it is, a browser that opens it runs nothing of it

@@ -40,9 +40,7 @@ func (a *API) link(x *exchange) error {
 		return a.thumbnail(x, file, content)
 	}
 	describe(x.w.Header(), &file)
-	to := &paced{ResponseWriter: x.w, timeout: a.opts.StreamWriteTimeout}
-	http.ServeContent(to, x.r, "", file.Updated, content)
-	return nil
+	return a.download(x, file.Updated, content)
 }
 
 // openFile opens the file that a request names by its path, or else by its id.

@@ -1,0 +1,53 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func testClusterRelease04WaitsForUpgrade(t *testing.T) {
+	ns, reads := newNodes(t, 1), command.Release03
+	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads, o.Jobs.Backoff = reads, time.Millisecond }
+	ns.start(1, ns.list, false)
+	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
+	ns.stop(1)
+	reads = command.MaxVersion()
+	ns.start(1, ns.list, false)
+	ns.must(1, root, `CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, at DATETIME);
+		CREATE TABLE app.votes (who TEXT PRIMARY KEY, n INT) WITH (AUTHOR = 'who')`)
+	ns.must(1, root, "CREATE GROUP 'g'")
+	ns.must(1, root, "ALTER GROUP 'g' ADD MEMBER 'alice'")
+	ns.must(1, alice, "EXECUTE IN GROUP 'g' (INSERT INTO app.votes (n) VALUES (1))")
+	statements := []string{
+		"CREATE TABLE app.r (id INT PRIMARY KEY, at DATETIME) WITH (RETAIN = '1d', RETAIN_BY = 'at')",
+		"ALTER TABLE app.t SET (RETAIN = '1d', RETAIN_BY = 'at')",
+		"INSERT INTO app.*.t (_owner, id) VALUES ('g', 1)",
+	}
+	for _, sql := range statements {
+		if _, err := ns.ask(1, root, sql); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
+			t.Errorf("%s, before the upgrade: %v", sql, err)
+		}
+	}
+	const erasures = "SELECT 1 FROM system.jobs WHERE kind = 'erase' AND "
+	ns.must(1, root, "ERASE USER 'alice'")
+	ns.until(1, root, erasures+"error LIKE '%primary key%CLUSTER UPGRADE%' LIMIT 1", "[1 ]")
+	ns.until(1, root, "SELECT who FROM app.*.votes", "[alice ]")
+
+	ns.must(1, root, "CLUSTER UPGRADE")
+	for _, sql := range statements {
+		ns.must(1, root, sql)
+	}
+	testkit.Eventually(t, testkit.Patience, "the erasure completes", func() bool {
+		noError(t, ns.open[1].Owners().GoOnErasing(t.Context()))
+		return ns.must(1, root, erasures+"status = 'completed'") == "[1 ]"
+	})
+	ns.until(1, root, "SELECT LEFT(who, 7) FROM app.*.votes", "[erased- ]")
+	ns.until(1, root, "SELECT _owner, id FROM app.*.t", "[g 1 ]")
+}
