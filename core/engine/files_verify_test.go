@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,7 +90,8 @@ func TestS3_verifiedDownload_packages(t *testing.T) {
 		if got, err := readVerified(t, openFile(), 0); err != nil || got != body(size, size) {
 			t.Errorf("read %d of %d intact bytes: %v", len(got), size, err)
 		}
-		flipBit(t, storedObjects(t, dir, openFile().Kept().Base)...)
+		flipBit(t, slices.DeleteFunc(storedObjects(t, dir, openFile().Kept().Base),
+			func(path string) bool { return strings.HasPrefix(path, dir+"/meta/") })...)
 		if got, err := readVerified(t, openFile(), 0); !fault.Is(err, fault.Corruption) || len(got) != beforeError {
 			t.Errorf("read %d of %d damaged bytes: %v", len(got), size, err)
 		}
