@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -108,9 +109,16 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	case dialect.Delete:
 		kind = bulk.Delete
 	}
+	zone := ""
+	if r.req.MySQL != nil && r.req.MySQL.TimeZone != "" {
+		zone = r.req.MySQL.TimeZone
+		if err := r.x.owners.UpgradedTo04.Require("a write to ns.*.t with a time_zone"); err != nil {
+			return nil, err
+		}
+	}
 	rec, err := r.x.owners.Jobs.Start(ctx, kind, r.jobTable, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
-		JSONParams: r.req.JSONParams, Source: r.jobSource}, identified)
+		JSONParams: r.req.JSONParams, Source: r.jobSource, TimeZone: zone}, identified)
 	if err == nil && kind == bulk.Insert && r.jobSource.Table == 0 {
 		// It has one step for each shard. Scripts expect their next statement to see the rows.
 		fair.Pause(ctx)
@@ -139,5 +147,8 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.Step) error {
 	req := Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,
 		JSONParams: st.JSONParams, Depth: st.Depth, step: step}
+	if st.TimeZone != "" {
+		req.MySQL = &result.MySQLSession{TimeZone: st.TimeZone, Zone: sysvar.Zone(st.TimeZone)}
+	}
 	return x.Run(ctx, st.By, req, func(*Result) error { return nil })
 }

@@ -254,6 +254,9 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			if err := c.MayRun(&s.Row); err != nil {
 				return "", err
 			}
+			if err := r.awaitOwnerJobs(ctx); err != nil {
+				return "", err
+			}
 			message, err := s.Change(ctx, c)
 			r.told, r.warnings = c.Once, c.Warnings
 			return message, err

@@ -80,6 +80,7 @@ type Statement struct {
 	Params     []value.Value
 	JSONParams bool
 	Depth      int
+	TimeZone   string // of a MySQL session; "" for UTC
 	Source     Source // of an INSERT, for Start
 }
 
@@ -126,6 +127,7 @@ const (
 	paramJSON        = "json_params"
 	paramSource      = "source"
 	paramByOwner     = "by_owner"
+	paramTimeZone    = "time_zone"
 	paramRole        = "role"
 	paramAccountRole = "account_role" // when the job was started; a token may claim another
 	paramRequest     = "request"      // a hash of the request id, a colon, and that of the request
@@ -158,6 +160,9 @@ func (j *Jobs) Start(
 		params[paramSource] = strconv.FormatUint(uint64(st.Source.Table), 10)
 		params[paramByOwner] = strconv.FormatBool(st.Source.ByOwner)
 	}
+	if st.TimeZone != "" {
+		params[paramTimeZone] = st.TimeZone
+	}
 	size := len(st.SQL)
 	for i, p := range st.Params {
 		encoded := encodeParam(p)
@@ -175,8 +180,12 @@ func (j *Jobs) Start(
 			return first, err
 		}
 	}
-	return j.opts.Manager().Start(ctx, job.Request{Kind: kind, Namespace: t.Namespace, Table: t.Name,
-		TableID: t.ID, Params: params, Owner: st.By.Caller})
+	r := job.Request{Kind: kind, Namespace: t.Namespace, Table: t.Name,
+		TableID: t.ID, Params: params, Owner: st.By.Caller}
+	if err := j.awaitEarlier(ctx, &r); err != nil {
+		return job.Record{}, err
+	}
+	return j.opts.Manager().Start(ctx, r)
 }
 
 // Await waits until a job has completed, and otherwise returns its error.
@@ -250,7 +259,7 @@ func decodeParam(s string) (value.Value, error) {
 func (j *Jobs) statementOf(r *job.Request) (*Statement, error) {
 	st := &Statement{By: session.Identity{Caller: r.Owner, Role: ident.Role(r.Params[paramRole])},
 		SQL: r.Params[paramSQL], Namespace: ident.NamespaceID(r.Params[paramNamespace]),
-		JSONParams: r.Params[paramJSON] == "true", Depth: r.Depth}
+		JSONParams: r.Params[paramJSON] == "true", Depth: r.Depth, TimeZone: r.Params[paramTimeZone]}
 	account, err := j.opts.Account(r.Owner)
 	switch {
 	case err != nil:

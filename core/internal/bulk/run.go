@@ -327,7 +327,7 @@ func (r *shardRun) runningJobs(ctx context.Context) (map[string]bool, error) {
 	}
 	keys := make(map[string]bool)
 	return keys, job.Kept{Tables: r.opts.Tables}.Each(func(rec job.Record) error {
-		if (rec.Kind == Insert || rec.Kind == Update || rec.Kind == Delete) && !rec.State.Ended() {
+		if isUnfinished(&rec) {
 			keys[rec.Params[paramKey]] = true
 		}
 		return nil
