@@ -32,11 +32,29 @@ func (m *Migrator) newGuard(ctx context.Context, files []*File, pending []Entry,
 		return nil, err
 	}
 	a := &reachAnalysis{dryRun: dryRun, views: views, procedures: make(map[tableName]tokens),
+		flows:  make(map[tableName]tokens),
 		tables: make(map[tableName]*trackedTable), hazards: make(map[*step][]hazard)}
 	a.findProcedure = func(name tableName) tokens {
 		definition, failed := m.procedure(ctx, name)
 		err = cmp.Or(err, failed)
 		return definition
+	}
+	find := func(sql string, params ...any) tokens {
+		res, failed := m.Client.Query(ctx, sql, params...)
+		if failed == nil && len(res.Rows) > 0 {
+			return tokenize(res.Rows[0].Text(0))
+		}
+		if !isUnknownToServer(failed) {
+			err = cmp.Or(err, failed)
+		}
+		return nil
+	}
+	a.findFlow = func(name tableName) tokens {
+		return find("SELECT definition FROM system.flows WHERE name = $1", name.String())
+	}
+	a.findType = func(t tableName, column string) tokens {
+		return find("SELECT column_type FROM information_schema.columns WHERE table_schema = $1 "+
+			"AND table_name = $2 AND LOWER(column_name) = $3", t.namespace, t.name, column)
 	}
 	for _, f := range files {
 		done := len(f.steps)
@@ -54,7 +72,7 @@ func (g *guard) check(ctx context.Context, s *step) error {
 	var warned []string
 	for _, h := range g.hazards[s] {
 		w := h.write
-		if h.loss == nil && w.loss == nil && w.repeated != nil {
+		if h.loss == nil && w.loss == nil && (w.repeated != nil || w.flow != "") {
 			continue
 		}
 		if key := (seededTable{w.file, w.table}); w.reads == nil {
@@ -84,6 +102,10 @@ func (g *guard) check(ctx context.Context, s *step) error {
 }
 
 func (g *guard) problem(w *partialWrite) string {
+	if w.flow != "" {
+		return fmt.Sprintf("runs in flow %s, which kalam migrate does not wait for, and which may not "+
+			"reach every owner's rows in %s", w.flow, w.table)
+	}
 	if w.gathers {
 		return fmt.Sprintf("writes what it reads from %s only to the rows of %s",
 			w.table.forAllOwners(), g.user)
@@ -119,6 +141,12 @@ func (g *guard) stop(s *step, h hazard) error {
 		file, advice = l.file, fmt.Sprintf("That write is already applied, so leave it as it is, and "+
 			"repeat it before line %d of %s, with the current names and the condition "+
 			"_owner <> CURRENT_USER()", l.line, l.file)
+	}
+	if w.flow != "" && h.loss == nil {
+		advice = "Replace RUN FLOW by the write itself"
+	} else if w.flow != "" {
+		advice = fmt.Sprintf("Check the flow's results, and repeat the write for the remaining rows "+
+			"before line %d of %s", l.line, l.file)
 	}
 	if s.isTransaction() {
 		advice += ", outside BEGIN ... COMMIT"

@@ -13,10 +13,11 @@ import (
 func withOwners(t *testing.T, s *testkit.Server, name, owner string) *project {
 	p := newProject(t, s, name)
 	testkit.Must(t, s.Root(), fmt.Sprintf(`CREATE NAMESPACE %s; USE %[1]s;
-		CREATE TABLE people (id INT PRIMARY KEY, name TEXT, title TEXT, spare TEXT);
+		CREATE TABLE people (id INT PRIMARY KEY, name TEXT, title TEXT, spare TEXT, price DECIMAL(8, 2), seen DATETIME);
 		CREATE TABLE copy (id INT PRIMARY KEY, name TEXT);
 		CREATE VIEW names AS SELECT id, name AS label FROM people;
 		CREATE PROCEDURE move() DO (SELECT 1; STEP s UPDATE people SET title = name);
+		CREATE FLOW mover ON RUN DO (STEP call WHEN RUN.id <> '' CALL move());
 		INSERT INTO people (id, name) VALUES (1, 'Root');
 		INSERT INTO %[1]s."%s".people (id, name) VALUES (2, 'Other')`, name, owner))
 	return p
@@ -58,7 +59,24 @@ func testStopsBeforeLoss(t *testing.T, s *testkit.Server) {
 		{"WITH p AS (SELECT id, name FROM people) UPDATE copy c JOIN p USING (id) SET c.name = p.name;" + dropName, true},
 		{"CALL move();" + dropName, true},
 		{"CREATE PROCEDURE m() DO (UPDATE people SET title = name); CALL m();" + dropName, true},
+		{"CREATE TABLE twin LIKE people; INSERT INTO twin TABLE people; DROP TABLE people;", true},
+		{moveOwn + "UPDATE {ns}.*.people SET title = '' WHERE name IS NULL;" + dropName, true},
+		{moveOwn + "UPDATE {ns}.*.people SET title = name WHERE _owner IN ('bob');" + dropName, true},
+		{moveOwn + "ALTER TABLE people MODIFY name TEXT AS (title);", true},
+		{"UPDATE people SET price = price * 100; ALTER TABLE people RENAME price TO cents; ALTER TABLE people MODIFY cents INT;", true},
+		{"UPDATE people SET spare = TIME(seen); ALTER TABLE people CHANGE seen day DATE;", true},
+		{copyOwn + "ALTER TABLE people SET (RETAIN_BY = 'seen', RETAIN = '1d');", true},
+		{"INSERT INTO {ns}.*.copy SELECT _owner, id, name FROM {ns}.*.people; UPDATE copy SET id = LENGTH(name); DROP TABLE copy;", true},
+		{"RUN FLOW mover;" + dropName, true},
+		{"CREATE FLOW f ON RUN DO (RUN FLOW mover; RUN FLOW f); RUN FLOW f;" + dropName, true},
+		{"CREATE FLOW f ON RUN DO (" + moveAll + "); RUN FLOW f;" + dropName, true},
+		{"CREATE FLOW f ON SCHEDULE '@yearly' FOR EACH OWNER DO (FOR EACH p IN (SELECT id, name FROM people) " +
+			"DO (INSERT INTO copy VALUES (EACH.p.id, EACH.p.name))); RUN FLOW f; DROP TABLE people;", true},
 
+		{"RUN FLOW mover; ALTER TABLE people DROP spare;", false},
+		{"RUN FLOW mover;" + moveAll + dropName, false},
+		{"UPDATE people SET price = price + id; ALTER TABLE people MODIFY price DECIMAL(12, 2), MODIFY id BIGINT;", false},
+		{copyOwn + "ALTER TABLE people SET (RETAIN = 'none');", false},
 		{dropName, false},
 		{moveAll + dropName, false},
 		{moveOwn + moveAll + dropName, false},

@@ -30,7 +30,11 @@ type trackedTable struct {
 	name tableName
 	// stored is where its rows are before the pending statements run. It is zero if it has none.
 	stored tableName
-	writes []*partialWrite
+	// filledFrom has the stored tables from which pending statements copy all owners' rows to it.
+	filledFrom []tableName
+	// storedColumns has the present names of the columns that pending statements rename.
+	storedColumns map[string]string
+	writes        []*partialWrite
 }
 
 // location is the place of a statement.
@@ -46,8 +50,12 @@ type partialWrite struct {
 	verb          string
 	targets       []*trackedTable
 	// gathers is set if all owners' rows are read, but written to the caller's rows of targets[0].
-	gathers  bool
+	gathers bool
+	// flow is set if the write is a step of that flow. A run may be late or fail, so it never counts
+	// as having reached all owners.
+	flow     string
 	assigned columnSet
+	copied   columnSet // the part of reads that is in the SET clause of an UPDATE
 	reads    columnSet // nil for the target of an INSERT
 	// repeated has the columns that later writes for all owners have read for the same purpose. It
 	// is nil until there is such a write.
@@ -88,15 +96,19 @@ type hazard struct {
 type reachAnalysis struct {
 	dryRun bool
 	// findProcedure returns the definition of a procedure that no file has created, or nil.
-	findProcedure     func(tableName) tokens
-	views, procedures map[tableName]tokens
-	tables            map[tableName]*trackedTable
-	hazards           map[*step][]hazard
+	findProcedure func(tableName) tokens
+	// findFlow does the same for a flow, and findType returns the present type of a column.
+	findFlow                 func(tableName) tokens
+	findType                 func(table tableName, column string) tokens
+	views, procedures, flows map[tableName]tokens
+	tables                   map[tableName]*trackedTable
+	hazards                  map[*step][]hazard
 
 	// The current statement.
 	location
 	step    *step
 	pending bool
+	running []tableName // the flows whose steps are being analyzed, outermost first
 }
 
 // addFile analyzes a file whose first steps are done.
@@ -141,6 +153,11 @@ func (a *reachAnalysis) report(t *trackedTable, w *partialWrite, l *loss) {
 	h := hazard{t.name, userTable.name, w, l}
 	if a.dryRun {
 		h.table, h.userTable = t.stored, userTable.stored
+		for _, source := range t.filledFrom {
+			if !w.gathers {
+				a.hazards[a.step] = append(a.hazards[a.step], hazard{source, source, w, l})
+			}
+		}
 	}
 	a.hazards[a.step] = append(a.hazards[a.step], h)
 }
@@ -156,6 +173,7 @@ type tableUse struct {
 func (a *reachAnalysis) uses(t tokens, namespace string, reads columnSet, open ...tableName) (
 	list []tableUse,
 ) {
+	t = expandTableQueries(t)
 	for i := range t {
 		if t.isName(i) && t[i].Value != "*" || t.is(i, "*") && t.is(i-1, "select", "distinct", ",", ".") {
 			reads[t[i].Value] = true
@@ -170,6 +188,27 @@ func (a *reachAnalysis) uses(t tokens, namespace string, reads columnSet, open .
 		}
 	}
 	return list
+}
+
+// expandTableQueries replaces TABLE t by SELECT * FROM t.
+func expandTableQueries(t tokens) tokens {
+	for i := len(t) - 2; i >= 0; i-- {
+		if t.is(i, "table") && !t.is(i-1, ".") && t.isName(i+1) {
+			t = slices.Concat(t[:i], tokenize("SELECT * FROM"), t[i+1:])
+		}
+	}
+	return t
+}
+
+// listsOwners reports whether a statement has a condition such as _owner = 'ana'.
+func listsOwners(t tokens) bool {
+	for i := range t {
+		if t[i].Kind == steps.String && (t.is(i-2, "_owner") && t.is(i-1, "=") ||
+			t.is(i-3, "_owner") && t.is(i-2, "in")) {
+			return true
+		}
+	}
+	return false
 }
 
 // cutAssigned returns the columns that an UPDATE sets, and the statement with these names blanked.
@@ -194,8 +233,14 @@ func (a *reachAnalysis) write(t tokens, namespace string) {
 	target := a.table(nameOf(path, namespace))
 	w := partialWrite{location: a.location, verb: verb, reads: columnSet{}, target: target.name,
 		targets: []*trackedTable{target}}
+	if len(a.running) > 0 {
+		w.flow = a.running[0].String()
+	}
 	if verb == "update" {
 		w.assigned, t = cutAssigned(t)
+		values := t.after("set")
+		w.copied = columnSet{}
+		a.uses(values[:values.index("where")], namespace, w.copied)
 		for _, joined := range a.uses(t[:t.index("set")], namespace, columnSet{}) {
 			if joined.trackedTable != target {
 				w.targets = append(w.targets, joined.trackedTable)
@@ -206,18 +251,22 @@ func (a *reachAnalysis) write(t tokens, namespace string) {
 	if verb == "insert" { // it does not read its target, unless that is named again or updated
 		i := slices.Index(uses, tableUse{target, len(path) < 3, isAllOwners(path)})
 		if i >= 0 && t.index("update") == len(t) {
-			if uses = slices.Delete(uses, i, i+1); len(path) < 3 {
+			if uses = slices.Delete(uses, i, i+1); len(path) < 3 && w.flow == "" {
 				a.report(target, &partialWrite{location: a.location, table: target.name, verb: verb}, nil)
 			}
 		}
 	}
 	for _, use := range uses {
-		if use.allOwners {
+		if use.allOwners && w.flow == "" && !listsOwners(t.after("where")) {
 			use.noteRepeat(&w)
 		}
-		if use.plain || use.allOwners && len(path) < 3 {
+		if use.allOwners && isAllOwners(path) && verb == "insert" && a.pending {
+			target.noteFill(use.trackedTable)
+		}
+		if use.plain || use.allOwners && len(path) < 3 || w.flow != "" {
 			own := w
-			own.table, own.gathers = use.name, use.allOwners
+			own.table, own.gathers = use.name, use.allOwners && w.flow == ""
+			own.copied = maps.Clone(w.copied)
 			own.reads, own.assigned = maps.Clone(w.reads), maps.Clone(w.assigned)
 			use.writes = append(use.writes, &own)
 			a.report(use.trackedTable, &own, nil)
@@ -234,6 +283,15 @@ func (a *reachAnalysis) write(t tokens, namespace string) {
 	}
 }
 
+// noteFill notes that t gets rows for the owners who have some in source.
+func (t *trackedTable) noteFill(source *trackedTable) {
+	for _, name := range append([]tableName{source.stored}, source.filledFrom...) {
+		if !slices.Contains(t.filledFrom, name) {
+			t.filledFrom = append(t.filledFrom, name)
+		}
+	}
+}
+
 // noteRepeat marks the writes that a write which reads all owners' rows of t makes up for.
 func (t *trackedTable) noteRepeat(repeat *partialWrite) {
 	for _, w := range t.writes {
@@ -247,7 +305,11 @@ func (t *trackedTable) noteRepeat(repeat *partialWrite) {
 		if w.repeated == nil {
 			w.repeated = columnSet{}
 		}
-		maps.Copy(w.repeated, repeat.reads)
+		for column := range repeat.reads {
+			if !w.copied[column] || repeat.copied.has(column) { // a condition on it moves no values
+				w.repeated[column] = true
+			}
+		}
 	}
 }
 
@@ -261,6 +323,9 @@ func (a *reachAnalysis) destroy(t *trackedTable, column string, copiesOnly bool)
 	for _, w := range t.writes {
 		if !w.needs(t, column) || copiesOnly && w.targets[0] == t {
 			continue
+		}
+		if w.flow != "" && w.location == a.location && w.targets[0] == t && w.assigned[column] {
+			continue // the step itself sets the column
 		}
 		if a.report(t, w, l); w.loss == nil {
 			w.loss = l

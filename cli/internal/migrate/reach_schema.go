@@ -1,12 +1,16 @@
 package migrate
 
-import "maps"
+import (
+	"cmp"
+	"maps"
+)
 
 // statement analyzes one statement. This file follows its changes of the schema.
 func (a *reachAnalysis) statement(t tokens, namespace string) {
 	if t.is(0, "execute") { // it names its owner on purpose, but a change of the schema ignores that
 		t = t.inParentheses()
-		if verb, target := t.write(); verb != "" && !isAllOwners(target) || t.is(0, "call") {
+		verb, target := t.write()
+		if len(a.running) == 0 && (verb != "" && !isAllOwners(target) || t.is(0, "call")) {
 			return
 		}
 	}
@@ -28,7 +32,7 @@ func (a *reachAnalysis) statement(t tokens, namespace string) {
 		table := a.table(nameOf(t.path(), namespace))
 		a.destroy(table, "", false)
 		if table.writes = nil; a.pending {
-			table.stored = tableName{}
+			table.stored, table.filledFrom = tableName{}, nil
 		}
 	case t.accept("rename"):
 		t.accept("table", "tables")
@@ -39,6 +43,9 @@ func (a *reachAnalysis) statement(t tokens, namespace string) {
 		}
 	case t.accept("call"):
 		a.call(nameOf(t.path(), namespace))
+	case t.is(0, "run") && t.is(1, "flow"):
+		t = t[2:]
+		a.runFlow(nameOf(t.path(), namespace))
 	default:
 		a.write(t, namespace)
 	}
@@ -55,22 +62,8 @@ func (a *reachAnalysis) create(t tokens, namespace string) {
 		a.views[name] = t.after("as")
 	case "procedure":
 		a.procedures[name] = t
-	}
-}
-
-// call analyzes the steps of a procedure as if they stood in place of the CALL.
-func (a *reachAnalysis) call(name tableName) {
-	if _, known := a.procedures[name]; !known {
-		a.procedures[name] = a.findProcedure(name)
-	}
-	body := a.procedures[name].after("do")
-	if body.is(0, "(") {
-		body = body.inParentheses()
-	}
-	for _, step := range body.split(";") {
-		// This skips the step's name.
-		start := min(step.index(writeVerbs...), step.index("with", "select", "raise", "execute"))
-		a.write(step[start:], name.namespace)
+	case "flow":
+		a.flows[name] = t
 	}
 }
 
@@ -86,6 +79,9 @@ func (a *reachAnalysis) alter(table *trackedTable, actions []tokens) {
 			a.rename(table, t.path())
 			continue
 		}
+		if verb == "set" && setsRetention(t) {
+			a.destroy(table, "", true)
+		}
 		t.skip("column", "if", "exists")
 		switch column := t.word(); verb {
 		case "drop":
@@ -98,14 +94,38 @@ func (a *reachAnalysis) alter(table *trackedTable, actions []tokens) {
 		case "rename", "change":
 			t.accept("to")
 			renamed[column] = t.word()
+			a.redefine(table, column, t)
+		case "modify":
+			a.redefine(table, column, t)
 		}
+	}
+	if a.pending {
+		stored := make(map[string]string)
+		maps.Copy(stored, table.storedColumns)
+		for from, to := range renamed {
+			stored[to] = cmp.Or(table.storedColumns[from], from)
+		}
+		table.storedColumns = stored
 	}
 	for _, w := range table.writes {
 		w.reads.rename(renamed)
+		w.copied.rename(renamed)
 		if w.repeated.rename(renamed); w.targets[0] == table {
 			w.assigned.rename(renamed)
 		}
 	}
+}
+
+// setsRetention reports whether a list of table options turns RETAIN on.
+func setsRetention(options tokens) bool {
+	for i := range options {
+		if options.is(i, "retain") {
+			value := options[i+1:]
+			value.accept("=")
+			return !value.is(0, "none", "'none'", "''")
+		}
+	}
+	return false
 }
 
 // rename replaces names all at once, since columns may exchange theirs.

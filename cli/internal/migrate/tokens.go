@@ -29,9 +29,7 @@ func tokenize(sql string) (list tokens) {
 			continue
 		}
 		t := steps.Token{Kind: cmp.Or(tokenKinds[sql[m[0]]], steps.Operator)}
-		if t.Kind != steps.String {
-			t.Value = strings.ToLower(strings.Trim(sql[m[0]:m[1]], "\"`"))
-		}
+		t.Value = strings.ToLower(strings.Trim(sql[m[0]:m[1]], "\"`")) // a string keeps its quotes
 		if m[4] >= 0 {
 			t.Kind = steps.Identifier
 		}
