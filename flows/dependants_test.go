@@ -90,3 +90,26 @@ func TestSchemaChange_names_its_dependants(t *testing.T) {
 		s.run(root, in("DROP NAMESPACE @b CASCADE"))
 	}
 }
+
+func TestDrop_names_the_calling_flows(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE NAMESPACE b; CREATE TABLE a.t (id INT PRIMARY KEY, who TEXT);
+		CREATE PROCEDURE a.p(n INT) DO (SELECT n); CREATE PROCEDURE b.p() DO (SELECT 1);
+		CREATE FLOW a.child ON RUN DO (SELECT 1);
+		CREATE FLOW a.f ON INSERT OF a.t DO (CALL P(NEW.id); RUN FLOW child; EXECUTE AS USER NEW.who (CALL a.p(1)))`)
+	for _, tt := range []struct{ change, steps string }{
+		{"DROP PROCEDURE b.p", ""},
+		{"CREATE OR REPLACE PROCEDURE a.p(m INT) DO (SELECT m)", ""},
+		{"CREATE OR REPLACE PROCEDURE a.p() DO (SELECT 1)", "1 3"},
+		{"DROP PROCEDURE a.p", "1 3"},
+		{"DROP FLOW a.child", "2"},
+	} {
+		got := s.run(root, tt.change).Warnings
+		if !slices.EqualFunc(got, strings.Fields(tt.steps), func(warning, step string) bool {
+			return strings.HasPrefix(warning, "flow a.f (step "+step+") is now invalid")
+		}) {
+			t.Errorf("%s warns %q, want the steps %s", tt.change, got, tt.steps)
+		}
+	}
+}

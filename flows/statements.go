@@ -169,6 +169,7 @@ func (s *Service) drop(ctx context.Context, c *statement.Call, n *ast.DropFlow) 
 			return err
 		}
 		a = said("flow %s dropped", f.FullName())
+		defer s.warnOfRunners(c, f.FullName())
 		return s.reload(f)
 	})
 	if fault.Is(err, fault.NotFound) && n.IfExists {

@@ -58,9 +58,6 @@ func (s *Schema) namingDependants(change changeFunc) changeFunc {
 	}
 }
 
-// maxDependantWarnings bounds the warnings of one statement.
-const maxDependantWarnings = 100
-
 func (s *Schema) warnOfDependants(
 	ctx context.Context, c *statement.Call, before, after *catalog.Snapshot,
 ) {
@@ -72,10 +69,10 @@ func (s *Schema) warnOfDependants(
 		return
 	}
 	effects := compareBindings(was, now)
-	for _, e := range effects[:min(len(effects), maxDependantWarnings)] {
+	for _, e := range effects[:min(len(effects), dependant.MaxWarnings)] {
 		warn(c, e.warning())
 	}
-	if more := len(effects) - maxDependantWarnings; more > 0 {
+	if more := len(effects) - dependant.MaxWarnings; more > 0 {
 		warn(c, fmt.Sprintf("%d more warnings of this kind are not shown", more))
 	}
 }

@@ -112,6 +112,7 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateProc
 		if err := p.check(ctx, c, n, &d.Definition); err != nil {
 			return "", err
 		}
+		p.warnOfCallers(c, d.FullName(), len(n.Params))
 		return fmt.Sprintf("procedure %s %s", d.FullName(), verb),
 			t.Put(ctx, catalog.KeptProcedures, d.FullName(), d.Definition, d.seq)
 	})
@@ -127,6 +128,7 @@ func (p *Parts) drop(ctx context.Context, c *statement.Call, n *ast.DropProcedur
 		if err := p.mayChange(c, d); err != nil {
 			return "", err
 		}
+		p.warnOfCallers(c, d.FullName(), -1)
 		return fmt.Sprintf("procedure %s dropped", d.FullName()),
 			t.Write(ctx, catalog.KeptProcedures.Delete(d.FullName(), d.seq))
 	})

@@ -1,0 +1,61 @@
+package flows
+
+import (
+	"cmp"
+
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// Callers returns the steps that call a procedure, in the flows that id may see. The engine calls
+// this when the procedure is dropped or replaced.
+func (s *Service) Callers(id session.Identity, procedure string) (calls []dependant.Call) {
+	for _, f := range s.list() {
+		if !sees(id, f) {
+			continue
+		}
+		for i := range f.Steps {
+			n := s.callOf(f, i)
+			if n != nil && string(cmp.Or(n.Namespace, f.Namespace))+"."+n.Name == procedure {
+				calls = append(calls, dependant.Call{Flow: f.FullName(), Step: f.Steps[i].Name,
+					Args: len(n.Args)})
+			}
+		}
+	}
+	return calls
+}
+
+// callOf returns the statement of a step if it is a valid CALL.
+func (s *Service) callOf(f *Flow, step int) *ast.Call {
+	sql := f.Steps[step].SQL
+	if !beginsWith(sql, "CALL") && !beginsWith(sql, "EXECUTE") {
+		return nil
+	}
+	b := flowBinder{service: s, flow: f, tables: s.Catalog.Snapshot()}
+	p, err := b.resolver(step).prepare(sql)
+	if err != nil {
+		return nil
+	}
+	parsed, _, err := parseWithStandIns(p)
+	if err != nil || len(parsed) != 1 {
+		return nil
+	}
+	n, _ := parsed[0].Node.(*ast.Call)
+	return n
+}
+
+// warnOfRunners names the steps that run a dropped flow, in the flows that the caller may see.
+func (s *Service) warnOfRunners(c *statement.Call, dropped string) {
+	var calls []dependant.Call
+	for _, f := range s.list() {
+		for i := range f.Steps {
+			n := f.Steps[i].Run
+			if n != nil && sees(c.ID, f) && string(cmp.Or(n.Namespace, f.Namespace))+"."+n.Flow == dropped {
+				calls = append(calls, dependant.Call{Flow: f.FullName(), Step: f.Steps[i].Name})
+			}
+		}
+	}
+	c.Warnings = new(dependant.BrokenCalls(calls, "flow "+dropped+" does not exist"))
+}
