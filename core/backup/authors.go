@@ -2,11 +2,13 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
@@ -61,7 +63,7 @@ func (f *filling) findAuthors() error {
 			return isAuthor(t.was.Columns[i].ID)
 		})
 		for _, x := range t.is.Indexes {
-			if inKey || slices.ContainsFunc(x.Columns, isAuthor) {
+			if inKey || slices.ContainsFunc(x.Columns, isAuthor) || f.generatesFromAuthor(t) {
 				delete(f.backedUp[t], x.ID)
 			}
 		}
@@ -122,6 +124,9 @@ func (f *filling) replaceAuthors(t *target, u ident.UserID, pk []byte, rec *row.
 			replaced[c] = aliases(c, v)
 			return replaced[c]
 		})
+		if err == nil && changed && f.generatesFromAuthor(t) {
+			err = f.regenerate(t, rec, replaced)
+		}
 		if err != nil {
 			return nil, false, err
 		}
@@ -141,6 +146,45 @@ func (f *filling) replaceAuthors(t *target, u ident.UserID, pk []byte, rec *row.
 	}
 	f.authors.rekeyed.Store(sumKey{t.was.ID, u}, true)
 	return newPK, true, nil
+}
+
+// generatesFromAuthor reports whether a table has a column that is generated from one that became
+// the AUTHOR after the backup.
+func (f *filling) generatesFromAuthor(t *target) bool {
+	return slices.ContainsFunc(t.was.Columns, func(c ddl.Column) bool {
+		return slices.Contains(f.authors.columns[t], c.ID) && t.was.GeneratedFrom(c.Name) != nil
+	})
+}
+
+// regenerate computes the generated columns of a record again from its values, which have aliases.
+func (f *filling) regenerate(t *target, rec *row.Record, byID map[ident.ColumnID]value.Value,
+) error {
+	refuse := func(cause string) error {
+		return fault.New(fault.Unsupported, "table %s has a column that is generated from the id of "+
+			"an erased user, and %s; restore a moment after the table got its AUTHOR option",
+			t.was.FullName(), cause)
+	}
+	vals := make([]value.Value, len(t.is.Columns))
+	for i := range vals {
+		vals[i] = byID[t.is.Columns[i].ID]
+	}
+	if f.ComputeGenerated == nil {
+		return refuse("this server cannot compute it")
+	}
+	if err := f.ComputeGenerated(f.ctx, t.is, vals); err != nil {
+		return cmp.Or(f.ctx.Err(), refuse("the alias does not fit ("+fault.From(err).Message+")"))
+	}
+	for i, v := range vals {
+		c := &t.is.Columns[i]
+		if t.is.IsKey(i) && !bytes.Equal(c.Type.AppendKey(nil, v), c.Type.AppendKey(nil, byID[c.ID])) {
+			return refuse("it is part of the primary key")
+		}
+		byID[c.ID] = v
+	}
+	_, err := redact.Record(t.was, rec, func(c ident.ColumnID, _ value.Value) value.Value {
+		return byID[c]
+	})
+	return err
 }
 
 // ignoresCase reports whether keys lack the exact spelling of a column, as they may have before it

@@ -182,6 +182,24 @@ func TestErase_columnBecameAuthorAfterBackup(t *testing.T) {
 	other.Sound("app.t")
 }
 
+func TestErase_columnGeneratedFromALaterAuthor(t *testing.T) {
+	t.Parallel()
+	b := open(t, t.TempDir(), engine.Options{Shards: 1})
+	b.openRoom()
+	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"');"+
+		"CREATE TABLE app.t (id INT PRIMARY KEY, who TEXT, tag TEXT AS (CONCAT(who, id)), UNIQUE INDEX tag (tag))")
+	for i, next := range []string{"FLUSH TABLE app.t", "BACKUP NAMESPACE app TO STORAGE safe",
+		"BACKUP NAMESPACE app TO STORAGE safe INCREMENTAL"} {
+		b.Run(inRoom(leaver), "INSERT INTO app.t (id, who) VALUES ($1, $2)", i, leaver)
+		b.Complete(next)
+	}
+	b.Run(root, "DROP INDEX tag ON app.t; ALTER TABLE app.t DROP tag; ALTER TABLE app.t SET (AUTHOR = 'who')")
+	b.Complete("ERASE USER '" + leaver + "'")
+	b.Complete("RESTORE NAMESPACE app AS copy FROM STORAGE safe")
+	b.Want(root, b.Rows(root, "SELECT id, who, CONCAT(who, id) FROM app.room.t"), "SELECT * FROM copy.room.t")
+	b.Sound("copy.t")
+}
+
 // The table late is not touched by the erasure, and the table early is altered after it.
 func TestErase_columnBecameAuthorAfterErasure(t *testing.T) {
 	t.Parallel()
