@@ -12,6 +12,9 @@ import (
 
 // WithBackupWarnings makes DROP STORAGE in t warn about the continuous backups that it interrupts.
 func WithBackupWarnings(t statement.Table, backups func() *backup.Backups) statement.Table {
+	if backups == nil { // an executor without backups
+		return t
+	}
 	entry := t[dialect.DropStorage]
 	drop := entry.Change
 	entry.Change = statement.Change(func(
