@@ -259,7 +259,7 @@ func (a *Agent) lead(ctx context.Context, s *Shard) error {
 // knows what it is to do with it.
 func holdsOther(shards []Shard, n ident.NodeID) bool {
 	return slices.ContainsFunc(shards, func(s Shard) bool {
-		return s.ID != ident.SystemShard && s.has(n)
+		return s.ID != ident.SystemShard && s.mayHave(n)
 	})
 }
 
@@ -291,12 +291,20 @@ func (a *Agent) catchUp(ctx context.Context, s *Shard, joined bool) error {
 func (a *Agent) retire(ctx context.Context, nodes []Node, shards []Shard) error {
 	for _, n := range nodes {
 		left := n.State == Leaving && !slices.ContainsFunc(shards, func(s Shard) bool {
-			return s.has(n.ID) || s.wants(n.ID) || s.awaitsSuccessor(n, nodes)
+			return s.mayHave(n.ID) || s.wants(n.ID) || s.awaitsSuccessor(n, nodes)
 		})
 		if !left {
 			continue
 		}
-		err := a.change(ctx, func(st *state) error {
+		// The document does not show a vote that the node got just before it was told to leave.
+		m, err := a.Groups.Members(ctx, ident.SystemShard)
+		if err != nil {
+			return err
+		}
+		if m.Voting[m.Replica(n.ID)] != "" {
+			continue
+		}
+		err = a.change(ctx, func(st *state) error {
 			d, err := st.node(n.ID)
 			if err == nil {
 				d.State, d.Since = Gone, a.Now().UTC()

@@ -11,9 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/memkv"
 )
 
-// TestBook_Join_beside has an agent write between the read and the write of an operator's change.
-// Both changes are kept.
-func TestBook_Join_beside(t *testing.T) {
+// foundedBook returns the book of a cluster of node 1, and a function that fails t on an error.
+func foundedBook(t *testing.T) (*Book, func(error)) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -33,7 +32,13 @@ func TestBook_Join_beside(t *testing.T) {
 	b := &Book{Tables: &system.Tables{DB: db, Log: log, Clock: ck}, Replicas: 3, Now: time.Now}
 	must(b.Make(t.Context()))
 	must(b.Found(t.Context(), []Node{{ID: 1, Raft: "a:1", API: "a:2"}}, 1))
+	return b, must
+}
 
+// TestBook_Join_beside has an agent write between the read and the write of an operator's change.
+// Both changes are kept.
+func TestBook_Join_beside(t *testing.T) {
+	b, must := foundedBook(t)
 	b.Now = func() time.Time { // Join asks for the time once it has read
 		b.Now = time.Now
 		must(b.edit(t.Context(), 1, func(s *Shard) { s.Has = append(s.Has, 1) }))

@@ -58,6 +58,9 @@ type Shard struct {
 func (s *Shard) wants(n ident.NodeID) bool { return slices.Contains(s.Wanted, n) }
 func (s *Shard) has(n ident.NodeID) bool   { return slices.Contains(s.Has, n) }
 
+// mayHave is like has, but also true in a new cluster until the shard's voters are recorded.
+func (s *Shard) mayHave(n ident.NodeID) bool { return len(s.Has) == 0 || s.has(n) }
+
 // left reports whether the replica that a node still has, 0 for none, is no member of the
 // group any more, as its leader has seen. The node may be wanted again since, and have
 // been given another one.
