@@ -102,7 +102,7 @@ func (t *Tier) Spread(ctx context.Context, s ident.ShardID, c Copy) error {
 	}
 	others := t.Peers.Others(s)
 	need := (len(others) + 1) / 2
-	sent, err := t.send(ctx, others, need, c)
+	sent, err := t.send(ctx, s, others, need, c)
 	if sent < need {
 		return fault.New(fault.StorageUnavailable, "the cold tier file %s was copied to %d other "+
 			"nodes, but needs %d (%v); it will be retried; start the nodes that are down",
@@ -146,7 +146,7 @@ func (t *Tier) WatchReplicas(s ident.ShardID) (respread func(context.Context, ..
 }
 
 // send sends a file of this node to others at once, and returns how many have it.
-func (t *Tier) send(ctx context.Context, to []ident.NodeID, enough int, c Copy) (
+func (t *Tier) send(ctx context.Context, s ident.ShardID, to []ident.NodeID, enough int, c Copy) (
 	sent int, err error,
 ) {
 	if len(to) == 0 {
@@ -167,7 +167,11 @@ func (t *Tier) send(ctx context.Context, to []ident.NodeID, enough int, c Copy) 
 	defer wg.Wait()
 	for _, node := range to {
 		wg.Go(func() {
-			answers <- t.Peers.Put(ctx, node, c, io.NewSectionReader(r.At(ctx), 0, c.Bytes))
+			err := t.Peers.Put(ctx, node, c, io.NewSectionReader(r.At(ctx), 0, c.Bytes))
+			if err != nil {
+				t.misses.Add(s, node)
+			}
+			answers <- err
 		})
 	}
 	for range to {
@@ -238,6 +242,7 @@ func (t *Tier) FileStore() *shardfiles.Store {
 			return t.turn(ctx, folder{o.Storage, o.Path})
 		},
 		Restored: func() { t.meter.restored.Add(1) },
+		Misses:   &t.misses,
 	}
 }
 
@@ -335,6 +340,6 @@ func (t *Tier) spreadListing(ctx context.Context, s ident.ShardID, in folder) er
 	c.Checksum = [sha256.Size]byte(sum.Sum(nil))
 	ctx, cancel := context.WithTimeout(ctx, copyLate)
 	defer cancel()
-	_, err = t.send(ctx, t.Peers.Others(s), 0, c)
+	_, err = t.send(ctx, s, t.Peers.Others(s), 0, c)
 	return err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -119,7 +120,8 @@ type Tier struct {
 
 // state is what a Tier has in common with those over other logs.
 type state struct {
-	meter meter
+	meter  meter
+	misses shardfiles.Misses
 
 	mu      sync.Mutex
 	busy    map[ident.SegmentID]bool      // being written here

@@ -96,6 +96,7 @@ func (m *Manager) Entries() []schedule.Entry {
 		return []schedule.Entry{{Name: "recheck lost files", Times: fill.Times, Run: m.FillAll}}
 	}
 	return []schedule.Entry{fill,
+		{Name: "send missed files", Times: schedule.Every(5 * time.Second), Run: m.fillMissed},
 		{Name: "count missing files", Times: schedule.Every(5 * time.Second),
 			Run: func(ctx context.Context) error { m.poll(ctx); return nil }},
 		{Name: "delete files of other nodes' shards", Times: schedule.Every(6 * time.Hour),

@@ -46,6 +46,7 @@ type Store struct {
 	// Lock excludes other writers of an object.
 	Lock     func(context.Context, Object) (unlock func(), err error)
 	Restored func() // counts an object that was stored again
+	Misses   *Misses
 }
 
 var errDamaged = fault.New(fault.Corruption, "the copy of the file is damaged")
