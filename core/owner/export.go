@@ -380,10 +380,22 @@ var errExport = fault.New(fault.NotFound,
 	"the export does not exist, or belongs to another user; see SHOW EXPORTS")
 
 // Find returns an export that somebody asked for, who still may have it.
+// It sees only the groups whose shards this node holds; see FindContext.
 func (o *Owners) Find(id session.Identity, export string) (Export, error) {
+	return o.find(id, export, o.localRole)
+}
+
+// FindContext is Find for groups on any node.
+func (o *Owners) FindContext(ctx context.Context, id session.Identity, export string) (
+	Export, error,
+) {
+	return o.find(id, export, o.roleOnAnyNode(ctx))
+}
+
+func (o *Owners) find(id session.Identity, export string, roleIn roleFunc) (Export, error) {
 	e, _, err := o.by(id, export)
 	if err == nil {
-		err = o.May(id, e.Owner)
+		err = o.may(id, e.Owner, roleIn)
 	}
 	if err == nil && e.Archive == nil {
 		err = o.failure(&e)

@@ -54,7 +54,7 @@ const copyBoundUser = "bound_user"
 func (o *Owners) Exported(ctx context.Context, id session.Identity, export string) (
 	files.Kept, error,
 ) {
-	e, err := o.Find(id, export)
+	e, err := o.FindContext(ctx, id, export)
 	if err == nil {
 		_, err = o.Fetch(ctx, &e)
 	}

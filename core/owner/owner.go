@@ -133,12 +133,16 @@ func (o *Owners) Named(id session.Identity, name string) (ident.UserID, error) {
 func (o *Owners) Resolve(ctx context.Context, id session.Identity, name string) (
 	ident.UserID, error,
 ) {
-	return o.named(id, name, func(id session.Identity, g ident.GroupID) (ident.MemberRole, error) {
+	return o.named(id, name, o.roleOnAnyNode(ctx))
+}
+
+func (o *Owners) roleOnAnyNode(ctx context.Context) roleFunc {
+	return func(id session.Identity, g ident.GroupID) (ident.MemberRole, error) {
 		if o.Log.Holds(o.shard(g.Owner())) {
 			return o.localRole(id, g)
 		}
 		return o.remoteRole(ctx, id, g)
-	})
+	}
 }
 
 func (o *Owners) named(id session.Identity, name string, roleIn roleFunc) (ident.UserID, error) {

@@ -118,7 +118,7 @@ func (o *Owners) UsageFor(ctx context.Context, id session.Identity) ([][]value.V
 	owner := id.Owner()
 	if access.Manages(id.Role) && id.As == "" && id.Group == "" {
 		owner = ""
-	} else if err := o.May(id, owner); err != nil {
+	} else if err := o.may(id, owner, o.roleOnAnyNode(ctx)); err != nil {
 		return nil, err
 	}
 	leaving, err := o.Erasures.Leaving()

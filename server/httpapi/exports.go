@@ -94,7 +94,8 @@ func (a *API) fetchExport(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	e, err := x.Owners.Find(id, strings.TrimPrefix(x.r.URL.Path, wire.PathExports+"/"))
+	e, err := x.Owners.FindContext(x.r.Context(), id,
+		strings.TrimPrefix(x.r.URL.Path, wire.PathExports+"/"))
 	if err != nil {
 		return err
 	}
