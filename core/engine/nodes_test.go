@@ -42,6 +42,8 @@ func TestCluster_system(t *testing.T) {
 		"ForeignKeysWaitForUpgrade": testClusterForeignKeysWaitForUpgrade,
 		"FullText":                  testClusterFullText,
 		"FullTextWaitsForUpgrade":   testClusterFullTextWaitsForUpgrade,
+		"FilesMissedByALiveNode":    testClusterFilesMissedByALiveNode,
+		"GroupExportOnEveryNode":    testClusterGroupExportOnEveryNode,
 		"GroupListSurvivesFailover": testClusterGroupListSurvivesFailover,
 		"Handover":                  testClusterHandover,
 		"IssuersWaitForUpgrade":     testClusterIssuersWaitForUpgrade,

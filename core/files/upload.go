@@ -245,6 +245,9 @@ func (f *Files) finish(ctx context.Context, s ident.ShardID, a *advance, d *draf
 	}
 	c := storing{Who: a.Who, Sent: u.Sent, Draft: a.ID, Ended: u,
 		Content: Content{Sum: a.End, Size: u.Size, objects: d.objects}}
+	if err := f.checkPieces(ctx, a.Who.Owner(), d, &c.Content); err != nil {
+		return err
+	}
 	return f.storeHere(ctx, s, c, func(Stored) error { return nil })
 }
 
