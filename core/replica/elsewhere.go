@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
@@ -33,6 +34,17 @@ func AtNode(n ident.NodeID) error { return &Elsewhere{Node: n} }
 func IsElsewhere(err error) bool {
 	_, ok := errors.AsType[*Elsewhere](err)
 	return ok
+}
+
+// NotForwarded turns an Elsewhere into a retryable error for a client whose request can't be
+// forwarded, such as an upload to a node that is leaving. It returns other errors unchanged.
+func NotForwarded(err error) error {
+	e, ok := errors.AsType[*Elsewhere](err)
+	if !ok || !fault.Is(err, fault.Internal) {
+		return err
+	}
+	return fault.New(fault.ForwardFailed,
+		"%v; send the request again, to another node if this one has left the cluster", e)
 }
 
 // Error implements error.

@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/owner"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -399,6 +400,7 @@ func (a *API) took(start time.Time) time.Duration {
 func (a *API) fail(w http.ResponseWriter, r *http.Request, status int, err error,
 	took time.Duration,
 ) {
+	err = replica.NotForwarded(err)
 	a.logFailure(w, r, err)
 	if own := statusOf(w, err); status == 0 {
 		status = own

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
@@ -171,6 +172,7 @@ func (u *upload) DeclareLength(ctx context.Context, length int64) error {
 
 // answer returns an error as tusd answers it: with the status and body that others have here.
 func answer(err error) error {
+	err = replica.NotForwarded(err)
 	var own handler.Error
 	if err == nil || errors.As(err, &own) {
 		return err
