@@ -5,6 +5,7 @@ package raft
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -22,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/wal"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -222,7 +224,9 @@ func (r *Log) openHost() error {
 	c := hostConfig(r.opts)
 	c.NodeHostDir, c.RaftEventListener = dir, (*listener)(r)
 	c.Expert.TransportFactory = inboundFilter{c.Expert.TransportFactory, r}
-	if r.host, err = newCheckedHost(c); err != nil {
+	if r.host, err = newCheckedHost(c); errors.Is(err, wal.ErrDamaged) {
+		return err // it names the file
+	} else if err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "open the Raft log in %s", dir)
 	}
 	for _, g := range r.groups {
