@@ -38,6 +38,8 @@ type run struct {
 
 	assumed   bool // a write assumed something that was not true, so it must verify
 	overtaken bool // the last attempt of a write failed because its table was changed
+	// readsProfile is set during planning if a user's rows are read through the option READERS.
+	readsProfile bool
 
 	memory   memory.Account  // open while the statement runs
 	deadline deadlineContext // unused in a nested run
@@ -66,7 +68,6 @@ type run struct {
 
 	// These are set while the statement is planned.
 	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
-	readsProfile bool           // a user's rows are read through the option READERS
 	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
 	jobSource    bulk.Source    // of that job, if it inserts
 	ownTable     *ddl.Table     // see noteOwnTable
