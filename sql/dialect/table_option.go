@@ -230,6 +230,10 @@ func retainPeriod(v string) (time.Duration, error) {
 	if _, err := strconv.ParseUint(v, 10, 64); err == nil {
 		return 0, fault.New(fault.InvalidParameter, "RETAIN needs a unit, as in '90d' or '12h'")
 	}
+	if strings.Contains(v, "M") {
+		return 0, fault.New(fault.InvalidParameter,
+			"the unit M in RETAIN is ambiguous; write months in days, as in '180d', and minutes as 'm'")
+	}
 	return ddl.ParseSpan("RETAIN", v)
 }
 

@@ -57,7 +57,7 @@ func TestRetain_definition(t *testing.T) {
 	s := start(t)
 	const columns = " TABLE app.t (id INT PRIMARY KEY, at DATETIME, day DATE) WITH "
 	for _, options := range []string{"RETAIN = '1d'", "RETAIN_BY = 'at'", "RETAIN = 90, RETAIN_BY = 'at'",
-		"RETAIN = '0s', RETAIN_BY = 'at'", "RETAIN = '1d', RETAIN_BY = 'id'",
+		"RETAIN = '6M', RETAIN_BY = 'at'", "RETAIN = '0s', RETAIN_BY = 'at'", "RETAIN = '1d', RETAIN_BY = 'id'",
 		"RETAIN = '1d', RETAIN_BY = 'at', TYPE = 'STREAM', TTL = '1h'"} {
 		s.Fails(root, fault.InvalidParameter, "CREATE"+columns+"("+options+")")
 	}
