@@ -38,7 +38,7 @@ func (c *Client) Export(ctx context.Context, o ExportOptions) (*Content, error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &Content{f: f, ctx: ctx, path: wire.PathExports + "/" + made.ID}
+	r := f.content(ctx, wire.PathExports+"/"+made.ID)
 	for {
 		if err := r.open(); err != nil {
 			return nil, err

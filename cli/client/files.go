@@ -188,9 +188,14 @@ func (f *Files) Get(ctx context.Context, path string) (*Content, error) {
 	return f.get(ctx, at, path)
 }
 
+// content returns a download from an address that has not started yet.
+func (f *Files) content(ctx context.Context, at string) *Content {
+	return &Content{f: f, ctx: ctx, path: at, hash: sha256.New()}
+}
+
 // get starts the download from an address.
 func (f *Files) get(ctx context.Context, at, path string) (_ *Content, err error) {
-	r := &Content{f: f, ctx: ctx, path: at, hash: sha256.New()}
+	r := f.content(ctx, at)
 	if err := r.open(); err != nil {
 		return nil, err
 	}
