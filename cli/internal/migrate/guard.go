@@ -34,6 +34,9 @@ func (m *Migrator) newGuard(ctx context.Context, files []*File, pending []Entry,
 	a := &reachAnalysis{dryRun: dryRun, views: views, procedures: make(map[tableName]tokens),
 		flows:  make(map[tableName]tokens),
 		tables: make(map[tableName]*trackedTable), hazards: make(map[*step][]hazard)}
+	if a.storedKeys, err = m.foreignKeys(ctx); err != nil {
+		return nil, err
+	}
 	a.findProcedure = func(name tableName) tokens {
 		definition, failed := m.procedure(ctx, name)
 		err = cmp.Or(err, failed)
@@ -194,6 +197,28 @@ func (m *Migrator) views(ctx context.Context) (map[tableName]tokens, error) {
 		views[tableName{row.Text(0), row.Text(1)}] = tokenize(row.Text(2))
 	}
 	return views, nil
+}
+
+// foreignKeys returns the database's foreign keys, with one entry for each of their columns.
+func (m *Migrator) foreignKeys(ctx context.Context) (keys []storedKey, _ error) {
+	res, err := m.Client.Query(ctx, `SELECT k.table_schema, k.table_name, k.constraint_name,
+		k.column_name, k.referenced_table_schema, k.referenced_table_name, k.referenced_column_name,
+		r.delete_rule, r.update_rule
+		FROM information_schema.key_column_usage k JOIN information_schema.referential_constraints r
+		USING (constraint_schema, table_name, constraint_name)`)
+	if isUnknownToServer(err) || fault.Is(err, fault.TableNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range res.Rows {
+		name := func(i int) string { return sqltext.Ident(row.Text(i)) }
+		keys = append(keys, storedKey{tableName{row.Text(0), row.Text(1)}, tokenize(fmt.Sprintf(
+			"CONSTRAINT %s FOREIGN KEY (%s) REFERENCES %s.%s (%s) ON DELETE %s ON UPDATE %s",
+			name(2), name(3), name(4), name(5), name(6), row.Text(7), row.Text(8)))})
+	}
+	return keys, nil
 }
 
 // procedure returns the definition of a procedure in the database, or nil if there is none.

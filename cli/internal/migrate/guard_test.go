@@ -13,8 +13,11 @@ import (
 func withOwners(t *testing.T, s *testkit.Server, name, owner string) *project {
 	p := newProject(t, s, name)
 	testkit.Must(t, s.Root(), fmt.Sprintf(`CREATE NAMESPACE %s; USE %[1]s;
+		CREATE TABLE teams (id INT PRIMARY KEY, code VARCHAR(9) UNIQUE, at DATE);
 		CREATE TABLE people (id INT PRIMARY KEY, name TEXT, title TEXT, spare TEXT, price DECIMAL(8, 2), seen DATETIME);
 		CREATE TABLE copy (id INT PRIMARY KEY, name TEXT);
+		ALTER TABLE people ADD team INT, ADD code VARCHAR(9);
+		ALTER TABLE people ADD CONSTRAINT member FOREIGN KEY (team) REFERENCES teams (id) ON DELETE CASCADE ENFORCED;
 		CREATE VIEW names AS SELECT id, name AS label FROM people;
 		CREATE PROCEDURE move() DO (SELECT 1; STEP s UPDATE people SET title = name);
 		CREATE FLOW mover ON RUN DO (STEP call WHEN RUN.id <> '' CALL move());
@@ -31,9 +34,11 @@ func (p *project) dryRun() error {
 }
 
 const (
-	moveOwn  = "UPDATE people SET title = name;\n"
-	moveAll  = "UPDATE {ns}.*.people SET title = name;\n"
-	copyOwn  = "INSERT INTO copy SELECT id, name FROM people;\n"
+	moveOwn = "UPDATE people SET title = name;\n"
+	moveAll = "UPDATE {ns}.*.people SET title = name;\n"
+	copyOwn = "INSERT INTO copy SELECT id, name FROM people;\n"
+	addKey  = "ALTER TABLE people DROP FOREIGN KEY member; ALTER TABLE people ADD FOREIGN KEY (code) " +
+		"REFERENCES teams (code) ON DELETE SET NULL ON UPDATE CASCADE ENFORCED;\n"
 	dropName = "ALTER TABLE people DROP COLUMN name;\n"
 )
 
@@ -72,7 +77,16 @@ func testStopsBeforeLoss(t *testing.T, s *testkit.Server) {
 		{"CREATE FLOW f ON RUN DO (" + moveAll + "); RUN FLOW f;" + dropName, true},
 		{"CREATE FLOW f ON SCHEDULE '@yearly' FOR EACH OWNER DO (FOR EACH p IN (SELECT id, name FROM people) " +
 			"DO (INSERT INTO copy VALUES (EACH.p.id, EACH.p.name))); RUN FLOW f; DROP TABLE people;", true},
+		{copyOwn + "REPLACE INTO {ns}.*.people (_owner, id) VALUES ('ana', 2);", true},
+		{moveOwn + "INSERT INTO {ns}.*.people (_owner, id) VALUES ('ana', 2) ON DUPLICATE KEY UPDATE name = '';", true},
+		{copyOwn + "RENAME TABLE teams TO t; DELETE FROM {ns}.*.t;", true},
+		{copyOwn + "ALTER TABLE teams SET (RETAIN_BY = 'at', RETAIN = '1d');", true},
+		{copyOwn + "ALTER TABLE teams ADD FOREIGN KEY (id) REFERENCES copy (id) ON DELETE CASCADE ENFORCED; DELETE FROM {ns}.*.copy;", true},
+		{addKey + "UPDATE people SET title = code; DELETE FROM {ns}.*.teams;", true},
+		{addKey + "UPDATE people SET title = code; UPDATE {ns}.*.teams SET code = id;", true},
 
+		{addKey + copyOwn + "DELETE FROM {ns}.*.teams;", false},
+		{copyOwn + "REPLACE INTO {ns}.*.copy SELECT _owner, id, name FROM {ns}.*.people; DELETE FROM {ns}.*.teams;", false},
 		{"RUN FLOW mover; ALTER TABLE people DROP spare;", false},
 		{"RUN FLOW mover;" + moveAll + dropName, false},
 		{"UPDATE people SET price = price + id; ALTER TABLE people MODIFY price DECIMAL(12, 2), MODIFY id BIGINT;", false},

@@ -35,6 +35,8 @@ type trackedTable struct {
 	// storedColumns has the present names of the columns that pending statements rename.
 	storedColumns map[string]string
 	writes        []*partialWrite
+	// keys are its foreign keys, and referrers are those that refer to it.
+	keys, referrers []*foreignKey
 }
 
 // location is the place of a statement.
@@ -103,6 +105,7 @@ type reachAnalysis struct {
 	views, procedures, flows map[tableName]tokens
 	tables                   map[tableName]*trackedTable
 	hazards                  map[*step][]hazard
+	storedKeys               []storedKey // until the first pending statement
 
 	// The current statement.
 	location
@@ -116,6 +119,12 @@ func (a *reachAnalysis) addFile(f *File, done int) {
 	for i := range f.steps {
 		if a.step, a.pending = &f.steps[i], i >= done; a.step.rolledBack {
 			continue
+		}
+		if a.pending { // the tables now have the names that the server knows
+			for _, key := range a.storedKeys {
+				a.addKey(a.table(key.table), key.definition)
+			}
+			a.storedKeys = nil
 		}
 		namespace := a.step.namespace
 		for _, st := range a.step.statements {
@@ -211,11 +220,12 @@ func listsOwners(t tokens) bool {
 	return false
 }
 
-// cutAssigned returns the columns that an UPDATE sets, and the statement with these names blanked.
-func cutAssigned(t tokens) (columnSet, tokens) {
+// cutAssigned returns the columns that are set after a keyword, and the statement with these names
+// blanked.
+func cutAssigned(t tokens, keyword string) (columnSet, tokens) {
 	assigned := columnSet{}
 	t = slices.Clone(t)
-	list := t.after("set")
+	list := t.after(keyword)
 	for _, assignment := range list[:list.index("where", "returning")].split(",") {
 		if i := assignment.index("=") - 1; assignment.isName(i) {
 			assigned[assignment[i].Value], assignment[i] = true, steps.Token{}
@@ -237,7 +247,7 @@ func (a *reachAnalysis) write(t tokens, namespace string) {
 		w.flow = a.running[0].String()
 	}
 	if verb == "update" {
-		w.assigned, t = cutAssigned(t)
+		w.assigned, t = cutAssigned(t, "set")
 		values := t.after("set")
 		w.copied = columnSet{}
 		a.uses(values[:values.index("where")], namespace, w.copied)
@@ -272,14 +282,22 @@ func (a *reachAnalysis) write(t tokens, namespace string) {
 			a.report(use.trackedTable, &own, nil)
 		}
 	}
-	if !isAllOwners(path) {
-		return
+	if isAllOwners(path) {
+		a.noteOverwrites(t, &w)
 	}
-	for _, column := range slices.Sorted(maps.Keys(w.assigned)) {
-		a.destroy(target, column, false)
+}
+
+// noteOverwrites notes the values that a write for all owners replaces or deletes.
+func (a *reachAnalysis) noteOverwrites(t tokens, w *partialWrite) {
+	assigned := w.assigned
+	if w.verb == "insert" { // an upsert ends in UPDATE a = 1, or in UPDATE SET a = 1
+		assigned, _ = cutAssigned(t, "update")
 	}
-	if verb == "delete" {
-		a.destroy(target, "", true)
+	for _, column := range slices.Sorted(maps.Keys(assigned)) {
+		a.overwrite(w.targets[0], column)
+	}
+	if t.is(t.index(writeVerbs...), "delete", "replace") {
+		a.overwrite(w.targets[0], "")
 	}
 }
 

@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"maps"
+	"slices"
 )
 
 // statement analyzes one statement. This file follows its changes of the schema.
@@ -58,6 +59,9 @@ func (a *reachAnalysis) create(t tokens, namespace string) {
 	switch name := nameOf(t.path(), namespace); kind {
 	case "table":
 		delete(a.views, name)
+		for _, definition := range t.inParentheses().split(",") {
+			a.addKey(a.table(name), definition)
+		}
 	case "view":
 		a.views[name] = t.after("as")
 	case "procedure":
@@ -71,6 +75,11 @@ func (a *reachAnalysis) alter(table *trackedTable, actions []tokens) {
 	renamed := make(map[string]string)
 	for _, t := range actions {
 		verb := t.word()
+		a.addKey(table, t)
+		if verb == "drop" && t.is(0, "foreign", "constraint") {
+			name := t[len(t)-1].Value
+			table.keys = slices.DeleteFunc(table.keys, func(k *foreignKey) bool { return k.name == name })
+		}
 		if len(t) > 1 && t.is(0, "index", "key", "primary", "foreign", "check", "constraint") {
 			continue
 		}
@@ -80,7 +89,7 @@ func (a *reachAnalysis) alter(table *trackedTable, actions []tokens) {
 			continue
 		}
 		if verb == "set" && setsRetention(t) {
-			a.destroy(table, "", true)
+			a.overwrite(table, "")
 		}
 		t.skip("column", "if", "exists")
 		switch column := t.word(); verb {
@@ -106,6 +115,12 @@ func (a *reachAnalysis) alter(table *trackedTable, actions []tokens) {
 			stored[to] = cmp.Or(table.storedColumns[from], from)
 		}
 		table.storedColumns = stored
+	}
+	for _, key := range table.keys {
+		key.columns.rename(renamed)
+	}
+	for _, key := range table.referrers {
+		key.referenced.rename(renamed)
 	}
 	for _, w := range table.writes {
 		w.reads.rename(renamed)
@@ -171,6 +186,7 @@ func (a *reachAnalysis) drop(t tokens, namespace string) {
 
 func (a *reachAnalysis) dropTable(name tableName) {
 	a.destroy(a.table(name), "", false)
+	a.table(name).keys = nil
 	a.vacate(name)
 }
 
