@@ -10,6 +10,7 @@ package expiry
 import (
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -31,6 +32,10 @@ const Kind = "expire"
 
 // paramRule is the parameter of a job that holds the options for which it was started.
 const paramRule = "retain"
+
+// paramVersion is the table's schema version at that time. Only it shows that the options were
+// removed and set again, so any schema change makes a job due.
+const paramVersion = "version"
 
 // A job reads the whole table, so it runs after a tenth of the RETAIN period, within these bounds.
 const (
@@ -61,8 +66,8 @@ type Jobs struct {
 }
 
 type tableRule struct {
-	table ident.TableID
-	rule  string
+	table         ident.TableID
+	rule, version string
 }
 
 // New returns Jobs. REQUIRES: o.Nodes answers no calls yet.
@@ -84,13 +89,15 @@ func ruleOf(t *ddl.Table) string {
 	return ddl.FormatTTL(t.Retain) + " by " + t.Columns[t.RetainColumn()].Name
 }
 
-// StartDue starts a job for each table whose last job is old, or ran with other options.
+func versionOf(t *ddl.Table) string { return strconv.FormatUint(uint64(t.Version), 10) }
+
+// StartDue starts a job for each table whose last job is old, or ran before a schema change.
 func (j *Jobs) StartDue(ctx context.Context) error {
 	manager, known := j.Manager(), j.notBefore
 	j.notBefore = make(map[tableRule]time.Time)
 	records := sync.OnceValues(manager.List)
 	for _, t := range j.Catalog.Snapshot().All() {
-		key := tableRule{t.ID, ruleOf(t)}
+		key := tableRule{t.ID, ruleOf(t), versionOf(t)}
 		if key.rule == "" || manager.Expected(t.ID, Kind) {
 			continue
 		}
@@ -106,7 +113,7 @@ func (j *Jobs) StartDue(ctx context.Context) error {
 			continue
 		}
 		_, err := manager.Start(ctx, job.Request{Kind: Kind, Namespace: t.Namespace, Table: t.Name,
-			TableID: t.ID, Params: map[string]string{paramRule: key.rule}})
+			TableID: t.ID, Params: map[string]string{paramRule: key.rule, paramVersion: key.version}})
 		if err != nil {
 			return err
 		}
@@ -119,7 +126,7 @@ func nextRun(t *ddl.Table, all []job.Record) time.Time {
 	for _, last := range slices.Backward(all) {
 		switch {
 		case last.Kind != Kind || last.TableID != t.ID:
-		case last.Params[paramRule] != ruleOf(t):
+		case last.Params[paramRule] != ruleOf(t), last.Params[paramVersion] != versionOf(t):
 			return time.Time{}
 		case last.State == job.Completed:
 			return last.Created.Add(min(t.Retain/10, maxInterval))

@@ -109,6 +109,10 @@ func TestRetain_allOwnersHotAndCold(t *testing.T) {
 	s.Open()
 	s.Run(root, "ALTER TABLE app.t SET (RETAIN = '29d')")
 	s.expire(5)
+	s.Run(root, "ALTER TABLE app.t SET (RETAIN = 'none'); INSERT INTO app.t (id, at) VALUES (5000, '2020-01-01')")
+	s.Run(root, "ALTER TABLE app.t SET (RETAIN = '29d', RETAIN_BY = 'at')")
+	s.expire(6)
+	s.Want(root, "6 2", left)
 	if failed := s.failures(); failed != "" {
 		t.Error(failed)
 	}
