@@ -76,6 +76,11 @@ func checkSteps(ctx context.Context, checker nameChecker, env *result.Env, n *as
 		if err := step.CheckReferences(returned); err != nil {
 			return nil, fault.From(err).At(0, position)
 		}
+		if step.WritesAllOwners() { // not an error, because release 0.3 accepted it
+			warnings = append(warnings, fmt.Sprintf("step %s will always fail: a procedure can't write "+
+				"to ns.*.t; send the statement by itself, or make it a step of a flow", step.Name))
+			continue
+		}
 		labels, err := checker.CheckNames(ctx, step.SQL, env)
 		switch e := fault.From(err); {
 		case ctx.Err() != nil:

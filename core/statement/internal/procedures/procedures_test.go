@@ -91,6 +91,22 @@ func TestCreate_refusals(t *testing.T) {
 	s.Fails(root, fault.NotFound, "CALL app.p()")
 }
 
+func TestCreate_writeForAllOwners(t *testing.T) {
+	s := openShop(t)
+	s.Run(root, "CREATE TABLE app.a (id INT PRIMARY KEY, n INT); CREATE TABLE app.b LIKE app.a")
+	for step, warns := range map[string]bool{
+		"DELETE FROM app.*.a":                             true,
+		"WITH c AS (SELECT 1) UPDATE app.*.a SET n = 1":   true,
+		"INSERT IGNORE INTO app.*.a VALUES ('bob', 1, 1)": true,
+		"INSERT INTO b SELECT id, n FROM app.*.a":         false,
+	} {
+		got := s.Run(root, "CREATE OR REPLACE PROCEDURE app.p() DO ("+step+")").Warnings
+		if strings.Contains(strings.Join(got, " "), "step 1 will always fail") != warns {
+			t.Errorf("%s: warnings %q", step, got)
+		}
+	}
+}
+
 func TestCreate_beforeItsTable(t *testing.T) {
 	s := openShop(t)
 	got := s.Run(root, "CREATE PROCEDURE app.p(n INT) DO (RAISE $1 WHEN n < 0; DELETE FROM later WHERE id = n)", "it's negative")
