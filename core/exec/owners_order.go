@@ -8,16 +8,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// awaitOwnerJobs makes a schema change wait for the writes to ns.*.t that it could cut short.
+// awaitOwnerJobs makes a schema change wait for the writes to ns.*.t that it could cut short, and
+// refuses it if it would destroy the source of one that has failed.
 func (r *run) awaitOwnerJobs(ctx context.Context) error {
 	jobs, tables := r.x.owners.Jobs, r.x.Reader.Catalog.Snapshot()
 	var changed []ident.TableID
+	var losses []bulk.Loss
 	for _, ref := range alteredTables(r.st) {
 		if t, err := tables.Table(cmp.Or(ref.Namespace, r.req.Namespace), string(ref.Name)); err == nil {
 			changed = append(changed, t.ID)
+			losses = append(losses, alterLosses(r.st.Node, t)...)
 		}
 	}
 	removes, insertsOnly := false, false
@@ -34,12 +38,11 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 			changed = append(changed, t.ID)
 		}
 	}
-	// A new leader of a cluster may not have resumed the stored jobs yet.
-	if len(changed) == 0 || jobs == nil || r.x.Reader.Alone() && jobs.Idle() {
+	if len(changed) == 0 || jobs == nil {
 		return nil
 	}
 	isChanged := func(id ident.TableID) bool { return slices.Contains(changed, id) }
-	return jobs.AwaitConflicting(ctx, func(u bulk.Use) bool {
+	err := jobs.AwaitConflicting(ctx, func(u bulk.Use) bool {
 		switch {
 		case insertsOnly && u.Kind != bulk.Insert:
 			return false
@@ -48,6 +51,36 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 		}
 		return slices.ContainsFunc(u.Reads, isChanged)
 	})
+	if err != nil {
+		return err
+	}
+	if removes {
+		for _, id := range changed {
+			losses = append(losses, bulk.Loss{Table: id, Dropped: true})
+		}
+	}
+	return jobs.CheckLosses(losses)
+}
+
+// alterLosses returns the parts of t that a statement destroys, if it is an ALTER TABLE.
+func alterLosses(n dialect.Node, t *ddl.Table) (losses []bulk.Loss) {
+	alter, ok := n.(*ast.AlterTable)
+	if !ok {
+		return nil
+	}
+	for _, action := range alter.Actions {
+		switch a := action.(type) {
+		case *ddl.DropColumn:
+			if i := t.Column(a.Name); i >= 0 {
+				losses = append(losses, bulk.Loss{Table: t.ID, Column: t.Columns[i].ID, Dropped: true})
+			}
+		case *ddl.SetOptions:
+			if a.Retain != nil && *a.Retain > 0 {
+				losses = append(losses, bulk.Loss{Table: t.ID})
+			}
+		}
+	}
+	return losses
 }
 
 // changesExisting reports whether an action changes a name, key or value that a job may depend on.

@@ -27,6 +27,19 @@ func (m *Manager) finish(ctx context.Context, a *actor, r Record) {
 	close(a.ended)
 }
 
+// SetParams replaces the parameters in a job's record. REQUIRES: the job has ended.
+func (m *Manager) SetParams(ctx context.Context, id ident.JobID, params map[string]string) error {
+	r, err := m.Wait(ctx, id) // its end may not be stored yet
+	if err != nil {
+		return err
+	}
+	if err := m.saveEnds(ctx); err != nil {
+		return err
+	}
+	r.Params = params
+	return m.store.Put(ctx, r)
+}
+
 func (m *Manager) forgetActor(a *actor) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -235,6 +235,12 @@ func (m *Migrator) awaitJob(ctx context.Context, id string) error {
 		if job.Status == "completed" || job.Status == "skipped" {
 			return nil
 		}
+		// The run stays at this statement until it succeeds, so the server need not protect the job's
+		// sources. For jobs that protect nothing, the error is that they have already ended.
+		_, err = m.Client.Query(ctx, "KILL JOB "+sqltext.String(id))
+		if err != nil && !fault.Is(err, fault.InvalidParameter) {
+			job.Error += "; KILL JOB then failed: " + err.Error()
+		}
 		return invalid("job %s ended with the status %s, and may have done a part of its work: %s",
 			id, job.Status, job.Error)
 	}

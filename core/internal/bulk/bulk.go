@@ -128,6 +128,7 @@ const (
 	paramSource      = "source"
 	paramByOwner     = "by_owner"
 	paramTimeZone    = "time_zone"
+	paramTransfer    = "transfer"
 	paramRole        = "role"
 	paramAccountRole = "account_role" // when the job was started; a token may claim another
 	paramRequest     = "request"      // a hash of the request id, a colon, and that of the request
@@ -182,7 +183,13 @@ func (j *Jobs) Start(
 	}
 	r := job.Request{Kind: kind, Namespace: t.Namespace, Table: t.Name,
 		TableID: t.ID, Params: params, Owner: st.By.Caller}
+	if err := j.describeTransfer(&r, t); err != nil {
+		return job.Record{}, err
+	}
 	if err := j.awaitEarlier(ctx, &r); err != nil {
+		return job.Record{}, err
+	}
+	if err := j.checkOverwrites(ctx, &r); err != nil {
 		return job.Record{}, err
 	}
 	return j.opts.Manager().Start(ctx, r)

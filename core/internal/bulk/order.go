@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -23,6 +22,8 @@ type Use struct {
 	Kind   string
 	Target ident.TableID
 	Reads  []ident.TableID // the others
+
+	hasView bool
 }
 
 func (j *Jobs) useOf(r *job.Request) (Use, error) {
@@ -35,12 +36,14 @@ func (j *Jobs) useOf(r *job.Request) (Use, error) {
 		return Use{}, err
 	}
 	tables, reads := j.opts.Catalog.Snapshot(), []ident.TableID{source.Table}
+	hasView := false
 	for _, path := range text.Tables {
 		ns, name := ident.NamespaceID(r.Params[paramNamespace]), strings.ToLower(path[len(path)-1])
 		if len(path) > 1 {
 			ns = ident.NamespaceID(strings.ToLower(path[0]))
 		}
 		if v := tables.View(ns, ident.TableName(name)); v != nil {
+			hasView = true
 			inView, _ := tables.ViewTables(v)
 			for _, t := range inView {
 				reads = append(reads, t.ID)
@@ -50,14 +53,7 @@ func (j *Jobs) useOf(r *job.Request) (Use, error) {
 		}
 	}
 	reads = slices.DeleteFunc(reads, func(id ident.TableID) bool { return id == r.TableID })
-	return Use{r.Kind, r.TableID, reads}, nil
-}
-
-// Idle reports whether this node has no queued or running job. It reads no stored records.
-func (j *Jobs) Idle() bool {
-	return !slices.ContainsFunc(j.opts.Catalog.Snapshot().All(), func(t *ddl.Table) bool {
-		return j.opts.Manager().Expected(t.ID, Insert, Update, Delete)
-	})
+	return Use{r.Kind, r.TableID, reads, hasView}, nil
 }
 
 // AwaitConflicting waits until the unfinished jobs that a statement would disturb have completed.
@@ -104,8 +100,14 @@ func (j *Jobs) awaitEarlier(ctx context.Context, r *job.Request) error {
 	if err != nil {
 		return err
 	}
+	own, err := transferOf(r, j.opts.Catalog.Snapshot())
+	if err != nil {
+		return err
+	}
+	losses := j.lossesOf(&own)
 	return j.AwaitConflicting(ctx, func(u Use) bool {
-		return slices.Contains(u.Reads, next.Target) || slices.Contains(next.Reads, u.Target)
+		return slices.Contains(u.Reads, next.Target) || slices.Contains(next.Reads, u.Target) ||
+			slices.ContainsFunc(losses, func(l Loss) bool { return slices.Contains(u.Reads, l.Table) })
 	})
 }
 

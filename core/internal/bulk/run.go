@@ -57,6 +57,9 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 	if err != nil {
 		return err
 	}
+	if err := j.checkOverwrites(ctx, &w.Request); err != nil {
+		return err
+	}
 	shards := gather.UserShards(j.opts.Tables.DB.Shards())
 	w.Expect(int64(len(shards)))
 	byShard := make(map[ident.ShardID]summary)

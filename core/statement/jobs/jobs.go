@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -150,7 +151,11 @@ func (j jobs) kill(ctx context.Context, c *statement.Call, n *ast.KillJob) (
 	*statement.Answer, error,
 ) {
 	rec, err := j.own(c, n.ID)
-	if err == nil {
+	outcome := "is being cancelled"
+	if err == nil && bulk.Protects(&rec) {
+		outcome = "had already ended; the values that it did not copy can now be removed"
+		err = bulk.Dismiss(ctx, j.Manager, &rec)
+	} else if err == nil {
 		rec, err = j.Kill(n.ID, c.ID.Caller)
 	}
 	if err != nil {
@@ -159,7 +164,7 @@ func (j jobs) kill(ctx context.Context, c *statement.Call, n *ast.KillJob) (
 	if rec.Owner != c.ID.Caller && rec.Owner != "" {
 		c.ActedFor(ctx, rec.Owner)
 	}
-	return &statement.Answer{Message: fmt.Sprintf("job %s is being cancelled", n.ID)}, nil
+	return &statement.Answer{Message: fmt.Sprintf("job %s %s", n.ID, outcome)}, nil
 }
 
 // wait answers the job's row once it has ended. When time runs out the job goes on.
