@@ -51,6 +51,9 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}
+	if err := checkAuthorPrefixes(nil, t); err != nil {
+		return "", err
+	}
 	if err := s.requireRelease(nil, t); err != nil {
 		return "", err
 	}
