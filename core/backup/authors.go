@@ -23,12 +23,14 @@ import (
 // A restore replaces the ids of erased users in the rows of groups, as their erasure did. It does
 // so before a row or key reaches the log, whose files would keep the id. Indexes that hold authors
 // are therefore rebuilt. A segment that names an erased author is copied, but its rows become hot
-// at once, and the next sweep deletes the file.
+// at once, and the file is deleted before the table becomes visible.
 
 // erasedAuthors is the state of that replacement in one restore.
 type erasedAuthors struct {
 	columns map[*target][]ident.ColumnID // empty if nobody was erased since the full backup
 	rekeyed sync.Map                     // has the sumKey of each owner with a replaced key
+
+	copiesElsewhere bool // other nodes may have copies of deleted segments
 }
 
 // findAuthors finds the columns that may hold erased users: the AUTHOR in the backup, and any
@@ -47,10 +49,9 @@ func (f *filling) findAuthors() error {
 	if !erased {
 		return nil
 	}
-	for _, t := range f.Catalog.Snapshot().All() { // erasures of release 0.3 list no columns
-		if t.Author != 0 {
-			tags[redact.ColumnTag(t, t.Author)] = true
-		}
+	// Erasures of release 0.3 list no columns.
+	for _, tag := range append(f.authorTags(), f.gone.erased.Authors...) {
+		tags[tag] = true
 	}
 	for _, t := range f.tables {
 		for _, c := range t.was.Columns {
@@ -69,6 +70,17 @@ func (f *filling) findAuthors() error {
 		}
 	}
 	return nil
+}
+
+// authorTags returns the sorted tags of this database's AUTHOR columns.
+func (b *Backups) authorTags() (tags []string) {
+	for _, t := range b.Catalog.Snapshot().All() {
+		if t.Author != 0 {
+			tags = append(tags, redact.ColumnTag(t, t.Author))
+		}
+	}
+	slices.Sort(tags)
+	return slices.Compact(tags)
 }
 
 // isAfterBackup reports whether an erasure ended after the full backup was taken.

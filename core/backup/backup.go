@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
@@ -96,6 +97,7 @@ type Backups struct {
 	toldErased   atomic.Pointer[time.Time] // when TellErased last ran; nil if it failed, or has not
 	tableChanges *lru.Cache[clock.Seq, tableChange]
 	readers      readers
+	sweepCopies  *remote.Func[struct{}, struct{}]
 }
 
 // New returns Backups.
@@ -105,6 +107,9 @@ func New(p Parts, o Options) *Backups {
 	b := &Backups{Parts: p, opts: o, made: p.Now()}
 	b.tableChanges, _ = lru.New[clock.Seq, tableChange](tableChangesCached) // fails only for size 0
 	b.ship.series = make(map[string]*series)
+	if p.Owners != nil {
+		b.sweepCopies = remote.New(p.Owners.Nodes, "sweep copies", b.sweepCopiesHere)
+	}
 	return b
 }
 

@@ -47,7 +47,7 @@ func (r *restoring) whole(ctx context.Context) error {
 			if err := r.fillWithoutErased(ctx, f); err != nil {
 				return err
 			}
-			if err := errors.Join(f.contents(), f.listings()); err != nil {
+			if err := errors.Join(r.deleteErasedSegments(f), f.contents(), f.listings()); err != nil {
 				return err
 			}
 			if f.lost > 0 {

@@ -118,6 +118,9 @@ func (b *Backups) writeErasures(ctx context.Context, at *place, folder string, r
 		if len(own.Erased) == 0 && (folder == "" || len(own.Databases) == 1) {
 			return nil, nil
 		}
+		if len(own.Erased) > 0 {
+			own.Authors = b.authorTags()
+		}
 		return json.Marshal(own)
 	}
 	merge := func(content, stored []byte) ([]byte, error) {

@@ -109,6 +109,9 @@ type List struct {
 	Inherited []Key `json:"inherited,omitempty"`
 	// Databases are the ids of the databases whose backups were restored into this one.
 	Databases []string `json:"databases,omitempty"`
+	// Authors identifies the AUTHOR columns of the databases that wrote the list to a storage. It
+	// stands in for Erasure.Authors, which release 0.3 did not record.
+	Authors []string `json:"authors,omitempty"`
 }
 
 // Since reports whether an owner was erased from what the database had at a time: whether an

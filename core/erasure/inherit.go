@@ -72,6 +72,8 @@ func Merge(first *List, others ...*List) *List {
 			}
 		}
 		merged.Databases = append(merged.Databases, l.Databases...)
+		merged.Authors = slices.Compact(slices.Sorted(slices.Values(
+			append(merged.Authors, l.Authors...))))
 		for _, e := range l.Erased {
 			if byName[e.Name()].Ended == nil {
 				byName[e.Name()] = e

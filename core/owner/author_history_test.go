@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
@@ -112,11 +115,6 @@ func TestErase_authorInKeysAndIndexes(t *testing.T) {
 		b.Complete(restore + " VERIFY ONLY")
 		other.Complete(restore)
 		compare(other, "TRUE", current)
-		for _, table := range authorTables {
-			if _, err := other.DB.SweepCold(t.Context(), "app", ident.TableName(table.name)); err != nil {
-				t.Fatal(err)
-			}
-		}
 		other.wantNoLeaver()
 	}
 }
@@ -237,4 +235,55 @@ func TestErase_authorOfMoreThanTheMemoryBudget_system(t *testing.T) {
 	}
 	b.Complete("ERASE USER '" + leaver + "'")
 	b.Want(inRoom("bob"), "300", "SELECT COUNT(*) FROM app.t WHERE who LIKE 'erased-%'")
+}
+
+func TestErase_byRelease03OfALaterAuthor(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + place + "')"
+	b := open(t, t.TempDir(), engine.Options{Shards: 1})
+	b.openRoom()
+	b.Run(root, storage+"; CREATE TABLE app.t (id INT PRIMARY KEY, who TEXT)")
+	b.Run(inRoom(leaver), "INSERT INTO app.t VALUES (1, $1)", leaver)
+	b.Complete("BACKUP DATABASE TO STORAGE safe PATH 'old'")
+	b.Run(root, "ALTER TABLE app.t SET (AUTHOR = 'who')")
+
+	// Record the erasure without columns, as release 0.3 did.
+	register, now := b.DB.Owners().Erasures, time.Now()
+	write, err := register.Begin(t.Context(), &erasure.Erasure{ID: "12345678", Owner: leaver, Time: now, Ended: &now})
+	if err == nil {
+		err = register.Tables.Write(t.Context(), write)
+	}
+	if err == nil {
+		err = b.DB.Backups().TellErased(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := open(t, t.TempDir(), engine.Options{Shards: 1})
+	other.Run(root, storage)
+	other.Complete("RESTORE DATABASE FROM STORAGE safe PATH 'old'")
+	other.Want(root, "erased-12345678", "SELECT who FROM app.room.t")
+}
+
+func TestErase_uniquePrefixOfAuthor(t *testing.T) {
+	t.Parallel()
+	b := inMemory(t)
+	b.openRoom()
+	const columns = " (id INT PRIMARY KEY, who TEXT, "
+	b.Run(root, "CREATE TABLE app.plain"+columns+"UNIQUE (who(3)));"+
+		"CREATE TABLE app.t"+columns+"UNIQUE (who(16)), INDEX short (who(3))) WITH (AUTHOR = 'who')")
+	for _, sql := range []string{
+		"CREATE TABLE app.u" + columns + "UNIQUE (who(15))) WITH (AUTHOR = 'who')",
+		"ALTER TABLE app.plain SET (AUTHOR = 'who')",
+		"ALTER TABLE app.t ADD UNIQUE (who(3))",
+		"CREATE UNIQUE INDEX x ON app.t (who(7))",
+	} {
+		b.Fails(root, fault.Unsupported, sql)
+	}
+	for i, u := range []ident.UserID{leaver, "bob"} {
+		b.Run(inRoom(u), "INSERT INTO app.t (id) VALUES ($1)", i)
+	}
+	b.Complete("ERASE USER '" + leaver + "'")
+	b.Complete("ERASE USER 'bob'")
 }
