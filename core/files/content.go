@@ -38,6 +38,8 @@ type objects struct {
 type part struct {
 	Size int64  `json:"size"`
 	Sum  []byte `json:"sha256,omitempty"`
+	// Blocks has a big-endian CRC-32C for each blockBytes. Releases before 0.4 stored none.
+	Blocks []byte `json:"crc32c,omitempty"`
 }
 
 // copyOf returns the object with a number as nodes send it each other.
@@ -128,10 +130,11 @@ func (o *objects) take(ctx context.Context, bucket object.Bucket, b *body, of pi
 	if b.size == 0 { // the first part's sum is that of the content so far
 		own = b.sum
 	}
+	var blocks blockSums
 	err := bucket.Put(ctx, o.path(len(o.Parts)), func(w io.Writer) error {
-		to := io.MultiWriter(w, b.sum)
+		to := io.MultiWriter(w, b.sum, &blocks)
 		if of.summed && b.size > 0 {
-			to = io.MultiWriter(w, b.sum, own)
+			to = io.MultiWriter(to, own)
 		}
 		if _, err := to.Write(first); err != nil {
 			return err
@@ -146,7 +149,7 @@ func (o *objects) take(ctx context.Context, bucket object.Bucket, b *body, of pi
 		return err
 	}
 	b.size += size
-	done := part{Size: size}
+	done := part{Size: size, Blocks: blocks.sums}
 	if of.summed {
 		done.Sum = own.Sum(nil)
 	}
@@ -169,7 +172,7 @@ type Reader struct {
 }
 
 // aheadBytes is how much is read of a cloud by one request.
-const aheadBytes = 1 << 20
+const aheadBytes = blockBytes
 
 // Read implements io.Reader.
 func (r *Reader) Read(p []byte) (int, error) {

@@ -171,9 +171,10 @@ func (f *Files) copyPieces(ctx context.Context, owner ident.UserID, c Content, d
 	d.Parts = []part{{Size: c.Size}}
 	b := bodyOf(&Reader{ctx: ctx, f: f, c: c, pool: make([]byte, min(joinReadBytes, c.Size))})
 	return bucket.Put(ctx, d.path(0), func(w io.Writer) error {
+		var blocks blockSums
 		for {
 			next := piece{most: c.Size + 1, least: 1, until: time.Now().Add(renewEvery)}
-			_, err := io.Copy(io.MultiWriter(w, b.sum), &pieceReader{from: b.from, of: next})
+			_, err := io.Copy(io.MultiWriter(w, b.sum, &blocks), &pieceReader{from: b.from, of: next})
 			if err != nil {
 				return err
 			}
@@ -189,6 +190,7 @@ func (f *Files) copyPieces(ctx context.Context, owner ident.UserID, c Content, d
 			return fault.New(fault.Corruption, "the content of a file in storage %s has the "+
 				"wrong checksum; restore it from a backup", c.Storage)
 		}
+		d.Parts[0].Blocks = blocks.sums
 		return nil
 	})
 }

@@ -3,23 +3,23 @@ package files
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 )
 
 // checkPieces ends an upload of which a piece was lost or damaged while it was unfinished. Its
-// sender still has the file, and must not be told that it is stored. Large uploads are checked only
-// by size, and those in a cloud not at all, because that takes a request for each piece.
+// sender still has the file, and must not be told that it is stored.
 func (f *Files) checkPieces(ctx context.Context, owner ident.UserID, d *draft, c *Content) error {
-	if cloud, err := f.Storages.InCloud(c.Storage); err != nil || cloud || len(c.Parts) < 2 {
-		return err
-	}
 	stored, err := c.stored()
 	if err != nil {
 		return err
 	}
-	if ok, err := f.Tier.FileStore().Has(ctx, stored, c.Size <= pieceBytes); err != nil || ok {
+	if ok, err := f.hasPieces(ctx, c, stored); err != nil || ok {
 		return err
 	}
 	if ok, err := f.fetch(ctx, c, stored); err != nil || ok {
@@ -27,4 +27,33 @@ func (f *Files) checkPieces(ctx context.Context, owner ident.UserID, d *draft, c
 	}
 	return cmp.Or(f.deleteUpload(ctx, owner, d), error(fault.New(fault.FileNotFound,
 		"a piece of the upload is missing or damaged in storage %s; start a new upload", c.Storage)))
+}
+
+// pieceChecks is the number of pieces of one upload that are looked up at once.
+const pieceChecks = 16
+
+// hasPieces reports whether all pieces exist with the right sizes. It reads only a small upload in
+// a folder: reading others could take longer than the client waits, on every attempt.
+func (f *Files) hasPieces(ctx context.Context, c *Content, all shardfiles.Content) (bool, error) {
+	cloud, err := f.Storages.InCloud(c.Storage)
+	if err != nil {
+		return false, err
+	}
+	if !cloud {
+		return f.Tier.FileStore().Has(ctx, all, c.Size <= pieceBytes)
+	}
+	var missing atomic.Bool
+	checks, ctx := errgroup.WithContext(ctx)
+	checks.SetLimit(pieceChecks)
+	for _, o := range all.Parts {
+		checks.Go(func() error {
+			ok, err := f.Tier.FileStore().Has(ctx, shardfiles.Single(o), false)
+			if !ok {
+				missing.Store(true)
+			}
+			return err
+		})
+	}
+	err = checks.Wait()
+	return !missing.Load(), err
 }

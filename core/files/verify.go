@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"hash"
 	"io"
@@ -21,9 +22,12 @@ const (
 //
 // Failing at the end is not enough, because clients resume a broken download with a range and would
 // so complete the wrong bytes. In a folder, each part is therefore verified, and repaired if
-// possible, before its first byte is returned. That would double the traffic of a cloud, and old
-// uploads have no checksums of parts. Those contents are hashed on the way and fail before their
-// last bytes. The node remembers the failure, and verifies the whole before the next read.
+// possible, before its first byte is returned. In a cloud, and after a seek into a part, the same
+// is done for each block, so a range costs at most two blocks more than its length.
+//
+// Old uploads have no checksums of blocks, and may have none of parts. Contents without the latter
+// are hashed on the way and fail before their last bytes. The node remembers the failure, and
+// verifies the whole before the next read.
 type verifiedReader struct {
 	r       *Reader
 	started bool
@@ -31,15 +35,18 @@ type verifiedReader struct {
 	pending map[int64]shardfiles.Object // parts that are not verified yet, by offset
 	hash    hash.Hash                   // nil unless the content is hashed on the way
 	hashed  int64
+	checked int64 // the bytes from the position up to this offset need no check of their block
 	err     error
 }
 
 // Verified returns a reader that replaces r. Read from start to end, it returns the right bytes or
-// fails with CORRUPTION before the last ones. After a seek, bytes may not be verified.
+// fails with CORRUPTION before the last ones. After a seek, the bytes of a content from before
+// release 0.4 may not be verified.
 func (r *Reader) Verified() io.ReadSeeker { return &verifiedReader{r: r} }
 
 // Seek implements io.Seeker.
 func (v *verifiedReader) Seek(offset int64, whence int) (int64, error) {
+	v.checked = 0
 	return v.r.Seek(offset, whence)
 }
 
@@ -53,8 +60,14 @@ func (v *verifiedReader) Read(p []byte) (int, error) {
 		delete(v.pending, from)
 		v.err = v.verify(shardfiles.Single(o), from, o.Bytes)
 	}
+	if v.err == nil && from >= v.checked && from < r.c.Size {
+		v.err = v.verifyBlock(r.c.blockAt(from))
+	}
 	if v.err != nil {
 		return 0, v.err
+	}
+	if from < v.checked {
+		p = p[:min(int64(len(p)), v.checked-from)]
 	}
 	n, err := r.Read(p)
 	if v.hash == nil || from != v.hashed {
@@ -83,6 +96,9 @@ func (v *verifiedReader) start() (err error) {
 	if err != nil {
 		return err
 	}
+	if cloud && r.pool == nil {
+		r.pool = make([]byte, min(aheadBytes, r.c.Size))
+	}
 	single := len(r.c.Parts) == 1
 	readAtOnce := r.pool != nil && single && r.at == 0
 	switch {
@@ -108,6 +124,7 @@ func (v *verifiedReader) start() (err error) {
 // replaces the objects with another node's.
 func (v *verifiedReader) verify(section shardfiles.Content, offset, size int64) error {
 	r, sum := v.r, sha256.New()
+	v.checked = offset + size
 	from := &Reader{ctx: r.ctx, f: r.f, c: r.c, at: offset, pool: r.pool}
 	if _, err := io.CopyN(sum, from, size); err != nil {
 		return err
@@ -117,6 +134,31 @@ func (v *verifiedReader) verify(section shardfiles.Content, offset, size int64) 
 	}
 	r.open = 0
 	if ok, err := r.f.fetch(r.ctx, &r.c, section); ok || err != nil {
+		return err
+	}
+	return v.damageError()
+}
+
+// verifyBlock is like verify for the block at the reader's position.
+func (v *verifiedReader) verifyBlock(b block) error {
+	if v.checked = b.end; b.sum == nil {
+		return nil
+	}
+	r, position := v.r, v.r.at
+	var got blockSums
+	r.at, r.ahead = b.start, nil
+	_, err := io.CopyN(&got, r, b.end-b.start)
+	if r.at = position; err != nil {
+		return err
+	}
+	if bytes.Equal(got.sums, b.sum) {
+		if r.pool != nil { // it holds the block, which saves a second request
+			r.ahead = r.pool[position-b.start : b.end-b.start]
+		}
+		return nil
+	}
+	r.open = 0
+	if ok, err := r.f.fetchPart(r.ctx, &r.c, b.part); ok || err != nil {
 		return err
 	}
 	return v.damageError()
