@@ -21,6 +21,8 @@ type outcome struct {
 	Shard    ident.ShardID `json:"shard"`
 	Empty    bool          `json:"empty,omitempty"` // nothing was written
 	Returned *returned     `json:"returned,omitempty"`
+
+	Files *storedContents `json:"files,omitempty"`
 }
 
 // returned is the result of a RETURNING clause as it is recorded: before the
@@ -77,10 +79,11 @@ func recordRows(planned *result.Result, writes, room int) (*returned, error) {
 
 // record returns the outcome of one statement in at most command.MaxResult
 // bytes.
-func record(planned *result.Result, shard ident.ShardID, writes int, from origin) (
-	b []byte, err error,
-) {
-	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0}
+func record(planned *result.Result, shard ident.ShardID, writes int, from origin,
+	files ...NewFile,
+) (b []byte, err error) {
+	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0,
+		Files: contentsOf(files)}
 	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}
@@ -114,7 +117,7 @@ func firstRow(planned *result.Result) *result.Result {
 
 // encode returns the outcome as JSON. Unlike json.Marshal, it keeps the text of JSON values.
 func (o *outcome) encode() ([]byte, error) {
-	if o.Returned == nil && o.origin == (origin{}) && !o.Empty { // nearly every write
+	if o.Returned == nil && o.Files == nil && o.origin == (origin{}) && !o.Empty { // most writes
 		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
 		return append(strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10), '}'), nil
 	}
@@ -161,6 +164,7 @@ type Answer struct {
 
 	shard ident.ShardID
 	seq   clock.Seq
+	files *storedContents
 }
 
 // Seq returns "shard:seq" of the write, "" where nothing was written.
@@ -197,7 +201,7 @@ func (o *outcome) answer(seq clock.Seq) (Answer, error) {
 	if o.Empty {
 		seq = 0
 	}
-	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq}
+	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq, files: o.Files}
 	if o.Returned == nil {
 		return a, nil
 	}

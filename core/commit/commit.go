@@ -139,7 +139,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside,
 		w.keyWrites(writes, c.Shard))
 	if st.Request != nil {
-		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c))
+		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c), st.Files...)
 		if err != nil {
 			return 0, Answer{}, err
 		}

@@ -23,10 +23,40 @@ import (
 // NewFile is a file that a statement stores, whose content is there.
 type NewFile struct {
 	ID     string
+	Sum    string           // of the content
 	Row    []writeset.Write // of the table of files
 	Beside []command.Write  // what core/files keeps of the content
 
 	held bool // a row refers to it
+}
+
+// storedContents identifies the contents of a statement's new files, which have one owner.
+type storedContents struct {
+	Owner ident.UserID `json:"owner"`
+	Sums  []string     `json:"sha256"`
+}
+
+// contentsOf returns the contents of the files that rows refer to, or nil.
+func contentsOf(files []NewFile) (c *storedContents) {
+	for _, f := range files {
+		if !f.held {
+			continue
+		}
+		if c == nil {
+			c = &storedContents{Owner: f.Row[0].User}
+		}
+		c.Sums = append(c.Sums, f.Sum)
+	}
+	return c
+}
+
+// EarlierFiles returns the owner and the checksums of the files that an earlier copy of the request
+// stored. It returns no checksums unless the request is a repetition.
+func (a *Answer) EarlierFiles() (ident.UserID, []string) {
+	if a.files == nil {
+		return "", nil
+	}
+	return a.files.Owner, a.files.Sums
 }
 
 // brings returns the new file with an id, nil for none.

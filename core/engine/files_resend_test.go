@@ -3,10 +3,12 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
@@ -97,4 +99,39 @@ func testClusterFilesCommittedAfterAMove(t *testing.T) {
 		return !replica.IsElsewhere(err)
 	})
 	noError(t, err)
+}
+
+func testClusterRepeatedFormResends(t *testing.T) {
+	ns := withPeople(t, 3, nil)
+	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, f FILE)")
+	send := func() (err error) { // the sender is not the file's owner
+		testkit.Eventually(t, testkit.Patience, "the leader runs the statement", func() bool {
+			e := ns.open[ns.leader(keyspace.ShardOf(person(1).Caller, ns.shards))]
+			file, failed := e.Owners().AttachFile(t.Context(), root, "a", "", strings.NewReader("text"))
+			noError(t, failed)
+			err = e.Execute(t.Context(), root, engine.Request{SQL: "INSERT INTO app.u1.notes VALUES (1, FILE('f'))",
+				RequestID: "once", Attached: map[string]string{"f": file.ID}}, func(*engine.Result) error { return nil })
+			return !replica.IsElsewhere(err)
+		})
+		return err
+	}
+	copies := func() (paths []string) {
+		for _, dir := range ns.dirs {
+			paths = append(paths, storedObjects(t, dir, "/u1/")...)
+		}
+		return paths
+	}
+	noError(t, send())
+	for _, path := range copies()[1:] {
+		noError(t, os.Remove(path))
+	}
+	noError(t, send())
+	if got := copies(); len(got) < 2 {
+		t.Fatalf("the repetition is acknowledged with the copies %v", got)
+	}
+	testkit.Eventually(t, testkit.Patience, "all nodes have the file", func() bool { return len(copies()) == 3 })
+	flipBit(t, copies()...)
+	if err := send(); !fault.Is(err, fault.StorageUnavailable) {
+		t.Errorf("without an intact copy: %v", err)
+	}
 }

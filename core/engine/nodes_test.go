@@ -35,6 +35,8 @@ func TestCluster_system(t *testing.T) {
 		"FilesFollowTheirShard":     testClusterFilesFollowTheirShard,
 		"FilesOfAShortCluster":      testClusterFilesOfAShortCluster,
 		"FilesCommittedAfterAMove":  testClusterFilesCommittedAfterAMove,
+		"RepeatedFormResends":       testClusterRepeatedFormResends,
+		"RestoreErasedSegments":     testClusterRestoreErasedSegments,
 		"DownloadRepairsAFile":      testClusterDownloadRepairsAFile,
 		"Release04WaitsForUpgrade":  testClusterRelease04WaitsForUpgrade,
 		"FilesOnADeadNode":          testClusterFilesOnADeadNode,

@@ -468,8 +468,9 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Gen: e.gen, Audit: e.audit, Jobs: e.jobs, Work: e.parts, Storages: e.storages, Nodes: e.nodes,
 		Members: e.self.Book, Watch: e.self.Watch, Cold: e.cold, Auth: e.auth, Hub: e.hub,
 		UserGroups: e.groups, UsersCreate: e.opts.UserGroups, MakeFiles: e.makeFiles,
-		Signup:   e.opts.Signup.Enabled,
-		Attached: e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
+		Signup:      e.opts.Signup.Enabled,
+		ResendFiles: e.resendFiles,
+		Attached:    e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
 		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
@@ -556,6 +557,11 @@ func (e *Engine) attached(
 	ctx context.Context, id Identity, file string, who Identity, t *ddl.Table,
 ) (*exec.NewFile, error) {
 	return e.owners.Attached(ctx, id, file, who, t)
+}
+
+// resendFiles is exec.Parts.ResendFiles.
+func (e *Engine) resendFiles(ctx context.Context, owner ident.UserID, sums []string) error {
+	return e.Files().ResendAttached(ctx, owner, sums)
 }
 
 // openRoute makes what has requests run where their rows are.

@@ -194,8 +194,12 @@ func (r *run) sender() session.Identity {
 	return id
 }
 
-// filesCommitted calls Committed for the files that the statement has stored.
+// filesCommitted calls Committed for the files that the statement has stored. If an earlier copy
+// of the request stored them, it may have failed at this step, so they are sent again.
 func (r *run) filesCommitted(ctx context.Context) (err error) {
+	if len(r.earlierSums) > 0 && r.x.ResendFiles != nil {
+		return r.x.ResendFiles(ctx, r.earlierOwner, r.earlierSums)
+	}
 	for _, f := range r.files {
 		if f.Committed != nil {
 			err = cmp.Or(err, f.Committed(ctx))
@@ -226,7 +230,8 @@ func (r *run) planFiles(ctx context.Context, s *reading.State) (list []commit.Ne
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, commit.NewFile{ID: f.ID, Row: planned.Writes.Writes(), Beside: beside})
+		list = append(list, commit.NewFile{ID: f.ID, Sum: f.Sum, Row: planned.Writes.Writes(),
+			Beside: beside})
 	}
 	return list, nil
 }

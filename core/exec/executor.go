@@ -84,6 +84,8 @@ type Parts struct {
 	// MakeFiles makes the table of files of a namespace; nil has none made.
 	MakeFiles func(context.Context, ident.NamespaceID) error
 	Attached  Attached // nil has no files stored with rows
+	// ResendFiles sends contents of an owner, by checksum, to the current replicas. It may be nil.
+	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.

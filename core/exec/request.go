@@ -160,6 +160,9 @@ func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
 		return emit(&Result{Message: committed, Seq: first.Seq()})
 	}
 	res, err := r.replyAgain(first)
+	if err == nil {
+		err = r.filesCommitted(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 	if err == nil {
 		res, err = r.writeInTurn(ctx, request)
 	}
-	if err == nil && r.files != nil {
+	if err == nil {
 		err = r.filesCommitted(ctx)
 	}
 	if err = restore(err); err != nil {
@@ -189,6 +189,7 @@ func (r *run) keepInserted(planned *result.Result) {
 // reply returns the result of a write that is done: what it changed, and the rows of its
 // RETURNING clause.
 func (r *run) reply(a commit.Answer) *Result {
+	r.earlierOwner, r.earlierSums = a.EarlierFiles()
 	noun := "rows"
 	if a.Affected == 1 {
 		noun = "row"

@@ -69,10 +69,7 @@ func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, n
 		if err == nil || fault.Is(err, fault.NotFound) { // swept as a duplicate
 			return nil
 		}
-		// The cause is not wrapped, because some causes make the server run the statement again.
-		return fault.New(fault.StorageUnavailable, "the statement was committed, but its file may not "+
-			"be on a majority of the replicas yet (%v); start the nodes that are down, and repeat the "+
-			"statement only with the same request_id", err)
+		return notReplicated(err)
 	}
 	return &exec.NewFile{ID: file, Sum: c.Sum, Who: c.Who, Plan: plan, Release: release,
 		Committed: committed}, nil

@@ -109,6 +109,8 @@ type Parts struct {
 	// MakeFiles makes the table of files of a namespace.
 	MakeFiles func(context.Context, ident.NamespaceID) error
 	Attached  exec.Attached
+	// ResendFiles sends contents of an owner, by checksum, to the current replicas. It may be nil.
+	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
 	// Owners takes owners as a whole; it is there once statements are run.
@@ -182,7 +184,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
 		Deny: p.Deny,
 		Hub:  p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
-		Attached: p.Attached, Board: p.Board, Memory: p.Memory,
+		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
 		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
 	}, limits)
 	return x
