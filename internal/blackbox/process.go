@@ -8,9 +8,11 @@
 package blackbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -33,6 +35,7 @@ type Options struct {
 	// says; Port is the one that stands there.
 	Config string
 	Port   int
+	Host   string // at which the server is reached; default is 127.0.0.1
 }
 
 // Credentials of every server that Start makes.
@@ -62,6 +65,18 @@ const (
 // Start starts a server on a free port and waits until it serves statements.
 // When it ends before that, the error holds the last lines of its output.
 func Start(ctx context.Context, opts Options) (*Process, error) {
+	p, err := Launch(opts)
+	if err == nil {
+		err = p.AwaitStart(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Launch starts a server like Start, but does not wait for it.
+func Launch(opts Options) (*Process, error) {
 	if opts.LogFile == "" {
 		opts.LogFile = filepath.Clean(opts.DataDir) + ".log"
 	}
@@ -72,8 +87,9 @@ func Start(ctx context.Context, opts Options) (*Process, error) {
 			return nil, err
 		}
 	}
-	p := &Process{URL: "http://127.0.0.1:" + strconv.Itoa(port), opts: opts, port: port}
-	if err := p.Restart(ctx); err != nil {
+	address := net.JoinHostPort(cmp.Or(opts.Host, "127.0.0.1"), strconv.Itoa(port))
+	p := &Process{URL: "http://" + address, opts: opts, port: port}
+	if err := p.launch(); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -83,6 +99,13 @@ func Start(ctx context.Context, opts Options) (*Process, error) {
 //
 // REQUIRES: it is not running.
 func (p *Process) Restart(ctx context.Context) error {
+	if err := p.launch(); err != nil {
+		return err
+	}
+	return p.AwaitStart(ctx)
+}
+
+func (p *Process) launch() error {
 	log, err := os.OpenFile(p.opts.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -104,6 +127,11 @@ func (p *Process) Restart(ctx context.Context) error {
 		p.err = cmd.Wait()
 		close(done)
 	}()
+	return nil
+}
+
+// AwaitStart waits until the server serves statements, and kills it if it does not.
+func (p *Process) AwaitStart(ctx context.Context) error {
 	if err := p.waitHealthy(ctx); err != nil {
 		p.Kill()
 		return err
