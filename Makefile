@@ -37,14 +37,14 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 # Tests come in three tiers; docs/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
 SYSTEM_PKGS   := tests/cluster tests/e2e tests/crash core/raft tests/releases tests/erased \
-                 tests/model tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
+                 tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
 PACKAGES_PKGS := tests/bucket tests/official tests/packages tests/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2).
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
     grep -rlE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*$(1)\b' --include='*_test.go' $(MODULES)))))))
 # The slowest packages start first, so that the run does not end by waiting for one of them.
 SLOW_PKGS  := core/engine server/ws flows core/backup
-QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(PACKAGES_PKGS))
+QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(PACKAGES_PKGS) tests/system)
 
 # Packages that run under the race detector: the concurrent ones, with fewer rounds of their
 # random tests. The slowest come first.
@@ -58,7 +58,7 @@ RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/.
 CHECKS := fmt vet lint static eslint console api tidy work docs
 
 .PHONY: help run build small test test-system test-packages test-deployment test-clients go-system go-packages test-repeat slowest \
-        race lint verify fix fuzz random s3 slow-bucket model oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
+        race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
         release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
@@ -106,7 +106,7 @@ test-system: ## run the tests with server processes, clusters, crashes and the r
 	@.ci/suite "system tests in Go" "" $(MAKE) go-system
 	@.ci/suite "a cluster of two releases" "" $(MAKE) rolling
 	@.ci/suite "race detector" "$(CC)" $(MAKE) race
-	@.ci/suite "restores compared with a model" "" $(MAKE) model
+	@.ci/suite "the system test" "" $(MAKE) scenarios
 	@.ci/suite "live queries while sockets and the server are killed" "" $(MAKE) verify-live \
 	    VERIFY_LIVE="-changes 0 -duration 15s -kill-sockets 300ms -restart 4s"
 	@.ci/suite "a cluster under faults" "" $(MAKE) nemesis NEMESIS="-duration 1m"
@@ -274,10 +274,6 @@ SLOW_BUCKET ?= -objects 5000 -duration 30m
 slow-bucket: build $(S3_SERVER) ## measure the lag of a continuous backup to a slow S3 server with 5,000 objects, for 30 minutes
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/bucket -vet=off -count=1 -v -timeout 0 $(SLOW_BUCKET)
 
-MODEL ?= -duration 1m
-model: build ## compare restores with a model in random sequences, for a minute or MODEL="-sequences 10000"; KALAM_SEED=new tries new ones
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/model -vet=off -count=1 -v -timeout 0 $(MODEL)
-
 NOISY ?= -duration 10m
 noisy: build ## measure quiet users while ten others send the most expensive requests, for 10 minutes
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
@@ -373,6 +369,22 @@ rolling: build ## test a cluster that mixes this release with the previous one, 
 	$(MAKE) $(FORMER_SERVER) && \
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(FORMER_SERVER)) \
 	    go test -count=1 -vet=off -run 'TestRolling|TestRollback' ./tests/cluster
+
+# The system test; see tests/system/README.md. It skips changes of release if the clone has no history.
+SYSTEM_FORMER := $(if $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null),$(FORMER_SERVER))
+SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint $(SYSTEM_FORMER)
+soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(SYSTEM_FORMER)) \
+    go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
+DURATION ?= 30m
+.PHONY: scenarios soak replay
+scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenarios, and check their coverage
+	@KALAM_FORMER_SERVER=$(abspath $(SYSTEM_FORMER)) $(call gotest,scenarios) -count=1 -skip TestSoak ./tests/system
+
+soak: $(SYSTEM_SERVERS) ## run the system test with new seeds for DURATION= (default 30m); SOAK= has further flags
+	KALAM_SEED=$${KALAM_SEED:-new} $(soak) -duration $(DURATION) $(SOAK)
+
+replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shrink reduces it
+	$(soak) -replay '$(or $(FAILURE),$(error set FAILURE to a folder in bin/system-failures))' $(SOAK)
 
 duckdb: ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
 	cd tests/foreign/duckdb && npm ci --no-fund --no-audit

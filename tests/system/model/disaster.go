@@ -8,22 +8,26 @@ import (
 // moveToNewServer loses the server, restores the database on a new one, and compares the data of
 // every sequence.
 func (r *round) moveToNewServer() {
+	if !r.wants(r.lastStep()) || !r.hasBackups() {
+		return
+	}
+	r.step, r.rand = "new server", r.source(0, r.lastStep())
 	p := r.path
 	if p.series == "" {
 		r.takeBackup(p, incremental)
 	} else {
 		r.awaitShipment(p, func() { r.exec("REPLACE INTO clock.ticks VALUES (1)") })
 	}
-	cleanStop := r.rand.IntN(2) == 0
+	cleanStop := r.rand.IntN(2) == 0 && !r.env.IsCluster()
 	if cleanStop {
 		r.each((*sequence).writeRows) // continuous backups must still ship these
 		r.logf("-- stop, start a new server")
-		r.check(r.server.Stop())
+		r.check(r.server().Stop())
 	} else {
 		r.logf("-- kill -9, start a new server")
 	}
-	r.server.close()
-	r.startServer("new")
+	r.check(r.env.ReplaceServers(r.ctx))
+	r.createStorage()
 
 	if r.rand.IntN(8) == 0 {
 		r.damageObject(r.rand, r.storage, p)
@@ -36,7 +40,7 @@ func (r *round) moveToNewServer() {
 	}
 	result := r.restore(request)
 	r.each(func(s *sequence) {
-		s.rand = r.source(s.number, lastStep)
+		s.rand = r.source(s.number, r.lastStep())
 		s.nsPath.moved = true
 		s.checkNewServer(request, result, cleanStop)
 	})

@@ -3,7 +3,6 @@ package model
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"time"
 )
@@ -15,13 +14,14 @@ var operations = []choice[*sequence]{
 	{"transaction", 6, (*sequence).transaction},
 	{"append", 4, (*sequence).appendText},
 	{"write with foreign keys", 8, (*sequence).writeKeyed},
+	{"write as an author", 2, (*sequence).writeReceipt},
 	{"put file", 6, (*sequence).putFile},
 	{"attach file", 1.5, (*sequence).attachFile},
 	{"delete file", 2, (*sequence).deleteFile},
 	{"flush", 4, (*sequence).flush},
-	{"insert for all owners", 3, (*sequence).insertForOwners},
-	{"expire rows", 1.5, (*sequence).expireRows},
-	{"scrub", 1, (*sequence).scrub},
+	{"insert for all owners", 3, afterUpgrade((*sequence).insertForOwners)},
+	{"expire rows", 1.5, afterUpgrade((*sequence).expireRows)},
+	{"scrub", 1, afterUpgrade((*sequence).scrub)},
 
 	{"create table", 2, (*sequence).createTable},
 	{"add column", 2, (*sequence).addColumn},
@@ -35,6 +35,7 @@ var operations = []choice[*sequence]{
 	{"set option", 1, (*sequence).setOption},
 	{"change policy", 1, (*sequence).changePolicy},
 	{"create index", 2, (*sequence).createIndex},
+	{"replace index", 2, (*sequence).replaceIndex},
 	{"drop index", 1, (*sequence).dropIndex},
 	{"replace foreign key", 1, (*sequence).replaceForeignKey},
 	{"truncate", 2, (*sequence).truncate},
@@ -45,13 +46,30 @@ var operations = []choice[*sequence]{
 	{"drop group", 1, (*sequence).dropGroup},
 	{"export", 1.5, (*sequence).export},
 	{"import", 1.5, (*sequence).importExport},
-	{"erase", 0.4, (*sequence).erase},
+	{"erase", 0.4, afterUpgrade((*sequence).erase)},
 
-	{"back up", 4, (*sequence).backUp},
-	{"restore namespace", 5, (*sequence).restoreNamespace},
-	{"restore user", 2, (*sequence).restoreUser},
-	{"verify", 1, (*sequence).verify},
-	{"damage", 1, (*sequence).damage},
+	{"back up", 4, withBackups((*sequence).backUp)},
+	{"restore namespace", 5, withBackups(afterUpgrade((*sequence).restoreNamespace))},
+	{"restore user", 2, withBackups(afterUpgrade((*sequence).restoreUser))},
+	{"verify", 1, withBackups(afterUpgrade((*sequence).verify))},
+	{"damage", 1, withBackups(afterUpgrade((*sequence).damage))},
+}
+
+// afterUpgrade is for an operation that the previous release lacks, or is known to get wrong.
+func afterUpgrade(operation func(*sequence)) func(*sequence) {
+	return func(s *sequence) {
+		if s.env.Upgraded() {
+			operation(s)
+		}
+	}
+}
+
+func withBackups(operation func(*sequence)) func(*sequence) {
+	return func(s *sequence) {
+		if s.round.hasBackups() {
+			operation(s)
+		}
+	}
 }
 
 type choice[T any] struct {
@@ -92,7 +110,6 @@ type sequence struct {
 	exports  []export
 	erasures []string // ids
 	erasedAt map[string]time.Time
-	retired  bool
 	lastID   int // of tables, columns and names
 
 	saved struct { // what the copy of the data directory has
@@ -105,7 +122,7 @@ type sequence struct {
 func newSequence(r *round, number int) *sequence {
 	ns := fmt.Sprint("s", number)
 	s := &sequence{
-		actor: actor{ctx: r.ctx, server: r.server, counts: map[string]int{}},
+		actor: newActor(r.env, ns),
 		round: r, number: number, rand: r.source(number, setupStep),
 		ns: ns, users: []string{ns + "-ann", ns + "-bob"}, group: ns + "-room",
 		state: newState(), history: history{{state: newState()}}, erasedAt: map[string]time.Time{},
@@ -127,7 +144,11 @@ func (s *sequence) setUp() {
 	})
 	s.createTable()
 	s.transaction()
-	if !s.oneIn(4) {
+	if s.oneIn(2) {
+		s.createIndex()
+		s.putFile()
+	}
+	if !s.oneIn(4) && s.round.hasBackups() {
 		s.backUpTo(s.nsPath, full)
 	}
 }
@@ -151,13 +172,6 @@ func (s *sequence) commit(atomic bool, f func()) {
 	f()
 	s.history = append(s.history,
 		&version{state: s.clone(), step: s.step, began: began, ended: fence(), atomic: atomic})
-}
-
-// retire ends a sequence without a failure, because the model can't know what the server has.
-func (s *sequence) retire() {
-	s.retired = true
-	s.counts["retired sequences"]++
-	runtime.Goexit()
 }
 
 func (s *sequence) newID() int {
@@ -197,9 +211,9 @@ func (s *sequence) memberFor(owner string) caller {
 	return c
 }
 
-// randomTable returns a table without foreign keys. It creates one if there is none.
+// randomTable returns a table that any operation may change. It creates one if there is none.
 func (s *sequence) randomTable() *table {
-	plain := func() []*table { return slices.DeleteFunc(s.sortedTables(), (*table).hasKeys) }
+	plain := func() []*table { return slices.DeleteFunc(s.sortedTables(), (*table).isSpecial) }
 	if len(plain()) == 0 {
 		s.createTable()
 	}

@@ -19,8 +19,6 @@ const (
 
 var referentialActions = []string{"RESTRICT", "CASCADE", "SET NULL"}
 
-func (t *table) hasKeys() bool { return t.name == parentTable || t.name == childTable }
-
 func parentKey(action string) string {
 	return "CONSTRAINT to_parent FOREIGN KEY (parent) REFERENCES parent (id) ON DELETE " + action +
 		" ON UPDATE " + action + " ENFORCED"
@@ -144,14 +142,14 @@ func (s *state) hasOrphan(owner string) bool {
 // expectViolation fails unless a foreign key refuses a statement.
 func (s *sequence) expectViolation(c caller, sql string) {
 	s.logf("%s%s", c, sql)
-	err := s.server.repeat(func(bool) error {
+	err := s.repeat(func(bool) error {
 		_, err := s.send(c, blackbox.Request{SQL: sql})
 		return err
 	})
 	if errorCode(err) != "FOREIGN_KEY_VIOLATION" {
 		s.fail("accepted", "a foreign key must refuse the statement, but the result is %v", err)
 	}
-	s.counts["foreign key violations"]++
+	s.count("foreign key violations")
 }
 
 func actionFact(action string) string { return "action of the foreign key: " + action }

@@ -44,7 +44,7 @@ func (s *sequence) insertForOwners() {
 			}
 		}
 	})
-	s.counts["inserts for all owners"]++
+	s.count("inserts for all owners")
 	s.expectCurrent()
 }
 
@@ -71,7 +71,7 @@ func (s *sequence) expireRows() {
 		for k, r := range t.rows {
 			if v := r.value(c); v != null && v < strconv.Itoa(today.Year()) {
 				delete(t.rows, k)
-				s.counts["expired rows"]++
+				s.count("expired rows")
 			}
 		}
 	})
@@ -84,7 +84,7 @@ func (s *sequence) scrub() {
 	if !strings.Contains(message, " 0 from backups, 0 lost") {
 		s.fail("damaged files", "no file was damaged, but: %s", message)
 	}
-	s.counts["scrubs"]++
+	s.count("scrubs")
 }
 
 // runMaintenance calls prepare, and runs a system flow until a new job meets a condition. It waits
@@ -95,12 +95,12 @@ func (a *actor) runMaintenance(flow, condition string, prepare func()) string {
 	}
 	before, deadline := newest(), time.Now().Add(patience)
 	prepare()
-	for kills := int64(-1); newest() == before; time.Sleep(10 * time.Millisecond) {
+	for faults := int64(-1); newest() == before; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			a.fail("no job", "the flow system.%s has started no job", flow)
 		}
-		if n := a.server.awaitRunning(); n != kills { // a kill may lose the request
-			kills = n
+		if n := a.env.AwaitCalm(); n != faults { // a fault may lose the request
+			faults = n
 			a.exec("RUN FLOW system.%s", flow)
 		}
 	}

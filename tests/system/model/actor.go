@@ -1,6 +1,8 @@
 package model
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -13,20 +15,39 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// patience limits every wait. It is long enough for a busy machine.
-const patience = 2 * time.Minute
+const patience = harness.Patience
 
 // actor sends requests for a sequence or a round, and logs them.
 type actor struct {
 	ctx      context.Context
-	server   *server
+	env      *harness.Env
+	client   *harness.Client
+	node     *harness.Node // the only one to use; nil chooses at random
 	log      []logLine
-	counts   map[string]int
 	step     string // name of the current operation or event
-	failure  *Failure
+	failure  *harness.Failure
 	failedAt time.Time
+	retired  bool
+}
+
+func newActor(env *harness.Env, name string) actor {
+	client := env.Client(name, "")
+	client.Timeout = 2 * patience
+	return actor{env: env, client: client}
+}
+
+func (a *actor) ended() bool { return a.failure != nil || a.retired }
+
+func (a *actor) count(name string) { a.env.Count("model: "+name, 1) }
+
+// retire ends the actor without a failure, because the model can't know what the server has.
+func (a *actor) retire() {
+	a.retired = true
+	a.count("retired sequences")
+	runtime.Goexit()
 }
 
 type logLine struct {
@@ -55,7 +76,7 @@ func (a *actor) logf(format string, args ...any) {
 
 // fail records a failure and ends the goroutine. Failures of the same kind are reported once.
 func (a *actor) fail(kind, format string, args ...any) {
-	a.failure = &Failure{Kind: a.step + ": " + kind, Detail: fmt.Sprintf(format, args...)}
+	a.failure = &harness.Failure{Kind: a.step + ": " + kind, Detail: fmt.Sprintf(format, args...)}
 	a.failedAt = now()
 	runtime.Goexit()
 }
@@ -75,27 +96,49 @@ func errorCode(err error) string {
 	return ""
 }
 
-func (a *actor) client(c caller) *blackbox.Client {
-	client := a.server.root
-	client.As, client.Group = c.user, c.group
-	return &client
+// as prepares the client for a caller's request, and returns the node to send it to.
+func (a *actor) as(c caller) *harness.Node {
+	a.client.User, a.client.Group = c.user, c.group
+	return cmp.Or(a.node, a.client.AnyNode())
 }
 
 func (a *actor) send(c caller, r blackbox.Request) ([]blackbox.Result, error) {
-	answer, err := a.client(c).Do(a.ctx, r)
+	answer, err := a.client.Once(a.ctx, a.as(c), r)
 	if err != nil {
 		return nil, err
 	}
-	if answer.Error != nil {
-		return nil, answer.Error
-	}
 	return answer.Results, nil
+}
+
+// once runs a request that can't be repeated safely, while there is no fault. Only a change of
+// leader can then leave its outcome in doubt.
+func (a *actor) once(request func() error) error {
+	err := a.env.Calm(request)
+	if errors.Is(err, harness.ErrUnknown) && a.env.IsCluster() {
+		a.retire()
+	}
+	return err
+}
+
+// repeat runs a request that a fault may interrupt, until it has a final answer. It returns when
+// the fault is over, because the servers' clocks may be ahead until then.
+func (a *actor) repeat(request func(again bool) error) (err error) {
+	faults, again := a.env.AwaitCalm(), false
+	_ = harness.Eventually(a.ctx, func() error { // err has the result
+		err, again = request(again), true
+		if errors.Is(err, harness.ErrUnknown) && (a.env.IsCluster() || a.env.AwaitCalm() != faults) {
+			return err
+		}
+		return nil
+	})
+	a.env.AwaitCalm()
+	return err
 }
 
 // try runs a statement as root.
 func (a *actor) try(sql string) (result blackbox.Result, err error) {
 	a.logf("%s", sql)
-	err = a.server.once(func() error {
+	err = a.once(func() error {
 		results, err := a.send(root, blackbox.Request{SQL: sql})
 		if err == nil {
 			result = results[len(results)-1]
@@ -116,7 +159,7 @@ func (a *actor) exec(format string, args ...any) blackbox.Result {
 func (a *actor) write(c caller, sql string) {
 	a.logf("%s%s", c, sql)
 	id := rand.Text()
-	a.check(a.server.repeat(func(again bool) error {
+	a.check(a.repeat(func(again bool) error {
 		_, err := a.send(c, blackbox.Request{SQL: sql, RequestID: id, Retry: again})
 		return err
 	}))
@@ -124,7 +167,7 @@ func (a *actor) write(c caller, sql string) {
 
 // query runs statements that change nothing. They are not logged unless they fail.
 func (a *actor) query(c caller, sql string) (results []blackbox.Result) {
-	err := a.server.repeat(func(bool) (err error) {
+	err := a.repeat(func(bool) (err error) {
 		results, err = a.send(c, blackbox.Request{SQL: sql})
 		return err
 	})
@@ -190,22 +233,33 @@ func (a *actor) await(id string) (message string, err error) {
 
 // transfer sends a request for a file or an export, and returns the body of the response.
 func (a *actor) transfer(c caller, method, path, body string) (response []byte) {
-	client := a.client(c)
-	a.check(a.server.once(func() error {
+	request := func() error {
+		client := a.client.At(a.as(c))
 		req, err := http.NewRequestWithContext(a.ctx, method, client.URL+path, strings.NewReader(body))
 		if err != nil {
 			return err
 		}
 		req.Header = client.Header()
 		resp, err := client.HTTP.Do(req)
-		if err != nil {
-			return err
+		if err == nil {
+			defer resp.Body.Close()
+			response, err = io.ReadAll(resp.Body)
 		}
-		defer resp.Body.Close()
-		if response, err = io.ReadAll(resp.Body); err == nil && resp.StatusCode >= 300 {
+		if err == nil && resp.StatusCode >= 300 {
 			err = fmt.Errorf("%s%s %s: %s: %s", c, method, path, resp.Status, response)
+			if !bytes.Contains(response, []byte(`"retryable":true`)) {
+				return err
+			}
 		}
-		return err
-	}))
+		if err != nil {
+			return fmt.Errorf("%w: %w", harness.ErrUnknown, err)
+		}
+		return nil
+	}
+	if method == http.MethodGet {
+		a.check(a.repeat(func(bool) error { return request() }))
+	} else {
+		a.check(a.once(request))
+	}
 	return response
 }

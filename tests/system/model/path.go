@@ -70,8 +70,8 @@ func (a *actor) takeBackup(p *backupPath, kind string) {
 	if at.Before(began) || at.After(now()) {
 		a.fail("wrong time", "backup %s began at %s, but reaches %s", id, stamp(began), stamp(at))
 	}
-	a.counts[taken+" backups"]++
-	if taken == "incremental" {
+	a.count(taken + " backups")
+	if taken == "incremental" && !a.env.IsCluster() { // a cluster restores only its end
 		p.cover(p.base, at)
 	} else {
 		p.cover(at, at)
@@ -104,7 +104,7 @@ func (a *actor) awaitShipment(p *backupPath, write func()) {
 		_, reaches = a.backupInfo(p.series)
 	}
 	a.logf("-- continuous backup %s reaches %s", p.series, stamp(reaches))
-	if p.seriesFrom.IsZero() {
+	if p.seriesFrom.IsZero() || a.env.IsCluster() {
 		p.seriesFrom, moment = reaches, reaches
 	}
 	p.cover(p.seriesFrom, moment)
@@ -146,7 +146,7 @@ func (a *actor) restore(r restoreRequest) restored {
 	}
 	j, err := a.tryJob(sql)
 	if err != nil {
-		a.counts["refused restores"]++
+		a.count("refused restores")
 		a.checkRefusal(r, target, err)
 		return restored{err: err}
 	}
@@ -170,7 +170,7 @@ func (a *actor) checkRefusal(r restoreRequest, target time.Time, err error) {
 	d, code := r.path.damage, errorCode(err)
 	switch {
 	case d.affects(target) && d.namedIn(err):
-		a.counts["damage reported"]++
+		a.count("damage reported")
 	case code == "INTERNAL" || code == "CORRUPTION" && d == nil:
 		a.fail("false "+code, "%v", err)
 	case !r.path.covers(target) || r.excused(target):

@@ -162,23 +162,46 @@ func (s *sequence) changePolicy() {
 	}
 }
 
-// createIndex creates an index. A unique one includes the key, so that no write violates it.
 func (s *sequence) createIndex() {
-	t, c := s.randomColumn()
-	if !c.typ.indexable || t.indexed(c) {
-		return
+	if t, c := s.randomColumn(); c.typ.indexable && !t.indexed(c) {
+		s.addIndex(t, *c, fmt.Sprint("i", s.newID()))
 	}
-	name, x := fmt.Sprint("i", s.newID()), index{column: c.id, unique: s.oneIn(2)}
-	x.words = !x.unique && (c.typ.sql == "TEXT" || c.typ.widensTo == "TEXT")
+}
+
+// replaceIndex drops an index, and creates one with the same name and column in a random form.
+func (s *sequence) replaceIndex() {
+	if t := s.randomTable(); len(t.indexes) > 0 {
+		name := pick(s.rand, slices.Sorted(maps.Keys(t.indexes)))
+		c, _ := t.byID(t.indexes[name].column)
+		s.changeAtomically(func() {
+			s.exec("DROP INDEX %s ON %s", name, s.fullName(t))
+			delete(t.indexes, name)
+		})
+		s.addIndex(t, c, name)
+	}
+}
+
+// addIndex creates an index. A unique one includes the key, so that no write violates it.
+func (s *sequence) addIndex(t *table, c column, name string) {
+	isText := c.typ.sql == "TEXT" || c.typ.widensTo == "TEXT"
+	x := index{column: c.id, unique: s.oneIn(3)}
+	x.words = !x.unique && isText && s.oneIn(2)
+	part := c.name
+	if isText && s.oneIn(3) {
+		part += "(2)"
+	}
+	if s.oneIn(2) {
+		part += " DESC"
+	}
 	s.change(func() {
 		switch {
 		case x.unique:
-			s.exec("CREATE UNIQUE INDEX %s ON %s (%s, id)", name, s.fullName(t), c.name)
+			s.exec("CREATE UNIQUE INDEX %s ON %s (%s, id)", name, s.fullName(t), part)
 		case x.words:
 			s.exec("CREATE FULLTEXT INDEX %s ON %s (%s) WITH (language = 'none')", name, s.fullName(t),
 				c.name)
 		default:
-			s.exec("CREATE INDEX %s ON %s (%s)", name, s.fullName(t), c.name)
+			s.exec("CREATE INDEX %s ON %s (%s)", name, s.fullName(t), part)
 		}
 		t.indexes[name] = x
 	})

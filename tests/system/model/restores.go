@@ -98,7 +98,7 @@ func (s *sequence) expectRestored(ns string, p *backupPath, result restored) *st
 	if states == nil {
 		return nil
 	}
-	s.counts["compared restores"]++
+	s.count("compared restores")
 	return s.expect("wrong data"+s.circumstances(p, result.moment), ns, states...)
 }
 
@@ -156,7 +156,7 @@ func (s *sequence) restoreUser() {
 		if states == nil || s.history.abandoned(result.moment) {
 			s.retire() // the moment is in the middle of a change, or has an unrelated schema
 		}
-		s.counts["compared restores"]++
+		s.count("compared restores")
 		s.state = s.expect("wrong data"+r.path.circumstances(), s.ns, states...)
 	})
 }

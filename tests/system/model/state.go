@@ -107,6 +107,11 @@ func keysOf[V any](items map[item]V, owner string) (keys []string) {
 	return keys
 }
 
+// isSpecial reports whether a table has its own operations.
+func (t *table) isSpecial() bool {
+	return t.name == parentTable || t.name == childTable || t.name == receiptsTable
+}
+
 // find returns the first column that matches.
 func (t *table) find(match func(column) bool) (column, bool) {
 	if i := slices.IndexFunc(t.columns, match); i >= 0 {
@@ -178,7 +183,7 @@ func policyFact(table, condition string) string { return "policy of " + table + 
 func rowFact(table, owner string, names, values []string) string {
 	line := fmt.Sprintf("row of %s %s:", table, owner)
 	for i, name := range names {
-		line += fmt.Sprintf(" %s=%q", name, values[i])
+		line += fmt.Sprintf(" %s=%q", name, aliasPattern.ReplaceAllString(values[i], anyAlias))
 	}
 	return line
 }

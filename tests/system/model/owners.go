@@ -59,19 +59,25 @@ func (s *sequence) erase() {
 		return // a server that is started on the copy can't know of the erasure
 	}
 	user := pick(s.rand, s.users)
+	if s.oneIn(2) {
+		s.writeReceiptOf(user)
+	}
 	s.change(func() {
 		erasure := s.runJob("ERASE USER '%s'", user)
 		s.erasures = append(s.erasures, erasure.id)
 		s.createUser(user)
 		s.remove(user)
+		s.replaceAuthor(item{s.group, user}, erasure.id)
 		delete(s.members, user)
 		for _, v := range s.history {
 			v.remove(user)
+			v.replaceAuthor(item{s.group, user}, erasure.id)
 			delete(v.members, user)
 		}
 		s.forgetExports(user)
 	})
 	s.erasedAt[user] = now()
+	s.expectNoDeletedReceipt(user)
 	s.expectCurrent()
 }
 
@@ -90,22 +96,26 @@ func (s *sequence) export() {
 	e := export{owner: s.ownerWithData(), state: s.clone()}
 	e.id = s.runJob("EXPORT USER DATA FOR '%s'", e.owner).id
 	s.exports = append(s.exports, e)
+	s.expectArchive(e)
+}
+
+func (s *sequence) expectArchive(e export) {
 	body := s.transfer(root, http.MethodGet, "/v1/api/exports/"+e.id, "")
 	archive, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
 	s.check(err)
 
 	var want, got []string
-	for _, t := range s.tables {
+	for _, t := range e.tables {
 		for _, key := range keysOf(t.rows, e.owner) {
 			want = append(want, t.rowFact(item{e.owner, key}))
 		}
 		got = append(got, s.exportedRows(archive, t, e.owner)...)
 	}
-	for _, path := range keysOf(s.files, e.owner) {
+	for _, path := range keysOf(e.files, e.owner) {
 		k := item{e.owner, path}
 		content, err := fs.ReadFile(archive, s.ns+"/files/"+path)
 		s.check(err)
-		want, got = append(want, fileFact(k, s.files[k])), append(got, fileFact(k, string(content)))
+		want, got = append(want, fileFact(k, e.files[k])), append(got, fileFact(k, string(content)))
 	}
 	if difference := diff(want, withPaths(got, s.exportedFiles(archive))); difference != "" {
 		s.fail("wrong archive", "the export differs from the model:%s", difference)
@@ -156,6 +166,9 @@ func (s *sequence) importExport() {
 	e, owner := pick(s.rand, s.exports), s.randomOwner()
 	if e.files[item{e.owner, attachedPath}] != "" {
 		return // the outcome depends on the ids of files, which the model doesn't have
+	}
+	if t := e.tables[receiptsTable]; t != nil && len(keysOf(t.rows, e.owner)) > 0 {
+		return // nobody may import rows under another author's name
 	}
 	after, obstacle := s.imported(e, owner)
 	s.change(func() {

@@ -65,7 +65,7 @@ func (a *actor) damageObject(r *rand.Rand, storage string, p *backupPath) {
 		deletedTail: how == "deleted" && slices.Contains(newest, path),
 		traceless:   how == "deleted" && endsChain(path, objects)}
 	a.logf("-- %s: %s", how, p.damage.path)
-	a.counts["damaged objects"]++
+	a.count("damaged objects")
 }
 
 // endsChain reports whether an object is an increment whose id is in no other object's name.

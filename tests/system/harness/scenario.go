@@ -1,0 +1,60 @@
+package harness
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+)
+
+// Replicas is the number of nodes that hold each shard of users.
+const Replicas = 3
+
+// Scenario describes one run. It is saved as JSON with a failure.
+type Scenario struct {
+	Seed      uint64   `json:"seed"`
+	Nodes     int      `json:"nodes"`            // at the start; 1 is a single server
+	Engine    string   `json:"engine,omitempty"` // storage.engine; "" is pebble
+	Workloads []string `json:"workloads"`
+	Faults    []Fault  `json:"faults"` // one for each phase
+
+	// Shrink sets these for a workload that numbers its sequences and their steps.
+	Only int   `json:"only,omitempty"` // the only sequence to run, from 1; 0 runs all
+	Skip []int `json:"skip,omitempty"` // steps to leave out
+}
+
+// String returns a summary in one line.
+func (s Scenario) String() string {
+	return fmt.Sprintf("seed %d, %d nodes, %s, workloads %v, faults %v", s.Seed, s.Nodes,
+		cmp.Or(s.Engine, "pebble"), s.Workloads, s.Faults)
+}
+
+// Rand returns a random source that depends only on the seed and the names.
+func (s Scenario) Rand(names ...any) *rand.Rand {
+	return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Appendln(nil, s.Seed, names))))
+}
+
+// Has reports whether the scenario has one of the faults. Failpoint matches every point.
+func (s Scenario) Has(faults ...Fault) bool {
+	return slices.ContainsFunc(s.Faults, func(f Fault) bool {
+		return slices.Contains(faults, f) || slices.Contains(faults, f.kind())
+	})
+}
+
+// IsCluster reports whether there is more than one node at any time.
+func (s Scenario) IsCluster() bool { return s.Nodes > 1 || s.Has(membershipFaults...) }
+
+// maxNodes returns an upper bound of the node numbers.
+func (s Scenario) maxNodes() int {
+	if !s.Has(membershipFaults...) {
+		return s.Nodes
+	}
+	n := max(s.Nodes, Replicas)
+	for _, f := range s.Faults {
+		if slices.Contains(membershipFaults, f) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,113 @@
+package system_test
+
+import (
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+)
+
+var shrink = flag.Bool("shrink", false, "reduce each failure to the scenario that it needs")
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+// runner runs scenarios, adds up their counts and saves their failures.
+type runner struct {
+	harness.Config
+	unavailable map[harness.Fault]error
+	root        string // of the repository
+
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func newRunner(t *testing.T) *runner {
+	root, err := testkit.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &runner{root: root, counts: map[string]int{}, Config: harness.Config{
+		Binary: testkit.Binary(t, "kalamdb-server-failpoint"), Former: os.Getenv("KALAM_FORMER_SERVER"),
+		TempDir: fastDir(t), Workloads: workloads,
+	}}
+	r.unavailable = r.Unavailable()
+	for fault, err := range r.unavailable {
+		t.Run("fault "+string(fault), func(t *testing.T) { t.Skip(err) })
+	}
+	t.Cleanup(func() {
+		for _, name := range slices.Sorted(maps.Keys(r.counts)) {
+			t.Logf("%8d %s", r.counts[name], name)
+		}
+	})
+	return r
+}
+
+// run runs a scenario, without the faults that newRunner has reported as skipped.
+func (r *runner) run(t *testing.T, s harness.Scenario) {
+	s.Faults = slices.Clone(s.Faults)
+	for i, f := range s.Faults {
+		if r.unavailable[f] != nil {
+			s.Faults[i] = harness.None
+		}
+	}
+	began := time.Now()
+	report, err := harness.Run(t.Context(), r.Config, s)
+	if err != nil {
+		t.Errorf("%v: %v", s, err)
+	}
+	if report == nil {
+		return
+	}
+	t.Logf("%v: %.0f s", s, time.Since(began).Seconds())
+	r.mu.Lock()
+	r.counts["scenarios"]++
+	for name, n := range report.Counts {
+		r.counts[name] += n
+	}
+	r.mu.Unlock()
+	if len(report.Failures) > 0 {
+		r.fail(t, report)
+	}
+}
+
+func (r *runner) fail(t *testing.T, report *harness.Report) {
+	if *shrink {
+		report = harness.Shrink(report, func(s harness.Scenario) *harness.Report {
+			smaller, err := harness.Run(t.Context(), r.Config, s)
+			if err != nil {
+				t.Logf("%v: %v", s, err)
+			}
+			return smaller
+		})
+	}
+	dir, err := report.Save(filepath.Join(r.root, "bin", "system-failures"))
+	if err != nil {
+		t.Error(err)
+	}
+	for _, f := range report.Failures {
+		t.Errorf("FAILURE %s\n%v\n%s\nrepeat it: make replay FAILURE=%s", f.Kind, report.Scenario,
+			f.Detail, dir)
+	}
+}
+
+// fastDir returns a temporary folder, in memory if the system has such a file system.
+// kill -9 loses nothing that a process has written, so a disk would only add waiting.
+func fastDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "kalamdb-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}

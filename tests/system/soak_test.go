@@ -1,0 +1,110 @@
+package system_test
+
+import (
+	"cmp"
+	"flag"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+)
+
+var (
+	duration   = flag.Duration("duration", 0, "start random scenarios for this long")
+	runs       = flag.Int("runs", 0, "start at least this many random scenarios")
+	concurrent = flag.Int("concurrent", 2, "scenarios that run at the same time")
+	keepGoing  = flag.Bool("keep-going", false, "start more scenarios after a failure")
+	replay     = flag.String("replay", "", "repeat the scenario in this folder of a failure")
+
+	nodes         = flag.Int("nodes", 0, "nodes at the start; 0 chooses 1, 3 or 6")
+	engine        = flag.String("engine", "", "storage engine: pebble, badger or redis")
+	workloadNames = flag.String("workloads", "", "run these workloads, separated by commas")
+	faultNames    = flag.String("faults", "", "choose from these faults, separated by commas")
+	phases        = flag.Int("phases", 4, "faults in each scenario")
+)
+
+// TestSoak runs random scenarios, or repeats a saved one.
+func TestSoak(t *testing.T) {
+	if *duration == 0 && *runs == 0 && *replay == "" {
+		t.Skip("run make soak or make replay")
+	}
+	r, seed := newRunner(t), testkit.Seed(t)
+	var started atomic.Uint64
+	var wg sync.WaitGroup
+	deadline := time.Now().Add(*duration)
+	for range max(1, *concurrent) {
+		wg.Go(func() {
+			for *keepGoing || !t.Failed() {
+				n := started.Add(1) - 1
+				if n >= uint64(max(1, *runs)) && time.Now().After(deadline) {
+					return
+				}
+				s, err := r.nextScenario(seed + n)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				r.run(t, s)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func (r *runner) nextScenario(seed uint64) (s harness.Scenario, err error) {
+	switch {
+	case filepath.IsAbs(*replay):
+		return harness.Load(*replay)
+	case *replay != "":
+		return harness.Load(filepath.Join(r.root, *replay))
+	}
+	for attempt := range 1000 {
+		s = randomScenario(seed, attempt)
+		if _, err = r.Select(s); err == nil {
+			break
+		}
+	}
+	return s, err
+}
+
+// randomScenario chooses what the flags leave open.
+func randomScenario(seed uint64, attempt int) harness.Scenario {
+	s := harness.Scenario{Seed: seed, Engine: *engine, Workloads: list[string](*workloadNames)}
+	random := s.Rand("scenario", attempt)
+	s.Nodes = cmp.Or(*nodes, []int{1, 1, 1, 3, 3, 6}[random.IntN(6)])
+	faults := harness.Faults()
+	switch random.IntN(4) {
+	case 0: // most shards lose all their first replicas only after several such changes
+		faults = []harness.Fault{harness.Join, harness.Leave, harness.Leave, harness.Replace}
+	case 1, 2: // without them, every node keeps every shard and the workloads avoid no gap
+		faults = slices.DeleteFunc(faults, func(f harness.Fault) bool {
+			return f == harness.Join || f == harness.Leave || f == harness.Replace
+		})
+	}
+	if *faultNames != "" {
+		faults = list[harness.Fault](*faultNames)
+	}
+	for range *phases {
+		s.Faults = append(s.Faults, faults[random.IntN(len(faults))])
+	}
+	for _, w := range workloads {
+		// The model has the most operations, and does only a fixed number of them in a run.
+		if *workloadNames == "" && (random.IntN(4) == 0 || w.Name == "model" && random.IntN(3) > 0) {
+			s.Workloads = append(s.Workloads, w.Name)
+		}
+	}
+	return s
+}
+
+func list[T ~string](text string) (items []T) {
+	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ' ' }) {
+		items = append(items, T(item))
+	}
+	return items
+}
