@@ -36,6 +36,10 @@ func TestEngine_WriteAllOwnersKeepsItsSourceIfItFails(t *testing.T) {
 	b.withCounters(1, 3001) // the last row fails, after three slow steps
 	b.Fails(root, fault.InUse, "UPDATE app.*.c SET n = id DIV 3000 * 100, "+
 		"v = MD5(REPEAT(id, 20000)); ALTER TABLE app.c DROP v")
+	// On a busy machine, the ALTER gives up before the job has failed.
+	const job = " FROM system.jobs WHERE kind = 'update'"
+	b.Run(root, "WAIT FOR JOB '"+b.Rows(root, "SELECT job_id"+job)+"' TIMEOUT '2m'")
+	b.Want(root, "failed", "SELECT status"+job)
 	b.Run(root, "ALTER TABLE app.c DROP v")
 }
 
