@@ -91,7 +91,8 @@ func TestRetain_allOwnersHotAndCold(t *testing.T) {
 			"SELECT i + %d, CASE i WHEN 1 THEN NULL WHEN 300 THEN '2030-06-01 12:00:00' ELSE '2030-05-31' END FROM n", first)
 		s.Run(alice, "INSERT INTO app.t"+rows)
 		s.Run(bob, "INSERT INTO app.room.t"+rows)
-		s.Run(root, "INSERT INTO app.t"+rows+"; INSERT INTO app.s"+strings.Replace(rows, " 12:00:00", "", 1))
+		s.Run(root, "INSERT INTO app.t"+rows+"; INSERT INTO app.s"+
+			strings.NewReplacer("06-01 12:00:00", "05-31", "05-31", "05-30").Replace(rows)) // for the zone margin
 		if first == 0 {
 			s.Complete("FLUSH TABLE app.t")
 			s.Complete("FLUSH TABLE app.s")

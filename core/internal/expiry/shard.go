@@ -103,11 +103,22 @@ func (j *Jobs) expireOwner(ctx context.Context, t *ddl.Table, part store.Partiti
 		Error: fmt.Sprintf("%s: %s", cmp.Or(string(owner.Shown()), "the shared rows"), failure.Message)})
 }
 
+// zoneMargin is how far a session's time zone can be behind UTC. A DATETIME or DATE may hold the
+// local time of any zone, so it expires only when it has done so in all of them.
+const zoneMargin = 14 * time.Hour
+
+// Notice precedes the names of tables with RETAIN in the message of a restore or import.
+const Notice = "these tables have RETAIN, so their expired rows are deleted again unless the " +
+	"flow system.delete_old_rows is paused"
+
 // deletion returns the statement for the rows that have expired at a time. A DATE counts from the
-// end of its day in UTC, and NULL never expires.
+// end of its day, and NULL never expires.
 func deletion(t *ddl.Table, now time.Time) *rowbatch.Write {
 	c := &t.Columns[t.RetainColumn()]
 	limit := now.Add(-t.Retain).UnixMicro()
+	if c.Type.Kind != value.Timestamp {
+		limit -= zoneMargin.Microseconds()
+	}
 	if c.Type.Kind == value.Date {
 		limit /= (24 * time.Hour).Microseconds()
 	}
