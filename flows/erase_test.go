@@ -65,3 +65,48 @@ func TestFlow_erasedAuthorInTopic(t *testing.T) {
 		t.Errorf("the messages are %s", got)
 	}
 }
+
+// TestFlow_erasedAuthorInKey checks that a row which an erasure moves to the alias's key is neither
+// deleted nor inserted for flows and topics, and that no message or run keeps the id.
+func TestFlow_erasedAuthorInKey(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE SHARED TABLE a.log (op TEXT, id TEXT, who TEXT);
+		CREATE TABLE a.r (id TEXT, who TEXT, PRIMARY KEY (id, who)) WITH (AUTHOR = 'who');
+		CREATE TABLE a.plain (id TEXT PRIMARY KEY, who TEXT) WITH (AUTHOR = 'who');
+		CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'doris'; ALTER GROUP 'room' ADD MEMBER 'bob';
+		CREATE TOPIC a.news; ALTER TOPIC a.news ADD SOURCE a.r ON INSERT WITH (payload = 'key');
+		ALTER TOPIC a.news ADD SOURCE a.r ON DELETE WITH (payload = 'full')`)
+	s.run(root, "CREATE FLOW a.i ON INSERT OF a.r DO (INSERT INTO a.log VALUES ('i', NEW.id, ''))")
+	s.run(root, "CREATE FLOW a.d ON DELETE OF a.r DO (INSERT INTO a.log VALUES ('d', OLD.id, OLD.who))")
+	s.run(root, "CREATE FLOW a.u ON UPDATE OF a.plain DO (INSERT INTO a.log VALUES ('u', OLD.id, OLD.who))")
+	s.run(root, "CREATE FLOW a.late ON DELETE OF a.r DO (INSERT INTO a.log VALUES ('l', OLD.id, OLD.who))")
+	s.run(root, "ALTER FLOW a.late PAUSE")
+	s.run(user("doris"), "INSERT INTO a.room.r (id) VALUES ('1'), ('2,3'); INSERT INTO a.room.plain (id) VALUES ('4')")
+	const log = "SELECT CONCAT(op, id, LEFT(who, 6)) FROM a.log ORDER BY op, id"
+	var messages string
+	awaitMessage := func(text string) {
+		t.Helper()
+		testkit.Eventually(t, testkit.Patience, text, func() bool {
+			messages = s.text(root, "CONSUME FROM a.news FROM EARLIEST")
+			return strings.Contains(messages, text)
+		})
+	}
+	s.eventually(root, log, "i1 i2,3")
+	awaitMessage("2,3,doris")
+
+	s.run(root, "ERASE USER 'doris'")
+	s.eventually(root, "SELECT status FROM system.erasures", "completed")
+	s.run(user("bob"), "INSERT INTO a.room.r (id) VALUES ('9')")
+	s.run(root, "DELETE FROM a.room.r WHERE id = '1'; ALTER FLOW a.late RESUME")
+	awaitMessage("DELETE")
+	if strings.Contains(messages, "doris") || strings.Count(messages, ",erased-") != 3 {
+		t.Errorf("the messages are %s", messages)
+	}
+	s.eventually(root, log, "d1erased i1 i2,3 i9 l1erased u4erased")
+	for _, table := range []string{"flow_runs", "flow_steps"} {
+		if rows := s.text(root, "SELECT * FROM system."+table); strings.Contains(rows, "doris") {
+			t.Errorf("%s has %s", table, rows)
+		}
+	}
+}

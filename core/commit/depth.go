@@ -28,6 +28,21 @@ func (r *Request) origin(c *command.Command) origin {
 // DepthAt returns how many flows, one after another, led to the change that a shard has at seq.
 // It is 0 for a client's change, and for one whose request is no longer remembered.
 func DepthAt(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
+	depth, err := recordedDepth(v, shard, seq)
+	return max(depth, 0), err
+}
+
+// AliasDepth is the Depth of a request with which the server replaces an author by an alias.
+const AliasDepth = -1
+
+// ReplacedAuthor reports whether the change at seq was made by a request with AliasDepth that is
+// still remembered.
+func ReplacedAuthor(v *store.View, shard store.Partition, seq clock.Seq) (bool, error) {
+	depth, err := recordedDepth(v, shard, seq)
+	return depth == AliasDepth, err
+}
+
+func recordedDepth(v *store.View, shard store.Partition, seq clock.Seq) (int, error) {
 	last, result, err := apply.RequestFrom(v, shard, seq)
 	if err != nil || !bytes.HasPrefix(result, []byte(`{"depth":`)) {
 		return 0, err

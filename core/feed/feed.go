@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -114,7 +115,11 @@ func (r *Reader) ReadOf(ctx context.Context, s ident.ShardID, from clock.Seq, li
 		if err != nil {
 			return page, err
 		}
-		page.Changes = append(page.Changes, c)
+		if visible, err := c.hideReplacedAuthor(v, p); err != nil {
+			return page, err
+		} else if visible {
+			page.Changes = append(page.Changes, c)
+		}
 		for _, image := range []*row.Record{c.Old, c.New} {
 			if image != nil {
 				size += len(image.Payload)
@@ -122,6 +127,24 @@ func (r *Reader) ReadOf(ctx context.Context, s ident.ShardID, from clock.Seq, li
 		}
 	}
 	return page, nil
+}
+
+// hideReplacedAuthor handles a change that only put an alias in place of the row's author. An
+// update loses the old id, which a reader might store again. If the author is in the primary key,
+// the change is half of a move to the new key. That is not visible, since the row was neither
+// deleted nor inserted.
+func (c *Change) hideReplacedAuthor(v *store.View, shard store.Partition) (visible bool, _ error) {
+	if _, ofGroup := c.Owner.Group(); !ofGroup || c.Table.Author == 0 {
+		return true, nil
+	}
+	if replaced, err := commit.ReplacedAuthor(v, shard, c.Seq); err != nil || !replaced {
+		return true, err
+	}
+	if c.Op == row.Insert || c.Op == row.Delete {
+		return false, nil
+	}
+	c.Old = c.New
+	return true, nil
 }
 
 // Definition returns a table, the stored system tables included; nil for one that was dropped.

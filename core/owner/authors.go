@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
@@ -176,7 +177,13 @@ func (w *writtenBy) liveRows(ctx context.Context) (int64, error) {
 
 func (w *writtenBy) update(ctx context.Context, sql string, params []value.Value) (int64, error) {
 	if !w.t.ListsFiles() {
-		t, err := w.query(ctx, w.group, sql, params...)
+		// The request's record lets flows and topics tell this change from a user's.
+		req := exec.Request{SQL: sql, Params: params, RequestID: w.Gen.ULID(), Depth: commit.AliasDepth}
+		var t exec.Table
+		err := w.Run(ctx, As(w.group), req, func(r *exec.Result) (err error) {
+			t, err = r.Whole(ctx)
+			return err
+		})
 		return t.Affected, err
 	}
 	// Ordinary statements may not change created_by.

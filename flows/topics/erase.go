@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // Redactor is how ERASE USER reaches topics; see core/internal/ownerdata. The function it returns
@@ -76,7 +78,10 @@ func (s *Service) replaceAuthor(m *stored, user ident.UserID, alias string) (boo
 	}
 	member := []byte(":") // any column, if the table was dropped or the column renamed
 	ns, name, _ := strings.Cut(m.Source, ".")
-	if t, err := s.Catalog.Snapshot().Table(ident.NamespaceID(ns), name); err == nil {
+	t, err := s.Catalog.Snapshot().Table(ident.NamespaceID(ns), name)
+	if err != nil {
+		t = nil
+	} else {
 		if t.AuthorColumn() < 0 {
 			return false, nil
 		}
@@ -95,5 +100,28 @@ func (s *Service) replaceAuthor(m *stored, user ident.UserID, alias string) (boo
 	before := m.Payload
 	m.Payload = bytes.ReplaceAll(before, []byte(string(member)+string(id)),
 		[]byte(string(member)+`"`+alias+`"`))
-	return !bytes.Equal(before, m.Payload), nil
+	// A cut payload does not show the author, so the key has to decide.
+	changed, key := !bytes.Equal(before, m.Payload), m.Key
+	if changed || bytes.HasPrefix(before, []byte(`{"`+cutMember+`"`)) {
+		m.Key = replaceInKey(t, key, string(user), alias)
+	}
+	return changed || key != m.Key, nil
+}
+
+// replaceInKey replaces the author in a result of keyText. If the author's position is unknown,
+// because t is nil, was altered or has a comma in a value, it replaces each part that is the id.
+func replaceInKey(t *ddl.Table, key, id, alias string) string {
+	if parts := strings.Split(key, ","); t != nil && len(parts) == len(t.PrimaryKey) {
+		if i := slices.Index(t.PrimaryKey, t.AuthorColumn()); i >= 0 && parts[i] == id {
+			parts[i] = alias
+			return strings.Join(parts, ",")
+		} else if i < 0 {
+			return key
+		}
+	}
+	key = "," + key + ","
+	for range 2 { // adjacent parts share a comma
+		key = strings.ReplaceAll(key, ","+id+",", ","+alias+",")
+	}
+	return key[1 : len(key)-1]
 }
