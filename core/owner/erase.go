@@ -262,6 +262,9 @@ func (x *erasing) run(ctx context.Context) error {
 	if err := x.awaitDroppedTables(ctx); err != nil {
 		return err
 	}
+	if err := x.removeUnfinishedJobs(ctx); err != nil {
+		return err
+	}
 	if err := x.remove(ctx, x.stores.mentions()...); err != nil {
 		return err
 	}

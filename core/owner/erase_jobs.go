@@ -1,0 +1,39 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/job"
+)
+
+// removeUnfinishedJobs waits for the jobs of others whose parameters name the user, and removes
+// their records. Killing such a job would let any user stop a migration halfway, and editing its
+// statement could change its result. The wait is bounded, because the job may need this worker.
+func (x *erasing) removeUnfinishedJobs(ctx context.Context) error {
+	all, err := x.Jobs.List()
+	if err != nil {
+		return err
+	}
+	waiting, cancel := context.WithTimeout(ctx, droppedWait)
+	defer cancel()
+	for _, r := range all {
+		if r.Kind == job.Erase || r.State.Ended() ||
+			!slices.ContainsFunc(slices.Collect(maps.Values(r.Params)), x.user.NamedIn) {
+			continue
+		}
+		x.w.Say("waiting for job %s, which names the user", r.ID)
+		now, err := x.Jobs.Wait(waiting, r.ID)
+		if err != nil && waiting.Err() == nil {
+			return err
+		}
+		if !now.State.Ended() {
+			return cmp.Or[error](ctx.Err(), fault.New(fault.TransactionConflict, "job %s names the "+
+				"user; the erasure will continue once it has ended, or after KILL JOB", r.ID))
+		}
+	}
+	return x.remove(ctx, jobStore{o: x.Owners})
+}
