@@ -128,7 +128,7 @@ func (p *place) open(ctx context.Context, name string) (*backup, error) {
 }
 
 // writePack stores a pack with a description and the frames that fill writes, and returns its size.
-func (p *place) writePack(ctx context.Context, name string, about *About,
+func (p *place) writePack(ctx context.Context, name string, about *About, version byte,
 	fill func(*packWriter) error,
 ) (size int64, err error) {
 	doc, err := json.Marshal(about)
@@ -136,7 +136,7 @@ func (p *place) writePack(ctx context.Context, name string, about *About,
 		return 0, fault.Wrap(fault.Internal, err, "encode the backup description")
 	}
 	err = p.Put(ctx, p.Folder+name, func(to io.Writer) error {
-		w, err := newPack(to, p.key)
+		w, err := newPack(to, p.key, version)
 		if err == nil {
 			err = w.frame(spot{kind: frameAbout}, doc)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -112,8 +113,7 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 	r.noteNames("these tables now use storage local, because their own storage is missing or "+
 		"belongs to another database", moved)
 	r.noteNames("these stream tables are empty, because backups don't contain their rows", streams)
-	r.noteNames("these tables have RETAIN, so their expired rows are deleted again unless the flow "+
-		"system.delete_old_rows is paused", expiring)
+	r.noteNames(expiry.Notice, expiring)
 	return is, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
 	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -139,6 +140,7 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 		pairs, paired[live.ID] = append(pairs, p), true
 		covered[live.Namespace] = covered[live.Namespace] || !renamed
 	}
+	r.remarkExpiring(pairs)
 	const advice = "use RESTORE NAMESPACE ... AS another_name to recover them"
 	switch {
 	case !anyRows && len(dropped) > 0:
@@ -311,6 +313,19 @@ func (r *rollback) checkRow(ctx context.Context, live *ddl.Table, vals []value.V
 	}
 	return mismatch(live, "the row with %s violates its CHECK constraint %s",
 		live.KeyText(live.KeyOf(vals)), c.Name)
+}
+
+// remarkExpiring names the tables that get rows from the backup and have RETAIN.
+func (r *rollback) remarkExpiring(pairs []*tablePair) {
+	var expiring []string
+	for _, p := range pairs {
+		if p.positions != nil && p.live.Retain != 0 {
+			expiring = append(expiring, p.live.FullName())
+		}
+	}
+	if len(expiring) > 0 {
+		r.remarkf("%s: %s", expiry.Notice, listNames(expiring))
+	}
 }
 
 func (r *rollback) remarkf(format string, args ...any) {

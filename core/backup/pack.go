@@ -21,16 +21,21 @@ import (
 // A pack is an object of a backup: frames behind each other, and a directory of them at the end.
 // What has no end was cut off and is no pack. See docs/format/backup.md.
 const (
-	packMagic   = "KALAMPAK"
-	packEnd     = "KALAMEND"
-	packVersion = 2
-	saltSize    = 16
-	headSize    = len(packMagic) + 2 + saltSize // without the checksum that version 2 adds
-	crcSize     = 4
-	tailSize    = 12 + len(packEnd)
-	frameHead   = 6
-	frameBytes  = 256 << 10 // from which on a frame ends
-	frameMost   = 1 << 30   // what a reader takes
+	packMagic  = "KALAMPAK"
+	packEnd    = "KALAMEND"
+	saltSize   = 16
+	headSize   = len(packMagic) + 2 + saltSize // without the checksum that version 2 adds
+	crcSize    = 4
+	tailSize   = 12 + len(packEnd)
+	frameHead  = 6
+	frameBytes = 256 << 10 // from which on a frame ends
+	frameMost  = 1 << 30   // what a reader takes
+)
+
+// The versions that are written have the same layout; see taking.formatVersion.
+const (
+	packVersion   = 2
+	packVersion04 = 3
 )
 
 // frameKind is what a frame holds.
@@ -90,9 +95,9 @@ type packWriter struct {
 }
 
 // newPack begins a pack, encrypted with a key unless that is "".
-func newPack(to io.Writer, key string) (*packWriter, error) {
+func newPack(to io.Writer, key string, version byte) (*packWriter, error) {
 	w := &packWriter{to: to}
-	head := append([]byte(packMagic), packVersion, 0)
+	head := append([]byte(packMagic), version, 0)
 	salt := make([]byte, saltSize)
 	if key != "" {
 		rand.Read(salt) //nolint:errcheck // it never fails

@@ -163,7 +163,7 @@ func (p *pool) upload(
 		return err
 	}
 	return p.at.Put(ctx, p.at.Folder+filesFolder+name, func(to io.Writer) error {
-		w, err := newPack(to, p.at.key)
+		w, err := newPack(to, p.at.key, packVersion)
 		if err != nil {
 			return err
 		}

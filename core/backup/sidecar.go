@@ -87,7 +87,7 @@ func (s sidecar) store(ctx context.Context, at *place, content []byte) error {
 		return nil
 	}
 	return at.Put(ctx, s.name, func(to io.Writer) error {
-		w, err := newPack(to, at.key)
+		w, err := newPack(to, at.key, packVersion)
 		if err == nil {
 			err = w.frame(spot{kind: frameAbout}, content)
 		}

@@ -308,9 +308,23 @@ func (t *taking) store() (int64, error) {
 	})
 }
 
+// formatVersion returns a version that release 0.3 refuses if it would restore the backup
+// incorrectly: it drops RETAIN, and leaves erased authors in primary keys.
+func (t *taking) formatVersion() byte {
+	if !t.Alone && t.Machine.CommandVersion() < command.Release04 {
+		return packVersion // a node of 0.3 may have to continue the backup
+	}
+	for _, def := range t.defs {
+		if t.has(def) && (def.Retain != 0 || def.IsKey(def.AuthorColumn())) {
+			return packVersion04
+		}
+	}
+	return packVersion
+}
+
 // writePack writes a pack with the frames that fill writes to t.w.
 func (t *taking) writePack(name string, fill func() error) (int64, error) {
-	size, err := t.to.writePack(t.ctx, name, &t.About, func(w *packWriter) error {
+	size, err := t.to.writePack(t.ctx, name, &t.About, t.formatVersion(), func(w *packWriter) error {
 		t.w = w
 		if err := fill(); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
@@ -34,8 +35,9 @@ type imported struct {
 	Tables int   `json:"tables"`
 	Files  int   `json:"files"`
 	// GroupRows is the number of rows that the user wrote in groups, which are not imported.
-	GroupRows int64 `json:"group_rows,omitempty"`
-	Rounded   int64 `json:"rounded,omitempty"` // see ownerdata.Import
+	GroupRows int64    `json:"group_rows,omitempty"`
+	Rounded   int64    `json:"rounded,omitempty"` // see ownerdata.Import
+	Expiring  []string `json:"expiring,omitempty"`
 }
 
 // importOf is the parameter of the jobs that take archives in.
@@ -148,6 +150,9 @@ func (o *Owners) take(ctx context.Context, w *job.Work, i Import) error {
 		}
 		if done.Rounded > 0 {
 			left += fmt.Sprintf("; warning: %d values were rounded to fit their columns", done.Rounded)
+		}
+		if len(done.Expiring) > 0 {
+			left += "; " + expiry.Notice + ": " + strings.Join(done.Expiring, ", ")
 		}
 		w.Say("%d rows in %d tables and %d files%s", done.Rows, done.Tables, done.Files, left+note)
 		return nil

@@ -319,6 +319,9 @@ func (m *tableImport) insert(ctx context.Context) error {
 		return err
 	}
 	m.from.Rounded += m.rounded
+	if m.t.Retain != 0 && len(m.present) > 0 {
+		m.from.Expiring = append(m.from.Expiring, m.t.FullName())
+	}
 	return m.from.Progress(0, 1, 0)
 }
 

@@ -110,6 +110,8 @@ type Import struct {
 	Growth limit.Has
 	// Rounded counts the values that have more digits than their columns store.
 	Rounded int64
+	// Expiring names the loaded tables that have RETAIN.
+	Expiring []string
 	// Progress reports further rows, tables and files as done.
 	Progress func(rows int64, tables, files int) error
 }
