@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
@@ -276,10 +275,12 @@ func TestErase_uniquePrefixOfAuthor(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE TABLE app.u" + columns + "UNIQUE (who(15))) WITH (AUTHOR = 'who')",
 		"ALTER TABLE app.plain SET (AUTHOR = 'who')",
-		"ALTER TABLE app.t ADD UNIQUE (who(3))",
-		"CREATE UNIQUE INDEX x ON app.t (who(7))",
+		"ALTER TABLE app.u ADD UNIQUE (who(3))",
+		"CREATE UNIQUE INDEX x ON app.u (who(7))",
 	} {
-		b.Fails(root, fault.Unsupported, sql)
+		if got := b.Run(root, sql).Warnings; len(got) != 1 || !strings.Contains(got[0], "aliases collide") {
+			t.Errorf("%s: warnings %q", sql, got)
+		}
 	}
 	for i, u := range []ident.UserID{leaver, "bob"} {
 		b.Run(inRoom(u), "INSERT INTO app.t (id) VALUES ($1)", i)

@@ -85,9 +85,7 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	if err := s.Storages.Exists(next.Storage); err != nil {
 		return "", nil, err
 	}
-	if err := checkAuthorPrefixes(t, next); err != nil {
-		return "", nil, err
-	}
+	warnOfAuthorPrefixes(c, t, next)
 	if err := s.requireRelease(t, next); err != nil {
 		return "", nil, err
 	}

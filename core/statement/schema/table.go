@@ -51,9 +51,7 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}
-	if err := checkAuthorPrefixes(nil, t); err != nil {
-		return "", err
-	}
+	warnOfAuthorPrefixes(c, nil, t)
 	if err := s.requireRelease(nil, t); err != nil {
 		return "", err
 	}
