@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -98,8 +99,10 @@ func TestCorpus_OverHTTP_system(t *testing.T) {
 	if testing.Short() || *rewrite {
 		t.Skip("in process only")
 	}
-	db := newOverHTTP(t)
-	for _, file := range corpus(t) {
+	db, files := newOverHTTP(t), corpus(t)
+	// A backup of the database delays the purge of dropped columns in every later script.
+	last := filepath.Join(filepath.Dir(files[0]), "backups.slt")
+	for _, file := range append(slices.DeleteFunc(files, func(f string) bool { return f == last }), last) {
 		t.Run(filepath.Base(file), func(t *testing.T) { run(t, db, file, sqllogic.Runner{}) })
 	}
 }
