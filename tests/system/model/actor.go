@@ -47,6 +47,7 @@ func (a *actor) count(name string) { a.env.Count("model: "+name, 1) }
 func (a *actor) retire() {
 	a.retired = true
 	a.count("retired sequences")
+	a.env.Logf("-- %s retires in the step %s", a.client.Name, a.step)
 	runtime.Goexit()
 }
 

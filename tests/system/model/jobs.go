@@ -95,13 +95,15 @@ func (a *actor) runMaintenance(flow, condition string, prepare func()) string {
 	}
 	before, deadline := newest(), time.Now().Add(patience)
 	prepare()
-	for faults := int64(-1); newest() == before; time.Sleep(10 * time.Millisecond) {
+	var sent time.Time
+	for ; newest() == before; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			a.fail("no job", "the flow system.%s has started no job", flow)
 		}
-		if n := a.env.AwaitCalm(); n != faults { // a fault may lose the request
-			faults = n
+		// A fault may lose the request, and it starts no job while an equal one is unfinished.
+		if time.Since(sent) > time.Second {
 			a.exec("RUN FLOW system.%s", flow)
+			sent = time.Now()
 		}
 	}
 	message, err := a.await(newest())
