@@ -26,6 +26,8 @@ JOBS      ?= 2
 FUZZTIME  ?= 200000x
 COUNT     ?= 20
 BENCHTIME ?= 5s
+# SMOKE=yes shrinks the suites that have inputs in .ci/suites.sh.
+SMOKE     :=
 
 VERSION  := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 REVISION := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
@@ -49,15 +51,17 @@ QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(
 # Packages that run under the race detector: the concurrent ones, with fewer rounds of their
 # random tests. The slowest come first.
 RACE ?= -short
-RACE_PKGS ?= ./core/engine ./server/ws ./core/cold ./core/owner ./core/replica/... ./core/raft/... ./live/... \
+RACE_PKGS ?= ./core/engine ./flows/... ./server/ws ./core/cold ./core/owner ./core/replica/... ./core/raft/... ./live/... \
              ./core/apply/... ./core/audit ./core/backup ./core/group ./core/remote ./core/route ./core/schedule \
+             ./server/front ./server/internal/mysql/... ./server/uploads ./core/job ./core/files \
+             ./core/internal/filelink ./core/internal/shardfiles \
              ./internal/fair ./internal/memory ./core/internal/quota \
              ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/connpool ./internal/mux ./cli/verify/...
 
 # Checks of `verify`, each with a twin of the same name under `fix`.
 CHECKS := fmt vet lint static eslint console api tidy work docs
 
-.PHONY: help run build small test test-system test-packages test-deployment test-clients go-system go-packages test-repeat slowest \
+.PHONY: help run build small test test-system test-packages test-programs go-system go-processes go-long go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
         release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
@@ -77,68 +81,82 @@ small: ## build bin/kalamdb-server-small, for one server without clouds, Redis a
 
 # With a tag that has it stop where tests of crashes want it to.
 $(BIN)/kalamdb-server-failpoint: FORCE
-	go build -tags=failpoint,$(TAGS) -o $@ ./server/cmd/kalamdb-server
+	go build -ldflags "-s -w" -tags=failpoint,$(TAGS) -o $@ ./server/cmd/kalamdb-server
 FORCE:
 
-# Developer tools have their own module, and are built on first use.
-GOTESTSUM   := .cache/gotestsum
-STATICCHECK := .cache/staticcheck
-APIDIFF     := .cache/apidiff
-$(GOTESTSUM) $(STATICCHECK) $(APIDIFF): internal/tools/go.mod
-	@mkdir -p $(@D)
-	@cd internal/tools && export GOWORK=off && go build -o ../../$@ $$(go list tool | grep '/$(@F)$$')
+# Tools are built on first use, in a cache that all clones share. .cache has links into it.
+export KALAM_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kalamdb-dev
+.PHONY: cache-dir mysqld s3-server former-server
+cache-dir: ## print the folder of cached tools and of the records of .ci/run
+	@echo '$(KALAM_CACHE)'
 
-# gotest runs go test and saves the results under the name $(1), for make slowest. Most tests
-# wait more than they compute, so more of them run at once than there are cores. vet is left to
-# make verify. go test can't see that a program which a test starts has changed, so the hash of
-# the programs is passed in a variable that those tests read.
+# gotool builds the program $(2) of the module in folder $(1), as .cache/$(2)/$(2).
+gotool = .ci/cached $(2) 'go version; cat $(1)/go.mod $(1)/go.sum' \
+    'cd $(1); export GOWORK=off; go build -ldflags "-s -w" -o "$$OUT/" $$(go list tool | grep "/$(2)$$")'
+GOTESTSUM   := .cache/gotestsum/gotestsum
+STATICCHECK := .cache/staticcheck/staticcheck
+APIDIFF     := .cache/apidiff/apidiff
+.PHONY: $(GOTESTSUM) $(STATICCHECK) $(APIDIFF)
+$(GOTESTSUM) $(STATICCHECK) $(APIDIFF):
+	@$(call gotool,internal/tools,$(@F))
+
+s3-server:
+	@$(call gotool,internal/tools/s3,versitygw) || .ci/skip "the S3 server (it could not be built)"
+
+mysqld: ## install MySQL 8.4 as .cache/mysqld/bin/mysqld, for KALAM_MYSQLD (needs micromamba)
+	@.ci/cached mysqld : 'rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge mysql-server=8.4'
+
+# The previous release is built from the git history. Tests skip it if the clone lacks that commit.
+# FORMER=45871678 is release 0.2, and 18c7545 is 0.1. Both need the tag gms_pure_go.
+FORMER ?= d955520c
+FORMER_COMMIT := $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null)
+FORMER_SERVER := $(if $(FORMER_COMMIT),$(CURDIR)/.cache/release-$(FORMER)/kalamdb-server)
+# in_former is a build for .ci/cached that runs the command $(1) in the previous release's source.
+in_former = 'mkdir "$$OUT/src"; git archive $(FORMER_COMMIT) | tar -x -C "$$OUT/src"; cd "$$OUT/src"; \
+    GOFLAGS="$$GOFLAGS -tags=gms_pure_go,$(TAGS)"; $(1); cd ..; rm -rf src'
+former-server:
+	@[ -z "$(FORMER_COMMIT)" ] || .ci/cached release-$(FORMER) 'go version' \
+	    $(call in_former,go build -ldflags "-s -w -X main.version=$(FORMER)" -o ../ ./server/cmd/kalamdb-server)
+
+test-programs: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) s3-server former-server
+
+# gotest runs go test, checks its skips, and saves the results under the name $(1) for make slowest.
+# Most tests wait more than they compute, so more of them run at once than there are cores. vet is
+# left to make verify. go test can't see that a program which a test starts has changed, so the hash
+# of the programs is passed in a variable that those tests read. $(2) is another output format.
 RESULTS := $(BIN)/test-results
 TESTFLAGS ?=
 gotest = env KALAM_TEST_BINARIES=$(abspath $(BIN)) \
-    KALAM_TEST_BUILD=$$(cat $(BIN)/kalam* | git hash-object --stdin) \
-    $(GOTESTSUM) --format pkgname --format-icons text --jsonfile $(RESULTS)/$(1).json -- \
+    KALAM_TEST_BUILD=$$(cat $(BIN)/kalam* 2> /dev/null | git hash-object --stdin) \
+    $(GOTESTSUM) --format $(or $(2),pkgname) --format-icons text --hide-summary skipped \
+    --jsonfile $(RESULTS)/$(1).json --post-run-command .ci/find-skips -- \
     -vet=off -timeout 20m -parallel 8 $(TESTFLAGS)
 
 test: build $(GOTESTSUM) ## run the tests that fit in one process, and the README's examples; TESTFLAGS=-count=1 ignores cached results
 	@KALAM_TEST_TIER=quick $(call gotest,quick) -p 4 -skip '_(system|packages)$$' $(QUICK_PKGS)
 
+# .ci/run runs the same suites, some of them at the same time.
 test-system: ## run the tests with server processes, clusters, crashes and the race detector
-	@.ci/suite "system tests in Go" "" $(MAKE) go-system
-	@.ci/suite "a cluster of two releases" "" $(MAKE) rolling
-	@.ci/suite "race detector" "$(CC)" $(MAKE) race
-	@.ci/suite "the system test" "" $(MAKE) scenarios
-	@.ci/suite "live queries while sockets and the server are killed" "" $(MAKE) verify-live \
-	    VERIFY_LIVE="-changes 0 -duration 15s -kill-sockets 300ms -restart 4s"
-	@.ci/suite "a cluster under faults" "" $(MAKE) nemesis NEMESIS="-duration 1m"
+	@.ci/suite go-processes go-long scenarios race
 
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
-	@$(MAKE) test-deployment
-	@$(MAKE) test-clients
+	@.ci/suite go-packages short-bucket test-release short-bench official duckdb dist-native \
+	    sdk test-console example providers mysql-clients python test-dist
 
-test-deployment: ## the part of test-packages with archives, outside programs, Python and Rust
-	@.ci/suite "Go tests with outside programs" "" $(MAKE) go-packages
-	@.ci/suite "a real S3 server" "" $(MAKE) s3
-	@.ci/suite "go get and go install" "" $(MAKE) test-release
-	@.ci/suite "archives and packages" xz $(MAKE) $(if $(DIST_IS_BUILT),,dist-native) test-dist
-	@.ci/suite "benchmarks, as a smoke test" "" $(MAKE) bench BENCHTIME=300ms
-	@.ci/suite "Python client" python3 $(MAKE) python
-	@.ci/suite "Rust client" cargo $(MAKE) official
-	@.ci/suite "cold files read by DuckDB" npm $(MAKE) duckdb
+go-system: go-processes go-long ## test-system without the scenarios and the race detector
 
-test-clients: ## the part of test-packages with the TypeScript client, database drivers and browsers
-	@.ci/suite "TypeScript client" npm $(MAKE) sdk
-	@.ci/suite "web console in a browser" "npm chromium" $(MAKE) test-console
-	@.ci/suite "example apps in a browser" "npm chromium" $(MAKE) example
-	@.ci/suite "tokens of real identity providers" npm $(MAKE) providers
-	@.ci/suite "MySQL drivers, ORMs and tools" "" $(MAKE) mysql-clients
+go-processes: test-programs
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,processes) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
 
-go-system: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-system that go test runs
-	@$(call gotest,system-whole) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
-	@$(call gotest,system) -p $(JOBS) -run '_system$$' $(call testdirs,_system,$(SYSTEM_PKGS))
+SLOW_LONG_PKGS := tests/definitions core/engine
+go-long: test-programs
+	@$(call gotest,long) -p $(JOBS) -run '_system$$' $(SLOW_LONG_PKGS:%=./%) \
+	    $(call testdirs,_system,$(SLOW_LONG_PKGS) $(SYSTEM_PKGS))
 
-go-packages: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) ## the part of test-packages that go test runs
-	@$(call gotest,packages-whole) -p $(JOBS) $(PACKAGES_PKGS:%=./%)
-	@$(call gotest,packages) -p $(JOBS) -run '_packages$$' $(call testdirs,_packages,$(PACKAGES_PKGS))
+# Each of PACKAGES_PKGS has its own target. Results are not cached, since go test can't see that an
+# outside program has changed.
+go-packages: test-programs ## run the Go tests that need outside programs
+	@$(call gotest,packages) -count=1 -p $(JOBS) -run '_packages$$' $(call testdirs,_packages,$(PACKAGES_PKGS))
 
 test-repeat: ## run make test COUNT= times (default 20) beside a busy core
 	@while :; do :; done & trap "kill $$!" EXIT; trap 'exit 1' INT TERM; \
@@ -149,6 +167,11 @@ slowest: $(GOTESTSUM) ## print the ten slowest tests of the last runs
 
 race: build $(GOTESTSUM) ## run the concurrent packages under the race detector (needs a C compiler); RACE= does all of the long random tests
 	@CGO_ENABLED=1 $(call gotest,race) -race $(RACE) -p $(JOBS) -skip '_packages$$' $(RACE_PKGS)
+
+# Compiles for make race, but links and runs nothing.
+.PHONY: race-build
+race-build:
+	@CGO_ENABLED=1 go list -race -export -test $(RACE_PKGS) > /dev/null
 
 lint: verify-vet verify-lint verify-static ## go vet, the house rules and staticcheck
 
@@ -168,7 +191,7 @@ fix-vet:
 	go fix $(PKGS)
 
 verify-lint:
-	go test -count=1 ./internal/lint/...
+	go test -vet=off -count=1 ./internal/lint/...
 fix-lint:
 	@echo "fix these violations of the house rules by hand:"
 	@go test -count=1 ./internal/lint/... || true
@@ -184,30 +207,35 @@ ESLINT := $(ESLINT_DIR)/node_modules/.bin/eslint --config $(ESLINT_DIR)/eslint.c
 $(ESLINT_DIR)/node_modules: $(ESLINT_DIR)/package-lock.json
 	cd $(ESLINT_DIR) && npm ci --no-fund --no-audit --loglevel=error && touch node_modules
 verify-eslint:
-	@if ! command -v npm > /dev/null; then .ci/skip "ESLint (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then exec .ci/skip "ESLint (npm is not installed)"; fi; \
 	$(MAKE) -s $(ESLINT_DIR)/node_modules && $(ESLINT) --max-warnings 0 .
 fix-eslint:
-	@if ! command -v npm > /dev/null; then .ci/skip "ESLint (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then exec .ci/skip "ESLint (npm is not installed)"; fi; \
 	$(MAKE) -s $(ESLINT_DIR)/node_modules && $(ESLINT) --fix --prune-suppressions .
 
 # The built console is committed, so that Go alone builds the server.
 console/node_modules: console/package-lock.json
 	cd console && npm ci --no-fund --no-audit --loglevel=error && touch node_modules
 verify-console:
-	@if ! command -v npm > /dev/null; then .ci/skip "the console's types and build (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then exec .ci/skip "the console's types and build (npm is not installed)"; fi; \
 	$(MAKE) -s console/node_modules && cd console && npm run -s check
 fix-console:
-	@if ! command -v npm > /dev/null; then .ci/skip "the console's build (npm is not installed)"; exit 0; fi; \
+	@if ! command -v npm > /dev/null; then exec .ci/skip "the console's build (npm is not installed)"; fi; \
 	$(MAKE) -s console/node_modules && cd console && npm run -s build
 
 .PHONY: test-console
 test-console: build console/node_modules ## use the web console in Chromium (needs Node 20 and npm)
-	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
+	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) \
+	    $(if $(SMOKE),node ../sdk/typescript/test/run.mjs test/pages.test.mjs,npm test)
 
+API_MODULES := $(filter-out internal tests,$(MODULES))
 verify-api: $(APIDIFF)
-	@.ci/check-api $(FORMER) $(filter-out internal tests,$(MODULES))
+	@[ -n "$(FORMER_COMMIT)" ] || exec .ci/skip "the comparison of exported names (this clone lacks commit $(FORMER))"; \
+	apidiff=$(abspath $(APIDIFF)) .ci/cached api-$(FORMER) 'go version; cat internal/tools/go.mod' \
+	    $(call in_former,for m in $(API_MODULES); do [ ! -d $$m ] || "$$apidiff" -m -w ../$$m.api github.com/kalamdb/kalamdb-go/$$m; done) && \
+	.ci/check-api $(APIDIFF) .cache/api-$(FORMER) $(API_MODULES)
 fix-api:
-	@$(MAKE) -s verify-api || echo "restore these names by hand, as deprecated aliases"
+	@$(MAKE) -s verify-api || echo "fix these by hand"
 
 # Without network and with a cold cache tidy can't tell: then it is left out by name.
 verify-tidy:
@@ -215,7 +243,7 @@ verify-tidy:
 	    if out=$$(go -C $$m mod tidy -diff 2>&1); then continue; fi; \
 	    case "$$out" in \
 	    *"diff current/"*) echo "$$m is not tidy (make fix-tidy):"; echo "$$out"; bad=1;; \
-	    *) .ci/skip "tidy of $$m ($$(echo "$$out" | tail -n 1))";; \
+	    *) .ci/skip "tidy of $$m ($$(echo "$$out" | tail -n 1))" || bad=1;; \
 	    esac; \
 	done; exit $$bad
 # First all modules ask for the versions that the workspace takes, so that who gets one of
@@ -225,7 +253,7 @@ fix-tidy:
 	@for m in $(MODULES); do go -C $$m mod tidy || exit 1; done
 
 verify-work:
-	go test -count=1 -run TestWorkspace ./internal/lint
+	go test -vet=off -count=1 -run TestWorkspace ./internal/lint
 fix-work:
 	go work use $(MODULES)
 
@@ -256,22 +284,15 @@ random: ## run the random tests COUNT= times (default 20) from new seeds
 	@# These get their seeds through conformance suites and shared helpers.
 	KALAM_SEED=new go test -vet=off -timeout 2h -count $(COUNT) ./store/... ./core/apply
 
-# A real S3 server for tests, from a module of its own that no product module
-# knows; where it can't be fetched the suites that need it are left out by name.
-S3_SERVER := .cache/versitygw
-$(S3_SERVER): internal/tools/s3/go.mod
-	@mkdir -p $(@D)
-	@GOWORK=off go -C internal/tools/s3 build -o ../../../$@ \
-	    github.com/versity/versitygw/cmd/versitygw || echo "the S3 server could not be built"
+s3: short-bucket ## run only the tests on a real S3 server (built on first use: 1.5 minutes)
+	@$(call gotest,s3) -count=1 -run TestS3 ./store/object/... ./core/engine
 
-s3: $(S3_SERVER) ## run the suites of storages on a real S3 server (built on first use: 1.5 minutes)
-	@if [ ! -x $(S3_SERVER) ]; then .ci/skip "suites on a real S3 server (it could not be built)"; exit 0; fi; \
-	go test -count=1 -timeout 15m ./store/object/... && \
-	go test -count=1 -timeout 15m -run TestS3 ./core/engine && \
-	$(MAKE) slow-bucket SLOW_BUCKET="-objects 300 -duration 15s"
+.PHONY: short-bucket short-bench
+short-bucket: build s3-server $(GOTESTSUM)
+	@$(call gotest,bucket,standard-verbose) -count=1 ./tests/bucket -objects 300 -duration 15s
 
 SLOW_BUCKET ?= -objects 5000 -duration 30m
-slow-bucket: build $(S3_SERVER) ## measure the lag of a continuous backup to a slow S3 server with 5,000 objects, for 30 minutes
+slow-bucket: build s3-server ## measure the lag of a continuous backup to a slow S3 server with 5,000 objects, for 30 minutes
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/bucket -vet=off -count=1 -v -timeout 0 $(SLOW_BUCKET)
 
 NOISY ?= -duration 10m
@@ -284,6 +305,9 @@ oracle: ## compare a million random statements with MySQL 8.4 (KALAM_MYSQLD name
 
 bench: build ## print figures as lines of JSON
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME)
+
+short-bench:
+	@$(MAKE) bench BENCHTIME=300ms
 
 MESSAGES ?= 10000
 bench-sql: build ## measure an app's statements beside MariaDB, and inserts under its live queries, with MESSAGES= rows
@@ -348,37 +372,22 @@ DRY_RUN ?= yes
 release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them
 	@go run ./tests/tagrelease -version "$(VERSION)" $(if $(filter no,$(DRY_RUN)),-write)
 
-test-release: ## release the last commit in a clone, and use it by go get and go install
-	KALAM_RELEASE=1 go test -count=1 -vet=off -timeout 30m -v -run outside ./tests/tagrelease
+# The smoke test builds only the smallest module's example.
+test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
+	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m \
+	    -skip 'fromNothing$(if $(SMOKE),|outside/(go_install|example_of_(store|sql|live|core)))' ./tests/tagrelease
 
-# The previous release, which verify-api also compares with, built from the git history.
-# Releases up to 0.2 need the tag gms_pure_go, and their query engine takes minutes to compile.
-# FORMER=45871678 is release 0.2, and 18c7545 is 0.1.
-FORMER ?= d955520c
-FORMER_SERVER := .cache/release-$(FORMER)/kalamdb-server
-$(FORMER_SERVER):
-	@rm -rf $(@D) && mkdir -p $(@D)/src
-	git archive $(FORMER) | tar -x -C $(@D)/src
-	go -C $(@D)/src build -tags=gms_pure_go,$(TAGS) -ldflags "-s -w -X main.version=$(FORMER)" \
-	    -o ../kalamdb-server ./server/cmd/kalamdb-server
-	@rm -rf $(@D)/src
+rolling: build former-server $(GOTESTSUM) ## test only a cluster that mixes this release with the previous one, or with commit FORMER=
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 -run 'TestRolling|TestRollback' ./tests/cluster
 
-rolling: build ## test a cluster that mixes this release with the previous one, or with commit FORMER=
-	@if ! git cat-file -e '$(FORMER)^{commit}' 2> /dev/null; then \
-	    .ci/skip "a cluster of mixed releases (this clone lacks commit $(FORMER))"; exit 0; fi; \
-	$(MAKE) $(FORMER_SERVER) && \
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(FORMER_SERVER)) \
-	    go test -count=1 -vet=off -run 'TestRolling|TestRollback' ./tests/cluster
-
-# The system test; see tests/system/README.md. It skips changes of release if the clone has no history.
-SYSTEM_FORMER := $(if $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null),$(FORMER_SERVER))
-SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint $(SYSTEM_FORMER)
-soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(abspath $(SYSTEM_FORMER)) \
+# The system test; see tests/system/README.md.
+SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server
+soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER) \
     go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
 DURATION ?= 30m
 .PHONY: scenarios soak replay
 scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenarios, and check their coverage
-	@KALAM_FORMER_SERVER=$(abspath $(SYSTEM_FORMER)) $(call gotest,scenarios) -count=1 -skip TestSoak ./tests/system
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,scenarios) -count=1 -skip TestSoak ./tests/system
 
 soak: $(SYSTEM_SERVERS) ## run the system test with new seeds for DURATION= (default 30m); SOAK= has further flags
 	KALAM_SEED=$${KALAM_SEED:-new} $(soak) -duration $(DURATION) $(SOAK)
@@ -386,21 +395,19 @@ soak: $(SYSTEM_SERVERS) ## run the system test with new seeds for DURATION= (def
 replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shrink reduces it
 	$(soak) -replay '$(or $(FAILURE),$(error set FAILURE to a folder in bin/system-failures))' $(SOAK)
 
-duckdb: ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
+duckdb: build $(GOTESTSUM) ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
 	cd tests/foreign/duckdb && npm ci --no-fund --no-audit
-	KALAM_DUCKDB=1 go test -count=1 ./tests/foreign/...
+	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 ./tests/foreign/folder
 
-# The official Rust client, as it is published. What cargo compiles is kept where checkouts
-# share it, as the go command's cache is.
-OFFICIAL := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kalamdb-official
-official: build ## have the official Rust client use a server (needs cargo and a C compiler)
+# The official Rust client, as it is published. cargo itself locks its folder and tracks the inputs.
+OFFICIAL := $(KALAM_CACHE)/cargo
+official: build $(GOTESTSUM) ## have the official Rust client use a server (needs cargo and a C compiler)
 	cargo build -j$(JOBS) --manifest-path tests/official/client/Cargo.toml --target-dir $(OFFICIAL)
-	KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official \
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) go test -count=1 -v ./tests/official
+	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 ./tests/official
 
 sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && npm run build && \
-	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test && \
+	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test $(if $(SMOKE),-- $(patsubst %,test/%.test.mjs,sql live browser docs)) && \
 	    npm pack --pack-destination $(CURDIR)/$(BIN)
 
 .PHONY: providers
@@ -423,30 +430,31 @@ team-chat: build examples/team-chat/node_modules ## start the example team-chat 
 	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
 
 # The tests of chat build the client, which team-chat needs too.
-example: build examples/team-chat/node_modules ## play the examples chat, team-chat and agent in Chromium (needs Node 20, npm and Chromium)
+example: build $(if $(SMOKE),,examples/team-chat/node_modules) ## play the examples chat, team-chat and agent in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
+ifndef SMOKE
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/agent && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
+endif
 
 PYTHON := $(CURDIR)/.cache/python/bin
-.cache/python/installed: sdk/python/requirements-dev.txt
-	python3 -m venv --clear .cache/python
-	$(PYTHON)/pip install -q --no-compile --no-deps --disable-pip-version-check -r $<
-	@touch $@
-python: build .cache/python/installed ## check the Python package and test it against a server (needs Python 3.11 with venv)
-	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && $(PYTHON)/mypy && \
-	    KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q
+python: build ## check the Python package and test it against a server (needs Python 3.11 with venv)
+	@.ci/cached python 'command -v python3; python3 -VV; cat sdk/python/requirements-dev.txt' \
+	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --no-deps --disable-pip-version-check -r sdk/python/requirements-dev.txt'
+ifndef SMOKE
+	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && $(PYTHON)/mypy
+endif
+	cd sdk/python && KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no \
+	    $(if $(SMOKE),$(patsubst %,tests/test_%.py,query live docs))
 
-MYSQL_CLIENTS := $(CURDIR)/.cache/mysqlclients
-mysqlclients = KALAM_MYSQL_CLIENTS=$(MYSQL_CLIENTS) KALAM_TEST_BINARIES=$(abspath $(BIN)) \
-    go test -count=1 -vet=off -timeout 20m -v ./tests/mysqlclients
+mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$@,testname) -count=1 ./tests/mysqlclients
 .PHONY: mysql-clients mysql-clients-oracle mysql-clients-install
-mysql-clients-install:
-	@$(MAKE) -s -j5 -C tests/mysqlclients INTO=$(MYSQL_CLIENTS) all lint
+mysql-clients-install: $(GOTESTSUM)
+	@$(MAKE) -s -j5 -C tests/mysqlclients all $(if $(SMOKE),,lint)
 mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
-	$(mysqlclients) -run '^TestKalamDB'
+	@$(mysqlclients) -run '^TestKalamDB$(if $(SMOKE),_clients/^(mysql|pymysql|mysql2|gorm|jdbc)$$)'
 mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)
-	$(mysqlclients) -run '^TestMySQL'
+	@$(mysqlclients) -run '^TestMySQL'
 
 # What a release hands out. Platforms that are not among SERVERS get the shell alone.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -460,9 +468,12 @@ dist: ## build archives, Debian packages, container images, the npm package and 
 dist-native:
 	@$(MAKE) dist PLATFORMS=$$(go env GOOS)/$$(go env GOARCH)
 
-test-dist: ## install the packages of bin/dist elsewhere and try the README's commands (root does all of it)
-	GOWORK=off go -C packaging/dist test ./...
-	KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist go test -count=1 -v ./tests/packages
+# The smoke test packs only fake programs.
+test-dist: $(GOTESTSUM) ## install the packages of bin/dist elsewhere and try the README's commands (root does all of it)
+	GOWORK=off go -C packaging/dist test -v ./...
+ifndef SMOKE
+	@KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist $(call gotest,dist,standard-verbose) -count=1 ./tests/packages
+endif
 
 # The browser is Debian's package chromium.
 minutes: test-dist ## say how long it takes from nothing to a first row and to a live query in a browser, by each package of bin/dist and by go install

@@ -1,5 +1,5 @@
 // Package s3test starts a real S3 server over a folder, for tests. The server is
-// a program of its own, which `make .cache/versitygw` builds; where that was not
+// a program of its own, which `make s3-server` builds; where that was not
 // done, or can't be, tests that need it are skipped by name.
 package s3test
 
@@ -44,10 +44,10 @@ func Binary(t testing.TB) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		path = filepath.Join(root, ".cache", "versitygw")
+		path = filepath.Join(root, ".cache", "versitygw", "versitygw")
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("no S3 server at %s; `make s3` builds it", path)
+		t.Skipf("no S3 server at %s; `make s3-server` builds it", path)
 	}
 	return path
 }

@@ -93,16 +93,6 @@ func installation(t *testing.T) string {
 	return dir
 }
 
-// skip skips a test that needs a missing tool, and marks the suite as incomplete in the summary
-// of .ci/run.
-func skip(t *testing.T, client, tool string) {
-	t.Helper()
-	reason := fmt.Sprintf("MySQL client %s (%s is not installed)", client, tool)
-	out, err := exec.CommandContext(t.Context(), "../../.ci/skip", reason).Output()
-	must(t, err)
-	t.Skip(strings.TrimSpace(string(out)))
-}
-
 func startKalamDB(t *testing.T, env ...string) (*testkit.Server, account) {
 	t.Helper()
 	installation(t)
@@ -143,7 +133,7 @@ func (p program) run(t *testing.T, env []string) {
 	t.Helper()
 	clients := installation(t)
 	if _, err := os.Stat(filepath.Join(clients, p.needs)); err != nil {
-		skip(t, p.name, p.installer)
+		t.Skipf("%s is not installed", p.installer)
 	}
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS(".")))

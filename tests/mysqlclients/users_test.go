@@ -42,7 +42,7 @@ func TestKalamDB_liveQueryInBrowser(t *testing.T) {
 	installation(t)
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
-		skip(t, "with a live query in a browser", "chromium")
+		t.Skip("chromium is not installed")
 	}
 	sdk, err := filepath.Abs("../../sdk/typescript/src/index.ts")
 	must(t, err)

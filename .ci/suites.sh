@@ -1,0 +1,48 @@
+# What each suite depends on; .ci/suite reads this file. A suite is a target of the Makefile.
+#
+# describe SUITE sets:
+#   programs  which must be installed. Their versions are inputs too.
+#   inputs    git pathspecs. Only a suite with inputs can shrink to "make SUITE SMOKE=yes".
+#
+# The inputs are the suite's own files, the pages whose examples it runs, and the packages that
+# implement the interface that it uses. The Go tests, which always run, cover the layers below.
+describe() {
+    common='Makefile .ci/suite .ci/suites.sh go.work *go.mod *go.sum'
+    harness='internal/testkit internal/blackbox'
+    # The generated reference changes with every statement, setting, system table and error code.
+    server='docs/reference commons core/auth core/session server/app server/caller server/config'
+    http="$server live server/front server/httpapi server/reply server/rowform server/sqljson
+        server/uploads server/ws core/files core/internal/filelink core/internal/inbox
+        core/internal/joining core/internal/signup flows/topics"
+    programs= inputs=
+    case $1 in
+    mysqld) programs=micromamba ;;
+    race | race-build) programs=${CC:-cc} ;;
+    official) programs=cargo ;;
+    duckdb | providers) programs=npm ;;
+    dist-native) programs=xz ;;
+    test-dist)
+        programs=xz
+        inputs="$common $harness packaging tests/packages tests/quickstart README.md LICENSE sdk
+            server/cmd server/app server/config cli/cmd cli/shell" ;;
+    test-release)
+        inputs="$common $harness tests/tagrelease *example_test.go server/cmd cli/cmd" ;;
+    python)
+        programs=python3
+        inputs="$common $http sdk/python docs/langgraph.md docs/openai-agents.md docs/topics.md" ;;
+    sdk)
+        programs='node npm'
+        inputs="$common $http sdk/typescript examples README.md docs/ai-sdk.md docs/group-chat.md
+            docs/topics.md" ;;
+    test-console)
+        programs='node npm chromium'
+        inputs="$common $http console server/internal/console core/system core/listing sdk/typescript" ;;
+    example)
+        programs='node npm chromium'
+        inputs="$common $http examples sdk/typescript flows core/internal/procedure cli/cmd cli/schema
+            cli/internal/migrate docs/first-app.md docs/group-chat.md" ;;
+    mysql-clients)
+        inputs="$common $harness $server tests/mysqlclients server/internal/mysql sql core/exec
+            core/statement/schema core/internal/mysqlschema core/internal/sysvar sdk/typescript/src" ;;
+    esac
+}
