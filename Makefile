@@ -62,7 +62,7 @@ RACE_PKGS ?= ./core/engine ./flows/... ./server/ws ./core/cold ./core/owner ./co
 CHECKS := fmt vet lint static eslint console api tidy work docs
 
 .PHONY: help run build small test test-system test-packages test-programs go-system go-processes go-long go-packages test-repeat slowest \
-        race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash crash-files crash-flows nemesis duckdb demo docs official sdk example python verify-live verify-uploads \
+        race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
         release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
@@ -346,16 +346,6 @@ profile: build ## record the profile that guides the compiler, from the benchmar
 demo: build ## load real messages into a server of its own, with a live query running
 	@go run ./tests/demo/cmd/kalamdb-demo -bin $(BIN)/kalamdb-server
 
-VERIFY_LIVE ?= -changes 1000000 -kill-sockets 1s -restart 20s
-verify-live: build ## follow a million changes while sockets and the server are killed
-	go build -o $(BIN)/verifylive ./tests/verifylive
-	$(BIN)/verifylive -bin $(BIN)/kalamdb-server $(VERIFY_LIVE)
-
-CRASH ?= -rounds 200
-crash: $(BIN)/kalamdb-server-failpoint ## kill the server 200 times while rows move to the cold tier, and look for what is lost
-	go build -o $(BIN)/crash ./tests/crash/cmd/crash
-	$(BIN)/crash -bin $(BIN)/kalamdb-server-failpoint $(CRASH)
-
 crash-files: build $(BIN)/kalamdb-server-failpoint ## kill the server while 10,000 files are stored and deleted, and look for what is lost or left
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFiles$$' -count=1 -v -file-operations 10000
 
@@ -363,10 +353,8 @@ crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times 
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
-NEMESIS ?= -duration 10m
-nemesis: $(BIN)/kalamdb-server-failpoint ## have three servers form a cluster under faults for 10 minutes, and judge what clients were told
-	go build -o $(BIN)/nemesis ./tests/nemesis/cmd/nemesis
-	$(BIN)/nemesis -bin $(BIN)/kalamdb-server-failpoint $(NEMESIS)
+bench-cluster: build ## measure a cluster: idle cost, inserts, failover and catching up
+	@go run ./tests/bench/cluster -bin $(BIN)/kalamdb-server $(BENCH_CLUSTER)
 
 DRY_RUN ?= yes
 release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them
@@ -480,7 +468,7 @@ minutes: test-dist ## say how long it takes from nothing to a first row and to a
 	KALAM_RELEASE=nothing go test -count=1 -vet=off -timeout 1h -v -run fromNothing ./tests/tagrelease
 
 clean: ## remove what build made; never the data
-	rm -f $(BIN)/kalamdb-server $(BIN)/kalamdb-server-small $(BIN)/kalam $(BIN)/verifylive $(BIN)/crash $(BIN)/nemesis \
+	rm -f $(BIN)/kalamdb-server $(BIN)/kalamdb-server-small $(BIN)/kalam \
 	    $(BIN)/kalamdb-server-failpoint
 	rm -rf $(BIN)/dist .cache sdk/typescript/dist sdk/typescript/node_modules \
 	    $(wildcard examples/*/node_modules) examples/team-chat/dist $(ESLINT_DIR)/node_modules $(RESULTS) tests/foreign/duckdb/node_modules \

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/verifyhook"
 )
 
 // errCut is what a connection says that was broken on purpose.
@@ -24,12 +26,15 @@ type network struct {
 	left  time.Time // since when nothing was done to the connections
 }
 
-func newNetwork() *network {
+func newNetwork(hooks verifyhook.Hooks) *network {
 	n := &network{conns: map[*conn]struct{}{}}
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
 	n.client = &http.Client{Transport: &http.Transport{
 		MaxIdleConnsPerHost: 4,
 		DialContext: func(ctx context.Context, kind, address string) (net.Conn, error) {
+			if hooks.Address != nil {
+				address = hooks.Address()
+			}
 			c, err := dialer.DialContext(ctx, kind, address)
 			if err != nil {
 				return nil, err

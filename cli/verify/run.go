@@ -15,11 +15,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/plural"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/verifyhook"
 )
 
 // run is one verification.
 type run struct {
 	o         Options
+	hooks     verifyhook.Hooks
 	namespace string
 	table     string
 	tally     tally
@@ -41,7 +43,8 @@ func Run(ctx context.Context, opts Options) (*Report, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
-	r := &run{o: opts, namespace: fmt.Sprintf("verify_%x", rand.Uint32())}
+	r := &run{o: opts, hooks: verifyhook.From(ctx),
+		namespace: fmt.Sprintf("verify_%x", rand.Uint32())}
 	r.table = r.namespace + ".rows"
 	if _, err := opts.Client.Exec(ctx, "CREATE NAMESPACE "+r.namespace); err != nil {
 		return nil, err
@@ -62,7 +65,8 @@ func (r *run) prepare(ctx context.Context) error {
 		return err
 	}
 	for i := range r.o.Users {
-		u := &user{name: fmt.Sprintf("verify-%d", i), ledger: newLedger(), network: newNetwork()}
+		u := &user{name: fmt.Sprintf("verify-%d", i), ledger: newLedger(),
+			network: newNetwork(r.hooks)}
 		u.script = &script{table: r.table, owner: u.name, rows: map[int64]*record{},
 			rnd: rand.New(rand.NewPCG(r.o.Seed, uint64(i)))}
 		var err error
@@ -74,7 +78,7 @@ func (r *run) prepare(ctx context.Context) error {
 	for i := range r.o.Subscribers {
 		u := r.users[i%len(r.users)]
 		s := &subscriber{name: fmt.Sprintf("socket %d of %s", i, u.name), table: r.table,
-			network: newNetwork(), log: r.o.Logger,
+			network: newNetwork(r.hooks), log: r.o.Logger,
 			rnd: rand.New(rand.NewPCG(r.o.Seed, uint64(1e6+i)))}
 		var err error
 		if s.client, err = r.client(u.name, s.network); err != nil {
@@ -110,7 +114,7 @@ func viewQuery(i int) *query { return &viewQueries[i/2%len(viewQueries)] }
 // turns.
 func (r *run) openViews(ctx context.Context) error {
 	for i, u := range r.users {
-		c, err := r.client(u.name, newNetwork())
+		c, err := r.client(u.name, newNetwork(r.hooks))
 		if err != nil {
 			return err
 		}
@@ -212,8 +216,10 @@ func (r *run) write(writing, ctx context.Context, w int) error {
 		if err := u.write(ctx, st, &r.tally); err != nil {
 			return err
 		}
-		r.statements.Add(1)
 		r.changes.Add(int64(len(st.changes)))
+		if n := r.statements.Add(1); r.hooks.Enough != nil && r.hooks.Enough(n) {
+			break
+		}
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-// The proof of make verify-live, in seconds: sockets are broken and stalled and
+// The proof of kalam verify-live, in seconds: sockets are broken and stalled and
 // the server is killed while the writing goes on.
 func TestVerify_findsNoFault(t *testing.T) {
 	t.Parallel()

@@ -1,4 +1,4 @@
-package nemesis
+package consistency
 
 import (
 	"context"
@@ -9,20 +9,23 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// How the feed is used: for each user one writer, whose changes are numbered, and a live
-// query that begins at each node.
+// How the feed is used: for each user one writer, whose changes are numbered, and live
+// queries that move from node to node.
 const (
-	feedUsers = 2
-	feedKeys  = 50
-	feedPause = 10 * time.Millisecond
-	feedAway  = 3 * time.Second // at most, between two connections
-	// feedLimit is how long the last changes may take to arrive, and how long a live
-	// query may be silent before its client tries another node.
-	feedLimit  = 60 * time.Second
+	feedUsers     = 2
+	feedKeys      = 20
+	feedFollowers = 3
+	feedPause     = 100 * time.Millisecond
+	feedAway      = 3 * time.Second // at most, between two connections
+	// feedSilent is how long a live query may be silent before its client tries another node.
 	feedSilent = 10 * time.Second
+
+	resumedEvents = "live events after a resume"
 )
 
 // feed is the load of live queries.
@@ -36,30 +39,29 @@ type feed struct {
 type topic struct {
 	user  string
 	ended chan struct{} // closed when last is known
-	last  int64         // change that was acknowledged; read after ended
+	last  int64         // the final change; read after ended
 }
 
 // follower is a live query of a client.
 type follower struct {
 	run     *run
-	caller  *caller
+	caller  *harness.Client
 	topic   *topic
 	at      int // node
 	cursor  string
 	seen    int64            // the last change
 	rows    map[string]int64 // as the events have it
 	fatal   bool
-	events  int
-	resumed int
+	resumed bool
 }
 
 func newFeed(r *run) *feed { return &feed{run: r} }
 
 func (f *feed) setUp(ctx context.Context) error {
-	c := f.run.caller("feed", "")
-	const table = "CREATE USER TABLE IF NOT EXISTS nemesis.feed (id BIGINT PRIMARY KEY, " +
+	c := f.run.Client("feed", "")
+	const table = "CREATE USER TABLE IF NOT EXISTS consistency.feed (id BIGINT PRIMARY KEY, " +
 		"n BIGINT NOT NULL)"
-	if _, err := c.ask(ctx, table); err != nil {
+	if _, err := c.Ask(ctx, table); err != nil {
 		return fmt.Errorf("%s: %w", table, err)
 	}
 	for u := range feedUsers {
@@ -69,18 +71,21 @@ func (f *feed) setUp(ctx context.Context) error {
 }
 
 func (f *feed) work(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var wg sync.WaitGroup
 	for _, t := range f.topics {
-		wg.Go(func() { f.write(ctx, t) })
-		for i := range f.run.nodes {
+		wg.Go(func() {
+			if err := f.write(ctx, t); err != nil && ctx.Err() == nil {
+				f.run.violation("feed", "a change of %s did not succeed: %v", t.user, err)
+				cancel() // later changes could not be judged
+			}
+		})
+		for i := range feedFollowers {
 			wg.Go(func() {
 				l := &follower{run: f.run, topic: t, at: i, rows: map[string]int64{},
-					caller: f.run.caller(fmt.Sprintf("follow-%s-%d", t.user, i), t.user)}
+					caller: f.run.Client(fmt.Sprintf("follow-%s-%d", t.user, i), t.user)}
 				l.follow(ctx)
-				f.run.mu.Lock()
-				f.run.report.Events += l.events
-				f.run.report.Resumed += l.resumed
-				f.run.mu.Unlock()
 				l.compare(ctx)
 			})
 		}
@@ -88,55 +93,55 @@ func (f *feed) work(ctx context.Context) {
 	wg.Wait()
 }
 
-// write makes the changes of a topic one after another.
-func (f *feed) write(ctx context.Context, t *topic) {
-	defer close(t.ended)
-	c := f.run.caller("write-"+t.user, t.user)
-	for k := int64(1); !f.run.over(ctx); k++ {
-		sql := fmt.Sprintf("UPDATE nemesis.feed SET n = %d WHERE id = %d", k, k%feedKeys)
+// write makes a topic's changes, until the run is over and a resumed query has received one.
+func (f *feed) write(ctx context.Context, t *topic) error {
+	c := f.run.Client("write-"+t.user, t.user)
+	deadline := time.Now().Add(harness.Patience)
+	for k := int64(1); t.last == 0; k++ {
+		if !f.run.Over(ctx) {
+			deadline = time.Now().Add(harness.Patience)
+		} else if f.run.counted(resumedEvents) || time.Now().After(deadline) {
+			t.last = k // before the write, whose event wakes the followers
+			close(t.ended)
+		}
+		sql := fmt.Sprintf("UPDATE consistency.feed SET n = %d WHERE id = %d", k, k%feedKeys)
 		if k <= feedKeys {
-			sql = fmt.Sprintf("INSERT INTO nemesis.feed VALUES (%d, %d)", k%feedKeys, k)
+			sql = fmt.Sprintf("INSERT INTO consistency.feed VALUES (%d, %d)", k%feedKeys, k)
 		}
-		_, err := c.ask(ctx, sql)
+		if _, err := c.Rows(ctx, sql); err != nil {
+			return err
+		}
 		f.run.count("feed")
-		if err != nil {
-			// What comes behind an unknown one could not be judged.
-			f.run.violation("feed", "change %d of %s did not succeed: %v", k, t.user, err)
-			return
-		}
-		t.last = k
 		_ = retry.Sleep(ctx, feedPause)
 	}
+	return nil
 }
 
-// follow follows until the last change was told of, or far too long behind it.
+// follow reads events until the last change has arrived.
 func (l *follower) follow(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for ctx.Err() == nil && !l.fatal && !l.done() {
-		l.attend(ctx)
+	deadline := time.Now().Add(harness.Patience)
+	for l.attend(ctx); ctx.Err() == nil && !l.fatal && !l.done(); l.attend(ctx) {
 		select {
 		case <-l.topic.ended:
-			deadline := time.AfterFunc(feedLimit, cancel)
-			defer deadline.Stop()
+			if time.Now().After(deadline) {
+				l.fault("only %d of %d changes have arrived", l.seen, l.topic.last)
+				return
+			}
 		default:
+			deadline = time.Now().Add(harness.Patience)
 		}
 		l.at++
 		_ = retry.Sleep(ctx, l.absence())
-	}
-	if !l.fatal && !l.done() {
-		l.fault("after %v change %d is the last that it told of, %d were made", feedLimit, l.seen,
-			l.topic.last)
 	}
 }
 
 // absence is how long a client stays away before it goes on at another node: now and
 // then so long that much is to be told behind its cursor.
 func (l *follower) absence() time.Duration {
-	if l.caller.rand.IntN(3) > 0 {
+	if l.caller.Rand.IntN(3) > 0 {
 		return retryPause
 	}
-	return time.Duration(l.caller.rand.Int64N(int64(feedAway)))
+	return time.Duration(l.caller.Rand.Int64N(int64(feedAway)))
 }
 
 func (l *follower) done() bool {
@@ -150,14 +155,15 @@ func (l *follower) done() bool {
 
 func (l *follower) fault(format string, args ...any) {
 	l.fatal = true
-	l.run.violation("feed", "%s from cursor %q: %s", l.caller.name, l.cursor,
+	l.run.violation("feed", "%s from cursor %q: %s", l.caller.Name, l.cursor,
 		fmt.Sprintf(format, args...))
 }
 
 // attend follows at one node until its connection ends, or for a time of chance.
 func (l *follower) attend(ctx context.Context) {
-	client := l.caller.at(l.run.nodes[l.at%len(l.run.nodes)])
-	dialing, cancel := context.WithTimeout(ctx, attemptLimit)
+	nodes := l.run.Members()
+	client := l.caller.At(nodes[l.at%len(nodes)])
+	dialing, cancel := context.WithTimeout(ctx, l.caller.Timeout)
 	s, err := blackbox.Dial(dialing, client.URL, client.Header())
 	cancel()
 	if err != nil {
@@ -169,16 +175,16 @@ func (l *follower) attend(ctx context.Context) {
 		options["from"] = l.cursor
 	}
 	if s.Send(map[string]any{"type": "subscribe", "subscription": map[string]any{
-		"id": "f", "sql": "SELECT id, n FROM nemesis.feed", "options": options,
+		"id": "f", "sql": "SELECT id, n FROM consistency.feed", "options": options,
 	}}) != nil {
 		return
 	}
 	if l.cursor != "" {
-		l.resumed++
+		l.resumed = true
 	} else {
 		clear(l.rows) // of a snapshot that was not read to its end
 	}
-	leave := time.Now().Add(time.Duration(1+l.caller.rand.IntN(15)) * time.Second)
+	leave := time.Now().Add(time.Duration(1+l.caller.Rand.IntN(10)) * time.Second)
 	for !l.fatal && !l.done() && (time.Now().Before(leave) || l.cursor == "") {
 		if !l.take(ctx, s) {
 			return
@@ -209,9 +215,13 @@ func (l *follower) take(ctx context.Context, s *blackbox.Socket) bool {
 	case "progress":
 		l.cursor = m.Seq
 	case "resync":
+		if l.run.Has(harness.At(failpoint.RetainPurged)) { // the history may be gone
+			l.cursor = ""
+			return false
+		}
 		l.fault("the cursor was not enough: %s", m.Raw)
 	case "error", "unsubscribed":
-		l.run.heard("live "+m.Code+m.Reason, errors.New(m.Message))
+		l.run.Logf("%s: %s", l.caller.Name, m.Raw)
 		return false
 	}
 	return true
@@ -234,7 +244,9 @@ func (l *follower) change(m *blackbox.Message) {
 		l.fault("a change that nobody made: %s", m.Raw)
 	}
 	for _, row := range m.Rows {
-		l.events++
+		if l.run.count("live events"); l.resumed {
+			l.run.count(resumedEvents)
+		}
 		id, n := fmt.Sprint(row["id"]), l.number(row["n"])
 		if n != l.seen+1 {
 			l.fault("behind change %d came %d: %s", l.seen, n, m.Raw)
@@ -259,7 +271,7 @@ func (l *follower) compare(ctx context.Context) {
 	if l.fatal || ctx.Err() != nil {
 		return
 	}
-	rows, err := l.caller.rows(ctx, "SELECT id, n FROM nemesis.feed")
+	rows, err := l.caller.Rows(ctx, "SELECT id, n FROM consistency.feed")
 	if err != nil {
 		if !errors.Is(err, context.Canceled) {
 			l.fault("%v", err)

@@ -1,4 +1,4 @@
-package nemesis
+package consistency
 
 import (
 	"testing"
@@ -6,10 +6,8 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
-
-func TestMain(m *testing.M) { testkit.Main(m) }
 
 // TestRegisterModel has the model refuse what a register can't answer.
 func TestRegisterModel(t *testing.T) {
@@ -63,37 +61,30 @@ func TestRegisterModel(t *testing.T) {
 	}
 }
 
-func testRun() *run {
-	return &run{Options: Options{}.withDefaults(), report: Report{Heard: map[string]int{}}}
-}
+func testRun() *run { return &run{Env: &harness.Env{}} }
 
-func TestReport_judgeable(t *testing.T) {
-	r := Report{Ops: map[string]int{"registers": 1, "bank": 1, "bank reads": 1, "counters": 1,
-		"stale reads": 1, "feed": 1, "claims": 1, "schema changes": 1, "moves": 1}, Events: 1}
-	if err := r.judgeable(); err != nil {
+func TestRun_checkCounts(t *testing.T) {
+	r := testRun()
+	for _, kind := range requiredCounts {
+		if r.checkCounts() == nil {
+			t.Errorf("a run without %s passed", kind)
+		}
+		r.count(kind)
+	}
+	if err := r.checkCounts(); err != nil {
 		t.Error(err)
-	}
-	r.Faults = map[Fault]int{Kill: 1}
-	if r.judgeable() == nil {
-		t.Error("no live query went on")
-	}
-	r.Resumed, r.Ops["claims"] = 1, 0
-	if r.judgeable() == nil {
-		t.Error("nothing was claimed")
 	}
 }
 
 func TestBank_total(t *testing.T) {
-	r := testRun()
-	b := newBank(r)
-	b.total("t", [][]string{{"90"}, {"110"}}, 2)
-	if len(r.report.Violations) != 0 {
-		t.Error(r.report.Violations)
-	}
-	b.total("t", [][]string{{"90"}, {"100"}}, 2)
-	b.total("t", [][]string{{"200"}}, 2)
-	if len(r.report.Violations) != 2 {
-		t.Errorf("half a transfer and a missing account: %q", r.report.Violations)
+	for _, tt := range []struct {
+		rows     [][]string
+		failures int
+	}{{[][]string{{"90"}, {"110"}}, 0}, {[][]string{{"90"}, {"100"}}, 1}, {[][]string{{"200"}}, 1}} {
+		r := testRun()
+		if newBank(r).total("t", tt.rows, 2); len(r.Failures()) != tt.failures {
+			t.Errorf("%v: failures %v, want %d", tt.rows, r.Failures(), tt.failures)
+		}
 	}
 }
 
@@ -144,12 +135,12 @@ func TestFollower(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := testRun()
-			l := &follower{run: r, caller: &caller{name: "t"}, rows: map[string]int64{}}
+			l := &follower{run: r, caller: r.Client("t", ""), rows: map[string]int64{}}
 			for _, m := range tt.tell {
 				l.change(m)
 			}
-			if l.fatal != tt.fault || (len(r.report.Violations) > 0) != tt.fault {
-				t.Errorf("fault %t, %q", l.fatal, r.report.Violations)
+			if l.fatal != tt.fault || (len(r.Failures()) > 0) != tt.fault {
+				t.Errorf("fault %t, %v", l.fatal, r.Failures())
 			}
 		})
 	}

@@ -1,13 +1,12 @@
-package nemesis
+package consistency
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // How the registers are used. Keys are left behind after an epoch, so that no history
@@ -24,7 +23,7 @@ const (
 	registerUsers   = 4
 	registerWorkers = 6
 	registerEpoch   = 10 * time.Second
-	registerPause   = 5 * time.Millisecond
+	registerPeriod  = 370 * time.Millisecond
 	judgeLimit      = time.Minute
 )
 
@@ -75,9 +74,6 @@ var registerModel = porcupine.Model{
 	Init: func() any { return int64(absent) },
 	Step: func(state, input, output any) (bool, any) {
 		return step(state.(int64), input.(request), output.(reply))
-	},
-	DescribeOperation: func(input, output any) string {
-		return describe(input.(request), output.(reply))
 	},
 }
 
@@ -133,33 +129,25 @@ type registers struct {
 func newRegisters(r *run) *registers { return &registers{run: r, seen: map[string]int64{}} }
 
 func (g *registers) setUp(ctx context.Context) error {
-	c := g.run.caller("registers", "")
-	for _, sql := range []string{
-		"CREATE NAMESPACE IF NOT EXISTS nemesis",
-		"CREATE USER TABLE IF NOT EXISTS nemesis.registers (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)",
-	} {
-		if _, err := c.ask(ctx, sql); err != nil {
-			return fmt.Errorf("%s: %w", sql, err)
-		}
-	}
-	return nil
+	_, err := g.run.Client("registers", "").Rows(ctx, "CREATE USER TABLE IF NOT EXISTS "+
+		"consistency.registers (id BIGINT PRIMARY KEY, v BIGINT NOT NULL)")
+	return err
 }
 
 func (g *registers) work(ctx context.Context) {
 	var wg sync.WaitGroup
 	for i := range registerWorkers {
 		wg.Go(func() {
-			var callers []*caller
+			var callers []*harness.Client
 			for u := range registerUsers {
-				callers = append(callers, g.run.caller(fmt.Sprintf("register-%d-%d", i, u),
+				callers = append(callers, g.run.Client(fmt.Sprintf("register-%d-%d", i, u),
 					fmt.Sprintf("register%d", u)))
 			}
 			id := int(g.client.Add(1))
-			for !g.run.over(ctx) {
-				if !g.operate(ctx, callers[callers[0].rand.IntN(len(callers))], id) {
+			for range g.run.operations(ctx, registerPeriod) {
+				if !g.operate(ctx, callers[callers[0].Rand.IntN(len(callers))], id) {
 					id = int(g.client.Add(1))
 				}
-				_ = retry.Sleep(ctx, registerPause)
 			}
 		})
 	}
@@ -167,13 +155,13 @@ func (g *registers) work(ctx context.Context) {
 }
 
 // operate does one operation, and reports whether its outcome is known.
-func (g *registers) operate(ctx context.Context, c *caller, client int) bool {
+func (g *registers) operate(ctx context.Context, c *harness.Client, client int) bool {
 	epoch := int64(time.Since(g.run.began) / registerEpoch)
-	in := request{key: fmt.Sprintf("%s/%d", c.user, epoch), action: read}
+	in := request{key: fmt.Sprintf("%s/%d", c.User, epoch), action: read}
 	g.mu.Lock()
 	in.from = g.seen[in.key]
 	g.mu.Unlock()
-	switch n := c.rand.IntN(10); {
+	switch n := c.Rand.IntN(10); {
 	case n < 3:
 		in.action, in.to = swap, g.values.Add(1)
 	case n < 5:
@@ -191,7 +179,7 @@ func (g *registers) operate(ctx context.Context, c *caller, client int) bool {
 	}
 	if out.unknown {
 		back = math.MaxInt64
-		g.run.unknown()
+		g.run.count("unknown outcomes")
 		if in.action == read {
 			return true // it says nothing
 		}
@@ -212,32 +200,34 @@ func (g *registers) operate(ctx context.Context, c *caller, client int) bool {
 
 // send asks until there is an answer, or now and then once only: so that there are
 // outcomes that nobody knows.
-func (g *registers) send(ctx context.Context, c *caller, sql string) (*blackbox.Answer, error) {
-	if c.rand.IntN(8) == 0 {
-		return c.once(ctx, c.any(), blackbox.Request{SQL: sql})
+func (g *registers) send(
+	ctx context.Context, c *harness.Client, sql string,
+) (*blackbox.Answer, error) {
+	if c.Rand.IntN(8) == 0 {
+		return c.Once(ctx, c.AnyNode(), blackbox.Request{SQL: sql})
 	}
-	return c.ask(ctx, sql)
+	return c.Ask(ctx, sql)
 }
 
 func (in request) statement(id int64) string {
 	switch in.action {
 	case swap:
-		return fmt.Sprintf("UPDATE nemesis.registers SET v = %d WHERE id = %d AND v = %d",
+		return fmt.Sprintf("UPDATE consistency.registers SET v = %d WHERE id = %d AND v = %d",
 			in.to, id, in.from)
 	case insert:
-		return fmt.Sprintf("INSERT INTO nemesis.registers (id, v) VALUES (%d, %d)", id, in.to)
+		return fmt.Sprintf("INSERT INTO consistency.registers (id, v) VALUES (%d, %d)", id, in.to)
 	case remove:
-		return fmt.Sprintf("DELETE FROM nemesis.registers WHERE id = %d", id)
+		return fmt.Sprintf("DELETE FROM consistency.registers WHERE id = %d", id)
 	}
-	return fmt.Sprintf("SELECT v FROM nemesis.registers WHERE id = %d", id)
+	return fmt.Sprintf("SELECT v FROM consistency.registers WHERE id = %d", id)
 }
 
 // reply reads an answer.
 func (in request) reply(a *blackbox.Answer, err error) (reply, error) {
 	switch {
-	case errors.Is(err, errUnknown):
+	case errors.Is(err, harness.ErrUnknown):
 		return reply{unknown: true}, nil
-	case in.action == insert && is(err, "DUPLICATE_KEY"):
+	case in.action == insert && harness.HasCode(err, "DUPLICATE_KEY"):
 		return reply{}, nil
 	case err != nil:
 		return reply{}, err
@@ -260,32 +250,30 @@ func (in request) reply(a *blackbox.Answer, err error) (reply, error) {
 
 func (g *registers) check(context.Context) error {
 	for _, part := range registerModel.Partition(g.history) {
-		key := part[0].Input.(request).key
-		result, info := porcupine.CheckOperationsVerbose(registerModel, part, judgeLimit)
-		switch result {
+		switch porcupine.CheckOperationsTimeout(registerModel, part, judgeLimit) {
 		case porcupine.Ok:
-			continue
+			g.run.count("linearizable keys")
 		case porcupine.Unknown:
-			g.run.leaveOut("linearizability of "+key,
-				fmt.Errorf("%d operations were not judged within %v", len(part), judgeLimit))
-			continue
+			g.run.count("keys that took too long to judge")
+		default:
+			g.run.violation("registers", "these operations are not linearizable:\n%s", g.list(part))
 		}
-		path := filepath.Join(g.run.Dir, fmt.Sprintf("history-%s.html", filepath.Base(filepath.Dir(key))+
-			"-"+filepath.Base(key)))
-		if err := visualize(info, path); err != nil {
-			return err
-		}
-		g.run.violation("registers", "the %d operations on %s are not linearizable; see %s",
-			len(part), key, path)
 	}
 	return nil
 }
 
-func visualize(info porcupine.LinearizationInfo, path string) (err error) {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
+// list formats operations with the times of the run's history.
+func (g *registers) list(operations []porcupine.Operation) string {
+	clock := func(t int64) string {
+		if t == math.MaxInt64 {
+			return "never"
+		}
+		return g.run.began.Add(time.Duration(t)).UTC().Format("15:04:05.000000")
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	return porcupine.Visualize(registerModel, info, f)
+	var text strings.Builder
+	for _, o := range operations {
+		fmt.Fprintln(&text, clock(o.Call), "to", clock(o.Return),
+			describe(o.Input.(request), o.Output.(reply)))
+	}
+	return text.String()
 }

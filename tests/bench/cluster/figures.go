@@ -1,7 +1,8 @@
-package nemesis
+package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,25 +16,30 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // figureClients is how many clients insert at the same time.
 const figureClients = 64
 
-// Figures measures a cluster of its own that is left in peace, but for the nodes that it
-// kills to see how long clients wait and how fast one comes back; before that, the library
-// of the log alone. Of the parts it does those whose name only matches. Each takes
-// o.Duration or somewhat longer. It judges nothing.
-func Figures(ctx context.Context, o Options, only *regexp.Regexp, w io.Writer) (err error) {
-	o.Faults = []Fault{}
-	r := newRun(o)
-	r.more = "flush.check_interval = \"1h\"\n" // what is measured is the hot tier
-	if err := r.prepare(); err != nil {
-		return err
-	}
+const retryPause = 50 * time.Millisecond
+
+// run is one series of measurements.
+type run struct {
+	binary   string
+	size     int           // of the cluster
+	duration time.Duration // of each part
+
+	env   *harness.Env // nil until a part needs the cluster
+	nodes []*harness.Node
+	ids   atomic.Int64 // of rows
+}
+
+// measure runs the parts whose names match only.
+func (r *run) measure(ctx context.Context, only *regexp.Regexp, w io.Writer) (err error) {
 	defer func() {
-		if closing := r.takeDown(); err == nil {
-			err = closing
+		if r.env != nil {
+			err = errors.Join(err, r.env.Close())
 		}
 	}()
 	for _, part := range []struct {
@@ -46,7 +52,7 @@ func Figures(ctx context.Context, o Options, only *regexp.Regexp, w io.Writer) (
 		if !only.MatchString(part.name) {
 			continue
 		}
-		if part.name != "bare" && r.nodes[0].cmd == nil {
+		if part.name != "bare" && r.env == nil {
 			if err := r.found(ctx); err != nil {
 				return err
 			}
@@ -59,14 +65,17 @@ func Figures(ctx context.Context, o Options, only *regexp.Regexp, w io.Writer) (
 }
 
 // found starts the cluster and makes the table that is written to.
-func (r *run) found(ctx context.Context) error {
-	if err := r.launchAll(ctx); err != nil {
+func (r *run) found(ctx context.Context) (err error) {
+	r.env, err = harness.Start(ctx, harness.Config{Binary: r.binary}, harness.Scenario{Nodes: r.size},
+		[]string{"KALAMDB_FLUSH_CHECK_INTERVAL=1h"}) // only the hot tier is measured
+	if err != nil {
 		return err
 	}
-	c := r.caller("figures", "")
-	for _, sql := range []string{"CREATE NAMESPACE nemesis",
-		"CREATE USER TABLE nemesis.figures (id BIGINT PRIMARY KEY, body TEXT NOT NULL)"} {
-		if _, err := c.ask(ctx, sql); err != nil {
+	r.nodes = r.env.Members()
+	c := r.env.Client("figures", "")
+	for _, sql := range []string{"CREATE NAMESPACE bench",
+		"CREATE USER TABLE bench.figures (id BIGINT PRIMARY KEY, body TEXT NOT NULL)"} {
+		if _, err := c.Ask(ctx, sql); err != nil {
 			return err
 		}
 	}
@@ -83,20 +92,20 @@ func (r *run) idle(ctx context.Context, w io.Writer) error {
 	before := make([]time.Duration, len(r.nodes))
 	for i, n := range r.nodes {
 		var err error
-		if before[i], _, err = n.uses(); err != nil {
+		if before[i], _, err = uses(n); err != nil {
 			return err
 		}
 	}
 	began := time.Now()
-	_ = retry.Sleep(ctx, r.Duration)
+	_ = retry.Sleep(ctx, r.duration)
 	for i, n := range r.nodes {
-		cpu, bytes, err := n.uses()
+		cpu, bytes, err := uses(n)
 		if err != nil {
 			return err
 		}
 		share := 100 * float64(cpu-before[i]) / float64(time.Since(began))
 		if _, err := fmt.Fprintf(w, "idle: node %d: %.1f %% of a core, %d MB resident\n",
-			n.id, share, bytes/1e6); err != nil {
+			n.ID, share, bytes/1e6); err != nil {
 			return err
 		}
 	}
@@ -104,8 +113,8 @@ func (r *run) idle(ctx context.Context, w io.Writer) error {
 }
 
 // uses returns the processor time and the resident bytes of the process.
-func (n *node) uses() (cpu time.Duration, bytes int64, err error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
+func uses(n *harness.Node) (cpu time.Duration, bytes int64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
 	if err != nil {
 		return 0, 0, err
 	}
@@ -130,7 +139,7 @@ const manyRows = 50
 // load64 has clients insert rows, so many in each statement, until ctx ends or as many as
 // enough were acknowledged, 0 for no such end. Each has a user of its own and stays at one
 // of the nodes. It returns how many rows were acknowledged.
-func (r *run) load64(ctx context.Context, nodes []*node, rows int, enough int64) int64 {
+func (r *run) load64(ctx context.Context, nodes []*harness.Node, rows int, enough int64) int64 {
 	var done atomic.Int64
 	more := func() bool { return ctx.Err() == nil && (enough == 0 || done.Load() < enough) }
 	var wg sync.WaitGroup
@@ -151,9 +160,10 @@ func figureUser(client int) string { return fmt.Sprintf("figure%d", client) }
 
 // insertRows inserts on one connection, and counts, while there is to be more.
 func (r *run) insertRows(
-	ctx context.Context, n *node, user string, rows int, more func() bool, done *atomic.Int64,
+	ctx context.Context, n *harness.Node, user string, rows int, more func() bool,
+	done *atomic.Int64,
 ) error {
-	w, err := blackbox.DialWire(strings.TrimPrefix(n.url, "http://"),
+	w, err := blackbox.DialWire(strings.TrimPrefix(n.URL, "http://"),
 		blackbox.Basic(blackbox.RootUser, blackbox.RootPassword), user)
 	if err != nil {
 		return err
@@ -165,7 +175,7 @@ func (r *run) insertRows(
 	for i := range values {
 		values[i] = fmt.Sprintf("($%d, $%d)", 2*i+1, 2*i+2)
 	}
-	sql := "INSERT INTO nemesis.figures VALUES " + strings.Join(values, ", ")
+	sql := "INSERT INTO bench.figures VALUES " + strings.Join(values, ", ")
 	count := blackbox.RowCount(rows)
 	var body []byte
 	for more() {
@@ -201,7 +211,7 @@ func (r *run) insert(ctx context.Context, w io.Writer, name string, rows int) er
 		return err
 	}
 	began := time.Now()
-	bounded, cancel := context.WithTimeout(ctx, r.Duration)
+	bounded, cancel := context.WithTimeout(ctx, r.duration)
 	defer cancel()
 	n := r.load64(bounded, r.nodes, rows, 0)
 	took := time.Since(began)
@@ -218,7 +228,7 @@ func (r *run) insert(ctx context.Context, w io.Writer, name string, rows int) er
 // processor returns the processor time that all nodes have taken.
 func (r *run) processor() (all time.Duration, err error) {
 	for _, n := range r.nodes {
-		cpu, _, err := n.uses()
+		cpu, _, err := uses(n)
 		if err != nil {
 			return 0, err
 		}
@@ -232,29 +242,30 @@ func (r *run) processor() (all time.Duration, err error) {
 func (r *run) failover(ctx context.Context, w io.Writer) error {
 	for _, victim := range r.nodes {
 		longest := make([]time.Duration, 3*userGroups)
+		errs := make([]error, len(longest))
 		over, stop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		for i := range longest {
-			c := r.caller(fmt.Sprintf("failover-%d-%d", victim.id, i), figureUser(i))
+			c := r.env.Client(fmt.Sprintf("failover-%d-%d", victim.ID, i), figureUser(i))
 			wg.Go(func() {
 				for ; over.Err() == nil; _ = retry.Sleep(over, retryPause) {
 					began := time.Now()
-					_, err := c.ask(ctx, fmt.Sprintf("INSERT INTO nemesis.figures VALUES (%d, 'f')", r.ids.Add(1)))
-					r.unexpected("failover", err)
+					_, err := c.Ask(ctx, fmt.Sprintf("INSERT INTO bench.figures VALUES (%d, 'f')", r.ids.Add(1)))
+					errs[i] = errors.Join(errs[i], err)
 					longest[i] = max(longest[i], time.Since(began))
 				}
 			})
 		}
 		_ = retry.Sleep(ctx, time.Second)
-		victim.kill()
-		_ = retry.Sleep(ctx, r.Duration)
+		victim.Kill()
+		_ = retry.Sleep(ctx, r.duration)
 		stop()
 		wg.Wait()
-		if err := r.launchAll(ctx); err != nil {
+		if err := errors.Join(errors.Join(errs...), r.env.StartAll(ctx)); err != nil {
 			return err
 		}
 		if _, err := fmt.Fprintf(w, "failover: node %d killed: the longest write took %v\n",
-			victim.id, slices.Max(longest).Round(time.Millisecond)); err != nil {
+			victim.ID, slices.Max(longest).Round(time.Millisecond)); err != nil {
 			return err
 		}
 	}
@@ -282,20 +293,20 @@ func (r *run) comeBack(ctx context.Context, w io.Writer, name string, rows int) 
 	last := r.nodes[len(r.nodes)-1]
 	rest := r.nodes[:len(r.nodes)-1]
 	began := time.Now()
-	bounded, cancel := context.WithTimeout(ctx, r.Duration)
+	bounded, cancel := context.WithTimeout(ctx, r.duration)
 	before := float64(r.load64(bounded, rest, rows, 0)) / time.Since(began).Seconds()
 	cancel()
-	last.kill()
+	last.Kill()
 	missed := r.load64(ctx, rest, manyRows, missedRows)
 	during, stop := context.WithCancel(ctx)
 	var meanwhile int64
 	var wg sync.WaitGroup
 	began = time.Now()
 	wg.Go(func() { meanwhile = r.load64(during, rest, rows, 0) })
-	err := r.launchAll(ctx)
+	err := r.env.StartAll(ctx)
 	for i := 0; err == nil && i < figureClients; i++ { // behind a barrier of each shard
-		c := r.caller(fmt.Sprintf("seen-%d", i), figureUser(i))
-		_, err = c.through(ctx, last, "SELECT MAX(id) FROM nemesis.figures")
+		c := r.env.Client(fmt.Sprintf("seen-%d", i), figureUser(i))
+		_, err = c.RowsAt(ctx, last, "SELECT MAX(id) FROM bench.figures")
 	}
 	took := time.Since(began)
 	stop()

@@ -1,4 +1,4 @@
-package nemesis
+package consistency
 
 import (
 	"context"
@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // How names are claimed: by so many callers of one user at the same time.
 const (
-	claimUsers = 2
-	claimants  = 2
-	claimPause = 20 * time.Millisecond
+	claimUsers  = 2
+	claimants   = 2
+	claimPeriod = 890 * time.Millisecond
 )
 
 // claims is the load of unique keys: callers of one user insert rows with the same
@@ -42,9 +43,9 @@ func newClaims(r *run) *claims { return &claims{run: r, said: map[string][claima
 func claimUser(u int) string { return fmt.Sprintf("claim%d", u) }
 
 func (s *claims) setUp(ctx context.Context) error {
-	const table = "CREATE USER TABLE IF NOT EXISTS nemesis.claims (id BIGINT PRIMARY KEY, " +
+	const table = "CREATE USER TABLE IF NOT EXISTS consistency.claims (id BIGINT PRIMARY KEY, " +
 		"name VARCHAR(20) NOT NULL UNIQUE)"
-	if _, err := s.run.caller("claims", "").ask(ctx, table); err != nil {
+	if _, err := s.run.Client("claims", "").Ask(ctx, table); err != nil {
 		return fmt.Errorf("%s: %w", table, err)
 	}
 	return nil
@@ -53,16 +54,19 @@ func (s *claims) setUp(ctx context.Context) error {
 func (s *claims) work(ctx context.Context) {
 	var wg sync.WaitGroup
 	for u := range claimUsers {
+		var asked atomic.Int64 // keeps the claimants at the same name after one of them has waited
 		for i := range claimants {
 			wg.Go(func() {
-				c := s.run.caller(fmt.Sprintf("claim-%d-%d", u, i), claimUser(u))
-				for k := 0; !s.run.over(ctx); k++ {
+				c := s.run.Client(fmt.Sprintf("claim-%d-%d", u, i), claimUser(u))
+				k := -1
+				for range s.run.operations(ctx, claimPeriod) {
+					k = max(k+1, int(asked.Load()))
+					asked.Store(int64(k))
 					name := fmt.Sprintf("name %d", k)
-					_, err := c.ask(ctx, fmt.Sprintf("INSERT INTO nemesis.claims VALUES (%d, '%s')",
+					_, err := c.Ask(ctx, fmt.Sprintf("INSERT INTO consistency.claims VALUES (%d, '%s')",
 						k*claimants+i, name))
-					s.heard(c.user+"/"+name, i, err)
+					s.heard(c.User+"/"+name, i, err)
 					s.run.count("claims")
-					_ = retry.Sleep(ctx, claimPause)
 				}
 			})
 		}
@@ -73,9 +77,9 @@ func (s *claims) work(ctx context.Context) {
 func (s *claims) heard(key string, who int, err error) {
 	answer := got
 	switch {
-	case errors.Is(err, errUnknown):
+	case errors.Is(err, harness.ErrUnknown):
 		answer = unclear
-	case is(err, "DUPLICATE_KEY"):
+	case harness.HasCode(err, "DUPLICATE_KEY"):
 		answer = taken
 	case err != nil:
 		answer = unclear
@@ -90,12 +94,12 @@ func (s *claims) heard(key string, who int, err error) {
 
 func (s *claims) check(ctx context.Context) error {
 	for u := range claimUsers {
-		c := s.run.caller(fmt.Sprintf("claimed-%d", u), claimUser(u))
-		rows, err := c.rows(ctx, "SELECT id, name FROM nemesis.claims")
+		c := s.run.Client(fmt.Sprintf("claimed-%d", u), claimUser(u))
+		rows, err := c.Rows(ctx, "SELECT id, name FROM consistency.claims")
 		if err != nil {
 			return err
 		}
-		s.judge(c.user, rows)
+		s.judge(c.User, rows)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package nemesis
+package main
 
 import (
 	"bufio"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/raft/rafttest"
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 )
 
 // userGroups is how many groups there are for users with the default settings.
@@ -23,15 +24,22 @@ const userGroups = 10
 // entryBytes is what an insert of figures takes in the Raft log.
 const entryBytes = 300
 
+const clusterSecret = "a-secret-of-the-nodes-of-a-test!"
+
 // bare tells how many proposals a second the library alone answers, in as many processes,
 // groups and clients as inserts has.
 func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
-	ports, err := freePorts(len(r.nodes))
+	dir, err := os.MkdirTemp("", "kalamdb-bare-")
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	members := make(map[ident.NodeID]string)
-	for i, port := range ports {
+	for i := range r.size {
+		port, err := blackbox.FreePort()
+		if err != nil {
+			return err
+		}
 		members[ident.NodeID(i+1)] = "127.0.0.1:" + strconv.Itoa(port)
 	}
 	var all []*bareProcess
@@ -40,11 +48,11 @@ func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
 			err = errors.Join(err, p.in.Close(), p.cmd.Wait())
 		}
 	}()
-	for i := range r.nodes {
-		n := rafttest.Bare{Node: ident.NodeID(i + 1), Members: members, For: r.Duration,
-			Dir: filepath.Join(r.Dir, fmt.Sprintf("bare%d", i+1)), Secret: clusterSecret,
+	for i := range r.size {
+		n := rafttest.Bare{Node: ident.NodeID(i + 1), Members: members, For: r.duration,
+			Dir: filepath.Join(dir, fmt.Sprintf("bare%d", i+1)), Secret: clusterSecret,
 			Groups: userGroups + 2, Bytes: entryBytes}
-		for c := i; c < figureClients; c += len(r.nodes) {
+		for c := i; c < figureClients; c += r.size {
 			n.Clients = append(n.Clients, ident.ShardID(1+c%userGroups))
 		}
 		p, err := startBare(ctx, n)
@@ -74,7 +82,7 @@ func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
 		}
 	}
 	_, err = fmt.Fprintf(w, "bare: %d clients: %.0f proposals of %d bytes a second\n",
-		figureClients, float64(total)/r.Duration.Seconds(), entryBytes)
+		figureClients, float64(total)/r.duration.Seconds(), entryBytes)
 	return err
 }
 
@@ -120,8 +128,8 @@ func (p *bareProcess) line() (string, error) {
 	return strings.TrimSpace(text), nil
 }
 
-// Bare is what the program does with the flag -bare, for Figures.
-func Bare(spec string, in io.Reader, out io.Writer) error {
+// runBareNode runs the child process that startBare starts.
+func runBareNode(spec string, in io.Reader, out io.Writer) error {
 	var n rafttest.Bare
 	if err := json.Unmarshal([]byte(spec), &n); err != nil {
 		return err

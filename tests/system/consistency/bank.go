@@ -1,4 +1,4 @@
-package nemesis
+package consistency
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // How the bank is used: transfers between the accounts of one user, and between users
@@ -20,7 +20,7 @@ const (
 	bankAccounts = 5
 	bankStart    = 100 // balance of each account in the beginning
 	crossUsers   = 4
-	bankPause    = 10 * time.Millisecond
+	bankPeriod   = 770 * time.Millisecond
 )
 
 // transfer is what was asked for: the owners of from and to are the same, or, across
@@ -33,9 +33,8 @@ type transfer struct {
 
 // bank is the load of transactions.
 type bank struct {
-	run   *run
-	cross bool // transactions over several shards are to be had
-	ids   atomic.Int64
+	run *run
+	ids atomic.Int64
 
 	mu    sync.Mutex
 	acked map[int64]transfer
@@ -51,13 +50,14 @@ func bankUser(u int) string { return fmt.Sprintf("bank%d", u) }
 func crossUser(u int) string { return fmt.Sprintf("cross%d", u) }
 
 func (b *bank) setUp(ctx context.Context) error {
-	c := b.run.caller("bank", "")
+	c := b.run.Client("bank", "")
 	for _, sql := range []string{
-		"CREATE USER TABLE IF NOT EXISTS nemesis.bank (id BIGINT PRIMARY KEY, balance BIGINT NOT NULL)",
-		"CREATE USER TABLE IF NOT EXISTS nemesis.ledger (id BIGINT PRIMARY KEY, payee TEXT NOT NULL, " +
-			"source BIGINT NOT NULL, target BIGINT NOT NULL, amount BIGINT NOT NULL)",
+		"CREATE USER TABLE IF NOT EXISTS consistency.bank " +
+			"(id BIGINT PRIMARY KEY, balance BIGINT NOT NULL)",
+		"CREATE USER TABLE IF NOT EXISTS consistency.ledger (id BIGINT PRIMARY KEY, " +
+			"payee TEXT NOT NULL, source BIGINT NOT NULL, target BIGINT NOT NULL, amount BIGINT NOT NULL)",
 	} {
-		if _, err := c.ask(ctx, sql); err != nil {
+		if _, err := c.Ask(ctx, sql); err != nil {
 			return fmt.Errorf("%s: %w", sql, err)
 		}
 	}
@@ -71,26 +71,18 @@ func (b *bank) setUp(ctx context.Context) error {
 			return err
 		}
 	}
-	probe := b.between(crossUser(0), crossUser(1), 1, 1, 1)
-	err := b.pay(ctx, c, probe)
-	if is(err, "CROSS_SHARD_TRANSACTION", "UNSUPPORTED") {
-		delete(b.tried, probe.id)
-		b.run.leaveOut("transfers across shards", err)
-		return nil
-	}
-	b.cross = true
-	return err
+	return nil
 }
 
 // open makes the accounts of a user.
 func (b *bank) open(ctx context.Context, user string, accounts int) error {
-	c := b.run.caller("open-"+user, user)
+	c := b.run.Client("open-"+user, user)
 	var values []string
 	for i := range accounts {
 		values = append(values, fmt.Sprintf("(%d, %d)", i+1, bankStart))
 	}
-	sql := "INSERT INTO nemesis.bank (id, balance) VALUES " + strings.Join(values, ", ")
-	if _, err := c.ask(ctx, sql); err != nil {
+	sql := "INSERT INTO consistency.bank (id, balance) VALUES " + strings.Join(values, ", ")
+	if _, err := c.Ask(ctx, sql); err != nil {
 		return fmt.Errorf("%s: %w", sql, err)
 	}
 	return nil
@@ -102,9 +94,11 @@ func (b *bank) between(payer, payee string, from, to, size int64) transfer {
 
 // statements is the transaction of a transfer.
 func (t transfer) statements() string {
-	take := fmt.Sprintf("UPDATE nemesis.bank SET balance = balance - %d WHERE id = %d", t.size, t.from)
-	give := fmt.Sprintf("UPDATE nemesis.bank SET balance = balance + %d WHERE id = %d", t.size, t.to)
-	note := fmt.Sprintf("INSERT INTO nemesis.ledger VALUES (%d, '%s', %d, %d, %d)",
+	take := fmt.Sprintf("UPDATE consistency.bank SET balance = balance - %d WHERE id = %d",
+		t.size, t.from)
+	give := fmt.Sprintf("UPDATE consistency.bank SET balance = balance + %d WHERE id = %d",
+		t.size, t.to)
+	note := fmt.Sprintf("INSERT INTO consistency.ledger VALUES (%d, '%s', %d, %d, %d)",
 		t.id, t.payee, t.from, t.to, t.size)
 	if t.payer != t.payee {
 		take = fmt.Sprintf("EXECUTE AS USER '%s' (%s)", t.payer, take)
@@ -114,11 +108,11 @@ func (t transfer) statements() string {
 	return strings.Join([]string{"BEGIN", take, give, note, "COMMIT"}, "; ")
 }
 
-func (b *bank) pay(ctx context.Context, c *caller, t transfer) error {
+func (b *bank) pay(ctx context.Context, c *harness.Client, t transfer) error {
 	b.mu.Lock()
 	b.tried[t.id] = t
 	b.mu.Unlock()
-	_, err := c.ask(ctx, t.statements())
+	_, err := c.Ask(ctx, t.statements())
 	if err == nil {
 		b.mu.Lock()
 		b.acked[t.id] = t
@@ -133,20 +127,20 @@ func (b *bank) work(ctx context.Context) {
 		user := bankUser(u)
 		for i := range 2 {
 			wg.Go(func() {
-				c := b.run.caller(fmt.Sprintf("pay-%s-%d", user, i), user)
+				c := b.run.Client(fmt.Sprintf("pay-%s-%d", user, i), user)
 				b.transact(ctx, c, "bank", func() transfer {
-					from := c.rand.Int64N(bankAccounts)
-					to := (from + 1 + c.rand.Int64N(bankAccounts-1)) % bankAccounts
-					return b.between(user, user, from+1, to+1, c.rand.Int64N(20))
+					from := c.Rand.Int64N(bankAccounts)
+					to := (from + 1 + c.Rand.Int64N(bankAccounts-1)) % bankAccounts
+					return b.between(user, user, from+1, to+1, c.Rand.Int64N(20))
 				})
 			})
 		}
 		wg.Go(func() {
-			b.watch(ctx, b.run.caller("audit-"+user, user), "SELECT balance FROM nemesis.bank",
+			b.watch(ctx, b.run.Client("audit-"+user, user), "SELECT balance FROM consistency.bank",
 				bankAccounts)
 		})
 	}
-	if b.cross {
+	if !b.run.Lacks(harness.SeveralOwners) {
 		b.workAcross(ctx, &wg)
 	}
 	wg.Wait()
@@ -155,53 +149,51 @@ func (b *bank) work(ctx context.Context) {
 func (b *bank) workAcross(ctx context.Context, wg *sync.WaitGroup) {
 	for i := range 2 {
 		wg.Go(func() {
-			c := b.run.caller(fmt.Sprintf("cross-%d", i), "")
+			c := b.run.Client(fmt.Sprintf("cross-%d", i), "")
 			b.transact(ctx, c, "bank across shards", func() transfer {
-				from := c.rand.IntN(crossUsers)
-				to := (from + 1 + c.rand.IntN(crossUsers-1)) % crossUsers
-				return b.between(crossUser(from), crossUser(to), 1, 1, c.rand.Int64N(20))
+				from := c.Rand.IntN(crossUsers)
+				to := (from + 1 + c.Rand.IntN(crossUsers-1)) % crossUsers
+				return b.between(crossUser(from), crossUser(to), 1, 1, c.Rand.Int64N(20))
 			})
 		})
 	}
-	wg.Go(func() { b.watch(ctx, b.run.caller("cross-audit", ""), crossTotal(), crossUsers) })
+	wg.Go(func() { b.watch(ctx, b.run.Client("cross-audit", ""), crossTotal(), crossUsers) })
 }
 
 // crossTotal reads the accounts of all users of one view.
 func crossTotal() string {
 	var parts []string
 	for u := range crossUsers {
-		parts = append(parts, fmt.Sprintf("SELECT balance FROM nemesis.%s.bank", crossUser(u)))
+		parts = append(parts, fmt.Sprintf("SELECT balance FROM consistency.%s.bank", crossUser(u)))
 	}
 	return strings.Join(parts, " UNION ALL ")
 }
 
 // transact makes transfers until the run is over.
-func (b *bank) transact(ctx context.Context, c *caller, kind string, next func() transfer) {
-	for !b.run.over(ctx) {
+func (b *bank) transact(ctx context.Context, c *harness.Client, kind string, next func() transfer) {
+	for range b.run.operations(ctx, bankPeriod) {
 		t := next()
 		err := b.pay(ctx, c, t)
 		switch {
-		case errors.Is(err, errUnknown):
-			b.run.unknown()
-		case is(err, "TRANSACTION_CONFLICT"): // it did not happen, which the ledger shows
+		case errors.Is(err, harness.ErrUnknown):
+			b.run.count("unknown outcomes")
+		case harness.HasCode(err, "TRANSACTION_CONFLICT"): // it did not happen, which the ledger shows
 		default:
 			b.run.unexpected(kind, err)
 		}
 		b.run.count(kind)
-		_ = retry.Sleep(ctx, bankPause)
 	}
 }
 
 // watch reads accounts until the run is over: each read has the whole total.
-func (b *bank) watch(ctx context.Context, c *caller, sql string, accounts int) {
-	for !b.run.over(ctx) {
-		rows, err := c.rows(ctx, sql)
+func (b *bank) watch(ctx context.Context, c *harness.Client, sql string, accounts int) {
+	for range b.run.operations(ctx, bankPeriod) {
+		rows, err := c.Rows(ctx, sql)
 		if err == nil {
-			b.total(c.name, rows, accounts)
+			b.total(c.Name, rows, accounts)
 		}
 		b.run.unexpected("bank: "+sql, err)
 		b.run.count("bank reads")
-		_ = retry.Sleep(ctx, 4*bankPause)
 	}
 }
 
@@ -227,8 +219,8 @@ func (b *bank) check(ctx context.Context) error {
 	want := map[string]int64{}
 	there := map[int64]bool{}
 	for _, user := range b.users() {
-		c := b.run.caller("check-"+user, user)
-		rows, err := c.rows(ctx, "SELECT id, balance FROM nemesis.bank")
+		c := b.run.Client("check-"+user, user)
+		rows, err := c.Rows(ctx, "SELECT id, balance FROM consistency.bank")
 		if err != nil {
 			return err
 		}
@@ -241,7 +233,7 @@ func (b *bank) check(ctx context.Context) error {
 			balances[account] = n
 			want[account] += bankStart
 		}
-		if rows, err = c.rows(ctx, "SELECT id FROM nemesis.ledger"); err != nil {
+		if rows, err = c.Rows(ctx, "SELECT id FROM consistency.ledger"); err != nil {
 			return err
 		}
 		for _, row := range rows {
