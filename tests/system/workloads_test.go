@@ -1,6 +1,7 @@
 package system_test
 
 import (
+	"github.com/kalamdb/kalamdb-go/tests/system/coldtier"
 	"github.com/kalamdb/kalamdb-go/tests/system/consistency"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 	"github.com/kalamdb/kalamdb-go/tests/system/live"
@@ -9,6 +10,7 @@ import (
 
 // workloads lists all workloads.
 var workloads = []harness.Workload{
+	coldtier.Workload,
 	consistency.Workload,
 	live.Workload,
 	model.Workload,

@@ -1,4 +1,4 @@
-package crash
+package coldtier
 
 import (
 	"context"
@@ -10,51 +10,37 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// write changes and reads the rows of a realm, one statement after another,
-// until the server is gone. A statement that gets no answer leaves the realm
-// unsure of it.
-func (r *run) write(ctx context.Context, m *realm, random *rand.Rand) {
-	for ctx.Err() == nil {
-		if random.IntN(5) == 0 {
-			if !r.readBeside(ctx, m, random) {
-				return
-			}
-			continue
-		}
-		sql, c, refused := m.statement(random)
-		_, err := m.client.SQL(context.WithoutCancel(ctx), sql)
-		var e *blackbox.Error
-		switch {
-		case err == nil && refused == "":
-			m.apply(c)
-			r.acknowledged()
-		case err == nil:
-			r.fault("%s: %s was done, want %s", m.name, fault.Excerpt(sql, 200), refused)
-			return
-		case !errors.As(err, &e):
-			m.unsure = c
-			return
-		case e.Code == refused:
-			r.acknowledged()
-		case e.Code == "TRANSACTION_CONFLICT", r.away(e): // nothing was done
-		default:
-			r.fault("%s: %s: %v", m.name, fault.Excerpt(sql, 200), e)
-			return
-		}
+// use changes or reads a realm's rows once.
+func (r *run) use(ctx context.Context, m *realm) error {
+	random := m.client.Rand
+	if random.IntN(5) == 0 {
+		reads := m.reads(random)
+		r.tally("reads while rows move", 1)
+		return r.compare(ctx, m, reads[random.IntN(len(reads))])
 	}
-}
-
-// away reports whether a statement was refused because Redis had been killed.
-func (r *run) away(e *blackbox.Error) bool {
-	return r.Redis != nil && e.Code == "STORAGE_UNAVAILABLE"
-}
-
-func (r *run) acknowledged() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.report.Statements++
+	sql, c, refused := m.statement(random)
+	if refused != "" {
+		c = nil
+	}
+	request := blackbox.Request{SQL: sql, RequestID: fmt.Sprint("coldtier-", r.tally("writes", 1))}
+	_, err := m.client.Once(ctx, m.client.AnyNode(), request)
+	if errors.Is(err, harness.ErrUnknown) {
+		if err := r.checkAtomic(ctx, m, c); err != nil {
+			return err
+		}
+		_, err = m.client.Resend(ctx, request)
+	}
+	switch {
+	case err == nil && refused != "":
+		return fmt.Errorf("%s succeeded, want %s", fault.Excerpt(sql, 200), refused)
+	case err != nil && !harness.HasCode(err, refused):
+		return fmt.Errorf("%s: %w", fault.Excerpt(sql, 200), err)
+	}
+	m.apply(c)
+	return nil
 }
 
 // statement returns a statement, what it does, and the code with which it has

@@ -1,8 +1,7 @@
-package crash
+package coldtier
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,27 +9,8 @@ import (
 	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
-
-// readBeside compares one way of reading a realm with what has to be there,
-// while its rows move. It returns false when the server is gone.
-func (r *run) readBeside(ctx context.Context, m *realm, random *rand.Rand) bool {
-	reads := m.reads(random)
-	one := reads[random.IntN(len(reads))]
-	err := r.compare(context.WithoutCancel(ctx), m, one)
-	var e *blackbox.Error
-	if err != nil && !errors.As(err, &e) {
-		return false
-	}
-	if err != nil {
-		r.fault("%s: %s: %v", m.name, one.sql, err)
-		return false
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.report.Reads++
-	return true
-}
 
 // read is a query of (id, n, body) and what it has to give.
 type read struct {
@@ -70,11 +50,11 @@ func (m *realm) reads(random *rand.Rand) []read {
 
 // compare runs a query. A difference is a fault, not an error.
 func (r *run) compare(ctx context.Context, m *realm, q read) error {
-	a, err := m.client.SQL(ctx, q.sql)
+	rows, err := m.client.Rows(ctx, q.sql)
 	if err != nil {
 		return err
 	}
-	got, err := parse(a.Strings())
+	got, err := parse(rows)
 	if err != nil {
 		r.fault("%s: %s: %v", m.name, q.sql, err)
 		return nil
@@ -87,11 +67,11 @@ func (r *run) compare(ctx context.Context, m *realm, q read) error {
 
 // count compares COUNT(*) with the number of rows.
 func (r *run) count(ctx context.Context, m *realm) error {
-	a, err := m.client.SQL(ctx, "SELECT COUNT(*) FROM "+m.table+" WHERE "+m.where())
+	rows, err := m.client.Rows(ctx, "SELECT COUNT(*) FROM "+m.table+" WHERE "+m.where())
 	if err != nil {
 		return err
 	}
-	if got := a.Strings()[0][0]; got != strconv.Itoa(len(m.rows)) {
+	if got := rows[0][0]; got != strconv.Itoa(len(m.rows)) {
 		r.fault("%s: COUNT(*) is %s and not %d", m.name, got, len(m.rows))
 	}
 	return nil
@@ -102,7 +82,10 @@ func (r *run) snapshot(ctx context.Context, m *realm) error {
 	if m.table != userTable {
 		return nil
 	}
-	socket, err := blackbox.Dial(ctx, m.client.URL, m.client.Header())
+	ctx, cancel := context.WithTimeout(ctx, harness.Patience)
+	defer cancel()
+	plain := m.client.At(m.client.AnyNode())
+	socket, err := blackbox.Dial(ctx, plain.URL, plain.Header())
 	if err != nil {
 		return err
 	}
@@ -145,36 +128,27 @@ func (r *run) snapshot(ctx context.Context, m *realm) error {
 	return nil
 }
 
-// settle finds out whether the statement that was cut off was done, which is
-// whole or not at all, and compares all rows.
-func (r *run) settle(ctx context.Context, m *realm) error {
-	a, err := m.client.SQL(ctx, "SELECT id, n, body FROM "+m.table+" WHERE "+m.where())
+// checkAtomic compares all rows after a write without an answer, which must have taken effect
+// completely or not at all.
+func (r *run) checkAtomic(ctx context.Context, m *realm, c change) error {
+	rows, err := m.client.Rows(ctx, "SELECT id, n, body FROM "+m.table+" WHERE "+m.where())
 	if err != nil {
 		return err
 	}
-	got, err := parse(a.Strings())
+	got, err := parse(rows)
 	if err != nil {
-		r.fault("%s: after the crash: %v", m.name, err)
-		return nil
+		return err
 	}
-	d := differences(got, m.rows)
-	if m.unsure == nil {
-		if d != "" {
-			r.fault("%s: after the crash: %s", m.name, d)
-		}
-		return nil
+	changed := maps.Clone(m.rows)
+	applyTo(changed, c)
+	switch before, after := differences(got, m.rows), differences(got, changed); {
+	case before == "":
+		r.tally("unanswered writes without an effect", 1)
+	case after == "":
+		r.tally("unanswered writes with an effect", 1)
+	default:
+		r.fault("%s: a write of the keys %v had no answer; if it failed: %s; if it succeeded: %s",
+			m.name, slices.Sorted(maps.Keys(c)), before, after)
 	}
-	r.report.Unsure++
-	if d != "" {
-		after := maps.Clone(m.rows)
-		applyTo(after, m.unsure)
-		if e := differences(got, after); e != "" {
-			r.fault("%s: after the crash: as before the statement %v but for %s; as after it but for %s",
-				m.name, slices.Sorted(maps.Keys(m.unsure)), d, e)
-		}
-		r.report.Applied++
-		m.rows = after
-	}
-	m.unsure = nil
 	return nil
 }

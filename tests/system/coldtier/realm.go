@@ -1,20 +1,20 @@
-package crash
+package coldtier
 
 import (
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // The tables that are written.
 const (
-	userTable   = "app.messages"
-	sharedTable = "app.board"
-	columns     = "(id BIGINT PRIMARY KEY, n BIGINT NOT NULL, body TEXT NOT NULL, INDEX by_n (n))"
+	namespace   = "coldtier"
+	userTable   = "coldtier.messages"
+	sharedTable = "coldtier.board"
+	columns     = " (id BIGINT PRIMARY KEY, n BIGINT NOT NULL, body TEXT NOT NULL, INDEX by_n (n))"
 	sharedParts = 4 // of the shared table, each written by one writer
 )
 
@@ -33,27 +33,23 @@ type change map[int64]*content
 type realm struct {
 	name   string
 	table  string
-	client *blackbox.Client
+	client *harness.Client
 	lo, hi int64 // its keys
 	rows   map[int64]content
-	unsure change // of a statement that was cut off; nil when there is none
 }
 
+func userName(i int) string { return fmt.Sprint("cold", i) }
+
 func (r *run) addRealms() {
-	keys := int64(r.Keys)
-	for i := range r.Users {
-		user := fmt.Sprintf("user%d", i)
-		r.realms = append(r.realms, &realm{
-			name: user, table: userTable, hi: keys, rows: map[int64]content{},
-			client: &blackbox.Client{URL: r.process.URL,
-				Authorization: blackbox.Bearer(user, time.Now())},
-		})
+	add := func(name, table string, lo int64) {
+		r.realms = append(r.realms, &realm{name: name, table: table, client: r.Client(name, ""),
+			lo: lo, hi: lo + keysPerRealm, rows: map[int64]content{}})
+	}
+	for i := range users {
+		add(userName(i), userTable, 0)
 	}
 	for i := range int64(sharedParts) {
-		r.realms = append(r.realms, &realm{
-			name: fmt.Sprintf("board from %d", i*keys), table: sharedTable, client: r.root,
-			lo: i * keys, hi: (i + 1) * keys, rows: map[int64]content{},
-		})
+		add(fmt.Sprint("board", i), sharedTable, i*keysPerRealm)
 	}
 }
 
