@@ -86,6 +86,7 @@ var owners = []struct{ library, folder string }{
 	{"modernc.org/sqlite", "tests/oracle"},
 	{"github.com/go-sql-driver/mysql", "tests/mysqlwire"},
 	{"github.com/go-sql-driver/mysql", "tests/mariadb"},
+	{"github.com/go-sql-driver/mysql", "tests/system/features"},
 }
 
 func oneImporter(f *File) []Finding {

@@ -33,6 +33,8 @@ type Env struct {
 	record
 	Dir  string       // a folder that all nodes can reach; it is deleted after the run
 	HTTP *http.Client // for requests to the nodes
+	// Webhook is the host and port that flows may call. One workload may listen there.
+	Webhook string
 
 	config    Config
 	settings  []string
@@ -74,6 +76,9 @@ func Start(ctx context.Context, config Config, s Scenario, settings []string) (*
 		if e.redis, err = blackbox.StartRedis(ctx); err != nil {
 			return e, err
 		}
+	}
+	if err := e.allowWebhook(); err != nil {
+		return e, err
 	}
 	return e, e.found(ctx, s.Nodes)
 }

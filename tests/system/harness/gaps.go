@@ -8,6 +8,8 @@ type Gap string
 const (
 	Backups       Gap = "BACKUP and RESTORE"
 	SeveralOwners Gap = "a request, transaction or procedure that uses the rows of several owners"
+	OwnRows       Gap = "a transaction over HTTP on the own rows of a dba who acts for nobody"
+	StaleReads    Gap = "a dba's read after SET READ STALENESS in the same request"
 	SocketState   Gap = "bound rows and LAST_INSERT_ID() on a socket"
 )
 

@@ -81,6 +81,7 @@ func (e *Env) operate(ctx context.Context, format string, args ...any) error {
 	sql := fmt.Sprintf(format, args...)
 	_, err := e.Client(fmt.Sprint("operator", e.faults.Load()), "").Rows(ctx, sql)
 	if HasCode(err, "ALREADY_EXISTS") { // an attempt without an answer took effect
+		e.Executed(sql)
 		return nil
 	}
 	return err
