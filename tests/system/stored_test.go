@@ -1,0 +1,158 @@
+package system_test
+
+import (
+	"go/ast"
+	"go/token"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/lint"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// operation says how the system test covers one kind of stored state.
+type operation struct {
+	writer  dialect.Kind // a statement that leads to it and must have run; 0 for an HTTP route
+	checker string       // the file that notices if it is lost or wrong
+}
+
+// operations has an entry for each name of storedState that is not exempt.
+var operations = map[string]operation{
+	"partition Node":   {dialect.Insert, "harness/faults.go"},
+	"partition Shard":  {dialect.Insert, "features/numbered.go"},
+	"partition System": {dialect.CreateNamespace, "features/catalogue.go"},
+	"partition User":   {dialect.CreateUserTable, "model/observe.go"},
+	"partition Shared": {dialect.CreateSharedTable, "features/procedures.go"},
+	"partition Stream": {dialect.CreateStreamTable, "features/streams.go"},
+
+	"table record spaceRow":       {dialect.Insert, "model/observe.go"},
+	"table record spaceChange":    {dialect.Insert, "features/topics.go"},
+	"table record spaceVersion":   {dialect.Update, "model/restores.go"},
+	"table record spaceMeta":      {dialect.Insert, "features/counters.go"},
+	"table record spaceIndex":     {dialect.CreateIndex, "features/catalogue.go"},
+	"table record spaceSegment":   {dialect.FlushTable, "features/storages.go"},
+	"table record spaceUnsettled": {dialect.CompactTable, "harness/run.go"},
+
+	"shard record keyApplied":  {dialect.Insert, "features/numbered.go"},
+	"shard record keyFence":    {dialect.Revoke, "features/rules.go"},
+	"shard record keyRequest":  {dialect.Update, "features/numbered.go"},
+	"shard record keyClients":  {dialect.Update, "features/numbered.go"},
+	"shard record keyWindow":   {dialect.Call, "features/procedures.go"},
+	"shard record keyEpoch":    {dialect.Call, "features/procedures.go"},
+	"shard record keyBarrier":  {dialect.ClusterUpgrade, "model/jobs.go"},
+	"shard record keyIntent":   {dialect.Call, "features/procedures.go"},
+	"shard record keyResolved": {dialect.Call, "features/procedures.go"},
+	"shard record keyDecision": {dialect.Call, "features/procedures.go"},
+	"shard record keyBooks":    {dialect.Call, "features/procedures.go"},
+	"shard record keyName":     {dialect.Insert, "features/flows.go"},
+	"shard record keyJournal":  {dialect.Insert, "features/flows.go"},
+
+	"table namespaces":         {dialect.AlterNamespace, "features/catalogue.go"},
+	"table tables":             {dialect.AlterTable, "features/catalogue.go"},
+	"table counters":           {dialect.CreateUserTable, "model/schema.go"},
+	"table users":              {dialect.AlterUser, "features/accounts.go"},
+	"table audit_log":          {dialect.DropUser, "features/accounts.go"},
+	"table bound_rows":         {dialect.Insert, "features/sockets.go"},
+	"table storages":           {dialect.AlterStorage, "features/storages.go"},
+	"table jobs":               {dialect.Update, "features/jobs.go"},
+	"table job_checkpoints":    {dialect.Update, "features/jobs.go"},
+	"table secrets":            {dialect.AlterFlow, "features/secrets.go"},
+	"table nodes":              {dialect.ClusterLeave, "harness/topology.go"},
+	"table shards":             {dialect.ClusterTransfer, "harness/topology.go"},
+	"table groups":             {dialect.CreateGroup, "features/quotas.go"},
+	"table group_members":      {dialect.AlterGroup, "features/joining.go"},
+	"table joined_groups":      {dialect.JoinByInvite, "features/joining.go"},
+	"table invites":            {dialect.CreateInvite, "features/joining.go"},
+	"table received_invites":   {dialect.CreateInvite, "features/joining.go"},
+	"table blocked_users":      {dialect.BlockUser, "features/joining.go"},
+	"table direct_groups":      {dialect.OpenDirectGroup, "features/joining.go"},
+	"table open_groups":        {dialect.CreateGroup, "features/joining.go"},
+	"table file_contents":      {checker: "features/uploads.go"},
+	"table file_uploads":       {checker: "features/uploads.go"},
+	"table exports":            {dialect.ExportUserData, "model/owners.go"},
+	"table erasures":           {dialect.EraseUser, "model/disaster.go"},
+	"table backups":            {dialect.BackupUser, "features/backups.go"},
+	"table procedures":         {dialect.CreateProcedure, "features/procedures.go"},
+	"table procedure_calls":    {dialect.Call, "features/procedures.go"},
+	"table flows":              {dialect.CreateFlow, "features/flows.go"},
+	"table flow_cursors":       {dialect.CreateFlow, "features/flows.go"},
+	"table flow_open_runs":     {dialect.RunFlow, "features/flows.go"},
+	"table flow_runs":          {dialect.CancelFlowRun, "features/flow_repair.go"},
+	"table schedules":          {dialect.AlterFlow, "features/flow_repair.go"},
+	"table topics":             {dialect.CreateTopic, "features/topics.go"},
+	"table topic_partitions":   {dialect.AlterTopic, "features/topics.go"},
+	"table topic_messages":     {dialect.AlterTopic, "features/topics.go"},
+	"table topic_offsets":      {dialect.Ack, "features/topics.go"},
+	"table topic_dead_letters": {dialect.Nack, "features/topic_repair.go"},
+}
+
+// storedState returns the names of all kinds of stored state: the stored system tables, the kinds
+// of partitions, and the kinds of records in the partitions of tables and shards. The product lists
+// all but the first only as declarations, so these are read from its source.
+func storedState(t *testing.T) (names []string) {
+	for _, k := range catalog.AllKept() {
+		names = append(names, "table "+string(k.Table().Name))
+	}
+	root, err := testkit.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, source := range []struct {
+		label, dir string
+		name       func(ast.Node) string
+	}{
+		{"partition ", "commons/keyspace", partitionKind},
+		{"table record ", "store/row", keyPrefix("space")},
+		{"shard record ", "core/apply", keyPrefix("key")},
+	} {
+		files, err := lint.Load(os.DirFS(filepath.Join(root, source.dir)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range files {
+			for n := range ast.Preorder(f.Syntax) {
+				if name := source.name(n); name != "" && !f.Test {
+					names = append(names, source.label+name)
+				}
+			}
+		}
+	}
+	return names
+}
+
+// partitionKind returns the name of a constant or function that gives a keyspace.Name, or "".
+func partitionKind(n ast.Node) string {
+	isName := func(e ast.Expr) bool {
+		id, ok := e.(*ast.Ident)
+		return ok && id.Name == "Name"
+	}
+	switch n := n.(type) {
+	case *ast.ValueSpec:
+		if isName(n.Type) {
+			return n.Names[0].Name
+		}
+	case *ast.FuncDecl:
+		if n.Type.Results.NumFields() == 1 && isName(n.Type.Results.List[0].Type) {
+			return n.Name.Name
+		}
+	}
+	return ""
+}
+
+// keyPrefix matches the constants that are a character or string and whose names have a prefix.
+func keyPrefix(prefix string) func(ast.Node) string {
+	return func(n ast.Node) string {
+		v, ok := n.(*ast.ValueSpec)
+		if !ok || len(v.Values) != 1 || !strings.HasPrefix(v.Names[0].Name, prefix) {
+			return ""
+		}
+		if literal, ok := v.Values[0].(*ast.BasicLit); !ok || literal.Kind == token.INT {
+			return ""
+		}
+		return v.Names[0].Name
+	}
+}
