@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -109,4 +110,20 @@ func TestFlow_erasedAuthorInKey(t *testing.T) {
 			t.Errorf("%s has %s", table, rows)
 		}
 	}
+}
+
+func TestFlow_erasedAuthorOfFile(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE SHARED TABLE a.log (who TEXT);
+		CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'doris'`)
+	doris := user("doris")
+	doris.Group = "room"
+	_, err := s.Files().Put(t.Context(), doris, files.Sent{Ref: files.Ref{Namespace: "a", Path: "f"}}, -1, strings.NewReader("x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.run(root, "CREATE FLOW a.u ON UPDATE OF a.user_files DO (INSERT INTO a.log VALUES (OLD.created_by))")
+	s.run(root, "ERASE USER 'doris'")
+	s.eventually(root, "SELECT LEFT(who, 6) FROM a.log", "erased")
 }

@@ -137,6 +137,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	if r.req.Bind {
 		st.Before = r.session.bound.Bind
 	}
+	st.Stores = r.req.Depth == commit.AliasDepth // an alias also replaces the author of a file
 	if r.req.storing != nil {
 		st.Stores, st.Beside = true, r.req.storing.beside
 	}

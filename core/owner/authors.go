@@ -176,23 +176,14 @@ func (w *writtenBy) liveRows(ctx context.Context) (int64, error) {
 }
 
 func (w *writtenBy) update(ctx context.Context, sql string, params []value.Value) (int64, error) {
-	if !w.t.ListsFiles() {
-		// The request's record lets flows and topics tell this change from a user's.
-		req := exec.Request{SQL: sql, Params: params, RequestID: w.Gen.ULID(), Depth: commit.AliasDepth}
-		var t exec.Table
-		err := w.Run(ctx, As(w.group), req, func(r *exec.Result) (err error) {
-			t, err = r.Whole(ctx)
-			return err
-		})
-		return t.Affected, err
-	}
-	// Ordinary statements may not change created_by.
-	done, err := w.Files.Exec.StoreFile(ctx, As(w.group),
-		[]exec.Query{{SQL: sql, Params: params}}, nil)
-	if err != nil {
-		return 0, err
-	}
-	return done[0].Affected, nil
+	// The request's record lets flows and topics tell this change from a user's.
+	req := exec.Request{SQL: sql, Params: params, RequestID: w.Gen.ULID(), Depth: commit.AliasDepth}
+	var t exec.Table
+	err := w.Run(ctx, As(w.group), req, func(r *exec.Result) (err error) {
+		t, err = r.Whole(ctx)
+		return err
+	})
+	return t.Affected, err
 }
 
 // replace returns how many rows and versions there are. With a Name they get it.
