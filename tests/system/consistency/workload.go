@@ -24,7 +24,15 @@ import (
 )
 
 // Workload runs all loads through all phases.
-var Workload = harness.Workload{Name: "consistency", Settings: harness.FrequentFlushes, New: hooks}
+var Workload = harness.Workload{Name: "consistency", Settings: harness.FrequentFlushes,
+	Conflict: conflict, New: hooks}
+
+func conflict(s harness.Scenario) string {
+	if s.Engine == "redis" {
+		return "it flushes to the storage local"
+	}
+	return ""
+}
 
 const (
 	retryPause = 50 * time.Millisecond

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
@@ -251,6 +252,12 @@ func (s strike) crashAtFailpoint(ctx context.Context) error {
 		if err := s.launch(n, setting); err != nil {
 			return err
 		}
+	}
+	// On a busy machine, the start alone may take longer than failpointLimit.
+	starting, stop := context.WithTimeout(ctx, Patience)
+	defer stop()
+	for s.checkRunning() == nil && starting.Err() == nil && !blackbox.Healthy(starting, s.node.URL) {
+		_ = retry.Sleep(starting, retryPause)
 	}
 	limited, cancel := context.WithTimeout(ctx, failpointLimit)
 	defer cancel()

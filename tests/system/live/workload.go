@@ -133,8 +133,11 @@ func (r *run) flush(ctx context.Context) error {
 		err = fmt.Errorf("the checker's namespaces are %q, want one", names)
 	}
 	for err == nil && !r.Over(ctx) {
-		if _, err = c.Rows(ctx, "FLUSH TABLE "+names[0][0]+".rows"); err == nil {
+		if r.Engine != "redis" { // which allows no files in the storage local
+			_, err = c.Rows(ctx, "FLUSH TABLE "+names[0][0]+".rows")
 			r.Count("live: flushes", 1)
+		}
+		if err == nil {
 			_ = retry.Sleep(ctx, flushPause)
 		}
 	}
