@@ -14,7 +14,7 @@ func accounts(root *actor) script {
 	current.exec("INSERT INTO @.notes VALUES (1)")
 	dropped.exec("INSERT INTO @.notes VALUES (2)")
 	root.once("DROP USER '@_dropped'")
-	const audited = "SELECT COUNT(*) FROM system.audit_log " +
+	const audited = "SELECT COUNT(DISTINCT kind) FROM system.audit_log " +
 		"WHERE kind = 'DROP USER' AND object LIKE '%%@_dropped%%'"
 	root.await(1, audited)
 	verify := func() {

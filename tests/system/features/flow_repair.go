@@ -9,7 +9,7 @@ func flowRepair(root *actor) script {
 	root.exec("INSERT INTO @.totals VALUES (1, 0, 0)")
 	root.exec("INSERT INTO @.slots VALUES (0), (1), (2)")
 	root.exec(`CREATE FLOW @.claim ON RUN DO (UPDATE @.totals SET begun = begun + 1;
-		INSERT INTO @.slots VALUES (EVENT.slot)) WITH (retries = 2, backoff = '10ms')`)
+		INSERT INTO @.slots VALUES (EVENT.slot)) WITH (retries = 5, backoff = '10ms')`)
 	root.exec(`CREATE FLOW @.tally ON INSERT OF @.source
 		DO (UPDATE @.totals SET changes = changes + 1) WITH (retries = 20, backoff = '100ms')`)
 	root.exec("ALTER FLOW @.tally PAUSE")

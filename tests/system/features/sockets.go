@@ -37,6 +37,7 @@ func killLiveQuery(a *actor) {
 	socket := a.openSocket("initial_data_batch", map[string]any{"type": "subscribe",
 		"subscription": map[string]any{"id": "notes", "sql": subscribe}})
 	a.env.Executed(subscribe)
+	a.await(1, "SELECT COUNT(*) FROM system.live_queries")
 	id := a.field(a.exec("SHOW LIVE QUERIES"), "id")
 	a.shows("snapshot", "TRACE DELIVERY '%s' FOR 1", id)
 	a.once("KILL LIVE QUERY '%s'", id)

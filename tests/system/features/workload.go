@@ -58,13 +58,17 @@ var Workload = harness.Workload{
 	Name: "features", Settings: settings, Conflict: conflict, New: hooks,
 }
 
-func settings(harness.Scenario) []string {
-	return []string{
+func settings(s harness.Scenario) []string {
+	env := []string{
 		"KALAMDB_MYSQL_ENABLED=true", "KALAMDB_AUTH_USER_GROUPS=true",
 		fmt.Sprint("KALAMDB_LIMITS_USER_GROUPS=", groupQuota),
 		fmt.Sprint("KALAMDB_FILES_QUOTA=", fileQuota),
 		fmt.Sprint("KALAMDB_TOPICS_DELIVERIES=", maxDeliveries),
 	}
+	if s.IsCluster() || s.Has(harness.FullDisk, harness.KillRedis) { // a job must outlast a fault
+		env = append(env, "KALAMDB_JOBS_ATTEMPTS=12")
+	}
+	return env
 }
 
 func conflict(s harness.Scenario) string {
