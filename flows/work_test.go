@@ -26,7 +26,12 @@ const mailNew = "INSERT INTO shop.mails (about, text) VALUES (NEW.id, 'x')"
 // each effect once, in its owner's order, by the version that there was when it was written.
 func TestFlow_model(t *testing.T) { testModel(t, testkit.Seed(t), 200) }
 
-func TestFlow_model_system(t *testing.T) { testModel(t, testkit.Seed(t), 600) }
+func TestFlow_model_system(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a longer run of TestFlow_model")
+	}
+	testModel(t, testkit.Seed(t), 600)
+}
 
 func testModel(t *testing.T, seed uint64, rows int) {
 	t.Parallel()
@@ -77,7 +82,12 @@ func testModel(t *testing.T, seed uint64, rows int) {
 // a loop and a failing step in random order. Each run has each effect once, or at most once if it was cancelled.
 func TestFlow_modelWithRepairs(t *testing.T) { testRepairModel(t, testkit.Seed(t), 80) }
 
-func TestFlow_modelWithRepairs_system(t *testing.T) { testRepairModel(t, testkit.Seed(t), 600) }
+func TestFlow_modelWithRepairs_system(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a longer run of TestFlow_modelWithRepairs")
+	}
+	testRepairModel(t, testkit.Seed(t), 600)
+}
 
 func testRepairModel(t *testing.T, seed uint64, rows int) {
 	t.Parallel()
@@ -281,7 +291,12 @@ func TestFlow_obstacles(t *testing.T) {
 // The system tables show the last 1,000 completed runs of a shard, and 10,000 others.
 func TestFlow_listsRareRuns(t *testing.T) { testListsRareRuns(t, 1100) }
 
-func TestFlow_listsRareRuns_system(t *testing.T) { testListsRareRuns(t, 10_500) }
+func TestFlow_listsRareRuns_system(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a longer run of TestFlow_listsRareRuns")
+	}
+	testListsRareRuns(t, 10_500)
+}
 
 func testListsRareRuns(t *testing.T, runs int) {
 	t.Parallel()
