@@ -7,8 +7,16 @@ MODULES := commons store sql live core flows server cli internal tests
 
 # One static binary, without cgo. Tests use the same flags, so that everything is compiled once.
 export CGO_ENABLED ?= 0
-# The tag drops 13 MB of Google's storage client that only its gRPC transport needs; we use HTTP.
-TAGS := disable_grpc_modules
+# These tags drop parts of libraries that we don't use; docs/install.md explains each.
+TAGS := disable_grpc_modules,grpcnotrace,gomailnotpl,arrow_json_stdlib
+# For programs that add a tag of their own.
+export KALAM_BUILD_TAGS := $(TAGS)
+# The clouds' clients wait for the network, so they are compiled without inlining, which is faster
+# and gives less code. Arrow's compute functions come with Parquet, and are never called.
+NOT_INLINED := cloud.google.com google.golang.org/api google.golang.org/grpc github.com/google/s2a-go \
+               github.com/aws github.com/Azure github.com/AzureAD
+GCFLAGS := -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%/...=-dwarf=false -l') \
+    '-gcflags=github.com/apache/arrow-go/v18/arrow/compute/...=-dwarf=false -l -N'
 # Building takes a quarter less time without debug information, which the linker would drop, and
 # with fewer garbage collections. Through -toolexec, that setting does not reach the tests.
 COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
@@ -17,7 +25,7 @@ COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
 PROFILE := packaging/cpu.pgo
 export PGO ?= $(if $(filter dist,$(MAKECMDGOALS)),yes,no)
 $(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
-export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) -gcflags=all=-dwarf=false \
+export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) $(GCFLAGS) \
     '-toolexec=$(COLLECT_LESS)' $(if $(filter yes,$(PGO)),'-pgo=$(CURDIR)/$(PROFILE)')
 
 PKGS      := $(MODULES:%=./%/...)
@@ -77,7 +85,7 @@ build: ## build bin/kalamdb-server and bin/kalam; PGO=yes optimises them like th
 	$(GOBUILD) -o $(BIN)/kalam ./cli/cmd/kalam
 
 small: ## build bin/kalamdb-server-small, for one server without clouds, Redis and badger
-	$(GOBUILD) -tags=kalamdb_lean -o $(BIN)/kalamdb-server-small ./server/cmd/kalamdb-server
+	$(GOBUILD) -tags=kalamdb_lean,$(TAGS) -o $(BIN)/kalamdb-server-small ./server/cmd/kalamdb-server
 
 # With a tag that has it stop where tests of crashes want it to.
 $(BIN)/kalamdb-server-failpoint: FORCE

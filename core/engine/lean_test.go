@@ -1,13 +1,15 @@
 package engine_test
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-const leanTags = "-tags=kalamdb_lean"
+// With the Makefile's tags, most libraries are already compiled.
+var leanTags = "-tags=kalamdb_lean," + os.Getenv("KALAM_BUILD_TAGS")
 
 // TestLean_linksNoLargeLibrary_packages keeps out of a lean build what whole.go brings.
 func TestLean_linksNoLargeLibrary_packages(t *testing.T) {

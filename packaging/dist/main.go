@@ -115,8 +115,10 @@ func emptyFolder(name string) error {
 	return err
 }
 
-// smallTags are those of `make small`.
-const smallTags = "-tags=kalamdb_lean"
+// smallTags returns the flag of `make small`. It replaces the tags in GOFLAGS, so it repeats them.
+func smallTags() string {
+	return "-tags=kalamdb_lean," + os.Getenv("KALAM_BUILD_TAGS")
+}
 
 // pack builds the programs for a platform and makes its packages.
 func (r *release) pack(p platform, server bool) error {
@@ -134,7 +136,7 @@ func (r *release) pack(p platform, server bool) error {
 		return err
 	}
 	small := binaries{kalam: b.kalam, small: true}
-	if small.server, err = r.build(p, "./server/cmd/kalamdb-server", smallTags); err != nil {
+	if small.server, err = r.build(p, "./server/cmd/kalamdb-server", smallTags()); err != nil {
 		return err
 	}
 	if err := r.archive(p, small); err != nil || p.os != "linux" {

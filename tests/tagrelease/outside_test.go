@@ -112,8 +112,8 @@ func publish(t *testing.T, root string) (clone, version string) {
 		"GOSUMDB":           "off", // what is in the cache was compared with it
 		"GOMODCACHE":        modules,
 		"GOWORK":            "off",
-		// As everywhere else, so that third parties are not compiled again.
-		"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false -modcacherw '-ldflags=-s -w'",
+		// The Makefile's flags, so that few libraries are compiled again, but without its tags.
+		"GOFLAGS": os.Getenv("GOFLAGS") + " -tags= -pgo=auto -modcacherw '-ldflags=-s -w'",
 	} {
 		t.Setenv(name, value)
 	}
