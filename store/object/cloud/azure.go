@@ -75,6 +75,7 @@ func openAzure(
 	}
 	if key != nil { // who has only a token can't make others of it
 		opened.sign = func(path string, life time.Duration, h object.Headers) (string, error) {
+			path = serviceKey(path, azureEscaped)
 			now := time.Now().UTC()
 			query, err := sas.BlobSignatureValues{
 				ContainerName: l.Bucket, BlobName: path, Version: sas.Version,

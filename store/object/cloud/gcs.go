@@ -42,7 +42,11 @@ func openGCS(
 		client = authorized(client, key.TokenSource(life))
 		signer.GoogleAccessID, signer.PrivateKey = key.Email, key.PrivateKey
 	}
-	options := []option.ClientOption{option.WithHTTPClient(client), storage.WithJSONReads()}
+	// client authenticates the requests. Unless its own authentication is off, the library
+	// searches for default credentials, also at the metadata server, and never uses them.
+	options := []option.ClientOption{
+		option.WithHTTPClient(client), option.WithoutAuthentication(), storage.WithJSONReads(),
+	}
 	if l.Endpoint != "" {
 		options = append(options, option.WithEndpoint(l.Endpoint+"/storage/v1/"))
 	}

@@ -13,8 +13,8 @@ const azureEscaped = `"#%?`
 var escapeSequence = regexp.MustCompile(`^__0x([^_]*)__`)
 
 // serviceKey returns the key under which gocloud.dev reads, lists and deletes a path that has
-// passed object.CheckPath. The library does not export its escaping, and uploads in parts
-// bypass it. also lists further characters to escape.
+// passed object.CheckPath. The library does not export its escaping, and uploads in parts and
+// Azure's signed URLs bypass it. also lists further characters to escape.
 func serviceKey(path, also string) string {
 	var key strings.Builder
 	for i, r := range path {
