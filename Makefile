@@ -48,7 +48,7 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
 SYSTEM_PKGS   := tests/cluster tests/e2e tests/crash core/raft tests/releases tests/erased \
                  tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
-PACKAGES_PKGS := tests/bucket tests/official tests/packages tests/tagrelease
+PACKAGES_PKGS := tests/bucket tests/emulators tests/official tests/packages tests/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2).
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
     grep -rlE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*$(1)\b' --include='*_test.go' $(MODULES)))))))
@@ -148,7 +148,7 @@ test-system: ## run the tests with server processes, clusters, crashes and the r
 	@.ci/suite go-processes go-long scenarios race
 
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
-	@.ci/suite go-packages short-bucket test-release short-bench official duckdb dist-native \
+	@.ci/suite go-packages short-bucket emulators test-release short-bench official duckdb dist-native \
 	    sdk test-console example providers mysql-clients python test-dist
 
 go-system: go-processes go-long ## test-system without the scenarios and the race detector
@@ -294,6 +294,14 @@ random: ## run the random tests COUNT= times (default 20) from new seeds
 
 s3: short-bucket ## run only the tests on a real S3 server (built on first use: 1.5 minutes)
 	@$(call gotest,s3) -count=1 -run TestS3 ./store/object/... ./core/engine
+
+.PHONY: emulators
+emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulators (needs Node 20 and npm)
+	@$(call gotool,internal/tools/gcs,fake-gcs-server)
+	@.ci/cached azurite 'cat internal/tools/azurite/package-lock.json' \
+	    'cp internal/tools/azurite/*.json "$$OUT"; cd "$$OUT"; npm ci --no-fund --no-audit --ignore-scripts --loglevel=error'
+	@KALAM_TEST_AZURITE=$(CURDIR)/.cache/azurite/node_modules/.bin/azurite-blob \
+	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 ./tests/emulators
 
 .PHONY: short-bucket short-bench
 short-bucket: build s3-server $(GOTESTSUM)

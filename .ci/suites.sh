@@ -19,7 +19,7 @@ describe() {
     mysqld) programs=micromamba ;;
     race | race-build) programs=${CC:-cc} ;;
     official) programs=cargo ;;
-    duckdb | providers) programs=npm ;;
+    duckdb | emulators | providers) programs=npm ;;
     dist-native) programs=xz ;;
     test-dist)
         programs=xz
