@@ -38,6 +38,7 @@ var dependants = map[string]struct{ object, create string }{
 }
 
 func TestSchemaChange_names_its_dependants(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := start(t, t.TempDir(), flows.Options{})
 	const byName = "view nested reader param writer ordered star search shadowed step viewer flush each "

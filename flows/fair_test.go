@@ -93,6 +93,7 @@ const flowLag = "SELECT * FROM system.flows WHERE name = 'shop.f'"
 // TestFlow_backlogOfOthers serves a user behind the backlogs of others, also after a restart. Those then
 // have each run once, in order.
 func TestFlow_backlogOfOthers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, slow := openSlowShop(t)
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.id) WITH (timeout = '1h')")
@@ -121,6 +122,7 @@ func TestFlow_backlogOfOthers(t *testing.T) {
 
 // TestFlow_dueRunsOfOthers serves a user whose wait ends after those of another user's many runs.
 func TestFlow_dueRunsOfOthers(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s, slow := openSlowShop(t)
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (WAIT '1h'; SELECT NEW.id) WITH (timeout = '1h')")
@@ -255,6 +257,7 @@ func TestFlow_busyServer(t *testing.T) {
 
 // TestFlow_definitionsOfOneUser bounds the bytes of a user's flows, earlier versions included.
 func TestFlow_definitionsOfOneUser(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	define := func(n int) string {

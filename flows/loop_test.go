@@ -120,6 +120,7 @@ func TestLoop_roundsAreSeparate(t *testing.T) {
 }
 
 func TestLoop_storedBytesGrowWithRows(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	stored := func(rows int) int64 {
 		var bytes atomic.Int64

@@ -143,6 +143,7 @@ func (s *server) message(id engine.Identity, sql string) string {
 }
 
 func TestRetry_allDeadLetters(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	s.define("STEP first WHEN NEW.id > 1 FAIL; <'a'>; FAIL")

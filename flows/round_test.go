@@ -83,6 +83,7 @@ func TestRound_owners(t *testing.T) {
 
 // TestRound_restarts stops the server in several batches, and has one command fail.
 func TestRound_restarts(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	var statements, batches atomic.Int32
 	stopped := make(chan struct{}, 3)
@@ -119,6 +120,7 @@ func TestRound_restarts(t *testing.T) {
 
 // TestRound_pauseAndErase erases the user at which a paused round will continue.
 func TestRound_pauseAndErase(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	proceed := make(chan struct{})
 	s := openShopOn(t, engine.Options{Shards: 1, SyncInterval: time.Second}, func(h *engine.Host) {

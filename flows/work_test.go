@@ -27,9 +27,7 @@ const mailNew = "INSERT INTO shop.mails (about, text) VALUES (NEW.id, 'x')"
 func TestFlow_model(t *testing.T) { testModel(t, testkit.Seed(t), 200) }
 
 func TestFlow_model_system(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a longer run of TestFlow_model")
-	}
+	skipIfShort(t)
 	testModel(t, testkit.Seed(t), 600)
 }
 
@@ -83,9 +81,7 @@ func testModel(t *testing.T, seed uint64, rows int) {
 func TestFlow_modelWithRepairs(t *testing.T) { testRepairModel(t, testkit.Seed(t), 80) }
 
 func TestFlow_modelWithRepairs_system(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a longer run of TestFlow_modelWithRepairs")
-	}
+	skipIfShort(t)
 	testRepairModel(t, testkit.Seed(t), 600)
 }
 
@@ -291,14 +287,10 @@ func TestFlow_obstacles(t *testing.T) {
 // The system tables show the last 1,000 completed runs of a shard, and 10,000 others.
 func TestFlow_listsRareRuns(t *testing.T) { testListsRareRuns(t, 1100) }
 
-func TestFlow_listsRareRuns_system(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a longer run of TestFlow_listsRareRuns")
-	}
-	testListsRareRuns(t, 10_500)
-}
+func TestFlow_listsRareRuns_system(t *testing.T) { testListsRareRuns(t, 10_500) }
 
 func testListsRareRuns(t *testing.T, runs int) {
+	skipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	s.run(root, "CREATE FLOW shop.busy ON INSERT OF shop.orders WHEN NEW.id > 0 DO (SELECT 1)")
