@@ -179,6 +179,7 @@ func TestLoop_pagesGoWithTheirRun(t *testing.T) {
 }
 
 func TestLoop_refused(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	loop := func(name, body string) string { return "FOR EACH " + name + " IN (SELECT 1 AS n) DO (" + body + ")" }
