@@ -1,25 +1,66 @@
 package system_test
 
 import (
+	"os/exec"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// scenarios are those that CI runs, the longest first.
+// scenarios are those that CI runs, the longest first. Together they take about three minutes.
 var scenarios = []struct {
 	nodes                     int
 	engine, workloads, faults string
 }{
-	{nodes: 3, workloads: "model", faults: "kill partition"},
+	{nodes: 3, workloads: "consistency",
+		faults: "kill partition pause failpoint full-disk one-way clock kill-all"},
+	{nodes: 6, workloads: "model features", faults: "isolate leave"},
+	{nodes: 3, workloads: "model features", faults: "release release move-leader"},
+	{nodes: 1, workloads: "model live", faults: "join replace"},
+	{nodes: 3, workloads: "consistency", faults: "restart isolate delay loss"},
+	{nodes: 1, workloads: "coldtier live",
+		faults: "failpoint:segment_pending kill failpoint:segment_writing kill failpoint:segment_uploaded"},
+	{nodes: 1, engine: "redis", workloads: "coldtier",
+		faults: "kill-redis failpoint:segment_pending kill failpoint:segment_writing kill-redis failpoint:segment_uploaded"},
+	{nodes: 1, workloads: "features", faults: "kill restart"},
 	{nodes: 1, workloads: "model", faults: "none kill none restart"},
+	{nodes: 1, workloads: "model", faults: "none full-disk none none"},
+	{nodes: 1, workloads: "model", faults: "none none kill none"},
+	{nodes: 1, workloads: "model", faults: "none none none none"},
+	{nodes: 1, workloads: "model", faults: "none none none none"},
 }
 
 func TestScenarios(t *testing.T) {
 	r, seed := newRunner(t), testkit.Seed(t)
+	statements := &coverage{unavailable: r.unavailable}
+	r.Observe = statements.observe
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, max(1, *concurrent))
 	for i, s := range scenarios {
-		r.run(t, harness.Scenario{Seed: seed + uint64(i), Nodes: s.nodes, Engine: s.engine,
-			Workloads: list[string](s.workloads), Faults: list[harness.Fault](s.faults)})
+		if _, err := exec.LookPath("redis-server"); s.engine == "redis" && err != nil {
+			t.Run("engine redis", func(t *testing.T) { t.Skip(err) })
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			r.run(t, harness.Scenario{Seed: seed + uint64(i), Nodes: s.nodes, Engine: s.engine,
+				Workloads: list[string](s.workloads), Faults: list[harness.Fault](s.faults)})
+			<-slots
+		})
+	}
+	wg.Wait()
+	statements.check(t)
+	if t.Failed() {
+		return
+	}
+	for _, f := range harness.Faults() {
+		if r.counts["fault "+string(f)] == 0 && r.unavailable[f] == nil {
+			t.Errorf("no scenario has the fault %s", f)
+		}
+	}
+	if r.counts["model: compared restores"] == 0 {
+		t.Error("no restore was compared with the model")
 	}
 }

@@ -18,7 +18,7 @@ import (
 var (
 	duration   = flag.Duration("duration", 0, "start random scenarios for this long")
 	runs       = flag.Int("runs", 0, "start at least this many random scenarios")
-	concurrent = flag.Int("concurrent", 2, "scenarios that run at the same time")
+	concurrent = flag.Int("concurrent", 3, "scenarios that run at the same time")
 	keepGoing  = flag.Bool("keep-going", false, "start more scenarios after a failure")
 	replay     = flag.String("replay", "", "repeat the scenario in this folder of a failure")
 

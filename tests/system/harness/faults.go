@@ -195,7 +195,7 @@ func (s strike) run(ctx context.Context) error {
 // heal waits until all nodes serve again. Only a node with a full disk may have exited by itself.
 func (s strike) heal(ctx context.Context) error {
 	err := s.StartAll(ctx)
-	if s.fault == FullDisk && s.node.cluster != nil && s.node.exited() && !s.node.killedItself(ctx) {
+	if s.fault == FullDisk && s.node.cluster != nil && s.node.exited() {
 		s.Count("exits on a full disk", 1)
 		s.node.Kill()
 		err = s.StartAll(ctx)
@@ -267,7 +267,7 @@ func (s strike) crashAtFailpoint(ctx context.Context) error {
 	s.last(ctx)
 	for _, n := range s.Members() {
 		if n.exited() {
-			if !n.killedItself(ctx) {
+			if !n.wasKilled(ctx) {
 				return s.checkRunning()
 			}
 			s.Count("crashes at "+string(point), 1)

@@ -127,8 +127,8 @@ func (n *Node) Stop() error {
 // exited reports whether the process has ended without Kill or Stop.
 func (n *Node) exited() bool { return n.process != nil && !n.process.Alive() }
 
-// killedItself reports whether the process has ended at a failpoint.
-func (n *Node) killedItself(ctx context.Context) bool {
+// wasKilled reports whether the process has ended by SIGKILL, as it does at a failpoint.
+func (n *Node) wasKilled(ctx context.Context) bool {
 	if !n.exited() {
 		return false
 	}

@@ -54,6 +54,9 @@ func (e *Env) startNodes(ctx context.Context, nodes ...*Node) error {
 	}
 	for _, n := range nodes {
 		if err := n.process.AwaitStart(ctx); err != nil {
+			if n.wasKilled(context.WithoutCancel(ctx)) { // by AwaitStart, which gave up
+				n.Kill()
+			}
 			return fmt.Errorf("node %d: %w", n.ID, err)
 		}
 	}

@@ -224,7 +224,18 @@ func (a *actor) runJob(format string, args ...any) job {
 }
 
 func (a *actor) await(id string) (message string, err error) {
-	r := a.query(root, fmt.Sprintf("WAIT FOR JOB '%s' TIMEOUT '%v'", id, patience))[0]
+	var results []blackbox.Result
+	wait := blackbox.Request{SQL: fmt.Sprintf("WAIT FOR JOB '%s' TIMEOUT '%v'", id, patience)}
+	err = a.repeat(func(bool) (err error) {
+		results, err = a.send(root, wait)
+		return err
+	})
+	if err != nil {
+		a.logf("-- unfinished jobs: %q", a.query(root, "SELECT job_id, kind, status, message, error "+
+			"FROM system.jobs WHERE status IN ('queued', 'running', 'retrying')")[0].Strings())
+		a.check(err)
+	}
+	r := results[0]
 	if status := field(r, "status"); status != "completed" && status != "skipped" {
 		code, text, _ := strings.Cut(field(r, "error"), ": ")
 		return "", &blackbox.Error{Code: code, Message: text}
