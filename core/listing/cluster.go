@@ -84,7 +84,8 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 			now = result.Int(int(leader))
 		}
 		state := "ready"
-		if !slices.Equal(sh.Has, sh.Wanted) {
+		unconfirmed := func(n ident.NodeID) bool { return slices.Contains(sh.Ready, n) }
+		if !slices.Equal(sh.Has, sh.Wanted) || slices.ContainsFunc(sh.Has, unconfirmed) {
 			state = "moving"
 		}
 		rows = append(rows, []value.Value{

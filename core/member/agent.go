@@ -168,9 +168,9 @@ func (a *Agent) note(ctx context.Context, s *Shard, m replica.Membership) error 
 	}
 	return a.edit(ctx, s.ID, func(d *Shard) {
 		d.Has = has
-		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), func(n ident.NodeID) bool {
-			return slices.Contains(has, n)
-		})
+		if d.ID == ident.SystemShard || a.Files == nil { // otherwise see confirmNewVoters
+			d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
+		}
 		d.Replicas = maps.Clone(d.Replicas)
 		maps.DeleteFunc(d.Replicas, func(n ident.NodeID, _ uint64) bool {
 			return slices.Contains(has, n)
@@ -230,7 +230,10 @@ func (a *Agent) remove(
 		return a.Groups.RemoveReplica(ctx, s.ID, list[0])
 	}
 	list := unwanted(m.Voting)
-	if len(list) == 0 || !a.mayRetire(ctx, shards, s, list) {
+	if len(list) == 0 {
+		return a.confirmNewVoters(ctx, shards, s)
+	}
+	if !a.mayRetire(ctx, shards, s, list) {
 		return nil
 	}
 	return a.Groups.RemoveReplica(ctx, s.ID, list[0])

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -51,5 +52,47 @@ func TestAgent_retire(t *testing.T) {
 				t.Errorf("node 1 is %s, want %s", nodes[0].State, tt.want)
 			}
 		})
+	}
+}
+
+func (fixedVoters) Node() ident.NodeID { return 1 }
+
+// confirmations passes on the nodes of each Confirm.
+type confirmations struct {
+	replicaFiles
+	nodes chan []ident.NodeID
+}
+
+func (c confirmations) Confirm(_ context.Context, _ ident.ShardID, nodes []ident.NodeID) error {
+	c.nodes <- nodes
+	return nil
+}
+
+// No voter retires when a cluster of one grows, but its last files still have only one copy.
+func TestAgent_confirmsFilesOfNewVoters(t *testing.T) {
+	type ids = []ident.NodeID
+	b, must := foundedBook(t)
+	must(b.Join(t.Context(), Node{ID: 2, Raft: "b:1", API: "b:2"}))
+	must(b.edit(t.Context(), 1, func(s *Shard) { s.Has, s.Ready = ids{1}, ids{2} }))
+	files := confirmations{nodes: make(chan ids)}
+	a := &Agent{Book: b, Groups: fixedVoters{nodes: ids{1, 2}}, Files: files}
+	look := func() Shard {
+		st, err := b.read()
+		must(err)
+		must(a.direct(t.Context(), st.nodes, st.shards, &st.shards[1]))
+		shards, err := b.Shards()
+		must(err)
+		return shards[1]
+	}
+	look()
+	if s := look(); !s.has(2) || len(s.Ready) != 1 {
+		t.Fatalf("before the confirmation, the shard is %+v", s)
+	}
+	if got := <-files.nodes; !slices.Equal(got, ids{1, 2}) {
+		t.Errorf("nodes %v were asked", got)
+	}
+	a.running.Wait()
+	if s := look(); len(s.Ready) != 0 {
+		t.Errorf("after the confirmation, the shard is %+v", s)
 	}
 }

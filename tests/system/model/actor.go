@@ -115,7 +115,7 @@ func (a *actor) send(c caller, r blackbox.Request) ([]blackbox.Result, error) {
 // leader can then leave its outcome in doubt.
 func (a *actor) once(request func() error) error {
 	err := a.env.Calm(request)
-	if errors.Is(err, harness.ErrUnknown) && a.env.IsCluster() {
+	if errors.Is(err, harness.ErrUnknown) && a.env.IsCluster() && a.ctx.Err() == nil {
 		a.retire()
 	}
 	return err
