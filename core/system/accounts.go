@@ -19,6 +19,9 @@ type Accounts struct {
 	// Ended, which may be nil, is told of a user whose logins were ended by PutAccount, all or
 	// some, before that returns. On other nodes that follows from the change.
 	Ended func(u ident.UserID, all bool)
+	// Revoked, which may be nil, is called after PutAccount has stored a change that takes access
+	// away, and before it returns.
+	Revoked func(context.Context)
 	// Erased returns the account that is left of a user who was erased, nil for others. It is
 	// asked about users without one; nil asks nobody.
 	Erased func(id ident.UserID) (*ddl.User, error)
@@ -108,14 +111,27 @@ func (a *Accounts) PutWith(
 		return err
 	}
 	err = a.tables.Put(ctx, catalog.KeptUsers, string(u.ID), u, seq, also...)
-	if err != nil || a.Ended == nil {
+	if err != nil {
 		return err
 	}
 	if old == nil { // somebody may act for a user without an account
 		old = &ddl.User{}
 	}
-	if all, some := u.EndsLogins(old); all || some {
+	all, some := u.EndsLogins(old)
+	if a.Ended != nil && (all || some) {
 		a.Ended(u.ID, all)
 	}
+	if a.Revoked != nil && (all || some || revokesAccess(old, u)) {
+		a.Revoked(ctx)
+	}
 	return nil
+}
+
+// revokesAccess reports whether next may reject credentials or requests that old accepts. old is
+// empty if there was no account.
+func revokesAccess(old, next *ddl.User) bool {
+	replaced := old.APIKey != next.APIKey || old.Secret != next.Secret || old.Role != next.Role ||
+		old.Issuer != next.Issuer
+	return old.Role != "" && replaced || next.ReadOnly && !old.ReadOnly ||
+		next.Deleted != nil && old.Deleted == nil
 }

@@ -27,7 +27,9 @@ func accounts(root *actor) script {
 	return script{
 		before: func() {
 			previous, current = current, withKey("ALTER USER '@_ana' SET API KEY")
-			verify()
+			if root.env.Upgraded() { // release 0.3 answers before the other nodes know
+				verify()
+			}
 		},
 		after: verify,
 		last: func() {
