@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -199,6 +200,29 @@ func TestExecutor_absentShard(t *testing.T) {
 		if !fault.Is(err, want) {
 			t.Errorf("with the shard at node %d: %v", holder, err)
 		}
+	}
+}
+
+// leaving loses a shard while it waits for its barrier.
+type leaving struct{ *partial }
+
+func (leaving) Holds(ident.ShardID) bool { return true }
+
+func (l leaving) Barrier(ctx context.Context, shards ...ident.ShardID) error {
+	if slices.Contains(shards, l.lacks) {
+		return replica.NotHere(l.lacks)
+	}
+	return l.partial.Barrier(ctx, shards...)
+}
+
+func TestExecutor_shardLeavesDuringBegin(t *testing.T) {
+	p := startLed(t)
+	p.run(root, "CREATE SHARED TABLE app.s (id INT PRIMARY KEY)")
+	parts := over(t, p, leaving{&partial{&led{Log: p.log, term: 7}, keyspace.SharedShard(p.db.Shards())}})
+	parts.Members = &member.Book{Tables: parts.Tables}
+	p.x = all.New(parts, exec.Limits{})
+	if _, err := p.query(root, "BEGIN; SELECT id FROM app.s; COMMIT"); !fault.Is(err, fault.TransactionConflict) {
+		t.Errorf("got %v, want an error that clients retry", err)
 	}
 }
 

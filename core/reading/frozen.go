@@ -138,6 +138,10 @@ func (r *Reader) absent(f *Frozen, s ident.ShardID) error {
 		return fault.New(fault.TransactionConflict, "this node was installing a snapshot of "+
 			"shard %d when the transaction began; run it again", s)
 	}
+	if f.failed[s] != nil {
+		return fault.New(fault.TransactionConflict, "shard %d moved to another node when the "+
+			"transaction began; run it again", s)
+	}
 	return fault.New(fault.CrossShardTransaction, "shard %d is not stored on the node that runs "+
 		"this transaction; begin the transaction for the user or group that owns the rows, with "+
 		"X-USER-ID or X-Group-ID", s)
