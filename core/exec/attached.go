@@ -196,9 +196,10 @@ func (r *run) sender() session.Identity {
 
 // filesCommitted calls Committed for the files that the statement has stored. If an earlier copy
 // of the request stored them, it may have failed at this step, so they are sent again.
-func (r *run) filesCommitted(ctx context.Context) (err error) {
-	if len(r.earlierSums) > 0 && r.x.ResendFiles != nil {
-		return r.x.ResendFiles(ctx, r.earlierOwner, r.earlierSums)
+func (r *run) filesCommitted(ctx context.Context, res *Result) (err error) {
+	if res.withFiles != nil && r.x.ResendFiles != nil {
+		owner, sums := res.withFiles.EarlierFiles()
+		return r.x.ResendFiles(ctx, owner, sums)
 	}
 	for _, f := range r.files {
 		if f.Committed != nil {

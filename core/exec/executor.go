@@ -300,6 +300,8 @@ type Result struct {
 	// Unchanged is how many rows an UPDATE matched that already had the new values. It is only set
 	// in a MySQL session, where Affected includes these rows only with MySQLOptions.FoundRows.
 	Unchanged int64
+
+	withFiles *commit.Answer // of an earlier copy of the request that stored files; otherwise nil
 }
 
 // Sink takes the results of a request in order. An error of its own ends the

@@ -161,7 +161,7 @@ func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
 	}
 	res, err := r.replyAgain(first)
 	if err == nil {
-		err = r.filesCommitted(ctx)
+		err = r.filesCommitted(ctx, res)
 	}
 	if err != nil {
 		return err

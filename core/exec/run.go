@@ -54,9 +54,6 @@ type run struct {
 	process *activity.Process // of the Board; nil for what is none of its own
 
 	files map[string]*NewFile // that the statement stores, by the names in it
-	// The owner and contents of the files that an earlier copy of the request stored.
-	earlierOwner ident.UserID
-	earlierSums  []string
 
 	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
 	// in that query itself; nil elsewhere.

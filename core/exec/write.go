@@ -44,7 +44,7 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 		res, err = r.writeInTurn(ctx, request)
 	}
 	if err == nil {
-		err = r.filesCommitted(ctx)
+		err = r.filesCommitted(ctx, res)
 	}
 	if err = restore(err); err != nil {
 		return err
@@ -190,7 +190,6 @@ func (r *run) keepInserted(planned *result.Result) {
 // reply returns the result of a write that is done: what it changed, and the rows of its
 // RETURNING clause.
 func (r *run) reply(a commit.Answer) *Result {
-	r.earlierOwner, r.earlierSums = a.EarlierFiles()
 	noun := "rows"
 	if a.Affected == 1 {
 		noun = "row"
@@ -198,6 +197,9 @@ func (r *run) reply(a commit.Answer) *Result {
 	res := &Result{
 		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(),
 		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
+	}
+	if _, sums := a.EarlierFiles(); len(sums) > 0 {
+		res.withFiles = new(a)
 	}
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"
