@@ -77,7 +77,14 @@ func (r *runner) nextScenario(seed uint64) (s harness.Scenario, err error) {
 func randomScenario(seed uint64, attempt int) harness.Scenario {
 	s := harness.Scenario{Seed: seed, Engine: *engine, Workloads: list[string](*workloadNames)}
 	random := s.Rand("scenario", attempt)
-	s.Nodes = cmp.Or(*nodes, []int{1, 1, 1, 3, 3, 6}[random.IntN(6)])
+	unconstrained := *nodes <= 1 && *workloadNames == "" && *faultNames == ""
+	if unconstrained && random.IntN(2) == 0 { // these try ten times as many operations in a second
+		s.Nodes, s.Workloads = 1, []string{"model"}
+		s.Faults = slices.Repeat([]harness.Fault{harness.None}, max(1, *phases))
+		s.Faults[random.IntN(len(s.Faults))] = harness.Kill
+		return s
+	}
+	s.Nodes = cmp.Or(*nodes, []int{1, 1, 3, 3, 6}[random.IntN(5)])
 	faults := harness.Faults()
 	switch random.IntN(4) {
 	case 0: // most shards lose all their first replicas only after several such changes

@@ -19,7 +19,7 @@ func (s *sequence) writeReceipt() { s.writeReceiptOf(pick(s.rand, s.users)) }
 // writeReceiptOf has a member write the row that has the member's id as its key.
 func (s *sequence) writeReceiptOf(user string) {
 	if s.members[user] != "writer" {
-		return
+		s.toggleRole(user, "writer")
 	}
 	s.createNamespace()
 	t := s.tables[receiptsTable]

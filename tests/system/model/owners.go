@@ -25,7 +25,11 @@ func (s *sequence) createGroup() {
 
 // changeMember adds a user to the group, changes the role, or removes the user.
 func (s *sequence) changeMember() {
-	user, role := pick(s.rand, s.users), pick(s.rand, []string{"reader", "writer"})
+	s.toggleRole(pick(s.rand, s.users), pick(s.rand, []string{"reader", "writer"}))
+}
+
+// toggleRole gives a user a role in the group, or removes a member who already has it.
+func (s *sequence) toggleRole(user, role string) {
 	s.changeAtomically(func() {
 		switch s.members[user] {
 		case role:

@@ -163,8 +163,11 @@ func (s *sequence) changePolicy() {
 }
 
 func (s *sequence) createIndex() {
-	if t, c := s.randomColumn(); c.typ.indexable && !t.indexed(c) {
-		s.addIndex(t, *c, fmt.Sprint("i", s.newID()))
+	t := s.randomTable()
+	free := slices.DeleteFunc(slices.Clone(t.columns[1:]),
+		func(c column) bool { return !c.typ.indexable || t.indexed(&c) })
+	if len(free) > 0 {
+		s.addIndex(t, pick(s.rand, free), fmt.Sprint("i", s.newID()))
 	}
 }
 

@@ -35,7 +35,7 @@ var operations = []choice[*sequence]{
 	{"set option", 1, (*sequence).setOption},
 	{"change policy", 1, (*sequence).changePolicy},
 	{"create index", 2, (*sequence).createIndex},
-	{"replace index", 2, (*sequence).replaceIndex},
+	{"replace index", 3, (*sequence).replaceIndex},
 	{"drop index", 1, (*sequence).dropIndex},
 	{"replace foreign key", 1, (*sequence).replaceForeignKey},
 	{"truncate", 2, (*sequence).truncate},
@@ -46,7 +46,7 @@ var operations = []choice[*sequence]{
 	{"drop group", 1, (*sequence).dropGroup},
 	{"export", 1.5, (*sequence).export},
 	{"import", 1.5, (*sequence).importExport},
-	{"erase", 0.4, afterUpgrade((*sequence).erase)},
+	{"erase", 0.8, afterUpgrade((*sequence).erase)},
 
 	{"back up", 4, withBackups((*sequence).backUp)},
 	{"restore namespace", 5, withBackups(afterUpgrade((*sequence).restoreNamespace))},
@@ -144,8 +144,10 @@ func (s *sequence) setUp() {
 	})
 	s.createTable()
 	s.transaction()
-	if s.oneIn(2) {
+	if !s.oneIn(4) {
 		s.createIndex()
+	}
+	if s.oneIn(2) {
 		s.putFile()
 	}
 	if !s.oneIn(4) && s.round.hasBackups() {
@@ -159,6 +161,12 @@ func (s *sequence) runStep(step int) {
 	op := choose(s.rand, operations)
 	s.step = op.name
 	op.run(s)
+	// Any operation may break restores, and later ones could hide that.
+	if s.oneIn(8) && !s.nsPath.empty() && s.env.Upgraded() {
+		s.step = "restore after " + op.name
+		s.catchUp(s.nsPath)
+		s.restoreCopy(restoreRequest{path: s.nsPath})
+	}
 }
 
 // change runs f, which changes both the server and s.state, and adds the result to the history.
