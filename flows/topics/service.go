@@ -164,12 +164,8 @@ func (s *Service) nameOf(id int) string {
 	return strconv.Itoa(id)
 }
 
-// find is lookUp, also for a topic that was created on another node a moment ago.
+// find is lookUp, also for a topic that was created or dropped on another node a moment ago.
 func (s *Service) find(ctx context.Context, name string, partition int) (*Topic, error) {
-	t, err := s.lookUp(name, partition)
-	if !fault.Is(err, fault.NotFound) {
-		return t, err
-	}
 	if err := s.Log.Barrier(ctx, ident.SystemShard); err != nil {
 		return nil, err
 	}
