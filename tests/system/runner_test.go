@@ -1,12 +1,15 @@
 package system_test
 
 import (
+	"context"
 	"flag"
 	"maps"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +24,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // runner runs scenarios, adds up their counts and saves their failures.
 type runner struct {
 	harness.Config
+	ctx         context.Context // ends at Ctrl-C, so that mounts and network devices are removed
 	unavailable map[harness.Fault]error
 	root        string // of the repository
 
@@ -33,7 +37,9 @@ func newRunner(t *testing.T) *runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &runner{root: root, counts: map[string]int{}, Config: harness.Config{
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(stop)
+	r := &runner{ctx: ctx, root: root, counts: map[string]int{}, Config: harness.Config{
 		Binary: testkit.Binary(t, "kalamdb-server-failpoint"), Former: os.Getenv("KALAM_FORMER_SERVER"),
 		TempDir: fastDir(t), Workloads: workloads,
 	}}
@@ -58,11 +64,11 @@ func (r *runner) run(t *testing.T, s harness.Scenario) {
 		}
 	}
 	began := time.Now()
-	report, err := harness.Run(t.Context(), r.Config, s)
+	report, err := harness.Run(r.ctx, r.Config, s)
 	if err != nil {
 		t.Errorf("%v: %v", s, err)
 	}
-	if report == nil {
+	if report == nil || r.ctx.Err() != nil {
 		return
 	}
 	t.Logf("%v: %.0f s", s, time.Since(began).Seconds())
@@ -80,7 +86,7 @@ func (r *runner) run(t *testing.T, s harness.Scenario) {
 func (r *runner) fail(t *testing.T, report *harness.Report) {
 	if *shrink {
 		report = harness.Shrink(report, func(s harness.Scenario) *harness.Report {
-			smaller, err := harness.Run(t.Context(), r.Config, s)
+			smaller, err := harness.Run(r.ctx, r.Config, s)
 			if err != nil {
 				t.Logf("%v: %v", s, err)
 			}

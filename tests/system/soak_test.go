@@ -40,7 +40,7 @@ func TestSoak(t *testing.T) {
 	deadline := time.Now().Add(*duration)
 	for range max(1, *concurrent) {
 		wg.Go(func() {
-			for *keepGoing || !t.Failed() {
+			for r.ctx.Err() == nil && (*keepGoing || !t.Failed()) {
 				n := started.Add(1) - 1
 				if n >= uint64(max(1, *runs)) && time.Now().After(deadline) {
 					return

@@ -14,7 +14,7 @@ import (
 // Run runs a scenario. An error means that it could not be run or cleaned up.
 func Run(ctx context.Context, config Config, s Scenario) (*Report, error) {
 	workloads, err := config.Select(s)
-	if err != nil {
+	if err = errors.Join(err, ctx.Err()); err != nil {
 		return nil, err
 	}
 	settings := s.settings()
