@@ -86,9 +86,9 @@ func TestRun_system(t *testing.T) {
 	for _, suite := range tierSuites(t) {
 		all = append(all, "ran "+suite+" smoke=.")
 	}
-	r.write("fake/go-long", "exit 1") // runs in the background
-	r.fails(".ci/run", append(all, "FAILED: go-long")...)
-	r.write("fake/go-long", "")
+	r.write("fake/go-packages", "exit 1") // runs in the background
+	r.fails(".ci/run", append(all, "FAILED: go-packages")...)
+	r.write("fake/go-packages", "")
 	if out := r.passes(".ci/run", "ran test-dist smoke=yes.", "ran race smoke=."); strings.Contains(out, "dist-native") {
 		t.Errorf("the archives were built for a smoke test:\n%s", out)
 	}
