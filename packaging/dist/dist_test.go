@@ -74,7 +74,10 @@ func TestDebVersion_ordersAsGitDoes(t *testing.T) {
 		if got := debVersion(v.git); got != v.deb {
 			t.Errorf("%s is %s, want %s", v.git, got, v.deb)
 		}
-		if _, err := exec.LookPath("dpkg"); err != nil || i == 0 {
+		if _, err := exec.LookPath("dpkg"); err != nil {
+			t.Run("order of "+v.deb, func(t *testing.T) { t.Skip(err) })
+			continue
+		} else if i == 0 {
 			continue
 		}
 		before := inOrder[i-1].deb

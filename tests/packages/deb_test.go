@@ -64,7 +64,9 @@ func TestDeb_runsWhatTheReadmeSays(t *testing.T) {
 	if _, err := os.Lstat(r.path("/etc/systemd/system/multi-user.target.wants/kalamdb.service")); err != nil {
 		t.Errorf("the service does not start with the machine: %v", err)
 	}
-	if _, err := exec.LookPath("systemd-analyze"); err == nil {
+	if _, err := exec.LookPath("systemd-analyze"); err != nil {
+		t.Run("the service file", func(t *testing.T) { t.Skip(err) })
+	} else {
 		// It tells of other services too.
 		out := r.run(t, "systemd-analyze", "verify", "--man=no", "kalamdb.service")
 		if strings.Contains(out, "kalamdb") {

@@ -109,6 +109,13 @@ func TestSuites_inputsExist_system(t *testing.T) {
 	}
 }
 
+func TestSuite_withoutTests_system(t *testing.T) {
+	r := newRepository(t)
+	r.write(".ci/allowed-skips.txt", "")
+	r.write("fake/a", "echo DONE 0 tests in 0.1s")
+	r.fails("CI=true .ci/suite a", "FAILED: a", "no test matches")
+}
+
 func TestAllowedSkips_haveReasons_system(t *testing.T) {
 	valid := regexp.MustCompile(`^(#.*|\w.* \| \w.*|)\n$`)
 	for line := range strings.Lines(read(t, ".ci/allowed-skips.txt")) {
