@@ -3,6 +3,7 @@ package system_test
 import (
 	"context"
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"os/signal"
@@ -19,7 +20,14 @@ import (
 
 var shrink = flag.Bool("shrink", false, "reduce each failure to the scenario that it needs")
 
-func TestMain(m *testing.M) { testkit.Main(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if err := checkSoakFlags(); err != nil {
+		fmt.Fprintf(os.Stderr, "%v; see tests/system/README.md\n", err)
+		os.Exit(2)
+	}
+	testkit.Main(m)
+}
 
 // runner runs scenarios, adds up their counts and saves their failures.
 type runner struct {
@@ -37,7 +45,7 @@ func newRunner(t *testing.T) *runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	t.Cleanup(stop)
 	r := &runner{ctx: ctx, root: root, counts: map[string]int{}, Config: harness.Config{
 		Binary: testkit.Binary(t, "kalamdb-server-failpoint"), Former: os.Getenv("KALAM_FORMER_SERVER"),
@@ -86,6 +94,7 @@ func (r *runner) run(t *testing.T, s harness.Scenario) {
 func (r *runner) fail(t *testing.T, report *harness.Report) {
 	if *shrink {
 		report = harness.Shrink(report, func(s harness.Scenario) *harness.Report {
+			t.Logf("shrinking: %v, without steps %v", s, s.Skip)
 			smaller, err := harness.Run(r.ctx, r.Config, s)
 			if err != nil {
 				t.Logf("%v: %v", s, err)
@@ -98,7 +107,7 @@ func (r *runner) fail(t *testing.T, report *harness.Report) {
 		t.Error(err)
 	}
 	for _, f := range report.Failures {
-		t.Errorf("FAILURE %s\n%v\n%s\nrepeat it: make replay FAILURE=%s", f.Kind, report.Scenario,
+		t.Errorf("FAILURE %s\n%v\n%s\nrepeat it: make replay FAILURE=%s (SOAK=-shrink reduces it)", f.Kind, report.Scenario,
 			f.Detail, dir)
 	}
 }

@@ -2,6 +2,7 @@ package system_test
 
 import (
 	"os/exec"
+	"slices"
 	"sync"
 	"testing"
 
@@ -55,11 +56,7 @@ func TestScenarios(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	for _, f := range harness.Faults() {
-		if r.counts["fault "+string(f)] == 0 && r.unavailable[f] == nil {
-			t.Errorf("no scenario has the fault %s", f)
-		}
-	}
+	r.requireFaults(t, slices.DeleteFunc(harness.Faults(), func(f harness.Fault) bool { return r.unavailable[f] != nil }))
 	if r.counts["model: compared restores"] == 0 {
 		t.Error("no restore was compared with the model")
 	}

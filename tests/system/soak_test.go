@@ -2,8 +2,11 @@ package system_test
 
 import (
 	"cmp"
+	"errors"
 	"flag"
+	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +31,29 @@ var (
 	faultNames    = flag.String("faults", "", "choose from these faults, separated by commas")
 	phases        = flag.Int("phases", 4, "faults in each scenario")
 )
+
+// checkSoakFlags refuses a command line of which some part would have no effect.
+func checkSoakFlags() error {
+	set := map[string]bool{}
+	flag.Visit(func(f *flag.Flag) { set[f.Name] = true })
+	selected, err := regexp.MatchString(flag.Lookup("test.run").Value.String(), "TestSoak")
+	switch {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q; write lists without spaces", flag.Arg(0))
+	case (set["duration"] || set["replay"]) && (err != nil || !selected):
+		return errors.New("-run leaves out TestSoak; the number of scenarios is -runs")
+	case set["duration"] && *duration <= 0 && *runs <= 0:
+		return errors.New("the duration must be positive")
+	case set["replay"] && (set["nodes"] || set["engine"] || set["workloads"] || set["faults"] || set["phases"]):
+		return errors.New("a replay takes its scenario from scenario.json; edit that file instead")
+	}
+	s := harness.Scenario{Nodes: *nodes, Engine: *engine, Faults: list[harness.Fault](cmp.Or(*faultNames, "none"))}
+	if s.Nodes == 0 && s.Has(harness.MoveLeader) {
+		s.Nodes = harness.Replicas
+	}
+	s.Nodes = cmp.Or(s.Nodes, 1)
+	return s.Validate()
+}
 
 // TestSoak runs random scenarios, or repeats a saved one.
 func TestSoak(t *testing.T) {
@@ -55,6 +81,21 @@ func TestSoak(t *testing.T) {
 		})
 	}
 	wg.Wait()
+	requested := list[harness.Fault](*faultNames)
+	if s, err := r.nextScenario(seed); *replay != "" && err == nil {
+		requested = s.Faults
+	}
+	r.requireFaults(t, requested)
+}
+
+// requireFaults fails unless each of the faults has happened.
+func (r *runner) requireFaults(t *testing.T, faults []harness.Fault) {
+	for _, f := range faults {
+		if f != harness.None && r.counts["fault "+string(f)] == 0 && !t.Failed() {
+			t.Errorf("the fault %s never happened: %v", f,
+				cmp.Or(r.unavailable[f], errors.New("run more scenarios, or a workload that reaches it")))
+		}
+	}
 }
 
 func (r *runner) nextScenario(seed uint64) (s harness.Scenario, err error) {

@@ -123,7 +123,9 @@ func (e *Env) cause(ctx context.Context, phase int) {
 		return
 	}
 	e.faults.Add(1)
-	e.Count("fault "+string(s.fault.kind()), 1)
+	if s.fault.kind() != Failpoint { // which counts only if a node reaches it
+		e.Count("fault "+string(s.fault), 1)
+	}
 	e.Logf("-- fault %s, node %d", s.fault, s.node.ID)
 	err := s.run(ctx)
 	if err == nil {
@@ -154,9 +156,6 @@ func (s strike) run(ctx context.Context) error {
 	case KillAll:
 		s.killAll()
 	case KillRedis:
-		if s.redis == nil {
-			return errors.New("this fault needs the engine redis")
-		}
 		s.redis.Kill()
 		return s.redis.Restart(ctx)
 	case Failpoint:
@@ -186,8 +185,6 @@ func (s strike) run(ctx context.Context) error {
 		return s.replace(ctx)
 	case Release:
 		return s.changeRelease(ctx, s.phase, n)
-	default:
-		return fmt.Errorf("unknown fault; choose from %v", Faults())
 	}
 	return nil
 }
@@ -270,7 +267,8 @@ func (s strike) crashAtFailpoint(ctx context.Context) error {
 			if !n.wasKilled(ctx) {
 				return s.checkRunning()
 			}
-			s.Count("crashes at "+string(point), 1)
+			s.Count("fault "+string(Failpoint), 1)
+			s.Count("fault "+string(At(point)), 1)
 		}
 		n.Kill()
 	}

@@ -40,8 +40,11 @@ func Run(ctx context.Context, config Config, s Scenario) (*Report, error) {
 
 // Select returns a scenario's workloads, or the reason why it can't run.
 func (c Config) Select(s Scenario) (list []Workload, err error) {
-	if s.Nodes < 1 || len(s.Workloads) == 0 || len(s.Faults) == 0 {
-		return nil, errors.New("a scenario needs nodes, workloads and faults; a fault may be none")
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	if len(s.Workloads) == 0 {
+		return nil, errors.New("a scenario needs a workload")
 	}
 	for _, name := range s.Workloads {
 		i := slices.IndexFunc(c.Workloads, func(w Workload) bool { return w.Name == name })

@@ -3,9 +3,12 @@ package harness
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 )
 
 // Replicas is the number of nodes that hold each shard of users.
@@ -28,6 +31,32 @@ type Scenario struct {
 func (s Scenario) String() string {
 	return fmt.Sprintf("seed %d, %d nodes, %s, workloads %v, faults %v", s.Seed, s.Nodes,
 		cmp.Or(s.Engine, "pebble"), s.Workloads, s.Faults)
+}
+
+// Validate checks the topology, the engine and the faults.
+func (s Scenario) Validate() error {
+	known := append(Faults(), None, KillRedis)
+	for _, p := range failpoint.All() {
+		known = append(known, At(p))
+	}
+	for _, f := range s.Faults {
+		if !slices.Contains(known, f) {
+			return fmt.Errorf("there is no fault %q; choose from %v", f, known)
+		}
+	}
+	switch {
+	case s.Nodes < 1 || len(s.Faults) == 0:
+		return errors.New("a scenario needs a node and a fault, which may be none")
+	case !slices.Contains([]string{"", "pebble", "badger", "redis"}, s.Engine):
+		return fmt.Errorf("there is no engine %q; choose pebble, badger or redis", s.Engine)
+	case s.Has(KillRedis) && s.Engine != "redis":
+		return errors.New("the fault kill-redis needs the engine redis")
+	case s.IsCluster() && s.Engine == "redis":
+		return errors.New("the engine redis needs a single server")
+	case s.Has(MoveLeader) && s.Nodes == 1:
+		return errors.New("the fault move-leader needs more than one node")
+	}
+	return nil
 }
 
 // Rand returns a random source that depends only on the seed and the names.

@@ -209,9 +209,6 @@ func (e *Env) upgrade(ctx context.Context) error {
 
 // moveLeader hands the system tables to a node, truncates the logs and spreads the leaders again.
 func (e *Env) moveLeader(ctx context.Context, n *Node) error {
-	if n.cluster == nil {
-		return nil
-	}
 	return errors.Join(e.operate(ctx, "CLUSTER TRANSFER LEADER OF 0 TO %d", n.ID), e.settle(ctx),
 		e.operate(ctx, "CLUSTER SNAPSHOT"), e.operate(ctx, "CLUSTER REBALANCE"))
 }
