@@ -77,6 +77,14 @@ func (s *sequence) lacksOwner(owner string) func(time.Time) bool {
 
 func (s *sequence) restoreNamespace() { s.restoreCopy(s.source(s.nsPath)) }
 
+// restorePresent brings the namespace's backups up to date, if it has any, and restores them.
+func (s *sequence) restorePresent() {
+	if !s.nsPath.empty() && s.env.Upgraded() {
+		s.catchUp(s.nsPath)
+		s.restoreCopy(restoreRequest{path: s.nsPath})
+	}
+}
+
 // restoreCopy restores the namespace under another name, compares it and drops it.
 func (s *sequence) restoreCopy(r restoreRequest) restored {
 	name := s.ns + "_copy"
@@ -99,7 +107,18 @@ func (s *sequence) expectRestored(ns string, p *backupPath, result restored) *st
 		return nil
 	}
 	s.count("compared restores")
-	return s.expect("wrong data"+s.circumstances(p, result.moment), ns, states...)
+	found := s.expect("wrong data"+s.circumstances(p, result.moment), ns, states...)
+	for _, t := range found.sortedTables() {
+		if len(t.indexes) == 0 && !t.isSpecial() {
+			continue
+		}
+		// Unlike a lookup, this finds every wrong entry. It reports a node that is down too.
+		err := s.env.Calm(func() error { return s.client.CheckTable(s.ctx, s.as(root), ns+"."+t.name) })
+		if err != nil {
+			s.fail("a restored table is damaged", "%v", err)
+		}
+	}
+	return found
 }
 
 // statesOf returns the states that a restore may have. A file whose content was gone before the

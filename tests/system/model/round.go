@@ -155,6 +155,7 @@ func (r *round) checkAll() {
 		for _, e := range s.exports {
 			s.expectArchive(e)
 		}
+		s.restorePresent()
 		s.count("completed sequences")
 	})
 }

@@ -42,6 +42,13 @@ func (s *sequence) createTable() {
 		c := s.newColumn(t)
 		t.columns, definitions = append(t.columns, c), append(definitions, c.definition())
 	}
+	// Such an index gets its id in another way than one that is added later.
+	if c, ok := t.find(func(c column) bool { return c.typ.indexable && c.name != "id" }); ok &&
+		s.oneIn(2) {
+		name := fmt.Sprint("i", s.newID())
+		t.indexes[name] = index{column: c.id}
+		definitions = append(definitions, fmt.Sprintf("INDEX %s (%s)", name, c.name))
+	}
 	kind := "USER"
 	if t.shared {
 		kind = "SHARED"
@@ -167,33 +174,44 @@ func (s *sequence) createIndex() {
 	free := slices.DeleteFunc(slices.Clone(t.columns[1:]),
 		func(c column) bool { return !c.typ.indexable || t.indexed(&c) })
 	if len(free) > 0 {
-		s.addIndex(t, pick(s.rand, free), fmt.Sprint("i", s.newID()))
+		s.addIndex(t, fmt.Sprint("i", s.newID()), index{column: pick(s.rand, free).id,
+			unique: s.oneIn(4), words: s.oneIn(3), prefix: s.oneIn(3), descending: s.oneIn(2)})
 	}
 }
 
-// replaceIndex drops an index, and creates one with the same name and column in a random form.
+func (c column) isText() bool { return c.typ.sql == "TEXT" || c.typ.widensTo == "TEXT" }
+
+// replaceIndex drops an index, and creates one with the same name that differs in one property.
 func (s *sequence) replaceIndex() {
-	if t := s.randomTable(); len(t.indexes) > 0 {
-		name := pick(s.rand, slices.Sorted(maps.Keys(t.indexes)))
-		c, _ := t.byID(t.indexes[name].column)
-		s.changeAtomically(func() {
-			s.exec("DROP INDEX %s ON %s", name, s.fullName(t))
-			delete(t.indexes, name)
-		})
-		s.addIndex(t, c, name)
+	t := s.randomTable()
+	if len(t.indexes) == 0 {
+		s.createIndex()
+		return
 	}
+	name := pick(s.rand, slices.Sorted(maps.Keys(t.indexes)))
+	x := t.indexes[name]
+	properties := []*bool{&x.unique, &x.descending, &x.descending}
+	if c, _ := t.byID(x.column); c.isText() {
+		properties = append(properties, &x.prefix, &x.prefix, &x.words)
+	}
+	changed := pick(s.rand, properties)
+	*changed = !*changed
+	s.changeAtomically(func() {
+		s.exec("DROP INDEX %s ON %s", name, s.fullName(t))
+		delete(t.indexes, name)
+	})
+	s.addIndex(t, name, x)
 }
 
 // addIndex creates an index. A unique one includes the key, so that no write violates it.
-func (s *sequence) addIndex(t *table, c column, name string) {
-	isText := c.typ.sql == "TEXT" || c.typ.widensTo == "TEXT"
-	x := index{column: c.id, unique: s.oneIn(3)}
-	x.words = !x.unique && isText && s.oneIn(2)
+func (s *sequence) addIndex(t *table, name string, x index) {
+	c, _ := t.byID(x.column)
+	x.words = x.words && !x.unique && c.isText()
 	part := c.name
-	if isText && s.oneIn(3) {
+	if x.prefix && c.isText() {
 		part += "(2)"
 	}
-	if s.oneIn(2) {
+	if x.descending {
 		part += " DESC"
 	}
 	s.change(func() {

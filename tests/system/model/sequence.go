@@ -144,7 +144,7 @@ func (s *sequence) setUp() {
 	})
 	s.createTable()
 	s.transaction()
-	if !s.oneIn(4) {
+	if s.oneIn(4) {
 		s.createIndex()
 	}
 	if s.oneIn(2) {
@@ -162,10 +162,9 @@ func (s *sequence) runStep(step int) {
 	s.step = op.name
 	op.run(s)
 	// Any operation may break restores, and later ones could hide that.
-	if s.oneIn(8) && !s.nsPath.empty() && s.env.Upgraded() {
+	if s.oneIn(8) {
 		s.step = "restore after " + op.name
-		s.catchUp(s.nsPath)
-		s.restoreCopy(restoreRequest{path: s.nsPath})
+		s.restorePresent()
 	}
 }
 

@@ -39,9 +39,10 @@ type column struct {
 }
 
 type index struct {
-	column int
-	unique bool
-	words  bool // a FULLTEXT index
+	column             int
+	unique             bool
+	words              bool // a FULLTEXT index
+	prefix, descending bool
 }
 
 // row holds values by column id, as a SELECT prints them. Versions share rows, so a row is
