@@ -33,13 +33,14 @@ func TestEngine_WriteAllOwnersPrecedesLaterStatements(t *testing.T) {
 func TestEngine_WriteAllOwnersKeepsItsSourceIfItFails(t *testing.T) {
 	t.Parallel()
 	b := profilesInMemory(t)
-	b.withCounters(1, 3001) // the last row fails, after three slow steps
-	b.Fails(root, fault.InUse, "UPDATE app.*.c SET n = id DIV 3000 * 100, "+
-		"v = MD5(REPEAT(id, 20000)); ALTER TABLE app.c DROP v")
+	b.withCounters(1, 3001) // the last row fails, after three steps
+	b.Fails(root, fault.InUse, "UPDATE app.*.c SET n = id DIV 3000 * 100 + LENGTH(v); ALTER TABLE app.c DROP v")
 	// On a busy machine, the ALTER gives up before the job has failed.
-	const job = " FROM system.jobs WHERE kind = 'update'"
-	b.Run(root, "WAIT FOR JOB '"+b.Rows(root, "SELECT job_id"+job)+"' TIMEOUT '2m'")
-	b.Want(root, "failed", "SELECT status"+job)
+	job := b.Rows(root, "SELECT job_id FROM system.jobs WHERE kind = 'update'")
+	b.Run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '2m'")
+	b.Want(root, "failed", "SELECT status FROM system.jobs WHERE kind = 'update'")
+	b.Fails(root, fault.InUse, "ALTER TABLE app.c DROP v")
+	b.Run(root, "KILL JOB '"+job+"'")
 	b.Run(root, "ALTER TABLE app.c DROP v")
 }
 

@@ -221,6 +221,9 @@ func TestErase_columnBecameAuthorAfterErasure(t *testing.T) {
 }
 
 func TestErase_authorOfMoreThanTheMemoryBudget_system(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too large for a short run")
+	}
 	t.Parallel()
 	b := open(t, t.TempDir(), engine.Options{Shards: 1, Jobs: job.Options{Attempts: 1},
 		MemoryLimits: engine.MemoryLimits{Total: 64 << 20}})

@@ -25,7 +25,8 @@ func TestErase_waitsForJobThatNamesUser(t *testing.T) {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'erase' AND "+
 			"(message LIKE 'waiting for job %' OR status = 'completed')") == "1"
 	})
-	b.Want(root, "running", "SELECT status FROM system.jobs WHERE kind = 'insert'")
+	// The job is running, or about to retry a step that took too long.
+	b.Want(root, "1", "SELECT COUNT(*) FROM system.jobs WHERE kind = 'insert' AND finished_at IS NULL")
 	b.Run(root, "KILL JOB '"+b.Rows(root, "SELECT job_id FROM system.jobs WHERE kind = 'insert'")+"'")
 	b.erased(begun)
 	b.Want(root, "", "SELECT parameters FROM system.jobs WHERE kind = 'insert'")
