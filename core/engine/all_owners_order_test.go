@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -42,6 +43,21 @@ func TestEngine_WriteAllOwnersKeepsItsSourceIfItFails(t *testing.T) {
 	b.Fails(root, fault.InUse, "ALTER TABLE app.c DROP v")
 	b.Run(root, "KILL JOB '"+job+"'")
 	b.Run(root, "ALTER TABLE app.c DROP v")
+}
+
+// The INSERT waits for its job, which is queued behind clean-ups that wait for older statements.
+func TestEngine_InsertAllOwnersBehindCleanups(t *testing.T) {
+	t.Parallel()
+	o := engine.Options{Shards: 1}
+	o.Jobs.Running = 1
+	b := withProfiles(t, t.TempDir(), o)
+	b.Run(root, "CREATE NAMESPACE gone; CREATE TABLE app.z (id INT PRIMARY KEY)")
+	for i := range 5 {
+		b.Run(root, fmt.Sprintf("CREATE TABLE gone.t%d (id INT PRIMARY KEY); INSERT INTO gone.t%[1]d VALUES (1)", i))
+	}
+	b.RunJob("BACKUP NAMESPACE gone TO STORAGE local PATH 'b'", "completed")
+	b.Run(root, "DROP NAMESPACE gone CASCADE; INSERT INTO app.*.z VALUES ('bob', 1)")
+	b.Want(root, "bob", "SELECT _owner FROM app.*.z")
 }
 
 func TestMySQLSession_timeZoneOfAllOwners(t *testing.T) {

@@ -116,14 +116,19 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	if err != nil {
 		return nil, err
 	}
+	if first == nil && r.jobTable != nil {
+		// startJob may wait for jobs, and those may wait until older views are released.
+		err := planned.Rows.Close()
+		if s.Release(); err != nil {
+			return nil, err
+		}
+		return r.startJob(ctx, request)
+	}
 	defer s.Release()
 	if first != nil {
 		return r.replyAgain(first)
 	}
 	defer planned.Rows.Close()
-	if r.jobTable != nil {
-		return r.startJob(ctx, request)
-	}
 	if err := r.locks.acquire(s, planned.Writes); err != nil {
 		return nil, err
 	}
