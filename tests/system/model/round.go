@@ -114,21 +114,30 @@ func (r *round) runOperations(p *harness.Phase) {
 
 // awaitClock waits until real time has caught up with the servers. After a crash, a server's clock
 // starts a few seconds ahead and stands still, so all writes of that period have the same moment.
+// After two crashes in a row it may be further ahead, and then only runs slowly.
 func (r *round) awaitClock(ctx context.Context) error {
 	if !r.hasBackups() {
 		return nil
 	}
 	c := r.env.Client("clock", "")
-	if _, err := c.Ask(ctx, "REPLACE INTO clock.ticks VALUES (1)"); err != nil {
+	return harness.Eventually(ctx, func() error {
+		began := now()
+		if _, err := c.Ask(ctx, "REPLACE INTO clock.ticks VALUES (1)"); err != nil {
+			return err
+		}
+		written := now()
+		rows, err := c.Rows(ctx, "SELECT _updated FROM clock.ticks")
+		if err != nil || len(rows) != 1 {
+			return fmt.Errorf("read the server's clock: %v, %w", rows, err)
+		}
+		at, err := time.Parse(time.RFC3339Nano, rows[0][0])
+		if err == nil && at.After(written) {
+			return fmt.Errorf("the server's clock is %v ahead", at.Sub(written))
+		}
+		// The request's duration can hide a lead, which a slow clock takes ten times as long to lose.
+		time.Sleep(10 * max(time.Millisecond, min(at.Sub(began), time.Second)))
 		return err
-	}
-	rows, err := c.Rows(ctx, "SELECT _updated FROM clock.ticks")
-	if err != nil || len(rows) != 1 {
-		return fmt.Errorf("read the server's clock: %v, %w", rows, err)
-	}
-	ahead, err := time.Parse(time.RFC3339Nano, rows[0][0])
-	time.Sleep(time.Until(ahead.Add(2 * time.Millisecond)))
-	return err
+	})
 }
 
 func (r *round) runEvent(p *harness.Phase) {
