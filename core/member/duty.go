@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -23,6 +25,7 @@ type Duty struct {
 	Recover func(context.Context) error // finishes changes of the catalogue
 	Logger  *slog.Logger
 
+	clock *clock.Clock
 	turns chan struct{} // has a token when another node may lead
 	term  atomic.Uint64 // in which this node has taken up its duties last
 }
@@ -86,6 +89,16 @@ func (d *Duty) Serve(ctx context.Context) {
 
 func (d *Duty) takeUp(ctx context.Context, term uint64) error {
 	d.term.Store(term)
+	// The previous leader can store jobs until the shard has seen this term. Nobody would run one
+	// that it stored after TakeUp.
+	fence := &command.Command{Shard: ident.SystemShard}
+	if d.clock != nil {
+		fence.Clock = d.clock.Now()
+	}
+	out, err := replica.Propose(ctx, replica.As(d.Log, term), fence)
+	if err := errors.Join(err, out.Err); err != nil {
+		return err
+	}
 	if err := d.Jobs.TakeUp(ctx); err != nil {
 		return err
 	}

@@ -185,6 +185,7 @@ const resolveEvery = time.Second
 // Begin returns what a node does beside requests, until its context ends.
 func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(context.Context) {
 	s.Duty.Log, s.Duty.Jobs, s.Duty.Recover, s.Duty.Logger = s.Log, jobs, recover, s.Logger
+	s.Duty.clock = s.Book.Clock
 	agent := &Agent{
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		// A new cluster has no older release to wait for.
