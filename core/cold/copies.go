@@ -235,7 +235,7 @@ func (t *Tier) ownBucket(ctx context.Context, c *Copy) (object.Bucket, error) {
 // FileStore returns the store that verifies and repairs this node's files. It is for the engine's
 // own use.
 func (t *Tier) FileStore() *shardfiles.Store {
-	return &shardfiles.Store{
+	s := &shardfiles.Store{
 		Bucket: t.Storages.Bucket, Get: t.getCopy,
 		Peers: func() []ident.NodeID { return t.Peers.Others(ident.SystemShard) },
 		Lock: func(ctx context.Context, o shardfiles.Object) (func(), error) {
@@ -244,6 +244,12 @@ func (t *Tier) FileStore() *shardfiles.Store {
 		Restored: func() { t.meter.restored.Add(1) },
 		Misses:   &t.misses,
 	}
+	if registry, ok := t.Storages.(interface {
+		InCloud(ident.StorageID) (bool, error)
+	}); ok {
+		s.InCloud = registry.InCloud
+	}
+	return s
 }
 
 // getCopy opens another node's copy of a file, with a time limit for the transfer.

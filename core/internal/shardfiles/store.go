@@ -47,6 +47,7 @@ type Store struct {
 	Lock     func(context.Context, Object) (unlock func(), err error)
 	Restored func() // counts an object that was stored again
 	Misses   *Misses
+	InCloud  func(ident.StorageID) (bool, error) // nil treats every storage as a cloud
 }
 
 var errDamaged = fault.New(fault.Corruption, "the copy of the file is damaged")
@@ -101,8 +102,16 @@ func (s *Store) open(ctx context.Context, o Object) (io.Reader, error) {
 	return io.NewSectionReader(r.At(ctx), 0, o.Bytes), nil
 }
 
-// readBytes is the size of one read, which in a cloud is one request.
-const readBytes = 4 << 20
+// readBytes returns the size of one read, which in a cloud is one request. Reads from a folder are
+// small, because many uploads may be verified at once.
+func (s *Store) readBytes(id ident.StorageID) int64 {
+	if s.InCloud != nil {
+		if cloud, err := s.InCloud(id); err == nil && !cloud { // reading reports the error
+			return 32 << 10
+		}
+	}
+	return 4 << 20
+}
 
 // Has reports whether this node has all parts of a content with the right sizes and, if verify is
 // set, with the right bytes.
@@ -111,7 +120,7 @@ func (s *Store) Has(ctx context.Context, c Content, verify bool) (bool, error) {
 	for _, o := range c.Parts {
 		r, err := s.open(ctx, o)
 		if err == nil && verify {
-			_, err = io.CopyBuffer(hash, r, make([]byte, min(o.Bytes+1, readBytes)))
+			_, err = io.CopyBuffer(hash, r, make([]byte, min(o.Bytes+1, s.readBytes(o.Storage))))
 		}
 		if noCopy(err) {
 			return false, nil
