@@ -55,7 +55,7 @@ func TestEngine_InsertAllOwnersBehindCleanups(t *testing.T) {
 	for i := range 5 {
 		b.Run(root, fmt.Sprintf("CREATE TABLE gone.t%d (id INT PRIMARY KEY); INSERT INTO gone.t%[1]d VALUES (1)", i))
 	}
-	b.RunJob("BACKUP NAMESPACE gone TO STORAGE local PATH 'b'", "completed")
+	b.Complete("BACKUP NAMESPACE gone TO STORAGE local PATH 'b'")
 	b.Run(root, "DROP NAMESPACE gone CASCADE; INSERT INTO app.*.z VALUES ('bob', 1)")
 	b.Want(root, "bob", "SELECT _owner FROM app.*.z")
 }
