@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
 )
@@ -137,6 +138,27 @@ func TestRepair_needsAnUpgradedCluster(t *testing.T) {
 	s.run(root, retry)
 }
 
+// awaitOrdersRead waits until the flows have read the changes of shop.orders in every shard.
+func (s *shop) awaitOrdersRead() {
+	service := s.Flows().(*flows.Service)
+	orders, err := service.Catalog.Snapshot().Table("shop", "orders")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, shard := range orders.Shards(service.DB.Shards()) {
+		part, err := service.Feed.Machine.Partition(shard)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		v := service.DB.View()
+		last, err := apply.AppliedSeq(v, part)
+		if v.Release(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.await("the flows to catch up", func() bool { return service.LaggingFollower(orders, shard, last) == "" })
+	}
+}
+
 func TestStats(t *testing.T) {
 	t.Parallel()
 	s := openShop(t, flows.Options{})
@@ -155,6 +177,7 @@ func TestStats(t *testing.T) {
 	stats("~dead_letters.app|1 ~runs_cancelled.app|1 ~runs_waiting.user|3")
 
 	s.run(root, "DROP FLOW shop.f")
+	s.awaitOrdersRead() // otherwise the lag would be that of changes which are unread since the restart
 	s.run(root, "DROP USER 'alice'")
 	s.pass(2 * time.Hour)
 	s.eventually(root, "SELECT value BETWEEN 3590 AND 3700 FROM system.stats WHERE name = 'flow_lag_seconds.user'", "true")
