@@ -84,8 +84,7 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 			now = result.Int(int(leader))
 		}
 		state := "ready"
-		unconfirmed := func(n ident.NodeID) bool { return slices.Contains(sh.Ready, n) }
-		if !slices.Equal(sh.Has, sh.Wanted) || slices.ContainsFunc(sh.Has, unconfirmed) {
+		if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed {
 			state = "moving"
 		}
 		rows = append(rows, []value.Value{

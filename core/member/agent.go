@@ -167,10 +167,12 @@ func (a *Agent) note(ctx context.Context, s *Shard, m replica.Membership) error 
 		return nil
 	}
 	return a.edit(ctx, s.ID, func(d *Shard) {
-		d.Has = has
-		if d.ID == ident.SystemShard || a.Files == nil { // otherwise see confirmNewVoters
-			d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
+		if d.ID != ident.SystemShard && a.Files != nil &&
+			slices.ContainsFunc(has, func(n ident.NodeID) bool { return !d.mayHave(n) }) {
+			d.Unconfirmed = true
 		}
+		d.Has = has
+		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
 		d.Replicas = maps.Clone(d.Replicas)
 		maps.DeleteFunc(d.Replicas, func(n ident.NodeID, _ uint64) bool {
 			return slices.Contains(has, n)

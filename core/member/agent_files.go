@@ -64,11 +64,11 @@ func (a *Agent) mayRetire(
 // confirmNewVoters completes a move once the new voters have the files that were added between
 // their fetch and their vote. If the shard had fewer replicas then, such a file may have one copy.
 func (a *Agent) confirmNewVoters(ctx context.Context, shards []Shard, s *Shard) error {
-	if !slices.ContainsFunc(s.Ready, s.has) || !a.mayRetire(ctx, shards, s, nil) {
+	if !s.Unconfirmed || !a.mayRetire(ctx, shards, s, nil) {
 		return nil
 	}
 	return a.edit(ctx, s.ID, func(d *Shard) {
-		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), s.has)
+		d.Unconfirmed = d.Unconfirmed && !slices.Equal(d.Has, s.Has)
 	})
 }
 

@@ -85,14 +85,14 @@ func TestAgent_confirmsFilesOfNewVoters(t *testing.T) {
 		return shards[1]
 	}
 	look()
-	if s := look(); !s.has(2) || len(s.Ready) != 1 {
+	if s := look(); !s.has(2) || !s.Unconfirmed {
 		t.Fatalf("before the confirmation, the shard is %+v", s)
 	}
 	if got := <-files.nodes; !slices.Equal(got, ids{1, 2}) {
 		t.Errorf("nodes %v were asked", got)
 	}
 	a.running.Wait()
-	if s := look(); len(s.Ready) != 0 {
+	if s := look(); s.Unconfirmed {
 		t.Errorf("after the confirmation, the shard is %+v", s)
 	}
 }

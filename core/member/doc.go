@@ -50,10 +50,11 @@ type Shard struct {
 	// Has are the nodes with a vote in the group, as its leader last saw.
 	Has []ident.NodeID `json:"has,omitempty"`
 	// Replicas are the numbers under which the group took up nodes that are to catch
-	// up, and Ready those of the nodes that have. A new voter stays in Ready until its files
-	// are confirmed.
+	// up, and Ready those of the nodes that have.
 	Replicas map[ident.NodeID]uint64 `json:"replicas,omitempty"`
 	Ready    []ident.NodeID          `json:"ready,omitempty"`
+	// Unconfirmed is set from a new replica's vote until the replicas have confirmed their files.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 func (s *Shard) wants(n ident.NodeID) bool { return slices.Contains(s.Wanted, n) }
