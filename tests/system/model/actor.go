@@ -257,6 +257,9 @@ func (a *actor) transfer(c caller, method, path, body string) (response []byte) 
 			defer resp.Body.Close()
 			response, err = io.ReadAll(resp.Body)
 		}
+		if err == nil && resp.StatusCode == http.StatusAccepted {
+			err = errors.New("this node does not know yet that the export is ready") // clients ask again
+		}
 		if err == nil && resp.StatusCode >= 300 {
 			err = fmt.Errorf("%s%s %s: %s: %s", c, method, path, resp.Status, response)
 			if !bytes.Contains(response, []byte(`"retryable":true`)) {
