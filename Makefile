@@ -87,9 +87,10 @@ build: ## build bin/kalamdb-server and bin/kalam; PGO=yes optimises them like th
 small: ## build bin/kalamdb-server-small, for one server without clouds, Redis and badger
 	$(GOBUILD) -tags=kalamdb_lean,$(TAGS) -o $(BIN)/kalamdb-server-small ./server/cmd/kalamdb-server
 
-# With a tag that has it stop where tests of crashes want it to.
+# The same code, linked so that tests can make it crash at a named step.
 $(BIN)/kalamdb-server-failpoint: FORCE
-	go build -ldflags "-s -w" -tags=failpoint,$(TAGS) -o $@ ./server/cmd/kalamdb-server
+	go build -ldflags "-s -w -X github.com/kalamdb/kalamdb-go/internal/failpoint.enabled=yes" \
+	    -o $@ ./server/cmd/kalamdb-server
 FORCE:
 
 # Tools are built on first use, in a cache that all clones share. .cache has links into it.

@@ -1,12 +1,12 @@
 // Package failpoint lets tests end the process at named steps of work that must
-// survive its end at any of them. A binary built with the tag failpoint kills
+// survive its end at any of them. A binary that is linked with LinkFlag kills
 // itself (SIGKILL, as a crash would) when the variable FAILPOINT names the step
 // it is at: FAILPOINT=segment_uploaded:3 is the third time. Its clock is ahead by
 // what FAILPOINT_CLOCK says, such as 90s, so that what has to be old is so in the
 // next of its lives. FAILPOINT_LOG=100 has a cluster cut its logs each time that they
 // have grown by a hundred entries, so that a node that was away for seconds comes back
 // by a snapshot. FAILPOINT_TICK=20ms shortens a cluster's timers; see member.Config.Tick.
-// In any other binary Here does nothing and costs nothing, and Now is time.Now.
+// In any other binary Here does nothing, and Now is time.Now.
 package failpoint
 
 // Point is a step at which the process may be ended.

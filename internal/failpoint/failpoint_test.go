@@ -11,18 +11,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 )
 
-// TestHere builds a program with and without the tag and has it end.
+var linkFlags = map[string]string{"failpoint": failpoint.LinkFlag, "none": ""}
+
+// TestHere builds a program with and without the flag and has it end.
 func TestHere_packages(t *testing.T) {
 	bin := t.TempDir()
-	for _, tags := range []string{"failpoint", "none"} {
-		out, err := exec.Command("go", "build", "-tags", tags, "-o", filepath.Join(bin, tags),
+	for _, variant := range []string{"failpoint", "none"} {
+		out, err := exec.Command("go", "build", "-ldflags="+linkFlags[variant], "-o", filepath.Join(bin, variant),
 			"./steps").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
 	for _, c := range []struct {
-		tags, env, clock string
+		variant, env, clock string
 		lines            int
 		ahead            string
 		killed           bool
@@ -39,7 +41,7 @@ func TestHere_packages(t *testing.T) {
 		{"failpoint", "", "late", 0, "", false, 2},
 		{"failpoint", "", "-1s", 0, "", false, 2},
 	} {
-		cmd := exec.Command(filepath.Join(bin, c.tags))
+		cmd := exec.Command(filepath.Join(bin, c.variant))
 		cmd.Env = append(os.Environ(), "FAILPOINT="+c.env, "FAILPOINT_CLOCK="+c.clock)
 		out, _ := cmd.Output()
 		state := cmd.ProcessState
@@ -52,24 +54,24 @@ func TestHere_packages(t *testing.T) {
 		_, ahead, _ := strings.Cut(lines[0], " ")
 		if got := strings.Count(string(out), "\n"); got != c.lines || ahead != c.ahead ||
 			killed != c.killed || state.ExitCode() != c.status {
-			t.Errorf("%s with %q and %q: %d lines, ahead by %q, %v", c.tags, c.env, c.clock,
+			t.Errorf("%s with %q and %q: %d lines, ahead by %q, %v", c.variant, c.env, c.clock,
 				got, ahead, state)
 		}
 	}
 }
 
-// TestLogEntries has the program refuse what is no number, and only with the tag.
+// TestLogEntries has the program refuse what is no number, and only with the flag.
 func TestLogEntries_packages(t *testing.T) {
 	bin := filepath.Join(t.TempDir(), "steps")
-	for tags, want := range map[string]bool{"failpoint": false, "none": true} {
-		out, err := exec.Command("go", "build", "-tags", tags, "-o", bin, "./steps").CombinedOutput()
+	for variant, want := range map[string]bool{"failpoint": false, "none": true} {
+		out, err := exec.Command("go", "build", "-ldflags="+linkFlags[variant], "-o", bin, "./steps").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		cmd := exec.Command(bin)
 		cmd.Env = append(os.Environ(), "FAILPOINT_LOG=many")
 		if err := cmd.Run(); (err == nil) != want {
-			t.Errorf("%s: %v", tags, err)
+			t.Errorf("%s: %v", variant, err)
 		}
 	}
 }

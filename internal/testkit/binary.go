@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 )
 
 // Environment variables that tests honour.
@@ -23,10 +25,10 @@ const (
 	envBuild = "KALAM_TEST_BUILD"
 )
 
-// The packages and tags that are built for tests, by the name of the binary.
-var mains = map[string]struct{ path, tags string }{
+// The packages and linker flags that are built for tests, by the name of the binary.
+var mains = map[string]struct{ path, ldflags string }{
 	"kalamdb-server":           {"./server/cmd/kalamdb-server", ""},
-	"kalamdb-server-failpoint": {"./server/cmd/kalamdb-server", "failpoint"},
+	"kalamdb-server-failpoint": {"./server/cmd/kalamdb-server", failpoint.LinkFlag},
 	"kalam":                    {"./cli/cmd/kalam", ""},
 }
 
@@ -70,7 +72,8 @@ func buildLocked(name string) (string, error) {
 		built.paths = map[string]string{}
 	}
 	out := filepath.Join(built.dir, name)
-	cmd := exec.Command("go", "build", "-tags="+mains[name].tags, "-o", out, mains[name].path)
+	cmd := exec.Command("go", "build", "-ldflags="+mains[name].ldflags, "-o", out,
+		mains[name].path)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := cmd.CombinedOutput(); err != nil {

@@ -1,5 +1,3 @@
-//go:build failpoint
-
 package failpoint
 
 import (
@@ -21,12 +19,25 @@ const (
 	tickVariable = "FAILPOINT_TICK"
 )
 
+// LinkFlag is the linker's flag that makes a binary read the variables. A build tag would compile
+// every package that depends on this one a second time.
+const LinkFlag = "-X=github.com/kalamdb/kalamdb-go/internal/failpoint.enabled=yes"
+
+var enabled string // set only by LinkFlag
+
+func getenv(name string) string {
+	if enabled == "" {
+		return ""
+	}
+	return os.Getenv(name)
+}
+
 var (
-	chosen, left = parse(os.Getenv(variable))
+	chosen, left = parse(getenv(variable))
 	hits         atomic.Int64
 	ahead        = parseDuration(clock)
 	tick         = parseDuration(tickVariable)
-	entries      = parseEntries(os.Getenv(growth))
+	entries      = parseEntries(getenv(growth))
 )
 
 func parseEntries(s string) uint64 {
@@ -48,7 +59,7 @@ func LogEntries() uint64 { return entries }
 func Tick() time.Duration { return tick }
 
 func parseDuration(name string) time.Duration {
-	s := os.Getenv(name)
+	s := getenv(name)
 	if s == "" {
 		return 0
 	}
