@@ -14,9 +14,9 @@ export KALAM_BUILD_TAGS := $(TAGS)
 # The clouds' clients wait for the network, so they are compiled without inlining, which is faster
 # and gives less code. Arrow's compute functions come with Parquet, and are never called.
 NOT_INLINED := cloud.google.com google.golang.org/api google.golang.org/grpc github.com/google/s2a-go \
-               github.com/aws github.com/Azure github.com/AzureAD
-GCFLAGS := -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%/...=-dwarf=false -l') \
-    '-gcflags=github.com/apache/arrow-go/v18/arrow/compute/...=-dwarf=false -l -N'
+               github.com/aws github.com/Azure github.com/AzureAD \
+               github.com/apache/arrow-go/v18/arrow/compute
+GCFLAGS := -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%/...=-dwarf=false -l')
 # Building takes a quarter less time without debug information, which the linker would drop, and
 # with fewer garbage collections. Through -toolexec, that setting does not reach the tests.
 COLLECT_LESS := env GOGC=500 GOMEMLIMIT=1500MiB
