@@ -113,7 +113,7 @@ func (o *Owners) export(
 	if err != nil {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		_ = o.DeleteExport(cleanup, id, e.ID) // otherwise the record expires by itself
+		_ = o.deleteExport(cleanup, id, e.ID) // otherwise the record expires by itself
 		return e, err
 	}
 	return e, o.change(ctx, e.ID, func(e *Export) { e.Job = rec.ID })
@@ -198,7 +198,7 @@ func (o *Owners) Detach(ctx context.Context, id session.Identity, exports []stri
 	defer cancel()
 	for _, export := range exports {
 		// In a cluster, this node may not have seen yet that a statement has taken the file.
-		failed := o.DeleteExport(ctx, id, export)
+		failed := o.deleteExport(ctx, id, export)
 		if !fault.Is(failed, fault.NotFound) && !fault.Is(failed, fault.TransactionConflict) {
 			err = errors.Join(err, failed)
 		}
@@ -209,6 +209,13 @@ func (o *Owners) Detach(ctx context.Context, id session.Identity, exports []stri
 // DeleteExport removes an export that the caller requested, an archive that they sent, or one that
 // counts against the quota of a group that they manage, and frees its quota.
 func (o *Owners) DeleteExport(ctx context.Context, id session.Identity, export string) error {
+	if err := o.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return err
+	}
+	return o.deleteExport(ctx, id, export)
+}
+
+func (o *Owners) deleteExport(ctx context.Context, id session.Identity, export string) error {
 	e, seq, err := o.by(id, export)
 	if errors.Is(err, errExport) && seq != 0 && !o.Now().After(e.Expires) {
 		var manages bool
@@ -380,15 +387,18 @@ var errExport = fault.New(fault.NotFound,
 	"the export does not exist, or belongs to another user; see SHOW EXPORTS")
 
 // Find returns an export that somebody asked for, who still may have it.
-// It sees only the groups whose shards this node holds; see FindContext.
+// It sees only what this node has applied, and the groups whose shards it holds; see FindContext.
 func (o *Owners) Find(id session.Identity, export string) (Export, error) {
 	return o.find(id, export, o.localRole)
 }
 
-// FindContext is Find for groups on any node.
+// FindContext is Find with the same result on every node.
 func (o *Owners) FindContext(ctx context.Context, id session.Identity, export string) (
 	Export, error,
 ) {
+	if err := o.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return Export{}, err
+	}
 	return o.find(id, export, o.roleOnAnyNode(ctx))
 }
 

@@ -257,8 +257,8 @@ func (a *actor) transfer(c caller, method, path, body string) (response []byte) 
 			defer resp.Body.Close()
 			response, err = io.ReadAll(resp.Body)
 		}
-		if err == nil && resp.StatusCode == http.StatusAccepted {
-			err = errors.New("this node does not know yet that the export is ready") // clients ask again
+		if err == nil && resp.StatusCode == http.StatusAccepted && !a.env.Upgraded() {
+			err = errors.New("a node of release 0.3 does not know yet that the export is ready")
 		}
 		if err == nil && resp.StatusCode >= 300 {
 			err = fmt.Errorf("%s%s %s: %s: %s", c, method, path, resp.Status, response)
