@@ -386,7 +386,7 @@ rolling: build former-server $(GOTESTSUM) ## test only a cluster that mixes this
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 -run 'TestRolling|TestRollback' ./tests/cluster
 
 # The system test; see tests/system/README.md.
-SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server
+SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server
 soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER) \
     go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
 DURATION ?= 30m

@@ -17,9 +17,10 @@ import (
 type Proxy struct {
 	Endpoint string // "http://127.0.0.1:port"
 
-	delay  atomic.Int64
-	mu     sync.Mutex
-	counts map[string]int
+	forward http.Handler
+	delay   atomic.Int64
+	mu      sync.Mutex
+	counts  map[string]int
 }
 
 // Proxy starts a proxy without a delay.
@@ -34,20 +35,23 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 		r.SetURL(target)
 		r.Out.Host = r.In.Host // the signature covers it
 	}}
-	p := &Proxy{counts: map[string]int{}}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p.mu.Lock()
-		p.counts[requestKind(r)]++
-		p.mu.Unlock()
-		time.Sleep(time.Duration(p.delay.Load()))
-		forward.ServeHTTP(w, r)
-	}))
+	p := &Proxy{forward: forward, counts: map[string]int{}}
+	server := httptest.NewServer(p)
 	t.Cleanup(func() {
 		server.Close()
 		transport.CloseIdleConnections()
 	})
 	p.Endpoint = server.URL
 	return p
+}
+
+// ServeHTTP implements http.Handler, so that the proxy can also serve at other addresses.
+func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	p.counts[requestKind(r)]++
+	p.mu.Unlock()
+	time.Sleep(time.Duration(p.delay.Load()))
+	p.forward.ServeHTTP(w, r)
 }
 
 // SetDelay sets the time that is added to each request.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
@@ -49,7 +50,7 @@ func newRunner(t *testing.T) *runner {
 	t.Cleanup(stop)
 	r := &runner{ctx: ctx, root: root, counts: map[string]int{}, Config: harness.Config{
 		Binary: testkit.Binary(t, "kalamdb-server-failpoint"), Former: os.Getenv("KALAM_FORMER_SERVER"),
-		TempDir: fastDir(t), Workloads: workloads,
+		TempDir: fastDir(t), Workloads: workloads, Bucket: startBucket(t),
 	}}
 	r.unavailable = r.Unavailable()
 	for fault, err := range r.unavailable {
@@ -110,6 +111,19 @@ func (r *runner) fail(t *testing.T, report *harness.Report) {
 		t.Errorf("FAILURE %s\n%v\n%s\nrepeat it: make replay FAILURE=%s (SOAK=-shrink reduces it)", f.Kind, report.Scenario,
 			f.Detail, dir)
 	}
+}
+
+// startBucket starts an S3 server that takes 20 ms for a request, or reports a skip and returns nil.
+func startBucket(t *testing.T) *harness.Bucket {
+	installed := false
+	t.Run("bucket", func(t *testing.T) { installed = s3test.Binary(t) != "" })
+	if !installed {
+		return nil
+	}
+	server := s3test.Start(t, fastDir(t))
+	proxy := server.Proxy(t)
+	proxy.SetDelay(20 * time.Millisecond)
+	return &harness.Bucket{Handler: proxy, URI: server.URI, Credentials: server.Credentials()}
 }
 
 // fastDir returns a temporary folder, in memory if the system has such a file system.

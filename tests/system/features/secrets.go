@@ -1,33 +1,18 @@
 package features
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
-	"sync"
-
-	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // secrets checks that whichever node runs a flow can decrypt its latest secret, and shows it to
 // nobody but the service that it calls.
 func secrets(root *actor) script {
 	const prefix = "a-secret-of-phase-"
-	listener, err := new(net.ListenConfig).Listen(root.ctx, "tcp", root.env.Webhook)
-	root.check(err)
-	service := &http.Server{ReadHeaderTimeout: harness.Patience,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprint(w, strings.Replace(r.Header.Get("X-Key"), prefix, "phase ", 1))
-		})}
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = service.Serve(listener) }) // if it fails, so do the calls
-	context.AfterFunc(root.ctx, func() {
-		_ = service.Close()
-		serving.Wait()
-	})
-
+	root.serve(root.env.Webhook, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, strings.Replace(r.Header.Get("X-Key"), prefix, "phase ", 1))
+	}))
 	root.exec("CREATE TABLE @.calls (id INT PRIMARY KEY, response TEXT)")
 	root.exec(`CREATE FLOW @.notify ON INSERT OF @.calls DO (
 		STEP hook HTTP POST 'http://%s/' HEADERS (x_key = '${key}') BODY 'hello';

@@ -14,12 +14,15 @@ import (
 var all = map[string]func(*actor) script{
 	"accounts":     accounts,
 	"backups":      backups,
+	"bucket":       bucket,
 	"catalogue":    catalogue,
 	"counters":     counters,
+	"exports":      exports,
 	"flows":        flows,
 	"flow_repair":  flowRepair,
 	"jobs":         jobs,
 	"joining":      joining,
+	"mcp":          mcp,
 	"mysql":        mysqlProtocol,
 	"numbered":     numbered,
 	"owners":       owners,
@@ -60,7 +63,7 @@ var Workload = harness.Workload{
 
 func settings(s harness.Scenario) []string {
 	env := []string{
-		"KALAMDB_MYSQL_ENABLED=true", "KALAMDB_AUTH_USER_GROUPS=true",
+		"KALAMDB_MYSQL_ENABLED=true", "KALAMDB_AUTH_USER_GROUPS=true", "KALAMDB_MCP_WRITES=true",
 		fmt.Sprint("KALAMDB_LIMITS_USER_GROUPS=", groupQuota),
 		fmt.Sprint("KALAMDB_FILES_QUOTA=", fileQuota),
 		fmt.Sprint("KALAMDB_TOPICS_DELIVERIES=", maxDeliveries),

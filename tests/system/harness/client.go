@@ -22,6 +22,11 @@ var ErrUnknown = errors.New("the outcome is unknown")
 var transientCodes = []string{"NO_QUORUM", "NOT_LEADER", "FORWARD_FAILED", "SHUTTING_DOWN",
 	"STORAGE_UNAVAILABLE", "STORAGE_FULL", "TRANSACTION_CONFLICT"}
 
+// IsTransient reports whether a fault or a concurrent statement can explain an error.
+func IsTransient(e *blackbox.Error) bool {
+	return e.Retryable && slices.Contains(transientCodes, e.Code)
+}
+
 // HasCode reports whether err is a server's final answer with one of the codes.
 func HasCode(err error, codes ...string) bool {
 	e, ok := errors.AsType[*blackbox.Error](err)
@@ -97,7 +102,7 @@ func (c *Client) Once(ctx context.Context, n *Node, r blackbox.Request) (*blackb
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)
 	case answer.Error == nil:
 		c.env.Executed(r.SQL)
-	case answer.Error.Retryable && slices.Contains(transientCodes, answer.Error.Code):
+	case IsTransient(answer.Error):
 		c.env.Count("requests with "+answer.Error.Code, 1)
 		err = fmt.Errorf("%w: %w", ErrUnknown, answer.Error)
 	default:

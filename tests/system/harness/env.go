@@ -18,12 +18,20 @@ const Patience = 2 * time.Minute
 
 // Config holds what all runs share.
 type Config struct {
-	Binary    string // the server, built with the tag failpoint
+	Binary    string // the server, linked with failpoint.LinkFlag
 	Former    string // the server of the previous release, for the fault Release
 	TempDir   string // for data directories; "" is the system's
 	Workloads []Workload
+	Bucket    *Bucket // nil if this machine has no S3 server
 	// Observe is called concurrently with the SQL of every request that succeeded. It may be nil.
 	Observe func(sql string)
+}
+
+// Bucket is an S3 bucket that all runs share, each with its own prefix.
+type Bucket struct {
+	http.Handler // serve it at Env.Host
+	URI          func(prefix, endpoint string) string
+	Credentials  string
 }
 
 // Env is the servers and the record of one run. Its methods are safe for concurrent use, except for
@@ -110,6 +118,9 @@ func (e *Env) Host() string {
 	}
 	return "127.0.0.1"
 }
+
+// Bucket returns Config.Bucket.
+func (e *Env) Bucket() *Bucket { return e.config.Bucket }
 
 // Now returns the servers' time, apart from the small offsets of the fault Clock.
 func (e *Env) Now() time.Time { return time.Now().Add(time.Duration(e.ahead.Load())) }
