@@ -33,6 +33,7 @@ func TestCluster_system(t *testing.T) {
 		"CopiesReadEverywhere":      testClusterCopiesReadEverywhere,
 		"CopiesSwept":               testClusterCopiesSwept,
 		"FilesFollowTheirShard":     testClusterFilesFollowTheirShard,
+		"FilesOfANewNamespace":      testClusterFilesOfANewNamespace,
 		"FilesOfAShortCluster":      testClusterFilesOfAShortCluster,
 		"FilesCommittedAfterAMove":  testClusterFilesCommittedAfterAMove,
 		"RepeatedFormResends":       testClusterRepeatedFormResends,
@@ -85,6 +86,7 @@ func TestCluster_system(t *testing.T) {
 		"SignUpWaitsForUpgrade":     testClusterSignUpWaitsForUpgrade,
 		"SpreadEnds":                testClusterSpreadEnds,
 		"SpreadJobs":                testClusterSpreadJobs,
+		"TransactionsOfAMovedShard": testClusterTransactionsOfAMovedShard,
 		"Subscribe":                 testClusterSubscribe,
 	} {
 		t.Run(name, func(t *testing.T) {

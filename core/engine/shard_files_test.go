@@ -261,3 +261,20 @@ func testClusterFilesOnADeadNode(t *testing.T) {
 	ns.until(1, root, "SELECT state FROM system.nodes WHERE node = 3", "[gone ]")
 	ns.until(1, root, "SELECT lost_from FROM system.shards WHERE lost_files > 0", "[app.user_files (user 'alice') ]")
 }
+
+func testClusterFilesOfANewNamespace(t *testing.T) {
+	ns := withPeople(t, 3, nil)
+	leader := ns.leader(ident.SystemShard)
+	other := leader%3 + 1
+	for i := range 20 {
+		name := ident.NamespaceID(fmt.Sprint("new", i))
+		ns.must(leader, root, "CREATE NAMESPACE "+string(name))
+		if i%2 == 0 {
+			ns.must(other, alice, "SELECT path FROM "+string(name)+".user_files")
+			continue
+		}
+		sent := files.Sent{Ref: files.Ref{Namespace: name, Path: "a"}}
+		_, err := ns.engine(other).Files().Put(t.Context(), alice, sent, -1, strings.NewReader("text"))
+		noError(t, err)
+	}
+}

@@ -365,9 +365,12 @@ func (x *Executor) runHere(ctx context.Context, id session.Identity, req Request
 		both.run = run{
 			x: x, id: id, req: req.of(i), session: s, st: &stmts[i], number: i + 1, rest: stmts[i+1:],
 		}
-		one := &both.run
+		one, tx := &both.run, s.tx
 		one.process = &both.process
 		if err := one.do(both.ctx.With(ctx, task), req.told(i, sink)); err != nil {
+			if req.Session != nil {
+				err = s.explainMoveLocked(tx, err)
+			}
 			if i == 0 && replica.IsElsewhere(err) {
 				return err
 			}
@@ -418,7 +421,10 @@ func (x *Executor) admit(ctx context.Context, id session.Identity, req *Request)
 	if req.Hosted != nil {
 		return stmts, x.placeHosted(req.Hosted.Lead)
 	}
-	if err := x.placed(id, stmts, req.Shard); err != nil {
+	if err = x.placed(id, stmts, req.Shard); err != nil && req.Session != nil {
+		err = req.Session.placeInTransaction(&stmts[0], err)
+	}
+	if err != nil {
 		if refused := x.checkForwarding(ctx, stmts); refused != nil {
 			return nil, refused
 		}

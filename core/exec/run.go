@@ -145,7 +145,7 @@ var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KIL
 
 // doWithin runs the statement in the time that ctx gives.
 func (r *run) doWithin(ctx context.Context, sink Sink) error {
-	asked, told := r.id, false
+	asked, told, tx := r.id, false, r.session.tx
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
 		if r.st.Warnings != nil {
@@ -164,15 +164,15 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		return sink(res)
 	}
 	ran, err := r.once(ctx, emit)
-	if !told && err != nil && !r.id.ReadOnly {
-		var made bool
-		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
+	if !told && r.x.Reader.Doubts(err) && r.session.tx == tx { // not outside its transaction
+		if err = r.x.Reader.CatchUp(ctx); err == nil {
 			r.id = asked
 			ran, err = r.once(ctx, emit)
 		}
 	}
-	if !told && r.x.Reader.Doubts(err) {
-		if err = r.x.Reader.CatchUp(ctx); err == nil {
+	if !told && err != nil && !r.id.ReadOnly {
+		var made bool
+		if made, err = r.x.makesFiles(ctx, r.st.Kind, err); made && err == nil {
 			r.id = asked
 			ran, err = r.once(ctx, emit)
 		}

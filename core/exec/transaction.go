@@ -88,6 +88,8 @@ type transaction struct {
 	expiry  *time.Timer
 	memory  memory.Account
 
+	heldShards []ident.ShardID // on this node when it began; see explainMoveLocked
+
 	afterCommit []func() error // see runner.Write
 
 	calls map[allowedCall]struct{} // see run.recheckCalls
@@ -172,6 +174,7 @@ func (r *run) openTransaction(reads *reading.Frozen) *transaction {
 	s, limits := r.session, &r.x.limits
 	tx := &transaction{
 		id: r.x.Env.Gen.ULID(), caller: r.id.Caller, started: r.x.Now(), reads: reads,
+		heldShards: r.x.heldShards(),
 		Transaction: commit.Begin(commit.Size{
 			Rows: limits.TransactionRows, Bytes: limits.TransactionBytes,
 		}),

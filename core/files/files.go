@@ -153,6 +153,12 @@ func (f *Files) shard(owner ident.UserID) ident.ShardID {
 // table returns the table that lists the files of a namespace, which is made where there is none.
 func (f *Files) table(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, error) {
 	t, err := f.Catalog.Snapshot().Table(ns, string(ddl.FilesTable))
+	if f.Exec.Reader.Doubts(err) {
+		if err := f.Exec.Reader.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		t, err = f.Catalog.Snapshot().Table(ns, string(ddl.FilesTable))
+	}
 	if fault.Is(err, fault.TableNotFound) {
 		if err := f.Exec.MakeFiles(ctx, ns); err != nil {
 			return nil, err

@@ -1,0 +1,68 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func testClusterTransactionsOfAMovedShard(t *testing.T) {
+	ns := startNodesWith(t, 1, 1)
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
+	// A "!" marks the statements that must fail with a conflict.
+	const insert, read = "INSERT INTO app.t VALUES (2)", "SELECT id FROM app.t"
+	socketScripts := [][]string{{"!COMMIT"}, {"ROLLBACK"}, {"!" + insert, "!" + read, "ROLLBACK"}}
+	mysqlScripts := [][]string{{"!COMMIT"}, {"ROLLBACK"}, {"!" + insert}, {"!" + read}}
+	type open struct {
+		*sessionClient
+		script []string
+	}
+	byShard := map[ident.ShardID][]open{}
+	for i := range people {
+		var all []open
+		for _, script := range socketScripts {
+			socket := &sessionClient{t, ns.engine(1), person(i), ns.engine(1).NewSession()}
+			defer socket.Close()
+			all = append(all, open{socket, script})
+		}
+		for _, script := range mysqlScripts {
+			all = append(all, open{connectMySQL(t, ns.engine(1), person(i)), script})
+		}
+		for n, c := range all {
+			c.ok("", fmt.Sprintf("BEGIN; INSERT INTO app.t VALUES (%d)", 10+n))
+		}
+		shard := keyspace.ShardOf(person(i).Caller, ns.shards)
+		byShard[shard] = append(byShard[shard], all...)
+	}
+
+	second := ns.address(2)
+	ns.must(1, root, "CLUSTER JOIN '2="+second.Raft+"/2'")
+	noError(t, ns.tryStart(2, append(ns.list, second), true))
+	var moved ident.ShardID
+	testkit.Eventually(t, testkit.Patience, "a shard leaves the first node", func() bool {
+		_, err := fmt.Sscanf(ns.must(1, root, "SELECT shard FROM system.shards WHERE NOT held"), "[%d", &moved)
+		return err == nil
+	})
+	if len(byShard[moved]) == 0 {
+		t.Fatalf("shard %d has no transaction", moved)
+	}
+	for _, c := range byShard[moved] {
+		for _, step := range c.script {
+			sql, conflicts := strings.CutPrefix(step, "!")
+			if _, err := c.send(sql); conflicts && !fault.Is(err, fault.TransactionConflict) || !conflicts && err != nil {
+				t.Errorf("%s of %q: %v", sql, c.script, err)
+			}
+		}
+		c.ok("", read)
+		c.ok("", "BEGIN")
+		c.ok("", insert)
+		c.ok("", "DELETE FROM app.t")
+		c.ok("", "COMMIT")
+	}
+}
