@@ -239,6 +239,12 @@ func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
 	for i := range t.Sources {
 		signatures[i] = t.Sources[i].signature()
 	}
+	var current *Topic
+	if len(page.Changes) > 0 {
+		if current, err = f.currentTopic(f.ctx, t.Name); err != nil {
+			return 0, err
+		}
+	}
 	parts := make(map[int][]sent)
 	for i := range page.Changes {
 		list, err := f.messages(t, signatures, &page.Changes[i])
@@ -246,6 +252,9 @@ func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
 			return 0, err
 		}
 		for _, m := range list {
+			if !current.has(m.From) { // the change may be later than the DROP SOURCE
+				continue
+			}
 			at := int(m.orderKey(t.ByOwner) % uint64(t.Partitions))
 			parts[at] = append(parts[at], m)
 		}

@@ -172,6 +172,15 @@ func (s *Service) find(ctx context.Context, name string, partition int) (*Topic,
 	return s.lookUp(name, partition)
 }
 
+// currentTopic returns a definition as the cluster has it now. A dropped topic has no sources.
+func (s *Service) currentTopic(ctx context.Context, name string) (*Topic, error) {
+	t, err := s.find(ctx, name, 0)
+	if fault.Is(err, fault.NotFound) {
+		return new(Topic), nil
+	}
+	return t, err
+}
+
 // lookUp returns the topic of a name, and checks that it has a partition.
 func (s *Service) lookUp(name string, partition int) (*Topic, error) {
 	t := new(Topic)

@@ -40,3 +40,17 @@ func TestTopic_repeatedSource(t *testing.T) {
 	f.copy()
 	b.want("CONSUME FROM chat.news FROM EARLIEST", "INSERT UPDATE DELETE DELETE", "op")
 }
+
+func TestFeed_sourceDroppedOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	b := newBench(t, topics.Options{})
+	b.run(root, "CREATE TOPIC news")
+	b.run(root, "ALTER TOPIC news ADD SOURCE chat.messages ON INSERT")
+	f := b.open(b.node(nil), nil)
+	b.insert(1, 1)
+	f.copy()
+	b.run(root, "ALTER TOPIC news DROP SOURCE chat.messages")
+	b.insert(2, 2)
+	f.copy()
+	b.want("CONSUME FROM news FROM EARLIEST", "1", "key")
+}
