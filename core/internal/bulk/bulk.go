@@ -198,7 +198,10 @@ func (j *Jobs) Start(
 // Await waits until a job has completed, and otherwise returns its error.
 func (j *Jobs) Await(ctx context.Context, id ident.JobID) (job.Record, error) {
 	rec, err := j.opts.Manager().Wait(ctx, id)
-	if err == nil && !rec.State.Ended() {
+	switch {
+	case fault.Is(err, fault.ShuttingDown):
+		err = fault.New(fault.ShuttingDown, "the server is stopping or is no longer the leader")
+	case err == nil && !rec.State.Ended():
 		err = fault.New(fault.NotLeader, "another node has taken over the jobs")
 	}
 	switch {
