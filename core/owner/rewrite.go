@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
@@ -46,27 +48,23 @@ func (o *Owners) rewrite(ctx context.Context, w *job.Work, owners ...ident.UserI
 	if err != nil {
 		return nil, err
 	}
-	for _, node := range append(o.others(), o.Log.Node()) {
-		w.Say("waiting for node %d to rewrite the files of its log and store", node)
-		r, err := o.ask(ctx, node, rewriting{Owners: owners, Reached: reached})
-		if err != nil {
-			return places, err
-		}
+	answers, err := o.askAll(ctx, w, "rewrite the files of its log and store",
+		rewriting{Owners: owners, Reached: reached})
+	for _, r := range answers {
 		places = append(places, r.Places...)
 	}
-	return places, nil
+	return places, err
 }
 
 // catchUp waits until every node has applied all that was answered, and nobody there reads an
 // earlier state. It returns up to where all nodes have applied the logs.
 func (o *Owners) catchUp(ctx context.Context, w *job.Work) (map[ident.ShardID]uint64, error) {
+	answers, err := o.askAll(ctx, w, "catch up with its shards and finish older reads", rewriting{})
+	if err != nil {
+		return nil, err
+	}
 	reached := map[ident.ShardID]uint64{ident.SystemShard: 0}
-	for _, node := range append(o.others(), o.Log.Node()) {
-		w.Say("waiting for node %d to catch up with its shards and finish older reads", node)
-		r, err := o.ask(ctx, node, rewriting{})
-		if err != nil {
-			return nil, err
-		}
+	for _, r := range answers {
 		for s, index := range r.Reached {
 			if is, ok := reached[s]; !ok || is == 0 || index < is {
 				reached[s] = index
@@ -74,6 +72,33 @@ func (o *Owners) catchUp(ctx context.Context, w *job.Work) (map[ident.ShardID]ui
 		}
 	}
 	return reached, nil
+}
+
+// askAll sends a request to all nodes at once, because each spends most of its time waiting for its
+// Raft groups. The job's message names a node that has yet to finish the task.
+func (o *Owners) askAll(ctx context.Context, w *job.Work, task string, what rewriting) (
+	[]rewritten, error,
+) {
+	nodes := append(o.others(), o.Log.Node())
+	answers, done := make([]rewritten, len(nodes)), make([]chan struct{}, len(nodes))
+	requests, ctx := errgroup.WithContext(ctx)
+	for i, node := range nodes {
+		done[i] = make(chan struct{})
+		requests.Go(func() (err error) {
+			if answers[i], err = o.ask(ctx, node, what); err == nil {
+				close(done[i])
+			}
+			return err
+		})
+	}
+	for i := 0; i < len(nodes) && ctx.Err() == nil; i++ {
+		w.Say("waiting for node %d to %s", nodes[i], task)
+		select {
+		case <-done[i]:
+		case <-ctx.Done():
+		}
+	}
+	return answers, requests.Wait()
 }
 
 func (o *Owners) ask(ctx context.Context, node ident.NodeID, what rewriting) (rewritten, error) {
