@@ -165,11 +165,12 @@ type partial struct {
 func (l *partial) Holds(s ident.ShardID) bool { return s != l.lacks }
 
 // TestExecutor_absentShard has a transaction read a shard that its node lacks, for good or
-// because it comes as a snapshot just then.
+// because it is moving.
 func TestExecutor_absentShard(t *testing.T) {
 	p := startLed(t)
 	p.run(root, "CREATE SHARED TABLE app.s (id INT PRIMARY KEY)")
-	log := &partial{&led{Log: p.log, term: 7}, keyspace.SharedShard(p.db.Shards())}
+	p.run(root, createT)
+	log := &partial{led: &led{Log: p.log, term: 7}}
 	parts := over(t, p, log)
 	parts.Members = &member.Book{Tables: parts.Tables}
 	p.x = all.New(parts, exec.Limits{})
@@ -185,8 +186,17 @@ func TestExecutor_absentShard(t *testing.T) {
 	me, other := log.Node(), log.Node()+1
 	write(catalog.KeptNodes.Put("me", member.Node{ID: me}, 0))
 	write(catalog.KeptNodes.Put("other", member.Node{ID: other}, 0))
-	for holder, want := range map[ident.NodeID]fault.Code{
-		other: fault.CrossShardTransaction, me: fault.TransactionConflict,
+	here, there := []ident.NodeID{me}, []ident.NodeID{other}
+	ofAlice, shared := keyspace.ShardOf("alice", p.db.Shards()), keyspace.SharedShard(p.db.Shards())
+	for _, c := range []struct {
+		shard member.Shard
+		table string
+		want  fault.Code
+	}{
+		{member.Shard{ID: ofAlice, Has: there, Wanted: there}, `"alice".t`, fault.CrossShardTransaction},
+		{member.Shard{ID: ofAlice, Has: here}, `"alice".t`, fault.TransactionConflict},
+		{member.Shard{ID: ofAlice, Has: there, Wanted: here}, `"alice".t`, fault.TransactionConflict},
+		{member.Shard{ID: shared, Has: there, Wanted: there}, "s", fault.TransactionConflict},
 	} {
 		v := p.db.View()
 		seq, err := catalog.KeptShards.Seq(p.db, v, "shard")
@@ -194,12 +204,32 @@ func TestExecutor_absentShard(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := member.Shard{ID: log.lacks, Has: []ident.NodeID{holder}}
-		write(catalog.KeptShards.Put("shard", s, seq))
-		_, err = p.query(root, "BEGIN; SELECT id FROM app.s; COMMIT")
-		if !fault.Is(err, want) {
-			t.Errorf("with the shard at node %d: %v", holder, err)
+		log.lacks = c.shard.ID
+		write(catalog.KeptShards.Put("shard", c.shard, seq))
+		_, err = p.query(root, "BEGIN; SELECT id FROM app."+c.table+"; COMMIT")
+		if !fault.Is(err, c.want) {
+			t.Errorf("with the shard %+v: %v", c.shard, err)
 		}
+	}
+}
+
+// justLeft has a shard only the first time that it is asked.
+type justLeft struct {
+	*partial
+	asked atomic.Bool
+}
+
+func (l *justLeft) Holds(s ident.ShardID) bool { return s != l.lacks || !l.asked.Swap(true) }
+
+func TestExecutor_shardLeavesBeforeBegin(t *testing.T) {
+	p := startLed(t)
+	p.run(root, createT)
+	shard := keyspace.ShardOf("alice", p.db.Shards())
+	parts := over(t, p, &justLeft{partial: &partial{&led{Log: p.log, term: 7}, shard}})
+	parts.Members = &member.Book{Tables: parts.Tables}
+	p.x = all.New(parts, exec.Limits{})
+	if _, err := p.query(alice, "BEGIN; SELECT id FROM app.t; COMMIT"); !errors.Is(err, replica.NotHere(shard)) {
+		t.Errorf("got %v, want the request to be sent on", err)
 	}
 }
 

@@ -162,6 +162,13 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 	if err != nil {
 		return err
 	}
+	if r.number == 1 && !r.x.Reader.Alone() { // the shard may have left since the request was placed
+		request := append([]dialect.Statement{*r.st}, r.rest...)
+		if err := r.x.placed(r.id, request, r.req.Shard); err != nil {
+			reads.Release()
+			return err
+		}
+	}
 	r.openTransaction(reads)
 	if err := r.recallCommit(); err != nil {
 		return err

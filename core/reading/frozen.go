@@ -130,17 +130,17 @@ func (r *Reader) absent(f *Frozen, s ident.ShardID) error {
 	if err := f.failed[s]; err != nil && !replica.IsElsewhere(err) {
 		return err
 	}
-	holders, err := r.Members.Holders(s)
+	shards, err := r.Members.Shards()
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(holders, func(n member.Node) bool { return n.ID == r.Log.Node() }) {
-		return fault.New(fault.TransactionConflict, "this node was installing a snapshot of "+
-			"shard %d when the transaction began; run it again", s)
-	}
-	if f.failed[s] != nil {
-		return fault.New(fault.TransactionConflict, "shard %d moved to another node when the "+
-			"transaction began; run it again", s)
+	belongsHere := slices.ContainsFunc(shards, func(p member.Shard) bool {
+		return p.ID == s && slices.Contains(slices.Concat(p.Has, p.Wanted), r.Log.Node())
+	})
+	// Only a node that is joining or leaving lacks the shared tables.
+	if belongsHere || f.failed[s] != nil || s == keyspace.SharedShard(r.DB.Shards()) {
+		return fault.New(fault.TransactionConflict, "shard %d was moving to or from this node when "+
+			"the transaction began; run it again", s)
 	}
 	return fault.New(fault.CrossShardTransaction, "shard %d is not stored on the node that runs "+
 		"this transaction; begin the transaction for the user or group that owns the rows, with "+
