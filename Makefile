@@ -75,7 +75,7 @@ CHECKS := fmt vet lint static eslint console api tidy work docs
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | sort | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | sort | expand -t 14
 
 run: build ## build and start the server; its data is in bin/data
 	@exec $(BIN)/kalamdb-server
@@ -154,11 +154,11 @@ test-packages: ## run the tests with archives, other languages, browsers and out
 
 go-system: go-processes go-long ## test-system without the scenarios and the race detector
 
-go-processes: test-programs
+go-processes: test-programs ## run the packages whose tests start servers
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,processes) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
 
 SLOW_LONG_PKGS := tests/definitions core/engine
-go-long: test-programs
+go-long: test-programs ## run the other tests whose names end in _system
 	@$(call gotest,long) -p $(JOBS) -run '_system$$' $(SLOW_LONG_PKGS:%=./%) \
 	    $(call testdirs,_system,$(SLOW_LONG_PKGS) $(SYSTEM_PKGS))
 
