@@ -105,8 +105,8 @@ func (o *Owners) ask(ctx context.Context, node ident.NodeID, what rewriting) (re
 	list, err := o.rewrites.On(ctx, node, what)
 	if err != nil {
 		return rewritten{}, fault.Wrap(fault.StorageUnavailable, err,
-			"node %d must rewrite its files to finish the erasure; start it, or remove it with "+
-				"CLUSTER LEAVE", node)
+			"node %d must rewrite its files to finish the erasure; if it is down, start it or "+
+				"remove it with CLUSTER LEAVE", node)
 	}
 	if len(list) != 1 {
 		return rewritten{}, nil

@@ -124,40 +124,65 @@ func (r *Log) nothing(ctx context.Context, g *group) error {
 	return err
 }
 
+// cutAttempts bounds how often cutTo asks for a snapshot. The library refuses one while it still
+// works on a request that has timed out or was cancelled.
+const cutAttempts = 10
+
 // cutTo removes the entries of a replica up to an index, once there is a later one.
 func (r *Log) cutTo(ctx context.Context, g *group, index uint64) (removed uint64, err error) {
-	if err := errors.Join(r.nothing(ctx, g), r.Barrier(ctx, g.shard)); err != nil {
-		return 0, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
-	defer cancel()
-	first, _ := g.logRange()
-	_, err = r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
-		OverrideCompactionOverhead: true, CompactionIndex: index,
-	})
-	if err != nil && !errors.Is(err, dragonboat.ErrRejected) {
-		return 0, fault.Wrap(fault.StorageUnavailable, err, "truncate the log of shard %d", g.shard)
-	}
-	for { // it is done by the library a moment later
-		now, _ := g.logRange()
-		if now > index {
-			break
-		}
+	for !g.cutting.CompareAndSwap(false, true) { // the library takes one snapshot at a time
 		if err := retry.Sleep(ctx, 10*time.Millisecond); err != nil {
 			return 0, fault.From(err)
 		}
 	}
-	if op, err := r.host.RequestCompaction(raftShard(g.shard), g.replica.Load()); err == nil {
-		select {
-		case <-op.ResultC():
-		case <-ctx.Done():
-			return 0, fault.From(ctx.Err())
+	defer g.cutting.Store(false)
+	first, _ := g.logRange()
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
+		if err := errors.Join(r.nothing(ctx, g), r.Barrier(ctx, g.shard)); err != nil {
+			return 0, err
+		}
+		if err = r.tryCutTo(ctx, g, index); err == nil {
+			break
+		}
+		passing := dragonboat.IsTempError(err) || errors.Is(err, dragonboat.ErrRejected) ||
+			errors.Is(err, context.DeadlineExceeded)
+		if !passing || attempt == cutAttempts || retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
+			return 0, fault.New(fault.StorageUnavailable, "truncate the log of shard %d: %v", g.shard, err)
 		}
 	}
 	if index < first {
 		return 0, nil
 	}
 	return index - first + 1, nil
+}
+
+func (r *Log) tryCutTo(ctx context.Context, g *group, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
+	defer cancel()
+	isCut := func() bool {
+		first, _ := g.logRange()
+		return first > index
+	}
+	_, err := r.host.SyncRequestSnapshot(ctx, raftShard(g.shard), dragonboat.SnapshotOption{
+		OverrideCompactionOverhead: true, CompactionIndex: index,
+	})
+	if err != nil && (!errors.Is(err, dragonboat.ErrRejected) || !isCut()) {
+		return err
+	}
+	for !isCut() { // it is done by the library a moment later
+		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
+			return ctx.Err()
+		}
+	}
+	if op, err := r.host.RequestCompaction(raftShard(g.shard), g.replica.Load()); err == nil {
+		select {
+		case <-op.ResultC():
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // files returns the files that the engine of the library logs to.
