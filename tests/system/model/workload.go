@@ -26,6 +26,9 @@ func settings(s harness.Scenario) []string {
 	} else {
 		env = append(env, "KALAMDB_JOBS_BACKOFF=10ms", "KALAMDB_JOBS_MAX_BACKOFF=100ms")
 	}
+	if s.Has(harness.Replace) { // an erasure needs the lost node until the cluster has removed it
+		env = append(env, "KALAMDB_JOBS_MAX_BACKOFF=10s")
+	}
 	if s.Rand("backup key").IntN(2) == 0 {
 		env = append(env, "KALAMDB_BACKUP_KEY=a-key-that-encrypts-the-backups-of-tests")
 	}
