@@ -25,10 +25,10 @@ func TestHere_packages(t *testing.T) {
 	}
 	for _, c := range []struct {
 		variant, env, clock string
-		lines            int
-		ahead            string
-		killed           bool
-		status           int
+		lines               int
+		ahead               string
+		killed              bool
+		status              int
 	}{
 		{"none", "segment_there:3", "90s", 5, "0s", false, 0},
 		{"failpoint", "", "", 5, "0s", false, 0},
