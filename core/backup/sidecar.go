@@ -103,8 +103,21 @@ func unreadable(err error) bool {
 	return fault.Is(err, fault.Corruption) || fault.Is(err, fault.InvalidParameter)
 }
 
+// documentReads bounds the attempts to read a sidecar. In a bucket, one attempt takes several
+// requests, so a sidecar that is replaced meanwhile looks damaged.
+const documentReads = 4
+
 // document reads a pack with one frame.
-func (p *place) document(ctx context.Context, name string) ([]byte, error) {
+func (p *place) document(ctx context.Context, name string) (doc []byte, err error) {
+	for range documentReads {
+		if doc, err = p.readDocument(ctx, name); !unreadable(err) {
+			break
+		}
+	}
+	return doc, err
+}
+
+func (p *place) readDocument(ctx context.Context, name string) ([]byte, error) {
 	from, err := openPack(ctx, p.Bucket, name, p.key)
 	if err != nil {
 		return nil, err
