@@ -68,6 +68,25 @@ func (n *node) fill(s ident.ShardID, from, to int) {
 	}
 }
 
+func TestRaft_restartsAfterAskingForARemovedReplica(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	first, second := c.start(1, raft.Members{1: c.members[1]}), c.start(2, nil)
+	check(t, first.propose(fenceOf(c, 1)).Err)
+	c.admit(1, second, true)
+	second.fill(1, 0, 1)
+	check(t, first.log.RemoveReplica(t.Context(), 1, 2))
+	check(t, second.log.StopGroup(t.Context(), 1))
+	if err := second.log.StartGroup(1, replica.FirstReplica(2), false); err == nil {
+		t.Fatal("a removed replica was started")
+	}
+	c.admit(1, second, true)
+	second.fill(1, 1, 2)
+	second.close()
+	c.start(2, nil).fill(1, 2, 3)
+	c.same(1)
+}
+
 func TestRaft_ANodeJoinsAndLeavesAndJoinsAgain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

@@ -37,8 +37,10 @@ func (r *Log) startGroups(ctx context.Context) error {
 	known := make(map[ident.ShardID]bool)
 	for _, info := range r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{}).LogInfo {
 		s := ident.ShardID(info.ShardID - 1)
-		known[s] = true
-		if err := r.start(s, replica.ReplicaID(info.ReplicaID), nil, false); err != nil {
+		switch err := r.start(s, replica.ReplicaID(info.ReplicaID), nil, false); {
+		case err == nil:
+			known[s] = true
+		case !errors.Is(err, dragonboat.ErrReplicaRemoved):
 			return err
 		}
 	}
@@ -100,6 +102,13 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	watch.Wait()
 	if f := r.failed.Load(); f != nil {
 		return f
+	}
+	// A node that lags may ask for a replica that it has already removed. The library refuses, but
+	// has recorded it again by then, and would list it at every later start.
+	if errors.Is(err, dragonboat.ErrReplicaRemoved) {
+		if err := r.host.RemoveData(raftShard(s), uint64(id)); err != nil {
+			return fault.Wrap(fault.Internal, err, "forget the removed replica of shard %d", s)
+		}
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "start the replica of shard %d", s)
