@@ -16,7 +16,9 @@ import (
 )
 
 // send makes one HTTP request, and returns the response with its body.
-func (a *actor) send(method, path, body string, header http.Header) (*http.Response, string, error) {
+func (a *actor) send(method, path, body string, header http.Header) (
+	*http.Response, string, error,
+) {
 	ctx, cancel := context.WithTimeout(a.ctx, a.timeout())
 	defer cancel()
 	c := a.client.At(cmp.Or(a.node, a.client.AnyNode()))
@@ -43,7 +45,8 @@ func (a *actor) transfer(status int, method, path, body string, header http.Head
 		response, content, err := a.send(method, path, body, header)
 		a.check(err)
 		responseHeader, responseBody = response.Header, content
-		outcome := fmt.Sprintf("%s %s -> %s %.400q", method, response.Request.URL, response.Status, content)
+		outcome := fmt.Sprintf("%s %s -> %s %.400q", method, response.Request.URL, response.Status,
+			content)
 		switch response.StatusCode {
 		case status:
 			return nil
