@@ -62,6 +62,7 @@ type conn struct {
 	unknown   []wire.Unknown    // members of the message that is handled; the worker's
 	// onDisconnect is run when the client has left; the worker's.
 	onDisconnect []string
+	binds        bool // the session may have bound rows; the worker's
 
 	mu       sync.Mutex
 	changed  sync.Cond // any of the following; L is mu
@@ -73,6 +74,9 @@ type conn struct {
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
 	asked    time.Time // when it was to give a sign of life; see ask
+
+	lastUsed time.Time // of the login, or the end of the last request other than a ping
+	stateful bool      // see holdsState; as of the worker's last message
 
 	inbox      [][]byte
 	inboxBytes int
@@ -195,21 +199,26 @@ func (c *conn) linger() {
 // outbox is written, then a close frame with the code and reason of err. Only the first
 // call has an effect.
 func (c *conn) close(err error) {
-	status, reason := wire.CloseOf(err)
-	if p, ok := err.(*protocolError); ok {
-		status, reason = p.status, p.reason()
-	}
-	frame := appendFrame(nil, ws.OpClose, ws.NewCloseFrameBody(ws.StatusCode(status), reason))
-	for _, source := range c.sayFarewell(frame) {
+	frame := closeFrame(err)
+	c.mu.Lock()
+	open := c.sayFarewellLocked(frame)
+	c.mu.Unlock()
+	for _, source := range open {
 		source.Close(live.Unsubscribed)
 	}
 }
 
-// sayFarewell has a frame be the last one, unless there is one, and returns the live
+func closeFrame(err error) []byte {
+	status, reason := wire.CloseOf(err)
+	if p, ok := err.(*protocolError); ok {
+		status, reason = p.status, p.reason()
+	}
+	return appendFrame(nil, ws.OpClose, ws.NewCloseFrameBody(ws.StatusCode(status), reason))
+}
+
+// sayFarewellLocked has a frame be the last one, unless there is one, and returns the live
 // queries to close.
-func (c *conn) sayFarewell(frame []byte) []*live.Subscription {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *conn) sayFarewellLocked(frame []byte) []*live.Subscription {
 	if c.farewell != nil {
 		return nil
 	}
@@ -264,9 +273,10 @@ func (c *conn) receive(msg []byte) {
 // work handles the inbox until it is empty.
 func (c *conn) work() {
 	for {
+		stateful := c.holdsState()
 		c.mu.Lock()
 		if len(c.inbox) == 0 || !c.openLocked() {
-			c.inbox, c.working = nil, false
+			c.inbox, c.working, c.stateful = nil, false, stateful
 			c.changed.Broadcast()
 			c.mu.Unlock()
 			return

@@ -47,6 +47,9 @@ func TestConnections_socketsAreSharedBetweenUsers(t *testing.T) {
 			t.Errorf("an older socket of eve is still open: %v", err)
 		}
 	}
+	for _, c := range []*client{third, ana, bob} { // an idle one would make room for dan
+		c.mustAsk("BEGIN", false)
+	}
 	refused("dan")
 	dialAsRoot(t, s)
 	s.MustSQL(t, user("dan"), "SELECT 1")
@@ -63,6 +66,48 @@ func TestConnections_socketsAreSharedBetweenUsers(t *testing.T) {
 		f, err := c.next()
 		return err == nil && !f.Header.OpCode.IsControl()
 	})
+}
+
+func (c *client) mustAsk(sql string, bind bool) {
+	c.t.Helper()
+	if code := c.ask(sql, bind); code != "" {
+		c.t.Fatalf("%s: %s", sql, code)
+	}
+}
+
+func TestConnections_idleSocketsMakeRoom(t *testing.T) {
+	t.Parallel()
+	s := servertest.WithMessages(t, "KALAMDB_LIMITS_CONNECTIONS=6")
+	s.MustSQL(t, servertest.Root(), "CREATE STREAM TABLE chat.typing (id INT PRIMARY KEY) WITH (TTL = '1h')")
+	// The sockets that are in use are the oldest.
+	subscribed, writing, bound, departing := login(t, s, "a"), login(t, s, "b"), login(t, s, "c"), login(t, s, "d")
+	subscribed.subscribe("s", "SELECT * FROM chat.messages")
+	subscribed.ready("s")
+	writing.mustAsk("BEGIN", false)
+	bound.mustAsk("INSERT INTO chat.typing VALUES (1)", true)
+	departing.send(`{"type":"authenticate","method":"jwt","token":%q,"on_disconnect":["DELETE FROM chat.typing"]}`,
+		servertest.Token("d", time.Hour))
+	departing.expect(wire.TypeAuthSuccess)
+	recent, idlest := login(t, s, "e"), login(t, s, "f")
+	recent.mustAsk("SELECT 1", false)
+	idlest.wantOpen() // a ping is not a use
+
+	admitted := func(user string) bool {
+		f, err := dial(t, s, bearer(user)).next()
+		return err == nil && !f.Header.OpCode.IsControl()
+	}
+	servertest.Eventually(t, "a newcomer is admitted", func() bool {
+		if admitted("a") {
+			t.Fatal("a second socket has replaced another user's only one")
+		}
+		return admitted("newcomer")
+	})
+	if _, reason := idlest.expectClose(); reason.Code != fault.RateLimitExceeded || !reason.Reconnect {
+		t.Errorf("the idle socket was closed with %+v", reason)
+	}
+	for _, c := range []*client{subscribed, writing, bound, departing, recent} {
+		c.wantOpen()
+	}
 }
 
 func TestConnections_heldOnesKeepNobodyOut(t *testing.T) {

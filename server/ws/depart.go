@@ -76,5 +76,5 @@ func (c *conn) depart(who session.Identity) {
 			"next start", "error", err)
 	}
 	c.session.Close()
-	c.session = nil
+	c.session, c.binds = nil, false
 }

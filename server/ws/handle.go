@@ -86,6 +86,7 @@ func (c *conn) handle(msg []byte) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
+	defer c.markUsed()
 	switch env.Type {
 	case wire.TypeSubscribe:
 		return c.subscribe(who, msg)
@@ -196,7 +197,7 @@ func (c *conn) welcome(id session.Identity, err error) {
 		c.close(err)
 		return
 	}
-	if err := c.limited.AdmitSocket(id.Caller, id.Role); err != nil {
+	if err := c.limited.AdmitSocket(id.Caller, id.Role, c); err != nil {
 		c.close(err) // without auth_error, which would make the client doubt its credentials
 		return
 	}
@@ -204,6 +205,9 @@ func (c *conn) welcome(id session.Identity, err error) {
 	var ended []*live.Subscription
 	if c.known && (c.id.Caller != id.Caller || c.id.As != id.As) {
 		ended = c.dropAllLocked()
+	}
+	if !c.known {
+		c.lastUsed = time.Now()
 	}
 	c.id, c.known, c.revoked = id, true, false
 	c.warnAt = time.Time{}
@@ -341,6 +345,7 @@ func (c *conn) execute(
 	if c.session == nil {
 		c.session = c.srv.opts.Engine.NewSession()
 	}
+	c.binds = c.binds || m.Bind
 	req := engine.Request{
 		SQL: m.SQL, Params: params, JSONParams: true, RequestID: m.RequestID,
 		Namespace: c.namespaceOf(m.NamespaceID),

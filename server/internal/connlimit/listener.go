@@ -40,8 +40,8 @@ type Listener struct {
 	mu      sync.RWMutex
 	conns   map[*Conn]struct{}
 	byPeer  map[string]*Conn
-	sockets map[account]map[*Conn]struct{} // WebSockets, except those of operators
-	total   int                            // of the sets in sockets
+	sockets map[account]map[*Conn]Socket // WebSockets, except those of operators
+	total   int                          // of the sets in sockets
 }
 
 // New returns a listener for limit connections, and a sixteenth more as spares.
@@ -50,7 +50,7 @@ func New(l net.Listener, limit int) *Listener {
 		Listener: l, limit: limit, spare: min(max(limit/16, minSpare), maxSpare),
 		freed: make(chan struct{}, 1), closed: make(chan struct{}),
 		conns: make(map[*Conn]struct{}), byPeer: make(map[string]*Conn),
-		sockets: make(map[account]map[*Conn]struct{}),
+		sockets: make(map[account]map[*Conn]Socket),
 	}
 }
 

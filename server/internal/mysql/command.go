@@ -62,6 +62,7 @@ func (c *conn) runCommand(command byte, args []byte) (err error) {
 		err = c.useDatabase(string(args))
 	case comResetConnection:
 		c.session.Reset()
+		c.mayHoldLocks = false
 		c.closeStatements()
 	case comStmtReset:
 		err = c.resetStatement(args)
@@ -102,6 +103,7 @@ func (c *conn) execute(sql string, params []value.Value, prepared bool) error {
 	}
 	err := c.run(req, c.sink)
 	c.endResponse(err)
+	c.markUsed(sql)
 	return err
 }
 

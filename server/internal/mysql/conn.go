@@ -36,6 +36,7 @@ type conn struct {
 	capabilities    uint32
 	multiStatements bool
 	session         *engine.Session
+	mayHoldLocks    bool // see mentionsLock
 
 	statements      map[uint32]*statement
 	lastStatement   uint32
@@ -61,6 +62,9 @@ type conn struct {
 	running bool // a command is being run or answered
 	closing bool // no further command may start
 	watch   disconnectWatch
+
+	lastUsed time.Time // of the login, or the end of the last statement
+	stateful bool      // it has a transaction or may have locks, as of the last command
 }
 
 func newConn(ctx context.Context, s *Server, socket net.Conn) *conn {
@@ -227,9 +231,10 @@ func (c *conn) beginCommand() bool {
 
 // endCommand marks the connection as idle, and reports whether it must be closed.
 func (c *conn) endCommand() (closing bool) {
+	stateful := c.mayHoldLocks || c.session.Status().InTransaction
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.running = false
+	c.running, c.stateful = false, stateful
 	return c.closing
 }
 

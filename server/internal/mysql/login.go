@@ -235,8 +235,9 @@ func (c *conn) startSession(id engine.Identity) {
 		ConnectionID: c.id, Host: c.host, FoundRows: c.capabilities&capFoundRows != 0,
 		Variables: c.server.variables, Status: c.statusVariables,
 	})
+	c.mayHoldLocks = false
 	c.mu.Lock()
-	c.who = id
+	c.who, c.lastUsed = id, time.Now()
 	c.mu.Unlock()
 	payer := memory.PayerOf(id.Caller, id.Role, id.Acting())
 	c.closeStatements()

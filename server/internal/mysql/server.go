@@ -286,7 +286,8 @@ func (s *Server) oldestLoginLocked() (oldest *conn) {
 
 // admit counts a connection for the account that has logged in. Accounts with the role user can't
 // take the last quarter of the connections, which stays free for services and operators, and only
-// a dba gets the very last one. Without room, it replaces a connection of the user with the most.
+// a dba gets the very last one. Without room, it replaces a connection of the user with the most,
+// or else an idle one.
 func (s *Server) admit(c *conn, id engine.Identity) error {
 	displaced, err := s.count(c, id)
 	if displaced != nil {
@@ -312,6 +313,9 @@ func (s *Server) count(c *conn, id engine.Identity) (displaced *conn, err error)
 		isUser && s.users >= s.opts.MaxConnections-s.opts.MaxConnections/4:
 		s.refused.Add(1)
 		if displaced = s.displaceableLocked(id.Caller); displaced == nil {
+			displaced = s.claimIdlestLocked(id.Caller)
+		}
+		if displaced == nil {
 			return nil, s.errFull()
 		}
 		s.uncountLocked(displaced)

@@ -138,18 +138,48 @@ func TestServer_limitsConnections(t *testing.T) {
 	}
 	used, unused := user(t, s, "ana"), user(t, s, "ana")
 	refused("ana", 1226)
-	user(t, s, "bob")
+	bob := user(t, s, "bob")
 	refused("bob", 1040) // the last connection is not for the role user
 	used.want(used.command(ping), 0)
-	user(t, s, "dan")
-	unused.wantClosed() // ana had two, and dan none
-	used.want(used.command(ping), 0)
+	dan := user(t, s, "dan")
+	unused.wantClosed()                           // ana had two, and dan none
+	for _, c := range []*client{used, bob, dan} { // an idle one would make room for eve
+		c.exec("BEGIN")
+	}
 	refused("eve", 1040)
 	silent := greeted(t, s)
 	root(t, s)
 	silent.wantClosed()
 	full := dial(t, s)
 	full.want(full.read(), 1040)
+}
+
+func TestServer_idleConnectionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	s := start(t, "KALAMDB_MYSQL_CONNECTIONS=5") // four for users
+	writing, locking := user(t, s, "a"), user(t, s, "b")
+	writing.exec("BEGIN")
+	if got := locking.query("SELECT get_lock('mine', 0)"); !strings.Contains(got, "1") {
+		t.Fatalf("GET_LOCK returned %q", got)
+	}
+	recent, idlest := user(t, s, "c"), user(t, s, "d")
+	idlest.query("SELECT 'a clock'")
+	recent.query("SELECT 1")
+	idlest.want(idlest.command(ping), 0) // a ping is not a use
+	servertest.Eventually(t, "a newcomer is admitted", func() bool {
+		c, last := tryLogin(t, s, "a", servertest.Token("a", time.Hour))
+		c.want(last, 1040) // only a first connection replaces another user's only one
+		c.wantClosed()
+		c, last = tryLogin(t, s, "newcomer", servertest.Token("newcomer", time.Hour))
+		if last[0] != 0 {
+			c.wantClosed()
+		}
+		return last[0] == 0
+	})
+	idlest.wantClosed()
+	for _, c := range []*client{writing, locking, recent} {
+		c.want(c.command(ping), 0)
+	}
 }
 
 func TestServer_survivesMalformedCommands(t *testing.T) {

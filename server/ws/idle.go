@@ -1,0 +1,45 @@
+package ws
+
+import (
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
+)
+
+// At limits.connections, an idle WebSocket makes room for another account's first one.
+var _ connlimit.Socket = (*conn)(nil)
+
+// holdsState reports whether the end of the connection would roll back a transaction or change
+// rows. Only the worker may call it.
+func (c *conn) holdsState() bool {
+	return len(c.onDisconnect) > 0 || c.binds || c.session != nil && c.session.InTransaction()
+}
+
+func (c *conn) markUsed() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastUsed = time.Now()
+}
+
+func (c *conn) idleLocked() bool {
+	return c.known && c.openLocked() && !c.working && !c.stateful && len(c.subs) == 0
+}
+
+// IdleSince implements connlimit.Socket.
+func (c *conn) IdleSince() (time.Time, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastUsed, c.idleLocked()
+}
+
+// CloseIfIdle implements connlimit.Socket.
+func (c *conn) CloseIfIdle(reason error) bool {
+	frame := closeFrame(reason)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.idleLocked() {
+		return false
+	}
+	c.sayFarewellLocked(frame) // there are no live queries to close
+	return true
+}
