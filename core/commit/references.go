@@ -19,6 +19,8 @@ import (
 // Columns of type FILE hold ids of files that the owner of the row has. A file is not deleted while
 // a row refers to it. Whoever refers to a file writes a note about it, and whoever deletes one has
 // the note as a condition, so that of two at once the later one begins anew and sees the other.
+// Deleting a file that has no note yet changes none, so the first reference also has the file's row
+// as a condition.
 
 // NewFile is a file that a statement stores, whose content is there.
 type NewFile struct {
@@ -181,7 +183,12 @@ func (w *Writer) hold(
 		return nil, err
 	}
 	put, err := kept.Put(HeldPrefix+id.Str(), struct{}{}, seq)
-	return system.Planned([]writeset.Write{put}), err
+	notes := system.Planned([]writeset.Write{put})
+	if seq == 0 {
+		notes = append(notes, command.Write{Table: t.ID, Schema: t.Version, Op: command.Check,
+			User: one.User, PK: pk, Expect: rec.Seq})
+	}
+	return notes, err
 }
 
 func (w *Writer) held(owner ident.UserID) *catalog.Kept {

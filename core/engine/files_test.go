@@ -310,3 +310,22 @@ func TestFiles_comeWithStatements(t *testing.T) {
 		t.Errorf("%s has %q, %v", path, got, err)
 	}
 }
+
+func TestFiles_firstReferenceFailsIfTheFileWasDeleted(t *testing.T) {
+	t.Parallel()
+	b := open(t, t.TempDir(), engine.Options{})
+	b.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.notes (id INT PRIMARY KEY, f FILE)")
+	uploadText(t, b.DB, alice, "a", "text")
+	uploadText(t, b.DB, alice, "b", "text")
+	c := &sessionClient{t, b.DB, alice, b.DB.NewSession()}
+	defer c.Close()
+	const refer = "BEGIN; INSERT INTO app.notes SELECT 1, id FROM app.user_files WHERE name = "
+	c.ok("", refer+"'a'")
+	b.Run(alice, "DELETE FROM app.user_files WHERE name = 'a'")
+	c.refused(fault.TransactionConflict, "COMMIT")
+	c.ok("0", "SELECT COUNT(*) FROM app.notes")
+
+	// The transaction's own change of the file is not a conflict.
+	c.ok("", refer+"'b'; UPDATE app.user_files SET metadata = '{}'; COMMIT")
+	c.refused(fault.InUse, "DELETE FROM app.user_files")
+}
