@@ -94,6 +94,8 @@ func TestCluster_system(t *testing.T) {
 		"RemoteLastSeat":              testClusterLastSeat,
 		"RemoteTransfers":             testClusterTransfersBetweenNodes,
 		"RemoteRows":                  testClusterRowsOfOtherNodes,
+		"RemoteFileColumns":           testClusterFileColumnsOnOtherNodes,
+		"RemoteAppendedText":          testClusterTextAppendedOnOtherNodes,
 		"RemoteRooms":                 testClusterRoomsOnOtherNodes,
 		"RemoteNodeStops":             testClusterTransactionOutlivesANode,
 		"QuotaOnAllNodes":             testClusterQuotaOnAllNodes,

@@ -471,6 +471,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	})
 	e.settler = &fulltext.Settler{Tables: e.tables, Catalog: e.catalog, Cold: e.cold,
 		Memory: e.memory, Quotas: quotas}
+	e.settler.UseNodes(e.nodes)
 	parts := all.Parts{
 		Tables: e.tables, Accounts: e.accounts, Machine: e.machine, Catalog: e.catalog, SQL: e.sql,
 		Gen: e.gen, Audit: e.audit, Jobs: e.jobs, Work: e.parts, Storages: e.storages, Nodes: e.nodes,

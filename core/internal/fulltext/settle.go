@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -49,6 +50,8 @@ type Settler struct {
 	Memory *memory.Budget
 	Quotas quota.Ledgers
 
+	noteOnLeader *remote.Func[[]notedOwner, struct{}] // nil until UseNodes
+
 	mu    sync.Mutex
 	noted map[ownerTable]time.Time // the time of the last append
 }
@@ -62,7 +65,7 @@ type ownerTable struct {
 func (s *Settler) Schedule() []schedule.Entry {
 	return []schedule.Entry{
 		{Name: "index appended text", Times: schedule.Every(quietTime),
-			Place: schedule.ShardLeaders, Run: s.Run},
+			Place: schedule.EveryNode, Run: s.Run},
 		{Name: "find appended text to index", Times: schedule.Every(time.Hour), First: time.Minute,
 			Place: schedule.ShardLeaders, Run: s.Sweep},
 	}
@@ -88,18 +91,23 @@ func (s *Settler) isQuiet(since time.Time) bool {
 	return s.Tables.Clock.Time().Sub(since) >= quietTime
 }
 
-// Run indexes the quiet pending rows of the owners that were noted. It returns the first error, but
-// continues with the other owners.
+// Run indexes the quiet pending rows of the owners that were noted, or passes the notes to the
+// leaders of their shards. It returns the first error, but continues with the other owners.
 func (s *Settler) Run(ctx context.Context) (failed error) {
 	s.mu.Lock()
 	noted := maps.Clone(s.noted)
 	s.mu.Unlock()
+	elsewhere := make(map[ident.ShardID][]notedOwner)
 	for who, at := range noted {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		done, quiet := true, s.isQuiet(at)
 		if t, ok := s.Catalog.Snapshot().TableByID(who.table); ok {
+			shard := t.Shard(who.owner, s.Tables.DB.Shards())
+			if quiet && !replica.Leads(s.Tables.Log, shard) {
+				elsewhere[shard] = append(elsewhere[shard], notedOwner{who.table, who.owner})
+			}
 			var err error
 			done, err = s.settle(ctx, t, who.owner)
 			failed = cmp.Or(failed, err)
@@ -110,7 +118,7 @@ func (s *Settler) Run(ctx context.Context) (failed error) {
 		}
 		s.mu.Unlock()
 	}
-	return failed
+	return cmp.Or(failed, s.passOn(ctx, elsewhere))
 }
 
 // Sweep is like Run for all owners. It finds the rows that became pending before a restart, a

@@ -1,0 +1,103 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/textindex"
+)
+
+// remoteOwner returns a user, the node that holds their rows, and another node.
+func (ns *nodes) remoteOwner() (owner engine.Identity, holder, other ident.NodeID) {
+	holder = ns.leader(1)
+	return ns.onDifferentShards()[0], holder, holder%3 + 1
+}
+
+// A row that is written from another node never refers to a file that is missing.
+func testClusterFileColumnsOnOtherNodes(t *testing.T) {
+	ns := withPeople(t, 1, nil)
+	owner, holder, other := ns.remoteOwner()
+	in := strings.NewReplacer("@", `app."`+string(owner.Caller)+`".`).Replace
+	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, f FILE)")
+	ns.must(1, root, "CREATE PROCEDURE app.keep(n INT, file TEXT) DO (INSERT INTO notes VALUES (n, file))")
+	ns.must(1, root, "GRANT EXECUTE ON PROCEDURE app.keep TO user")
+	upload := func(name string) (id string) {
+		uploadText(t, ns.open[holder], owner, name, "text of "+name)
+		id = ns.must(holder, owner, "SELECT id FROM app.user_files WHERE name = '"+name+"'")
+		return "'" + strings.Trim(id, "[ ]") + "'"
+	}
+	a, b, c, d := upload("a"), upload("b"), upload("c"), upload("d")
+	// Only the first statement of a request is sent to another node.
+	const here = "SELECT 0 LIMIT 0; "
+	dba, own := ns.socket(other, root), ns.socket(other, owner)
+
+	dba.ok("", in(here+"BEGIN; INSERT INTO @notes VALUES (1, "+a+"); COMMIT"))
+	own.ok("", here+"CALL app.keep(2, "+b+")")
+	own.refused(fault.FileNotFound, here+"CALL app.keep(3, '00000000000000000000000000')")
+	for _, id := range []string{a, b} {
+		dba.refused(fault.InUse, in(here+"DELETE FROM @user_files WHERE id = "+id))
+		ns.socket(holder, owner).refused(fault.InUse, "DELETE FROM app.user_files WHERE id = "+id)
+	}
+
+	// Of a reference and a deletion at once, the later commit fails.
+	dba.ok("", in(here+"BEGIN; INSERT INTO @notes VALUES (3, "+c+")"))
+	ns.must(holder, owner, "DELETE FROM app.user_files WHERE id = "+c)
+	dba.refused(fault.TransactionConflict, "COMMIT")
+	dba.ok("", in(here+"BEGIN; DELETE FROM @user_files WHERE id = "+d))
+	ns.must(holder, owner, "INSERT INTO app.notes VALUES (4, "+d+")")
+	dba.refused(fault.TransactionConflict, "COMMIT")
+
+	// A new file is stored only on a node of its shard.
+	for _, sql := range []string{
+		here + "INSERT INTO @notes VALUES (5, FILE('f'))",
+		here + "BEGIN; INSERT INTO @notes VALUES (5, FILE('f')); COMMIT",
+	} {
+		e := ns.engine(other)
+		file, err := e.Owners().AttachFile(t.Context(), root, "e", "", strings.NewReader("text of e"))
+		noError(t, err)
+		req := engine.Request{SQL: in(sql), Attached: map[string]string{"f": file.ID}}
+		err = e.Execute(t.Context(), root, req, func(*engine.Result) error { return nil })
+		if err == nil || fault.Is(err, fault.Internal) {
+			t.Errorf("%s: %v, want a refusal", sql, err)
+		}
+	}
+
+	own.ok("1 a,2 b,4 d", here+"SELECT n.id, f.name FROM app.notes n LEFT JOIN app.user_files f ON f.id = n.f ORDER BY n.id")
+	for _, name := range []string{"a", "b", "d"} {
+		wantDownload(t, ns.open[holder], owner, name, "text of "+name)
+	}
+}
+
+// The leader indexes appended text soon, whichever node ran the statement.
+func testClusterTextAppendedOnOtherNodes(t *testing.T) {
+	ns := withPeople(t, 1, nil)
+	owner, holder, other := ns.remoteOwner()
+	ns.must(1, root, "CREATE NAMESPACE chat")
+	ns.must(1, root, "CREATE TABLE chat.notes (id INT PRIMARY KEY, body TEXT, FULLTEXT words (body))")
+	ns.must(holder, owner, "INSERT INTO chat.notes VALUES (1, 'ele'), (2, 'cat')")
+	c := ns.socket(other, owner)
+	const here, extend = "SELECT 0 LIMIT 0; ", "UPDATE chat.notes SET body = CONCAT(body, '%s') WHERE id = %d"
+	c.ok("", here+fmt.Sprintf(extend, "phant", 1))
+	c.ok("", here+"BEGIN; "+fmt.Sprintf(extend, " zebra", 2)+"; COMMIT")
+	search := func() {
+		t.Helper()
+		for word, want := range map[string]string{"elephant": "1", "zebra": "2", "ele": ""} {
+			c.ok(want, here+"SELECT id FROM chat.notes WHERE MATCH (body) AGAINST ('"+word+"')")
+		}
+	}
+	search()
+	stored := &searchBench{&bench{&enginetest.Fixture{T: t, DB: ns.engine(holder)}}, nil}
+	testkit.Eventually(t, testkit.Patience/4, "the appended text is indexed", func() bool {
+		_, pending := stored.entries(owner.Caller, textindex.Pending)
+		return len(pending) == 0
+	})
+	stored.wantEntries(owner.Caller, "zebra", 1)
+	search()
+	ns.wantSound("chat.notes")
+}
