@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -40,7 +41,7 @@ type Storages interface {
 }
 
 // Parts are what a Tier works with. All are required but Log, Clock, Gen and
-// Catalog, without which it only reads, Peers, which a cluster has, and Room.
+// Catalog, without which it only reads, Peers, which a cluster has, Room and Memory.
 type Parts struct {
 	DB       *store.DB
 	Storages Storages
@@ -57,6 +58,8 @@ type Parts struct {
 	// Unsaved returns the seq from which a backup may yet have to read the rows of a table, or
 	// clock.MaxSeq. Nil means that there are no backups.
 	Unsaved func(*ddl.Table) (clock.Seq, error)
+	// Memory is charged for the files that are opened ahead of a scan.
+	Memory *memory.Budget
 }
 
 // ErrNoFiles is why rows stay hot whose storage is `local`, in a store that keeps nothing on
@@ -140,7 +143,7 @@ func New(parts Parts, opts Options) *Tier {
 			listing: make(map[folder]chan struct{}), dying: make(map[ident.SegmentID]time.Time)},
 	}
 	read := cold.Options{Bucket: parts.Storages.Bucket, CacheBytes: opts.CacheBytes,
-		FileBytes: opts.FileBytes, Reads: opts.Reads}
+		FileBytes: opts.FileBytes, Reads: opts.Reads, Memory: parts.Memory}
 	if parts.Peers != nil {
 		read.Mend = t.mend
 	}

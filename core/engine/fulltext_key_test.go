@@ -198,3 +198,31 @@ func TestFullText_appendedTextWaitsForItsOwnersLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestFullText_chargesTheWordsThatAreRemoved(t *testing.T) {
+	t.Parallel()
+	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	const rows = 20
+	words := distinctWords(4000)
+	for i := range rows {
+		b.Run(alice, insertNote, fmt.Sprint("distinct", i), words)
+		b.Run(alice, insertNote, fmt.Sprint("same", i), strings.Repeat("cat ", len(words)/4))
+	}
+	oneByOne := "BEGIN;"
+	for i := range rows {
+		oneByOne += fmt.Sprintf("DELETE FROM chat.notes WHERE id = 'distinct%d';", i)
+	}
+	for _, sql := range []string{
+		"DELETE FROM chat.notes WHERE id LIKE 'distinct%'",
+		"UPDATE chat.notes SET body = 'dog' WHERE id LIKE 'distinct%'",
+		oneByOne + "COMMIT",
+	} {
+		if _, err := b.DB.Query(t.Context(), alice, sql); !fault.Is(err, fault.RateLimitExceeded) {
+			t.Errorf("%.60s: %v, want RATE_LIMIT_EXCEEDED", sql, err)
+		}
+	}
+	b.Run(alice, "DELETE FROM chat.notes WHERE id LIKE 'same%'")
+	b.Run(alice, "DELETE FROM chat.notes WHERE id = 'distinct0'")
+	b.Want(alice, fmt.Sprint(rows-1), countNotes, "3999")
+	b.wantSound("chat.notes")
+}

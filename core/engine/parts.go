@@ -345,7 +345,7 @@ func (e *Engine) openStorages(ctx context.Context) (err error) {
 func (e *Engine) openCold(context.Context) error {
 	parts := cold.Parts{
 		DB: e.db, Storages: e.storages, Log: e.log, Clock: e.clock, Gen: e.gen,
-		Catalog: e.catalog, Logger: e.opts.Logger, Room: e.disk.Admit,
+		Catalog: e.catalog, Logger: e.opts.Logger, Room: e.disk.Admit, Memory: e.memory,
 		Unsaved: func(t *ddl.Table) (clock.Seq, error) { return e.backups.Unsaved(t) },
 	}
 	if e.opts.Storage == Redis {

@@ -119,6 +119,10 @@ func (r *Reader) openRemote(ctx context.Context, f *Frozen, shards []ident.Shard
 		if f.failed == nil {
 			f.failed = make(map[ident.ShardID]error)
 		}
+		if fault.Is(errs[i], fault.RateLimitExceeded) { // the user lacks the memory
+			f.failed[s] = errs[i]
+			continue
+		}
 		f.failed[s] = fault.New(fault.NoQuorum, "no node that has shard %d responded when the "+
 			"transaction began; start the nodes that are down, and run the transaction again", s)
 	}

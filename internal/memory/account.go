@@ -1,6 +1,9 @@
 package memory
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // Allowance is how many bytes an account for a request may hold without drawing from the budget.
 // Small requests therefore touch no shared state and are never refused. The limit on concurrent
@@ -111,6 +114,23 @@ func (a *Account) Used() int64 {
 		return 0
 	}
 	return a.used.Load()
+}
+
+// Limit returns the most that the account's payer may hold, or math.MaxInt64 if there is no limit.
+func (a *Account) Limit() int64 {
+	if a == nil || a.budget == nil {
+		return math.MaxInt64
+	}
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	limit, l := int64(math.MaxInt64), a.budget.limits
+	if l.Total > 0 {
+		limit = l.Total
+	}
+	if l.User > 0 && a.payer.class == ordinaryUser {
+		limit = min(limit, l.User)
+	}
+	return limit
 }
 
 // Transfer moves the account to another payer, even if that exceeds the payer's limits.

@@ -37,6 +37,9 @@ type Write struct {
 	// RepeatedKeyBytes is the size of the copies of a long primary key in the full-text entries that
 	// the write adds and removes; see ddl.Index.RepeatedKeyBytes.
 	RepeatedKeyBytes int
+	// RemovedTextBytes is by how much the full-text entries that the write removes are larger than
+	// those that it adds.
+	RemovedTextBytes int
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
 	// Expect says nothing.
 	Tail *row.Tail
@@ -49,7 +52,7 @@ type Write struct {
 }
 
 func (w *Write) size() int {
-	n := len(w.PK) + len(w.Payload) + w.Keys.size() + w.RepeatedKeyBytes
+	n := len(w.PK) + len(w.Payload) + w.Keys.size() + w.RepeatedKeyBytes + w.RemovedTextBytes
 	if w.Old != nil {
 		n += len(w.Old.Payload)
 	}
@@ -113,11 +116,13 @@ func (s *Set) Add(w Write) {
 	}
 	w.Old, w.Keys = prev.Old, prev.Keys.merged(w.Keys)
 	w.RepeatedKeyBytes = max(w.RepeatedKeyBytes, prev.RepeatedKeyBytes) // of the stored row too
+	w.RemovedTextBytes = max(w.RemovedTextBytes, prev.RemovedTextBytes)
 	s.bytes += w.size() - prev.size()
 	s.letGo(prev)
 	prev.KeepsEntries = prev.KeepsEntries && w.KeepsEntries && prev.Table == w.Table
 	prev.Table, prev.Payload, prev.Entries = w.Table, w.Payload, w.Entries // of one schema version
 	prev.Keys, prev.RepeatedKeyBytes = w.Keys, w.RepeatedKeyBytes
+	prev.RemovedTextBytes = w.RemovedTextBytes
 	s.hold(prev)
 	switch {
 	case w.Op == row.Delete && prev.existed:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -21,6 +22,10 @@ const (
 	maxGap          = 8         // owners between two misses of a sequential read
 	preloadSegments = 4         // the newest of an owner
 	preloadBytes    = 256 << 10 // of an owner's rows in memory; further segments are only opened
+
+	// ownerBytes is charged while an owner is loaded, for the rows and the buffers that they are
+	// read from. Afterwards they belong to the caches.
+	ownerBytes = 2 * preloadBytes
 )
 
 // preloader reads the rows of many owners. Each has files of its own, and a file in a bucket takes
@@ -77,12 +82,19 @@ func (l *preloader) nextWindow(missed ident.UserID) []table.Owner {
 }
 
 // preload fills the caches with the segments of owners. It leaves out the rest once the caller
-// has used up a fair share. An error is met again, and reported, by the fetch that needs the rows.
+// has used up a fair share or lacks the memory. An error is met again, and reported, by the fetch
+// that needs the rows.
 func (r *Reader) preload(ctx context.Context, v *store.View, owners []table.Owner) {
+	user, role, _ := fair.Caller(ctx)
+	var account memory.Account
+	account.Open(r.opts.Memory, memory.PayerOf(user, role, ""))
+	defer account.Close()
 	var loads sync.WaitGroup
 	defer loads.Wait()
-	user, role, _ := fair.Caller(ctx)
 	for _, o := range owners {
+		if account.Grow(ownerBytes) != nil {
+			return
+		}
 		slot, ok := r.preloads.TryAcquire(fair.Claim{User: user, Role: role})
 		if !ok {
 			return

@@ -11,7 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/store/cold"
 	"github.com/kalamdb/kalamdb-go/store/object"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -218,5 +220,26 @@ func TestPreload_readsNoMoreRowsOfALargerSegmentThanAFetch(t *testing.T) {
 	}
 	if got, want := rowsRead(true), rowsRead(false); got != want {
 		t.Errorf("read %d rows from files, want %d as without preloading", got, want)
+	}
+}
+
+func TestPreload_staysWithinTheUsersMemory(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 32<<20)
+	budget := memory.NewBudget(memory.Limits{User: 1 << 20}) // for two owners
+	f.reader = cold.NewReader(cold.Options{CacheBytes: 32 << 20, FileBytes: 32 << 20, Memory: budget,
+		Bucket: func(context.Context, ident.StorageID) (object.Bucket, error) { return f.bucket, nil }})
+	owners := f.coldOwners(10)
+	var task fair.Task
+	task.Init(fair.NewScheduler(), "eve", ident.RoleUser)
+	defer task.Pause()
+	v := f.db.View()
+	defer v.Release()
+	for i := range 4 {
+		_, _, err := f.table.Get(new(fair.Context).With(t.Context(), &task), v, owners[i].User, keyOf(i))
+		f.must(err)
+	}
+	if opened, used := f.reader.Figures().FilesOpened, budget.Stats().Used; opened != 1+2+2 || used != 0 {
+		t.Errorf("opened %d files and left %d bytes charged, want 5 and 0", opened, used)
 	}
 }

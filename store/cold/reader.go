@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/object"
@@ -32,6 +33,9 @@ type Options struct {
 	CacheBytes int64 // bounds the rows that are kept in memory after they were fetched
 	FileBytes  int64 // bounds what is kept in memory of open segments
 	Reads      Reads // how long reads go, for comparing
+
+	// Memory is charged for the owners that are loaded ahead of a scan. It may be nil.
+	Memory *memory.Budget
 }
 
 // Reads is a way in which long reads take rows out of segments.

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -57,6 +58,8 @@ func (p *page) within(r store.Range) []entry {
 // pageCache has the pages that were used last, the newest at the end. A write reads its row
 // several times, and a scan over many owners starts again for each of them.
 type pageCache struct {
+	memory *memory.Account // of the snapshot
+
 	mu    sync.Mutex
 	pages []*page
 	bytes int
@@ -74,15 +77,17 @@ func (c *pageCache) find(name keyspace.Name, r store.Range) *page {
 	return nil
 }
 
+// add caches a page, unless it is too large or the user lacks the memory.
 func (c *pageCache) add(p *page) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p.bytes > maxCachedBytes {
+	if p.bytes > maxCachedBytes || c.memory.Grow(int64(p.bytes)) != nil {
 		return
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.pages, c.bytes = append(c.pages, p), c.bytes+p.bytes
 	for len(c.pages) > maxCachedPages || c.bytes > maxCachedBytes {
 		c.bytes -= c.pages[0].bytes
+		c.memory.Shrink(int64(c.pages[0].bytes))
 		c.pages = slices.Delete(c.pages, 0, 1)
 	}
 }

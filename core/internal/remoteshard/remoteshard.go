@@ -28,6 +28,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -42,7 +43,7 @@ const (
 	callValidate = "validate reads"
 )
 
-// Options are the dependencies of Shards. All but Patience are required.
+// Options are the dependencies of Shards. All but Patience and Memory are required.
 type Options struct {
 	DB          *store.DB
 	Machine     *apply.Machine
@@ -52,6 +53,8 @@ type Options struct {
 	Cold        table.Cold
 	Nodes       *remote.Nodes
 	Wire        remote.Wire
+	// Memory is charged for snapshots and their cached pages.
+	Memory *memory.Budget
 	// Admit refuses commands while the disk is full; see replica.Roomy.
 	Admit func(adds bool) error
 	// Holders returns the nodes that have a replica of a shard, the likely leader first.

@@ -19,6 +19,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
@@ -248,4 +250,53 @@ func FuzzParsePage(f *testing.F) {
 			t.Errorf("%d records in %d bytes", len(recs), len(data))
 		}
 	})
+}
+
+func TestSnapshot_isChargedToItsUser(t *testing.T) {
+	l := newLoop(t)
+	const limit, rows = 200 << 10, 500
+	budget := memory.NewBudget(memory.Limits{User: limit})
+	l.opts.Memory = budget
+	for i := range rows {
+		l.put([]string{fmt.Sprint(i)}, func() string { return strings.Repeat("x", 1000) })
+	}
+	open := func(user ident.UserID) (*Snapshot, error) {
+		var task fair.Task
+		task.Init(fair.NewScheduler(), user, ident.RoleUser)
+		return l.Open(new(fair.Context).With(t.Context(), &task), shard, 0)
+	}
+	sn, err := open("eve")
+	must(t, err)
+	if got := scan(t, newIterator(t.Context(), sn, rowsName, store.Range{}), 2*rows); len(got) != rows {
+		t.Errorf("read %d rows, want %d", len(got), rows)
+	}
+	if used := budget.Stats().Used; sn.pages.bytes == 0 || used < int64(snapshotBytes+sn.pages.bytes) || used > limit {
+		t.Errorf("%d bytes are cached and %d charged", sn.pages.bytes, used)
+	}
+	if _, err := open("eve"); !fault.Is(err, fault.RateLimitExceeded) {
+		t.Errorf("a snapshot beyond the user's memory: %v", err)
+	}
+	other, err := open("ana")
+	must(t, err)
+	other.Release()
+	if sn.Release(); budget.Stats().Used != 0 {
+		t.Errorf("%d bytes remain charged", budget.Stats().Used)
+	}
+}
+
+func TestServedViews_leaveRoomForOtherUsers(t *testing.T) {
+	t.Parallel()
+	var views servedViews
+	n := 0
+	for views.add(fmt.Sprint(n), &servedView{user: "eve", end: func() {}}) == nil {
+		n++
+	}
+	if n > maxServedViews*3/4 {
+		t.Errorf("one user has %d views", n)
+	}
+	must(t, views.add("other", &servedView{user: "ana", end: func() {}}))
+	views.endLocked(func(ident.ShardID) bool { return true })
+	if views.remove("other"); len(views.held) != 0 {
+		t.Errorf("still counted: %v", views.held)
+	}
 }

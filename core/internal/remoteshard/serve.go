@@ -13,23 +13,25 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // This file has the side of the node that holds the shard.
 
-// maxServedViews bounds the views that a node keeps open for others. Each user's share of them is
-// limited by that user's statements and connections on the other nodes.
+// maxServedViews bounds the views that a node keeps open for others. Each user gets a fair share.
 const maxServedViews = 1 << 16
 
 // servedViews are the views that are open for other nodes.
 type servedViews struct {
 	mu   sync.Mutex
 	byID map[string]*servedView
-	left bool // no more are opened
+	held map[ident.UserID]int // the number of views of each user who has any
+	left bool                 // no more are opened
 }
 
 type servedView struct {
+	user  ident.UserID // "" for operators and the server itself
 	shard ident.ShardID
 	view  *store.View // nil until the shard has caught up
 	end   context.CancelFunc
@@ -41,14 +43,16 @@ func (sv *servedViews) add(id string, v *servedView) error {
 	if sv.left {
 		return replica.ErrClosing
 	}
-	if len(sv.byID) >= maxServedViews {
+	if !fair.Allows(sv.held[v.user], maxServedViews-len(sv.byID)) {
 		return fault.New(fault.RateLimitExceeded, "a node already serves %d statements and "+
-			"transactions of other nodes; run the statement again later", maxServedViews)
+			"transactions of other nodes; run the statement again later", len(sv.byID))
 	}
 	if sv.byID == nil {
-		sv.byID = make(map[string]*servedView)
+		sv.byID, sv.held = make(map[string]*servedView), make(map[ident.UserID]int)
 	}
-	sv.byID[id] = v
+	if sv.byID[id] = v; v.user != "" {
+		sv.held[v.user]++
+	}
 	return nil
 }
 
@@ -61,7 +65,18 @@ func (sv *servedViews) setView(served *servedView, v *store.View) {
 func (sv *servedViews) remove(id string) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
+	sv.removeLocked(id)
+}
+
+func (sv *servedViews) removeLocked(id string) {
+	v := sv.byID[id]
+	if v == nil {
+		return
+	}
 	delete(sv.byID, id)
+	if sv.held[v.user]--; sv.held[v.user] <= 0 {
+		delete(sv.held, v.user)
+	}
 }
 
 // retain returns a reference to an open view, or nil.
@@ -95,7 +110,7 @@ func (sv *servedViews) endLocked(ends func(ident.ShardID) bool) {
 	for id, served := range sv.byID {
 		if ends(served.shard) {
 			served.end()
-			delete(sv.byID, id)
+			sv.removeLocked(id)
 		}
 	}
 }
@@ -104,6 +119,8 @@ type openRequest struct {
 	Shard ident.ShardID `json:"shard"`
 	// Seq must be applied before the view is taken.
 	Seq clock.Seq `json:"seq,omitempty"`
+	// User is whose share the view counts for, or "" for nobody's.
+	User ident.UserID `json:"user,omitempty"`
 }
 
 type openResult struct {
@@ -128,7 +145,8 @@ func (s *Shards) serveOpen(
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	res, served := openResult{View: rand.Text()}, &servedView{shard: req.Shard, end: cancel}
+	res := openResult{View: rand.Text()}
+	served := &servedView{user: req.User, shard: req.Shard, end: cancel}
 	if err := s.served.add(res.View, served); err != nil {
 		return err
 	}

@@ -17,11 +17,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // openTimeout is how long one node may take to open a view before the next one is asked.
 const openTimeout = 2 * time.Second
+
+// snapshotBytes estimates the memory of an open snapshot on both nodes: goroutines, a stream and a
+// view. It exceeds memory.Allowance, because one statement can open many.
+const snapshotBytes = memory.Allowance + 16<<10
 
 // Snapshot is an unchanging view of a shard that another node keeps open. It is safe for
 // concurrent use. If that node stops or loses the shard, reads fail with TRANSACTION_CONFLICT.
@@ -44,19 +49,35 @@ func (sn *Snapshot) Shard() ident.ShardID { return sn.shard }
 func (sn *Snapshot) Release() {
 	if sn.refs.Add(-1) == 0 {
 		sn.end()
+		sn.pages.memory.Close()
 	}
 }
 
 // Open returns a snapshot of a shard that has all writes that were acknowledged before the call,
-// and those up to seq. The caller must release it.
+// and those up to seq. The caller must release it. The user whose task is in ctx pays for it.
 func (s *Shards) Open(ctx context.Context, shard ident.ShardID, seq clock.Seq) (
 	sn *Snapshot, err error,
 ) {
+	user, role, _ := fair.Caller(ctx)
+	account := new(memory.Account)
+	account.Open(s.opts.Memory, memory.PayerOf(user, role, ""))
+	if err := account.Grow(snapshotBytes); err != nil {
+		return nil, err
+	}
+	req := openRequest{Shard: shard, Seq: seq}
+	if !fair.Operator(role) {
+		req.User = user
+	}
 	err = s.onHolder(ctx, shard, isTransient, func(node cluster.Node) (err error) {
-		sn, err = s.openOn(ctx, node, openRequest{shard, seq})
+		sn, err = s.openOn(ctx, node, req)
 		return err
 	})
-	return sn, err
+	if err != nil {
+		account.Close()
+		return nil, err
+	}
+	sn.pages.memory = account
+	return sn, nil
 }
 
 // OpenAll is Open for several shards at once. Each has either a snapshot or an error.

@@ -2,9 +2,11 @@ package dml
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/textindex"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -44,44 +46,80 @@ func indexesAtOnce(def *ddl.Table, pk []byte) bool {
 	})
 }
 
-// countRepeatedKeys sets write.RepeatedKeyBytes. old is the row that it replaces, or nil.
-func (w *writer) countRepeatedKeys(write *writeset.Write, old []value.Value) error {
+// measureText sets the sizes of a write that its full-text indexes cause. old is the row that it
+// replaces, or nil. It returns the memory of the entries that the commit derives from the old text.
+//
+// The commit can't be interrupted or refused, so the old text is analyzed here first, within the
+// statement's limits. Its length says little about its number of distinct words.
+func (w *writer) measureText(write *writeset.Write, old []value.Value) (memory int, _ error) {
 	for i := range w.def.Indexes {
 		x := &w.def.Indexes[i]
+		if x.Kind != ddl.FullTextIndex {
+			continue
+		}
 		each := x.RepeatedKeyBytes(write.PK)
-		if each == 0 {
+		added, addedBytes := countEntries(x, write.Entries)
+		write.RepeatedKeyBytes += each * added
+		if old == nil || write.KeepsEntries || slices.ContainsFunc(write.Entries, isPendingIn(x)) {
 			continue
 		}
-		for _, e := range write.Entries {
-			if e.Index == x.ID {
-				write.RepeatedKeyBytes += each
-			}
-		}
-		if old == nil || write.KeepsEntries {
-			continue
-		}
-		removed, err := w.analyze(func(meter func(int) bool) ([]row.Entry, error) {
-			return x.AppendMeteredEntries(nil, write.PK, w.def.Texts(x, old), meter)
-		})
+		removed, removedBytes, err := w.countRemoved(x, write, old)
 		if err != nil {
-			return err
+			return 0, err
 		}
+		memory += removed*entryOverhead + removedBytes
 		// An update is charged for the larger of its two texts, so that a row that fits can change.
-		write.RepeatedKeyBytes += each * max(len(removed)-len(write.Entries), 0)
+		write.RepeatedKeyBytes += each * max(removed-added, 0)
+		write.RemovedTextBytes += max(removedBytes-addedBytes, 0)
 	}
-	return nil
+	return memory, nil
 }
 
-// removedTextBytes estimates the memory of the full-text entries that are removed with a row's
-// values at commit. A long text has few distinct words for its length.
-func removedTextBytes(def *ddl.Table, vals []value.Value) (size int) {
-	const perByte, shortText = 8, 2 << 10
-	for i := range def.Indexes {
-		if x := &def.Indexes[i]; x.Kind == ddl.FullTextIndex {
-			for _, text := range def.Texts(x, vals) {
-				size += min(perByte*len(text), perByte*shortText+len(text))
-			}
+// countRemoved returns the number and the size of the entries of a row's old text.
+//
+// Appends can grow a text beyond what its owner has the memory to analyze, and the owner must still
+// be able to delete the row. So a DELETE stops counting at a quarter of the memory that it may use.
+func (w *writer) countRemoved(x *ddl.Index, write *writeset.Write, old []value.Value) (
+	n, bytes int, _ error,
+) {
+	const usualEntryBytes = 16
+	most, capped := math.MaxInt, false
+	if write.Op == row.Delete && x.RepeatedKeyBytes(write.PK) == 0 {
+		limit := min(w.x.Limits.Memory, w.x.Env.Memory.Limit())
+		most = int(limit / 4 / entryOverhead / int64(w.fullTextIndexes()))
+	}
+	entries, err := w.analyze(func(meter func(int) bool) ([]row.Entry, error) {
+		return x.AppendMeteredEntries(nil, write.PK, w.def.Texts(x, old), func(n int) bool {
+			capped = capped || n > most
+			return !capped && meter(n)
+		})
+	})
+	if n, bytes = countEntries(x, entries); capped || n > most {
+		return most, most * usualEntryBytes, err
+	}
+	return n, bytes, err
+}
+
+func (w *writer) fullTextIndexes() (n int) {
+	for i := range w.def.Indexes {
+		if w.def.Indexes[i].Kind == ddl.FullTextIndex {
+			n++
 		}
 	}
-	return size
+	return n
+}
+
+// countEntries returns the number and the size of the entries that belong to an index.
+func countEntries(x *ddl.Index, entries []row.Entry) (n, bytes int) {
+	for _, e := range entries {
+		if e.Index == x.ID {
+			n, bytes = n+1, bytes+len(e.Columns)
+		}
+	}
+	return n, bytes
+}
+
+// isPendingIn matches the entry of a text that was kept or appended to, which removes nothing.
+func isPendingIn(x *ddl.Index) func(row.Entry) bool {
+	return func(e row.Entry) bool { return e.Index == x.ID && string(e.Columns) == textindex.Pending }
 }

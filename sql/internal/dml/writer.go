@@ -145,15 +145,13 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 		}
 	}
 	write.KeepsEntries = op == row.Update && old.vals != nil && w.sameIndexedValues(old.vals, vals)
-	if err := w.countRepeatedKeys(&write, old.vals); err != nil {
+	removed, err := w.measureText(&write, old.vals)
+	if err != nil {
 		return err
 	}
-	size := len(pk) + len(payload) + writeOverhead
+	size := len(pk) + len(payload) + writeOverhead + removed
 	if old.cold != nil {
 		size += len(old.cold.Payload)
-	}
-	if old.vals != nil && !write.KeepsEntries {
-		size += removedTextBytes(w.def, old.vals)
 	}
 	for _, e := range write.Entries {
 		if size += len(e.Columns) + entryOverhead; !e.Unique {
