@@ -35,7 +35,7 @@ func (s *Settler) UseNodes(nodes *remote.Nodes) {
 	}).Within(quietTime)
 }
 
-// passOn sends notes to the leaders of their shards. If one is not reached, its sweep finds the rows.
+// passOn sends notes to the leaders of their shards. The sweep makes up for notes that are lost.
 func (s *Settler) passOn(ctx context.Context, notes map[ident.ShardID][]notedOwner) (failed error) {
 	if s.noteOnLeader == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 )
 
-// Socket is the WebSocket on a connection. Its methods don't block, and any goroutine may call them.
+// Socket is a connection's WebSocket. Its methods don't block, and are safe for concurrent use.
 type Socket interface {
 	// IdleSince returns when the socket was last used. ok is false if closing it would cost its
 	// client more than a reconnection.
