@@ -7,12 +7,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
-
-func checkUser(o *client.Options) { o.CheckUser = true }
 
 func TestCheckUser_requests_follow_the_provider(t *testing.T) {
 	t.Parallel()
@@ -22,7 +21,7 @@ func TestCheckUser_requests_follow_the_provider(t *testing.T) {
 		c := serve(t, p, func(w http.ResponseWriter, r *http.Request) {
 			users <- userOf(r)
 			_, _ = io.WriteString(w, oneResult)
-		}, checkUser)
+		})
 		if acting {
 			var err error
 			if c, err = c.Acting("cleo", nil); err != nil {
@@ -46,7 +45,7 @@ func TestCheckUser_subscriptions_follow_the_provider(t *testing.T) {
 	t.Parallel()
 	p := &provider{user: "ana"}
 	subscribed := make(chan string, 8)
-	c := serve(t, p, acknowledge(subscribed), checkUser)
+	c := serve(t, p, acknowledge(subscribed))
 	first, err := c.Subscribe(soon(t), "first", client.SubscribeOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +58,46 @@ func TestCheckUser_subscriptions_follow_the_provider(t *testing.T) {
 		t.Errorf("subscribed %s", got)
 	}
 	wantCode(t, first.Err(), fault.AuthRequired)
+}
+
+func TestCheckUser_spares_the_provider_of_a_back_end(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		role         string
+		check, fixed bool
+		calls        int
+	}{
+		{role: "user", calls: 3}, {role: "service", calls: 1}, {role: "dba", calls: 1},
+		{role: "dba", check: true, calls: 3}, {role: "user", fixed: true, calls: 1},
+	} {
+		p := &provider{user: "ana", role: tc.role}
+		c := serve(t, p, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, oneResult) },
+			func(o *client.Options) { o.CheckUser, o.FixedUser = tc.check, tc.fixed })
+		for range 3 {
+			if _, err := c.Exec(soon(t), "INSERT"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if p.issued != tc.calls {
+			t.Errorf("%+v: got %d calls", tc, p.issued)
+		}
+	}
+}
+
+func TestCheckUser_ends_the_subscriptions_of_an_idle_client(t *testing.T) {
+	t.Parallel()
+	for _, next := range []string{"ben", ""} {
+		p := &provider{user: "ana"}
+		c := serve(t, p, acknowledge(make(chan string, 8)),
+			func(o *client.Options) { o.PingInterval = 400 * time.Millisecond })
+		s, err := c.Subscribe(soon(t), "first", client.SubscribeOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.signIn(next)
+		_, err = s.Next(soon(t))
+		wantCode(t, err, fault.AuthRequired)
+	}
 }
 
 // usersOf is a transport that answers every request, and reports its user.

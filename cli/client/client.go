@@ -95,10 +95,15 @@ type Options struct {
 	// with no locks held, and must not call the Client. If it returns a token of another
 	// user, the requests, subscriptions and bound rows that had started end with AUTH_REQUIRED.
 	TokenSource func(ctx context.Context, expired string) (string, error)
-	// CheckUser calls TokenSource before each request, subscription and bound row, so that they
-	// are for the user who is signed in at the provider now. Set it if that user can change, and
-	// cache the token in TokenSource. Without it, the client uses a token until that expires.
+	// CheckUser and FixedUser override when TokenSource is called. By default, it is called before
+	// each request, subscription and bound row, and at most once a second while live rows arrive,
+	// so that they are for the user who is signed in at the provider now. But a token with the role
+	// service or dba is used until it expires, since a back end's provider may have a quota.
+	//
+	// CheckUser checks for those roles too. FixedUser never checks, and takes precedence; set it
+	// only if TokenSource always returns the same user's tokens.
 	CheckUser bool
+	FixedUser bool
 
 	// Saved holds the tokens from an earlier login by User. The client uses them first,
 	// and falls back to Password when they can no longer be refreshed.
@@ -249,5 +254,5 @@ func (c *Client) Health(ctx context.Context) (wire.HealthResponse, error) {
 	var h wire.HealthResponse
 	err := c.send(ctx, &call{method: http.MethodGet, path: wire.PathHealth,
 		anonymous: true, repeatable: true, brief: true}, &h)
-	return h, err
+	return h, required(err, "api_version", h.APIVersion != "")
 }

@@ -196,9 +196,13 @@ func (w *topicWorker) process(ctx context.Context, m *TopicMessage) {
 
 // release gives a message back at once, without counting its delivery.
 func (w *topicWorker) release(ctx context.Context, partition, offset any) error {
-	return w.client.send(ctx, &call{method: http.MethodPost, path: wire.PathNack,
+	var response struct {
+		Success bool `json:"success"`
+	}
+	err := w.client.send(ctx, &call{method: http.MethodPost, path: wire.PathNack,
 		body: map[string]any{"topic_id": w.topic, "group_id": w.opts.Group,
-			"partition_id": partition, "offset": offset, "release": true}}, new(struct{}))
+			"partition_id": partition, "offset": offset, "release": true}}, &response)
+	return required(err, "success", response.Success)
 }
 
 func (w *topicWorker) statement(verb, clause string) string {

@@ -66,6 +66,7 @@ type Event struct {
 	cursor clock.Seq // where to resume once this was read; 0: as before
 	next   bool      // reading it asks the server for the next batch
 	grows  bool      // of a Snapshot that is Ready: an Older follows at once
+	missed bool      // of an Altered: it happened during a disconnection, and no snapshot follows
 }
 
 // Append describes text that was appended to a column's value.

@@ -44,7 +44,7 @@ func (c *Client) Export(ctx context.Context, o ExportOptions) (*Content, error) 
 		if err := r.open(); err != nil {
 			return nil, err
 		}
-		if h := r.from.header; h.Get("ETag") != "" {
+		if h := r.from.header; r.from.isFile() {
 			r.File = File{Path: made.ID + ".zip", Type: h.Get("Content-Type"),
 				Sum: strings.Trim(h.Get("ETag"), `"`)}
 			r.Size, err = strconv.ParseInt(h.Get("Content-Length"), 10, 64)
@@ -56,6 +56,9 @@ func (c *Client) Export(ctx context.Context, o ExportOptions) (*Content, error) 
 		}
 		if err := r.Close(); err != nil {
 			return nil, err
+		}
+		if r.from.status != http.StatusAccepted {
+			return nil, notFromServer(errNoFile)
 		}
 		if err := retry.Sleep(ctx, exportEvery); err != nil {
 			return nil, fault.From(err)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -166,10 +167,21 @@ type Content struct {
 
 // kept is an answer that is read later.
 type kept struct {
+	status int
 	header http.Header
 	body   io.ReadCloser
 	limit  *limit
 }
+
+// checksum matches the server's ETag, also after a proxy has made it weak or added a suffix.
+var checksum = regexp.MustCompile(`[0-9a-f]{64}`)
+
+// isFile reports whether the answer is a file or an export, and not a gateway's page.
+func (k *kept) isFile() bool {
+	return k.header.Get(headerFileID) != "" || checksum.MatchString(k.header.Get("ETag"))
+}
+
+var errNoFile = errors.New("the response has no checksum")
 
 func (k *kept) close() error {
 	if k.body == nil {
@@ -200,6 +212,9 @@ func (f *Files) get(ctx context.Context, at, path string) (_ *Content, err error
 	if err := r.open(); err != nil {
 		return nil, err
 	}
+	if !r.from.isFile() {
+		return nil, errors.Join(notFromServer(errNoFile), r.Close())
+	}
 	h := r.from.header
 	r.File = File{Path: path, Type: h.Get("Content-Type"), Sum: strings.Trim(h.Get("ETag"), `"`)}
 	r.ID = h.Get(headerFileID)
@@ -227,6 +242,9 @@ func (r *Content) open() error {
 	if fault.Is(err, fault.PreconditionFailed) {
 		err = fault.New(fault.PreconditionFailed,
 			"file %.100q changed during the download; download it again", r.Path)
+	}
+	if err == nil && r.at > 0 && !r.from.isFile() {
+		err = errors.Join(notFromServer(errNoFile), r.Close())
 	}
 	return err
 }

@@ -74,6 +74,7 @@ func TestFiles_Get_does_not_wait_for_ever(t *testing.T) {
 	files := behind(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
 		w.Header().Set("ETag", `"sum"`)
+		w.Header().Set("X-File-ID", "1")
 		if asked++; asked == 1 {
 			w.Header().Set("Content-Length", "6")
 			_, _ = io.WriteString(w, "abc")

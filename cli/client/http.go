@@ -73,8 +73,9 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 		if err == nil {
 			return nil
 		}
-		if fault.Is(err, fault.TokenExpired) && c.auth.renewable() && !ca.anonymous &&
-			rejected == "" {
+		// For a change of password, INVALID_CREDENTIALS may be about the password.
+		if c.auth.replaces(err) && !ca.anonymous && rejected == "" &&
+			(ca.repeatable || fault.Is(err, fault.TokenExpired)) {
 			rejected = token
 			continue
 		}
@@ -188,7 +189,7 @@ func (c *Client) attempt(
 	c.reached.Store(true)
 	if resp.StatusCode < http.StatusBadRequest {
 		if ca.keep != nil {
-			*ca.keep = kept{header: resp.Header, body: resp.Body, limit: limit}
+			*ca.keep = kept{status: resp.StatusCode, header: resp.Header, body: resp.Body, limit: limit}
 			return 0, nil
 		}
 		if ca.took != nil {

@@ -226,17 +226,22 @@ func (l *live) serve(ctx context.Context) (opened bool, err error) {
 		if err != nil {
 			return true, l.c.broken(ctx, err)
 		}
-		if err := l.receive(data); err != nil {
+		if err := l.receive(ctx, data); err != nil {
 			return true, err
 		}
 	}
 }
 
 // receive takes one message. An error ends the connection.
-func (l *live) receive(data []byte) error {
+func (l *live) receive(ctx context.Context, data []byte) error {
 	var f frame
 	if err := json.Unmarshal(data, &f); err != nil {
 		return fault.Wrap(fault.Internal, err, "the server sent a message that cannot be parsed")
+	}
+	if f.SubscriptionID != "" || f.Type == wire.TypePong {
+		if err := l.c.auth.confirmUser(ctx); err != nil {
+			return err
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

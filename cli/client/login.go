@@ -28,6 +28,8 @@ type login struct {
 	tokens  Tokens
 	renewAt time.Time // zero: only when the server calls it expired
 	running *renewal
+	// answered is when the last renewal succeeded.
+	answered time.Time
 }
 
 // renewal is a login or refresh that others may wait for.
@@ -53,6 +55,14 @@ func newLogin(c *Client) *login {
 func (l *login) renewable() bool {
 	o := &l.c.opts
 	return o.TokenSource != nil || o.Token == "" && o.User != ""
+}
+
+// replaces reports whether another token may succeed after the server has refused one with err.
+// A revoked login is replaced only with a password.
+func (l *login) replaces(err error) bool {
+	o := &l.c.opts
+	return l.renewable() && (fault.Is(err, fault.TokenExpired) ||
+		fault.Is(err, fault.InvalidCredentials) && o.TokenSource == nil && o.Password != "" && !o.Basic)
 }
 
 // token returns an access token that is not the rejected one; "" when the
@@ -118,10 +128,15 @@ func (l *login) lead(ctx context.Context, r *renewal, expired string) (string, e
 		l.mu.Unlock()
 		l.c.live.changeUser()
 	}
+	answered := time.Now()
+	if err == nil && l.c.opts.TokenSource != nil {
+		t.User = l.userOf(ctx, t.AccessToken, old)
+	}
 
 	l.mu.Lock()
 	if err == nil {
 		l.storeLocked(t)
+		l.answered = answered
 	}
 	r.epoch, r.err, l.running = l.epoch.Load(), err, nil
 	close(r.done)
@@ -204,7 +219,7 @@ func (c *Client) Login(ctx context.Context) (wire.User, error) {
 	var me wire.MeResponse
 	err := c.send(ctx, &call{method: http.MethodGet, path: wire.PathMe, repeatable: true,
 		brief: true}, &me)
-	return me.User, err
+	return me.User, required(err, "id", me.ID != "")
 }
 
 // Acting returns a new Client for the same server and login that acts for user, or for
@@ -215,6 +230,7 @@ func (c *Client) Acting(user string, change func(*Options)) (*Client, error) {
 	o.As = user
 	if c.auth.renewable() && !o.Basic {
 		o.TokenSource, o.Saved, o.OnTokens = c.AccessToken, nil, nil
+		o.CheckUser = true // c decides whether that reaches a provider
 	}
 	if change != nil {
 		change(&o)

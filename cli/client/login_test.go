@@ -1,8 +1,11 @@
 package client_test
 
 import (
+	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -39,5 +42,24 @@ func TestOptions_ForgetPassword(t *testing.T) {
 		} else if err != nil {
 			t.Errorf("a client that keeps its password does not log in again: %v", err)
 		}
+	}
+}
+
+func TestClient_logs_in_again_after_its_login_was_revoked(t *testing.T) {
+	t.Parallel()
+	var logins atomic.Int32
+	c := serve(t, &provider{}, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == wire.PathLogin:
+			_, _ = fmt.Fprintf(w, `{"access_token":"t%d"}`, logins.Add(1))
+		case userOf(r) == "t1":
+			w.WriteHeader(http.StatusUnauthorized)
+			_, _ = io.WriteString(w, `{"status":"error","error":{"code":"INVALID_CREDENTIALS","retryable":false}}`)
+		default:
+			_, _ = io.WriteString(w, oneResult)
+		}
+	}, func(o *client.Options) { o.TokenSource, o.User, o.Password = nil, "ana", "secret" })
+	if _, err := c.Exec(soon(t), "INSERT"); err != nil || logins.Load() != 2 {
+		t.Errorf("%d logins, %v", logins.Load(), err)
 	}
 }

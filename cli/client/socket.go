@@ -62,7 +62,7 @@ func (c *Client) broken(ctx context.Context, err error) error {
 }
 
 // dial opens a connection as the Client's user, renewing the token once when
-// the server calls it expired. It returns the token that it went by.
+// the server refuses it. It returns the token that it went by.
 func (c *Client) dial(ctx context.Context) (*websocket.Conn, string, error) {
 	rejected := ""
 	for {
@@ -71,7 +71,7 @@ func (c *Client) dial(ctx context.Context) (*websocket.Conn, string, error) {
 			return nil, "", err
 		}
 		conn, err := c.dialWith(ctx, token)
-		if fault.Is(err, fault.TokenExpired) && c.auth.renewable() && rejected == "" {
+		if c.auth.replaces(err) && rejected == "" {
 			rejected = token
 			continue
 		}

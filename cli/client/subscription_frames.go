@@ -97,7 +97,8 @@ func (s *Subscription) schemaLocked(f *frame) {
 	}
 	if changed {
 		s.pending = nil // a commit that had begun is told again
-		s.pushLocked(Event{Kind: Altered, Schema: s.layout.schema})
+		s.pushLocked(Event{Kind: Altered, Schema: s.layout.schema,
+			missed: f.Type == wire.TypeSubscriptionAck && s.ready})
 	}
 }
 

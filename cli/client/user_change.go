@@ -4,9 +4,14 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"net/http"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
 // A TokenSource may start to return the tokens of another user. The login's epoch then increases.
@@ -38,18 +43,70 @@ func (l *login) epochOf(ctx context.Context) (uint64, error) {
 
 // currentEpoch returns the epoch for an operation that starts now.
 //
-// With CheckUser it asks the TokenSource. A call that is already running may be for the last user,
-// and a later one for the next. So an operation that joins a call takes its epoch, and waits for
-// one more call, which ends that epoch if the user has changed.
+// A call of the TokenSource that is already running may be for the last user, and a later one for
+// the next. So an operation that joins a call takes its epoch, and waits for one more call, which
+// ends that epoch if the user has changed.
 func (l *login) currentEpoch(ctx context.Context) (uint64, error) {
-	if o := &l.c.opts; !o.CheckUser || o.TokenSource == nil || o.Basic {
+	if !l.checks() {
 		return l.epoch.Load(), nil
 	}
 	epoch, joined, err := l.ask(ctx)
-	if err == nil && joined {
+	if err == nil && joined && l.checks() {
 		_, _, err = l.ask(ctx)
 	}
 	return epoch, err
+}
+
+// checks reports whether the TokenSource has to be asked who is signed in.
+func (l *login) checks() bool {
+	o := &l.c.opts
+	if o.TokenSource == nil || o.Basic || o.FixedUser {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	role := l.tokens.User.Role
+	return o.CheckUser || role != ident.RoleService && role != ident.RoleDBA
+}
+
+// userOf returns the account of a token from the TokenSource, where its role matters. It asks the
+// server once for each user. If that fails, the role is empty and the checks go on.
+func (l *login) userOf(ctx context.Context, token string, old Tokens) wire.User {
+	if o := &l.c.opts; o.CheckUser || o.FixedUser {
+		return wire.User{}
+	}
+	if old.User.Role != "" && tokenOwner(token) == tokenOwner(old.AccessToken) {
+		return old.User
+	}
+	var me wire.MeResponse
+	ca := &call{method: http.MethodGet, path: wire.PathMe, brief: true}
+	if _, err := l.c.attempt(ctx, ca, token, nil, false, &me); err != nil {
+		return wire.User{} // the request that needs the token reports what is wrong
+	}
+	return me.User
+}
+
+// recheckAfter is how long an answer of the TokenSource counts for the rows of live queries.
+const recheckAfter = time.Second
+
+// confirmUser waits until the TokenSource has told recently who is signed in. Another user ends the
+// subscriptions. It fails only if nobody is signed in or ctx ends.
+func (l *login) confirmUser(ctx context.Context) error {
+	for failures := 1; l.checks(); failures++ {
+		l.mu.Lock()
+		recent := time.Since(l.answered) < recheckAfter
+		l.mu.Unlock()
+		if recent {
+			break
+		}
+		if _, err := l.currentEpoch(ctx); err == nil || fault.Is(err, fault.AuthRequired) {
+			return err
+		}
+		if err := retry.Sleep(ctx, l.c.backoff(failures)); err != nil {
+			return fault.From(err)
+		}
+	}
+	return nil
 }
 
 // ask calls the TokenSource, or joins a running call, and returns the epoch after it.

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -27,6 +28,7 @@ type provider struct {
 	mu     sync.Mutex
 	user   string
 	issued int
+	role   string // that the server reports; with "-" the handler is asked
 }
 
 func (p *provider) signIn(user string) {
@@ -39,6 +41,9 @@ func (p *provider) token(context.Context, string) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.issued++
+	if p.user == "" {
+		return "", nil
+	}
 	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"sub":%q}`, p.user))
 	return fmt.Sprintf("%s.%s.%d", p.user, claims, p.issued), nil
 }
@@ -51,7 +56,13 @@ func userOf(r *http.Request) string {
 // serve returns a client of a server that is only the handler.
 func serve(t *testing.T, p *provider, handler http.HandlerFunc, changes ...func(*client.Options)) *client.Client {
 	t.Helper()
-	s := httptest.NewServer(handler)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == wire.PathMe && p.role != "-" {
+			_, _ = fmt.Fprintf(w, `{"id":%q,"role":%q}`, userOf(r), cmp.Or(p.role, "user"))
+			return
+		}
+		handler(w, r)
+	}))
 	t.Cleanup(s.Close)
 	o := client.Options{URL: s.URL, TokenSource: p.token, Namespace: "app", HTTPClient: s.Client(),
 		MinBackoff: time.Millisecond, MaxBackoff: 10 * time.Millisecond}
@@ -143,6 +154,8 @@ func acknowledge(subscribed chan<- string) http.HandlerFunc {
 				subscribed <- m.Subscription.SQL + " as " + userOf(r)
 				_ = conn.Write(r.Context(), websocket.MessageText,
 					fmt.Appendf(nil, `{"type":"subscription_ack","subscription_id":%q}`, m.Subscription.ID))
+			} else {
+				_ = conn.Write(r.Context(), websocket.MessageText, []byte(`{"type":"pong"}`))
 			}
 		}
 	}
@@ -200,7 +213,13 @@ func TestClient_gateway_JSON_is_not_an_answer(t *testing.T) {
 func TestClient_gateway_JSON_confirms_no_request(t *testing.T) {
 	t.Parallel()
 	for _, body := range gatewayBodies {
-		c := serve(t, &provider{user: "ana"}, func(w http.ResponseWriter, _ *http.Request) {
+		c := serve(t, &provider{user: "ana", role: "-"}, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("ETag", `"5f3a-2c1"`)
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			if r.URL.Path == wire.PathExports {
+				_, _ = io.WriteString(w, `{"id":"1"}`)
+				return
+			}
 			_, _ = io.WriteString(w, body)
 		})
 		ctx, files, errs := soon(t), c.Files(client.FilesOptions{}), map[string]error{}
@@ -208,6 +227,12 @@ func TestClient_gateway_JSON_confirms_no_request(t *testing.T) {
 		_, errs["a form"] = c.Do(ctx, client.Request{SQL: "INSERT", Files: map[string]client.Attachment{"a": {}}})
 		_, errs["Put"] = files.Put(ctx, "a", strings.NewReader("a"), client.PutOptions{})
 		_, errs["Stat"] = files.Stat(ctx, "a")
+		_, errs["Get"] = files.Get(ctx, "a")
+		_, errs["GetByID"] = files.GetByID(ctx, "1")
+		_, errs["GetOfUser"] = files.GetOfUser(ctx, "ben", "1")
+		_, errs["Export"] = c.Export(ctx, client.ExportOptions{})
+		_, errs["Login"] = c.Login(ctx)
+		_, errs["Health"] = c.Health(ctx)
 		if !strings.Contains(body, "success") { // which is all that the server says to these
 			errs["VerifyEmail"] = c.VerifyEmail(ctx, "token")
 			errs["SendVerification"] = c.SendVerification(ctx)

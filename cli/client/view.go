@@ -302,6 +302,10 @@ func (f *follower) take(e Event) error {
 		return nil
 	case Altered:
 		f.commit = nil
+		if e.missed { // a column may have been dropped and added again
+			f.skip = true
+			f.v.sub.restart("schema_changed")
+		}
 		return nil
 	}
 	switch {

@@ -84,6 +84,17 @@ func TestView_keeps_the_result_in_the_order_of_the_key(t *testing.T) {
 	}
 }
 
+func TestView_reloads_after_a_missed_change_of_the_table(t *testing.T) {
+	t.Parallel()
+	s, c := open(t, nil)
+	s.Commit(1)
+	w := watch(t, c, client.LiveOptions{})
+	s.Raw(change(201, "update", rows("1", "of the dropped column")+","+olds("1")))
+	w.want("1=of the dropped column")
+	s.Raw(`{"type":"subscription_ack","subscription_id":"$id","schema_version":2}`)
+	w.want("1=message 1")
+}
+
 func TestView_shows_whole_commits_only(t *testing.T) {
 	t.Parallel()
 	s, c := open(t, nil)
