@@ -64,7 +64,8 @@ async def test_a_warning_renews_the_token_on_the_same_connection(
         return [message for message in received if message["type"] == kind]
 
     monkeypatch.setattr(Feed, "_handle", warn_early)
-    async with AsyncClient(server.url, token=lambda: tokens.pop(0)) as db, db.live(SQL) as live:
+    db = AsyncClient(server.url, token=lambda: tokens.pop(0), check_user=False)
+    async with db, db.live(SQL) as live:
         async with asyncio.timeout(PATIENCE):
             while len(of_type("auth_success")) < 2:
                 await idle(live)
@@ -85,7 +86,7 @@ async def test_a_query_outlives_its_token(server: Server, reading: bool) -> None
         return issued[-1]
 
     async with (
-        AsyncClient(server.url, token=token) as db,
+        AsyncClient(server.url, token=token, check_user=False) as db,
         AsyncClient(server.url, token=lasting) as writer,
         db.live(SQL) as live,
     ):

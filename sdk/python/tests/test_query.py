@@ -5,6 +5,7 @@ import inspect
 import pickle
 import re
 from decimal import Decimal
+from pathlib import Path
 from typing import Any, BinaryIO
 from uuid import UUID
 
@@ -226,7 +227,7 @@ async def test_nothing_is_continued_as_another_user(
         str(root.query(f"CREATE USER '{name}' WITH API KEY").rows[0]["api_key"])
         for name in (first, second)
     ]
-    db = connect(server.url, token=lambda: keys.pop(0), namespace=namespace)
+    db = connect(server.url, token=lambda: keys.pop(0), check_user=False, namespace=namespace)
     await db.query("SELECT 1")
     live = db.live("SELECT * FROM messages")
     root.query(f"ALTER USER '{first}' SET API KEY")
@@ -250,7 +251,7 @@ async def test_check_user_follows_the_provider(
     keys = keys_of_new_users(root)
     ana, ben = keys
     signed_in = ana
-    db = connect(server.url, token=lambda: keys[signed_in], check_user=True, namespace=namespace)
+    db = connect(server.url, token=lambda: keys[signed_in], namespace=namespace)
     for signed_in in ana, ben:
         await db.query("INSERT INTO messages VALUES (1, $1)", [signed_in])
     for signed_in in ana, ben:
@@ -259,6 +260,38 @@ async def test_check_user_follows_the_provider(
     signed_in = ana
     results = await asyncio.gather(*(db.query("SELECT text FROM messages") for _ in range(4)))
     assert [result.rows for result in results] == [[{"text": ana}]] * 4
+
+
+@pytest.mark.usefixtures("db")
+@pytest.mark.parametrize("signed_out", [False, True])
+async def test_an_idle_client_gets_no_more_rows_of_the_last_user(
+    server: Server,
+    root: Client,
+    connect: Connect,
+    namespace: str,
+    signed_out: bool,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kalamdb._transport.RECHECK_AFTER", 0)
+    ana, ben = keys_of_new_users(root).values()
+    answers: list[str | None] = [ana]
+
+    def token() -> str:
+        answer = answers.pop(0) if len(answers) > 1 else answers[0]
+        if answer is None:
+            raise OSError("no provider")
+        return answer
+
+    writer = connect(server.url, token=ana, namespace=namespace)
+    live = connect(server.url, token=token, namespace=namespace).live("SELECT id FROM messages")
+    assert await live.next(PATIENCE) == []
+    answers[:] = None, ana
+    await writer.query("INSERT INTO messages VALUES (1, 'after a failure')")
+    assert await live.next(PATIENCE) == [{"id": 1}]
+    answers[:] = ["" if signed_out else ben]
+    await writer.query("INSERT INTO messages VALUES (2, 'private')")
+    with pytest.raises(kalamdb.AuthenticationError):
+        await live.next(PATIENCE)
 
 
 async def test_check_user_refuses_a_request_whose_user_is_in_doubt(
@@ -302,7 +335,7 @@ RESULT = {"schema": [], "rows": [], "row_count": 1}
     ],
 )
 async def test_the_json_of_a_gateway_is_not_an_answer(
-    server: Server, user: str, body: object, monkeypatch: pytest.MonkeyPatch
+    server: Server, user: str, body: object, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     async with server.async_client(user) as db:
         await db.query("SELECT 1")
@@ -321,7 +354,11 @@ async def test_the_json_of_a_gateway_is_not_an_answer(
         assert (await db.query("SELECT 1 AS n")).rows == [{"n": 1}]
 
         files = db.files("app")
-        statuses += [200, 200, 200]
+        statuses += [200] * 6
+        for download in files.get("a"), files.get_by_id("1"), files.download("a", tmp_path / "a"):
+            with pytest.raises(kalamdb.KalamError, match="not from a KalamDB server"):
+                await download
+        assert not list(tmp_path.iterdir())
         with pytest.raises(kalamdb.KalamError, match="not from a KalamDB server"):
             await files.put("a", b"a")
         with pytest.raises(kalamdb.KalamError, match="not from a KalamDB server"):

@@ -30,7 +30,7 @@ class _BaseClient:
         timeout: float = 60.0,
         retry_for: float = 30.0,
         ssl_context: ssl.SSLContext | None = None,
-        check_user: bool = False,
+        check_user: bool | None = None,
     ) -> None:
         """Create a client. It connects and logs in on first use.
 
@@ -45,9 +45,10 @@ class _BaseClient:
             timeout: How many seconds the server may be silent during one attempt of a request.
             retry_for: For how many seconds after its first failure a request is retried.
             ssl_context: The TLS settings, for example to trust a private authority.
-            check_user: Also call the token function before each request and live query, so that
-                they are for the user who is signed in at the provider now. Set it if that user
-                can change, and cache the token in the function.
+            check_user: Whether the token function is also called before each request and live
+                query, and at most once a second while live rows arrive, so that they are for the
+                user who is signed in at the provider now. By default it is, unless the token has
+                the role service or dba.
         """
         endpoint = Endpoint(url, user, password, token, timeout, retry_for, ssl_context, check_user)
         self._transport = Transport(endpoint, self._runtime(endpoint), namespace)

@@ -54,6 +54,7 @@ class Feed:
         self._query = json.loads(encode_json({k: v for k, v in query.items() if v is not None}))
         self._socket: Socket | None = None
         self._outbox: list[object] = []
+        self._received: str | bytes | None = None  # waits for the check of the user
         self._closed = False
         self._token: str | None = None
         self._token_refused = False
@@ -91,7 +92,7 @@ class Feed:
         return self._closed or self._transport.endpoint.closed
 
     async def _disconnect(self) -> None:
-        socket, self._socket = self._socket, None
+        socket, self._socket, self._received = self._socket, None, None
         if socket is not None:
             await socket.close()
 
@@ -122,6 +123,8 @@ class Feed:
             else:
                 await self._connect()
             return None
+        if self._received is not None:
+            return await self._deliver(self._received)
         if self._token_expiring:
             await self._authenticate(renew=True)
         try:
@@ -135,12 +138,24 @@ class Feed:
             raise self._close_error(cause) from cause
         if text is not None:
             self._check_at, self._pinged = time.monotonic() + PING_INTERVAL, False
-            return self._handle(json.loads(text))
+            self._received = text
+            return await self._deliver(text)
         if time.monotonic() >= self._check_at:
             if self._pinged:
                 raise unreachable(self._transport.endpoint.url, TimeoutError("no reply to a ping"))
             await self._ping(socket)
         return None
+
+    async def _deliver(self, text: str | bytes) -> Snapshot | Commit | None:
+        try:
+            await self._transport.confirm_user()
+        except KalamError:
+            raise
+        except Exception as cause:
+            message = f"the token function failed: {cause!r}"
+            raise new_error("UNREACHABLE", message, retryable=True) from cause
+        self._received = None
+        return self._handle(json.loads(text))
 
     async def _ping(self, socket: Socket) -> None:
         self._check_at, self._pinged = time.monotonic() + PING_INTERVAL, True

@@ -3,11 +3,14 @@
 import io
 import mimetypes
 import os
+import re
 import secrets
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, BinaryIO
 from urllib.parse import quote, urlencode
+
+import httpx
 
 from kalamdb._errors import new_error
 from kalamdb._runtime import run_blocking
@@ -30,6 +33,12 @@ def _file_info(fields: dict[str, Any]) -> FileInfo:
     return FileInfo(
         fields["id"], fields["path"], int(fields["size"]), fields["sha256"], fields["content_type"]
     )
+
+
+def _is_file(response: httpx.Response) -> bool:
+    """Tell a file from a gateway's page. A proxy may add to the checksum in the ETag."""
+    headers = response.headers
+    return "X-File-ID" in headers or bool(re.search("[0-9a-f]{64}", headers.get("ETag", "")))
 
 
 class AsyncFiles:
@@ -55,13 +64,14 @@ class AsyncFiles:
 
     async def get(self, path: str) -> bytes:
         """Return a file's content."""
-        return (await self._transport.request("GET", self._route(path))).content
+        return (await self._get(path)).content
 
     async def get_by_id(self, file_id: str) -> bytes:
         """Return the content of the file that a FILE column refers to."""
         route = f"{self._root}?{urlencode({'id': file_id})}"
         response = await self._transport.request("GET", route)
-        if "ETag" not in response.headers:  # the server has listed the files instead
+        if not _is_file(response):
+            parse_body(response, "files")  # an older server lists the files instead
             raise new_error("FILE_NOT_FOUND", f"the server found no file with the id {file_id!r}")
         return response.content
 
@@ -70,7 +80,7 @@ class AsyncFiles:
         partial = Path(target).with_name(f".kalamdb-{secrets.token_hex(8)}.part")
         try:
             with partial.open("xb") as file:
-                await self._transport.request("GET", self._route(path), sink=file)
+                await self._get(path, file)
             partial.replace(target)
         finally:
             partial.unlink(missing_ok=True)
@@ -106,6 +116,12 @@ class AsyncFiles:
             files += map(_file_info, page.get("files") or [])
             if not (after := page.get("after", "")):
                 return files
+
+    async def _get(self, path: str, sink: BinaryIO | None = None) -> httpx.Response:
+        response = await self._transport.request("GET", self._route(path), sink=sink)
+        if not _is_file(response):
+            raise not_from_server()
+        return response
 
     async def _put(self, path: str, file: BinaryIO, size: int, media: str | None) -> FileInfo:
         media = media or mimetypes.guess_type(path)[0] or "application/octet-stream"

@@ -11,7 +11,7 @@ from typing import Any, Literal, Protocol
 
 from kalamdb._errors import KalamError
 from kalamdb._runtime import Event
-from kalamdb._transport import Transport, backoff
+from kalamdb._transport import Transport, backoff, parse_body
 from kalamdb._values import Row
 
 _log = logging.getLogger("kalamdb")
@@ -185,7 +185,9 @@ class Consumer:
             "release": True,
         }
         try:
-            await self.transport.request("POST", "/v1/api/topics/nack", json=body, retry=False)
+            route = "/v1/api/topics/nack"
+            response = await self.transport.request("POST", route, json=body, retry=False)
+            parse_body(response, "dead_letter")
         except KalamError as error:
             _log.warning("can't release %s: %s", self._describe(message), error)
 

@@ -28,6 +28,7 @@ _NOT_WORTH_RETRYING = frozenset({"STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCK
 ATTEMPTS_BEFORE_CONTACT = 4
 _CONNECT_TIMEOUT = 10.0
 _RENEW_AHEAD = 30.0
+RECHECK_AFTER = 1.0  # seconds for which an answer of the token function counts for live queries
 
 
 def backoff(failures: int) -> float:
@@ -71,11 +72,12 @@ class _Calls:
     ended: int = 0
     answered: int = 0
     changed_user: int = 0
+    answered_at: float = -math.inf  # in time.monotonic
 
 
 @dataclass
 class _Binding:
-    """The epoch of one operation. With `check_user`, its first request finds that out."""
+    """The epoch of one operation. If the user is checked, its first request finds that out."""
 
     epoch: int | None
 
@@ -99,7 +101,7 @@ class Endpoint:
     timeout: float
     retry_for: float
     ssl_context: ssl.SSLContext | None
-    check_user: bool = False
+    check_user: bool | None = None
 
     def __post_init__(self) -> None:
         url = httpx.URL(self.url)
@@ -112,6 +114,7 @@ class Endpoint:
         if self.check_user and not callable(self.token_source):
             raise ValueError("check_user needs a function as token")
         self.calls = _Calls()
+        self.role: str | None = None  # of the token function's user, once the server has told it
         self.url = str(url).rstrip("/")
         self.login = _Login(0, self.token_source if isinstance(self.token_source, str) else None)
         self.renewable = self.user is not None or callable(self.token_source)
@@ -126,6 +129,13 @@ class Endpoint:
     @property
     def access_token(self) -> str | None:
         return self.login.token
+
+    @property
+    def checks_user(self) -> bool:
+        """Whether the token function is asked who is signed in. A back end's may have a quota."""
+        if self.check_user is not None:
+            return self.check_user
+        return callable(self.token_source) and self.role not in ("service", "dba")
 
 
 @dataclass(frozen=True)
@@ -144,7 +154,7 @@ class Transport:
         """Return a transport that fails instead of continuing as another user."""
         if self.binding is not None:
             return self
-        epoch = None if self.endpoint.check_user else self.endpoint.login.epoch
+        epoch = None if self.endpoint.checks_user else self.endpoint.login.epoch
         return replace(self, binding=_Binding(epoch))
 
     async def sql(
@@ -289,6 +299,14 @@ class Transport:
             raise _user_changed()
         return token
 
+    async def confirm_user(self) -> None:
+        """Raise an error unless this transport's user was signed in a moment ago."""
+        endpoint = self.endpoint
+        if endpoint.checks_user and time.monotonic() - endpoint.calls.answered_at >= RECHECK_AFTER:
+            await self._bind_to_current_user(_Binding(None))
+        if self.binding is not None and self.binding.epoch != endpoint.login.epoch:
+            raise _user_changed()
+
     async def _bind_to_current_user(self, binding: _Binding) -> None:
         """Ask the token function who is signed in. Concurrent operations share a call.
 
@@ -299,7 +317,7 @@ class Transport:
         first, fresh = calls.ended + 1, calls.started + 1
 
         async def ask() -> None:
-            if calls.answered < fresh:
+            if calls.answered < fresh and self.endpoint.checks_user:
                 await self._renew()
             if calls.changed_user > first:
                 raise _user_changed()
@@ -321,10 +339,12 @@ class Transport:
                 raise new_error("AUTH_REQUIRED", "the token function did not return a token")
             epoch, last = endpoint.login
             changed = last is not None and _token_owner(token) != _token_owner(last)
-            endpoint.login = _Login(epoch + changed, token)
-            calls.answered = calls.started
             if changed:
-                calls.changed_user = calls.started
+                endpoint.role, calls.changed_user = None, calls.started
+            endpoint.login = _Login(epoch + changed, token)
+            calls.answered, calls.answered_at = calls.started, time.monotonic()
+            if endpoint.role is None and endpoint.check_user is None:
+                endpoint.role = await self._role_of(token)
             return
         if endpoint.refresh_token:
             try:
@@ -336,6 +356,16 @@ class Transport:
             else:
                 return
         await self._log_in("login", {"user": endpoint.user, "password": endpoint.password})
+
+    async def _role_of(self, token: str) -> str | None:
+        headers = {"Authorization": f"Bearer {token}"}
+        try:
+            response = await self.request(
+                "GET", "/v1/api/auth/me", headers=headers, anonymous=True, retry=False
+            )
+            return str(parse_body(response, "role")["role"])
+        except KalamError:
+            return None  # the request that needs the token reports what is wrong
 
     async def _log_in(self, route: str, body: object) -> None:
         endpoint = self.endpoint
