@@ -1,5 +1,5 @@
 import { foreignErrors, KalamError, LoginChanged, notFromServer, tokenErrors } from "./errors.js";
-import { Http, type Credentials, type Epoch } from "./http.js";
+import { Http, type Call, type Credentials, type Epoch } from "./http.js";
 import { Listeners } from "./listeners.js";
 import type { Auth, Settings, Tokens } from "./options.js";
 import { tokenOwner } from "./token-owner.js";
@@ -45,6 +45,9 @@ export class Login implements Credentials {
   private given = ""; // the last token of getToken
   /** How many calls of getToken in a row have returned a new token of the same user, although none had expired. */
   private unasked = 0;
+  /** The role of getToken's user. It is looked up only if the function has no cache. */
+  private givenRole: string | undefined;
+  answeredAt = 0;
   private renewAt = Infinity;
   private running: Promise<string> | undefined;
 
@@ -83,8 +86,9 @@ export class Login implements Credentials {
 
   bind(): Epoch {
     const a = this.auth;
-    // A function that makes a new token on each call may be slow or have a quota, so it has to opt in.
-    const checks = a && "getToken" in a && (a.checkUser ?? this.unasked < 2) && (this.owner !== undefined || this.running);
+    // A back end that gets a new token on each call may have a quota at its provider.
+    const backEnd = this.unasked > 1 && /^(service|dba)$/.test(this.givenRole!) && !globalThis.document;
+    const checks = a && "getToken" in a && (a.checkUser ?? !backEnd) && (this.owner !== undefined || this.running);
     return checks ? this.check(a) : this.epoch;
   }
 
@@ -97,7 +101,7 @@ export class Login implements Credentials {
     await this.ask();
     const { epoch } = this;
     // A second call also tells a cache that has just renewed its token from a function without one.
-    if (a === this.auth && (joined || (this.unasked && !a.checkUser))) await this.ask();
+    if (a === this.auth && (joined || (this.unasked === 1 && !a.checkUser))) await this.ask();
     if (a !== this.auth) throw new LoginChanged();
     return epoch;
   }
@@ -169,7 +173,7 @@ export class Login implements Credentials {
 
   async changePassword(current: string, password: string): Promise<void> {
     const { epoch } = this;
-    const t = this.tokensOf(await this.send<WireTokens>("password", { current, password }, false));
+    const t = this.tokensOf(await this.send<WireTokens>("password", { current, password }, { anonymous: false }));
     await this.running?.catch(() => undefined); // it would overwrite the new tokens
     if (epoch !== this.epoch) return;
     this.auth = this.auth && "password" in this.auth ? { ...this.auth, password } : { tokens: t };
@@ -177,10 +181,14 @@ export class Login implements Credentials {
   }
 
   /** Posts a request that changes an account, and so must not be repeated automatically. */
-  send<T>(what: string, json: unknown, anonymous = true): Promise<T> {
+  send<T>(what: string, json: unknown, more?: Partial<Call>): Promise<T> {
     return this.http.json<T & { status?: string; access_token?: string }>(
-      { method: "POST", path: `/v1/api/auth/${what}`, json, anonymous, repeatable: false },
+      { method: "POST", path: `/v1/api/auth/${what}`, json, anonymous: true, ...more },
       (answer) => answer.status === "success" || answer.access_token);
+  }
+
+  me(more: Partial<Call>): Promise<User> {
+    return this.http.json<User>({ method: "GET", path: "/v1/api/auth/me", brief: true, ...more }, ({ role }) => role);
   }
 
   async refresh(): Promise<User> {
@@ -201,10 +209,7 @@ export class Login implements Credentials {
     this.given = "";
     this.replace(++this.lastStarted, undefined);
     if (!t) return;
-    const end = ({ accessToken }: Tokens): Promise<void> => this.http.send({
-      method: "POST", path: "/v1/api/auth/logout", json: {}, anonymous: true, brief: true,
-      headers: { Authorization: `Bearer ${accessToken}` },
-    }, () => undefined);
+    const end = ({ accessToken }: Tokens): Promise<void> => this.send("logout", {}, withToken(accessToken));
     try {
       await end(t).catch(async (e) => {
         if (!isRefusal(e)) throw e;
@@ -228,13 +233,16 @@ export class Login implements Credentials {
       this.owner = owner;
       if (changed) {
         this.epoch++;
-        this.state = undefined;
+        this.state = this.givenRole = undefined;
       }
       if (!token) throw new KalamError("AUTH_REQUIRED", "getToken did not return a token");
       if (changed || this.state?.error) {
         this.state = undefined; // someone has signed in at the provider
         this.changes.emit();
       }
+      this.answeredAt = Date.now();
+      // If this fails, the checks go on, and the request that needs the token reports what is wrong.
+      if (this.unasked > 1 && !a.checkUser) this.givenRole ??= (await this.me(withToken(token)).catch(() => undefined))?.role;
       return token;
     }
     const password = a && "password" in a ? a : undefined;
@@ -253,14 +261,11 @@ export class Login implements Credentials {
   }
 
   private async post(what: string, json: unknown, repeatable = true): Promise<Tokens> {
-    const w = await this.http.json<WireTokens>({
-      method: "POST", path: `/v1/api/auth/${what}`, json, anonymous: true, repeatable, brief: true,
-    });
-    return this.tokensOf(w);
+    return this.tokensOf(await this.send(what, json, { repeatable, brief: true }));
   }
 
   private tokensOf(w: WireTokens): Tokens {
-    if (!w?.access_token) throw notFromServer();
+    if (!w.access_token) throw notFromServer();
     return {
       accessToken: w.access_token,
       refreshToken: w.refresh_token || this.tokens?.refreshToken || "",
@@ -283,6 +288,11 @@ export class Login implements Credentials {
     this.renewAt = left > 0 ? Date.now() + left - Math.min(renewAheadMs, left / 5) : Infinity;
     this.announce(t?.user);
   }
+}
+
+/** Makes a call go with the given token, whatever the client's login is. */
+export function withToken(token: string): Partial<Call> {
+  return { anonymous: true, brief: true, headers: { Authorization: `Bearer ${token}` } };
 }
 
 /** An id can be given to a new account, which is another user. */

@@ -7,12 +7,11 @@ export function onAwake(f: () => void): () => void {
   const shown = (): void => {
     if (page?.visibilityState === "visible") f();
   };
-  globalThis.addEventListener?.("online", f);
-  globalThis.addEventListener?.("offline", f);
-  page?.addEventListener("visibilitychange", shown);
-  return () => {
-    globalThis.removeEventListener?.("online", f);
-    globalThis.removeEventListener?.("offline", f);
-    page?.removeEventListener("visibilitychange", shown);
+  const listen = (method: "addEventListener" | "removeEventListener"): void => {
+    globalThis[method]?.("online", f);
+    globalThis[method]?.("offline", f);
+    page?.[method]("visibilitychange", shown);
   };
+  listen("addEventListener");
+  return () => listen("removeEventListener");
 }

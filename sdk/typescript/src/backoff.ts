@@ -8,7 +8,7 @@ export class Backoff {
   /** Returns the wait after the given failure, counted from 1. */
   after(failure: number): number {
     const full = Math.min(this.maxMs, this.minMs * 2 ** Math.min(failure - 1, 30));
-    return full / 2 + Math.random() * (full / 2);
+    return full * (1 + Math.random()) / 2;
   }
 }
 
@@ -18,19 +18,9 @@ export function reasonOf(signal: AbortSignal | undefined): unknown {
 }
 
 /** Waits, at most until the signal; then it rejects with the signal's reason. */
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) return reject(reasonOf(signal));
-    const stop = (): void => {
-      clearTimeout(timer);
-      reject(reasonOf(signal));
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener("abort", stop);
-      resolve();
-    }, ms);
-    signal?.addEventListener("abort", stop, { once: true });
-  });
+export async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+  let timer: ReturnType<typeof setTimeout>;
+  await waitFor(new Promise((resolve) => (timer = setTimeout(resolve, ms))), signal).finally(() => clearTimeout(timer));
 }
 
 /** Waits for a promise that never rejects, at most until the signal. */

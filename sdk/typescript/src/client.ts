@@ -324,7 +324,7 @@ export class Client {
 
   /** Asks for a new verification mail to the user's address. */
   async sendVerification(): Promise<void> {
-    await this.auth.send("verify/send", {}, false);
+    await this.auth.send("verify/send", {}, { anonymous: false });
   }
 
   /** Asks for a mail with a reset link. Succeeds whether or not the address has an account. */
@@ -358,8 +358,7 @@ export class Client {
 
   /** Returns the user that the client is authenticated as. */
   async me(): Promise<User> {
-    return this.http.json<User>({ method: "GET", path: "/v1/api/auth/me", repeatable: true,
-      brief: true });
+    return this.auth.me({ repeatable: true });
   }
 
   /** Checks whether the server can run statements. Needs no login. */
@@ -367,19 +366,23 @@ export class Client {
     return this.http.json({
       method: "GET", path: "/v1/api/healthcheck", anonymous: true, repeatable: true,
       brief: true,
-    });
+    }, (health) => "api_version" in health);
   }
 
   /** Runs the checks of `kalam doctor` on the server. Requires the role dba or monitor. */
   doctor(signal?: AbortSignal): Promise<DoctorReport> {
-    return this.http.json({ method: "GET", path: "/v1/api/doctor", repeatable: true, signal });
+    return this.http.json({ method: "GET", path: "/v1/api/doctor", repeatable: true, signal }, (report) => "findings" in report);
   }
 
   /** Returns the server's metrics in Prometheus's text format. Requires the role dba or monitor. */
   metrics(signal?: AbortSignal): Promise<string> {
     return this.http.send({
       method: "GET", path: "/metrics", headers: { Accept: "text/plain" }, repeatable: true, brief: true, signal,
-    }, (response) => response.text());
+    }, async (response) => {
+      const text = await response.text();
+      if (text.includes("# TYPE ")) return text;
+      throw notFromServer();
+    });
   }
 
   /** Calls `listener` whenever the WebSocket connects or is lost. Replaces any earlier listener. */

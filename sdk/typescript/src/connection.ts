@@ -21,6 +21,8 @@ const awakeMs = 5_000;
 const unansweredPings = 2;
 /** How long the close event may take after the error event. */
 const errorMs = 50;
+/** How long an answer of getToken counts for the server's messages. */
+const recheckMs = 1_000;
 
 /**
  * The one WebSocket of a client: open while it has tenants, opened again when it is lost. Whoever
@@ -43,7 +45,7 @@ export class Connection implements Link {
   private failures = 0;
   private unanswered = 0; // pings since the server was heard last
   private asleep: (() => void) | undefined; // ends listening for the page to come back
-  private token: string | undefined; // what the connection goes by
+  private bearer: string | undefined; // what the connection goes by
   private expired: string | undefined; // what the server called expired
   private readonly timers: Partial<Record<Timer, ReturnType<typeof setTimeout>>> = {};
   private closed = false;
@@ -215,7 +217,7 @@ export class Connection implements Link {
   private dial(token: string | undefined): void {
     const socket = new this.settings.WebSocket!(this.settings.url.replace(/^http/, "ws") + "/v1/ws");
     this.socket = socket;
-    this.token = token;
+    this.bearer = token;
     const mine = (f: (event: any) => void) => (event: unknown): void => {
       if (this.socket === socket) f(event); // else it was given up
     };
@@ -225,7 +227,15 @@ export class Connection implements Link {
         this.send({ type: "authenticate", method: "jwt", token, on_disconnect: this.settings.onDisconnect });
       }
     });
-    socket.onmessage = mine((event: { data: unknown }) => this.receive(event.data));
+    // Messages wait until getToken has told who is signed in. Pongs do too, so a long wait ends the connection.
+    const held: unknown[] = [];
+    const release = (): void => held.splice(0).forEach(mine((data) => this.receive(data)));
+    socket.onmessage = mine((event: { data: unknown }) => {
+      if (held.push(event.data) > 1) return;
+      const epoch = Math.abs(Date.now() - this.credentials.answeredAt) < recheckMs ? 0 : this.credentials.bind();
+      if (typeof epoch === "number") release();
+      else epoch.then(release, mine((thrown) => this.ended(asError(thrown), true)));
+    });
     // The close event follows and says more, but not on every platform.
     socket.onerror = mine(() => this.after("error", errorMs, () => {
       if (this.socket === socket) this.ended(new KalamError("UNREACHABLE", "the connection failed"), true);
@@ -288,7 +298,7 @@ export class Connection implements Link {
 
   /** Finds out whether the server has ended the login, so that the application is told. */
   private checkLogin(): void {
-    if (this.credentials.refreshable) this.credentials.token(this.token).catch(() => undefined);
+    if (this.credentials.refreshable) this.credentials.token(this.bearer).catch(() => undefined);
   }
 
   /** Replaces the token in place; the subscriptions stay. */
@@ -296,9 +306,9 @@ export class Connection implements Link {
     if (!this.credentials.renewable) return;
     const socket = this.socket;
     try {
-      const token = await this.credentials.token(this.token);
+      const token = await this.credentials.token(this.bearer);
       if (this.socket !== socket) return;
-      this.token = token;
+      this.bearer = token;
       this.send({ type: "authenticate", method: "jwt", token });
     } catch {
       // the server ends the connection, and opening another meets the same error
@@ -342,7 +352,7 @@ export class Connection implements Link {
 
   private ended(error: KalamError, reconnect: boolean): void {
     if (error.code === "TOKEN_EXPIRED" && this.credentials.renewable) {
-      this.expired = this.token;
+      this.expired = this.bearer;
       reconnect = true;
     }
     if (/^(INVALID_CREDENTIALS|PERMISSION_DENIED)$/.test(error.code)) this.checkLogin();
@@ -365,9 +375,8 @@ export class Connection implements Link {
       return;
     }
     if (this.tenants.size === 0) return;
-    this.failures++;
     for (const t of [...this.tenants]) t.wait(error);
-    this.after("reconnect", this.backoff.after(this.failures), () => this.look());
+    this.after("reconnect", this.backoff.after(++this.failures), () => this.look());
   }
 
   /** Lets go of the socket; tenants begin again on the next one. */

@@ -71,8 +71,8 @@ const duration = (ms: number): string => `${Math.ceil(ms)}ms`;
  */
 export class Consumer<T> {
   private readonly stopping = new AbortController();
-  private readonly visibilityMs: number;
-  private readonly retryDelayMs: number;
+  private readonly hiddenMs: number;
+  private readonly delayMs: number;
   private readonly report: (error: unknown) => void;
   /** The login that started the consumer. */
   private epoch: number | undefined;
@@ -84,8 +84,8 @@ export class Consumer<T> {
     private readonly handler: TopicHandler<T>,
     private readonly options: ConsumeOptions,
   ) {
-    this.visibilityMs = options?.visibilityMs ?? 60_000;
-    this.retryDelayMs = options?.retryDelayMs ?? 5_000;
+    this.hiddenMs = options?.visibilityMs ?? 60_000;
+    this.delayMs = options?.retryDelayMs ?? 5_000;
     this.report = options?.onError ?? ((error) => console.error(`consume ${topic}:`, error));
   }
 
@@ -99,9 +99,9 @@ export class Consumer<T> {
       : !this.options?.group || typeof this.handler !== "function" ? "consume needs a handler and a group"
       : !(Number.isInteger(concurrency) && concurrency >= 1 && concurrency <= 1000)
         ? "concurrency must be an integer from 1 to 1000"
-      : !(this.visibilityMs >= 100 && this.visibilityMs <= longestMs)
+      : !(this.hiddenMs >= 100 && this.hiddenMs <= longestMs)
         ? "visibilityMs must be from 100 ms to 24 days"
-      : !(this.retryDelayMs >= 0 && this.retryDelayMs <= longestDelayMs)
+      : !(this.delayMs >= 0 && this.delayMs <= longestDelayMs)
         ? "retryDelayMs must be from 0 to 30 days" : "";
     if (problem) throw new KalamError("INVALID_PARAMETER", problem);
 
@@ -119,7 +119,7 @@ export class Consumer<T> {
     const { signal } = this.stopping;
     const sql = `CONSUME FROM ${this.topic} GROUP ? LIMIT 1 WAIT ? VISIBILITY ?` +
       (this.options.fromLatest ? " FROM LATEST" : "");
-    const params = [this.options.group, duration(wait), duration(this.visibilityMs)];
+    const params = [this.options.group, duration(wait), duration(this.hiddenMs)];
     const backoff = new Backoff(100, 10_000);
     for (let failures = 0; !signal.aborted;) {
       let rows: MessageRow<T>[] = [];
@@ -165,7 +165,7 @@ export class Consumer<T> {
     if (failure && !stopping.aborted) this.report(failure.error);
     if (failure && loss) return; // a NACK would take the message from its new consumer
 
-    const delay = this.retryDelayMs === 0 ? [] : [duration(this.retryDelayMs)];
+    const delay = this.delayMs === 0 ? [] : [duration(this.delayMs)];
     const limit = new TimeLimit(settleMs);
     await (!failure ? this.send("ACK", row, "UPTO OFFSET ?", [], limit.signal)
       : stopping.aborted ? this.release(row, limit.signal)
@@ -178,14 +178,14 @@ export class Consumer<T> {
    * succeeds within the visibility timeout.
    */
   private async keepHidden(row: MessageRow<T>, handled: AbortSignal): Promise<void> {
-    const interval = this.visibilityMs / 4;
-    let until = Date.now() + this.visibilityMs;
+    const interval = this.hiddenMs / 4;
+    let until = Date.now() + this.hiddenMs;
     while (await pause(interval, handled)) {
       const sent = Date.now();
       const attempt = new TimeLimit(Math.max(until - sent, interval), handled);
       try {
-        await this.send("EXTEND", row, "OFFSET ? BY ?", [duration(this.visibilityMs)], attempt.signal);
-        until = sent + this.visibilityMs;
+        await this.send("EXTEND", row, "OFFSET ? BY ?", [duration(this.hiddenMs)], attempt.signal);
+        until = sent + this.hiddenMs;
       } catch (cause) {
         if (handled.aborted) return;
         const error = attempt.signal.aborted
@@ -201,14 +201,14 @@ export class Consumer<T> {
   }
 
   /** Gives a message back at once, without counting its delivery. */
-  private release(row: MessageRow<T>, signal: AbortSignal): Promise<void> {
-    return this.http.send({
+  private release(row: MessageRow<T>, signal: AbortSignal): Promise<unknown> {
+    return this.http.json<object>({
       method: "POST", path: "/v1/api/topics/nack", signal, epoch: this.epoch,
       json: {
         topic_id: this.topic, group_id: this.options.group, partition_id: row.partition_id,
         offset: Number(row.offset), release: true,
       },
-    }, async (response) => void await response.text());
+    }, (answer) => "dead_letter" in answer);
   }
 
   private send(

@@ -1,4 +1,5 @@
 import { sleep } from "./backoff.js";
+import { fileOf } from "./files.js";
 import type { Http } from "./http.js";
 import type { Settings } from "./options.js";
 
@@ -18,7 +19,6 @@ export async function exportData(
   http: Http, settings: Settings, o: ExportOptions,
 ): Promise<Response> {
   const headers: Record<string, string> = {};
-  if (settings.as) headers["X-USER-ID"] = settings.as;
   if (settings.group) headers["X-Group-ID"] = settings.group;
   const epoch = http.credentials.bind();
   const made = await http.json<{ id: string }>({
@@ -28,8 +28,8 @@ export async function exportData(
     const answer = await http.send({
       method: "GET", path: `/v1/api/exports/${encodeURIComponent(made.id)}`, headers,
       repeatable: true, epoch, signal: o.signal,
-    }, (response) => response);
-    if (answer.status === 200) return answer;
+    }, (response) => (response.status === 202 ? response : fileOf(response)));
+    if (answer.status !== 202) return answer;
     await answer.body?.cancel();
     await sleep(every, o.signal);
   }

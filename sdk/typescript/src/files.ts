@@ -2,6 +2,7 @@ import { asError, KalamError, notFromServer } from "./errors.js";
 import type { Epoch, Http } from "./http.js";
 import { groupFor, type Settings } from "./options.js";
 import { Upload, type UploadOptions } from "./upload.js";
+import { utf8Length } from "./values.js";
 import { confirms } from "./wire.js";
 
 /** The metadata of a stored file. */
@@ -73,9 +74,8 @@ export class Files {
    */
   async put(path: string, content: Blob | ArrayBuffer | Uint8Array | string,
       contentType = (content as Partial<Blob>).type || "application/octet-stream"): Promise<FileInfo> {
-    const body = content instanceof Uint8Array ? (content as BodyInit) : content;
     return infoOf(await this.http.json<Listed>({
-      method: "PUT", path: this.path(path), body, repeatable: true,
+      method: "PUT", path: this.path(path), body: content as BodyInit, repeatable: true,
       headers: { ...this.headers, "Content-Type": contentType }, size: sizeOf(content),
     }, (file) => file.sha256));
   }
@@ -116,7 +116,8 @@ export class Files {
       headers["Range"] = `bytes=${range.start}-${last}`;
     }
     const epoch = this.http.credentials.bind();
-    const download = (path: string) => this.http.send({ method: "GET", path, headers, repeatable: true, epoch }, (r) => r);
+    const download = (path: string, read: (response: Response) => Response | Promise<Response> = fileOf) =>
+      this.http.send({ method: "GET", path, headers, repeatable: true, epoch }, read);
     if (typeof file === "string") {
       try {
         return await download(this.path(file));
@@ -125,11 +126,12 @@ export class Files {
       }
     }
     const id = typeof file === "string" ? file : file.id;
-    const response = await download(`/v1/files/${encodeURIComponent(this.named())}?${new URLSearchParams({ id })}`);
-    if (response.headers.has("ETag")) return response;
-    await response.body?.cancel(); // an older server ignores the id, and lists the files
-    throw typeof file === "string" ? new KalamError("FILE_NOT_FOUND", `file "${file}" does not exist`)
-      : new KalamError("UNSUPPORTED", "the server does not support downloads by id; upgrade it, or use the path");
+    return download(this.search({ id }), async (response) => {
+      // An older server ignores the id, and lists the files.
+      if (isFile(response) || !(await response.text()).includes('"files":')) return fileOf(response);
+      throw typeof file === "string" ? new KalamError("FILE_NOT_FOUND", `file "${file}" does not exist`)
+        : new KalamError("UNSUPPORTED", "the server does not support downloads by id; upgrade it, or use the path");
+    });
   }
 
   /**
@@ -145,12 +147,12 @@ export class Files {
       throw new KalamError("INVALID_PARAMETER",
         `${o.width} is not a supported thumbnail width; use one of ${widths.join(", ")}`);
     }
+    const params = o.seconds === undefined ? [id] : [id, o.seconds];
     const { results } = await this.http.json({
       method: "POST", path: "/v1/api/sql", headers: this.headers, repeatable: true,
       json: {
         namespace_id: this.named(),
-        ...(o.seconds === undefined ? { sql: "SELECT FILE_URL($1)", params: [id] }
-          : { sql: "SELECT FILE_URL($1, $2)", params: [id, o.seconds] }),
+        sql: `SELECT FILE_URL(${params.map(() => "?")})`, params,
       },
     }, confirms);
     const path = results[0]?.rows[0]?.[0];
@@ -188,7 +190,7 @@ export class Files {
     return this.http.send({
       method: "GET", path: `${this.path(id)}?${new URLSearchParams({ user })}`,
       headers: { ...this.headers, Accept: "*/*" }, repeatable: true,
-    }, (r) => r);
+    }, fileOf);
   }
 
   /** Lists the files whose paths start with `prefix`. */
@@ -205,9 +207,13 @@ export class Files {
 
   private page(query: Record<string, string>, epoch: Epoch | undefined): Promise<{ files: Listed[]; after?: string }> {
     return this.http.json({
-      method: "GET", path: `/v1/files/${encodeURIComponent(this.named())}?${new URLSearchParams(query)}`,
+      method: "GET", path: this.search(query),
       headers: this.headers, repeatable: true, epoch,
     }, ({ files }) => Array.isArray(files));
+  }
+
+  private search(query: Record<string, string>): string {
+    return `/v1/files/${encodeURIComponent(this.named())}?${new URLSearchParams(query)}`;
   }
 
   private named(): string {
@@ -217,12 +223,11 @@ export class Files {
 
   private path(path: string): string {
     const parts = path.split("/");
-    if (path === "" || parts.some((p) => p === "" || p === "." || p === "..")) {
+    if (parts.some((p) => ["", ".", ".."].includes(p))) {
       throw new KalamError("INVALID_PARAMETER",
         `"${path}" is not a valid file path; use a path such as folder/name.txt`);
     }
-    return ["/v1/files", this.named(), ...parts]
-      .map((p, i) => (i === 0 ? p : encodeURIComponent(p))).join("/");
+    return `/v1/files/${[this.named(), ...parts].map(encodeURIComponent).join("/")}`;
   }
 }
 
@@ -233,17 +238,22 @@ export class Files {
 export type ClientFiles = Pick<Files, keyof Files> & ((namespace?: string, options?: FilesOptions) => Files);
 
 export function filesOf(http: Http, settings: Settings): ClientFiles {
+  const methods = ["getOfUser", "put", "upload", "get", "head", "delete", "list", "url"] as const;
   const own = new Files(http, settings, settings.namespace);
   return Object.assign((namespace = settings.namespace, options?: FilesOptions) => {
-    if (namespace === undefined) {
-      throw new KalamError("INVALID_PARAMETER", noNamespace);
-    }
+    if (namespace === undefined) throw new KalamError("INVALID_PARAMETER", noNamespace);
     return new Files(http, settings, namespace, options);
-  }, {
-    getOfUser: own.getOfUser.bind(own),
-    put: own.put.bind(own), upload: own.upload.bind(own), get: own.get.bind(own), head: own.head.bind(own),
-    delete: own.delete.bind(own), list: own.list.bind(own), url: own.url.bind(own),
-  });
+  }, Object.fromEntries(methods.map((name) => [name, own[name].bind(own)])) as Pick<Files, typeof methods[number]>);
+}
+
+/** Tells a file or an export from a gateway's page. A proxy may add to the checksum in the ETag. */
+function isFile({ headers }: Response): boolean {
+  return headers.has("X-File-ID") || /[0-9a-f]{64}/.test(headers.get("ETag")!);
+}
+
+export function fileOf(response: Response): Response {
+  if (isFile(response)) return response;
+  throw notFromServer();
 }
 
 function infoOf(f: Listed): FileInfo {
@@ -251,6 +261,6 @@ function infoOf(f: Listed): FileInfo {
 }
 
 function sizeOf(content: Blob | ArrayBuffer | Uint8Array | string): number {
-  if (typeof content === "string") return new TextEncoder().encode(content).length;
+  if (typeof content === "string") return utf8Length(content);
   return content instanceof Blob ? content.size : content.byteLength;
 }

@@ -4,6 +4,7 @@ import type { Settings, Tokens } from "./options.js";
 import { WriteOrder, type Turn } from "./order.js";
 import { blameOrigin } from "./origin.js";
 import { TimeLimit } from "./time-limit.js";
+import { utf8 } from "./values.js";
 import type { WireError } from "./wire.js";
 
 /** Identifies a login. It is a promise while getToken is asked who is signed in. */
@@ -13,6 +14,8 @@ export type Epoch = number | Promise<number>;
 export interface Credentials {
   /** Identifies the current login. It increases when its user logs out or is replaced. */
   readonly epoch: number;
+  /** When getToken last returned a token. */
+  readonly answeredAt: number;
   /** Returns the login for an operation that starts now. Rejects if getToken fails. */
   bind(): Epoch;
   /**
@@ -92,7 +95,7 @@ export class Http {
   private async attempt<T>(
     call: Call & { epoch: number }, read: (response: Response) => T | Promise<T>, turn: Turn | undefined,
   ): Promise<T> {
-    const { requestTimeoutMs } = this.settings;
+    const { url, requestTimeoutMs } = this.settings;
     const timeout = call.brief ? Math.min(briefMs, requestTimeoutMs)
       : requestTimeoutMs + (call.size ?? 0) / slowest;
     let expired: string | undefined;
@@ -119,8 +122,12 @@ export class Http {
         wait = retryAfter(response);
       } catch (thrown) {
         if (call.signal?.aborted) throw thrown;
-        if (limit.passed) failure = silent(this.settings.url, timeout);
-        else failure = thrown instanceof KalamError ? thrown : unreachable(this.settings.url, thrown);
+        if (limit.passed) failure = new KalamError("UNREACHABLE", `${url} did not respond within ${timeout / 1000} s`);
+        else if (thrown instanceof KalamError) failure = thrown;
+        else {
+          failure = new KalamError("UNREACHABLE",
+            `cannot connect to ${url}; check that the server is running and that the URL is correct`, { cause: thrown });
+        }
       } finally {
         limit.end((result as Partial<Response> | undefined)?.bodyUsed === false);
       }
@@ -152,7 +159,7 @@ export class Http {
   }
 
   /** Returns the answer's JSON. Gateways send JSON too, so `valid` says whether it has the server's form. */
-  json<T>(call: Call, valid: (answer: T) => unknown = Boolean): Promise<T> {
+  json<T>(call: Call, valid: (answer: T) => unknown): Promise<T> {
     return this.send(call, async (response) => {
       const text = await response.text();
       try {
@@ -176,7 +183,7 @@ export class Http {
     }
     for (const name of ["X-USER-ID", "X-Group-ID"]) {
       // fetch sends each character as one byte, and the server reads ids as UTF-8.
-      if (headers[name]) headers[name] = String.fromCharCode(...new TextEncoder().encode(headers[name]));
+      if (headers[name]) headers[name] = String.fromCharCode(...utf8(headers[name]));
     }
     const init: RequestInit = { method: call.method, headers, signal };
     if (call.json !== undefined) {
@@ -193,20 +200,11 @@ export function worthRetry(e: KalamError): boolean {
     !["STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCKED"].includes(e.code);
 }
 
-export function unreachable(url: string, cause: unknown): KalamError {
-  return new KalamError("UNREACHABLE",
-    `cannot connect to ${url}; check that the server is running and that the URL is correct`, { cause });
-}
-
 /** Adds what the server would say of a repeat, if it could still be reached. */
 function warnOfEarlier(e: KalamError): KalamError {
   return new KalamError(e.code,
     `${e.message} (an earlier attempt failed with NO_QUORUM; if it was a write, it may still commit)`,
     { cause: e.cause });
-}
-
-function silent(url: string, ms: number): KalamError {
-  return new KalamError("UNREACHABLE", `${url} did not respond within ${ms / 1000} s`);
 }
 
 /** Gateways also send JSON with an "error", so only the server's complete form counts as its answer. */
@@ -222,28 +220,18 @@ async function errorOf(response: Response, path: string): Promise<KalamError> {
   } catch {
     // not ours: a proxy's
   }
-  const error = new KalamError(foreignCode(response.status), `HTTP status ${response.status}: ${text.slice(0, 200)}`);
+  const error = new KalamError(foreignCodes[response.status] ?? "INTERNAL", `HTTP status ${response.status}: ${text.slice(0, 200)}`);
   foreignErrors.add(error);
   return error;
 }
 
-function foreignCode(status: number): string {
-  switch (status) {
-    case 401: return "INVALID_CREDENTIALS";
-    case 403: return "PERMISSION_DENIED";
-    case 404: return "NOT_FOUND";
-    case 409: case 423: return "IN_USE";
-    case 413: return "PAYLOAD_TOO_LARGE";
-    case 429: return "RATE_LIMIT_EXCEEDED";
-    case 502: case 503: case 504: return "FORWARD_FAILED";
-  }
-  return "INTERNAL";
-}
+const foreignCodes: Record<number, string> = {
+  401: "INVALID_CREDENTIALS", 403: "PERMISSION_DENIED", 404: "NOT_FOUND", 409: "IN_USE", 423: "IN_USE", 413: "PAYLOAD_TOO_LARGE",
+  429: "RATE_LIMIT_EXCEEDED", 502: "FORWARD_FAILED", 503: "FORWARD_FAILED", 504: "FORWARD_FAILED",
+};
 
+/** The header has seconds or a date. The result is negative for a date in the past. */
 function retryAfter(response: Response): number {
-  const v = response.headers.get("Retry-After");
-  if (v === null) return 0;
-  if (/^\d+$/.test(v)) return Number(v) * 1000;
-  const at = Date.parse(v);
-  return Number.isNaN(at) ? 0 : Math.max(0, at - Date.now());
+  const v = response.headers.get("Retry-After") ?? "";
+  return /^\d+$/.test(v) ? Number(v) * 1000 : Date.parse(v) - Date.now() || 0;
 }

@@ -28,9 +28,10 @@ export type Auth =
      */
     getToken: (expired?: string) => string | null | undefined | Promise<string | null | undefined>;
     /**
-     * Whether `getToken` is called before each request, write and live query, so that they are for
-     * the user who is signed in now. By default it is, unless it returns a new token on every call.
-     * With false, a token is used until it expires.
+     * Whether `getToken` is called before each request, write and live query, and at most once a
+     * second while live rows arrive, so that they are for the user who is signed in now. By default
+     * it is, except in a back end: outside a page, when it returns a new token with the role service
+     * or dba on every call. With false, a token is used until it expires.
      */
     checkUser?: boolean;
   };

@@ -79,8 +79,6 @@ function ownerOf(f: Frame): string {
 }
 
 /** Reports whether seq a, of decimal digits, is behind b. */
-function later(a: string | undefined, b: string | undefined): boolean {
-  if (a === undefined) return false;
-  if (b === undefined) return true;
+function later(a = "", b = ""): boolean {
   return a.length === b.length ? a > b : a.length > b.length;
 }

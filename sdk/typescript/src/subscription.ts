@@ -137,15 +137,12 @@ export class Subscription implements Tenant {
   /** @internal Returns the message that subscribes under an id. */
   open(id: string): object {
     if (this.grown > 0) this.place.clear(); // no base of a window that begins small again
-    const o = this.place.options;
-    if (this.options.policy !== undefined) o["policy"] = this.options.policy;
-    if (this.options.batchSize !== undefined) o["batch_size"] = this.options.batchSize;
-    if (this.options.lastRows !== undefined) o["last_rows"] = this.options.lastRows;
+    const { namespace, as, policy, batchSize, lastRows } = this.options;
+    const o = { ...this.place.options, policy, batch_size: batchSize, last_rows: lastRows };
     this.ready = this.place.cursor !== undefined;
     if (!this.ready && this.begun) this.resync("reconnected");
     this.phase = "active";
     this.id = id;
-    const { namespace, as } = this.options;
     const { settings } = this.connection;
     return { type: "subscribe", subscription: { // JSON leaves out what is undefined
       id, sql: this.sql, params: this.params, namespace: namespace ?? settings.namespace,
@@ -298,10 +295,7 @@ export class Subscription implements Tenant {
     if (done) this.onGroups(true);
     this.tell({ type: "snapshot", rows, ready: done, grows, schema: this.schema });
     if (!done && this.phase === "active") {
-      this.connection.send({
-        type: "next_batch", subscription_id: this.id,
-        ...(last === undefined ? {} : { last_seq_id: last }),
-      });
+      this.connection.send({ type: "next_batch", subscription_id: this.id, last_seq_id: last });
     }
   }
 
@@ -315,11 +309,11 @@ export class Subscription implements Tenant {
     const left = leftGroup(f);
     this.pending.push({
       type: f.change_type ?? "update",
-      ...(f.reason === "enter" || f.reason === "leave" ? { reason: f.reason } : {}),
+      ...((f.reason === "enter" || f.reason === "leave") && { reason: f.reason }),
       rows: this.rows(f.rows), old: this.rows(f.old_values), seq: f.seq ?? "0", commit: f.commit === true,
-      ...(f.position === undefined ? {} : { position: f.position }),
-      ...(f.append === undefined ? {} : { append: f.append }),
-      ...(left === undefined ? {} : { leftGroup: left }),
+      ...(f.position !== undefined && { position: f.position }),
+      ...(f.append !== undefined && { append: f.append }),
+      ...(left !== undefined && { leftGroup: left }),
       schema: this.schema,
     });
     if (!f.commit) return;
@@ -331,11 +325,6 @@ export class Subscription implements Tenant {
       if (e.commit && this.ready) this.place.told(f);
       this.tell(e);
     }
-  }
-
-  private retry(): void {
-    this.failures++;
-    this.notBefore = Date.now() + this.connection.backoff.after(this.failures);
   }
 
   /** Decides after an error whether to try again. */
@@ -352,7 +341,7 @@ export class Subscription implements Tenant {
     if (code === "CURSOR_TOO_OLD" && this.place.cursor !== undefined) {
       this.resync(code);
     } else if (waits(error) && !(code === "SLOW_CONSUMER" && this.options.policy === "disconnect")) {
-      this.retry();
+      this.notBefore = Date.now() + this.connection.backoff.after(++this.failures);
       this.wait(error);
     } else {
       this.end(error);

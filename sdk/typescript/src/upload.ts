@@ -2,6 +2,7 @@ import { Backoff, sleep } from "./backoff.js";
 import { asError, KalamError } from "./errors.js";
 import { attempts, worthRetry, type Call, type Epoch, type Http } from "./http.js";
 import type { Settings } from "./options.js";
+import { base64, utf8 } from "./values.js";
 
 /** Options for `upload`. */
 export interface UploadOptions {
@@ -90,7 +91,7 @@ export class Upload {
     this.at = await this.ask({
       method: "POST", path: "/v1/uploads", repeatable: true, headers: {
         "Upload-Length": String(file.size),
-        "Upload-Metadata": Object.entries(metadata).map(([name, text]) => `${name} ${base64(text)}`).join(),
+        "Upload-Metadata": Object.entries(metadata).map(([name, text]) => `${name} ${base64(utf8(text))}`).join(),
       },
     }, "Location");
     if (!this.at.startsWith("/v1/uploads/")) {
@@ -147,8 +148,4 @@ export class Upload {
 /** Another request of the upload may not have ended yet, or its connection was lost. */
 function mayGoOn(e: KalamError): boolean {
   return worthRetry(e) || e.code === "IN_USE" || e.code === "INTERNAL";
-}
-
-function base64(text: string): string {
-  return btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 }

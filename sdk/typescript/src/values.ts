@@ -22,15 +22,10 @@ export function encodeParam(p: Param): Json {
   if (Array.isArray(p) ? p.some(isRounded) : isRounded(p)) {
     warn("a parameter beyond 2^53 may be rounded; pass it as a string");
   }
-  switch (typeof p) {
-    case "undefined":
-      return null;
-    case "bigint":
-      return p.toString();
-  }
+  if (typeof p === "bigint") return p.toString();
   if (p instanceof Date) return p.toISOString();
   if (p instanceof Uint8Array) return base64(p);
-  return p as Json;
+  return (p ?? null) as Json;
 }
 
 /** Reports whether a value is a 64-bit integer that a number can't hold exactly. */
@@ -38,7 +33,7 @@ function isRounded(v: unknown): boolean {
   return typeof v === "number" && Math.abs(v) >= 2 ** 53 && Math.abs(v) <= 2 ** 64;
 }
 
-function base64(bytes: Uint8Array): string {
+export function base64(bytes: Uint8Array): string {
   const piece = 0x8000; // what a call takes as arguments
   let text = "";
   for (let i = 0; i < bytes.length; i += piece) {
@@ -47,23 +42,19 @@ function base64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-const bigColumns = new Set(["BigInt", "UnsignedBigInt"]);
-
 /** Returns what converts a value of the column, or nothing when it stays as it is. */
 export function decoder(c: Column, mode: BigIntMode): ((v: Json) => Value) | undefined {
-  if (mode !== "bigint" || !bigColumns.has(c.data_type)) return undefined;
+  if (mode !== "bigint" || !c.data_type.endsWith("BigInt")) return undefined;
   return (v) => (typeof v === "string" || typeof v === "number" ? BigInt(v) : v);
 }
 
 /** Returns what makes rows by name of rows by position. */
 export function rowReader(schema: Column[], mode: BigIntMode): (values: Json[]) => Row {
-  const columns = schema.map((c) => ({ name: c.name, decode: decoder(c, mode) }));
+  const read = arrayReader(schema, mode);
   return (values) => {
     const row: Row = {};
-    columns.forEach(({ name, decode }, i) => {
-      const v = values[i] ?? null;
-      row[name] = decode ? decode(v) : v;
-    });
+    const converted = read(values);
+    schema.forEach(({ name }, i) => (row[name] = converted[i] ?? null));
     return row;
   };
 }
@@ -74,28 +65,21 @@ export function arrayReader(schema: Column[], mode: BigIntMode): (values: Json[]
   return (values) => values.map((v, i) => decoders[i]?.(v) ?? v);
 }
 
-const integers = /Int$/;
-const instants = new Set(["Timestamp", "DateTime"]);
-
 /** Returns what compares two values of a key column as the server sorts them, NULL first. */
 export function keyOrder(dataType: string | undefined): (a: Value, b: Value) => number {
   const order = orderOf(dataType);
   return (a, b) => (a === null || b === null ? Number(b === null) - Number(a === null) : order(a, b));
 }
 
-function orderOf(dataType: string | undefined): (a: Value, b: Value) => number {
-  if (dataType !== undefined && integers.test(dataType)) {
-    return (a, b) => compare(toBigInt(a), toBigInt(b));
+function orderOf(dataType = ""): (a: Value, b: Value) => number {
+  if (dataType.endsWith("Int")) {
+    return (a, b) => compare(BigInt(a as string), BigInt(b as string));
   }
-  if (dataType !== undefined && instants.has(dataType)) {
+  if (["Timestamp", "DateTime"].includes(dataType)) {
     // Without the Z a fraction of seconds sorts behind the second it belongs to.
     return (a, b) => compare(String(a).replace(/Z$/, ""), String(b).replace(/Z$/, ""));
   }
   return (a, b) => compareText(String(a), String(b));
-}
-
-function toBigInt(v: Value): bigint {
-  return typeof v === "bigint" ? v : BigInt(String(v));
 }
 
 function compare<T>(a: T, b: T): number {
@@ -118,17 +102,11 @@ function sortable(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
 }
 
+export function utf8(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
 /** Returns the length of a text in bytes of UTF-8. */
 export function utf8Length(text: string): number {
-  let n = 0;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit < 0x80) n += 1;
-    else if (unit < 0x800) n += 2;
-    else if (unit >= 0xd800 && unit <= 0xdbff) {
-      n += 4;
-      i++;
-    } else n += 3;
-  }
-  return n;
+  return utf8(text).length;
 }

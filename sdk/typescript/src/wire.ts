@@ -116,7 +116,7 @@ export interface CloseReason {
 export function parseCloseReason(text: string): CloseReason {
   try {
     const r = JSON.parse(text) as Partial<CloseReason>;
-    if (r !== null && typeof r === "object") {
+    if (typeof r === "object") { // null throws below
       return { code: r.code ?? "", reconnect: r.reconnect === true, message: r.message ?? "" };
     }
   } catch {

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { test } from "node:test";
 import { createOfflineClient, keyValueStore } from "../dist/offline/index.js";
 import { appServer, secret } from "./device.mjs";
-import { random, until, wait } from "./server.mjs";
+import { random, tokenOf, until, wait } from "./server.mjs";
 
 const firstSeed = Number(process.env.KALAM_SEED ?? 1);
 const seeds = Number(process.env.KALAM_SEEDS ?? 3);
@@ -241,6 +241,72 @@ test("every write is applied once for its own user, pending, or listed as refuse
       }
       t.diagnostic(`${app.made.size} writes: ${rows.length} applied, ${refused.size} refused`);
       assert.ok(rows.length > 0);
+    });
+  }
+});
+
+test("with a failing provider, no write is applied for another user", async (t) => {
+  const create = "CREATE TABLE app.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT)";
+  const server = await appServer(t, create);
+
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+    await t.test(`KALAM_SEED=${seed}`, async (t) => {
+      await server.sql(`DROP TABLE app.m; ${create}`);
+      const next = random(seed);
+      const proxy = await faultyProxy(t, server.url, random(seed + 1e6));
+      const disk = new FailingDisk(next);
+      const provider = { user: "ana", fails: false };
+      const getToken = async () => (provider.fails ? Promise.reject(new TypeError("no provider")) : provider.user && tokenOf(provider.user));
+      const made = new Map();
+      let db, writes;
+      const start = (user) => {
+        db?.close();
+        db = createOfflineClient({
+          url: proxy.url, namespace: "app", minBackoffMs: 1, maxBackoffMs: 10, user, auth: { getToken }, store: keyValueStore(disk.open()),
+          fetch: (url, init) => fetch(url, proxy.rate > 0 ? { ...init, signal: AbortSignal.timeout(250) } : init),
+        });
+        db.onWrites((now) => (writes = now));
+      };
+      t.after(() => db.close());
+      const write = async (step) => {
+        const [text, entry] = [`write ${step}`, { user: provider.user }];
+        made.set(text, entry);
+        const mutation = db.mutate("INSERT INTO m (text) VALUES ($1)", [text]);
+        mutation.catch((error) => (entry.rejected = error.code === "AUTH_REQUIRED"));
+        await mutation.stored;
+      };
+      // Nothing can tell of a user who leaves before the provider has answered even once.
+      const change = async () => {
+        provider.fails = false;
+        for (let n = 0; n < 2; n++) await db.query("SELECT 1", [], { signal: AbortSignal.timeout(1) }).catch(() => undefined);
+        await wait(0); // the disk needs no timers
+        Object.assign(provider, { user: pick(next, [...users, ...users, undefined]), fails: next(2) === 0 });
+      };
+      const actions = [write, write, write, write, change, () => start(pick(next, users)),
+        () => (provider.fails = !provider.fails), () => (proxy.rate = pick(next, [0, 0, 50, 100]))];
+      start("ana");
+      for (let step = 0; step < steps; step++) {
+        await pick(next, actions)(step);
+        await wait(pick(next, [0, 0, 5, 20]));
+      }
+
+      proxy.rate = 0;
+      await proxy.release();
+      const refused = new Set();
+      for (const user of users) {
+        await change();
+        Object.assign(provider, { user, fails: false });
+        start(user);
+        await db.mutate("DELETE FROM m WHERE FALSE");
+        for (const { statements } of writes.refused) refused.add(statements[0].params[0]);
+      }
+      const rows = await server.rows("SELECT _owner, text FROM app.*.m");
+      for (const [text, { user, rejected }] of made) {
+        const owners = rows.filter((row) => row.text === text).map(({ _owner }) => _owner);
+        if (owners.length > 0) assert.deepEqual([owners, refused.has(text)], [[user], false], `${text} is applied once, for its user`);
+        else assert.ok(refused.has(text) || rejected, `${text} is lost`);
+      }
+      t.diagnostic(`${made.size} writes: ${rows.length} applied, ${refused.size} refused`);
     });
   }
 });

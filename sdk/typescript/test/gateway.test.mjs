@@ -17,6 +17,13 @@ test("a gateway's status 200 confirms no request", async (t) => {
     delete: (c) => c.files.delete("a"),
     list: (c) => c.files.list(),
     exportData: (c) => c.exportData(),
+    get: (c) => c.files.get("a"),
+    getById: (c) => c.files.get({ id: "1" }),
+    getOfUser: (c) => c.files.getOfUser("ben", "1"),
+    me: (c) => c.me(),
+    health: (c) => c.health(),
+    doctor: (c) => c.doctor(),
+    metrics: (c) => c.metrics(),
   };
   const accounts = {
     verifyEmail: (c) => c.verifyEmail("token"),
@@ -26,12 +33,19 @@ test("a gateway's status 200 confirms no request", async (t) => {
     for (const [name, request] of Object.entries(requests)) {
       await t.test(name, async (t) => {
         for (const body of bodies) {
-          const { c } = stage(t, { namespace: "app", fetch: async () => Response.json(body) });
+          const { c } = stage(t, { namespace: "app", fetch: async () => Response.json(body, { headers: { ETag: '"5f3a-2c1"' } }) });
           await assert.rejects(request(c), notFromServer, JSON.stringify(body));
         }
       });
     }
   }
+});
+
+test("a portal's page is no logout and no export", async (t) => {
+  const fetch = async (url) => (url.endsWith("/exports") ? Response.json({ id: "1" }) : new Response("<html>"));
+  const { c } = stage(t, { fetch, auth: { tokens: { accessToken: "a", refreshToken: "r", user: { id: "ana" } } } });
+  await assert.rejects(c.exportData(), notFromServer);
+  await assert.rejects(c.logout(), notFromServer);
 });
 
 test("a bound row is written again after a result that is not the server's", async (t) => {

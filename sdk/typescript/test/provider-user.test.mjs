@@ -43,6 +43,7 @@ class Provider {
 
 test("when another user signs in at the provider", async (t) => {
   const server = await appServer(t, "CREATE TABLE app.m (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT)");
+  await server.sql("CREATE USER 'worker' WITH API KEY ROLE service");
   const texts = async (user) => (await server.rows("SELECT text FROM app.m ORDER BY id", user)).map(({ text }) => text).join();
   const run = (name, f) => t.test(name, async (t) => {
     await server.sql("DELETE FROM app.m", "ben");
@@ -78,6 +79,35 @@ test("when another user signs in at the provider", async (t) => {
     const view = watch(db, "SELECT id, text FROM m");
     await view.shows("");
     assert.deepEqual(view.history.flat(), []);
+  });
+
+  await run("an idle client gets no more rows of the last user", async ({ client }) => {
+    const provider = new Provider(false);
+    const db = await client(provider);
+    const view = watch(db, "SELECT * FROM m");
+    await view.shows("of ana");
+    provider.user = "ben";
+    const switched = Date.now();
+    await until(() => Date.now() > switched + 1000, "the last answer is a second old");
+    await server.sql("INSERT INTO app.m (text) VALUES ('private')", "ana");
+    await view.shows("");
+    assert.ok(!view.history.flat().some(({ text }) => text === "private"));
+  });
+
+  await run("live queries outlast a failure of getToken", async ({ client }) => {
+    const provider = new Provider();
+    const db = await client(provider);
+    let waits = 0;
+    const view = watch(db, "SELECT * FROM m", { onWait: () => waits++ });
+    await view.shows("of ana");
+    provider.answer = () => Promise.reject(new TypeError("no provider"));
+    const failed = Date.now();
+    await until(() => Date.now() > failed + 1000, "the last answer is a second old");
+    await server.sql("INSERT INTO app.m (text) VALUES ('a')", "ana");
+    await until(() => waits > 1, "another attempt");
+    assert.equal(view.texts(), "of ana");
+    provider.answer = () => undefined;
+    await view.shows("of ana,a");
   });
 
   await run("operations of several requests are theirs", async ({ client }) => {
@@ -132,9 +162,13 @@ test("when another user signs in at the provider", async (t) => {
     assert.equal((await db.me()).id, "ben");
   });
 
-  for (const [caches, checkUser, calls, user] of [[false, undefined, 3, "ana"], [false, true, 11, "ben"], [true, false, 1, "ana"]]) {
-    await run(`a function ${caches ? "with" : "without"} a cache and checkUser ${checkUser} gets ${calls} of 11 calls`, async ({ client }) => {
+  for (const [first, caches, checkUser, calls, user] of [
+    ["ana", false, undefined, 12, "ben"], ["ana", false, true, 11, "ben"], ["ana", true, false, 1, "ana"],
+    ["worker", false, undefined, 3, "worker"], ["worker", false, true, 11, "ben"], ["worker", true, undefined, 11, "ben"],
+  ]) {
+    await run(`${first}'s function ${caches ? "with" : "without"} a cache and checkUser ${checkUser} gets ${calls} of 11 calls`, async ({ client }) => {
       const provider = new Provider(caches);
+      provider.user = first;
       const db = await client(provider, { checkUser });
       for (let n = 0; n < 10; n++) await db.me();
       assert.equal(provider.calls, calls);
@@ -166,6 +200,48 @@ test("when another user signs in at the provider", async (t) => {
       await watch(db, "SELECT * FROM m").shows("of ana,a,again");
       assert.deepEqual([await texts("ben"), writes.refused], ["", []]);
     });
+  }
+
+  await run("the offline client refuses a write while nobody is signed in", async ({ offline }) => {
+    const provider = new Provider();
+    const db = offline(provider);
+    await db.mutate(add, ["a"]);
+    provider.user = undefined;
+    await assert.rejects(db.mutate(add, ["nobody"]), ended);
+    provider.user = "ana";
+    await db.mutate(add, ["again"]);
+    assert.equal(await texts("ana"), "of ana,a,again");
+  });
+
+  for (const next of ["ana", "ben", undefined]) {
+    for (const reloads of [false, true]) {
+      await run(`a write while getToken fails, and then ${next ?? "nobody"}${reloads ? " after a reload" : ""}`, async ({ device, offline }) => {
+        const provider = new Provider();
+        let db = offline(provider);
+        let writes = writesOf(db);
+        await db.mutate(add, ["a"]);
+        provider.answer = () => Promise.reject(new TypeError("no provider"));
+        db.mutate(add, ["doubtful"]).catch(() => undefined);
+        await until(() => writes.pending[0]?.error, "an attempt");
+        if (reloads) db.close();
+        provider.user = next;
+        provider.answer = () => undefined;
+        if (reloads) db = device.client({ saveLogin: false, user: next ?? "ana", auth: { getToken: provider.getToken } });
+        await db.me().catch(() => undefined);
+        if (reloads && next === "ben") await db.mutate(add, ["b"]);
+        else if (next !== "ana") await device.stores("could not tell");
+        provider.user = "ana";
+        if (reloads) db.close();
+        if (reloads) writes = writesOf(db = offline(provider));
+        await db.mutate(add, ["again"]);
+        assert.equal(await texts("ana"), next === "ana" ? "of ana,a,doubtful,again" : "of ana,a,again");
+        assert.deepEqual(writes.refused.map(({ error }) => error.code), next === "ana" ? [] : ["AUTH_REQUIRED"]);
+        if (next === "ana") return;
+        await db.retryWrite(writes.refused[0].id);
+        await db.mutate(add, ["last"]);
+        assert.equal(await texts("ana"), "of ana,a,again,doubtful,last");
+      });
+    }
   }
 
   await run("the offline client shows them no stored rows", async ({ device, offline }) => {

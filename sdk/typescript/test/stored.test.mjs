@@ -166,7 +166,9 @@ test("stored rows", async (t) => {
     getToken = () => tokenOf("eve");
     await assert.rejects(db.query("SELECT 1"), /belongs to "eve"/);
     getToken = () => tokenOf("dan");
-    await write;
+    await assert.rejects(write, /could not tell who made/);
+    await db.retryWrite(write.id);
+    await db.mutate("DELETE FROM m WHERE id = 3");
     assert.deepEqual([await server.rows("SELECT text FROM app.m", "dan"), await server.rows("SELECT text FROM app.m", "eve")],
       [[{ text: "a" }, { text: "b" }], []]);
     assert.throws(() => device.client({ ...options, saveLogin: device.storage }), /exclude each other/);

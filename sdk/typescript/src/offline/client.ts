@@ -21,6 +21,7 @@ import { endsAccess, LocalLive, type Host } from "./live.js";
 import { errorOf } from "./outbox.js";
 import { SavedLogin } from "./saved-login.js";
 import { Session, type Account } from "./session.js";
+import { noteSignIn } from "./sign-ins.js";
 import { memoryStore, type KeyValueStorage, type Store } from "./store.js";
 import { checkedTokens } from "./token-check.js";
 import {
@@ -66,13 +67,22 @@ export class OfflineClient extends Client {
   private stopListening: (() => void) | undefined;
   /** The functions that settle the promises of this tab's writes. */
   private readonly callers = new Map<QueuedWrite, () => void>();
-  /** Set while getToken returns tokens of someone other than the option `user`. */
+  /** Set while getToken returns no token, or those of someone other than the option `user`. */
   private otherUser: KalamError | undefined;
   /** The ids of the new writes for which getToken has not yet told who is signed in. */
-  private readonly unchecked = new Set<string>();
+  private readonly unchecked = new Map<string, Promise<void>>();
+  /** Set while getToken's last answer was a token of the option `user`. */
+  private confirmed = false;
+  /** Identifies the user of getToken's last token. */
+  private owner = "";
+  /** The decisions about unconfirmed writes, which are made in the order of getToken's answers. */
+  private judging: Promise<unknown> = Promise.resolve();
+  /** The store that all users of the device share. */
+  private signIns: Store | undefined;
 
   constructor(private readonly options: OfflineOptions) {
-    const auth = checkedTokens(options.auth, options.user, () => this.http, (error) => this.followProvider(error));
+    const auth = checkedTokens(options.auth, options.user, () => this.auth,
+      (error) => this.followProvider(error), (owner) => this.noteOwner(owner));
     super({ ...options, ...(auth && { auth }) });
     const { saveLogin = !auth && defaultStorage() } = options;
     if (auth && saveLogin) throw new KalamError("INVALID_PARAMETER", 'the options "auth" and "saveLogin" exclude each other; remove one');
@@ -125,6 +135,7 @@ export class OfflineClient extends Client {
       if (epoch !== this.auth.epoch) throw new LoginChanged();
       const { session } = this;
       if (!session) throw new KalamError("AUTH_REQUIRED", "nobody is signed in; log in before you call mutate");
+      if (this.checksAuthors) record.unconfirmed = true;
       const write = new QueuedWrite(record, session.account.id);
       this.returnGeneratedKeys(write);
       ended = new Promise((resolve, reject) => this.callers.set(write, () => {
@@ -133,7 +144,7 @@ export class OfflineClient extends Client {
         else resolve(result ?? { rows: [], columns: [], rowCount: 0, message: "applied; its result is no longer available", seq: "", warnings: [] });
       }));
       ended.catch(() => undefined); // the caller gets it below
-      if (this.usesGetToken) void this.checkAuthor(id);
+      if (this.usesGetToken) this.unchecked.set(id, this.checkAuthor(id));
       await session.outbox.add(write).catch((error) => {
         this.callers.delete(write);
         throw error;
@@ -269,31 +280,82 @@ export class OfflineClient extends Client {
     return auth !== undefined && "getToken" in auth && this.auth.auth !== undefined;
   }
 
-  /** Brings `otherUser` up to date. If getToken fails, the last user is taken to be still there. */
-  private async identify(): Promise<void> {
+  private get checksAuthors(): boolean {
+    return this.usesGetToken && (this.options.auth as { checkUser?: boolean }).checkUser !== false;
+  }
+
+  /** Brings `otherUser` and `confirmed` up to date. Resolves to the error if that fails. */
+  private async identify(): Promise<KalamError | undefined> {
     try {
       await this.auth.token(undefined, await this.auth.bind());
-    } catch {
-      // the request that needs the token reports it
+      return undefined;
+    } catch (thrown) {
+      return asError(thrown);
     }
   }
 
   /**
    * Takes a new write back if someone else has made it. It is stored meanwhile, since getToken may
-   * be slow, but is not sent: that needs a later answer of getToken.
+   * be slow. If getToken fails, the write stays unconfirmed until its next answer.
    */
   private async checkAuthor(id: string): Promise<void> {
-    this.unchecked.add(id);
-    await this.identify();
-    if (this.unchecked.delete(id) && this.otherUser) await this.session?.outbox.cancel(id, this.otherUser);
+    const failure = await this.identify();
+    if (!this.unchecked.delete(id)) return;
+    if (this.otherUser) await this.session?.outbox.cancel(id, this.otherUser);
+    else if (!failure && this.confirmed) this.judgeWrites((other) => other === id, () => 0);
+  }
+
+  /** Lets the device's other and later clients know who was signed in, even if the server can't be asked. */
+  private noteOwner(owner: string): void {
+    if (this.checksAuthors && (!this.confirmed || owner !== this.owner)) this.judging = this.judging.then(() => this.otherUserAt(owner));
+    this.owner = owner;
+  }
+
+  /** Returns when a client on this device last saw another user, and notes that it has seen this one. */
+  private async otherUserAt(owner: string): Promise<number> {
+    const open = this.options.store ?? defaultStore();
+    if (!open) return 0;
+    this.signIns ??= new GuardedStore(() => open(`kalamdb ${this.settings.url}`), Math.min(silenceMs, this.settings.requestTimeoutMs), undefined);
+    return noteSignIn(this.signIns, owner);
+  }
+
+  /** Decides on unconfirmed writes. Those made up to the time that `doubtUntil` returns are refused. */
+  private judgeWrites(wanted: (id: string) => boolean, doubtUntil: () => number | Promise<number>): void {
+    const { session } = this;
+    if (!session || !this.checksAuthors) return;
+    const found = session.outbox.unconfirmed(wanted);
+    this.judging = this.judging.then(async () => {
+      const writes = await found;
+      if (writes.length === 0) return;
+      const until = await doubtUntil();
+      const doubt = new KalamError("AUTH_REQUIRED",
+        "getToken could not tell who made this write, and the user has changed or signed out since; retry it only if it is this user's");
+      await Promise.all(writes.map((write) => session.outbox.judge(write, until >= Date.parse(write.record.createdAt) ? doubt : undefined)));
+    }).catch((thrown) => warn(asError(thrown).message));
+  }
+
+  /** Rejects unless an unconfirmed write turns out to be the user's. */
+  private async confirmAuthor(id: string): Promise<void> {
+    const isConfirmed = async (): Promise<boolean> => {
+      await this.judging;
+      return this.session?.outbox.pending.some(({ record }) => record.id === id && !record.unconfirmed) ?? false;
+    };
+    await this.unchecked.get(id);
+    if (await isConfirmed()) return;
+    const failure = await this.identify();
+    if (!await isConfirmed()) throw new KalamError("UNREACHABLE", failure?.message ?? "getToken has not yet told who is signed in", { cause: failure });
   }
 
   /** Keeps the user's rows and outbox from anyone else who signs in at the provider. */
   private followProvider(otherUser: KalamError | undefined): void {
     const before = this.otherUser;
+    const { owner } = this;
+    const unchecked = new Set(this.unchecked.keys()); // this answer may be older than they are
     this.otherUser = otherUser;
+    this.confirmed = !otherUser;
+    this.judgeWrites((id) => !unchecked.has(id), () => (otherUser ? Infinity : this.otherUserAt(owner)));
     if (otherUser) {
-      for (const id of this.unchecked) void this.session?.outbox.cancel(id, otherUser);
+      for (const id of unchecked) void this.session?.outbox.cancel(id, otherUser);
       this.unchecked.clear();
       this.connection.close(this.closed ? undefined : otherUser);
     } else if (before) for (const live of this.host.lives) void live.attach();
@@ -402,7 +464,9 @@ export class OfflineClient extends Client {
       .map((live) => live.overlay?.generatedColumn(effect, record.preview)).find(Boolean)) ?? null);
   }
 
-  private sendWrite({ statements, group = "", namespace, as, files, requestId }: StoredWrite, signal: AbortSignal): Promise<Result[]> {
+  private async sendWrite(write: StoredWrite, signal: AbortSignal): Promise<Result[]> {
+    const { statements, group = "", namespace, as, files, requestId } = write;
+    if (write.unconfirmed && this.checksAuthors) await this.confirmAuthor(write.id);
     const o = { group, retry: true, signal, requestId: requestId!, ...(namespace && { namespace }), ...(as && { as }), ...(files && { files }) };
     const what = statements.length > 1 ? { atomic: true, statements } : statements[0]!;
     return this.send({ ...this.sqlCall(what, o), once: true }, o);

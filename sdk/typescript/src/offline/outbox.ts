@@ -51,6 +51,7 @@ export class Outbox {
   private refusals = 0; // counts changes of `refused`
   private readonly byID = new Map<string, QueuedWrite>();
   private readonly ownDevice: Device = { id: newID(), number: 0 };
+  private added = 0; // counts this tab's writes
   private lastNumber = 0;
   private lastKey: string | undefined;
   private storing: Promise<unknown> | undefined; // the last write that was added
@@ -104,6 +105,7 @@ export class Outbox {
     }
     const { id } = write.record;
     let record: StoredWrite | undefined;
+    write.position = ++this.added;
     this.show(write);
     try {
       await (this.storing = this.store.update(deviceKey, (value) => {
@@ -213,6 +215,7 @@ export class Outbox {
     const record: StoredWrite = { ...refused };
     delete record.error;
     delete record.number;
+    delete record.unconfirmed;
     return this.add(new QueuedWrite(record, this.user), refused.number).finally(() => this.readRefused());
   }
 
@@ -221,6 +224,28 @@ export class Outbox {
     const write = this.byID.get(id);
     return write !== undefined && this.finish(write, reason ? { error: describe(reason), cancelled: true }
       : cancellation("the write was cancelled; if it had been sent, check whether it was applied"));
+  }
+
+  /** Returns the writes whose author is not confirmed, once they are stored. Those that are added after the call are left out. */
+  async unconfirmed(wanted: (id: string) => boolean): Promise<QueuedWrite[]> {
+    const { added } = this;
+    await Promise.allSettled([this.loaded, this.storing]);
+    return this.pending.filter((write) => write.record.unconfirmed && write.position <= added && wanted(write.record.id));
+  }
+
+  /** Lets an unconfirmed write be sent, or refuses it with `error`, unless another tab has confirmed it. */
+  async judge(write: QueuedWrite, error: KalamError | undefined): Promise<void> {
+    const record = write.numbered ?? write.record;
+    const key = outboxKey(record.number);
+    if (write.outcome || !record.unconfirmed) return;
+    let refused = false;
+    await this.store.update(key, (value) => {
+      const stored = value as StoredWrite | undefined;
+      refused = error !== undefined && (stored?.unconfirmed ?? !stored);
+      return stored?.unconfirmed && !error ? [[key, { ...stored, unconfirmed: false }]] : [];
+    }, record);
+    if (refused) await this.finish(write, { error: describe(error!) });
+    else write.record.unconfirmed = record.unconfirmed = false;
   }
 
   receive(message: OutboxMessage): void {
@@ -352,7 +377,7 @@ export function errorOf({ code, message, ...where }: NonNullable<Outcome["error"
 }
 
 /** Returns the 64-bit FNV-1a hash of an owner's id, which is too long for a request id. */
-function hash(text: string): string {
+export function hash(text: string): string {
   let sum = 0xcbf29ce484222325n;
   for (let i = 0; i < text.length; i++) sum = BigInt.asUintN(64, (sum ^ BigInt(text.charCodeAt(i))) * 0x100000001b3n);
   return sum.toString(16);

@@ -1,18 +1,19 @@
+import { withToken, type Login } from "../auth.js";
 import { KalamError } from "../errors.js";
-import type { Http } from "../http.js";
 import type { Auth } from "../options.js";
 import { tokenOwner } from "../token-owner.js";
-import type { User } from "../wire.js";
 
 /**
  * Wraps credentials that can't be read offline, so that the client never uses a token of anyone but
  * `user` with that user's store. Each new token costs one request.
  *
- * `onOwner` gets an error for each token of someone else, and undefined for each one of `user`. A
+ * `onOwner` gets an error if nobody or someone else is signed in, and undefined for each token of `user`. A
  * token that names another owner than the earlier ones is someone else's until the server says otherwise.
+ * `onToken` first gets that name, even without a network.
  */
 export function checkedTokens(
-  auth: Auth | undefined, user: string | undefined, http: () => Http, onOwner: (error: KalamError | undefined) => void,
+  auth: Auth | undefined, user: string | undefined, login: () => Login, onOwner: (error: KalamError | undefined) => void,
+  onToken: (owner: string) => void,
 ): Auth | undefined {
   if (!auth || !("token" in auth || "getToken" in auth)) return auth;
   if (user === undefined) {
@@ -32,20 +33,22 @@ export function checkedTokens(
     return error;
   };
   /** Returns undefined for an expired token. */
-  const idOf = (token: string): Promise<string | undefined> => http().json<User>({
-    method: "GET", path: "/v1/api/auth/me", anonymous: true, brief: true, headers: { Authorization: `Bearer ${token}` },
-  }).then(({ id }) => String(id), (thrown: KalamError) => {
+  const idOf = (token: string): Promise<string | undefined> => login().me(withToken(token)).then(({ id }) => String(id), (thrown: KalamError) => {
     if (thrown.code !== "TOKEN_EXPIRED") throw thrown;
     return undefined;
   });
   let confirmed: string | undefined; // the last token that the server has confirmed
   let expectedOwner: string | undefined;
   return {
-    ...("getToken" in auth && auth.checkUser !== undefined && { checkUser: auth.checkUser }),
+    checkUser: !("getToken" in auth) || auth.checkUser !== false,
     async getToken(expired) {
       const token = await fetchToken(expired);
-      if (!token) return token;
+      if (!token) {
+        onOwner(new KalamError("AUTH_REQUIRED", "getToken did not return a token, so nobody is signed in"));
+        return token;
+      }
       const owner = tokenOwner(token);
+      onToken(owner);
       if (owner !== (expectedOwner ??= owner)) otherUser("someone else");
       else if (confirmed) onOwner(undefined);
       if (token === confirmed) return token;

@@ -112,6 +112,8 @@ export interface StoredWrite extends PendingWrite {
   keys: (string | null)[];
   /** The owner whose writes it is ordered with. */
   lane?: string;
+  /** Set until getToken has returned a token of the store's user. Such a write is not sent. */
+  unconfirmed?: boolean;
   /** Set when the write is stored. */
   number?: number;
   requestId?: string;
@@ -138,6 +140,8 @@ export class QueuedWrite {
   outcome: Outcome | undefined;
   /** The record with its number, from when this tab has stored it until it has read it back. */
   numbered: StoredWrite | undefined;
+  /** Its place among the writes that this tab has added, or 0 if it was read from the store. */
+  position = 0;
   /** Why the last attempt to send it failed. */
   failure: KalamError | undefined;
   /** What each statement does, if the client understands it. */

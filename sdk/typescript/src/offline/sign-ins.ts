@@ -1,0 +1,28 @@
+import { asError } from "../errors.js";
+import { warn } from "../warn.js";
+import { hash } from "./outbox.js";
+import type { Store } from "./store.js";
+
+const key = "sign-in";
+
+interface LastSignIn {
+  /** A hash that identifies the user of the last token, and when that was seen. */
+  user: string;
+  at: number;
+  /** When someone else's token was seen last. */
+  otherAt: number;
+}
+
+/**
+ * Notes in a store that all users of a device share that getToken has returned a token of `user`.
+ * Resolves to when it last returned someone else's in any client, or to 0 if that is not known.
+ */
+export async function noteSignIn(store: Store, user: string): Promise<number> {
+  const next: LastSignIn = { user: hash(user), at: Date.now(), otherAt: 0 };
+  await store.update(key, (value) => {
+    const last = value as LastSignIn | undefined;
+    if (last) next.otherAt = last.user === next.user ? last.otherAt : last.at;
+    return [[key, next]];
+  }).catch((thrown) => warn(`this device's store can't tell who was signed in before: ${asError(thrown).message}`));
+  return next.otherAt;
+}
