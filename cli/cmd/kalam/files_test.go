@@ -112,6 +112,7 @@ func TestKalam_files_of_a_bad_server(t *testing.T) {
 	})
 	mux.HandleFunc("GET /v1/files/chat/", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		w.Header().Set("X-File-ID", "1")
 		_, _ = w.Write([]byte("x"))
 	})
 	front := httptest.NewServer(mux)
