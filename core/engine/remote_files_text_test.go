@@ -81,14 +81,16 @@ func testClusterTextAppendedOnOtherNodes(t *testing.T) {
 	ns.must(1, root, "CREATE NAMESPACE chat")
 	ns.must(1, root, "CREATE TABLE chat.notes (id INT PRIMARY KEY, body TEXT, FULLTEXT words (body))")
 	ns.must(holder, owner, "INSERT INTO chat.notes VALUES (1, 'ele'), (2, 'cat')")
-	c := ns.socket(other, owner)
-	const here, extend = "SELECT 0 LIMIT 0; ", "UPDATE chat.notes SET body = CONCAT(body, '%s') WHERE id = %d"
+	// The owner's own session would continue on the holder.
+	c, notes := ns.socket(other, root), `chat."`+string(owner.Caller)+`".notes`
+	const here = "SELECT 0 LIMIT 0; "
+	extend := "UPDATE " + notes + " SET body = CONCAT(body, '%s') WHERE id = %d"
 	c.ok("", here+fmt.Sprintf(extend, "phant", 1))
 	c.ok("", here+"BEGIN; "+fmt.Sprintf(extend, " zebra", 2)+"; COMMIT")
 	search := func() {
 		t.Helper()
 		for word, want := range map[string]string{"elephant": "1", "zebra": "2", "ele": ""} {
-			c.ok(want, here+"SELECT id FROM chat.notes WHERE MATCH (body) AGAINST ('"+word+"')")
+			c.ok(want, here+"SELECT id FROM "+notes+" WHERE MATCH (body) AGAINST ('"+word+"')")
 		}
 	}
 	search()
