@@ -38,8 +38,9 @@ func testClusterFileColumnsOnOtherNodes(t *testing.T) {
 	dba, own := ns.socket(other, root), ns.socket(other, owner)
 
 	dba.ok("", in(here+"BEGIN; INSERT INTO @notes VALUES (1, "+a+"); COMMIT"))
-	own.ok("", here+"CALL app.keep(2, "+b+")")
-	own.refused(fault.FileNotFound, here+"CALL app.keep(3, '00000000000000000000000000')")
+	call := here + "EXECUTE AS USER '" + string(owner.Caller) + "' (CALL app.keep"
+	dba.ok("", call+"(2, "+b+"))")
+	dba.refused(fault.FileNotFound, call+"(3, '00000000000000000000000000'))")
 	for _, id := range []string{a, b} {
 		dba.refused(fault.InUse, in(here+"DELETE FROM @user_files WHERE id = "+id))
 		ns.socket(holder, owner).refused(fault.InUse, "DELETE FROM app.user_files WHERE id = "+id)
