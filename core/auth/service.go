@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -110,6 +111,8 @@ type Service struct {
 	verified *lru.Cache[[sha256.Size]byte, time.Time]
 	checking map[[sha256.Size]byte]chan struct{} // closed when it is checked; guarded by mu
 	tokens   *lru.Cache[string, *claims]         // whose signature was checked
+
+	repeatsPausedUntil atomic.Int64 // in Unix seconds; see repeatsPause
 }
 
 // cacheSize bounds the caches: entries of users who tried to log in lately.

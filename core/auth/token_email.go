@@ -6,38 +6,75 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// emailUpdateTimeout bounds the delay of a request whose token brings a new address.
-const emailUpdateTimeout = 2 * time.Second
+const (
+	// emailUpdateTimeout bounds the delay of a request whose token has to be recorded.
+	emailUpdateTimeout = 2 * time.Second
+	// repeatsPause is how long tokens that only repeat an address are not recorded after a failure.
+	// Otherwise most requests would wait for emailUpdateTimeout while a cluster has no leader.
+	repeatsPause = 30 * time.Second
+)
 
-// followEmail updates an account's address from a valid token.
+// followEmail updates an account's address from a valid token. The first use of a token that only
+// repeats the address is recorded too, because it overrules the older tokens that are still unused.
 //
 // A failure does not refuse the token, so that its user can still read while the disk is full or
-// the cluster has no leader. The next request tries again.
+// the cluster has no leader. A later request tries again.
 func (s *Service) followEmail(
 	ctx context.Context, u *ddl.User, e issuer.EmailClaim, issued, expires time.Time,
 ) {
 	order := emailOrder(issued, expires)
-	if _, changes := emailChange(u, e, order); !changes {
+	if _, changes := emailChange(u, e, order); !changes &&
+		(repeatedEmail(u, e, order) == nil || s.opts.Now().Unix() < s.repeatsPausedUntil.Load()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, emailUpdateTimeout)
+	limited, cancel := context.WithTimeout(ctx, emailUpdateTimeout)
 	defer cancel()
-	err := s.change(ctx, u.ID, func(current *ddl.User, _ clock.Seq) bool {
-		next, changes := emailChange(current, e, order)
-		if current.Deleted != nil || current.Epoch != u.Epoch || !changes {
+	err := s.change(limited, u.ID, func(current *ddl.User, seq clock.Seq) bool {
+		if current.Deleted != nil || current.Epoch != u.Epoch {
 			return false
 		}
-		applyEmail(current, next, order)
-		return true
+		if current.Changed == nil && current.Epoch > 0 { // void would take this write for a revocation
+			current.Changed = new(seq.Time())
+		}
+		if next, changes := emailChange(current, e, order); changes {
+			applyEmail(current, next, order)
+			return true
+		}
+		current.TokenEmail = repeatedEmail(current, e, order)
+		return current.TokenEmail != nil
 	})
-	if err != nil {
-		s.opts.Logger.Warn("could not store the email address of a token; its next use tries again",
-			"user", u.ID, "error", err)
+	if err == nil {
+		return
 	}
+	if ctx.Err() == nil && !fault.Is(err, fault.TransactionConflict) { // a user can cause those
+		s.repeatsPausedUntil.Store(s.opts.Now().Add(repeatsPause).Unix())
+	}
+	s.opts.Logger.Warn("could not store the email address of a token; a later use tries again",
+		"user", u.ID, "error", err)
+}
+
+// repeatedEmail returns the account's new TokenEmail after a token that is no change, or nil if the
+// token is not newer than those that are recorded.
+func repeatedEmail(u *ddl.User, e issuer.EmailClaim, order int64) *ddl.TokenEmail {
+	last := u.TokenEmail
+	if !e.Present || last == nil || e.Address != last.Address || order <= last.Issued {
+		return nil
+	}
+	next := *last
+	switch {
+	case e.Verified || e.Unverified:
+		next.Issued = order
+	case order > last.Repeated:
+		next.Repeated = order
+	default:
+		return nil
+	}
+	return &next
 }
 
 // emailOrder returns the number by which a user's tokens are ordered; see ddl.TokenEmail.Issued.
@@ -67,14 +104,17 @@ func (s *Service) followOwnToken(ctx context.Context, u *ddl.User, c *claims) {
 // then has no address, which no other token of that second can change.
 func emailChange(u *ddl.User, e issuer.EmailClaim, order int64) (issuer.EmailClaim, bool) {
 	last := u.TokenEmail
+	if !e.Present || last == nil {
+		return e, e.Present
+	}
+	newest := last.Issued
+	if e.Address != last.Address {
+		newest = max(newest, last.Repeated)
+	}
 	switch {
-	case !e.Present:
+	case order < newest:
 		return e, false
-	case last == nil:
-		return e, true
-	case order < last.Issued:
-		return e, false
-	case order == last.Issued && contradicts(e, last):
+	case order == newest && contradicts(e, last):
 		return issuer.EmailClaim{Present: true}, last.Address != ""
 	}
 	return e, e.Address != last.Address || e.Verified && !last.Verified ||
@@ -92,6 +132,9 @@ func applyEmail(u *ddl.User, e issuer.EmailClaim, order int64) {
 	last := u.TokenEmail
 	u.TokenEmail = &ddl.TokenEmail{
 		Address: e.Address, Verified: e.Verified, Unverified: e.Unverified, Issued: order,
+	}
+	if last != nil && last.Repeated > order {
+		u.TokenEmail.Repeated = last.Repeated
 	}
 	switch {
 	case e.Address == u.Email:

@@ -3,6 +3,7 @@ package auth_test
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -38,12 +39,15 @@ func TestService_AccountFollowsItsProvidersAddress(t *testing.T) {
 	first := next("a@example.com", true)
 	w.wantEmail(t, first, "a@example.com true")
 
+	flagless, again := next("a@example.com", nil), next("a@example.com", true)
+	w.wantEmail(t, flagless, "a@example.com true")
+	w.wantEmail(t, again, "a@example.com true")
 	_, before, _ := w.accounts.Account("idp:ana")
-	for _, token := range []string{unverified, next(nil, nil), next("a@example.com", nil), next("a@example.com", true)} {
+	for _, token := range []string{unverified, next(nil, nil), first, flagless, again} {
 		w.wantEmail(t, token, "a@example.com true")
 	}
 	if _, after, _ := w.accounts.Account("idp:ana"); after != before {
-		t.Error("a token without news changed the account")
+		t.Error("a used token, or one without an address, changed the account")
 	}
 
 	w.wantEmail(t, next("b@example.com", false), " false")
@@ -86,7 +90,15 @@ func TestService_OwnServiceCanVerifyAnAddress(t *testing.T) {
 
 func TestService_SignInAtEntraAfterALogoutEverywhere(t *testing.T) {
 	t.Parallel()
-	const iss = "https://login.microsoftonline.com/tenant/v2.0"
+	for host, backdating := range map[string]int64{
+		"login.microsoftonline.com": 300, "login.microsoftonline.us": 300, "sts.chinacloudapi.cn": 300,
+		"tenant.ciamlogin.com": 300, "tenant.b2clogin.com": 0, "notciamlogin.com": 0,
+	} {
+		t.Run(host, func(t *testing.T) { signInAfterLogout(t, "https://"+host+"/tenant/v2.0", backdating) })
+	}
+}
+
+func signInAfterLogout(t *testing.T, iss string, backdating int64) {
 	p, w := issuertest.Start(t, "RS256"), newWorld(t)
 	p.Now = func() time.Time { return w.now }
 	v, err := issuer.New(t.Context(), issuer.Options{Now: p.Now, Issuers: []auth.Issuer{
@@ -102,13 +114,14 @@ func TestService_SignInAtEntraAfterALogoutEverywhere(t *testing.T) {
 	}
 	w.now = w.now.Truncate(time.Second).Add(990 * time.Millisecond)
 	phone, exact := token("phone", 300), token("tablet", 0)
-	if err := w.LogoutEverywhere(t.Context(), w.mustVerify(t, token("laptop", 300))); err != nil {
+	if err := w.LogoutEverywhere(t.Context(), w.mustVerify(t, token("laptop", backdating))); err != nil {
 		t.Fatal(err)
 	}
 	w.now = w.now.Add(10 * time.Millisecond)
 	w.mustRefuse(t, phone, "has ended")
+	w.mustRefuse(t, token("watch", backdating+1), "has ended")
 	w.mustRefuse(t, exact, "has ended")
-	w.mustVerify(t, token("laptop", 300))
+	w.mustVerify(t, token("laptop", backdating))
 }
 
 func TestService_TokensOfOneSecond(t *testing.T) {
@@ -166,5 +179,46 @@ func TestService_TokenWithAnEmptyAddress(t *testing.T) {
 				w.wantEmail(t, older, " false")
 			}
 		})
+	}
+}
+
+func TestService_OlderTokenThatIsFirstUsedLater(t *testing.T) {
+	t.Parallel()
+	const a, b = "a@example.com", "b@example.com"
+	for name, c := range map[string]struct {
+		address         string
+		flag, newerFlag any
+		want            string
+	}{
+		"another address":                    {b, true, true, a + " true"},
+		"another address, then no flag":      {b, true, nil, a + " true"},
+		"unverified, then verified again":    {a, false, true, a + " true"},
+		"unverified, and not verified since": {a, false, nil, a + " false"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := issuertest.Start(t, "EdDSA")
+			w := newWorld(t).trust(t, p)
+			next := func(email string, verified any) string {
+				w.now = w.now.Add(time.Second)
+				return p.Token("ana", issuertest.Object{"email": email, "email_verified": verified})
+			}
+			w.wantEmail(t, next(a, true), a+" true")
+			older := next(c.address, c.flag)
+			w.wantEmail(t, next(a, c.newerFlag), a+" true")
+			w = w.trust(t, p) // another node, or a restart
+			w.wantEmail(t, older, c.want)
+		})
+	}
+}
+
+func TestService_RecordingATokenRevokesNone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.add(t, "app:1", ident.RoleUser)
+	w.alter(t, "app:1", func(u *ddl.User) { u.Epoch = 1 }) // as a release without Changed stored it
+	token := w.foreign(t, "app:1", map[string]any{"email": "a@example.com", "email_verified": true, "iat": w.now.Unix()})
+	w.accounts.seq = math.MaxInt64 / 2 // the next write is later than the token
+	for range 2 {
+		w.wantEmail(t, token, "a@example.com true")
 	}
 }

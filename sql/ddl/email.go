@@ -2,7 +2,7 @@ package ddl
 
 import "time"
 
-// TokenEmail is the email address in the last token that changed it for an account.
+// TokenEmail is the email address in the newest token that an account has followed.
 type TokenEmail struct {
 	// Address is "" if the token's claim was empty, or another token of that second contradicted it.
 	Address string `json:"address"`
@@ -11,6 +11,9 @@ type TokenEmail struct {
 	Unverified bool `json:"unverified,omitempty"`
 	// Issued is the token's iat in Unix seconds, or its exp if it has none.
 	Issued int64 `json:"issued"`
+	// Repeated is Issued for a later token that has the same address, but does not mention
+	// verification.
+	Repeated int64 `json:"repeated,omitempty"`
 }
 
 // PendingMail is a mail that the mail server has not accepted yet. It holds no link: each attempt

@@ -88,12 +88,19 @@ func (c *Config) validate(earlier []Config) error {
 	return nil
 }
 
+// entraHosts are the hosts in the iss of Microsoft Entra's public and national clouds. Azure AD B2C
+// (b2clogin.com) is another service, whose iat is exact: correcting it would revive revoked tokens.
+var entraHosts = []string{
+	"login.microsoftonline.com", "sts.windows.net", "login.microsoftonline.us",
+	"login.partner.microsoftonline.cn", "login.chinacloudapi.cn", "sts.chinacloudapi.cn",
+	"login.sovcloud-identity.fr", "login.sovcloud-identity.de", "login.sovcloud-identity.sg",
+}
+
 // backdating returns how far the provider sets iat before the time at which it issues a token.
 func (c *Config) backdating() time.Duration {
-	for _, entra := range []string{"https://login.microsoftonline.com/", "https://sts.windows.net/"} {
-		if strings.HasPrefix(c.Issuer, entra) {
-			return 5 * time.Minute
-		}
+	host, _, _ := strings.Cut(strings.TrimPrefix(c.Issuer, "https://"), "/")
+	if slices.Contains(entraHosts, host) || strings.HasSuffix(host, ".ciamlogin.com") { // External ID
+		return 5 * time.Minute
 	}
 	return 0
 }
