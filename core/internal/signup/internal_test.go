@@ -39,13 +39,11 @@ func TestFold_EveryRune(t *testing.T) {
 
 func TestService_ResetQueueIsBounded(t *testing.T) {
 	t.Parallel()
-	s := &Service{ // nothing serves the queue
+	s := &Service{
 		opts:         Options{SendMail: func(context.Context, string, string, string) error { return nil }},
-		mailRequests: newRateLimit(100, time.Now), resetRequests: make(chan resetRequest, 1),
+		mailRequests: newRateLimit(100, time.Now), resetRequests: make(chan struct{}, 1),
 	}
-	if err := s.RequestReset(t.Context(), "192.0.2.1", "ana@example.com"); err != nil {
-		t.Fatal(err)
-	}
+	s.resetRequests <- struct{}{}
 	if err := s.RequestReset(t.Context(), "192.0.2.1", "ben@example.com"); !fault.Is(err, fault.RateLimitExceeded) {
 		t.Errorf("with a full queue: %v", err)
 	}

@@ -37,8 +37,6 @@ const (
 	mailLifetime = 24 * time.Hour
 	// retryBatch bounds the attempts of one run of the scheduled task.
 	retryBatch = 4 * mailWorkers
-	// drainTime is how long a stopping node keeps storing the reset requests that it has accepted.
-	drainTime = 2 * time.Second
 )
 
 var mailBackoff = retry.Backoff{Min: time.Second, Max: time.Minute}
@@ -102,30 +100,38 @@ func (s *Service) MailStats() MailStats {
 	return stats
 }
 
-// storeMail stores a mail for the address that u has, and queues its first attempt.
-func (s *Service) storeMail(ctx context.Context, a action, u *ddl.User) error {
+// newMail returns a mail for the address that u has.
+func (s *Service) newMail(a action, u *ddl.User) mailRef {
 	now := s.parts.Now().UTC()
-	pending := ddl.PendingMail{
+	return mailRef{u.ID, a, ddl.PendingMail{
 		Requested: now, EmailChanges: u.EmailChanges, Epoch: u.Epoch, Due: now.Add(firstAttemptTime),
-	}
+	}}
+}
+
+// storeMail stores a new mail, and queues its first attempt.
+func (s *Service) storeMail(ctx context.Context, a action, u *ddl.User) error {
+	m := s.newMail(a, u)
 	_, err := s.updateAccount(ctx, u.ID, func(current *ddl.User) error {
 		if current.ID == "" {
 			return fault.New(fault.UserNotFound, "user %s does not exist", u.ID)
 		}
-		*a.slotIn(current) = &pending
+		*a.slotIn(current) = &m.PendingMail
 		return nil
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		s.queueFirstAttempt(m)
 	}
-	select {
-	case s.firstAttempts <- mailRef{u.ID, a, pending}:
-	default:
-	}
-	return nil
+	return err
 }
 
-// Serve stores the mails of reset requests and makes first attempts, until ctx ends.
+func (s *Service) queueFirstAttempt(m mailRef) {
+	select {
+	case s.firstAttempts <- m:
+	default:
+	}
+}
+
+// Serve makes the first attempts of mails, until ctx ends.
 func (s *Service) Serve(ctx context.Context) {
 	if s.opts.SendMail == nil {
 		return
@@ -134,23 +140,6 @@ func (s *Service) Serve(ctx context.Context) {
 	for range mailWorkers {
 		workers.Go(func() { s.serveFirstAttempts(ctx) })
 	}
-	// Storing outlasts ctx by up to drainTime, because the requests have been acknowledged.
-	storing, stop := context.WithCancel(context.WithoutCancel(ctx))
-	workers.Go(func() {
-		<-ctx.Done()
-		_ = retry.Sleep(storing, drainTime) // it fails once the queue is empty
-		stop()
-	})
-	for ctx.Err() == nil || len(s.resetRequests) > 0 {
-		select {
-		case r := <-s.resetRequests:
-			if err := s.storeResetMails(storing, r); err != nil {
-				s.loseMail("", resetAction, err)
-			}
-		case <-ctx.Done():
-		}
-	}
-	stop()
 	workers.Wait()
 }
 
@@ -255,15 +244,10 @@ func (s *Service) giveUp(ctx context.Context, m mailRef, cause error) error {
 	if err := s.replaceMail(ctx, m, nil); err != nil {
 		return err
 	}
-	s.loseMail(m.user, m.action, cause)
-	return nil
-}
-
-// loseMail reports a mail that will not be tried again. user is "" if it is not known.
-func (s *Service) loseMail(user ident.UserID, a action, cause error) {
 	s.counters.lost.Add(1)
 	s.parts.Logger.Error("could not send a mail, and its user must ask again; check mail.url and "+
-		"the mail server", "user", user, "kind", a, "error", cause)
+		"the mail server", "user", m.user, "kind", m.action, "error", cause)
+	return nil
 }
 
 // replaceMail replaces a stored mail, or removes it if next is nil. It does nothing if the mail is

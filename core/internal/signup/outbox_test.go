@@ -12,7 +12,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // outage is a mail server that fails until it is told otherwise.
@@ -164,5 +167,34 @@ func TestService_SimilarAddressesAreDifferent(t *testing.T) {
 	w.want(fault.AlreadyExists, w.signUp("other", "RENE\u0301@MÜNCHEN.example"))
 	if w.Close(); len(w.mails) > 0 {
 		t.Errorf("unexpected mail: %+v", <-w.mails)
+	}
+}
+
+// TestService_ResetIsStoredBeforeItsResponse also checks that an unknown address costs a write too.
+func TestService_ResetIsStoredBeforeItsResponse(t *testing.T) {
+	t.Parallel()
+	var host engine.Host
+	w := open(t, "", func(o *engine.Options) {
+		o.Flows = func(_ context.Context, h engine.Host) (flows.Flows, error) {
+			host = h
+			return nil, nil
+		}
+		o.Signup.SendMail = func(ctx context.Context, _, _, _ string) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+	})
+	w.Run(root, "CREATE USER 'ben' WITH PASSWORD $1 EMAIL 'ben@example.com'", password)
+	for i, email := range []string{"nobody@example.com", "ben@example.com"} {
+		w.want("", w.requestReset(email))
+		var ben ddl.User
+		var commands int
+		_, err := host.Get(catalog.KeptUsers, "ben", &ben)
+		w.want("", err)
+		_, err = host.Get(catalog.KeptByName("counters"), "resets", &commands)
+		w.want("", err)
+		if commands != i+1 || (ben.PendingReset != nil) != (email == ben.Email) {
+			t.Errorf("after the request for %s: %d commands, and ben's mail is %v", email, commands, ben.PendingReset)
+		}
 	}
 }

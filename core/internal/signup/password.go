@@ -2,7 +2,6 @@ package signup
 
 import (
 	"context"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -11,57 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// RequestReset queues a mail with a reset link, if the address has an account that may be reset.
-// The accounts are not read until the request's turn comes, so neither the result nor the time that
-// this call takes depends on them.
-func (s *Service) RequestReset(_ context.Context, client, email string) error {
-	if err := checkEmail(email); err != nil {
-		return err
-	}
-	if err := s.admitMailRequest(client, "password reset"); err != nil {
-		return err
-	}
-	select {
-	case s.resetRequests <- resetRequest{client, email}:
-		return nil
-	default:
-		err := fault.New(fault.RateLimitExceeded,
-			"too many mails are waiting to be sent; try again in a minute")
-		err.RetryAfter = time.Minute
-		return err
-	}
-}
-
-type resetRequest struct{ client, email string }
-
 // canReset excludes accounts for which access to a mailbox must not be enough, and those that would
 // get their first password.
 func canReset(u *ddl.User) bool {
 	return u.Role == ident.RoleUser && u.Secret != "" && u.Deleted == nil
-}
-
-// storeResetMails stores a mail for each account that a request may reset.
-func (s *Service) storeResetMails(ctx context.Context, r resetRequest) error {
-	if err := s.catchUp(ctx); err != nil {
-		return err
-	}
-	accounts, err := s.emails.lookup(ctx, r.email)
-	for _, u := range accounts {
-		// The mail goes to the stored spelling: the requested one may be another person's mailbox.
-		if !canReset(u) || checkEmail(u.Email) != nil {
-			continue
-		}
-		if s.resets.take(emailKey(r.email), "mails") != nil {
-			s.parts.Logger.Warn("too many password resets were requested for an account; no mail "+
-				"was sent", "user", u.ID, "address", r.client)
-			break
-		}
-		s.parts.Audit.Act(ctx, auditEntry(auditRequestReset, u.ID, r.client))
-		if err := s.storeMail(ctx, resetAction, u); err != nil && !fault.Is(err, fault.UserNotFound) {
-			s.loseMail(u.ID, resetAction, err)
-		}
-	}
-	return err
 }
 
 // ConfirmReset sets the password of a reset token's account, and ends all of its logins. The token

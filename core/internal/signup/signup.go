@@ -79,11 +79,12 @@ type Service struct {
 	ownerInShard *remote.Func[string, bool]
 	emails       *emailIndex
 	creating     semaphore // avoids needless conflicts between the sign-ups of this node
+	resetting    semaphore // and between its reset requests
 
 	signUps, mailRequests *rateLimit // by client
 	resets, verifications *rateLimit // by recipient
 
-	resetRequests chan resetRequest
+	resetRequests chan struct{} // has an item for each one in progress
 	firstAttempts chan mailRef
 	unrecorded    *lru.Cache[mailRef, struct{}] // sent, but still stored
 	counters      mailCounters
@@ -97,12 +98,13 @@ func New(p Parts, o Options) (*Service, error) {
 	}
 	s := &Service{
 		parts: p, opts: o, emails: newEmailIndex(p.Tables.DB), creating: newSemaphore(),
-		signUps: newRateLimit(o.PerHour, p.Now), mailRequests: newRateLimit(o.PerHour, p.Now),
+		resetting: newSemaphore(),
+		signUps:   newRateLimit(o.PerHour, p.Now), mailRequests: newRateLimit(o.PerHour, p.Now),
 		resets:        newRateLimit(mailsPerRecipient, p.Now),
 		verifications: newRateLimit(mailsPerRecipient, p.Now),
 	}
 	if o.SendMail != nil {
-		s.resetRequests = make(chan resetRequest, mailQueueSize)
+		s.resetRequests = make(chan struct{}, mailQueueSize)
 		s.firstAttempts = make(chan mailRef, mailQueueSize)
 		var err error
 		if s.unrecorded, err = lru.New[mailRef, struct{}](mailQueueSize); err != nil {
