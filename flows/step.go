@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -368,6 +369,9 @@ func (s *Service) identity(r *run) (id session.Identity, err error) {
 	}
 	id = session.Identity{Caller: by.ID, Role: by.Role, Epoch: by.Epoch, ReadOnly: by.ReadOnly,
 		ExemptFromRules: by.Role != ident.RoleUser}
+	if !id.ExemptFromRules {
+		id.Claims = string(tokenclaim.Deferred)
+	}
 	group, ofGroup := r.Event.Owner.Group()
 	switch {
 	case ofGroup:

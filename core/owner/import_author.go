@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
 )
 
 // Anybody can edit an archive, so its AUTHOR values prove nothing. An ordinary user's import adds
@@ -31,6 +32,9 @@ func importer(from *ownerdata.Import) session.Identity {
 		id.As = from.BoundUser
 	}
 	id.ExemptFromRules = from.BoundUser == ""
+	if !id.ExemptFromRules {
+		id.Claims = string(tokenclaim.Deferred)
+	}
 	return id
 }
 

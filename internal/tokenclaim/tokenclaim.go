@@ -11,6 +11,10 @@ import (
 // Set is the claims of a token as a JSON object. The zero value has no claims.
 type Set string
 
+// Deferred stands for the claims of a user whose work runs after their request, as in an import or
+// a flow. It has no claims, but unlike the zero value it does not show that a claim is missing.
+const Deferred Set = "deferred"
+
 // Of returns the claims of a token in compact form, or none if it has another form.
 func Of(token string) Set {
 	_, rest, _ := strings.Cut(token, ".")

@@ -3,6 +3,7 @@ package builtin
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
@@ -22,7 +23,7 @@ var callerFunctions = []Def{
 // userClaims returns the claims of the current user's token. A caller who acts for another user has
 // not shown that user's token, so there are none.
 func userClaims(env *result.Env) tokenclaim.Set {
-	if env.User != "" && env.User != env.Caller {
+	if env.User != "" && env.User != env.Caller && env.Claims != string(tokenclaim.Deferred) {
 		return ""
 	}
 	return tokenclaim.Set(env.Claims)
@@ -36,8 +37,14 @@ var (
 			return value.NewText(string(userClaims(f.Env)))
 		}}
 	oneClaim = &expr.Func{Name: "token_claim",
-		Call: func(_ *expr.Frame, args []value.Value) value.Value {
-			if text, ok := tokenclaim.Set(args[0].Str()).Text(args[1].Str()); ok {
+		Call: func(f *expr.Frame, args []value.Value) value.Value {
+			claims := tokenclaim.Set(args[0].Str())
+			if claims == tokenclaim.Deferred { // NULL would pass TOKEN_CLAIM('banned') IS NULL
+				return f.Check(value.NullValue, fault.New(fault.PermissionDenied, "TOKEN_CLAIM needs "+
+					"the user's token, which an import or a user's flow does not have; send the "+
+					"statement directly, or have a service or dba run the import or own the flow"))
+			}
+			if text, ok := claims.Text(args[1].Str()); ok {
 				return value.NewText(text)
 			}
 			return value.NullValue
