@@ -97,6 +97,13 @@ func (s *Service) put(ctx context.Context, c *statement.Call, n *ast.CreateFlow,
 		if f.ID, also[0], err = s.nextID(); err != nil {
 			return nil, err
 		}
+	case !sees(c.ID, old) && old.Own && c.ID.Role == ident.RoleService && c.ID.As == "":
+		code := fault.AlreadyExists
+		if n.Replace {
+			code = fault.PermissionDenied
+		}
+		return nil, fault.New(code, "flow %s belongs to user %s; choose another name, or free this "+
+			"one with EXECUTE AS USER '%[2]s' (DROP FLOW %[1]s)", name, old.By)
 	case !n.Replace:
 		return nil, fault.New(fault.AlreadyExists,
 			"flow %s already exists; use CREATE OR REPLACE FLOW", name)

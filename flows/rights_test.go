@@ -315,3 +315,33 @@ func TestRights_userCannotTouchAnotherFlow(t *testing.T) {
 		s.refuses(user("alice"), sql, fault.NotFound)
 	}
 }
+
+func TestRights_usersFlowDoesNotShedAClaim(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE TABLE a.t (id INT PRIMARY KEY);
+		CREATE POLICY welcome ON a.t CHECK (TOKEN_CLAIM('banned') IS NULL);
+		CREATE PROCEDURE a.p() DO (INSERT INTO a.t SELECT 2 FROM DUAL WHERE TOKEN_CLAIM('banned') IS NULL);
+		GRANT EXECUTE ON PROCEDURE a.p TO user`)
+	ana := s.account("ana", ident.RoleUser)
+	ana.Claims = `{"banned":true}`
+	s.run(ana, "CREATE FLOW a.writes ON RUN DO (INSERT INTO a.t VALUES (1))")
+	s.run(ana, "CREATE FLOW a.calls ON RUN DO (CALL a.p())")
+	s.run(ana, "RUN FLOW a.writes; RUN FLOW a.calls")
+	s.eventually(root, "SELECT COUNT(*) FROM system.flow_runs WHERE error LIKE '%TOKEN_CLAIM needs%'", "2")
+	s.eventually(ana, "SELECT COUNT(*) FROM a.t", "0")
+}
+
+func TestRights_serviceFreesANameThatAUserTook(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	app, eve := s.account("app", ident.RoleService), s.account("eve", ident.RoleUser)
+	const flow = " FLOW shop.pay ON RUN DO (SELECT EVENT.card AS card)"
+	s.run(eve, "CREATE"+flow)
+	s.refuses(app, "RUN FLOW shop.pay WITH (card = '4242')", fault.NotFound)
+	s.refuses(app, "CREATE"+flow, fault.AlreadyExists)
+	s.refuses(app, "CREATE OR REPLACE"+flow, fault.PermissionDenied)
+	s.run(app, "EXECUTE AS USER 'eve' (DROP FLOW shop.pay)")
+	s.run(app, "CREATE"+flow)
+	s.refuses(eve, "CREATE OR REPLACE"+flow, fault.PermissionDenied)
+}
