@@ -6,11 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -129,22 +131,21 @@ func (s *Service) markInMemory(shard ident.ShardID, e erasedUser) {
 // redacted returns a copy of a run without the ids in r.erased. If the run is in memory, the lock
 // of its stream must be held.
 //
-// Texts that are only displayed lose every mention. Values that a step may still use are replaced
-// only if they are exactly the id, and values of the row only in its AUTHOR column: an id can be
-// "42", and the run of another user must not continue with wrong values.
+// Values that a step may still use are replaced only if they are exactly the id, and values of the
+// row only in its AUTHOR column: an id can be "42", and the run of another user must not continue
+// with wrong values. For texts that are only displayed, see usesOf.
 func (s *Service) redacted(r *run) *run {
 	c := *r
 	for _, e := range r.erased {
-		c.Error = e.id.ReplaceIn(c.Error, e.alias)
-		c.Steps = slices.Clone(c.Steps)
-		for i := range c.Steps {
-			input := slices.Clone(c.Steps[i].Input)
-			for j := range input {
-				input[j] = e.id.ReplaceIn(input[j], e.alias)
-			}
-			c.Steps[i].Input = input
+		uses := s.usesOf(r, e)
+		c.Error = phrase.Replace(c.Error, e.id, e.alias)
+		if uses == asUser {
+			c.Error = e.id.ReplaceIn(c.Error, e.alias)
 		}
-		displayOnly := c.State == Completed && c.Parent == ""
+		if uses != asWord {
+			c.Steps = e.redactInputs(c.Steps)
+		}
+		displayOnly := c.State == Completed && c.Parent == "" && uses != asWord
 		c.Outputs = maps.Clone(c.Outputs)
 		for name, out := range c.Outputs {
 			c.Outputs[name] = e.redactValues(out, displayOnly)
@@ -154,6 +155,87 @@ func (s *Service) redacted(r *run) *run {
 		c.Event.New, c.Event.Old = s.redactRow(r, c.Event.New, e), s.redactRow(r, c.Event.Old, e)
 	}
 	return &c
+}
+
+// redactInputs returns a copy of a run's finished steps without the id in their inputs.
+func (e erasedUser) redactInputs(steps []done) []done {
+	steps = slices.Clone(steps)
+	for i := range steps {
+		input := slices.Clone(steps[i].Input)
+		for j := range input {
+			input[j] = e.id.ReplaceIn(input[j], e.alias)
+		}
+		steps[i].Input = input
+	}
+	return steps
+}
+
+// idUse says what a word that equals an erased id means in the displayed texts of a run.
+type idUse int
+
+const (
+	// unknownUse: a step has read the word somewhere, so it may be the id. Values lose it, but an
+	// error, which is mostly the server's wording, only where it names a user.
+	unknownUse idUse = iota
+	// asUser: the run has the id as a value, and may have put it into any text.
+	asUser
+	// asWord: the word comes from what others wrote in the row, the arguments or the flow. It stays.
+	asWord
+)
+
+// usesOf returns how a run came by a word that equals an erased id.
+func (s *Service) usesOf(r *run, e erasedUser) idUse {
+	isID := func(text string) bool { return text == string(e.id) }
+	isAlias := func(text string) bool { return text == e.alias } // after applyErasures
+	quoted := string(value.AppendJSONString(nil, string(e.id)))
+	quotesID := func(text string) bool {
+		return isID(text) || isAlias(text) || strings.Contains(text, quoted)
+	}
+	written := false
+	for _, row := range []record{r.Event.New, r.Event.Old} {
+		if row.hasText(isAlias) ||
+			row.hasText(isID) && !reflect.DeepEqual(row, s.redactRow(r, row, e)) {
+			return asUser
+		}
+		written = written || row.hasText(e.id.NamedIn)
+	}
+	inValues := r.Event.About.hasText(quotesID)
+	for _, out := range r.Outputs {
+		inValues = inValues || out.hasText(quotesID)
+	}
+	for _, l := range r.Loops {
+		inValues = inValues ||
+			slices.ContainsFunc(l.Rows, func(row record) bool { return row.hasText(quotesID) })
+	}
+	// A completed run has no row any more, but its steps' inputs show what they took from it.
+	read := false
+	for _, step := range r.Steps {
+		inValues = inValues || slices.ContainsFunc(step.Input, quotesID)
+		written = written || !read && slices.ContainsFunc(step.Input, e.id.NamedIn)
+		read = read || r.Outputs[step.Name].hasText(e.id.NamedIn)
+	}
+	switch {
+	case inValues:
+		return asUser
+	case written || r.Event.About.hasText(e.id.NamedIn):
+		return asWord
+	}
+	if f := s.flow(r.Flow); f != nil && e.id.NamedIn(f.Text) {
+		return asWord
+	}
+	return unknownUse
+}
+
+// hasText reports whether a record has a text, bytes or JSON value that matches.
+func (r record) hasText(matches func(string) bool) bool {
+	for _, c := range r {
+		kind, text, err := c.decoded()
+		textual := kind == value.Text || kind == value.Bytes || kind == value.JSON
+		if err == nil && textual && matches(text) {
+			return true
+		}
+	}
+	return false
 }
 
 // redactValues replaces the texts that are the id or, with anywhere, contain it.

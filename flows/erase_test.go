@@ -127,3 +127,35 @@ func TestFlow_erasedAuthorOfFile(t *testing.T) {
 	s.run(root, "ERASE USER 'doris'")
 	s.eventually(root, "SELECT LEFT(who, 6) FROM a.log", "erased")
 }
+
+func TestFlow_erasureKeepsWordsThatEqualTheID(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), flows.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE TABLE a.t (id INT PRIMARY KEY, v TEXT);
+		CREATE SHARED TABLE a.gate (id INT PRIMARY KEY); INSERT INTO a.gate VALUES (1);
+		CREATE SHARED TABLE a.people (id TEXT PRIMARY KEY); INSERT INTO a.people VALUES ('doris')`)
+	s.run(root, "CREATE FLOW a.echo ON INSERT OF a.t DO (SELECT CONCAT(NEW.v, ' again') AS line)")
+	s.run(root, "CREATE FLOW a.fails ON INSERT OF a.t DO (INSERT INTO a.gate VALUES (1))")
+	s.run(root, "CREATE FLOW a.reads ON INSERT OF a.t DO (SELECT CONCAT('by ', id) AS line FROM a.people)")
+	s.run(root, "ALTER FLOW a.fails SET (retries = 0)")
+	s.run(user("bob"), "INSERT INTO a.t VALUES (1, 'hello world')")
+	s.eventually(root, "SELECT status FROM system.flow_runs ORDER BY flow", "completed failed completed")
+	records := func() string {
+		return s.text(root, "SELECT error FROM system.flow_runs WHERE flow = 'a.fails'") + " " +
+			s.text(root, "SELECT * FROM system.flow_steps WHERE run_id IN (SELECT run_id FROM system.flow_runs WHERE flow = 'a.echo')")
+	}
+	want := records()
+	for _, id := range []string{"hello", "again", "row", "doris"} {
+		if id != "doris" && !strings.Contains(want, id) {
+			t.Fatalf("%s lacks the word %s", want, id)
+		}
+		s.run(user(id), "ERASE USER '"+id+"'")
+	}
+	s.eventually(root, "SELECT COUNT(*) FROM system.erasures WHERE status = 'completed'", "4")
+	if got := records(); got != want {
+		t.Errorf("the erasures changed\n%s\ninto\n%s", want, got)
+	}
+	if steps := s.text(root, "SELECT * FROM system.flow_steps"); !strings.Contains(steps, "by erased-") {
+		t.Errorf("the steps are %s", steps)
+	}
+}

@@ -37,6 +37,8 @@ type Process struct {
 	killed         atomic.Bool
 	erased         atomic.Bool // it is about an erased user, and is not to be remembered
 	previous, next *Process
+
+	erasedInRequestID []ident.UserID // guarded by the lock of the slow statements
 }
 
 // Killed reports whether Kill was called. A nil process never was.

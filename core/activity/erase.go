@@ -13,14 +13,29 @@ func (t *Took) mentions(user ident.UserID) bool {
 	return t.User == user || t.actingUser == user || mention.InSQL(t.Text, user)
 }
 
+// erasedWord replaces a user's id in a request id.
+const erasedWord = "(erased)"
+
+// redactRequestID removes a user's id from the request id of a service or dba, who may have built
+// it from the id. The request id of another ordinary user is that user's own text.
+func (t *Took) redactRequestID(user ident.UserID) {
+	if t.role != ident.RoleUser {
+		t.RequestID = user.ReplaceIn(t.RequestID, erasedWord)
+	}
+}
+
 // Erase removes the slow statements that mention a user, and returns their number. Statements that
-// are still running and mention the user won't be added when they end. Other statements only lose
-// a request id that contains the user's id.
+// are still running and mention the user won't be added when they end. Other statements stay; see
+// redactRequestID.
 func (b *Board) Erase(user ident.UserID) int {
 	for _, p := range b.processes("") {
 		t := Took{Running: b.running(p), actingUser: p.ID.As}
-		if t.mentions(user) || user.NamedIn(t.RequestID) {
+		if t.mentions(user) {
 			p.erased.Store(true)
+		} else if user.NamedIn(t.RequestID) {
+			b.slow.mu.Lock()
+			p.erasedInRequestID = append(p.erasedInRequestID, user)
+			b.slow.mu.Unlock()
 		}
 	}
 	s := &b.slow
@@ -30,9 +45,7 @@ func (b *Board) Erase(user ident.UserID) int {
 	oldestFirst := slices.Concat(s.ring[s.next:], s.ring[:s.next])
 	s.ring, s.next = slices.DeleteFunc(oldestFirst, func(t Took) bool { return t.mentions(user) }), 0
 	for i := range s.ring {
-		if user.NamedIn(s.ring[i].RequestID) {
-			s.ring[i].RequestID = ""
-		}
+		s.ring[i].redactRequestID(user)
 	}
 	return before - len(s.ring)
 }

@@ -18,6 +18,7 @@ type Took struct {
 	Outcome string        `json:"outcome"` // success, or the code of the error
 
 	actingUser ident.UserID // ActingFor may be a group instead
+	role       ident.Role   // of the sender
 }
 
 // keptSlow is how many statements that took long a node remembers. With their texts they take
@@ -36,6 +37,9 @@ func (s *slow) add(p *Process, t Took) {
 	defer s.mu.Unlock()
 	if p.erased.Load() {
 		return
+	}
+	for _, user := range p.erasedInRequestID {
+		t.redactRequestID(user)
 	}
 	if len(s.ring) < keptSlow {
 		s.ring = append(s.ring, t)
@@ -56,7 +60,7 @@ func waits(s *dialect.Statement) bool {
 // noteSlow remembers a statement that took long, and logs it: both without its values, which are
 // data of users.
 func (b *Board) noteSlow(p *Process, took time.Duration, code fault.Code) {
-	t := Took{b.running(p), took, "success", p.ID.As}
+	t := Took{b.running(p), took, "success", p.ID.As, p.ID.Role}
 	if code != "" {
 		t.Text = dialect.WithoutValues(p.Statement.Text, maxText, true)
 		t.Outcome = string(code)

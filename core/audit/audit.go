@@ -48,6 +48,9 @@ type Entry struct {
 	RequestID string       `json:"request_id,omitempty"`
 	Remote    string       `json:"remote,omitempty"` // the client's address, "" when not known
 	Count     int64        `json:"count,omitempty"`
+	// Marked says that a group in ActingFor or Users has its mark. Releases before 0.4 wrote a
+	// group's id like a user's. It is set by the Log.
+	Marked bool `json:"marked,omitempty"`
 
 	// What a document has that stands for many acts in a minute, instead of ActingFor,
 	// Time and Count; see pack. No caller sets them.

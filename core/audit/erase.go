@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -12,7 +13,8 @@ import (
 )
 
 // Erase removes all entries that name a user, as who did something or for whom or to whom it was
-// done, and returns how many documents these were in. Each node has to have written what it counts.
+// done, and returns how many documents these were in. An entry that may be a group's instead only
+// loses the id. Each node has to have written what it counts.
 func (l *Log) Erase(ctx context.Context, user ident.UserID) (changed int64, err error) {
 	all := make([]ident.ShardID, len(l.ledgers))
 	for i, g := range l.ledgers {
@@ -43,12 +45,9 @@ func (l *Log) eraseHere(
 		v.Release()
 		for len(list) > 0 && err == nil {
 			n := min(len(list), flushChunk)
-			writes := make([]writeset.Write, n)
-			for i, d := range list[:n] {
-				if writes[i] = catalog.KeptAudit.Delete(d.Name, d.Seq); d.Text != nil {
-					writes[i], err = catalog.KeptAudit.Put(d.Name, d.Text, d.Seq)
-				}
-				if err != nil {
+			var writes []writeset.Write
+			for _, d := range list[:n] {
+				if writes, err = l.appendRewrite(writes, d.Name, d.Text, d.Seq); err != nil {
 					return err
 				}
 			}
@@ -63,6 +62,26 @@ func (l *Log) eraseHere(
 	return emit(changed)
 }
 
+// appendRewrite appends the writes that replace a document with what Without has left of it.
+func (l *Log) appendRewrite(
+	writes []writeset.Write, name string, left json.RawMessage, seq clock.Seq,
+) ([]writeset.Write, error) {
+	if left == nil {
+		return append(writes, catalog.KeptAudit.Delete(name, seq)), nil
+	}
+	var e Entry
+	if err := json.Unmarshal(left, &e); err != nil {
+		return nil, err
+	}
+	if e.hasActKey() { // its hash would confirm a guess of the id
+		writes, seq = append(writes, catalog.KeptAudit.Delete(name, seq)), 0
+		e.ID = timeKey(e.Time) + l.Gen.ULID()
+		name = e.ID
+	}
+	w, err := catalog.KeptAudit.Put(name, e, seq)
+	return append(writes, w), err
+}
+
 // Without returns what a document of the log has that is not about users who are gone, nil for
 // nothing, and whether it names any of them.
 func Without(text json.RawMessage, gone func(ident.UserID) bool) (
@@ -75,6 +94,7 @@ func Without(text json.RawMessage, gone func(ident.UserID) bool) (
 	var kept []Entry
 	for _, part := range append([]Entry{e}, e.More...) {
 		part.More = nil
+		names = part.maskAmbiguous(gone) || names
 		packed := len(part.Users) > 0
 		before := len(part.Users)
 		part.Users = slices.DeleteFunc(part.Users, func(s share) bool {
@@ -94,6 +114,34 @@ func Without(text json.RawMessage, gone func(ident.UserID) bool) (
 	left, err = json.Marshal(first)
 	return left, true, err
 }
+
+// erasedOwner replaces an id that may have been a user's or a group's. No user can have it.
+var erasedOwner = ident.GroupID("(erased)").Owner()
+
+// maskAmbiguous removes the ids of owners who are gone from an entry that does not say whether they
+// are users or groups, and reports whether there were any. The entry stays, since it may be the
+// record of another owner with the same id.
+func (e *Entry) maskAmbiguous(gone func(ident.UserID) bool) (masked bool) {
+	if e.Marked || e.Object == "" || len(e.Users) == 0 && !e.hasActKey() {
+		return false // only the counted uses of tables can be for a group
+	}
+	mask := func(owner *ident.UserID, requestID *string) {
+		if _, isGroup := owner.Group(); isGroup || *owner == "" || !e.isUser(*owner) {
+			return
+		}
+		if gone(*owner) || gone(ident.GroupID(*owner).Owner()) {
+			*owner, *requestID, masked = erasedOwner, "", true
+		}
+	}
+	mask(&e.ActingFor, &e.RequestID)
+	for i := range e.Users {
+		mask(&e.Users[i].User, &e.Users[i].RequestID)
+	}
+	return masked
+}
+
+// hasActKey reports whether an entry's id is the result of act.key.
+func (e *Entry) hasActKey() bool { return len(e.ID) == len(act{}.key()) }
 
 func (e *Entry) names(gone func(ident.UserID) bool) bool {
 	return gone(e.Actor) || e.isUser(e.ActingFor) && gone(e.ActingFor) ||

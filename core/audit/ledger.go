@@ -178,5 +178,5 @@ func (g *ledger) writeChunk(ctx context.Context, counts map[act]*count, chunk []
 
 func (a act) entry() Entry {
 	return Entry{Actor: a.actor, ActingFor: a.actingFor, Kind: a.kind, Object: a.object,
-		Outcome: a.outcome, Remote: a.remote}
+		Outcome: a.outcome, Remote: a.remote, Marked: a.actingFor != "" && a.object != ""}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/internal/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -334,8 +335,8 @@ func (s *runSet) write(ctx context.Context) error {
 }
 
 // redactRun replaces the ids of users who were erased after a run was stored, as ERASE USER does:
-// in values that are exactly the id, and in the words of texts that are only displayed. A row can
-// name another user as its author only in a group.
+// in values that are exactly the id, and then also in the words of texts that are only displayed.
+// A row can name another user as its author only in a group.
 func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 	if s.gone.none() {
 		return
@@ -357,22 +358,23 @@ func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 	for _, l := range doc.objects("loops") {
 		rows = append(rows, l.objects("rows")...)
 	}
+	held := make(map[string]bool) // the run's values, from which it has built its texts
 	for _, values := range rows {
 		for column := range values {
 			cell := values.object(column)
 			if text, ok := cell["t"].(string); ok && cell.number("k") == textKind {
-				cell["t"] = alias(text)
+				cell["t"], held[text] = alias(text), true
 			}
 		}
 	}
 	if text, ok := doc["error"].(string); ok {
-		doc["error"] = redactWords(text, alias)
+		doc["error"] = redactWords(text, alias, held)
 	}
 	for _, step := range doc.objects("steps") {
 		input, _ := step["input"].([]any)
 		for i := range input {
 			if text, ok := input[i].(string); ok {
-				input[i] = redactWords(text, alias)
+				input[i] = redactWords(text, alias, held)
 			}
 		}
 	}
@@ -381,15 +383,18 @@ func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 // textKind is the kind of a run's values of type TEXT.
 const textKind = int(value.Text)
 
-// redactWords applies alias to a text as a whole, and to each of its words.
-func redactWords(text string, alias func(string) string) string {
+// redactWords applies alias to a text as a whole, to its words that are held, and where it names a
+// user as the server's messages do.
+func redactWords(text string, alias func(string) string, held map[string]bool) string {
 	text = alias(text)
 	for _, word := range strings.FieldsFunc(text, func(c rune) bool {
 		return strings.ContainsRune(" \t\n\"'`,;()[]{}=", c)
 	}) {
 		for _, id := range []string{word, strings.TrimRight(word, ".:!?")} {
-			if name := alias(id); name != id {
+			if name := alias(id); name != id && held[id] {
 				text = ident.UserID(id).ReplaceIn(text, name)
+			} else if name != id {
+				text = phrase.Replace(text, ident.UserID(id), name)
 			}
 		}
 	}

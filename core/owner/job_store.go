@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -121,7 +122,7 @@ func redactJob(r *job.Record, of ownerdata.Subject) (changed bool) {
 	}
 	before := *r
 	r.Params = redactParams(r.Params, of)
-	r.Message = mention.ReplaceInMessage(r.Message, of.User, of.Alias)
+	r.Message = phrase.Replace(r.Message, of.User, of.Alias)
 	if r.Error = bulk.RedactError(r.Error, of.User, of.Alias); mention.InMessage(r.Error, of.User) {
 		code, _, ok := strings.Cut(r.Error, ": ") // the rest may quote the user's rows
 		if r.Error = "the error was erased"; ok && code == strings.ToUpper(code) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -41,10 +42,10 @@ func ReplaceInSQL(text string, user ident.UserID, alias string) string {
 			}
 		}
 		// Comments are between the tokens.
-		b.WriteString(ReplaceInMessage(text[done:t.Start], user, alias) + replaced)
+		b.WriteString(phrase.Replace(text[done:t.Start], user, alias) + replaced)
 		done = int(t.End)
 	}
-	return b.String() + ReplaceInMessage(text[done:], user, alias)
+	return b.String() + phrase.Replace(text[done:], user, alias)
 }
 
 type statement struct {
