@@ -43,6 +43,7 @@ describe() {
             cli/internal/migrate docs/first-app.md docs/group-chat.md" ;;
     mysql-clients)
         inputs="$common $harness $server tests/mysqlclients server/internal/mysql sql core/exec
+            core/internal/sessions core/internal/transaction
             core/statement/schema core/internal/mysqlschema core/internal/sysvar sdk/typescript/src" ;;
     esac
 }

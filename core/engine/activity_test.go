@@ -101,9 +101,8 @@ func testClusterKillQueryOfAnotherNode(t *testing.T) {
 				t.Fatalf("the other node than %d sees %v, %v", at, found.Rows, err)
 			}
 			kill := "KILL QUERY '" + found.Rows[0][0].Str() + "'"
-			_, err = other.Query(t.Context(), alice, "SELECT 1; "+kill)
-			if !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "on its own") {
-				t.Errorf("among other statements: %v", err)
+			if at == 2 {
+				kill = "SELECT 1; " + kill + "; SELECT 2"
 			}
 			if _, err = other.Query(t.Context(), alice, kill); err != nil {
 				t.Errorf("%s: %v", kill, err)

@@ -103,6 +103,9 @@ func TestCluster_system(t *testing.T) {
 		"QuotaOfARemoteUser":          testClusterQuotaOfARemoteUser,
 		"RemoteLastSeatBeforeUpgrade": testClusterLastSeatBeforeUpgrade,
 		"RemoteLastInsertID":          testClusterLastInsertID,
+		"SplitRequests":               testClusterSplitRequests,
+		"SplitRequestsOnSockets":      testClusterSplitRequestsOnSockets,
+		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
 		"Subscribe":                   testClusterSubscribe,
 	} {
 		t.Run(name, func(t *testing.T) {

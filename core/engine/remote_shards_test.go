@@ -293,27 +293,3 @@ func testClusterQuotaOfARemoteGroup(t *testing.T) {
 		}
 	}
 }
-
-// LAST_INSERT_ID() on a socket is right or refused, but never 0 or outdated.
-func testClusterLastInsertID(t *testing.T) {
-	ns := withPeople(t, 1, nil)
-	ns.must(1, root, "CREATE TABLE app.c (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
-	const insert, last = "INSERT INTO app.c (n) VALUES (0)", "SELECT LAST_INSERT_ID()"
-	for i, user := range ns.onDifferentShards() {
-		c := ns.socket(1, user)
-		c.ok("0", last)
-		c.ok("1", insert+"; "+last)
-		c.ok("", "BEGIN")
-		c.ok("", insert)
-		c.ok("2", last)
-		c.ok("", "COMMIT; "+insert)
-		if ns.engine(1).Holds(ident.ShardID(i + 1)) {
-			c.ok("3", last)
-			continue
-		}
-		c.refused(fault.Unsupported, last)
-		c.ok("", "BEGIN")
-		c.refused(fault.Unsupported, last)
-		c.ok("", "ROLLBACK")
-	}
-}

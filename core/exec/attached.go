@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -82,7 +83,7 @@ func (r *run) explainFiles(err error) error {
 	switch {
 	case failed != nil || len(marks) == 0:
 		return err
-	case r.session.tx != nil:
+	case r.session.Tx != nil:
 		return fault.New(fault.Unsupported, "files can't be stored in a transaction; send the "+
 			"statement on its own, or upload the files first and use their "+
 			"ids").At(0, marks[0].Start+1)
@@ -190,15 +191,15 @@ func (r *run) storeAttached(
 // sender returns the identity of the request, without the user and group of an EXECUTE AS.
 func (r *run) sender() session.Identity {
 	id := r.id
-	id.As, id.Group = r.req.as, r.req.group
+	id.As, id.Group = r.req.As, r.req.Group
 	return id
 }
 
 // filesCommitted calls Committed for the files that the statement has stored. If an earlier copy
 // of the request stored them, it may have failed at this step, so they are sent again.
-func (r *run) filesCommitted(ctx context.Context, res *Result) (err error) {
-	if res.withFiles != nil && r.x.ResendFiles != nil {
-		owner, sums := res.withFiles.EarlierFiles()
+func (r *run) filesCommitted(ctx context.Context) (err error) {
+	if r.earlierFiles != nil && r.x.ResendFiles != nil {
+		owner, sums := r.earlierFiles.EarlierFiles()
 		return r.x.ResendFiles(ctx, owner, sums)
 	}
 	for _, f := range r.files {
@@ -240,13 +241,13 @@ func (r *run) planFiles(ctx context.Context, s *reading.State) (list []commit.Ne
 func (r *run) planFile(ctx context.Context, s *reading.State, f *NewFile, row Query) (
 	*result.Result, error,
 ) {
-	stmts, err := r.x.plans.Parse(row.SQL)
+	stmts, err := r.x.sessions.Plans.Parse(row.SQL)
 	if err != nil {
 		return nil, err
 	}
 	one := r.nested()
 	defer one.memory.Close()
-	one.id, one.st, one.req = f.Who, &stmts[0], &Request{Params: row.Params}
+	one.id, one.st, one.req = f.Who, &stmts[0], &sessions.Request{Params: row.Params}
 	planned, err := one.plan(ctx, s)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func (r *run) answer(emit Sink, a *statement.Answer) error {
 		r.req.Namespace = a.Namespace // for the statements behind it
 	}
 	if a.Staleness != nil {
-		r.session.staleness = *a.Staleness
+		r.session.Staleness = *a.Staleness
 	}
 	return emit(&Result{
 		Columns: a.Columns, Rows: a.Rows, Message: a.Message, Namespace: a.Namespace,

@@ -25,8 +25,8 @@ func (r *statementCounters) Observe(t *ddl.Table, owner ident.UserID, value uint
 }
 
 func (r *statementCounters) transactionClaims() *keys.Claims {
-	if tx := r.session.tx; tx != nil {
-		return &tx.claims
+	if tx := r.session.Tx; tx != nil {
+		return &tx.Claims
 	}
 	return nil
 }
@@ -41,8 +41,8 @@ func (r *run) counters() *statementCounters {
 // settleClaims hands the statement's counter values to its transaction, or ends their claims. err
 // is nil if the statement got as far as its result.
 func (r *run) settleClaims(err error) {
-	if tx := r.session.tx; tx != nil && err == nil {
-		r.claims.MoveTo(&tx.claims)
+	if tx := r.session.Tx; tx != nil && err == nil {
+		r.claims.MoveTo(&tx.Claims)
 	} else {
 		r.claims.End(tx == nil && mayBeCommitted(err))
 	}

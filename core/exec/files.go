@@ -9,6 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -16,24 +18,23 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// storing is what core/files adds to a request.
-type storing struct{ beside []command.Write }
-
 // StoreFile runs statements that write a table of files, which others may not, and has beside
 // written with their rows, in one command. It is for core/files, on the node that leads the shard.
 func (x *Executor) StoreFile(
 	ctx context.Context, id session.Identity, statements []Query, beside []command.Write,
 ) (done []Table, err error) {
-	req := Request{Batch: statements, Atomic: true, storing: &storing{beside}}
+	req := Request{Batch: statements, Atomic: true}
 	if len(statements) == 1 {
 		req.SQL, req.Params = statements[0].SQL, statements[0].Params
 		req.Batch, req.Atomic = nil, false
 	}
-	err = x.Run(ctx, id, req, func(r *Result) error {
+	storing := req.internal()
+	storing.Beside = &beside
+	err = x.sessions.Run(ctx, id, storing, func(r *sessions.Result) error {
 		if r.Kind == dialect.Commit {
 			return nil
 		}
-		t, err := r.Whole(ctx)
+		t, err := (*Result)(r).Whole(ctx)
 		done = append(done, t)
 		return err
 	})
@@ -43,12 +44,12 @@ func (x *Executor) StoreFile(
 // TryWrite plans a write and discards it. It returns the error with which grants, policies or
 // constraints would refuse it. It is for core/files, on the node that leads the shard.
 func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) error {
-	stmts, err := x.plans.Parse(q.SQL)
+	stmts, err := x.sessions.Plans.Parse(q.SQL)
 	if err != nil {
 		return err
 	}
-	r := &run{x: x, id: id, st: &stmts[0], session: x.NewSession(), req: &Request{Params: q.Params},
-		localOnly: true}
+	r := &run{x: x, id: id, st: &stmts[0], session: new(transaction.State),
+		req: &sessions.Request{Params: q.Params}, localOnly: true}
 	r.memory.Open(x.Memory, payerOf(id))
 	defer r.memory.Close()
 	s, err := r.onState(ctx, func(s *reading.State) error {

@@ -9,6 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -76,8 +78,8 @@ func (x *Executor) Subscribe(ctx context.Context, id session.Identity, sub Subsc
 func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subscription) (
 	*live.Subscription, error,
 ) {
-	q := Query{sub.SQL, sub.Params}
-	stmts, err := x.parseQuery(&q, false)
+	q := sessions.Query{SQL: sub.SQL, Params: sub.Params}
+	stmts, err := x.sessions.ParseQuery(&q, false)
 	if err != nil {
 		return nil, err
 	}
@@ -85,8 +87,8 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		return nil, fault.New(fault.LiveUnsupportedQuery, "a live query must be a single SELECT")
 	}
 	r := &run{
-		x: x, id: id, st: &stmts[0], session: x.NewSession(), of: &sub.Of,
-		req: &Request{Namespace: sub.Namespace, Params: q.Params, JSONParams: sub.JSONParams},
+		x: x, id: id, st: &stmts[0], session: new(transaction.State), of: &sub.Of,
+		req: &sessions.Request{Namespace: sub.Namespace, Params: q.Params, JSONParams: sub.JSONParams},
 	}
 	query, offset, opts, err := statement.Followed(r.st, sub.Options)
 	if err != nil {
@@ -110,7 +112,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	r.st, r.req.Remote = &dialect.Statement{Kind: dialect.Subscribe}, sub.Remote
 	r.auditActs(ctx, err)
 	if err != nil {
-		return nil, locate(err, &stmts[0], 1)
+		return nil, sessions.Locate(err, &stmts[0], 1)
 	}
 	if sub.Whole {
 		whole := *spec.Query // which others share
@@ -173,7 +175,7 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	}
 	s.Release()
 	if q := spec.Query; q.Rerun != nil {
-		req := Request{
+		req := sessions.Request{
 			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
 		}
 		again := &again{x: r.x, id: r.id, req: req,
@@ -234,7 +236,7 @@ func (x *Executor) Follow() error {
 type again struct {
 	x   *Executor
 	id  session.Identity
-	req Request
+	req sessions.Request
 	st  dialect.Statement
 
 	systemRows viewRows // nil unless the query reads a system table
@@ -259,7 +261,7 @@ func (a *again) run(
 	ctx context.Context, v *store.View, part *predicate.Part, visit func([]value.Value) error,
 ) (_ []result.Column, err error) {
 	req := a.req
-	r := &run{x: a.x, id: a.id, req: &req, session: a.x.NewSession(), st: &a.st, part: part}
+	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
 	}

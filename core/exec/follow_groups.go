@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -81,7 +82,9 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 	spec.RunOwnQuery = true
 	rerun := &again{
 		x: r.x, id: r.id, st: dialect.Statement{Kind: dialect.Select, Text: spec.SQL}, systemRows: rows,
-		req: Request{Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams},
+		req: sessions.Request{
+			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
+		},
 	}
 	q.Rerun.Run = rerun.runWhole
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -18,7 +19,7 @@ func (r *run) awaitOwnerJobs(ctx context.Context) error {
 	jobs, tables := r.x.owners.Jobs, r.x.Reader.Catalog.Snapshot()
 	var changed []ident.TableID
 	var losses []bulk.Loss
-	for _, ref := range alteredTables(r.st) {
+	for _, ref := range transaction.AlteredTables(r.st) {
 		if t, err := tables.Table(cmp.Or(ref.Namespace, r.req.Namespace), string(ref.Name)); err == nil {
 			changed = append(changed, t.ID)
 			losses = append(losses, alterLosses(r.st.Node, t)...)

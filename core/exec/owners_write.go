@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
 	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
@@ -26,7 +27,7 @@ import (
 // OpenTarget implements result.Owners.
 func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 	r := j.run
-	rights, step := cmp.Or(j.step, r).rights(j.state), r.req.step
+	rights, step := cmp.Or(j.step, r).rights(j.state), r.req.Step
 	if step != nil {
 		rights.Seen = nil // the statement that started the job is in the audit log
 	}
@@ -37,7 +38,7 @@ func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 		return nil, err
 	}
 	if step == nil {
-		if r.session.tx != nil || j.step != nil || len(r.req.Attached) > 0 {
+		if r.session.Tx != nil || j.step != nil || len(r.req.Attached) > 0 {
 			return nil, fault.New(fault.Unsupported, "a write for all owners runs as a "+
 				"job, so it cannot be part of a transaction or procedure, or store files; send it by "+
 				"itself")
@@ -63,9 +64,9 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 	ident.ShardID, *table.Span, error,
 ) {
 	r, tables := j.run, bulk.Tables{Target: target, Source: source, ByOwner: byOwner, ByKey: byKey}
-	if r.req.step != nil {
+	if r.req.Step != nil {
 		keys, err := j.openStep(env, tables)
-		return r.req.step.Shard(), keys, err
+		return r.req.Step.Shard(), keys, err
 	}
 	if r.req.Bind {
 		return 0, nil, fault.New(fault.Unsupported, "rows for all owners can't be bound to a "+
@@ -76,7 +77,7 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 }
 
 func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
-	step := j.run.req.step
+	step := j.run.req.Step
 	if step.Owner == "" { // the query engine checks the owner of each row
 		return step.Open(env.View, tables, true)
 	}
@@ -146,10 +147,10 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 // RunStep runs one step of a write for all owners. It is for the job, on the node that
 // leads the owner's shard.
 func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.Step) error {
-	req := Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,
-		JSONParams: st.JSONParams, Depth: st.Depth, step: step}
+	req := sessions.Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,
+		JSONParams: st.JSONParams, Depth: st.Depth, Step: step}
 	if st.TimeZone != "" {
 		req.MySQL = &result.MySQLSession{TimeZone: st.TimeZone, Zone: sysvar.Zone(st.TimeZone)}
 	}
-	return x.Run(ctx, st.By, req, func(*Result) error { return nil })
+	return x.sessions.Run(ctx, st.By, req, discard)
 }

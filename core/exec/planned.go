@@ -21,9 +21,9 @@ func (c *runner) Depth() int { return c.req.Depth }
 // Select runs a query as a part of the statement: with its parameters, and in its transaction.
 func (c *runner) Select(ctx context.Context, query string, sink Sink) error {
 	r := (*run)(c)
-	st, staleness := r.st, r.session.staleness
-	defer func() { r.st, r.session.staleness = st, staleness }()
-	r.st, r.session.staleness = &dialect.Statement{Kind: dialect.Select, Text: query}, 0
+	st, staleness := r.st, r.session.Staleness
+	defer func() { r.st, r.session.Staleness = st, staleness }()
+	r.st, r.session.Staleness = &dialect.Statement{Kind: dialect.Select, Text: query}, 0
 	err := r.read(ctx, sink)
 	if e := fault.From(err); err != nil && e.Position > 0 {
 		moved := *e
@@ -46,7 +46,7 @@ func (c *runner) Write(ctx context.Context, plan func(*command.Request) (*result
 	if err := r.x.Reader.CatchUpTo(ctx, 0); err != nil {
 		return nil, err
 	}
-	if r.session.tx != nil {
+	if r.session.Tx != nil {
 		a, err := r.addPlanned(ctx, plan, committed)
 		return a.Rows, err
 	}
@@ -118,7 +118,7 @@ func (r *run) tryPlanned(ctx context.Context, plan func(*command.Request) (*resu
 func (r *run) addPlanned(ctx context.Context, plan func(*command.Request) (*result.Result, error),
 	committed func() error,
 ) (commit.Answer, error) {
-	tx := r.session.tx
+	tx := r.session.Tx
 	if a, repeats, err := tx.Again(); repeats {
 		return a, err
 	}
@@ -129,11 +129,11 @@ func (r *run) addPlanned(ctx context.Context, plan func(*command.Request) (*resu
 	if err != nil {
 		return commit.Answer{}, err
 	}
-	defer func() { tx.memory.Set(tx.memorySize()) }()
+	defer tx.SettleMemory()
 	a, err := r.x.Commits.Add(ctx, tx.Transaction,
-		&commit.Statement{View: tx.reads.View, Planned: planned}, r.req.RequestID != "")
+		&commit.Statement{View: tx.Reads.View, Planned: planned}, r.req.RequestID != "")
 	if err == nil && committed != nil {
-		tx.afterCommit = append(tx.afterCommit, committed)
+		tx.AfterCommit = append(tx.AfterCommit, committed)
 	}
 	return a, err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
-	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -49,7 +49,7 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 		return err
 	}
 	call := r.callAlone
-	if r.session.tx != nil {
+	if r.session.Tx != nil {
 		call = r.callInTransaction
 	}
 	res, err := call(ctx, procedure.Key(ns, n.Name), args)
@@ -120,9 +120,7 @@ func (r *run) tryCall(
 				return err
 			}
 		}
-		tx := commit.Begin(commit.Size{
-			Rows: r.x.limits.TransactionRows, Bytes: r.x.limits.TransactionBytes,
-		})
+		tx := commit.Begin(r.x.transactions.Limits.Size)
 		if c, err = r.invoke(ctx, s, s.View, key, tx); err == nil {
 			planned, err = c.runSteps(ctx, s, args)
 		}
@@ -135,7 +133,7 @@ func (r *run) tryCall(
 	if first != nil {
 		return r.replyAgain(first)
 	}
-	if err := r.locks.acquire(s, c.tx.Pending()); err != nil {
+	if err := r.locks.Acquire(s, c.tx.Pending()); err != nil {
 		return nil, err
 	}
 	st := commit.Statement{View: s.View, Planned: planned, Owner: r.id.Owner(), Turn: turn}
@@ -166,8 +164,8 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 ) {
 	st := reading.Statement{Owner: r.id.Owner(), Text: "CALL " + key,
 		AllowRemote: r.allowsRemote(), Forwardable: r.isForwardable()}
-	if tx := r.session.tx; tx != nil {
-		st.Frozen = tx.reads
+	if tx := r.session.Tx; tx != nil {
+		st.Frozen = tx.Reads
 	}
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
@@ -184,7 +182,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 func (r *run) callInTransaction(ctx context.Context, key string, args []argument) (
 	*Result, error,
 ) {
-	tx := r.session.tx
+	tx := r.session.Tx
 	if a, repeats, err := tx.Again(); repeats {
 		return r.reply(a), err
 	}
@@ -192,10 +190,11 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 		return nil, err
 	}
 	// The savepoint copies the transaction's list of rows.
-	if err := tx.memory.Resize(tx.memorySize() + int64(tx.Size().Rows)*pendingRowBytes); err != nil {
+	copied := int64(tx.Size().Rows) * transaction.PendingRowBytes
+	if err := tx.Memory.Resize(tx.MemorySize() + copied); err != nil {
 		return nil, err
 	}
-	defer func() { tx.memory.Set(tx.memorySize()) }()
+	defer tx.SettleMemory()
 	present := r.x.Env.DB.View()
 	defer present.Release()
 	savepoint := tx.Savepoint()
@@ -212,14 +211,14 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 	})
 	var answer commit.Answer
 	if err == nil {
-		if err = r.locks.acquire(s, tx.Pending()); err == nil {
+		if err = r.locks.Acquire(s, tx.Pending()); err == nil {
 			err = r.keepReads(ctx, s, c, planned)
 		}
 		s.Release()
 	}
 	if err == nil {
 		r.memory.Set(returnedSize(planned)) // the transaction takes over the charge for the writes
-		err = tx.memory.Resize(tx.memorySize())
+		err = tx.Memory.Resize(tx.MemorySize())
 	}
 	if err == nil {
 		answer, err = tx.EndCall(savepoint, planned, r.req.RequestID != "")
@@ -229,10 +228,11 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 		return nil, err
 	}
 	if c.procedure.Writes {
-		if tx.calls == nil {
-			tx.calls = make(map[allowedCall]struct{})
+		call := transaction.Call{Key: key, Caller: r.id, Member: c.member, Role: c.id.Role}
+		if tx.Calls == nil {
+			tx.Calls = make(map[transaction.Call]struct{})
 		}
-		tx.calls[allowedCall{key, r.id, c.member, c.id.Role}] = struct{}{}
+		tx.Calls[call] = struct{}{}
 	}
 	return r.reply(answer), nil
 }
@@ -243,7 +243,7 @@ func (r *run) keepReads(
 	ctx context.Context, s *reading.State, c *invocation, planned *result.Result,
 ) error {
 	// A MySQL transaction has read the newest state.
-	if len(planned.Columns) > 0 && !c.procedure.Invoker && r.session.tx.locking == nil {
+	if len(planned.Columns) > 0 && !c.procedure.Invoker && !r.session.Tx.IsLocking() {
 		if err := r.x.Commits.CheckReads(ctx, s.View, &c.reads); err != nil {
 			return err
 		}
@@ -272,12 +272,12 @@ func (r *run) invoke(
 	if err != nil {
 		return nil, err
 	}
-	if p.CommitOnReturn && r.session.tx != nil {
+	if p.CommitOnReturn && r.session.Tx != nil {
 		return nil, fault.New(fault.Unsupported, "procedure %s has COMMIT ON RETURN, so it can't be "+
 			"called in a transaction; end the transaction first, and in a MySQL session turn "+
 			"autocommit on", p.FullName())
 	}
-	if !p.Invoker && (p.Writes || r.session.tx != nil) {
+	if !p.Invoker && (p.Writes || r.session.Tx != nil) {
 		s.ValidateReads()
 	}
 	if r.id.Group != "" && p.Writes {
@@ -312,17 +312,9 @@ func (r *run) callerInGroup(v *store.View) (m group.Member, err error) {
 	return m, err
 }
 
-// allowedCall is a CALL whose writes an open transaction holds.
-type allowedCall struct {
-	key    string
-	caller session.Identity
-	member ident.MemberRole
-	role   ident.Role // that the steps had
-}
-
 // recheckCalls rolls the open transaction back if one of its calls would be refused now.
 func (r *run) recheckCalls(ctx context.Context) error {
-	calls := r.session.tx.calls
+	calls := r.session.Tx.Calls
 	if len(calls) == 0 {
 		return nil
 	}
@@ -335,7 +327,7 @@ func (r *run) recheckCalls(ctx context.Context) error {
 		if err := r.recheckCall(v, call); err != nil {
 			refusal := fault.Wrap(fault.Internal, err, "the transaction was rolled back")
 			if r.x.Reader.Doubts(refusal) { // doWithin repeats the COMMIT, which must fail likewise
-				r.session.endLocked(refusal)
+				r.session.End(refusal)
 			}
 			return refusal
 		}
@@ -343,15 +335,15 @@ func (r *run) recheckCalls(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) recheckCall(v *store.View, call allowedCall) error {
-	p, err := r.x.procedures.Get(v, call.key)
+func (r *run) recheckCall(v *store.View, call transaction.Call) error {
+	p, err := r.x.procedures.Get(v, call.Key)
 	if err != nil {
 		return err
 	}
-	id, err := r.x.procedures.Authorize(v, p, call.caller, call.member)
-	if err == nil && id.Role != call.role {
+	id, err := r.x.procedures.Authorize(v, p, call.Caller, call.Member)
+	if err == nil && id.Role != call.Role {
 		return fault.New(fault.TransactionConflict,
-			"the rights of procedure %s changed after it was called; run the transaction again", call.key)
+			"the rights of procedure %s changed after it was called; run the transaction again", call.Key)
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -48,6 +50,7 @@ func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
 	groups.step = step
 	env.User, env.Groups = c.caller.id.Acting(), groups
 	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
+	env.InsertID = 0
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
 }
 
@@ -190,7 +193,7 @@ func (c *invocation) runStep(
 	n := r.nested()
 	defer n.memory.Close()
 	n.id, n.st, n.stepOf, n.acted = c.id, &step.Statement, c, nil
-	n.req = &Request{Namespace: c.procedure.Namespace, Params: params}
+	n.req = &sessions.Request{Namespace: c.procedure.Namespace, Params: params}
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	planned, err := n.plan(ctx, s)
 	c.noteActs(n.acted)
@@ -214,7 +217,8 @@ func (c *invocation) runStep(
 	c.keepOutput(step, planned.Columns, rows, out)
 	after := c.tx.Size()
 	after.Bytes += c.reads.Bytes() - readBytes
-	return out, r.memory.Grow(max(0, pendingSize(after.Rows-before.Rows, after.Bytes-before.Bytes)))
+	added := transaction.PendingSize(after.Rows-before.Rows, after.Bytes-before.Bytes)
+	return out, r.memory.Grow(max(0, added))
 }
 
 // values returns the values for the $1, $2 and so on of a step.

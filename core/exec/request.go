@@ -2,188 +2,174 @@ package exec
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strconv"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// request identifies the statement when its sender may repeat it, else it is nil.
-func (r *run) request() (*commit.Request, error) {
-	if r.req.RequestID == "" {
-		return nil, nil
-	}
-	buf := make([]byte, 0, 512)
-	buf = append(append(buf, r.req.Namespace...), 0)
-	buf = append(append(buf, r.identifying()...), 0)
-	for _, p := range r.req.Params {
-		var err error
-		if buf, err = value.AppendJSON(append(buf, byte(p.Kind())), p); err != nil {
-			return nil, err
-		}
-		buf = append(buf, 0)
-	}
-	buf = append(buf, r.id.Group...)
-	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
-	request.Depth, request.Numbered = r.req.Depth, r.numbered()
-	return request, nil
+// Query is one statement with its own parameters.
+type Query struct {
+	SQL    string
+	Params []value.Value
 }
 
-// numbered reports whether the request is to be remembered as the last one of its client. Nodes of
-// release 0.2 can't do that.
-func (r *run) numbered() bool {
-	return command.IsNumbered(r.req.RequestID) && (r.x.UpgradedTo03 == nil || r.x.UpgradedTo03())
+// Request is what a client sends: one or more statements.
+type Request struct {
+	SQL    string
+	Params []value.Value // with one statement only
+	// Batch are statements that have parameters of their own, in place of SQL and Params.
+	// With Atomic they are one transaction, whose seq comes as a last Result, of a COMMIT.
+	Batch  []Query
+	Atomic bool
+	// JSONParams says that all parameters came as JSON, where BYTES are base64.
+	JSONParams bool
+	// Retry says that the request was sent before and had no answer, or one that it may
+	// succeed later. An error that won't pass is then what the RequestID stands for.
+	Retry     bool
+	Namespace ident.NamespaceID
+	// RequestID makes writes repeatable: the same id, user and statement
+	// within 24 hours returns the first result. "" for none.
+	RequestID string
+	// MinSeq has the request wait until what it names is applied: the Result.Seq of
+	// a write, or several with commas between. "" waits for nothing.
+	MinSeq string
+	// Session keeps a transaction open beyond the request; nil rolls one back
+	// that the request leaves open.
+	Session *Session
+
+	// Bind ties the rows of streams that are inserted to the Session: they are
+	// deleted by its Unbind, or when the database is opened again.
+	Bind bool
+
+	// OneRead refuses all but one statement of the classes Read and Session. Its rows may take as
+	// long as the statement's time allows. To prevent changes, set the identity's ReadOnly.
+	OneRead bool
+	// OneStatement refuses a text with several statements before any of them runs.
+	OneStatement bool
+	// Shard is what another node lacked that has sent the request here, 0 for nothing.
+	Shard ident.ShardID
+	// SkipForeignKeys is foreign_key_checks = 0 for the server's own statements. It is not forwarded.
+	SkipForeignKeys bool
+
+	// Remote is the client's address for the audit log, "" when not known.
+	Remote string
+	// Called is how logs and lists of statements name the request; "" for its RequestID.
+	Called string
+	// Depth is how many flows led to the request, one to the other; 0 for a client's.
+	Depth int
+	// Trace is the trace that the request belongs to, the zero value for none.
+	Trace trace.Context
+
+	// Attached are the ids of files that came with the request, by their names in it.
+	Attached map[string]string
+
+	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
+	MySQL *result.MySQLSession
+	// Hosted is set by the engine if Session hosts the transaction and locks of that MySQL session.
+	Hosted *hosting.Options
+	// Progress is set by the engine if the request may run in parts on several nodes.
+	Progress *hosting.Progress
 }
 
-// recordID returns the id under which a statement of the request is recorded. User ids contain no
-// zero byte, so the parts never run together.
-func (r *run) recordID(as ident.UserID, number int) string {
-	return string(r.id.Caller) + "\x00" + string(as) + "\x00" + strconv.Itoa(number) + "\x00" +
-		r.req.RequestID
+// Text returns the text of all statements.
+func (req *Request) Text() string { return new(req.internal()).Text() }
+
+// Statements parses the request under the default limits, for code that needs to know what a
+// request does without running it.
+func (req *Request) Statements() ([]dialect.Statement, error) {
+	return new(req.internal()).Statements()
 }
 
-// identifying returns the text of the statement, or what it is about where the text may
-// hold a password: a hash of one must not be kept.
-func (r *run) identifying() string {
-	if r.x.row(r.st).Secret {
-		return r.st.Kind.String() + " " + statement.Object(r.st.Node, "")
-	}
-	return r.st.Text
+// Result is the outcome of one statement. Rows is open only while the sink
+// that is given the Result runs.
+type Result struct {
+	Kind      dialect.Kind
+	Columns   []result.Column
+	Rows      result.Rows // nil when the statement returns none
+	Affected  int64
+	Message   string
+	AsUser    ident.UserID      // the acting user
+	Seq       string            // "shard:seq" of a write
+	Namespace ident.NamespaceID // set by USE
+	Warnings  []string          // of what was taken and has no effect
+
+	// InsertID is the first AUTO_INCREMENT value that an INSERT generated, else the last one that
+	// it was given, else 0. It is only set in a MySQL session.
+	InsertID uint64
+	// Generated is set if InsertID was generated, so that LAST_INSERT_ID() returns it from now on.
+	Generated bool
+	// Unchanged is how many rows an UPDATE matched that already had the new values. It is only set
+	// in a MySQL session, where Affected includes these rows only with MySQLOptions.FoundRows.
+	Unchanged int64
 }
 
-// commitRequest identifies the transaction whose COMMIT is statement number of
-// the request.
-func (r *run) commitRequest(number int) *commit.Request {
-	if r.req.RequestID == "" {
-		return nil
-	}
-	request := commit.NewRequest(
-		r.recordID(r.req.as, number),
-		fmt.Appendf(nil, "%s\x00%s%s", r.req.Namespace, r.req.Text(), r.req.group))
-	request.Numbered = r.numbered()
-	return request
+// Sink takes the results of a request in order. An error of its own ends the
+// request.
+type Sink func(*Result) error
+
+// Table is a result read whole.
+type Table struct {
+	Columns  []result.Column
+	Rows     [][]value.Value
+	Affected int64
+	Message  string
+	Seq      string
+	Warnings []string // of what was taken and has no effect
 }
 
-// change runs a statement that changes the catalogue or an account, unless it is a repeat
-// of one that was answered: a DROP TABLE that was late on its way must not meet the table
-// that was made since, nor an old password the new one. With a request id it goes on
-// although the client is gone, who may ask again.
-func (r *run) change(
-	ctx context.Context, emit Sink, do func(context.Context) (message string, err error),
-) error {
-	request, err := r.request()
-	if err != nil {
-		return err
+// Whole reads a result whole. It is meant for small ones.
+func (r *Result) Whole(ctx context.Context) (t Table, err error) {
+	t = Table{
+		Columns: r.Columns, Affected: r.Affected, Message: r.Message, Seq: r.Seq,
+		Warnings: r.Warnings,
 	}
-	if request != nil {
-		release, err := r.x.Commits.Claim(ctx, request)
-		if err != nil {
-			return err
-		}
-		defer release()
-		message, found, err := r.x.Commits.RecallChange(request)
-		switch {
-		case err != nil:
-			return err
-		case found:
-			return r.changed(emit, message)
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), r.timeout())
-		defer cancel()
+	if r.Rows != nil {
+		t.Rows, err = result.All(ctx, r.Rows)
 	}
-	r.told = nil
-	message, err := do(ctx)
-	if err == nil && request != nil {
-		err = r.x.Commits.RecordChange(ctx, request, message)
-	}
-	if err != nil {
-		return err
-	}
-	if r.told != nil {
-		r.told.Message = message
-		return r.answer(emit, r.told)
-	}
-	return r.changed(emit, message)
+	return t, err
 }
 
-// changed tells what a change has returned, now or when it came first.
-func (r *run) changed(emit Sink, message string) error {
-	tell := r.x.row(r.st).Tell
-	if tell == nil {
-		return emit(&Result{Message: message})
+// The types above are released under this package's name, so package sessions has its own.
+
+func (req *Request) internal() sessions.Request {
+	out := sessions.Request{
+		SQL: req.SQL, Params: req.Params, Atomic: req.Atomic, JSONParams: req.JSONParams,
+		Retry: req.Retry, Namespace: req.Namespace, RequestID: req.RequestID, MinSeq: req.MinSeq,
+		Session: req.Session.internal(), Bind: req.Bind, OneRead: req.OneRead,
+		OneStatement: req.OneStatement, Shard: req.Shard, SkipForeignKeys: req.SkipForeignKeys,
+		Remote: req.Remote, Called: req.Called, Depth: req.Depth, Trace: req.Trace,
+		Attached: req.Attached, MySQL: req.MySQL, Hosted: req.Hosted, Progress: req.Progress,
 	}
-	a, err := tell(message)
-	if err != nil {
-		return err
+	out.Batch = slices.Grow(out.Batch, len(req.Batch))
+	for _, q := range req.Batch {
+		out.Batch = append(out.Batch, sessions.Query(q))
 	}
-	return r.answer(emit, a)
+	return out
 }
 
-// concludes reports whether an error ends a request that may be on its way twice. What may
-// pass is tried again by the client, with the same id.
-func (r *run) concludes(err error) bool {
-	if !r.req.Retry || r.req.RequestID == "" || fault.CodeOf(err).Info().Retryable {
-		return false
+func exported(req *sessions.Request) Request {
+	out := Request{
+		SQL: req.SQL, Params: req.Params, Atomic: req.Atomic, JSONParams: req.JSONParams,
+		Retry: req.Retry, Namespace: req.Namespace, RequestID: req.RequestID, MinSeq: req.MinSeq,
+		Session: (*Session)(req.Session), Bind: req.Bind, OneRead: req.OneRead,
+		OneStatement: req.OneStatement, Shard: req.Shard, SkipForeignKeys: req.SkipForeignKeys,
+		Remote: req.Remote, Called: req.Called, Depth: req.Depth, Trace: req.Trace,
+		Attached: req.Attached, MySQL: req.MySQL, Hosted: req.Hosted, Progress: req.Progress,
 	}
-	class := r.st.Kind.Info().Class
-	return class == dialect.Write || class == dialect.Transaction || r.session.tx != nil
+	for _, q := range req.Batch {
+		out.Batch = append(out.Batch, Query(q))
+	}
+	return out
 }
 
-// conclude records the error that the statement ended with, and returns what the client is
-// told: that error, or what a copy did that was faster.
-func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
-	request, whole, err := r.concluded()
-	if err != nil {
-		return err
-	}
-	if request == nil {
-		return told
-	}
-	first, err := r.x.Commits.Conclude(ctx, request, r.id.Owner(), told)
-	switch {
-	case err != nil:
-		return err
-	case first == nil:
-		return told
-	case whole && r.st.Kind != dialect.Commit:
-		return fault.New(fault.TransactionConflict, "the transaction was committed by an earlier "+
-			"copy of this request; send the request again to get its result")
-	case whole:
-		return emit(&Result{Message: committed, Seq: first.Seq()})
-	}
-	res, err := r.replyAgain(first)
-	if err == nil {
-		err = r.filesCommitted(ctx, res)
-	}
-	if err != nil {
-		return err
-	}
-	return emit(res)
-}
+func (sink Sink) internal(res *sessions.Result) error { return sink((*Result)(res)) }
 
-// concluded returns the request that ends with the statement: its own, or that of the
-// transaction which it is a part of (whole). nil when nothing of it is ever recorded.
-func (r *run) concluded() (request *commit.Request, whole bool, err error) {
-	switch {
-	case r.st.Kind == dialect.Commit:
-		return r.commitRequest(r.number), true, nil
-	case r.session.tx == nil && r.st.Kind.Info().Class == dialect.Write:
-		request, err = r.request()
-		return request, false, err
-	}
-	at := slices.IndexFunc(r.rest, func(st dialect.Statement) bool {
-		return st.Kind == dialect.Commit
-	})
-	if at < 0 {
-		return nil, true, nil
-	}
-	return r.commitRequest(r.number + at + 1), true, nil
+func exportedSink(sink sessions.Sink) Sink {
+	return func(res *Result) error { return sink((*sessions.Result)(res)) }
 }

@@ -11,14 +11,17 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/activity"
+	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/internal/deadline"
 	"github.com/kalamdb/kalamdb-go/core/internal/keys"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -30,12 +33,15 @@ import (
 type run struct {
 	x      *Executor
 	id     session.Identity
-	req    *Request
+	req    *sessions.Request
 	st     *dialect.Statement
 	number int
 
-	session *Session            // whose mu is held
+	session *transaction.State  // whose mutex is held
 	rest    []dialect.Statement // of the request, behind st
+
+	placedFor   ident.ShardID // see sessions.Statement
+	forwardable bool          // likewise
 
 	assumed   bool // a write assumed something that was not true, so it must verify
 	overtaken bool // the last attempt of a write failed because its table was changed
@@ -43,8 +49,8 @@ type run struct {
 	// readsProfile is set during planning if a user's rows are read through the option READERS.
 	readsProfile bool
 
-	memory   memory.Account  // open while the statement runs
-	deadline deadlineContext // unused in a nested run
+	memory   memory.Account   // open while the statement runs
+	deadline deadline.Context // unused in a nested run
 
 	acted []act // for other users
 
@@ -56,7 +62,8 @@ type run struct {
 
 	process *activity.Process // of the Board; nil for what is none of its own
 
-	files map[string]*NewFile // that the statement stores, by the names in it
+	files        map[string]*NewFile // that the statement stores, by the names in it
+	earlierFiles *commit.Answer      // of an earlier copy of the request, if that stored files
 
 	// of is the one group that ns.groups.t means in a part of a live query over all of them, ""
 	// in that query itself; nil elsewhere.
@@ -67,7 +74,7 @@ type run struct {
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
 
-	locks *statementLocks // nil unless the statement runs for a MySQL session on its host
+	locks *transaction.Locks // nil unless the statement runs for a MySQL session on its host
 
 	// These are set while the statement is planned.
 	owners    *ownerPlan  // nil for most statements; see notedOwners
@@ -80,23 +87,33 @@ func (r *run) nested() *run {
 	n := &run{
 		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session, rest: r.rest,
 		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
+		forwardable: r.forwardable,
 	}
 	n.memory.Open(r.x.Memory, payerOf(r.id))
 	return n
 }
 
-// begun is a run and its process, which stay together in memory.
-type begun struct {
-	run     run
-	process activity.Process
-	task    fair.Task // used in the first statement of a request only
-	ctx     fair.Context
+// runStatement is sessions.Manager.RunStatement.
+func (x *Executor) runStatement(ctx context.Context, st sessions.Statement, sink sessions.Sink,
+) error {
+	both := new(struct { // one allocation
+		run     run
+		process activity.Process
+	})
+	both.run = run{
+		x: x, id: st.ID, req: st.Request, st: st.Parsed, number: st.Number, rest: st.Rest,
+		session: st.State, placedFor: st.Shard, forwardable: st.Forwardable, process: &both.process,
+	}
+	if err := both.run.do(ctx, sink); err != nil {
+		return both.run.nameTimeout(ctx, err)
+	}
+	return nil
 }
 
-func (r *run) do(ctx context.Context, sink Sink) (err error) {
+func (r *run) do(ctx context.Context, sink sessions.Sink) (err error) {
 	began := time.Now()
-	r.deadline.init(ctx, began.Add(r.timeout()))
-	defer r.deadline.cancel()
+	r.deadline.Init(ctx, began.Add(r.timeout()))
+	defer r.deadline.Cancel()
 	ctx = &r.deadline
 	if r.req.Depth > 0 {
 		ctx = job.WithDepth(ctx, r.req.Depth)
@@ -112,7 +129,7 @@ func (r *run) do(ctx context.Context, sink Sink) (err error) {
 var errPanic = fault.New(fault.Internal, "the statement panicked")
 
 func (r *run) leave(err error) {
-	if err != nil && r.number == 1 && replica.IsElsewhere(err) { // it is run by another node
+	if err != nil && replica.IsElsewhere(err) { // it is run by another node
 		r.x.Board.Leave(r.process)
 		return
 	}
@@ -126,7 +143,7 @@ func (r *run) enter(began time.Time) {
 	p.ID, p.Statement, p.Namespace = r.id, r.st, r.req.Namespace
 	p.Remote, p.Trace = r.req.Remote, r.req.Trace
 	p.RequestID = cmp.Or(r.req.Called, r.req.RequestID)
-	p.Began, p.Cancel = began, r.deadline.cancel
+	p.Began, p.Cancel = began, r.deadline.Cancel
 	r.x.Board.Enter(p)
 }
 
@@ -146,8 +163,8 @@ func (r *run) ended(ctx context.Context, err error) error {
 var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KILL QUERY")
 
 // doWithin runs the statement in the time that ctx gives.
-func (r *run) doWithin(ctx context.Context, sink Sink) error {
-	asked, told, tx := r.id, false, r.session.tx
+func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
+	asked, told, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
 		if r.st.Warnings != nil {
@@ -159,14 +176,11 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		if r.st.Kind == dialect.TruncateTable {
 			warnOfTruncate(r.id, res)
 		}
-		if r.session.tx != nil {
-			warnOfJobInTransaction(res)
-		}
 		told = true
-		return sink(res)
+		return sink((*sessions.Result)(res))
 	}
 	ran, err := r.once(ctx, emit)
-	endedTransaction := tx != nil && r.session.tx != tx // a hosted statement may also begin one
+	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
 	if !told && r.x.Reader.Doubts(err) && !endedTransaction {
 		if err = r.x.Reader.CatchUp(ctx); err == nil {
 			r.id = asked
@@ -181,7 +195,9 @@ func (r *run) doWithin(ctx context.Context, sink Sink) error {
 		}
 	}
 	if told {
-		r.settleClaims(nil)
+		if r.settleClaims(nil); err != nil && r.number > 1 { // another node would send a second result
+			err = reading.Apart(err)
+		}
 	} else {
 		r.settleClaims(err)
 	}
@@ -207,14 +223,12 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	}
 	r.memory.Close() // of an earlier attempt
 	r.memory.Open(r.x.Memory, payerOf(r.id))
-	if err := r.session.checkLocked(r.id); err != nil {
-		return false, err
-	}
-	if err := r.session.checkLastInsertLocked(r.st); err != nil {
+	if err := r.session.Check(r.id); err != nil {
 		return false, err
 	}
 	if r.id.ReadOnly {
-		if err := r.checkReadOnly(); err != nil {
+		st := sessions.Statement{ID: r.id, Request: r.req, Parsed: r.st, State: r.session}
+		if err := st.CheckReadOnly(); err != nil {
 			return true, err // so that the audit log counts it like other refusals
 		}
 	}
@@ -228,7 +242,7 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 		return true, err // so that the audit log counts it like other refusals
 	}
 	class := r.st.Kind.Info().Class
-	if r.session.tx != nil && (class == dialect.Schema || class == dialect.Account) {
+	if r.session.Tx != nil && (class == dialect.Schema || class == dialect.Account) {
 		return false, fault.New(fault.Unsupported,
 			"%s can't run in a transaction; end the transaction with COMMIT or ROLLBACK first",
 			r.st.Kind)
@@ -254,9 +268,14 @@ func (x *Executor) named(ctx context.Context, id session.Identity, st *dialect.S
 
 func (r *run) dispatch(ctx context.Context, emit Sink) error {
 	s := r.x.row(r.st)
-	leads := r.x.leads(r.st)
+	leads := r.x.sessions.Leads(r.st.Kind)
 	if leads {
 		if err := r.x.Reader.Lead(ctx); err != nil {
+			return err
+		}
+	}
+	if node := r.x.sessions.ServingNode(r.st); node != 0 && !r.x.Reader.Alone() {
+		if err := r.x.Reader.Is(node); err != nil {
 			return err
 		}
 	}
@@ -306,7 +325,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
-	env.Inserted, env.Memory = r.session.inserted.Write, &r.memory
+	env.Inserted, env.InsertID, env.Memory = r.session.Inserted.Write, r.session.InsertID, &r.memory
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()
 	// A procedure's steps may have more rights than its caller.
@@ -318,11 +337,11 @@ func (r *run) env(s *reading.State) *result.Env {
 	if r.system != nil {
 		env.System = r.system
 	}
-	if tx := r.session.tx; tx != nil {
-		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.reads.At
+	if tx := r.session.Tx; tx != nil {
+		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.Reads.At
 	}
 	if r.locks != nil {
-		r.locks.adjust(&env, rights)
+		r.locks.Adjust(&env, rights)
 	}
 	if r.stepOf != nil {
 		r.stepOf.adjust(&env, s, r)
@@ -352,7 +371,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	}
 	defer s.Release()
 	if r.locks != nil {
-		if res.Rows, err = r.locks.lockQuery(ctx, s, res.Rows); err != nil {
+		if res.Rows, err = r.lockQuery(ctx, s, res.Rows); err != nil {
 			return err
 		}
 	}
@@ -364,7 +383,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	if closing := res.Rows.Close(); err == nil {
 		err = closing
 	}
-	return cmp.Or(r.chargeLocks(), err)
+	return cmp.Or(r.session.ChargeLocks(), err)
 }
 
 // timed are rows that are read under the time of their statement, which ends
@@ -391,6 +410,23 @@ func (t *timed) Next(context.Context) ([]value.Value, error) {
 	return row, nil
 }
 
+// allowsRemote reports whether the statement may use the shards of other nodes. Files and the steps
+// of jobs must be on a node of their shard.
+func (r *run) allowsRemote() bool {
+	return !r.localOnly && r.req.Beside == nil && r.req.Step == nil && len(r.req.Attached) == 0
+}
+
+// isForwardable reports whether the statement can still be sent to another node instead.
+func (r *run) isForwardable() bool { return r.forwardable && r.session.Tx == nil }
+
+// staleness is how old what the statement reads may be.
+func (r *run) staleness() time.Duration {
+	if c := r.st.Kind.Info().Class; c != dialect.Read && c != dialect.Session {
+		return 0 // what is written depends on it
+	}
+	return r.session.Staleness
+}
+
 // onState has plan read a state that has all that was answered before, and returns it; the
 // caller releases it. plan may be called several times: what it has done before counts for
 // nothing.
@@ -402,9 +438,9 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 		Inserts: r.x.row(r.st).inserts,
 	}
 	st.AllowRemote, st.Forwardable = r.allowsRemote(), r.isForwardable()
-	if tx := r.session.tx; tx != nil {
-		if st.Frozen = tx.reads; tx.locking != nil {
-			st.Frozen, st.Inserts = r.locks.frozen(), false
+	if tx := r.session.Tx; tx != nil {
+		if st.Frozen = tx.Reads; tx.IsLocking() {
+			st.Frozen, st.Inserts = r.locks.Snapshot(), false
 		}
 	}
 	acted := len(r.acted)

@@ -61,8 +61,10 @@ func (x *Executor) Row(k dialect.Kind) *statement.Row {
 }
 
 // row returns what there is to know of a statement.
-func (x *Executor) row(st *dialect.Statement) *kind {
-	if s := x.kinds[st.Kind]; s != nil {
+func (x *Executor) row(st *dialect.Statement) *kind { return x.kind(st.Kind) }
+
+func (x *Executor) kind(k dialect.Kind) *kind {
+	if s := x.kinds[k]; s != nil {
 		return s
 	}
 	return &kind{own: (*run).unknown}
@@ -72,19 +74,9 @@ func (r *run) unknown(context.Context, Sink) error {
 	return fault.New(fault.Unsupported, "%s is not supported", r.st.Kind)
 }
 
-// leads reports whether a statement runs on the leader of the system tables.
-func (x *Executor) leads(st *dialect.Statement) bool {
-	switch p := x.row(st).Place; st.Kind.Info().Class {
-	case dialect.Schema, dialect.Account, dialect.Work:
-		return p == statement.Usual || p == statement.Leader
-	default:
-		return p == statement.Leader
-	}
-}
-
 // clearCache forgets what is kept of statements. Nothing but time is lost.
 func (r *run) clearCache(_ context.Context, emit Sink) error {
-	plans, predicates := r.x.plans.Clear(), r.x.SQL.ClearPredicates()
+	plans, predicates := r.x.sessions.Plans.Clear(), r.x.SQL.ClearPredicates()
 	if c, ok := r.x.SQL.(planCache); ok {
 		plans += c.ClearPlans()
 	}

@@ -3,26 +3,17 @@ package exec
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
-// checkForwarding refuses statements that a node of release 0.2 would misread, while the cluster
-// may have one. The node that runs a statement checks this too, but only if it has this release.
-func (x *Executor) checkForwarding(ctx context.Context, stmts []dialect.Statement) error {
-	for i := range stmts {
-		st := &stmts[i]
-		if st.Kind == dialect.ClusterUpgrade {
-			return nil
-		}
-		newSyntax := x.row(st).NewSyntax
-		if newSyntax == nil {
-			continue
-		}
-		if feature := newSyntax(st.Node); feature != "" {
-			if err := x.requireUpgrade(ctx, feature); err != nil {
-				return err
-			}
-		}
+// requireUpgrade refuses a feature while the cluster may have nodes of release 0.2.
+func (x *Executor) requireUpgrade(ctx context.Context, feature string) error {
+	if x.owners.Upgraded.Require(feature) == nil {
+		return nil
 	}
-	return nil
+	// This node may not have applied a CLUSTER UPGRADE that was just answered.
+	if err := x.Reader.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return err
+	}
+	return x.owners.Upgraded.Require(feature)
 }

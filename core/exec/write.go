@@ -28,7 +28,7 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	if r.session.tx != nil {
+	if r.session.Tx != nil {
 		return r.writeInside(ctx, emit)
 	}
 	request, err := r.request()
@@ -44,7 +44,7 @@ func (r *run) writeRows(ctx context.Context, emit Sink) error {
 		res, err = r.writeInTurn(ctx, request)
 	}
 	if err == nil {
-		err = r.filesCommitted(ctx, res)
+		err = r.filesCommitted(ctx)
 	}
 	if err = restore(err); err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *run) mayBind() error {
 		return fault.New(fault.InvalidParameter,
 			"bind can only be used with INSERT and REPLACE, not with %s",
 			r.st.Kind)
-	case r.session.tx != nil:
+	case r.session.Tx != nil:
 		return fault.New(fault.Unsupported, "rows can't be bound in a transaction; COMMIT it first")
 	}
 	return nil
@@ -83,7 +83,7 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 		if err != nil {
 			return nil, err
 		}
-		if waited && r.req.storing != nil { // what goes beside would be as outdated again
+		if waited && r.req.Beside != nil { // what goes beside would be as outdated again
 			break
 		}
 		if !waited && !r.overtaken {
@@ -129,7 +129,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 		return r.replyAgain(first)
 	}
 	defer planned.Rows.Close()
-	if err := r.locks.acquire(s, planned.Writes); err != nil {
+	if err := r.locks.Acquire(s, planned.Writes); err != nil {
 		return nil, err
 	}
 	if err := r.chargeWrites(planned); err != nil {
@@ -140,14 +140,14 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 		User: r.id.Acting(), Reads: &r.validated,
 	}
 	if r.req.Bind {
-		st.Before = r.session.bound.Bind
+		st.Before = r.session.Bound.Bind
 	}
 	st.Stores = r.req.Depth == commit.AliasDepth // an alias also replaces the author of a file
-	if r.req.storing != nil {
-		st.Stores, st.Beside = true, r.req.storing.beside
+	if r.req.Beside != nil {
+		st.Stores, st.Beside = true, *r.req.Beside
 	}
-	if r.req.step != nil {
-		if st.Beside, err = r.req.step.Checkpoint(planned.Affected); err != nil {
+	if r.req.Step != nil {
+		if st.Beside, err = r.req.Step.Checkpoint(planned.Affected); err != nil {
 			return nil, err
 		}
 	}
@@ -187,8 +187,9 @@ func tells(planned *result.Result) bool {
 // keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
-	if r.st.Kind == dialect.Insert && (r.req.Session != nil || len(r.rest) > 0) {
-		r.session.inserted.Keep(planned)
+	hasNext := r.req.Session != nil || r.req.Progress != nil || len(r.rest) > 0
+	if r.st.Kind == dialect.Insert && hasNext {
+		r.session.Inserted.Keep(planned)
 	}
 }
 
@@ -204,7 +205,7 @@ func (r *run) reply(a commit.Answer) *Result {
 		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
 	}
 	if _, sums := a.EarlierFiles(); len(sums) > 0 {
-		res.withFiles = new(a)
+		r.earlierFiles = new(a)
 	}
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"

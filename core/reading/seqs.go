@@ -23,11 +23,10 @@ func (r *Reader) Await(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	several := len(wanted) > 1
 	for shard := range wanted {
 		switch {
 		case r.Log.Holds(shard):
-		case several && r.CanReach(shard): // no node may hold them all
+		case r.CanReach(shard):
 			delete(wanted, shard) // a read from another node always has the acknowledged writes
 		default:
 			return replica.NotHere(shard)

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -32,7 +33,8 @@ type part struct {
 	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
 	MySQLMessage string            `json:"mysql_message,omitempty"`
 
-	Session *sessionReply `json:"session,omitempty"` // in the last step of funcRunInSession
+	Progress *hosting.Progress `json:"progress,omitempty"` // in the last step
+	Session  *sessionReply     `json:"session,omitempty"`  // in the last step of funcRunInSession
 }
 
 // head is an exec.Result without its rows.
@@ -146,10 +148,16 @@ func (s *sender) noteMySQLNumber(err error) {
 	if e == nil || e.MySQL() == e.Code.MySQL() && e.MySQLMessage() == e.Message {
 		return
 	}
+	last := s.lastPart()
+	last.MySQL, last.MySQLMessage = e.MySQL(), e.MySQLMessage()
+}
+
+// lastPart returns the part that the last step will have.
+func (s *sender) lastPart() *part {
 	if !s.kept {
 		s.part, s.data, s.kept = part{}, s.data[:0], true
 	}
-	s.part.MySQL, s.part.MySQLMessage = e.MySQL(), e.MySQLMessage()
+	return &s.part
 }
 
 // result is an exec.Sink.
@@ -194,7 +202,7 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 	"forwarded requests (limits.requests_in_flight, shared between users); send fewer at once, or "+
 	"try again")
 
-// answer runs a request of another node, which is not sent on; it is a remote.Handler.
+// answer runs a request of another node, as far as this node can; it is a remote.Handler.
 func (r *Router) answer(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
@@ -211,12 +219,15 @@ func (r *Router) answer(
 		return refuse(err)
 	}
 	defer slot.Release()
-	s := &sender{send: send}
+	s, first := &sender{send: send}, nextStatement(&req)
 	err = r.guarded(func() error {
 		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
 	})
 	if e := elsewhere(err); e != nil {
-		return refuse(fault.New(fault.NotLeader, "%v; send the request again", e))
+		if nextStatement(&req) == first {
+			return refuse(fault.New(fault.NotLeader, "%v; send the request again", e))
+		}
+		req.Progress.Elsewhere, err = e, nil
 	}
 	if fault.Is(err, fault.Internal) || fault.Is(err, fault.Corruption) {
 		r.opts.Logger.Error("a forwarded request failed",
@@ -225,7 +236,9 @@ func (r *Router) answer(
 	if err != nil && s.kept && !s.part.Last {
 		s.kept = false // what is left of a result that failed
 	}
-	s.noteMySQLNumber(err)
+	if s.noteMySQLNumber(err); req.Progress != nil {
+		s.lastPart().Progress = req.Progress
+	}
 	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
 }
 

@@ -13,7 +13,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 )
@@ -21,6 +23,10 @@ import (
 // funcRun is the name of the call that runs a request. Its data are the statements, each as
 // its text and how many parameters it has, and then these.
 const funcRun = "run"
+
+// funcRunPart is funcRun for a part of a request. Release 0.3 would run all of it, so it has a name
+// which that release refuses.
+const funcRunPart = "run_part"
 
 // asked are the arguments of funcRun.
 type asked struct {
@@ -40,6 +46,7 @@ type asked struct {
 	Depth      int               `json:"depth,omitempty"`
 	Called     string            `json:"called,omitempty"`
 	MySQL      *mysqlSession     `json:"mysql,omitempty"`
+	Progress   *hosting.Progress `json:"progress,omitempty"`
 	// IDs has the indexes of the parameters that are ids, counted over all statements.
 	IDs []int `json:"ids,omitempty"`
 }
@@ -50,7 +57,7 @@ func callOf(id session.Identity, req *exec.Request) (*remote.Call, error) {
 		MinSeq: req.MinSeq, Retry: req.Retry, JSONParams: req.JSONParams, Batch: len(req.Batch) > 0,
 		Atomic: req.Atomic, OneRead: req.OneRead, Shard: req.Shard, Attached: req.Attached,
 		Trace: req.Trace, Depth: req.Depth, Called: req.Called, MySQL: encodeMySQL(req.MySQL),
-		IDs: idIndexes(req),
+		IDs: idIndexes(req), Progress: req.Progress,
 	})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "send a request to another node")
@@ -62,7 +69,11 @@ func callOf(id session.Identity, req *exec.Request) (*remote.Call, error) {
 			data = appendQuery(data, q.SQL, q.Params)
 		}
 	}
-	return &remote.Call{Func: funcRun, Args: args, Data: data}, nil
+	c := &remote.Call{Func: funcRun, Args: args, Data: data}
+	if req.Progress.IsPart() {
+		c.Func = funcRunPart
+	}
+	return c, nil
 }
 
 func idIndexes(req *exec.Request) (indexes []int) {
@@ -113,6 +124,7 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 		Remote: a.Remote, Namespace: a.Namespace, RequestID: a.RequestID, MinSeq: a.MinSeq,
 		Retry: a.Retry, JSONParams: a.JSONParams, Atomic: a.Atomic, OneRead: a.OneRead,
 		Shard: a.Shard, Attached: a.Attached, Trace: a.Trace, Depth: a.Depth, Called: a.Called,
+		Progress: a.Progress,
 	}
 	if req.MySQL, err = a.MySQL.decode(); err != nil {
 		return id, req, malformed(err)
@@ -188,6 +200,9 @@ func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err err
 	if a.ends {
 		next() // reads the end of the answer, so that its connection is used again
 	}
+	if e := a.updateProgress(t.req.Progress); e != nil && err == nil {
+		return true, e
+	}
 	var untouched *remote.Untouched
 	return !errors.As(err, &untouched), err
 }
@@ -240,6 +255,16 @@ func (a *answer) step() error {
 		a.last = s.Error.Fault().WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
 	}
 	return nil
+}
+
+// updateProgress copies the progress from the last step, if both have one. It returns the place
+// where the rest of the request has to run, or nil.
+func (a *answer) updateProgress(p *hosting.Progress) (e *replica.Elsewhere) {
+	if p != nil && a.part.Progress != nil {
+		*p = *a.part.Progress
+		e, p.Elsewhere = p.Elsewhere, nil
+	}
+	return e
 }
 
 // tell gives sink all results, and returns the outcome.

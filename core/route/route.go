@@ -4,8 +4,8 @@
 // a time, as fast as they are taken. Live queries are followed in the same way.
 //
 // A request goes to one node after another only while it is certain that nothing was done, or
-// when it does no harm to do it twice. It is sent on once: the other node runs it or says that
-// it can't. An embedded engine, HTTP and WebSockets all come by here.
+// when it does no harm to do it twice. The other node runs its statements as far as it can, and
+// hands back the rest. An embedded engine, HTTP and WebSockets all come by here.
 //
 // A Router owns the goroutines of live queries that other nodes have open, or that are on their
 // way to where their shard is; Close waits for them. docs/format/route.md has what goes between
@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -135,10 +136,12 @@ func New(ctx context.Context, o Options) *Router {
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
 		o.Nodes.Handle(funcRun, r.answer)
+		o.Nodes.Handle(funcRunPart, r.answer)
 		o.Nodes.Handle(funcFollow, r.serve)
 		o.Nodes.Handle(funcMore, r.giveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
 		o.Nodes.Handle(funcRunInSession, r.runInSession)
+		o.Nodes.Handle(funcRunPartInSession, r.runInSession)
 		o.Nodes.Handle(funcInterrupt, r.interruptInSession)
 	}
 	return r
@@ -180,9 +183,17 @@ func (r *Router) Sent() cluster.Sent {
 func (r *Router) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) error {
-	err := r.opts.Here.Run(ctx, id, req, sink)
-	if err == nil || r.opts.Wire == nil {
-		return err
+	if r.opts.Wire == nil {
+		return r.opts.Here.Run(ctx, id, req, sink)
+	}
+	var err error
+	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session has tried this node
+		err, p.Elsewhere = p.Elsewhere, nil
+	} else {
+		if p == nil && req.Session == nil { // a session forwards its own requests
+			req.Progress = new(hosting.Progress)
+		}
+		err = r.opts.Here.Run(ctx, id, req, sink)
 	}
 	e := elsewhere(err)
 	switch {
@@ -193,7 +204,23 @@ func (r *Router) Run(
 			"or with bound rows cannot be forwarded; send it outside the transaction and without "+
 			"binding rows", e))
 	}
-	return (&trip{r: r, id: id, req: req, sink: sink}).run(ctx, e)
+	t := &trip{r: r, id: id, req: req, sink: sink}
+	for e != nil {
+		err = t.run(ctx, e)
+		e = elsewhere(err)
+	}
+	if err != nil && t.resultsBefore() > 0 && fault.From(err).Statement == 0 {
+		return fault.From(err).At(t.resultsBefore()+1, 0) // the statements before it have run
+	}
+	return err
+}
+
+// nextStatement returns the index of a request's first statement that has not run.
+func nextStatement(req *exec.Request) int {
+	if req.Progress == nil {
+		return 0
+	}
+	return req.Progress.Next
 }
 
 // unanswered counts a request that fails without an answer from any node, and returns err. All
@@ -226,13 +253,17 @@ type trip struct {
 }
 
 // run tries the nodes that may run the request, and this one, until one does. e is what this
-// one has said.
+// one has said. It returns a replica.Elsewhere if some statements have run, and the next one needs
+// another node.
 func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
-	until := time.Now().Add(t.r.opts.Timeout)
+	until, first := time.Now().Add(t.r.opts.Timeout), nextStatement(&t.req)
 	var last error
 	for round := 0; ; round++ {
 		answered, err := t.tryAll(ctx, e)
 		switch {
+		case answered && elsewhere(err) != nil: // this node may be the one
+			t.req.Shard = 0
+			return t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
 		case answered:
 			return err
 		case err != nil:
@@ -255,10 +286,18 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 			t.req.Shard = keyspace.SharedShard(t.r.opts.Shards)
 		}
 		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
-		if e = elsewhere(err); e == nil {
+		if e = elsewhere(err); e == nil || nextStatement(&t.req) > first {
 			return err
 		}
 	}
+}
+
+// resultsBefore returns the number of results before the first statement that has not run.
+func (t *trip) resultsBefore() int {
+	if t.req.Atomic { // its BEGIN has none
+		return max(nextStatement(&t.req)-1, 0)
+	}
+	return nextStatement(&t.req)
 }
 
 // gaveUp is GaveUp, with a warning where a node may have run a write before it went away.
@@ -297,6 +336,9 @@ func (t *trip) tryAll(ctx context.Context, e *replica.Elsewhere) (answered bool,
 	if t.req.Shard = 0; !e.Leader && e.Node == 0 {
 		t.req.Shard = e.Shard
 	}
+	if t.told = t.resultsBefore(); t.req.Progress != nil {
+		t.req.Progress.Updated = false
+	}
 	for _, n := range Candidates(t.r.opts.Places, e) {
 		answered, err := t.ask(ctx, n)
 		var untouched *remote.Untouched
@@ -334,6 +376,9 @@ func (t *trip) ask(ctx context.Context, n cluster.Node) (answered bool, err erro
 			r.failed.Add(1)
 		}
 	}()
+	if t.req.Progress.IsPart() {
+		return t.call(ctx, n)
+	}
 	if !r.isFormer(n.ID, funcRun) {
 		answered, err = t.call(ctx, n)
 		if answered || r.opts.Former == nil || !unknown(err) {

@@ -27,9 +27,10 @@ import (
 // A node hosts a session for another node for as long as a call of funcSession lasts. So the
 // session's transaction and locks end as soon as the client or its node goes away, without leases.
 const (
-	funcSession      = "session"
-	funcRunInSession = "run_in_session"
-	funcInterrupt    = "interrupt_in_session"
+	funcSession          = "session"
+	funcRunInSession     = "run_in_session"
+	funcRunPartInSession = "run_part_in_session" // see funcRunPart
+	funcInterrupt        = "interrupt_in_session"
 )
 
 // maxHostedSessions bounds the sessions that a node hosts for all other nodes.
@@ -173,7 +174,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	if !s.part.Last { // drop what is left of a result that failed
 		s.part, s.data = part{}, nil
 	}
-	s.kept, s.part.Session = true, reply
+	s.kept, s.part.Session, s.part.Progress = true, reply, req.Progress
 	s.noteMySQLNumber(err)
 	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
 }
@@ -249,7 +250,9 @@ func (s *remoteSession) Run(
 	s.sent++
 	c, err := callOf(id, &req)
 	if err == nil {
-		c.Func = funcRunInSession
+		if c.Func = funcRunInSession; req.Progress.IsPart() {
+			c.Func = funcRunPartInSession
+		}
 		c.Args, err = json.Marshal(sessionRequest{
 			Session: s.id, Number: s.sent, Options: req.Hosted, Request: c.Args,
 		})
@@ -280,6 +283,7 @@ func (s *remoteSession) Run(
 		return nil
 	})
 	next() // reads the end of the response, so that its connection is used again
+	a.updateProgress(req.Progress)
 	reply := a.part.Session
 	switch {
 	case reply == nil:

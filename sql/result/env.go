@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -55,6 +56,8 @@ type Env struct {
 	Validated *readset.Set
 	// Inserted is the first row of the session's last INSERT, whose Table is nil for none.
 	Inserted writeset.Write
+	// InsertID stands in for Inserted if that INSERT ran on another node. It is -1 if unknown.
+	InsertID int64
 	// Reads is asked before rows of t on a shard are read or, with write, changed.
 	// An error of it ends the planning. nil allows all.
 	Reads  func(t *ddl.Table, s ident.ShardID, write bool) error
@@ -271,4 +274,24 @@ func (env *Env) ParamFor(k value.Kind, v value.Value) (value.Value, error) {
 			fault.Excerpt(v.Str(), 64))
 	}
 	return value.NewString(value.Bytes, string(raw)), nil
+}
+
+// LastInsertID returns the result of LAST_INSERT_ID(). It decodes the inserted row only now, so
+// that an INSERT need not do anything for it.
+func (env *Env) LastInsertID() (int64, error) {
+	if env.MySQL != nil {
+		return int64(env.MySQL.LastInsertID), nil
+	}
+	t := env.Inserted.Table // which may have been dropped since
+	if t == nil && env.InsertID == -1 {
+		return 0, fault.New(fault.Unsupported, "LAST_INSERT_ID() is not available, because the node "+
+			"that ran the last INSERT did not report it; use INSERT ... RETURNING")
+	}
+	if t == nil || t.AutoIncrement() < 0 {
+		return env.InsertID, nil
+	}
+	vals := make([]value.Value, len(t.Columns))
+	record := row.Record{Schema: t.Version, Codec: t.Codec, Payload: env.Inserted.Payload}
+	err := t.Schema().Decode(record, vals)
+	return vals[t.AutoIncrement()].Int(), err
 }

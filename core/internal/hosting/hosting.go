@@ -1,5 +1,5 @@
-// Package hosting defines the messages between a client's session and the session that hosts its
-// transaction and locks, which may be on another node. It has only types.
+// Package hosting defines the messages between a client's session and the nodes that run its
+// statements, or host its transaction and locks. It has only types.
 package hosting
 
 import (
@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
 // Options specify how a host runs one statement of a MySQL session.
@@ -40,4 +41,28 @@ type State struct {
 	Lost bool `json:"-"`
 	// NotRun is set along with Lost if the request certainly had no effect.
 	NotRun bool `json:"-"`
+}
+
+// Progress is a request that runs in parts on several nodes. The node that runs a part updates it.
+type Progress struct {
+	// The part has the statements from index Next, up to End or, for 0, to the request's end.
+	Next int `json:"next,omitempty"`
+	End  int `json:"end,omitempty"`
+	// Elsewhere, if not nil, is the place where the statement at Next has to run.
+	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
+
+	// These are the session's state before that statement. Namespace is unused if Next is 0.
+	Namespace ident.NamespaceID `json:"namespace,omitempty"`
+	InsertID  int64             `json:"insert_id,omitempty"`
+	Staleness time.Duration     `json:"staleness,omitempty"`
+	// Updated is set by the node that ran the part. A node of release 0.3 returns no Progress.
+	Updated bool `json:"updated,omitempty"`
+}
+
+// IsPart reports whether the request must not run as a whole. p may be nil.
+func (p *Progress) IsPart() bool { return p != nil && (p.Next > 0 || p.End > 0) }
+
+// IsWithin reports whether the part is valid for a request of n statements.
+func (p *Progress) IsWithin(n int) bool {
+	return p.Next >= 0 && p.Next < max(n, 1) && (p.End == 0 || p.End > p.Next && p.End <= n)
 }

@@ -30,10 +30,6 @@ type board struct{ *activity.Board }
 func (b board) kill(ctx context.Context, c *statement.Call, n *ast.KillQuery) (
 	*statement.Answer, error,
 ) {
-	if at := n.ID.Node(); at != 0 && b.Node() != 0 && at != b.Node() { // it was not forwarded
-		return nil, fault.New(fault.Unsupported, "statement %q belongs to node %d; send KILL QUERY "+
-			"on its own, without other statements", n.ID, at)
-	}
 	of, ok := b.Kill(n.ID, func(of ident.UserID) bool {
 		return of == c.ID.Caller || access.Manages(c.ID.Role)
 	})

@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/result"
-	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // version starts like that of MySQL, because clients choose their SQL by it.
@@ -125,20 +124,9 @@ func generator(fn ddl.Func) expr.Impl {
 	return func(f *expr.Frame, _ []value.Value) value.Value { return f.Check(f.Env.Generate(fn)) }
 }
 
-// lastInsertID decodes the inserted row only now, so that an INSERT need not do anything for it.
 func lastInsertID(f *expr.Frame, _ []value.Value) value.Value {
-	if s := f.Env.MySQL; s != nil { // whose INSERT may have run on another node
-		return value.NewBigInt(int64(s.LastInsertID))
-	}
-	t := f.Env.Inserted.Table
-	if t == nil || t.AutoIncrement() < 0 {
-		return value.NewBigInt(0)
-	}
-	vals := make([]value.Value, len(t.Columns))
-	err := t.Schema().Decode( // the table may have been dropped since
-
-		row.Record{Schema: t.Version, Codec: t.Codec, Payload: f.Env.Inserted.Payload}, vals)
-	return f.Check(value.NewBigInt(vals[t.AutoIncrement()].Int()), err)
+	id, err := f.Env.LastInsertID()
+	return f.Check(value.NewBigInt(id), err)
 }
 
 func uuidText(id [uuidBytes]byte) value.Value {

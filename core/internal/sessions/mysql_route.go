@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"cmp"
@@ -6,14 +6,18 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -29,7 +33,7 @@ type outgoing struct {
 
 // outgoingAs prepares a statement for the given identity.
 func (m *mysqlRequest) outgoingAs(id session.Identity, st *dialect.Statement, sink Sink) outgoing {
-	req := m.req
+	req := *m.req
 	req.SQL, req.parsed, req.Params = st.MySQL.Source, st, nil
 	req.Namespace, req.MySQL = m.database, new(m.settings)
 	return outgoing{id: id, req: req, st: st, sink: sink}
@@ -51,8 +55,8 @@ func (m *mysqlRequest) prepare(ctx context.Context, st *dialect.Statement, sink 
 	if out.req.MySQL.Variables, err = m.readVariables(st); err != nil {
 		return outgoing{}, err
 	}
-	if !m.x.Reader.Alone() && st.Kind != dialect.ClusterUpgrade {
-		err = m.x.requireUpgrade(ctx, "MySQL sessions")
+	if !m.manager.Reader.Alone() && st.Kind != dialect.ClusterUpgrade {
+		err = m.manager.RequireUpgrade(ctx, "MySQL sessions")
 	}
 	return out, err
 }
@@ -112,16 +116,33 @@ func (m *mysqlRequest) execute(
 	return m.runPlain(ctx, out) // it names the rows of an owner on another node
 }
 
+// awaitWriters lets this node's transactions end on the tables that st alters. Unless it fails, the
+// caller must call release after the statement.
+func (m *mysqlRequest) awaitWriters(ctx context.Context, st *dialect.Statement) (
+	release func(), err error,
+) {
+	var tables []*ddl.Table
+	catalog := m.manager.Reader.Catalog.Snapshot()
+	for _, ref := range transaction.AlteredTables(st) {
+		if t, err := catalog.Table(cmp.Or(ref.Namespace, m.database), string(ref.Name)); err == nil {
+			tables = append(tables, t) // the statement reports the others
+		}
+	}
+	if len(tables) == 0 || m.login.Role == ident.RoleUser || m.login.Role == ident.RoleMonitor {
+		return func() {}, nil // these roles can't alter tables, and must not delay their writers
+	}
+	limit := time.Duration(m.system.Known(sysvar.TableLockWait).Int()) * time.Second
+	return m.manager.Transactions.AwaitWriters(ctx, m.settings.ConnectionID, tables, limit)
+}
+
 func takesLocks(traits *dialect.MySQLTraits) bool {
 	return traits.UsesNamedLocks && !traits.ReleasesLocks
 }
 
 // runPlain runs a statement outside the session's transaction, and without locks.
 func (m *mysqlRequest) runPlain(ctx context.Context, out outgoing) error {
-	if out.req.Session = m.plain; m.x.router == nil {
-		return m.x.Run(ctx, out.id, out.req, out.sink)
-	}
-	return m.x.router.Run(ctx, out.id, out.req, out.sink)
+	out.req.Session = m.plain
+	return m.manager.Run(ctx, out.id, out.req, out.sink)
 }
 
 // runHosted runs a statement where its transaction is, or else on the leader of its owner's shard.
@@ -134,15 +155,15 @@ func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts hosting
 	try := func(node ident.NodeID) (accepted bool, err error) {
 		h := m.hosts[node]
 		if h == nil {
-			if h, err = m.x.openHost(ctx, node); err != nil {
+			if h, err = m.manager.openHost(ctx, node); err != nil {
 				return false, err
 			}
 			m.hosts[node] = h
 		}
 		return m.runOn(ctx, h, out, opts)
 	}
-	if m.x.Reader.Alone() {
-		_, err := try(m.x.Reader.Log.Node())
+	if m.manager.Reader.Alone() {
+		_, err := try(m.manager.Reader.Log.Node())
 		return err
 	}
 	shard := m.homeShard(out)
@@ -159,7 +180,7 @@ func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts hosting
 		}
 	}
 	opts.Lead = shard
-	return m.x.tryReplicas(ctx, shard, func(node ident.NodeID) (bool, error) {
+	return m.manager.tryReplicas(ctx, shard, func(node ident.NodeID) (bool, error) {
 		accepted, err := try(node)
 		if accepted {
 			m.homes[shard] = m.hosts[node]
@@ -186,7 +207,7 @@ func (m *mysqlRequest) releasingHost(st *dialect.Statement, shard ident.ShardID)
 func (m *mysqlRequest) homeShard(out outgoing) ident.ShardID {
 	id := out.id
 	id.As, id.Group = cmp.Or(out.st.As, id.As), cmp.Or(out.st.Group, id.Group)
-	return keyspace.ShardOf(id.Owner(), m.x.Env.DB.Shards())
+	return keyspace.ShardOf(id.Owner(), m.manager.Reader.DB.Shards())
 }
 
 // runOn runs a statement on a host. If it is not accepted, nothing has happened, and the caller may

@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"context"
@@ -10,68 +10,47 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// mysqlRequest is a running request of a MySQL session, whose mutex is held.
+// mysqlRequest is a running statement of a MySQL session, whose mutex is held.
 type mysqlRequest struct {
 	*mysqlState
-	x     *Executor
-	login session.Identity
-	req   Request // Params are those of the current statement
-	sink  Sink
+	manager *Manager
+	login   session.Identity
+	req     *Request
+	sink    Sink
 
-	previous []diagnostic // of the statement before the current one
+	previous []diagnostic // of the statement before this one
 }
 
-// runMySQL is Run for a session in MySQL mode.
-func (x *Executor) runMySQL(ctx context.Context, id session.Identity, req Request, sink Sink,
-) error {
-	s := req.Session
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	m := &mysqlRequest{mysqlState: s.mysql, x: x, login: id, req: req, sink: sink}
-	stmts, err := m.parse(ctx)
-	if err != nil {
-		x.Board.Refuse(fault.CodeOf(err))
-		m.diagnostics = nil
+// runMySQL runs the statement at index i in MySQL mode.
+func (c *call) runMySQL(ctx context.Context, i int) error {
+	m := mysqlRequest{
+		mysqlState: c.session.mysql, manager: c.m, login: c.id, req: &c.Request, sink: c.sink,
+	}
+	m.previous, m.diagnostics = m.diagnostics, nil
+	if err := m.runStatement(ctx, &c.stmts[i]); err != nil {
 		m.noteError(err)
-		return err
-	}
-	if len(stmts) == 0 { // only comments
-		return sink(&Result{Kind: dialect.MySQLControl})
-	}
-	for i := range stmts {
-		m.previous, m.diagnostics = m.diagnostics, nil
-		if err := m.runStatement(ctx, &stmts[i]); err != nil {
-			m.noteError(err)
-			return fault.From(err).At(i+1, 0)
-		}
+		return fault.From(err).At(i+1, 0)
 	}
 	return nil
 }
 
-func (m *mysqlRequest) parse(ctx context.Context) ([]dialect.Statement, error) {
-	req := &m.req
+func (c *call) parseMySQL() ([]dialect.Statement, error) {
+	req, m := &c.Request, c.session.mysql
 	if len(req.Batch) > 0 || req.Atomic || req.Bind || req.RequestID != "" {
 		return nil, fault.New(fault.InvalidParameter, "a MySQL session accepts only SQL text and "+
 			"parameters; send lists of statements, request ids and bound rows in another session")
-	}
-	if len(req.SQL) > longText { // parsing does not yield
-		var task fair.Task
-		task.Init(m.x.Hub.Scheduler(), m.login.Caller, m.login.Role)
-		defer task.Pause()
-		task.TakeTurn(ctx)
 	}
 	text := req.SQL
 	if m.syntax != (dialect.MySQLSyntax{}) {
 		text = m.syntax.Normalize(text)
 	}
 	q := Query{text, req.Params}
-	stmts, err := m.x.parseQuery(&q, true)
+	stmts, err := c.m.ParseQuery(&q, true)
 	req.Params = q.Params
 	switch {
 	case fault.Is(err, fault.EmptySQL) && text != req.SQL: // its comments became spaces
@@ -183,7 +162,7 @@ func (m *mysqlRequest) queryText(ctx context.Context, text string, params []valu
 
 // parseOwn parses one statement that the session has composed.
 func (m *mysqlRequest) parseOwn(text string) (*dialect.Statement, error) {
-	stmts, err := m.x.plans.ParseMySQL(text)
+	stmts, err := m.manager.Plans.ParseMySQL(text)
 	if err != nil {
 		return nil, withoutPosition(err)
 	}
@@ -225,63 +204,4 @@ func (r *limitedRows) Next(ctx context.Context) ([]value.Value, error) {
 	}
 	r.left--
 	return r.Rows.Next(ctx)
-}
-
-// maxDiagnostics is the default of MySQL's max_error_count.
-const maxDiagnostics = 1024
-
-// diagnostic is a row of SHOW WARNINGS.
-type diagnostic struct {
-	isError bool
-	code    fault.MySQLNumber
-	message string
-}
-
-func (m *mysqlState) note(d diagnostic) {
-	if len(m.diagnostics) < maxDiagnostics {
-		m.diagnostics = append(m.diagnostics, d)
-	}
-}
-
-func (m *mysqlState) noteError(err error) {
-	e := fault.From(err)
-	m.note(diagnostic{isError: true, code: e.MySQL(), message: e.Message})
-	m.settings.RowCount = -1
-}
-
-func onlyErrors(all []diagnostic) []diagnostic {
-	return slices.DeleteFunc(slices.Clone(all), func(d diagnostic) bool { return !d.isError })
-}
-
-func (m *mysqlRequest) showWarnings(n *ast.ShowWarnings) *Result {
-	list, counter := m.diagnostics, "@@session.warning_count"
-	if n.ErrorsOnly {
-		list, counter = onlyErrors(list), "@@session.error_count"
-	}
-	res := &Result{Kind: dialect.MySQLControl}
-	if n.Count {
-		res.Columns = []result.Column{{Name: counter, Kind: value.Int64, NotNull: true}}
-		res.Rows = result.Given([][]value.Value{{value.NewBigInt(int64(len(list)))}})
-		return res
-	}
-	if list = list[min(n.Offset, len(list)):]; n.Limit >= 0 {
-		list = list[:min(n.Limit, len(list))]
-	}
-	var rows [][]value.Value
-	for _, d := range list {
-		level := "Warning"
-		if d.isError {
-			level = "Error"
-		}
-		rows = append(rows, []value.Value{
-			value.NewText(level), value.NewUint(value.Uint32, uint64(d.code)), value.NewText(d.message),
-		})
-	}
-	res.Columns = []result.Column{
-		{Name: "Level", Kind: value.Text, NotNull: true},
-		{Name: "Code", Kind: value.Uint32, NotNull: true},
-		{Name: "Message", Kind: value.Text, NotNull: true},
-	}
-	res.Rows = result.Given(rows)
-	return res
 }

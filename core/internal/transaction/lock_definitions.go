@@ -1,15 +1,12 @@
-package exec
+package transaction
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
-	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -35,8 +32,8 @@ func definitionLock(t *ddl.Table, mode locktable.Mode) locktable.Request {
 
 // lockDefinitions locks the definitions of the tables whose versions COMMIT will check because of
 // this statement.
-func (l *statementLocks) lockDefinitions(writes *writeset.Set) error {
-	if l.run.session.tx == nil {
+func (l *Locks) lockDefinitions(writes *writeset.Set) error {
+	if l.state.Tx == nil {
 		return nil
 	}
 	for w := range writes.All() {
@@ -57,23 +54,28 @@ func (l *statementLocks) lockDefinitions(writes *writeset.Set) error {
 
 // lockDefinition must precede the table's row locks: a transaction that the change waits for may
 // need those rows. A statement outside a transaction takes no such lock, since it is planned again.
-func (l *statementLocks) lockDefinition(t *usedTable) error {
-	if t.hasDefinition || l.run.session.tx == nil {
+func (l *Locks) lockDefinition(t *usedTable) error {
+	if t.hasDefinition || l.state.Tx == nil {
 		return nil
 	}
 	req := definitionLock(t.def, locktable.Shared)
 	switch outcome := l.holder.Try(req); {
 	case outcome == locktable.Blocked:
 		return l.startOver(new(req))
-	case outcome == locktable.Acquired && l.run.x.changed(t.def) != "":
+	case outcome == locktable.Acquired && !l.state.Manager.isCurrent(t.def):
 		return l.startOver(nil)
 	}
 	t.hasDefinition = true
 	return nil
 }
 
-// alteredTables returns the existing tables whose definitions a statement replaces or drops.
-func alteredTables(st *dialect.Statement) (tables []ast.TableRef) {
+func (m *Manager) isCurrent(t *ddl.Table) bool {
+	now, err := m.Reader.Catalog.Snapshot().Table(t.Namespace, string(t.Name))
+	return err == nil && now.ID == t.ID && now.Version == t.Version
+}
+
+// AlteredTables returns the existing tables whose definitions a statement replaces or drops.
+func AlteredTables(st *dialect.Statement) (tables []ast.TableRef) {
 	switch n := st.Node.(type) {
 	case *ast.DropTables:
 		return n.Tables
@@ -88,23 +90,15 @@ func alteredTables(st *dialect.Statement) (tables []ast.TableRef) {
 	return tables
 }
 
-// awaitWriters lets this node's transactions on the tables that st alters end, and holds new ones
-// back for a moment. Unless it fails, the caller must call release after the statement.
-func (m *mysqlRequest) awaitWriters(ctx context.Context, st *dialect.Statement) (
-	release func(), err error,
-) {
-	tables := alteredTables(st)
-	if len(tables) == 0 || m.login.Role == ident.RoleUser || m.login.Role == ident.RoleMonitor {
-		return func() {}, nil // these roles can't alter tables, and must not delay their writers
-	}
-	holder := m.x.locks.NewHolder(m.settings.ConnectionID)
-	limit := time.Duration(m.system.Known(sysvar.TableLockWait).Int()) * time.Second
+// AwaitWriters lets this node's transactions on some tables end, for at most the given time, and
+// holds new ones back for a moment. Unless it fails, the caller must call release after its schema
+// change.
+func (m *Manager) AwaitWriters(
+	ctx context.Context, connection uint32, tables []*ddl.Table, limit time.Duration,
+) (release func(), err error) {
+	holder := m.locks.NewHolder(connection)
 	deadline := time.Now().Add(min(limit, definitionWait))
-	for _, ref := range tables {
-		t, err := m.x.Reader.Catalog.Snapshot().Table(cmp.Or(ref.Namespace, m.database), string(ref.Name))
-		if err != nil {
-			continue // the statement reports it
-		}
+	for _, t := range tables {
 		err = holder.Wait(ctx, definitionLock(t, locktable.Exclusive), time.Until(deadline))
 		if errors.Is(err, locktable.ErrTimeout) || errors.Is(err, locktable.ErrDeadlock) {
 			break

@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
 	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -55,8 +56,6 @@ func ownStatement(kind dialect.Kind, text string, node dialect.Node) *dialect.St
 	}
 }
 
-func discard(*Result) error { return nil }
-
 func (tx *mysqlTransaction) renewable() bool {
 	return tx.implicit || tx.isolation == sysvar.ReadCommitted ||
 		tx.isolation == sysvar.ReadUncommitted
@@ -85,7 +84,7 @@ func (m *mysqlState) currentModes() transactionModes {
 }
 
 func (m *mysqlRequest) begin(modes transactionModes, implicit bool) error {
-	if err := m.x.Deny.Check(m.login.Role, dialect.Begin, nil); err != nil {
+	if err := m.manager.Deny.Check(m.login.Role, dialect.Begin, nil); err != nil {
 		return err
 	}
 	m.tx, m.nextModes = &mysqlTransaction{transactionModes: modes, implicit: implicit}, nil
@@ -155,9 +154,9 @@ func (m *mysqlRequest) runSavepointStatement(ctx context.Context, st *dialect.St
 	}
 	switch n := st.Node.(type) {
 	case *ast.RollbackToSavepoint:
-		return unknownSavepoint(n.Name)
+		return transaction.UnknownSavepoint(n.Name)
 	case *ast.ReleaseSavepoint:
-		return unknownSavepoint(n.Name)
+		return transaction.UnknownSavepoint(n.Name)
 	}
 	return nil // with autocommit, the savepoint ends with its statement
 }

@@ -1,13 +1,13 @@
-package exec
+package transaction
 
 import (
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/keys"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -19,63 +19,59 @@ type savepoint struct {
 	name        string
 	state       *commit.Savepoint
 	claims      keys.Savepoint
-	afterCommit int   // the length of transaction.afterCommit
+	afterCommit int   // the length of Transaction.AfterCommit
 	bytes       int64 // of this savepoint's copy of the transaction's rows
 }
 
-var errNoTransaction = fault.New(fault.InvalidSQL, "no transaction is open; send BEGIN first")
-
-func unknownSavepoint(name string) error {
+// UnknownSavepoint returns the error for the name of a savepoint that does not exist.
+func UnknownSavepoint(name string) error {
 	return fault.New(fault.NotFound, "savepoint %s does not exist", name).
 		WithMySQL(fault.MySQLUnknownSavepoint)
 }
 
-// savepoint runs SAVEPOINT, ROLLBACK TO SAVEPOINT and RELEASE SAVEPOINT.
-func (r *run) savepoint(ctx context.Context, emit Sink) error {
-	tx := r.session.tx
+// RunSavepoint runs SAVEPOINT, ROLLBACK TO SAVEPOINT or RELEASE SAVEPOINT, and returns its message.
+func (s *State) RunSavepoint(statement dialect.Node) (string, error) {
+	tx := s.Tx
 	if tx == nil {
-		return errNoTransaction
+		return "", ErrNotOpen
 	}
-	defer func() { tx.memory.Set(tx.memorySize()) }()
-	switch n := r.st.Node.(type) {
+	defer tx.SettleMemory()
+	switch n := statement.(type) {
 	case *ast.Savepoint:
-		if err := tx.addSavepoint(n.Name); err != nil {
-			return err
-		}
-		return emit(&Result{Message: "savepoint " + n.Name + " set"})
+		return "savepoint " + n.Name + " set", tx.addSavepoint(n.Name)
 	case *ast.RollbackToSavepoint:
 		i := tx.savepointIndex(n.Name)
 		if i < 0 {
-			return unknownSavepoint(n.Name)
+			return "", UnknownSavepoint(n.Name)
 		}
 		tx.dropSavepoints(i+1, len(tx.savepoints))
 		tx.Undo(tx.savepoints[i].state)
-		tx.claims.Undo(tx.savepoints[i].claims)
-		tx.afterCommit = tx.afterCommit[:tx.savepoints[i].afterCommit]
-		return emit(&Result{Message: "rolled back to savepoint " + n.Name})
+		tx.Claims.Undo(tx.savepoints[i].claims)
+		tx.AfterCommit = tx.AfterCommit[:tx.savepoints[i].afterCommit]
+		return "rolled back to savepoint " + n.Name, nil
 	case *ast.ReleaseSavepoint:
 		i := tx.savepointIndex(n.Name)
 		if i < 0 {
-			return unknownSavepoint(n.Name)
+			return "", UnknownSavepoint(n.Name)
 		}
 		tx.dropSavepoints(i, len(tx.savepoints))
-		return emit(&Result{Message: "savepoint " + n.Name + " released"})
+		return "savepoint " + n.Name + " released", nil
 	}
-	return r.unknown(ctx, emit)
+	return "", fault.New(fault.Internal, "%T is not a statement about a savepoint", statement)
 }
 
-func (tx *transaction) savepointIndex(name string) int {
+func (tx *Transaction) savepointIndex(name string) int {
 	return slices.IndexFunc(tx.savepoints, func(sp savepoint) bool { return sp.name == name })
 }
 
-func (tx *transaction) addSavepoint(name string) error {
+func (tx *Transaction) addSavepoint(name string) error {
 	replaced := tx.savepointIndex(name)
 	if replaced < 0 && len(tx.savepoints) >= maxSavepoints {
 		return fault.New(fault.PayloadTooLarge, "a transaction can have at most %d savepoints; "+
 			"release those that you no longer need", maxSavepoints)
 	}
-	bytes := int64(tx.Size().Rows+tx.claims.Len()+1) * pendingRowBytes
-	if err := tx.memory.Resize(tx.memorySize() + bytes); err != nil {
+	bytes := int64(tx.Size().Rows+tx.Claims.Len()+1) * PendingRowBytes
+	if err := tx.Memory.Resize(tx.MemorySize() + bytes); err != nil {
 		return err
 	}
 	if replaced >= 0 {
@@ -83,12 +79,12 @@ func (tx *transaction) addSavepoint(name string) error {
 	}
 	name = strings.Clone(name) // which is part of the request's text
 	tx.savepoints = append(tx.savepoints,
-		savepoint{name, tx.Savepoint(), tx.claims.Savepoint(), len(tx.afterCommit), bytes})
+		savepoint{name, tx.Savepoint(), tx.Claims.Savepoint(), len(tx.AfterCommit), bytes})
 	tx.savepointBytes += bytes
 	return nil
 }
 
-func (tx *transaction) dropSavepoints(from, to int) {
+func (tx *Transaction) dropSavepoints(from, to int) {
 	for _, sp := range tx.savepoints[from:to] {
 		tx.savepointBytes -= sp.bytes
 	}

@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"slices"
@@ -22,4 +22,23 @@ func warnOfEarlier(err error, stmts []dialect.Statement) error {
 	e.Message = cause + "; this or an earlier attempt may have committed, or may still commit: " +
 		"check before you write again, or repeat the request with the same request_id"
 	return &e
+}
+
+func startsDataJob(k dialect.Kind) bool {
+	switch k {
+	case dialect.ImportUserData, dialect.CopyUser, dialect.EraseUser, dialect.DropBackup,
+		dialect.RestoreDatabase, dialect.RestoreNamespace, dialect.RestoreUserData:
+		return true
+	}
+	return false
+}
+
+// warnOfJobInTransaction returns a sink for a statement in a transaction that starts a job which
+// changes data. It is not refused, because many MySQL drivers always have a transaction open.
+func warnOfJobInTransaction(sink Sink) Sink {
+	return func(res *Result) error {
+		res.Warnings = append(slices.Clip(res.Warnings), res.Kind.String()+" runs outside the "+
+			"transaction: it does not see uncommitted writes, and ROLLBACK does not undo it")
+		return sink(res)
+	}
 }

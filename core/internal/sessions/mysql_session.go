@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"strings"
@@ -11,28 +11,23 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// MySQLOptions describes the connection that a MySQL session belongs to.
+// MySQLOptions is an exec.MySQLOptions, which documents the fields.
 type MySQLOptions struct {
-	ConnectionID uint32 // the result of CONNECTION_ID()
-	Host         string // the client's host, for USER()
-	FoundRows    bool   // the client set CLIENT_FOUND_ROWS
-	// Variables replaces the defaults of system variables that describe the server, such as port,
-	// have_ssl, max_allowed_packet and wait_timeout. Names are in lower case.
-	Variables map[string]string
-	// Status returns rows for SHOW STATUS, such as Ssl_cipher and Threads_connected. It may be nil.
-	Status func() map[string]string
+	ConnectionID uint32
+	Host         string
+	FoundRows    bool
+	Variables    map[string]string
+	Status       func() map[string]string
 }
 
-// SessionStatus is the state of a MySQL session that its protocol needs.
-type SessionStatus struct {
-	Database           ident.NamespaceID // "" if none is selected
+// Status is an exec.SessionStatus, which documents the fields.
+type Status struct {
+	Database           ident.NamespaceID
 	InTransaction      bool
 	Autocommit         bool
 	NoBackslashEscapes bool
-	// TimeZone is the zone in which the protocol must present TIMESTAMP values. It is never nil.
-	TimeZone *time.Location
-	// Warnings is the number of rows that SHOW WARNINGS would return.
-	Warnings int
+	TimeZone           *time.Location
+	Warnings           int
 }
 
 // mysqlState is the part of a Session that exists only in MySQL mode. Such a session runs no
@@ -67,17 +62,18 @@ type mysqlState struct {
 }
 
 // NewMySQLSession returns a session that follows MySQL's rules. The caller must close it.
-func (x *Executor) NewMySQLSession(opts MySQLOptions) *Session {
-	s := x.NewSession()
+func (m *Manager) NewMySQLSession(opts MySQLOptions) *Session {
+	s := m.NewSession()
 	s.mysql = new(mysqlState)
-	s.mysql.init(x, opts, "")
+	s.mysql.init(m, opts, "")
 	return s
 }
 
-func (m *mysqlState) init(x *Executor, opts MySQLOptions, database ident.NamespaceID) {
+func (m *mysqlState) init(manager *Manager, opts MySQLOptions, database ident.NamespaceID) {
 	*m = mysqlState{
 		opts: opts, database: database, system: sysvar.Values{Server: opts.Variables},
-		plain: x.NewSession(), hosts: map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
+		plain: manager.NewSession(),
+		hosts: map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
 		settings: result.MySQLSession{
 			ConnectionID: opts.ConnectionID, Host: opts.Host, FoundRows: opts.FoundRows,
 		},
@@ -93,14 +89,13 @@ func (m *mysqlState) close() {
 	m.tx = nil
 }
 
-// Status returns the state of a MySQL session. Call it between requests, or from the Sink of a
-// running one; it then reflects the statement whose result the Sink was given.
-func (s *Session) Status() SessionStatus {
+// Status returns the state of a MySQL session. It does not wait for a running request.
+func (s *Session) Status() Status {
 	m := s.mysql
 	if m == nil {
-		return SessionStatus{InTransaction: s.tx != nil, Autocommit: true, TimeZone: time.UTC}
+		return Status{InTransaction: s.state.Tx != nil, Autocommit: true, TimeZone: time.UTC}
 	}
-	status := SessionStatus{
+	status := Status{
 		Database: m.database, InTransaction: m.tx != nil, Autocommit: m.autocommit,
 		NoBackslashEscapes: m.syntax.NoBackslashEscapes, TimeZone: m.settings.Zone,
 		Warnings: len(m.diagnostics),
@@ -111,42 +106,31 @@ func (s *Session) Status() SessionStatus {
 	return status
 }
 
-// SetDatabase selects the database of a MySQL session, or none for "". It does not check that the
-// database exists; run USE for that.
+// SetDatabase selects the database of a MySQL session, or none for "".
 func (s *Session) SetDatabase(name ident.NamespaceID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.state.Lock()
+	defer s.state.Unlock()
 	if s.mysql != nil {
 		s.mysql.database = name
 	}
 }
 
-// Reset returns a MySQL session to its initial state, except for its database. It rolls back the
-// transaction, releases all locks, and clears all variables, including kalam_user and kalam_group.
+// Reset returns a MySQL session to its initial state, except for its database.
 func (s *Session) Reset() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.state.Lock()
+	defer s.state.Unlock()
 	if m := s.mysql; m != nil {
 		m.close()
-		m.init(s.x, m.opts, m.database)
+		m.init(s.m, m.opts, m.database)
 	}
 }
 
 // EndsTransaction reports whether sql is a plain COMMIT or ROLLBACK of a MySQL session's open
-// transaction. No limit on requests may refuse that, or a pool would get the connection back with
-// its locks and its kalam_group. s may be nil. Call it between requests.
+// transaction. s may be nil.
 func (s *Session) EndsTransaction(sql string) bool {
 	if s == nil || s.mysql == nil || s.mysql.tx == nil {
 		return false
 	}
 	sql = strings.Trim(sql, "; \t\r\n")
 	return strings.EqualFold(sql, "COMMIT") || strings.EqualFold(sql, "ROLLBACK")
-}
-
-// mysqlSettings returns the settings for the next statement, or nil outside MySQL mode.
-func (s *Session) mysqlSettings() *result.MySQLSession {
-	if s == nil || s.mysql == nil {
-		return nil
-	}
-	return new(s.mysql.settings)
 }

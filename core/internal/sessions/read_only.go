@@ -1,11 +1,10 @@
-package exec
+package sessions
 
 import (
 	"cmp"
 	"context"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -28,38 +27,36 @@ func isReadOnly(k dialect.Kind) bool {
 
 // admitReadOnly prepares the request of a read-only identity. It refuses the request while the
 // cluster may have a node of release 0.2, which would ignore Identity.ReadOnly.
-func (x *Executor) admitReadOnly(
-	ctx context.Context, id session.Identity, req *Request, stmts []dialect.Statement,
-) error {
+func (c *call) admitReadOnly(ctx context.Context) error {
 	// The outcome of a request with an id would be stored, and reads are safe to repeat anyway.
-	req.Called, req.RequestID = cmp.Or(req.Called, req.RequestID), ""
-	if x.Reader.Alone() {
+	c.Called, c.RequestID = cmp.Or(c.Called, c.RequestID), ""
+	if c.m.Reader.Alone() {
 		return nil
 	}
-	err := x.requireUpgrade(ctx, "read-only requests")
-	for i := 0; err != nil && i < len(stmts); i++ {
-		if kind := stmts[i].Kind; !isReadOnly(kind) { // an upgrade would not help
-			return locate(id.CheckWrite(kind.String()), &stmts[i], req.number(i))
+	err := c.m.RequireUpgrade(ctx, "read-only requests")
+	for i := 0; err != nil && i < len(c.stmts); i++ {
+		if kind := c.stmts[i].Kind; !isReadOnly(kind) { // an upgrade would not help
+			return Locate(c.id.CheckWrite(kind.String()), &c.stmts[i], c.number(i))
 		}
 	}
 	return err
 }
 
-// checkReadOnly returns an error unless a read-only identity may run the statement. The query
+// CheckReadOnly returns an error unless a read-only identity may run the statement. The query
 // engine refuses FOR UPDATE outside MySQL sessions.
-func (r *run) checkReadOnly() error {
-	traits, tx := r.st.MySQL, r.session.tx
+func (st *Statement) CheckReadOnly() error {
+	kind, traits, tx := st.Parsed.Kind, st.Parsed.MySQL, st.State.Tx
 	switch {
-	case !isReadOnly(r.st.Kind):
-		return r.id.CheckWrite(r.st.Kind.String())
-	case r.st.Kind == dialect.Commit && tx != nil && (tx.Size().Rows > 0 || len(tx.afterCommit) > 0):
-		return r.id.CheckWrite("committing earlier writes")
-	case r.req.Hosted != nil && r.req.Hosted.KeepTableLock:
-		return r.id.CheckWrite("LOCK TABLES")
+	case !isReadOnly(kind):
+		return st.ID.CheckWrite(kind.String())
+	case kind == dialect.Commit && tx != nil && (tx.Size().Rows > 0 || len(tx.AfterCommit) > 0):
+		return st.ID.CheckWrite("committing earlier writes")
+	case st.Request.Hosted != nil && st.Request.Hosted.KeepTableLock:
+		return st.ID.CheckWrite("LOCK TABLES")
 	case traits != nil && traits.LocksRows:
-		return r.id.CheckWrite("a locking read")
+		return st.ID.CheckWrite("a locking read")
 	case traits != nil && takesLocks(traits):
-		return r.id.CheckWrite("using a named lock")
+		return st.ID.CheckWrite("using a named lock")
 	}
 	return nil
 }

@@ -1,4 +1,5 @@
-package exec
+// Package deadline provides a context with a deadline that costs nothing until it is observed.
+package deadline
 
 import (
 	"context"
@@ -10,10 +11,10 @@ import (
 // lazyChecks is how often Err reads the clock before a timer becomes the cheaper way.
 const lazyChecks = 8
 
-// deadlineContext behaves like the result of context.WithTimeout, but creates that context only
+// Context behaves like the result of context.WithTimeout, but creates that context only
 // when somebody waits for it or keeps checking it. Its timer and its entry in the parent would take
-// 4 % of the time of a read by key. It is safe for concurrent use after init.
-type deadlineContext struct {
+// 4 % of the time of a read by key. It is safe for concurrent use after Init.
+type Context struct {
 	parent   context.Context
 	deadline time.Time
 
@@ -28,12 +29,13 @@ type timedContext struct {
 	cancel context.CancelFunc
 }
 
-func (c *deadlineContext) init(parent context.Context, deadline time.Time) {
+// Init prepares the context. The caller must call Cancel when the work ends.
+func (c *Context) Init(parent context.Context, deadline time.Time) {
 	c.parent, c.deadline = parent, deadline
 }
 
 // start returns the standard context, and creates it if necessary.
-func (c *deadlineContext) start() context.Context {
+func (c *Context) start() context.Context {
 	if t := c.timed.Load(); t != nil {
 		return t.Context
 	}
@@ -51,7 +53,8 @@ func (c *deadlineContext) start() context.Context {
 	return t.Context
 }
 
-func (c *deadlineContext) cancel() {
+// Cancel ends the context.
+func (c *Context) Cancel() {
 	c.mu.Lock()
 	c.cancelled.Store(true)
 	t := c.timed.Load()
@@ -62,7 +65,7 @@ func (c *deadlineContext) cancel() {
 }
 
 // Deadline implements context.Context.
-func (c *deadlineContext) Deadline() (time.Time, bool) {
+func (c *Context) Deadline() (time.Time, bool) {
 	if d, ok := c.parent.Deadline(); ok && d.Before(c.deadline) {
 		return d, true
 	}
@@ -70,10 +73,10 @@ func (c *deadlineContext) Deadline() (time.Time, bool) {
 }
 
 // Done implements context.Context.
-func (c *deadlineContext) Done() <-chan struct{} { return c.start().Done() }
+func (c *Context) Done() <-chan struct{} { return c.start().Done() }
 
 // Err implements context.Context.
-func (c *deadlineContext) Err() error {
+func (c *Context) Err() error {
 	if c.timed.Load() == nil && c.checks.Add(1) <= lazyChecks && !c.cancelled.Load() &&
 		c.parent.Err() == nil && time.Until(c.deadline) > 0 {
 		return nil
@@ -83,7 +86,7 @@ func (c *deadlineContext) Err() error {
 
 // Value implements context.Context. Package context calls Done or Err before it asks for the
 // context that cancels, so it finds the right one.
-func (c *deadlineContext) Value(key any) any {
+func (c *Context) Value(key any) any {
 	if t := c.timed.Load(); t != nil {
 		return t.Value(key)
 	}

@@ -1,23 +1,16 @@
-package exec
+package sessions
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
-// Query is one statement with its own parameters.
-type Query struct {
-	SQL    string
-	Params []value.Value
-}
-
 // parse returns the statements of a request. Those of an atomic batch stand between a
 // BEGIN and a COMMIT.
-func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
+func (m *Manager) parse(req *Request) ([]dialect.Statement, error) {
 	if req.parsed != nil {
 		return []dialect.Statement{*req.parsed}, nil
 	}
@@ -28,7 +21,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 					"BEGIN and COMMIT around it")
 		}
 		q := Query{req.SQL, req.Params}
-		stmts, err := x.parseQuery(&q, req.MySQL != nil)
+		stmts, err := m.ParseQuery(&q, req.MySQL != nil)
 		req.Params = q.Params // so that no hash of a password is stored with the request
 		return stmts, err
 	}
@@ -36,7 +29,7 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 		return nil, fault.New(fault.InvalidParameter, "a request can't have both sql or params "+
 			"and a list of statements; put each statement and its params in the list")
 	}
-	limits := x.limits.SQL.WithDefaults()
+	limits := m.Limits.WithDefaults()
 	if len(req.Batch) > limits.MaxStatements {
 		return nil, fault.New(fault.PayloadTooLarge, "the request has %d statements, but the "+
 			"limit is %d (limits.statements); split it into several requests",
@@ -46,8 +39,8 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 	req.Batch = slices.Clone(req.Batch) // the caller's stays as it is
 	add := func(q *Query) error {
 		sent := q.SQL
-		list, err := x.parseQuery(q, req.MySQL != nil)
-		if len(list) > 0 && x.row(&list[0]).Secret {
+		list, err := m.ParseQuery(q, req.MySQL != nil)
+		if len(list) > 0 && m.Row(list[0].Kind).Secret {
 			q.SQL = sent // a COMMIT is identified by a hash of all texts
 		}
 		if err == nil && len(list) != 1 {
@@ -87,56 +80,52 @@ func (x *Executor) parse(req *Request) ([]dialect.Statement, error) {
 	return stmts, nil
 }
 
-// textSize returns the number of bytes of SQL in the request.
-func (req *Request) textSize() int {
-	size := len(req.SQL)
-	for i := range req.Batch {
-		size += len(req.Batch[i].SQL)
+// ParseQuery returns the statements of q. If the parser needs the values of parameters, q becomes
+// the statement with those as literals, and keeps only the other parameters.
+func (m *Manager) ParseQuery(q *Query, mysql bool) ([]dialect.Statement, error) {
+	parseCached, parse := m.Plans.Parse, dialect.Parse
+	if mysql {
+		parseCached, parse = m.Plans.ParseMySQL, dialect.ParseMySQL
 	}
-	return size
+	list, refused := parseCached(q.SQL)
+	if len(q.Params) == 0 || refused == nil && (len(list) != 1 || !list[0].NeedsLiterals()) {
+		return list, refused
+	}
+	text := q.SQL
+	if mysql {
+		text = dialect.MySQLSyntax{}.Normalize(text)
+	}
+	in, err := dialect.InlineParams(text, q.Params, m.Limits)
+	if err != nil || !in.Changed {
+		return list, cmp.Or(err, refused)
+	}
+	*q = Query{in.Text, in.Params}
+	list, err = parse(in.Text, m.Limits)
+	if fault.Is(err, fault.InvalidSQL) && fault.Is(refused, fault.Unsupported) &&
+		fault.From(err).Position == fault.From(refused).Position+len(" ") {
+		return nil, refused // no string can stand there either
+	}
+	return list, err
 }
 
-// number returns the client's number of the statement at i: BEGIN counts as the first
-// and COMMIT as the last.
-func (req *Request) number(i int) int {
-	if !req.Atomic {
-		return i + 1
+// Statements parses the request under the default limits, for code that needs to know what a
+// request does without running it.
+func (req *Request) Statements() (all []dialect.Statement, err error) {
+	queries := req.Batch
+	if len(queries) == 0 {
+		queries = []Query{{req.SQL, req.Params}}
 	}
-	return min(max(i, 1), len(req.Batch))
-}
-
-// of returns the request as the statement at i sees it.
-func (req *Request) of(i int) *Request {
-	if len(req.Batch) == 0 {
-		return req
+	for _, q := range queries {
+		in := dialect.Inlined{Text: q.SQL}
+		if len(q.Params) > 0 {
+			if in, err = dialect.InlineParams(q.SQL, q.Params, dialect.Limits{}); err != nil {
+				return all, err
+			}
+		}
+		list, err := dialect.Parse(in.Text, dialect.Limits{})
+		if all = append(all, list...); err != nil {
+			return all, err
+		}
 	}
-	own := *req
-	if own.Params = nil; !req.Atomic {
-		own.Params = req.Batch[i].Params
-	} else if i > 0 && i <= len(req.Batch) {
-		own.Params = req.Batch[i-1].Params
-	}
-	return &own
-}
-
-// Text returns the text of all statements.
-func (req *Request) Text() string {
-	if len(req.Batch) == 0 {
-		return req.SQL
-	}
-	var b strings.Builder
-	for _, q := range req.Batch {
-		b.WriteString(q.SQL)
-		b.WriteString(";\n") // ends a comment, too
-	}
-	return b.String()
-}
-
-// told returns who is told of the result of the statement at i: nobody of a BEGIN that
-// the client did not send.
-func (req *Request) told(i int, sink Sink) Sink {
-	if req.Atomic && i == 0 {
-		return func(*Result) error { return nil }
-	}
-	return sink
+	return all, nil
 }

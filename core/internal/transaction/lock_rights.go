@@ -1,4 +1,4 @@
-package exec
+package transaction
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -36,7 +36,7 @@ var errLockRevoked = fault.New(fault.TransactionConflict, "the transaction was r
 	"because you lost the right to write what it had locked; check your role and the grants")
 
 // lockRightsOf returns a caller's rights as a view has them. def is nil for a named lock.
-func (x *Executor) lockRightsOf(
+func (m *Manager) lockRightsOf(
 	v *store.View, id session.Identity, def *ddl.Table, owner ident.UserID,
 ) (r lockRights, err error) {
 	if !access.BoundByRules(id, owner) {
@@ -44,7 +44,7 @@ func (x *Executor) lockRightsOf(
 	}
 	grantee := ddl.UserGrantee
 	if g, ok := owner.Group(); ok {
-		r.member, err = x.groups.Member(v, g, id.Acting())
+		r.member, err = group.Reader{DB: m.Reader.DB}.Member(v, g, id.Acting())
 		if err != nil || r.member.Role == "" || r.member.Blocked {
 			return r, err
 		}
@@ -72,7 +72,7 @@ func (r *lockRights) covers(earlier *lockRights) bool {
 
 // permit returns the permit for locks that are taken with the given rights, or nil if the caller
 // can't lose those.
-func (x *Executor) permit(id session.Identity, def *ddl.Table, owner ident.UserID, had lockRights,
+func (m *Manager) permit(id session.Identity, def *ddl.Table, owner ident.UserID, had lockRights,
 ) *locktable.Permit {
 	if owner == "" || !access.BoundByRules(id, owner) {
 		return nil
@@ -81,23 +81,23 @@ func (x *Executor) permit(id session.Identity, def *ddl.Table, owner ident.UserI
 		current := def
 		if def != nil {
 			var found bool
-			if current, found = x.Reader.Catalog.Snapshot().TableByID(def.ID); !found {
+			if current, found = m.Reader.Catalog.Snapshot().TableByID(def.ID); !found {
 				return true // nobody can write its rows any more
 			}
 		}
-		if x.Reader.Has(owner) != nil {
-			return true // the members are on other nodes, so the commit decides
+		if m.Reader.Has(owner) != nil {
+			return true // the shard has moved, and the holder's transaction can't commit
 		}
-		v := x.Env.DB.View()
+		v := m.Reader.DB.View()
 		defer v.Release()
-		has, err := x.lockRightsOf(v, id, current, owner)
+		has, err := m.lockRightsOf(v, id, current, owner)
 		// If the members can't be read, the lock stays. A write to the group reports that error.
 		return err != nil || has.covers(&had)
 	}}
 }
 
 // loadRights finds out, once for each statement, what the caller may lock in t.
-func (l *statementLocks) loadRights(t *usedTable) {
+func (l *Locks) loadRights(t *usedTable) {
 	if t.checked {
 		return
 	}
@@ -105,17 +105,21 @@ func (l *statementLocks) loadRights(t *usedTable) {
 	if t.def.Kind == ddl.SystemTable || t.owner == access.EveryOwner {
 		return
 	}
-	r := l.run
+	m, id := l.state.Manager, l.hosted.ID
 	var err error
-	if t.rights, err = r.x.lockRightsOf(l.view, r.id, t.def, t.owner); err != nil && l.err == nil {
+	if t.rights, err = m.lockRightsOf(l.view, id, t.def, t.owner); err != nil && l.err == nil {
 		l.err = err
 	}
-	t.permit = r.x.permit(r.id, t.def, t.owner, t.rights)
+	t.permit = m.permit(id, t.def, t.owner, t.rights)
+	// A lock here could not be revoked if the group's members are on other nodes. The group's own
+	// sessions lock there, so little is lost by leaving the check to the commit.
+	_, ofGroup := t.owner.Group()
+	t.unlocked = ofGroup && t.permit != nil && m.Reader.Has(t.owner) != nil
 }
 
 // mayLock reports whether the caller may take the locks of a level above zero in t.
-func (l *statementLocks) mayLock(t *usedTable, level lockLevel) bool {
-	if l.loadRights(t); t.rights.level < level || l.run.id.ReadOnly {
+func (l *Locks) mayLock(t *usedTable, level lockLevel) bool {
+	if l.loadRights(t); t.rights.level < level || l.hosted.ID.ReadOnly {
 		return false
 	}
 	t.writable = t.writable ||
@@ -125,7 +129,7 @@ func (l *statementLocks) mayLock(t *usedTable, level lockLevel) bool {
 
 // checkWrite refuses a blocked member's write before it takes locks, which a refusal by the commit
 // would leave to the transaction.
-func (l *statementLocks) checkWrite(t *usedTable) error {
+func (l *Locks) checkWrite(t *usedTable) error {
 	l.loadRights(t)
 	g, _ := t.owner.Group()
 	return t.rights.member.CheckWrite(g)
@@ -133,15 +137,16 @@ func (l *statementLocks) checkWrite(t *usedTable) error {
 
 // permit checks that the caller may take the named locks of the statement's owner.
 func (n *namedLocks) permit() (*locktable.Permit, error) {
-	if n.id.Group == "" {
+	m, id := n.state.Manager, n.hosted.ID
+	if id.Group == "" {
 		return nil, nil
 	}
-	v := n.x.Env.DB.View()
+	v := m.Reader.DB.View()
 	defer v.Release()
-	rights, err := n.x.lockRightsOf(v, n.id, nil, n.id.Owner())
+	rights, err := m.lockRightsOf(v, id, nil, id.Owner())
 	if err == nil && rights.level < lockAll {
 		err = fault.New(fault.PermissionDenied, "only the writers and admins of group %s may take "+
-			"its named locks; ask one of its admins for the role %s", n.id.Group, ident.Writer)
+			"its named locks; ask one of its admins for the role %s", id.Group, ident.Writer)
 	}
-	return n.x.permit(n.id, nil, n.id.Owner(), rights), err
+	return m.permit(id, nil, id.Owner(), rights), err
 }

@@ -1,4 +1,4 @@
-package exec
+package deadline
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // The model is context.WithTimeout. The context is observed at random moments only, since
 // observing it changes how it works.
-func TestDeadlineContext_equalsWithTimeout(t *testing.T) {
+func TestContext_equalsWithTimeout(t *testing.T) {
 	type key struct{}
 	reason := errors.New("the client left")
 	for seed := range uint64(500) {
@@ -21,9 +21,9 @@ func TestDeadlineContext_equalsWithTimeout(t *testing.T) {
 			defer leave(nil)
 			want, cancel := context.WithTimeout(parent, time.Second)
 			defer cancel()
-			got := new(deadlineContext)
-			got.init(parent, time.Now().Add(time.Second))
-			defer got.cancel()
+			got := new(Context)
+			got.Init(parent, time.Now().Add(time.Second))
+			defer got.Cancel()
 			for range 20 {
 				switch n := r.IntN(12); {
 				case want.Err() != nil: // of several reasons, it may report any
@@ -31,7 +31,7 @@ func TestDeadlineContext_equalsWithTimeout(t *testing.T) {
 					leave(reason)
 				case n == 1:
 					cancel()
-					got.cancel()
+					got.Cancel()
 				case n < 5:
 					<-time.After(300 * time.Millisecond)
 				}

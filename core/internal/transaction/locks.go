@@ -1,9 +1,7 @@
-package exec
+package transaction
 
 import (
 	"bytes"
-	"context"
-	"errors"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -59,9 +57,10 @@ var errNoWait = fault.New(fault.InUse,
 var errLocksGroup = fault.New(fault.PermissionDenied, "role user may not use LOCK TABLES on a "+
 	"group's rows; use a transaction, or mysqldump --single-transaction")
 
-// statementLocks takes the locks for one attempt of a statement.
-type statementLocks struct {
-	run      *run
+// Locks takes the locks for one attempt of a statement.
+type Locks struct {
+	hosted   Hosted
+	state    *State
 	holder   *locktable.Holder
 	traits   *dialect.MySQLTraits
 	releases uint64          // Table.Releases before the statement's state was taken
@@ -76,8 +75,9 @@ type statementLocks struct {
 
 	removesParent bool // a key in fresh is given up by its parent
 
-	planAgain bool
-	blocked   *locktable.Request // to wait for before the next attempt
+	autocommit bool // no transaction was open when the attempt began
+	planAgain  bool
+	blocked    *locktable.Request // to wait for before the next attempt
 }
 
 // usedTable is one owner's rows of a table.
@@ -89,6 +89,7 @@ type usedTable struct {
 	checked, writable bool
 	rights            lockRights
 	permit            *locktable.Permit
+	unlocked          bool // see loadRights
 	hasIntent         bool
 	hasDefinition     bool
 }
@@ -104,30 +105,27 @@ type lockedRow struct {
 	isParentKey bool
 }
 
-func newStatementLocks(r *run) *statementLocks {
-	return &statementLocks{
-		run: r, holder: r.session.locks.holder, traits: r.st.MySQL, releases: r.x.locks.Releases(),
-	}
-}
-
-// frozen returns the state that a statement in a MySQL transaction reads, or nil for the newest.
-// l is nil in a nested run.
-func (l *statementLocks) frozen() *reading.Frozen {
+// Snapshot returns the state that a statement in a MySQL transaction reads, or nil for the newest.
+// l may be nil.
+func (l *Locks) Snapshot() *reading.Frozen {
 	if l == nil {
 		return nil
 	}
 	return l.snapshot
 }
 
-// adjust makes a plan report the tables and rows that it reads.
-func (l *statementLocks) adjust(env *result.Env, rights *access.Rights) {
-	r := l.run
+// Traits returns the traits of the statement.
+func (l *Locks) Traits() *dialect.MySQLTraits { return l.traits }
+
+// Adjust makes a plan report the tables and rows that it reads.
+func (l *Locks) Adjust(env *result.Env, rights *access.Rights) {
+	kind := l.hosted.Statement.Kind
 	l.reads, l.rights, l.view = l.reads[:0], *rights, env.View
 	l.rights.Seen = nil
-	if env.ReadAt = r.x.Reader.Clock.Time(); l.snapshot != nil {
+	if env.ReadAt = l.state.Manager.Reader.Clock.Time(); l.snapshot != nil {
 		env.ReadAt = l.snapshot.At
 	}
-	if l.traits.LocksRows || r.session.tx != nil {
+	if l.traits.LocksRows || l.state.Tx != nil {
 		env.Lock = func(t *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) {
 			if seq != 0 {
 				l.reads = append(l.reads, lockedRow{table: l.use(t, owner), pk: bytes.Clone(pk), seq: seq})
@@ -137,15 +135,15 @@ func (l *statementLocks) adjust(env *result.Env, rights *access.Rights) {
 	switch {
 	case l.traits.LocksRows:
 		env.LockRow = l.lockScanned
-	case l.traits.UsesNamedLocks && r.st.Kind == dialect.Select:
-		env.NamedLocks = (*namedLocks)(r)
-	case r.st.Kind == dialect.Insert: // for ON DUPLICATE KEY UPDATE
+	case l.traits.UsesNamedLocks && kind == dialect.Select:
+		env.NamedLocks = (*namedLocks)(l)
+	case kind == dialect.Insert: // for ON DUPLICATE KEY UPDATE
 		env.LockRow = l.lockScanned
 	}
-	if (l.traits.LocksRows || r.st.Kind.Info().Class == dialect.Write) && !l.traits.SkipLocked {
+	if (l.traits.LocksRows || kind.Info().Class == dialect.Write) && !l.traits.SkipLocked {
 		env.AwaitKey = l.awaitKey
 	}
-	if r.req.Hosted.TableLock != 0 {
+	if l.hosted.Options.TableLock != 0 {
 		audit := rights.Seen
 		rights.Seen = func(t *ddl.Table, owner ident.UserID) {
 			if l.use(t, owner).opened = true; audit != nil {
@@ -155,7 +153,7 @@ func (l *statementLocks) adjust(env *result.Env, rights *access.Rights) {
 	}
 }
 
-func (l *statementLocks) use(def *ddl.Table, owner ident.UserID) *usedTable {
+func (l *Locks) use(def *ddl.Table, owner ident.UserID) *usedTable {
 	for i := len(l.tables) - 1; i >= 0; i-- {
 		if t := l.tables[i]; t.def.ID == def.ID && t.owner == owner {
 			return t
@@ -183,7 +181,7 @@ func (r *lockedRow) request(mode locktable.Mode) locktable.Request {
 }
 
 // rowMode returns the mode in which the statement locks the rows that it finds.
-func (l *statementLocks) rowMode() locktable.Mode {
+func (l *Locks) rowMode() locktable.Mode {
 	if l.traits.LocksRows && !l.traits.Exclusive {
 		return locktable.Shared
 	}
@@ -191,9 +189,11 @@ func (l *statementLocks) rowMode() locktable.Mode {
 }
 
 // try locks a row or an index entry. If that is not possible now, it returns what to wait for.
-func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Request {
+func (l *Locks) try(r lockedRow, mode locktable.Mode) *locktable.Request {
 	t := r.table
-	l.loadRights(t)
+	if l.loadRights(t); t.unlocked {
+		return nil
+	}
 	if mode == locktable.Exclusive && !t.hasIntent {
 		intent := t.request(locktable.WholeTable, nil, locktable.Intent)
 		if t.hasIntent = l.holder.Try(intent) != locktable.Blocked; !t.hasIntent {
@@ -211,16 +211,16 @@ func (l *statementLocks) try(r lockedRow, mode locktable.Mode) *locktable.Reques
 }
 
 // startOver ends the attempt. blocked may be nil.
-func (l *statementLocks) startOver(blocked *locktable.Request) error {
+func (l *Locks) startOver(blocked *locktable.Request) error {
 	l.planAgain, l.blocked = true, blocked
 	return errPlanAgain
 }
 
 // lockScanned is result.Env.LockRow.
-func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) (
+func (l *Locks) lockScanned(def *ddl.Table, owner ident.UserID, pk []byte, seq clock.Seq) (
 	bool, error,
 ) {
-	if most := l.run.x.limits.TransactionRows; len(l.reads) >= most {
+	if most := l.state.Manager.Limits.Size.Rows; len(l.reads) >= most {
 		return false, fault.New(fault.PayloadTooLarge, "the statement would lock more than %d rows "+
 			"(limits.transaction_rows); narrow its condition, or use LOCK TABLES", most)
 	}
@@ -244,7 +244,7 @@ func (l *statementLocks) lockScanned(def *ddl.Table, owner ident.UserID, pk []by
 }
 
 // awaitKey is result.Env.AwaitKey. It locks the key only if it has to wait for it.
-func (l *statementLocks) awaitKey(def *ddl.Table, owner ident.UserID, index *ddl.Index, key []byte,
+func (l *Locks) awaitKey(def *ddl.Table, owner ident.UserID, index *ddl.Index, key []byte,
 ) error {
 	wanted := lockedRow{table: l.use(def, owner), pk: key}
 	if index != nil {
@@ -262,35 +262,9 @@ func (l *statementLocks) awaitKey(def *ddl.Table, owner ident.UserID, index *ddl
 	return l.startOver(l.try(wanted, l.rowMode()))
 }
 
-// lockQuery takes the locks of a planned query, and returns its rows. It reads those of a locking
-// query in advance, since the query may have to start over. After an error, rows is closed.
-func (l *statementLocks) lockQuery(ctx context.Context, s *reading.State, rows result.Rows) (
-	result.Rows, error,
-) {
-	r := l.run
-	var err error
-	if l.traits.UsesNamedLocks {
-		err = (*namedLocks)(r).authorize()
-	}
-	if err == nil && l.traits.LocksRows {
-		all, err := r.readRows(ctx, rows, true, &r.memory)
-		if err != nil {
-			return nil, err
-		}
-		rows = result.Given(all)
-	}
-	if err == nil {
-		err = l.acquire(s, nil)
-	}
-	if err != nil {
-		return nil, errors.Join(err, rows.Close())
-	}
-	return rows, nil
-}
-
-// acquire takes the locks of a statement that was planned on s, and is about to add writes, which
+// Acquire takes the locks of a statement that was planned on s, and is about to add writes, which
 // may be nil. It does nothing outside MySQL mode, where l is nil.
-func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
+func (l *Locks) Acquire(s *reading.State, writes *writeset.Set) error {
 	if l == nil {
 		return nil
 	}
@@ -323,7 +297,7 @@ func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
 	if l.err != nil {
 		return l.err
 	}
-	tx := l.run.session.tx
+	tx := l.state.Tx
 	// A write outside a transaction is checked by its commit, which follows at once.
 	if (tx != nil || len(l.reads) > 0) && len(l.fresh) > 0 && l.othersReleased() {
 		if err := l.verify(s.View); err != nil {
@@ -331,7 +305,7 @@ func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
 		}
 	}
 	if tx == nil {
-		return l.run.memory.Grow(int64(len(l.fresh)) * lockBytes)
+		return l.hosted.Memory.Grow(int64(len(l.fresh)) * lockBytes)
 	}
 	for _, read := range l.reads {
 		tx.Lock(read.table.def, read.table.owner, read.pk, read.seq)
@@ -339,11 +313,11 @@ func (l *statementLocks) acquire(s *reading.State, writes *writeset.Set) error {
 	return nil
 }
 
-func (l *statementLocks) othersReleased() bool { return l.run.x.locks.Releases() != l.releases }
+func (l *Locks) othersReleased() bool { return l.state.Manager.locks.Releases() != l.releases }
 
 // lockTables takes the locks of LOCK TABLES, and of a SERIALIZABLE transaction.
-func (l *statementLocks) lockTables() error {
-	opts, acquired, level := l.run.req.Hosted, false, lockInserted
+func (l *Locks) lockTables() error {
+	opts, acquired, level := l.hosted.Options, false, lockInserted
 	if opts.KeepTableLock {
 		level = lockAll
 	}
@@ -359,8 +333,11 @@ func (l *statementLocks) lockTables() error {
 			continue
 		}
 		if _, ofGroup := t.owner.Group(); ofGroup && opts.KeepTableLock &&
-			l.run.id.Role == ident.RoleUser {
+			l.hosted.ID.Role == ident.RoleUser {
 			return errLocksGroup
+		}
+		if t.unlocked && !opts.KeepTableLock {
+			continue
 		}
 		if _, held := l.holder.Counts(); opts.KeepTableLock && held >= maxSessionLocks {
 			return errTooManySessionLocks
@@ -379,7 +356,7 @@ func (l *statementLocks) lockTables() error {
 	return nil
 }
 
-func (l *statementLocks) lockWrites(writes *writeset.Set) error {
+func (l *Locks) lockWrites(writes *writeset.Set) error {
 	for w := range writes.All() {
 		t := l.use(w.Table, w.User)
 		blocked := l.try(lockedRow{table: t, pk: w.PK, seq: w.Expect}, locktable.Exclusive)
@@ -400,7 +377,7 @@ func (l *statementLocks) lockWrites(writes *writeset.Set) error {
 
 // lockParentKeys locks the keys that a write refers to as shared, and those that it gives up as
 // exclusive. An update of a table that refers to itself may do either.
-func (l *statementLocks) lockParentKeys(w *writeset.Write) *locktable.Request {
+func (l *Locks) lockParentKeys(w *writeset.Write) *locktable.Request {
 	for _, ref := range w.Keys.References {
 		mode, locked := locktable.Shared, len(l.fresh)
 		if ref.Link.Parent.ID == w.Table.ID && w.Op != row.Insert {
@@ -416,11 +393,11 @@ func (l *statementLocks) lockParentKeys(w *writeset.Write) *locktable.Request {
 }
 
 // verify starts the statement over if something that it has newly locked has changed since planned.
-func (l *statementLocks) verify(planned *store.View) error {
+func (l *Locks) verify(planned *store.View) error {
 	if l.removesParent { // which may have a new child
 		return l.startOver(nil)
 	}
-	db := l.run.x.Env.DB
+	db := l.state.Manager.Reader.DB
 	present := db.View()
 	defer present.Release()
 	for _, r := range l.fresh {

@@ -1,4 +1,4 @@
-package exec
+package sessions
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -56,10 +57,10 @@ func (m *mysqlRequest) identity(ctx context.Context, who actor) (session.Identit
 	if id.Group = cmp.Or(who.group, id.Group); who.user == "" {
 		return id, nil
 	}
-	acting, err := m.x.Accounts.ActAs(ctx, id, string(who.user))
-	if m.x.Reader.Doubts(err) {
-		if err = m.x.Reader.CatchUp(ctx); err == nil {
-			return m.x.Accounts.ActAs(ctx, id, string(who.user))
+	acting, err := m.manager.ActAs(ctx, id, string(who.user))
+	if m.manager.Reader.Doubts(err) {
+		if err = m.manager.Reader.CatchUp(ctx); err == nil {
+			return m.manager.ActAs(ctx, id, string(who.user))
 		}
 	}
 	return acting, err
@@ -275,7 +276,7 @@ func (m *mysqlRequest) assign(a ast.VariableAssignment, v value.Value) error {
 		target := &m.sessionActor
 		if a.Scope != ast.ScopeSession {
 			if err := m.beginImplicitly(); err != nil || m.tx == nil {
-				return cmp.Or(err, error(errNoTransaction))
+				return cmp.Or(err, error(transaction.ErrNotOpen))
 			}
 			target = &m.tx.actor
 		}
@@ -398,10 +399,13 @@ func (m *mysqlRequest) showVariables(ctx context.Context, n *ast.ShowVariables) 
 
 func (m *mysqlRequest) shownVariables(n *ast.ShowVariables) (map[string]string, error) {
 	if n.Status {
-		statements, _, _ := m.x.Counts()
+		var statements int64
+		for _, took := range m.manager.Board.Took() {
+			statements += took.Total()
+		}
 		shown := map[string]string{
 			"Questions":                     strconv.FormatInt(statements, 10),
-			"Innodb_row_lock_current_waits": strconv.FormatInt(m.x.locks.Waiting(), 10),
+			"Innodb_row_lock_current_waits": strconv.FormatInt(m.manager.Transactions.WaitingForLocks(), 10),
 		}
 		if m.opts.Status != nil {
 			maps.Copy(shown, m.opts.Status())

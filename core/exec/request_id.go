@@ -1,0 +1,189 @@
+package exec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// request identifies the statement when its sender may repeat it, else it is nil.
+func (r *run) request() (*commit.Request, error) {
+	if r.req.RequestID == "" {
+		return nil, nil
+	}
+	buf := make([]byte, 0, 512)
+	buf = append(append(buf, r.req.Namespace...), 0)
+	buf = append(append(buf, r.identifying()...), 0)
+	for _, p := range r.req.Params {
+		var err error
+		if buf, err = value.AppendJSON(append(buf, byte(p.Kind())), p); err != nil {
+			return nil, err
+		}
+		buf = append(buf, 0)
+	}
+	buf = append(buf, r.id.Group...)
+	request := commit.NewRequest(r.recordID(r.id.As, r.number), buf)
+	request.Depth, request.Numbered = r.req.Depth, r.numbered()
+	return request, nil
+}
+
+// numbered reports whether the request is to be remembered as the last one of its client. Nodes of
+// release 0.2 can't do that.
+func (r *run) numbered() bool {
+	return command.IsNumbered(r.req.RequestID) && (r.x.UpgradedTo03 == nil || r.x.UpgradedTo03())
+}
+
+// recordID returns the id under which a statement of the request is recorded. User ids contain no
+// zero byte, so the parts never run together.
+func (r *run) recordID(as ident.UserID, number int) string {
+	return string(r.id.Caller) + "\x00" + string(as) + "\x00" + strconv.Itoa(number) + "\x00" +
+		r.req.RequestID
+}
+
+// identifying returns the text of the statement, or what it is about where the text may
+// hold a password: a hash of one must not be kept.
+func (r *run) identifying() string {
+	if r.x.row(r.st).Secret {
+		return r.st.Kind.String() + " " + statement.Object(r.st.Node, "")
+	}
+	return r.st.Text
+}
+
+// commitRequest identifies the transaction whose COMMIT is statement number of
+// the request.
+func (r *run) commitRequest(number int) *commit.Request {
+	if r.req.RequestID == "" {
+		return nil
+	}
+	request := commit.NewRequest(
+		r.recordID(r.req.As, number),
+		fmt.Appendf(nil, "%s\x00%s%s", r.req.Namespace, r.req.Text(), r.req.Group))
+	request.Numbered = r.numbered()
+	return request
+}
+
+// change runs a statement that changes the catalogue or an account, unless it is a repeat
+// of one that was answered: a DROP TABLE that was late on its way must not meet the table
+// that was made since, nor an old password the new one. With a request id it goes on
+// although the client is gone, who may ask again.
+func (r *run) change(
+	ctx context.Context, emit Sink, do func(context.Context) (message string, err error),
+) error {
+	request, err := r.request()
+	if err != nil {
+		return err
+	}
+	if request != nil {
+		release, err := r.x.Commits.Claim(ctx, request)
+		if err != nil {
+			return err
+		}
+		defer release()
+		message, found, err := r.x.Commits.RecallChange(request)
+		switch {
+		case err != nil:
+			return err
+		case found:
+			return r.changed(emit, message)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), r.timeout())
+		defer cancel()
+	}
+	r.told = nil
+	message, err := do(ctx)
+	if err == nil && request != nil {
+		err = r.x.Commits.RecordChange(ctx, request, message)
+	}
+	if err != nil {
+		return err
+	}
+	if r.told != nil {
+		r.told.Message = message
+		return r.answer(emit, r.told)
+	}
+	return r.changed(emit, message)
+}
+
+// changed tells what a change has returned, now or when it came first.
+func (r *run) changed(emit Sink, message string) error {
+	tell := r.x.row(r.st).Tell
+	if tell == nil {
+		return emit(&Result{Message: message})
+	}
+	a, err := tell(message)
+	if err != nil {
+		return err
+	}
+	return r.answer(emit, a)
+}
+
+// concludes reports whether an error ends a request that may be on its way twice. What may
+// pass is tried again by the client, with the same id.
+func (r *run) concludes(err error) bool {
+	if !r.req.Retry || r.req.RequestID == "" || fault.CodeOf(err).Info().Retryable {
+		return false
+	}
+	class := r.st.Kind.Info().Class
+	return class == dialect.Write || class == dialect.Transaction || r.session.Tx != nil
+}
+
+// conclude records the error that the statement ended with, and returns what the client is
+// told: that error, or what a copy did that was faster.
+func (r *run) conclude(ctx context.Context, emit Sink, told error) error {
+	request, whole, err := r.concluded()
+	if err != nil {
+		return err
+	}
+	if request == nil {
+		return told
+	}
+	first, err := r.x.Commits.Conclude(ctx, request, r.id.Owner(), told)
+	switch {
+	case err != nil:
+		return err
+	case first == nil:
+		return told
+	case whole && r.st.Kind != dialect.Commit:
+		return fault.New(fault.TransactionConflict, "the transaction was committed by an earlier "+
+			"copy of this request; send the request again to get its result")
+	case whole:
+		return emit(&Result{Message: committed, Seq: first.Seq()})
+	}
+	res, err := r.replyAgain(first)
+	if err == nil {
+		err = r.filesCommitted(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return emit(res)
+}
+
+// concluded returns the request that ends with the statement: its own, or that of the
+// transaction which it is a part of (whole). nil when nothing of it is ever recorded.
+func (r *run) concluded() (request *commit.Request, whole bool, err error) {
+	switch {
+	case r.st.Kind == dialect.Commit:
+		return r.commitRequest(r.number), true, nil
+	case r.session.Tx == nil && r.st.Kind.Info().Class == dialect.Write:
+		request, err = r.request()
+		return request, false, err
+	}
+	at := slices.IndexFunc(r.rest, func(st dialect.Statement) bool {
+		return st.Kind == dialect.Commit
+	})
+	if at < 0 {
+		return nil, true, nil
+	}
+	return r.commitRequest(r.number + at + 1), true, nil
+}

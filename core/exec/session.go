@@ -1,0 +1,137 @@
+package exec
+
+import (
+	"context"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/session"
+)
+
+// Run runs the statements of a request one after another. When one fails, those
+// before it stay done, and the *fault.Error names its number and, where known,
+// the position in the text.
+func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, sink Sink) error {
+	return x.sessions.Run(ctx, id, req.internal(), sink.internal)
+}
+
+// Session is what a connection keeps between its requests, such as an open transaction. Its
+// requests run one after another. The zero Session is not useful; see Executor.NewSession.
+type Session sessions.Session
+
+func (s *Session) internal() *sessions.Session { return (*sessions.Session)(s) }
+
+// NewSession returns a session, which its connection closes.
+func (x *Executor) NewSession() *Session { return (*Session)(x.sessions.NewSession()) }
+
+// Close rolls back what is open. It waits for a request that runs.
+func (s *Session) Close() { s.internal().Close() }
+
+// Unbind deletes the rows that are bound to the session; who sends requests
+// that bind calls it before Close. Rows that could not be deleted, by the end of
+// ctx or else, are when the database is opened again.
+func (s *Session) Unbind(ctx context.Context) error { return s.internal().Unbind(ctx) }
+
+// InTransaction reports whether a transaction is open. It waits for a request
+// that runs.
+func (s *Session) InTransaction() bool { return s.internal().InTransaction() }
+
+// MySQLOptions describes the connection that a MySQL session belongs to.
+type MySQLOptions struct {
+	ConnectionID uint32 // the result of CONNECTION_ID()
+	Host         string // the client's host, for USER()
+	FoundRows    bool   // the client set CLIENT_FOUND_ROWS
+	// Variables replaces the defaults of system variables that describe the server, such as port,
+	// have_ssl, max_allowed_packet and wait_timeout. Names are in lower case.
+	Variables map[string]string
+	// Status returns rows for SHOW STATUS, such as Ssl_cipher and Threads_connected. It may be nil.
+	Status func() map[string]string
+}
+
+// SessionStatus is the state of a MySQL session that its protocol needs.
+type SessionStatus struct {
+	Database           ident.NamespaceID // "" if none is selected
+	InTransaction      bool
+	Autocommit         bool
+	NoBackslashEscapes bool
+	// TimeZone is the zone in which the protocol must present TIMESTAMP values. It is never nil.
+	TimeZone *time.Location
+	// Warnings is the number of rows that SHOW WARNINGS would return.
+	Warnings int
+}
+
+// NewMySQLSession returns a session that follows MySQL's rules. The caller must close it.
+func (x *Executor) NewMySQLSession(opts MySQLOptions) *Session {
+	return (*Session)(x.sessions.NewMySQLSession(sessions.MySQLOptions(opts)))
+}
+
+// Status returns the state of a MySQL session. Call it between requests, or from the Sink of a
+// running one; it then reflects the statement whose result the Sink was given.
+func (s *Session) Status() SessionStatus { return SessionStatus(s.internal().Status()) }
+
+// SetDatabase selects the database of a MySQL session, or none for "". It does not check that the
+// database exists; run USE for that.
+func (s *Session) SetDatabase(name ident.NamespaceID) { s.internal().SetDatabase(name) }
+
+// Reset returns a MySQL session to its initial state, except for its database. It rolls back the
+// transaction, releases all locks, and clears all variables, including kalam_user and kalam_group.
+func (s *Session) Reset() { s.internal().Reset() }
+
+// EndsTransaction reports whether sql is a plain COMMIT or ROLLBACK of a MySQL session's open
+// transaction. No limit on requests may refuse that, or a pool would get the connection back with
+// its locks and its kalam_group. s may be nil. Call it between requests.
+func (s *Session) EndsTransaction(sql string) bool { return s.internal().EndsTransaction(sql) }
+
+// AsHost makes a new session one that runs all requests on this node, for another session, and
+// returns it. It is for package route.
+func (s *Session) AsHost() *Session { return (*Session)(s.internal().AsHost()) }
+
+// HostState returns the state of a session that another node has opened. It is for package route.
+func (s *Session) HostState() hosting.State { return s.internal().HostState() }
+
+// SessionRouter connects sessions to the other nodes of a cluster. It is for package engine.
+type SessionRouter interface {
+	// Run runs a request on a node that can.
+	Run(ctx context.Context, id session.Identity, req Request, sink Sink) error
+	// Replicas returns the nodes that have a shard, starting with its leader if that is known.
+	Replicas(shard ident.ShardID) []ident.NodeID
+	// OpenSession opens a session on another node. The caller must close it.
+	OpenSession(ctx context.Context, node ident.NodeID) (RemoteSession, error)
+}
+
+// RemoteSession is a session on another node.
+type RemoteSession interface {
+	// Run is like Executor.Run in that session.
+	Run(ctx context.Context, id session.Identity, req Request, sink Sink) (hosting.State, error)
+	// Close makes the node roll back the session's transaction and release its locks.
+	Close()
+}
+
+// RouteSessions lets sessions use other nodes. It is for package engine, which calls it before
+// the first request.
+func (x *Executor) RouteSessions(r SessionRouter) { x.sessions.Router = router{r} }
+
+// router implements sessions.Router.
+type router struct{ SessionRouter }
+
+func (r router) Run(
+	ctx context.Context, id session.Identity, req sessions.Request, sink sessions.Sink,
+) error {
+	return r.SessionRouter.Run(ctx, id, exported(&req), exportedSink(sink))
+}
+
+func (r router) OpenSession(ctx context.Context, n ident.NodeID) (sessions.RemoteSession, error) {
+	s, err := r.SessionRouter.OpenSession(ctx, n)
+	return remoteSession{s}, err
+}
+
+// remoteSession implements sessions.RemoteSession.
+type remoteSession struct{ RemoteSession }
+
+func (s remoteSession) Run(
+	ctx context.Context, id session.Identity, req sessions.Request, sink sessions.Sink,
+) (hosting.State, error) {
+	return s.RemoteSession.Run(ctx, id, exported(&req), exportedSink(sink))
+}
