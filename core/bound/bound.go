@@ -3,6 +3,7 @@
 package bound
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -254,7 +255,7 @@ func (s *Session) Unbind(ctx context.Context) (err error) {
 	}
 	x.mu.Unlock()
 	for k, author := range authors {
-		err = errors.Join(err, x.remove(ctx, k, author))
+		err = errors.Join(err, x.remove(ctx, k, author, x.isThisNode))
 		x.mu.Lock()
 		close(x.rows[k].gone)
 		x.give(k, nil)
@@ -266,18 +267,7 @@ func (s *Session) Unbind(ctx context.Context) (err error) {
 // Recover removes the rows that were bound by sessions of this node before it was
 // started. What a session binds meanwhile is its own.
 func (x *Rows) Recover(ctx context.Context) error {
-	node := x.Log.Node()
-	v := x.DB.View()
-	defer v.Release()
-	var keys []stored
-	err := catalog.KeptBound.Each(x.DB, v, func(decode func(any) error) error {
-		var k stored
-		err := decode(&k)
-		if k.Node == node || k.Node == 0 {
-			keys = append(keys, k)
-		}
-		return err
-	})
+	keys, err := x.storedFor(x.isThisNode)
 	if err != nil {
 		return err
 	}
@@ -292,12 +282,44 @@ func (x *Rows) Recover(ctx context.Context) error {
 	return before.Unbind(ctx)
 }
 
-// remove deletes a bound row as its owner would, and its document. One that a
-// session of another node has bound since is left to that.
-func (x *Rows) remove(ctx context.Context, k key, author ident.UserID) error {
+// RemoveAbandoned removes the rows that are bound to the sessions of dead nodes. If such a node was
+// only cut off, its clients bind their rows again when they renew them.
+func (x *Rows) RemoveAbandoned(ctx context.Context, isDead func(ident.NodeID) bool) error {
+	keys, err := x.storedFor(isDead)
+	for _, k := range keys {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err = cmp.Or(err, x.remove(ctx, k.key, k.Author, isDead)) // one failure must not keep the others
+	}
+	return err
+}
+
+func (x *Rows) isThisNode(n ident.NodeID) bool { return n == 0 || n == x.Log.Node() }
+
+// storedFor returns the rows that are bound to the sessions of some nodes.
+func (x *Rows) storedFor(nodes func(ident.NodeID) bool) (keys []stored, err error) {
+	v := x.DB.View()
+	defer v.Release()
+	err = catalog.KeptBound.Each(x.DB, v, func(decode func(any) error) error {
+		var k stored
+		err := decode(&k)
+		if err == nil && nodes(k.Node) {
+			keys = append(keys, k)
+		}
+		return err
+	})
+	return keys, err
+}
+
+// remove deletes a bound row as its owner would, and its document. It leaves a row that has since
+// been bound on a node other than the given ones.
+func (x *Rows) remove(
+	ctx context.Context, k key, author ident.UserID, nodes func(ident.NodeID) bool,
+) error {
 	var row stored
 	seq, err := x.Get(catalog.KeptBound, k.name(), &row)
-	if err != nil || seq != 0 && row.Node != 0 && row.Node != x.Log.Node() {
+	if err != nil || !nodes(cmp.Or(row.Node, x.Log.Node())) {
 		return err
 	}
 	if t, ok := x.Catalog.Snapshot().TableByID(k.Table); ok && t.State == ddl.Ready {

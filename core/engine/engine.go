@@ -139,7 +139,7 @@ func (e *Engine) begin(starting context.Context) error {
 		if err := e.exec.Recover(starting); err != nil {
 			return err
 		}
-		if err := e.exec.RecoverBound(starting); err != nil {
+		if err := e.removeAllBoundRows(starting); err != nil {
 			return err
 		}
 		e.jobs.Begin()
@@ -161,7 +161,7 @@ func (e *Engine) begin(starting context.Context) error {
 	}
 	e.schedule.Add(slices.Concat(
 		e.maintenance.Entries(), e.files.Entries(), e.owners.Entries(), e.backups.Entries(),
-		e.actions.Entries(), e.settler.Schedule(), e.signup.Entries())...)
+		e.actions.Entries(), e.settler.Schedule(), e.signup.Entries(), e.abandonedRowsEntries())...)
 	return nil
 }
 

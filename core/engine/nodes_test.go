@@ -29,6 +29,7 @@ func TestCluster_system(t *testing.T) {
 		"WaitFollowsTheJob":           testClusterWaitFollowsTheJob,
 		"AnyNode":                     testClusterAnyNode,
 		"AuditsActsForOthers":         testClusterAuditsActsForOthers,
+		"BoundRowsOfADeadNode":        testClusterBoundRowsOfADeadNode,
 		"CallerFacts":                 testClusterCallerFacts,
 		"CallerFactsWaitForUpgrade":   testClusterCallerFactsWaitForUpgrade,
 		"CopiesNeedsMost":             testClusterCopiesNeedsMost,

@@ -195,6 +195,11 @@ func discard(*sessions.Result) error { return nil }
 // started. What a session binds meanwhile is its own.
 func (x *Executor) RecoverBound(ctx context.Context) error { return x.bound.Recover(ctx) }
 
+// RemoveAbandoned removes the rows that are bound to the sessions of dead nodes.
+func (x *Executor) RemoveAbandoned(ctx context.Context, isDead func(ident.NodeID) bool) error {
+	return x.bound.RemoveAbandoned(ctx, isDead)
+}
+
 // Unbind is RecoverBound for a node of a cluster, which tries until ctx ends.
 func (x *Executor) Unbind(ctx context.Context, logger *slog.Logger) { x.bound.Unbind(ctx, logger) }
 

@@ -7,15 +7,11 @@ type Gap string
 // This is the one list of what six nodes can't do yet. To close a gap, delete its name; the
 // compiler then shows the workloads that avoid it.
 const (
-	Backups         Gap = "BACKUP and RESTORE"
-	RowsOfGoneNodes Gap = "removing the rows that are bound to a node that never returns"
+	Backups Gap = "BACKUP and RESTORE"
 )
 
 // Lacks reports whether the scenario's cluster has a gap at any time.
 func (s Scenario) Lacks(g Gap) bool {
-	if g == RowsOfGoneNodes {
-		return s.Has(Leave, Replace)
-	}
 	return s.maxNodes() > Replicas
 }
 
