@@ -71,7 +71,7 @@ CHECKS := fmt vet lint static eslint console api tidy work docs
 
 .PHONY: help run build small test test-system test-packages test-programs go-system go-processes go-long go-packages test-repeat slowest \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
-        release test-release rolling dist dist-native test-dist noisy minutes clean FORCE \
+        release test-release test-six-nodes rolling dist dist-native test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 help: ## list the targets
@@ -381,6 +381,12 @@ release: ## make release VERSION=v0.2.0 prints the commit and tags of a release;
 test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
 	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m \
 	    -skip 'fromNothing$(if $(SMOKE),|outside/(go_install|example_of_(store|sql|live|core)))' ./tests/tagrelease
+
+test-six-nodes: build examples/team-chat/node_modules ## run the end-to-end tests and the team chat on six nodes behind a round-robin proxy
+	go build -o $(BIN)/six/kalamdb-server ./tests/sixnodes && cp $(BIN)/kalam $(BIN)/six/
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- go test -count=1 -skip '_packages$$' ./tests/e2e
+	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
+	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
 
 rolling: build former-server $(GOTESTSUM) ## test only a cluster that mixes this release with the previous one, or with commit FORMER=
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 -run 'TestRolling|TestRollback' ./tests/cluster

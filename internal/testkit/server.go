@@ -84,6 +84,15 @@ func (s *Server) Process(t testing.TB) *blackbox.Process {
 	return s.process
 }
 
+// RequireTestSecret skips the test unless the server accepts tokens that are signed with
+// blackbox.JWTSecret. One that has blackbox.RootPassword was started with both.
+func (s *Server) RequireTestSecret(t testing.TB) {
+	t.Helper()
+	if s.root != blackbox.Basic(blackbox.RootUser, blackbox.RootPassword) {
+		t.Skip("needs a server with the secrets of package blackbox; unset " + envURL)
+	}
+}
+
 // CrashAndRestart kills the server as a crash would and starts it again.
 func (s *Server) CrashAndRestart(t testing.TB) {
 	t.Helper()

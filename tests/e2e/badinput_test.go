@@ -206,7 +206,7 @@ func (spaces) Read(p []byte) (int, error) {
 func TestBadInput_credentials(t *testing.T) {
 	t.Parallel()
 	s, alice, _ := newBad(t)
-	s.Process(t) // the secret must be known
+	s.RequireTestSecret(t)
 	now := time.Now()
 	claims := func(change func(*blackbox.Claims)) blackbox.Claims {
 		c := blackbox.AccessClaims("alice", now)

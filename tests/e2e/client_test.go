@@ -27,7 +27,7 @@ type network struct {
 
 func newNetwork(t *testing.T) *network {
 	s := testkit.Start(t)
-	s.Process(t) // the token below is signed with its secret
+	s.RequireTestSecret(t)
 	p, err := blackbox.NewProxy(s.URL)
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func TestVerify_findsNoFault(t *testing.T) {
 func TestVerify_command(t *testing.T) {
 	t.Parallel()
 	s := testkit.Start(t)
-	s.Process(t)
+	s.RequireTestSecret(t)
 	cmd := exec.CommandContext(t.Context(), testkit.Binary(t, "kalam"), "verify-live", "--url", s.URL,
 		"--duration", "2s", "--users", "2", "--kill-sockets", "100ms", "--changes", "2000")
 	cmd.Env = []string{"HOME=" + t.TempDir(), "KALAM_PASSWORD=" + blackbox.RootPassword}

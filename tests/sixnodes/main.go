@@ -1,0 +1,97 @@
+// Sixnodes stands in for kalamdb-server, so that tests which were written for one server run
+// unchanged on a cluster. It starts six nodes, and a proxy that sends each request to the next one.
+//
+// It reads KALAMDB_SERVER_PORT and KALAMDB_STORAGE_DATA_DIR, and passes its arguments and all other
+// settings to the nodes. Their program is kalamdb-server in the folder above its own.
+//
+//	bin/six/kalamdb-server --config kalamdb.toml
+//	bin/six/kalamdb-server -- go test ./tests/e2e
+//
+// The second form runs a command with KALAM_TEST_URL and KALAM_PASSWORD, on a temporary cluster.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "sixnodes:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) (err error) {
+	var command []string
+	dir := os.Getenv("KALAMDB_STORAGE_DATA_DIR")
+	if len(args) > 1 && args[0] == "--" {
+		command, args = args[1:], nil
+		if dir, err = os.MkdirTemp("", "kalamdb-six-"); err != nil {
+			return err
+		}
+		defer func() {
+			if err != nil {
+				err = fmt.Errorf("%w; the nodes' logs are in %s", err, dir)
+			} else {
+				err = os.RemoveAll(dir)
+			}
+		}()
+	}
+	if dir == "" {
+		return errors.New("set KALAMDB_STORAGE_DATA_DIR, or give a command after --")
+	}
+	c, err := startCluster(ctx, dir, args)
+	defer func() { err = errors.Join(err, c.stop()) }()
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:"+cmp.Or(os.Getenv("KALAMDB_SERVER_PORT"), "0"))
+	if err != nil {
+		return err
+	}
+	proxy := &http.Server{Handler: roundRobin(c.urls)}
+	served := make(chan error, 1)
+	go func() { served <- proxy.Serve(listener) }()
+	defer proxy.Close()
+	if command != nil {
+		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+		cmd.Env = append(os.Environ(), "KALAM_TEST_URL=http://"+listener.Addr().String(),
+			"KALAM_PASSWORD="+blackbox.RootPassword)
+		return cmd.Run()
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case err := <-served:
+		return err
+	}
+}
+
+func roundRobin(nodes []*url.URL) http.Handler {
+	var requests atomic.Uint64
+	return &httputil.ReverseProxy{
+		FlushInterval: -1,
+		Transport:     &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64},
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(nodes[requests.Add(1)%uint64(len(nodes))])
+			r.Out.Host = r.In.Host
+		},
+	}
+}
