@@ -57,7 +57,7 @@ type Parts struct {
 func Statements(p Parts) statement.Table {
 	a := &accounts{p}
 	return statement.Table{
-		dialect.CreateUser: {Change: statement.Change(a.create), Who: access.Makers, Secret: true,
+		dialect.CreateUser: {Change: retried(a.create), Who: access.Makers, Secret: true,
 			NewSyntax: newSyntax},
 		dialect.AlterUser:   {Change: retried(a.alter), Secret: true, NewSyntax: newSyntax},
 		dialect.DropUser:    {Change: retried(a.drop), Who: access.DBA},
@@ -67,13 +67,14 @@ func Statements(p Parts) statement.Table {
 }
 
 // retried is statement.Change for a statement that reads an account and stores it. It runs again
-// after a conflict, because logins and mails also change accounts.
+// after a conflict, because logins, mails and other statements also change accounts.
 func retried[N dialect.Node](
 	change func(context.Context, *statement.Call, N) (string, error),
 ) func(context.Context, *statement.Call) (string, error) {
 	once := statement.Change(change)
 	return func(ctx context.Context, c *statement.Call) (message string, err error) {
 		err = tables.Retry(ctx, func() (err error) {
+			c.Once = nil // the key of an earlier attempt was not stored
 			message, err = once(ctx, c)
 			return err
 		})
