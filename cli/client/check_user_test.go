@@ -2,9 +2,11 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,6 +135,69 @@ func TestCheckUser_refuses_a_request_whose_user_is_in_doubt(t *testing.T) {
 		synctest.Wait()
 		if len(users) > 0 {
 			t.Errorf("the write was sent as %s", <-users)
+		}
+	})
+}
+
+func TestTokenSource_call_has_a_time_limit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, users, release := &provider{user: "ben"}, make(usersOf, 2), make(chan struct{})
+		var calls atomic.Int32
+		c, err := client.New(client.Options{CheckUser: true, HTTPClient: &http.Client{Transport: users},
+			TokenSource: func(ctx context.Context, expired string) (string, error) {
+				token, err := p.token(ctx, expired)
+				if calls.Add(1) == 1 {
+					<-release
+				}
+				return token, err
+			}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		errs := make(chan error)
+		for range 2 {
+			go func() {
+				_, err := c.Exec(t.Context(), "INSERT")
+				errs <- err
+			}()
+		}
+		for range 2 {
+			if err := <-errs; !errors.Is(err, client.ErrUnreachable) {
+				t.Errorf("got %v, want ErrUnreachable", err)
+			}
+		}
+		p.signIn("ana")
+		if _, err := c.Exec(t.Context(), "INSERT"); err != nil || <-users != "ana" {
+			t.Errorf("the next write was not sent as ana: %v", err)
+		}
+		close(release)
+		synctest.Wait()
+		if token, err := c.AccessToken(t.Context(), "other"); !strings.HasPrefix(token, "ana.") {
+			t.Errorf("after the late answer the token is %q, %v", token, err)
+		}
+	})
+}
+
+func TestTokenSource_of_an_acting_client_has_the_limits_of_its_parent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &provider{user: "ana"}
+		c, err := client.New(client.Options{FixedUser: true, HTTPClient: &http.Client{Transport: make(usersOf, 1)},
+			TokenSource: func(ctx context.Context, expired string) (string, error) {
+				<-time.After(30 * time.Second)
+				return p.token(ctx, expired)
+			}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		acting, err := c.Acting("cleo", func(o *client.Options) { o.RequestTimeout = time.Second })
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer acting.Close()
+		if _, err := acting.Exec(t.Context(), "INSERT"); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -94,6 +94,9 @@ type Options struct {
 	// TokenSource takes precedence over Token. It is called by one goroutine at a time
 	// with no locks held, and must not call the Client. If it returns a token of another
 	// user, the requests, subscriptions and bound rows that had started end with AUTH_REQUIRED.
+	//
+	// A call that takes longer than RequestTimeout fails with ErrUnreachable. Its context is
+	// cancelled and its result ignored, and the next call does not wait for it to return.
 	TokenSource func(ctx context.Context, expired string) (string, error)
 	// CheckUser and FixedUser override when TokenSource is called. By default, it is called before
 	// each request, subscription and bound row, and at most once a second while live rows arrive,

@@ -164,7 +164,7 @@ func (l *login) storeLocked(t Tokens) {
 func (l *login) renew(ctx context.Context, refresh, expired string) (Tokens, error) {
 	o := l.c.opts
 	if o.TokenSource != nil {
-		token, err := o.TokenSource(ctx, expired)
+		token, err := l.callSource(ctx, expired)
 		if err == nil && token == "" {
 			err = fault.New(fault.AuthRequired, "TokenSource did not return a token")
 		}
@@ -204,6 +204,7 @@ func (c *Client) AccessToken(ctx context.Context, expired string) (string, error
 	if c.opts.Basic {
 		return "", nil
 	}
+	defer pauseSourceLimit(ctx)()
 	if expired == "" {
 		if _, err := c.auth.currentEpoch(ctx); err != nil {
 			return "", err
