@@ -4,6 +4,7 @@ import datetime as dt
 import inspect
 import pickle
 import re
+import threading
 from decimal import Decimal
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -314,6 +315,30 @@ async def test_check_user_refuses_a_request_whose_user_is_in_doubt(
         with pytest.raises(kalamdb.AuthenticationError, match="another user"):
             await db.query("SELECT 1")
         await slow
+
+
+async def test_a_token_function_that_hangs_is_given_up(
+    server: Server, root: Client, connect: Connect
+) -> None:
+    (_, late), (ben, key) = keys_of_new_users(root).items()
+    asked, release = threading.Event(), threading.Event()
+
+    def token() -> str:
+        if asked.is_set():
+            return key
+        asked.set()
+        release.wait(PATIENCE)
+        return late
+
+    db = connect(server.url, token=token, timeout=2)
+    stuck = asyncio.ensure_future(db.query("SELECT 1"))
+    await asyncio.to_thread(asked.wait)
+    with pytest.raises(kalamdb.KalamError, match="did not return within 2 s"):
+        await db.query("SELECT 1")
+    assert (await db.query("SELECT CURRENT_USER() AS id")).rows == [{"id": ben}]
+    release.set()
+    with pytest.raises(kalamdb.KalamError, match="did not return within 2 s"):
+        await stuck
 
 
 RESULT = {"schema": [], "rows": [], "row_count": 1}

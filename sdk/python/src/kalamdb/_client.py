@@ -42,7 +42,8 @@ class _BaseClient:
                 again when the server refuses its token. If it then returns another user's, the
                 requests and live queries that had started end with AUTH_REQUIRED.
             namespace: The namespace for unqualified table names.
-            timeout: How many seconds the server may be silent during one attempt of a request.
+            timeout: How many seconds the server may be silent during one attempt of a request,
+                and how long others wait for a call of the token function.
             retry_for: For how many seconds after its first failure a request is retried.
             ssl_context: The TLS settings, for example to trust a private authority.
             check_user: Whether the token function is also called before each request and live

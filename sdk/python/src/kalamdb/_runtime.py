@@ -12,6 +12,7 @@ The shared logic must not use asyncio or asynchronous generators.
 
 import asyncio
 import inspect
+import math
 import os
 import ssl
 import threading
@@ -43,6 +44,10 @@ def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
         return result
     coroutine.close()
     raise RuntimeError("a blocking client can't await; use AsyncClient")
+
+
+class OverdueError(Exception):
+    """A function of the application has taken too long."""
 
 
 class Socket(Protocol):
@@ -85,6 +90,12 @@ class Runtime(Protocol):
 
     async def exclusively(self, function: Callable[[], Job]) -> None:
         """Run a function while no other call of this method does."""
+
+    async def call_within(self, seconds: float, function: Callable[[], object]) -> object:
+        """Like `call`, inside `exclusively`. After `seconds`, others no longer wait for it.
+
+        Raise OverdueError if it was given up.
+        """
 
     def event(self) -> Event: ...
 
@@ -192,6 +203,15 @@ class AsyncRuntime:
         async with self._lock:
             await function()
 
+    async def call_within(self, seconds: float, function: Callable[[], object]) -> object:
+        try:
+            async with asyncio.timeout(seconds) as limit:
+                return await self.call(function)
+        except TimeoutError:
+            if limit.expired():
+                raise OverdueError from None
+            raise
+
     def event(self) -> Event:
         return _AsyncEvent()
 
@@ -249,7 +269,9 @@ class BlockingRuntime:
         self._http: httpx.Client | None = None  # created on first use: loading certificates is slow
         self._sockets: weakref.WeakSet[Socket] = weakref.WeakSet()
         self._connections_lock = threading.Lock()  # guards the two fields above
-        self._lock = threading.Lock()
+        self._turn = threading.Condition()  # guards the two fields below
+        self._holder: int | None = None  # the thread that runs in `exclusively`
+        self._held_until = math.inf  # when another thread may replace it
 
     async def send(self, request: httpx.Request, sink: BinaryIO | None) -> httpx.Response:
         with self._connections_lock:
@@ -289,8 +311,32 @@ class BlockingRuntime:
         return result
 
     async def exclusively(self, function: Callable[[], Job]) -> None:
-        with self._lock:
+        with self._turn:
+            while self._holder is not None and (left := self._held_until - time.monotonic()) > 0:
+                self._turn.wait(min(left, threading.TIMEOUT_MAX))
+            self._holder, self._held_until = threading.get_ident(), math.inf
+        try:
             await function()
+        finally:
+            with self._turn:
+                if self._holder == threading.get_ident():
+                    self._holder = None
+                    self._turn.notify_all()
+
+    async def call_within(self, seconds: float, function: Callable[[], object]) -> object:
+        # The function may use its thread's state, so it runs here, where nothing can interrupt it.
+        self._hold_until(time.monotonic() + seconds)
+        try:
+            return await self.call(function)
+        finally:
+            self._hold_until(math.inf)
+
+    def _hold_until(self, deadline: float) -> None:
+        with self._turn:
+            if self._holder != threading.get_ident():
+                raise OverdueError
+            self._held_until = deadline
+            self._turn.notify_all()
 
     def event(self) -> Event:
         return _BlockingEvent()

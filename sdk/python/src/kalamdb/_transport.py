@@ -16,7 +16,7 @@ from typing import Any, BinaryIO, NamedTuple, Self, TypeAlias
 import httpx
 
 from kalamdb._errors import KalamError, decode_error, new_error, unreachable
-from kalamdb._runtime import AsyncRuntime, BlockingRuntime, Runtime
+from kalamdb._runtime import AsyncRuntime, BlockingRuntime, Job, OverdueError, Runtime
 from kalamdb._values import Result, decode_results, encode_json
 
 TokenSource: TypeAlias = str | Callable[[], str | Awaitable[str]]
@@ -72,7 +72,9 @@ class _Calls:
     ended: int = 0
     answered: int = 0
     changed_user: int = 0
-    answered_at: float = -math.inf  # in time.monotonic
+    answered_at: float = -math.inf  # in time.monotonic, like the next two
+    due: float = math.inf  # when the running call is given up
+    given_up_at: float = -math.inf
 
 
 @dataclass
@@ -88,6 +90,11 @@ def _user_changed() -> KalamError:
         "the token function now returns another user's tokens, so this was not continued; "
         "if it was a write, check whether it was applied",
     )
+
+
+def _overdue(seconds: float) -> KalamError:
+    message = f"the token function did not return within {seconds:g} s; check the identity provider"
+    return new_error("UNREACHABLE", message, retryable=True)
 
 
 @dataclass
@@ -293,7 +300,7 @@ class Transport:
                 raise
 
         if endpoint.renewable and stale():
-            await self.runtime.exclusively(renew)
+            await self._in_turn(renew)
         epoch, token = endpoint.login
         if binding is not None and binding.epoch != epoch:
             raise _user_changed()
@@ -315,6 +322,8 @@ class Transport:
         """
         calls = self.endpoint.calls
         first, fresh = calls.ended + 1, calls.started + 1
+        if time.monotonic() >= calls.due:
+            first = fresh
 
         async def ask() -> None:
             if calls.answered < fresh and self.endpoint.checks_user:
@@ -324,17 +333,35 @@ class Transport:
             if binding.epoch is None:
                 binding.epoch = self.endpoint.login.epoch
 
-        await self.runtime.exclusively(ask)
+        await self._in_turn(ask)
+
+    async def _in_turn(self, function: Callable[[], Job]) -> None:
+        """Run a function exclusively. Fail if it has waited for a call that was given up."""
+        calls, began = self.endpoint.calls, time.monotonic()
+
+        async def run() -> None:
+            if time.monotonic() >= calls.due:
+                calls.ended, calls.given_up_at, calls.due = calls.started, calls.due, math.inf
+            if began < calls.given_up_at:
+                raise _overdue(self.endpoint.timeout)
+            await function()
+
+        await self.runtime.exclusively(run)
 
     async def _renew(self) -> None:
         endpoint = self.endpoint
         if callable(endpoint.token_source):
             calls = endpoint.calls
             calls.started += 1
+            calls.due = time.monotonic() + endpoint.timeout
             try:
-                token = await self.runtime.call(endpoint.token_source)
-            finally:
-                calls.ended = calls.started
+                token = await self.runtime.call_within(endpoint.timeout, endpoint.token_source)
+            except OverdueError:  # `calls` may already be about a newer call
+                raise _overdue(endpoint.timeout) from None
+            except BaseException:
+                calls.ended, calls.due = calls.started, math.inf
+                raise
+            calls.ended, calls.due = calls.started, math.inf
             if not isinstance(token, str) or not token:
                 raise new_error("AUTH_REQUIRED", "the token function did not return a token")
             epoch, last = endpoint.login
