@@ -2,6 +2,7 @@ import { foreignErrors, KalamError, LoginChanged, notFromServer, tokenErrors } f
 import { Http, type Call, type Credentials, type Epoch } from "./http.js";
 import { Listeners } from "./listeners.js";
 import type { Auth, Settings, Tokens } from "./options.js";
+import { longestMs } from "./time-limit.js";
 import { tokenOwner } from "./token-owner.js";
 import type { User, WireTokens } from "./wire.js";
 
@@ -48,6 +49,8 @@ export class Login implements Credentials {
   /** The role of getToken's user. It is looked up only if the function has no cache. */
   private givenRole: string | undefined;
   answeredAt = 0;
+  /** Rejects when the latest call of getToken has taken too long. Its answer is then ignored. */
+  declare overdue: Promise<never>;
   private renewAt = Infinity;
   private running: Promise<string> | undefined;
 
@@ -224,7 +227,15 @@ export class Login implements Credentials {
   private async renew(expired?: string): Promise<string> {
     const a = this.auth;
     if (a && "getToken" in a) {
-      const token = (await a.getToken(expired)) ?? "";
+      let timer: ReturnType<typeof setTimeout>;
+      let token: string;
+      const overdue = this.overdue = new Promise<never>((_, reject) => (timer = setTimeout(
+        () => reject(new KalamError("UNREACHABLE", "getToken did not respond in time")), Math.min(this.settings.requestTimeoutMs, longestMs))));
+      try {
+        token = await Promise.race([a.getToken(expired), overdue]) ?? "";
+      } finally {
+        clearTimeout(timer!);
+      }
       if (a !== this.auth) return token;
       const owner = token ? tokenOwner(token) : undefined;
       const changed = this.owner !== undefined && this.owner !== owner;

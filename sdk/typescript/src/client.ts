@@ -350,7 +350,12 @@ export class Client {
     return this.auth.refresh();
   }
 
-  /** Ends the login on the server, and closes all live queries and bound rows. Requests are not retried afterwards. */
+  /**
+   * Drops the client's credentials, and closes all live queries and bound rows. Requests are not retried afterwards.
+   *
+   * A login from a password or from `tokens` is also ended on the server. A token from `token` or
+   * `getToken` belongs to your application: the server is not told, and it stays valid until it expires.
+   */
   async logout(): Promise<void> {
     this.connection.close(new KalamError("AUTH_REQUIRED", "logged out"));
     await this.auth.logout();

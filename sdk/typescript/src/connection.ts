@@ -81,8 +81,7 @@ export class Connection implements Link {
     if (this.closed) throw new KalamError("CANCELLED", "the client was closed");
     if (!this.settings.WebSocket) {
       throw new KalamError("UNSUPPORTED",
-        "this platform has no WebSocket; use Node 22 or newer, start Node 20 with " +
-        "--experimental-websocket, or pass a class in the WebSocket option");
+        "there is no WebSocket; use Node 22 or newer, or --experimental-websocket, or set the WebSocket option");
     }
     this.tenants.add(t);
     void this.check(t);
@@ -209,8 +208,8 @@ export class Connection implements Link {
       if (this.opening !== attempt) return;
       this.opening = undefined;
       const error = asError(thrown);
-      // With tokens the URL is right, so a gateway has answered the refresh.
-      this.lost(error, error.retryable || (foreignErrors.has(error) && this.credentials.tokens !== undefined));
+      // Running queries outlast what getToken throws. With tokens the URL is right, so a gateway has answered the refresh.
+      this.lost(error, error.retryable || (this.reached && error !== thrown) || (foreignErrors.has(error) && !!this.credentials.tokens));
     }
   }
 
@@ -238,7 +237,7 @@ export class Connection implements Link {
     });
     // The close event follows and says more, but not on every platform.
     socket.onerror = mine(() => this.after("error", errorMs, () => {
-      if (this.socket === socket) this.ended(new KalamError("UNREACHABLE", "the connection failed"), true);
+      if (this.socket === socket) this.interrupt("the connection failed");
     }));
     socket.onclose = mine((event: { code?: number; reason?: unknown }) => {
       const r = parseCloseReason(String(event.reason ?? ""));
@@ -246,7 +245,7 @@ export class Connection implements Link {
       this.ended(new KalamError(code, r.message || "the connection was lost"), r.reconnect);
     });
     this.after("open", openTimeoutMs, () => {
-      if (!this.admitted) this.ended(new KalamError("UNREACHABLE", "the server did not accept the connection in time"), true);
+      if (!this.admitted) this.interrupt("the server did not respond in time");
     });
   }
 
@@ -267,7 +266,7 @@ export class Connection implements Link {
       f = JSON.parse(String(data)) as typeof f;
       if (f.type === "result" && !f.error?.code && !confirms(f)) throw notFromServer();
     } catch {
-      this.ended(new KalamError("UNREACHABLE", "the server sent a message that cannot be parsed"), true);
+      this.interrupt("the response is not from a KalamDB server");
       return;
     }
     this.unanswered = 0;
@@ -322,7 +321,7 @@ export class Connection implements Link {
   private probe(after: number): void {
     this.after("ping", after, () => {
       if (this.unanswered >= unansweredPings) {
-        this.ended(new KalamError("UNREACHABLE", "the server stopped responding to pings"), true);
+        this.interrupt("the server stopped responding to pings");
         return;
       }
       this.ping();
@@ -342,12 +341,17 @@ export class Connection implements Link {
       this.failures = 0;
       this.look();
     } else if (this.admitted && globalThis.navigator?.onLine === false) {
-      this.ended(lostError(), true);
+      this.interrupt();
     } else if (this.admitted) {
       this.unanswered = unansweredPings - 1;
       this.ping();
       this.probe(Math.min(awakeMs, this.settings.pingIntervalMs));
     }
+  }
+
+  /** Gives the socket up, and connects again. */
+  private interrupt(why?: string): void {
+    this.ended(lostError(why), true);
   }
 
   private ended(error: KalamError, reconnect: boolean): void {
@@ -417,8 +421,8 @@ interface Answered {
   reject: (error: KalamError) => void;
 }
 
-function lostError(): KalamError {
-  return new KalamError("UNREACHABLE", "the connection was lost");
+function lostError(why = "the connection was lost"): KalamError {
+  return new KalamError("UNREACHABLE", why);
 }
 
 type Timer = "idle" | "reconnect" | "retry" | "open" | "ping" | "error";

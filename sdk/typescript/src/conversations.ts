@@ -53,7 +53,7 @@ export class Conversations<T> {
     const [key, other] = columns.filter((c) => c.flags?.includes("pk") && c.name !== ownerColumn);
     if (!key || other || !key.data_type.endsWith("Int")) {
       throw new KalamError("INVALID_PARAMETER",
-        "an inbox needs a messages table whose primary key is a single BIGINT, such as id BIGINT AUTO_INCREMENT PRIMARY KEY");
+        "an inbox needs a messages table whose primary key is a single BIGINT");
     }
     this.key = key.name;
     this.rows = rows;

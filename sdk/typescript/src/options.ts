@@ -24,7 +24,8 @@ export type Auth =
     /**
      * Supplies access tokens, for example from an identity provider. If `expired` is set, the server
      * has rejected that token as expired, and a different one is needed. No token means that the user
-     * is signed out, and requests fail with `AUTH_REQUIRED`.
+     * is signed out, and requests fail with `AUTH_REQUIRED`. A call that takes longer than
+     * `requestTimeoutMs` fails with `UNREACHABLE`, and its answer is ignored.
      */
     getToken: (expired?: string) => string | null | undefined | Promise<string | null | undefined>;
     /**
@@ -81,7 +82,7 @@ export interface ClientOptions {
    */
   onTokens?: (tokens: Tokens | undefined) => void;
 
-  /** How long to wait for a response before retrying the request. Defaults to 60000. */
+  /** How long to wait for a response before retrying the request, and for `getToken`. Defaults to 60000. */
   requestTimeoutMs?: number;
   /**
    * How long to keep retrying while a server that has responded before is restarting. Defaults to

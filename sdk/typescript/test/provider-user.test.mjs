@@ -258,6 +258,97 @@ test("when another user signs in at the provider", async (t) => {
     assert.deepEqual([view.error?.code, view.history.flat()], ["AUTH_REQUIRED", []]);
   });
 
+  for (const kind of ["getToken", "token"]) {
+    await run(`a new offline client without a network refuses their ${kind}`, async ({ device }) => {
+      const start = (user, token = tokenOf(user)) =>
+        device.client({ saveLogin: false, user: "ana", auth: kind === "token" ? { token } : { getToken: () => token } });
+      let db = start("ana");
+      await watch(db, "SELECT * FROM m").shows("of ana");
+      device.setOnline(false);
+      const write = db.mutate(add, ["a"]);
+      const writes = writesOf(db);
+      await until(() => writes.pending[0]?.error, "an attempt");
+      db.close();
+      await assert.rejects(write, { code: "CANCELLED" });
+      await device.stores("of ana");
+
+      db = start("ben");
+      const listed = [];
+      db.onWrites(({ pending }) => listed.push(...pending));
+      const view = watch(db, "SELECT * FROM m");
+      await until(() => view.error ?? view.rows, "an answer");
+      assert.deepEqual([view.error?.code, view.history.flat(), listed], ["AUTH_REQUIRED", [], []]);
+      await assert.rejects(db.mutate(add, ["b"]), ended);
+      db.close();
+
+      db = start("ana");
+      await watch(db, "SELECT * FROM m").shows("of ana,a?");
+    });
+  }
+
+  await run("the offline client accepts its user's other kind of token if the server does", async ({ device }) => {
+    const [key] = Object.values((await server.rows("CREATE USER 'keyed' WITH API KEY"))[0]).filter((v) => String(v).startsWith("kalam_"));
+    for (const token of [tokenOf("keyed"), key]) {
+      const db = device.client({ saveLogin: false, user: "keyed", auth: { getToken: () => token } });
+      const view = watch(db, "SELECT * FROM m");
+      await db.mutate(add, ["k"]);
+      await view.shows(token === key ? "k,k" : "k");
+      db.close();
+    }
+  });
+
+  for (const offline of [false, true]) {
+    await run(`the ${offline ? "offline" : "plain"} client gives up a call of getToken, and ignores its late answer`, async ({ device }) => {
+      const provider = new Provider();
+      const options = { url: server.url, namespace: "app", requestTimeoutMs: 2000, auth: { getToken: provider.getToken } };
+      const db = offline ? device.client({ ...options, saveLogin: false, user: "ana" }) : createClient(options);
+      device.t.after(() => db.close());
+      const view = watch(db, "SELECT * FROM m");
+      await view.shows("of ana");
+      const release = provider.hold();
+      provider.user = "ben";
+      const stuck = assert.rejects(db.query(add, ["lost"]), { code: "UNREACHABLE", message: /getToken/ });
+      provider.user = "ana";
+      const queued = offline && db.mutate(add, ["a"]);
+      await stuck;
+      await (queued || db.query(add, ["a"]));
+      await view.shows("of ana,a");
+      const shown = view.history.length;
+      release();
+      await db.query(add, ["again"]);
+      await view.shows("of ana,a,again");
+      assert.ok(view.history.slice(shown).every((rows) => rows.length > 0));
+    });
+  }
+
+  await run("live queries outlast a getToken that throws when their token has expired", async ({ device }) => {
+    let fails = false;
+    const getToken = () => (fails ? Promise.reject(new TypeError("no provider")) : tokenOf("ana"));
+    const db = createClient({ url: server.url, namespace: "app", minBackoffMs: 1, WebSocket: device.WebSocket, auth: { getToken } });
+    device.t.after(() => db.close());
+    let waits = 0;
+    const view = watch(db, "SELECT * FROM m", { onWait: () => waits++ });
+    await view.shows("of ana");
+    fails = true;
+    const [socket] = device.sockets;
+    socket.onmessage({ data: JSON.stringify({ type: "auth_error", code: "TOKEN_EXPIRED" }) });
+    socket.onclose({ reason: JSON.stringify({ code: "TOKEN_EXPIRED" }) });
+    await until(() => view.error ?? waits > 2, "more attempts");
+    fails = false;
+    await server.sql("INSERT INTO app.m (text) VALUES ('a')", "ana");
+    await view.shows("of ana,a");
+  });
+
+  await run("logout leaves the application's token valid, and a request of its own ends it", async ({ client }) => {
+    const token = tokenOf("leaver");
+    const db = await client({ getToken: () => token });
+    await db.logout();
+    await assert.rejects(db.me(), ended);
+    const next = await client({ getToken: () => token });
+    await fetch(`${server.url}/v1/api/auth/logout`, { method: "POST", headers: { Authorization: `Bearer ${token}` } });
+    await assert.rejects(next.me(), { code: "INVALID_CREDENTIALS" });
+  });
+
   await run("the offline client shows and stores a write while getToken is silent", async ({ offline }) => {
     const provider = new Provider();
     const db = offline(provider);

@@ -64,11 +64,15 @@ export class OfflineClient extends Client {
   private closed = false;
   private wiping: Promise<void> | undefined;
   private reporting = false;
+  /** A report of the writes waits for `comparing`. */
+  private withheld = false;
   private stopListening: (() => void) | undefined;
   /** The functions that settle the promises of this tab's writes. */
   private readonly callers = new Map<QueuedWrite, () => void>();
   /** Set while getToken returns no token, or those of someone other than the option `user`. */
   private otherUser: KalamError | undefined;
+  /** Set while a token is compared with the one that the store remembers. It never rejects. */
+  private comparing: Promise<void> | undefined;
   /** The ids of the new writes for which getToken has not yet told who is signed in. */
   private readonly unchecked = new Map<string, Promise<void>>();
   /** Set while getToken's last answer was a token of the option `user`. */
@@ -81,8 +85,10 @@ export class OfflineClient extends Client {
   private signIns: Store | undefined;
 
   constructor(private readonly options: OfflineOptions) {
-    const auth = checkedTokens(options.auth, options.user, () => this.auth,
-      (error) => this.followProvider(error), (owner) => this.noteOwner(owner));
+    const auth = checkedTokens(options.auth, options.user, {
+      login: () => this.auth, store: () => this.session?.store.primary, onToken: (owner) => this.noteOwner(owner),
+      onOwner: (error) => this.followProvider(error), withhold: (verdict) => this.withhold(verdict),
+    });
     super({ ...options, ...(auth && { auth }) });
     const { saveLogin = !auth && defaultStorage() } = options;
     if (auth && saveLogin) throw new KalamError("INVALID_PARAMETER", 'the options "auth" and "saveLogin" exclude each other; remove one');
@@ -92,7 +98,8 @@ export class OfflineClient extends Client {
       checkGroups: () => this.checkGroups(),
       session: async () => {
         await this.auth.loading;
-        if (this.usesGetToken) await Promise.race([this.identify(), sleep(identifyMs)]);
+        if (this.hasOutsideTokens) await Promise.race([this.identify(), sleep(identifyMs)]);
+        if (this.comparing) await this.comparing;
         return this.signedIn && !this.otherUser ? this.session : undefined;
       },
     };
@@ -144,7 +151,7 @@ export class OfflineClient extends Client {
         else resolve(result ?? { rows: [], columns: [], rowCount: 0, message: "applied; its result is no longer available", seq: "", warnings: [] });
       }));
       ended.catch(() => undefined); // the caller gets it below
-      if (this.usesGetToken) this.unchecked.set(id, this.checkAuthor(id));
+      if (this.hasOutsideTokens) this.unchecked.set(id, this.checkAuthor(id));
       await session.outbox.add(write).catch((error) => {
         this.callers.delete(write);
         throw error;
@@ -275,13 +282,15 @@ export class OfflineClient extends Client {
     }).catch(() => undefined); // the next connection checks again
   }
 
-  private get usesGetToken(): boolean {
-    const { auth } = this.options;
-    return auth !== undefined && "getToken" in auth && this.auth.auth !== undefined;
+  /** True with `getToken` and with `token`, which is wrapped as one, until a logout or login. */
+  private get hasOutsideTokens(): boolean {
+    const { auth } = this.auth;
+    return auth !== undefined && "getToken" in auth;
   }
 
   private get checksAuthors(): boolean {
-    return this.usesGetToken && (this.options.auth as { checkUser?: boolean }).checkUser !== false;
+    const { auth } = this.options;
+    return this.hasOutsideTokens && "getToken" in auth! && auth.checkUser !== false;
   }
 
   /** Brings `otherUser` and `confirmed` up to date. Resolves to the error if that fails. */
@@ -303,6 +312,14 @@ export class OfflineClient extends Client {
     if (!this.unchecked.delete(id)) return;
     if (this.otherUser) await this.session?.outbox.cancel(id, this.otherUser);
     else if (!failure && this.confirmed) this.judgeWrites((other) => other === id, () => 0);
+  }
+
+  private withhold(verdict: Promise<void>): Promise<void> {
+    const comparing: Promise<void> = this.comparing = verdict.catch(() => undefined).then(() => {
+      if (this.comparing === comparing) this.comparing = undefined;
+      if (this.withheld) this.reportWrites();
+    });
+    return verdict;
   }
 
   /** Lets the device's other and later clients know who was signed in, even if the server can't be asked. */
@@ -438,6 +455,8 @@ export class OfflineClient extends Client {
     this.reporting = true;
     queueMicrotask(() => {
       this.reporting = false;
+      this.withheld = this.comparing !== undefined;
+      if (this.withheld) return;
       this.writes = (this.signedIn && !this.otherUser && this.session?.outbox.writes) || noWrites;
       this.writeChanges.emit();
     });

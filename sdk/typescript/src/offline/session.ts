@@ -27,7 +27,7 @@ export class Session {
   readonly cache: Cache;
   readonly outbox: Outbox;
   readonly sender: Sender;
-  private readonly store: FallbackStore;
+  readonly store: FallbackStore;
   private channel: BroadcastChannel | undefined;
 
   constructor(o: SessionOptions) {
