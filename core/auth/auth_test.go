@@ -27,6 +27,7 @@ type accounts struct {
 	seq  clock.Seq
 	byID map[ident.UserID]ddl.User
 	seqs map[ident.UserID]clock.Seq
+	full bool // writes fail
 }
 
 func (a *accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
@@ -42,6 +43,9 @@ func (a *accounts) Account(id ident.UserID) (*ddl.User, clock.Seq, error) {
 func (a *accounts) PutAccount(_ context.Context, u *ddl.User, seq clock.Seq) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.full {
+		return errors.New("the disk is full")
+	}
 	if a.seqs[u.ID] != seq {
 		return fault.New(fault.TransactionConflict, "changed")
 	}

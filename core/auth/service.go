@@ -112,6 +112,7 @@ type Service struct {
 	checking map[[sha256.Size]byte]chan struct{} // closed when it is checked; guarded by mu
 	tokens   *lru.Cache[string, *claims]         // whose signature was checked
 
+	repeats            repeats
 	repeatsPausedUntil atomic.Int64 // in Unix seconds; see repeatsPause
 }
 
@@ -151,6 +152,9 @@ func New(accounts Accounts, opts Options) (*Service, error) {
 	}
 	for _, secret := range append([][]byte{opts.Secret}, opts.FormerSecrets...) {
 		s.keys.Keys = append(s.keys.Keys, secret)
+	}
+	if s.repeats.newest, err = lru.New[accountKey, ddl.TokenEmail](cacheSize); err != nil {
+		return nil, err
 	}
 	s.guesses, err = newGuesses(&s.opts)
 	return s, err

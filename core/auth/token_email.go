@@ -23,14 +23,25 @@ const (
 // repeats the address is recorded too, because it overrules the older tokens that are still unused.
 //
 // A failure does not refuse the token, so that its user can still read while the disk is full or
-// the cluster has no leader. A later request tries again.
+// the cluster has no leader. A later request tries again, and until then this node goes by its
+// note of a token that repeats the address.
 func (s *Service) followEmail(
 	ctx context.Context, u *ddl.User, e issuer.EmailClaim, issued, expires time.Time,
 ) {
-	order := emailOrder(issued, expires)
-	if _, changes := emailChange(u, e, order); !changes &&
-		(repeatedEmail(u, e, order) == nil || s.opts.Now().Unix() < s.repeatsPausedUntil.Load()) {
+	if !e.Present {
 		return
+	}
+	order := emailOrder(issued, expires)
+	known := *u
+	unstored := s.repeats.addTo(&known)
+	if _, changes := emailChange(&known, e, order); !changes {
+		if next := repeatedEmail(&known, e, order); next != nil {
+			s.repeats.note(u, *next)
+			unstored = true
+		}
+		if !unstored || s.opts.Now().Unix() < s.repeatsPausedUntil.Load() {
+			return
+		}
 	}
 	limited, cancel := context.WithTimeout(ctx, emailUpdateTimeout)
 	defer cancel()
@@ -41,12 +52,14 @@ func (s *Service) followEmail(
 		if current.Changed == nil && current.Epoch > 0 { // void would take this write for a revocation
 			current.Changed = new(seq.Time())
 		}
+		noted := s.repeats.addTo(current)
 		if next, changes := emailChange(current, e, order); changes {
 			applyEmail(current, next, order)
 			return true
 		}
-		current.TokenEmail = repeatedEmail(current, e, order)
-		return current.TokenEmail != nil
+		next := repeatedEmail(current, e, order)
+		current.TokenEmail = cmp.Or(next, current.TokenEmail)
+		return noted || next != nil
 	})
 	if err == nil {
 		return

@@ -222,3 +222,45 @@ func TestService_RecordingATokenRevokesNone(t *testing.T) {
 		w.wantEmail(t, token, "a@example.com true")
 	}
 }
+
+func TestService_TokenWithoutTheClaimOverrulesNone(t *testing.T) {
+	t.Parallel()
+	p := issuertest.Start(t, "EdDSA")
+	w := newWorld(t).trust(t, p)
+	w.wantEmail(t, p.Token("ana", issuertest.Object{"email": "a@example.com"}), "a@example.com false")
+	w.now = w.now.Add(time.Second)
+	idToken := p.Token("ana", issuertest.Object{"email": "b@example.com"})
+	w.now = w.now.Add(time.Second)
+	w.wantEmail(t, p.Token("ana", nil), "a@example.com false")
+	w.wantEmail(t, idToken, "b@example.com false")
+}
+
+func TestService_RepeatThatWasNotStoredOverrulesOlderTokens(t *testing.T) {
+	t.Parallel()
+	const a, b = "a@example.com", "b@example.com"
+	for _, flag := range []any{true, nil} {
+		p := issuertest.Start(t, "EdDSA")
+		w := newWorld(t).trust(t, p)
+		next := func(email string, verified any) string {
+			w.now = w.now.Add(time.Second)
+			return p.Token("ana", issuertest.Object{"email": email, "email_verified": verified})
+		}
+		w.wantEmail(t, next(a, true), a+" true")
+		older := next(b, true)
+		w.accounts.full = true
+		w.wantEmail(t, next(a, flag), a+" true")
+		w.accounts.full = false
+		w.wantEmail(t, older, a+" true")
+
+		older = next(b, true)
+		inPause := next(a, flag)
+		w.wantEmail(t, inPause, a+" true")
+		w.wantEmail(t, older, a+" true")
+
+		w.now = w.now.Add(30 * time.Second)
+		w.wantEmail(t, inPause, a+" true") // stores the note
+		w = w.trust(t, p)                  // another node, or a restart
+		w.wantEmail(t, older, a+" true")
+		w.wantEmail(t, next(b, true), b+" true")
+	}
+}
