@@ -255,12 +255,12 @@ func TestFlow_storedBytesAreRefusedByOlderNodes(t *testing.T) {
 func TestFlow_erasesIdInBytes(t *testing.T) {
 	t.Parallel()
 	s := openShop(t, flows.Options{})
-	s.run(root, "CREATE FLOW shop.f ON RUN DO (STEP a SELECT X'FF20616C696365' AS v; SELECT 1 FROM shop.sums)")
+	s.run(root, "CREATE FLOW shop.f ON RUN DO (STEP a SELECT X'FF20616C696365' AS v, 'alice' AS who; SELECT 1 FROM shop.sums)")
 	s.run(root, "RUN FLOW shop.f")
 	id := s.runWhere("status = 'completed'")
 	s.run(root, "ERASE USER 'alice'")
 	s.eventually(root, "SELECT status FROM system.erasures", "completed")
-	if got := s.text(root, "SELECT * FROM system.flow_steps"); strings.Contains(got, "alice") || !strings.Contains(got, " erased-") {
+	if got := s.text(root, "SELECT * FROM system.flow_steps"); strings.Contains(got, "alice") || !strings.Contains(got, `"v":"`+removed) {
 		t.Errorf("the steps are %s", got)
 	}
 
@@ -270,8 +270,8 @@ func TestFlow_erasesIdInBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	flow, _, _ := strings.Cut(id, "-")
-	d := catalog.Document{Text: json.RawMessage(`{"flow":` + flow + `,"state":"waiting","outputs":{"a":{"v":{"k":142,"t":"Ym9i"}}}}`)}
-	if changed, err := redact(catalog.KeptOpenRuns, &d); err != nil || !changed || !strings.Contains(string(d.Text), "erased-2") {
+	d := catalog.Document{Text: json.RawMessage(`{"flow":` + flow + `,"state":"completed","outputs":{"a":{"v":{"k":142,"t":"Ym9i"}}}}`)}
+	if changed, err := redact(catalog.KeptOpenRuns, &d); err != nil || !changed || !strings.Contains(string(d.Text), removed) {
 		t.Errorf("got %s, %v, %v", d.Text, changed, err)
 	}
 }

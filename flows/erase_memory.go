@@ -46,6 +46,6 @@ func (t *stream) applyErasures(r *run) {
 	}
 	c, before := t.redacted(r), r.size()
 	r.Event.New, r.Event.Old, r.Event.About = c.Event.New, c.Event.Old, c.Event.About
-	r.Outputs, r.Loops, r.applied = c.Outputs, c.Loops, len(r.erased)
+	r.Outputs, r.Loops, r.Erased, r.applied = c.Outputs, c.Loops, c.Erased, len(r.erased)
 	t.resize(r, r.size()-before)
 }

@@ -16,7 +16,7 @@ func TestErase_repeatsNoCall(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ as, last, runs, mails string }{
 		"last step":   {"", "", "completed", ""},
-		"middle step": {"", "; INSERT INTO shop.mails (text) VALUES (LEFT(STEP.a.who, 7))", "completed", "erased-"},
+		"middle step": {"", "; INSERT INTO shop.mails (text) VALUES (LEFT(STEP.a.who, 7))", "completed", "alice"},
 		"as the user": {"AS USER 'alice'", "; SELECT 1", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -133,10 +133,13 @@ func TestFlow_erasureKeepsWordsThatEqualTheID(t *testing.T) {
 	s := start(t, t.TempDir(), flows.Options{})
 	s.run(root, `CREATE NAMESPACE a; CREATE TABLE a.t (id INT PRIMARY KEY, v TEXT);
 		CREATE SHARED TABLE a.gate (id INT PRIMARY KEY); INSERT INTO a.gate VALUES (1);
-		CREATE SHARED TABLE a.people (id TEXT PRIMARY KEY); INSERT INTO a.people VALUES ('doris')`)
+		CREATE TABLE a.people (id INT PRIMARY KEY, who TEXT) WITH (AUTHOR = 'who');
+		CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'doris'`)
+	s.run(user("doris"), "INSERT INTO a.room.people (id) VALUES (1)")
 	s.run(root, "CREATE FLOW a.echo ON INSERT OF a.t DO (SELECT CONCAT(NEW.v, ' again') AS line)")
 	s.run(root, "CREATE FLOW a.fails ON INSERT OF a.t DO (INSERT INTO a.gate VALUES (1))")
-	s.run(root, "CREATE FLOW a.reads ON INSERT OF a.t DO (SELECT CONCAT('by ', id) AS line FROM a.people)")
+	s.run(root, "CREATE FLOW a.reads ON RUN DO (SELECT CONCAT('by ', who) AS line FROM a.room.people)")
+	s.run(root, "RUN FLOW a.reads")
 	s.run(root, "ALTER FLOW a.fails SET (retries = 0)")
 	s.run(user("bob"), "INSERT INTO a.t VALUES (1, 'hello world')")
 	s.eventually(root, "SELECT status FROM system.flow_runs ORDER BY flow", "completed failed completed")
@@ -155,7 +158,7 @@ func TestFlow_erasureKeepsWordsThatEqualTheID(t *testing.T) {
 	if got := records(); got != want {
 		t.Errorf("the erasures changed\n%s\ninto\n%s", want, got)
 	}
-	if steps := s.text(root, "SELECT * FROM system.flow_steps"); !strings.Contains(steps, "by erased-") {
+	if steps := s.text(root, "SELECT * FROM system.flow_steps"); strings.Contains(steps, "doris") || !strings.Contains(steps, removed) {
 		t.Errorf("the steps are %s", steps)
 	}
 }

@@ -77,8 +77,8 @@ func (s *Service) checkNamedUsers(r *run, text string) error {
 	return nil
 }
 
-// userGone reports what has become of a user. An erasure puts an alias into the results of steps,
-// but not into the event's row, whose id may therefore belong to a new account by now.
+// userGone reports what has become of a user. An erasure leaves the texts that are not known to be
+// ids in a run, and such an id may belong to a new account by now.
 func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
 	dropped, erased bool, err error,
 ) {
@@ -86,7 +86,7 @@ func (s *Service) userGone(r *run, user ident.UserID, ofEvent bool) (
 	if err != nil {
 		return false, false, err
 	}
-	if u == nil && (strings.HasPrefix(string(user), "erased-") ||
+	if slices.Contains(r.Erased, user) || u == nil && (strings.HasPrefix(string(user), "erased-") ||
 		strings.HasPrefix(string(user), "dropped-")) {
 		return false, true, nil
 	}
@@ -111,7 +111,7 @@ func (t *stream) skipRound(r *run) error {
 	loop := &r.of.Steps[head]
 	skipped, err := r.Outputs[loop.Name][skippedColumn].value()
 	if err == nil {
-		err = t.done(r, r.step().Name, record{}, []string{errSkipRound.why}, t.Now())
+		err = t.done(r, r.step().Name, record{}, remark(errSkipRound.why), t.Now())
 	}
 	if err != nil {
 		return err

@@ -191,7 +191,7 @@ func (r *run) shown(steps bool) *run {
 	}
 	c.Steps, c.Outputs = slices.Clone(r.Steps), make(map[string]record, len(r.Outputs))
 	for name, out := range r.Outputs {
-		c.Outputs[name] = out.shown()
+		c.Outputs[name] = out.mapped(r.withoutErased).shown()
 	}
 	return &c
 }

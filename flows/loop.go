@@ -221,7 +221,7 @@ func (t *stream) pageWrite(r *run, at int, rows []record) (writeset.Write, error
 	page := t.redacted(&run{ID: r.pageName(r.Step, at), Flow: r.Flow, Name: r.Name,
 		Version: r.Version, State: loopPage,
 		Event: event{Seq: r.Event.Seq, Owner: r.Event.Owner, Adopted: r.Event.Adopted},
-		Loops: []loop{{Step: r.Step, At: at, Rows: rows}}, erased: r.erased})
+		Loops: []loop{{Step: r.Step, At: at, Rows: rows}}, erased: r.erased, Erased: r.Erased})
 	t.mu.Unlock()
 	v := t.DB.View()
 	defer v.Release()
@@ -250,6 +250,7 @@ func (t *stream) loadPage(r *run) error {
 	t.mu.Lock()
 	if err = t.grow(r, sizeOfRows(page.Loops[0].Rows)); err == nil {
 		l.Rows = page.Loops[0].Rows
+		r.addErased(page.Erased...)
 	}
 	t.mu.Unlock()
 	if err != nil {

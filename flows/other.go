@@ -81,6 +81,9 @@ func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.
 	case child == nil:
 		err = t.startChild(ctx, r, id, f, n.Args)
 	case child.State == Completed:
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		r.addErased(child.Erased...)
 		return child.outcome(), nil
 	case child.State == Cancelled:
 		err = errStuck{fmt.Sprintf("run %s of %s was cancelled; cancel this run too", child.ID, name)}
@@ -115,7 +118,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 	}
 	child := f.run(r.childID(f, t.id), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
 		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted})
-	child.Parent = r.ID
+	child.Parent, child.Erased = r.ID, r.Erased
 	if args != "" {
 		if child.Event.About, err = t.sql(ctx, r, id, "SELECT "+args); err != nil {
 			return err

@@ -237,9 +237,13 @@ func (r *Run) step(ctx context.Context, name string, params []any, out any,
 		return errStuck{fmt.Sprintf("the result of step %s is %d bytes, over the limit of %d; "+
 			"store it in a table and return its key", name, len(text), mostAnswer)}
 	}
-	input := make([]string, len(params))
-	for i, p := range params {
-		input[i] = fault.Excerpt(fmt.Sprint(p), mostShownInput)
+	var input stepInput
+	for _, p := range params {
+		kind := textInput
+		if v, err := value.Infer(p); err == nil {
+			kind = kindOfInput(v)
+		}
+		input.add(fmt.Sprint(p), kind)
 	}
 	result := record{valueColumn: textCell(value.JSON, string(text))}
 	if err := t.done(run, name, result, input, from); err != nil {

@@ -118,7 +118,7 @@ func (t *stream) advanceRound(r *run) error {
 	}
 	started, skipped, _ := r.Round.totals()
 	return t.done(r, roundStep, record{"runs": cellOf(value.NewBigInt(started)),
-		"skipped": cellOf(value.NewBigInt(skipped))}, nil, r.Since)
+		"skipped": cellOf(value.NewBigInt(skipped))}, stepInput{}, r.Since)
 }
 
 // startBatches asks each shard for a batch, and updates the round's progress. It returns an errWait

@@ -58,6 +58,10 @@ type run struct {
 	Move     *versionMove `json:"move,omitempty"`     // set by RETRY ... CURRENT VERSION
 	Restored *restoredRun `json:"restored,omitempty"` // set by a restore
 
+	// Erased are the erased users whose ids may be in values that a step can still use. Such values
+	// are not shown, no step acts for these users, and removeTexts removes them when the run ends.
+	Erased []ident.UserID `json:"erased,omitempty"`
+
 	// ctx ends with the stream, or when the run is cancelled. It is set when the run gets a worker.
 	ctx       context.Context
 	stop      context.CancelFunc
@@ -89,6 +93,8 @@ type run struct {
 	erased  []erasedUser
 	applied int  // how many of them are gone from its values; see applyErasures
 	removed bool // an erasure has deleted its document
+	// parentEnded is set by an erasure if no step needs the result of this run any more.
+	parentEnded bool
 }
 
 // fail ends a run until somebody retries it.
@@ -114,10 +120,10 @@ func (r *run) size() int {
 
 // done is a step that has been done.
 type done struct {
-	Name  string    `json:"name"`
-	Input []string  `json:"input,omitempty"` // the values of a statement's parameters
-	At    time.Time `json:"at"`
-	Took  int64     `json:"ms"`
+	Name string `json:"name"`
+	stepInput
+	At   time.Time `json:"at"`
+	Took int64     `json:"ms"`
 }
 
 // runID names a run: the flow, the shard and seq of the event, and which replay.

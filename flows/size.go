@@ -111,8 +111,9 @@ func (r *run) mapValues(f func(cell) cell) {
 // dropFinishedValues reduces a completed run to what system.flow_steps shows of it, and the result
 // that its parent waits for.
 func (r *run) dropFinishedValues() {
-	outcome := r.outcome()
 	r.Event.New, r.Event.Old = nil, nil
+	r.removeTexts()
+	outcome := r.outcome()
 	r.mapValues(func(c cell) cell { return c.excerpt(mostShownOutput) })
 	if r.Parent != "" && len(r.Steps) > 0 {
 		r.Outputs[r.Steps[len(r.Steps)-1].Name] = outcome

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
@@ -106,7 +105,7 @@ func (t *stream) skip(r *run, step *ast.FlowStep) (skipped bool, err error) {
 		return false, err
 	}
 	if len(out) == 0 {
-		return true, t.done(r, step.Name, record{}, []string{"skipped"}, from)
+		return true, t.done(r, step.Name, record{}, remark("skipped"), from)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -194,7 +193,7 @@ func (t *stream) from(r *run) time.Time {
 }
 
 // done adds the result of a step to its run. out is nil for a step that never returns rows.
-func (t *stream) done(r *run, name string, out record, input []string, from time.Time) error {
+func (t *stream) done(r *run, name string, out record, input stepInput, from time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if out == nil {
@@ -212,31 +211,15 @@ func (t *stream) done(r *run, name string, out record, input []string, from time
 		r.Steps = slices.DeleteFunc(r.Steps, func(d done) bool { return d.Name == name })
 	}
 	r.Outputs[name] = out
+	if input.Kinds == nil {
+		input.Kinds = []inputKind{}
+	}
 	now := t.Now()
 	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
 	r.Attempts, r.refusals, r.Error, r.Since, r.unchanged = 0, 0, "", time.Time{}, false
 	r.Passed, r.Until = false, time.Time{}
 	return nil
 }
-
-// input returns the values that a step has taken, for people.
-func (s *Service) input(r *run, step *ast.FlowStep) (list []string) {
-	_, params, err := s.bind(r, textOf(step))
-	if err != nil { // the step has said so
-		return nil
-	}
-	for _, v := range params {
-		text := "NULL"
-		if !v.IsNull() {
-			text = v.Text()
-		}
-		list = append(list, fault.Excerpt(text, mostShownInput))
-	}
-	return list
-}
-
-// mostShownInput is how much of a value is kept to be shown.
-const mostShownInput = 200
 
 // step executes a step. The result is empty if it found no row, and nil if it never returns rows.
 func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
