@@ -21,6 +21,7 @@ type outcome struct {
 	Shard    ident.ShardID `json:"shard"`
 	Empty    bool          `json:"empty,omitempty"` // nothing was written
 	Returned *returned     `json:"returned,omitempty"`
+	InsertID *int64        `json:"insert_id,omitempty"` // see insertIDOf
 
 	Files *storedContents `json:"files,omitempty"`
 }
@@ -79,11 +80,11 @@ func recordRows(planned *result.Result, writes, room int) (*returned, error) {
 
 // record returns the outcome of one statement in at most command.MaxResult
 // bytes.
-func record(planned *result.Result, shard ident.ShardID, writes int, from origin,
+func record(planned *result.Result, shard ident.ShardID, writes int, from origin, insertID *int64,
 	files ...NewFile,
 ) (b []byte, err error) {
 	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0,
-		Files: contentsOf(files)}
+		InsertID: insertID, Files: contentsOf(files)}
 	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}
@@ -119,7 +120,11 @@ func firstRow(planned *result.Result) *result.Result {
 func (o *outcome) encode() ([]byte, error) {
 	if o.Returned == nil && o.Files == nil && o.origin == (origin{}) && !o.Empty { // most writes
 		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
-		return append(strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10), '}'), nil
+		b = strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10)
+		if o.InsertID != nil {
+			b = strconv.AppendInt(append(b, `,"insert_id":`...), *o.InsertID, 10)
+		}
+		return append(b, '}'), nil
 	}
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
@@ -165,6 +170,8 @@ type Answer struct {
 	shard ident.ShardID
 	seq   clock.Seq
 	files *storedContents
+	// repeats is the outcome of the earlier copy of a repeated request, or nil.
+	repeats *outcome
 }
 
 // Seq returns "shard:seq" of the write, "" where nothing was written.
@@ -201,7 +208,7 @@ func (o *outcome) answer(seq clock.Seq) (Answer, error) {
 	if o.Empty {
 		seq = 0
 	}
-	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq, files: o.Files}
+	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq, files: o.Files, repeats: o}
 	if o.Returned == nil {
 		return a, nil
 	}

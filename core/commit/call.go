@@ -103,7 +103,7 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	// Every shard records the request: a repeat may read any of them first, and flows find the
 	// depth of a change in its own shard.
 	for i := 0; i < len(cs) && st.Request != nil; i++ {
-		recorded, err := record(st.Planned, cs[i].Shard, len(writes), st.Request.origin(cs[i]))
+		recorded, err := record(st.Planned, cs[i].Shard, len(writes), st.Request.origin(cs[i]), nil)
 		if err != nil {
 			return 0, Answer{}, "", err
 		}

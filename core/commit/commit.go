@@ -30,7 +30,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -97,7 +96,9 @@ type Statement struct {
 	Files []NewFile
 	// Stores says that core/files stores a file, and Beside is what it writes with the rows.
 	Stores bool
-	Beside []command.Write
+	// RecordsInsertID keeps the result of LAST_INSERT_ID() for a repeated request.
+	RecordsInsertID bool
+	Beside          []command.Write
 	// Before is called with the writes when they are about to be proposed. undo takes back
 	// what it did when they are not written. nil for nothing.
 	Before func(ctx context.Context, writes []writeset.Write) (undo func(), err error)
@@ -152,7 +153,11 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside,
 		w.keyWrites(writes, c.Shard))
 	if st.Request != nil {
-		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c), st.Files...)
+		id, err := insertIDOf(st)
+		if err != nil {
+			return 0, Answer{}, err
+		}
+		recorded, err := record(st.Planned, c.Shard, len(writes), st.Request.origin(c), id, st.Files...)
 		if err != nil {
 			return 0, Answer{}, err
 		}
@@ -283,24 +288,4 @@ func contested(out apply.Outcome, writes []command.Write) rowID {
 		return rowID{v.Table, w.User, string(v.Owner)}
 	}
 	return rowID{w.Table, w.User, string(w.PK)}
-}
-
-// LastInsert is the first row of a session's last INSERT, of which LAST_INSERT_ID() tells. Its
-// Table is nil for none.
-type LastInsert struct{ writeset.Write }
-
-// Keep notes what an INSERT has written.
-func (l *LastInsert) Keep(planned *result.Result) {
-	if planned.Writes == nil {
-		return
-	}
-	writes := planned.Writes.Writes()
-	for i := range writes {
-		w := &writes[i]
-		chosen := w.Table.Counter() >= 0 && (w.Keys == nil || !w.Keys.Generated) // by the client
-		if w.Op == row.Insert && w.Table.AutoIncrement() >= 0 && !chosen {
-			l.Write = writeset.Write{Table: w.Table, Payload: w.Payload}
-			return
-		}
-	}
 }

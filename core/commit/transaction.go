@@ -58,9 +58,10 @@ type lockKey struct {
 
 // txOutcome is what a repeated transaction is answered with.
 type txOutcome struct {
-	Affected []int64           `json:"affected"`           // of its writes, in order
-	Returned map[int]*returned `json:"returned,omitempty"` // by position in Affected
-	Seq      string            `json:"seq"`
+	Affected  []int64           `json:"affected"`             // of its writes, in order
+	Returned  map[int]*returned `json:"returned,omitempty"`   // by position in Affected
+	InsertIDs map[int]*int64    `json:"insert_ids,omitempty"` // likewise
+	Seq       string            `json:"seq"`
 
 	told int // writes that were answered again
 }
@@ -112,7 +113,10 @@ func (tx *Transaction) Again() (a Answer, repeats bool, err error) {
 			"this request_id was used for another transaction; use a new id for each request")
 	}
 	first.told++
-	a, err = (&outcome{Affected: first.Affected[n], Returned: first.Returned[n]}).answer(0)
+	o := outcome{
+		Affected: first.Affected[n], Returned: first.Returned[n], InsertID: first.InsertIDs[n],
+	}
+	a, err = o.answer(0)
 	return a, true, err
 }
 
@@ -157,7 +161,7 @@ func (w *Writer) Add(ctx context.Context, tx *Transaction, st *Statement, repeat
 	if err := tx.remember(planned, repeatable); err != nil {
 		return Answer{}, err
 	}
-	return answerOf(planned, 0, 0), nil
+	return answerOf(planned, 0, 0), tx.rememberInsertID(st)
 }
 
 // checkSameRules refuses to change a pending row again after its table's rules may have changed.

@@ -37,6 +37,9 @@ func (c *sessionClient) send(sql string, params ...any) (string, error) {
 	}
 	var rows []string
 	req := engine.Request{SQL: sql, Params: values, Session: c.Session}
+	if strings.HasPrefix(sql, runHere) {
+		req.Shard = sharedShard
+	}
 	err = c.db.Execute(c.t.Context(), c.id, req, func(res *engine.Result) error {
 		whole, err := res.Whole(c.t.Context())
 		for _, line := range rowsOf(engine.Table(whole)) {

@@ -106,6 +106,7 @@ func TestCluster_system(t *testing.T) {
 		"RemoteLastInsertID":          testClusterLastInsertID,
 		"SplitRequests":               testClusterSplitRequests,
 		"SplitRequestsOnSockets":      testClusterSplitRequestsOnSockets,
+		"RoomsOfSeveralNodes":         testClusterRoomsOfSeveralNodes,
 		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
 		"Subscribe":                   testClusterSubscribe,
 	} {

@@ -33,43 +33,37 @@ func testClusterFileColumnsOnOtherNodes(t *testing.T) {
 		return "'" + strings.Trim(id, "[ ]") + "'"
 	}
 	a, b, c, d := upload("a"), upload("b"), upload("c"), upload("d")
-	// Only the first statement of a request is sent to another node.
-	const here = "SELECT 0 LIMIT 0; "
 	dba, own := ns.socket(other, root), ns.socket(other, owner)
 
-	dba.ok("", in(here+"BEGIN; INSERT INTO @notes VALUES (1, "+a+"); COMMIT"))
-	call := here + "EXECUTE AS USER '" + string(owner.Caller) + "' (CALL app.keep"
+	dba.ok("", in(runHere+"BEGIN; INSERT INTO @notes VALUES (1, "+a+"); COMMIT"))
+	call := runHere + "EXECUTE AS USER '" + string(owner.Caller) + "' (CALL app.keep"
 	dba.ok("", call+"(2, "+b+"))")
 	dba.refused(fault.FileNotFound, call+"(3, '00000000000000000000000000'))")
 	for _, id := range []string{a, b} {
-		dba.refused(fault.InUse, in(here+"DELETE FROM @user_files WHERE id = "+id))
+		dba.refused(fault.InUse, in(runHere+"DELETE FROM @user_files WHERE id = "+id))
 		ns.socket(holder, owner).refused(fault.InUse, "DELETE FROM app.user_files WHERE id = "+id)
 	}
 
 	// Of a reference and a deletion at once, the later commit fails.
-	dba.ok("", in(here+"BEGIN; INSERT INTO @notes VALUES (3, "+c+")"))
+	dba.ok("", in(runHere+"BEGIN; INSERT INTO @notes VALUES (3, "+c+")"))
 	ns.must(holder, owner, "DELETE FROM app.user_files WHERE id = "+c)
 	dba.refused(fault.TransactionConflict, "COMMIT")
-	dba.ok("", in(here+"BEGIN; DELETE FROM @user_files WHERE id = "+d))
+	dba.ok("", in(runHere+"BEGIN; DELETE FROM @user_files WHERE id = "+d))
 	ns.must(holder, owner, "INSERT INTO app.notes VALUES (4, "+d+")")
 	dba.refused(fault.TransactionConflict, "COMMIT")
 
-	// A new file is stored only on a node of its shard.
-	for _, sql := range []string{
-		here + "INSERT INTO @notes VALUES (5, FILE('f'))",
-		here + "BEGIN; INSERT INTO @notes VALUES (5, FILE('f')); COMMIT",
-	} {
-		e := ns.engine(other)
-		file, err := e.Owners().AttachFile(t.Context(), root, "e", "", strings.NewReader("text of e"))
-		noError(t, err)
-		req := engine.Request{SQL: in(sql), Attached: map[string]string{"f": file.ID}}
-		err = e.Execute(t.Context(), root, req, func(*engine.Result) error { return nil })
-		if err == nil || fault.Is(err, fault.Internal) {
-			t.Errorf("%s: %v, want a refusal", sql, err)
-		}
+	// A transaction can't store a new file.
+	e := ns.engine(other)
+	file, err := e.Owners().AttachFile(t.Context(), root, "e", "", strings.NewReader("text of e"))
+	noError(t, err)
+	req := engine.Request{SQL: in("BEGIN; INSERT INTO @notes VALUES (5, FILE('f')); COMMIT"),
+		Attached: map[string]string{"f": file.ID}}
+	err = e.Execute(t.Context(), root, req, func(*engine.Result) error { return nil })
+	if !fault.Is(err, fault.Unsupported) {
+		t.Errorf("%s: %v, want a refusal", req.SQL, err)
 	}
 
-	own.ok("1 a,2 b,4 d", here+"SELECT n.id, f.name FROM app.notes n LEFT JOIN app.user_files f ON f.id = n.f ORDER BY n.id")
+	own.ok("1 a,2 b,4 d", runHere+"SELECT n.id, f.name FROM app.notes n LEFT JOIN app.user_files f ON f.id = n.f ORDER BY n.id")
 	for _, name := range []string{"a", "b", "d"} {
 		wantDownload(t, ns.open[holder], owner, name, "text of "+name)
 	}
@@ -84,14 +78,13 @@ func testClusterTextAppendedOnOtherNodes(t *testing.T) {
 	ns.must(holder, owner, "INSERT INTO chat.notes VALUES (1, 'ele'), (2, 'cat')")
 	// The owner's own session would continue on the holder.
 	c, notes := ns.socket(other, root), `chat."`+string(owner.Caller)+`".notes`
-	const here = "SELECT 0 LIMIT 0; "
 	extend := "UPDATE " + notes + " SET body = CONCAT(body, '%s') WHERE id = %d"
-	c.ok("", here+fmt.Sprintf(extend, "phant", 1))
-	c.ok("", here+"BEGIN; "+fmt.Sprintf(extend, " zebra", 2)+"; COMMIT")
+	c.ok("", runHere+fmt.Sprintf(extend, "phant", 1))
+	c.ok("", runHere+"BEGIN; "+fmt.Sprintf(extend, " zebra", 2)+"; COMMIT")
 	search := func() {
 		t.Helper()
 		for word, want := range map[string]string{"elephant": "1", "zebra": "2", "ele": ""} {
-			c.ok(want, here+"SELECT id FROM "+notes+" WHERE MATCH (body) AGAINST ('"+word+"')")
+			c.ok(want, runHere+"SELECT id FROM "+notes+" WHERE MATCH (body) AGAINST ('"+word+"')")
 		}
 	}
 	search()

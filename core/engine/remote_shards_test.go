@@ -20,6 +20,13 @@ import (
 
 // With one replica of each shard, no node holds the rows of two shards.
 
+// After runHere, a sessionClient's first statement is not forwarded, so it uses remote shards. The
+// request claims to have been sent here for the shared tables, which every node has.
+const (
+	runHere                   = "/* here */ "
+	sharedShard ident.ShardID = 4
+)
+
 // onDifferentShards returns one person for each shard of users.
 func (ns *nodes) onDifferentShards() []engine.Identity {
 	list := make([]engine.Identity, ns.shards)
@@ -153,10 +160,9 @@ func testClusterRowsOfOtherNodes(t *testing.T) {
 	}
 	ns.must(1, root, "WAIT FOR JOB '"+ns.job(1, "FLUSH TABLE app.notes")+"'")
 	for _, user := range ns.onDifferentShards() {
-		// Only the first statement of a request is sent to another node.
 		here := strings.NewReplacer("@", `app."`+string(user.Caller)+`".`)
 		c := ns.socket(1, root)
-		ok := func(want, sql string) { t.Helper(); c.ok(want, here.Replace("SELECT 0 LIMIT 0; "+sql)) }
+		ok := func(want, sql string) { t.Helper(); c.ok(want, here.Replace(runHere+sql)) }
 		ok("cold dog", "SELECT body FROM @notes WHERE title = 'b'")
 		ok("a", "SELECT title FROM @notes WHERE MATCH (body) AGAINST ('cat')")
 		ok("b", "SELECT title FROM @notes ORDER BY COSINE_DISTANCE(e, '[0.1,1]') LIMIT 1")
@@ -164,11 +170,11 @@ func testClusterRowsOfOtherNodes(t *testing.T) {
 		ok("", "BEGIN; UPDATE @notes SET title = 'd', body = 'bird' WHERE id = 1; DELETE FROM @t WHERE id = 2; COMMIT")
 		ok("3 c,1 d", "SELECT id, title FROM @notes ORDER BY title")
 		ok("c", "SELECT title FROM @notes WHERE MATCH (body) AGAINST ('cat')")
-		c.refused(fault.DuplicateKey, here.Replace("SELECT 1; INSERT INTO @notes (title) VALUES ('d')"))
-		c.refused(fault.ForeignKeyViolation, here.Replace("SELECT 1; INSERT INTO @notes (parent) VALUES (2)"))
+		c.refused(fault.DuplicateKey, here.Replace(runHere+"INSERT INTO @notes (title) VALUES ('d')"))
+		c.refused(fault.ForeignKeyViolation, here.Replace(runHere+"INSERT INTO @notes (parent) VALUES (2)"))
 
-		req := engine.Request{RequestID: string(user.Caller), SQL: here.Replace(
-			"SELECT 1; UPDATE @t SET n = n + 10 WHERE id = 0; BEGIN; UPDATE @t SET n = n + 100 WHERE id = 0; COMMIT")}
+		req := engine.Request{RequestID: string(user.Caller), Shard: sharedShard, SQL: here.Replace(
+			"UPDATE @t SET n = n + 10 WHERE id = 0; BEGIN; UPDATE @t SET n = n + 100 WHERE id = 0; COMMIT")}
 		for at := range ident.NodeID(3) {
 			noError(t, ns.engine(1+at).Execute(t.Context(), root, req, func(*engine.Result) error { return nil }))
 		}
@@ -202,7 +208,7 @@ func testClusterRoomsOnOtherNodes(t *testing.T) {
 		c.ok("", "BEGIN; UPDATE app.t SET n = n + 1 WHERE id = 0")
 		c.ok("", in("UPDATE app.t SET n = 7"))
 		c.ok("7", "COMMIT; "+in("SELECT n FROM app.t"))
-		ns.socket(1, stranger).refused(fault.GroupNotFound, "SELECT 1; "+in("SELECT v FROM app.t"))
+		ns.socket(1, stranger).refused(fault.GroupNotFound, runHere+in("SELECT v FROM app.t"))
 
 		outside := ns.socket(1, stranger)
 		outside.ok("", "BEGIN")
@@ -265,9 +271,8 @@ func testClusterQuotaOnAllNodes(t *testing.T) {
 func testClusterQuotaOfARemoteUser(t *testing.T) {
 	ns := withPeople(t, 1, func(_ ident.NodeID, o *engine.Options) { o.UserLimits = limit.Limits{Rows: 25} })
 	for i := range 30 {
-		// Only the first statement of a request is sent to another node.
-		sql := fmt.Sprintf("SELECT 1; INSERT INTO app.u0.t (id) VALUES (%d)", 10+i)
-		if _, err := ns.ask(ident.NodeID(1+i%3), root, sql); err != nil && !fault.Is(err, fault.QuotaExceeded) {
+		sql := fmt.Sprintf(runHere+"INSERT INTO app.u0.t (id) VALUES (%d)", 10+i)
+		if _, err := ns.socket(ident.NodeID(1+i%3), root).send(sql); err != nil && !fault.Is(err, fault.QuotaExceeded) {
 			t.Fatal(err)
 		}
 	}
@@ -285,9 +290,9 @@ func testClusterQuotaOfARemoteGroup(t *testing.T) {
 		room, err := c.send("CREATE GROUP")
 		noError(t, err)
 		if room = strings.Fields(room)[0]; keyspace.ShardOf(ident.UserID(room), ns.shards) != home {
-			insert := "SELECT 1; EXECUTE IN GROUP '" + room + "' (INSERT INTO app.t (id) VALUES "
+			insert := runHere + "EXECUTE IN GROUP '" + room + "' (INSERT INTO app.t (id) VALUES "
 			c.refused(fault.QuotaExceeded, insert+"(1), (2), (3))") // the creator has five rows
-			c.ok("1", insert+"(1), (2))")
+			c.ok("", insert+"(1), (2))")
 			c.refused(fault.QuotaExceeded, insert+"(3))")
 			return
 		}

@@ -2,12 +2,14 @@ package engine_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -116,5 +118,71 @@ func testClusterLeaderMovesBetweenStatements(t *testing.T) {
 			t.Fatalf("%d results, and %v", results, err)
 		}
 		ns.must(first, root, fmt.Sprintf("SELECT * FROM a%d.t", i))
+	}
+}
+
+// Files, live queries and locks that name a member's rooms on different nodes.
+func testClusterRoomsOfSeveralNodes(t *testing.T) {
+	ns := withPeople(t, 1, nil)
+	member, rooms := person(0), make([]string, 3)
+	for i := 0; slices.Contains(rooms, ""); i++ {
+		room := fmt.Sprint("room", i)
+		rooms[keyspace.ShardOf(ident.GroupID(room).Owner(), ns.shards)-1] = room
+	}
+	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, n INT, f FILE)")
+	for _, room := range rooms {
+		ns.must(1, root, fmt.Sprintf("CREATE GROUP '%s'; ALTER GROUP '%[1]s' ADD MEMBER 'u0'", room))
+	}
+	for node, e := range ns.open {
+		req := engine.Request{Attached: map[string]string{}}
+		for _, room := range rooms {
+			file, err := e.Owners().AttachFile(t.Context(), member, room, "", strings.NewReader(room))
+			noError(t, err)
+			req.Attached[room] = file.ID
+			req.SQL += fmt.Sprintf("INSERT INTO app.%s.notes SELECT %d, n, FILE('%[1]s') FROM app.t WHERE id = 4;", room, node)
+		}
+		noError(t, e.Execute(t.Context(), member, req, func(*engine.Result) error { return nil }))
+
+		join := fmt.Sprintf("SELECT a.id FROM app.%s.t a JOIN app.%s.t b USING (id)", rooms[0], rooms[1])
+		if _, err := e.Subscribe(t.Context(), member, engine.Subscription{SQL: join}); !fault.Is(err, fault.LiveUnsupportedQuery) {
+			t.Errorf("a live join of two rooms on node %d: %v", node, err)
+		}
+	}
+	ns.socket(1, member).ok("9 36", "SELECT COUNT(f), SUM(n) FROM app.groups.notes")
+
+	for _, room := range rooms {
+		holder, other := connectMySQL(t, ns.engine(1), member), connectMySQL(t, ns.engine(2), member)
+		lock := "SELECT n FROM app." + room + ".notes WHERE id = 1 FOR UPDATE"
+		holder.ok("4", "BEGIN; "+lock)
+		other.fails(fault.MySQLLockNoWait, lock+" NOWAIT")
+
+		// The lock ends with its holder's membership, also if the room is on another node.
+		ns.must(1, root, "ALTER GROUP '"+room+"' DROP MEMBER 'u0'")
+		backEnd := connectMySQL(t, ns.engine(3), root)
+		backEnd.ok("0", "BEGIN; SET kalam_user = 'u0'; SELECT n FROM t WHERE id = 0 FOR UPDATE; SET kalam_user = NULL")
+		backEnd.ok("4", lock+" NOWAIT; ROLLBACK")
+		holder.ok("", "ROLLBACK")
+	}
+}
+
+// A retry finds the INSERT done, and later statements still get its id.
+func TestLastInsertID_afterARetry(t *testing.T) {
+	t.Parallel()
+	b := open(t, "", engine.Options{Storage: engine.Memory, RootPassword: "root password"})
+	b.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.c (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
+	const insert = "INSERT INTO app.c (n) VALUES (0); INSERT INTO app.c VALUES (%d, 0); SELECT LAST_INSERT_ID()"
+	for want, sql := range []string{1: fmt.Sprintf(insert, -1), 2: "BEGIN; " + fmt.Sprintf(insert, -2) + "; COMMIT"} {
+		for attempt := 0; attempt < 2 && sql != ""; attempt++ {
+			var got []string
+			req := engine.Request{SQL: sql, RequestID: fmt.Sprint(want), Retry: attempt > 0}
+			noError(t, b.DB.Execute(t.Context(), alice, req, func(res *engine.Result) error {
+				whole, err := res.Whole(t.Context())
+				got = append(got, rowsOf(engine.Table(whole))...)
+				return err
+			}))
+			if fmt.Sprint(got) != fmt.Sprintf("[%d ]", want) {
+				t.Errorf("attempt %d of %s: %q", attempt, sql, got)
+			}
+		}
 	}
 }

@@ -173,6 +173,9 @@ func (r *run) storeAttached(
 			return err
 		}
 	}
+	if err := r.x.Reader.Has(who.Owner()); err != nil { // the contents are stored with the shard
+		return err
+	}
 	stored := make(map[string]*NewFile)
 	for _, m := range marks {
 		if stored[m.Name] != nil {

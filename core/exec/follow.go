@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -170,6 +171,9 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 		}
 		return err
 	})
+	if replica.IsElsewhere(err) {
+		err = cmp.Or(r.checkLiveAnywhere(ctx, text), err)
+	}
 	if err != nil {
 		return live.Spec{}, err
 	}
@@ -186,6 +190,25 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 		}
 	}
 	return spec, nil
+}
+
+// checkLiveAnywhere returns the error of a live query that no node can serve, such as a join of
+// owners on different nodes. Otherwise each of those would send it to the other.
+func (r *run) checkLiveAnywhere(ctx context.Context, text string) error {
+	st := reading.Statement{
+		Owner: r.id.Owner(), Namespace: r.req.Namespace, AllowRemote: true, Forwardable: true,
+	}
+	s, err := r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
+		_, _, err := r.x.SQL.CompileLive(ctx, text, r.liveEnv(s))
+		return err
+	})
+	if err == nil {
+		s.Release()
+	}
+	if !fault.Is(err, fault.LiveUnsupportedQuery) {
+		return nil
+	}
+	return err
 }
 
 // settleLive ends a subscription whose tables have changed since its query was

@@ -410,10 +410,10 @@ func (t *timed) Next(context.Context) ([]value.Value, error) {
 	return row, nil
 }
 
-// allowsRemote reports whether the statement may use the shards of other nodes. Files and the steps
-// of jobs must be on a node of their shard.
+// allowsRemote reports whether the statement may use the shards of other nodes. Uploads and the
+// steps of jobs must be on a node of their shard.
 func (r *run) allowsRemote() bool {
-	return !r.localOnly && r.req.Beside == nil && r.req.Step == nil && len(r.req.Attached) == 0
+	return !r.localOnly && r.req.Beside == nil && r.req.Step == nil
 }
 
 // isForwardable reports whether the statement can still be sent to another node instead.

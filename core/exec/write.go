@@ -137,7 +137,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	}
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
-		User: r.id.Acting(), Reads: &r.validated,
+		User: r.id.Acting(), Reads: &r.validated, RecordsInsertID: r.setsInsertID(),
 	}
 	if r.req.Bind {
 		st.Before = r.session.Bound.Bind
@@ -187,10 +187,15 @@ func tells(planned *result.Result) bool {
 // keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
-	hasNext := r.req.Session != nil || r.req.Progress != nil || len(r.rest) > 0
-	if r.st.Kind == dialect.Insert && hasNext {
+	if r.setsInsertID() {
 		r.session.Inserted.Keep(planned)
 	}
+}
+
+// setsInsertID reports whether the statement is an INSERT that a later one may ask about.
+func (r *run) setsInsertID() bool {
+	return r.st.Kind == dialect.Insert &&
+		(r.req.Session != nil || r.req.Progress != nil || len(r.rest) > 0)
 }
 
 // reply returns the result of a write that is done: what it changed, and the rows of its
@@ -206,6 +211,9 @@ func (r *run) reply(a commit.Answer) *Result {
 	}
 	if _, sums := a.EarlierFiles(); len(sums) > 0 {
 		r.earlierFiles = new(a)
+	}
+	if id := a.RepeatedInsertID(); id != 0 && r.setsInsertID() {
+		r.session.Inserted, r.session.InsertID = commit.LastInsert{}, id
 	}
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"

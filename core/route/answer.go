@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -29,6 +30,9 @@ type part struct {
 	Result    *head `json:"result,omitempty"`
 	Last      bool  `json:"last,omitempty"`      // the result has no further rows
 	Untouched bool  `json:"untouched,omitempty"` // with an error: nothing was done
+
+	// Elsewhere, with Untouched, is the place that the node has found the statement to need.
+	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
 
 	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
 	MySQLMessage string            `json:"mysql_message,omitempty"`
@@ -207,7 +211,11 @@ func (r *Router) answer(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
 	refuse := func(err error) error {
-		raw, bad := json.Marshal(&part{Untouched: true})
+		e := elsewhere(err)
+		if e != nil {
+			err = fault.New(fault.NotLeader, "%v; send the request again", e)
+		}
+		raw, bad := json.Marshal(&part{Untouched: true, Elsewhere: e})
 		return errors.Join(bad, send(&remote.Step{Value: raw, Error: wire.ErrorOf(err)}))
 	}
 	id, req, err := read(c)
@@ -225,7 +233,7 @@ func (r *Router) answer(
 	})
 	if e := elsewhere(err); e != nil {
 		if nextStatement(&req) == first {
-			return refuse(fault.New(fault.NotLeader, "%v; send the request again", e))
+			return refuse(e)
 		}
 		req.Progress.Elsewhere, err = e, nil
 	}

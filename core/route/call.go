@@ -200,6 +200,9 @@ func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err err
 	if a.ends {
 		next() // reads the end of the answer, so that its connection is used again
 	}
+	if e := a.part.Elsewhere; e != nil && !e.Leader && e.Node == 0 && e.Shard != t.req.Shard {
+		t.needed = e.Shard
+	}
 	if e := a.updateProgress(t.req.Progress); e != nil && err == nil {
 		return true, e
 	}

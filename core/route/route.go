@@ -250,6 +250,8 @@ type trip struct {
 
 	told    int   // results that sink was given
 	refused error // by sink
+	// needed is another shard than the one asked for, which a node has found the statement to need.
+	needed ident.ShardID
 }
 
 // run tries the nodes that may run the request, and this one, until one does. e is what this
@@ -274,15 +276,18 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 				"node %d, which must run this request, is not responding; its work may have "+
 					"moved to another node", e.Node))
 		}
-		if err := retry.Sleep(ctx, againAfter); err != nil {
-			return t.r.unanswered(fault.From(err))
+		if round > 0 || t.needed == 0 {
+			if err := retry.Sleep(ctx, againAfter); err != nil {
+				return t.r.unanswered(fault.From(err))
+			}
 		}
 		if time.Now().After(until) {
 			return t.r.unanswered(t.gaveUp(e, last))
 		}
 		// The statement may name rows on another shard than its user's, which the nodes that
-		// refused it lack. Every other time, plan it here to find out which shard that is.
-		if t.req.Shard = 0; round%2 == 0 && !e.Leader && onlyNamesRows(&t.req) {
+		// refused it lack. Those of release 0.3 don't name it, so every other time, plan it here.
+		t.req.Shard, t.needed = t.needed, 0
+		if t.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&t.req) {
 			t.req.Shard = keyspace.SharedShard(t.r.opts.Shards)
 		}
 		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)

@@ -56,7 +56,7 @@ type Env struct {
 	Validated *readset.Set
 	// Inserted is the first row of the session's last INSERT, whose Table is nil for none.
 	Inserted writeset.Write
-	// InsertID stands in for Inserted if that INSERT ran on another node. It is -1 if unknown.
+	// InsertID stands in for Inserted if that INSERT ran elsewhere or earlier. It is -1 if unknown.
 	InsertID int64
 	// Reads is asked before rows of t on a shard are read or, with write, changed.
 	// An error of it ends the planning. nil allows all.
@@ -284,8 +284,8 @@ func (env *Env) LastInsertID() (int64, error) {
 	}
 	t := env.Inserted.Table // which may have been dropped since
 	if t == nil && env.InsertID == -1 {
-		return 0, fault.New(fault.Unsupported, "LAST_INSERT_ID() is not available, because the node "+
-			"that ran the last INSERT did not report it; use INSERT ... RETURNING")
+		return 0, fault.New(fault.Unsupported, "LAST_INSERT_ID() is not available, because the last "+
+			"INSERT ran on an older node, or was repeated without its id; use INSERT ... RETURNING")
 	}
 	if t == nil || t.AutoIncrement() < 0 {
 		return env.InsertID, nil

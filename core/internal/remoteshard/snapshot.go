@@ -173,6 +173,13 @@ func (s *Shards) View(ctx context.Context, shards ...ident.ShardID) (*store.View
 	return Join(context.WithoutCancel(ctx), local, snapshots), nil
 }
 
+// ViewWithin is View for a caller that is part of no request.
+func (s *Shards) ViewWithin(limit time.Duration, shard ident.ShardID) (*store.View, error) {
+	ctx, cancel := context.WithTimeout(s.life, limit)
+	defer cancel()
+	return s.View(ctx, shard)
+}
+
 // InView reports whether a view reads a shard from a snapshot.
 func InView(v *store.View, shard ident.ShardID) bool {
 	j, _ := v.Remote().(*joined)

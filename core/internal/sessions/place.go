@@ -53,9 +53,10 @@ func (c *call) missingShard(i int) ident.ShardID {
 	return c.Shard
 }
 
+// isForwardable is false for a statement that needs this node's bound rows or locks.
 func (c *call) isForwardable(i int) bool {
 	return c.cluster != nil && (c.cluster.splits || len(c.stmts) == 1) && !c.Bind &&
-		c.missingShard(i) == 0
+		c.Hosted == nil && c.missingShard(i) == 0
 }
 
 // place decides where statements run together: changes of the catalogue, an account or a job on the

@@ -1,11 +1,15 @@
 package transaction
 
 import (
+	"time"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -85,15 +89,33 @@ func (m *Manager) permit(id session.Identity, def *ddl.Table, owner ident.UserID
 				return true // nobody can write its rows any more
 			}
 		}
-		if m.Reader.Has(owner) != nil {
-			return true // the shard has moved, and the holder's transaction can't commit
-		}
-		v := m.Reader.DB.View()
-		defer v.Release()
-		has, err := m.lockRightsOf(v, id, current, owner)
+		has, err := m.currentRights(id, current, owner)
 		// If the members can't be read, the lock stays. A write to the group reports that error.
 		return err != nil || has.covers(&had)
 	}}
+}
+
+// remoteCheckTime bounds the wait for the members of a group on another node.
+const remoteCheckTime = time.Second
+
+// currentRights is lockRightsOf for the newest state.
+func (m *Manager) currentRights(id session.Identity, def *ddl.Table, owner ident.UserID) (
+	_ lockRights, err error,
+) {
+	var v *store.View
+	shard := keyspace.ShardOf(owner, m.Reader.DB.Shards())
+	switch _, ofGroup := owner.Group(); {
+	case !ofGroup || m.Reader.Log.Holds(shard):
+		v = m.Reader.DB.View()
+	case !m.Reader.CanReach(shard):
+		return lockRights{}, replica.NotHere(shard)
+	default:
+		if v, err = m.Reader.Remote.ViewWithin(remoteCheckTime, shard); err != nil {
+			return lockRights{}, err
+		}
+	}
+	defer v.Release()
+	return m.lockRightsOf(v, id, def, owner)
 }
 
 // loadRights finds out, once for each statement, what the caller may lock in t.
@@ -111,10 +133,6 @@ func (l *Locks) loadRights(t *usedTable) {
 		l.err = err
 	}
 	t.permit = m.permit(id, t.def, t.owner, t.rights)
-	// A lock here could not be revoked if the group's members are on other nodes. The group's own
-	// sessions lock there, so little is lost by leaving the check to the commit.
-	_, ofGroup := t.owner.Group()
-	t.unlocked = ofGroup && t.permit != nil && m.Reader.Has(t.owner) != nil
 }
 
 // mayLock reports whether the caller may take the locks of a level above zero in t.

@@ -89,7 +89,6 @@ type usedTable struct {
 	checked, writable bool
 	rights            lockRights
 	permit            *locktable.Permit
-	unlocked          bool // see loadRights
 	hasIntent         bool
 	hasDefinition     bool
 }
@@ -191,9 +190,7 @@ func (l *Locks) rowMode() locktable.Mode {
 // try locks a row or an index entry. If that is not possible now, it returns what to wait for.
 func (l *Locks) try(r lockedRow, mode locktable.Mode) *locktable.Request {
 	t := r.table
-	if l.loadRights(t); t.unlocked {
-		return nil
-	}
+	l.loadRights(t)
 	if mode == locktable.Exclusive && !t.hasIntent {
 		intent := t.request(locktable.WholeTable, nil, locktable.Intent)
 		if t.hasIntent = l.holder.Try(intent) != locktable.Blocked; !t.hasIntent {
@@ -335,9 +332,6 @@ func (l *Locks) lockTables() error {
 		if _, ofGroup := t.owner.Group(); ofGroup && opts.KeepTableLock &&
 			l.hosted.ID.Role == ident.RoleUser {
 			return errLocksGroup
-		}
-		if t.unlocked && !opts.KeepTableLock {
-			continue
 		}
 		if _, held := l.holder.Counts(); opts.KeepTableLock && held >= maxSessionLocks {
 			return errTooManySessionLocks
