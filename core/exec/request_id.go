@@ -179,7 +179,7 @@ func (r *run) concluded() (request *commit.Request, whole bool, err error) {
 		request, err = r.request()
 		return request, false, err
 	}
-	at := slices.IndexFunc(r.rest, func(st dialect.Statement) bool {
+	at := slices.IndexFunc(r.rest(), func(st dialect.Statement) bool {
 		return st.Kind == dialect.Commit
 	})
 	if at < 0 {

@@ -37,8 +37,7 @@ type run struct {
 	st     *dialect.Statement
 	number int
 
-	session *transaction.State  // whose mutex is held
-	rest    []dialect.Statement // of the request, behind st
+	session *transaction.State // whose mutex is held
 
 	placedFor   ident.ShardID // see sessions.Statement
 	forwardable bool          // likewise
@@ -81,11 +80,14 @@ type run struct {
 	validated readset.Set // see result.Env.Validated
 }
 
+// rest returns the statements of the request that follow this one.
+func (r *run) rest() []dialect.Statement { return r.req.After(r.number) }
+
 // nested returns a copy of r for a statement that is part of r's. The caller must close its memory
 // account.
 func (r *run) nested() *run {
 	n := &run{
-		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session, rest: r.rest,
+		x: r.x, id: r.id, req: r.req, st: r.st, number: r.number, session: r.session,
 		assumed: r.assumed, acted: r.acted, told: r.told, process: r.process, files: r.files, of: r.of,
 		forwardable: r.forwardable,
 	}
@@ -101,7 +103,7 @@ func (x *Executor) runStatement(ctx context.Context, st sessions.Statement, sink
 		process activity.Process
 	})
 	both.run = run{
-		x: x, id: st.ID, req: st.Request, st: st.Parsed, number: st.Number, rest: st.Rest,
+		x: x, id: st.ID, req: st.Request, st: st.Parsed, number: st.Number,
 		session: st.State, placedFor: st.Shard, forwardable: st.Forwardable, process: &both.process,
 	}
 	if err := both.run.do(ctx, sink); err != nil {
@@ -325,7 +327,8 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
-	env.Inserted, env.InsertID, env.Memory = r.session.Inserted.Write, r.session.InsertID, &r.memory
+	env.Memory = &r.memory
+	r.session.ShowInsertID(&env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()
 	// A procedure's steps may have more rights than its caller.

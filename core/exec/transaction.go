@@ -44,7 +44,7 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 // recallCommit looks whether the transaction that begins here was committed by an earlier copy
 // of the request, and has it answer the same then.
 func (r *run) recallCommit() error {
-	at := slices.IndexFunc(r.rest, func(st dialect.Statement) bool {
+	at := slices.IndexFunc(r.rest(), func(st dialect.Statement) bool {
 		return st.Kind == dialect.Commit
 	})
 	if at < 0 || r.req.RequestID == "" {

@@ -188,14 +188,14 @@ func tells(planned *result.Result) bool {
 func (r *run) keepInserted(planned *result.Result) {
 	r.counts = &planned.Counts
 	if r.setsInsertID() {
-		r.session.Inserted.Keep(planned)
+		r.session.KeepInserted(planned)
 	}
 }
 
 // setsInsertID reports whether the statement is an INSERT that a later one may ask about.
 func (r *run) setsInsertID() bool {
 	return r.st.Kind == dialect.Insert &&
-		(r.req.Session != nil || r.req.Progress != nil || len(r.rest) > 0)
+		(r.req.Session != nil || r.req.Progress != nil || len(r.rest()) > 0)
 }
 
 // reply returns the result of a write that is done: what it changed, and the rows of its
@@ -213,7 +213,7 @@ func (r *run) reply(a commit.Answer) *Result {
 		r.earlierFiles = new(a)
 	}
 	if id := a.RepeatedInsertID(); id != 0 && r.setsInsertID() {
-		r.session.Inserted, r.session.InsertID = commit.LastInsert{}, id
+		r.session.SetInsertID(id)
 	}
 	if a.Dropped {
 		res.Message += "; the RETURNING rows were too large to be saved for a repeated request"

@@ -66,7 +66,7 @@ func startCluster(ctx context.Context, dir string, args []string) (*cluster, err
 	return c, c.awaitPlacement(ctx)
 }
 
-// prepare returns each node's ports for clients, Raft and calls. They stay the same after a restart.
+// prepare returns each node's ports for clients, Raft and calls, which a restart keeps.
 // It also writes root's password where a single server would.
 func prepare(dir string) (ports [size][3]int, err error) {
 	file := filepath.Join(dir, "ports.json")

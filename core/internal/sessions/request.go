@@ -50,7 +50,13 @@ type Request struct {
 	// Step is not nil if the request is a step of the job that writes to ns.*.t.
 	Step *bulk.Step
 
-	parsed *dialect.Statement // the only statement of SQL, if it is already parsed
+	parsed *dialect.Statement  // the only statement of SQL, if it is already parsed
+	stmts  []dialect.Statement // set by Manager.Run
+}
+
+// After returns the statements that follow the one with the given number.
+func (req *Request) After(number int) []dialect.Statement {
+	return req.stmts[min(number, len(req.stmts)):]
 }
 
 // Result is an exec.Result, which documents the fields.
@@ -79,9 +85,8 @@ type Statement struct {
 	ID      session.Identity
 	Request *Request // with the statement's own Params
 	Parsed  *dialect.Statement
-	Number  int                 // in the request, from 1
-	Rest    []dialect.Statement // that follow it
-	State   *transaction.State  // whose mutex is held
+	Number  int                // in the request, from 1
+	State   *transaction.State // whose mutex is held
 
 	// Shard is the shard for which the statement was placed on this node, or 0.
 	Shard ident.ShardID

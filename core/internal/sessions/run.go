@@ -21,18 +21,21 @@ var errSeveralStatements = fault.New(fault.InvalidSQL, "the text contains more t
 
 // call is a request that is running. It holds its session's mutex.
 type call struct {
-	Request
+	*running
 	m       *Manager
 	id      session.Identity
 	session *Session // Request.Session, or else one for this request
 	sink    Sink
-	stmts   []dialect.Statement
-
-	task    fair.Task // one for all statements, so that many short ones take turns as well
-	taskCtx fair.Context
 
 	cluster *placement // nil on a single server
 	ranHere bool       // a statement has started on this node
+}
+
+// running is the part of a call that its statements point to, so that the rest stays on the stack.
+type running struct {
+	Request
+	task    fair.Task // one for all statements, so that many short ones take turns as well
+	taskCtx fair.Context
 }
 
 // Run runs the statements of a request one after another. When one fails, those before it stay
@@ -41,7 +44,7 @@ type call struct {
 // A request without a session stops with a replica.Elsewhere at a statement that needs another
 // node. That is the first one, unless the request has a Progress to record which.
 func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sink Sink) error {
-	c := &call{Request: req, m: m, id: id, session: req.Session, sink: sink}
+	c := &call{running: &running{Request: req}, m: m, id: id, session: req.Session, sink: sink}
 	if c.session == nil {
 		c.session = m.NewSession()
 		defer c.session.Close()
@@ -141,7 +144,7 @@ func (c *call) runHere(ctx context.Context, i int, shard ident.ShardID) error {
 	state := &c.session.state
 	tx := state.Tx
 	err := c.m.RunStatement(c.taskCtx.With(ctx, &c.task), Statement{
-		ID: c.id, Request: c.of(i), Parsed: &c.stmts[i], Number: i + 1, Rest: c.stmts[i+1:],
+		ID: c.id, Request: c.of(i), Parsed: &c.stmts[i], Number: i + 1,
 		State: state, Shard: shard, Forwardable: c.isForwardable(i),
 	}, c.sinkOf(i))
 	if err != nil && c.Session != nil {

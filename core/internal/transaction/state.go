@@ -65,7 +65,7 @@ func (m *Manager) List(id session.Identity) (rows [][]value.Value) {
 	return rows
 }
 
-// UnknownInsertID is the InsertID that makes LAST_INSERT_ID() fail.
+// UnknownInsertID is the id that makes LAST_INSERT_ID() fail.
 const UnknownInsertID = -1
 
 // State is the part of a session that its statements read and change on one node. The caller holds
@@ -76,9 +76,9 @@ type State struct {
 	Manager *Manager
 	Tx      *Transaction // nil if none is open
 
-	// LAST_INSERT_ID() is in Inserted if that has a table, and otherwise it is InsertID.
-	Inserted commit.LastInsert
-	InsertID int64
+	// LAST_INSERT_ID() is in inserted if that has a table, and otherwise it is insertID.
+	inserted *commit.LastInsert
+	insertID int64
 
 	Staleness time.Duration // see SET READ STALENESS
 	Bound     bound.Session // the rows that vanish with the session
@@ -169,7 +169,8 @@ func (s *State) HostState() hosting.State {
 
 // Save puts the state that travels with a request into p.
 func (s *State) Save(p *hosting.Progress) {
-	env := result.Env{Inserted: s.Inserted.Write, InsertID: s.InsertID}
+	var env result.Env
+	s.ShowInsertID(&env)
 	id, err := env.LastInsertID()
 	if err != nil {
 		id = UnknownInsertID // which reports an error if it is ever used
@@ -179,5 +180,24 @@ func (s *State) Save(p *hosting.Progress) {
 
 // Load is the inverse of Save.
 func (s *State) Load(p *hosting.Progress) {
-	s.Inserted, s.InsertID, s.Staleness = commit.LastInsert{}, p.InsertID, p.Staleness
+	s.SetInsertID(p.InsertID)
+	s.Staleness = p.Staleness
+}
+
+// KeepInserted notes the rows of an INSERT for LAST_INSERT_ID().
+func (s *State) KeepInserted(planned *result.Result) {
+	if s.inserted == nil {
+		s.inserted = new(commit.LastInsert)
+	}
+	s.inserted.Keep(planned)
+}
+
+// SetInsertID sets the result of LAST_INSERT_ID().
+func (s *State) SetInsertID(id int64) { s.inserted, s.insertID = nil, id }
+
+// ShowInsertID gives a statement's environment the result of LAST_INSERT_ID().
+func (s *State) ShowInsertID(env *result.Env) {
+	if env.InsertID = s.insertID; s.inserted != nil {
+		env.Inserted = s.inserted.Write
+	}
 }
