@@ -239,23 +239,16 @@ func (f *filling) replaceColdAuthors() error { return f.replaceStoredAuthors(fal
 // in the hot ones.
 func (f *filling) replaceStoredAuthors(hot bool) error {
 	for t := range f.authors.columns {
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			p, err := f.partition(t, s)
-			if err != nil {
-				return err
-			}
-			v := f.DB.View()
-			look := &taking{Backups: f.Backups, ctx: f.ctx, view: v}
-			err = look.owners(p, func(u ident.UserID) error {
+		err := f.eachShard(t, func(in filledShard) error {
+			return in.eachOwner(func(u ident.UserID) error {
 				if !f.mayNameErased(t, u) {
 					return nil
 				}
-				return f.replaceInGroup(t, table.Table{Part: p, Cold: f.Tier}, v, u, hot)
+				return f.replaceInGroup(t, in.rows, in.view, u, hot)
 			})
-			v.Release()
-			if err != nil {
-				return err
-			}
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return f.apply()
@@ -268,6 +261,9 @@ func (f *filling) segmentsNamingErased(t *target, p store.Partition, v *store.Vi
 	return naming, manifest.Of(v, p, g, func(e *manifest.Entry) error {
 		if e.State != manifest.There {
 			return nil
+		}
+		if p.IsRemote() { // remote partitions share an id, and their copies of a segment do too
+			defer f.Tier.Forget(p.ID, e.ID)
 		}
 		return f.Tier.EachWritten(f.ctx, v, p, g, e.ID, f.authors.columns[t], func(r row.Record) error {
 			named, err := redact.Record(t.was, &r, f.aliases(t, r.Seq))

@@ -7,30 +7,24 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 )
 
 // deleteEmptiedSegments deletes the segments whose rows have moved out, since they may name erased
 // authors. Unlike a sweep it does not wait for readers: nobody can see the tables yet.
 func (f *filling) deleteEmptiedSegments() error {
-	v := f.DB.View()
-	defer v.Release()
 	for t := range f.authors.columns {
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			p, err := f.partition(t, s)
-			if err != nil {
-				return err
-			}
-			if err := manifest.Unsettled(v, p, func(u ident.UserID, e *manifest.Entry) error {
+		err := f.eachShard(t, func(in filledShard) error {
+			return manifest.Unsettled(in.view, in.rows.Part, func(u ident.UserID, e *manifest.Entry) error {
 				if e.State != manifest.Dying {
 					return nil
 				}
-				f.Tier.Forget(p.ID, e.ID)
-				return f.deleteSegment(s, command.Segment{Table: t.is.ID, User: u, Entry: *e})
-			}); err != nil {
-				return err
-			}
+				f.Tier.Forget(in.rows.Part.ID, e.ID)
+				return f.deleteSegment(in.shard, command.Segment{Table: t.is.ID, User: u, Entry: *e})
+			})
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -51,7 +45,7 @@ func (f *filling) deleteSegment(s ident.ShardID, segment command.Segment) error 
 		return err
 	}
 	segment.Entry.State = 0
-	out, err := replica.Propose(f.ctx, f.Log,
+	out, err := f.propose(f.ctx,
 		&command.Command{Shard: s, Clock: f.Clock.Now(), Segments: []command.Segment{segment}})
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -80,6 +81,8 @@ type Parts struct {
 	ComputeGenerated func(context.Context, *ddl.Table, []value.Value) error
 	// UpgradedTo03 reports whether all nodes have release 0.3. Nil means that they do.
 	UpgradedTo03 func() bool
+	// Remote reads and writes the shards of other nodes. It is nil for a single server.
+	Remote *remoteshard.Shards
 }
 
 // Backups makes and restores backups. It is safe for concurrent use. It owns the goroutines that
@@ -98,6 +101,9 @@ type Backups struct {
 	tableChanges *lru.Cache[clock.Seq, tableChange]
 	readers      readers
 	sweepCopies  *remote.Func[struct{}, struct{}]
+	folderCalls  folderCalls
+
+	listTask, checkTask tableTask
 }
 
 // New returns Backups.
@@ -109,6 +115,9 @@ func New(p Parts, o Options) *Backups {
 	b.ship.series = make(map[string]*series)
 	if p.Owners != nil {
 		b.sweepCopies = remote.New(p.Owners.Nodes, "sweep copies", b.sweepCopiesHere)
+		b.folderCalls = b.newFolderCalls(p.Owners.Nodes)
+		b.listTask = newTableTask(p.Owners.Nodes, "list restored segments", b.writeListings)
+		b.checkTask = newTableTask(p.Owners.Nodes, "check restored table", b.checkRestored)
 	}
 	return b
 }

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -61,11 +64,19 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 	}
 	var groupsHere map[ident.UserID]bool
 	if r.Scope == (Scope{}) {
-		if _, err = r.existing(catalog.KeptUsers, "accounts"); err != nil {
+		_, accounts, err := r.existing(ctx, catalog.KeptUsers)
+		if err != nil {
 			return err
 		}
-		if groupsHere, err = r.existing(catalog.KeptGroups, "groups"); err != nil {
+		var groups map[ident.UserID]string
+		if groupsHere, groups, err = r.existing(ctx, catalog.KeptGroups); err != nil {
 			return err
+		}
+		if r.Shard == 0 {
+			const text = " are not restored, because their ids are already in use; the existing owners " +
+				"now have the restored rows"
+			r.noteNames("these accounts"+text, slices.Collect(maps.Values(accounts)))
+			r.noteNames("these groups"+text, slices.Collect(maps.Values(groups)))
 		}
 	}
 	for _, k := range r.copiedTables() {
@@ -81,7 +92,7 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 		byShard := make(map[ident.ShardID][]writeset.Write)
 		for key, rec := range docs {
 			s, group := r.shardOfDocument(k, key)
-			if groupsHere[group] || !r.restores(k, key, rec.Seq) {
+			if groupsHere[group] || !r.inScope(k, key, s) || !r.restores(k, key, rec.Seq) {
 				continue
 			}
 			payload, err := r.unnamed(k, key, rec)
@@ -122,41 +133,45 @@ func (r *restoring) shardOfDocument(k *catalog.Kept, key docKey) (ident.ShardID,
 	return keyspace.ShardOf(owner, r.DB.Shards()), ""
 }
 
-// existing returns the owners of the backup's accounts or groups that this server has as well. It
-// names those that merely have the same id, because the restored rows become theirs.
-func (r *restoring) existing(k *catalog.Kept, noun string) (map[ident.UserID]bool, error) {
+// existing returns the owners of the backup's accounts or groups that this server has as well, and
+// the ids of those that merely have the same id.
+func (r *restoring) existing(ctx context.Context, k *catalog.Kept) (
+	here map[ident.UserID]bool, taken map[ident.UserID]string, err error,
+) {
 	docs, err := r.docs(k)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	here := make(map[ident.UserID]bool)
-	var taken []string
+	v, err := r.openView(ctx, r.shardsToRestore(&r.Restore)...)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer v.Release()
+	here, taken = make(map[ident.UserID]bool), make(map[ident.UserID]string)
 	for key, rec := range docs {
 		var theirs, ours struct {
 			ID      string
 			Created time.Time
 		}
 		if err := k.Decode(rec, &theirs); err != nil {
-			return nil, err
-		}
-		if theirs.ID == "" || !r.restores(k, key, rec.Seq) {
-			continue
+			return nil, nil, err
 		}
 		s, _ := r.shardOfDocument(k, key)
-		seq, err := r.On(s).Get(k.Of(key.owner), nameOf(key.pk), &ours)
+		if theirs.ID == "" || !r.inScope(k, key, s) || !r.restores(k, key, rec.Seq) {
+			continue
+		}
+		seq, err := k.On(s).Of(key.owner).Get(r.DB, v, nameOf(key.pk), &ours)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if seq == 0 {
 			continue
 		}
 		if here[key.owner] = true; !ours.Created.Equal(theirs.Created) {
-			taken = append(taken, theirs.ID)
+			taken[cmp.Or(key.owner, ident.UserID(theirs.ID))] = theirs.ID
 		}
 	}
-	r.noteNames("these "+noun+" are not restored, because their ids are already in use; the "+
-		"existing owners now have the restored rows", taken)
-	return here, nil
+	return here, taken, remoteshard.CheckLocal(v)
 }
 
 // restores reports whether a document is restored.
@@ -236,13 +251,13 @@ const documentsAtOnce = 500
 func (r *restoring) writeDocuments(
 	ctx context.Context, k *catalog.Kept, s ident.ShardID, writes []writeset.Write,
 ) error {
-	on := r.On(s)
+	on := r.onShard(ctx, s)
 	if err := on.Tell(ctx, k); err != nil {
 		return err
 	}
 	for part := range slices.Chunk(writes, documentsAtOnce) {
 		for {
-			free, err := r.free(k, s, part)
+			free, err := r.free(ctx, k, s, part)
 			if err != nil {
 				return err
 			}
@@ -264,15 +279,18 @@ func (r *restoring) writeDocuments(
 }
 
 // free returns the documents that are not here.
-func (r *restoring) free(k *catalog.Kept, s ident.ShardID, part []writeset.Write) (
-	list []writeset.Write, err error,
-) {
-	p, ok := r.DB.Partition(k.Table().Partition(s))
+func (r *restoring) free(
+	ctx context.Context, k *catalog.Kept, s ident.ShardID, part []writeset.Write,
+) (list []writeset.Write, err error) {
+	v, err := r.openView(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Release()
+	p, ok := v.Partition(k.Table().Partition(s))
 	if !ok {
 		return part, nil
 	}
-	v := r.DB.View()
-	defer v.Release()
 	for _, w := range part {
 		rec, found, err := table.Table{Part: p}.Peek(v, w.User, w.PK)
 		if err != nil {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,17 +20,39 @@ func (b *Backups) Drop(ctx context.Context, id string) error {
 
 // DropWithNote is Drop. The note is not empty if the shared files had to stay, and says why.
 func (b *Backups) DropWithNote(ctx context.Context, id string) (note string, err error) {
-	var unknown *needsUnknown
-	if err = b.deletePacks(ctx, id); errors.As(err, &unknown) {
-		note, err = unknown.Error(), nil
+	r, err := b.record(id)
+	if err == nil {
+		err = b.locateFirstPack(ctx, r)
 	}
 	if err != nil {
 		return "", err
 	}
+	others := b.otherFolders(r)
+	if note, err = b.dropHere(ctx, id, len(others) > 0 && !r.Continuous); err != nil {
+		return "", err
+	}
+	for _, node := range others {
+		notes, err := b.folderCalls.drop.On(ctx, node, id)
+		if err != nil {
+			return "", fault.Wrap(fault.CodeOf(err), err, "drop backup %s from the folder of node %d",
+				id, node)
+		}
+		note = cmp.Or(note, notes[0])
+	}
 	return note, b.forget(ctx, id)
 }
 
-func (b *Backups) deletePacks(ctx context.Context, id string) error {
+// dropHere deletes a backup from its storage as this node sees it. With ifPresent it does nothing
+// in a folder without packs of the backup, which may be the one that the leader is writing to.
+func (b *Backups) dropHere(ctx context.Context, id string, ifPresent bool) (string, error) {
+	err := b.deletePacks(ctx, id, ifPresent)
+	if unknown, ok := errors.AsType[*needsUnknown](err); ok {
+		return unknown.Error(), nil
+	}
+	return "", err
+}
+
+func (b *Backups) deletePacks(ctx context.Context, id string, ifPresent bool) error {
 	r, err := b.record(id)
 	if err != nil {
 		return err
@@ -44,7 +67,8 @@ func (b *Backups) deletePacks(ctx context.Context, id string) error {
 	}
 	defer at.turn.release()
 	all, err := at.list(ctx)
-	if err != nil {
+	present := slices.ContainsFunc(all, func(e *entry) bool { return e.partOf(id) })
+	if err != nil || ifPresent && !present {
 		return err
 	}
 	for _, e := range all {

@@ -355,9 +355,12 @@ func (t *taking) openSaved(s savedPack) (*backup, error) {
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case len(b.spots) < 2 || b.spots[1].kind != frameDropped || b.Database != t.About.Database ||
+	case len(b.spots) < 2 || b.spots[1].kind != frameDropped ||
 		b.To[ident.SystemShard] > t.To[ident.SystemShard]:
 		return nil, nil
+	}
+	if own, err := t.isOwn(&b.About); err != nil || !own {
+		return nil, err
 	}
 	body, err := b.frames().frame(1)
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
-	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 // An erasure must hold for backups that were taken before it, so a database keeps its list of
@@ -46,17 +45,31 @@ func (b *Backups) TellErased(ctx context.Context) (err error) {
 			b.toldErased.Store(nil)
 		}
 	}()
-	folders := make(map[location]bool)
-	v := b.DB.View()
-	err = catalog.KeptBackups.Each(b.DB, v, func(decode func(any) error) error {
-		var r Record
-		err := decode(&r)
-		folders[location{r.Storage, r.Folder}] = true
-		return err
-	})
-	v.Release()
+	all, err := b.records()
+	errs := []error{err, b.tellErasedHere(ctx)}
+	var nodes []ident.NodeID
+	for _, r := range all {
+		errs = append(errs, b.locateFirstPack(ctx, r))
+		nodes = append(nodes, b.otherFolders(r)...)
+	}
+	for _, node := range slices.Compact(slices.Sorted(slices.Values(nodes))) {
+		if _, err := b.folderCalls.tellErased.On(ctx, node, struct{}{}); err != nil {
+			errs = append(errs, fault.Wrap(fault.CodeOf(err), err,
+				"write the list of erased users next to the backups on node %d", node))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// tellErasedHere is TellErased for the storages as this node sees them.
+func (b *Backups) tellErasedHere(ctx context.Context) error {
+	all, err := b.records()
 	if err != nil {
 		return err
+	}
+	folders := make(map[location]bool)
+	for _, r := range all {
+		folders[r.location()] = true
 	}
 	var errs []error
 	for l := range folders {
@@ -227,7 +240,7 @@ func (r *restoring) addRelativesErasures(ctx context.Context) error {
 	source := r.links[0].Database
 	all := erasure.Merge(r.gone.erased, &erasure.List{Databases: []string{source}})
 	r.gone.erased = all
-	if source == r.Backups.Database {
+	if r.own {
 		return nil
 	}
 	ids, err := r.Storages.IDs()
@@ -309,22 +322,16 @@ func (r *restoring) fillWithoutErased(ctx context.Context, f *filling) error {
 		if !t.is.PerUser() {
 			continue
 		}
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			p, err := f.partition(t, s)
-			if err != nil {
-				return err
-			}
-			look := &taking{Backups: f.Backups, ctx: ctx, view: f.DB.View()}
-			err = look.owners(p, func(u ident.UserID) error {
+		err := f.eachShard(t, func(in filledShard) error {
+			return in.eachOwner(func(u ident.UserID) error {
 				if !r.gone.since(u, r.as) {
 					return nil
 				}
 				return f.erase(t, u, f.Clock.Now())
 			})
-			look.view.Release()
-			if err != nil {
-				return err
-			}
+		})
+		if err != nil {
+			return err
 		}
 	}
 	if err := f.apply(); err != nil {

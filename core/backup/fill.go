@@ -11,11 +11,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -36,6 +35,7 @@ type filling struct {
 	ctx    context.Context
 	tables map[ident.TableID]*target // by the ids that they had
 	owner  ident.UserID              // whose rows are wanted; "" for all
+	shard  ident.ShardID             // whose owners are wanted; 0 for all
 	erased func(ident.UserID) bool   // since the full backup
 	gone   gone
 	told   func(rows int64)
@@ -212,7 +212,8 @@ func (w *placer) pair(t *target, key, val []byte) error {
 func (f *filling) wants(u ident.UserID) bool { return f.of(u) && !f.erased(u) }
 
 func (f *filling) of(u ident.UserID) bool {
-	return (f.owner == "" || f.owner == u) && !f.dropped[u]
+	return (f.owner == "" || f.owner == u) && !f.dropped[u] &&
+		(f.shard == 0 || keyspace.ShardOf(u, f.DB.Shards()) == f.shard)
 }
 
 func (w *placer) row(t *target, u ident.UserID, key, val []byte) error {
@@ -348,22 +349,11 @@ const pairBytes = 48
 
 // send proposes a command. Seqs that come later are above those of its rows.
 func (f *filling) send(ctx context.Context, b *batch) error {
-	out, err := replica.Propose(ctx, f.Log, &command.Command{
+	out, err := f.propose(ctx, &command.Command{
 		Shard: b.shard, Clock: max(b.seq, f.Clock.Now()), Place: &b.place,
 	})
 	if err == nil {
 		err = out.Err
 	}
 	return err
-}
-
-// partition returns where a table has the rows of an owner.
-func (f *filling) partition(t *target, s ident.ShardID) (store.Partition, error) {
-	p, ok := f.DB.Partition(t.is.Partition(s))
-	if !ok {
-		return p, fault.New(fault.TransactionConflict,
-			"table %s was dropped while it was being restored",
-			t.is.FullName())
-	}
-	return p, nil
 }

@@ -73,26 +73,19 @@ func (f *filling) buildIndexes() error {
 		if len(f.backedUp[t]) == len(t.is.Indexes) {
 			continue
 		}
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			if err := f.buildShardIndexes(t, s); err != nil {
-				return err
-			}
+		err := f.eachShard(t, func(in filledShard) error { return f.buildShardIndexes(t, in) })
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (f *filling) buildShardIndexes(t *target, s ident.ShardID) error {
-	p, err := f.partition(t, s)
-	if err != nil {
-		return err
-	}
-	r := &revision{filling: f, t: t, from: table.Table{Part: p, Cold: f.Tier}, view: f.DB.View(),
+func (f *filling) buildShardIndexes(t *target, in filledShard) error {
+	r := &revision{filling: f, t: t, from: in.rows, view: in.view,
 		vals: make([]value.Value, len(t.is.Columns))}
-	defer r.view.Release()
-	b := newBatch(shardOf{t.is.ID, s})
-	look := &taking{Backups: f.Backups, ctx: f.ctx, view: r.view}
-	err = look.owners(p, func(u ident.UserID) (err error) {
+	b := newBatch(shardOf{t.is.ID, in.shard})
+	err := in.eachOwner(func(u ident.UserID) (err error) {
 		rows := r.from.Scan(f.ctx, r.view, u, table.Span{})
 		defer func() { err = errors.Join(err, rows.Close()) }()
 		for rows.Next() {
@@ -114,7 +107,7 @@ func (f *filling) buildShardIndexes(t *target, s ident.ShardID) error {
 				if err := f.send(f.ctx, b); err != nil {
 					return err
 				}
-				b = newBatch(shardOf{t.is.ID, s})
+				b = newBatch(shardOf{t.is.ID, in.shard})
 			}
 		}
 		return rows.Err()

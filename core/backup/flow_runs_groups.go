@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -13,12 +14,15 @@ import (
 // adoptGroupRuns gives the runs of each group to the group that has its id on this server, which
 // also gets its rows. Otherwise flows would discard the runs that are older than that group. Runs
 // whose group was already dropped in the backup stay as they are.
-func (s *runSet) adoptGroupRuns() error {
+func (s *runSet) adoptGroupRuns(ctx context.Context) error {
 	begun, err := s.groupStarts()
 	if err != nil {
 		return err
 	}
-	v := s.DB.View()
+	v, err := s.openView(ctx, s.allShards()...)
+	if err != nil {
+		return err
+	}
 	defer v.Release()
 	s.adopted = make(map[*storedRun]clock.Seq)
 	missing := make(map[string]bool)

@@ -92,7 +92,7 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) e
 		if err := s.readProgress(); err != nil {
 			return err
 		}
-		if err := s.adoptGroupRuns(); err != nil {
+		if err := s.adoptGroupRuns(ctx); err != nil {
 			return err
 		}
 	}

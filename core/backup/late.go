@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -107,19 +108,15 @@ func (f *filling) erase(t *target, u ident.UserID, upTo clock.Seq) error {
 	if err := f.apply(); err != nil {
 		return err
 	}
-	p, err := f.partition(t, t.is.Shard(u, f.DB.Shards()))
-	if err != nil {
-		return err
-	}
-	v := f.DB.View()
-	defer v.Release()
-	rows := table.Table{Part: p}.Headers(v, u, table.Span{})
-	for rows.Next() {
-		if rec := rows.Record(); rec.Seq <= upTo {
-			f.note(t, u, rows.PK(), row.Record{Seq: upTo, Deleted: true})
+	return f.inShard(t, t.is.Shard(u, f.DB.Shards()), func(in filledShard) error {
+		rows := in.rows.Headers(in.view, u, table.Span{})
+		for rows.Next() {
+			if rec := rows.Record(); rec.Seq <= upTo {
+				f.note(t, u, rows.PK(), row.Record{Seq: upTo, Deleted: true})
+			}
 		}
-	}
-	return rows.Close()
+		return rows.Close()
+	})
 }
 
 // apply writes the rows that were collected.
@@ -127,7 +124,9 @@ func (f *filling) apply() error {
 	rows := f.late.rows
 	f.late = late{}
 	for at, list := range rows {
-		if err := f.applyTo(f.tables[at.table], at.shard, list); err != nil {
+		t := f.tables[at.table]
+		err := f.inShard(t, at.shard, func(in filledShard) error { return f.applyTo(t, in, list) })
+		if err != nil {
 			return err
 		}
 	}
@@ -151,16 +150,15 @@ type segmentOf struct {
 	id    ident.SegmentID
 }
 
-func (f *filling) applyTo(t *target, s ident.ShardID, list map[docKey]row.Record) error {
-	p, err := f.partition(t, s)
-	if err != nil {
-		return err
-	}
-	r := &revision{filling: f, t: t, from: table.Table{Part: p, Cold: f.Tier}, view: f.DB.View(),
+func (f *filling) applyTo(t *target, in filledShard, list map[docKey]row.Record) error {
+	s := in.shard
+	r := &revision{filling: f, t: t, from: in.rows, view: in.view,
 		lost: make(map[segmentOf]uint32), vals: make([]value.Value, len(t.is.Columns))}
-	defer r.view.Release()
-	for k, rec := range list {
-		if err := r.row(s, k.owner, []byte(k.pk), rec); err != nil {
+	// In the order of keys, one read of a remote shard serves many rows.
+	for _, k := range slices.SortedFunc(maps.Keys(list), func(a, b docKey) int {
+		return cmp.Or(cmp.Compare(a.owner, b.owner), cmp.Compare(a.pk, b.pk))
+	}) {
+		if err := r.row(s, k.owner, []byte(k.pk), list[k]); err != nil {
 			return err
 		}
 	}

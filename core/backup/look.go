@@ -54,15 +54,19 @@ func (b *Backups) In(ctx context.Context, id ident.StorageID) (all []Found, err 
 		}
 	}
 	for _, folder := range names {
-		all = append(all, b.summarize(folder, folders[folder])...)
+		own, err := b.ownDatabases(folders[folder])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, summarize(folder, folders[folder], own)...)
 	}
 	return all, nil
 }
 
 // summarize returns what the packs of a folder can restore, by database and scope.
-func (b *Backups) summarize(folder string, packs []*entry) (list []Found) {
+func summarize(folder string, packs []*entry, own map[string]bool) (list []Found) {
 	type key struct {
-		database string
+		database string // "" for this one
 		scope    Scope
 	}
 	index, at := make(map[key]int), &place{Folder: folder}
@@ -76,12 +80,16 @@ func (b *Backups) summarize(folder string, packs []*entry) (list []Found) {
 			}
 			continue
 		}
-		i, known := index[key{h.Database, h.Scope}]
+		k := key{h.Database, h.Scope}
+		if own[h.Database] {
+			k.database = ""
+		}
+		i, known := index[k]
 		if !known {
 			i = len(list)
-			index[key{h.Database, h.Scope}] = i
+			index[k] = i
 			list = append(list, Found{Path: strings.TrimSuffix(folder, "/"), Scope: h.Scope,
-				Own: h.Database == b.Database, First: e.at})
+				Own: own[h.Database], First: e.at})
 		}
 		list[i].Reaches, list[i].Problem = e.at, ""
 		if e.series == "" || list[i].Backups == 0 { // not a later piece of a continuous backup

@@ -13,10 +13,13 @@ import (
 // noteNewerAccounts warns about restored rows whose owner's account is newer than they are. An id
 // without an account is free for sign-up while its rows are gone, so a stranger may have it now.
 func (r *restoring) noteNewerAccounts(f *filling) error {
-	v := r.DB.View()
+	v, err := r.openView(f.ctx, r.allShards()...)
+	if err != nil {
+		return err
+	}
 	defer v.Release()
 	var names []string
-	err := catalog.KeptUsers.Each(r.DB, v, func(decode func(doc any) error) error {
+	err = catalog.KeptUsers.Each(r.DB, v, func(decode func(doc any) error) error {
 		var u ddl.User
 		if err := decode(&u); err != nil {
 			return err
@@ -41,11 +44,11 @@ func (f *filling) hasRowsOf(v *store.View, user ident.UserID) (bool, error) {
 		if !t.is.PerUser() || t.is.Kind == ddl.StreamTable {
 			continue
 		}
-		p, err := f.partition(t, t.is.Shard(user, f.DB.Shards()))
+		p, err := restoredPartition(v, t.is, t.is.Shard(user, f.DB.Shards()))
 		if err != nil {
 			return false, err
 		}
-		rows := table.Table{Part: p, Cold: f.Tier}.Scan(f.ctx, v, user, table.Span{})
+		rows := f.rowsIn(v, p).Scan(f.ctx, v, user, table.Span{})
 		found := rows.Next()
 		if err := errors.Join(rows.Err(), rows.Close()); found || err != nil {
 			return found, err

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
@@ -48,6 +50,11 @@ type rollback struct {
 
 	lostFiles map[string]bool // namespace:path of the files whose content no backup has
 
+	// exportOnlyChanged skips the export if the dry run only adds rows. Most owners of a lost shard
+	// have none.
+	exportOnlyChanged bool
+	replacesRows      bool // the dry run has found a live row to change or delete
+
 	started          bool // a command may have been applied
 	written, deleted int
 }
@@ -66,21 +73,12 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 			"dropped; restore to a later time, or add WITH DROPPED USERS to give that user's data to "+
 			"the present account", formatTime(r.as), r.Owner.Shown())
 	}
-	rb := &rollback{restoring: r, shard: keyspace.ShardOf(r.Owner, r.DB.Shards()),
-		intact: make(map[string]bool), lostFiles: make(map[string]bool)}
-	if !r.Log.Holds(rb.shard) {
-		return fault.New(fault.Unsupported, "shard %d is not on this node; run CLUSTER TRANSFER LEADER "+
-			"OF 0 TO a node that has it, then restore again", rb.shard)
-	}
+	rb := r.newRollback()
 	was, err := r.tables(r.Scope)
 	if err != nil {
 		return err
 	}
-	is := copies(was)
-	for _, t := range is {
-		t.Name = schema.HiddenName(t.Name, r.Gen.ULID())
-		t.Storage, t.UserStorage = "", false
-	}
+	is := r.hiddenCopies(was)
 	previous := "" // set once the restore is complete
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) (err error) {
@@ -95,14 +93,9 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 		return rb.failure(err)
 	}
 	r.notes = append(rb.remarks, r.notes...)
-	if len(rb.lostFiles) > 0 {
-		r.notef("some files were not restored (%d in total), because their content was replaced "+
-			"before it was backed up: %s",
-			len(rb.lostFiles), listNames(slices.Collect(maps.Keys(rb.lostFiles))))
-	}
+	rb.noteLostFiles()
 	if err != nil {
-		r.notef("the temporary tables of the restore will be removed when the server next starts "+
-			"(%v)", err)
+		r.noteLeftovers(err)
 	}
 	if _, isGroup := r.Owner.Group(); isGroup {
 		r.notef("the members of the group are unchanged")
@@ -117,6 +110,24 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 	r.w.Say("%s restored as of %s: %d rows written, %d deleted; %s%s", r.Scope, formatTime(r.as),
 		rb.written, rb.deleted, previous, r.warnings())
 	return nil
+}
+
+func (r *restoring) newRollback() *rollback {
+	return &rollback{restoring: r, shard: keyspace.ShardOf(r.Owner, r.DB.Shards()),
+		intact: make(map[string]bool), lostFiles: make(map[string]bool)}
+}
+
+func (r *rollback) noteLostFiles() {
+	if len(r.lostFiles) > 0 {
+		r.notef("some files were not restored (%d in total), because their content was replaced "+
+			"before it was backed up: %s",
+			len(r.lostFiles), listNames(slices.Collect(maps.Keys(r.lostFiles))))
+	}
+}
+
+func (r *restoring) noteLeftovers(err error) {
+	r.notef("the temporary tables of the restore will be removed when the server next starts (%v)",
+		err)
 }
 
 // failure adds to an error which state the owner is left in.
@@ -143,8 +154,10 @@ func (r *rollback) run(ctx context.Context) (previous string, err error) {
 	if err := r.compare(ctx, false, nil); err != nil {
 		return "", err
 	}
-	if previous, err = r.export(ctx); err != nil {
-		return "", err
+	if r.replacesRows || !r.exportOnlyChanged {
+		if previous, err = r.export(ctx); err != nil {
+			return "", err
+		}
 	}
 	err = system.Retry(ctx, func() error { return r.writeAtOnce(ctx) })
 	if errors.Is(err, errCommandFull) {
@@ -182,10 +195,14 @@ const commandTimeout = time.Minute
 // before the rows that refer to them, or with filesLast after them. A nil emit makes it the dry
 // run, which also checks the foreign keys.
 func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowChange) error) error {
-	if err := r.Log.Barrier(ctx, ident.SystemShard, r.shard); err != nil {
+	if err := r.Log.Barrier(ctx, ident.SystemShard); err != nil {
 		return err
 	}
-	cat, view := r.Catalog.Snapshot(), r.DB.View()
+	cat := r.Catalog.Snapshot()
+	view, err := r.openView(ctx, r.shard)
+	if err != nil {
+		return err
+	}
 	defer view.Release()
 	if g, ok := r.Owner.Group(); ok {
 		found, err := group.Reader{DB: r.DB}.Find(view, g)
@@ -202,12 +219,15 @@ func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowCh
 			"and restore WITH DROPPED USERS")
 	}
 	pairs, err := r.pairTables(cat, view)
-	if err != nil {
+	if err = cmp.Or(remoteshard.CheckLocal(view), err); err != nil {
 		return err
 	}
 	var keys *keyCheck
 	if emit == nil {
-		keys, emit = newKeyCheck(cat, pairs), func(*rowChange) error { return nil }
+		keys, emit = newKeyCheck(cat, pairs), func(c *rowChange) error {
+			r.replacesRows = r.replacesRows || c.old != nil
+			return nil
+		}
 	}
 	for _, files := range []bool{!filesLast, filesLast} {
 		for _, p := range pairs {

@@ -54,12 +54,12 @@ type tableDiff struct {
 }
 
 func (d *tableDiff) run(ctx context.Context) (err error) {
-	part, ok := d.DB.Partition(d.live.Partition(d.shard))
+	part, ok := d.view.Partition(d.live.Partition(d.shard))
 	if !ok {
 		return fault.New(fault.TransactionConflict, "table %s was dropped or truncated during "+
 			"the restore; run the restore again", d.live.FullName())
 	}
-	d.rows, d.unique = table.Table{Part: part, Cold: d.Tier}, make(map[string]bool)
+	d.rows, d.unique = d.rowsIn(d.view, part), make(map[string]bool)
 	if err := d.findDamage(ctx); err != nil {
 		return err
 	}
@@ -72,11 +72,11 @@ func (d *tableDiff) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, live.Close()) }()
 	backup := noRows
 	if d.source != nil {
-		part, failed := d.fill.partition(d.source, d.shard)
+		part, failed := restoredPartition(d.view, d.source.is, d.shard)
 		if failed != nil {
 			return failed
 		}
-		hidden := table.Table{Part: part, Cold: d.Tier}
+		hidden := d.rowsIn(d.view, part)
 		scan := hidden.Scan(ctx, d.view, d.Owner, table.Span{})
 		defer func() { err = errors.Join(err, scan.Close()) }()
 		if backup, err = d.backupRows(ctx, hidden, scan); err != nil {

@@ -22,14 +22,17 @@ import (
 // createFileTables creates the tables of files that the owner's files need. The server creates such
 // a table on first use, so a namespace that was dropped and created again may have none.
 func (r *rollback) createFileTables(ctx context.Context) error {
-	cat, v := r.Catalog.Snapshot(), r.DB.View()
-	defer v.Release()
+	cat := r.Catalog.Snapshot()
 	for _, t := range r.fill.tables {
 		_, ok := cat.Namespace(t.was.Namespace)
 		if !ok || !t.was.ListsFiles() || liveTable(cat, t.was) != nil {
 			continue
 		}
-		has, err := r.hasRows(v, t.is)
+		has := false
+		err := r.fill.inShard(t, r.shard, func(in filledShard) (err error) {
+			has, err = r.hasRows(in.view, t.is)
+			return err
+		})
 		if has && err == nil {
 			err = r.Run(ctx, session.Identity{Caller: names.RootUser, Role: ident.RoleDBA},
 				exec.Request{SQL: ddl.CreateFiles(t.was.Namespace)}, func(res *exec.Result) error {
@@ -57,7 +60,7 @@ func (r *rollback) provideContent(
 	}
 	contents := catalog.KeptContents.Of(r.Owner)
 	var content files.Content
-	seq, err := r.On(r.shard).Get(contents, text, &content)
+	seq, err := r.onShard(ctx, r.shard).Get(contents, text, &content)
 	switch {
 	case err != nil:
 	case seq == 0:
@@ -76,7 +79,7 @@ func (r *rollback) provideContent(
 		}
 	}
 	if err == nil {
-		_, err = r.On(r.shard).Get(contents, text, &content)
+		_, err = r.onShard(ctx, r.shard).Get(contents, text, &content)
 	}
 	if err != nil {
 		return false, fault.Wrap(fault.CodeOf(err), err, "restore the content of file %s in namespace %s",
@@ -93,7 +96,7 @@ func (r *rollback) releaseContents(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 	defer cancel()
 	for _, sum := range r.staged {
-		err := r.On(r.shard).Put(ctx, catalog.KeptUploads.Of(r.Owner),
+		err := r.onShard(ctx, r.shard).Put(ctx, catalog.KeptUploads.Of(r.Owner),
 			commit.LoosePrefix+r.Gen.ULID(), commit.Loose{Sum: sum}, 0)
 		if err != nil {
 			return err
@@ -143,7 +146,7 @@ func (b *commandBuilder) addFileNotes(c *rowChange, returns bool) error {
 func (b *commandBuilder) useContent(sum string) error {
 	contents := catalog.KeptContents.Of(b.Owner)
 	var content files.Content
-	seq, err := b.On(b.shard).Get(contents, sum, &content)
+	seq, err := b.onShard(b.ctx, b.shard).Get(contents, sum, &content)
 	if err != nil {
 		return err
 	}
@@ -160,7 +163,7 @@ func (b *commandBuilder) useContent(sum string) error {
 }
 
 func (b *commandBuilder) putDocument(k *catalog.Kept, name string, doc any) error {
-	seq, err := b.On(b.shard).Get(k, name, new(struct{}))
+	seq, err := b.onShard(b.ctx, b.shard).Get(k, name, new(struct{}))
 	if err != nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func (b *commandBuilder) putDocument(k *catalog.Kept, name string, doc any) erro
 }
 
 func (b *commandBuilder) deleteDocument(k *catalog.Kept, name string) error {
-	seq, err := b.On(b.shard).Get(k, name, new(struct{}))
+	seq, err := b.onShard(b.ctx, b.shard).Get(k, name, new(struct{}))
 	if err == nil && seq > 0 {
 		b.addDocument(name, k.Delete(name, seq))
 	}

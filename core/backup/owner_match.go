@@ -76,7 +76,7 @@ func liveTable(cat *catalog.Snapshot, was *ddl.Table) *ddl.Table {
 
 // hasRows reports whether the owner has a row in a table.
 func (r *rollback) hasRows(v *store.View, t *ddl.Table) (bool, error) {
-	p, ok := r.DB.Partition(t.Partition(r.shard))
+	p, ok := v.Partition(t.Partition(r.shard))
 	if !ok {
 		return false, nil
 	}
@@ -97,7 +97,7 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 	var dropped []string
 	paired := make(map[ident.TableID]bool)
 	covered := make(map[ident.NamespaceID]bool) // the backup has all tables of these
-	spaces, err := r.namespaces(Scope{Namespace: r.links[0].Namespace})
+	spaces, err := r.coveredNamespaces()
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (r *rollback) newerTables(cat *catalog.Snapshot, v *store.View, paired map[
 	covered map[ident.NamespaceID]bool,
 ) (pairs []*tablePair, err error) {
 	var emptied, untouched []string
-	complete := r.links[0].Namespace == "" && r.links[0].Database == r.Backups.Database
+	complete := r.links[0].Namespace == "" && r.own
 	for _, t := range cat.All() {
 		if t.State != ddl.Ready || t.Kind != ddl.UserTable || paired[t.ID] {
 			continue

@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/keys"
-	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -26,7 +25,7 @@ var errCommandFull = errors.New("the changes don't fit in one command")
 
 // writeAtOnce writes all differences in one command, or returns errCommandFull and writes nothing.
 func (r *rollback) writeAtOnce(ctx context.Context) error {
-	b := r.newCommand()
+	b := r.newCommand(ctx)
 	b.atOnce = true
 	err := r.compare(ctx, false, func(c *rowChange) error {
 		if b.full() {
@@ -44,7 +43,7 @@ func (r *rollback) writeAtOnce(ctx context.Context) error {
 // that go, and those that give up a unique value, so that no later command can be refused for one.
 func (r *rollback) writeInParts(ctx context.Context) error {
 	for _, deleting := range []bool{true, false} {
-		b := r.newCommand()
+		b := r.newCommand(ctx)
 		err := r.compare(ctx, deleting, func(c *rowChange) error {
 			returns := deleting && c.next != nil
 			if returns {
@@ -57,7 +56,7 @@ func (r *rollback) writeInParts(ctx context.Context) error {
 				return err
 			}
 			err := b.commit(ctx)
-			b = r.newCommand()
+			b = r.newCommand(ctx)
 			return err
 		})
 		if err == nil {
@@ -81,6 +80,7 @@ func (c *rowChange) freesUniqueValue() bool {
 // commandBuilder collects the writes of one command.
 type commandBuilder struct {
 	*rollback
+	ctx           context.Context
 	writes        []command.Write
 	bytes         int
 	puts, deletes int
@@ -90,8 +90,8 @@ type commandBuilder struct {
 	keys          keys.Conditions
 }
 
-func (r *rollback) newCommand() *commandBuilder {
-	return &commandBuilder{rollback: r, schemas: make(map[*ddl.Table]*row.Schema),
+func (r *rollback) newCommand(ctx context.Context) *commandBuilder {
+	return &commandBuilder{rollback: r, ctx: ctx, schemas: make(map[*ddl.Table]*row.Schema),
 		documents: make(map[string]bool)}
 }
 
@@ -140,7 +140,7 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 		return nil
 	}
 	if len(b.documents) > 0 {
-		if err := b.On(b.shard).Tell(ctx, catalog.KeptUploads); err != nil {
+		if err := b.onShard(ctx, b.shard).Tell(ctx, catalog.KeptUploads); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (b *commandBuilder) commit(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 	defer cancel()
-	out, err := replica.Propose(ctx, b.Log,
+	out, err := b.propose(ctx,
 		&command.Command{Shard: b.shard, Clock: b.Clock.Now(), Writes: b.writes})
 	if err == nil && out.Err != nil && !out.Stale {
 		return b.keyRefusal(&b.writes[out.Refused], out.Err)

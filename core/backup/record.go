@@ -42,6 +42,8 @@ type record struct {
 	// Unsaved is when SaveDropped last gave up on this backup.
 	Unsaved  time.Time `json:"unsaved,omitzero"`
 	Dropping bool      `json:"dropping,omitempty"` // DROP BACKUP has begun to delete it
+	// Nodes have packs of the backup in a folder that others don't see. The last one has the newest.
+	Nodes []ident.NodeID `json:"nodes,omitempty"`
 }
 
 // packRef names a pack.

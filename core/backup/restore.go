@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -18,7 +20,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -35,10 +36,17 @@ type Restore struct {
 	By         ident.UserID `json:"by"` // who asked for it
 	// WithDroppedUsers gives the data of dropped users to the accounts that have their ids now.
 	WithDroppedUsers bool `json:"with_dropped_users,omitempty"`
+	// Shard, unless it is 0, rolls back the users and groups of that shard. Scope must be zero.
+	Shard ident.ShardID `json:"shard,omitempty"`
 }
 
 // Restore starts a job that restores. It reports at once the mistakes that are quick to find.
 func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
+	if r.Shard != 0 {
+		if err := b.checkShard(&r); err != nil {
+			return job.Record{}, err
+		}
+	}
 	err := checkBriefly(ctx, func(ctx context.Context) error { return b.checkRestore(ctx, &r) })
 	if err != nil && !fault.Is(err, fault.Corruption) { // the job records damage in system.backups
 		return job.Record{}, err
@@ -53,7 +61,7 @@ func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 
 func (b *Backups) checkRestore(ctx context.Context, r *Restore) error {
 	c, err := b.chain(ctx, r, time.Time{})
-	if err != nil || r.Owner != "" {
+	if err != nil || r.Owner != "" || r.Shard != 0 {
 		return err
 	}
 	spaces, err := c.namespaces(r.Scope)
@@ -79,6 +87,9 @@ func notThere(s Scope, at time.Time) error {
 }
 
 func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chain, error) {
+	if err := b.checkReach(b.shardsToRestore(r)...); err != nil {
+		return nil, err
+	}
 	in, err := folder(r.Path)
 	if err != nil {
 		return nil, err
@@ -90,7 +101,14 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 	if err := b.shipUpTo(ctx, at, r.Until); err != nil {
 		return nil, err
 	}
-	return b.findChain(ctx, at, chainWanted{Scope: r.Scope, until: r.Until, asked: asked})
+	c, err := b.findChain(ctx, at, chainWanted{Scope: r.Scope, until: r.Until, asked: asked})
+	if err != nil {
+		return nil, b.explainMissing(ctx, at, r.Scope, err)
+	}
+	if r.Shard != 0 {
+		err = checkShardMoment(r, c)
+	}
+	return c, err
 }
 
 // shipUpTo makes the continuous backups of a place cover a past moment. One that has had nothing to
@@ -118,7 +136,8 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 		return b.Follow()
 	}
 	var asked time.Time
-	if r.Owner != "" && w.Attempt > 1 { // a later backup may have a half-finished first attempt
+	// A later backup may have a half-finished first attempt.
+	if (r.Owner != "" || r.Shard != 0) && w.Attempt > 1 {
 		asked, _ = idTime(w.Params[paramID])
 	}
 	c, err := b.chain(ctx, &r, asked)
@@ -137,6 +156,8 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 		err = run.verify(ctx)
 	case r.Owner != "":
 		err = run.ofOwner(ctx)
+	case r.Shard != 0:
+		err = run.ofShard(ctx)
 	default:
 		run.noteNewerPaths(ctx)
 		err = run.whole(ctx)
@@ -163,6 +184,12 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 	run *restoring, err error,
 ) {
 	run = &restoring{Backups: b, chain: c, Restore: r, w: w}
+	run.coveredNamespaces = sync.OnceValues(func() ([]*ddl.Namespace, error) {
+		return c.namespaces(Scope{Namespace: c.links[0].Namespace})
+	})
+	if run.own, err = b.isOwn(&c.links[0].About); err != nil {
+		return nil, err
+	}
 	if c.key != "" && slices.ContainsFunc(c.links, func(b *backup) bool { return b.seal == nil }) {
 		run.notef("warning: backup.key is set, but this backup is not encrypted, so anyone with " +
 			"access to the storage could have changed it")
@@ -202,6 +229,9 @@ type restoring struct {
 	*Backups
 	*chain
 	Restore
+	coveredNamespaces func() ([]*ddl.Namespace, error) // those whose rows the backup has
+
+	own   bool // this database made the backup
 	w     *job.Work
 	gone  gone
 	added map[*catalog.Kept]int // documents of system tables
@@ -217,6 +247,9 @@ func (r *restoring) filling(ctx context.Context, was, is []*ddl.Table) *filling 
 	f := &filling{Backups: r.Backups, chain: r.chain, ctx: ctx, owner: r.Owner,
 		tables: make(map[ident.TableID]*target), told: func(n int64) { r.w.Wrote(n, 0) },
 		erased: r.erased, gone: r.gone, pace: func(context.Context) {}}
+	if r.Owner != "" || r.Shard != 0 {
+		f.shard = r.shardsToRestore(&r.Restore)[0]
+	}
 	for i := range was {
 		f.tables[was[i].ID] = &target{was: was[i], is: is[i]}
 	}
@@ -233,53 +266,45 @@ func copies(was []*ddl.Table) []*ddl.Table {
 	return is
 }
 
+// hiddenCopies returns definitions for tables that never become visible.
+func (r *restoring) hiddenCopies(was []*ddl.Table) []*ddl.Table {
+	is := copies(was)
+	for _, t := range is {
+		t.Name = schema.HiddenName(t.Name, r.Gen.ULID())
+		t.Storage, t.UserStorage = "", false
+	}
+	return is
+}
+
+// visibleName returns the full name of the table that a hidden one is a copy of.
+func visibleName(hidden *ddl.Table) string {
+	name := hidden.FullName()
+	return name[:max(0, strings.LastIndex(name, string(schema.HiddenName("", ""))))]
+}
+
 // contents has the contents of files be there that restored rows name.
 func (f *filling) contents() error {
 	for _, t := range f.tables {
 		if !t.is.ListsFiles() {
 			continue
 		}
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			p, err := f.partition(t, s)
-			if err != nil {
-				return err
-			}
-			v := f.DB.View()
-			look := &taking{Backups: f.Backups, ctx: f.ctx, view: v}
-			err = spread(f.ctx, func(give func(listed) error) error {
-				return look.owners(p, func(u ident.UserID) error {
-					return f.eachFile(t, table.Table{Part: p, Cold: f.Tier}, look, u, give)
-				})
+		err := f.eachShard(t, func(in filledShard) error {
+			return spread(f.ctx, func(give func(listed) error) error {
+				return in.eachOwner(func(u ident.UserID) error { return f.eachFile(t, in, u, give) })
 			}, f.adopt)
-			v.Release()
-			if err != nil {
-				return err
-			}
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return f.apply()
 }
 
-// listings writes the lists that stand beside the files of cold rows, for people.
+// listings runs writeListings for all tables.
 func (f *filling) listings() error {
 	for _, t := range f.tables {
-		for _, s := range t.is.Shards(f.DB.Shards()) {
-			p, err := f.partition(t, s)
-			if err != nil {
-				return err
-			}
-			v, last := f.DB.View(), ident.UserID("\xFF")
-			err = manifest.All(v, p, "", func(u ident.UserID, e *manifest.Entry) error {
-				if u == last {
-					return nil
-				}
-				last = u
-				return f.Tier.Relist(f.ctx, t.is, p, u, e)
-			})
-			v.Release()
-			if err != nil {
-				return err
-			}
+		if err := f.runTask(f.listTask, t); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -293,10 +318,10 @@ type listed struct {
 }
 
 // eachFile calls do with the rows of files that have a content.
-func (f *filling) eachFile(t *target, from table.Table, look *taking, u ident.UserID,
-	do func(listed) error,
-) (err error) {
-	rows := from.Scan(f.ctx, look.view, u, table.Span{})
+func (f *filling) eachFile(t *target, in filledShard, u ident.UserID, do func(listed) error) (
+	err error,
+) {
+	rows := in.rows.Scan(f.ctx, in.view, u, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	vals := make([]value.Value, len(t.is.Columns))
 	for rows.Next() {

@@ -43,7 +43,7 @@ func (b *Backups) tryDue(ctx context.Context) error {
 		return err
 	}
 	for _, r := range newest(all) {
-		if b.Now().Sub(r.Tried) < b.opts.Verify {
+		if b.Now().Sub(r.Tried) < b.opts.Verify || b.isElsewhere(r) {
 			continue
 		}
 		_, err := b.Jobs.Start(ctx, job.Request{Kind: job.TryBackup,

@@ -331,7 +331,8 @@ func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64)
 	if time.Since(s.shipped) >= heartbeat || s.mergeDue(b.opts.MergeInterval, 0) {
 		return true, nil
 	}
-	if changes == s.seen {
+	// Only a look at other nodes' shards shows whether they have changed.
+	if changes == s.seen && !slices.ContainsFunc(b.allShards(), b.isRemote) {
 		return false, nil
 	}
 	t, err := b.probe(ctx, r.Scope, func(*store.View) ([]clock.Seq, error) { return s.last.To, nil })
@@ -435,6 +436,13 @@ func (b *Backups) shipPack(ctx context.Context, at *place, s *series, r *record)
 		s.unmerged = append(s.unmerged, s.tip)
 	}
 	s.mu.Unlock()
-	merging = t.Kind == Log && s.mergeDue(b.opts.MergeInterval, 1) && b.startMerge(s, t)
+	if t.Kind == Full {
+		warning, err := b.noteUnshared(ctx, t, r.ID)
+		if warning != "" {
+			b.Storages.Logger.Warn("a continuous backup has moved to this node"+warning, "backup", r.ID)
+		}
+		return err
+	}
+	merging = s.mergeDue(b.opts.MergeInterval, 1) && b.startMerge(s, t)
 	return nil
 }

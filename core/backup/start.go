@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,9 @@ import (
 func (b *Backups) Start(ctx context.Context, id session.Identity, want Wanted) (Record, error) {
 	in, err := folder(want.Path)
 	if err != nil {
+		return Record{}, err
+	}
+	if err := b.checkReach(b.allShards()...); err != nil {
 		return Record{}, err
 	}
 	check := func(ctx context.Context) error {
@@ -53,14 +57,51 @@ func (b *Backups) Start(ctx context.Context, id session.Identity, want Wanted) (
 	return r, b.change(ctx, r.ID, func(r *record) { r.Job = started.ID })
 }
 
+// ownDatabases returns the ids under which this database has written packs.
+func (b *Backups) ownDatabases(all []*entry) (map[string]bool, error) {
+	own := map[string]bool{b.Database: true}
+	for _, e := range all {
+		if e.header == nil || own[e.header.Database] {
+			continue
+		}
+		is, err := b.isOwn(&e.header.About)
+		if err != nil {
+			return nil, err
+		}
+		own[e.header.Database] = is
+	}
+	return own, nil
+}
+
+// isOwn reports whether this database has written a pack, maybe as the single server that its
+// cluster has grown from. A node that joined after that server was gone does not know its id, but
+// has the records of its backups.
+//
+// The packs of a cluster that this database was recovered from don't count: the recovered replicas
+// may lack writes that those have.
+func (b *Backups) isOwn(a *About) (bool, error) {
+	if a.Database == b.Database || b.Alone || !a.Exact {
+		return a.Database == b.Database, nil
+	}
+	if slices.Contains(b.Storages.Was, a.Database) {
+		return true, nil
+	}
+	seq, err := b.Get(catalog.KeptBackups, cmp.Or(a.Series, a.ID), new(record))
+	return seq > 0, err
+}
+
 // ours refuses a folder that has backups of another database, since a restore would take either, or
 // backups that this server's key does not open.
 func (b *Backups) ours(at *place, all []*entry) error {
+	own, err := b.ownDatabases(all)
+	if err != nil {
+		return err
+	}
 	var keyErr error
 	keyFits := false
 	for _, e := range all {
 		switch {
-		case e.header != nil && e.header.Database != b.Database:
+		case e.header != nil && !own[e.header.Database]:
 			return fault.New(fault.InUse, "the folder %q of storage %s has backups of another "+
 				"database; choose a different folder with PATH",
 				strings.TrimSuffix(at.Folder, "/"), at.Storage)
@@ -113,6 +154,11 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	if err != nil {
 		return err
 	}
+	unshared, err := b.noteUnshared(ctx, t, r.ID)
+	if err != nil {
+		return err
+	}
+	note += unshared
 	err = b.change(ctx, r.ID, func(r *record) {
 		r.Kind, r.Base, r.At, r.Rows, r.Bytes = t.Kind, t.Base, t.At, t.rows, size
 	})

@@ -2,19 +2,17 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
-	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -46,84 +44,6 @@ type taking struct {
 // restTimes is how many times as long a backup rests as it works while others write.
 const restTimes = 9
 
-// settled returns a state of the store in which each transaction is there as a whole, with the seqs
-// up to which it has all of each shard.
-func (b *Backups) settled(ctx context.Context) (v *store.View, to []clock.Seq, err error) {
-	var all []ident.ShardID
-	for s := ident.SystemShard; s <= keyspace.SharedShard(b.DB.Shards()); s++ {
-		if !b.Log.Holds(s) {
-			return nil, nil, fault.New(fault.Unsupported, "shard %d is not on this node, and a "+
-				"backup needs a node that has every shard; run CLUSTER TRANSFER LEADER OF 0 TO "+
-				"such a node, or if system.shards shows none, see Limits in docs/backup.md", s)
-		}
-		all = append(all, s)
-	}
-	if err := b.mark(ctx, all); err != nil {
-		return nil, nil, err
-	}
-	if b.Alone {
-		v = b.DB.View()
-	} else {
-		if err := b.Log.Barrier(ctx, all...); err != nil {
-			return nil, nil, err
-		}
-		if v, err = replica.SettledView(ctx, b.DB, b.Log, b.Machine.Look(all...)); err != nil {
-			return nil, nil, err
-		}
-	}
-	for _, s := range all {
-		p, err := b.Machine.Partition(s)
-		seq := clock.Seq(0)
-		if err == nil {
-			seq, err = apply.AppliedSeq(v, p)
-		}
-		if err != nil {
-			v.Release()
-			return nil, nil, err
-		}
-		to = append(to, seq)
-	}
-	return v, to, nil
-}
-
-// mark has all shards give no seq from before now any more.
-func (b *Backups) mark(ctx context.Context, shards []ident.ShardID) error {
-	now, errs := b.Clock.Now(), make([]error, len(shards))
-	var wg sync.WaitGroup
-	for i, s := range shards {
-		wg.Go(func() {
-			if errs[i] = b.enter(ctx, s); errs[i] != nil {
-				return
-			}
-			out, err := replica.Propose(ctx, b.Log, &command.Command{Shard: s, Clock: now})
-			errs[i] = errors.Join(err, out.Err)
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-// enter begins the journal of a shard that has none yet, which the next increment reads. A cluster
-// with nodes of the release before does without.
-func (b *Backups) enter(ctx context.Context, s ident.ShardID) error {
-	j, err := b.Machine.Journal(s)
-	if err != nil {
-		return err
-	}
-	v := b.DB.View()
-	due, err := j.Due(v, 0)
-	v.Release()
-	if err != nil || due == nil {
-		return err
-	}
-	c := &command.Command{Shard: s, Clock: b.Clock.Now(), Journal: due}
-	if !b.Alone && b.Machine.CommandVersion().Allow(c) != nil {
-		return nil
-	}
-	out, err := replica.Propose(ctx, b.Log, c)
-	return errors.Join(err, out.Err)
-}
-
 // begin fixes the state that a backup will have. base is nil for a full backup. The caller closes
 // the result.
 func (b *Backups) begin(ctx context.Context, at *place, about About, base *About) (
@@ -145,7 +65,7 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 	if base != nil {
 		t.endReading = b.readers.add()
 	}
-	if t.view, t.To, err = b.settled(ctx); err != nil {
+	if t.view, t.To, err = b.settled(ctx, t.Scope); err != nil {
 		return nil, err
 	}
 	t.Began, t.At, t.Exact = b.Now().UTC(), slices.Min(t.To).Time().UTC(), b.Alone
@@ -174,7 +94,10 @@ var errErasedHistory = fault.New(fault.CursorTooOld,
 func (b *Backups) probe(ctx context.Context, scope Scope,
 	from func(*store.View) ([]clock.Seq, error),
 ) (t *taking, err error) {
-	t = &taking{Backups: b, About: About{Scope: scope}, ctx: ctx, view: b.DB.View()}
+	t = &taking{Backups: b, About: About{Scope: scope}, ctx: ctx}
+	if t.view, err = b.openView(ctx, b.allShards()...); err != nil {
+		return nil, err
+	}
 	if t.From, err = from(t.view); err == nil {
 		t.To = slices.Repeat([]clock.Seq{clock.MaxSeq}, b.DB.Shards()+2)
 		err = t.survey()
@@ -243,8 +166,9 @@ func (t *taking) locate(def *ddl.Table, s ident.ShardID) error {
 	if _, ok := t.parts[key]; ok {
 		return nil
 	}
-	p, ok := t.DB.Partition(def.Partition(s))
-	if def.Kind == ddl.SystemTable || ok && t.defs[def.ID] != nil {
+	// Only the fence says whether a remote shard has the partition.
+	p, ok := t.view.Partition(def.Partition(s))
+	if def.Kind == ddl.SystemTable || ok && !p.IsRemote() && t.defs[def.ID] != nil {
 		if ok {
 			t.parts[key] = p
 		}
@@ -331,6 +255,9 @@ func (t *taking) writePack(name string, fill func() error) (int64, error) {
 	size, err := t.to.writePack(t.ctx, name, &t.About, t.formatVersion(), func(w *packWriter) error {
 		t.w = w
 		if err := fill(); err != nil {
+			return err
+		}
+		if err := remoteshard.CheckLocal(t.view); err != nil {
 			return err
 		}
 		return t.pool.writeNames(w)

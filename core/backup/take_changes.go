@@ -305,7 +305,7 @@ func (t *taking) writeParts(saved map[apply.Part]bool) error {
 // from before the owner was dropped.
 func (t *taking) writePart(key shardPart, state partState, saved bool) error {
 	def, from := t.definition(key.Table), t.From[key.shard]
-	tb := table.Table{Part: t.parts[shardOf{key.Table, key.shard}], Cold: t.Tier}
+	tb := t.rowsIn(t.view, t.parts[shardOf{key.Table, key.shard}])
 	if err := t.checkHistory(tb, key.shard); err != nil {
 		return err
 	}

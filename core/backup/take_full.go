@@ -11,6 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -24,7 +26,7 @@ func (t *taking) writeFull() error {
 	for i := range t.To {
 		s := ident.ShardID(i)
 		for _, k := range t.systemTables() {
-			if p, ok := t.DB.Partition(k.Table().Partition(s)); ok {
+			if p, ok := t.view.Partition(k.Table().Partition(s)); ok {
 				if err := t.pairs(k.Table(), p, nil); err != nil {
 					return err
 				}
@@ -63,7 +65,7 @@ func (t *taking) table(def *ddl.Table, p store.Partition) error {
 				return err
 			}
 			t.pace(t.ctx)
-			return give(ownedSegment{*e, def, u})
+			return give(ownedSegment{*e, def, u, p.IsRemote()})
 		})
 		if errors.Is(err, errEnd) {
 			err = nil
@@ -205,8 +207,13 @@ func (t *taking) owners(p store.Partition, f func(ident.UserID) error) error {
 	if t.Owner != "" {
 		return f(t.Owner)
 	}
+	return eachOwner(t.view, p, f)
+}
+
+// eachOwner calls f with the owners who have records in a partition.
+func eachOwner(v *store.View, p store.Partition, f func(ident.UserID) error) error {
 	for lo, hi := row.RowSpace(); ; {
-		it := t.view.Scan(p, store.Range{Lo: lo, Hi: hi})
+		it := v.Scan(p, store.Range{Lo: lo, Hi: hi})
 		if !it.Next() {
 			return it.Close()
 		}
@@ -241,7 +248,7 @@ func (t *taking) eachKept(
 	if skip, err := t.skips(p, u); skip || err != nil {
 		return err
 	}
-	rows := table.Table{Part: p, Cold: t.Tier}.Scan(t.ctx, t.view, u, table.Span{})
+	rows := t.rowsIn(t.view, p).Scan(t.ctx, t.view, u, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	vals := make([]value.Value, len(def.Columns))
 	for rows.Next() {
@@ -297,10 +304,20 @@ func (t *taking) content(ctx context.Context, def *ddl.Table, k kept) error {
 	if err != nil {
 		return err
 	}
+	if s := def.Shard(k.owner, t.DB.Shards()); remoteshard.InView(t.view, s) {
+		if ok, err := t.addRemoteContent(ctx, s, k); ok || err != nil {
+			return err
+		}
+	}
 	err = t.pool.add(ctx, sum, func() (io.Reader, error) {
 		return t.Files.ContentAt(ctx, t.view, k.owner, k.sum)
 	})
 	if isLost(err) {
+		if t.Kind == Full {
+			if err := t.checkStored(ctx, def, k); err != nil {
+				return err
+			}
+		}
 		return fault.Wrap(fault.CodeOf(err), err, "can't back up the file of %s with sha256 = '%s' in "+
 			"table %s; delete the file, or recover it with RESTORE USER", k.owner.Shown(), k.sum,
 			def.FullName())
@@ -316,12 +333,21 @@ func isLost(err error) bool {
 // ownedSegment is a segment with its table and owner.
 type ownedSegment struct {
 	manifest.Entry
-	table *ddl.Table
-	owner ident.UserID
+	table  *ddl.Table
+	owner  ident.UserID
+	remote bool
 }
 
 // segment adds a file of cold rows to the backup.
 func (t *taking) segment(ctx context.Context, s ownedSegment) error {
+	if s.remote {
+		file := shardfiles.Single(shardfiles.Object{Storage: s.Storage, Path: s.Path, Bytes: s.Bytes,
+			Checksum: s.Checksum})
+		ok, err := t.addFromReplicas(ctx, s.table.Shard(s.owner, t.DB.Shards()), file)
+		if ok || err != nil {
+			return err
+		}
+	}
 	open := func() (io.Reader, error) {
 		bucket, err := t.Storages.Bucket(ctx, s.Storage)
 		if err != nil {
@@ -342,6 +368,9 @@ func (t *taking) segment(ctx context.Context, s ownedSegment) error {
 		}
 	}
 	if !isLost(err) {
+		return err
+	}
+	if err := t.checkInUse(ctx, s); err != nil {
 		return err
 	}
 	advice := "recover its rows with RESTORE NAMESPACE ... AS"

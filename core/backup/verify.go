@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/check"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -30,6 +29,15 @@ func (b *Backups) runTrial(ctx context.Context, w *job.Work) error {
 		return job.Skip("the backup was dropped")
 	case err != nil:
 		return err
+	}
+	if err := b.locateFirstPack(ctx, rec); err != nil {
+		return err
+	}
+	if b.isElsewhere(rec) {
+		return job.Skip("the backup is in the folder of another node")
+	}
+	if err := b.checkReach(b.allShards()...); err != nil {
+		return err // which says nothing of the backup
 	}
 	at, err := b.at(ctx, rec.Storage, rec.Folder, false)
 	if err != nil {
@@ -153,7 +161,7 @@ func (r *restoring) checkObjects(ctx context.Context) error {
 	}
 	everything := func(*spot) bool { return true }
 	err := r.eachFrame(0, everything, func(*backup, *spot, []byte) error { return ctx.Err() })
-	files := r.checkFiles(ctx, r.links[0].Database == r.Backups.Database)
+	files := r.checkFiles(ctx, r.own)
 	return cmp.Or(err, files)
 }
 
@@ -176,11 +184,7 @@ func (r *restoring) verify(ctx context.Context) error {
 		known = known && !(s.unknown && catalog.KeptByID(k.table) == nil)
 	}
 	var f *filling
-	is := copies(was)
-	for _, t := range is {
-		t.Name = schema.HiddenName(t.Name, r.Gen.ULID())
-		t.Storage, t.UserStorage = "", false
-	}
+	is := r.hiddenCopies(was)
 	owners := 0
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) error {
@@ -194,7 +198,7 @@ func (r *restoring) verify(ctx context.Context) error {
 				if owners += n; err != nil {
 					return err
 				}
-				if err := f.checkTable(t); err != nil {
+				if err := f.runTask(f.checkTask, t); err != nil {
 					return err
 				}
 			}
@@ -225,16 +229,10 @@ func (r *restoring) verify(ctx context.Context) error {
 
 // compare reads what all owners have in a restored table, and takes out of sums what is as it was.
 func (f *filling) compare(t *target, sums map[sumKey]sumOf) (owners int, err error) {
-	for _, s := range t.is.Shards(f.DB.Shards()) {
-		p, err := f.partition(t, s)
-		if err != nil {
-			return owners, err
-		}
-		v := f.DB.View()
-		look := &taking{Backups: f.Backups, ctx: f.ctx, view: v}
-		err = look.owners(p, func(u ident.UserID) error {
+	err = f.eachShard(t, func(in filledShard) error {
+		return in.eachOwner(func(u ident.UserID) error {
 			d := digest{owner: u}
-			if err := f.read(t, table.Table{Part: p, Cold: f.Tier}, look, &d); err != nil {
+			if err := f.read(t, in, &d); err != nil {
 				return err
 			}
 			owners++
@@ -249,43 +247,19 @@ func (f *filling) compare(t *target, sums map[sumKey]sumOf) (owners int, err err
 			delete(sums, k)
 			return nil
 		})
-		v.Release()
-		if err != nil {
-			return owners, err
-		}
-	}
-	return owners, nil
-}
-
-// checkTable runs the checks of CHECK TABLE on a restored table.
-func (f *filling) checkTable(t *target) error {
-	env := check.Env{DB: f.DB, Catalog: f.Catalog.Snapshot(), Files: f.Storages.Bucket}
-	for _, s := range t.is.Shards(f.DB.Shards()) {
-		err := check.Shard(f.ctx, env, t.is, s, func(found check.Finding) error {
-			if found.Status == check.OK || found.Kind == "listing" { // a trial writes no listings
-				return nil
-			}
-			return fault.New(fault.Code(found.Status), "the restored table %s fails its check: %s; run "+
-				"CHECK TABLE %[1]s on the original, repair it if necessary, and take a full backup",
-				t.was.FullName(), found.Message)
-		})
-		if err != nil {
-			return err
-		}
-		f.pace(f.ctx)
-	}
-	return nil
+	})
+	return owners, err
 }
 
 // read reads each row of an owner as a SELECT would.
-func (f *filling) read(t *target, from table.Table, look *taking, d *digest) (err error) {
+func (f *filling) read(t *target, in filledShard, d *digest) (err error) {
 	if t.was.ListsFiles() {
-		err := f.eachFile(t, from, look, d.owner, func(l listed) error { return f.readFile(l.sum) })
+		err := f.eachFile(t, in, d.owner, func(l listed) error { return f.readFile(l.sum) })
 		if err != nil {
 			return err
 		}
 	}
-	rows := from.Scan(f.ctx, look.view, d.owner, table.Span{})
+	rows := in.rows.Scan(f.ctx, in.view, d.owner, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	vals := make([]value.Value, len(t.is.Columns))
 	for rows.Next() {

@@ -515,6 +515,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Tables: e.tables, Catalog: e.catalog, Exec: e.exec.Executor, Storages: e.storages,
 		Nodes: e.nodes, Run: e.route.Run, Gen: e.gen, Tier: e.cold, Spread: e.spread,
 		Now: e.opts.Now, Quota: quotas.Files, Upgraded: e.upgradedTo03, Logger: e.opts.Logger,
+		Remote: e.remote.Load(),
 	}, e.opts.Files)
 	owners := owner.Parts{
 		Tables: e.tables, Catalog: e.catalog, Nodes: e.nodes, Tier: e.cold, Files: e.files,
@@ -540,6 +541,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Follow: e.follow, Run: e.route.Run, Erasures: e.erasures, Violates: e.sql.Violates,
 		Alone: !e.InCluster(), Database: e.storages.Database(), Release: e.opts.Release,
 		Now: e.opts.Now, UpgradedTo03: e.upgradedTo03, ComputeGenerated: e.sql.ComputeGenerated,
+		Remote: e.remote.Load(),
 	}, e.opts.Backups)
 	*e.figures = figures.Sources{
 		DB: e.db, Disk: e.disk, Log: e.log, Machine: e.machine, Exec: e.exec.Executor, Auth: e.auth,

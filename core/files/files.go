@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -62,6 +63,8 @@ type Parts struct {
 	Quota *quota.Ledger
 	// Upgraded reports whether every node finds files by id; nil means yes.
 	Upgraded upgrade.Gate
+	// Remote lets a restore store contents for the shards of other nodes; nil for a single server.
+	Remote *remoteshard.Shards
 }
 
 // Files stores and reads files. It is safe for concurrent use and owns no goroutine but those of

@@ -312,9 +312,10 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 	open func() (io.Reader, error), replace bool,
 ) error {
 	s := f.shard(owner)
+	tables := f.Remote.Tables(ctx, f.Tables, s)
 	contents, uploads := catalog.KeptContents.Of(owner), catalog.KeptUploads.Of(owner)
 	for _, k := range []*catalog.Kept{contents, uploads} {
-		if err := f.On(s).Tell(ctx, k); err != nil {
+		if err := tables.Tell(ctx, k); err != nil {
 			return err
 		}
 	}
@@ -324,13 +325,13 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 	}
 	defer leave()
 	var old Content
-	seq, err := f.On(s).Get(contents, sum, &old)
+	seq, err := tables.Get(contents, sum, &old)
 	if err != nil {
 		return err
 	}
 	if seq > 0 && !replace {
 		old.Uses++
-		return f.On(s).Put(ctx, contents, sum, old, seq)
+		return tables.Put(ctx, contents, sum, old, seq)
 	}
 	d := draft{ID: f.Gen.ULID(), Until: f.Now().UTC().Add(draftTime)}
 	if d.Storage, err = f.Storages.For(t, owner); err != nil {
@@ -341,7 +342,7 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 		return err
 	}
 	d.Base = folder + "/" + d.ID
-	if err := f.On(s).Put(ctx, uploads, d.ID, d, 0); err != nil {
+	if err := tables.Put(ctx, uploads, d.ID, d, 0); err != nil {
 		return err
 	}
 	from, err := open()
@@ -362,12 +363,12 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 	if err != nil {
 		return err
 	}
-	draftSeq, err := f.On(s).Get(uploads, d.ID, &draft{})
+	draftSeq, err := tables.Get(uploads, d.ID, &draft{})
 	if err != nil {
 		return err
 	}
 	if seq > 0 {
-		return f.On(s).Put(ctx, uploads, d.ID, dead(d.ID, old.objects, f.Now()), draftSeq, put)
+		return tables.Put(ctx, uploads, d.ID, dead(d.ID, old.objects, f.Now()), draftSeq, put)
 	}
-	return f.On(s).Write(ctx, put, uploads.Delete(d.ID, draftSeq))
+	return tables.Write(ctx, put, uploads.Delete(d.ID, draftSeq))
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -57,8 +58,8 @@ func (p *parser) backupPath() (string, error) {
 	return p.text("a path in the storage, such as 'backups/chat'")
 }
 
-// restore reads RESTORE DATABASE | NAMESPACE ns [AS ns2] | USER 'id' FROM STORAGE 'id' ..., and
-// RESTORE USER 'id', which gives back a dropped account.
+// restore reads RESTORE DATABASE | NAMESPACE ns [AS ns2] | USER 'id' | SHARD n FROM STORAGE ...,
+// and RESTORE USER 'id', which gives back a dropped account.
 func (p *parser) restore() (Kind, Node, error) {
 	p.next()
 	n, kind := &ast.Restore{}, RestoreDatabase
@@ -79,8 +80,11 @@ func (p *parser) restore() (Kind, Node, error) {
 			return p.complete(RestoreUser, &ast.RestoreUser{ID: id})
 		}
 		kind, n.User = RestoreUserData, string(id)
+	case p.accept("SHARD"):
+		kind = RestoreShard
+		n.Shard, err = p.userShard()
 	default:
-		err = p.failExpected("DATABASE, NAMESPACE or USER")
+		err = p.failExpected("DATABASE, NAMESPACE, USER or SHARD")
 	}
 	if err == nil {
 		err = p.expect("FROM", wordStorage)
@@ -112,6 +116,17 @@ func (p *parser) restore() (Kind, Node, error) {
 		n.VerifyOnly = true
 	}
 	return p.complete(kind, n)
+}
+
+// userShard consumes the number of a shard other than that of the system tables.
+func (p *parser) userShard() (ident.ShardID, error) {
+	at := p.i
+	n, err := p.small("a shard number")
+	if err == nil && n == 0 {
+		err = p.at(at, fault.New(fault.InvalidParameter,
+			"shard 0 holds the system tables; use RESTORE DATABASE on an empty server"))
+	}
+	return ident.ShardID(n), err
 }
 
 // moment consumes a timestamp as a text.

@@ -149,6 +149,7 @@ const (
 	Savepoint
 	RollbackToSavepoint
 	ReleaseSavepoint
+	RestoreShard
 	kindEnd
 )
 
@@ -474,6 +475,10 @@ var kinds = [kindEnd]KindInfo{
 		Example: "RESTORE NAMESPACE chat AS before FROM STORAGE 'archive' UNTIL '2026-07-01 12:00:00'"},
 	RestoreUserData: {Area: areaBackup, Text: "RESTORE USER FROM", Class: Work, Who: whoDBA,
 		Form: "RESTORE USER 'id'" + restoreFrom, Example: "RESTORE USER 'alice' FROM STORAGE 'archive'"},
+	RestoreShard: {Area: areaBackup, Text: "RESTORE SHARD", Class: Work, Who: whoDBA,
+		Form: "RESTORE SHARD n FROM STORAGE 'id' [PATH 'p'] [UNTIL 'timestamp'] " +
+			"[WITH DROPPED USERS]",
+		Example: "RESTORE SHARD 2 FROM STORAGE 'archive'"},
 
 	CreateFlow: {Area: areaFlow, Text: "CREATE FLOW", Class: Schema, Who: whoFlows,
 		Form: "CREATE [OR REPLACE] FLOW [ns.]f ON INSERT, UPDATE, DELETE OF [ns.]t | STREAM [ns.]t | " +

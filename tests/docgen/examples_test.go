@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
@@ -276,6 +278,7 @@ func (d *database) backupExamples() {
 	d.run("BACKUP DATABASE")
 	d.runWith("RESTORE NAMESPACE", exampleTime, d.exec("SELECT reaches FROM system.backups")["reaches"])
 	d.exec("DROP NAMESPACE before CASCADE")
+	d.runWith("RESTORE SHARD", "SHARD 2", fmt.Sprint("SHARD ", keyspace.ShardOf("alice", 2)))
 	backup := d.run("BACKUP NAMESPACE", "BACKUP USER")["id"]
 	d.run("SHOW BACKUPS", "RESTORE USER FROM")
 	d.runWith("DROP BACKUP", exampleULID, backup)

@@ -118,6 +118,9 @@ func (sn *Snapshot) page(ctx context.Context, name keyspace.Name, r store.Range,
 		return p, nil
 	}
 	fair.Pause(ctx) // waiting for another node is not running time
+	if sn.bulk && !r.Reverse {
+		r.Hi = nil // the next reads are likely to be of the keys that follow
+	}
 	var more bool
 	var data []byte
 	req := readRequest{partitionRef{sn.id, name}, r.Lo, r.Hi, r.Reverse, size}

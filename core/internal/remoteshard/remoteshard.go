@@ -18,11 +18,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
@@ -73,6 +75,7 @@ type Options struct {
 type Shards struct {
 	opts   Options
 	served servedViews
+	losses []atomic.Uint64 // how often each shard has left this node or was replaced
 
 	life context.Context // of the snapshots
 	stop context.CancelFunc
@@ -84,7 +87,7 @@ type Shards struct {
 // o.Coordinator is not in use yet.
 func New(ctx context.Context, o Options) *Shards {
 	o.Patience = cmp.Or(o.Patience, 10*time.Second)
-	s := &Shards{opts: o}
+	s := &Shards{opts: o, losses: make([]atomic.Uint64, keyspace.SharedShard(o.DB.Shards())+1)}
 	s.life, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	o.Nodes.Handle(callOpen, handle(s.serveOpen))
 	o.Nodes.Handle(callRead, handle(s.serveRead))

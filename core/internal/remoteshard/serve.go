@@ -1,9 +1,11 @@
 package remoteshard
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 	"strings"
 	"sync"
 
@@ -35,6 +37,8 @@ type servedView struct {
 	shard ident.ShardID
 	view  *store.View // nil until the shard has caught up
 	end   context.CancelFunc
+	// partitions are those of a bulk view when it was taken, sorted by name.
+	partitions []store.Partition
 }
 
 func (sv *servedViews) add(id string, v *servedView) error {
@@ -80,18 +84,19 @@ func (sv *servedViews) removeLocked(id string) {
 }
 
 // retain returns a reference to an open view, or nil.
-func (sv *servedViews) retain(id string) (*store.View, ident.ShardID) {
+func (sv *servedViews) retain(id string) (*store.View, *servedView) {
 	sv.mu.Lock()
 	defer sv.mu.Unlock()
 	if served := sv.byID[id]; served != nil && served.view != nil {
-		return served.view.Retain(), served.shard
+		return served.view.Retain(), served
 	}
-	return nil, 0
+	return nil, nil
 }
 
 // ShardLost ends the views of a shard that leaves this node or is replaced. Call it before the
 // shard's partitions change, which the views would then no longer find.
 func (s *Shards) ShardLost(shard ident.ShardID) {
+	s.losses[shard].Add(1)
 	s.served.mu.Lock()
 	defer s.served.mu.Unlock()
 	s.served.endLocked(func(of ident.ShardID) bool { return of == shard })
@@ -121,6 +126,8 @@ type openRequest struct {
 	Seq clock.Seq `json:"seq,omitempty"`
 	// User is whose share the view counts for, or "" for nobody's.
 	User ident.UserID `json:"user,omitempty"`
+	// Bulk keeps the partitions of the view readable after they are dropped.
+	Bulk bool `json:"bulk,omitempty"`
 }
 
 type openResult struct {
@@ -163,6 +170,9 @@ func (s *Shards) serveOpen(
 	v := s.opts.DB.View()
 	defer v.Release()
 	defer s.served.setView(served, nil)
+	if req.Bulk {
+		served.partitions = s.partitionsOf(req.Shard)
+	}
 	if !s.opts.Log.Holds(req.Shard) {
 		return replica.NotHere(req.Shard)
 	}
@@ -192,15 +202,19 @@ type partitionRef struct {
 
 // read calls f with a partition in an open view, unless it has never had rows.
 func (s *Shards) read(ref partitionRef, f func(*store.View, store.Partition) error) error {
-	v, shard := s.served.retain(ref.View)
+	v, served := s.served.retain(ref.View)
 	if v == nil {
-		return replica.NotHere(shard)
+		return replica.NotHere(0)
 	}
 	defer v.Release()
+	if i, found := slices.BinarySearchFunc(served.partitions, ref.Partition,
+		func(p store.Partition, name keyspace.Name) int { return cmp.Compare(p.Name, name) }); found {
+		return f(v, served.partitions[i])
+	}
 	part, exists := v.Partition(ref.Partition)
 	again, _ := s.served.retain(ref.View) // the shard may have left before the lookup
 	if again == nil {
-		return replica.NotHere(shard)
+		return replica.NotHere(served.shard)
 	}
 	again.Release()
 	switch {

@@ -38,6 +38,7 @@ type Snapshot struct {
 	end    context.CancelFunc // of the call that keeps the view open
 	refs   atomic.Int32
 	lost   atomic.Bool // a read has found that the view is gone
+	bulk   bool        // see BulkView
 	state  []stateEntry
 	pages  pageCache
 }
@@ -55,20 +56,21 @@ func (sn *Snapshot) Release() {
 
 // Open returns a snapshot of a shard that has all writes that were acknowledged before the call,
 // and those up to seq. The caller must release it. The user whose task is in ctx pays for it.
-func (s *Shards) Open(ctx context.Context, shard ident.ShardID, seq clock.Seq) (
-	sn *Snapshot, err error,
-) {
+func (s *Shards) Open(ctx context.Context, shard ident.ShardID, seq clock.Seq) (*Snapshot, error) {
+	return s.open(ctx, openRequest{Shard: shard, Seq: seq})
+}
+
+func (s *Shards) open(ctx context.Context, req openRequest) (sn *Snapshot, err error) {
 	user, role, _ := fair.Caller(ctx)
 	account := new(memory.Account)
 	account.Open(s.opts.Memory, memory.PayerOf(user, role, ""))
 	if err := account.Grow(snapshotBytes); err != nil {
 		return nil, err
 	}
-	req := openRequest{Shard: shard, Seq: seq}
 	if !fair.Operator(role) {
 		req.User = user
 	}
-	err = s.onHolder(ctx, shard, isTransient, func(node cluster.Node) (err error) {
+	err = s.onHolder(ctx, req.Shard, isTransient, func(node cluster.Node) (err error) {
 		sn, err = s.openOn(ctx, node, req)
 		return err
 	})
@@ -114,7 +116,7 @@ func (s *Shards) openOn(ctx context.Context, node cluster.Node, req openRequest)
 		case res := <-opened:
 			s.opts.Clock.Observe(res.Applied)
 			sn := &Snapshot{shards: s, shard: req.Shard, node: node, id: res.View, end: end,
-				state: res.State}
+				state: res.State, bulk: req.Bulk}
 			sn.refs.Store(1)
 			return sn, nil
 		case err = <-failed:
@@ -202,6 +204,10 @@ func IsLost(v *store.View) bool {
 type joined struct {
 	ctx     context.Context // the methods of a view take none
 	byShard map[ident.ShardID]*Snapshot
+
+	// Only for a BulkView: Shards.losses of its local shards when it was opened.
+	shards *Shards
+	losses map[ident.ShardID]uint64
 }
 
 var _ store.RemotePartitions = (*joined)(nil)
@@ -215,11 +221,18 @@ func (j *joined) find(name keyspace.Name) *Snapshot {
 }
 
 // Has implements store.RemotePartitions.
-func (j *joined) Has(name keyspace.Name) bool { return j.find(name) != nil }
+func (j *joined) Has(name keyspace.Name) bool {
+	shard, ok := name.UserShard()
+	return ok && (j.byShard[shard] != nil || j.hasLeft(shard))
+}
 
 // Scan implements store.RemotePartitions.
 func (j *joined) Scan(name keyspace.Name, r store.Range) store.Iterator {
-	return newIterator(j.ctx, j.find(name), name, r)
+	shard, _ := name.UserShard()
+	if sn := j.byShard[shard]; sn != nil {
+		return newIterator(j.ctx, sn, name, r)
+	}
+	return store.ErrorIterator(errLeft(shard))
 }
 
 // Close implements store.RemotePartitions.

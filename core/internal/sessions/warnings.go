@@ -27,7 +27,8 @@ func warnOfEarlier(err error, stmts []dialect.Statement) error {
 func startsDataJob(k dialect.Kind) bool {
 	switch k {
 	case dialect.ImportUserData, dialect.CopyUser, dialect.EraseUser, dialect.DropBackup,
-		dialect.RestoreDatabase, dialect.RestoreNamespace, dialect.RestoreUserData:
+		dialect.RestoreDatabase, dialect.RestoreNamespace, dialect.RestoreUserData,
+		dialect.RestoreShard:
 		return true
 	}
 	return false

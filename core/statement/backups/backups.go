@@ -28,6 +28,7 @@ func Statements(b func() *backup.Backups) statement.Table {
 		dialect.RestoreDatabase:  statement.StartsJob(access.DBA, s.restore),
 		dialect.RestoreNamespace: statement.StartsJob(access.DBA, s.restore),
 		dialect.RestoreUserData:  statement.StartsJob(access.DBA, s.restore),
+		dialect.RestoreShard:     statement.StartsJob(access.DBA, s.restore),
 	}
 }
 
@@ -74,7 +75,7 @@ func (s backups) restore(ctx context.Context, c *statement.Call, n *ast.Restore)
 	rec, err := s.of().Restore(ctx, backup.Restore{
 		Scope: backup.Scope{Namespace: n.Namespace, Owner: owner}, As: n.As,
 		Storage: n.Storage, Path: n.Path, Until: n.Until, VerifyOnly: n.VerifyOnly, By: c.ID.Caller,
-		WithDroppedUsers: n.WithDroppedUsers,
+		WithDroppedUsers: n.WithDroppedUsers, Shard: n.Shard,
 	})
 	if err != nil {
 		return statement.Started{}, err

@@ -1,6 +1,7 @@
 package ast
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -27,7 +28,7 @@ type ShowBackups struct {
 	Storage   ident.StorageID   // list this storage, even other databases' backups; "" lists our own
 }
 
-// Restore is RESTORE DATABASE | NAMESPACE ns | USER 'id' FROM STORAGE 'id'.
+// Restore is RESTORE DATABASE | NAMESPACE ns | USER 'id' | SHARD n FROM STORAGE 'id'.
 type Restore struct {
 	Namespace  ident.NamespaceID // "" for all namespaces
 	As         ident.NamespaceID // new name; "" keeps the original name
@@ -38,6 +39,7 @@ type Restore struct {
 	VerifyOnly bool
 	// WithDroppedUsers gives the data of dropped users to the accounts that have their ids now.
 	WithDroppedUsers bool
+	Shard            ident.ShardID // 0 for all shards
 }
 
 // Object returns the namespace, user or group to back up, or "" for the whole database.
@@ -46,8 +48,13 @@ func (n *Backup) Object() string { return string(n.Namespace) + n.User }
 // Object returns the ID of the backup.
 func (n *DropBackup) Object() string { return n.ID }
 
-// Object returns the namespace, user or group to restore, or "" for the whole database.
-func (n *Restore) Object() string { return string(n.Namespace) + n.User }
+// Object returns the namespace, user, group or shard to restore, or "" for the whole database.
+func (n *Restore) Object() string {
+	if n.Shard != 0 {
+		return "shard " + strconv.Itoa(int(n.Shard))
+	}
+	return string(n.Namespace) + n.User
+}
 
 func (*Backup) node()      {}
 func (*DropBackup) node()  {}

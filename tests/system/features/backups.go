@@ -1,11 +1,9 @@
 package features
 
-import "github.com/kalamdb/kalamdb-go/tests/system/harness"
-
 // backups checks that a backup from before the faults restores views, procedures and rules. The
 // workload model checks rows and files.
 func backups(root *actor) script {
-	if root.env.Lacks(harness.Backups) || !root.hasLocalStorage() {
+	if !root.env.ReachesAllShards() || !root.hasLocalStorage() {
 		return script{}
 	}
 	ana := root.newUser("ana")

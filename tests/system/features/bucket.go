@@ -5,8 +5,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-
-	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // bucket checks cold rows, files and a backup in a slow S3 bucket. The faults of links to clients
@@ -50,7 +48,7 @@ func bucket(root *actor) script {
 			root.exec("CLEAR CACHE")
 			root.expect("@", "SELECT DISTINCT storage FROM system.manifest WHERE namespace = '@'")
 			verify()
-			if root.env.Lacks(harness.Backups) {
+			if !root.env.ReachesAllShards() {
 				return
 			}
 			root.runJob("BACKUP USER '@_ana' TO STORAGE @ PATH 'ana'")

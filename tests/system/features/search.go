@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // search checks a full-text index on a table with long primary keys, whose postings have a digest
@@ -71,7 +69,7 @@ func search(root *actor) script {
 			upgradeIndex()
 			put(len(pages)-1, vocabulary...)
 			verify()
-			if root.env.Lacks(harness.Backups) || !root.hasLocalStorage() {
+			if !root.env.ReachesAllShards() || !root.hasLocalStorage() {
 				return
 			}
 			root.createStorage("@")

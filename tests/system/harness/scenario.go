@@ -87,3 +87,7 @@ func (s Scenario) maxNodes() int {
 	}
 	return n
 }
+
+// ReachesAllShards reports whether a statement or backup can use the rows of any owner on any node,
+// at all times. With more nodes than replicas, all of them must run release 0.4.
+func (s Scenario) ReachesAllShards() bool { return s.maxNodes() <= Replicas || !s.Has(Release) }

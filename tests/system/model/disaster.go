@@ -1,7 +1,9 @@
 package model
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -39,11 +41,31 @@ func (r *round) moveToNewServer() {
 		request.until = until
 	}
 	result := r.restore(request)
+	if result.err == nil {
+		r.restoreShard(request)
+	}
 	r.each(func(s *sequence) {
 		s.rand = r.source(s.number, r.lastStep())
 		s.nsPath.moved = true
 		s.checkNewServer(request, result, cleanStop)
 	})
+}
+
+// restoreShard repeats a restore of the database for one shard, which must change nothing.
+func (r *round) restoreShard(request restoreRequest) {
+	if len(r.env.Workloads) > 1 || request.until.IsZero() {
+		return // flows may have changed rows, and the end of a continuous backup is refused
+	}
+	j, err := r.tryJob(fmt.Sprintf("RESTORE SHARD 1 FROM STORAGE safe PATH '%s' UNTIL '%s'",
+		request.path.name, stamp(request.until)))
+	if err != nil && strings.Contains(err.Error(), "have no rows of shard") {
+		return
+	}
+	r.check(err)
+	r.count("restored shards")
+	if !strings.Contains(j.message, " 0 rows written, 0 deleted") {
+		r.fail("shard differs from its backup", "%s", j.message)
+	}
 }
 
 // abandoned reports whether a moment belongs to a history that the server has forgotten.

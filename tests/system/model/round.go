@@ -52,7 +52,7 @@ func (r *round) wants(step int) bool { return !slices.Contains(r.env.Skip, step)
 // lastStep returns the number of the restore on a new server.
 func (r *round) lastStep() int { return len(r.env.Faults) * stepsPerPhase }
 
-func (r *round) hasBackups() bool { return !r.env.Lacks(harness.Backups) }
+func (r *round) hasBackups() bool { return r.env.ReachesAllShards() }
 
 func (r *round) setUp() {
 	r.step, r.path = "set up", &backupPath{name: "db", scope: "DATABASE"}
