@@ -100,18 +100,28 @@ func TestExamine(t *testing.T) {
 			want: []string{"soon certificate: The certificate expires on 2026-05-11."}},
 		{name: "a certificate that has ended", ends: -time.Hour,
 			want: []string{"urgent certificate: The certificate expired on 2026-05-01"}},
-		{name: "one of three nodes", rows: map[string][][]string{"system.nodes": {
+		{name: "one of three nodes", rows: map[string][][]string{"address FROM system.nodes": {
 			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "false", "v1")}},
 			want: []string{"urgent nodes: Node 2", "urgent nodes: Node 3",
 				"urgent nodes: The cluster has no quorum"}},
-		{name: "two of three nodes", rows: map[string][][]string{"system.nodes": {
+		{name: "two of three nodes", rows: map[string][][]string{"address FROM system.nodes": {
 			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "true", "v1")}},
 			want: []string{"urgent nodes: Node 2 (db2)", "urgent nodes: If one more node fails"}},
-		{name: "four nodes of two releases", rows: map[string][][]string{"system.nodes": {
+		{name: "four nodes of two releases", rows: map[string][][]string{"address FROM system.nodes": {
 			node("1", "true", "v1"), node("2", "true", "v2"), node("3", "true", "v1"),
 			node("4", "true", "v1")}},
 			want: []string{"soon nodes: The nodes are running different releases",
 				"hint nodes: The cluster has 4"}},
+		{name: "replicas in different zones", rows: map[string][][]string{
+			"zone FROM system.nodes":      {{"1", "a"}, {"2", "b"}, {"3", "c"}, {"4", "a"}, {"5", "b"}},
+			"replicas FROM system.shards": {{"1", "1, 2, 3"}, {"2", "3, 4, 5"}}}},
+		{name: "replicas that share a zone", rows: map[string][][]string{
+			"zone FROM system.nodes":      {{"1", "a"}, {"2", "b"}, {"3", "c"}, {"4", "a"}},
+			"replicas FROM system.shards": {{"1", "1, 2, 3"}, {"2", "1, 2, 4"}}},
+			want: []string{"soon zones: Replicas of 1 shard share", "hint zones: Zone a has 2 of the 4"}},
+		{name: "a node without a zone", rows: map[string][][]string{
+			"zone FROM system.nodes": {{"1", "a"}, {"2", "b"}, {"3", ""}}},
+			want: []string{"soon zones: The zone of 1 node"}},
 		{name: "no backup", rows: map[string][][]string{"system.backups": nil},
 			want: []string{"soon backups: There is no backup"}},
 		{name: "an old backup, and one that failed", rows: map[string][][]string{"system.backups": {
@@ -208,7 +218,7 @@ func TestExamine_rights(t *testing.T) {
 
 // TestExamine_noQuorum reports what it can find out when the replicated tables can't be read.
 func TestExamine_noQuorum(t *testing.T) {
-	s := patient(map[string][][]string{"system.shards": {{"6", "0"}}})
+	s := patient(map[string][][]string{"<> 'ready') FROM system.shards": {{"6", "0"}}})
 	query := s.Query
 	s.Query = func(ctx context.Context, sql string) ([][]string, error) {
 		if strings.Contains(sql, "system.jobs") || strings.Contains(sql, "system.flows") {

@@ -159,6 +159,9 @@ func (m *Machine) change(
 		return s.place(b, v, c)
 	case c.Forget != nil:
 		return s.forget(b, v, c)
+	case c.Gap:
+		s.skipTo(b, s.next(c))
+		return Outcome{Seq: s.last}, nil
 	}
 	first, emptied := s.next(c), []keyspace.Name(nil)
 	for _, f := range c.Fences {

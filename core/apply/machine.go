@@ -262,15 +262,18 @@ func (m *Machine) Last() clock.Seq {
 // there may have been given and lost. The gaps are recorded in b.
 func (m *Machine) SkipTo(b *store.Batch, v *store.View, ceiling clock.Seq) error {
 	for _, s := range m.shards {
-		if ceiling <= s.last {
-			continue
+		if ceiling > s.last {
+			s.skipTo(b, ceiling)
 		}
-		key := binary.BigEndian.AppendUint64([]byte(keyGap), uint64(ceiling))
-		b.Put(s.part, key, binary.BigEndian.AppendUint64(nil, uint64(s.last)))
-		s.last = ceiling
-		s.dirty = true
 	}
 	return m.Seal(b, v)
+}
+
+// skipTo records the gap between the shard's last seq and a higher one, which becomes its last.
+func (s *shard) skipTo(b *store.Batch, seq clock.Seq) {
+	key := binary.BigEndian.AppendUint64([]byte(keyGap), uint64(seq))
+	b.Put(s.part, key, binary.BigEndian.AppendUint64(nil, uint64(s.last)))
+	s.last, s.dirty = seq, true
 }
 
 // InGap reports whether seq was skipped by an unclean stop, so that nobody can

@@ -24,6 +24,46 @@ type Greeting struct {
 	// knows. They reveal an older copy of a data directory; 0 means none.
 	Stamp int64 `json:"stamp,omitempty"`
 	Seen  int64 `json:"seen,omitempty"`
+	// Report is nil in the greetings of release 0.3.
+	Report *Report `json:"report,omitempty"`
+	// Lost is true if CLUSTER RECOVER has shut the receiver out.
+	Lost bool `json:"lost,omitempty"`
+}
+
+// Report is a node's contribution to the routing tables of the others.
+type Report struct {
+	Zone string `json:"zone,omitempty"`
+	// Leaders has three uvarints for each replica on the node: the shard, its leader or 0, and the
+	// term. As JSON objects, those of 4096 shards would not fit in a greeting.
+	Leaders []byte `json:"leaders,omitempty"`
+	// Silent has the members that don't respond to the node, and for how many milliseconds.
+	Silent map[ident.NodeID]int64 `json:"silent,omitempty"`
+}
+
+// routingTable supplies and receives the reports in greetings; see routing.Table.
+type routingTable interface {
+	Report() *Report
+	Observe(ident.NodeID, *Report)
+	Lost(ident.NodeID) bool
+}
+
+// addReport completes a greeting to a node.
+func (m *Member) addReport(mine *Greeting, to ident.NodeID) {
+	if routes := m.setup.Routes; routes != nil {
+		mine.Report, mine.Lost = routes.Report(), routes.Lost(to)
+	}
+}
+
+// takeReport is the receiving side of addReport. It ignores the nodes of other clusters.
+func (m *Member) takeReport(theirs *Greeting) {
+	id := m.ID()
+	if m.setup.Routes == nil || id != "" && theirs.Cluster != "" && theirs.Cluster != id {
+		return
+	}
+	m.setup.Routes.Observe(theirs.Node, theirs.Report)
+	if theirs.Lost && id != "" && theirs.Cluster == id {
+		m.reject(declaredLost)
+	}
 }
 
 // fits returns why a node can't share data with another, as the one that has no

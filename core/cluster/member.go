@@ -62,6 +62,8 @@ type Setup struct {
 	ListenFirst time.Duration
 	// OnRejected, if not nil, is called once when [Member.Rejected] begins to return an error.
 	OnRejected func(error)
+	// Routes, if not nil, is the routing table that greetings keep current.
+	Routes routingTable
 }
 
 // Member is this node's belonging to a cluster. It is safe for concurrent use.
@@ -157,6 +159,7 @@ func (m *Member) greetingLocked() Greeting {
 func (m *Member) Answer(theirs Greeting) (Greeting, error) {
 	stamp, seen := m.standing.stampsFor(theirs.Node)
 	m.checkStamps(&theirs)
+	m.takeReport(&theirs)
 	if m.displacesFounder(&theirs) {
 		m.reject(secondCluster)
 	}
@@ -164,10 +167,11 @@ func (m *Member) Answer(theirs Greeting) (Greeting, error) {
 		return m.Greeting(), fault.New(fault.StorageUnavailable,
 			"node %d has lost data and is stopping; replace it with CLUSTER REPLACE", m.setup.Node)
 	}
+	mine := m.Greeting()
+	mine.Stamp, mine.Seen = stamp, seen
+	m.addReport(&mine, theirs.Node)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	mine := m.greetingLocked()
-	mine.Stamp, mine.Seen = stamp, seen
 	// Clocks are judged by the greeter, who knows how long the way took.
 	if err := mine.fits(&theirs, 0, m.setup.MaxClockOffset); err != nil {
 		return mine, err

@@ -36,6 +36,7 @@ const (
 const (
 	olderCopy     = "older_copy"
 	secondCluster = "second_cluster"
+	declaredLost  = "declared_lost"
 )
 
 // storedStanding is the content of standingFile.
@@ -134,13 +135,15 @@ func (m *Member) SaveStamps(advanced bool) error {
 	return m.standing.save(m.setup.Now().UnixMilli())
 }
 
-// Stamped returns a Greet that also exchanges and checks stamps.
+// Stamped returns a Greet that also exchanges stamps and reports.
 func (m *Member) Stamped(greet Greet) Greet {
 	return func(ctx context.Context, to Node, mine Greeting) (Greeting, error) {
 		mine.Stamp, mine.Seen = m.standing.stampsFor(to.ID)
+		m.addReport(&mine, to.ID)
 		theirs, err := greet(ctx, to, mine)
 		if err == nil {
 			m.checkStamps(&theirs)
+			m.takeReport(&theirs)
 		}
 		return theirs, err
 	}
@@ -198,6 +201,11 @@ func (m *Member) Rejected() error {
 	switch reason {
 	case "":
 		return nil
+	case declaredLost:
+		return fault.New(fault.InvalidParameter, "CLUSTER RECOVER has declared node %[2]d lost, so "+
+			"the data directory %[1]s can't return to its cluster. To use this machine again, give "+
+			"it an empty directory and a new number, set cluster.join = true, and run CLUSTER JOIN",
+			m.setup.Dir, m.setup.Node)
 	case secondCluster:
 		return fault.New(fault.InUse, "a running cluster already has a node %[2]d at this address, "+
 			"and the data directory %[1]s does not have its data. If that node's disk is not "+

@@ -52,6 +52,9 @@ type Command struct {
 	Journal *Journal
 	Place   *Place
 	Forget  *Forget
+	// Gap records that the seqs between the shard's last one and this command's may have been
+	// assigned by replicas that are lost.
+	Gap bool
 }
 
 // Request identifies a statement that its sender may send again.

@@ -114,7 +114,9 @@ func inCluster(r *rand.Rand, c *command.Command, some func(int) []byte) {
 	for i := range c.Fences {
 		c.Fences[i].Emptied = c.Fences[i].Dropped && r.IntN(2) == 0
 	}
-	switch r.IntN(8) {
+	switch r.IntN(9) {
+	case 7:
+		c.Gap = true
 	case 0:
 		c.Prepare = &command.Prepare{Tx: tx()}
 	case 1:

@@ -62,7 +62,7 @@ type Mark struct{ ID uint64 } // random
 // Alone reports whether c is applied in a batch of its own. A command that scans keys must be: a
 // scan does not see the open batch, and each replica ends its batches at different entries.
 func (c *Command) Alone() bool {
-	return c.Trim != nil || c.Erase != nil || c.Mark != nil || c.Journal != nil
+	return c.Trim != nil || c.Erase != nil || c.Mark != nil || c.Journal != nil || c.Gap
 }
 
 // The kinds of step, as they are encoded.
@@ -75,6 +75,7 @@ const (
 	stepJournal // since format 8
 	stepPlace   // since format 9
 	stepForget  // since format 9
+	stepGap     // since format 11
 )
 
 func (c *Command) appendCluster(dst []byte) []byte {
@@ -101,6 +102,8 @@ func (c *Command) appendCluster(dst []byte) []byte {
 		dst = c.Place.append(append(dst, stepPlace))
 	case c.Forget != nil:
 		dst = c.Forget.append(append(dst, stepForget))
+	case c.Gap:
+		dst = append(dst, stepGap)
 	default:
 		dst = append(dst, stepNone)
 	}
@@ -146,6 +149,8 @@ func (r *reader) cluster(c *Command) {
 		c.Place = r.place()
 	case step == stepForget && r.format > unplaced:
 		c.Forget = r.forget()
+	case step == stepGap && r.format > Release03:
+		c.Gap = true
 	default:
 		r.fail()
 	}

@@ -30,7 +30,7 @@ const (
 	// Deprecated: use [MaxVersion].
 	Supported = Release03
 	// Release04 is the barrier from which every node runs release 0.4 or later. It has the layout
-	// of Release03, and adds the operation Unchanged and index entries by digest.
+	// of Release03, and adds the operation Unchanged, index entries by digest and gaps.
 	Release04 Version = 11
 	// Release03 is the barrier from which every node runs release 0.3 or later. Its layout adds
 	// numbered requests, Refer and Count, and it keeps out nodes that would ignore newer
@@ -51,7 +51,7 @@ func MaxVersion() Version { return Release04 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
-	if c.FirstUnchanged() < len(c.Writes) || c.hasDigestEntries() {
+	if c.FirstUnchanged() < len(c.Writes) || c.hasDigestEntries() || c.Gap {
 		return Release04
 	}
 	if c.Request != nil && c.Request.Numbered || c.hasKeyWrites() {

@@ -286,12 +286,19 @@ func (e *Engine) ClusterID() string { return e.self.ID() }
 func (e *Engine) NodeID() ident.NodeID { return e.log.Node() }
 
 // Leader returns a shard's leader and its term. The node is 0 if the leader is unknown.
-func (e *Engine) Leader(s ident.ShardID) (ident.NodeID, uint64) { return e.log.Leader(s) }
+// For a shard that this node does not hold, it is the leader that the replicas last reported.
+func (e *Engine) Leader(s ident.ShardID) (ident.NodeID, uint64) {
+	if !e.InCluster() {
+		return e.log.Leader(s)
+	}
+	return e.self.Watch.Routes.Leader(s)
+}
 
 // Holds reports whether this node has a replica of a shard.
 func (e *Engine) Holds(s ident.ShardID) bool { return e.log.Holds(s) }
 
-// Holders returns the nodes that have a replica of a shard.
+// Holders returns the nodes that have a replica of a shard: the leader first, and those that don't
+// respond last.
 func (e *Engine) Holders(s ident.ShardID) []cluster.Node { return e.self.Holders(s) }
 
 // LastShard returns the highest shard id, which is the shard of shared tables. The

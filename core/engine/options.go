@@ -194,6 +194,12 @@ type Cluster struct {
 	// default is 3.
 	Replicas int
 
+	// Zone names this node's failure domain. A shard's replicas are placed in different zones.
+	Zone string
+	// ReplaceAfter is how long a node must be dead before its replicas are rebuilt on other nodes.
+	// 0 means never.
+	ReplaceAfter time.Duration
+
 	// Tick is the unit of the cluster's timers; 0 means 100 ms. Tests shorten it so that a
 	// cluster forms and recovers sooner. See [member.Config] for the timers.
 	Tick time.Duration
@@ -268,7 +274,7 @@ func (o *Options) node() member.Config {
 		Credentials: c.Credentials, Sealer: c.Sealer, Replicas: c.Replicas,
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout, Greet: c.Greet,
 		Met: c.Met, Failed: c.Failed, Reads: c.Reads, AskLive: c.LiveQueries,
-		Tick: c.Tick, Now: o.Now, Logger: o.Logger,
+		Tick: c.Tick, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter, Now: o.Now, Logger: o.Logger,
 	}
 }
 

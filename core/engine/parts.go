@@ -270,7 +270,10 @@ func (e *Engine) endLogins(u ident.UserID, all bool) {
 func (e *Engine) openNodes(ctx context.Context) (err error) {
 	o := remote.Options{Log: e.log, Logger: e.opts.Logger}
 	if c := e.opts.Cluster; c != nil {
-		o.Wire, o.Patience, o.Term, o.Holders = c.Calls, c.QuorumTimeout, e.self.Duty.Term, e.Holders
+		routes := e.self.Watch.Routes
+		c.Calls = routes.Wire(c.Calls) // c is the engine's own copy
+		o.Wire, o.Patience, o.Term = c.Calls, c.QuorumTimeout, e.self.Duty.Term
+		o.Holders, o.Candidates = routes.Holders, routes.Candidates
 		o.CatchUp = func(ctx context.Context) error {
 			if err := e.log.Barrier(ctx, ident.SystemShard); err != nil {
 				return err
@@ -509,6 +512,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	e.self.FenceShard = e.exec.FenceShard
 	e.serveOwners()
 	e.openRoute()
 	e.files = files.New(files.Parts{

@@ -77,16 +77,10 @@ func (p filePlacement) Leaving(id ident.NodeID) (bool, error) {
 // fileHolders returns the nodes that get the new files of a shard. For the system shard it returns
 // all nodes that may have a file, with those that don't respond last.
 func (p filePlacement) fileHolders(s ident.ShardID) []cluster.Node {
-	if s == ident.SystemShard {
-		var up, down []cluster.Node
-		for _, n := range p.Holders(s) {
-			if p.Answers(n.ID) {
-				up = append(up, n)
-			} else {
-				down = append(down, n)
-			}
-		}
-		return append(up, down...)
+	if s == ident.SystemShard { // a lost node is not worth waiting for
+		return slices.DeleteFunc(p.Holders(s), func(n cluster.Node) bool {
+			return p.self.Watch.Routes.Lost(n.ID)
+		})
 	}
 	shard, err := p.shard(s)
 	if err != nil || len(shard.Has) == 0 {

@@ -31,7 +31,7 @@ func (r *Rows) nodes() (rows [][]value.Value, err error) {
 			if slices.Contains(sh.Has, n.ID) {
 				has++
 			}
-			if leader, _ := log.Leader(sh.ID); leader == n.ID {
+			if leader, _ := r.leader(sh.ID); leader == n.ID {
 				leads++
 			}
 		}
@@ -40,10 +40,28 @@ func (r *Rows) nodes() (rows [][]value.Value, err error) {
 			result.Int(int(n.ID)), result.TextOrNull(n.Raft), result.TextOrNull(n.API),
 			result.Text(n.State), answers, release,
 			result.Int(has), result.Int(leads), value.NewBool(n.ID == log.Node()),
-			result.Time(n.Since), last, missing,
+			result.Time(n.Since), last, missing, result.TextOrNull(r.zone(&n)),
 		})
 	}
 	return rows, nil
+}
+
+// leader returns a shard's leader and term, whether or not this node holds it.
+func (r *Rows) leader(s ident.ShardID) (ident.NodeID, uint64) {
+	if r.Watch == nil || r.Watch.Routes == nil {
+		return r.Log.Leader(s)
+	}
+	return r.Watch.Routes.Leader(s)
+}
+
+// zone returns the zone that a node reports, or else its stored one.
+func (r *Rows) zone(n *member.Node) string {
+	if r.Watch != nil && r.Watch.Routes != nil {
+		if zone, reported := r.Watch.Routes.Zone(n.ID); reported {
+			return zone
+		}
+	}
+	return n.Zone
 }
 
 // heard tells whether a node answers this one, by what release, and when it did last.
@@ -78,13 +96,15 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 		case last:
 			holds = "shared tables"
 		}
-		leader, term := log.Leader(sh.ID)
+		leader, term := r.leader(sh.ID)
 		now := value.NullValue
 		if leader != 0 {
 			now = result.Int(int(leader))
 		}
 		state := "ready"
-		if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed {
+		if sh.RecoverOn != 0 {
+			state = "recovering"
+		} else if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed {
 			state = "moving"
 		}
 		rows = append(rows, []value.Value{

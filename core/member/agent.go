@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -44,6 +45,12 @@ type Agent struct {
 	Logger *slog.Logger
 	// Files makes moves wait for the files of a shard. If it is nil, they wait only for the log.
 	Files replicaFiles
+
+	// Self.Begin sets these. Without them, the Agent ignores zones, dead nodes and recoveries.
+	routes       *routing.Table
+	upgraded     func() bool // whether CLUSTER UPGRADE to 0.4 has run
+	replaceAfter time.Duration
+	recoverShard func(context.Context, ident.ShardID) error
 
 	tasks   map[ident.ShardID]*fileTask
 	running sync.WaitGroup              // the tasks
@@ -95,7 +102,9 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		if err := a.Begin(ctx); err != nil {
 			return err
 		}
-		return a.Found(ctx, a.Founders, me)
+		founders := slices.Clone(a.Founders)
+		a.updateZones(founders)
+		return a.Found(ctx, founders, me)
 	}
 	shards, err := a.Shards()
 	if err != nil {
@@ -109,6 +118,8 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 	for i := range shards {
 		s := &shards[i]
 		switch {
+		case s.RecoverOn != 0: // the other nodes keep their replicas until it has succeeded
+			keep(a.recover(ctx, s))
 		case a.leads(s.ID):
 			keep(a.direct(ctx, nodes, shards, s))
 		case s.left(me, a.Groups.Figures(s.ID).Replica):
@@ -121,6 +132,8 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 	}
 	if a.leads(ident.SystemShard) {
 		keep(a.retire(ctx, nodes, shards))
+		keep(a.storeZones(ctx, nodes))
+		keep(a.rebuild(ctx, nodes))
 	}
 	return first
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/internal/routing"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -91,26 +93,28 @@ func (b *Book) Shards() ([]Shard, error) {
 
 // Holders returns the nodes that have a replica of a shard with a vote, as far as this
 // node has heard; first the one that is to lead it.
+//
+// Deprecated: use [Self.Holders], which knows the actual leader.
 func (b *Book) Holders(id ident.ShardID) (list []Node, err error) {
 	st, err := b.read()
-	if err != nil {
+	if err != nil || int(id) >= len(st.shards) {
 		return nil, err
 	}
-	for i := range st.shards {
-		if st.shards[i].ID != id {
-			continue
-		}
-		for _, n := range st.nodes {
-			switch {
-			case !st.shards[i].has(n.ID):
-			case n.ID == st.shards[i].Leader:
-				list = slices.Insert(list, 0, n)
-			default:
-				list = append(list, n)
-			}
+	return st.voters(&st.shards[id]), nil
+}
+
+// voters returns the nodes with a vote in a shard, the wanted leader first.
+func (st *state) voters(s *Shard) (list []Node) {
+	for _, n := range st.nodes {
+		switch {
+		case !s.has(n.ID):
+		case n.ID == s.Leader:
+			list = slices.Insert(list, 0, n)
+		default:
+			list = append(list, n)
 		}
 	}
-	return list, nil
+	return list
 }
 
 // change stores what f makes of the documents. The agents of all nodes write them too, so f is
@@ -236,6 +240,8 @@ func (st *state) leave(id ident.NodeID, now time.Time) error {
 	switch {
 	case err != nil:
 		return err
+	case n.Lost: // its recovery has made it leave
+		return nil
 	case n.State == Gone:
 		return fault.New(fault.InvalidParameter, "node %d has left the cluster", id)
 	case n.State == Leaving:
@@ -342,16 +348,26 @@ func (b *Book) edit(ctx context.Context, id ident.ShardID, f func(*Shard)) error
 	})
 }
 
-// addresses returns the nodes that have a replica of a shard: of configured ones all, before
-// the members are known.
-func (b *Book) addresses(s ident.ShardID, configured []cluster.Node) []cluster.Node {
-	holders, err := b.Holders(s)
-	if err != nil || len(holders) == 0 {
-		return slices.Clone(configured)
+// placement returns the documents in the form of the routing table.
+func (b *Book) placement() (routing.Placement, error) {
+	p := routing.Placement{
+		Shards: make(map[ident.ShardID]routing.Shard), Lost: make(map[ident.NodeID]bool),
 	}
-	list := make([]cluster.Node, len(holders))
-	for i, n := range holders {
-		list[i] = cluster.Node{ID: n.ID, Raft: n.Raft, API: n.API}
+	st, err := b.read()
+	if err != nil {
+		return p, err
 	}
-	return list
+	for _, n := range st.nodes {
+		p.Lost[n.ID] = n.Lost
+	}
+	for _, s := range st.shards {
+		entry := routing.Shard{
+			Recovery: replica.Recovery{Count: s.Recoveries, Node: s.RecoverOn, Empty: s.RecoverEmpty},
+		}
+		for _, n := range st.voters(&s) {
+			entry.Voters = append(entry.Voters, cluster.Node{ID: n.ID, Raft: n.Raft, API: n.API})
+		}
+		p.Shards[s.ID] = entry
+	}
+	return p, nil
 }

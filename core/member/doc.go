@@ -40,6 +40,10 @@ type Node struct {
 	State    State        `json:"state"`
 	Replaces ident.NodeID `json:"replaces,omitempty"`
 	Since    time.Time    `json:"since"` // of the state
+	// Zone is the cluster.zone that the node last reported. It is stored after CLUSTER UPGRADE to 0.4.
+	Zone string `json:"zone,omitempty"`
+	// Lost is set by CLUSTER RECOVER. The node's data directory can never return.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // Shard is where a shard is and is to be, as it is stored. Fields are only added.
@@ -55,6 +59,11 @@ type Shard struct {
 	Ready    []ident.NodeID          `json:"ready,omitempty"`
 	// Unconfirmed is set from a new replica's vote until the replicas have confirmed their files.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Recoveries counts the shard's recoveries. While one runs, RecoverOn is its node, and
+	// RecoverEmpty is true if it starts without data.
+	Recoveries   uint16       `json:"recoveries,omitempty"`
+	RecoverOn    ident.NodeID `json:"recover_on,omitempty"`
+	RecoverEmpty bool         `json:"recover_empty,omitempty"`
 }
 
 func (s *Shard) wants(n ident.NodeID) bool { return slices.Contains(s.Wanted, n) }
@@ -89,13 +98,25 @@ func replan(nodes []Node, shards []Shard, replicas int) {
 			stay = append(stay, n.ID)
 		}
 	}
+	for i, p := range zonesOf(nodes).Plan(stay, replicas, wantedPlacement(shards)) {
+		shards[i].Wanted, shards[i].Leader = p.Replicas, p.Leader
+	}
+}
+
+func wantedPlacement(shards []Shard) []placement.Shard {
 	list := make([]placement.Shard, len(shards))
 	for i, s := range shards {
 		list[i] = placement.Shard{
 			ID: s.ID, Everywhere: i == 0 || i == len(shards)-1, Replicas: s.Wanted, Leader: s.Leader,
 		}
 	}
-	for i, p := range placement.Plan(stay, replicas, list) {
-		shards[i].Wanted, shards[i].Leader = p.Replicas, p.Leader
+	return list
+}
+
+func zonesOf(nodes []Node) placement.Zones {
+	zones := make(placement.Zones)
+	for _, n := range nodes {
+		zones[n.ID] = n.Zone
 	}
+	return zones
 }

@@ -23,7 +23,7 @@ func (s *Self) LiveQueries(ctx context.Context, owner ident.UserID) (all []live.
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, n := range s.Holders(ident.SystemShard) {
-		if n.ID == s.Node {
+		if n.ID == s.Node || !s.Answers(n.ID) {
 			continue
 		}
 		wg.Go(func() {

@@ -9,16 +9,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/live"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -68,6 +71,9 @@ type Config struct {
 	// a heartbeat every tick and elects a new leader after 8 to 16 without one, but its tick is
 	// at least 50 ms. Timeouts do not depend on Tick.
 	Tick time.Duration
+
+	Zone         string
+	ReplaceAfter time.Duration
 }
 
 const (
@@ -93,7 +99,11 @@ type Self struct {
 	Watch *Watch // likewise
 	Duty  Duty
 	Files replicaFiles // see Agent.Files; set before Begin
+	// FenceShard informs a recovered shard of all tables. Set it before Begin.
+	FenceShard func(context.Context, ident.ShardID) error
 
+	routes   *routing.Table
+	greetNow chan struct{} // see Watch.greetNow
 	member   *cluster.Member
 	failOnce sync.Once
 
@@ -104,12 +114,17 @@ type Self struct {
 
 // Meet finds out whether this node belongs to its cluster.
 func (s *Self) Meet(ctx context.Context) (err error) {
+	s.greetNow = make(chan struct{}, 1)
+	s.routes = routing.New(ctx, routing.Options{
+		Self: s.Node, Zone: s.Zone, LastShard: keyspace.SharedShard(s.DB.Shards()),
+		MaxClockOffset: s.MaxClockOffset, Configured: s.Nodes, Load: s.startupBook().placement,
+	})
 	s.member, err = cluster.NewMember(cluster.Setup{
 		Dir: s.DB.Dir(), Directory: s.DB.ID(), Used: len(s.DB.Partitions()) > 0, Node: s.Node,
 		Nodes: s.Nodes, Join: s.Join, Shards: s.DB.Shards(), Release: s.Release,
 		Commands: int(s.Reads), Barrier: s.storedBarrier, MaxClockOffset: s.MaxClockOffset,
 		Now: s.Now, NewID: cluster.NewID, Logger: s.Logger, MeetEvery: s.ticks(5),
-		ListenFirst: s.ticks(50), OnRejected: s.fail,
+		ListenFirst: s.ticks(50), OnRejected: s.fail, Routes: s.routes,
 	})
 	if err != nil {
 		return err
@@ -158,10 +173,12 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 	o.TLS = replica.GroupTLS{Server: s.Credentials.Server(), Client: s.Credentials.ClientAt}
 	o.OnLeader, o.OnFailed, o.Logger = s.led, s.fail, s.Logger
 	o.OnLostEntries, o.Rejected = s.member.RejectOlderCopy, s.member.Rejected
+	s.connectRoutes(&o)
 	defer func() { err = cmp.Or(s.member.Rejected(), err) }()
 	if s.Log, err = open(o); err != nil {
 		return err
 	}
+	s.routes.UseLog(s.Log)
 	if s.Join && s.Log.Figures(ident.SystemShard).Replica == 0 {
 		err := s.Log.StartGroup(ident.SystemShard, replica.FirstReplica(s.Node), false)
 		if err != nil {
@@ -171,11 +188,34 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 	return s.awaitSystemShard(ctx)
 }
 
+// connectRoutes lets the log consult the routing table, and invalidate it.
+func (s *Self) connectRoutes(o *replica.GroupOptions) {
+	o.Lost, o.Recovery = s.routes.Lost, s.routes.Recovery
+	nodes, shards := catalog.KeptNodes.Table().ID, catalog.KeptShards.Table().ID
+	publish, installed := o.Publish, o.OnInstalled
+	o.Publish = func(shard ident.ShardID, applied clock.Seq, changes []live.Change) {
+		for i := 0; shard == ident.SystemShard && i < len(changes); i++ {
+			if table := changes[i].Table; table == nodes || table == shards {
+				s.routes.Invalidate()
+			}
+		}
+		if publish != nil {
+			publish(shard, applied, changes)
+		}
+	}
+	o.OnInstalled = func(shard ident.ShardID) {
+		s.routes.Invalidate()
+		if installed != nil {
+			installed(shard)
+		}
+	}
+}
+
 // Read begins to read what is kept of the nodes and their shards.
 func (s *Self) Read(tables *system.Tables) {
 	s.Book = &Book{Tables: tables, Replicas: s.Replicas, Now: s.Now}
 	s.Watch = s.newWatch(s.Book, s.Logger)
-	s.Watch.beforeRound = s.stampSaver()
+	s.Watch.Routes, s.Watch.greetNow, s.Watch.beforeRound = s.routes, s.greetNow, s.stampSaver()
 }
 
 // resolveEvery is how often it is looked for transactions over several shards whose
@@ -188,6 +228,8 @@ func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(cont
 	s.Duty.clock = s.Book.Clock
 	agent := &Agent{
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
+		routes: s.routes, replaceAfter: s.ReplaceAfter, recoverShard: s.recoverShard,
+		upgraded: func() bool { return s.storedBarrier() >= int(command.Release04) },
 		// A new cluster has no older release to wait for.
 		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },
 	}
@@ -225,17 +267,18 @@ func (s *Self) FormerIDs() (ids []string, err error) {
 }
 
 // Holders returns the nodes that have a replica of a shard: all that are configured, before the
-// members are known, and none for a server alone.
+// members are known, and none for a server alone. The leader comes first, and the nodes that don't
+// respond last.
 func (s *Self) Holders(shard ident.ShardID) []cluster.Node {
-	if s.Book == nil {
+	if s.routes == nil {
 		return slices.Clone(s.Nodes)
 	}
-	return s.Book.addresses(shard, s.Nodes)
+	return s.routes.Holders(shard)
 }
 
 // Answers reports whether another node answers this one. One that was not asked yet is
 // taken for one that does.
-func (s *Self) Answers(n ident.NodeID) bool { return s.Watch == nil || s.Watch.Heard(n).Err == nil }
+func (s *Self) Answers(n ident.NodeID) bool { return s.routes == nil || s.routes.Answers(n) }
 
 // CaughtUp reports whether this node has what the leaders of its shards have, or did within the
 // time that a statement waits for one; and whether it hears of the leader of the system group.
@@ -296,6 +339,12 @@ func (s *Self) led(shard ident.ShardID, node ident.NodeID, term uint64) {
 		s.Logger.Info("the leader of the system shard changed", "node", node, "term", term)
 	}
 	s.Duty.led(shard, node, term)
+	if node == s.Node { // the nodes without a replica learn of it from greetings
+		select {
+		case s.greetNow <- struct{}{}:
+		default:
+		}
+	}
 	for _, f := range told {
 		f(shard, node, term)
 	}

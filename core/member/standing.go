@@ -16,9 +16,11 @@ import (
 // startupWatch returns a Watch that works before the log is open. It greets the stored members,
 // which cluster.nodes need not list.
 func (s *Self) startupWatch() *Watch {
-	return s.newWatch(&Book{Tables: &system.Tables{DB: s.DB}, Now: s.Now},
-		slog.New(slog.DiscardHandler))
+	return s.newWatch(s.startupBook(), slog.New(slog.DiscardHandler))
 }
+
+// startupBook returns a Book that can only read, and needs no log.
+func (s *Self) startupBook() *Book { return &Book{Tables: &system.Tables{DB: s.DB}, Now: s.Now} }
 
 func (s *Self) newWatch(book *Book, logger *slog.Logger) *Watch {
 	return &Watch{

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -71,23 +72,23 @@ func (l lagging) Fresh(s ident.ShardID, _ time.Duration) bool { return s != l.sh
 // TestSelf_CaughtUp keeps a node ready when it is not to blame for a shard of users that it can't
 // read. Otherwise two dead nodes of five would have a load balancer drop the other three.
 func TestSelf_CaughtUp(t *testing.T) {
-	gone := Heard{Err: fault.New(fault.ForwardFailed, "no answer")}
 	tests := map[string]struct {
-		shard ident.ShardID
-		heard map[ident.NodeID]Heard
-		want  bool
+		shard  ident.ShardID
+		silent []ident.NodeID
+		want   bool
 	}{
 		"all answer":                       {1, nil, false},
-		"a majority answers":               {1, map[ident.NodeID]Heard{2: gone}, false},
-		"a shard has no majority":          {1, map[ident.NodeID]Heard{2: gone, 3: gone}, true},
-		"the system group has no majority": {0, map[ident.NodeID]Heard{2: gone, 3: gone}, false},
+		"a majority answers":               {1, []ident.NodeID{2}, false},
+		"a shard has no majority":          {1, []ident.NodeID{2, 3}, true},
+		"the system group has no majority": {0, []ident.NodeID{2, 3}, false},
 	}
 	for name, tt := range tests {
-		s := &Self{
-			Config: Config{Nodes: []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}}},
-			Log:    lagging{shard: tt.shard},
-			Watch: &Watch{Book: &Book{Now: time.Now}, heard: tt.heard,
-				Mine: func() cluster.Greeting { return cluster.Greeting{Node: 1} }},
+		s := &Self{Log: lagging{shard: tt.shard}, routes: routing.New(t.Context(), routing.Options{
+			Self: 1, Configured: []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}},
+			Load: func() (routing.Placement, error) { return routing.Placement{}, nil },
+		})}
+		for _, n := range tt.silent {
+			s.routes.SetAnswers(n, false)
 		}
 		if got := s.CaughtUp(t.Context()); got != tt.want {
 			t.Errorf("%s: caught up is %v", name, got)

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 )
 
 // Pace of a Watch.
@@ -20,14 +21,17 @@ const (
 )
 
 // Watch greets the other members again and again, and keeps what they answer. Its
-// fields are required and not changed. It has no goroutine of its own; its owner runs
-// Serve. It is safe for concurrent use.
+// fields are required, except for Routes, and not changed. It has no goroutine of its own; its
+// owner runs Serve. It is safe for concurrent use.
 type Watch struct {
 	*Book
 	Mine   func() cluster.Greeting // of this node, now
 	Greet  cluster.Greet
 	Logger *slog.Logger // is told who goes away and comes back
+	// Routes is the routing table, in which the Watch records who responds.
+	Routes *routing.Table
 
+	greetNow    chan struct{} // has a token when a round should not wait for its time
 	every       time.Duration // between greetings; 0 means watchEvery
 	beforeRound func()        // called by Serve, unless nil
 
@@ -46,18 +50,32 @@ type Heard struct {
 	Ahead time.Duration
 }
 
-// Serve greets until ctx ends.
+// Serve greets until ctx ends. It greets each node on its own, so that a silent one does not delay
+// the news from the others.
 func (w *Watch) Serve(ctx context.Context) {
 	tick := time.NewTicker(cmp.Or(w.every, watchEvery))
 	defer tick.Stop()
-	for {
-		if w.beforeRound != nil {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	var pending sync.Map // of ident.NodeID: the nodes that are being greeted
+	for periodic := true; ; {
+		if periodic && w.beforeRound != nil {
 			w.beforeRound()
 		}
-		// Where the members can't be read, what was heard before stays.
-		_, _ = w.look(ctx)
+		nodes, _ := w.others() // if the members can't be read, what was heard before stays
+		for _, n := range nodes {
+			if _, busy := pending.LoadOrStore(n.ID, nil); !busy {
+				wg.Go(func() {
+					defer pending.Delete(n.ID)
+					w.greet(ctx, n)
+				})
+			}
+		}
 		select {
 		case <-tick.C:
+			periodic = true
+		case <-w.greetNow:
+			periodic = false
 		case <-ctx.Done():
 			return
 		}
@@ -185,48 +203,71 @@ func errAway(n ident.NodeID, why error) error {
 		"it with CLUSTER REPLACE, then try again", n, why)
 }
 
+// others returns the other members, and forgets the nodes that have left.
+func (w *Watch) others() (others []Node, err error) {
+	nodes, err := w.Nodes()
+	self := w.Mine().Node
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, n := range nodes {
+		switch {
+		case n.State == Gone:
+			if delete(w.heard, n.ID); w.Routes != nil {
+				w.Routes.Forget(n.ID)
+			}
+		case n.ID != self:
+			others = append(others, n)
+		}
+	}
+	return others, err
+}
+
 // look greets all other members at once, and returns what is known of them then.
 func (w *Watch) look(ctx context.Context) (map[ident.NodeID]Heard, error) {
-	nodes, err := w.Nodes()
+	nodes, err := w.others()
 	if err != nil {
 		return nil, err
 	}
-	asking, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		mine = w.Mine()
-		all  = make(map[ident.NodeID]Heard)
-	)
-	for _, n := range nodes {
-		if n.State == Gone || n.ID == mine.Node {
-			continue
-		}
-		wg.Go(func() {
-			h := w.ask(asking, n, mine)
-			mu.Lock()
-			defer mu.Unlock()
-			all[n.ID] = h
-		})
+	answers := make([]Heard, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { answers[i] = w.greet(ctx, n) })
 	}
 	wg.Wait()
 	if ctx.Err() != nil {
 		return nil, fault.From(ctx.Err())
 	}
-	w.mu.Lock()
-	before := w.heard
-	w.heard = all
-	w.mu.Unlock()
-	for n, h := range all {
-		switch was := before[n].Err; {
-		case h.Err != nil && was == nil:
-			w.Logger.Warn("a cluster node is not responding", "node", n, "error", h.Err)
-		case h.Err == nil && was != nil:
-			w.Logger.Info("a cluster node is responding again", "node", n)
-		}
+	all := make(map[ident.NodeID]Heard)
+	for i, n := range nodes {
+		all[n.ID] = answers[i]
 	}
 	return all, nil
+}
+
+// greet greets a node and records the outcome, unless ctx has ended.
+func (w *Watch) greet(ctx context.Context, n Node) Heard {
+	asking, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	h := w.ask(asking, n, w.Mine())
+	if ctx.Err() != nil {
+		return h
+	}
+	w.mu.Lock()
+	was := w.heard[n.ID].Err
+	if w.heard == nil {
+		w.heard = make(map[ident.NodeID]Heard)
+	}
+	if w.heard[n.ID] = h; w.Routes != nil {
+		w.Routes.SetAnswers(n.ID, h.Err == nil)
+	}
+	w.mu.Unlock()
+	switch {
+	case h.Err != nil && was == nil:
+		w.Logger.Warn("a cluster node is not responding", "node", n.ID, "error", h.Err)
+	case h.Err == nil && was != nil:
+		w.Logger.Info("a cluster node is responding again", "node", n.ID)
+	}
+	return h
 }
 
 func (w *Watch) ask(ctx context.Context, n Node, mine cluster.Greeting) Heard {

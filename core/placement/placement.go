@@ -24,7 +24,16 @@ type Shard struct {
 // are none of these, or that have two more than another; the same holds of leaders.
 // The answer is the same for the same input, in the order of shards.
 func Plan(nodes []ident.NodeID, replicas int, shards []Shard) []Shard {
-	p := &plan{nodes: slices.Sorted(slices.Values(nodes)), out: make([]Shard, len(shards))}
+	return Zones(nil).Plan(nodes, replicas, shards)
+}
+
+// Zones has the zone of each node. A node with the zone "" shares it with no other node.
+type Zones map[ident.NodeID]string
+
+// Plan is the function Plan, but it also spreads each shard's replicas evenly over the zones. That
+// comes before an even load.
+func (z Zones) Plan(nodes []ident.NodeID, replicas int, shards []Shard) []Shard {
+	p := &plan{nodes: slices.Sorted(slices.Values(nodes)), zones: z, out: make([]Shard, len(shards))}
 	if len(p.nodes) == 0 {
 		return slices.Clone(shards)
 	}
@@ -47,8 +56,26 @@ func Plan(nodes []ident.NodeID, replicas int, shards []Shard) []Shard {
 	return p.out
 }
 
+// Pick returns the best of some nodes for one more replica beside others, given the placement of
+// all shards. It returns false if all of the nodes are among the others.
+func (z Zones) Pick(nodes, others []ident.NodeID, shards []Shard) (ident.NodeID, bool) {
+	p := &plan{nodes: slices.Sorted(slices.Values(nodes)), zones: z, out: shards}
+	return p.pick(others, p.loads())
+}
+
+// sharing counts the other replicas that are in the zone of node n.
+func (z Zones) sharing(n ident.NodeID, replicas []ident.NodeID) (count int) {
+	for _, other := range replicas {
+		if other != n && z[n] != "" && z[other] == z[n] {
+			count++
+		}
+	}
+	return count
+}
+
 type plan struct {
 	nodes    []ident.NodeID
+	zones    Zones
 	replicas int
 	out      []Shard
 }
@@ -73,18 +100,40 @@ func (p *plan) fill() {
 		s := &p.out[i]
 		for !s.Everywhere && len(s.Replicas) > p.replicas {
 			n := slices.MaxFunc(s.Replicas, func(a, b ident.NodeID) int {
-				return cmp.Or(cmp.Compare(loads[a], loads[b]), cmp.Compare(side(s, b), side(s, a)),
-					cmp.Compare(a, b))
+				return cmp.Or(cmp.Compare(p.zones.sharing(a, s.Replicas), p.zones.sharing(b, s.Replicas)),
+					compareDonors(s, loads, a, b))
 			})
 			s.Replicas = without(s.Replicas, n)
 			loads[n]--
 		}
 		for !s.Everywhere && len(s.Replicas) < p.replicas {
-			n, _ := least(p.nodes, loads, s.Replicas)
+			n, _ := p.pick(s.Replicas, loads)
 			s.Replicas = append(s.Replicas, n)
 			loads[n]++
 		}
 	}
+}
+
+// pick returns the node for one more replica: one in the least used zone, with the least load.
+func (p *plan) pick(replicas []ident.NodeID, loads map[ident.NodeID]int) (
+	best ident.NodeID, ok bool,
+) {
+	for _, n := range p.nodes {
+		if slices.Contains(replicas, n) {
+			continue
+		}
+		if !ok || cmp.Or(cmp.Compare(p.zones.sharing(n, replicas), p.zones.sharing(best, replicas)),
+			cmp.Compare(loads[n], loads[best])) < 0 {
+			best, ok = n, true
+		}
+	}
+	return best, ok
+}
+
+// compareDonors orders a shard's nodes so that the greatest is the first to give up its replica.
+func compareDonors(s *Shard, loads map[ident.NodeID]int, a, b ident.NodeID) int {
+	return cmp.Or(cmp.Compare(loads[a], loads[b]), cmp.Compare(side(s, b), side(s, a)),
+		cmp.Compare(a, b))
 }
 
 // side is 1 for the shard's leader, which is the last to lose its replica.
@@ -95,33 +144,49 @@ func side(s *Shard, n ident.NodeID) int {
 	return 0
 }
 
-// level moves replicas from nodes with many to nodes with few.
+// level moves replicas out of shared zones, and from nodes with many to nodes with few. It ends,
+// because each move lowers the number of pairs that share a zone, or keeps it and evens the load.
 func (p *plan) level() {
 	loads := p.loads()
-	for {
-		moved := false
+	for moved := true; moved; {
+		moved = false
 		for i := range p.out {
 			s := &p.out[i]
-			to, ok := least(p.nodes, loads, s.Replicas)
-			if s.Everywhere || !ok {
-				continue
+			if m, ok := p.bestMove(s, loads); ok {
+				s.Replicas = append(without(s.Replicas, m.from), m.to)
+				loads[m.from]--
+				loads[m.to]++
+				moved = true
 			}
-			from := slices.MaxFunc(s.Replicas, func(a, b ident.NodeID) int {
-				return cmp.Or(cmp.Compare(loads[a], loads[b]), cmp.Compare(side(s, b), side(s, a)),
-					cmp.Compare(a, b))
-			})
-			if loads[from] < loads[to]+2 {
-				continue
-			}
-			s.Replicas = append(without(s.Replicas, from), to)
-			loads[from]--
-			loads[to]++
-			moved = true
-		}
-		if !moved {
-			return
 		}
 	}
+}
+
+// move takes a shard's replica from one node to another.
+type move struct {
+	from, to ident.NodeID
+	gain     int // by how many pairs fewer share a zone afterwards
+}
+
+// bestMove returns the most useful move of one of a shard's replicas, if there is any.
+func (p *plan) bestMove(s *Shard, loads map[ident.NodeID]int) (best move, ok bool) {
+	for _, from := range s.Replicas {
+		rest := without(slices.Clone(s.Replicas), from)
+		for _, to := range p.nodes {
+			m := move{from, to, p.zones.sharing(from, rest) - p.zones.sharing(to, rest)}
+			if p.zones[to] == "" {
+				m.gain = 0 // it may only have its zone yet to report, and must not attract all shards
+			}
+			if slices.Contains(s.Replicas, to) || m.gain < 0 || m.gain == 0 && loads[from] < loads[to]+2 {
+				continue
+			}
+			if !ok || cmp.Or(cmp.Compare(best.gain, m.gain), cmp.Compare(loads[to], loads[best.to]),
+				cmp.Compare(to, best.to), compareDonors(s, loads, best.from, from)) < 0 {
+				best, ok = m, true
+			}
+		}
+	}
+	return best, ok
 }
 
 // lead gives each shard a leader, so that nodes lead about as many.
@@ -137,7 +202,7 @@ func (p *plan) lead() {
 	}
 	for i := range p.out {
 		if s := &p.out[i]; s.Leader == 0 {
-			s.Leader, _ = least(s.Replicas, leads, nil)
+			s.Leader, _ = least(s.Replicas, leads)
 			leads[s.Leader]++
 		}
 	}
@@ -145,7 +210,7 @@ func (p *plan) lead() {
 		moved = false
 		for i := range p.out {
 			s := &p.out[i]
-			if to, ok := least(s.Replicas, leads, nil); ok && leads[s.Leader] >= leads[to]+2 {
+			if to, ok := least(s.Replicas, leads); ok && leads[s.Leader] >= leads[to]+2 {
 				leads[s.Leader]--
 				leads[to]++
 				s.Leader, moved = to, true
@@ -154,14 +219,9 @@ func (p *plan) lead() {
 	}
 }
 
-// least returns the node with the least, of those that are not taken.
-func least(nodes []ident.NodeID, loads map[ident.NodeID]int, taken []ident.NodeID) (
-	best ident.NodeID, ok bool,
-) {
+// least returns the node with the least load.
+func least(nodes []ident.NodeID, loads map[ident.NodeID]int) (best ident.NodeID, ok bool) {
 	for _, n := range nodes {
-		if slices.Contains(taken, n) {
-			continue
-		}
 		if !ok || loads[n] < loads[best] || loads[n] == loads[best] && n < best {
 			best, ok = n, true
 		}

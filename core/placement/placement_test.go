@@ -116,3 +116,72 @@ func check(t *testing.T, nodes []ident.NodeID, replicas int, plan []placement.Sh
 		t.Fatalf("nodes have %v replicas", loads)
 	}
 }
+
+// TestZones_Plan_Random takes nodes in and out, and moves them between zones.
+func TestZones_Plan_Random(t *testing.T) {
+	r := rand.New(rand.NewPCG(testkit.Seed(t), 2))
+	for range 300 {
+		now, replicas, count := shards(1+r.IntN(20)), 1+r.IntN(5), 1+r.IntN(4)
+		zones := placement.Zones{}
+		for range 8 {
+			var nodes []ident.NodeID
+			for n := ident.NodeID(1); n <= 9; n++ {
+				if zones[n] == "" || r.IntN(10) == 0 {
+					zones[n] = string(rune('a' + r.IntN(count)))
+				}
+				if n == 1 || r.IntN(4) > 0 {
+					nodes = append(nodes, n)
+				}
+			}
+			now = zones.Plan(nodes, replicas, now)
+			checkZones(t, zones, nodes, replicas, now[1:len(now)-1])
+			if again := zones.Plan(nodes, replicas, now); !reflect.DeepEqual(again, now) {
+				t.Fatalf("a second plan differs:\n%v\n%v", now, again)
+			}
+		}
+	}
+}
+
+// checkZones checks that no zone has two more of a shard's replicas than one with a spare node, and
+// that the nodes of a zone have the same load.
+func checkZones(
+	t *testing.T, zones placement.Zones, nodes []ident.NodeID, replicas int, plan []placement.Shard,
+) {
+	t.Helper()
+	loads := make(map[ident.NodeID]int)
+	for _, s := range plan {
+		if len(slices.Compact(slices.Clone(s.Replicas))) != min(replicas, len(nodes)) ||
+			!slices.Contains(s.Replicas, s.Leader) {
+			t.Fatalf("%d replicas on nodes %v: got %+v", replicas, nodes, s)
+		}
+		inZone, most := make(map[string]int), 0
+		for _, n := range s.Replicas {
+			if !slices.Contains(nodes, n) {
+				t.Fatalf("shard %d is on node %d, which is not in %v", s.ID, n, nodes)
+			}
+			loads[n]++
+			inZone[zones[n]]++
+			most = max(most, inZone[zones[n]])
+		}
+		for _, n := range nodes {
+			if !slices.Contains(s.Replicas, n) && inZone[zones[n]]+2 <= most {
+				t.Fatalf("shard %d is on %v and not on %d, with zones %v", s.ID, s.Replicas, n, zones)
+			}
+		}
+	}
+	for _, a := range nodes {
+		for _, b := range nodes {
+			if zones[a] == zones[b] && loads[a] > loads[b]+1 {
+				t.Fatalf("the loads are %v, with zones %v", loads, zones)
+			}
+		}
+	}
+}
+
+func TestZones_Plan_aNodeWithoutAZoneGetsOnlyItsShare(t *testing.T) {
+	zones := placement.Zones{1: "a", 2: "a", 3: "b", 4: "b"}
+	before := zones.Plan([]ident.NodeID{1, 2, 3, 4}, 3, shards(10))
+	if n := moves(before, zones.Plan([]ident.NodeID{1, 2, 3, 4, 5}, 3, before)); n != 6+2 {
+		t.Errorf("%d replicas moved, want 6 and those of the shards everywhere", n)
+	}
+}

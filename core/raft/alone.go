@@ -135,7 +135,7 @@ const entriesAtOnce = 16 << 20
 // changes of members itself: after a start, the library's list lacks them for a while.
 func (g *group) votes() (votes bool, err error) {
 	id := g.replica.Load()
-	if id == 0 || g.founded {
+	if id == 0 || g.founded.Load() {
 		return id != 0, nil
 	}
 	log, err := g.r.host.GetLogReader(raftShard(g.shard))

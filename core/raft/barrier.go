@@ -115,7 +115,7 @@ func (g *group) readIndex() error {
 	for {
 		changed := g.changed()
 		began := time.Now()
-		rs, err := g.r.host.ReadIndex(raftShard(g.shard), readLife)
+		rs, err := g.askReadIndex()
 		var result <-chan dragonboat.RequestResult
 		again := time.NewTimer(readAttempt)
 		switch {
@@ -152,6 +152,15 @@ func (g *group) readIndex() error {
 					"again later, or start the nodes that are down", g.shard)
 		}
 	}
+}
+
+// askReadIndex holds reads back during a recovery. If one is pending when the last other voter is
+// removed, the library never confirms it, and from then on sends no heartbeats to new replicas.
+func (g *group) askReadIndex() (*dragonboat.RequestState, error) {
+	if g.recovering() {
+		return nil, dragonboat.ErrShardNotReady
+	}
+	return g.r.host.ReadIndex(raftShard(g.shard), readLife)
 }
 
 // awaitLate waits for an answer beside the next ask.

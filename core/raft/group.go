@@ -20,7 +20,9 @@ type group struct {
 	held    atomic.Bool   // a replica is here and readers may read it
 	replica atomic.Uint64 // its replica.ReplicaID
 	durable atomic.Pointer[replicaLog]
-	founded bool // Open started the group anew, so its members may not be in the log yet
+	founded atomic.Bool // this run started the group anew, so its members may not be in the log yet
+	// gapFor is the count of the latest recovery whose gap this run has recorded.
+	gapFor atomic.Uint32
 
 	// The proposer. Only its goroutine gives numbers.
 	queue   chan *proposal

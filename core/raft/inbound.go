@@ -13,7 +13,8 @@ import (
 )
 
 // inboundFilter drops what the library must not receive: messages and snapshots for a previous
-// node at this address, and everything once this node is known to have lost entries.
+// node at this address, those from lost nodes or for a shard that is being recovered here, and
+// everything once this node is known to have lost entries.
 type inboundFilter struct {
 	config.TransportFactory
 	r *Log
@@ -29,7 +30,7 @@ type replicaLog struct {
 func (f inboundFilter) Create(
 	c config.NodeHostConfig, messages raftio.MessageHandler, chunks raftio.ChunkHandler,
 ) raftio.ITransport {
-	return f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
+	t := f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
 		if batch.DeploymentId == c.GetDeploymentID() { // the library drops the others
 			batch.Requests = slices.DeleteFunc(batch.Requests, f.drops)
 		}
@@ -37,8 +38,15 @@ func (f inboundFilter) Create(
 			messages(batch)
 		}
 	}, func(chunk raftpb.Chunk) bool {
-		return nodeOf(chunk.ReplicaID) == f.r.opts.Node && !f.halted() && chunks(chunk)
+		return !f.shutsOut(chunk.ShardID, chunk.From, chunk.ReplicaID) && !f.halted() && chunks(chunk)
 	})
+	return recoveryTransport{t, f.r, standIn{messages}}
+}
+
+// shutsOut reports whether to drop everything that a replica sends to another one in a group.
+func (f inboundFilter) shutsOut(group, from, to uint64) bool {
+	g := f.r.group(ident.ShardID(group - 1))
+	return g == nil || nodeOf(to) != f.r.opts.Node || f.r.opts.Lost(nodeOf(from)) || g.recovering()
 }
 
 func (f inboundFilter) halted() bool {
@@ -48,13 +56,13 @@ func (f inboundFilter) halted() bool {
 // drops reports whether to drop a message. A heartbeat commits only entries that its receiver has
 // acknowledged, and those are in the durable log first. The library panics if they are missing.
 func (f inboundFilter) drops(m raftpb.Message) bool {
-	g := f.r.group(ident.ShardID(m.ShardID - 1))
-	if g == nil || nodeOf(m.To) != f.r.opts.Node {
+	if f.shutsOut(m.ShardID, m.From, m.To) {
 		return true
 	}
 	if m.Type != raftpb.Heartbeat || m.Commit == 0 {
 		return false
 	}
+	g := f.r.group(ident.ShardID(m.ShardID - 1))
 	log := g.durable.Load()
 	if log == nil || log.replica != m.To {
 		return true // the replica is still starting

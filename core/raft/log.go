@@ -69,6 +69,12 @@ func withDefaults(o Options) Options {
 	if o.Rejected == nil {
 		o.Rejected = func() error { return nil }
 	}
+	if o.Lost == nil {
+		o.Lost = func(ident.NodeID) bool { return false }
+	}
+	if o.Recovery == nil {
+		o.Recovery = func(ident.ShardID) replica.Recovery { return replica.Recovery{} }
+	}
 	if o.OnFailed == nil {
 		o.OnFailed = func(error) {}
 	}

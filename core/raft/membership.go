@@ -78,7 +78,7 @@ func (r *Log) add(
 			if err := r.vacate(ctx, s, m, addr); err != nil {
 				return err
 			}
-			id = m.Next(n)
+			id = max(m.Next(n), r.groups[s].lowestReplica(n))
 		case !votes, m.Voting[id] != "":
 			return nil
 		}
@@ -233,6 +233,7 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 	if err := r.leave(s); err != nil {
 		return err
 	}
+	g.founded.Store(false)
 	g.replica.Store(0)
 	return nil
 }

@@ -41,6 +41,9 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 	if err := r.machine.CommandVersion().Allow(c); err != nil {
 		return apply.Outcome{}, err
 	}
+	if g.awaitsGap() && !c.Gap {
+		return apply.Outcome{}, nothingWritten(c.Shard)
+	}
 	p := &proposal{c: c, done: make(chan struct{})}
 	late := time.NewTimer(r.opts.Timeout)
 	defer late.Stop()
@@ -293,7 +296,11 @@ func (c *carriage) carry() {
 // it is sure that the group has not got it, ended is true when its time is over.
 func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, ended bool) {
 	timeout := c.g.r.opts.Timeout * time.Duration(1+c.extensions)
-	rs, err := c.g.r.host.Propose(c.g.session, c.bytes, timeout)
+	var rs *dragonboat.RequestState
+	err := dragonboat.ErrShardNotReady
+	if !c.g.awaitsGap() || c.entry.commands[0].Gap {
+		rs, err = c.g.r.host.Propose(c.g.session, c.bytes, timeout)
+	}
 	again := time.NewTimer(wait)
 	defer again.Stop()
 	var result <-chan dragonboat.RequestResult

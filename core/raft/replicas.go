@@ -77,7 +77,11 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	}
 	first := make(map[uint64]string)
 	for n, addr := range members {
-		first[uint64(replica.FirstReplica(n))] = addr
+		if n == r.opts.Node {
+			first[uint64(id)] = addr
+		} else {
+			first[uint64(replica.FirstReplica(n))] = addr
+		}
 	}
 	nonVoting, err := r.isNonVoting(s, id)
 	if err != nil {
@@ -179,7 +183,7 @@ func (r *Log) startNew(s ident.ShardID, members Members) error {
 			return err
 		}
 	}
-	g.founded = true
+	g.founded.Store(true)
 	return r.start(s, replica.FirstReplica(r.opts.Node), members, false)
 }
 

@@ -212,8 +212,9 @@ func (f *Func[A, R]) group(
 ) (absent error) {
 	heard, cuts := time.Now(), 0 // of a node that works
 	vain := 0                    // tries, since something was done or waited for
+	missed := misses{}
 	for len(left) > 0 {
-		node, batch, others := f.nodes.next(left)
+		node, batch, others := f.nodes.next(left, missed)
 		began := false
 		done, err := f.on(ctx, node, batch, args, func(e event[R]) error {
 			began = true
@@ -236,7 +237,7 @@ func (f *Func[A, R]) group(
 			cuts++
 		}
 		failed := batch[done]
-		f.nodes.astray(failed, node)
+		missed[failed]++
 		left = slices.DeleteFunc(left, func(s ident.ShardID) bool { return s == failed })
 		if cuts > mostCuts || time.Since(heard) > f.patience {
 			absent = fault.New(fault.NoQuorum,
@@ -312,6 +313,7 @@ func (f *Func[A, R]) call(ctx context.Context, node ident.NodeID, shards []ident
 	var failed error // of f, or of take
 	whole := false
 	c := &Call{Func: f.name, Shards: shards, Term: f.nodes.opts.Term(), Args: raw}
+	c.Repeatable = func() bool { return len(shards) > 0 }
 	err = f.nodes.opts.Wire.Call(ctx, to, c, func(s *Step) error {
 		if s.Error != nil {
 			failed = s.Error.Fault()

@@ -3,7 +3,6 @@ package remote
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -12,47 +11,27 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
-// leader returns the node that leads a shard, 0 for unknown. Where this node has no replica
-// of the shard it is not told who: then it is the one that was asked last, as long as that
-// one does what it is asked for, see astray.
-func (n *Nodes) leader(s ident.ShardID) ident.NodeID {
+// misses counts, for each shard of one call, the nodes that were tried in vain.
+type misses map[ident.ShardID]int
+
+// leader returns the node to try as the leader of a shard, 0 for none. Without a replica of the
+// shard, this node has only a hint, so each miss moves on to the next candidate.
+func (n *Nodes) leader(s ident.ShardID, missed misses) ident.NodeID {
 	if node, _ := n.opts.Log.Leader(s); node != 0 || n.opts.Log.Holds(s) {
 		return node
 	}
-	n.mu.Lock()
-	node, ok := n.asked[s]
-	n.mu.Unlock()
-	if !ok {
-		node = n.astray(s, 0)
+	candidates := n.opts.Candidates(s)
+	if len(candidates) == 0 {
+		return 0
 	}
-	return node
-}
-
-// astray notes that a node did not work for a shard, and returns the next one that has a
-// replica.
-func (n *Nodes) astray(s ident.ShardID, node ident.NodeID) (next ident.NodeID) {
-	if holders := n.holders(s); len(holders) > 0 {
-		i := slices.IndexFunc(holders, func(h cluster.Node) bool { return h.ID == node })
-		next = holders[(i+1)%len(holders)].ID
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.asked[s] = next
-	return next
-}
-
-func (n *Nodes) holders(s ident.ShardID) []cluster.Node {
-	if n.opts.Holders == nil {
-		return nil
-	}
-	return n.opts.Holders(s)
+	return candidates[missed[s]%len(candidates)].ID
 }
 
 // byLeader groups shards by the node that leads them, in their order.
 func (n *Nodes) byLeader(shards []ident.ShardID) (groups [][]ident.ShardID) {
 	at := make(map[ident.NodeID]int)
 	for _, s := range shards {
-		leader := n.leader(s)
+		leader := n.leader(s, nil)
 		i, ok := at[leader]
 		if !ok {
 			i = len(groups)
@@ -65,10 +44,12 @@ func (n *Nodes) byLeader(shards []ident.ShardID) (groups [][]ident.ShardID) {
 
 // next returns the node that leads the first of some shards, 0 for unknown, those of
 // them that it leads, and the others.
-func (n *Nodes) next(shards []ident.ShardID) (node ident.NodeID, led, others []ident.ShardID) {
-	node = n.leader(shards[0])
-	for _, s := range shards {
-		if n.leader(s) == node {
+func (n *Nodes) next(shards []ident.ShardID, missed misses) (
+	node ident.NodeID, led, others []ident.ShardID,
+) {
+	node, led = n.leader(shards[0], missed), []ident.ShardID{shards[0]}
+	for _, s := range shards[1:] {
+		if n.leader(s, missed) == node {
 			led = append(led, s)
 		} else {
 			others = append(others, s)
@@ -80,7 +61,7 @@ func (n *Nodes) next(shards []ident.ShardID) (node ident.NodeID, led, others []i
 // find returns where another node is.
 func (n *Nodes) find(node ident.NodeID) (cluster.Node, error) {
 	if n.opts.Wire != nil {
-		if to, ok := cluster.Find(n.holders(ident.SystemShard), node); ok {
+		if to, ok := cluster.Find(n.opts.Holders(ident.SystemShard), node); ok {
 			return to, nil
 		}
 	}

@@ -36,6 +36,9 @@ type Call struct {
 	Data   []byte          `json:"-"` // goes beside Args as it is; see Handle
 	// Lasting says that the answer goes on for as long as the caller likes, with long silences.
 	Lasting bool `json:"-"`
+	// Repeatable, if not nil, reports whether the caller can send it to another node instead. It is
+	// called only if this one falls silent, on another goroutine, before the call returns.
+	Repeatable func() bool `json:"-"`
 }
 
 // Step is a part of the answer to a Call: the function begins for a shard, when nothing
@@ -79,6 +82,9 @@ type Options struct {
 	Wire Wire
 	// Holders returns the nodes that have a replica of a shard; all have system tables.
 	Holders func(ident.ShardID) []cluster.Node
+	// Candidates returns those of the Holders that are worth trying, the likely leader first. The
+	// default is Holders.
+	Candidates func(ident.ShardID) []cluster.Node
 	// Term returns the term in which this node works in the background; nil for none.
 	Term func() uint64
 	// CatchUp has this node know what the system tables say, before it answers.
@@ -105,7 +111,6 @@ type Nodes struct {
 	done  bool // nothing is added to work any more
 	calls int
 	ends  map[int]context.CancelFunc // of the calls that are worked for
-	asked map[ident.ShardID]ident.NodeID
 }
 
 // handler runs a function with encoded arguments and values.
@@ -118,6 +123,12 @@ func NewNodes(o Options) *Nodes {
 	if o.Patience == 0 {
 		o.Patience = 10 * time.Second
 	}
+	if o.Holders == nil {
+		o.Holders = func(ident.ShardID) []cluster.Node { return nil }
+	}
+	if o.Candidates == nil {
+		o.Candidates = o.Holders
+	}
 	if o.Term == nil {
 		o.Term = func() uint64 { return 0 }
 	}
@@ -126,7 +137,7 @@ func NewNodes(o Options) *Nodes {
 	}
 	return &Nodes{
 		opts: o, funcs: make(map[string]handler), whole: make(map[string]Handler),
-		ends: make(map[int]context.CancelFunc), asked: make(map[ident.ShardID]ident.NodeID),
+		ends: make(map[int]context.CancelFunc),
 	}
 }
 

@@ -43,7 +43,7 @@ func NewPoll[A, R any](n *Nodes, name string, tell func(A) []R) *Poll[A, R] {
 // release that does not know the Poll is left out.
 func (p *Poll[A, R]) All(ctx context.Context, args A) []R {
 	all, o := p.tell(args), &p.nodes.opts
-	if o.Wire == nil || o.Holders == nil {
+	if o.Wire == nil {
 		return all
 	}
 	raw, err := json.Marshal(args)
@@ -56,7 +56,7 @@ func (p *Poll[A, R]) All(ctx context.Context, args A) []R {
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, n := range o.Holders(ident.SystemShard) {
+	for _, n := range o.Candidates(ident.SystemShard) {
 		if n.ID == o.Log.Node() {
 			continue
 		}

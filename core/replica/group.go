@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
@@ -12,7 +13,8 @@ import (
 
 // ReplicaID names a replica of a group: the node in the lower 16 bits, above them how
 // often the node had been a member of the group before. A group never takes back a
-// replica that was removed, but it takes the node under the next number.
+// replica that was removed, but it takes the node under the next number. The bits above
+// the lower 32 count the shard's recoveries.
 type ReplicaID uint64
 
 // FirstReplica is the replica of a node that was no member before.
@@ -53,6 +55,22 @@ func (m Membership) Next(n ident.NodeID) ReplicaID {
 		}
 	}
 	return id
+}
+
+// Recovery is the state of the latest CLUSTER RECOVER of a shard. It is zero if there was none.
+type Recovery struct {
+	Count uint16       // of the shard's recoveries, including this one
+	Node  ident.NodeID // on which it runs; 0 once it has finished
+	Empty bool         // the node starts a new group instead of using its replica
+}
+
+// ReplicaState describes a node's replica of a shard, for choosing the one to recover from.
+type ReplicaState struct {
+	Votes  bool         `json:"votes"`  // the replica is complete and has a vote
+	Leader ident.NodeID `json:"leader"` // 0 for none
+	Term   uint64       `json:"term"`   // of the last entry of its log
+	Index  uint64       `json:"index"`  // likewise
+	Seq    clock.Seq    `json:"seq"`    // the last that it has applied
 }
 
 // GroupFigures are of one group, as this node sees it.

@@ -71,6 +71,10 @@ type GroupOptions struct {
 	OnLostEntries func()
 	// Rejected returns an error once the node must neither vote nor accept entries.
 	Rejected func() error
+	// Lost reports whether the messages of a node must be dropped. Recovery returns the state of a
+	// shard's latest recovery. Both are called for every message.
+	Lost     func(ident.NodeID) bool
+	Recovery func(ident.ShardID) Recovery
 	Logger   *slog.Logger
 
 	// Again is after how long an entry without an answer is proposed again; 0 means 1 s.

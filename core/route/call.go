@@ -174,6 +174,8 @@ func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err err
 	if err != nil {
 		return true, err
 	}
+	req := t.req
+	c.Repeatable = func() bool { return onlyReads(&req) }
 	var lost error
 	next, stop := iter.Pull(func(yield func(*remote.Step) bool) {
 		lost = t.r.opts.Wire.Call(ctx, n, c, func(s *remote.Step) error {

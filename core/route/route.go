@@ -58,7 +58,7 @@ type Places interface {
 	NodeID() ident.NodeID
 	// Leader returns the node that leads a shard, 0 for unknown.
 	Leader(s ident.ShardID) (ident.NodeID, uint64)
-	// Holders returns the nodes that have a replica of a shard.
+	// Holders returns the nodes that have a replica of a shard, in the order in which to try them.
 	Holders(s ident.ShardID) []cluster.Node
 }
 
@@ -447,19 +447,12 @@ func Candidates(p Places, e *replica.Elsewhere) []cluster.Node {
 		})
 	}
 	leader, _ := p.Leader(e.Shard)
-	nodes := slices.DeleteFunc(slices.Clone(p.Holders(e.Shard)), func(n cluster.Node) bool {
-		return n.ID == p.NodeID() || e.Leader && n.ID != leader
+	nodes := slices.Clone(p.Holders(e.Shard))
+	// Without a replica, this node has only a hint of the leader.
+	_, holds := cluster.Find(nodes, p.NodeID())
+	return slices.DeleteFunc(nodes, func(n cluster.Node) bool {
+		return n.ID == p.NodeID() || e.Leader && holds && n.ID != leader
 	})
-	slices.SortStableFunc(nodes, func(a, b cluster.Node) int {
-		switch {
-		case a.ID == leader:
-			return -1
-		case b.ID == leader:
-			return 1
-		}
-		return 0
-	})
-	return nodes
 }
 
 // onlyNamesRows reports whether a request is one query or write, whose plan finds the shards that
@@ -470,10 +463,9 @@ func onlyNamesRows(req *exec.Request) bool {
 }
 
 // repeatable reports whether a request does no harm when it is run twice.
-func repeatable(req *exec.Request) bool {
-	if req.RequestID != "" {
-		return true
-	}
+func repeatable(req *exec.Request) bool { return req.RequestID != "" || onlyReads(req) }
+
+func onlyReads(req *exec.Request) bool {
 	stmts, err := req.Statements()
 	if err != nil {
 		return false

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
-	"slices"
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -181,13 +180,8 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 
 // Replicas implements exec.SessionRouter.
 func (r *Router) Replicas(shard ident.ShardID) (nodes []ident.NodeID) {
-	leader, _ := r.opts.Places.Leader(shard)
 	for _, n := range r.opts.Places.Holders(shard) {
-		if n.ID == leader {
-			nodes = slices.Insert(nodes, 0, n.ID)
-		} else {
-			nodes = append(nodes, n.ID)
-		}
+		nodes = append(nodes, n.ID)
 	}
 	return nodes
 }

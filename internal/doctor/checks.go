@@ -21,6 +21,7 @@ var checks = []struct {
 	{"damage", damage},
 	{"nodes", nodes},
 	{"shards", shards},
+	{"zones", zones},
 	{"files", storedFiles},
 	{"disk", disk},
 	{"certificate", certificate},
@@ -105,7 +106,9 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 }
 
 func shards(ctx context.Context, s *Server) (found []Finding, err error) {
-	rows, err := s.Query(ctx, "SELECT SUM(leader IS NULL), SUM(state <> 'ready') FROM system.shards")
+	// The term is 0 if only nodes of release 0.3 have the shard, which don't report its leader.
+	rows, err := s.Query(ctx, "SELECT SUM(leader IS NULL AND (held OR term > 0)), "+
+		"SUM(state <> 'ready') FROM system.shards")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func (n *node) engine(c *config.Cluster, release string, stop <-chan struct{}) *
 	return &engine.Cluster{
 		Node: n.self.ID, Nodes: n.nodes, Join: c.Join, Listen: c.Listen,
 		Credentials: n.credentials, Sealer: n.sealer, Release: release,
-		Replicas:       c.Replicas,
+		Replicas: c.Replicas, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter,
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout,
 		StartTimeout: c.StartTimeout, Stop: stop,
 		Files: n.clients, LiveQueries: n.clients.LiveQueries, Calls: n.clients,
@@ -208,7 +208,7 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 	leads := make(map[ident.NodeID]int)
 	for s := ident.SystemShard; s <= db.LastShard(); s++ {
 		leader, term := db.Leader(s)
-		if leader == 0 && db.Holds(s) {
+		if leader == 0 && (db.Holds(s) || term > 0) { // nodes of release 0.3 report neither
 			h.Status = wire.Degraded
 		}
 		leads[leader]++

@@ -25,6 +25,8 @@ type Cluster struct {
 	CAFile, CertFile, KeyFile string // absolute after Load
 
 	Replicas       int
+	Zone           string
+	ReplaceAfter   time.Duration
 	MaxClockOffset time.Duration
 	QuorumTimeout  time.Duration
 	ForwardTimeout time.Duration
@@ -82,6 +84,14 @@ var clusterSettings = []Setting{
 		Doc: "Number of nodes that store each user shard, if the cluster has more nodes than that. " +
 			"It can't be changed after the cluster is created.",
 		field: func(c *Config) any { return &c.Cluster.Replicas }},
+	{Section: "cluster", Key: "zone",
+		Doc: "This node's failure domain, such as an availability zone or a rack, up to 64 bytes. " +
+			"The replicas of a shard are placed in different zones. Changing it moves replicas.",
+		field: func(c *Config) any { return &c.Cluster.Zone }},
+	{Section: "cluster", Key: "replace_after", Default: "0s",
+		Doc: "How long a node must be dead before its replicas are rebuilt on other nodes: at least " +
+			"10s, or 0s for never. Use the same value on every node.",
+		field: func(c *Config) any { return &c.Cluster.ReplaceAfter }},
 	{Section: "cluster", Key: "max_clock_offset", Default: "500ms", Min: second / 1000, Max: minute,
 		Doc: "Maximum difference between the clocks of two nodes. A node whose clock is further " +
 			"off refuses to start.",
@@ -120,6 +130,9 @@ func (l *Loaded) validateCluster() error {
 	err := l.refuse([]check{
 		{len(c.Nodes) == 0,
 			"cluster.node requires cluster.nodes; list all nodes, including this one"},
+		{len(c.Zone) > 64, "cluster.zone is longer than 64 bytes; use a shorter name"},
+		{c.ReplaceAfter != 0 && c.ReplaceAfter < 10*time.Second, "cluster.replace_after is below " +
+			"10s, so a restart would move replicas; use a longer time such as 30m, or 0s for never"},
 		{files > 0 && files < 3,
 			"cluster.ca_file, cert_file and key_file must be used together; set all three"},
 		{c.Secret == "" && files == 0,

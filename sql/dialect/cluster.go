@@ -14,7 +14,7 @@ import (
 const maxAddress = 300
 
 // cluster reads CLUSTER JOIN 'n=host:port', LEAVE n, REPLACE n WITH 'm=host:port',
-// TRANSFER LEADER OF s TO n, REBALANCE, UPGRADE and SNAPSHOT.
+// TRANSFER LEADER OF s TO n, REBALANCE, RECOVER SHARD s, UPGRADE and SNAPSHOT.
 func (p *parser) cluster() (Kind, Node, error) {
 	p.next()
 	switch {
@@ -36,13 +36,16 @@ func (p *parser) cluster() (Kind, Node, error) {
 		return p.clusterTransfer()
 	case p.accept("REBALANCE"):
 		return p.complete(ClusterRebalance, &ast.ClusterRebalance{})
+	case p.accept("RECOVER"):
+		return p.clusterRecover()
 	case p.accept("UPGRADE"):
 		return p.complete(ClusterUpgrade, &ast.ClusterUpgrade{})
 	case p.accept("SNAPSHOT"):
 		return p.complete(ClusterSnapshot, &ast.ClusterSnapshot{})
 	}
-	return 0, nil, p.object(wordCluster,
-		[]string{"JOIN", "LEAVE", "REPLACE", "TRANSFER", "REBALANCE", "UPGRADE", "SNAPSHOT"}, nil)
+	return 0, nil, p.object(wordCluster, []string{
+		"JOIN", "LEAVE", "REPLACE", "TRANSFER", "REBALANCE", "RECOVER", "UPGRADE", "SNAPSHOT",
+	}, nil)
 }
 
 func (p *parser) clusterReplace() (Kind, Node, error) {
@@ -77,6 +80,26 @@ func (p *parser) clusterTransfer() (Kind, Node, error) {
 		return 0, nil, err
 	}
 	return p.complete(ClusterTransfer, n)
+}
+
+func (p *parser) clusterRecover() (Kind, Node, error) {
+	if err := p.expect("SHARD"); err != nil {
+		return 0, nil, err
+	}
+	shard, err := p.small("a shard number")
+	if err != nil {
+		return 0, nil, err
+	}
+	n := &ast.ClusterRecover{Shard: ident.ShardID(shard)}
+	for more := p.accept("WITHOUT"); more; more = p.acceptKind(Comma) {
+		node, err := p.nodeID()
+		if err != nil {
+			return 0, nil, err
+		}
+		n.Without = append(n.Without, node)
+	}
+	n.Empty = len(n.Without) > 0 && p.accept("EMPTY")
+	return p.complete(ClusterRecover, n)
 }
 
 func (p *parser) nodeID() (ident.NodeID, error) {

@@ -150,6 +150,7 @@ const (
 	RollbackToSavepoint
 	ReleaseSavepoint
 	RestoreShard
+	ClusterRecover
 	kindEnd
 )
 
@@ -644,6 +645,9 @@ var kinds = [kindEnd]KindInfo{
 		Example: "CLUSTER TRANSFER LEADER OF 3 TO 2"},
 	ClusterRebalance: {Area: areaCluster, Text: "CLUSTER REBALANCE", Who: whoDBA, Class: Schema,
 		Form: "CLUSTER REBALANCE", Example: "CLUSTER REBALANCE"},
+	ClusterRecover: {Area: areaCluster, Text: "CLUSTER RECOVER", Who: whoDBA, Class: Schema,
+		Form:    "CLUSTER RECOVER SHARD shard [WITHOUT number, ... [EMPTY]]",
+		Example: "CLUSTER RECOVER SHARD 3 WITHOUT 4, 5"},
 	ClusterUpgrade: {Area: areaCluster, Text: "CLUSTER UPGRADE", Who: whoDBA, Class: Schema,
 		Form: "CLUSTER UPGRADE", Example: "CLUSTER UPGRADE"},
 	ClusterSnapshot: {Area: areaCluster, Text: "CLUSTER SNAPSHOT", Who: whoDBA, Class: Session,

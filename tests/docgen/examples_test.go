@@ -315,6 +315,7 @@ func (d *database) clusterExamples() {
 	d.run("SHOW CLUSTER", "CLUSTER UPGRADE", "SET READ STALENESS")
 	for _, name := range []string{
 		"CLUSTER JOIN", "CLUSTER LEAVE", "CLUSTER REPLACE", "CLUSTER TRANSFER", "CLUSTER REBALANCE", "CLUSTER SNAPSHOT",
+		"CLUSTER RECOVER",
 	} {
 		sql := d.take(name)
 		if _, err := d.try(sql); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "cluster") {

@@ -116,7 +116,7 @@ var ofOthers = map[dialect.Kind]bool{
 	dialect.RetryFlowRun: true, // of a run that has failed
 	dialect.ClusterJoin:  true, dialect.ClusterLeave: true, dialect.ClusterReplace: true,
 	dialect.ClusterTransfer: true, dialect.ClusterRebalance: true,
-	dialect.ClusterUpgrade: true, dialect.ClusterSnapshot: true,
+	dialect.ClusterUpgrade: true, dialect.ClusterSnapshot: true, dialect.ClusterRecover: true,
 }
 
 // TestCorpus_CoversStatements fails when a kind of statement or a data type of

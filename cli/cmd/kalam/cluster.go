@@ -37,6 +37,9 @@ func clusterCommand(started *bool) *cobra.Command {
 		{"transfer SHARD NUMBER", "make a node the leader of a shard", usageArgs, transferSQL},
 		{"rebalance", "spread shards and leaders across the nodes", cobra.NoArgs,
 			fixed("CLUSTER REBALANCE")},
+		{"recover SHARD [NUMBERS] [empty]",
+			"recover a shard that has lost its majority; SHARD alone shows the cost",
+			usageArgs, recoverSQL},
 		{"upgrade", "finish a rolling upgrade and enable the new features", cobra.NoArgs,
 			fixed("CLUSTER UPGRADE")},
 		{"snapshot", "truncate the logs of all shards", cobra.NoArgs, fixed("CLUSTER SNAPSHOT")},
@@ -104,6 +107,30 @@ func transferSQL(args []string) (string, error) {
 	}
 	n, err := number(args[1])
 	return "CLUSTER TRANSFER LEADER OF " + shard + " TO " + n, err
+}
+
+// recoverSQL takes the shard, the lost nodes separated by commas, and the word "empty".
+func recoverSQL(args []string) (string, error) {
+	shard, err := number(args[0])
+	sql := "CLUSTER RECOVER SHARD " + shard
+	if err != nil || len(args) == 1 {
+		return sql, err
+	}
+	lost := strings.Split(args[1], ",")
+	for i := range lost {
+		if lost[i], err = number(strings.TrimSpace(lost[i])); err != nil {
+			return "", err
+		}
+	}
+	sql += " WITHOUT " + strings.Join(lost, ", ")
+	switch {
+	case len(args) == 2:
+		return sql, nil
+	case strings.EqualFold(args[2], "empty"):
+		return sql + " EMPTY", nil
+	}
+	return "", fault.New(fault.InvalidParameter,
+		"unexpected argument %q; separate the lost nodes with commas, as in 4,5", args[2])
 }
 
 // number returns an argument that is a number of a node or shard.

@@ -283,14 +283,16 @@ func TestKalam_cluster(t *testing.T) {
 			"--url", s.URL, "-u", "alice", "--format", "ndjson")
 	}
 	for sql, args := range map[string][]string{
-		"SHOW CLUSTER":                        {"status"},
-		"CLUSTER JOIN '4=db4:7001'":           {"join", "4=db4:7001"},
-		"CLUSTER LEAVE 2":                     {"leave", "2"},
-		"CLUSTER REPLACE 2 WITH '4=db4:7001'": {"replace", "2", "4=db4:7001"},
-		"CLUSTER TRANSFER LEADER OF 3 TO 2":   {"transfer", "3", "2"},
-		"CLUSTER REBALANCE":                   {"rebalance"},
-		"CLUSTER SNAPSHOT":                    {"snapshot"},
-		"CLUSTER UPGRADE":                     {"upgrade"},
+		"SHOW CLUSTER":                               {"status"},
+		"CLUSTER JOIN '4=db4:7001'":                  {"join", "4=db4:7001"},
+		"CLUSTER LEAVE 2":                            {"leave", "2"},
+		"CLUSTER REPLACE 2 WITH '4=db4:7001'":        {"replace", "2", "4=db4:7001"},
+		"CLUSTER TRANSFER LEADER OF 3 TO 2":          {"transfer", "3", "2"},
+		"CLUSTER REBALANCE":                          {"rebalance"},
+		"CLUSTER RECOVER SHARD 3":                    {"recover", "3"},
+		"CLUSTER RECOVER SHARD 3 WITHOUT 4, 5 EMPTY": {"recover", "3", "4,5", "empty"},
+		"CLUSTER SNAPSHOT":                           {"snapshot"},
+		"CLUSTER UPGRADE":                            {"upgrade"},
 	} {
 		s.Rows(sql, []string{"n:Int"}, []any{7})
 		k.want(0, "{\"n\":7}\n", "", "", at(args...)...)
@@ -300,6 +302,7 @@ func TestKalam_cluster(t *testing.T) {
 	k.want(2, "", "not a valid node or shard number", "", at("leave", "two")...)
 	k.want(2, "", "use the form number=host:port", "", at("join", "db4:7001")...)
 	k.want(2, "", "use the form number=host:port", "", at("replace", "2", "4='")...)
+	k.want(2, "", "with commas", "", at("recover", "3", "4", "5")...)
 	k.want(2, "", "missing argument NODE;", "", at("join")...)
 }
 

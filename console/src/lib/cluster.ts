@@ -12,8 +12,8 @@ export function useClusterWatch(): void {
     const stop: () => void = poll(async (signal) => {
       const response = await fetch(`${serverUrl}/v1/api/cluster/health`, { signal });
       if (response.status === 404) return stop();
-      const { shards } = await response.json() as { shards?: { leader?: number; held?: boolean }[] };
-      if (shards) leaderless.set(shards.some(({ leader, held }) => held && !leader));
+      const { shards } = await response.json() as { shards?: { leader?: number; term?: number; held?: boolean }[] };
+      if (shards) leaderless.set(shards.some(({ leader, term, held }) => !leader && (held || !!term)));
     }, 3000, () => undefined); // the page's other requests report a server that does not answer
     return stop;
   }, []);

@@ -143,8 +143,9 @@ func (s *Shards) ValidateReads(ctx context.Context, c *command.Command, own comm
 	first := c.FirstUnchanged()
 	data := (&command.Command{Shard: c.Shard, Clock: c.Clock, Writes: c.Writes[first:]}).Append(nil)
 	err = s.onHolder(ctx, c.Shard, isTransient, func(node cluster.Node) error {
-		return call(ctx, s.opts.Wire, node, remote.Call{Func: callValidate, Data: data},
-			validateRequest{own}, func(o outcome, _ []byte) { out = o.applied() })
+		validate := remote.Call{Func: callValidate, Data: data, Repeatable: always}
+		return call(ctx, s.opts.Wire, node, validate, validateRequest{own},
+			func(o outcome, _ []byte) { out = o.applied() })
 	})
 	out.Refused += first
 	return out, err

@@ -14,7 +14,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -59,10 +58,8 @@ type Options struct {
 	Memory *memory.Budget
 	// Admit refuses commands while the disk is full; see replica.Roomy.
 	Admit func(adds bool) error
-	// Holders returns the nodes that have a replica of a shard, the likely leader first.
-	Holders func(ident.ShardID) []cluster.Node
-	// Answers reports whether a node has responded lately.
-	Answers func(ident.NodeID) bool
+	// Candidates returns the nodes to try for a shard, the likely leader first.
+	Candidates func(ident.ShardID) []cluster.Node
 	// Upgraded reports whether all nodes answer the calls of this package.
 	Upgraded func() bool
 	// Patience is how long a shard is waited for when none of its nodes accepts a call. The
@@ -214,11 +211,7 @@ func (s *Shards) onHolder(ctx context.Context, shard ident.ShardID, mayRetry fun
 ) error {
 	last := errors.New("it has no replicas")
 	for deadline := time.Now().Add(s.opts.Patience); ; {
-		holders := s.opts.Holders(shard)
-		if slices.ContainsFunc(holders, func(n cluster.Node) bool { return s.opts.Answers(n.ID) }) {
-			holders = slices.DeleteFunc(holders, func(n cluster.Node) bool { return !s.opts.Answers(n.ID) })
-		}
-		for _, node := range holders {
+		for _, node := range s.opts.Candidates(shard) {
 			if last = try(node); last == nil || !mayRetry(last) {
 				return last
 			}
@@ -235,6 +228,9 @@ func (s *Shards) onHolder(ctx context.Context, shard ident.ShardID, mayRetry fun
 		}
 	}
 }
+
+// always is remote.Call.Repeatable for a call without effects.
+func always() bool { return true }
 
 func isUntouched(err error) bool {
 	_, ok := errors.AsType[*remote.Untouched](err)

@@ -69,8 +69,8 @@ func newLoop(t *testing.T) *loop {
 	l.Shards = New(t.Context(), Options{
 		DB: db, Machine: m, Clock: ck, Log: log, Coordinator: replica.NewCoordinator(db, m, ck, log),
 		Nodes: l.nodes, Wire: l, Admit: func(bool) error { return nil },
-		Holders: func(ident.ShardID) []cluster.Node { return []cluster.Node{{ID: 2}, {ID: 3}} },
-		Answers: func(ident.NodeID) bool { return true }, Upgraded: func() bool { return true },
+		Candidates: func(ident.ShardID) []cluster.Node { return []cluster.Node{{ID: 2}, {ID: 3}} },
+		Upgraded:   func() bool { return true },
 	})
 	t.Cleanup(l.Close)
 	return l

@@ -101,7 +101,7 @@ func (s *Shards) openOn(ctx context.Context, node cluster.Node, req openRequest)
 	opened, failed := make(chan openResult, 1), make(chan error, 1)
 	started := s.start(func() {
 		defer end()
-		c := remote.Call{Func: callOpen, Lasting: true}
+		c := remote.Call{Func: callOpen, Lasting: true, Repeatable: always}
 		var once sync.Once
 		err := call(life, s.opts.Wire, node, c, req, func(res openResult, _ []byte) {
 			once.Do(func() { opened <- res })

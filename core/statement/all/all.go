@@ -274,6 +274,11 @@ func (x *Executor) Adopt(ctx context.Context, a *schema.Adoption) error {
 // schema.Schema.Recover.
 func (x *Executor) Recover(ctx context.Context) error { return x.schema.Recover(ctx) }
 
+// FenceShard informs a recovered shard of all tables; see schema.Schema.FenceShard.
+func (x *Executor) FenceShard(ctx context.Context, s ident.ShardID) error {
+	return x.schema.FenceShard(ctx, s)
+}
+
 // backedUp is schema.Parts.BackedUp.
 func (p *Parts) backedUp(t *ddl.Table) (bool, error) {
 	if p.Backups == nil {

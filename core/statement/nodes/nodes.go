@@ -45,6 +45,7 @@ func Statements(p Parts) statement.Table {
 	if p.Groups != nil {
 		n.cut = remote.New(p.Nodes, "cut", n.cutHere)
 		n.upgrade = remote.New(p.Nodes, "upgrade", n.upgradeHere)
+		n.replicaState = remote.New(p.Nodes, "replica state", n.replicaStateHere)
 	}
 	return statement.Table{
 		dialect.ShowCluster:      {Run: statement.RowsOf(system.Nodes), Who: access.DBA, Local: true},
@@ -53,6 +54,7 @@ func Statements(p Parts) statement.Table {
 		dialect.ClusterReplace:   {Change: inCluster(n, n.replace), Who: access.DBA},
 		dialect.ClusterTransfer:  {Change: inCluster(n, n.transfer), Who: access.DBA},
 		dialect.ClusterRebalance: {Change: inCluster(n, n.rebalance), Who: access.DBA},
+		dialect.ClusterRecover:   {Change: inCluster(n, n.recover), Who: access.DBA},
 		dialect.ClusterUpgrade:   {Change: n.upgradeAll, Who: access.DBA},
 		dialect.ClusterSnapshot:  {Run: n.cutAll, Who: access.DBA},
 	}
@@ -62,6 +64,8 @@ type nodes struct {
 	Parts
 	cut     *remote.Func[struct{}, logCut]
 	upgrade *remote.Func[struct{}, formats]
+
+	replicaState *remote.Func[ident.ShardID, replica.ReplicaState]
 }
 
 var errAlone = fault.New(fault.Unsupported,

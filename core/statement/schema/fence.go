@@ -36,16 +36,7 @@ func (s *steps) fenceOn(ctx context.Context, shards []ident.ShardID, t *ddl.Tabl
 	var wg sync.WaitGroup
 	for i, shard := range shards {
 		wg.Go(func() {
-			out, err := replica.Propose(ctx, s.Log, &command.Command{
-				Shard: shard, Clock: s.Clock.Now(), Fences: []command.Fence{{
-					Table: t.ID, Partition: t.Partition(shard), Min: t.Version, Dropped: dropped,
-					TTL: t.TTL,
-				}},
-				Indexes: indexes,
-			})
-			if errs[i], seqs[i] = err, out.Seq; err == nil {
-				errs[i] = out.Err
-			}
+			seqs[i], errs[i] = s.proposeFence(ctx, shard, t, dropped, indexes)
 		})
 	}
 	wg.Wait()
@@ -55,6 +46,48 @@ func (s *steps) fenceOn(ctx context.Context, shards []ident.ShardID, t *ddl.Tabl
 		}
 	}
 	return slices.Max(seqs), nil
+}
+
+func (s *steps) proposeFence(
+	ctx context.Context, shard ident.ShardID, t *ddl.Table, dropped bool, indexes []command.Index,
+) (clock.Seq, error) {
+	out, err := replica.Propose(ctx, s.Log, &command.Command{
+		Shard: shard, Clock: s.Clock.Now(), Fences: []command.Fence{{
+			Table: t.ID, Partition: t.Partition(shard), Min: t.Version, Dropped: dropped, TTL: t.TTL,
+		}},
+		Indexes: indexes,
+	})
+	if err == nil {
+		err = out.Err
+	}
+	return out.Seq, err
+}
+
+// FenceShard informs a shard that was recovered on this node of all tables, since it may have
+// missed changes of the catalogue. An index that it has missed stays incomplete there, so that
+// queries don't use it.
+func (s *Schema) FenceShard(ctx context.Context, shard ident.ShardID) error {
+	if err := s.Reader.CatchUp(ctx); err != nil {
+		return err
+	}
+	in := &steps{s, s.Tables}
+	for _, t := range s.Catalog.Snapshot().All() {
+		if !slices.Contains(t.Shards(in.DB.Shards()), shard) {
+			continue
+		}
+		untold, err := in.untold(t)
+		if err != nil {
+			return err
+		}
+		var indexes []command.Index
+		if slices.Contains(untold, shard) { // it has no rows to index
+			indexes = fencedIndexes(t)
+		}
+		if _, err := in.proposeFence(ctx, shard, t, t.State == ddl.Dropping, indexes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // tellMissing tells a table to those shards of a server alone that don't know it. A node that was

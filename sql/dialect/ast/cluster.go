@@ -30,6 +30,13 @@ type ClusterTransfer struct {
 // ClusterRebalance is CLUSTER REBALANCE.
 type ClusterRebalance struct{}
 
+// ClusterRecover is CLUSTER RECOVER SHARD s [WITHOUT n, ... [EMPTY]].
+type ClusterRecover struct {
+	Shard   ident.ShardID
+	Without []ident.NodeID
+	Empty   bool
+}
+
 // ClusterUpgrade is CLUSTER UPGRADE.
 type ClusterUpgrade struct{}
 
@@ -47,6 +54,7 @@ func (*ClusterLeave) node()     {}
 func (*ClusterReplace) node()   {}
 func (*ClusterTransfer) node()  {}
 func (*ClusterRebalance) node() {}
+func (*ClusterRecover) node()   {}
 func (*ClusterUpgrade) node()   {}
 func (*ClusterSnapshot) node()  {}
 func (*SetStaleness) node()     {}

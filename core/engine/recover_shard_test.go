@@ -1,0 +1,118 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/live"
+)
+
+// untilRefused repeats a statement of root until its error has a text.
+func (ns *nodes) untilRefused(at ident.NodeID, sql, want string) {
+	ns.t.Helper()
+	testkit.Eventually(ns.t, 2*time.Minute, sql+" fails with "+want, func() bool {
+		_, err := ns.ask(at, root, sql)
+		if err == nil {
+			ns.t.Fatalf("%s succeeded", sql)
+		}
+		return strings.Contains(err.Error(), want)
+	})
+}
+
+// wantResync checks that a live query over app.t can't resume from a cursor.
+func (ns *nodes) wantResync(at ident.NodeID, id engine.Identity, cursor clock.Seq) {
+	ns.t.Helper()
+	r := ns.follow(at, id, engine.Subscription{
+		SQL: "SELECT * FROM app.t", Options: live.SubscribeOptions{From: &cursor},
+	})
+	defer r.sub.Close(live.Unsubscribed)
+	expect[live.Ack](r)
+	expect[live.Resync](r)
+}
+
+func (ns *nodes) lastSeq(at ident.NodeID, id engine.Identity) (seq clock.Seq) {
+	ns.t.Helper()
+	if _, err := fmt.Sscanf(ns.must(at, id, "SELECT MAX(_seq) FROM app.t"), "[%d", &seq); err != nil {
+		ns.t.Fatal(err)
+	}
+	return seq
+}
+
+// The last replica of shard 1 has missed a write, an index and a table.
+func testClusterRecoverShard(t *testing.T) {
+	ns, users := startPlaced(t, 5, 3, nil)
+	ns.until(4, root, shardReplicas, "[1, 2, 3  1, 4, 5 ]")
+	alice, bob := users[0], users[1]
+	ns.untilRefused(4, "CLUSTER RECOVER SHARD 1 WITHOUT 2, 3", "needs no recovery")
+	ns.must(1, alice, "SELECT * FROM app.t")
+	ns.stop(1)
+	ns.untilRefused(4, "CLUSTER RECOVER SHARD 1 WITHOUT 1", "needs no recovery")
+	ns.until(4, root, "SELECT COUNT(*) FROM system.shards WHERE leader <> 1", "[4 ]")
+	ns.must(4, root, "CREATE INDEX by_n ON app.t (n); CREATE TABLE app.late (id INT PRIMARY KEY)")
+	ns.until(4, root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'", "[0 ]")
+	ns.must(2, alice, "INSERT INTO app.t VALUES (2, 2)")
+	lost := ns.lastSeq(2, alice)
+	ns.stop(2)
+	ns.stop(3)
+	ns.start(1, ns.list, false)
+
+	ns.until(5, root, "SELECT shard FROM system.shards WHERE leader IS NULL", "[1 ]")
+	const confirm = "CLUSTER RECOVER SHARD 1 WITHOUT 2, 3"
+	for _, sql := range []string{"CLUSTER RECOVER SHARD 1", confirm + ", 4", confirm + " EMPTY"} {
+		ns.untilRefused(4, sql, "run: "+confirm)
+	}
+	ns.must(4, bob, "INSERT INTO app.t VALUES (3, 3)")
+	ns.must(4, root, confirm)
+	ns.until(4, root, shardReplicas, "[1, 4, 5  1, 4, 5 ]")
+	ns.must(5, alice, "INSERT INTO app.t VALUES (3, 3); INSERT INTO app.late VALUES (1)")
+	if got := ns.must(4, alice, "SELECT id FROM app.t WHERE n IN (1, 2, 3) ORDER BY id"); got != "[1  3 ]" {
+		t.Errorf("the recovered shard has %s", got)
+	}
+	if seq := ns.lastSeq(4, alice); seq <= lost {
+		t.Errorf("seq %d follows %d", seq, lost)
+	}
+	ns.wantResync(4, alice, lost)
+	for range 2 {
+		if err := ns.tryStart(2, ns.list, false); err == nil || !strings.Contains(err.Error(), "declared node 2 lost") {
+			t.Fatalf("a lost node starts: %v", err)
+		}
+	}
+	ns.until(4, root, "SELECT node FROM system.nodes WHERE state = 'gone' ORDER BY node", "[2  3 ]")
+	ns.must(4, root, "CLUSTER LEAVE 2")
+
+	ns.stop(1) // the new replicas are complete
+	ns.until(4, alice, "SELECT id FROM app.t ORDER BY id", "[1  3 ]")
+}
+
+func testClusterRecoverShardEmpty(t *testing.T) {
+	ns, users := startPlaced(t, 4, 1, nil)
+	ns.until(3, root, shardReplicas, "[1  2 ]")
+	alice, bob := users[0], users[1]
+	ns.must(3, root, "CREATE UNIQUE INDEX by_n ON app.t (n)")
+	ns.until(3, root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'", "[0 ]")
+	lost := ns.lastSeq(3, alice)
+	ns.stop(1)
+	const confirm = "CLUSTER RECOVER SHARD 1 WITHOUT 1 EMPTY"
+	ns.untilRefused(3, "CLUSTER RECOVER SHARD 1 WITHOUT 1", "run: "+confirm)
+	ns.must(3, root, confirm)
+	ns.until(3, root, "SELECT state FROM system.nodes WHERE node = 1", "[gone ]")
+	ns.until(3, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[4 ]")
+	ns.must(2, alice, "INSERT INTO app.t VALUES (5, 1)")
+	if _, err := ns.ask(4, alice, "INSERT INTO app.t VALUES (6, 1)"); !fault.Is(err, fault.DuplicateKey) {
+		t.Errorf("a duplicate in the new shard: %v", err)
+	}
+	ns.wantResync(2, alice, lost)
+
+	ns.list = ns.list[1:]
+	ns.each(ns.stop)
+	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, true) })
+	ns.until(3, alice, "SELECT id FROM app.t", "[5 ]")
+	ns.until(3, bob, "SELECT id FROM app.t", "[1 ]")
+}

@@ -1,0 +1,200 @@
+package raft
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+)
+
+// One shard that has lost its majority is recovered while the node keeps serving the others.
+//
+// While Options.Recovery names this node, the group is cut off from the network, and the stand-in
+// of alone.go answers for all other members. The replica wins an election, commits its whole log,
+// records a gap, and removes the other members with ordinary configuration changes. The state is
+// read from the stored placement, so it survives a restart, and every step can be repeated.
+//
+// Seeding a new group from the applied state would drop the end of the log, which may have been
+// acknowledged. The library's ImportSnapshot has that flaw too, and needs the node stopped.
+
+// recovering reports whether the shard is being recovered on this node.
+func (g *group) recovering() bool { return g.r.opts.Recovery(g.shard).Node == g.r.opts.Node }
+
+// awaitsGap reports whether other commands must wait. The gap has to come first, or it would not
+// cover the seqs that the lost replicas have assigned.
+func (g *group) awaitsGap() bool {
+	rec := g.r.opts.Recovery(g.shard)
+	return rec.Node == g.r.opts.Node && g.gapFor.Load() != uint32(rec.Count)
+}
+
+// lowestReplica returns the lowest id for a node's next replica. A recovered log may not show all
+// ids that the group has used, and a node never starts one again that it has removed.
+func (g *group) lowestReplica(n ident.NodeID) replica.ReplicaID {
+	return replica.ReplicaID(g.r.opts.Recovery(g.shard).Count)<<32 | replica.FirstReplica(n)
+}
+
+// ReplicaState describes this node's replica of a shard.
+func (r *Log) ReplicaState(s ident.ShardID) (state replica.ReplicaState, err error) {
+	if f := r.failed.Load(); f != nil {
+		return state, f
+	}
+	state.Leader, _ = r.Leader(s)
+	if !r.Holds(s) {
+		return state, nil
+	}
+	g := r.groups[s]
+	if state.Votes, err = g.votes(); err == nil && state.Votes {
+		err = g.readLogEnd(&state)
+	}
+	if err != nil {
+		return state, fault.Wrap(fault.Internal, err, "read the log of shard %d", s)
+	}
+	v := r.db.View()
+	defer v.Release()
+	state.Seq, err = apply.AppliedSeq(v, g.part)
+	return state, err
+}
+
+func (g *group) readLogEnd(state *replica.ReplicaState) error {
+	log, err := g.r.host.GetLogReader(raftShard(g.shard))
+	if err != nil {
+		return err
+	}
+	_, state.Index = log.GetRange()
+	state.Term, err = log.Term(state.Index)
+	return err
+}
+
+// Recover makes this node the only member of a shard that is being recovered on it. After an
+// error, call it again.
+func (r *Log) Recover(ctx context.Context, s ident.ShardID) error {
+	g, rec := r.group(s), r.opts.Recovery(s)
+	if g == nil || rec.Node != r.opts.Node {
+		return replica.NotHere(s)
+	}
+	// After a crash, the node must know of the recovery before it hears from a lost node.
+	if err := r.db.Sync(); err != nil {
+		return err
+	}
+	if id := g.lowestReplica(r.opts.Node); rec.Empty && g.replica.Load() != uint64(id) {
+		if err := r.foundEmpty(ctx, g, id); err != nil {
+			return err
+		}
+	}
+	if g.awaitsGap() {
+		out, err := r.Propose(ctx, &command.Command{Shard: s, Clock: r.clock.Now(), Gap: true})
+		if err := errors.Join(err, out.Err); err != nil {
+			return err
+		}
+		g.gapFor.Store(uint32(rec.Count))
+	}
+	m, err := r.Members(ctx, s)
+	if err != nil {
+		return err
+	}
+	maps.Copy(m.Voting, m.NonVoting)
+	for id := range m.Voting {
+		if id.Node() == r.opts.Node {
+			continue
+		}
+		if err := r.RemoveReplica(ctx, s, id.Node()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// foundEmpty replaces whatever this node has of a shard with a new group of one member.
+func (r *Log) foundEmpty(ctx context.Context, g *group, id replica.ReplicaID) error {
+	if err := r.StopGroup(ctx, g.shard); err != nil {
+		return err
+	}
+	r.moving.RLock()
+	defer r.moving.RUnlock()
+	if r.still {
+		return replica.ErrClosing
+	}
+	if err := r.leave(g.shard); err != nil {
+		return err
+	}
+	g.founded.Store(true)
+	return r.start(g.shard, id, Members{r.opts.Node: r.opts.Advertise}, false)
+}
+
+// recoveryTransport diverts the messages of groups that are being recovered to a stand-in.
+type recoveryTransport struct {
+	raftio.ITransport
+	r       *Log
+	standIn standIn
+}
+
+// redialAfter is how long a recovery uses a connection to an unreachable node.
+const redialAfter = 5 * time.Second
+
+// GetConnection implements raftio.ITransport. During a recovery it succeeds even if the node is
+// unreachable, because the library would otherwise drop the messages for the stand-in.
+func (t recoveryTransport) GetConnection(ctx context.Context, target string) (
+	raftio.IConnection, error,
+) {
+	c, err := t.ITransport.GetConnection(ctx, target)
+	if err != nil {
+		if !slices.ContainsFunc(t.r.groups, (*group).recovering) {
+			return nil, err
+		}
+		c = unreachable{err, time.Now().Add(redialAfter)}
+	}
+	return recoveryConnection{c, t}, nil
+}
+
+type recoveryConnection struct {
+	raftio.IConnection
+	t recoveryTransport
+}
+
+// SendMessageBatch implements raftio.IConnection.
+func (c recoveryConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
+	diverted := batch
+	diverted.Requests = nil
+	batch.Requests = slices.DeleteFunc(batch.Requests, func(m raftpb.Message) bool {
+		g := c.t.r.group(ident.ShardID(m.ShardID - 1))
+		if g == nil || !g.recovering() {
+			return false
+		}
+		diverted.Requests = append(diverted.Requests, m)
+		return true
+	})
+	if err := (standInConnection{c.t.standIn}).SendMessageBatch(diverted); err != nil {
+		return err
+	}
+	if len(batch.Requests) == 0 {
+		return nil
+	}
+	return c.IConnection.SendMessageBatch(batch)
+}
+
+// unreachable is a connection that drops all messages, and fails after a while.
+type unreachable struct {
+	err   error
+	until time.Time
+}
+
+// Close implements raftio.IConnection.
+func (unreachable) Close() {}
+
+// SendMessageBatch implements raftio.IConnection.
+func (u unreachable) SendMessageBatch(raftpb.MessageBatch) error {
+	if time.Now().After(u.until) {
+		return u.err
+	}
+	return nil
+}
