@@ -16,9 +16,6 @@ import (
 // other text that contains the id is removed as a whole. A value that a step may still use is only
 // hidden until the run ends; see run.Erased.
 
-// removedText replaces a text that may contain the id of an erased user.
-const removedText = "(removed by an erasure)"
-
 // redacted returns a copy of a run without the users in r.erased and r.Erased. If the run is in
 // memory, the lock of its stream must be held.
 func (s *Service) redacted(r *run) *run {
@@ -141,11 +138,11 @@ func (r *run) removeTexts() {
 		return
 	}
 	if r.namesErased(r.Error) {
-		r.Error = removedText
+		r.Error = phrase.Removed
 	}
 	r.mapInputs(func(text string, kind inputKind) string {
 		if kind != otherInput && kind != userInput && r.namesErased(text) {
-			return removedText
+			return phrase.Removed
 		}
 		return text
 	})
@@ -166,10 +163,10 @@ func (r *run) removeTexts() {
 	})
 }
 
-// withoutErased returns a value, or removedText if it may contain an id in r.Erased.
+// withoutErased returns a value, or phrase.Removed if it may contain an id in r.Erased.
 func (r *run) withoutErased(c cell) cell {
 	if len(r.Erased) > 0 && r.namesErased(c.textual()) {
-		return textCell(value.Text, removedText)
+		return textCell(value.Text, phrase.Removed)
 	}
 	return c
 }
@@ -180,7 +177,7 @@ func (r *run) namesErased(text string) bool {
 
 // mayContain reports whether a text has an id as a word, or as a string in JSON.
 func mayContain(text string, id ident.UserID) bool {
-	return text != removedText && (quotes(text, id) || id.NamedInJSON([]byte(text)))
+	return text != phrase.Removed && (quotes(text, id) || id.NamedInJSON([]byte(text)))
 }
 
 func quotes(text string, id ident.UserID) bool {

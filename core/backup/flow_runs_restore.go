@@ -335,7 +335,7 @@ func (s *runSet) write(ctx context.Context) error {
 }
 
 // redactRun replaces the ids of users who were erased after a run was stored, as ERASE USER does:
-// in values that are exactly the id, and then also in the words of texts that are only displayed.
+// in values that are exactly the id. A displayed text that contains one is removed as a whole.
 // A row can name another user as its author only in a group.
 func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 	if s.gone.none() {
@@ -368,13 +368,14 @@ func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 		}
 	}
 	if text, ok := doc["error"].(string); ok {
-		doc["error"] = redactWords(text, alias, held)
+		doc["error"] = redactText(text, alias, held)
 	}
 	for _, step := range doc.objects("steps") {
 		input, _ := step["input"].([]any)
+		kinds, _ := step["kinds"].([]any)
 		for i := range input {
-			if text, ok := input[i].(string); ok {
-				input[i] = redactWords(text, alias, held)
+			if text, ok := input[i].(string); ok && (i >= len(kinds) || kinds[i] != "other") {
+				input[i] = redactText(text, alias, held)
 			}
 		}
 	}
@@ -383,18 +384,18 @@ func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 // textKind is the kind of a run's values of type TEXT.
 const textKind = int(value.Text)
 
-// redactWords applies alias to a text as a whole, to its words that are held, and where it names a
-// user as the server's messages do.
-func redactWords(text string, alias func(string) string, held map[string]bool) string {
-	text = alias(text)
+// redactText returns the alias of a text that is an erased id. It removes a text that has one as a
+// word that is held, or where the server's messages name a user.
+func redactText(text string, alias func(string) string, held map[string]bool) string {
+	if name := alias(text); name != text {
+		return name
+	}
 	for _, word := range strings.FieldsFunc(text, func(c rune) bool {
 		return strings.ContainsRune(" \t\n\"'`,;()[]{}=", c)
 	}) {
 		for _, id := range []string{word, strings.TrimRight(word, ".:!?")} {
-			if name := alias(id); name != id && held[id] {
-				text = ident.UserID(id).ReplaceIn(text, name)
-			} else if name != id {
-				text = phrase.Replace(text, ident.UserID(id), name)
+			if alias(id) != id && (held[id] || phrase.Replace(text, ident.UserID(id), "") != text) {
+				return phrase.Removed
 			}
 		}
 	}

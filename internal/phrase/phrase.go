@@ -85,3 +85,6 @@ func namesOther(before string) bool {
 	}
 	return false
 }
+
+// Removed replaces a whole text that may contain the id of an erased user.
+const Removed = "(removed by an erasure)"
