@@ -118,6 +118,7 @@ func TestCluster_system(t *testing.T) {
 		"SplitRequests":               testClusterSplitRequests,
 		"SplitRequestsOnSockets":      testClusterSplitRequestsOnSockets,
 		"RoomsOfSeveralNodes":         testClusterRoomsOfSeveralNodes,
+		"SchemaChangesDuringMoves":    testClusterSchemaChangesDuringMoves,
 		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
 		"Subscribe":                   testClusterSubscribe,
 	} {

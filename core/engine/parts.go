@@ -512,7 +512,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	e.self.FenceShard = e.exec.FenceShard
+	e.self.RepairShard, e.self.AskForSystemShard = e.repairRecoveredShard, e.systemHandOver()
 	e.serveOwners()
 	e.openRoute()
 	e.files = files.New(files.Parts{

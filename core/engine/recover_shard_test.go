@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -98,6 +99,11 @@ func testClusterRecoverShardEmpty(t *testing.T) {
 	ns.must(3, root, "CREATE UNIQUE INDEX by_n ON app.t (n)")
 	ns.until(3, root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'", "[0 ]")
 	lost := ns.lastSeq(3, alice)
+	room := string(bob.Caller) + "-room" // on the other shard
+	for keyspace.ShardOf(ident.GroupID(room).Owner(), ns.shards) != 2 {
+		room += "s"
+	}
+	ns.must(3, root, fmt.Sprintf("CREATE GROUP '%s'; ALTER GROUP '%[1]s' ADD MEMBER '%s'", room, alice.Caller))
 	ns.stop(1)
 	const confirm = "CLUSTER RECOVER SHARD 1 WITHOUT 1 EMPTY"
 	ns.untilRefused(3, "CLUSTER RECOVER SHARD 1 WITHOUT 1", "run: "+confirm)
@@ -109,6 +115,9 @@ func testClusterRecoverShardEmpty(t *testing.T) {
 		t.Errorf("a duplicate in the new shard: %v", err)
 	}
 	ns.wantResync(2, alice, lost)
+	if got := ns.must(2, alice, "SELECT id FROM system.groups"); got != "["+room+" ]" {
+		t.Errorf("the user's groups are %s", got)
+	}
 
 	ns.list = ns.list[1:]
 	ns.each(ns.stop)

@@ -186,3 +186,23 @@ func TestLastInsertID_afterARetry(t *testing.T) {
 		}
 	}
 }
+
+// A planned change of the leader waits for the running change of the schema.
+func testClusterSchemaChangesDuringMoves(t *testing.T) {
+	ns := startNodes(t, 3)
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready' AND leader = wanted_leader", "[5 ]")
+	ns.must(1, root, "CREATE NAMESPACE app")
+	for round := range 3 {
+		to := ns.leader(ident.SystemShard)%3 + 1
+		ns.must(1, root, fmt.Sprint("CLUSTER TRANSFER LEADER OF 0 TO ", to))
+		n := 0
+		testkit.Eventually(t, time.Minute, "the leader moves", func() bool {
+			for range 5 {
+				n++
+				ns.must(to, root, fmt.Sprintf("CREATE TABLE app.t%d_%d (id INT); DROP TABLE app.t%[1]d_%[2]d", round, n))
+			}
+			leader, _ := ns.engine(to).Leader(ident.SystemShard)
+			return leader == to
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // hint is what the shard of a user keeps of a group that may have the user as a member.
@@ -84,3 +86,41 @@ func (g *Groups) hintWrites(s ident.ShardID, h *hinting) (writes []writeset.Writ
 	}
 	return writes, nil
 }
+
+// RepairHints stores the missing hints of the groups that a view has on a shard, for the members
+// that wanted accepts. It is for the node that recovers a shard, which may have lost hints.
+func (g *Groups) RepairHints(
+	ctx context.Context, v *store.View, s, recovered ident.ShardID, wanted func(ident.UserID) bool,
+) error {
+	var h hinting
+	flush := func() error {
+		err := g.tellHere(ctx, recovered, h, nil) // which takes no calls yet
+		h.Of = slices.DeleteFunc(h.Of, func(m since) bool { return g.shard(m.User) == recovered })
+		if err == nil && len(h.Of) > 0 {
+			err = g.tell(ctx, h)
+		}
+		h.Of = nil
+		return err
+	}
+	err := catalog.KeptMembers.On(s).EachOwner(g.DB, v,
+		func(owner ident.UserID, decode func(any) error) error {
+			id, isGroup := owner.Group()
+			var m Member
+			if err := decode(&m); err != nil || !isGroup || !wanted(m.User) {
+				return cmp.Or(err, ctx.Err())
+			}
+			if id != h.Group || len(h.Of) == hintsAtOnce {
+				if err := flush(); err != nil {
+					return err
+				}
+			}
+			h.Group, h.Of = id, append(h.Of, since{m.User, m.Since})
+			return nil
+		})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+const hintsAtOnce = 1000

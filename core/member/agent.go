@@ -52,6 +52,8 @@ type Agent struct {
 	replaceAfter time.Duration
 	recoverShard func(context.Context, ident.ShardID) error
 
+	askForSystemShard func(context.Context) error // may be nil
+
 	tasks   map[ident.ShardID]*fileTask
 	running sync.WaitGroup              // the tasks
 	moved   map[ident.ShardID]time.Time // when it last asked to lead
@@ -270,6 +272,10 @@ func (a *Agent) lead(ctx context.Context, s *Shard) error {
 		a.moved = make(map[ident.ShardID]time.Time)
 	}
 	a.moved[s.ID] = now
+	// If the leader is busy for too long, or runs release 0.3, the move takes place anyway.
+	if s.ID == ident.SystemShard && a.askForSystemShard != nil && a.askForSystemShard(ctx) == nil {
+		return nil
+	}
 	return a.Groups.TransferLeader(ctx, s.ID, me)
 }
 

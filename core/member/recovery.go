@@ -65,11 +65,11 @@ type recoverer interface {
 // recoverShard makes this node the only replica of a shard, which then knows all tables.
 func (s *Self) recoverShard(ctx context.Context, shard ident.ShardID) error {
 	log, ok := s.Log.(recoverer)
-	if !ok || s.FenceShard == nil {
+	if !ok || s.RepairShard == nil {
 		return fault.New(fault.Unsupported, "this node cannot recover shards")
 	}
 	if err := log.Recover(ctx, shard); err != nil {
 		return err
 	}
-	return s.FenceShard(ctx, shard)
+	return s.RepairShard(ctx, shard)
 }

@@ -99,8 +99,10 @@ type Self struct {
 	Watch *Watch // likewise
 	Duty  Duty
 	Files replicaFiles // see Agent.Files; set before Begin
-	// FenceShard informs a recovered shard of all tables. Set it before Begin.
-	FenceShard func(context.Context, ident.ShardID) error
+	// RepairShard brings a recovered shard up to date with the others. Set it before Begin.
+	RepairShard func(context.Context, ident.ShardID) error
+	// AskForSystemShard asks its leader to make this node the next one. Set it before Begin.
+	AskForSystemShard func(context.Context) error
 
 	routes   *routing.Table
 	greetNow chan struct{} // see Watch.greetNow
@@ -229,7 +231,8 @@ func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(cont
 	agent := &Agent{
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		routes: s.routes, replaceAfter: s.ReplaceAfter, recoverShard: s.recoverShard,
-		upgraded: func() bool { return s.storedBarrier() >= int(command.Release04) },
+		askForSystemShard: s.AskForSystemShard,
+		upgraded:          func() bool { return s.storedBarrier() >= int(command.Release04) },
 		// A new cluster has no older release to wait for.
 		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },
 	}

@@ -274,6 +274,14 @@ func (x *Executor) Adopt(ctx context.Context, a *schema.Adoption) error {
 // schema.Schema.Recover.
 func (x *Executor) Recover(ctx context.Context) error { return x.schema.Recover(ctx) }
 
+// BetweenChanges calls f while this node changes no definition.
+func (x *Executor) BetweenChanges(ctx context.Context, f func() error) error {
+	_, err := x.schema.Exclusively(ctx, func(context.Context, *system.Tables) (string, error) {
+		return "", f()
+	})
+	return err
+}
+
 // FenceShard informs a recovered shard of all tables; see schema.Schema.FenceShard.
 func (x *Executor) FenceShard(ctx context.Context, s ident.ShardID) error {
 	return x.schema.FenceShard(ctx, s)

@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/internal/gather"
+	"github.com/kalamdb/kalamdb-go/core/remote"
+)
+
+// repairRecoveredShard gives a recovered shard what the rest of the cluster still knows: the
+// tables, and the groups of its users. The lists of groups are repaired in both directions, so a
+// shard that has no leader now is covered by its own recovery.
+func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.ShardID) error {
+	if err := e.exec.FenceShard(ctx, recovered); err != nil {
+		return err
+	}
+	shards, serving := e.db.Shards(), make(map[ident.ShardID]bool)
+	for _, s := range gather.UserShards(shards) {
+		leader, _ := e.Leader(s)
+		if serving[s] = leader != 0 || s == recovered; !serving[s] {
+			e.opts.Logger.Warn("cannot repair the lists of groups from a shard without a leader",
+				"shard", recovered, "from", s)
+		}
+	}
+	for s, serves := range serving {
+		if !serves || !serving[recovered] { // the shared tables have no users
+			continue
+		}
+		var current []ident.ShardID // the recovered shard is up to date, and takes no barrier yet
+		if s != recovered {
+			current = append(current, s)
+		}
+		v, err := e.remote.Load().BulkView(ctx, current...)
+		if err != nil {
+			return err
+		}
+		err = e.groups.RepairHints(ctx, v, s, recovered, func(u ident.UserID) bool {
+			home := keyspace.ShardOf(u, shards)
+			return home == recovered || s == recovered && serving[home]
+		})
+		if v.Release(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// handOverWait bounds the wait for a change of the schema before a planned move of the leader.
+const handOverWait = 3 * time.Second
+
+// systemHandOver returns member.Self.AskForSystemShard. A change of the schema fails if the leader
+// changes between its steps, so the old leader makes a planned move between two changes.
+func (e *Engine) systemHandOver() func(context.Context) error {
+	handOver := remote.New(e.nodes, "hand over the system tables",
+		func(ctx context.Context, s ident.ShardID, to ident.NodeID, _ func(struct{}) error) error {
+			if to == e.NodeID() { // the call was repeated at the new leader
+				return nil
+			}
+			return e.exec.BetweenChanges(ctx, func() error {
+				return e.self.Log.TransferLeader(ctx, s, to)
+			})
+		})
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, handOverWait)
+		defer cancel()
+		_, err := handOver.List(ctx, []ident.ShardID{ident.SystemShard}, e.NodeID())
+		return err
+	}
+}
