@@ -22,12 +22,19 @@ func TestRaft_Recover(t *testing.T) {
 	c := newCluster(t, 3)
 	var recovery atomic.Pointer[replica.Recovery]
 	recovery.Store(new(replica.Recovery))
+	var fromLostNodes atomic.Int32 // messages
 	c.options = func(o *raft.Options) {
 		if o.Groups = map[ident.ShardID]raft.Members{shard: c.members}; o.Node != 1 {
 			return
 		}
 		o.Groups[ident.SystemShard] = raft.Members{1: c.members[1]}
-		o.Lost = func(n ident.NodeID) bool { return n != 1 && recovery.Load().Count > 0 }
+		o.Lost = func(n ident.NodeID) bool {
+			if n == 1 || recovery.Load().Count == 0 {
+				return false
+			}
+			fromLostNodes.Add(1)
+			return true
+		}
 		o.Recovery = func(s ident.ShardID) (none replica.Recovery) {
 			if s != shard {
 				return none
@@ -73,9 +80,23 @@ func TestRaft_Recover(t *testing.T) {
 	}
 	recovery.Store(&replica.Recovery{Count: 1})
 
-	c.start(2, nil)
-	c.start(3, nil).fill(shard, 100, 120)
-	last = c.start(c.restart(1), nil)
+	// The old group gets a higher term, with which its leader would depose the recovered one.
+	_, term := last.log.Leader(shard)
+	for oldTerm := uint64(0); oldTerm < term+3; _, oldTerm = c.nodes[3].log.Leader(shard) {
+		c.stop()
+		c.start(2, nil)
+		c.start(3, nil).barrier(shard)
+	}
+	last = c.start(1, nil)
+	last.barrier(shard)
+	c.nodes[3].fill(shard, 100, 120)
+	fromLostNodes.Store(0)
+	testkit.Eventually(t, 2*time.Minute, "the old leader calls node 1", func() bool {
+		return fromLostNodes.Load() > 20
+	})
+	if leader, now := last.log.Leader(shard); leader != 1 || now >= term+3 {
+		t.Fatalf("node 1 follows node %d in term %d", leader, now)
+	}
 	if out := last.propose(on(shard, write(row.Insert, "a", "new", "x", 0))); out.Seq <= lost.Seq {
 		t.Errorf("a new write has seq %d, after %d: %v", out.Seq, lost.Seq, out.Err)
 	}
