@@ -160,9 +160,9 @@ func New(parts Parts, limits Limits) *Executor {
 		},
 	}
 	x.sessions = sessions.Manager{
-		RunStatement: x.runStatement, RequireUpgrade: x.requireUpgrade, ActAs: parts.Accounts.ActAs,
-		Row:       func(k dialect.Kind) *statement.Row { return &x.kind(k).Row },
-		Scheduler: parts.Hub.Scheduler(), Transactions: &x.transactions, Reader: parts.Reader,
+		RunStatement: x.runStatement, RequireUpgrade: x.requireUpgrade, Accounts: parts.Accounts,
+		Row: func(k dialect.Kind) *statement.Row { return &x.kind(k).Row },
+		Hub: parts.Hub, Transactions: &x.transactions, Reader: parts.Reader,
 		Bound: x.bound, Board: parts.Board, Deny: parts.Deny, Limits: limits.SQL,
 		Plans: plan.New(plan.Options{Limits: limits.SQL}),
 	}

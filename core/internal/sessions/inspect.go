@@ -18,7 +18,7 @@ func (m *Manager) Inspect(
 	ctx context.Context, id session.Identity, req Request, bind func(Statement) error,
 ) (params int, err error) {
 	var task fair.Task
-	task.Init(m.Scheduler, id.Caller, id.Role)
+	task.Init(m.Hub.Scheduler(), id.Caller, id.Role)
 	defer task.Pause()
 	if len(req.SQL) > longText || task.UserIsWaiting() {
 		task.TakeTurn(ctx)

@@ -57,10 +57,10 @@ func (m *mysqlRequest) identity(ctx context.Context, who actor) (session.Identit
 	if id.Group = cmp.Or(who.group, id.Group); who.user == "" {
 		return id, nil
 	}
-	acting, err := m.manager.ActAs(ctx, id, string(who.user))
+	acting, err := m.manager.Accounts.ActAs(ctx, id, string(who.user))
 	if m.manager.Reader.Doubts(err) {
 		if err = m.manager.Reader.CatchUp(ctx); err == nil {
-			return m.manager.ActAs(ctx, id, string(who.user))
+			return m.manager.Accounts.ActAs(ctx, id, string(who.user))
 		}
 	}
 	return acting, err

@@ -50,7 +50,7 @@ func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sin
 		defer c.session.Close()
 	}
 	s := c.session
-	c.task.Init(m.Scheduler, id.Caller, id.Role)
+	c.task.Init(m.Hub.Scheduler(), id.Caller, id.Role)
 	defer c.task.Pause()
 	// Parsing and planning don't yield. The statements of a MySQL session take their own turns.
 	if c.textSize() > longText || s.mysql == nil && c.task.UserIsWaiting() {

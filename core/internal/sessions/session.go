@@ -16,10 +16,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
+
+// Accounts decides for whom callers may act; see exec.Accounts.
+type Accounts interface {
+	ActAs(ctx context.Context, id session.Identity, user string) (session.Identity, error)
+}
 
 // Manager creates sessions and runs their requests. Set its fields before the first use. It is safe
 // for concurrent use.
@@ -30,10 +35,9 @@ type Manager struct {
 	Row func(dialect.Kind) *statement.Row
 	// RequireUpgrade refuses a feature while the cluster may have nodes of release 0.2.
 	RequireUpgrade func(ctx context.Context, feature string) error
-	// ActAs returns the identity of a caller who acts for a user.
-	ActAs func(ctx context.Context, id session.Identity, user string) (session.Identity, error)
 
-	Scheduler    *fair.Scheduler
+	Accounts     Accounts
+	Hub          *live.Hub // for its scheduler
 	Transactions *transaction.Manager
 	Reader       *reading.Reader
 	Bound        *bound.Rows
