@@ -164,6 +164,11 @@ func (r *restoring) existing(ctx context.Context, k *catalog.Kept) (
 		if err != nil {
 			return nil, nil, err
 		}
+		if seq == 0 && k == catalog.KeptGroups && r.Shard != 0 { // a user may have taken the id
+			if seq, err = catalog.KeptUsers.Seq(r.DB, v, theirs.ID); err != nil {
+				return nil, nil, err
+			}
+		}
 		if seq == 0 {
 			continue
 		}

@@ -196,8 +196,9 @@ func (p *planner) whyNone() error {
 		return withRestorable(err, good.at)
 	case good != nil:
 		return fault.New(fault.InvalidParameter, "no backup covers %s; the earlier backups cover "+
-			"%s to %s; choose a time in that range, omit UNTIL, or take an incremental backup "+
-			"first", formatTime(p.until), formatTime(good.first.at), formatTime(good.at))
+			"%s to %s; choose a time in that range or, if the data is still intact, omit UNTIL or "+
+			"take an incremental backup first",
+			formatTime(p.until), formatTime(good.first.at), formatTime(good.at))
 	case len(p.all) > 0:
 		return fault.New(fault.InvalidParameter, "the first backup of %s in this path is from "+
 			"%s; choose a time later than %s", subject, formatTime(p.all[0].at), formatTime(p.until))

@@ -99,7 +99,7 @@ func (s *shardRestore) run(ctx context.Context, f *filling) error {
 	if err != nil {
 		return err
 	}
-	s.noteNames("warning: these groups were left out, because newer groups have their ids (to give "+
+	s.noteNames("warning: these groups were left out, because their ids were taken since (to give "+
 		"them the rows, use RESTORE USER)", slices.Collect(maps.Values(taken)))
 	if err := s.documents(ctx); err != nil {
 		return err

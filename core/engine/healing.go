@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/internal/gather"
@@ -13,22 +14,35 @@ import (
 // repairRecoveredShard gives a recovered shard what the rest of the cluster still knows: the
 // tables, and the groups of its users. The lists of groups are repaired in both directions, so a
 // shard that has no leader now is covered by its own recovery.
+//
+// A shard can't be read during its recovery. Of two such shards, the lower one therefore leaves out
+// the higher one, which waits for it.
 func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.ShardID) error {
 	if err := e.exec.FenceShard(ctx, recovered); err != nil {
 		return err
 	}
+	placed, err := e.self.Book.Shards()
+	if err != nil {
+		return err
+	}
 	shards, serving := e.db.Shards(), make(map[ident.ShardID]bool)
 	for _, s := range gather.UserShards(shards) {
-		leader, _ := e.Leader(s)
-		if serving[s] = leader != 0 || s == recovered; !serving[s] {
+		switch leader, _ := e.Leader(s); {
+		case s == recovered:
+			serving[s] = true
+		case leader == 0:
 			e.opts.Logger.Warn("cannot repair the lists of groups from a shard without a leader",
 				"shard", recovered, "from", s)
+		case placed[s].RecoverOn == 0:
+			serving[s] = true
+		case s < recovered:
+			return fault.New(fault.NoQuorum, "the recovery of shard %d must finish first", s)
 		}
 	}
-	for s, serves := range serving {
-		if !serves || !serving[recovered] { // the shared tables have no users
-			continue
-		}
+	if !serving[recovered] { // the shared tables have no users
+		return nil
+	}
+	for s := range serving {
 		var current []ident.ShardID // the recovered shard is up to date, and takes no barrier yet
 		if s != recovered {
 			current = append(current, s)

@@ -119,6 +119,7 @@ func TestCluster_system(t *testing.T) {
 		"SplitRequestsOnSockets":      testClusterSplitRequestsOnSockets,
 		"RoomsOfSeveralNodes":         testClusterRoomsOfSeveralNodes,
 		"SchemaChangesDuringMoves":    testClusterSchemaChangesDuringMoves,
+		"RecoverTwoShards":            testClusterRecoverTwoShards,
 		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
 		"Subscribe":                   testClusterSubscribe,
 	} {

@@ -125,3 +125,20 @@ func testClusterRecoverShardEmpty(t *testing.T) {
 	ns.until(3, alice, "SELECT id FROM app.t", "[5 ]")
 	ns.until(3, bob, "SELECT id FROM app.t", "[1 ]")
 }
+
+// Two shards that are recovered at once must not wait for each other.
+func testClusterRecoverTwoShards(t *testing.T) {
+	ns := newNodes(t, 6)
+	ns.shards = 4
+	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
+	ns.until(1, root, shardReplicas, "[1, 2, 3  4, 5, 6  1, 2, 3  4, 5, 6 ]")
+	ns.stop(4)
+	ns.stop(5)
+	ns.stop(6)
+	ns.start(4, ns.list, false)
+	for _, shard := range []string{"2", "4"} {
+		ns.untilRefused(1, "CLUSTER RECOVER SHARD "+shard, "run: CLUSTER RECOVER SHARD "+shard+" WITHOUT 5, 6")
+	}
+	ns.must(1, root, "CLUSTER RECOVER SHARD 4 WITHOUT 5, 6; CLUSTER RECOVER SHARD 2 WITHOUT 5, 6")
+	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE holds = 'users' AND state = 'ready'", "[4 ]")
+}

@@ -206,12 +206,16 @@ func testClusterRestoreShard(t *testing.T) {
 	}
 	ns.until(1, root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'", "[0 ]")
 	ns.must(1, root, "CREATE GROUP 'room0'") // a stranger's
+	ns.must(1, root, "CREATE USER 'room1'")
 	ns.must(1, person(1), "INSERT INTO app.t VALUES (7, 7, 'after the loss')")
 	shardOf := func(owner ident.UserID) int { return int(keyspace.ShardOf(owner, ns.shards)) }
 	for s := 1; s <= ns.shards; s++ {
 		var texts []string
 		if s == shardOf(ident.GroupID("room0").Owner()) {
-			texts = append(texts, "use RESTORE USER): room0")
+			texts = append(texts, "ids were taken", "room0")
+		}
+		if s == shardOf(ident.GroupID("room1").Owner()) {
+			texts = append(texts, "ids were taken", "room1")
 		}
 		if s == shardOf(person(1).Caller) {
 			texts = append(texts, "1 owners had rows that were changed or deleted")
@@ -227,7 +231,7 @@ func testClusterRestoreShard(t *testing.T) {
 			}
 			got, _ := ns.ask(1, u, fmt.Sprintf("SELECT who FROM app.%s.said", room))
 			listed := strings.Contains(ns.must(1, u, "SHOW GROUPS"), string(room))
-			if back := i > 0 && shardOf(room.Owner()) <= s; back != (got == "["+string(u.Caller)+" ]") || back != listed {
+			if back := i > 1 && shardOf(room.Owner()) <= s; back != (got == "["+string(u.Caller)+" ]") || back != listed {
 				t.Errorf("after shard %d, %s has %s, and is listed: %t", s, room, got, listed)
 			}
 		}

@@ -38,7 +38,8 @@ func (r *recoveryPlan) losses() string {
 	rows := "no replica is left, so all of its rows are lost unless you restore them from a backup"
 	if r.from.Votes {
 		rows = fmt.Sprintf("the replica on node %d has applied the writes up to %s, and later ones "+
-			"may be lost, including parts of transactions, erasures and schema changes",
+			"may be lost, including parts of transactions, erasures, schema changes, and removals of "+
+			"members and groups",
 			r.on, r.from.Seq.Time().UTC().Format(time.RFC3339))
 	}
 	return fmt.Sprintf("%s; nodes %s can never return with their data, for any shard",
