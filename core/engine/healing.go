@@ -13,7 +13,7 @@ import (
 
 // repairRecoveredShard gives a recovered shard what the rest of the cluster still knows: the
 // tables, and the groups of its users. The lists of groups are repaired in both directions, so a
-// shard that has no leader now is covered by its own recovery.
+// shard that has no majority now is covered by its own recovery.
 //
 // A shard can't be read during its recovery. Of two such shards, the lower one therefore leaves out
 // the higher one, which waits for it.
@@ -27,16 +27,14 @@ func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.Shard
 	}
 	shards, serving := e.db.Shards(), make(map[ident.ShardID]bool)
 	for _, s := range gather.UserShards(shards) {
-		switch leader, _ := e.Leader(s); {
-		case s == recovered:
+		switch on := placed[s].RecoverOn; {
+		case s == recovered, on == 0 && 2*e.responding(placed[s].Has...) > len(placed[s].Has):
 			serving[s] = true
-		case leader == 0:
-			e.opts.Logger.Warn("cannot repair the lists of groups from a shard without a leader",
-				"shard", recovered, "from", s)
-		case placed[s].RecoverOn == 0:
-			serving[s] = true
-		case s < recovered:
+		case on != 0 && s < recovered && e.responding(on) > 0:
 			return fault.New(fault.NoQuorum, "the recovery of shard %d must finish first", s)
+		case on == 0:
+			e.opts.Logger.Warn("cannot repair the lists of groups from a shard without a majority",
+				"shard", recovered, "from", s)
 		}
 	}
 	if !serving[recovered] { // the shared tables have no users
@@ -60,6 +58,16 @@ func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.Shard
 		}
 	}
 	return nil
+}
+
+// responding returns how many of the nodes respond.
+func (e *Engine) responding(nodes ...ident.NodeID) (count int) {
+	for _, n := range nodes {
+		if e.self.Watch.Routes.Answers(n) {
+			count++
+		}
+	}
+	return count
 }
 
 // handOverWait bounds the wait for a change of the schema before a planned move of the leader.
