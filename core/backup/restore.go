@@ -112,14 +112,19 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 }
 
 // shipUpTo makes the continuous backups of a place cover a past moment. One that has had nothing to
-// ship ends before it.
+// ship ends before it. Without a moment it waits for the running shipment, which other nodes
+// already show as reached.
 func (b *Backups) shipUpTo(ctx context.Context, at *place, until time.Time) error {
 	list, err := b.toShip()
 	if err != nil || until.After(b.Clock.Time()) {
 		return err
 	}
 	for _, r := range list {
-		if r.location() == at.location() && !b.lastStored(r).At.After(until) {
+		switch {
+		case r.location() != at.location():
+		case until.IsZero():
+			b.ship.await(ctx, r.ID)
+		case !b.lastStored(r).At.After(until):
 			// If this fails, the chain says how far it reaches, and system.backups why.
 			_ = b.shipNow(ctx, r.ID, true)
 		}

@@ -125,6 +125,18 @@ func (s *shipping) end(ctx context.Context, id string) error {
 	return nil
 }
 
+// shipmentWait bounds the wait of a restore for a running shipment.
+const shipmentWait = 10 * time.Second
+
+// await returns when the running shipment of a series has ended, if any, or after shipmentWait.
+func (s *shipping) await(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, shipmentWait)
+	defer cancel()
+	if one := s.get(ctx, id); one.turn.take(ctx) == nil {
+		one.turn.release()
+	}
+}
+
 // start runs f on a goroutine that Close waits for, and reports whether it does.
 func (s *shipping) start(f func()) bool {
 	s.mu.Lock()
