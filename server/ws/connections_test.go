@@ -93,8 +93,13 @@ func TestConnections_idleSocketsMakeRoom(t *testing.T) {
 	idlest.wantOpen() // a ping is not a use
 
 	admitted := func(user string) bool {
-		f, err := dial(t, s, bearer(user)).next()
-		return err == nil && !f.Header.OpCode.IsControl()
+		c := dial(t, s, bearer(user))
+		if f, err := c.next(); err == nil && !f.Header.OpCode.IsControl() {
+			return true
+		}
+		// Refused connections that stay open would fill the listener, which closes one of the user's.
+		_ = c.conn.Close()
+		return false
 	}
 	servertest.Eventually(t, "a newcomer is admitted", func() bool {
 		if admitted("a") {
