@@ -114,7 +114,7 @@ func (r *run) change(
 	return r.changed(emit, message)
 }
 
-// changed tells what a change has returned, now or when it came first.
+// changed emits the result of a change, or the recorded one for a repeated request.
 func (r *run) changed(emit Sink, message string) error {
 	tell := r.x.row(r.st).Tell
 	if tell == nil {
