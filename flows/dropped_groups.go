@@ -3,7 +3,6 @@ package flows
 import (
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
 )
 
@@ -14,7 +13,7 @@ import (
 // ofDroppedGroup reports whether an event belongs to a group that was dropped since.
 func (s *Service) ofDroppedGroup(e *event) (bool, error) {
 	id, ofGroup := e.Owner.Group()
-	if !ofGroup || !s.Log.Holds(keyspace.ShardOf(e.Owner, s.DB.Shards())) {
+	if !ofGroup || !s.Log.Holds(s.DB.Layout().Of(e.Owner)) {
 		return false, nil
 	}
 	v := s.DB.View()

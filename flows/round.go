@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
@@ -175,11 +174,12 @@ func (t *stream) startBatches(r *run) error {
 func (t *stream) askShards(ctx context.Context, order *roundOrder) ([]batchReport, []error) {
 	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
 	defer cancel()
-	reports, errs := make([]batchReport, t.DB.Shards()), make([]error, t.DB.Shards())
+	shards := t.DB.Layout().Users()
+	reports, errs := make([]batchReport, len(shards)), make([]error, len(shards))
 	var wg sync.WaitGroup
 	for i := range reports {
 		wg.Go(func() {
-			shard := []ident.ShardID{ident.ShardID(i + 1)}
+			shard := shards[i : i+1]
 			answers, err := ask[batchReport](ctx, t.Service, shard, question{Round: order})
 			if errs[i] = err; err == nil {
 				reports[i] = answers[0]
@@ -235,7 +235,7 @@ func (s *Service) scheduleStatus(f *Flow, message string, active bool) (
 func (s *Service) oldestRound(f *Flow) (oldest *run, err error) {
 	v := s.DB.View()
 	defer v.Release()
-	for _, id := range []ident.ShardID{ident.SystemShard, keyspace.SharedShard(s.DB.Shards())} {
+	for _, id := range []ident.ShardID{ident.SystemShard, s.DB.Layout().Shared()} {
 		if !s.Log.Holds(id) {
 			continue
 		}

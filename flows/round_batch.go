@@ -166,7 +166,7 @@ func (b *batch) run(ctx context.Context) (busy time.Duration, err error) {
 		return 0, err
 	}
 	earlier := slices.Clone(b.cursor.Pending)
-	size := min(max(roundBatchRuns/b.DB.Shards(), b.flow.Concurrency), maxBatchRuns)
+	size := min(max(roundBatchRuns/b.DB.Layout().Count, b.flow.Concurrency), maxBatchRuns)
 	if b.cursor.Listed || len(earlier) >= size || b.flow.Paused || b.stream.isOverloaded() {
 		return 0, nil
 	}

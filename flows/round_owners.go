@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -165,7 +164,7 @@ func (l *ownerList) seekAccount(id ident.ShardID, from ident.UserID) (ident.User
 	var found ident.UserID
 	err := catalog.KeptUsers.Between(l.DB, l.view, string(from), afterAllUsers, false,
 		func(name string, _ clock.Seq, decode func(any) error) error {
-			if keyspace.ShardOf(ident.UserID(name), l.DB.Shards()) != id {
+			if l.DB.Layout().Of(ident.UserID(name)) != id {
 				return nil
 			}
 			var account struct{ Role ident.Role }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	statements "github.com/kalamdb/kalamdb-go/core/statement/topics"
@@ -129,7 +128,7 @@ func (s *Service) Topics() statements.Topics { return s.topics }
 func (s *Service) none() bool { return len(s.defs.Load().byID) == 0 && s.topics.None() }
 
 func (s *Service) allShards() (all []ident.ShardID) {
-	for n := ident.SystemShard; n <= keyspace.SharedShard(s.DB.Shards()); n++ {
+	for n := ident.SystemShard; n <= s.DB.Layout().Last(); n++ {
 		all = append(all, n)
 	}
 	return all

@@ -37,10 +37,14 @@ type Batch struct {
 	ranges  []int          // the range deletes
 	deletes bool           // it has a delete of either kind
 	room    []byte         // for the next keys
+	resplit []Partition    // whose SplitState may change
 }
 
 // Put sets key to value in p.
 func (b *Batch) Put(p Partition, key, value []byte) {
+	if string(key) == SplitKey {
+		b.resplit = append(b.resplit, p)
+	}
 	b.add(Op{Kind: OpPut, Key: b.physical(p, key), Value: value})
 }
 
@@ -84,6 +88,9 @@ func (b *Batch) DeleteRange(p Partition, lo, hi []byte) {
 	end := p.end()
 	if hi != nil {
 		end = p.physical(hi)
+	}
+	if len(lo) == 0 && isShardPartition(p) {
+		b.resplit = append(b.resplit, p)
 	}
 	op := Op{Kind: OpDeleteRange, Key: p.physical(lo), Value: end}
 	b.ranges, b.deletes = append(b.ranges, len(b.ops)), true
@@ -145,7 +152,7 @@ func (b *Batch) Get(v *View, p Partition, key []byte) ([]byte, bool, error) {
 func (b *Batch) Reset() {
 	b.deletes = false
 	b.ops = b.ops[:0]
-	b.ranges = b.ranges[:0]
+	b.ranges, b.resplit = b.ranges[:0], nil
 	b.bytes, b.room = 0, nil // engines may have kept the keys
 	clear(b.latest)
 }

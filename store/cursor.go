@@ -1,6 +1,8 @@
 package store
 
-import "errors"
+import (
+	"errors"
+)
 
 // Seeker is an [Iterator] that can be repositioned, which costs much less than opening
 // another one. An engine's iterators may implement it; [Cursor] works without it too.
@@ -25,9 +27,9 @@ type Seeker interface {
 // use, must not be copied once it is used, and must be closed.
 type Cursor struct {
 	view   *View
-	remote *remoteReader // nil for a local partition
-	buf    []byte        // the physical prefix, followed by scratch space
-	prefix int           // length of the physical prefix
+	reader Reader
+	buf    []byte // the physical prefix, followed by scratch space
+	prefix int    // length of the physical prefix
 	it     Iterator
 	seeker Seeker // it, if it can be repositioned
 	empty  bool   // the current range has no keys
@@ -41,7 +43,11 @@ type Cursor struct {
 func (v *View) Cursor(p Partition, prefix []byte) Cursor {
 	const scratch = 64
 	buf := p.appendPhysical(make([]byte, 0, 3*(prefixLen+len(prefix))+scratch), prefix)
-	return Cursor{view: v, remote: v.remoteReader(p), buf: buf, prefix: len(buf), empty: true}
+	reader := v.reader(p)
+	if g, ok := reader.(*guardedReader); ok {
+		reader = g.within(prefix)
+	}
+	return Cursor{view: v, reader: reader, buf: buf, prefix: len(buf), empty: true}
 }
 
 // Seek positions the cursor before the first key of r, or after the last one if r.Reverse
@@ -76,7 +82,7 @@ func (c *Cursor) Seek(r Range) {
 		c.seeker.Reset(lo, hi, r.Reverse)
 		return
 	}
-	c.it = c.view.reader(c.remote).Scan(lo, hi, r.Reverse)
+	c.it = c.reader.Scan(lo, hi, r.Reverse)
 	c.seeker, _ = c.it.(Seeker)
 }
 
@@ -128,7 +134,7 @@ func (c *Cursor) Get(key []byte) (value []byte, found bool, err error) {
 	}
 	c.buf = append(c.buf[:c.prefix], key...)
 	if c.seeker == nil {
-		return c.view.reader(c.remote).Get(c.buf)
+		return c.reader.Get(c.buf)
 	}
 	value, found = c.seeker.Find(c.buf)
 	return value, found, c.seeker.Err()

@@ -29,8 +29,8 @@ type Options struct {
 	// data directory.
 	Engine string
 	// Shards is the number of user shards, from 1 to MaxShards. It is fixed when the
-	// data directory is created. 0 means the recorded number, or DefaultShards for a
-	// new directory.
+	// data directory is created, and later splits don't change it. 0 means the recorded
+	// number, or DefaultShards for a new directory.
 	Shards int
 	// OpenEngine opens the backend in a subdirectory that it has to itself. dir is
 	// empty if the store has no data directory. Tests can use it to wrap the engine.
@@ -60,12 +60,15 @@ type DB struct {
 	engine Engine
 
 	current atomic.Pointer[View]
-	closed  *View // what View returns after Close
+	splits  atomic.Pointer[splits] // of the current view
+	closed  *View                  // what View returns after Close
 
-	write  sync.Mutex // serialises Apply, Sync and Close; guards tip and marks
-	tip    *Pending   // the last batch of CommitAsync since the last Commit
-	marks  *marks     // of the newest view
-	failed atomic.Pointer[fault.Error]
+	write    sync.Mutex // serialises Apply, Sync and Close; guards the next four
+	tip      *Pending   // the last batch of CommitAsync since the last Commit
+	marks    *marks     // of the newest view
+	newest   *splits    // likewise
+	watchers []*watcher // never changed in place
+	failed   atomic.Pointer[fault.Error]
 
 	parts directory
 
@@ -118,7 +121,10 @@ func (d *DB) start() (err error) {
 	if err != nil {
 		return err
 	}
-	d.closed = &View{db: d, snap: closedSnapshot{}}
+	if d.newest, err = newSplits(d.opts.Shards).reload(snap, d.Partitions()); err != nil {
+		return errors.Join(err, snap.Close())
+	}
+	d.closed = &View{db: d, snap: closedSnapshot{}, splits: d.newest}
 	d.closed.refs.Store(1)
 	d.publish(d.newView(snap, true))
 	return nil
@@ -139,7 +145,8 @@ func (d *DB) Work() (w Work, ok bool) {
 	return m.Work(), true
 }
 
-// Shards returns the number of user shards.
+// Shards returns the number of user shards that the store was created with. After a split, only
+// [DB.Layout] tells where an owner is.
 func (d *DB) Shards() int { return d.opts.Shards }
 
 // EngineName returns the backend's name.
@@ -200,12 +207,29 @@ func (d *DB) commit(b *Batch, sync bool) error {
 		}
 		return d.fail(err)
 	}
-	snap, err := d.engine.Snapshot()
+	v, err := d.viewAfter(b)
 	if err != nil {
 		return d.fail(err)
 	}
-	d.publish(d.newView(snap, b.deletes))
+	d.publish(v)
+	report(d.watchers, b.ops)
 	return nil
+}
+
+// viewAfter returns a view of the engine, which has just applied b.
+func (d *DB) viewAfter(b *Batch) (*View, error) {
+	snap, err := d.engine.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	if len(b.resplit) > 0 {
+		next, err := d.newest.reload(snap, b.resplit)
+		if err != nil {
+			return nil, errors.Join(err, snap.Close())
+		}
+		d.newest = next
+	}
+	return d.newView(snap, b.deletes), nil
 }
 
 // settle waits until no batch is pending, so that views are published in the
@@ -259,7 +283,7 @@ func (d *DB) newView(snap Snapshot, afterDeletes bool) *View {
 	if afterDeletes {
 		d.marks = new(marks)
 	}
-	v := &View{db: d, snap: snap, marks: d.marks}
+	v := &View{db: d, snap: snap, marks: d.marks, splits: d.newest}
 	v.refs.Store(1)
 	v.number = d.views.add()
 	return v
@@ -268,8 +292,12 @@ func (d *DB) newView(snap Snapshot, afterDeletes bool) *View {
 // publish makes v the current view, and takes over the caller's reference. The
 // old one goes once its readers do.
 func (d *DB) publish(v *View) {
+	next := v.splits
 	if old := d.current.Swap(v); old != nil {
 		old.Release()
+	}
+	if old := d.splits.Swap(next); old != nil && old != next {
+		close(old.replaced)
 	}
 }
 

@@ -16,6 +16,8 @@ type PartitionID uint32
 type Partition struct {
 	ID   PartitionID
 	Name keyspace.Name
+
+	unguarded bool
 }
 
 const prefixLen = 4

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,6 +15,7 @@ type Pending struct {
 	db     *DB
 	view   *View        // the state after it, with a reference until it has landed
 	wait   func() error // for it to be durable; nil when it is, or need not be
+	report func()       // nil without watchers
 	before *Pending     // used by finish only
 
 	once   sync.Once
@@ -44,11 +46,15 @@ func (d *DB) CommitAsync(b *Batch, sync bool) (*Pending, error) {
 	if err != nil {
 		return nil, d.fail(err)
 	}
-	snap, err := d.engine.Snapshot()
+	v, err := d.viewAfter(b)
 	if err != nil {
 		return nil, d.fail(err)
 	}
-	d.tip = &Pending{db: d, view: d.newView(snap, b.deletes), wait: wait, before: d.tip}
+	d.tip = &Pending{db: d, view: v, wait: wait, before: d.tip}
+	if len(d.watchers) > 0 {
+		watchers, ops := d.watchers, slices.Clone(b.ops)
+		d.tip.report = func() { report(watchers, ops) }
+	}
 	return d.tip, nil
 }
 
@@ -99,5 +105,9 @@ func (p *Pending) finish() (err error) {
 		return err
 	}
 	p.db.publish(p.view)
+	if p.report != nil {
+		p.report()
+		p.report = nil
+	}
 	return nil
 }

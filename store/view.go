@@ -22,6 +22,7 @@ type View struct {
 
 	number uint64 // in the order of states
 	marks  *marks
+	splits *splits
 	joined *joinedViews // nil unless the view comes from WithRemote
 }
 
@@ -38,7 +39,7 @@ func (v *View) Get(p Partition, key []byte) ([]byte, bool, error) {
 	if v.refs.Load() <= 0 {
 		return nil, false, errReleased
 	}
-	return v.reader(v.remoteReader(p)).Get(p.physical(key))
+	return v.reader(p).Get(p.physical(key))
 }
 
 // Scan returns an iterator over the range r of p. Its keys don't include the
@@ -51,7 +52,7 @@ func (v *View) Scan(p Partition, r Range) Iterator {
 	if r.Hi != nil {
 		hi = p.physical(r.Hi)
 	}
-	reader := v.reader(v.remoteReader(p))
+	reader := v.reader(p)
 	return &viewIterator{Iterator: reader.Scan(p.physical(r.Lo), hi, r.Reverse), view: v}
 }
 

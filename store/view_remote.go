@@ -35,7 +35,7 @@ type joinedViews struct {
 //
 // REQUIRES: v has no remote partitions.
 func (v *View) WithRemote(remote RemotePartitions) *View {
-	wider := &View{db: v.db, snap: v.snap, number: v.number, marks: v.marks,
+	wider := &View{db: v.db, snap: v.snap, number: v.number, marks: v.marks, splits: v.splits,
 		joined: &joinedViews{v.Retain(), remote}}
 	wider.refs.Store(1)
 	return wider
@@ -62,20 +62,12 @@ func (v *View) isLocal(p Partition) bool {
 	return !p.IsRemote() && (v.joined == nil || !v.joined.remote.Has(p.Name))
 }
 
-// remoteReader returns the reader of a partition in another store, or nil for a local one.
-func (v *View) remoteReader(p Partition) *remoteReader {
+// reader returns the reader of a partition's physical keys.
+func (v *View) reader(p Partition) Reader {
 	if v.isLocal(p) {
-		return nil
+		return v.guard(p, v.snap)
 	}
-	return &remoteReader{v.Remote(), p}
-}
-
-// reader returns remote, or the local snapshot if that is nil.
-func (v *View) reader(remote *remoteReader) Reader {
-	if remote != nil {
-		return remote
-	}
-	return v.snap
+	return v.guard(p, &remoteReader{v.Remote(), p})
 }
 
 // remoteReader gives the keys of a remote partition the prefix that local ones have.

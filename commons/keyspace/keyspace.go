@@ -83,13 +83,14 @@ const XXHash64 Hash = "xxhash64"
 
 // ShardOf returns the shard, from 1 to shards, that holds an owner's rows. A group and
 // a user with the same id map to the same shard, so one node can check which of them
-// exists. The mapping uses [XXHash64] and is part of the data format.
+// exists. The mapping uses [XXHash64] and is part of the data format. It holds until the first
+// split; see [Layout].
 func ShardOf(u ident.UserID, shards int) ident.ShardID {
 	return ident.ShardID(1 + xxhash.Sum64String(u.Shown())%uint64(shards))
 }
 
-// SharedShard returns the shard that holds all shared tables, given the number of user
-// shards.
+// SharedShard returns the shard that holds all shared tables, given the initial number of
+// user shards.
 func SharedShard(shards int) ident.ShardID { return ident.ShardID(shards + 1) }
 
 // EscapePath reversibly encodes s as one path element that is safe on any file system.

@@ -122,7 +122,7 @@ const (
 // Open loads the state of all shards and makes what a new store lacks.
 func Open(db *store.DB) (*Machine, error) {
 	m := &Machine{db: db, reads: command.MaxVersion()}
-	for id := ident.SystemShard; id <= keyspace.SharedShard(db.Shards()); id++ {
+	for id := ident.SystemShard; id <= db.Layout().Last(); id++ {
 		part, err := db.CreatePartition(keyspace.Shard(id))
 		if err != nil {
 			return nil, err

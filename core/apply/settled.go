@@ -56,8 +56,10 @@ func (m *Machine) LookStale(shards ...ident.ShardID) *Look {
 	return l
 }
 
-// LookKeys returns the keys of a shard's own partition that every Look reads.
-func LookKeys() [][]byte { return [][]byte{[]byte(keyApplied), []byte(keyBooks)} }
+// LookKeys returns the keys of a shard's own partition that every reader needs.
+func LookKeys() [][]byte {
+	return [][]byte{[]byte(keyApplied), []byte(keyBooks), []byte(store.SplitKey)}
+}
 
 // Settled tells what has to come before the shards may be read: nothing when v can be
 // read as it is. The read calls it again with a newer view once it has waited.

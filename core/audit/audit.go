@@ -17,13 +17,14 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -74,7 +75,7 @@ type Parts struct {
 // Log is the audit log.
 type Log struct {
 	Parts
-	ledgers []*ledger // by shard: the system group, those of users
+	ledgers pershard.Values[ledger]
 	put     *remote.Func[Entry, struct{}]
 	newest  *remote.Func[ask, Entry]
 	erases  *remote.Func[ident.UserID, int64]
@@ -84,9 +85,7 @@ type Log struct {
 // New returns a Log, which other nodes may ask, too.
 func New(p Parts) *Log {
 	l := &Log{Parts: p}
-	for s := ident.SystemShard; s < keyspace.SharedShard(p.Tables.DB.Shards()); s++ {
-		l.ledgers = append(l.ledgers, newLedger(l, s))
-	}
+	l.ledgers.New = func(s ident.ShardID) *ledger { return newLedger(l, s) }
 	l.put = remote.New(p.Nodes, "audit_put", l.putHere)
 	l.newest = remote.New(p.Nodes, "audit_newest", l.newestHere)
 	l.erases = remote.New(p.Nodes, "audit_erase", l.eraseHere)
@@ -98,15 +97,20 @@ func New(p Parts) *Log {
 func (l *Log) Act(ctx context.Context, e Entry) {
 	now := l.Now()
 	a := act{now.Unix() / 60, e.Actor, e.ActingFor, e.Kind, e.Object, e.Outcome, e.Remote}
-	g := l.ledgers[ident.SystemShard]
+	g := l.ledgers.Of(ident.SystemShard)
 	if e.ActingFor != "" && l.spread() {
-		g = l.ledgers[keyspace.ShardOf(e.ActingFor, l.Tables.DB.Shards())]
+		g = l.ledgers.Of(l.Tables.DB.Layout().Of(e.ActingFor))
 	}
 	if g.add(a, count{first: now, requestID: e.RequestID, n: 1}) {
 		if err := g.flush(ctx); err != nil {
 			l.Logger.Error("could not write the audit log; will retry", "error", err)
 		}
 	}
+}
+
+// shards returns those that have entries: the system shard and the user shards.
+func (l *Log) shards() []ident.ShardID {
+	return slices.Insert(l.Tables.DB.Layout().Users(), 0, ident.SystemShard)
 }
 
 func (l *Log) spread() bool { return l.Spread == nil || l.Spread() }
@@ -125,10 +129,11 @@ func (l *Log) Record(ctx context.Context, e Entry) error {
 // Flush writes what waits to all shards at once, and returns when it is kept. What could not be
 // written waits on.
 func (l *Log) Flush(ctx context.Context) error {
-	errs := make([]error, len(l.ledgers))
+	shards := l.shards()
+	errs := make([]error, len(shards))
 	var flushes sync.WaitGroup
-	for i, g := range l.ledgers {
-		flushes.Go(func() { errs[i] = g.flush(ctx) })
+	for i, s := range shards {
+		flushes.Go(func() { errs[i] = l.ledgers.Of(s).flush(ctx) })
 	}
 	flushes.Wait()
 	return cmp.Or(errs...)

@@ -16,11 +16,7 @@ import (
 // done, and returns how many documents these were in. An entry that may be a group's instead only
 // loses the id. Each node has to have written what it counts.
 func (l *Log) Erase(ctx context.Context, user ident.UserID) (changed int64, err error) {
-	all := make([]ident.ShardID, len(l.ledgers))
-	for i, g := range l.ledgers {
-		all[i] = g.shard
-	}
-	err = l.erases.Each(ctx, all, user, func(_ ident.ShardID, n int64) error {
+	err = l.erases.Each(ctx, l.shards(), user, func(_ ident.ShardID, n int64) error {
 		changed += n
 		return nil
 	})
@@ -30,7 +26,7 @@ func (l *Log) Erase(ctx context.Context, user ident.UserID) (changed int64, err 
 func (l *Log) eraseHere(
 	ctx context.Context, s ident.ShardID, user ident.UserID, emit func(int64) error,
 ) error {
-	g, changed := l.ledgers[s], int64(0)
+	g, changed := l.ledgers.Of(s), int64(0)
 	kept := catalog.KeptAudit.On(s)
 	err := g.alone(ctx, func(ctx context.Context) error {
 		if err := g.write(ctx); err != nil {

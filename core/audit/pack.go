@@ -131,7 +131,7 @@ func (g *ledger) put(ctx context.Context, e Entry, here bool) error {
 func (l *Log) putHere(ctx context.Context, s ident.ShardID, e Entry, _ func(struct{}) error) error {
 	w, err := catalog.KeptAudit.Put(e.ID, e, 0)
 	if err == nil {
-		err = l.ledgers[s].tables.Write(ctx, w)
+		err = l.ledgers.Of(s).tables.Write(ctx, w)
 	}
 	if fault.Is(err, fault.DuplicateKey) { // only the answer was lost
 		return nil

@@ -64,8 +64,8 @@ func (l *Log) Rows(ctx context.Context) ([][]value.Value, error) {
 // entries: each is asked for its share of MaxRows, and for more while it may have some.
 func (l *Log) askShards(ctx context.Context, all *newest) error {
 	below := make(map[ident.ShardID]string)
-	for _, g := range l.ledgers[1:] {
-		below[g.shard] = ""
+	for _, s := range l.Tables.DB.Layout().Users() {
+		below[s] = ""
 	}
 	for len(below) > 0 {
 		of := ask{Rows: MaxRows/len(below) + 1, Below: below}
@@ -104,7 +104,7 @@ type ask struct {
 func (l *Log) newestHere(
 	ctx context.Context, s ident.ShardID, of ask, emit func(Entry) error,
 ) error {
-	if err := l.ledgers[s].flush(ctx); err != nil {
+	if err := l.ledgers.Of(s).flush(ctx); err != nil {
 		return err
 	}
 	var documents []Entry
@@ -191,7 +191,7 @@ func orNull(s string) value.Value {
 func (l *Log) Trim(ctx context.Context, s ident.ShardID, before time.Time) (
 	removed int, err error,
 ) {
-	g := l.ledgers[s]
+	g := l.ledgers.Of(s)
 	for {
 		v := g.tables.DB.View()
 		writes, err := catalog.KeptAudit.On(s).Below(g.tables.DB, v, timeKey(before), flushChunk)

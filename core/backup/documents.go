@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/audit"
@@ -128,9 +127,9 @@ func (r *restoring) shardOfDocument(k *catalog.Kept, key docKey) (ident.ShardID,
 		return ident.SystemShard, ""
 	case k == catalog.KeptGroups || k == catalog.KeptMembers,
 		k == catalog.KeptInvites || k == catalog.KeptOpenGroups:
-		return keyspace.ShardOf(owner, r.DB.Shards()), owner
+		return r.DB.Layout().Of(owner), owner
 	}
-	return keyspace.ShardOf(owner, r.DB.Shards()), ""
+	return r.DB.Layout().Of(owner), ""
 }
 
 // existing returns the owners of the backup's accounts or groups that this server has as well, and

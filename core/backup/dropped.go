@@ -233,7 +233,7 @@ func (t *taking) hasWitness(seq clock.Seq) (bool, error) {
 
 // cursorsAt returns for each shard a seq from just before a time, or where its journal begins.
 func (b *Backups) cursorsAt(v *store.View, at time.Time) (from []clock.Seq, err error) {
-	for s := range ident.ShardID(b.DB.Shards() + 2) {
+	for _, s := range v.Layout().All() {
 		j, err := b.Machine.Journal(s)
 		p, failed := b.Machine.Partition(s)
 		if err = errors.Join(err, failed); err != nil {

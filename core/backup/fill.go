@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -213,7 +212,7 @@ func (f *filling) wants(u ident.UserID) bool { return f.of(u) && !f.erased(u) }
 
 func (f *filling) of(u ident.UserID) bool {
 	return (f.owner == "" || f.owner == u) && !f.dropped[u] &&
-		(f.shard == 0 || keyspace.ShardOf(u, f.DB.Shards()) == f.shard)
+		(f.shard == 0 || f.DB.Layout().Of(u) == f.shard)
 }
 
 func (w *placer) row(t *target, u ident.UserID, key, val []byte) error {
@@ -259,7 +258,7 @@ func (w *placer) segment(
 	if err := w.replaceAuthorsInBounds(t, u, &e); err != nil {
 		return err
 	}
-	s := t.is.Shard(u, w.DB.Shards())
+	s := t.is.ShardIn(w.DB.Layout(), u)
 	if e.Storage, err = w.Storages.For(t.is, u); err != nil {
 		return err
 	}
@@ -291,7 +290,7 @@ func (f *filling) copySegment(ctx context.Context, c segmentCopy) error {
 
 // at returns what is being filled for a shard.
 func (w *placer) at(t *target, u ident.UserID) *batch {
-	to := shardOf{t.is.ID, t.is.Shard(u, w.DB.Shards())}
+	to := shardOf{t.is.ID, t.is.ShardIn(w.DB.Layout(), u)}
 	b := w.open[to]
 	if b == nil {
 		b = newBatch(to)

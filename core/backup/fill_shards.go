@@ -26,7 +26,7 @@ func (f *filling) shardsOf(t *target) []ident.ShardID {
 	if f.shard != 0 {
 		return []ident.ShardID{f.shard}
 	}
-	return t.is.Shards(f.DB.Shards())
+	return t.is.ShardsIn(f.DB.Layout())
 }
 
 // eachShard calls inShard for all shards of a table.

@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/phrase"
@@ -219,14 +218,14 @@ func (s *runSet) newID(old string, owner ident.UserID) (string, ident.ShardID) {
 	if flow == nil {
 		return old, id.shard
 	}
-	switch shards := s.DB.Shards(); {
+	switch layout := s.DB.Layout(); {
 	case id.shard == ident.SystemShard:
 	case int(id.shard) == len(s.links[0].To)-1:
-		id.shard = keyspace.SharedShard(shards)
+		id.shard = layout.Shared()
 	case owner != "":
-		id.shard = keyspace.ShardOf(owner, shards)
+		id.shard = layout.Of(owner)
 	default:
-		id.shard = 1 + (id.shard-1)%ident.ShardID(shards)
+		id.shard = 1 + (id.shard-1)%ident.ShardID(layout.Initial)
 	}
 	if len(id.suffix) != hashDigits {
 		id.suffix = fmt.Sprintf("%x", sha256.Sum256([]byte(old)))[:hashDigits]

@@ -86,7 +86,7 @@ func errLaterSchema(t *ddl.Table) error {
 }
 
 func (f *filling) note(t *target, u ident.UserID, pk []byte, rec row.Record) {
-	at := shardOf{t.was.ID, t.is.Shard(u, f.DB.Shards())}
+	at := shardOf{t.was.ID, t.is.ShardIn(f.DB.Layout(), u)}
 	if f.late.rows == nil {
 		f.late.rows = make(map[shardOf]map[docKey]row.Record)
 	}
@@ -108,7 +108,7 @@ func (f *filling) erase(t *target, u ident.UserID, upTo clock.Seq) error {
 	if err := f.apply(); err != nil {
 		return err
 	}
-	return f.inShard(t, t.is.Shard(u, f.DB.Shards()), func(in filledShard) error {
+	return f.inShard(t, t.is.ShardIn(f.DB.Layout(), u), func(in filledShard) error {
 		rows := in.rows.Headers(in.view, u, table.Span{})
 		for rows.Next() {
 			if rec := rows.Record(); rec.Seq <= upTo {

@@ -44,7 +44,7 @@ func (f *filling) hasRowsOf(v *store.View, user ident.UserID) (bool, error) {
 		if !t.is.PerUser() || t.is.Kind == ddl.StreamTable {
 			continue
 		}
-		p, err := restoredPartition(v, t.is, t.is.Shard(user, f.DB.Shards()))
+		p, err := restoredPartition(v, t.is, t.is.ShardIn(f.DB.Layout(), user))
 		if err != nil {
 			return false, err
 		}

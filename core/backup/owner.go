@@ -11,7 +11,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/owner"
@@ -113,7 +112,7 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 }
 
 func (r *restoring) newRollback() *rollback {
-	return &rollback{restoring: r, shard: keyspace.ShardOf(r.Owner, r.DB.Shards()),
+	return &rollback{restoring: r, shard: r.DB.Layout().Of(r.Owner),
 		intact: make(map[string]bool), lostFiles: make(map[string]bool)}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
@@ -22,9 +21,9 @@ import (
 // The shard is one of this database; the backup may have had any number of them.
 
 func (b *Backups) checkShard(r *Restore) error {
-	if last := b.DB.Shards(); int(r.Shard) > last {
-		return fault.New(fault.InvalidParameter, "shard %d holds no users; choose one from 1 to %d, "+
-			"or use RESTORE NAMESPACE ... AS for shared tables", r.Shard, last)
+	if r.Shard != 0 && !b.DB.Layout().HoldsUsers(r.Shard) {
+		return fault.New(fault.InvalidParameter, "shard %d holds no users; see system.shards, "+
+			"or use RESTORE NAMESPACE ... AS for shared tables", r.Shard)
 	}
 	if r.Scope != (Scope{}) || r.VerifyOnly {
 		return fault.New(fault.InvalidParameter, "a single shard can't be verified or combined with "+
@@ -196,7 +195,7 @@ func (s *shardRestore) report() error {
 func (b *Backups) shardsToRestore(r *Restore) []ident.ShardID {
 	switch {
 	case r.Owner != "":
-		return []ident.ShardID{keyspace.ShardOf(r.Owner, b.DB.Shards())}
+		return []ident.ShardID{b.DB.Layout().Of(r.Owner)}
 	case r.Shard != 0:
 		return []ident.ShardID{r.Shard}
 	}
@@ -207,5 +206,5 @@ func (b *Backups) shardsToRestore(r *Restore) []ident.ShardID {
 // need the entries in their members' lists of groups, wherever those are.
 func (r *restoring) inScope(k *catalog.Kept, key docKey, s ident.ShardID) bool {
 	return r.Shard == 0 || s == r.Shard || k == catalog.KeptJoined &&
-		keyspace.ShardOf(ident.GroupID(nameOf(key.pk)).Owner(), r.DB.Shards()) == r.Shard
+		r.DB.Layout().Of(ident.GroupID(nameOf(key.pk)).Owner()) == r.Shard
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
@@ -26,7 +25,7 @@ import (
 // other nodes as a statement does; see docs/adr/0071-backups-of-remote-shards.md.
 
 func (b *Backups) allShards() (all []ident.ShardID) {
-	for s := ident.SystemShard; s <= keyspace.SharedShard(b.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= b.DB.Layout().Last(); s++ {
 		all = append(all, s)
 	}
 	return all

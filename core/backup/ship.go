@@ -253,8 +253,8 @@ func (b *Backups) Close(ctx context.Context) error {
 
 // changes returns a number that grows with each batch that changes rows.
 func (b *Backups) changes() (sum uint64) {
-	for s := range b.DB.Shards() + 2 {
-		sum += b.Log.Changes(ident.ShardID(s))
+	for _, s := range b.DB.Layout().All() {
+		sum += b.Log.Changes(s)
 	}
 	return sum
 }

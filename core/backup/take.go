@@ -99,7 +99,7 @@ func (b *Backups) probe(ctx context.Context, scope Scope,
 		return nil, err
 	}
 	if t.From, err = from(t.view); err == nil {
-		t.To = slices.Repeat([]clock.Seq{clock.MaxSeq}, b.DB.Shards()+2)
+		t.To = slices.Repeat([]clock.Seq{clock.MaxSeq}, int(t.view.Layout().Last())+1)
 		err = t.survey()
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func (t *taking) locateAll(def *ddl.Table) error {
 	if !t.has(def) {
 		return nil
 	}
-	for _, s := range def.Shards(t.DB.Shards()) {
+	for _, s := range def.ShardsIn(t.DB.Layout()) {
 		if err := t.locate(def, s); err != nil {
 			return err
 		}

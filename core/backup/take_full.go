@@ -304,7 +304,7 @@ func (t *taking) content(ctx context.Context, def *ddl.Table, k kept) error {
 	if err != nil {
 		return err
 	}
-	if s := def.Shard(k.owner, t.DB.Shards()); remoteshard.InView(t.view, s) {
+	if s := def.ShardIn(t.DB.Layout(), k.owner); remoteshard.InView(t.view, s) {
 		if ok, err := t.addRemoteContent(ctx, s, k); ok || err != nil {
 			return err
 		}
@@ -343,7 +343,7 @@ func (t *taking) segment(ctx context.Context, s ownedSegment) error {
 	if s.remote {
 		file := shardfiles.Single(shardfiles.Object{Storage: s.Storage, Path: s.Path, Bytes: s.Bytes,
 			Checksum: s.Checksum})
-		ok, err := t.addFromReplicas(ctx, s.table.Shard(s.owner, t.DB.Shards()), file)
+		ok, err := t.addFromReplicas(ctx, s.table.ShardIn(t.DB.Layout(), s.owner), file)
 		if ok || err != nil {
 			return err
 		}

@@ -65,7 +65,7 @@ var errFound = errors.New("found")
 func HasSegments(db *store.DB, t *ddl.Table) (found bool, err error) {
 	v := db.View()
 	defer v.Release()
-	for _, s := range t.Shards(db.Shards()) {
+	for _, s := range t.ShardsIn(db.Layout()) {
 		part, ok := db.Partition(t.Partition(s))
 		if !ok {
 			continue
@@ -97,7 +97,7 @@ func (c *Cleaner) table(ctx context.Context, w *job.Work) error {
 	if err := c.left(ctx, t); err != nil {
 		return err
 	}
-	return c.Parts.Run(ctx, w, t.Shards(c.DB.Shards()), func(all *job.Done) string {
+	return c.Parts.Run(ctx, w, t.ShardsIn(c.DB.Layout()), func(all *job.Done) string {
 		return fmt.Sprintf("%d files deleted%s", all.Files, warning)
 	})
 }

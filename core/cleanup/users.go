@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -112,7 +111,7 @@ func (c *Cleaner) Remove(ctx context.Context, id ident.UserID) (rows int64, err 
 func (c *Cleaner) rows(ctx context.Context, w *job.Work, owner ident.UserID) (
 	tables int, err error,
 ) {
-	shards := []ident.ShardID{keyspace.ShardOf(owner, c.DB.Shards())}
+	shards := []ident.ShardID{c.DB.Layout().Of(owner)}
 	err = c.Parts.Run(ctx, w, shards, func(all *job.Done) string {
 		tables = all.Tables
 		return fmt.Sprintf("%d rows of %s removed", all.Rows, owner.Shown())

@@ -102,7 +102,7 @@ func (c *choice) find(ctx context.Context, v *store.View, part store.Partition,
 // Compact, Retain and Sweep. Each node walks the manifests of the shards that it leads.
 func (u *Upkeep) Due(ctx context.Context, t *ddl.Table) (kinds []string, err error) {
 	due := map[string]bool{}
-	err = u.due.Within(lookPatience).Each(ctx, t.Shards(u.Tier.DB.Shards()), t.ID,
+	err = u.due.Within(lookPatience).Each(ctx, t.ShardsIn(u.Tier.DB.Layout()), t.ID,
 		func(_ ident.ShardID, kind string) error {
 			due[kind] = true
 			return nil

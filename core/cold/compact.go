@@ -16,7 +16,7 @@ import (
 // segments or a single such row are enough, and the values of dropped columns are removed.
 func (u *Upkeep) compact(ctx context.Context, w *job.Work) error {
 	return u.Parts.OfTable(w, func(t *ddl.Table) error {
-		return u.Parts.Run(ctx, w, t.Shards(u.Tier.DB.Shards()), func(all *job.Done) string {
+		return u.Parts.Run(ctx, w, t.ShardsIn(u.Tier.DB.Layout()), func(all *job.Done) string {
 			message := fmt.Sprintf("%d segments of %d users compacted into %d, %d rows written",
 				all.Old, all.Users, all.Files, all.Rows)
 			if all.Waiting > 0 {

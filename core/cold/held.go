@@ -114,7 +114,7 @@ func (h *Holdings) Hot(ctx context.Context, tables []*ddl.Table) (map[ident.Tabl
 func (h *Holdings) shards(tables []*ddl.Table) (all []ident.ShardID) {
 	seen := make(map[ident.ShardID]bool)
 	for _, t := range tables {
-		for _, s := range t.Shards(h.tier.DB.Shards()) {
+		for _, s := range t.ShardsIn(h.tier.DB.Layout()) {
 			if !seen[s] {
 				seen[s] = true
 				all = append(all, s)

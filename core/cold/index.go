@@ -18,7 +18,7 @@ func (t *Tier) FileIndexes(s ident.ShardID) (list []shardfiles.Index) {
 	lo, hi := row.SegmentSpace()
 	for _, def := range t.Catalog.Snapshot().All() {
 		if !def.HasColdTier() || def.State == ddl.Dropping ||
-			!slices.Contains(def.Shards(t.DB.Shards()), s) {
+			!slices.Contains(def.ShardsIn(t.DB.Layout()), s) {
 			continue
 		}
 		list = append(list, shardfiles.Index{

@@ -39,10 +39,7 @@ func (u *Upkeep) sweepStorage(ctx context.Context, w *job.Work, id ident.Storage
 // strike takes out of files those that a manifest names, also that of a table that
 // was dropped and is not cleaned up yet. All shards have to answer.
 func (u *Upkeep) strike(ctx context.Context, files map[ident.SegmentID][]string) error {
-	all := make([]ident.ShardID, u.Tier.DB.Shards()+1)
-	for i := range all {
-		all[i] = ident.ShardID(i + 1) // of users, and behind them that of shared tables
-	}
+	all := u.Tier.DB.Layout().All()[1:]
 	return u.named.Each(ctx, all, slices.Collect(maps.Keys(files)),
 		func(_ ident.ShardID, id ident.SegmentID) error {
 			delete(files, id)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -130,7 +129,7 @@ func (c *Copies) SweepOwn(ctx context.Context, before time.Time) error {
 // strike takes out of files those that this node has to keep.
 func (c *Copies) strike(ctx context.Context, files map[ident.SegmentID][]string) error {
 	var held []ident.ShardID
-	for s := ident.SystemShard; s <= keyspace.SharedShard(c.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= c.DB.Layout().Last(); s++ {
 		if c.Log.Holds(s) {
 			held = append(held, s)
 		}

@@ -34,8 +34,7 @@ func newPace(changes func() uint64) *pace {
 // changes returns a number that grows with each batch that changes rows. Moving
 // them changes none.
 func (t *Tier) changes() (sum uint64) {
-	shards := ident.ShardID(t.DB.Shards()) + 1 // those of users, and that of shared tables
-	for s := ident.SystemShard + 1; s <= shards; s++ {
+	for s := ident.SystemShard + 1; s <= t.DB.Layout().Last(); s++ {
 		sum += t.Log.Changes(s)
 	}
 	return sum

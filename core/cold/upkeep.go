@@ -70,7 +70,7 @@ func (u *Upkeep) sweep(ctx context.Context, w *job.Work) error {
 	}
 	return u.Parts.OfTable(w, func(t *ddl.Table) error {
 		deleted := 0
-		err := u.Parts.Run(ctx, w, t.Shards(u.Tier.DB.Shards()), func(all *job.Done) string {
+		err := u.Parts.Run(ctx, w, t.ShardsIn(u.Tier.DB.Layout()), func(all *job.Done) string {
 			deleted = all.Files
 			return fmt.Sprintf("%d files deleted", all.Files)
 		})

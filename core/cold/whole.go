@@ -96,9 +96,9 @@ func (t *Tier) eachShard(ns ident.NamespaceID, name ident.TableName, u ident.Use
 	if err != nil {
 		return err
 	}
-	shards := def.Shards(t.DB.Shards())
+	shards := def.ShardsIn(t.DB.Layout())
 	if u != "" {
-		shards = []ident.ShardID{def.Shard(u, t.DB.Shards())}
+		shards = []ident.ShardID{def.ShardIn(t.DB.Layout(), u)}
 	}
 	for _, s := range shards {
 		if err := f(def, s); err != nil {

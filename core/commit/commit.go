@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
@@ -264,7 +263,7 @@ func changes(writes []command.Write) (n int) {
 func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Command, error) {
 	c := &command.Command{Clock: w.Clock.Now(), Writes: system.Planned(writes)}
 	for i := range writes {
-		shard := writes[i].Table.Shard(writes[i].User, w.DB.Shards())
+		shard := writes[i].Table.ShardIn(w.DB.Layout(), writes[i].User)
 		if i > 0 && shard != c.Shard {
 			return nil, fault.New(fault.CrossShardTransaction,
 				"the statement writes rows in several shards; run it between BEGIN and COMMIT, or "+
@@ -276,7 +275,7 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 		return nil, err
 	}
 	if len(writes) == 0 { // only the request is recorded
-		c.Shard = keyspace.ShardOf(st.Owner, w.DB.Shards())
+		c.Shard = w.DB.Layout().Of(st.Owner)
 	}
 	return c, nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -135,7 +134,7 @@ func (w *Writer) addFiles(ctx context.Context, tx *Transaction, st *Statement) e
 }
 
 func (w *Writer) shardOf(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, w.DB.Shards())
+	return w.DB.Layout().Of(owner)
 }
 
 // keep has a command of the transaction have a further write.

@@ -14,7 +14,7 @@ func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []comma
 	var conditions keys.Conditions
 	for i := range writes {
 		one := &writes[i]
-		if one.Keys != nil && one.Table.Shard(one.User, w.DB.Shards()) == shard {
+		if one.Keys != nil && one.Table.ShardIn(w.DB.Layout(), one.User) == shard {
 			conditions.Add(one.Table, one.User, one.Keys)
 		}
 	}

@@ -33,7 +33,7 @@ func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) err
 		if one.Expect == 0 || one.Old != nil || !one.Table.HasColdTier() {
 			continue
 		}
-		part, ok := v.Partition(one.Table.Partition(one.Table.Shard(one.User, w.DB.Shards())))
+		part, ok := v.Partition(one.Table.Partition(one.Table.ShardIn(w.DB.Layout(), one.User)))
 		if !ok {
 			continue // the write will be refused
 		}
@@ -56,7 +56,7 @@ func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) err
 func (w *Writer) Shards(tx *Transaction) []ident.ShardID {
 	shards := slices.Collect(maps.Keys(tx.conditions))
 	for one := range tx.set.All() {
-		shards = append(shards, one.Table.Shard(one.User, w.DB.Shards()))
+		shards = append(shards, one.Table.ShardIn(w.DB.Layout(), one.User))
 	}
 	for k := range tx.locks {
 		if k.user != "" {

@@ -165,7 +165,7 @@ func (w *Writer) hold(
 	if err != nil {
 		return nil, err
 	}
-	part, ok := v.Partition(t.Partition(t.Shard(one.User, w.DB.Shards())))
+	part, ok := v.Partition(t.Partition(t.ShardIn(w.DB.Layout(), one.User)))
 	if !ok {
 		return nil, missing
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
@@ -92,7 +91,7 @@ func errorOf(recorded []byte) error {
 func (w *Writer) Recall(v *store.View, request *Request) (*Earlier, error) {
 	var failed error
 	asked := request.with(nil)
-	for s := ident.SystemShard; s <= keyspace.SharedShard(w.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= w.DB.Layout().Last(); s++ {
 		mayBeHere := w.Log.Holds(s) && (request.Numbered || w.Machine.MayRecall(s, request.id))
 		if !mayBeHere && !remoteshard.InView(v, s) {
 			continue
@@ -128,9 +127,9 @@ func (w *Writer) Conclude(
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "record the error of a request")
 	}
-	shards := w.DB.Shards()
+	layout := w.DB.Layout()
 	for _, s := range []ident.ShardID{
-		keyspace.ShardOf(owner, shards), keyspace.SharedShard(shards),
+		layout.Of(owner), layout.Shared(),
 		ident.SystemShard, // where a transaction with RUN FLOW records its request
 	} {
 		c := &command.Command{Shard: s, Clock: w.Clock.Now(), Request: request.with(recorded)}

@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -323,12 +322,12 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 		}
 		return byShard[s]
 	}
-	shards := w.DB.Shards()
+	layout := w.DB.Layout()
 	writes := tx.set.Writes()
 	for i := range writes {
 		one := &writes[i]
 		delete(tx.locks, lockKey{one.Table.ID, one.User, string(one.PK)}) // checked by the write
-		c := at(one.Table.Shard(one.User, shards))
+		c := at(one.Table.ShardIn(layout, one.User))
 		c.Writes = append(c.Writes, command.Write{
 			Table: one.Table.ID, Schema: one.Table.Version, Codec: one.Table.Codec, Op: one.Op,
 			User: one.User, Expect: one.Expect, PK: one.PK, Payload: one.Payload, Old: one.Old,
@@ -341,9 +340,9 @@ func (w *Writer) commands(v *store.View, tx *Transaction) ([]*command.Command, e
 		return nil, nil // what was read was true in the view; there is nothing to order it with
 	}
 	for _, l := range tx.locks {
-		shard := keyspace.SharedShard(shards)
+		shard := layout.Shared()
 		if l.User != "" {
-			shard = keyspace.ShardOf(l.User, shards)
+			shard = layout.Of(l.User)
 		}
 		c := at(shard)
 		c.Writes = append(c.Writes, l)

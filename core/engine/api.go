@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/activity"
 	"github.com/kalamdb/kalamdb-go/core/auth"
@@ -301,9 +300,9 @@ func (e *Engine) Holds(s ident.ShardID) bool { return e.log.Holds(s) }
 // respond last.
 func (e *Engine) Holders(s ident.ShardID) []cluster.Node { return e.self.Holders(s) }
 
-// LastShard returns the highest shard id, which is the shard of shared tables. The
-// lowest is ident.SystemShard.
-func (e *Engine) LastShard() ident.ShardID { return keyspace.SharedShard(e.db.Shards()) }
+// LastShard returns the highest shard id. Until the first split, that is the shard of shared
+// tables. The lowest is ident.SystemShard.
+func (e *Engine) LastShard() ident.ShardID { return e.db.Layout().Last() }
 
 // CaughtUp reports whether this node is in contact with the leader of the system shard,
 // and has caught up with the leaders of its shards, either now or within the last

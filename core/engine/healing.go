@@ -6,8 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/internal/gather"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 )
 
@@ -25,8 +23,8 @@ func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.Shard
 	if err != nil {
 		return err
 	}
-	shards, serving := e.db.Shards(), make(map[ident.ShardID]bool)
-	for _, s := range gather.UserShards(shards) {
+	layout, serving := e.db.Layout(), make(map[ident.ShardID]bool)
+	for _, s := range layout.Users() {
 		switch on := placed[s].RecoverOn; {
 		case s == recovered, on == 0 && 2*e.responding(placed[s].Has...) > len(placed[s].Has):
 			serving[s] = true
@@ -50,7 +48,7 @@ func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.Shard
 			return err
 		}
 		err = e.groups.RepairHints(ctx, v, s, recovered, func(u ident.UserID) bool {
-			home := keyspace.ShardOf(u, shards)
+			home := layout.Of(u)
 			return home == recovered || s == recovered && serving[home]
 		})
 		if v.Release(); err != nil {

@@ -7,10 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
-	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
-	"github.com/kalamdb/kalamdb-go/store"
-
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
@@ -33,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/filelink"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
@@ -63,6 +60,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Engine is an open database. Create one with [Open]. It is safe for concurrent use.
@@ -406,7 +405,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		},
 	}
 	kinds := append(upkeep.Kinds(e.nodes), flusher.Kind(), e.cleaner.Kind(),
-		checks.Comparison(parts, e.db.Shards()), e.copies.Manager.ScrubKind())
+		checks.ComparisonOf(parts, e.db.Layout), e.copies.Manager.ScrubKind())
 	kinds = append(kinds, owner.Kinds(e.allOwners)...)
 	kinds = append(kinds, e.openBulkJobs()...)
 	expiry := e.newExpiry()
@@ -584,7 +583,7 @@ func (e *Engine) resendFiles(ctx context.Context, owner ident.UserID, sums []str
 func (e *Engine) openRoute() {
 	o := route.Options{
 		Here: e.exec, Places: e, Nodes: e.nodes, Total: e.hub.Total(), Logger: e.opts.Logger,
-		Shards: e.db.Shards(), Groups: e.opts.Live.MaxGroups,
+		Layout: e.db.Layout, Groups: e.opts.Live.MaxGroups,
 		Inbox: inbox.NewInspector(e.db, e.catalog, e.nodes),
 	}
 	if c := e.opts.Cluster; c != nil {

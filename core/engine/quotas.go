@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/internal/creators"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -142,7 +141,7 @@ func (e *Engine) chargeRowsOnLeader() func(context.Context, ident.UserID, quota.
 		return e.quotas.ledgers.Load().Rows.Charge(ctx, r.Owner, r.Change)
 	})
 	return func(ctx context.Context, owner ident.UserID, change quota.Amount) error {
-		return charge.Each(ctx, []ident.ShardID{keyspace.ShardOf(owner, e.db.Shards())},
+		return charge.Each(ctx, []ident.ShardID{e.db.Layout().Of(owner)},
 			request{owner, change}, func(ident.ShardID, struct{}) error { return nil })
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -33,7 +32,7 @@ func (j joined) recordMemberships(env *result.Env, set result.OwnerSet) error {
 
 // recordDocuments records a read of an owner's document with a name, or of all of them for "".
 func (j joined) recordDocuments(env *result.Env, k *catalog.Kept, owner ident.UserID, name string) {
-	t, shard := k.Table(), keyspace.ShardOf(owner, env.DB.Shards())
+	t, shard := k.Table(), env.View.Layout().Of(owner)
 	if !j.state.InView(shard) { // while nodes run release 0.3
 		return
 	}

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -18,8 +17,8 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	if r.of == nil || *r.of == "" || env.Reads == nil {
 		return env
 	}
-	reads, shards := env.Reads, env.DB.Shards()
-	ofUser, ofGroup := keyspace.ShardOf(r.id.User(), shards), keyspace.ShardOf(r.of.Owner(), shards)
+	reads, layout := env.Reads, env.View.Layout()
+	ofUser, ofGroup := layout.Of(r.id.User()), layout.Of(r.of.Owner())
 	env.Reads = func(t *ddl.Table, shard ident.ShardID, write bool) error {
 		if shard == ofUser {
 			shard = ofGroup

@@ -7,7 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/gather"
@@ -121,7 +120,7 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 // upgraded, the statement is forwarded to a node that has the group instead.
 func (j joined) isRemote(g ident.GroupID) bool {
 	x := j.run.x
-	return !j.state.InView(keyspace.ShardOf(g.Owner(), x.Env.DB.Shards())) && x.requireOwners() == nil
+	return !j.state.InView(x.Env.View.Layout().Of(g.Owner())) && x.requireOwners() == nil
 }
 
 func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
@@ -143,7 +142,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 		return nil, false, err
 	}
 	// A live query runs where its rows are, so Env.Reads has to send it there.
-	shard := t.Shard(user, x.Env.DB.Shards())
+	shard := t.ShardIn(x.Env.View.Layout(), user)
 	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
 	if local && env.Reads != nil {
 		if err := env.Reads(t, shard, false); err != nil {

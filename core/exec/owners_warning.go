@@ -57,8 +57,7 @@ func namesOwner(sql string) bool {
 
 // isOnlyOwner reports whether the caller, and nobody else, is known to have rows in a table.
 func (r *run) isOnlyOwner(s *reading.State, t *ddl.Table) (only bool) {
-	db := r.x.Env.DB
-	for _, shard := range gather.UserShards(db.Shards()) {
+	for _, shard := range s.View.Layout().Users() {
 		part, ok := s.View.Partition(t.Partition(shard))
 		if !ok {
 			return false

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
@@ -170,7 +169,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.acted = r.acted[:acted]
-		own := keyspace.ShardOf(st.Owner, r.x.Env.DB.Shards())
+		own := r.x.Env.View.Layout().Of(st.Owner)
 		if err := s.Require(ident.SystemShard, own); err != nil {
 			return err
 		}

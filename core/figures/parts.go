@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -47,7 +46,7 @@ func (s *Sources) shards() (all []Figure) {
 	groups, inCluster := s.Log.(interface {
 		Figures(ident.ShardID) replica.GroupFigures
 	})
-	for id := ident.SystemShard; id <= keyspace.SharedShard(s.DB.Shards()); id++ {
+	for id := ident.SystemShard; id <= s.DB.Layout().Last(); id++ {
 		all = append(all, shard(id, s.Log.Changes(id))...)
 		if inCluster {
 			g, leads := groups.Figures(id), int64(0)

@@ -25,7 +25,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
@@ -150,7 +149,7 @@ type Ref struct {
 }
 
 func (f *Files) shard(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, f.DB.Shards())
+	return f.DB.Layout().Of(owner)
 }
 
 // table returns the table that lists the files of a namespace, which is made where there is none.

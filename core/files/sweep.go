@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
@@ -50,7 +49,7 @@ func (f *Files) Sweep(ctx context.Context) error {
 		return nil
 	}
 	var failed error
-	for s := ident.SystemShard + 1; s <= keyspace.SharedShard(f.DB.Shards()); s++ {
+	for s := ident.SystemShard + 1; s <= f.DB.Layout().Last(); s++ {
 		if !replica.Leads(f.Log, s) {
 			continue
 		}
@@ -292,7 +291,7 @@ func (f *Files) delete(ctx context.Context, o *objects) error {
 // Look has the contents of all owners of the shards that this node leads be looked at that no row
 // may have any more: those of tables, and of owners, that were removed as a whole.
 func (f *Files) Look(ctx context.Context) error {
-	for s := ident.SystemShard + 1; s <= keyspace.SharedShard(f.DB.Shards()); s++ {
+	for s := ident.SystemShard + 1; s <= f.DB.Layout().Last(); s++ {
 		if !replica.Leads(f.Log, s) {
 			continue
 		}

@@ -43,11 +43,11 @@ func (f *Flusher) run(ctx context.Context, w *job.Work) error {
 	return f.Parts.OfTable(w, func(t *ddl.Table) error {
 		message := func(all *job.Done) string { return flushed(t, all) }
 		if owner, ok := job.OwnerOf(w.Params); ok {
-			s := t.Shard(owner, f.DB.Shards())
+			s := t.ShardIn(f.DB.Layout(), owner)
 			return f.Parts.Run(ctx, w, []ident.ShardID{s}, message)
 		}
 		total := int64(0)
-		err := f.Held.Each(ctx, t.Shards(f.DB.Shards()), cold.HeldOf{Tables: []ident.TableID{t.ID}},
+		err := f.Held.Each(ctx, t.ShardsIn(f.DB.Layout()), cold.HeldOf{Tables: []ident.TableID{t.ID}},
 			func(_ ident.ShardID, h cold.Held) error {
 				total += h.Rows
 				return nil
@@ -56,7 +56,7 @@ func (f *Flusher) run(ctx context.Context, w *job.Work) error {
 			return err
 		}
 		w.Expect(total)
-		return f.Parts.Run(ctx, w, t.Shards(f.DB.Shards()), message)
+		return f.Parts.Run(ctx, w, t.ShardsIn(f.DB.Layout()), message)
 	})
 }
 

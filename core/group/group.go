@@ -18,7 +18,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -76,7 +75,7 @@ type drop struct {
 type Reader struct{ DB *store.DB }
 
 func (r Reader) shard(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, r.DB.Shards())
+	return r.DB.Layout().Of(owner)
 }
 
 // kept returns what a table keeps of an owner.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -65,7 +64,7 @@ func (g *Groups) Dropped(ctx context.Context) (all []ident.GroupID, err error) {
 	if !g.Spread() {
 		return nil, nil // as in list
 	}
-	err = g.leaving.Each(ctx, g.shards(), struct{}{}, func(_ ident.ShardID, id ident.GroupID) error {
+	err = g.leaving.Each(ctx, g.DB.Layout().Users(), struct{}{}, func(_ ident.ShardID, id ident.GroupID) error {
 		all = append(all, id)
 		return nil
 	})
@@ -85,12 +84,4 @@ func (g *Groups) droppedHere(
 		}
 		return emit(d.Group)
 	})
-}
-
-// shards returns those of users.
-func (g *Groups) shards() (all []ident.ShardID) {
-	for s := ident.ShardID(1); s < keyspace.SharedShard(g.DB.Shards()); s++ {
-		all = append(all, s)
-	}
-	return all
 }

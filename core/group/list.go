@@ -127,7 +127,7 @@ func (g *Groups) list(ctx context.Context, l listing, take func(Listed) error) e
 	if !g.Spread() {
 		return nil // no group can exist yet, and nodes of release 0.1 can't be asked
 	}
-	shards := g.shards()
+	shards := g.DB.Layout().Users()
 	if l.Groups == nil && !l.By.All {
 		var err error
 		if l.Groups, err = g.groupsOf(ctx, l.By.User); err != nil {

@@ -57,7 +57,7 @@ func New(p Parts) *Filler {
 
 // Fill adds the rows that were there before to the indexes of a table that are being built.
 func (f *Filler) Fill(ctx context.Context, t *ddl.Table) error {
-	return f.fills.Each(ctx, t.Shards(f.DB.Shards()), fillOf{t.ID, t.Version},
+	return f.fills.Each(ctx, t.ShardsIn(f.DB.Layout()), fillOf{t.ID, t.Version},
 		func(ident.ShardID, struct{}) error { return nil })
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -85,15 +84,17 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 	if err != nil {
 		return nil, err
 	}
-	last := keyspace.SharedShard(r.DB.Shards())
+	layout := r.DB.Layout()
 	status := r.Files.Status()
 	for _, sh := range shards {
 		files := status.OfShard(sh.ID)
 		holds := "users"
-		switch sh.ID {
-		case ident.SystemShard:
+		switch {
+		case sh.ID > layout.Last():
+			holds = "nothing yet"
+		case sh.ID == ident.SystemShard:
 			holds = "system tables"
-		case last:
+		case sh.ID == layout.Shared():
 			holds = "shared tables"
 		}
 		leader, term := r.leader(sh.ID)
@@ -127,7 +128,7 @@ func (r *Rows) members() (nodes []member.Node, shards []member.Shard, err error)
 		return nodes, shards, err
 	}
 	self := []ident.NodeID{r.Log.Node()}
-	for id := ident.SystemShard; id <= keyspace.SharedShard(r.DB.Shards()); id++ {
+	for id := ident.SystemShard; id <= r.DB.Layout().Last(); id++ {
 		shards = append(shards, member.Shard{ID: id, Wanted: self, Has: self, Leader: self[0]})
 	}
 	return []member.Node{{ID: self[0], State: member.Present}}, shards, nil

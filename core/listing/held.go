@@ -19,7 +19,7 @@ func (r *Rows) partitions(ctx context.Context) (rows [][]value.Value, err error)
 		return nil, err
 	}
 	for _, t := range tables {
-		for _, shard := range t.Shards(r.DB.Shards()) {
+		for _, shard := range t.ShardsIn(r.DB.Layout()) {
 			if h, known, ok := all.of(t, shard); ok {
 				rows = append(rows, append([]value.Value{
 					result.Text(t.Partition(shard)), result.Text(t.Namespace), result.Text(t.Name),
@@ -66,7 +66,7 @@ func (r *Rows) streams(ctx context.Context) (rows [][]value.Value, err error) {
 // stored returns the rows of a table on all shards, NULL when they are not known of one.
 func (r *Rows) stored(all *holdings, t *ddl.Table) value.Value {
 	sum := int64(0)
-	for _, shard := range t.Shards(r.DB.Shards()) {
+	for _, shard := range t.ShardsIn(r.DB.Layout()) {
 		h, known, _ := all.of(t, shard)
 		if !known {
 			return value.NullValue
@@ -84,7 +84,7 @@ func (t *Tables) Stats(ctx context.Context, def *ddl.Table) (rows [][]value.Valu
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range def.Shards(t.DB.Shards()) {
+	for _, s := range def.ShardsIn(t.DB.Layout()) {
 		if h, known, ok := all.of(def, s); ok {
 			rows = append(rows, append([]value.Value{
 				result.Text(def.Partition(s)), value.NewInt(value.Int32, int64(s)),
@@ -113,7 +113,7 @@ func (t *Tables) holdings(ctx context.Context, tables []*ddl.Table, of cold.Held
 	var shards []ident.ShardID
 	for _, def := range tables {
 		of.Tables = append(of.Tables, def.ID)
-		shards = append(shards, def.Shards(t.DB.Shards())...)
+		shards = append(shards, def.ShardsIn(t.DB.Layout())...)
 	}
 	slices.Sort(shards)
 	told, err := t.Held.List(ctx, slices.Compact(shards), of)

@@ -43,7 +43,7 @@ func (t *Tables) Segments(ctx context.Context, tables []*ddl.Table) ([][]value.V
 	order := make(map[ident.TableID]int)
 	for i, def := range tables {
 		order[def.ID], ids = i, append(ids, def.ID)
-		shards = append(shards, def.Shards(t.DB.Shards())...)
+		shards = append(shards, def.ShardsIn(t.DB.Layout())...)
 	}
 	slices.Sort(shards)
 	var all []listed

@@ -70,8 +70,9 @@ func (st *state) planRebuilds(h health) (begun []rebuild) {
 	// A move that can't proceed copies nothing, and must not hold up the others.
 	var idle []*Shard
 	copying := 0
-	for i := 1; i < len(st.shards)-1; i++ { // the first and the last are on every node
+	for i := range st.shards {
 		switch s := &st.shards[i]; {
+		case everywhere(st.shards, i):
 		case !s.canMove(h):
 		case s.isBeingCopied(h):
 			copying++

@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -54,6 +53,7 @@ func (b *Book) read() (*state, error) {
 	err = catalog.KeptShards.Each(b.DB, v, func(decode func(any) error) error {
 		var s Shard
 		err := decode(&s)
+		s.added = s.ID > v.Layout().Shared()
 		st.shards = append(st.shards, s)
 		return err
 	})
@@ -171,8 +171,8 @@ func (b *Book) Found(ctx context.Context, nodes []Node, leader ident.NodeID) err
 			n.State, n.Since = Present, b.Now().UTC()
 			st.nodes = append(st.nodes, n)
 		}
-		for s := ident.SystemShard; s <= keyspace.SharedShard(b.DB.Shards()); s++ {
-			st.shards = append(st.shards, Shard{ID: s})
+		for s := ident.SystemShard; s <= b.DB.Layout().Last(); s++ {
+			st.shards = append(st.shards, Shard{ID: s, added: s > b.DB.Layout().Shared()})
 		}
 		st.shards[0].Leader = leader
 		replan(st.nodes, st.shards, b.Replicas)

@@ -64,6 +64,8 @@ type Shard struct {
 	Recoveries   uint16       `json:"recoveries,omitempty"`
 	RecoverOn    ident.NodeID `json:"recover_on,omitempty"`
 	RecoverEmpty bool         `json:"recover_empty,omitempty"`
+
+	added bool // by a split
 }
 
 func (s *Shard) wants(n ident.NodeID) bool { return slices.Contains(s.Wanted, n) }
@@ -107,10 +109,16 @@ func wantedPlacement(shards []Shard) []placement.Shard {
 	list := make([]placement.Shard, len(shards))
 	for i, s := range shards {
 		list[i] = placement.Shard{
-			ID: s.ID, Everywhere: i == 0 || i == len(shards)-1, Replicas: s.Wanted, Leader: s.Leader,
+			ID: s.ID, Everywhere: everywhere(shards, i), Replicas: s.Wanted, Leader: s.Leader,
 		}
 	}
 	return list
+}
+
+// everywhere reports whether all nodes have shards[i]. That is true of the system shard, and of the
+// shared one, which is the last that no split has added.
+func everywhere(shards []Shard, i int) bool {
+	return i == 0 || !shards[i].added && (i == len(shards)-1 || shards[i+1].added)
 }
 
 func zonesOf(nodes []Node) placement.Zones {

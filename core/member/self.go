@@ -118,7 +118,7 @@ type Self struct {
 func (s *Self) Meet(ctx context.Context) (err error) {
 	s.greetNow = make(chan struct{}, 1)
 	s.routes = routing.New(ctx, routing.Options{
-		Self: s.Node, Zone: s.Zone, LastShard: keyspace.SharedShard(s.DB.Shards()),
+		Self: s.Node, Zone: s.Zone, LastShard: s.DB.LastShard,
 		MaxClockOffset: s.MaxClockOffset, Configured: s.Nodes, Load: s.startupBook().placement,
 	})
 	s.member, err = cluster.NewMember(cluster.Setup{
@@ -165,7 +165,7 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 		members[n.ID] = n.Raft
 	}
 	o.Groups = make(map[ident.ShardID]replica.Members)
-	for g := ident.SystemShard; !s.Join && g <= keyspace.SharedShard(s.DB.Shards()); g++ {
+	for g := ident.SystemShard; !s.Join && g <= s.DB.Layout().Last(); g++ {
 		o.Groups[g] = members
 	}
 	s.Duty.turns = make(chan struct{}, 1)

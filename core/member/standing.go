@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
 )
 
@@ -65,7 +64,7 @@ func (s *Self) stampSaver() func() {
 	failing := false
 	return func() {
 		var progress uint64
-		for shard := ident.SystemShard; shard <= keyspace.SharedShard(s.DB.Shards()); shard++ {
+		for shard := ident.SystemShard; shard <= s.DB.Layout().Last(); shard++ {
 			f := s.Log.Figures(shard)
 			progress += f.Term + f.Applied + f.Behind
 		}

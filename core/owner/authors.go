@@ -63,10 +63,7 @@ func (s authorStore) Count(ctx context.Context, of ownerdata.Subject) (int64, er
 func (s authorStore) inAllGroups(ctx context.Context, a authoring) (
 	groups []ident.UserID, rows int64, err error,
 ) {
-	shards := make([]ident.ShardID, s.DB.Shards())
-	for i := range shards {
-		shards[i] = ident.ShardID(i + 1)
-	}
+	shards := s.DB.Layout().Users()
 	err = s.written.Each(ctx, shards, a, func(_ ident.ShardID, a authored) error {
 		groups, rows = append(groups, a.Group), rows+a.Rows
 		return nil

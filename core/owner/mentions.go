@@ -157,7 +157,7 @@ func (s historyStore) List() ownerdata.Inventory {
 }
 
 func (s historyStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
-	n, err := s.owners.Cleaner.Forget(ctx, of.User, ownerdata.AllShards(s.owners.DB.Shards()))
+	n, err := s.owners.Cleaner.Forget(ctx, of.User, s.owners.DB.Layout().All())
 	if err == nil && s.owners.Reload != nil {
 		err = s.owners.Reload()
 	}

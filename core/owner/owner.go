@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/activity"
@@ -118,7 +117,7 @@ func New(p Parts) *Owners {
 }
 
 func (o *Owners) shard(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, o.DB.Shards())
+	return o.DB.Layout().Of(owner)
 }
 
 // Named returns the owner that a statement names, a group where the caller knows one of that id,
@@ -271,7 +270,7 @@ func (o *Owners) tables() (list []*ddl.Table) {
 }
 
 func (o *Owners) part(t *ddl.Table, owner ident.UserID) (store.Partition, bool) {
-	return o.DB.Partition(t.Partition(t.Shard(owner, o.DB.Shards())))
+	return o.DB.Partition(t.Partition(t.ShardIn(o.DB.Layout(), owner)))
 }
 
 func nameOf(t *ddl.Table) string {

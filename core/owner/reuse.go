@@ -57,7 +57,7 @@ func (o *Owners) CanDisown(ctx context.Context) error {
 	}
 	// Release 0.2 has the same barrier, so ask the leaders.
 	_, err := ownerdata.Sum(ctx, o.stores.reuse.probes, ownerdata.Subject{},
-		ownerdata.AllShards(o.DB.Shards())...)
+		o.DB.Layout().All()...)
 	if fault.Is(err, fault.Unsupported) {
 		return fault.Wrap(fault.Unsupported, err, "upgrade all nodes to reuse the id of a dropped user")
 	}
@@ -85,7 +85,7 @@ func (o *Owners) Disown(ctx context.Context, user ident.UserID, alias string) er
 			return fault.Wrap(fault.CodeOf(err), err, "remove %s", s.List().Name)
 		}
 	}
-	_, err := ownerdata.Sum(ctx, r.requests, of, ownerdata.AllShards(o.DB.Shards())...)
+	_, err := ownerdata.Sum(ctx, r.requests, of, o.DB.Layout().All()...)
 	if err != nil {
 		return fault.Wrap(fault.CodeOf(err), err, "remove saved results of requests")
 	}

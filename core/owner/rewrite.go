@@ -178,7 +178,7 @@ func (o *Owners) stretches(owners []ident.UserID) (list []store.Stretch) {
 	}
 	last := ident.SystemShard
 	if len(owners) > 0 {
-		last = keyspace.SharedShard(o.DB.Shards())
+		last = o.DB.LastShard()
 	}
 	for s := ident.SystemShard; s <= last; s++ {
 		whole(keyspace.Shard(s))

@@ -41,10 +41,7 @@ var errEnough = errors.New("enough")
 func (o *Owners) Usage(ctx context.Context, owner ident.UserID) (all []Usage, err error) {
 	shards := []ident.ShardID{o.shard(owner)}
 	if owner == "" {
-		shards = shards[:0]
-		for s := range o.DB.Shards() {
-			shards = append(shards, ident.ShardID(s+1))
-		}
+		shards = o.DB.Layout().Users()
 	}
 	type key struct {
 		owner ident.UserID

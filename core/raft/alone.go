@@ -183,7 +183,7 @@ func (r *Log) standing(shards []ident.ShardID) (bool, error) {
 // is one of a server alone. It may be called again. The machine is not used afterwards.
 func Forget(db *store.DB, m *apply.Machine) error {
 	var b store.Batch
-	for s := ident.SystemShard; s <= keyspace.SharedShard(db.Shards()); s++ {
+	for s := ident.SystemShard; s <= db.Layout().Last(); s++ {
 		p, err := m.Partition(s)
 		if err != nil {
 			return err

@@ -166,7 +166,7 @@ func Open(
 	if err := r.nextRun(); err != nil {
 		return nil, err
 	}
-	for s := ident.SystemShard; s <= keyspace.SharedShard(db.Shards()); s++ {
+	for s := ident.SystemShard; s <= db.Layout().Last(); s++ {
 		g, err := newGroup(r, s)
 		if err != nil {
 			return nil, err

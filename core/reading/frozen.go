@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/member"
@@ -181,14 +180,14 @@ func (r *Reader) catchUpAll(ctx context.Context, shards []ident.ShardID) (
 func (r *Reader) readable(v *store.View, id session.Identity) (
 	local, remote []ident.ShardID, err error,
 ) {
-	shards := r.DB.Shards()
+	layout := v.Layout()
 	own := map[ident.ShardID]bool{
-		keyspace.ShardOf(id.User(), shards): true, keyspace.ShardOf(id.Owner(), shards): true,
+		layout.Of(id.User()): true, layout.Of(id.Owner()): true,
 	}
 	if err := r.joined(v, id.User(), func(s ident.ShardID) { own[s] = true }); err != nil {
 		return nil, nil, err
 	}
-	for s := ident.SystemShard; s <= keyspace.SharedShard(shards); s++ {
+	for s := ident.SystemShard; s <= layout.Last(); s++ {
 		switch {
 		case r.isUserShard(s) && !own[s] && readsOwnOnly(id):
 		case r.Log.Holds(s):
@@ -205,7 +204,7 @@ func readsOwnOnly(id session.Identity) bool { return id.Role == ident.RoleUser &
 // joined calls f with the shards of the groups that a user may belong to.
 func (r *Reader) joined(v *store.View, u ident.UserID, f func(ident.ShardID)) error {
 	return group.Reader{DB: r.DB}.Joined(v, u, func(g ident.GroupID, _ time.Time) error {
-		f(keyspace.ShardOf(g.Owner(), r.DB.Shards()))
+		f(r.DB.Layout().Of(g.Owner()))
 		return nil
 	})
 }
@@ -228,7 +227,7 @@ func (r *Reader) absent(f *Frozen, s ident.ShardID) error {
 		return p.ID == s && slices.Contains(slices.Concat(p.Has, p.Wanted), r.Log.Node())
 	})
 	// Only a node that is joining or leaving lacks the shared tables.
-	if belongsHere || f.failed[s] != nil || s == keyspace.SharedShard(r.DB.Shards()) {
+	if belongsHere || f.failed[s] != nil || s == r.DB.Layout().Shared() {
 		return fault.New(fault.TransactionConflict, "shard %d was moving to or from this node when "+
 			"the transaction began; run it again", s)
 	}

@@ -65,7 +65,7 @@ func (l *Live) Reader(t *ddl.Table, v ident.SchemaVersion) (*row.Reader, error) 
 
 // Shard implements live.Source.
 func (l *Live) Shard(t *ddl.Table, u ident.UserID) ident.ShardID {
-	return t.Shard(u, l.DB.Shards())
+	return t.ShardIn(l.DB.Layout(), u)
 }
 
 // Covered implements live.Source.

@@ -6,7 +6,6 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 )
 
 // needs remembers which shards a text has read, so that the query engine plans it
@@ -45,7 +44,7 @@ func (r *Reader) needed(st *Statement) (list []ident.ShardID) {
 		return nil
 	}
 	if known.own {
-		list = append(list, keyspace.ShardOf(st.Owner, r.DB.Shards()))
+		list = append(list, r.DB.Layout().Of(st.Owner))
 	}
 	list = append(list, known.others...)
 	return slices.DeleteFunc(list, func(s ident.ShardID) bool { return !r.Log.Holds(s) })
@@ -57,7 +56,7 @@ func (r *Reader) noteNeed(st *Statement, shards []ident.ShardID) {
 		return
 	}
 	var now need
-	own := keyspace.ShardOf(st.Owner, r.DB.Shards())
+	own := r.DB.Layout().Of(st.Owner)
 	for _, s := range shards {
 		if s == own {
 			now.own = true

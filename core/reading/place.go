@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -49,7 +48,7 @@ func (r *Reader) Is(node ident.NodeID) error {
 
 // Has returns nil when the rows of an owner are here.
 func (r *Reader) Has(owner ident.UserID) error {
-	return r.HasShard(keyspace.ShardOf(owner, r.DB.Shards()))
+	return r.HasShard(r.DB.Layout().Of(owner))
 }
 
 // HasShard returns nil when a shard is here.

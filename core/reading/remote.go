@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -25,7 +24,7 @@ func (list snapshots) release() {
 }
 
 func (r *Reader) isUserShard(s ident.ShardID) bool {
-	return s != ident.SystemShard && s != keyspace.SharedShard(r.DB.Shards())
+	return s != ident.SystemShard && s != r.DB.Layout().Shared()
 }
 
 // CanReach reports whether this node can read a shard from another one.

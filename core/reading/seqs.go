@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -47,7 +46,7 @@ func (r *Reader) Await(ctx context.Context, text string) error {
 
 // parseSeqs reads "shard:seq", several of them with commas between.
 func (r *Reader) parseSeqs(text string) (map[ident.ShardID]clock.Seq, error) {
-	last := keyspace.SharedShard(r.DB.Shards())
+	last := r.DB.LastShard()
 	wanted := make(map[ident.ShardID]clock.Seq)
 	if len(text) > maxSeqs {
 		return nil, fault.New(fault.InvalidParameter, "the seq to wait for is longer than %d bytes",

@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -31,7 +30,7 @@ func NewAudience(
 ) *Audience {
 	return &Audience{
 		db: db, publish: publish,
-		counts: make([]atomic.Uint64, keyspace.SharedShard(db.Shards())+1),
+		counts: make([]atomic.Uint64, store.MaxShards+2),
 	}
 }
 

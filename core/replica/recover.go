@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -74,7 +73,7 @@ func (c *Coordinator) Recover(ctx context.Context) error {
 	c.standing.begin()
 	defer c.standing.end()
 	var errs []error
-	for id := ident.SystemShard; id <= keyspace.SharedShard(c.db.Shards()); id++ {
+	for id := ident.SystemShard; id <= c.db.Layout().Last(); id++ {
 		if c.leads(id) {
 			errs = append(errs, c.recoverIntents(ctx, id))
 		}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
@@ -13,7 +12,7 @@ import (
 // keepJournals begins the journals of the shards that this node leads, and removes what is
 // below a seq.
 func (k *Keeper) keepJournals(ctx context.Context, below clock.Seq) error {
-	for s := ident.SystemShard; s <= keyspace.SharedShard(k.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= k.DB.Layout().Last(); s++ {
 		if !replica.Leads(k.Log, s) {
 			continue
 		}

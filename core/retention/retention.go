@@ -5,11 +5,11 @@ package retention
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/command"
@@ -49,7 +49,7 @@ func (k *Keeper) Purge(ctx context.Context, t *ddl.Table, s ident.ShardID) error
 // that this node leads.
 func (k *Keeper) TrimAudit(ctx context.Context) error {
 	before := k.Now().Add(-k.AuditLog)
-	for s := ident.SystemShard; s < keyspace.SharedShard(k.DB.Shards()); s++ {
+	for _, s := range slices.Insert(k.DB.Layout().Users(), 0, ident.SystemShard) {
 		if !replica.Leads(k.Log, s) {
 			continue // who leads it trims it
 		}
@@ -69,12 +69,12 @@ func (k *Keeper) TrimHistory(ctx context.Context) error {
 		if t.State != ddl.Ready || t.Kind == ddl.StreamTable {
 			continue
 		}
-		if err := k.trimTable(ctx, t, t.Shards(k.DB.Shards()), below); err != nil {
+		if err := k.trimTable(ctx, t, t.ShardsIn(k.DB.Layout()), below); err != nil {
 			return err
 		}
 	}
 	var all []ident.ShardID
-	for s := ident.SystemShard; s <= keyspace.SharedShard(k.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= k.DB.Layout().Last(); s++ {
 		all = append(all, s)
 	}
 	for _, kept := range catalog.AllKept() {
@@ -100,7 +100,7 @@ func (k *Keeper) EvictExpired(ctx context.Context) error {
 		if t.State != ddl.Ready || t.Kind != ddl.StreamTable {
 			continue
 		}
-		err := k.trimTable(ctx, t, t.Shards(k.DB.Shards()), clock.ExpiredBelow(now, t.TTL))
+		err := k.trimTable(ctx, t, t.ShardsIn(k.DB.Layout()), clock.ExpiredBelow(now, t.TTL))
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -157,7 +156,7 @@ func (g *groupsOf) open(chosen selection, from *place) {
 		trusted := g.trustedAmongNew(chosen)
 		unavailable := make(map[ident.ShardID]error) // is waited for once, not for each group
 		for id, since := range chosen.joined {
-			shard := keyspace.ShardOf(id.Owner(), g.f.r.opts.Shards)
+			shard := g.f.r.opts.Layout().Of(id.Owner())
 			err := unavailable[shard]
 			if err == nil {
 				err = g.join(id, since, from, trusted[id])
@@ -234,7 +233,7 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
 	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
 	if from != nil {
-		seq, ok := from.of(id, since, keyspace.ShardOf(id.Owner(), g.f.r.opts.Shards))
+		seq, ok := from.of(id, since, g.f.r.opts.Layout().Of(id.Owner()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
 		} else { // a part of it may have been told

@@ -113,8 +113,8 @@ func (r *Registry) use(id ident.StorageID) (Use, error) {
 
 // hasContents reports whether a storage has contents of users' files.
 func (r *Registry) hasContents(v *store.View, id ident.StorageID) (bool, error) {
-	for s := range r.DB.Shards() {
-		err := catalog.KeptContents.On(ident.ShardID(s+1)).EachOwner(r.DB, v,
+	for _, s := range v.Layout().Users() {
+		err := catalog.KeptContents.On(s).EachOwner(r.DB, v,
 			func(_ ident.UserID, decode func(any) error) error {
 				var c struct {
 					Storage ident.StorageID `json:"storage"`
@@ -140,7 +140,7 @@ var errFound = errors.New("found")
 // hasFiles reports whether a table has segments in a storage. It reads the names of
 // the table's segments until it knows.
 func (r *Registry) hasFiles(v *store.View, t *ddl.Table, id ident.StorageID) (bool, error) {
-	for _, s := range t.Shards(r.DB.Shards()) {
+	for _, s := range t.ShardsIn(r.DB.Layout()) {
 		part, ok := r.DB.Partition(t.Partition(s))
 		if !ok {
 			continue // the table is being made or dropped

@@ -251,30 +251,36 @@ func (t *Table) PerUser() bool {
 	return t.Kind == UserTable || t.Kind == StreamTable && t.Scope == UserScope
 }
 
-// Shard returns the shard that holds user u's rows of t, given the number of user
-// shards. It ignores u if the table is not per user.
+// Shard is [Table.ShardIn] for a database with the given number of user shards and no splits.
 func (t *Table) Shard(u ident.UserID, shards int) ident.ShardID {
+	return t.ShardIn(keyspace.Layout{Initial: shards, Count: shards}, u)
+}
+
+// Shards is [Table.ShardsIn] for a database with the given number of user shards and no splits.
+func (t *Table) Shards(shards int) []ident.ShardID {
+	return t.ShardsIn(keyspace.Layout{Initial: shards, Count: shards})
+}
+
+// ShardIn returns the shard that holds user u's rows of t. It ignores u if the table is not per
+// user.
+func (t *Table) ShardIn(l keyspace.Layout, u ident.UserID) ident.ShardID {
 	switch {
 	case t.PerUser():
-		return keyspace.ShardOf(u, shards)
-	case t.Kind == StreamTable: // spread over the shards by their numbers
-		return ident.ShardID(1 + int(t.ID)%shards)
+		return l.Of(u)
+	case t.Kind == StreamTable: // spread over the initial shards by their numbers
+		return ident.ShardID(1 + int(t.ID)%l.Initial)
 	case t.Kind == SharedTable:
-		return keyspace.SharedShard(shards)
+		return l.Shared()
 	}
 	return ident.SystemShard
 }
 
-// Shards returns all shards that hold rows of t.
-func (t *Table) Shards(shards int) []ident.ShardID {
+// ShardsIn returns all shards that hold rows of t.
+func (t *Table) ShardsIn(l keyspace.Layout) []ident.ShardID {
 	if !t.PerUser() {
-		return []ident.ShardID{t.Shard("", shards)}
+		return []ident.ShardID{t.ShardIn(l, "")}
 	}
-	all := make([]ident.ShardID, shards)
-	for i := range all {
-		all[i] = ident.ShardID(i + 1)
-	}
-	return all
+	return l.Users()
 }
 
 // Partition returns the name of the partition that holds t's rows on a shard.

@@ -225,7 +225,7 @@ func (env *Env) reads(t *ddl.Table, owner ident.UserID, write bool) error {
 	if env.Reads == nil {
 		return nil
 	}
-	return env.Reads(t, t.Shard(owner, env.DB.Shards()), write)
+	return env.Reads(t, t.ShardIn(env.View.Layout(), owner), write)
 }
 
 // Author returns whom the AUTHOR column of an inserted row names: who is acted for, else the

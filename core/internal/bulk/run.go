@@ -60,7 +60,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 	if err := j.checkOverwrites(ctx, &w.Request); err != nil {
 		return err
 	}
-	shards := gather.UserShards(j.opts.Tables.DB.Shards())
+	shards := j.opts.Tables.DB.Layout().Users()
 	w.Expect(int64(len(shards)))
 	byShard := make(map[ident.ShardID]summary)
 	var total summary

@@ -102,7 +102,7 @@ func (s *Step) Open(v *store.View, t Tables, writable bool) (*table.Span, error)
 		}
 		return keys, nil
 	}
-	part, ok := db.Partition(t.Source.Partition(t.Source.Shard(s.Owner, db.Shards())))
+	part, ok := db.Partition(t.Source.Partition(t.Source.ShardIn(db.Layout(), s.Owner)))
 	if !ok {
 		return nil, errTableGone
 	}

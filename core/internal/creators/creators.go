@@ -13,7 +13,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -77,10 +76,7 @@ func (c *Creators) Groups(ctx context.Context, user ident.UserID) ([]ident.UserI
 	if _, ok := user.Group(); ok {
 		return nil, nil
 	}
-	var shards []ident.ShardID
-	for s := ident.SystemShard + 1; s < keyspace.SharedShard(c.DB.Shards()); s++ {
-		shards = append(shards, s)
-	}
+	shards := c.DB.Layout().Users()
 	var all []ident.UserID
 	err := c.created.Each(ctx, shards, user, func(_ ident.ShardID, g ident.UserID) error {
 		all = append(all, g)

@@ -151,7 +151,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 	t, err := j.table(&w.Request)
 	if err == nil {
 		w.Say("0 rows deleted")
-		err = j.shards.Each(ctx, t.Shards(j.DB.Shards()), w.Request,
+		err = j.shards.Each(ctx, t.ShardsIn(j.DB.Layout()), w.Request,
 			func(_ ident.ShardID, p progress) error {
 				total.add(p)
 				w.Wrote(p.Rows, 0)

@@ -104,7 +104,7 @@ func (s *Settler) Run(ctx context.Context) (failed error) {
 		}
 		done, quiet := true, s.isQuiet(at)
 		if t, ok := s.Catalog.Snapshot().TableByID(who.table); ok {
-			shard := t.Shard(who.owner, s.Tables.DB.Shards())
+			shard := t.ShardIn(s.Tables.DB.Layout(), who.owner)
 			if quiet && !replica.Leads(s.Tables.Log, shard) {
 				elsewhere[shard] = append(elsewhere[shard], notedOwner{who.table, who.owner})
 			}
@@ -129,7 +129,7 @@ func (s *Settler) Sweep(ctx context.Context) (failed error) {
 		if !t.HasFullText() {
 			continue
 		}
-		for _, shard := range t.Shards(db.Shards()) {
+		for _, shard := range t.ShardsIn(db.Layout()) {
 			part, ok := db.Partition(t.Partition(shard))
 			if ok && replica.Leads(s.Tables.Log, shard) {
 				failed = cmp.Or(failed, s.sweepPartition(ctx, t, part))
@@ -170,7 +170,7 @@ func (s *Settler) firstOwner(part store.Partition, lo, hi []byte) (ident.UserID,
 func (s *Settler) settle(ctx context.Context, t *ddl.Table, owner ident.UserID) (
 	done bool, err error,
 ) {
-	shard := t.Shard(owner, s.Tables.DB.Shards())
+	shard := t.ShardIn(s.Tables.DB.Layout(), owner)
 	part, ok := s.Tables.DB.Partition(t.Partition(shard))
 	if !ok || !replica.Leads(s.Tables.Log, shard) {
 		return true, nil

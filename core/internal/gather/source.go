@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -40,21 +39,13 @@ type source struct {
 var _ result.OwnerSource = (*source)(nil)
 
 func (r *Reader) shardOf(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, r.opts.DB.Shards())
-}
-
-// UserShards returns the shards that hold the rows of users and groups.
-func UserShards(count int) (list []ident.ShardID) {
-	for s := ident.SystemShard + 1; s < keyspace.SharedShard(count); s++ {
-		list = append(list, s)
-	}
-	return list
+	return r.opts.DB.Layout().Of(owner)
 }
 
 func (r *Reader) newSource(st Statement, set result.OwnerSet) *source {
-	count := r.opts.DB.Shards()
-	s := &source{Statement: st, reader: r, set: set, inView: make([]bool, keyspace.SharedShard(count))}
-	for _, shard := range UserShards(count) {
+	layout := st.Env.View.Layout()
+	s := &source{Statement: st, reader: r, set: set, inView: make([]bool, layout.Last()+1)}
+	for _, shard := range layout.Users() {
 		if s.inView[shard] = st.InView(shard); s.inView[shard] {
 			s.shards = append(s.shards, shard)
 		}

@@ -44,7 +44,7 @@ func (w *walk) start() error {
 	w.started = true
 	if w.set == result.AllOwners && w.query.Only == nil {
 		w.scanned, w.written = w.shards, w.writtenOwners()
-		for _, s := range UserShards(w.Env.DB.Shards()) {
+		for _, s := range w.Env.View.Layout().Users() {
 			if !w.inView[s] {
 				w.parts = append(w.parts, remotePart{shard: s})
 			}

@@ -65,8 +65,8 @@ func (w *Watcher) Publish(s ident.ShardID, changes []live.Change) {
 		if c.Table != groups && c.Table != members {
 			continue
 		}
-		if g, ok := c.User.Group(); ok && int(s) < len(w.feeds) && w.feeds[s].started() {
-			w.feeds[s].add(eventOf(g, c))
+		if g, ok := c.User.Group(); ok && w.feeds.Of(s).started() {
+			w.feeds.Of(s).add(eventOf(g, c))
 		}
 	}
 }
@@ -132,11 +132,11 @@ func (f *feed) read(from cursor, term uint64) (page, <-chan struct{}) {
 func (w *Watcher) pollHere(
 	ctx context.Context, s ident.ShardID, from cursor, emit func(page) error,
 ) error {
-	if s == ident.SystemShard || int(s) >= len(w.feeds) {
+	if !w.db.Layout().HoldsUsers(s) {
 		return fault.New(fault.InvalidParameter, "shard %d holds no groups", s)
 	}
 	_, term := w.opts.Groups.Log.Leader(s)
-	p, changed := w.feeds[s].read(from, term)
+	p, changed := w.feeds.Of(s).read(from, term)
 	if p.Reset || len(p.Events) > 0 {
 		return emit(p)
 	}
@@ -144,7 +144,7 @@ func (w *Watcher) pollHere(
 	defer timer.Stop()
 	select {
 	case <-changed:
-		p, _ = w.feeds[s].read(from, term)
+		p, _ = w.feeds.Of(s).read(from, term)
 	case <-timer.C:
 	case <-ctx.Done():
 		return ctx.Err()

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
@@ -53,7 +54,7 @@ type Options struct {
 type Watcher struct {
 	db    *store.DB
 	opts  Options
-	feeds []feed // by shard
+	feeds pershard.Values[feed]
 	polls *remote.Func[cursor, page]
 
 	ctx     context.Context // of the pollers
@@ -66,13 +67,13 @@ type Watcher struct {
 	mu      sync.Mutex
 	lists   map[ident.UserID]*List
 	byGroup map[ident.GroupID]map[*List]struct{}
-	polling []bool // by shard
+	polling map[ident.ShardID]bool
 }
 
 // New returns a Watcher, whose Source and Publish can be used at once. Call Start before Watch.
 func New(db *store.DB) *Watcher {
 	return &Watcher{
-		db: db, feeds: make([]feed, db.Shards()+1), polling: make([]bool, db.Shards()+1),
+		db: db, polling: make(map[ident.ShardID]bool),
 		lists: make(map[ident.UserID]*List), byGroup: make(map[ident.GroupID]map[*List]struct{}),
 	}
 }
@@ -130,13 +131,26 @@ func (w *Watcher) Watch(u ident.UserID, payer memory.Payer) (l *List, release fu
 		w.lists[u] = l
 	}
 	l.refs++
-	for s := ident.ShardID(1); int(s) < len(w.polling); s++ {
+	w.startPollersLocked()
+	return l, sync.OnceFunc(l.release), nil
+}
+
+// LayoutChanged must be called when a split has added a shard. It does not block.
+func (w *Watcher) LayoutChanged() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.lists) > 0 && w.ctx.Err() == nil {
+		w.startPollersLocked()
+	}
+}
+
+func (w *Watcher) startPollersLocked() {
+	for _, s := range w.db.Layout().Users() {
 		if !w.polling[s] {
 			w.polling[s] = true
 			w.pollers.Go(func() { w.pollShard(s) })
 		}
 	}
-	return l, sync.OnceFunc(l.release), nil
 }
 
 // keepPolling reports whether a shard's poller is still needed. If not, it must return.

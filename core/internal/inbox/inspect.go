@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
@@ -54,7 +53,7 @@ func (in *Inspector) Inspect(
 ) (all []Group, err error) {
 	byShard := make(map[ident.ShardID][]ident.GroupID)
 	for id := range joined {
-		s := keyspace.ShardOf(id.Owner(), in.db.Shards())
+		s := in.db.Layout().Of(id.Owner())
 		byShard[s] = append(byShard[s], id)
 	}
 	for s, ids := range byShard {

@@ -97,7 +97,7 @@ func (l *listedInvite) row() []value.Value {
 func (s *Service) findInvites(ctx context.Context, f inviteFilter) (
 	map[string]listedInvite, error,
 ) {
-	shards := s.userShards()
+	shards := s.db.Layout().Users()
 	if !f.By.All {
 		needed := make(map[ident.ShardID]bool)
 		for _, g := range f.Groups {

@@ -18,7 +18,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
@@ -138,20 +137,12 @@ func Mentions(doc json.RawMessage, gone func(ident.UserID) bool) (bool, error) {
 }
 
 func (s *Service) shardOf(owner ident.UserID) ident.ShardID {
-	return keyspace.ShardOf(owner, s.db.Shards())
+	return s.db.Layout().Of(owner)
 }
 
 // ownedBy returns an owner's documents in a table.
 func (s *Service) ownedBy(k *catalog.Kept, owner ident.UserID) *catalog.Kept {
 	return k.On(s.shardOf(owner)).Of(owner)
-}
-
-func (s *Service) userShards() []ident.ShardID {
-	all := make([]ident.ShardID, s.db.Shards())
-	for i := range all {
-		all[i] = ident.ShardID(i + 1)
-	}
-	return all
 }
 
 // emitOne adapts a function with one result to remote.Run.

@@ -47,7 +47,7 @@ func (s *Service) OpenGroupRows(ctx context.Context, u ident.UserID) (
 		return nil, nil
 	}
 	found := make(map[ident.GroupID]group.Listed) // a shard may be listed twice
-	err = s.listOpen.Each(ctx, s.userShards(), u, func(_ ident.ShardID, l group.Listed) error {
+	err = s.listOpen.Each(ctx, s.db.Layout().Users(), u, func(_ ident.ShardID, l group.Listed) error {
 		if found[l.ID] = l; len(found) >= MaxListed {
 			return errEnough
 		}

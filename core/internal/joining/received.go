@@ -159,7 +159,7 @@ func (s *Service) Sweep(ctx context.Context) error {
 	if !s.Upgraded() {
 		return nil
 	}
-	return s.sweep.Each(ctx, s.userShards(), struct{}{},
+	return s.sweep.Each(ctx, s.db.Layout().Users(), struct{}{},
 		func(ident.ShardID, struct{}) error { return nil })
 }
 

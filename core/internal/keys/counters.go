@@ -98,7 +98,7 @@ func (cs *Counters) take(ctx context.Context, t *ddl.Table, k *claim, n uint64) 
 	case <-ctx.Done():
 		return 0, fault.From(ctx.Err())
 	}
-	shard := t.Shard(owner, cs.tables.DB.Shards())
+	shard := t.ShardIn(cs.tables.DB.Layout(), owner)
 	// Another node may have gone past the values that were given back, or written one of them.
 	scan := !c.scanned || !cs.standalone && cs.raise(c, 0) < c.reserved
 	for behind := scan; ; behind = true {

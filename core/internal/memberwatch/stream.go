@@ -11,7 +11,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -47,8 +46,8 @@ type peers struct {
 	holds   func(ident.ShardID) bool // nil on a standalone server
 	logger  *slog.Logger
 
-	wake    map[ident.ShardID]chan struct{} // of each shard's goroutine
-	start   sync.Once
+	mu      sync.Mutex
+	wake    map[ident.ShardID]chan struct{} // of each shard's goroutine; guarded by mu
 	running sync.WaitGroup
 
 	ctx     context.Context // of the goroutines
@@ -57,13 +56,10 @@ type peers struct {
 	leave   context.CancelFunc
 }
 
-func (p *peers) init(ctx context.Context, shards int) {
+func (p *peers) init(ctx context.Context) {
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	p.serving, p.leave = context.WithCancel(p.ctx)
 	p.wake = make(map[ident.ShardID]chan struct{})
-	for s := ident.SystemShard + 1; s < keyspace.SharedShard(shards); s++ {
-		p.wake[s] = make(chan struct{}, 1)
-	}
 }
 
 // Connect gives the Watcher what does not exist yet when the log opens. holds reports whether this
@@ -82,8 +78,9 @@ func (w *Watcher) Leave() { w.peers.leave() }
 
 // Close ends all streams, and waits for the goroutines.
 func (w *Watcher) Close() {
-	w.peers.cancel()
-	w.peers.start.Do(func() {}) // none is started after this
+	w.peers.mu.Lock()
+	w.peers.cancel() // none is started after this
+	w.peers.mu.Unlock()
 	w.peers.running.Wait()
 }
 
@@ -91,7 +88,16 @@ func (w *Watcher) Close() {
 // changes are not published then. It does not block.
 func (w *Watcher) ShardReplaced(s ident.ShardID) {
 	w.notifyShard(s)
+	w.peers.mu.Lock()
+	defer w.peers.mu.Unlock()
 	signal(w.peers.wake[s])
+}
+
+// LayoutChanged must be called when a split has added a shard. It does not block.
+func (w *Watcher) LayoutChanged() {
+	if w.listeners.Load() > 0 {
+		w.followOtherNodes()
+	}
 }
 
 func signal(c chan struct{}) {
@@ -107,25 +113,27 @@ func (w *Watcher) followOtherNodes() {
 	if p.holds == nil {
 		return
 	}
-	p.start.Do(func() {
-		for s := range p.wake {
-			p.running.Go(func() { w.follow(s) })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range w.db.Layout().Users() {
+		if p.wake[s] == nil && p.ctx.Err() == nil {
+			wake := make(chan struct{}, 1)
+			p.wake[s] = wake
+			p.running.Go(func() { w.follow(s, wake) })
 		}
-	})
-	for _, wake := range p.wake {
-		signal(wake)
+		signal(p.wake[s])
 	}
 }
 
 var errNotNeeded = errors.New("memberwatch: the stream is no longer needed")
 
 // follow reads the stream of a shard whenever it is needed, until the Watcher is closed.
-func (w *Watcher) follow(s ident.ShardID) {
+func (w *Watcher) follow(s ident.ShardID, wake <-chan struct{}) {
 	p := &w.peers
 	for p.ctx.Err() == nil {
 		if !w.needsStream(s) {
 			select {
-			case <-p.wake[s]:
+			case <-wake:
 			case <-p.ctx.Done():
 			}
 			continue

@@ -20,7 +20,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -69,7 +68,7 @@ func New(ctx context.Context, db *store.DB) *Watcher {
 	w := &Watcher{db: db, groups: make(map[ident.GroupID]*watchedGroup),
 		byMember: make(map[ident.UserID]map[*watchedGroup]struct{}),
 		streams:  make(map[*stream]struct{})}
-	w.peers.init(ctx, db.Shards())
+	w.peers.init(ctx)
 	return w
 }
 
@@ -225,7 +224,7 @@ func (w *Watcher) notifyShard(s ident.ShardID) {
 	w.mu.Lock()
 	for _, g := range w.groups {
 		for u := range g.members {
-			if keyspace.ShardOf(u, w.db.Shards()) == s || s == ident.SystemShard {
+			if w.db.Layout().Of(u) == s || s == ident.SystemShard {
 				due = g.appendWatches(due, 0)
 				break
 			}

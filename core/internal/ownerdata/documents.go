@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -80,25 +79,17 @@ func Sum(ctx context.Context, f *remote.Func[Subject, int64], s Subject, shards 
 	return sum, err
 }
 
-// AllShards returns the shards of a database that has the given number of user shards.
-func AllShards(userShards int) (all []ident.ShardID) {
-	for s := ident.SystemShard; s <= keyspace.SharedShard(userShards); s++ {
-		all = append(all, s)
-	}
-	return all
-}
-
 // List implements Store.
 func (d *Documents) List() Inventory { return d.inventory }
 
 // Erase implements Store.
 func (d *Documents) Erase(ctx context.Context, s Subject) (int64, error) {
-	return Sum(ctx, d.erases, s, AllShards(d.tables.DB.Shards())...)
+	return Sum(ctx, d.erases, s, d.tables.DB.Layout().All()...)
 }
 
 // Count implements Store.
 func (d *Documents) Count(ctx context.Context, s Subject) (int64, error) {
-	return Sum(ctx, d.counts, s, AllShards(d.tables.DB.Shards())...)
+	return Sum(ctx, d.counts, s, d.tables.DB.Layout().All()...)
 }
 
 // Limits of one command.

@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -56,7 +55,7 @@ func (s *Shards) BulkView(ctx context.Context, shards ...ident.ShardID) (*store.
 
 func (s *Shards) canOpen(shard ident.ShardID) bool {
 	return s.Enabled() && shard != ident.SystemShard &&
-		shard != keyspace.SharedShard(s.opts.DB.Shards())
+		shard != s.opts.DB.Layout().Shared()
 }
 
 func errLeft(shard ident.ShardID) error {

@@ -23,7 +23,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
@@ -84,7 +83,7 @@ type Shards struct {
 // o.Coordinator is not in use yet.
 func New(ctx context.Context, o Options) *Shards {
 	o.Patience = cmp.Or(o.Patience, 10*time.Second)
-	s := &Shards{opts: o, losses: make([]atomic.Uint64, keyspace.SharedShard(o.DB.Shards())+1)}
+	s := &Shards{opts: o, losses: make([]atomic.Uint64, store.MaxShards+2)}
 	s.life, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	o.Nodes.Handle(callOpen, handle(s.serveOpen))
 	o.Nodes.Handle(callRead, handle(s.serveRead))

@@ -200,7 +200,8 @@ type partitionRef struct {
 	Partition keyspace.Name `json:"partition"`
 }
 
-// read calls f with a partition in an open view, unless it has never had rows.
+// read calls f with a partition in an open view, unless it has never had rows. It is the caller's
+// view that checks the owners.
 func (s *Shards) read(ref partitionRef, f func(*store.View, store.Partition) error) error {
 	v, served := s.served.retain(ref.View)
 	if v == nil {
@@ -209,7 +210,7 @@ func (s *Shards) read(ref partitionRef, f func(*store.View, store.Partition) err
 	defer v.Release()
 	if i, found := slices.BinarySearchFunc(served.partitions, ref.Partition,
 		func(p store.Partition, name keyspace.Name) int { return cmp.Compare(p.Name, name) }); found {
-		return f(v, served.partitions[i])
+		return f(v, served.partitions[i].Unguarded())
 	}
 	part, exists := v.Partition(ref.Partition)
 	again, _ := s.served.retain(ref.View) // the shard may have left before the lookup
@@ -219,7 +220,7 @@ func (s *Shards) read(ref partitionRef, f func(*store.View, store.Partition) err
 	again.Release()
 	switch {
 	case exists:
-		return f(v, part)
+		return f(v, part.Unguarded())
 	case strings.HasPrefix(string(ref.Partition), string(keyspace.System(""))):
 		return nil // the partition of a system table is created with its first row
 	}

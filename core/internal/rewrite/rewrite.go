@@ -134,7 +134,7 @@ func (r *Rewriter) Pass(ctx context.Context, t *ddl.Table, at Positions, o Optio
 	request := passRequest{t.ID, t.Rewrite.ID, maps.Clone(at), o}
 	totals, total := make(map[ident.ShardID]int64), int64(0)
 	var stopped error
-	err = r.passes.Each(ctx, t.Shards(r.DB.Shards()), request, func(s ident.ShardID, m report) error {
+	err = r.passes.Each(ctx, t.ShardsIn(r.DB.Layout()), request, func(s ident.ShardID, m report) error {
 		switch {
 		case m.Misfit != nil:
 			stopped = m.Misfit
@@ -171,7 +171,7 @@ func (r *Rewriter) LaggingFollower(ctx context.Context, t *ddl.Table, at Positio
 	if len(r.FollowersOf(t)) == 0 {
 		return "", nil
 	}
-	err = r.lagging.Each(ctx, t.Shards(r.DB.Shards()), lagRequest{t.ID, at},
+	err = r.lagging.Each(ctx, t.ShardsIn(r.DB.Layout()), lagRequest{t.ID, at},
 		func(_ ident.ShardID, lagging string) error {
 			name = lagging
 			return nil

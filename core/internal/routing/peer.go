@@ -114,7 +114,7 @@ func (t *Table) Dead(n ident.NodeID, d time.Duration) bool {
 func (t *Table) Report() *cluster.Report {
 	r := &cluster.Report{Zone: t.opts.Zone, Silent: make(map[ident.NodeID]int64)}
 	log := t.log.Load()
-	for s := ident.SystemShard; log != nil && s <= t.opts.LastShard; s++ {
+	for s := ident.SystemShard; log != nil && s <= t.opts.LastShard(); s++ {
 		if leader, term := (*log).Leader(s); term > 0 {
 			for _, field := range []uint64{uint64(s), uint64(leader), term} {
 				r.Leaders = binary.AppendUvarint(r.Leaders, field)

@@ -16,7 +16,7 @@ import (
 // newTable returns the table of one of five nodes. Shard 1 is on nodes 2 to 4, and 2 should lead it.
 func newTable(t *testing.T, self ident.NodeID) *routing.Table {
 	all := []cluster.Node{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}
-	return routing.New(t.Context(), routing.Options{Self: self, LastShard: 1,
+	return routing.New(t.Context(), routing.Options{Self: self, LastShard: func() ident.ShardID { return 1 },
 		Load: func() (routing.Placement, error) {
 			return routing.Placement{
 				Shards: map[ident.ShardID]routing.Shard{0: {Voters: all}, 1: {Voters: all[1:4]}},

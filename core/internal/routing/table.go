@@ -46,7 +46,7 @@ type Log interface {
 type Options struct {
 	Self      ident.NodeID
 	Zone      string
-	LastShard ident.ShardID
+	LastShard func() ident.ShardID
 	// MaxClockOffset is the least silence after which a node can be dead. By then, all clocks have
 	// passed the seqs that it has assigned.
 	MaxClockOffset time.Duration

@@ -53,7 +53,7 @@ func HasParent(db *store.DB, v *store.View, l *ddl.Link, owner ident.UserID, key
 	if !l.Parent.PerUser() {
 		owner = ""
 	}
-	part, ok := db.Partition(l.Parent.Partition(l.Parent.Shard(owner, db.Shards())))
+	part, ok := db.Partition(l.Parent.Partition(l.Parent.ShardIn(db.Layout(), owner)))
 	if !ok {
 		return false, fault.New(fault.TransactionConflict, "table %s was dropped or truncated "+
 			"while rows were being verified; run the statement again", l.Parent.FullName())

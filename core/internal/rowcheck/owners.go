@@ -23,7 +23,7 @@ type ownerSearch struct {
 // REQUIRES: t.Owners != ddl.BothOwners
 func (v *Verifier) HasExcludedRows(ctx context.Context, t *ddl.Table) (bool, error) {
 	search := ownerSearch{Table: t.ID, Groups: t.Owners == ddl.UserOwners}
-	err := v.ownerSearches.Each(ctx, t.Shards(v.DB.Shards()), search,
+	err := v.ownerSearches.Each(ctx, t.ShardsIn(v.DB.Layout()), search,
 		func(ident.ShardID, struct{}) error { return errFound })
 	if errors.Is(err, errFound) {
 		return true, nil

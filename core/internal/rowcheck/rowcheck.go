@@ -83,7 +83,7 @@ var errFound = errors.New("rowcheck: a violation was found")
 // REQUIRES: all shards of t are fenced at its version.
 func (v *Verifier) Verify(ctx context.Context, t *ddl.Table) (*Violation, error) {
 	var found *Violation
-	err := v.onLeaders.Each(ctx, t.Shards(v.DB.Shards()), tableVersion{t.ID, t.Version},
+	err := v.onLeaders.Each(ctx, t.ShardsIn(v.DB.Layout()), tableVersion{t.ID, t.Version},
 		func(_ ident.ShardID, violation Violation) error {
 			found = &violation
 			return errFound // stops the other shards
@@ -128,7 +128,7 @@ func (v *Verifier) verifyShard(
 	}
 	for _, l := range s.links {
 		if l.Parent != nil && l.Parent.Kind != t.Kind { // SHARED tables are on every node
-			if err := v.Log.Barrier(ctx, l.Parent.Shard("", v.DB.Shards())); err != nil {
+			if err := v.Log.Barrier(ctx, l.Parent.ShardIn(v.DB.Layout(), "")); err != nil {
 				return err
 			}
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
@@ -207,7 +206,7 @@ func (m *mysqlRequest) releasingHost(st *dialect.Statement, shard ident.ShardID)
 func (m *mysqlRequest) homeShard(out outgoing) ident.ShardID {
 	id := out.id
 	id.As, id.Group = cmp.Or(out.st.As, id.As), cmp.Or(out.st.Group, id.Group)
-	return keyspace.ShardOf(id.Owner(), m.manager.Reader.DB.Shards())
+	return m.manager.Reader.DB.Layout().Of(id.Owner())
 }
 
 // runOn runs a statement on a host. If it is not accepted, nothing has happened, and the caller may

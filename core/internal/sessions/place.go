@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -88,7 +87,7 @@ func (m *Manager) place(id session.Identity, stmts []dialect.Statement, missing 
 	if id.Group == "" && id.Acting() == "" {
 		return 0, nil
 	}
-	shard := keyspace.ShardOf(id.Owner(), m.Reader.DB.Shards())
+	shard := m.Reader.DB.Layout().Of(id.Owner())
 	return shard, m.Reader.HasShard(shard)
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -56,7 +56,7 @@ type Manager struct {
 	lists    *remote.Func[struct{}, Content]
 	verifies *remote.Func[[]Content, bool]
 	statuses *remote.Poll[struct{}, report]
-	shards   []shardState // by shard number
+	shards   pershard.Values[shardState]
 
 	mu     sync.Mutex
 	local  map[ident.ShardID]report // of the last check, or the one in progress
@@ -76,11 +76,8 @@ type shardState struct {
 
 // New returns a Manager. It must be called before the node answers other nodes.
 func New(c Config) *Manager {
-	m := &Manager{Config: c, local: make(map[ident.ShardID]report),
-		shards: make([]shardState, keyspace.SharedShard(c.DB.Shards())+1)}
-	for s := range m.shards {
-		m.shards[s].turn = make(chan struct{}, 1)
-	}
+	m := &Manager{Config: c, local: make(map[ident.ShardID]report)}
+	m.shards.New = func(ident.ShardID) *shardState { return &shardState{turn: make(chan struct{}, 1)} }
 	m.checks = remote.New(c.Nodes, "check files", m.serveCheck)
 	m.lists = remote.New(c.Nodes, "list files", m.serveList)
 	m.verifies = remote.New(c.Nodes, "verify files", m.serveVerify)
@@ -106,7 +103,7 @@ func (m *Manager) Entries() []schedule.Entry {
 
 // dataShards yields the shards that can have files.
 func (m *Manager) dataShards(yield func(ident.ShardID) bool) {
-	for s := ident.SystemShard + 1; int(s) < len(m.shards); s++ {
+	for s := ident.SystemShard + 1; s <= m.DB.Layout().Last(); s++ {
 		if !yield(s) {
 			return
 		}
@@ -115,7 +112,7 @@ func (m *Manager) dataShards(yield func(ident.ShardID) bool) {
 
 // inTurn calls f while no other call fetches or deletes files of the shard.
 func (m *Manager) inTurn(ctx context.Context, s ident.ShardID, f func(*shardState) error) error {
-	state := &m.shards[s]
+	state := m.shards.Of(s)
 	select {
 	case state.turn <- struct{}{}:
 		defer func() { <-state.turn }()
@@ -207,7 +204,7 @@ func (m *Manager) checkOn(ctx context.Context, node ident.NodeID, req checkReque
 func (m *Manager) serveCheck(
 	ctx context.Context, _ ident.ShardID, req checkRequest, emit func(report) error,
 ) error {
-	if int(req.Shard) >= len(m.shards) {
+	if req.Shard > m.DB.LastShard() {
 		return fault.New(fault.InvalidParameter, "there is no shard %d", req.Shard)
 	}
 	r, err := m.check(ctx, req)

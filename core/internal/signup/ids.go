@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -99,8 +98,7 @@ func accountsPartition(db *store.DB) (store.Partition, error) {
 // checkOwners refuses an id if anything is stored for a user or group with any spelling of it. The
 // spellings hash to different shards, so it asks the leaders of all of them.
 func (s *Service) checkOwners(ctx context.Context, id ident.UserID) error {
-	shards := ownerdata.AllShards(s.parts.Tables.DB.Shards())
-	shards = shards[:len(shards)-1] // shared tables have no owners
+	shards := slices.Insert(s.parts.Tables.DB.Layout().Users(), 0, ident.SystemShard)
 	return s.ownerInShard.Each(ctx, shards, string(id), func(ident.ShardID, bool) error {
 		return errTaken(id)
 	})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
@@ -103,7 +102,7 @@ func (m *Manager) currentRights(id session.Identity, def *ddl.Table, owner ident
 	_ lockRights, err error,
 ) {
 	var v *store.View
-	shard := keyspace.ShardOf(owner, m.Reader.DB.Shards())
+	shard := m.Reader.DB.Layout().Of(owner)
 	switch _, ofGroup := owner.Group(); {
 	case !ofGroup || m.Reader.Log.Holds(shard):
 		v = m.Reader.DB.View()

@@ -396,8 +396,8 @@ func (l *Locks) verify(planned *store.View) error {
 	defer present.Release()
 	for _, r := range l.fresh {
 		def := r.table.def
-		part, ok := db.Partition(def.Partition(def.Shard(r.table.owner, db.Shards())))
-		if !ok || remoteshard.InView(planned, def.Shard(r.table.owner, db.Shards())) {
+		part, ok := db.Partition(def.Partition(def.ShardIn(db.Layout(), r.table.owner)))
+		if !ok || remoteshard.InView(planned, def.ShardIn(db.Layout(), r.table.owner)) {
 			continue // the table was dropped, or its rows are on other nodes; the commit decides
 		}
 		changed, err := r.changed(table.Table{Part: part}, planned, present)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -17,7 +16,7 @@ func (m *Manager) heldShards() (held []ident.ShardID) {
 	if m.Reader.Alone() {
 		return nil
 	}
-	for s := ident.SystemShard; s <= keyspace.SharedShard(m.Reader.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= m.Reader.DB.Layout().Last(); s++ {
 		if m.Reader.Log.Holds(s) {
 			held = append(held, s)
 		}

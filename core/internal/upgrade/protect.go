@@ -81,7 +81,7 @@ func (l *protectingLog) raiseForStored(ctx context.Context, rule *documentRule) 
 	db := l.tables.DB
 	v := db.View()
 	defer v.Release()
-	for shard := range ident.ShardID(db.Shards() + 1) {
+	for _, shard := range v.Layout().All() {
 		err := rule.table.On(shard).EachOwner(db, v, func(_ ident.UserID, decode func(any) error) error {
 			if l.covers(rule) {
 				return errCovered

@@ -117,16 +117,14 @@ func (k *checker) table(ctx context.Context, c *statement.Call, n *ast.CheckTabl
 // be asked for its own, and where it has none those of the leaders. A shard without a
 // leader is a finding then.
 func (k *checker) findings(ctx context.Context, t *ddl.Table) (all []check.Finding, err error) {
-	shards := t.Shards(k.DB.Shards())
+	shards := t.ShardsIn(k.DB.Layout())
 	if t.Kind == ddl.SystemTable {
 		barrier, err := apply.StoredBarrier(k.DB)
 		if err != nil {
 			return nil, err
 		}
-		for s := range ident.ShardID(k.DB.Shards()) {
-			if barrier >= command.Spread {
-				shards = append(shards, s+1) // which may have rows of it
-			}
+		if barrier >= command.Spread {
+			shards = append(shards, k.DB.Layout().Users()...) // which may have rows of it
 		}
 	}
 	away := slices.DeleteFunc(slices.Clone(shards), k.Log.Holds)

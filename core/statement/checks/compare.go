@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/check"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -14,11 +13,15 @@ import (
 // Comparison returns the kind of jobs that compare the replicas of all shards, of which there are
 // so many for users.
 func Comparison(parts *job.Parts, shards int) job.Kind {
+	return ComparisonOf(parts, func() keyspace.Layout {
+		return keyspace.Layout{Initial: shards, Count: shards}
+	})
+}
+
+// ComparisonOf is Comparison for a database whose shards may be split.
+func ComparisonOf(parts *job.Parts, layout func() keyspace.Layout) job.Kind {
 	run := func(ctx context.Context, w *job.Work) error {
-		var all []ident.ShardID
-		for s := ident.SystemShard; s <= keyspace.SharedShard(shards); s++ {
-			all = append(all, s)
-		}
+		all := layout().All()
 		err := parts.Run(ctx, w, all, func(d *job.Done) string {
 			if d.Away > 0 {
 				return fmt.Sprintf("%d keys match; %d replicas did not respond", d.Walked, d.Away)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -29,7 +28,7 @@ func (p *nodes) cutHere(
 ) error {
 	var sum logCut
 	var first error
-	for s := ident.SystemShard; s <= keyspace.SharedShard(p.DB.Shards()); s++ {
+	for s := ident.SystemShard; s <= p.DB.Layout().Last(); s++ {
 		if !p.Log.Holds(s) {
 			continue
 		}

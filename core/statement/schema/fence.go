@@ -21,7 +21,7 @@ import (
 func (s *steps) fence(ctx context.Context, t *ddl.Table, dropped bool) (
 	last clock.Seq, err error,
 ) {
-	return s.fenceOn(ctx, t.Shards(s.DB.Shards()), t, dropped)
+	return s.fenceOn(ctx, t.ShardsIn(s.DB.Layout()), t, dropped)
 }
 
 func (s *steps) fenceOn(ctx context.Context, shards []ident.ShardID, t *ddl.Table, dropped bool) (
@@ -72,7 +72,7 @@ func (s *Schema) FenceShard(ctx context.Context, shard ident.ShardID) error {
 	}
 	in := &steps{s, s.Tables}
 	for _, t := range s.Catalog.Snapshot().All() {
-		if !slices.Contains(t.Shards(in.DB.Shards()), shard) {
+		if !slices.Contains(t.ShardsIn(in.DB.Layout()), shard) {
 			continue
 		}
 		untold, err := in.untold(t)
@@ -106,7 +106,7 @@ func (s *steps) tellMissing(ctx context.Context, t *ddl.Table) error {
 func (s *steps) untold(t *ddl.Table) (shards []ident.ShardID, err error) {
 	v := s.DB.View()
 	defer v.Release()
-	for _, shard := range t.Shards(s.DB.Shards()) {
+	for _, shard := range t.ShardsIn(s.DB.Layout()) {
 		p, err := s.Reader.Machine.Partition(shard)
 		if err != nil {
 			return nil, err

@@ -226,14 +226,14 @@ func (s *steps) remove(ctx context.Context, t *ddl.Table, why live.EndReason) (
 	if err != nil {
 		return 0, err
 	}
-	if byJob || t.HasColdTier() && slices.ContainsFunc(t.Shards(s.DB.Shards()), s.elsewhere) {
+	if byJob || t.HasColdTier() && slices.ContainsFunc(t.ShardsIn(s.DB.Layout()), s.elsewhere) {
 		request, err := cleanup.OfTable(t)
 		if err == nil {
 			_, err = s.Jobs.StartIn(ctx, job.Kept{Tables: s.Tables}, request)
 		}
 		return last, err
 	}
-	for _, shard := range t.Shards(s.DB.Shards()) {
+	for _, shard := range t.ShardsIn(s.DB.Layout()) {
 		if err := cleanup.Empty(ctx, s.Log, s.Clock, t, shard); err != nil {
 			return 0, err
 		}
