@@ -10,9 +10,9 @@ import (
 )
 
 // A reader may have chosen a shard by an older or a newer layout than its view shows, and a shard
-// keeps the keys of the owners that it has given away for a while. So views guard the tables of user
-// shards: a read of an owner that the shard does not have fails, and so does a scan of all owners
-// unless the shard has exactly those that the view's layout gives it. See ADR 0076.
+// keeps the keys of the owners that it has given away for a while. So views guard the tables of
+// user shards: a read of an owner that the shard does not have fails, and so does a scan of all
+// owners unless the shard has exactly those that the view's layout gives it. See ADR 0076.
 
 // ErrMoved is the error of a read or write that went to the wrong shard because of a split.
 var ErrMoved = fault.New(fault.TransactionConflict,

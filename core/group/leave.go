@@ -64,7 +64,8 @@ func (g *Groups) Dropped(ctx context.Context) (all []ident.GroupID, err error) {
 	if !g.Spread() {
 		return nil, nil // as in list
 	}
-	err = g.leaving.Each(ctx, g.DB.Layout().Users(), struct{}{}, func(_ ident.ShardID, id ident.GroupID) error {
+	shards := g.DB.Layout().Users()
+	err = g.leaving.Each(ctx, shards, struct{}{}, func(_ ident.ShardID, id ident.GroupID) error {
 		all = append(all, id)
 		return nil
 	})

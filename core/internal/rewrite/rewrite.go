@@ -134,7 +134,8 @@ func (r *Rewriter) Pass(ctx context.Context, t *ddl.Table, at Positions, o Optio
 	request := passRequest{t.ID, t.Rewrite.ID, maps.Clone(at), o}
 	totals, total := make(map[ident.ShardID]int64), int64(0)
 	var stopped error
-	err = r.passes.Each(ctx, t.ShardsIn(r.DB.Layout()), request, func(s ident.ShardID, m report) error {
+	shards := t.ShardsIn(r.DB.Layout())
+	err = r.passes.Each(ctx, shards, request, func(s ident.ShardID, m report) error {
 		switch {
 		case m.Misfit != nil:
 			stopped = m.Misfit
