@@ -50,7 +50,7 @@ func (r *run) openMembers(s *reading.State, id string) (ident.UserID, error) {
 	}
 	t := groupwatch.Members
 	if reads := s.Reads(); reads != nil {
-		if err := reads(t, t.ShardIn(r.x.Env.View.Layout(), g.Owner()), false); err != nil {
+		if err := reads(t, t.ShardIn(s.View.Layout(), g.Owner()), false); err != nil {
 			return "", err
 		}
 	}

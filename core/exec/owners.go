@@ -120,7 +120,7 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 // upgraded, the statement is forwarded to a node that has the group instead.
 func (j joined) isRemote(g ident.GroupID) bool {
 	x := j.run.x
-	return !j.state.InView(x.Env.View.Layout().Of(g.Owner())) && x.requireOwners() == nil
+	return !j.state.InView(j.state.View.Layout().Of(g.Owner())) && x.requireOwners() == nil
 }
 
 func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
@@ -142,7 +142,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 		return nil, false, err
 	}
 	// A live query runs where its rows are, so Env.Reads has to send it there.
-	shard := t.ShardIn(x.Env.View.Layout(), user)
+	shard := t.ShardIn(env.View.Layout(), user)
 	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
 	if local && env.Reads != nil {
 		if err := env.Reads(t, shard, false); err != nil {

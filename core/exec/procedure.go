@@ -169,7 +169,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.acted = r.acted[:acted]
-		own := r.x.Env.View.Layout().Of(st.Owner)
+		own := s.View.Layout().Of(st.Owner)
 		if err := s.Require(ident.SystemShard, own); err != nil {
 			return err
 		}
