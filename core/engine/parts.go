@@ -273,12 +273,7 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 		c.Calls = routes.Wire(c.Calls) // c is the engine's own copy
 		o.Wire, o.Patience, o.Term = c.Calls, c.QuorumTimeout, e.self.Duty.Term
 		o.Holders, o.Candidates = routes.Holders, routes.Candidates
-		o.CatchUp = func(ctx context.Context) error {
-			if err := e.log.Barrier(ctx, ident.SystemShard); err != nil {
-				return err
-			}
-			return e.exec.Follow()
-		}
+		o.CatchUp = func(ctx context.Context) error { return e.exec.Reader.CatchUp(ctx) }
 	}
 	e.nodes = remote.NewNodes(o)
 	e.askFlows = remote.New(e.nodes, "flows", e.serveFlows)

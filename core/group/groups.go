@@ -50,8 +50,8 @@ func New(p Parts) *Groups {
 	g := &Groups{Parts: p, Reader: Reader{p.Tables.DB}}
 	g.changes = remote.New(p.Nodes, "group", g.changeHere)
 	g.hints = remote.New(p.Nodes, "group hints", g.tellHere)
-	g.joined = remote.New(p.Nodes, "joined groups", g.joinedHere)
-	g.lists = remote.New(p.Nodes, "groups", g.listHere)
+	g.joined = remote.NewRead(p.Nodes, "joined groups", g.joinedHere)
+	g.lists = remote.NewRead(p.Nodes, "groups", g.listHere)
 	g.leaving = remote.New(p.Nodes, "dropped groups", g.droppedHere)
 	g.successions = remote.New(p.Nodes, "group successions", g.keepAdminsHere)
 	return g

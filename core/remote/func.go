@@ -22,6 +22,7 @@ type Func[A, R any] struct {
 	name     string
 	run      RunInTerm[A, R]
 	patience time.Duration // see Options
+	readOnly bool          // see NewRead
 }
 
 // Run does the work for one shard on this node, which leads it. It may run again for
@@ -47,7 +48,7 @@ func New[A, R any](n *Nodes, name string, run Run[A, R]) *Func[A, R] {
 
 // NewInTerm is New for work in the background.
 func NewInTerm[A, R any](n *Nodes, name string, run RunInTerm[A, R]) *Func[A, R] {
-	f := &Func[A, R]{n, name, run, n.opts.Patience}
+	f := &Func[A, R]{nodes: n, name: name, run: run, patience: n.opts.Patience}
 	n.funcs[name] = func(ctx context.Context, term uint64, s ident.ShardID, raw json.RawMessage,
 		emit func(json.RawMessage) error,
 	) error {
@@ -158,6 +159,12 @@ type event[R any] struct {
 func (f *Func[A, R]) each(
 	ctx context.Context, shards []ident.ShardID, args A, take func(event[R]) error,
 ) error {
+	if f.readOnly {
+		var err error
+		if shards, err = f.readHeld(ctx, shards, args, take); err != nil || len(shards) == 0 {
+			return err
+		}
+	}
 	groups := f.nodes.byLeader(shards)
 	if len(groups) == 1 {
 		return f.group(ctx, groups[0], args, take)

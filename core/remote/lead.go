@@ -91,7 +91,7 @@ func (n *Nodes) whileLed(
 	}
 	working, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	go func() { // is waited for below
+	watch := time.AfterFunc(ledLook, func() { // most work ends before it needs a goroutine
 		defer close(ended)
 		tick := time.NewTicker(ledLook)
 		defer tick.Stop()
@@ -103,11 +103,12 @@ func (n *Nodes) whileLed(
 			}
 		}
 		cancel()
-	}()
+	})
 	err := work(working)
 	ousted := working.Err() != nil && ctx.Err() == nil
-	cancel()
-	<-ended
+	if cancel(); !watch.Stop() {
+		<-ended
+	}
 	switch {
 	case ousted:
 		return &lostError{n.notLeader(s)}

@@ -296,3 +296,24 @@ func TestPoll_All(t *testing.T) {
 		t.Errorf("with one away %v", got)
 	}
 }
+
+func TestNewRead_runsOnTheCallersReplica(t *testing.T) {
+	w := newWorld(t, nil)
+	w.bare = 3
+	reads := make(map[ident.NodeID]*remote.Func[int, ident.NodeID])
+	for id, n := range w.nodes {
+		reads[id] = remote.NewRead(n, "where",
+			func(_ context.Context, _ ident.ShardID, _ int, emit func(ident.NodeID) error) error {
+				return emit(id)
+			})
+	}
+	w.lead(2, all...)
+	for caller, want := range map[ident.NodeID]ident.NodeID{1: 1, 3: 2} {
+		ran, err := reads[caller].List(t.Context(), all, 0)
+		for _, s := range all {
+			if err != nil || len(ran[s]) != 1 || ran[s][0] != want {
+				t.Errorf("node %d's read of shard %d ran on %v, want %d: %v", caller, s, ran[s], want, err)
+			}
+		}
+	}
+}
