@@ -20,7 +20,7 @@ var scenarios = []struct {
 	{nodes: 6, workloads: "model features", faults: "isolate leave"},
 	{nodes: 3, workloads: "model features", faults: "release release move-leader"},
 	{nodes: 1, workloads: "model live", faults: "join replace"},
-	{nodes: 3, workloads: "consistency", faults: "restart isolate delay loss"},
+	{nodes: 3, workloads: "consistency", faults: "restart isolate pause-leader delay loss"},
 	{nodes: 1, workloads: "coldtier live",
 		faults: "failpoint:segment_pending kill failpoint:segment_writing kill failpoint:segment_uploaded"},
 	{nodes: 1, engine: "redis", workloads: "coldtier",

@@ -6,6 +6,7 @@
 //   - counters were raised as often as was acknowledged, and stale reads keep their bound;
 //   - one of the clients that insert the same unique key gets it;
 //   - an acknowledged schema change holds on all nodes, and loses no row;
+//   - so does a write to a SHARED table, a REVOKE, and a dropped or replaced procedure;
 //   - live queries that resume on other nodes report each change once, in order;
 //   - in the end, all nodes return the same rows and find no damage.
 //
@@ -59,7 +60,7 @@ type run struct {
 func hooks(env *harness.Env) harness.Hooks {
 	r := &run{Env: env, began: time.Now()}
 	r.loads = []load{newRegisters(r), newBank(r), newCounters(r), newFeed(r), newClaims(r),
-		newShapes(r), &tiers{r}}
+		newShapes(r), newRights(r), &tiers{r}}
 	return harness.Hooks{SetUp: r.setUp, Work: r.work, Check: r.check}
 }
 
@@ -120,7 +121,7 @@ func (r *run) counted(kind string) bool { return r.Count("consistency: "+kind, 0
 
 // requiredCounts are the operations without which a run proves nothing.
 var requiredCounts = []string{"registers", "bank", "bank reads", "counters", "stale reads", "feed",
-	"claims", "schema changes", "moves", resumedEvents}
+	"claims", "schema changes", "current reads", "refused calls", "moves", resumedEvents}
 
 func (r *run) checkCounts() error {
 	for _, kind := range requiredCounts {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -23,25 +24,26 @@ type Fault string
 
 // The faults.
 const (
-	None       Fault = "none"
-	Kill       Fault = "kill"        // a node crashes, and sometimes again while it starts
-	KillAll    Fault = "kill-all"    // all nodes crash at once
-	KillRedis  Fault = "kill-redis"  // the storage engine's Redis crashes
-	Failpoint  Fault = "failpoint"   // nodes crash at a step of moving rows; see also At
-	Restart    Fault = "restart"     // a node stops cleanly
-	Pause      Fault = "pause"       // a node hangs with open connections
-	Clock      Fault = "clock"       // a node crashes, and starts with its clock ahead
-	FullDisk   Fault = "full-disk"   // another program fills a node's disk
-	Partition  Fault = "partition"   // a node is cut off from the others, but not from clients
-	Isolate    Fault = "isolate"     // a node is cut off from clients too
-	OneWay     Fault = "one-way"     // a node's links are cut in one direction
-	Delay      Fault = "delay"       // a node's links are slow
-	Loss       Fault = "loss"        // a node's links lose packets
-	MoveLeader Fault = "move-leader" // an operator moves leaders and truncates the logs
-	Join       Fault = "join"        // a node joins
-	Leave      Fault = "leave"       // the oldest node leaves; another joins first if it must
-	Replace    Fault = "replace"     // the oldest node is lost with its disk
-	Release    Fault = "release"     // a node changes its release; all start with the previous one
+	None        Fault = "none"
+	Kill        Fault = "kill"         // a node crashes, and sometimes again while it starts
+	KillAll     Fault = "kill-all"     // all nodes crash at once
+	KillRedis   Fault = "kill-redis"   // the storage engine's Redis crashes
+	Failpoint   Fault = "failpoint"    // nodes crash at a step of moving rows; see also At
+	Restart     Fault = "restart"      // a node stops cleanly
+	Pause       Fault = "pause"        // a node hangs with open connections
+	PauseLeader Fault = "pause-leader" // the leaders of the system and shared shards hang in turn
+	Clock       Fault = "clock"        // a node crashes, and starts with its clock ahead
+	FullDisk    Fault = "full-disk"    // another program fills a node's disk
+	Partition   Fault = "partition"    // a node is cut off from the others, but not from clients
+	Isolate     Fault = "isolate"      // a node is cut off from clients too
+	OneWay      Fault = "one-way"      // a node's links are cut in one direction
+	Delay       Fault = "delay"        // a node's links are slow
+	Loss        Fault = "loss"         // a node's links lose packets
+	MoveLeader  Fault = "move-leader"  // an operator moves leaders and truncates the logs
+	Join        Fault = "join"         // a node joins
+	Leave       Fault = "leave"        // the oldest node leaves; another joins first if it must
+	Replace     Fault = "replace"      // the oldest node is lost with its disk
+	Release     Fault = "release"      // a node changes its release; all start with the previous one
 )
 
 var (
@@ -51,8 +53,8 @@ var (
 
 // Faults returns the faults that apply to every storage engine.
 func Faults() []Fault {
-	return slices.Concat([]Fault{Kill, KillAll, Failpoint, Restart, Pause, Clock, FullDisk,
-		MoveLeader, Release}, networkFaults, membershipFaults)
+	return slices.Concat([]Fault{Kill, KillAll, Failpoint, Restart, Pause, PauseLeader, Clock,
+		FullDisk, MoveLeader, Release}, networkFaults, membershipFaults)
 }
 
 // At returns the fault that crashes nodes at one failpoint. For failpoint.RetainPurged, all clocks
@@ -166,6 +168,8 @@ func (s strike) run(ctx context.Context) error {
 		err := n.process.Pause()
 		s.last(ctx)
 		return errors.Join(err, n.process.Resume())
+	case PauseLeader:
+		return errors.Join(s.pauseLeader(ctx, "system tables"), s.pauseLeader(ctx, "shared tables"))
 	case Clock:
 		n.Kill()
 		n.ahead = s.upTo(maxClockOffset)
@@ -187,6 +191,33 @@ func (s strike) run(ctx context.Context) error {
 		return s.changeRelease(ctx, s.phase, n)
 	}
 	return nil
+}
+
+// longestElection is the time after which the others have replaced a silent leader.
+const longestElection = 2 * time.Second
+
+// pauseLeader pauses the leader of a shard until the others have gone on without it.
+func (s strike) pauseLeader(ctx context.Context, holds string) error {
+	if err := s.settle(ctx); err != nil {
+		return err
+	}
+	rows, err := s.Client("pause", "").Rows(ctx,
+		"SELECT COALESCE(leader, wanted_leader) FROM system.shards WHERE holds = $1", holds)
+	if err != nil || len(rows) != 1 {
+		return errors.Join(err, fmt.Errorf("found the leaders %v of the %s", rows, holds))
+	}
+	n := s.node // a single server leads all shards, under any number
+	for _, member := range s.Members() {
+		if strconv.Itoa(member.ID) == rows[0][0] {
+			n = member
+		}
+	}
+	s.Logf("-- pausing node %d, the leader of the %s", n.ID, holds)
+	if err = n.process.Pause(); n.cluster != nil {
+		_ = retry.Sleep(ctx, longestElection)
+	}
+	s.last(ctx)
+	return errors.Join(err, n.process.Resume())
 }
 
 // heal waits until all nodes serve again. Only a node with a full disk may have exited by itself.
