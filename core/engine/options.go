@@ -199,6 +199,9 @@ type Cluster struct {
 	// ReplaceAfter is how long a node must be dead before its replicas are rebuilt on other nodes.
 	// 0 means never.
 	ReplaceAfter time.Duration
+	// NoReadLeases makes this node ask a shard's majority before every read. Set it on all nodes if
+	// their machines can be paused together with their clocks.
+	NoReadLeases bool
 
 	// Tick is the unit of the cluster's timers; 0 means 100 ms. Tests shorten it so that a
 	// cluster forms and recovers sooner. See [member.Config] for the timers.
@@ -275,6 +278,7 @@ func (o *Options) node() member.Config {
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout, Greet: c.Greet,
 		Met: c.Met, Failed: c.Failed, Reads: c.Reads, AskLive: c.LiveQueries,
 		Tick: c.Tick, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter, Now: o.Now, Logger: o.Logger,
+		NoReadLeases: c.NoReadLeases,
 	}
 }
 

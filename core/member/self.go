@@ -68,12 +68,13 @@ type Config struct {
 	// Tick is the unit of the cluster's timers; 0 means 100 ms. A starting node greets the others
 	// every 5 ticks, and a running one every 20. A node takes the next step in moving replicas
 	// and leaders every 10 ticks, and repeats a request to lead a shard after 100. Raft sends
-	// a heartbeat every tick and elects a new leader after 8 to 16 without one, but its tick is
+	// a heartbeat every 2 ticks and elects a new leader after 8 to 16 without one, but its tick is
 	// at least 50 ms. Timeouts do not depend on Tick.
 	Tick time.Duration
 
 	Zone         string
 	ReplaceAfter time.Duration
+	NoReadLeases bool
 }
 
 const (
@@ -174,6 +175,7 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 	o.RTT, o.SnapshotEntries = max(s.ticks(1), minRaftTick), failpoint.LogEntries()
 	o.TLS = replica.GroupTLS{Server: s.Credentials.Server(), Client: s.Credentials.ClientAt}
 	o.OnLeader, o.OnFailed, o.Logger = s.led, s.fail, s.Logger
+	o.NoReadLeases = s.NoReadLeases
 	o.OnLostEntries, o.Rejected = s.member.RejectOlderCopy, s.member.Rejected
 	s.connectRoutes(&o)
 	defer func() { err = cmp.Or(s.member.Rejected(), err) }()

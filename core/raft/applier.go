@@ -218,6 +218,10 @@ func (r *Log) flush() error {
 		}
 	}
 	r.audience.Tell()
+	for g, index := range o.index {
+		g.leases.applied(index)
+		g.progress.Tell()
+	}
 	for _, d := range r.finished {
 		r.answer(d)
 	}

@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 )
 
@@ -19,7 +21,7 @@ type readers struct {
 	mu      sync.Mutex
 	next    *round // nil when nobody waits for it
 	running bool
-	asked   time.Time // when the last round that was answered began
+	asked   time.Time // when the last barrier that succeeded began
 }
 
 type round struct {
@@ -27,27 +29,105 @@ type round struct {
 	err  error
 }
 
+// pendingBarrier is a barrier on one group. It waits for a round, or under a lease for an index.
+type pendingBarrier struct {
+	g     *group
+	round *round
+	index uint64
+}
+
 func (r *Log) barrier(ctx context.Context, shards []ident.ShardID) error {
-	rounds := make([]*round, len(shards))
-	for i, s := range shards {
+	select {
+	case <-r.closing:
+		return replica.ErrClosing
+	default:
+	}
+	began := time.Now()
+	pending := make([]pendingBarrier, 0, 8)
+	for _, s := range shards {
 		if !r.Holds(s) {
 			return replica.NotHere(s)
 		}
-		if rounds[i] = r.groups[s].join(); rounds[i] == nil {
-			return replica.ErrClosing
-		}
-	}
-	for _, w := range rounds {
-		select {
-		case <-w.done:
-			if w.err != nil {
-				return w.err
+		p, leased := pendingBarrier{g: r.group(s)}, false
+		if p.index, leased = p.g.leases.readIndex(p.g.lastIndex); !leased || p.g.recovering() {
+			if p.round = p.g.join(); p.round == nil {
+				return replica.ErrClosing
 			}
-		case <-ctx.Done():
-			return fault.From(ctx.Err())
+		}
+		pending = append(pending, p)
+	}
+	for _, p := range pending {
+		if err := p.wait(ctx, began); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (p pendingBarrier) wait(ctx context.Context, began time.Time) error {
+	if p.round == nil {
+		if p.g.awaitIndex(ctx, p.index) {
+			p.g.readers.passed(began)
+			return nil
+		}
+		if p.round = p.g.join(); p.round == nil {
+			return replica.ErrClosing
+		}
+	}
+	select {
+	case <-p.round.done:
+		return p.round.err
+	case <-ctx.Done():
+		return fault.From(ctx.Err())
+	}
+}
+
+// usesLeases waits for CLUSTER UPGRADE, because a node that went back to release 0.3 would not keep
+// its promise.
+func (r *Log) usesLeases() bool {
+	return !r.opts.NoReadLeases && r.machine.CommandVersion() >= command.Release04
+}
+
+// lastIndex returns the end of the replica's durable log, which has all that it has acknowledged.
+func (g *group) lastIndex() uint64 {
+	log := g.durable.Load()
+	if log == nil {
+		return math.MaxUint64
+	}
+	_, last := log.GetRange()
+	return last
+}
+
+// awaitIndex reports whether readers see the log up to an index soon. It does not wait long,
+// because the entry may never commit, or be one that the state machine does not get.
+func (g *group) awaitIndex(ctx context.Context, index uint64) bool {
+	if g.leases.shows(index) {
+		return true
+	}
+	late := time.NewTimer(g.r.opts.RTT / 2)
+	defer late.Stop()
+	for {
+		progress := g.progress.Wait()
+		if g.leases.shows(index) {
+			return true
+		}
+		select {
+		case <-progress:
+		case <-late.C:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// passed records that a barrier which began at a time has succeeded.
+func (r *readers) passed(began time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if began.After(r.asked) {
+		r.asked = began
+	}
 }
 
 // Fresh implements replica.Log by the last barrier. Where that is older than half of age,
@@ -107,6 +187,12 @@ const (
 	readLife    = time.Minute
 )
 
+// readStart is the state before an ask.
+type readStart struct {
+	at     time.Time
+	leases roundStart
+}
+
 // readIndex returns once readers here see what the group had answered when it was
 // called.
 func (g *group) readIndex() error {
@@ -114,7 +200,7 @@ func (g *group) readIndex() error {
 	late := make(chan struct{}, 1) // has a value when an earlier ask was answered
 	for {
 		changed := g.changed()
-		began := time.Now()
+		began := readStart{time.Now(), g.leases.beginRound()}
 		rs, err := g.askReadIndex()
 		var result <-chan dragonboat.RequestResult
 		again := time.NewTimer(readAttempt)
@@ -164,7 +250,7 @@ func (g *group) askReadIndex() (*dragonboat.RequestState, error) {
 }
 
 // awaitLate waits for an answer beside the next ask.
-func (g *group) awaitLate(rs *dragonboat.RequestState, began time.Time, told chan<- struct{}) {
+func (g *group) awaitLate(rs *dragonboat.RequestState, began readStart, told chan<- struct{}) {
 	select {
 	case res := <-rs.AppliedC():
 		if g.answered(rs, res, began) {
@@ -179,16 +265,19 @@ func (g *group) awaitLate(rs *dragonboat.RequestState, began time.Time, told cha
 
 // answered notes the answer to an ask that began at a time, and reports whether it is one.
 func (g *group) answered(
-	rs *dragonboat.RequestState, res dragonboat.RequestResult, began time.Time,
+	rs *dragonboat.RequestState, res dragonboat.RequestResult, began readStart,
 ) bool {
 	if !res.Completed() {
 		return false
 	}
 	rs.Release()
-	g.readers.mu.Lock()
-	defer g.readers.mu.Unlock()
-	if began.After(g.readers.asked) {
-		g.readers.asked = began
+	g.readers.passed(began.at)
+	var voters []uint64
+	if began.leases.needsVoters {
+		for id := range g.members() {
+			voters = append(voters, uint64(id))
+		}
 	}
+	g.leases.endRound(began.leases, voters)
 	return true
 }

@@ -108,3 +108,10 @@ func (r *Log) BeginCut(ctx context.Context, s ident.ShardID) (end func(), err er
 	g := r.groups[s]
 	return func() { g.cutting.Store(false) }, g.beginCut(ctx)
 }
+
+// HoldsLease reports whether a barrier on a shard would send no message.
+func (r *Log) HoldsLease(s ident.ShardID) bool {
+	g := r.group(s)
+	_, held := g.leases.readIndex(g.lastIndex)
+	return held
+}

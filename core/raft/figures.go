@@ -106,7 +106,7 @@ func (r *Log) Propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 	return out, r.totals.noted(err)
 }
 
-// Barrier implements replica.Log by ReadIndex.
+// Barrier implements replica.Log by a lease, or else by ReadIndex.
 func (r *Log) Barrier(ctx context.Context, shards ...ident.ShardID) error {
 	return r.totals.noted(r.barrier(ctx, shards))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/lni/dragonboat/v4/client"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -32,7 +33,10 @@ type group struct {
 	mu      sync.Mutex
 	onWay   map[uint64]*carriage // by number; guarded by mu
 
-	readers readers
+	readers  readers
+	leases   leases
+	progress replica.News // of applied commands
+	lastAck  lastAck
 
 	leadership // guarded by its own mutex
 
@@ -51,6 +55,7 @@ func newGroup(r *Log, s ident.ShardID) (*group, error) {
 		r: r, shard: s, part: part, queue: make(chan *proposal, r.opts.Queue),
 		room:  make(chan struct{}, entriesOnWay),
 		onWay: make(map[uint64]*carriage), leadership: leadership{told: true},
+		leases: leases{tick: r.opts.RTT, clock: newLeaseClock(), enabled: r.usesLeases},
 	}, nil
 }
 

@@ -1,8 +1,6 @@
 package raft
 
 import (
-	"slices"
-
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
@@ -32,15 +30,40 @@ func (f inboundFilter) Create(
 ) raftio.ITransport {
 	t := f.TransportFactory.Create(c, func(batch raftpb.MessageBatch) {
 		if batch.DeploymentId == c.GetDeploymentID() { // the library drops the others
-			batch.Requests = slices.DeleteFunc(batch.Requests, f.drops)
-		}
-		if !f.halted() {
+			f.deliver(batch, messages)
+		} else {
 			messages(batch)
 		}
 	}, func(chunk raftpb.Chunk) bool {
 		return !f.shutsOut(chunk.ShardID, chunk.From, chunk.ReplicaID) && !f.halted() && chunks(chunk)
 	})
-	return recoveryTransport{t, f.r, standIn{messages}}
+	return recoveryTransport{outboundFilter{t, f.r}, f.r, standIn{messages}}
+}
+
+// deliver gives the library the messages that it may receive, after the leases have seen them.
+func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.MessageHandler) {
+	var effects leaseEffects
+	batch.Requests = keepMessages(batch.Requests, func(m *raftpb.Message) bool {
+		if f.drops(m) {
+			return false
+		}
+		g := f.r.group(ident.ShardID(m.ShardID - 1))
+		keep := g.leases.receive(m, &effects)
+		if effects.needsRound {
+			effects.needsRound = false
+			g.join()
+		}
+		return keep
+	})
+	if f.halted() {
+		return
+	}
+	if messages(batch); len(effects.acks) > 0 {
+		// These are from several nodes, so the batch must not have the address of one.
+		messages(raftpb.MessageBatch{
+			DeploymentId: batch.DeploymentId, BinVer: batch.BinVer, Requests: effects.acks,
+		})
+	}
 }
 
 // shutsOut reports whether to drop everything that a replica sends to another one in a group.
@@ -55,7 +78,7 @@ func (f inboundFilter) halted() bool {
 
 // drops reports whether to drop a message. A heartbeat commits only entries that its receiver has
 // acknowledged, and those are in the durable log first. The library panics if they are missing.
-func (f inboundFilter) drops(m raftpb.Message) bool {
+func (f inboundFilter) drops(m *raftpb.Message) bool {
 	if f.shutsOut(m.ShardID, m.From, m.To) {
 		return true
 	}

@@ -82,6 +82,9 @@ func (r *Log) add(
 		case !votes, m.Voting[id] != "":
 			return nil
 		}
+		if err := r.pauseLeases(ctx, s); err != nil {
+			return err
+		}
 		if votes {
 			return r.host.SyncRequestAddReplica(ctx, raftShard(s), uint64(id), addr, 0)
 		}
@@ -125,6 +128,9 @@ func (r *Log) RemoveReplica(ctx context.Context, s ident.ShardID, n ident.NodeID
 			return fault.New(fault.InvalidParameter,
 				"node %d has the only replica of shard %d; add another replica first", n, s)
 		}
+		if err := r.pauseLeases(ctx, s); err != nil {
+			return err
+		}
 		return r.host.SyncRequestDeleteReplica(ctx, raftShard(s), uint64(id), 0)
 	})
 }
@@ -145,6 +151,9 @@ func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeI
 		if leader, _ := r.Leader(s); leader == n {
 			return nil
 		}
+		if err := r.pauseLeases(ctx, s); err != nil {
+			return err
+		}
 		if err := r.host.RequestLeaderTransfer(raftShard(s), uint64(id)); err != nil {
 			return err
 		}
@@ -160,6 +169,15 @@ func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeI
 		}
 		return dragonboat.ErrShardNotReady // asked again
 	})
+}
+
+// pauseLeases waits until a group's leases and promises have ended. Writes continue meanwhile, but
+// they would stop if a transfer or a change of members had to wait for that.
+func (r *Log) pauseLeases(ctx context.Context, s ident.ShardID) error {
+	if wait := r.group(s).leases.pause(); wait > 0 {
+		return retry.Sleep(ctx, wait)
+	}
+	return nil
 }
 
 // StartGroup starts a replica that AddReplica or AddNonVoting has given to this node.

@@ -24,7 +24,7 @@ func nodeOf(id uint64) ident.NodeID { return replica.ReplicaID(id).Node() }
 // Elections and heartbeats, in units of Options.RTT.
 const (
 	electionRTT  = 8
-	heartbeatRTT = 1
+	heartbeatRTT = 2
 )
 
 // unapplied bounds the bytes of a group's log that wait in memory to be applied. When
@@ -90,6 +90,7 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if err := r.isReadable(g); err != nil {
 		return err
 	}
+	g.leases.start(uint64(id), !join && len(members) == 0)
 	ready := make(chan struct{})
 	var watch sync.WaitGroup
 	watch.Go(func() {
@@ -271,6 +272,7 @@ func (g *group) cutAll(ctx context.Context) error {
 // handOver gives the groups that this node leads to others, so that they need not find
 // out that it is gone. It is not waited for long.
 func (r *Log) handOver() {
+	r.retireLeases()
 	asked := false
 	for _, g := range r.groups {
 		if leader, _ := r.Leader(g.shard); leader != r.opts.Node || !g.held.Load() {
@@ -289,6 +291,19 @@ func (r *Log) handOver() {
 		return
 	}
 	end := time.NewTimer(3 * r.opts.RTT)
+	defer end.Stop()
+	<-end.C
+}
+
+// retireLeases waits until no group depends on this node for a lease.
+func (r *Log) retireLeases() {
+	var longest time.Duration
+	for _, g := range r.groups {
+		if g.held.Load() {
+			longest = max(longest, g.leases.retire())
+		}
+	}
+	end := time.NewTimer(longest)
 	defer end.Stop()
 	<-end.C
 }

@@ -45,6 +45,9 @@ type GroupOptions struct {
 	SnapshotEntries uint64
 	SnapshotBytes   int64
 
+	// NoReadLeases makes every barrier ask the group, and grants no leases to other nodes.
+	NoReadLeases bool
+
 	// Alone says that the other nodes are lost for good: a stand-in votes for them, so
 	// that this node leads all groups that it has a vote in. Nobody is listened to, and
 	// nothing is sent. See raft.Log.Finish. The node must not meet the others again after it.

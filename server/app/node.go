@@ -154,7 +154,7 @@ func (n *node) engine(c *config.Cluster, release string, stop <-chan struct{}) *
 	return &engine.Cluster{
 		Node: n.self.ID, Nodes: n.nodes, Join: c.Join, Listen: c.Listen,
 		Credentials: n.credentials, Sealer: n.sealer, Release: release,
-		Replicas: c.Replicas, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter,
+		Replicas: c.Replicas, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter, NoReadLeases: !c.ReadLeases,
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout,
 		StartTimeout: c.StartTimeout, Stop: stop,
 		Files: n.clients, LiveQueries: n.clients.LiveQueries, Calls: n.clients,

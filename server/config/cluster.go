@@ -27,6 +27,7 @@ type Cluster struct {
 	Replicas       int
 	Zone           string
 	ReplaceAfter   time.Duration
+	ReadLeases     bool
 	MaxClockOffset time.Duration
 	QuorumTimeout  time.Duration
 	ForwardTimeout time.Duration
@@ -92,6 +93,10 @@ var clusterSettings = []Setting{
 		Doc: "How long a node must be dead before its replicas are rebuilt on other nodes: at least " +
 			"10s, or 0s for never. Use the same value on every node.",
 		field: func(c *Config) any { return &c.Cluster.ReplaceAfter }},
+	{Section: "cluster", Key: "read_leases", Default: "true",
+		Doc: "Whether a busy replica serves reads under a lease of half a second, without asking other " +
+			"nodes. Turn it off on all nodes if their machines can be paused together with their clocks.",
+		field: func(c *Config) any { return &c.Cluster.ReadLeases }},
 	{Section: "cluster", Key: "max_clock_offset", Default: "500ms", Min: second / 1000, Max: minute,
 		Doc: "Maximum difference between the clocks of two nodes. A node whose clock is further " +
 			"off refuses to start.",

@@ -60,7 +60,9 @@ func grantDoor(k int64) string {
 	return fmt.Sprintf("GRANT EXECUTE ON PROCEDURE consistency.door%d TO user", k)
 }
 
-func dropDoor(k int64) string { return fmt.Sprintf("DROP PROCEDURE IF EXISTS consistency.door%d", k) }
+func dropDoor(k int64) string {
+	return fmt.Sprintf("DROP PROCEDURE IF EXISTS consistency.door%d", k)
+}
 
 func (g *rights) change(ctx context.Context, statements ...string) error {
 	for _, sql := range statements {

@@ -1,0 +1,164 @@
+package raft
+
+import (
+	"math"
+	"slices"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// leaderLeases is a leader's part in leases during one term; see lease.go.
+type leaderLeases struct {
+	followers map[uint64]*followerLease // by replica, with or without a vote
+	// voters are the voting replicas when the log had been applied up to at least votersAt.
+	voters   []uint64
+	votersAt uint64
+	changeAt uint64 // index of the last change of members that was sent
+	released uint64 // highest acknowledgement that the library has got
+}
+
+// followerLease is what a leader knows of one follower.
+type followerLease struct {
+	stamp    instant // the latest that it has echoed
+	acked    uint64  // highest index that it has acknowledged
+	released uint64  // and that the library has heard of
+
+	ask     instant // its request for a lease, by its own clock; 0 for none
+	askedAt instant
+	// Until leaseEnd, nothing above acked and grantIndex may commit.
+	leaseEnd   instant
+	grantIndex uint64
+
+	// Another follower has acknowledged the index owed, and this one has lacked it since owedSince.
+	owed        uint64
+	owedSince   instant
+	barredUntil instant
+}
+
+func (ll *leaderLeases) knowsVoters() bool { return ll.voters != nil && ll.changeAt <= ll.votersAt }
+
+func (l *leases) sendAsLeaderLocked(m *raftpb.Message) {
+	if l.leader == nil {
+		l.leader = &leaderLeases{followers: make(map[uint64]*followerLease)}
+	}
+	ll := l.leader
+	l.commit = max(l.commit, m.Commit)
+	for i := range m.Entries {
+		if e := &m.Entries[i]; e.Type == raftpb.ConfigChangeEntry {
+			ll.changeAt = max(ll.changeAt, e.Index)
+		}
+	}
+	if !ll.knowsVoters() {
+		l.heldUntil = 0
+	}
+	if m.Type == raftpb.Heartbeat {
+		l.stampLocked(m)
+	}
+}
+
+// stampLocked adds a stamp to a heartbeat, and a lease if the follower has asked for one.
+func (l *leases) stampLocked(m *raftpb.Message) {
+	now := l.nowLocked()
+	if !l.inUseLocked(now) {
+		return
+	}
+	l.promised = now + promiseTicks*l.tick
+	note := leaseNote{tick: l.tick, stamp: now}
+	if f := l.leader.followers[m.To]; f != nil && f.ask != 0 {
+		if now < l.heldUntil && now >= f.barredUntil && l.isRecentLocked(f.askedAt, now) {
+			// The follower asked before askedAt, so its lease ends before the leader's.
+			f.leaseEnd = max(f.leaseEnd, l.heldUntil+l.tick/2)
+			f.grantIndex = max(l.leader.released, l.visible) // it may have been the only voter
+			note.ask, note.grant, note.index = f.ask, l.heldUntil-f.askedAt, f.grantIndex
+		}
+		f.ask = 0 // a silent follower must get no further lease
+	}
+	note.attach(m)
+}
+
+func (l *leases) receiveAsLeaderLocked(m *raftpb.Message, note leaseNote, effects *leaseEffects) {
+	ll, now := l.leader, l.nowLocked()
+	f := ll.followers[m.From]
+	if f == nil {
+		f = new(followerLease)
+		ll.followers[m.From] = f
+	}
+	isAck := m.Type == raftpb.ReplicateResp && !m.Reject
+	if isAck {
+		f.acked = max(f.acked, m.LogIndex)
+	}
+	if note.ask != 0 {
+		f.ask, f.askedAt = note.ask, now
+		l.wantedUntil = max(l.wantedUntil, now+leaseTicks*l.tick)
+	}
+	if l.isRecentLocked(note.stamp, now) {
+		f.stamp = max(f.stamp, note.stamp)
+		l.renewLocked()
+		effects.needsRound = effects.needsRound || !ll.knowsVoters()
+	}
+	limit := l.commitLimitLocked(now)
+	if isAck {
+		m.LogIndex = min(m.LogIndex, limit) // who has an entry also has those before it
+		ll.release(f, m.LogIndex)
+	}
+	for id, other := range ll.followers {
+		if index := min(other.acked, limit); index > other.released {
+			ll.release(other, index)
+			effects.acks = append(effects.acks, raftpb.Message{
+				Type: raftpb.ReplicateResp, ShardID: m.ShardID, From: id, To: m.To, Term: m.Term,
+				LogIndex: index,
+			})
+		}
+	}
+}
+
+func (ll *leaderLeases) release(f *followerLease, index uint64) {
+	f.released, ll.released = max(f.released, index), max(ll.released, index)
+}
+
+// renewLocked extends the leader's lease to the latest stamp that a majority has seen. A single
+// voter has none, because it commits without a message that could be held back.
+func (l *leases) renewLocked() {
+	ll := l.leader
+	if !ll.knowsVoters() || len(ll.voters) < 2 || !slices.Contains(ll.voters, l.replica) {
+		return
+	}
+	stamps := make([]instant, 0, 8)
+	for _, id := range ll.voters {
+		if f := ll.followers[id]; f != nil && f.stamp > l.awakeSince {
+			stamps = append(stamps, f.stamp)
+		}
+	}
+	if needed := len(ll.voters) / 2; len(stamps) >= needed { // beside the leader
+		slices.Sort(stamps)
+		l.heldUntil = stamps[len(stamps)-needed] + leaseTicks*l.tick
+	}
+}
+
+// commitLimitLocked returns the highest index that the followers' leases allow to commit. It also
+// bars those that lag, so that a slow follower holds up writes only until its lease ends.
+func (l *leases) commitLimitLocked(now instant) uint64 {
+	ll := l.leader
+	limit, highest := uint64(math.MaxUint64), uint64(0)
+	for _, f := range ll.followers {
+		highest = max(highest, f.acked)
+	}
+	for _, f := range ll.followers {
+		if f.owed != 0 && now-f.owedSince > l.tick {
+			f.barredUntil = now + barTicks*l.tick
+		}
+		switch {
+		case f.acked >= highest:
+			f.owed = 0
+		case f.acked >= f.owed:
+			f.owed, f.owedSince = highest, now
+		}
+		if now >= f.leaseEnd {
+			continue
+		}
+		if limit = min(limit, max(f.acked, f.grantIndex)); !ll.knowsVoters() {
+			limit = min(limit, ll.released)
+		}
+	}
+	return limit
+}

@@ -1,0 +1,56 @@
+package raft
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// leaseNote travels with a heartbeat or its response. Its bytes are in docs/format/raft.md.
+type leaseNote struct {
+	tick  time.Duration // of the sender
+	stamp instant       // by the leader's clock; 0 for none
+	ask   instant       // a request for a lease, by the follower's clock; 0 for none
+	// In a heartbeat with an ask: the lease's duration from then, and the index to apply first.
+	grant time.Duration
+	index uint64
+}
+
+const leaseNoteFormat = 1
+
+// attach adds the note as an entry, which these messages otherwise don't have.
+func (n leaseNote) attach(m *raftpb.Message) {
+	b := append(make([]byte, 0, 40), leaseNoteFormat)
+	for _, v := range [...]uint64{
+		uint64(n.tick), uint64(n.stamp), uint64(n.ask), uint64(n.grant), n.index,
+	} {
+		b = binary.AppendUvarint(b, v)
+	}
+	m.Entries = []raftpb.Entry{{Cmd: b}}
+}
+
+// detachLeaseNote removes a message's note and returns it. It returns the zero note if there is
+// none, or if its sender measures leases with another tick.
+func detachLeaseNote(m *raftpb.Message, tick time.Duration) leaseNote {
+	if m.Type != raftpb.Heartbeat && m.Type != raftpb.HeartbeatResp || len(m.Entries) == 0 {
+		return leaseNote{}
+	}
+	b := m.Entries[0].Cmd
+	if m.Entries = nil; len(b) == 0 || b[0] != leaseNoteFormat {
+		return leaseNote{}
+	}
+	b = b[1:]
+	var fields [5]uint64
+	for i := range fields {
+		v, size := binary.Uvarint(b)
+		if size <= 0 {
+			return leaseNote{}
+		}
+		fields[i], b = v, b[size:]
+	}
+	if time.Duration(fields[0]) != tick {
+		return leaseNote{}
+	}
+	return leaseNote{tick, instant(fields[1]), instant(fields[2]), time.Duration(fields[3]), fields[4]}
+}

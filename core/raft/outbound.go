@@ -1,0 +1,87 @@
+package raft
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/lni/dragonboat/v4/raftio"
+	"github.com/lni/dragonboat/v4/raftpb"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
+
+// outboundFilter shows the library's messages to the leases, and drops redundant ones.
+type outboundFilter struct {
+	raftio.ITransport
+	r *Log
+}
+
+// GetConnection implements raftio.ITransport.
+func (f outboundFilter) GetConnection(ctx context.Context, target string) (
+	raftio.IConnection, error,
+) {
+	c, err := f.ITransport.GetConnection(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	return filteredConnection{c, f.r}, nil
+}
+
+type filteredConnection struct {
+	raftio.IConnection
+	r *Log
+}
+
+// SendMessageBatch implements raftio.IConnection.
+func (c filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
+	batch.Requests = keepMessages(batch.Requests, func(m *raftpb.Message) bool {
+		g := c.r.group(ident.ShardID(m.ShardID - 1))
+		return g == nil || g.leases.send(m) && !g.lastAck.repeats(m, c.r.opts.RTT)
+	})
+	if len(batch.Requests) == 0 {
+		return nil
+	}
+	return c.IConnection.SendMessageBatch(batch)
+}
+
+// keepMessages filters a list in place. Unlike slices.DeleteFunc, it lets keep change a message,
+// and copies none of these large values unless one is dropped.
+func keepMessages(list []raftpb.Message, keep func(*raftpb.Message) bool) []raftpb.Message {
+	kept := 0
+	for i := range list {
+		if !keep(&list[i]) {
+			continue
+		}
+		if kept < i {
+			list[kept] = list[i]
+		}
+		kept++
+	}
+	return list[:kept]
+}
+
+// lastAck is a follower's latest acknowledgement. The library acknowledges each entry again when it
+// hears of its commit, which is a quarter of all messages for a write.
+type lastAck struct {
+	mu          sync.Mutex
+	term, index uint64
+	sent        time.Time // zero once a repetition was dropped
+}
+
+// repeats reports whether m is the first repetition of a recent acknowledgement. Later ones are
+// sent, so that the leader recovers if the original was lost.
+func (a *lastAck) repeats(m *raftpb.Message, recent time.Duration) bool {
+	if m.Type != raftpb.ReplicateResp || m.Reject {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if m.Term != a.term || m.LogIndex != a.index {
+		a.term, a.index, a.sent = m.Term, m.LogIndex, time.Now()
+		return false
+	}
+	sent := a.sent
+	a.sent = time.Time{}
+	return time.Since(sent) < recent
+}
