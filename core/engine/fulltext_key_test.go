@@ -226,3 +226,13 @@ func TestFullText_chargesTheWordsThatAreRemoved(t *testing.T) {
 	b.Want(alice, fmt.Sprint(rows-1), countNotes, "3999")
 	b.wantSound("chat.notes")
 }
+
+func TestFullText_indexingLeavesMemoryForTheOwnersRequests(t *testing.T) {
+	t.Parallel()
+	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	b.Run(alice, "INSERT INTO chat.notes VALUES ('large', 'cat')")
+	b.Run(alice, appendToNote, distinctWords(15_000), "large") // its entries need 3 MB
+	b.settle()
+	b.wantEntries("alice", textindex.Pending, 1)
+	b.Want(alice, "1", countNotes, "14999")
+}

@@ -258,6 +258,8 @@ func (w *settling) collect(ctx context.Context, c *command.Command, x *ddl.Index
 	return nil, nil
 }
 
+var errTooLarge = fault.New(fault.RateLimitExceeded, "indexing needs more than half of the memory")
+
 // write returns the write that indexes a pending row, unless the row changes first. It charges
 // the owner for it.
 func (w *settling) write(
@@ -276,10 +278,16 @@ func (w *settling) write(
 	write = command.Write{Table: t.ID, Schema: t.Version, Op: command.Fill, User: w.owner, PK: pk,
 		Expect: rec.Seq}
 	var charged int64
+	most := w.memory.Limit() / 2 // the rest is for the owner's own requests
 	var stopped error
 	meter := func(entries int) bool {
 		size := 2*len(rec.Payload) + entries*(entryBytes+x.RepeatedKeyBytes(pk))
-		stopped = cmp.Or(stopped, ctx.Err(), w.memory.Raise(&charged, int64(size)))
+		if w.memory.Used()-charged+int64(size) > most {
+			stopped = cmp.Or(stopped, error(errTooLarge))
+		}
+		if stopped == nil {
+			stopped = cmp.Or(ctx.Err(), w.memory.Raise(&charged, int64(size)))
+		}
 		return stopped == nil
 	}
 	write.Add, err = x.AppendMeteredEntries(nil, pk, t.Texts(x, r.Values), meter)
