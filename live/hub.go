@@ -274,6 +274,12 @@ func (h *Hub) EndShard(id ident.ShardID) int {
 	return n
 }
 
+// EndOwners ends the subscriptions to rows of a shard with [Moved] if it no longer has their owner.
+// Call it before the next Publish after a split.
+func (h *Hub) EndOwners(id ident.ShardID, has func(ident.UserID) bool) int {
+	return h.end(func(s *Subscription) bool { return s.shard.id == id && !has(s.user) }, Moved)
+}
+
 // EndChanged calls now for the tables of each subscription, and ends the subscription
 // if now returns a non-empty reason. It returns how many it ended.
 func (h *Hub) EndChanged(now func(*ddl.Table) EndReason) int {

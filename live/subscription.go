@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // state is where a subscription is in its life.
@@ -424,6 +425,9 @@ func (s *Subscription) endLocked(why EndReason, err error) bool {
 	}
 	if s.state == live {
 		s.group.leave(s)
+	}
+	if store.IsMoved(err) {
+		why, err = Moved, nil
 	}
 	s.state = ended
 	s.end = Ended{Reason: why, Err: err, Cursor: s.known.Cursor}

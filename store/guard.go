@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -12,11 +13,16 @@ import (
 // A reader may have chosen a shard by an older or a newer layout than its view shows, and a shard
 // keeps the keys of the owners that it has given away for a while. So views guard the tables of
 // user shards: a read of an owner that the shard does not have fails, and so does a scan of all
-// owners unless the shard has exactly those that the view's layout gives it. See ADR 0076.
+// owners unless the shard has exactly those that the view's layout gives it. See ADR 0073.
 
 // ErrMoved is the error of a read or write that went to the wrong shard because of a split.
 var ErrMoved = fault.New(fault.TransactionConflict,
 	"the rows moved to another shard, which CLUSTER SPLIT has added; run it again")
+
+// IsMoved reports whether err is ErrMoved, which may have come from another node.
+func IsMoved(err error) bool {
+	return fault.Is(err, ErrMoved.Code) && strings.Contains(err.Error(), ErrMoved.Message)
+}
 
 // Unguarded returns a handle that reads whatever p stores, even the keys of other shards' owners.
 // It is for the engine; programs don't need it.
@@ -40,7 +46,7 @@ func (v *View) Owners(s ident.ShardID) (Owners, error) {
 		return Owners{layout: l.WithCount(l.Initial), agrees: true}, nil
 	}
 	state, err := v.SplitState(s)
-	o := Owners{shard: s, layout: l.WithCount(state.Count), pruning: state.Pruning}
+	o := Owners{shard: s, layout: l.WithCount(state.Count), pruning: state.Phase == SplitPruning}
 	o.agrees = state.Count > 0 && l.SameOwners(o.layout, s)
 	return o, err
 }
@@ -61,8 +67,8 @@ func (o Owners) Check() error {
 
 // guard returns r, the reader of p, with the checks that p needs.
 func (v *View) guard(p Partition, r Reader) Reader {
-	if p.unguarded || v.joined == nil && v.splits.reserved == v.splits.layout.Initial &&
-		len(v.splits.states) == 0 {
+	if p.unguarded || v.joined == nil && len(v.splits.states) == 0 &&
+		v.splits.reserved == v.splits.layout.Initial {
 		return r
 	}
 	shard, ok := p.Name.UserShard()

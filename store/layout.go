@@ -22,24 +22,36 @@ type SplitState struct {
 	Count int
 	// Reserved is, in the system shard, the number of user shards including those still unused.
 	Reserved int
-	// Pruning says that a user shard still stores keys of owners that it has given away.
-	Pruning bool
-	// Born is the last seq that a user shard has inherited from its parent, or 0.
+	Phase    SplitPhase
+	// Seq is the seq at which the state last changed in the system shard, and at which a user
+	// shard last gave owners away.
+	Seq clock.Seq
+	// Born is the seq up to which a user shard has inherited the history of its parent, or 0.
 	Born clock.Seq
 }
 
+// SplitPhase says what a split is doing; see ADR 0073.
+type SplitPhase uint8
+
+// The phases. SplitPruning is that of a user shard, the others are those of the system shard.
+const (
+	SplitIdle        SplitPhase = iota
+	SplitCopying                // the next shard is being filled
+	SplitHoldingJobs            // no other job may begin
+	SplitHandingOver            // likewise, and the next shard may have taken over its owners
+	SplitPruning                // the shard still stores keys of owners that it has given away
+)
+
 const (
 	splitFormat = 1
-	splitBytes  = 14
+	splitBytes  = 22
 )
 
 // PutSplitState stores the state of the shard whose own partition is p.
 func (b *Batch) PutSplitState(p Partition, s SplitState) {
 	val := binary.BigEndian.AppendUint16([]byte{splitFormat}, uint16(s.Count))
-	val = append(binary.BigEndian.AppendUint16(val, uint16(s.Reserved)), 0)
-	if s.Pruning {
-		val[len(val)-1] = 1
-	}
+	val = append(binary.BigEndian.AppendUint16(val, uint16(s.Reserved)), byte(s.Phase))
+	val = binary.BigEndian.AppendUint64(val, uint64(s.Seq))
 	b.Put(p, []byte(SplitKey), binary.BigEndian.AppendUint64(val, uint64(s.Born)))
 }
 
@@ -50,7 +62,8 @@ func parseSplitState(val []byte) (SplitState, error) {
 	}
 	return SplitState{
 		Count: int(binary.BigEndian.Uint16(val[1:])), Reserved: int(binary.BigEndian.Uint16(val[3:])),
-		Pruning: val[5] == 1, Born: clock.Seq(binary.BigEndian.Uint64(val[6:])),
+		Phase: SplitPhase(val[5]), Seq: clock.Seq(binary.BigEndian.Uint64(val[6:])),
+		Born: clock.Seq(binary.BigEndian.Uint64(val[14:])),
 	}, nil
 }
 
@@ -58,8 +71,8 @@ func parseSplitState(val []byte) (SplitState, error) {
 type splits struct {
 	layout   keyspace.Layout
 	reserved int
-	states   map[ident.ShardID]SplitState // of user shards
-	replaced chan struct{}                // closed when a view with other states is published
+	states   map[ident.ShardID]SplitState
+	replaced chan struct{} // closed when a view with other states is published
 }
 
 func newSplits(initial int) *splits {
@@ -87,12 +100,10 @@ func (s *splits) reload(snap Reader, parts []Partition) (*splits, error) {
 		if err != nil {
 			return nil, err
 		}
-		if shard != ident.SystemShard {
-			next.states[shard] = state
-			continue
+		if next.states[shard] = state; shard == ident.SystemShard {
+			next.layout.Count = max(next.layout.Count, state.Count)
+			next.reserved = max(next.reserved, state.Reserved)
 		}
-		next.layout.Count = max(next.layout.Count, state.Count)
-		next.reserved = max(next.reserved, state.Reserved)
 	}
 	if next.layout == s.layout && next.reserved == s.reserved && maps.Equal(next.states, s.states) {
 		return s, nil
@@ -113,13 +124,16 @@ func (d *DB) LastShard() ident.ShardID {
 	return s.layout.WithCount(s.reserved).Last()
 }
 
+// SplitPhase returns the phase that the system shard has.
+func (d *DB) SplitPhase() SplitPhase { return d.splits.Load().states[ident.SystemShard].Phase }
+
 // SplitsChanged returns a channel that is closed at the next change of any [SplitState].
 func (d *DB) SplitsChanged() <-chan struct{} { return d.splits.Load().replaced }
 
 // Layout returns the mapping of owners to shards as of the view.
 func (v *View) Layout() keyspace.Layout { return v.splits.layout }
 
-// SplitState returns the state of a user shard, which may be in another store.
+// SplitState returns the state of a shard, which may be in another store.
 func (v *View) SplitState(s ident.ShardID) (SplitState, error) {
 	state, found := v.splits.states[s]
 	if v.joined != nil && v.joined.remote.Has(keyspace.Shard(s)) {
@@ -134,7 +148,7 @@ func (v *View) SplitState(s ident.ShardID) (SplitState, error) {
 	}
 	if !found {
 		state = SplitState{}
-		if s < v.Layout().Shared() {
+		if s <= v.Layout().Shared() {
 			state.Count = v.Layout().Initial
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -54,8 +53,8 @@ func (m *Machine) align(cs []*command.Command) {
 	}
 	first, rows := clock.Seq(0), 0
 	for _, c := range cs {
-		if int(c.Shard) < len(m.shards) {
-			first, rows = max(first, m.shards[c.Shard].next(c)), max(rows, len(c.Writes))
+		if int(c.Shard) < len(m.all()) {
+			first, rows = max(first, m.all()[c.Shard].next(c)), max(rows, len(c.Writes))
 		}
 	}
 	if last := first + clock.Seq(rows); !last.Time().Equal(first.Time()) {
@@ -83,6 +82,9 @@ func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 	if out = s.outdated(c); out.Err != nil {
 		return out, a, true, nil
 	}
+	if out = s.admitDuringSplit(c); out.Err != nil {
+		return out, a, true, nil
+	}
 	if c.Decide != nil || c.Resolve != nil {
 		if c.Decide != nil && s.id != ident.SystemShard {
 			out.Err = fault.New(fault.Internal,
@@ -99,6 +101,9 @@ func (s *shard) admit(b *store.Batch, v *store.View, c *command.Command) (
 		if out, done, err = s.repeat(b, v, c); done || err != nil {
 			return out, a, done, err
 		}
+	}
+	if out = s.moved(c); out.Err != nil {
+		return out, a, true, nil
 	}
 	if out = s.locked(c); out.Err != nil {
 		return out, a, true, nil
@@ -140,8 +145,12 @@ func (s *shard) meet(b *store.Batch, v *store.View, c *command.Command, now cloc
 func (m *Machine) change(
 	b *store.Batch, v *store.View, c *command.Command, a admission,
 ) (out Outcome, err error) {
-	s := m.shards[c.Shard]
+	s := m.all()[c.Shard]
 	if err := m.advance(b, s, c); err != nil {
+		return Outcome{}, err
+	}
+	emptied, err := m.stepSplit(b, v, s, c)
+	if err != nil {
 		return Outcome{}, err
 	}
 	switch {
@@ -163,7 +172,7 @@ func (m *Machine) change(
 		s.skipTo(b, s.next(c))
 		return Outcome{Seq: s.last}, nil
 	}
-	first, emptied := s.next(c), []keyspace.Name(nil)
+	first := s.next(c)
 	for _, f := range c.Fences {
 		names, err := m.raise(b, s, f, first)
 		if err != nil {
@@ -176,7 +185,7 @@ func (m *Machine) change(
 	if out, err = s.stageWrites(b, v, c, a, first); err != nil {
 		return Outcome{}, err
 	}
-	out.Emptied = emptied
+	out.Emptied, out.Cut = emptied, c.Split != nil && c.Split.Step == command.SplitCut
 	if out.Edited, out.Swapped, err = s.freeze(b, v, c, out.Seq); err != nil {
 		return Outcome{}, err
 	}

@@ -91,7 +91,7 @@ func decisionKey(tx command.Tx) []byte { return append([]byte(keyDecision), tx.K
 func (m *Machine) Decisions(v *store.View, after clock.Seq, limit int) (
 	list []Decision, err error,
 ) {
-	part := m.shards[ident.SystemShard].part
+	part := m.all()[ident.SystemShard].part
 	lo := decisionKey(command.Tx{Began: after + 1})
 	it := v.Scan(part, store.Range{Lo: lo, Hi: []byte{keyDecision[0] + 1}})
 	defer it.Close()

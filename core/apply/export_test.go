@@ -2,7 +2,7 @@ package apply
 
 // RememberUsers has shards remember the highest keys of n users.
 func RememberUsers(m *Machine, n int) {
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		s.tops.known.Resize(n)
 	}
 }

@@ -61,7 +61,7 @@ func DropEmptied(db *store.DB, outs []Outcome) (err error) {
 }
 
 func (m *Machine) dropLeft() error {
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		for _, t := range s.tables {
 			if !t.fence.Emptied {
 				continue
@@ -77,13 +77,12 @@ func (m *Machine) dropLeft() error {
 // Partitions returns the partitions of the tables that the shard whose state is in p
 // has as of a view.
 func Partitions(v *store.View, p store.Partition) (names []keyspace.Name, err error) {
-	err = each(v, p, keyFence, func(_, val []byte) error {
-		f, err := parseFence(val)
-		if err == nil && !f.Emptied {
+	fences, err := Fences(v, p)
+	for _, f := range fences {
+		if !f.Emptied {
 			names = append(names, f.Partition)
 		}
-		return err
-	})
+	}
 	return names, err
 }
 

@@ -103,7 +103,7 @@ func appendSpan(dst []byte, s span) []byte {
 // which enters nothing, has written since.
 func (m *Machine) BeginJournals(b *store.Batch, v *store.View, whole bool) error {
 	m.alone = true
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		err := s.loadJournal(v, writtenAlone)
 		if err != nil {
 			return err
@@ -122,7 +122,7 @@ func (m *Machine) HandJournals(b *store.Batch, v *store.View, toAlone bool) erro
 	if toAlone {
 		from, to = to, from
 	}
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		if err := s.loadJournal(v, from); err != nil {
 			return err
 		}
@@ -273,6 +273,11 @@ func (j Journal) ReadOf(
 	if page.Next, err = j.covers(v, from); err != nil {
 		return page, err
 	}
+	shard, _ := j.part.Name.UserShard()
+	owners, err := v.Owners(shard)
+	if err != nil {
+		return page, err
+	}
 	it := v.Scan(j.part, store.Range{Lo: appendSpan(nil, spanOf(from+1)), Hi: []byte(keyJournal)})
 	defer it.Close()
 	seen := make(map[entry]struct{})
@@ -289,7 +294,7 @@ func (j Journal) ReadOf(
 			break
 		}
 		last, e.span = e.span, 0
-		if _, again := seen[e]; again {
+		if _, again := seen[e]; again || !owners.Has(e.Owner) {
 			continue
 		}
 		seen[e] = struct{}{}

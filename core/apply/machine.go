@@ -8,6 +8,7 @@ package apply
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -41,6 +42,11 @@ type Outcome struct {
 	// Violated is the unique index that the command would have broken, with the
 	// DUPLICATE_KEY in Err; nil otherwise.
 	Violated *Violation
+	// Paused says that it is a split which has Locked the command. The pause is over for commands
+	// with a clock above Seq.
+	Paused bool
+	// Cut says that the shard has given owners away.
+	Cut bool
 	// Decision is what stands of the transaction of a Decide.
 	Decision *Decision
 	// Emptied are partitions that hold nothing from now on. The log drops their names
@@ -59,8 +65,8 @@ type Trimmed struct {
 // Machine holds the state of all shards of one store.
 type Machine struct {
 	db      *store.DB
-	shards  []*shard        // by ShardID: system, users 1 to N, shared; fixed after Open
-	reads   command.Version // newest format
+	shards  atomic.Pointer[[]*shard] // by ShardID; see grow
+	reads   command.Version          // newest format
 	barrier atomic.Uint32
 	alone   bool // no other node applies the same; see BeginJournals
 }
@@ -79,6 +85,7 @@ type shard struct {
 	deps    map[ident.ShardID]clock.Seq // see books
 	tops    tops
 	journal journal
+	split   splitting
 
 	senders senders
 	// oldestRequest is a seq below which no request is recorded; see forgetExpired.
@@ -117,17 +124,21 @@ const (
 	keyBooks    = "w" // -> number of intents, seqs of other shards
 	keyName     = "j" // span of time, table, owner -> nothing
 	keyJournal  = "k" // -> who writes the journal, and where it begins
+	keyAttempt  = "u" // -> attempt of a split, end of its pause
 )
 
 // Open loads the state of all shards and makes what a new store lacks.
 func Open(db *store.DB) (*Machine, error) {
 	m := &Machine{db: db, reads: command.MaxVersion()}
-	for id := ident.SystemShard; id <= db.Layout().Last(); id++ {
-		part, err := db.CreatePartition(keyspace.Shard(id))
-		if err != nil {
-			return nil, err
+	m.shards.Store(new([]*shard))
+	last := db.LastShard()
+	for _, p := range db.Partitions() { // the system shard may be half installed
+		if id, _ := p.Name.UserShard(); p.Name == keyspace.Shard(id) {
+			last = max(last, id)
 		}
-		m.shards = append(m.shards, &shard{id: id, part: part})
+	}
+	if err := m.grow(last); err != nil {
+		return nil, err
 	}
 	v := db.View()
 	err := m.Reload(v)
@@ -141,7 +152,7 @@ func Open(db *store.DB) (*Machine, error) {
 // Reload reads the state as of v, as after a batch that is not to be committed;
 // v is the state before it.
 func (m *Machine) Reload(v *store.View) error {
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		if err := m.ReloadShard(s.id, v); err != nil {
 			return err
 		}
@@ -189,6 +200,9 @@ func (m *Machine) ReloadShard(id ident.ShardID, v *store.View) error {
 	if err == nil {
 		err = s.loadJournal(v, m.writers())
 	}
+	if err == nil {
+		err = s.loadSplit(v)
+	}
 	if err != nil {
 		return fault.Wrap(fault.Corruption, err, "load shard %d", id)
 	}
@@ -205,7 +219,7 @@ func (s *shard) addTable(db *store.DB, f command.Fence) error {
 	if err != nil {
 		return err
 	}
-	t.table = table.Table{Part: part}
+	t.table = table.Table{Part: part.Unguarded()} // see moved
 	return nil
 }
 
@@ -242,17 +256,50 @@ func (m *Machine) Partition(id ident.ShardID) (store.Partition, error) {
 	return s.part, nil
 }
 
+func (m *Machine) all() []*shard { return *m.shards.Load() }
+
+// LastShard returns the highest shard that the machine has, or that a split has reserved.
+func (m *Machine) LastShard() ident.ShardID {
+	return max(ident.ShardID(len(m.all())-1), m.db.LastShard())
+}
+
 func (m *Machine) shard(id ident.ShardID) (*shard, error) {
-	if int(id) >= len(m.shards) {
-		return nil, fault.New(fault.Internal, "shard %d does not exist", id)
+	if int(id) >= len(m.all()) {
+		if id > m.db.LastShard() {
+			return nil, fault.New(fault.Internal, "shard %d does not exist", id)
+		}
+		if err := m.grow(id); err != nil {
+			return nil, err
+		}
 	}
-	return m.shards[id], nil
+	return m.all()[id], nil
+}
+
+// grow adds empty shards up to last. It is safe for concurrent use.
+func (m *Machine) grow(last ident.ShardID) error {
+	for {
+		old := m.shards.Load()
+		id := ident.ShardID(len(*old))
+		if id > last {
+			return nil
+		}
+		part, err := m.db.CreatePartition(keyspace.Shard(id))
+		if err != nil {
+			return err
+		}
+		s := &shard{id: id, part: part, tables: make(map[ident.TableID]*tableState),
+			touched: make(map[*tableState]struct{}), tops: newTops(), locks: newLocks(), bookkept: true,
+			windows: make(map[ident.NodeID]*window), intents: make(map[command.Tx]*intent),
+			deps: make(map[ident.ShardID]clock.Seq)}
+		s.split.initial = m.db.Shards()
+		m.shards.CompareAndSwap(old, new(append(slices.Clip(*old), s)))
+	}
 }
 
 // Last returns the highest seq that any shard has applied.
 func (m *Machine) Last() clock.Seq {
 	var most clock.Seq
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		most = max(most, s.last)
 	}
 	return most
@@ -261,7 +308,7 @@ func (m *Machine) Last() clock.Seq {
 // SkipTo moves every shard above ceiling after an unclean stop: seqs up to
 // there may have been given and lost. The gaps are recorded in b.
 func (m *Machine) SkipTo(b *store.Batch, v *store.View, ceiling clock.Seq) error {
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		if ceiling > s.last {
 			s.skipTo(b, ceiling)
 		}
@@ -318,7 +365,7 @@ func gapAt(v *store.View, p store.Partition, seq clock.Seq) (end clock.Seq, in b
 // touched shard's applied seq and each touched table's row count. v is the
 // state before b.
 func (m *Machine) Seal(b *store.Batch, v *store.View) error {
-	for _, s := range m.shards {
+	for _, s := range m.all() {
 		if !s.dirty {
 			continue
 		}

@@ -103,8 +103,15 @@ func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([
 	if err := r.loadIntents(counts); err != nil {
 		return out, err
 	}
+	split := splitting{initial: m.db.Shards()}
+	if split.SplitState, err = v.SplitState(c.Shard); err != nil {
+		return out, err
+	}
 	for i := c.FirstUnchanged(); i < len(c.Writes); i++ {
 		w := &c.Writes[i]
+		if split.refuses(c.Shard, w) {
+			return Outcome{Err: store.ErrMoved, Refused: i}, nil
+		}
 		fence, told, err := Told(v, r.shard, w.Table)
 		if err != nil {
 			return out, err
@@ -112,7 +119,7 @@ func (m *Machine) validateReads(v *store.View, c *command.Command, counts func([
 		out = replan
 		if part, ok := m.db.Partition(fence.Partition); ok && told && !fence.Dropped &&
 			w.Schema >= fence.Min {
-			out, err = r.check(table.Table{Part: part}, w)
+			out, err = r.check(table.Table{Part: part.Unguarded()}, w)
 		}
 		if err != nil || out.Err != nil {
 			out.Refused = i

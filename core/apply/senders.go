@@ -141,5 +141,5 @@ func afterPrefix(prefix string) string { return prefix[:len(prefix)-1] + "\x01" 
 // MayRecall reports whether [Recall] can find a request id in a shard, as of any view that was
 // taken before the call. It is safe for concurrent use.
 func (m *Machine) MayRecall(shard ident.ShardID, id string) bool {
-	return int(shard) < len(m.shards) && m.shards[shard].senders.mayHave(id)
+	return int(shard) < len(m.all()) && m.all()[shard].senders.mayHave(id)
 }

@@ -160,6 +160,10 @@ func readBooks(v *store.View, p store.Partition) (books, error) {
 	if err != nil || !found {
 		return books{}, err
 	}
+	return parseBooks(val)
+}
+
+func parseBooks(val []byte) (books, error) {
 	if len(val) == 0 || val[0] != booksFormat {
 		return books{}, errBooks
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 )
 
@@ -39,12 +40,16 @@ func (u *Upkeep) sweepStorage(ctx context.Context, w *job.Work, id ident.Storage
 // strike takes out of files those that a manifest names, also that of a table that
 // was dropped and is not cleaned up yet. All shards have to answer.
 func (u *Upkeep) strike(ctx context.Context, files map[ident.SegmentID][]string) error {
-	all := u.Tier.DB.Layout().All()[1:]
-	return u.named.Each(ctx, all, slices.Collect(maps.Keys(files)),
+	layout := u.Tier.DB.Layout()
+	err := u.named.Each(ctx, layout.All()[1:], slices.Collect(maps.Keys(files)),
 		func(_ ident.ShardID, id ident.SegmentID) error {
 			delete(files, id)
 			return nil
 		})
+	if err != nil {
+		return err
+	}
+	return (&system.Tables{DB: u.Tier.DB, Log: u.Tier.Log}).CheckLayout(ctx, layout)
 }
 
 // namedOn emits those of some segments that the manifests of a shard name.

@@ -143,7 +143,7 @@ func (c *Copies) strike(ctx context.Context, files map[ident.SegmentID][]string)
 		if !p.Name.Tiered() {
 			continue
 		}
-		err := manifest.All(v, p, "", func(_ ident.UserID, g *manifest.Entry) error {
+		err := manifest.All(v, p.Unguarded(), "", func(_ ident.UserID, g *manifest.Entry) error {
 			delete(files, g.ID)
 			return nil
 		})

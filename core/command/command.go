@@ -44,7 +44,7 @@ type Command struct {
 	// leaves it.
 	Barrier Version
 	// At most one of these is set. A Prepare has writes and a request beside it,
-	// the others nothing.
+	// a Split fences and writes, the others nothing.
 	Prepare *Prepare
 	Decide  *Decide
 	Resolve *Resolve
@@ -52,6 +52,7 @@ type Command struct {
 	Journal *Journal
 	Place   *Place
 	Forget  *Forget
+	Split   *Split
 	// Gap records that the seqs between the shard's last one and this command's may have been
 	// assigned by replicas that are lost.
 	Gap bool
@@ -218,6 +219,9 @@ func (c *Command) Size() int {
 	}
 	if c.Forget != nil {
 		n += c.Forget.size()
+	}
+	if c.Split != nil {
+		n += c.Split.size()
 	}
 	if c.Decide != nil {
 		n += 16 * (len(c.Decide.Parts) + len(c.Decide.Resolved))

@@ -33,29 +33,43 @@ func (p *Place) size() (n int) {
 func (p *Place) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(p.Table))
 	dst = binary.AppendVarint(binary.AppendVarint(dst, p.Rows), p.Cold)
-	dst = binary.AppendUvarint(dst, uint64(len(p.Gone)))
-	for _, k := range p.Gone {
+	return appendPairs(appendKeys(dst, p.Gone), p.Pairs)
+}
+
+func appendKeys(dst []byte, keys [][]byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(keys)))
+	for _, k := range keys {
 		dst = appendString(dst, string(k))
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(p.Pairs)))
-	for i := range p.Pairs {
-		dst = binary.AppendUvarint(dst, uint64(len(p.Pairs[i].Key)))
-		dst = append(dst, p.Pairs[i].Key...)
-		dst = binary.AppendUvarint(dst, uint64(len(p.Pairs[i].Value)))
-		dst = append(dst, p.Pairs[i].Value...)
+	return dst
+}
+
+func appendPairs(dst []byte, pairs []Pair) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(pairs)))
+	for _, p := range pairs {
+		dst = append(binary.AppendUvarint(dst, uint64(len(p.Key))), p.Key...)
+		dst = append(binary.AppendUvarint(dst, uint64(len(p.Value))), p.Value...)
 	}
 	return dst
 }
 
 func (r *reader) place() *Place {
-	p := &Place{Table: ident.TableID(r.uint(1<<32 - 1)), Rows: r.int(), Cold: r.int()}
+	return &Place{Table: ident.TableID(r.uint(1<<32 - 1)), Rows: r.int(), Cold: r.int(),
+		Gone: r.keys(), Pairs: r.pairs()}
+}
+
+func (r *reader) keys() (list [][]byte) {
 	for range r.count() {
-		p.Gone = append(p.Gone, r.bytes())
+		list = append(list, r.bytes())
 	}
+	return list
+}
+
+func (r *reader) pairs() (list []Pair) {
 	for range r.count() {
-		p.Pairs = append(p.Pairs, Pair{Key: r.bytes(), Value: r.bytes()})
+		list = append(list, Pair{Key: r.bytes(), Value: r.bytes()})
 	}
-	return p
+	return list
 }
 
 func (r *reader) int() int64 {

@@ -62,7 +62,8 @@ type Mark struct{ ID uint64 } // random
 // Alone reports whether c is applied in a batch of its own. A command that scans keys must be: a
 // scan does not see the open batch, and each replica ends its batches at different entries.
 func (c *Command) Alone() bool {
-	return c.Trim != nil || c.Erase != nil || c.Mark != nil || c.Journal != nil || c.Gap
+	return c.Trim != nil || c.Erase != nil || c.Mark != nil || c.Journal != nil || c.Gap ||
+		c.Split.alone()
 }
 
 // The kinds of step, as they are encoded.
@@ -76,6 +77,7 @@ const (
 	stepPlace   // since format 9
 	stepForget  // since format 9
 	stepGap     // since format 11
+	stepSplit   // since format 11
 )
 
 func (c *Command) appendCluster(dst []byte) []byte {
@@ -102,6 +104,8 @@ func (c *Command) appendCluster(dst []byte) []byte {
 		dst = c.Place.append(append(dst, stepPlace))
 	case c.Forget != nil:
 		dst = c.Forget.append(append(dst, stepForget))
+	case c.Split != nil:
+		dst = c.Split.append(append(dst, stepSplit))
 	case c.Gap:
 		dst = append(dst, stepGap)
 	default:
@@ -151,6 +155,8 @@ func (r *reader) cluster(c *Command) {
 		c.Forget = r.forget()
 	case step == stepGap && r.format > Release03:
 		c.Gap = true
+	case step == stepSplit && r.format > Release03:
+		c.Split = r.split()
 	default:
 		r.fail()
 	}

@@ -1,6 +1,8 @@
 package command
 
-import "github.com/kalamdb/kalamdb-go/commons/fault"
+import (
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
 
 // Version is a format of commands. A command is written in the oldest one that
 // can hold it, so that nodes of an older build read all that their build knows.
@@ -30,7 +32,7 @@ const (
 	// Deprecated: use [MaxVersion].
 	Supported = Release03
 	// Release04 is the barrier from which every node runs release 0.4 or later. It has the layout
-	// of Release03, and adds the operation Unchanged, index entries by digest and gaps.
+	// of Release03, and adds the operation Unchanged, index entries by digest, gaps and splits.
 	Release04 Version = 11
 	// Release03 is the barrier from which every node runs release 0.3 or later. Its layout adds
 	// numbered requests, Refer and Count, and it keeps out nodes that would ignore newer
@@ -51,7 +53,7 @@ func MaxVersion() Version { return Release04 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
-	if c.FirstUnchanged() < len(c.Writes) || c.hasDigestEntries() || c.Gap {
+	if c.FirstUnchanged() < len(c.Writes) || c.hasDigestEntries() || c.Gap || c.Split != nil {
 		return Release04
 	}
 	if c.Request != nil && c.Request.Numbered || c.hasKeyWrites() {

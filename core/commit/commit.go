@@ -219,7 +219,7 @@ func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.
 	case out.Repeat:
 		a, err := earlier(c.Shard, out).Answer()
 		return Repeated, a, err
-	case out.Locked: // for as long as it was to wait
+	case out.Locked, store.IsMoved(out.Err): // Locked for as long as it was to wait
 		return 0, Answer{}, out.Err
 	case out.Stale:
 		w.conflicts.Add(1)

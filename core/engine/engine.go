@@ -116,7 +116,7 @@ func (e *Engine) start() error {
 	}
 	for _, open := range []func(context.Context) error{
 		e.openSelf, e.openLog, e.openTables, e.openAuth, e.openNodes, e.openStorages, e.openCold,
-		e.openRemoteShards, e.openJobs, e.openSignup, e.openStatements, e.begin,
+		e.openRemoteShards, e.openSplits, e.openJobs, e.openSignup, e.openStatements, e.begin,
 	} {
 		if err := open(ctx); err != nil {
 			return err
@@ -136,6 +136,9 @@ func (e *Engine) begin(starting context.Context) error {
 		serve = append(e.self.Begin(e.jobs, e.exec.Recover), unbind, e.follower.Serve)
 		serve = append(serve, e.storages.AdoptClaims)
 	} else {
+		if err := e.repairSplits(starting); err != nil {
+			return err
+		}
 		if err := e.exec.Recover(starting); err != nil {
 			return err
 		}
@@ -144,7 +147,7 @@ func (e *Engine) begin(starting context.Context) error {
 		}
 		e.jobs.Begin()
 	}
-	serve = append(serve, e.signup.Serve)
+	serve = append(serve, e.signup.Serve, e.followSplits)
 	if e.disk != nil {
 		o := e.opts.backend()
 		serve = append(serve, func(ctx context.Context) { o.Watch(ctx, e.disk, e.InCluster()) })
@@ -162,6 +165,7 @@ func (e *Engine) begin(starting context.Context) error {
 	e.schedule.Add(slices.Concat(
 		e.maintenance.Entries(), e.files.Entries(), e.owners.Entries(), e.backups.Entries(),
 		e.actions.Entries(), e.settler.Schedule(), e.signup.Entries(), e.abandonedRowsEntries())...)
+	e.schedule.Add(e.splitter.Entry())
 	return nil
 }
 

@@ -16,6 +16,9 @@ import (
 // A shard can't be read during its recovery. Of two such shards, the lower one therefore leaves out
 // the higher one, which waits for it.
 func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.ShardID) error {
+	if err := e.splitter.Repair(ctx, recovered); err != nil {
+		return err
+	}
 	if err := e.exec.FenceShard(ctx, recovered); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ func TestCluster_system(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"AddCheck":                    testClusterAddCheck,
 		"AddCheckWaitsForUpgrade":     testClusterAddCheckWaitsForUpgrade,
+		"SplitShards":                 testClusterSplit,
 		"Rewrite":                     testClusterRewrite,
 		"WaitFollowsTheJob":           testClusterWaitFollowsTheJob,
 		"AnyNode":                     testClusterAnyNode,

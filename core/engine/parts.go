@@ -37,6 +37,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/memberwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/split"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
@@ -120,6 +121,7 @@ type Engine struct {
 	sessions    *activity.Sessions
 	members     *memberwatch.Watcher
 	bulk        *bulk.Jobs
+	splitter    *split.Splitter
 	figures     *figures.Sources
 
 	remote  atomic.Pointer[remoteshard.Shards]   // nil for a server alone, and at first
@@ -157,7 +159,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	e.hub = live.New(o)
 	e.members = memberwatch.New(context.Background(), e.db)
 	publish := e.members.Publisher(e.watchGroups(e.indexCreators(group.Publisher(e.hub))))
-	publish = e.observeGrowth(publish)
+	publish = e.observeCuts(e.observeGrowth(publish))
 	if !e.InCluster() {
 		log, err := replica.NewLocal(e.db, e.machine, e.clock, replica.Options{
 			SyncInterval: e.opts.SyncInterval, Publish: publish, Logger: e.opts.Logger,
@@ -404,13 +406,14 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 	kinds = append(kinds, owner.Kinds(e.allOwners)...)
 	kinds = append(kinds, e.openBulkJobs()...)
 	expiry := e.newExpiry()
-	kinds = append(kinds, expiry.Kind())
+	kinds = append(kinds, expiry.Kind(), e.splitter.Kind())
 	kinds = append(kinds, job.Kind{Name: job.Rewrite, Resume: true, Run: e.runRewrite})
 	kinds = append(kinds, backup.Kinds(e.allBackups)...)
 	o := e.opts.Jobs
 	o.NewID = func() ident.JobID { return ident.JobID(e.gen.ULID()) }
 	o.Now, o.Logger, o.Resting = e.opts.Now, e.opts.Logger, e.InCluster()
 	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
+	o.Held = e.splitter.HoldsJobs
 	kept := job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}
 	e.jobs, err = job.Open(context.Background(), kept, append(kinds, e.opts.JobKinds...), o)
 	if err != nil {
@@ -480,6 +483,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
 		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
+		StartSplit: e.splitter.Start, SettleSplit: e.splitter.Settle,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{
 			DB: e.db, Log: e.tables.Log, Catalog: e.catalog, Audit: e.audit, Jobs: e.jobs, Groups: e.groups,
 			Schedule: e.schedule, Storages: e.storages, Hub: e.hub, Members: e.self.Book,

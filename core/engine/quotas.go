@@ -37,7 +37,8 @@ type publisher = func(ident.ShardID, clock.Seq, []live.Change)
 // indexCreators returns a publisher that also keeps the index of the groups' creators up to date.
 func (e *Engine) indexCreators(next publisher) publisher {
 	x := &e.quotas.index
-	x.Now, x.Version = e.opts.Now, e.tablesVersion
+	x.Now = e.opts.Now
+	x.Version = func() uint64 { return e.tablesVersion() + uint64(e.db.Layout().Count) }
 	x.Dropped = func(creator ident.UserID) {
 		if l := e.quotas.ledgers.Load(); l != nil && l.Payers != nil {
 			l.Rows.Invalidate(creator)

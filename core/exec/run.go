@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // run is one statement of a request being run.
@@ -183,6 +184,13 @@ func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
 	}
 	ran, err := r.once(ctx, emit)
 	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
+	for tries := 0; !told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
+		if err = r.x.Reader.AwaitLayout(ctx); err != nil {
+			break
+		}
+		r.id = asked
+		ran, err = r.once(ctx, emit)
+	}
 	if !told && r.x.Reader.Doubts(err) && !endedTransaction {
 		if err = r.x.Reader.CatchUp(ctx); err == nil {
 			r.id = asked
@@ -217,6 +225,9 @@ func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
 	}
 	return err
 }
+
+// maxMoves bounds how often a statement runs again because a split has moved its rows.
+const maxMoves = 8
 
 // once runs the statement. ran is false when it was refused before.
 func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {

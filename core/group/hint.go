@@ -28,6 +28,8 @@ type hinting struct {
 	Gone bool `json:"gone,omitempty"`
 	// Renew only rewrites existing hints, which makes live queries over all groups look again.
 	Renew bool `json:"renew,omitempty"`
+	// Shards is the number of user shards in the sender's layout, or 0 if it has chosen no shards.
+	Shards int `json:"shards,omitempty"`
 }
 
 // since is a member, and since when.
@@ -38,12 +40,18 @@ type since struct {
 
 // tell has the shards of users keep hints of a group.
 func (g *Groups) tell(ctx context.Context, h hinting) error {
-	seen := make(map[ident.ShardID]bool)
-	for _, m := range h.Of {
-		seen[g.shard(m.User)] = true
+	for {
+		layout, seen := g.DB.Layout(), make(map[ident.ShardID]bool)
+		for _, m := range h.Of {
+			seen[layout.Of(m.User)] = true
+		}
+		h.Shards = layout.Count
+		err := g.hints.Each(ctx, slices.Sorted(maps.Keys(seen)), h,
+			func(ident.ShardID, struct{}) error { return nil })
+		if !store.IsMoved(err) || g.AwaitLayout(ctx) != nil || g.DB.Layout() == layout {
+			return err
+		}
 	}
-	return g.hints.Each(ctx, slices.Sorted(maps.Keys(seen)), h,
-		func(ident.ShardID, struct{}) error { return nil })
 }
 
 // tellHere keeps the hints of the users of a shard, which this node leads.
@@ -62,12 +70,16 @@ func (g *Groups) tellHere(
 func (g *Groups) hintWrites(s ident.ShardID, h *hinting) (writes []writeset.Write, err error) {
 	v := g.DB.View()
 	defer v.Release()
+	layout := v.Layout()
+	if h.Shards > 0 {
+		layout.Count = h.Shards
+	}
 	for _, m := range h.Of {
-		if g.shard(m.User) != s {
+		if layout.Of(m.User) != s {
 			continue
 		}
 		var old hint
-		kept := g.kept(catalog.KeptJoined, m.User)
+		kept := catalog.KeptJoined.On(s).Of(m.User)
 		seq, err := kept.Get(g.DB, v, string(h.Group), &old)
 		if err != nil {
 			return nil, err

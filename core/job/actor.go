@@ -31,7 +31,7 @@ type actor struct {
 
 	// Guarded by Manager.mu: see turn.go. A job is stored before others may
 	// count on it.
-	waiting, holding, owning, stored, retired bool
+	waiting, holding, owning, begun, stored, retired bool
 
 	mu   sync.Mutex
 	rec  Record

@@ -39,6 +39,9 @@ type Options struct {
 	// Leads reports whether the jobs are this node's turn, so that TakeUp is on its way; nil
 	// means never.
 	Leads func() bool
+	// Held reports whether a split keeps other jobs from beginning; nil means never. It must not
+	// block. Call Manager.Wake when it changes.
+	Held func() bool
 
 	NewID  func() ident.JobID // ids sort by time; required
 	Now    func() time.Time   // nil means time.Now
@@ -154,6 +157,25 @@ func (m *Manager) Begin() {
 	m.dispatchLocked()
 }
 
+// Wake gives turns to the jobs that Options.Held has kept waiting.
+func (m *Manager) Wake() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.dispatchLocked()
+}
+
+// Begun returns the jobs other than splits that have had a turn and have not ended.
+func (m *Manager) Begun() (ids []ident.JobID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, a := range m.actors {
+		if a.begun && a.kind.Name != Split && !a.retired {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // Offers reports whether jobs of a kind can be started.
 func (m *Manager) Offers(kind string) bool {
 	_, ok := m.kinds[kind]
@@ -209,7 +231,7 @@ func newActor(m *Manager, kind Kind, r Record) *actor {
 		group = kind.Name
 	}
 	return &actor{
-		m: m, kind: kind, key: key{group, r.TableID}, rec: r,
+		m: m, kind: kind, key: key{group, r.TableID}, rec: r, begun: r.Attempts > 0,
 		mail: make(chan kill, 1), granted: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }

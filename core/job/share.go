@@ -60,9 +60,16 @@ func (m *Manager) checkRoomLocked(a *actor) error {
 }
 
 // mayRunLocked reports whether there is a turn for a job. A user leaves one turn to the others,
-// and an operator's backup or restore does not wait for ordinary jobs.
+// and an operator's backup or restore does not wait for ordinary jobs. A split takes no turn.
 func (m *Manager) mayRunLocked(a *actor) bool {
-	if m.running >= m.opts.Running && !a.reserved() {
+	running := m.running
+	if split := m.owners[key{Split, 0}]; split != nil && split.holding {
+		running--
+	}
+	switch {
+	case a.kind.Name == Split:
+		return true
+	case !a.begun && m.opts.Held != nil && m.opts.Held(), running >= m.opts.Running && !a.reserved():
 		return false
 	}
 	var own, ordinary int
@@ -74,8 +81,8 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 			ordinary++
 		}
 	}
-	if m.running >= m.opts.Running {
-		return m.running == m.opts.Running && ordinary > 0
+	if running >= m.opts.Running {
+		return running == m.opts.Running && ordinary > 0
 	}
 	return a.role != ident.RoleUser || own < max(1, m.opts.Running-1)
 }

@@ -35,7 +35,7 @@ func (m *Manager) dispatchLocked() {
 		}
 		m.owners[a.key] = a
 		m.running++
-		a.waiting, a.holding, a.owning = false, true, true
+		a.waiting, a.holding, a.owning, a.begun = false, true, true, true
 		a.granted <- struct{}{} // has room: a job has one turn at a time
 	}
 	clear(m.queue[len(rest):])

@@ -31,6 +31,8 @@ const (
 
 	Rewrite = "rewrite" // verifies or copies the rows of a table for ALTER TABLE
 
+	Split = "split" // doubles the number of user shards
+
 	ForUser  = "user"
 	ForGroup = "group"
 	ByPolicy = "by_policy" // asked for by the policy of the table

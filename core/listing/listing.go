@@ -30,6 +30,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	tables "github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/plan"
@@ -119,6 +120,35 @@ func (t *Tables) For(by Viewer) *Rows { return &Rows{t, by} }
 
 // SystemRows implements result.SystemRows.
 func (r *Rows) SystemRows(ctx context.Context, t system.Table) ([][]value.Value, error) {
+	stored := &tables.Tables{DB: r.DB, Log: r.Log}
+	for tries := 0; ; tries++ {
+		layout := r.DB.Layout()
+		rows, err := r.rowsOf(ctx, t)
+		splitting := r.DB.SplitPhase() != store.SplitIdle || r.DB.Layout() != layout
+		if err == nil && splitting && listsShards[t] {
+			err = stored.CheckLayout(ctx, layout)
+		}
+		if !store.IsMoved(err) || tries == maxMoves {
+			return rows, err
+		}
+		if err := stored.AwaitLayout(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// maxMoves bounds how often a table is listed again because a shard was split meanwhile.
+const maxMoves = 8
+
+// listsShards has the tables whose rows are collected from the shards of users.
+var listsShards = map[system.Table]bool{
+	system.AuditLog: true, system.Partitions: true, system.Groups: true, system.GroupMembers: true,
+	system.Invites: true, system.OpenGroups: true, system.BlockedUsers: true, system.Flows: true,
+	system.FlowRuns: true, system.FlowSteps: true, system.DeadLetters: true, system.Usage: true,
+	system.Manifest: true, system.Streams: true,
+}
+
+func (r *Rows) rowsOf(ctx context.Context, t system.Table) ([][]value.Value, error) {
 	switch t {
 	case system.Actions:
 		return r.actions(ctx)

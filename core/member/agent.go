@@ -122,6 +122,8 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		switch {
 		case s.RecoverOn != 0: // the other nodes keep their replicas until it has succeeded
 			keep(a.recover(ctx, s))
+		case s.awaitsFounder(me) && a.Groups.Figures(s.ID).Replica == 0:
+			keep(a.found(nodes, s))
 		case a.leads(s.ID):
 			keep(a.direct(ctx, nodes, shards, s))
 		case s.left(me, a.Groups.Figures(s.ID).Replica):

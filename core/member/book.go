@@ -132,6 +132,7 @@ func (b *Book) changeOnce(ctx context.Context, f func(*state) error) error {
 	if err := f(st); err != nil {
 		return err
 	}
+	st.keepWithParents(b.DB.Layout())
 	var writes []writeset.Write
 	for i, n := range st.nodes {
 		if i < len(before.nodes) && reflect.DeepEqual(n, before.nodes[i]) {
@@ -171,11 +172,14 @@ func (b *Book) Found(ctx context.Context, nodes []Node, leader ident.NodeID) err
 			n.State, n.Since = Present, b.Now().UTC()
 			st.nodes = append(st.nodes, n)
 		}
-		for s := ident.SystemShard; s <= b.DB.Layout().Last(); s++ {
+		for s := ident.SystemShard; s <= b.DB.LastShard(); s++ {
 			st.shards = append(st.shards, Shard{ID: s, added: s > b.DB.Layout().Shared()})
 		}
 		st.shards[0].Leader = leader
 		replan(st.nodes, st.shards, b.Replicas)
+		for i := b.DB.Layout().Shared() + 1; int(i) < len(st.shards); i++ {
+			st.shards[i].Founders = st.shards[i].Wanted
+		}
 		return nil
 	})
 }

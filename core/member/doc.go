@@ -64,6 +64,8 @@ type Shard struct {
 	Recoveries   uint16       `json:"recoveries,omitempty"`
 	RecoverOn    ident.NodeID `json:"recover_on,omitempty"`
 	RecoverEmpty bool         `json:"recover_empty,omitempty"`
+	// Founders are the first members of a shard that a split has added.
+	Founders []ident.NodeID `json:"founders,omitempty"`
 
 	added bool // by a split
 }

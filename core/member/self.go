@@ -166,8 +166,11 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 		members[n.ID] = n.Raft
 	}
 	o.Groups = make(map[ident.ShardID]replica.Members)
-	for g := ident.SystemShard; !s.Join && g <= s.DB.Layout().Last(); g++ {
-		o.Groups[g] = members
+	for g := ident.SystemShard; !s.Join && g <= s.DB.LastShard(); g++ {
+		// The Agent starts the shards of splits, except those of a server that founds a cluster.
+		if g <= s.DB.Layout().Shared() || len(members) == 1 && s.hasData(g) {
+			o.Groups[g] = members
+		}
 	}
 	s.Duty.turns = make(chan struct{}, 1)
 	o.Node, o.Cluster, o.Listen, o.Advertise = s.Node, cluster.LogID(s.ID()), s.Listen, self.Raft

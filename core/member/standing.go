@@ -64,7 +64,7 @@ func (s *Self) stampSaver() func() {
 	failing := false
 	return func() {
 		var progress uint64
-		for shard := ident.SystemShard; shard <= s.DB.Layout().Last(); shard++ {
+		for shard := ident.SystemShard; shard <= s.DB.LastShard(); shard++ {
 			f := s.Log.Figures(shard)
 			progress += f.Term + f.Applied + f.Behind
 		}

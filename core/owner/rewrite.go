@@ -187,17 +187,23 @@ func (o *Owners) stretches(owners []ident.UserID) (list []store.Stretch) {
 		}
 	}
 	for _, owner := range owners {
-		list = append(list, o.stretchesOf(owner)...)
+		// A split leaves deleted copies in each shard that has had, or was about to get, the owner.
+		layout, seen := o.DB.Layout().WithCount(o.DB.Shards()), ident.SystemShard
+		for ; layout.Count < 2*int(o.DB.LastShard()); layout = layout.Doubled() {
+			if s := layout.Of(owner); s != seen {
+				list, seen = append(list, o.stretchesOf(owner, s)...), s
+			}
+		}
 	}
 	return list
 }
 
-func (o *Owners) stretchesOf(owner ident.UserID) (list []store.Stretch) {
+func (o *Owners) stretchesOf(owner ident.UserID, s ident.ShardID) (list []store.Stretch) {
 	for _, t := range o.Catalog.Snapshot().All() {
 		if !t.PerUser() {
 			continue
 		}
-		part, ok := o.part(t, owner)
+		part, ok := o.DB.Partition(t.Partition(s))
 		if !ok {
 			continue
 		}

@@ -99,7 +99,7 @@ func agree(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 // replica of them that had a vote.
 func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 	var whole []ident.ShardID
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		switch votes, err := g.votes(); {
 		case err != nil:
 			return nil, fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
@@ -183,7 +183,7 @@ func (r *Log) standing(shards []ident.ShardID) (bool, error) {
 // is one of a server alone. It may be called again. The machine is not used afterwards.
 func Forget(db *store.DB, m *apply.Machine) error {
 	var b store.Batch
-	for s := ident.SystemShard; s <= db.Layout().Last(); s++ {
+	for s := ident.SystemShard; s <= m.LastShard(); s++ {
 		p, err := m.Partition(s)
 		if err != nil {
 			return err

@@ -93,7 +93,7 @@ func (r *Log) applyLoop() {
 // gather returns a portion with those of other groups that wait too.
 func (r *Log) gather(first *portion) []*portion {
 	list := []*portion{first}
-	for len(list) < len(r.groups) {
+	for len(list) < len(r.allGroups()) {
 		select {
 		case p, ok := <-r.portions:
 			if !ok {
@@ -115,7 +115,7 @@ func (r *Log) fail(err error) {
 	if !r.failed.CompareAndSwap(nil, f) {
 		return
 	}
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		g.held.Store(false)
 	}
 	close(r.stalled)

@@ -136,7 +136,7 @@ func (r *Log) Fresh(s ident.ShardID, age time.Duration) bool {
 	if !r.Holds(s) {
 		return false
 	}
-	g := r.groups[s]
+	g := r.group(s)
 	g.readers.mu.Lock()
 	since := time.Since(g.readers.asked)
 	g.readers.mu.Unlock()

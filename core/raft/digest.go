@@ -44,7 +44,7 @@ func DigestOf(
 		}
 		buf = appendBytes(buf[:0], []byte(name))
 		h.Write(buf) // never fails
-		it := v.Scan(p, store.Range{Lo: lo, Hi: hi})
+		it := v.Scan(p.Unguarded(), store.Range{Lo: lo, Hi: hi})
 		for err == nil && it.Next() {
 			if buf, err = digestRow(buf[:0], it.Key(), it.Value()); err == nil {
 				h.Write(buf)

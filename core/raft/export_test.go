@@ -72,7 +72,7 @@ var RenameHost = renameHost
 
 // Vanish is Close without a word to the other nodes.
 func (r *Log) Vanish() {
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		g.held.Store(false) // it hands nothing over
 	}
 	_ = r.Close()
@@ -94,18 +94,18 @@ func ReadWire(b []byte) error {
 
 // Install puts a snapshot into the store as the library has it done.
 func (r *Log) Install(s ident.ShardID, from io.Reader, stop <-chan struct{}) error {
-	return stateMachine{r.groups[s]}.RecoverFromSnapshot(from, stop)
+	return stateMachine{r.group(s)}.RecoverFromSnapshot(from, stop)
 }
 
 // SyncFailed has the node fail, and makes durable what was applied as the library has it done.
 func (r *Log) SyncFailed(s ident.ShardID, why error) error {
 	r.fail(why)
-	return stateMachine{r.groups[s]}.Sync()
+	return stateMachine{r.group(s)}.Sync()
 }
 
 // BeginCut makes the log of a shard look as if it were being cut, until end is called.
 func (r *Log) BeginCut(ctx context.Context, s ident.ShardID) (end func(), err error) {
-	g := r.groups[s]
+	g := r.group(s)
 	return func() { g.cutting.Store(false) }, g.beginCut(ctx)
 }
 

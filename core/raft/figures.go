@@ -74,7 +74,7 @@ func (r *Log) Totals() replica.Totals {
 		Proposals: r.totals.proposals.Load(), NoQuorum: r.totals.noQuorum.Load(),
 		Sent: r.totals.sent.Load(), Installed: r.totals.installed.Load(),
 	}
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		f := r.Figures(g.shard)
 		t.Behind += f.Behind
 		if f.Reads {

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,7 +56,8 @@ func newGroup(r *Log, s ident.ShardID) (*group, error) {
 		r: r, shard: s, part: part, queue: make(chan *proposal, r.opts.Queue),
 		room:  make(chan struct{}, entriesOnWay),
 		onWay: make(map[uint64]*carriage), leadership: leadership{told: true},
-		leases: leases{tick: r.opts.RTT, clock: newLeaseClock(), enabled: r.usesLeases},
+		leases:  leases{tick: r.opts.RTT, clock: newLeaseClock(), enabled: r.usesLeases},
+		session: r.host.GetNoOPSession(raftShard(s)),
 	}, nil
 }
 
@@ -64,10 +66,40 @@ func raftShard(s ident.ShardID) uint64 { return uint64(s) + 1 }
 
 // group returns the group of a shard, nil when there is no such shard.
 func (r *Log) group(s ident.ShardID) *group {
-	if int(s) >= len(r.groups) {
-		return nil
+	if n := len(r.allGroups()); n > 0 && int(s) >= n && s <= r.db.LastShard() { // 0 while it opens
+		if err := r.addGroups(s); err != nil {
+			r.opts.Logger.Error("failed to add a shard", "shard", s, "error", err)
+		}
 	}
-	return r.groups[s]
+	if all := r.allGroups(); int(s) < len(all) {
+		return all[s]
+	}
+	return nil
+}
+
+func (r *Log) allGroups() []*group { return *r.groups.Load() }
+
+// addGroups adds the groups up to last, and starts their proposers.
+func (r *Log) addGroups(last ident.ShardID) error {
+	for {
+		old := r.groups.Load()
+		if len(*old) > int(last) {
+			return nil
+		}
+		g, err := newGroup(r, ident.ShardID(len(*old)))
+		if err != nil {
+			return err
+		}
+		r.growing.Lock()
+		if !r.grown && r.groups.CompareAndSwap(old, new(append(slices.Clip(*old), g))) {
+			r.wg.Go(g.proposeLoop)
+		}
+		closed := r.grown
+		r.growing.Unlock()
+		if closed {
+			return nil
+		}
+	}
 }
 
 // Holds implements replica.Log. A reader that asks after it has taken its view knows that

@@ -200,7 +200,7 @@ func (g *group) cutLog() {
 
 // leave removes all that the store has of a shard whose replica is gone.
 func (r *Log) leave(s ident.ShardID) error {
-	g := r.groups[s]
+	g := r.group(s)
 	return r.hand(&portion{do: func() error {
 		names, err := g.clear()
 		if err != nil {

@@ -72,7 +72,7 @@ func (r *Log) leaderLoop() {
 		case <-r.closing:
 			return
 		}
-		for _, g := range r.groups {
+		for _, g := range r.allGroups() {
 			g.leaderMu.Lock()
 			leader, term, installed, tell := g.leader, g.term, g.installs, !g.told
 			g.told, g.installs = true, false

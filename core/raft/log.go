@@ -107,7 +107,7 @@ type Log struct {
 	run     uint64 // see ticket
 	node    store.Partition
 	host    *dragonboat.NodeHost
-	groups  []*group // by shard
+	groups  atomic.Pointer[[]*group] // by shard
 	several *replica.Coordinator
 
 	audience *replica.Audience // told by the applier
@@ -124,6 +124,8 @@ type Log struct {
 	closed   bool           // guarded by using
 	moving   sync.RWMutex   // held for reading while a replica is started or stopped
 	still    bool           // none is any more; guarded by moving
+	growing  sync.Mutex     // held while a group is added
+	grown    bool           // none is any more; guarded by growing
 	closeErr error
 	failed   atomic.Pointer[fault.Error]
 
@@ -154,6 +156,7 @@ func Open(
 		applier: newApplier(), leaders: newLeaders(), refusing: make(chan struct{}),
 		closing: make(chan struct{}),
 	}
+	r.groups.Store(new([]*group))
 	r.several = replica.NewCoordinator(db, m, ck, r)
 	replica.TellAhead(ck, opts.Logger)
 	var err error
@@ -166,22 +169,12 @@ func Open(
 	if err := r.nextRun(); err != nil {
 		return nil, err
 	}
-	for s := ident.SystemShard; s <= db.Layout().Last(); s++ {
-		g, err := newGroup(r, s)
-		if err != nil {
-			return nil, err
-		}
-		r.groups = append(r.groups, g)
-	}
 	ck.Observe(m.Last())
 	if err := r.openHost(); err != nil {
 		return nil, err
 	}
 	r.applier.wg.Go(r.applyLoop)
 	r.wg.Go(r.leaderLoop)
-	for _, g := range r.groups {
-		r.wg.Go(g.proposeLoop)
-	}
 	if err := r.startGroups(ctx); err != nil {
 		_ = r.Close() // the first error is the one to tell
 		return nil, err
@@ -234,9 +227,6 @@ func (r *Log) openHost() error {
 		return err // it names the file
 	} else if err != nil {
 		return fault.Wrap(fault.InvalidParameter, err, "open the Raft log in %s", dir)
-	}
-	for _, g := range r.groups {
-		g.session = r.host.GetNoOPSession(raftShard(g.shard))
 	}
 	return nil
 }
@@ -313,6 +303,9 @@ func (r *Log) Close() error {
 		r.using.Lock()
 		r.closed = true
 		r.using.Unlock()
+		r.growing.Lock()
+		r.grown = true
+		r.growing.Unlock()
 		close(r.closing)
 		r.wg.Wait()
 		r.moving.Lock()

@@ -78,7 +78,7 @@ func (r *Log) add(
 			if err := r.vacate(ctx, s, m, addr); err != nil {
 				return err
 			}
-			id = max(m.Next(n), r.groups[s].lowestReplica(n))
+			id = max(m.Next(n), r.group(s).lowestReplica(n))
 		case !votes, m.Voting[id] != "":
 			return nil
 		}
@@ -147,7 +147,7 @@ func (r *Log) TransferLeader(ctx context.Context, s ident.ShardID, n ident.NodeI
 			return fault.New(fault.InvalidParameter, "node %d is not a voting member of shard %d",
 				n, s)
 		}
-		changed := r.groups[s].changed()
+		changed := r.group(s).changed()
 		if leader, _ := r.Leader(s); leader == n {
 			return nil
 		}
@@ -216,6 +216,20 @@ func (r *Log) StartGroup(s ident.ShardID, id replica.ReplicaID, votes bool) erro
 	return r.start(s, id, nil, true)
 }
 
+// FoundGroup starts this node's replica of a new, empty group, unless it has had one. All founders
+// must be given the same members.
+func (r *Log) FoundGroup(s ident.ShardID, members Members) error {
+	r.moving.RLock()
+	defer r.moving.RUnlock()
+	if r.still {
+		return replica.ErrClosing
+	}
+	if left, err := r.hasLeft(s); left || err != nil {
+		return err
+	}
+	return r.startNew(s, members)
+}
+
 // StopGroup stops the replica that this node has of a shard and removes its data. The
 // node must not be a member any more: else the group may lose what it has answered.
 func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
@@ -262,7 +276,7 @@ func (r *Log) StopGroup(ctx context.Context, s ident.ShardID) error {
 func (r *Log) change(
 	ctx context.Context, s ident.ShardID, f func(context.Context) error,
 ) error {
-	if r.group(s) == nil || !r.groups[s].held.Load() {
+	if r.group(s) == nil || !r.group(s).held.Load() {
 		return replica.NotHere(s)
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)

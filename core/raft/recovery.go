@@ -52,7 +52,7 @@ func (r *Log) ReplicaState(s ident.ShardID) (state replica.ReplicaState, err err
 	if !r.Holds(s) {
 		return state, nil
 	}
-	g := r.groups[s]
+	g := r.group(s)
 	if state.Votes, err = g.votes(); err == nil && state.Votes {
 		err = g.readLogEnd(&state)
 	}
@@ -148,7 +148,7 @@ func (t recoveryTransport) GetConnection(ctx context.Context, target string) (
 ) {
 	c, err := t.ITransport.GetConnection(ctx, target)
 	if err != nil {
-		if !slices.ContainsFunc(t.r.groups, (*group).recovering) {
+		if !slices.ContainsFunc(t.r.allGroups(), (*group).recovering) {
 			return nil, err
 		}
 		c = unreachable{err, time.Now().Add(redialAfter)}

@@ -47,7 +47,7 @@ var renewFiles = sync.OnceFunc(func() { vfs.Default = renewedFiles{markedFiles{v
 // answered, since the library keeps the last one of the entries that are cut.
 func (r *Log) Reached(ctx context.Context) (map[ident.ShardID]uint64, error) {
 	var held []ident.ShardID
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		if !g.held.Load() {
 			continue
 		}
@@ -79,7 +79,7 @@ func (r *Log) Renew(ctx context.Context, upTo map[ident.ShardID]uint64) (
 	defer renewing.Add(-1)
 	var old []string
 	for round := range renewals {
-		for _, g := range r.groups {
+		for _, g := range r.allGroups() {
 			if index := upTo[g.shard]; index > 0 && g.held.Load() {
 				n, err := r.cutTo(ctx, g, index)
 				if err != nil {

@@ -34,6 +34,9 @@ const unapplied = 64 << 20
 // startGroups starts the replicas that were here before, and those of
 // Options.Groups that are new.
 func (r *Log) startGroups(ctx context.Context) error {
+	if err := r.addGroups(r.machine.LastShard()); err != nil {
+		return err
+	}
 	known := make(map[ident.ShardID]bool)
 	for _, info := range r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{}).LogInfo {
 		s := ident.ShardID(info.ShardID - 1)
@@ -60,7 +63,7 @@ func (r *Log) startGroups(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		if err := r.finishInherited(ctx, g); err != nil {
 			return err
 		}
@@ -274,7 +277,7 @@ func (g *group) cutAll(ctx context.Context) error {
 func (r *Log) handOver() {
 	r.retireLeases()
 	asked := false
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		if leader, _ := r.Leader(g.shard); leader != r.opts.Node || !g.held.Load() {
 			continue
 		}
@@ -298,7 +301,7 @@ func (r *Log) handOver() {
 // retireLeases waits until no group depends on this node for a lease.
 func (r *Log) retireLeases() {
 	var longest time.Duration
-	for _, g := range r.groups {
+	for _, g := range r.allGroups() {
 		if g.held.Load() {
 			longest = max(longest, g.leases.retire())
 		}

@@ -47,7 +47,7 @@ func (g *group) writeSnapshot(v *store.View, w io.Writer, stop <-chan struct{}) 
 	s.begin(g.shard)
 	for _, name := range append(names, g.part.Name) {
 		if p, ok := g.r.db.Partition(name); ok && s.err == nil {
-			s.partition(v, p)
+			s.partition(v, p.Unguarded())
 		}
 	}
 	s.end()

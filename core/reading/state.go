@@ -1,6 +1,7 @@
 package reading
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -176,10 +177,17 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 	w := &waited{st: *st, blind: st.Inserts, shards: r.needed(st)}
 	for range plannings {
 		s := &State{reader: r, waited: w}
-		if err := s.begin(ctx); err != nil {
+		err := s.begin(ctx)
+		if store.IsMoved(err) { // a shard is ahead of this node's layout, or behind it
+			if err = r.AwaitLayout(ctx); err == nil {
+				w.st.Age, w.shards = 0, r.needed(st)
+				continue
+			}
+		}
+		if err != nil {
 			return nil, err
 		}
-		err := plan(s)
+		err = plan(s)
 		again, err := s.judge(ctx, err)
 		if !again && err == nil {
 			if w.parsed {
@@ -237,6 +245,12 @@ func (s *State) begin(ctx context.Context) error {
 		if !r.Log.Holds(shard) { // not any more, or a snapshot of it is being installed
 			s.Release()
 			return replica.NotHere(shard)
+		}
+	}
+	for _, shard := range w.shards {
+		if owners, err := s.View.Owners(shard); cmp.Or(err, owners.Check()) != nil {
+			s.Release()
+			return cmp.Or(err, owners.Check())
 		}
 	}
 	return nil

@@ -22,6 +22,7 @@ type Audience struct {
 	news    News
 	counts  []atomic.Uint64 // of Changes, by shard
 	changed shardChanges    // used by who tells only
+	cuts    []ident.ShardID // likewise
 }
 
 // NewAudience returns the audience of a store's log. publish must not block.
@@ -125,6 +126,9 @@ func (s *shardChanges) reset() {
 // Hear gathers what commands of the batch changed, in the order of the batch.
 func (a *Audience) Hear(cs []*command.Command, outs []apply.Outcome) {
 	for i, out := range outs {
+		if out.Cut { // it has a batch of its own
+			a.cuts = append(a.cuts, cs[i].Shard)
+		}
 		if len(out.Changes) > 0 {
 			a.changed.add(cs[i].Shard, out.Seq, out.Changes)
 		}
@@ -137,10 +141,15 @@ func (a *Audience) Replaced(s ident.ShardID) {
 	a.news.Tell()
 }
 
-// Tell tells what was heard, shard by shard, after the batch has become visible.
+// Tell tells what was heard, shard by shard, after the batch has become visible. A shard that has
+// given owners away is first published without any change.
 func (a *Audience) Tell() {
 	defer a.changed.reset()
 	a.news.Tell()
+	for _, s := range a.cuts {
+		a.publish(s, 0, nil)
+	}
+	a.cuts = nil
 	for _, c := range a.changed.list {
 		a.counts[c.shard].Add(1)
 		a.publish(c.shard, c.last, c.changes)

@@ -44,7 +44,7 @@ func (l *roomy) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 
 // adds reports whether a command brings data of users.
 func adds(c *command.Command) bool {
-	if c.Place != nil && c.Place.Rows > 0 { // of a rewrite or a restore
+	if c.Place != nil && c.Place.Rows > 0 || c.Split != nil && len(c.Split.Pairs) > 0 {
 		return true
 	}
 	for i := range c.Writes {

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -99,6 +100,9 @@ func ProposeAll(ctx context.Context, log Log, cs []*command.Command) ([]apply.Ou
 		if until.IsZero() {
 			until = time.Now().Add(unfinished)
 		}
+		if unfinished-time.Until(until) > command.SplitPauseTime {
+			cs = afterPauses(cs, outs)
+		}
 		delay := retry.Backoff{Min: firstPause, Max: mostPause}.Delay(failures)
 		if time.Now().After(until) || retry.Sleep(ctx, delay/2+rand.N(delay)) != nil {
 			return outs, nil
@@ -117,6 +121,19 @@ func Propose(ctx context.Context, log Log, c *command.Command) (apply.Outcome, e
 		return apply.Outcome{}, err
 	}
 	return outs[0], nil
+}
+
+// afterPauses returns the commands with clocks that end the pauses which have refused them.
+func afterPauses(cs []*command.Command, outs []apply.Outcome) []*command.Command {
+	cs = slices.Clone(cs)
+	for i := range outs {
+		if outs[i].Paused {
+			later := *cs[i]
+			later.Clock = outs[i].Seq + 1
+			cs[i] = &later
+		}
+	}
+	return cs
 }
 
 func locked(outs []apply.Outcome) bool {

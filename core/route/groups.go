@@ -233,7 +233,7 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
 	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
 	if from != nil {
-		seq, ok := from.of(id, since, g.f.r.opts.Layout().Of(id.Owner()))
+		seq, ok := from.of(id, since, from.shardOf(id, g.f.r.opts.Layout()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
 		} else { // a part of it may have been told

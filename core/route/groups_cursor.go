@@ -10,6 +10,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // place is how far somebody is who follows all groups of a user: up to which seq everything was
@@ -130,6 +132,18 @@ func (p *place) holds(joined map[ident.GroupID]time.Time) bool {
 
 // knows reports whether a group that was joined at some time is one of the place.
 func (p *place) knows(since time.Time) bool { return since.UnixMicro() <= p.newest.UnixMicro() }
+
+// shardOf returns the shard that a group was on when the cursor was made. That is the newest one
+// that the cursor names, among those that have had the group or will get it.
+func (p *place) shardOf(g ident.GroupID, l keyspace.Layout) ident.ShardID {
+	found := ident.SystemShard
+	for l.Count = l.Initial; l.Count < 2*store.MaxShards; l = l.Doubled() {
+		if _, ok := p.told[l.Of(g.Owner())]; ok {
+			found = l.Of(g.Owner())
+		}
+	}
+	return found
+}
 
 // of returns up to which seq all of a group was told, false for nowhere.
 func (p *place) of(g ident.GroupID, since time.Time, s ident.ShardID) (clock.Seq, bool) {

@@ -317,6 +317,7 @@ func (g *groupsOf) tell() string {
 	}
 	g.mu.Unlock()
 	var at place
+	layout := g.f.r.opts.Layout()
 	for _, p := range parts {
 		seq, all := settled(p.source)
 		switch {
@@ -325,7 +326,11 @@ func (g *groupsOf) tell() string {
 		case !p.loaded:
 		case all && len(p.msgs) == 0:
 			p.known.Cursor = seq
-			at.add(p.group, p.since, p.source.Shard(), seq)
+			if s := p.source.Shard(); s == layout.Of(p.group.Owner()) {
+				at.add(p.group, p.since, s, seq)
+			} else { // it is on its way to a new shard
+				at.addApart(p.group, p.since, seq)
+			}
 		default:
 			at.addApart(p.group, p.since, p.known.Cursor)
 		}

@@ -35,10 +35,22 @@ const (
 	FileSwept    Point = "file_swept"    // a content is gone from its storage, its note is there
 )
 
+// The steps of splitting a shard.
+const (
+	SplitBegun     Point = "split_begun"     // the new shard is empty
+	SplitCopying   Point = "split_copying"   // it has some keys
+	SplitPaused    Point = "split_paused"    // the old shard takes no writes
+	SplitCut       Point = "split_cut"       // it has given up the owners
+	SplitOpened    Point = "split_opened"    // the new shard has them, and nobody knows yet
+	SplitPublished Point = "split_published" // the layout says so
+	SplitPruning   Point = "split_pruning"   // some of their keys are gone from the old shard
+)
+
 // All returns every step.
 func All() []Point {
 	return []Point{
 		SegmentPending, SegmentWriting, SegmentUploaded, SegmentThere, SegmentSwapped,
 		SweepDying, SweepDeleted, RetainPurged, UserErased, FileReceived, FileSwept,
+		SplitBegun, SplitCopying, SplitPaused, SplitCut, SplitOpened, SplitPublished, SplitPruning,
 	}
 }

@@ -14,7 +14,7 @@ import (
 const maxAddress = 300
 
 // cluster reads CLUSTER JOIN 'n=host:port', LEAVE n, REPLACE n WITH 'm=host:port',
-// TRANSFER LEADER OF s TO n, REBALANCE, RECOVER SHARD s, UPGRADE and SNAPSHOT.
+// TRANSFER LEADER OF s TO n, REBALANCE, RECOVER SHARD s, SPLIT, UPGRADE and SNAPSHOT.
 func (p *parser) cluster() (Kind, Node, error) {
 	p.next()
 	switch {
@@ -38,13 +38,15 @@ func (p *parser) cluster() (Kind, Node, error) {
 		return p.complete(ClusterRebalance, &ast.ClusterRebalance{})
 	case p.accept("RECOVER"):
 		return p.clusterRecover()
+	case p.accept("SPLIT"):
+		return p.complete(ClusterSplit, &ast.ClusterSplit{})
 	case p.accept("UPGRADE"):
 		return p.complete(ClusterUpgrade, &ast.ClusterUpgrade{})
 	case p.accept("SNAPSHOT"):
 		return p.complete(ClusterSnapshot, &ast.ClusterSnapshot{})
 	}
 	return 0, nil, p.object(wordCluster, []string{
-		"JOIN", "LEAVE", "REPLACE", "TRANSFER", "REBALANCE", "RECOVER", "UPGRADE", "SNAPSHOT",
+		"JOIN", "LEAVE", "REPLACE", "TRANSFER", "REBALANCE", "RECOVER", "SPLIT", "UPGRADE", "SNAPSHOT",
 	}, nil)
 }
 

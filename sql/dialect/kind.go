@@ -151,6 +151,7 @@ const (
 	ReleaseSavepoint
 	RestoreShard
 	ClusterRecover
+	ClusterSplit
 	kindEnd
 )
 
@@ -648,6 +649,8 @@ var kinds = [kindEnd]KindInfo{
 	ClusterRecover: {Area: areaCluster, Text: "CLUSTER RECOVER", Who: whoDBA, Class: Schema,
 		Form:    "CLUSTER RECOVER SHARD shard [WITHOUT number, ... [EMPTY]]",
 		Example: "CLUSTER RECOVER SHARD 3 WITHOUT 4, 5"},
+	ClusterSplit: {Area: areaCluster, Text: "CLUSTER SPLIT", Who: whoDBA, Class: Work,
+		Form: "CLUSTER SPLIT", Example: "CLUSTER SPLIT"},
 	ClusterUpgrade: {Area: areaCluster, Text: "CLUSTER UPGRADE", Who: whoDBA, Class: Schema,
 		Form: "CLUSTER UPGRADE", Example: "CLUSTER UPGRADE"},
 	ClusterSnapshot: {Area: areaCluster, Text: "CLUSTER SNAPSHOT", Who: whoDBA, Class: Session,

@@ -147,6 +147,7 @@ func TestParse_OwnStatements(t *testing.T) {
 			&ast.ClusterRecover{Shard: 3, Without: []ident.NodeID{4, 5}, Empty: true}},
 		{"CLUSTER REBALANCE", dialect.ClusterRebalance, &ast.ClusterRebalance{}},
 		{"CLUSTER UPGRADE", dialect.ClusterUpgrade, &ast.ClusterUpgrade{}},
+		{"CLUSTER SPLIT", dialect.ClusterSplit, &ast.ClusterSplit{}},
 		{"CLUSTER SNAPSHOT", dialect.ClusterSnapshot, &ast.ClusterSnapshot{}},
 		{"SET READ STALENESS '1m'", dialect.SetStaleness, &ast.SetStaleness{Age: time.Minute}},
 		{"SET READ STALENESS OFF", dialect.SetStaleness, &ast.SetStaleness{}},

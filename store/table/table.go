@@ -169,3 +169,8 @@ func counter(raw []byte, found bool, err error) (uint64, error) {
 	}
 	return binary.BigEndian.Uint64(raw), nil
 }
+
+// IsRowCount reports whether key is that of the number of a partition's live or cold rows.
+func IsRowCount(key []byte) bool {
+	return bytes.Equal(key, row.MetaKey(counterRows)) || bytes.Equal(key, row.MetaKey(counterCold))
+}

@@ -37,6 +37,7 @@ func clusterCommand(started *bool) *cobra.Command {
 		{"transfer SHARD NUMBER", "make a node the leader of a shard", usageArgs, transferSQL},
 		{"rebalance", "spread shards and leaders across the nodes", cobra.NoArgs,
 			fixed("CLUSTER REBALANCE")},
+		{"split", "double the number of user shards", cobra.NoArgs, fixed("CLUSTER SPLIT")},
 		{"recover SHARD [NUMBERS] [empty]",
 			"recover a shard that has lost its majority; SHARD alone shows the cost",
 			usageArgs, recoverSQL},

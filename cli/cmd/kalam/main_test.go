@@ -288,6 +288,7 @@ func TestKalam_cluster(t *testing.T) {
 		"CLUSTER LEAVE 2":                            {"leave", "2"},
 		"CLUSTER REPLACE 2 WITH '4=db4:7001'":        {"replace", "2", "4=db4:7001"},
 		"CLUSTER TRANSFER LEADER OF 3 TO 2":          {"transfer", "3", "2"},
+		"CLUSTER SPLIT":                              {"split"},
 		"CLUSTER REBALANCE":                          {"rebalance"},
 		"CLUSTER RECOVER SHARD 3":                    {"recover", "3"},
 		"CLUSTER RECOVER SHARD 3 WITHOUT 4, 5 EMPTY": {"recover", "3", "4,5", "empty"},

@@ -62,7 +62,7 @@ type namedRequest struct {
 func (r *Reader) Named(ctx context.Context, who session.Identity, id ident.UserID) (
 	ident.UserID, error,
 ) {
-	return call(ctx, r.named, r.shardOf(id), namedRequest{who, id})
+	return call(ctx, r.named, r.opts.DB.Layout().Of(id), namedRequest{who, id})
 }
 
 func (r *Reader) serveNamed(

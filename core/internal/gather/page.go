@@ -33,6 +33,7 @@ type pageRequest struct {
 	Spans   []keyRange       `json:"spans"`
 	Columns []ident.ColumnID `json:"columns"`
 	Deleted bool             `json:"deleted,omitempty"`
+	Shards  int              `json:"shards,omitempty"` // of users, in the caller's layout
 }
 
 // keyRange is the keys from Lo to below Hi. A nil Hi is the end.
@@ -84,7 +85,11 @@ func (r *Reader) servePage(
 	}
 	b.view = r.opts.DB.View()
 	b.rights = r.opts.Rights(req.Who, b.view)
-	err := b.build(ctx)
+	var err error = store.ErrMoved
+	l := b.view.Layout()
+	if req.Owners != nil || l.SameOwners(l.WithCount(max(req.Shards, l.Initial)), s) {
+		err = b.build(ctx)
+	}
 	b.view.Release()
 	if err != nil {
 		return err

@@ -38,8 +38,8 @@ type source struct {
 
 var _ result.OwnerSource = (*source)(nil)
 
-func (r *Reader) shardOf(owner ident.UserID) ident.ShardID {
-	return r.opts.DB.Layout().Of(owner)
+func (s *source) shardOf(owner ident.UserID) ident.ShardID {
+	return s.Env.View.Layout().Of(owner)
 }
 
 func (r *Reader) newSource(st Statement, set result.OwnerSet) *source {
@@ -70,7 +70,7 @@ func (r *Reader) Members(st Statement, g ident.GroupID) (result.OwnerSource, err
 	}
 	used := make(map[ident.ShardID]bool)
 	for _, member := range s.listed {
-		used[r.shardOf(member)] = true
+		used[s.shardOf(member)] = true
 	}
 	s.shards = slices.DeleteFunc(s.shards, func(shard ident.ShardID) bool { return !used[shard] })
 	return s, s.catchUp()

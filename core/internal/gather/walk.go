@@ -54,7 +54,7 @@ func (w *walk) start() error {
 	candidates, err := w.candidates(w.query.Only)
 	byShard := make(map[ident.ShardID][]ident.UserID)
 	for _, owner := range candidates {
-		if s := w.reader.shardOf(owner); w.inView[s] {
+		if s := w.shardOf(owner); w.inView[s] {
 			w.owners = append(w.owners, owner)
 		} else {
 			byShard[s] = append(byShard[s], owner)
@@ -123,7 +123,7 @@ func (w *walk) nextScanned() (ident.UserID, error) {
 	}
 	owner, err := NextOwner(w.Env.View, part, w.last)
 	at := slices.IndexFunc(w.written, func(u ident.UserID) bool {
-		return w.reader.shardOf(u) == shard
+		return w.shardOf(u) == shard
 	})
 	if at >= 0 && (owner == "" || compareOwners(w.written[at], owner) <= 0) {
 		owner = w.written[at]
@@ -139,7 +139,8 @@ func (w *walk) nextScanned() (ident.UserID, error) {
 func (w *walk) fetch(ctx context.Context) error {
 	part, q := &w.parts[0], w.query
 	req := pageRequest{Who: w.Rights.ID, Table: w.Table.ID, Set: w.set, Owners: part.owners,
-		From: part.from, Index: q.Index, Columns: q.Columns, Deleted: q.Deleted}
+		From: part.from, Index: q.Index, Columns: q.Columns, Deleted: q.Deleted,
+		Shards: w.Env.View.Layout().Count}
 	for _, s := range q.Spans {
 		req.Spans = append(req.Spans, keyRange{s.Lo, s.Hi})
 	}

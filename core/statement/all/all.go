@@ -103,6 +103,9 @@ type Parts struct {
 	GroupWatch *groupwatch.Watcher
 	// Cold reads the cold rows of tables; nil where there are none.
 	Cold table.Cold
+	// StartSplit starts the job of CLUSTER SPLIT; nil refuses it. SettleSplit is that of schema.Parts.
+	StartSplit  func(context.Context, job.Request) (job.Record, error)
+	SettleSplit func(context.Context) error
 	// Remote reaches the shards of other nodes; nil for a server alone.
 	Remote *remoteshard.Shards
 	// Nodes has shards worked on where they are led; nil for a server alone.
@@ -163,8 +166,9 @@ func New(p Parts, limits exec.Limits) *Executor {
 	changes := schema.New(schema.Parts{
 		Tables: p.Tables, Reader: reader, Catalog: p.Catalog, Checks: p.SQL, Storages: p.Storages,
 		Jobs: p.Jobs, Hub: p.Hub, Gen: p.Gen, Now: p.Now, FollowFlows: p.followFlows,
-		BackedUp: p.backedUp,
-		Upgraded: p.Upgraded, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
+		SettleSplit: p.SettleSplit,
+		BackedUp:    p.backedUp,
+		Upgraded:    p.Upgraded, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
 		Indexing: indexing.New(indexing.Parts{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold,
 		}),
@@ -218,6 +222,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		explain.Statements(p.Hub),
 		flows.Statements(p.Flows, p.Upkeep),
 		jobs.Statements(p.Jobs),
+		jobs.SplitStatement(p.StartSplit),
 		livequeries.Statements(p.Hub),
 		owners.Statements(p.Owners),
 		procedures.Statements(procedures.Parts{

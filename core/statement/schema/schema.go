@@ -52,6 +52,9 @@ type Parts struct {
 	// BackedUp reports whether a backup may need the last changes of a table. A job then removes its
 	// rows, after saving those. Nil means never.
 	BackedUp func(*ddl.Table) (bool, error)
+	// SettleSplit is called before each change. It ends an interrupted hand-over of owners to a new
+	// shard, so that it is known which shards there are. It may be nil.
+	SettleSplit func(context.Context) error
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
 	Upgraded func() bool
 	// UpgradedTo03 is Upgraded for release 0.3.
@@ -189,7 +192,7 @@ func (s *Schema) unlock() { s.turn <- struct{}{} }
 func (s *Schema) inTerm(ctx context.Context) (*replica.Termed, error) {
 	log := s.Tables.Log
 	if s.Reader.Alone() {
-		return replica.As(log, 0), nil
+		return replica.As(log, 0), s.settleSplit(ctx)
 	}
 	node, term := log.Leader(ident.SystemShard)
 	if node != log.Node() {
@@ -212,7 +215,14 @@ func (s *Schema) inTerm(ctx context.Context) (*replica.Termed, error) {
 		}
 		s.term = term
 	}
-	return replica.As(log, term), nil
+	return replica.As(log, term), s.settleSplit(ctx)
+}
+
+func (s *Schema) settleSplit(ctx context.Context) error {
+	if s.SettleSplit == nil {
+		return nil
+	}
+	return s.SettleSplit(ctx)
 }
 
 // Recover finishes what a crash left half done: tables that were being dropped

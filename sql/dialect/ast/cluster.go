@@ -40,6 +40,9 @@ type ClusterRecover struct {
 // ClusterUpgrade is CLUSTER UPGRADE.
 type ClusterUpgrade struct{}
 
+// ClusterSplit is CLUSTER SPLIT.
+type ClusterSplit struct{}
+
 // ClusterSnapshot is CLUSTER SNAPSHOT.
 type ClusterSnapshot struct{}
 
@@ -56,5 +59,6 @@ func (*ClusterTransfer) node()  {}
 func (*ClusterRebalance) node() {}
 func (*ClusterRecover) node()   {}
 func (*ClusterUpgrade) node()   {}
+func (*ClusterSplit) node()     {}
 func (*ClusterSnapshot) node()  {}
 func (*SetStaleness) node()     {}

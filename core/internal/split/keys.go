@@ -1,0 +1,99 @@
+package split
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Names of documents in catalog.KeptCursors; see docs/format/flows.md.
+const (
+	flowPositions = "positions"
+	flowLease     = "lease"
+)
+
+// keyOwners tells whose the keys of one table's partition are, as of a view.
+type keyOwners struct {
+	view  *store.View
+	table ident.TableID
+	part  store.Partition // unguarded
+}
+
+// of returns the owner of a key, or "" for a key of the shard as a whole.
+//
+// Some documents are about an owner who is not in their keys. Their history goes with them.
+func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
+	owner, n := row.OwnerOf(key)
+	if owner != "" || n == 0 || !k.hasDocumentsOfOwners() {
+		return owner, nil
+	}
+	name, err := documentName(key, val)
+	switch {
+	case err != nil || name == "":
+		return "", err
+	case k.table == catalog.KeptGroups.Table().ID: // of a dropped group
+		return ident.GroupID(name).Owner(), nil
+	}
+	name, _, _ = strings.Cut(name, "/page/") // a page of a loop belongs to its run
+	stored, found, err := k.view.Get(k.part, row.Key("", value.AppendKey(nil, value.NewText(name))))
+	if err != nil || !found {
+		return "", err
+	}
+	rec, err := row.ParseRecord(stored)
+	if err != nil || len(rec.Payload) == 0 {
+		return "", err
+	}
+	var run struct {
+		Event struct {
+			Owner ident.UserID `json:"owner"`
+		} `json:"event"`
+	}
+	err = catalog.KeptRuns.Decode(rec, &run)
+	return run.Event.Owner, err
+}
+
+func (k keyOwners) hasDocumentsOfOwners() bool {
+	return k.table == catalog.KeptGroups.Table().ID || k.table == catalog.KeptOpenRuns.Table().ID ||
+		k.table == catalog.KeptRuns.Table().ID
+}
+
+// documentName returns the name of the document that a key of a stored system table is about, or ""
+// for none.
+func documentName(key, val []byte) (string, error) {
+	var pk []byte
+	if _, rowPK, err := row.SplitKey(key); err == nil {
+		pk = rowPK
+	} else if _, versionPK, err := row.SplitVersionKey(key); err == nil {
+		pk = versionPK
+	} else if _, _, tombstonePK, err := row.SplitTombstoneKey(key); err == nil {
+		pk = tombstonePK
+	} else if _, _, err := row.SplitChangeKey(key); err == nil {
+		change, err := row.ParseChange(val)
+		if err != nil {
+			return "", err
+		}
+		pk = change.PK
+	} else {
+		return "", nil
+	}
+	name, _, err := value.CutKey(pk, value.Text)
+	return name.Str(), err
+}
+
+var positionsKey = row.Key("", value.AppendKey(nil, value.NewText(flowPositions)))
+
+// isShared reports whether both shards need a key: what the partition says about its history and
+// indexes, and how far the flows have read.
+func (k keyOwners) isShared(key []byte) bool {
+	if k.table == catalog.KeptCursors.Table().ID && bytes.Equal(key, positionsKey) {
+		return true
+	}
+	_, n := row.OwnerOf(key)
+	return n == 0 && !table.IsRowCount(key)
+}
