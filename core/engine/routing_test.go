@@ -51,7 +51,7 @@ func (w silentWire) Call(ctx context.Context, to cluster.Node, c *remote.Call, t
 	if uint32(to.ID) != w.node.Load() {
 		return w.Wire.Call(ctx, to, c, take)
 	}
-	if c.Func == "run" {
+	if c.Func == "request" {
 		w.requests.Add(1)
 	}
 	<-ctx.Done()

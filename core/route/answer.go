@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/fields"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -125,23 +126,46 @@ const pieceBytes = 32 << 10
 
 // sender sends results. The last step is kept until it is known what follows.
 type sender struct {
-	send func(*remote.Step) error
-	part part
-	data []byte
-	kept bool // part and data wait
+	send   func(*remote.Step) error
+	binary bool // the call is of funcRequest
+	part   part
+	data   []byte
+	kept   bool   // part and data wait
+	step   []byte // the data of a binary step
+}
+
+// senders has those whose buffers can be used again.
+var senders = sync.Pool{New: func() any { return new(sender) }}
+
+func (s *sender) release() {
+	if cap(s.data) <= 2*pieceBytes && cap(s.step) <= 2*pieceBytes {
+		*s = sender{data: s.data[:0], step: s.step[:0]}
+		senders.Put(s)
+	}
 }
 
 // flush sends what waits, as a part of end.
 func (s *sender) flush(end *remote.Step) error {
-	if s.kept {
-		raw, err := json.Marshal(&s.part)
-		if err != nil {
-			return fault.Wrap(fault.Internal, err, "respond to another node")
-		}
-		end.Value, end.Data = raw, s.data
+	if err := s.encode(end); err != nil {
+		return fault.Wrap(fault.Internal, err, "respond to another node")
 	}
 	err := s.send(end)
 	s.part, s.data, s.kept = part{}, s.data[:0], false
+	return err
+}
+
+func (s *sender) encode(step *remote.Step) (err error) {
+	switch {
+	case s.binary:
+		w := fields.Writer(s.step[:0])
+		s.lastPart().fields(w)
+		s.step, err = w.Result()
+		s.step = append(s.step, s.data...)
+		step.Data = s.step
+	case s.kept:
+		step.Data = s.data
+		step.Value, err = json.Marshal(&s.part)
+	}
 	return err
 }
 
@@ -210,13 +234,16 @@ var errBusy = fault.New(fault.RateLimitExceeded, "the node that has the rows is 
 func (r *Router) answer(
 	ctx context.Context, c *remote.Call, send func(*remote.Step) error,
 ) error {
+	s := senders.Get().(*sender)
+	defer s.release()
+	s.send, s.binary = send, c.Func == funcRequest
 	refuse := func(err error) error {
 		e := elsewhere(err)
 		if e != nil {
 			err = fault.New(fault.NotLeader, "%v; send the request again", e)
 		}
-		raw, bad := json.Marshal(&part{Untouched: true, Elsewhere: e})
-		return errors.Join(bad, send(&remote.Step{Value: raw, Error: wire.ErrorOf(err)}))
+		s.part, s.data, s.kept = part{Untouched: true, Elsewhere: e}, s.data[:0], true
+		return s.flush(&remote.Step{Error: wire.ErrorOf(err)})
 	}
 	id, req, err := read(c)
 	if err != nil {
@@ -227,7 +254,7 @@ func (r *Router) answer(
 		return refuse(err)
 	}
 	defer slot.Release()
-	s, first := &sender{send: send}, nextStatement(&req)
+	first := nextStatement(&req)
 	err = r.guarded(func() error {
 		return r.opts.Here.Run(ctx, id, req, func(res *exec.Result) error { return s.result(ctx, res) })
 	})

@@ -18,17 +18,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/internal/fields"
 )
 
-// funcRun is the name of the call that runs a request. Its data are the statements, each as
-// its text and how many parameters it has, and then these.
+// funcRequest is the name of the call that runs a request, or a part of one. Its data are the
+// binary arguments, and then for each statement its text, its number of parameters and those.
+const funcRequest = "request"
+
+// funcRun is funcRequest with arguments and results in JSON. Release 0.3 knows only this, and would
+// run the whole request even if it is sent a part.
 const funcRun = "run"
 
-// funcRunPart is funcRun for a part of a request. Release 0.3 would run all of it, so it has a name
-// which that release refuses.
-const funcRunPart = "run_part"
-
-// asked are the arguments of funcRun.
+// asked are the arguments of funcRequest and funcRun.
 type asked struct {
 	Identity   session.Identity  `json:"identity"`
 	Remote     string            `json:"remote,omitempty"`
@@ -51,30 +52,36 @@ type asked struct {
 	IDs []int `json:"ids,omitempty"`
 }
 
-func callOf(id session.Identity, req *exec.Request) (*remote.Call, error) {
-	args, err := json.Marshal(asked{
+// callOf returns the call of funcRequest or funcRun for a request.
+func callOf(name string, id session.Identity, req *exec.Request) (c *remote.Call, err error) {
+	a := asked{
 		Identity: id, Remote: req.Remote, Namespace: req.Namespace, RequestID: req.RequestID,
 		MinSeq: req.MinSeq, Retry: req.Retry, JSONParams: req.JSONParams, Batch: len(req.Batch) > 0,
 		Atomic: req.Atomic, OneRead: req.OneRead, Shard: req.Shard, Attached: req.Attached,
 		Trace: req.Trace, Depth: req.Depth, Called: req.Called, MySQL: encodeMySQL(req.MySQL),
 		IDs: idIndexes(req), Progress: req.Progress,
-	})
+	}
+	if c = (&remote.Call{Func: name}); name == funcRequest {
+		w := fields.Writer(make([]byte, 0, usualCall))
+		a.fields(w)
+		c.Data, err = w.Result()
+	} else {
+		c.Args, err = json.Marshal(a)
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "send a request to another node")
 	}
-	data := appendQuery(nil, req.SQL, req.Params)
-	if len(req.Batch) > 0 {
-		data = data[:0]
-		for _, q := range req.Batch {
-			data = appendQuery(data, q.SQL, q.Params)
-		}
+	if len(req.Batch) == 0 {
+		c.Data = appendQuery(c.Data, req.SQL, req.Params)
 	}
-	c := &remote.Call{Func: funcRun, Args: args, Data: data}
-	if req.Progress.IsPart() {
-		c.Func = funcRunPart
+	for _, q := range req.Batch {
+		c.Data = appendQuery(c.Data, q.SQL, q.Params)
 	}
 	return c, nil
 }
+
+// usualCall is a size in bytes that the data of most requests stay below.
+const usualCall = 512
 
 func idIndexes(req *exec.Request) (indexes []int) {
 	n := 0
@@ -116,8 +123,8 @@ func appendQuery(dst []byte, sql string, params []value.Value) []byte {
 
 // read returns what a call asks for.
 func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
-	var a asked
-	if err := json.Unmarshal(c.Args, &a); err != nil {
+	a, queries, err := readArguments(c)
+	if err != nil {
 		return id, req, malformed(err)
 	}
 	req = exec.Request{
@@ -129,7 +136,7 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 	if req.MySQL, err = a.MySQL.decode(); err != nil {
 		return id, req, malformed(err)
 	}
-	for data := serde.NewValues(c.Data); data.More(); {
+	for data := serde.NewValues(queries); data.More(); {
 		q, err := readQuery(data)
 		if err != nil {
 			return id, req, malformed(err)
@@ -141,6 +148,18 @@ func read(c *remote.Call) (id session.Identity, req exec.Request, err error) {
 		req.SQL, req.Params, req.Batch = req.Batch[0].SQL, req.Batch[0].Params, nil
 	}
 	return a.Identity, req, nil
+}
+
+func readArguments(c *remote.Call) (a asked, queries []byte, err error) {
+	if c.Func != funcRequest {
+		var args asked // on the heap
+		err = json.Unmarshal(c.Args, &args)
+		return args, c.Data, err
+	}
+	r := fields.Reader(c.Data)
+	a.fields(r)
+	queries, err = r.Result()
+	return a, queries, err
 }
 
 func malformed(err error) error {
@@ -168,9 +187,10 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 // goes away before the end of a short one leaves nothing behind, and another is asked.
 const keptAnswer = 1 << 20
 
-// call has a node run the request.
-func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
-	c, err := callOf(t.id, &t.req)
+// call has a node run the request with funcRequest or funcRun. It returns errUnknown if the node
+// lacks that function.
+func (t *trip) call(ctx context.Context, n cluster.Node, name string) (answered bool, err error) {
+	c, err := callOf(name, t.id, &t.req)
 	if err != nil {
 		return true, err
 	}
@@ -186,11 +206,18 @@ func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err err
 		})
 	})
 	defer stop()
-	a := &answer{next: next}
+	a := &answer{next: next, binary: name == funcRequest}
 	for size := 0; size < keptAnswer; {
 		s, ok := next()
-		if !ok {
+		switch {
+		case !ok && unknown(lost):
+			return false, errUnknown
+		case !ok:
 			return false, whyLost(lost)
+		case a.binary && len(s.Data) == 0 && len(a.kept) == 0 && s.Error != nil &&
+			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
+			next()
+			return false, errUnknown
 		}
 		a.kept = append(a.kept, s)
 		size += len(s.Data)
@@ -227,6 +254,8 @@ var errCut = fault.New(fault.ForwardFailed, "the response from another node was 
 
 // answer are the steps of a call.
 type answer struct {
+	binary bool // the call is of funcRequest
+
 	kept []*remote.Step
 	next func() (*remote.Step, bool)
 	part part  // of the present step
@@ -246,20 +275,32 @@ func (a *answer) step() error {
 	} else {
 		return errCut
 	}
-	a.part, a.data = part{}, serde.NewValues(s.Data)
-	if s.Value != nil {
-		if err := json.Unmarshal(s.Value, &a.part); err != nil {
-			return fault.Wrap(fault.Internal, err, "read the response from another node")
-		}
+	if err := a.decode(s); err != nil {
+		return fault.Wrap(fault.Internal, err, "read the response from another node")
 	}
 	a.ends = s.Done || s.Error != nil
 	switch {
+	case s.Error == nil:
 	case a.part.Untouched:
 		a.last = &remote.Untouched{Err: s.Error.Fault()}
-	case s.Error != nil:
+	default:
 		a.last = s.Error.Fault().WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
 	}
 	return nil
+}
+
+func (a *answer) decode(s *remote.Step) (err error) {
+	a.part = part{}
+	values := s.Data
+	if a.binary {
+		r := fields.Reader(s.Data)
+		a.part.fields(r)
+		values, err = r.Result()
+	} else if s.Value != nil {
+		err = json.Unmarshal(s.Value, &a.part)
+	}
+	a.data = serde.NewValues(values)
+	return err
 }
 
 // updateProgress copies the progress from the last step, if both have one. It returns the place

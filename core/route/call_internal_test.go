@@ -15,12 +15,14 @@ func TestCall_keepsIDs(t *testing.T) {
 		{SQL: "a", Params: []value.Value{text, id}},
 		{Batch: []exec.Query{{SQL: "a", Params: []value.Value{id, text}}, {SQL: "b", Params: []value.Value{text, id}}}},
 	} {
-		c, err := callOf(session.Identity{}, &sent)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, got, err := read(c); err != nil || !reflect.DeepEqual(got, sent) {
-			t.Errorf("%+v arrived as %+v: %v", sent, got, err)
+		for _, name := range []string{funcRequest, funcRun} {
+			c, err := callOf(name, session.Identity{}, &sent)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, got, err := read(c); err != nil || !reflect.DeepEqual(got, sent) {
+				t.Errorf("%s: %+v arrived as %+v: %v", name, sent, got, err)
+			}
 		}
 	}
 }

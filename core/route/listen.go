@@ -15,14 +15,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
-// Names of calls: funcFollow opens a live query and tells of it until it ends, and funcMore asks
-// for more of one. The data of funcFollow are those of funcRun, for one statement.
+// Names of calls: funcSubscribe opens a live query and streams its messages until it ends, and
+// funcMore asks for more of one. The data of funcSubscribe are those of funcRun, for one statement.
 const (
-	funcFollow = "follow"
-	funcMore   = "more"
+	funcSubscribe = "subscribe"
+	funcFollow    = "follow" // funcSubscribe with messages in JSON, for release 0.3
+	funcMore      = "more"
 )
 
-// following are the arguments of funcFollow.
+// following are the arguments of funcSubscribe and funcFollow.
 type following struct {
 	asked
 	Peer    string                `json:"peer,omitempty"` // the client's address and port
@@ -40,7 +41,9 @@ type wanted struct {
 	Older *int         `json:"older,omitempty"`
 }
 
-func callOfSubscription(id session.Identity, sub *exec.Subscription) (*remote.Call, error) {
+func callOfSubscription(name string, id session.Identity, sub *exec.Subscription) (
+	*remote.Call, error,
+) {
 	args, err := json.Marshal(following{
 		asked: asked{
 			Identity: id, Remote: sub.Remote, Namespace: sub.Namespace, JSONParams: sub.JSONParams,
@@ -52,7 +55,7 @@ func callOfSubscription(id session.Identity, sub *exec.Subscription) (*remote.Ca
 		return nil, fault.Wrap(fault.Internal, err, "open a live query on another node")
 	}
 	return &remote.Call{
-		Func: funcFollow, Args: args, Data: appendQuery(nil, sub.SQL, sub.Params), Lasting: true,
+		Func: name, Args: args, Data: appendQuery(nil, sub.SQL, sub.Params), Lasting: true,
 	}, nil
 }
 
@@ -78,12 +81,17 @@ func readSubscription(c *remote.Call) (id session.Identity, sub exec.Subscriptio
 func (r *Router) listen(
 	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription, l Listener,
 ) error {
-	if !r.isFormer(at.ID, funcFollow) {
-		err := r.call(ctx, at, id, sub, l)
-		if r.opts.Former == nil || !errors.Is(err, errUnknown) {
+	for _, name := range []string{funcSubscribe, funcFollow} {
+		if r.isFormer(at.ID, name) {
+			continue
+		}
+		if err := r.call(ctx, at, name, id, sub, l); !errors.Is(err, errUnknown) {
 			return err
 		}
-		r.noteFormer(at.ID, funcFollow)
+		r.noteFormer(at.ID, name)
+	}
+	if r.opts.Former == nil {
+		return errUnknown
 	}
 	return r.opts.Former.Follow(ctx, at, id, *sub, l)
 }
@@ -92,17 +100,20 @@ func (r *Router) listen(
 var errUnknown = fault.New(fault.Unsupported, "the node runs a different release; upgrade it")
 
 func (r *Router) call(
-	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription, l Listener,
+	ctx context.Context, at cluster.Node, name string, id session.Identity, sub *exec.Subscription,
+	l Listener,
 ) error {
-	c, err := callOfSubscription(id, sub)
+	c, err := callOfSubscription(name, id, sub)
 	if err != nil {
 		return err
 	}
 	var said error
-	h := new(hearer)
+	h := &hearer{
+		binary: name == funcSubscribe, shared: &r.changes, state: decodingState{whole: sub.Whole},
+	}
 	err = r.opts.Wire.Call(ctx, at, c, func(s *remote.Step) error {
 		switch {
-		case s.Error != nil && s.Value == nil: // not of funcFollow
+		case s.Error != nil && s.Value == nil: // not of that function
 			said = errUnknown
 		case s.Error != nil:
 			said = s.Error.Fault()
@@ -122,13 +133,10 @@ func (r *Router) call(
 
 // tell gives l what a step says.
 func (h *hearer) tell(s *remote.Step, l Listener, of func(ident.LiveID) More) error {
-	list, err := h.read(s)
-	if err != nil {
-		return err
-	}
-	msgs := make([]live.Message, 0, len(list))
-	for i := range list {
-		switch t := &list[i]; t.Kind {
+	var msgs []live.Message
+	add := func(m live.Message) { msgs = append(msgs, m) }
+	err := h.read(s, add, func(t *told) error {
+		switch t.Kind {
 		case kindOpened:
 			info := live.Info{ID: t.ID, User: t.User, Table: t.Table, Created: t.Created}
 			l.Opened(info, t.Shard, of(t.ID))
@@ -142,14 +150,18 @@ func (h *hearer) tell(s *remote.Step, l Listener, of func(ident.LiveID) More) er
 			if _, toStream := l.(*stream); toStream && t.Kind == kindBatch {
 				m = batchWithColumns{m.(live.Batch), h.columns}
 			}
-			msgs = append(msgs, m)
+			add(m)
 		}
+		return nil
+	})
+	if err == nil && len(msgs) > 0 {
+		l.Told(len(s.Data)+len(msgs)*messageOverhead, msgs...)
 	}
-	if len(msgs) > 0 {
-		l.Told(len(s.Data), msgs...)
-	}
-	return nil
+	return err
 }
+
+// messageOverhead is what a waiting message counts in addition to its encoding, in bytes.
+const messageOverhead = 64
 
 // more asks a node for more of a live query that it has open. It is a More.
 type more struct {

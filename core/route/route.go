@@ -103,6 +103,7 @@ type Router struct {
 	formers sync.Map    // of lacking: until when a node is taken for one of the former release
 
 	sent, failed atomic.Int64
+	changes      sharedChanges // of live queries that other nodes serve
 
 	ctx     context.Context // of live queries that others have open; ends with Close
 	cancel  context.CancelFunc
@@ -141,7 +142,8 @@ func New(ctx context.Context, o Options) *Router {
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
 		o.Nodes.Handle(funcRun, r.answer)
-		o.Nodes.Handle(funcRunPart, r.answer)
+		o.Nodes.Handle(funcRequest, r.answer)
+		o.Nodes.Handle(funcSubscribe, r.serve)
 		o.Nodes.Handle(funcFollow, r.serve)
 		o.Nodes.Handle(funcMore, r.giveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
@@ -387,14 +389,20 @@ func (t *trip) ask(ctx context.Context, n cluster.Node) (answered bool, err erro
 		}
 	}()
 	if t.req.Progress.IsPart() {
-		return t.call(ctx, n)
+		answered, err = t.call(ctx, n, funcRequest)
+		return answered || errors.Is(err, errUnknown), err
 	}
-	if !r.isFormer(n.ID, funcRun) {
-		answered, err = t.call(ctx, n)
-		if answered || r.opts.Former == nil || !unknown(err) {
+	for _, name := range []string{funcRequest, funcRun} {
+		if r.isFormer(n.ID, name) {
+			continue
+		}
+		if answered, err = t.call(ctx, n, name); answered || !errors.Is(err, errUnknown) {
 			return answered, err
 		}
-		r.noteFormer(n.ID, funcRun)
+		r.noteFormer(n.ID, name)
+	}
+	if r.opts.Former == nil {
+		return false, &remote.Untouched{Err: errUnknown}
 	}
 	return r.opts.Former.Run(ctx, n, t.id, t.req, t.take)
 }

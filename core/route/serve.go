@@ -61,9 +61,9 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 	info := source.Info()
 	r.opened.Store(info.ID, source)
 	defer r.opened.Delete(info.ID)
-	t := &teller{send: send}
-	t.list = append(t.list, told{Kind: kindOpened, Shard: source.Shard(), ID: info.ID,
-		User: info.User, Table: info.Table, Created: info.Created})
+	t := &teller{send: send, binary: c.Func == funcSubscribe}
+	t.push(&told{Kind: kindOpened, Shard: source.Shard(), ID: info.ID, User: info.User,
+		Table: info.Table, Created: info.Created})
 	return r.guarded(func() error { return t.follow(ctx, source, wake, ask) })
 }
 
@@ -76,7 +76,7 @@ func (t *teller) follow(
 			t.add(m, source.Columns())
 		}
 		if ask.Swap(false) {
-			t.list = append(t.list, told{Kind: kindAsk})
+			t.push(&told{Kind: kindAsk})
 		}
 		return t.flush()
 	})

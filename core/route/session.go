@@ -28,7 +28,7 @@ import (
 const (
 	funcSession          = "session"
 	funcRunInSession     = "run_in_session"
-	funcRunPartInSession = "run_part_in_session" // see funcRunPart
+	funcRunPartInSession = "run_part_in_session" // release 0.3 would run all parts
 	funcInterrupt        = "interrupt_in_session"
 )
 
@@ -242,7 +242,7 @@ func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
 ) (hosting.State, error) {
 	s.sent++
-	c, err := callOf(id, &req)
+	c, err := callOf(funcRun, id, &req)
 	if err == nil {
 		if c.Func = funcRunInSession; req.Progress.IsPart() {
 			c.Func = funcRunPartInSession

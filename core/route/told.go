@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+	"unique"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -14,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/fields"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -87,41 +90,79 @@ type appended struct {
 // teller sends messages of a live query.
 type teller struct {
 	send    func(*remote.Step) error
+	binary  bool            // the call is of funcSubscribe
 	columns []result.Column // of the last rows
-	list    []told
-	data    []byte
+	list    []told          // unless binary
+	data    []byte          // the values of list or, if binary, the encoded messages
+	err     error           // of encoding
 }
+
+// maxIdleBuffer is the largest buffer that a teller keeps between two steps, in bytes.
+const maxIdleBuffer = 4 << 10
 
 // flush sends what was added.
 func (t *teller) flush() error {
-	if len(t.list) == 0 {
+	data := t.data
+	if len(t.list) > 0 {
+		// The list goes as data, too: the value of a step is read twice on its way.
+		data, t.err = json.Marshal(t.list)
+		data = append(append(data, '\n'), t.data...)
+	}
+	if t.err != nil {
+		return fault.Wrap(fault.Internal, t.err, "encode a live query message for another node")
+	}
+	if len(data) == 0 {
 		return nil
 	}
-	raw, err := json.Marshal(t.list)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode a live query message for another node")
+	if t.list, t.data = t.list[:0], t.data[:0]; cap(t.data) > maxIdleBuffer {
+		t.data = nil
 	}
-	// The list goes as data, too: the value of a step is read twice on its way.
-	err = t.send(&remote.Step{Data: append(append(raw, '\n'), t.data...)})
-	t.list, t.data = t.list[:0], t.data[:0]
-	return err
+	return t.send(&remote.Step{Data: data})
+}
+
+// push adds a message with the values of its rows.
+func (t *teller) push(s *told, rows ...[][]value.Value) {
+	if t.binary {
+		w := fields.Writer(t.data)
+		fields.Group(w, func(w *fields.Codec) {
+			s.fields(w)
+			w.Append(func(dst []byte) []byte { return appendRows(dst, rows) })
+		})
+		data, err := w.Result()
+		t.data, t.err = data, errors.Join(t.err, err)
+		return
+	}
+	t.list, t.data = append(t.list, *s), appendRows(t.data, rows)
+}
+
+func appendRows(dst []byte, lists [][][]value.Value) []byte {
+	for _, rows := range lists {
+		for _, row := range rows {
+			for _, v := range row {
+				dst = serde.AppendValue(dst, v)
+			}
+		}
+	}
+	return dst
 }
 
 // add has a message go with the next flush. columns are those of a batch.
 func (t *teller) add(m live.Message, columns []result.Column) {
 	var s told
+	var rows, old [][]value.Value
 	switch m := m.(type) {
 	case live.Ack:
 		s = told{Kind: kindAck, Key: m.Key, Warnings: m.Warnings, Version: m.SchemaVersion,
 			BatchSize: m.BatchSize, Omitted: m.OmittedGroups}
-		t.rows(&s, m.Columns, nil)
+		t.describe(&s, m.Columns)
 	case live.Schema:
 		s = told{Kind: kindSchema, Key: m.Key, Version: m.SchemaVersion}
-		t.rows(&s, m.Columns, nil)
+		t.describe(&s, m.Columns)
 	case live.Batch:
 		s = told{Kind: kindBatch, Num: m.Num, More: m.HasMore, Status: m.Status, Seq: m.LastSeq,
 			Groups: m.Groups}
-		t.rows(&s, columns, m.Rows)
+		t.describe(&s, columns)
+		rows = m.Rows
 	case live.Changed:
 		s = told{Kind: kindChange, Type: m.Type, Reason: string(m.Reason), Ordered: m.Ordered,
 			Position: m.Position, Seq: m.Seq, Commit: m.Commit, Step: m.Step(), Old: len(m.Old)}
@@ -129,12 +170,11 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 			a := appended(*m.Append)
 			s.Append = &a
 		}
-		if len(m.Rows) > 0 {
-			t.rows(&s, m.Columns, m.Rows)
+		if rows, old = m.Rows, m.Old; len(rows) > 0 {
+			t.describe(&s, m.Columns)
 		}
 		if len(m.Old) > 0 {
 			s.OldColumns = columnsOf(m.OldColumns)
-			t.values(m.Old)
 		}
 	case live.Progress:
 		s = told{Kind: kindProgress, Seq: m.Seq, Groups: m.Groups, Regrouped: m.Regrouped,
@@ -145,40 +185,99 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 		s = told{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
 			Error: wire.ErrorOf(m.Err)}
 	}
-	t.list = append(t.list, s)
-}
-
-func (t *teller) rows(s *told, columns []result.Column, rows [][]value.Value) {
-	same := len(columns) == len(t.columns) && len(columns) > 0 && &columns[0] == &t.columns[0]
-	if !same {
-		t.columns, s.Columns = columns, columnsOf(columns)
-	}
 	s.Rows = len(rows)
-	t.values(rows)
+	t.push(&s, rows, old)
 }
 
-func (t *teller) values(rows [][]value.Value) {
-	for _, row := range rows {
-		for _, v := range row {
-			t.data = serde.AppendValue(t.data, v)
-		}
+// describe adds the columns to a message, unless the other node has them.
+func (t *teller) describe(s *told, columns []result.Column) {
+	same := len(columns) == len(t.columns) && len(columns) > 0 && &columns[0] == &t.columns[0]
+	if !same && !slices.Equal(columns, t.columns) {
+		s.Columns = columnsOf(columns)
 	}
+	t.columns = columns
 }
 
 // hearer reads what a teller sends.
 type hearer struct {
+	binary  bool
+	shared  *sharedChanges // may be nil
+	state   decodingState
 	columns []result.Column
 	data    *serde.Values
 }
 
-func (h *hearer) read(s *remote.Step) ([]told, error) {
+// read passes on the messages of a step, in order: those that it has decoded in full to change, and
+// the rest to other, which must call h.message for any that may have rows.
+func (h *hearer) read(s *remote.Step, change func(live.Message), other func(*told) error) error {
+	if h.binary {
+		for rest := s.Data; len(rest) > 0; {
+			var message []byte
+			var err error
+			r := fields.Reader(rest)
+			fields.Bytes(r, &message)
+			if rest, err = r.Result(); err == nil {
+				err = h.readBinary(message, change, other)
+			}
+			if err != nil {
+				return fmt.Errorf("decode a live query message: %w", err)
+			}
+		}
+		return nil
+	}
 	var list []told
 	line, data, _ := bytes.Cut(s.Data, []byte{'\n'})
 	if err := json.Unmarshal(line, &list); err != nil {
-		return nil, fmt.Errorf("decode a live query message: %w", err)
+		return fmt.Errorf("decode a live query message: %w", err)
 	}
 	h.data = serde.NewValues(data)
-	return list, nil
+	for i := range list {
+		if err := other(&list[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h *hearer) readBinary(
+	message []byte, change func(live.Message), other func(*told) error,
+) error {
+	slot, before := h.shared.slot(message), h.state
+	if slot != nil {
+		if c := slot.Load(); c != nil && c.before == before && c.message == string(message) {
+			h.state, h.columns = c.after, c.columns
+			change(live.Changed{Event: c.event})
+			return nil
+		}
+	}
+	t, r := new(told), fields.Reader(message)
+	t.fields(r)
+	values, err := r.Result()
+	if err != nil {
+		return err
+	}
+	if len(t.Columns) > 0 {
+		w := fields.Writer(nil)
+		fields.List(w, &t.Columns, columnFields)
+		encoded, err := w.Result()
+		if err != nil {
+			return err
+		}
+		h.state.columns, h.columns = unique.Make(string(encoded)), resultColumns(t.Columns)
+		t.Columns = nil
+	}
+	if h.data = serde.NewValues(values); t.Kind != kindChange {
+		return other(t)
+	}
+	m, err := h.message(t)
+	if err != nil {
+		return err
+	}
+	if change(m); slot != nil {
+		slot.Store(&sharedChange{message: string(message), before: before, after: h.state,
+			columns: h.columns, event: m.(live.Changed).Event})
+	}
+	return nil
 }
 
 var errNoMessage = errors.New("unknown kind of live query message")
@@ -240,6 +339,9 @@ func (h *hearer) change(s *told, rows [][]value.Value) (live.Message, error) {
 }
 
 func (h *hearer) rows(n, width int) (rows [][]value.Value, err error) {
+	if n > 0 && width == 0 {
+		return nil, errors.New("rows have no columns")
+	}
 	for range n {
 		row := make([]value.Value, width)
 		for i := range row {

@@ -46,6 +46,11 @@ func text(m live.Message) string {
 
 // TestTold sends messages of all kinds, and compares what comes with what went.
 func TestTold(t *testing.T) {
+	t.Run("binary", func(t *testing.T) { testTold(t, true) })
+	t.Run("JSON", func(t *testing.T) { testTold(t, false) })
+}
+
+func testTold(t *testing.T, binary bool) {
 	columns := []result.Column{
 		{Name: "id", Kind: value.Int64, Key: true, NotNull: true},
 		{Name: "price", Kind: value.Decimal, Precision: 9, Scale: 2},
@@ -76,11 +81,11 @@ func TestTold(t *testing.T) {
 		live.Ended{Reason: live.Killed},
 	}
 	var steps []*remote.Step
-	teller := &teller{send: func(s *remote.Step) error {
+	teller := &teller{binary: binary, send: func(s *remote.Step) error {
 		steps = append(steps, &remote.Step{Data: slices.Clone(s.Data)})
 		return nil
 	}}
-	teller.list = append(teller.list, told{Kind: kindOpened, ID: "live-1", User: "alice", Shard: 4,
+	teller.push(&told{Kind: kindOpened, ID: "live-1", User: "alice", Shard: 4,
 		Created: time.Unix(1, 0)})
 	for i, m := range msgs {
 		teller.add(m, columns)
@@ -90,11 +95,11 @@ func TestTold(t *testing.T) {
 			}
 		}
 	}
-	teller.list = append(teller.list, told{Kind: kindAsk})
+	teller.push(&told{Kind: kindAsk})
 	if err := errors.Join(teller.flush(), teller.flush()); err != nil {
 		t.Fatal(err)
 	}
-	l, h := new(heard), new(hearer)
+	l, h := new(heard), &hearer{binary: binary, shared: new(sharedChanges)}
 	for _, s := range steps {
 		if err := h.tell(s, l, func(ident.LiveID) More { return nil }); err != nil {
 			t.Fatal(err)

@@ -5,8 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"io"
 	"math"
 	"net"
 	"net/http"
@@ -17,7 +15,6 @@ import (
 const (
 	clientBuffer       = 64 << 10
 	clientWriteTimeout = time.Minute
-	maxUpgradeBytes    = 64 << 10
 	// clientIdle is how long an unused connection stays open, at least. A server's is usually longer.
 	clientIdle = 10 * time.Second
 )
@@ -76,16 +73,11 @@ func newCall() any { return &call{done: make(chan error, 1), timer: time.NewTime
 func Dial(ctx context.Context, url string, dial func(context.Context) (net.Conn, error)) (
 	*Conn, error,
 ) {
-	socket, err := dial(ctx)
+	socket, in, err := dialUpgraded(ctx, url, Protocol, dial)
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	in, err := handshake(socket, url)
-	if !stop() {
-		err = context.Cause(ctx)
-	}
-	if err != nil {
+	if err := socket.SetReadDeadline(time.Now().Add(clientIdle)); err != nil {
 		socket.Close()
 		return nil, err
 	}
@@ -98,28 +90,6 @@ func newConn(socket net.Conn, in *bufio.Reader) *Conn {
 	c.goroutines.Go(c.out.write)
 	c.goroutines.Go(c.read)
 	return c
-}
-
-func handshake(socket net.Conn, url string) (*bufio.Reader, error) {
-	req, err := http.NewRequest(http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {Protocol}}
-	if err := req.Write(socket); err != nil {
-		return nil, err
-	}
-	limited := &io.LimitedReader{R: socket, N: maxUpgradeBytes}
-	in := bufio.NewReaderSize(limited, clientBuffer)
-	resp, err := http.ReadResponse(in, req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusSwitchingProtocols || resp.Header.Get("Upgrade") != Protocol {
-		return nil, fmt.Errorf("mux: the upgrade was answered with %s", resp.Status)
-	}
-	limited.N = math.MaxInt64
-	return in, socket.SetReadDeadline(time.Now().Add(clientIdle))
 }
 
 // Usable reports whether c takes further requests.

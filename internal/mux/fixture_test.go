@@ -71,7 +71,7 @@ func (f *fixture) dialRaw() (net.Conn, *bufio.Reader) {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() { socket.Close() })
-	in, err := handshake(socket, f.http.URL)
+	in, err := handshake(socket, f.http.URL, Protocol)
 	if err == nil {
 		err = socket.SetDeadline(time.Now().Add(time.Minute))
 	}

@@ -6,8 +6,11 @@
 // handler, and refuses whatever it can't or won't carry. The client then sends that request over
 // a connection of its own.
 //
-// Each connection has one reading and one writing goroutine at either end. The Server also owns a
-// pool of workers.
+// Nodes of a cluster use the same frames for streams, whose responses are many messages with flow
+// control of their own; see [StreamConn] and [StreamServer].
+//
+// Each connection has one reading and one writing goroutine at either end, and one for heartbeats
+// if it carries streams. The servers also own pools of workers.
 package mux
 
 import (

@@ -29,6 +29,16 @@ func newOutbox(socket net.Conn, timeout time.Duration) *outbox {
 
 // put adds a frame, and waits for room if necessary.
 func (o *outbox) put(ctx context.Context, kind frameKind, id uint32, payload ...[]byte) error {
+	if err := o.lockWithRoom(ctx); err != nil {
+		return err
+	}
+	defer o.mu.Unlock()
+	o.addLocked(kind, id, payload)
+	return nil
+}
+
+// lockWithRoom waits for room. Unless it fails, it returns with o.mu held and the outbox open.
+func (o *outbox) lockWithRoom(ctx context.Context) error {
 	o.mu.Lock()
 	for len(o.unsent) >= maxOutbox && !o.closed {
 		if o.emptied == nil {
@@ -43,8 +53,8 @@ func (o *outbox) put(ctx context.Context, kind frameKind, id uint32, payload ...
 		}
 		o.mu.Lock()
 	}
-	defer o.mu.Unlock()
-	if !o.addLocked(kind, id, payload) {
+	if o.closed {
+		o.mu.Unlock()
 		return net.ErrClosed
 	}
 	return nil
@@ -69,17 +79,10 @@ func (o *outbox) addLocked(kind frameKind, id uint32, payload [][]byte) bool {
 		return false
 	}
 	if len(o.unsent) == 0 {
-		o.wakeWriter()
+		signalOnce(o.wake)
 	}
 	o.unsent = appendFrame(o.unsent, kind, id, payload)
 	return true
-}
-
-func (o *outbox) wakeWriter() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
 }
 
 // close refuses further frames. Those in the outbox are still written.
@@ -88,7 +91,7 @@ func (o *outbox) close() {
 	defer o.mu.Unlock()
 	o.closed = true
 	o.releaseWaitersLocked()
-	o.wakeWriter()
+	signalOnce(o.wake)
 }
 
 func (o *outbox) releaseWaitersLocked() {
@@ -120,5 +123,13 @@ func (o *outbox) write() {
 		if _, err := o.socket.Write(batch); err != nil {
 			return
 		}
+	}
+}
+
+// signalOnce puts a token into a channel with room for one, unless there is one.
+func signalOnce(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

@@ -3,11 +3,9 @@ package mux
 import (
 	"bufio"
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,8 +52,7 @@ func NewServer(ctx context.Context, opts Options) *Server {
 
 // Upgrade takes over the connection of r. If it returns an error, the caller must send that.
 func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request) error {
-	if r.Proto != "HTTP/1.1" || r.ContentLength != 0 || r.Header.Get("Upgrade") != Protocol ||
-		!strings.EqualFold(r.Header.Get("Connection"), "upgrade") {
+	if !asksFor(r, Protocol) {
 		return fault.New(fault.MalformedRequest,
 			"this endpoint needs HTTP/1.1 with Connection: Upgrade and Upgrade: %s; "+
 				"send ordinary requests to %s", Protocol, wire.PathSQL)
@@ -69,18 +66,10 @@ func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request) error {
 		return fault.New(fault.RateLimitExceeded,
 			"the server takes no more multiplexed connections; send requests to %s", wire.PathSQL)
 	}
-	socket, buffered, err := http.NewResponseController(w).Hijack()
-	if err != nil {
+	socket, err := switchProtocols(w, Protocol, s.opts.WriteTimeout)
+	if socket == nil {
 		s.remove(c)
-		return fault.Wrap(fault.Internal, err, "take over the connection")
-	}
-	_, _ = buffered.WriteString("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n" +
-		"Upgrade: " + Protocol + "\r\n\r\n") // Flush returns any error
-	err = errors.Join(socket.SetWriteDeadline(time.Now().Add(s.opts.WriteTimeout)), buffered.Flush())
-	if err != nil || buffered.Reader.Buffered() > 0 { // a client must wait for the response
-		socket.Close()
-		s.remove(c)
-		return nil
+		return err
 	}
 	c.in = bufio.NewReaderSize(socket, frameHeadSize+2+MaxRequest)
 	c.open(newOutbox(socket, s.opts.WriteTimeout))

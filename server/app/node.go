@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +18,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/former"
+	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 	"github.com/kalamdb/kalamdb-go/server/peer"
 )
 
@@ -33,6 +36,7 @@ type node struct {
 	atOnce      int // requests of others
 	listener    net.Listener
 	http        *http.Server
+	calls       *nodecalls.Server
 	member      atomic.Pointer[cluster.Member] // nil until the data directory is open
 	db          atomic.Pointer[engine.Engine]  // nil until it is open
 	formers     *former.Sockets
@@ -69,6 +73,7 @@ func openNode(
 	n.listener = tls.NewListener(l, secure)
 	n.formers = &former.Sockets{Engine: n.db.Load, PingInterval: c.Live.PingInterval, Logger: log}
 	n.clients = peer.NewClients(n.credentials)
+	n.calls = nodecalls.NewServer(requests, n.answer, log)
 	n.http = &http.Server{
 		Handler:           n.handler(api),
 		ReadHeaderTimeout: readHeaderTimeout,
@@ -108,7 +113,16 @@ func (n *node) identify(c *config.Cluster) (err error) {
 // directory is open.
 func (n *node) handler(api http.Handler) http.Handler {
 	live := peer.WithLive(n.lister, peer.WithGreetings(n.answerer, former.Handler(api, n.formers)))
-	return peer.WithCalls(n.answers, peer.WithFiles(n.holder, live))
+	return n.calls.Handler(peer.WithCalls(n.answers, peer.WithFiles(n.holder, live)))
+}
+
+// answer is a remote.Handler for the calls of all functions.
+func (n *node) answer(ctx context.Context, c *remote.Call, send func(*remote.Step) error) error {
+	db := n.db.Load()
+	if db == nil {
+		return fault.New(fault.StorageUnavailable, "the node is opening its data directory")
+	}
+	return db.Answer(ctx, c, send)
 }
 
 func (n *node) answers() peer.Answerer {
@@ -192,10 +206,13 @@ func (n *node) stop(ctx context.Context) error {
 		db.Leave()
 	}
 	n.formers.Close()
+	var calls sync.WaitGroup
+	calls.Go(func() { n.calls.Shutdown(ctx) })
 	err := n.http.Shutdown(ctx)
 	if err != nil {
 		err = n.http.Close()
 	}
+	calls.Wait()
 	n.clients.Close()
 	return errors.Join(err, ignoreClosed(<-n.served))
 }

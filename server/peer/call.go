@@ -20,12 +20,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
 // PathCalls is where a node runs functions for others: POST of a remote.Call, which is
 // answered by a remote.Step on each line, as they come. Data stands behind its line. Calls that
 // last come over HTTP/2, many on one connection, whose pings show that both ends are there.
+//
+// This is the way for large calls, and for nodes of release 0.3. All others share a connection;
+// see package nodecalls.
 const PathCalls = "/v1/node/calls"
 
 // Bounds of a call: its bytes, beyond those of any request, how long the other node may take
@@ -125,6 +129,17 @@ var _ remote.Wire = (*Clients)(nil)
 
 // Call implements remote.Wire.
 func (c *Clients) Call(
+	ctx context.Context, to cluster.Node, call *remote.Call, take func(*remote.Step) error,
+) error {
+	err := c.shared.Call(ctx, to, call, take)
+	if errors.Is(err, nodecalls.ErrNotCarried) {
+		return c.post(ctx, to, call, take)
+	}
+	return err
+}
+
+// post sends a call as an HTTP request of its own.
+func (c *Clients) post(
 	ctx context.Context, to cluster.Node, call *remote.Call, take func(*remote.Step) error,
 ) error {
 	body, err := appendLine(nil, call, call.Data)

@@ -119,6 +119,10 @@ func TestCalls_Silence(t *testing.T) {
 	clients.SetSilence(50 * time.Millisecond)
 	for _, begins := range []bool{true, false} {
 		paused := serve(t, 2, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != peer.PathCalls { // as release 0.3, which has no shared connection
+				http.NotFound(w, r)
+				return
+			}
 			_, err := io.ReadAll(r.Body)
 			if begins && err == nil {
 				_, err = w.Write([]byte("{}\n"))

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 )
 
 // Times and sizes of connections to a node.
@@ -37,6 +38,7 @@ const (
 type Clients struct {
 	credentials *cluster.Credentials
 	silence     time.Duration // after which a node that works for this one is given up
+	shared      *nodecalls.Client
 
 	mu    sync.Mutex
 	nodes map[way]*http.Transport
@@ -51,7 +53,10 @@ type way struct {
 
 // NewClients returns Clients that say who they are by the credentials.
 func NewClients(c *cluster.Credentials) *Clients {
-	return &Clients{credentials: c, silence: deadTime, nodes: make(map[way]*http.Transport)}
+	return &Clients{
+		credentials: c, silence: deadTime, shared: nodecalls.NewClient(c),
+		nodes: make(map[way]*http.Transport),
+	}
 }
 
 // to returns what sends requests to a node.
@@ -100,6 +105,7 @@ func (c *Clients) send(w way, r *http.Request) (*http.Response, error) {
 
 // Close lets go of idle connections.
 func (c *Clients) Close() {
+	c.shared.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.nodes {

@@ -6,5 +6,5 @@
 // it. The listener lets in nodes only, which hold the secrets that identities are made with.
 //
 // The package owns no goroutine beyond its calls, but for the connections that
-// net/http keeps; Close lets go of them.
+// net/http and package nodecalls keep; Close lets go of them.
 package peer

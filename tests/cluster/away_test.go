@@ -12,7 +12,7 @@ import (
 )
 
 // TestCluster_LiveElsewhere has a client follow rows at the one of four nodes that does
-// not have them, while each node that serves it is killed or stopped under writes. Its
+// not have them, while each node that serves it is killed, stopped or paused under writes. Its
 // connection stays, and it is told of every row once, in order.
 func TestCluster_LiveElsewhere(t *testing.T) {
 	t.Parallel()
@@ -30,6 +30,7 @@ func TestCluster_LiveElsewhere(t *testing.T) {
 	alice := c.User(outsider, "alice")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
+	t.Run("subscribers that share changes end separately", func(t *testing.T) { sharedRoom(ctx, t, c, outsider) })
 	written := 0
 	write := func() {
 		t.Helper()
@@ -57,6 +58,14 @@ func TestCluster_LiveElsewhere(t *testing.T) {
 				t.Error(err)
 			}
 		},
+		func(n *cluster.Node) {
+			if err := n.Pause(); err != nil {
+				t.Fatal(err)
+			}
+			write()
+			serving(t, alice) // another node, since listings omit a silent one
+			n.Kill()
+		},
 	} {
 		node := serving(t, alice)
 		served = append(served, node)
@@ -83,6 +92,57 @@ func TestCluster_LiveElsewhere(t *testing.T) {
 			t.Fatalf("event %d tells of row %s", i, key)
 		}
 	}
+}
+
+// sharedRoom has three members subscribe to one room at a node that lacks it.
+func sharedRoom(ctx context.Context, t *testing.T, c *cluster.Cluster, node int) {
+	root, sockets := c.Root(node), make(map[string]*blackbox.Socket)
+	testkit.Must(t, root, "CREATE GROUP 'room'")
+	// next returns the next row's id, or why the live query ended.
+	next := func(user string) string {
+		for {
+			switch m, err := sockets[user].Read(ctx); {
+			case err != nil:
+				t.Fatal(user, err)
+			case len(m.Rows) > 0:
+				return fmt.Sprint(m.Rows[0]["id"])
+			case m.Type == "unsubscribed", m.Type == "error":
+				return m.Reason + m.Code
+			}
+		}
+	}
+	expect := func(sql string, want map[string]string) {
+		t.Helper()
+		testkit.Must(t, root, sql)
+		for user, text := range want {
+			if got := next(user); got != text {
+				t.Fatalf("after %s, %s got %q, want %q", sql, user, got, text)
+			}
+		}
+	}
+	testkit.Must(t, root, `INSERT INTO away."room".t VALUES (1)`)
+	for _, user := range []string{"bo", "cy", "di"} {
+		client := c.User(node, user)
+		expect("ALTER GROUP 'room' ADD MEMBER '"+user+"'", nil)
+		socket, err := blackbox.Dial(ctx, client.URL, client.Header())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer socket.Close()
+		sockets[user] = socket
+		err = socket.Send(map[string]any{"type": "subscribe", "subscription": map[string]any{
+			"id": user, "sql": `SELECT id FROM away."room".t`,
+		}})
+		if got := next(user); err != nil || got != "1" {
+			t.Fatalf("the snapshot of %s is %q: %v", user, got, err)
+		}
+	}
+	expect(`INSERT INTO away."room".t VALUES (2)`, map[string]string{"bo": "2", "cy": "2", "di": "2"})
+	expect("ALTER GROUP 'room' DROP MEMBER 'bo'", nil)
+	expect(`INSERT INTO away."room".t VALUES (3)`, map[string]string{"bo": "GROUP_NOT_FOUND", "cy": "3", "di": "3"})
+	live := testkit.Must(t, c.User(node, "cy"), "SELECT id FROM system.live_queries").Strings()
+	expect("KILL LIVE QUERY '"+live[0][0]+"'", map[string]string{"cy": "killed"})
+	expect(`INSERT INTO away."room".t VALUES (4)`, map[string]string{"di": "4"})
 }
 
 // serving waits until one live query is listed, and returns the node in its id.
