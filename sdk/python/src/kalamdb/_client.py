@@ -31,6 +31,7 @@ class _BaseClient:
         retry_for: float = 30.0,
         ssl_context: ssl.SSLContext | None = None,
         check_user: bool | None = None,
+        node_urls: Iterable[str] = (),
     ) -> None:
         """Create a client. It connects and logs in on first use.
 
@@ -50,8 +51,13 @@ class _BaseClient:
                 query, and at most once a second while live rows arrive, so that they are for the
                 user who is signed in at the provider now. By default it is, unless the token has
                 the role service or dba.
+            node_urls: The `cluster.advertise_url` of the nodes to which statements may go
+                directly, with their credentials. If one fails, the client retries at `url`. If
+                that has https, they must too.
         """
-        endpoint = Endpoint(url, user, password, token, timeout, retry_for, ssl_context, check_user)
+        endpoint = Endpoint(
+            url, user, password, token, timeout, retry_for, ssl_context, check_user, node_urls
+        )
         self._transport = Transport(endpoint, self._runtime(endpoint), namespace)
 
     def _runtime(self, endpoint: Endpoint) -> Runtime:

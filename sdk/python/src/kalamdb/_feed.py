@@ -10,6 +10,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus, WebSocketExce
 
 from kalamdb._changes import Commit, EventAssembler, Snapshot
 from kalamdb._errors import KalamError, decode_error, new_error, unreachable
+from kalamdb._hints import NODE_HEADER
 from kalamdb._runtime import Socket
 from kalamdb._transport import ATTEMPTS_BEFORE_CONTACT, REFUSED_TOKEN, Transport, backoff
 from kalamdb._values import Params, check_params, encode_json
@@ -171,8 +172,11 @@ class Feed:
         subscription = {**self._query, "options": self.assembler.resume()}
         self._outbox.append({"type": "subscribe", "subscription": subscription})
         url = f"ws{endpoint.url.removeprefix('http')}/v1/ws"
+        headers = {"X-Types": "own"}
+        if hint := endpoint.hints.get(self._transport.owner):
+            headers[NODE_HEADER] = hint.node
         try:
-            self._socket = await self._transport.runtime.connect(url, {"X-Types": "own"})
+            self._socket = await self._transport.runtime.connect(url, headers)
         except (OSError, WebSocketException) as cause:
             error = unreachable(endpoint.url, cause)
             if isinstance(cause, InvalidStatus):

@@ -9,13 +9,14 @@ import random
 import secrets
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, BinaryIO, NamedTuple, Self, TypeAlias
 
 import httpx
 
 from kalamdb._errors import KalamError, decode_error, new_error, unreachable
+from kalamdb._hints import NODE_HEADER, Hints
 from kalamdb._runtime import AsyncRuntime, BlockingRuntime, Job, OverdueError, Runtime
 from kalamdb._values import Result, decode_results, encode_json
 
@@ -109,6 +110,7 @@ class Endpoint:
     retry_for: float
     ssl_context: ssl.SSLContext | None
     check_user: bool | None = None
+    node_urls: Iterable[str] = ()
 
     def __post_init__(self) -> None:
         url = httpx.URL(self.url)
@@ -123,6 +125,7 @@ class Endpoint:
         self.calls = _Calls()
         self.role: str | None = None  # of the token function's user, once the server has told it
         self.url = str(url).rstrip("/")
+        self.hints = Hints(self.url, self.node_urls)
         self.login = _Login(0, self.token_source if isinstance(self.token_source, str) else None)
         self.renewable = self.user is not None or callable(self.token_source)
         self.refresh_token: str | None = None
@@ -157,6 +160,11 @@ class Transport:
     binding: _Binding | None = None
     """See `bound`."""
 
+    @property
+    def owner(self) -> str:
+        """The key of its hints. A user and a group with the same id are on the same shard."""
+        return self.group or self.acting_user or ""
+
     def bound(self) -> Self:
         """Return a transport that fails instead of continuing as another user."""
         if self.binding is not None:
@@ -181,7 +189,7 @@ class Transport:
             body["read_only"] = True
         headers = {"X-Min-Seq": min_seq} if min_seq else {}
         response = await self.request(
-            "POST", "/v1/api/sql", json=body, headers=headers, retry=retry
+            "POST", "/v1/api/sql", json=body, headers=headers, retry=retry, hinted=True
         )
         answer = parse_body(response, "results")
         if not _confirms(answer):
@@ -199,11 +207,12 @@ class Transport:
         sink: BinaryIO | None = None,
         anonymous: bool = False,
         retry: bool = True,
+        hinted: bool = False,
     ) -> httpx.Response:
         """Return a successful response, or raise KalamError.
 
         With `retry`, the request must be safe to repeat. `source` is sent from its current
-        position, and `sink` is overwritten.
+        position, and `sink` is overwritten. With `hinted`, it follows a cluster's hints.
         """
         endpoint, login = self.endpoint, self.bound()
         fields = {"X-Types": "own", **(headers or {})}
@@ -231,9 +240,14 @@ class Transport:
             if sink is not None:
                 sink.seek(0)
                 sink.truncate()
+            hint = endpoint.hints.get(self.owner) if hinted else None
+            direct_url = hint.url if hint else None
+            fields.pop(NODE_HEADER, None)
+            if hint:
+                fields[NODE_HEADER] = hint.node
             request = httpx.Request(
                 method,
-                endpoint.url + path,
+                (direct_url or endpoint.url) + path,
                 headers=[(name.encode(), value.encode()) for name, value in fields.items()],
                 content=body if source is None else self.runtime.stream(source),
                 extensions={"timeout": timeout.as_dict()},
@@ -244,15 +258,19 @@ class Transport:
             except httpx.LocalProtocolError:  # its message may contain the token
                 raise ValueError("a token, id or other header has an invalid character") from None
             except httpx.RequestError as cause:
-                error = unreachable(endpoint.url, cause)
+                error = unreachable(direct_url or endpoint.url, cause)
             else:
                 endpoint.reached = True
+                if hinted:
+                    endpoint.hints.learn(self.owner, response.headers)
                 if response.is_success:
                     return response
-                error = _response_error(response, path)
+                error = _response_error(response, path, direct_url)
                 retry_after = response.headers.get("Retry-After", "")
                 wait = float(retry_after) if retry_after.isdecimal() else 0.0
 
+            if hint:
+                endpoint.hints.failed(hint, error.code)
             if error.code in REFUSED_TOKEN and token and endpoint.renewable and refused is None:
                 refused = token
                 continue
@@ -454,7 +472,7 @@ _PROXY_CODES = {
 }
 
 
-def _response_error(response: httpx.Response, path: str) -> KalamError:
+def _response_error(response: httpx.Response, path: str, direct_url: str | None) -> KalamError:
     body = _json_object(response) or {}
     status = response.status_code
     retryable = status in (429, 502, 503, 504)
@@ -466,5 +484,8 @@ def _response_error(response: httpx.Response, path: str) -> KalamError:
             return error
         case {"error": str(message), "code": str(code)} if path.startswith("/v1/api/topics/"):
             return new_error(code, message, retryable)
+    if direct_url is not None:  # such as a redirect, which is never followed
+        message = f"{direct_url} did not respond as a KalamDB node; check its cluster.advertise_url"
+        return new_error("UNREACHABLE", message, retryable=True)
     message = f"HTTP status {status} from a proxy or another server: {response.text[:200]}"
     return new_error(_PROXY_CODES.get(status, "INTERNAL"), message, retryable)
