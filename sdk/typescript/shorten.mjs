@@ -34,7 +34,7 @@ const shared = [
 const prefixed = [
   "settings", "connection", "http", "generation", "statusChanges", "connectionListener", "consumers", "sqlCall",
   "startLive", "suspendDuring", "onOmitted", "giveUp", "accepted", "told", "sorted", "publish", "take", "newest",
-  "changes", "backlog", "found", "enter", "handle", "fail", "answeredAt", "overdue",
+  "changes", "backlog", "found", "enter", "handle", "fail", "answeredAt", "overdue", "shardKey", "isWrite",
 ];
 // Each list can have 26 names. esbuild gives no other property a name that is in the cache.
 const mangleCache = Object.fromEntries([

@@ -155,7 +155,7 @@ export function Segments({ label, value, onChange, options }: FieldProps & { opt
 
 const tones: Record<string, string[]> = {
   good: ["active", "completed", "ready", "up", "passed"],
-  bad: ["failed", "stopped", "down", "urgent", "dropped", "no leader"],
+  bad: ["failed", "stopped", "down", "urgent", "dropped", "no leader", "unavailable"],
   warning: ["paused", "retrying", "soon", "moving", "building", "leaving"],
   busy: ["running", "waiting", "queued", "erasing", "hint"],
 };

@@ -172,9 +172,8 @@ export class Client {
     });
   }
 
-  private run<T>(what: object, o: StatementOptions, writes: boolean): Promise<Result<T>[]> {
-    const owner = groupFor(o, this.settings) ?? o.as ?? "";
-    return this.send({ ...this.sqlCall(what, o), owner: writes ? owner : undefined }, o);
+  private run<T>(what: object, o: StatementOptions, isWrite: boolean): Promise<Result<T>[]> {
+    return this.send({ ...this.sqlCall(what, o), isWrite }, o);
   }
 
   /** @internal */
@@ -197,6 +196,7 @@ export class Client {
     };
     return {
       method: "POST", path: "/v1/api/sql", headers, repeatable: true, signal: o.signal, epoch: o.epoch,
+      shardKey: json.group ?? o.as ?? "",
       ...(o.files ? formOf(json, o.files) : { json }),
     };
   }

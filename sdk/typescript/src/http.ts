@@ -47,8 +47,10 @@ export interface Call {
   brief?: boolean;
   /** The bytes that go along, where there may be many. */
   size?: number;
-  /** For a write, whose rows it changes. See WriteOrder. */
-  owner?: string | undefined;
+  /** It changes the rows of `shardKey`. See WriteOrder. */
+  isWrite?: boolean;
+  /** For statements, the group or user whose node they should go to. The client's own user is "". */
+  shardKey?: string;
   /** The login to send it with, if it continues an earlier request. Defaults to the current one. */
   epoch?: Epoch | undefined;
   signal?: AbortSignal | undefined;
@@ -58,6 +60,10 @@ export interface Call {
 const briefMs = 10_000;
 /** The bytes that a slow connection sends in a millisecond. */
 const slowest = 16;
+
+const maxHints = 10_000;
+/** How long the hints to a node are ignored after a request to it has failed. */
+const hintPauseMs = 30_000;
 
 /** How often a request is sent where no restart is waited for. */
 export const attempts = 4;
@@ -72,6 +78,9 @@ export class Http {
   private readonly backoff: Backoff;
   private readonly order = new WriteOrder();
   private reached = false; // there was an answer, so the address is right
+  /** By shard key, the node of a cluster that the last response has named. */
+  private readonly hints = new Map<string | undefined, string | null>();
+  private readonly pausedUntil = new Map<unknown, number>(); // by node
 
   constructor(
     private readonly settings: Settings,
@@ -82,9 +91,9 @@ export class Http {
 
   /** Returns what `read` makes of an answer with a status below 400, or rejects with a KalamError. */
   async send<T>(call: Call, read: (response: Response) => T | Promise<T>): Promise<T> {
-    const { epoch: bound = call.anonymous ? 0 : this.credentials.bind(), owner } = call;
+    const { epoch: bound = call.anonymous ? 0 : this.credentials.bind() } = call;
     const epoch = typeof bound === "number" ? bound : await bound;
-    const turn = owner === undefined ? undefined : this.order.enter(`${epoch} ${owner}`);
+    const turn = call.isWrite ? this.order.enter(`${epoch} ${call.shardKey}`) : undefined;
     try {
       return await this.attempt({ ...call, epoch }, read, turn);
     } finally {
@@ -95,7 +104,7 @@ export class Http {
   private async attempt<T>(
     call: Call & { epoch: number }, read: (response: Response) => T | Promise<T>, turn: Turn | undefined,
   ): Promise<T> {
-    const { url, requestTimeoutMs } = this.settings;
+    const { url, requestTimeoutMs, maxAttempts } = this.settings;
     const timeout = call.brief ? Math.min(briefMs, requestTimeoutMs)
       : requestTimeoutMs + (call.size ?? 0) / slowest;
     let expired: string | undefined;
@@ -114,9 +123,14 @@ export class Http {
       let failure: KalamError;
       let wait = 0;
       let result: T | undefined;
+      // A proxy's CORS rules may refuse the hint, so it is sent only if a retry can do without.
+      let node = maxAttempts !== 1 && this.hints.get(call.shardKey);
+      if (began < this.pausedUntil.get(node)!) node = null;
       try {
-        const response = await this.once(call, token, attempt > 1, limit.signal);
+        const response = await this.once(call, token, attempt > 1, limit.signal, node);
         this.reached = true;
+        if (this.hints.size > maxHints) this.hints.clear();
+        if (call.shardKey !== undefined) this.hints.set(call.shardKey, response.headers.get("X-Kalam-Node"));
         if (response.status < 400) return result = await read(response);
         failure = await errorOf(response, call.path);
         wait = retryAfter(response);
@@ -131,6 +145,7 @@ export class Http {
       } finally {
         limit.end((result as Partial<Response> | undefined)?.bodyUsed === false);
       }
+      if (restarting.has(failure.code)) this.pausedUntil.set(node, Date.now() + hintPauseMs);
       if (failure.code !== "TRANSACTION_CONFLICT" && worthRetry(failure)) turn?.retry();
       const revoked = failure.code === "INVALID_CREDENTIALS" && call.repeatable && this.credentials.refreshable;
       if ((failure.code === "TOKEN_EXPIRED" || revoked) && token && expired === undefined &&
@@ -173,10 +188,11 @@ export class Http {
   }
 
   private once(
-    call: Call, token: string | undefined, retry: boolean, signal: AbortSignal,
+    call: Call, token: string | undefined, retry: boolean, signal: AbortSignal, node: string | false | null | undefined,
   ): Promise<Response> {
     const headers: Record<string, string> = { Accept: "application/json", ...call.headers };
     if (retry) headers["X-Retry"] = "true";
+    if (node) headers["X-Kalam-Node"] = node;
     if (token) headers["Authorization"] = `Bearer ${token}`;
     if (!call.anonymous && this.settings.as !== undefined && !headers["X-USER-ID"]) {
       headers["X-USER-ID"] = this.settings.as;

@@ -1,4 +1,6 @@
 /** The KalamDB client for browsers and Node. */
+// Inbox is first because this order of modules compresses best, which keeps the entry under 20 KB.
+export { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
 export type { SignupResult } from "./auth.js";
 export { BoundRow, type BindOptions, type Values } from "./bound.js";
 export { Client, createClient } from "./client.js";
@@ -11,7 +13,6 @@ export type {
 export type { ExportOptions } from "./exports.js";
 export { Files, type ClientFiles, type FileInfo, type FilesOptions, type FileUrlOptions } from "./files.js";
 export { Groups, type Group, type Invite, type InviteOptions, type Member, type Role } from "./groups.js";
-export { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
 export type { LiveOptions, LiveState, OnRows, Stop } from "./live.js";
 export type { Auth, ClientOptions, SocketClass, SocketLike, Tokens } from "./options.js";
 export type { DownloadOptions, QueryOptions, Result, Statement } from "./requests.js";
