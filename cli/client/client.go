@@ -20,6 +20,12 @@
 // [Subscription] from the last commit that it queued, so events are neither lost nor
 // repeated.
 //
+// # Clusters
+//
+// A cluster's responses name the node that leads the shard of the request's user or group. A Client
+// remembers that for up to 10,000 of them, and repeats it in the header X-Kalam-Node, on which a
+// proxy can route. With Options.NodeURLs, it sends statements straight to that node.
+//
 // # Errors
 //
 // Every error is a [*fault.Error]. If the server could not be reached, the error also
@@ -70,6 +76,11 @@ const DefaultURL = "http://localhost:8080"
 type Options struct {
 	// URL is the server's http or https address. The default is DefaultURL.
 	URL string
+	// NodeURLs lists the cluster.advertise_url of the nodes to which statements may go directly,
+	// with their credentials. The client uses one when the cluster names it as the leader for a
+	// user or group, and retries at URL if that fails. It ignores all other addresses, and follows
+	// no redirects from these. If URL is https, they must be too.
+	NodeURLs []string
 
 	// User and Password are the credentials for logging in. If Basic is set, they are
 	// sent with each request using HTTP Basic authentication, and the client does not
@@ -200,6 +211,7 @@ type Client struct {
 	live *live
 
 	schemas    schemaCache
+	hints      hintCache
 	pool       *connpool.Pool // for small statements; nil if they need net/http
 	lastHeader atomic.Pointer[sqlHeader]
 	release    sync.Once
@@ -218,12 +230,18 @@ func New(opts Options) (*Client, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
+	nodeURLs, err := parseNodeURLs(opts.NodeURLs, server)
+	if err != nil {
+		return nil, err
+	}
 	c := &Client{opts: opts, http: opts.HTTPClient}
+	var transport *http.Transport
 	if c.http == nil {
-		transport := newTransport(opts.RootCAs)
+		transport = newTransport(opts.RootCAs)
 		c.ownHTTP, c.http = true, &http.Client{Transport: transport}
 		c.pool = connpool.Acquire(server, transport)
 	}
+	c.hints.allow(nodeURLs, c.http, transport)
 	c.auth = newLogin(c)
 	c.live = newLive(c)
 	return c, nil
@@ -246,9 +264,12 @@ func (c *Client) Close() error {
 	if c.ownHTTP {
 		c.http.CloseIdleConnections()
 	}
-	if c.pool != nil {
-		c.release.Do(c.pool.Release)
-	}
+	c.release.Do(func() {
+		if c.pool != nil {
+			c.pool.Release()
+		}
+		c.hints.releasePools()
+	})
 	return nil
 }
 

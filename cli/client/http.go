@@ -37,6 +37,10 @@ type call struct {
 	repeatable bool // sending it twice does no harm
 	retry      bool // it was sent before
 	brief      bool // it is no statement: the answer comes soon or never
+
+	usesHints bool
+	owner     string // see hintCache
+	hint      hint   // of the current attempt
 }
 
 // briefTimeout is how long the answer to a brief call may take.
@@ -69,10 +73,14 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 		if !ca.anonymous && epoch != c.auth.epoch.Load() {
 			return userChangedError()
 		}
+		if ca.usesHints {
+			ca.hint = c.hints.get(ca.owner)
+		}
 		wait, err := c.attempt(ctx, ca, token, body, ca.retry || attempt > 1, out)
 		if err == nil {
 			return nil
 		}
+		err = c.hints.failed(ca.hint, err)
 		// For a change of password, INVALID_CREDENTIALS may be about the password.
 		if c.auth.replaces(err) && !ca.anonymous && rejected == "" &&
 			(ca.repeatable || fault.Is(err, fault.TokenExpired)) {
@@ -159,13 +167,14 @@ func (c *Client) credentials(ctx context.Context, ca *call, rejected string) (st
 func (c *Client) attempt(
 	ctx context.Context, ca *call, token string, body []byte, isRetry bool, out any,
 ) (time.Duration, error) {
-	if c.pool != nil && ca.path == wire.PathSQL && ca.body != nil {
-		switch resp, err := c.postPooled(ctx, ca, token, body, isRetry); {
+	to := c.endpointOf(ca)
+	if to.pool != nil && ca.path == wire.PathSQL && ca.body != nil {
+		switch resp, err := c.postPooled(ctx, to.pool, ca, token, body, isRetry); {
 		case err == nil:
 			c.reached.Store(true)
 			return c.decode(ca, resp, out)
 		case !errors.Is(err, mux.ErrRefused):
-			return 0, c.unreachable(ctx, err)
+			return 0, c.unreachableAt(ctx, to.url, err)
 		}
 	}
 	limit := c.limit(ctx, ca)
@@ -182,9 +191,9 @@ func (c *Client) attempt(
 	if isRetry {
 		req.Header.Set(wire.HeaderRetry, "true")
 	}
-	resp, err := c.http.Do(req)
+	resp, err := to.http.Do(req)
 	if err != nil {
-		return 0, c.unreachable(ctx, err)
+		return 0, c.unreachableAt(ctx, to.url, err)
 	}
 	c.reached.Store(true)
 	if resp.StatusCode < http.StatusBadRequest {
@@ -199,13 +208,27 @@ func (c *Client) attempt(
 	defer resp.Body.Close()
 	data, err := connpool.ReadBody(resp, c.opts.MaxResponseBytes)
 	if err != nil {
-		return 0, c.unreachable(ctx, err)
+		return 0, c.unreachableAt(ctx, to.url, err)
 	}
 	return c.decode(ca, mux.Response{Status: resp.StatusCode, Header: resp.Header, Body: data}, out)
 }
 
+// endpointOf returns where the current attempt of a call goes.
+func (c *Client) endpointOf(ca *call) endpoint {
+	if ca.hint.direct != nil {
+		return *ca.hint.direct
+	}
+	return endpoint{url: c.opts.URL, http: c.http, pool: c.pool}
+}
+
 // decode reads a response into out. It returns how long the server asks to wait.
 func (c *Client) decode(ca *call, resp mux.Response, out any) (time.Duration, error) {
+	if direct := ca.hint.direct; direct != nil {
+		if err := direct.checkDirect(resp.Status, resp.Body); err != nil {
+			return 0, err
+		}
+	}
+	c.hints.learn(ca, resp.Header)
 	err := readAnswer(resp.Status, resp.Body, out)
 	if err == nil {
 		return 0, nil
@@ -295,7 +318,7 @@ func (c *Client) request(
 	case ca.file != nil:
 		r = io.NewSectionReader(ca.file, 0, ca.file.Size())
 	}
-	req, err := http.NewRequestWithContext(ctx, ca.method, c.opts.URL+ca.path, r)
+	req, err := http.NewRequestWithContext(ctx, ca.method, c.endpointOf(ca).url+ca.path, r)
 	if err != nil {
 		return nil, fault.Wrap(fault.InvalidParameter, err, "cannot build the HTTP request")
 	}
@@ -307,6 +330,9 @@ func (c *Client) request(
 	}
 	req.Header.Set("Accept", "application/json")
 	req.Header.Set(wire.HeaderTypes, wire.TypesOwn)
+	if ca.hint.node != "" {
+		req.Header.Set(wire.HeaderNode, ca.hint.node)
+	}
 	if !ca.anonymous {
 		c.identify(req.Header, token)
 	}
@@ -351,6 +377,10 @@ func (c *Client) identify(h http.Header, token string) {
 // unreachable makes an error of a failed exchange: the context's end, or that
 // no answer came.
 func (c *Client) unreachable(ctx context.Context, err error) error {
+	return c.unreachableAt(ctx, c.opts.URL, err)
+}
+
+func (c *Client) unreachableAt(ctx context.Context, url string, err error) error {
 	if errors.Is(err, mux.ErrTooLarge) {
 		return fault.New(fault.ResultTooLarge,
 			"the response is larger than %d bytes; add a LIMIT or raise MaxResponseBytes",
@@ -358,22 +388,22 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 	}
 	if context.Cause(ctx) == errSilent || errors.Is(err, mux.ErrTimeout) {
 		return fault.Wrap(fault.ForwardFailed, errors.Join(ErrUnreachable, errSilent),
-			"%s did not respond in time; check the network connection", c.opts.URL)
+			"%s did not respond in time; check the network connection", url)
 	}
 	if ctx.Err() != nil {
 		return fault.From(ctx.Err())
 	}
 	if why, ok := distrust(err); ok {
 		return fault.Wrap(fault.ForwardFailed, errors.Join(ErrUnreachable, err),
-			"the certificate of %s is not trusted: %v", c.opts.URL, why)
+			"the certificate of %s is not trusted: %v", url, why)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fault.Wrap(fault.ForwardFailed, errors.Join(ErrUnreachable, err),
-			"%s does not support HTTPS; use http:// instead of https://", c.opts.URL)
+			"%s does not support HTTPS; use http:// instead of https://", url)
 	}
 	return fault.Wrap(fault.ForwardFailed, errors.Join(ErrUnreachable, err),
 		"cannot connect to %s; check that the server is running and that the URL is correct",
-		c.opts.URL)
+		url)
 }
 
 // distrust returns why the server's certificate was refused, if that is what err says.

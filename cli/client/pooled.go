@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/mux"
 )
@@ -19,7 +20,7 @@ type sqlHeader struct {
 
 // postPooled sends statements without net/http. It returns mux.ErrRefused if it can't.
 func (c *Client) postPooled(
-	ctx context.Context, ca *call, token string, body []byte, isRetry bool,
+	ctx context.Context, pool *connpool.Pool, ca *call, token string, body []byte, isRetry bool,
 ) (mux.Response, error) {
 	header, usual := c.lastHeader.Load(), ca.header == nil && !isRetry
 	if !usual || header == nil || header.token != token {
@@ -30,8 +31,12 @@ func (c *Client) postPooled(
 			c.lastHeader.Store(header)
 		}
 	}
-	return c.pool.Post(ctx, &mux.Request{
-		Header: header.lines, Body: body, Timeout: c.opts.RequestTimeout,
+	lines := header.lines
+	if node := ca.hint.node; node != "" {
+		lines, _ = mux.AppendField(slices.Clip(lines), wire.HeaderNode, node) // it is a number
+	}
+	return pool.Post(ctx, &mux.Request{
+		Header: lines, Body: body, Timeout: c.opts.RequestTimeout,
 		MaxResponse: c.opts.MaxResponseBytes,
 	}, header.credentials && !c.opts.SeparateConnections)
 }

@@ -84,6 +84,9 @@ func (c *Client) dialWith(ctx context.Context, token string) (*websocket.Conn, e
 	defer cancel()
 	header := http.Header{}
 	c.identify(header, token)
+	if node := c.hints.get(c.ownerOf(new(Request))).node; node != "" {
+		header.Set(wire.HeaderNode, node) // most subscriptions are for the client's own user or group
+	}
 	conn, resp, err := websocket.Dial(opening, c.opts.URL+wire.PathWS,
 		&websocket.DialOptions{HTTPClient: c.http, HTTPHeader: header})
 	if err == nil {

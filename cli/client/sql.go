@@ -141,7 +141,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*Results, error) {
 		header.Set(wire.HeaderMinSeq, r.MinSeq)
 	}
 	ca := &call{method: http.MethodPost, path: wire.PathSQL, header: header, repeatable: true,
-		retry: r.Retry, body: body}
+		retry: r.Retry, body: body, usesHints: true, owner: c.ownerOf(&r)}
 	if len(r.Files) > 0 {
 		if ca.content, err = form(body, r.Files, header); err != nil {
 			return &Results{RequestID: r.RequestID}, err

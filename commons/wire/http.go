@@ -48,6 +48,12 @@ const (
 	// HeaderTypes selects how results name types and format times: TypesOwn or
 	// TypesPublic. The default depends on the setting live.public_clients.
 	HeaderTypes = "X-Types"
+	// HeaderNode, in a cluster's response to statements, is the number of the node that leads the
+	// shard of the request's user or group. Clients repeat it in their next request for that owner,
+	// so that a proxy can route on it. The server ignores it in requests.
+	HeaderNode = "X-Kalam-Node"
+	// HeaderNodeURL is that node's cluster.advertise_url, if it has one.
+	HeaderNodeURL = "X-Kalam-Node-URL"
 )
 
 // Values of HeaderTypes.

@@ -38,6 +38,11 @@ type Report struct {
 	Leaders []byte `json:"leaders,omitempty"`
 	// Silent has the members that don't respond to the node, and for how many milliseconds.
 	Silent map[ident.NodeID]int64 `json:"silent,omitempty"`
+	// URL is the node's cluster.advertise_url.
+	URL string `json:"url,omitempty"`
+	// Requests has two uvarints for each shard for which clients have recently sent the node
+	// requests: the shard, and their number in ten seconds.
+	Requests []byte `json:"requests,omitempty"`
 }
 
 // routingTable supplies and receives the reports in greetings; see routing.Table.

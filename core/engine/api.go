@@ -40,6 +40,7 @@ func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sin
 	if req.Session == nil && req.Remote != "" {
 		e.sessions.Heard(id, req.Remote)
 	}
+	e.countLoad(id)
 	return e.route.Run(ctx, id, req, sink)
 }
 

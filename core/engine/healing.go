@@ -10,65 +10,61 @@ import (
 )
 
 // repairRecoveredShard gives a recovered shard what the rest of the cluster still knows: the
-// tables, and the groups of its users. The lists of groups are repaired in both directions, so a
-// shard that has no majority now is covered by its own recovery.
+// tables, and the groups of its users. The lists of groups are repaired in both directions. It
+// returns the shards that are unavailable, and is called again when one of them is back.
 //
-// A shard can't be read during its recovery. Of two such shards, the lower one therefore leaves out
-// the higher one, which waits for it.
-func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.ShardID) error {
-	if err := e.splitter.Repair(ctx, recovered); err != nil {
-		return err
-	}
-	if err := e.exec.FenceShard(ctx, recovered); err != nil {
-		return err
-	}
+// A shard can't be read during its recovery. Of two such shards, the lower one therefore skips the
+// higher one, which waits for it.
+func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.ShardID) (
+	skipped []ident.ShardID, err error,
+) {
+	layout := e.db.Layout()
 	placed, err := e.self.Book.Shards()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	layout, serving := e.db.Layout(), make(map[ident.ShardID]bool)
+	recovering := placed[recovered].RecoverOn != 0
+	if recovering {
+		if err := e.splitter.Repair(ctx, recovered); err != nil {
+			return nil, err
+		}
+		if err := e.exec.FenceShard(ctx, recovered); err != nil {
+			return nil, err
+		}
+	}
+	routes := e.self.Watch.Routes
+	serving := make(map[ident.ShardID]bool)
 	for _, s := range layout.Users() {
 		switch on := placed[s].RecoverOn; {
-		case s == recovered, on == 0 && 2*e.responding(placed[s].Has...) > len(placed[s].Has):
+		case s == recovered, on == 0 && routes.MajorityAnswers(placed[s].Has):
 			serving[s] = true
-		case on != 0 && s < recovered && e.responding(on) > 0:
-			return fault.New(fault.NoQuorum, "the recovery of shard %d must finish first", s)
-		case on == 0:
-			e.opts.Logger.Warn("cannot repair the lists of groups from a shard without a majority",
-				"shard", recovered, "from", s)
+		case recovering && on != 0 && s < recovered && routes.Answers(on):
+			return nil, fault.New(fault.NoQuorum, "the recovery of shard %d must finish first", s)
+		default:
+			skipped = append(skipped, s)
 		}
 	}
 	if !serving[recovered] { // the shared tables have no users
-		return nil
+		return nil, nil
 	}
 	for s := range serving {
-		var current []ident.ShardID // the recovered shard is up to date, and takes no barrier yet
-		if s != recovered {
+		var current []ident.ShardID
+		if s != recovered || !recovering { // otherwise it is up to date, and takes no barrier yet
 			current = append(current, s)
 		}
 		v, err := e.remote.Load().BulkView(ctx, current...)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		err = e.groups.RepairHints(ctx, v, s, recovered, func(u ident.UserID) bool {
 			home := layout.Of(u)
 			return home == recovered || s == recovered && serving[home]
 		})
 		if v.Release(); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
-}
-
-// responding returns how many of the nodes respond.
-func (e *Engine) responding(nodes ...ident.NodeID) (count int) {
-	for _, n := range nodes {
-		if e.self.Watch.Routes.Answers(n) {
-			count++
-		}
-	}
-	return count
+	return skipped, nil
 }
 
 // handOverWait bounds the wait for a change of the schema before a planned move of the leader.

@@ -88,6 +88,8 @@ func TestCluster_system(t *testing.T) {
 		"RecoverAloneStorages":        testClusterRecoverAloneStorages,
 		"RecoverShard":                testClusterRecoverShard,
 		"RecoverShardEmpty":           testClusterRecoverShardEmpty,
+		"RecoveryOutlastsAnotherLoss": testClusterRecoveryOutlastsAnotherLoss,
+		"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,
 		"RoutesAroundASilentNode":     testClusterRoutesAroundASilentNode,
 		"ZonesAndRebuilds":            testClusterZonesAndRebuilds,
 		"ZonesWaitForUpgrade":         testClusterZonesWaitForUpgrade,

@@ -203,6 +203,8 @@ type Cluster struct {
 	// their machines can be paused together with their clocks.
 	NoReadLeases bool
 
+	// AdvertiseURL is where clients can reach this node; see [Engine.LeaderFor]. It may be "".
+	AdvertiseURL string
 	// Tick is the unit of the cluster's timers; 0 means 100 ms. Tests shorten it so that a
 	// cluster forms and recovers sooner. See [member.Config] for the timers.
 	Tick time.Duration
@@ -278,7 +280,7 @@ func (o *Options) node() member.Config {
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout, Greet: c.Greet,
 		Met: c.Met, Failed: c.Failed, Reads: c.Reads, AskLive: c.LiveQueries,
 		Tick: c.Tick, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter, Now: o.Now, Logger: o.Logger,
-		NoReadLeases: c.NoReadLeases,
+		NoReadLeases: c.NoReadLeases, AdvertiseURL: c.AdvertiseURL,
 	}
 }
 

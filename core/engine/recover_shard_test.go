@@ -142,3 +142,30 @@ func testClusterRecoverTwoShards(t *testing.T) {
 	ns.must(1, root, "CLUSTER RECOVER SHARD 4 WITHOUT 5, 6; CLUSTER RECOVER SHARD 2 WITHOUT 5, 6")
 	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE holds = 'users' AND state = 'ready'", "[4 ]")
 }
+
+// A user's group is on a shard that is down while the user's own shard is recovered.
+func testClusterRecoveryOutlastsAnotherLoss(t *testing.T) {
+	ns, users := startPlaced(t, 5, 1, nil)
+	ns.until(3, root, shardReplicas, "[1  2 ]")
+	alice, room := users[0], "room"
+	for keyspace.ShardOf(ident.GroupID(room).Owner(), ns.shards) != 2 {
+		room += "s"
+	}
+	ns.must(3, root, fmt.Sprintf("CREATE GROUP '%s'; ALTER GROUP '%[1]s' ADD MEMBER '%s'", room, alice.Caller))
+	ns.stop(1)
+	ns.stop(2)
+	const states = "SELECT state FROM system.shards WHERE holds = 'users' ORDER BY shard"
+	ns.until(3, root, states, "[unavailable  unavailable ]")
+	const confirm = "CLUSTER RECOVER SHARD 1 WITHOUT 1 EMPTY"
+	ns.untilRefused(3, "CLUSTER RECOVER SHARD 1", "run: "+confirm)
+	ns.must(3, root, confirm)
+	ns.until(3, root, states, "[ready  unavailable ]")
+
+	// No node remembers the repair.
+	ns.list = ns.list[1:]
+	for _, id := range []ident.NodeID{3, 4, 5} {
+		ns.stop(id)
+	}
+	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, true) })
+	ns.until(3, alice, "SELECT id FROM system.groups", "["+room+" ]")
+}

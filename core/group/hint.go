@@ -100,7 +100,7 @@ func (g *Groups) hintWrites(s ident.ShardID, h *hinting) (writes []writeset.Writ
 }
 
 // RepairHints stores the missing hints of the groups that a view has on a shard, for the members
-// that wanted accepts. It is for the node that recovers a shard, which may have lost hints.
+// that wanted accepts. It is for the leader of a recovered shard, which may have lost hints.
 func (g *Groups) RepairHints(
 	ctx context.Context, v *store.View, s, recovered ident.ShardID, wanted func(ident.UserID) bool,
 ) error {

@@ -53,6 +53,12 @@ func (r *Rows) leader(s ident.ShardID) (ident.NodeID, uint64) {
 	return r.Watch.Routes.Leader(s)
 }
 
+// lacksMajority reports whether half or more of a shard's voters don't respond to this node.
+func (r *Rows) lacksMajority(voters []ident.NodeID) bool {
+	return r.Watch != nil && r.Watch.Routes != nil && len(voters) > 0 &&
+		!r.Watch.Routes.MajorityAnswers(voters)
+}
+
 // zone returns the zone that a node reports, or else its stored one.
 func (r *Rows) zone(n *member.Node) string {
 	if r.Watch != nil && r.Watch.Routes != nil {
@@ -105,6 +111,8 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 		state := "ready"
 		if sh.RecoverOn != 0 {
 			state = "recovering"
+		} else if leader == 0 && r.lacksMajority(sh.Has) {
+			state = "unavailable"
 		} else if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed {
 			state = "moving"
 		}

@@ -51,12 +51,16 @@ type Agent struct {
 	upgraded     func() bool // whether CLUSTER UPGRADE to 0.4 has run
 	replaceAfter time.Duration
 	recoverShard func(context.Context, ident.ShardID) error
+	repairShard  func(context.Context, ident.ShardID) (skipped []ident.ShardID, err error)
 
 	askForSystemShard func(context.Context) error // may be nil
 
 	tasks   map[ident.ShardID]*fileTask
 	running sync.WaitGroup              // the tasks
 	moved   map[ident.ShardID]time.Time // when it last asked to lead
+
+	skipped  map[ident.ShardID][]ident.ShardID // by the last repair of each Unrepaired shard
+	balancer leaderBalancer
 }
 
 // Pace of an Agent.
@@ -126,6 +130,7 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 			keep(a.found(nodes, s))
 		case a.leads(s.ID):
 			keep(a.direct(ctx, nodes, shards, s))
+			keep(a.finishRepair(ctx, shards, s))
 		case s.left(me, a.Groups.Figures(s.ID).Replica):
 			keep(a.Groups.StopGroup(ctx, s.ID))
 		case s.wants(me) && s.has(me):
@@ -139,6 +144,7 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		keep(a.storeZones(ctx, nodes))
 		keep(a.rebuild(ctx, nodes))
 	}
+	keep(a.balanceLeaders(ctx, nodes, shards))
 	return first
 }
 

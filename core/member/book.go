@@ -306,16 +306,19 @@ func (b *Book) Transfer(ctx context.Context, shard ident.ShardID, to ident.NodeI
 				return fault.New(fault.InvalidParameter,
 					"node %d has no replica of shard %d; see system.shards", to, shard)
 			}
-			s.Leader = to
+			s.Leader, s.Pinned = to, to
 			return nil
 		}
 		return fault.New(fault.NotFound, "there is no shard %d; see system.shards", shard)
 	})
 }
 
-// Rebalance spreads replicas and leaders over the nodes.
+// Rebalance spreads replicas and leaders over the nodes, and releases the leaders of Transfer.
 func (b *Book) Rebalance(ctx context.Context) error {
 	return b.change(ctx, func(st *state) error {
+		for i := range st.shards {
+			st.shards[i].Pinned = 0
+		}
 		replan(st.nodes, st.shards, b.Replicas)
 		return nil
 	})

@@ -66,6 +66,10 @@ type Shard struct {
 	RecoverEmpty bool         `json:"recover_empty,omitempty"`
 	// Founders are the first members of a shard that a split has added.
 	Founders []ident.NodeID `json:"founders,omitempty"`
+	// Unrepaired is set after a recovery until the lists of groups have been repaired with all shards.
+	Unrepaired bool `json:"unrepaired,omitempty"`
+	// Pinned is the leader that an operator chose. While it is the wanted one, load does not move it.
+	Pinned ident.NodeID `json:"pinned,omitempty"`
 
 	added bool // by a split
 }

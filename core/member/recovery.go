@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -38,12 +39,16 @@ func (a *Agent) recover(ctx context.Context, s *Shard) error {
 	if s.RecoverOn != a.Groups.Node() || a.recoverShard == nil {
 		return nil
 	}
+	var complete bool
 	err := a.recoverShard(ctx, s.ID)
+	if err == nil {
+		complete, err = a.repair(ctx, s.ID)
+	}
 	if err == nil {
 		err = a.edit(ctx, s.ID, func(d *Shard) {
 			if d.Recoveries == s.Recoveries {
 				d.Has, d.Replicas, d.Ready = []ident.NodeID{s.RecoverOn}, nil, nil
-				d.RecoverOn, d.RecoverEmpty = 0, false
+				d.RecoverOn, d.RecoverEmpty, d.Unrepaired = 0, false, !complete
 			}
 		})
 	}
@@ -57,19 +62,55 @@ func (a *Agent) recover(ctx context.Context, s *Shard) error {
 	return err
 }
 
+// repair brings a recovered shard up to date, and reports whether all other shards took part.
+func (a *Agent) repair(ctx context.Context, s ident.ShardID) (complete bool, err error) {
+	delete(a.skipped, s)
+	skipped, err := a.repairShard(ctx, s)
+	if err != nil || len(skipped) == 0 {
+		return err == nil, err
+	}
+	if a.skipped == nil {
+		a.skipped = make(map[ident.ShardID][]ident.ShardID)
+	}
+	a.skipped[s] = skipped
+	a.Logger.Warn("the lists of groups of a recovered shard are incomplete until other shards are "+
+		"available", "shard", s, "unavailable", skipped)
+	return false, nil
+}
+
+// finishRepair repeats the incomplete repair of a shard that this node leads. A repair reads all
+// groups, so the next one waits until a skipped shard is back, or the shard has a new leader.
+func (a *Agent) finishRepair(ctx context.Context, shards []Shard, s *Shard) error {
+	if !s.Unrepaired || a.repairShard == nil {
+		return nil
+	}
+	skipped, tried := a.skipped[s.ID]
+	if tried && !slices.ContainsFunc(shards, func(o Shard) bool {
+		return slices.Contains(skipped, o.ID) && o.RecoverOn == 0 && a.routes.MajorityAnswers(o.Has)
+	}) {
+		return nil
+	}
+	if complete, err := a.repair(ctx, s.ID); !complete {
+		return err
+	}
+	a.Logger.Info("repaired the lists of groups of a recovered shard", "shard", s.ID)
+	return a.edit(ctx, s.ID, func(d *Shard) {
+		if d.Recoveries == s.Recoveries {
+			d.Unrepaired = false
+		}
+	})
+}
+
 // recoverer is a Log that can recover a shard; see raft.Log.
 type recoverer interface {
 	Recover(context.Context, ident.ShardID) error
 }
 
-// recoverShard makes this node the only replica of a shard, which then knows all tables.
+// recoverShard makes this node the only replica of a shard.
 func (s *Self) recoverShard(ctx context.Context, shard ident.ShardID) error {
 	log, ok := s.Log.(recoverer)
 	if !ok || s.RepairShard == nil {
 		return fault.New(fault.Unsupported, "this node cannot recover shards")
 	}
-	if err := log.Recover(ctx, shard); err != nil {
-		return err
-	}
-	return s.RepairShard(ctx, shard)
+	return log.Recover(ctx, shard)
 }

@@ -75,6 +75,7 @@ type Config struct {
 	Zone         string
 	ReplaceAfter time.Duration
 	NoReadLeases bool
+	AdvertiseURL string
 }
 
 const (
@@ -100,8 +101,9 @@ type Self struct {
 	Watch *Watch // likewise
 	Duty  Duty
 	Files replicaFiles // see Agent.Files; set before Begin
-	// RepairShard brings a recovered shard up to date with the others. Set it before Begin.
-	RepairShard func(context.Context, ident.ShardID) error
+	// RepairShard brings a recovered shard up to date with the others, except for those that it
+	// returns because they are unavailable. Set it before Begin.
+	RepairShard func(context.Context, ident.ShardID) (skipped []ident.ShardID, err error)
 	// AskForSystemShard asks its leader to make this node the next one. Set it before Begin.
 	AskForSystemShard func(context.Context) error
 
@@ -121,6 +123,7 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 	s.routes = routing.New(ctx, routing.Options{
 		Self: s.Node, Zone: s.Zone, LastShard: s.DB.LastShard,
 		MaxClockOffset: s.MaxClockOffset, Configured: s.Nodes, Load: s.startupBook().placement,
+		URL: s.AdvertiseURL, LoadWindow: s.ticks(10 * balanceLooks),
 	})
 	s.member, err = cluster.NewMember(cluster.Setup{
 		Dir: s.DB.Dir(), Directory: s.DB.ID(), Used: len(s.DB.Partitions()) > 0, Node: s.Node,
@@ -236,8 +239,8 @@ func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(cont
 	agent := &Agent{
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		routes: s.routes, replaceAfter: s.ReplaceAfter, recoverShard: s.recoverShard,
-		askForSystemShard: s.AskForSystemShard,
-		upgraded:          func() bool { return s.storedBarrier() >= int(command.Release04) },
+		askForSystemShard: s.AskForSystemShard, repairShard: s.RepairShard,
+		upgraded: func() bool { return s.storedBarrier() >= int(command.Release04) },
 		// A new cluster has no older release to wait for.
 		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },
 	}

@@ -43,7 +43,7 @@ func (b *Book) AddShards(ctx context.Context) (settled bool, err error) {
 }
 
 func (s *Shard) isSettled() bool {
-	return s.RecoverOn == 0 && !s.Unconfirmed && len(s.Has) > 0 &&
+	return s.RecoverOn == 0 && !s.Unconfirmed && !s.Unrepaired && len(s.Has) > 0 &&
 		slices.Equal(s.Has, slices.Sorted(slices.Values(s.Wanted)))
 }
 

@@ -108,7 +108,7 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	// The term is 0 if only nodes of release 0.3 have the shard, which don't report its leader.
 	rows, err := s.Query(ctx, "SELECT SUM(leader IS NULL AND (held OR term > 0)), "+
-		"SUM(state <> 'ready') FROM system.shards")
+		"SUM(state NOT IN ('ready', 'unavailable')) FROM system.shards")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}

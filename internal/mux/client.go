@@ -38,7 +38,7 @@ type Request struct {
 // Response is a complete response. The caller owns it.
 type Response struct {
 	Status int
-	Header http.Header // may be nil if Status is 200
+	Header http.Header // if Status is 200, it may be nil or have only the routing hint
 	Body   []byte
 }
 

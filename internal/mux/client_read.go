@@ -1,12 +1,15 @@
 package mux
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io"
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
 
 // read delivers responses until the connection ends, and then fails the remaining requests.
@@ -50,7 +53,7 @@ func (c *Conn) readFrame() error {
 			return err
 		}
 		response.Status, payload = int(binary.BigEndian.Uint16(payload)), body
-		if response.Status != http.StatusOK {
+		if response.Status != http.StatusOK || bytes.Contains(header, []byte(wire.HeaderNode)) {
 			response.Header = parseHeader(string(header))
 		}
 	case pieceFrame:

@@ -12,6 +12,7 @@ import (
 var allowedFields = canonical(
 	"Authorization", wire.HeaderUserID, wire.HeaderGroupID, wire.HeaderMinSeq, wire.HeaderRetry,
 	wire.HeaderTypes, wire.HeaderIdempotencyKey, wire.HeaderRequestID, wire.HeaderTraceparent,
+	wire.HeaderNode,
 )
 
 func canonical(names ...string) []string {

@@ -269,7 +269,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 	}
 	if s.node != nil {
 		parts.Cluster = func() wire.ClusterHealth { return clusterHealth(s.requests, db) }
-		parts.CaughtUp = db.CaughtUp
+		parts.CaughtUp, parts.LeaderFor = db.CaughtUp, db.LeaderFor
 	}
 	if s.config.Metrics.Enabled {
 		parts.Metrics = metrics.Handler(monitored, s.build.Version, s.build.Revision, figures{s})

@@ -170,7 +170,7 @@ func (n *node) engine(c *config.Cluster, release string, stop <-chan struct{}) *
 		Credentials: n.credentials, Sealer: n.sealer, Release: release,
 		Replicas: c.Replicas, Zone: c.Zone, ReplaceAfter: c.ReplaceAfter, NoReadLeases: !c.ReadLeases,
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout,
-		StartTimeout: c.StartTimeout, Stop: stop,
+		StartTimeout: c.StartTimeout, Stop: stop, AdvertiseURL: c.AdvertiseURL,
 		Files: n.clients, LiveQueries: n.clients.LiveQueries, Calls: n.clients,
 		Former: former.Nodes{Clients: n.clients}, ForwardTimeout: c.ForwardTimeout,
 		RequestsAtOnce: n.atOnce,

@@ -2,12 +2,15 @@ package app_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,47 +22,96 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
-// TestProxies_packages runs the configurations of docs/proxy.md. The client comes from 127.0.0.5, and
-// what the proxies pass on from 127.0.0.1.
-func TestProxies_packages(t *testing.T) {
-	t.Parallel()
+// proxy is a program for which docs/proxy.md has configurations.
+type proxy struct {
+	program, before, after string
+	args                   func(dir, config string) []string
+}
+
+var proxies = []proxy{
+	{program: "nginx",
+		before: "daemon off; master_process off; pid DIR/pid; error_log stderr;\nevents {}\nhttp {\n" +
+			"access_log off; client_body_temp_path DIR/body; proxy_temp_path DIR/proxy;\n" +
+			"fastcgi_temp_path DIR/f; uwsgi_temp_path DIR/u; scgi_temp_path DIR/s;\n",
+		after: "}\n",
+		args:  func(dir, config string) []string { return []string{"-p", dir, "-c", config} }},
+	{program: "haproxy",
+		args: func(_, config string) []string { return []string{"-db", "-f", config} }},
+}
+
+func (p proxy) require(t *testing.T) {
+	if _, err := exec.LookPath(p.program); err != nil {
+		t.Skipf("%s is not installed; on Debian: apt-get install %s", p.program, p.program)
+	}
+}
+
+// start runs the code block whose label is the program's name and a suffix, and returns the proxy's
+// address. addresses are pairs of a server's address in the page and its real one.
+func (p proxy) start(t *testing.T, suffix string, addresses ...string) string {
 	page, err := os.ReadFile("../../docs/proxy.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range []struct {
-		program, before, after string
-		args                   func(dir, config string) []string
-	}{
-		{program: "nginx",
-			before: "daemon off; master_process off; pid DIR/pid; error_log stderr;\nevents {}\nhttp {\n" +
-				"access_log off; client_body_temp_path DIR/body; proxy_temp_path DIR/proxy;\n" +
-				"fastcgi_temp_path DIR/f; uwsgi_temp_path DIR/u; scgi_temp_path DIR/s;\n",
-			after: "}\n",
-			args:  func(dir, config string) []string { return []string{"-p", dir, "-c", config} }},
-		{program: "haproxy",
-			args: func(_, config string) []string { return []string{"-db", "-f", config} }},
-	} {
+	_, text, _ := strings.Cut(string(page), "```"+p.program+suffix+"\n")
+	text, _, _ = strings.Cut(text, "```")
+	front, dir := testkit.FreeAddress(t), t.TempDir()
+	text = strings.NewReplacer(append(addresses, "listen 80", "listen "+front, "bind :80", "bind "+front)...).Replace(text)
+	config := filepath.Join(dir, "proxy.conf")
+	text = strings.ReplaceAll(p.before, "DIR", dir) + text + p.after
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(t, front, exec.Command(p.program, p.args(dir, config)...))
+	return front
+}
+
+// TestProxies_packages runs the configurations of docs/proxy.md. The client comes from 127.0.0.5, and
+// what the proxies pass on from 127.0.0.1.
+func TestProxies_packages(t *testing.T) {
+	t.Parallel()
+	for _, p := range proxies {
 		t.Run(p.program, func(t *testing.T) {
-			program, err := exec.LookPath(p.program)
-			if err != nil {
-				t.Skipf("%s is not installed; on Debian: apt-get install %s", p.program, p.program)
-			}
+			p.require(t)
 			s := servertest.StartWith(t, app.Options{Dev: true,
 				Config: servertest.Config(t, "KALAMDB_SERVER_TRUSTED_PROXIES=127.0.0.1")})
-			_, text, _ := strings.Cut(string(page), "```"+p.program+"\n")
-			text, _, _ = strings.Cut(text, "```")
-			front, dir := testkit.FreeAddress(t), t.TempDir()
-			text = strings.NewReplacer("127.0.0.1:8080", s.Addr, "listen 80", "listen "+front,
-				"bind :80", "bind "+front).Replace(text)
-			config := filepath.Join(dir, "proxy.conf")
-			text = strings.ReplaceAll(p.before, "DIR", dir) + text + p.after
-			if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+			checkProxy(t, p.start(t, "", "127.0.0.1:8080", s.Addr), s)
+		})
+	}
+}
+
+func TestProxies_routeOnHints_packages(t *testing.T) {
+	for _, p := range proxies {
+		t.Run(p.program, func(t *testing.T) {
+			p.require(t)
+			nodes := servertest.StartNodes(t, 3, "KALAMDB_SERVER_TRUSTED_PROXIES=127.0.0.1", "KALAMDB_STORAGE_SHARDS=1")
+			front := p.start(t, " cluster", "db1:8080", nodes[0].Addr, "db2:8080", nodes[1].Addr, "db3:8080", nodes[2].Addr)
+			checkProxy(t, front, nodes[0])
+			wantNodes(t, front, map[string]string{"1": "1", "2": "2", "3": "3", "": "123", "9": "123", "x": "123"})
+			if err := nodes[1].Stop(); err != nil {
 				t.Fatal(err)
 			}
-			run(t, front, exec.Command(program, p.args(dir, config)...))
-			checkProxy(t, front, s)
+			wantNodes(t, front, map[string]string{"2": "13", "3": "3"})
 		})
+	}
+}
+
+// wantNodes checks which nodes answer the requests with each hint.
+func wantNodes(t *testing.T, front string, byHint map[string]string) {
+	t.Helper()
+	through := &servertest.Server{URL: "http://" + front}
+	for hint, want := range byHint {
+		seen := make(map[string]bool)
+		for range 9 {
+			results := through.MustSQL(t, func(h http.Header) {
+				if servertest.Root()(h); hint != "" {
+					h.Set(wire.HeaderNode, hint)
+				}
+			}, "SELECT node FROM system.nodes WHERE is_self")
+			seen[fmt.Sprint(results[0].Rows[0][0])] = true
+		}
+		if got := strings.Join(slices.Sorted(maps.Keys(seen)), ""); got != want {
+			t.Errorf("the nodes %s answered the hint %q, want %s", got, hint, want)
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/internal/nodeurl"
 )
 
 // Cluster is the place of this server among several.
@@ -19,6 +20,8 @@ type Cluster struct {
 	Listen string   // for the log, "" for the address of the nodes
 	API    string   // for requests of other nodes, "" for the address of the nodes
 	Join   bool
+
+	AdvertiseURL string
 
 	Secret                    string
 	FormerSecrets             []string
@@ -77,6 +80,10 @@ var clusterSettings = []Setting{
 		Doc: "Address to listen on for requests from other nodes. If empty, the node uses its " +
 			"address in cluster.nodes.",
 		field: func(c *Config) any { return &c.Cluster.API }},
+	{Section: "cluster", Key: "advertise_url",
+		Doc: "URL at which clients can reach this node directly, such as https://db1.example.com. " +
+			"Responses name it in the header X-Kalam-Node-URL when this node leads the request's shard.",
+		field: func(c *Config) any { return &c.Cluster.AdvertiseURL }},
 	{Section: "cluster", Key: "join", Default: "false",
 		Doc: "Whether this node joins an existing cluster, through CLUSTER JOIN. If true, " +
 			"cluster.nodes lists this node and at least one other.",
@@ -132,7 +139,11 @@ func (l *Loaded) validateCluster() error {
 			files++
 		}
 	}
+	_, validURL := nodeurl.Parse(c.AdvertiseURL)
 	err := l.refuse([]check{
+		{c.AdvertiseURL != "" && !validURL,
+			"cluster.advertise_url is not valid; use a URL such as https://db1.example.com, of at " +
+				"most 256 ASCII characters and without credentials or a query"},
 		{len(c.Nodes) == 0,
 			"cluster.node requires cluster.nodes; list all nodes, including this one"},
 		{len(c.Zone) > 64, "cluster.zone is longer than 64 bytes; use a shorter name"},

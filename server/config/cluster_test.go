@@ -51,6 +51,7 @@ func TestLoad_RefusesAnImpossibleCluster(t *testing.T) {
 		{"another's number", "node = 1", "node = 4", ":7", "must include this node"},
 		{"one file of three", "node = 1", "node = 1\nca_file = 'ca.pem'", ":7", "set all three"},
 		{"a store that keeps nothing", "[cluster]", "engine = 'memory'\n[cluster]", ":5", "memory"},
+		{"a URL without a scheme", "[cluster]", "[cluster]\nadvertise_url = 'db1:8080'", ":6", "https://db1.example.com"},
 		{"memory", "[cluster]", "engine = 'memory'\n[cluster]", ":5", "use pebble in a cluster"},
 		{"redis", "[cluster]", "engine = 'redis'\nredis.url = 'redis://localhost'\n[cluster]", ":5",
 			"use pebble in a cluster"},

@@ -119,6 +119,9 @@ type Parts struct {
 	// CaughtUp reports whether the node knows what the cluster does; nil for always. It
 	// may wait for a second.
 	CaughtUp func(context.Context) bool
+	// LeaderFor returns the node that clients should prefer for an identity, or 0, and its URL.
+	// It is nil for a server alone.
+	LeaderFor func(session.Identity) (ident.NodeID, string)
 	// Alarms tells what an operator should look at; nil for nothing ever.
 	Alarms func() []storage.Alarm
 	// Certificate returns the TLS certificate that expires first, or nil; nil for none.
@@ -383,12 +386,12 @@ func allowOrigin(h http.Header, origin, methods string) {
 	h.Set("Access-Control-Allow-Headers", strings.Join(append([]string{
 		"Authorization", "Content-Type", wire.HeaderUserID, wire.HeaderGroupID, wire.HeaderMinSeq,
 		wire.HeaderIdempotencyKey, wire.HeaderRetry, wire.HeaderTypes,
-		wire.HeaderRequestID, wire.HeaderTraceparent,
+		wire.HeaderRequestID, wire.HeaderTraceparent, wire.HeaderNode,
 		"If-Match", "If-None-Match", "Range",
 	}, uploads.Headers...), ", "))
 	h.Set("Access-Control-Expose-Headers", strings.Join(append([]string{
 		"Retry-After", "ETag", "Content-Range", "Content-Disposition", headerFileID,
-		wire.HeaderRequestID, wire.HeaderTraceparent,
+		wire.HeaderRequestID, wire.HeaderTraceparent, wire.HeaderNode, wire.HeaderNodeURL,
 	}, uploads.Headers...), ", "))
 	h.Set("Access-Control-Max-Age", "600")
 }

@@ -37,7 +37,7 @@ func (a *API) sql(x *exchange) error {
 	if err == nil {
 		enc.Charge(x.Memory, payerOf(id))
 		ctx := x.r.Context()
-		err = x.Engine.Execute(ctx, id, req, func(res *engine.Result) error {
+		err = x.execute(ctx, id, req, func(res *engine.Result) error {
 			answered = true
 			if req.Atomic && res.Kind == dialect.Commit {
 				enc.SetSeq(res.Seq)

@@ -27,7 +27,7 @@ func (a *API) stream(x *exchange, form *rowform.Form) error {
 	to := &body{x: x, form: form, timeout: a.opts.StreamWriteTimeout}
 	out := rowform.NewWriter(form, to)
 	ctx := x.r.Context()
-	err = x.Engine.Execute(ctx, id, req, func(res *engine.Result) error {
+	err = x.execute(ctx, id, req, func(res *engine.Result) error {
 		if len(res.Columns) == 0 {
 			return fault.New(fault.InvalidParameter,
 				"%s returns no rows; send it with Accept: application/json", res.Kind)

@@ -339,9 +339,10 @@ var systemTables = []*ddl.Table{
 		columnDef{"replicas", value.Text, "nodes that have a voting replica"},
 		columnDef{"wanted", value.Text, "nodes that should have a voting replica"},
 		columnDef{"wanted_leader", value.Int32,
-			"node that should lead the shard when the cluster is healthy"},
+			"node that should lead the shard when the cluster is healthy; it changes with the load"},
 		columnDef{"state", value.Text,
-			"ready, moving if replicas differs from wanted, or recovering after CLUSTER RECOVER"},
+			"ready; moving if replicas differs from wanted; unavailable if it has no leader and no " +
+				"majority of its replicas responds; or recovering after CLUSTER RECOVER"},
 		columnDef{"held", value.Bool, "whether the node that you are querying can read the shard"},
 		columnDef{"missing_files", value.Int64,
 			"copies of segments, uploads and exports that the responding replicas lack"},

@@ -97,7 +97,7 @@ func (c *conn) exchange(r *mux.Request, deadline time.Time) (
 		return mux.Response{}, false, err
 	}
 	arrived, _ := c.in.Peek(c.in.Buffered())
-	headSize, length, ok := scanHead(arrived)
+	headSize, length, hint, ok := scanHead(arrived)
 	if !ok || length > min(r.MaxResponse, maxTrustedLength) {
 		return c.readAnyResponse(r.MaxResponse)
 	}
@@ -105,21 +105,27 @@ func (c *conn) exchange(r *mux.Request, deadline time.Time) (
 	c.limited.N = math.MaxInt64
 	body := make([]byte, length)
 	_, err = io.ReadFull(c.in, body)
-	return mux.Response{Status: http.StatusOK, Body: body}, true, err
+	return mux.Response{Status: http.StatusOK, Header: hint, Body: body}, true, err
 }
 
-// scanHead recognizes the head of a success exactly as a KalamDB server writes it.
-func scanHead(b []byte) (headSize int, length int64, ok bool) {
+// scanHead recognizes the head of a success exactly as a KalamDB server writes it. hint has the
+// fields that name a node of a cluster, and is nil without them.
+func scanHead(b []byte) (headSize int, length int64, hint http.Header, ok bool) {
 	rest, ok := bytes.CutPrefix(b, []byte("HTTP/1.1 200 OK\r\n"))
 	for length = -1; ok; {
 		var line []byte
 		if line, rest, ok = bytes.Cut(rest, []byte("\r\n")); ok && len(line) == 0 {
-			return len(b) - len(rest), length, length >= 0
+			return len(b) - len(rest), length, hint, length >= 0
 		}
 		name, value, named := bytes.Cut(line, []byte(": "))
 		ok = ok && named && !slices.ContainsFunc(value, isControl)
 		switch string(name) {
 		case "Date", "Content-Type", "X-Request-Id":
+		case "X-Kalam-Node", "X-Kalam-Node-Url":
+			if hint == nil {
+				hint = make(http.Header)
+			}
+			hint.Add(string(name), string(bytes.Trim(value, " ")))
 		case "Content-Length":
 			n, err := strconv.ParseUint(string(value), 10, 31)
 			length, ok = int64(n), ok && err == nil && length < 0
@@ -127,7 +133,7 @@ func scanHead(b []byte) (headSize int, length int64, ok bool) {
 			ok = false
 		}
 	}
-	return 0, 0, false
+	return 0, 0, nil, false
 }
 
 func isControl(c byte) bool { return c < ' ' || c == 0x7F }

@@ -313,14 +313,16 @@ func FuzzScanHead(f *testing.F) {
 	f.Add([]byte(ok + "Content-Length: 2\r\nContent-Length: 3\r\n\r\n"))
 	f.Add([]byte(ok + "Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n"))
 	f.Add([]byte(ok + "Date: x\nConnection: close\r\nContent-Length: 2\r\n\r\n"))
+	f.Add([]byte(ok + "Content-Length: 0\r\nX-Kalam-Node: 2 \r\nX-Kalam-Node-Url: http://db2\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		size, length, ok := scanHead(data)
+		size, length, hint, ok := scanHead(data)
 		if !ok {
 			return
 		}
 		in := bufio.NewReader(bytes.NewReader(data[:size]))
 		resp, err := http.ReadResponse(in, nil)
-		if err != nil || resp.ContentLength != length || resp.Close || in.Buffered() > 0 {
+		if err != nil || resp.ContentLength != length || resp.Close || in.Buffered() > 0 ||
+			resp.Header.Get("X-Kalam-Node") != hint.Get("X-Kalam-Node") {
 			t.Errorf("a head of %d bytes and a body of %d, but net/http reads %+v, %v", size, length, resp, err)
 		}
 	})

@@ -112,7 +112,10 @@ func (t *Table) Dead(n ident.NodeID, d time.Duration) bool {
 
 // Report returns this node's part of a greeting.
 func (t *Table) Report() *cluster.Report {
-	r := &cluster.Report{Zone: t.opts.Zone, Silent: make(map[ident.NodeID]int64)}
+	r := &cluster.Report{
+		Zone: t.opts.Zone, Silent: make(map[ident.NodeID]int64), URL: t.opts.URL,
+		Requests: t.meter.report(t.opts.LoadWindow),
+	}
 	log := t.log.Load()
 	for s := ident.SystemShard; log != nil && s <= t.opts.LastShard(); s++ {
 		if leader, term := (*log).Leader(s); term > 0 {
@@ -148,12 +151,8 @@ func parseLeaders(b []byte) map[ident.ShardID]leadership {
 	leaders := make(map[ident.ShardID]leadership)
 	for {
 		var fields [3]uint64
-		for i := range fields {
-			value, size := binary.Uvarint(b)
-			if size <= 0 {
-				return leaders
-			}
-			fields[i], b = value, b[size:]
+		if b = cutUvarints(b, fields[:]); b == nil {
+			return leaders
 		}
 		leaders[ident.ShardID(fields[0])] = leadership{ident.NodeID(fields[1]), fields[2]}
 	}

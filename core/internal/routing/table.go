@@ -5,7 +5,8 @@
 // from the greetings that members exchange, and so do the leaders of the shards that this node does
 // not hold. All of that is a hint: a node checks for itself whether it may serve a request, so a
 // stale table costs time but never gives a wrong result.
-// See docs/adr/0072-routing-and-healing.md.
+// See docs/adr/0072-routing-and-healing.md. The greetings also carry each node's URL and the rates
+// of its requests.
 //
 // The package owns no goroutines.
 package routing
@@ -54,6 +55,10 @@ type Options struct {
 	Configured []cluster.Node
 	// Load reads the stored placement.
 	Load func() (Placement, error)
+	// URL is where clients can reach this node, or "".
+	URL string
+	// LoadWindow is the least time over which the rates of requests are measured.
+	LoadWindow time.Duration
 }
 
 // Table is a routing table. It is safe for concurrent use.
@@ -63,6 +68,7 @@ type Table struct {
 	log     atomic.Pointer[Log] // nil while the node starts
 	version atomic.Uint64       // of the stored placement
 	cached  atomic.Pointer[cachedPlacement]
+	meter   requestMeter
 
 	mu    sync.RWMutex
 	peers map[ident.NodeID]*peer
@@ -76,6 +82,7 @@ type cachedPlacement struct {
 // New returns a table in which all nodes count as responding.
 func New(ctx context.Context, o Options) *Table {
 	t := &Table{opts: o, root: context.WithoutCancel(ctx), peers: make(map[ident.NodeID]*peer)}
+	t.meter.since = time.Now()
 	t.version.Store(1)
 	t.cached.Store(new(cachedPlacement))
 	return t
@@ -142,6 +149,36 @@ func (t *Table) Leader(s ident.ShardID) (leader ident.NodeID, term uint64) {
 		}
 	}
 	return leader, term
+}
+
+// Hint returns a shard's leader and the URL that it advertises. The node is 0 if the leader is
+// unknown or does not respond.
+func (t *Table) Hint(s ident.ShardID) (node ident.NodeID, url string) {
+	if node, _ = t.Leader(s); node == t.opts.Self {
+		return node, t.opts.URL
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	switch p := t.peers[node]; {
+	case !p.answers():
+		return 0, ""
+	case p != nil && p.report != nil:
+		return node, p.report.URL
+	}
+	return node, ""
+}
+
+// MajorityAnswers reports whether more than half of the nodes respond.
+func (t *Table) MajorityAnswers(nodes []ident.NodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	count := 0
+	for _, n := range nodes {
+		if t.peers[n].answers() {
+			count++
+		}
+	}
+	return 2*count > len(nodes)
 }
 
 // Holders returns the voters of a shard: the leader first, and those that don't respond last.
