@@ -370,8 +370,12 @@ crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times 
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
-bench-cluster: build ## measure a cluster: idle cost, inserts, failover and catching up
-	@go run ./tests/bench/cluster -bin $(BIN)/kalamdb-server $(BENCH_CLUSTER)
+bench-cluster: build former-server ## measure the capacity of clusters against one server of this and the previous release; BENCH_CLUSTER= has flags
+	@go run ./tests/bench/capacity -bin $(BIN)/kalamdb-server -former '$(FORMER_SERVER)' $(BENCH_CLUSTER)
+
+.PHONY: bench-replication
+bench-replication: build ## measure three nodes: idle cost, inserts, failover and catching up; BENCH_REPLICATION= has flags
+	@go run ./tests/bench/cluster -bin $(BIN)/kalamdb-server $(BENCH_REPLICATION)
 
 DRY_RUN ?= yes
 release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them

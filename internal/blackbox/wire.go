@@ -14,6 +14,9 @@ import (
 // Wire is a kept HTTP connection to POST /v1/api/sql as one caller, for measuring: net/http
 // would cost more than what is measured. It is for one goroutine.
 type Wire struct {
+	// Node is the X-Kalam-Node of the last answer, or 0 if it had none.
+	Node int
+
 	net  net.Conn
 	r    *bufio.Reader
 	host string
@@ -76,6 +79,7 @@ func (w *Wire) read() ([]byte, error) {
 	}
 	ok := bytes.HasPrefix(status, []byte("HTTP/1.1 200"))
 	length, chunked := -1, false
+	w.Node = 0
 	for {
 		line, err := w.line()
 		if err != nil {
@@ -88,6 +92,10 @@ func (w *Wire) read() ([]byte, error) {
 		switch {
 		case bytes.EqualFold(key, []byte("Content-Length")):
 			if length, err = strconv.Atoi(string(value)); err != nil {
+				return nil, err
+			}
+		case bytes.EqualFold(key, []byte("X-Kalam-Node")):
+			if w.Node, err = strconv.Atoi(string(value)); err != nil {
 				return nil, err
 			}
 		case bytes.EqualFold(key, []byte("Transfer-Encoding")):

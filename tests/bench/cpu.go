@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/tests/bench/cputime"
 )
 
 // usage is processor time that was used. On a machine that others use too it
@@ -43,7 +45,7 @@ func cpuOf(pid int) (usage, error) {
 		if err != nil {
 			return usage{}, err
 		}
-		took, err := cpuOfStat(string(text), pid, exactCPU)
+		took, err := cpuOfStat(string(text), pid, cputime.Of)
 		if err != nil {
 			return usage{}, fmt.Errorf("%s: %w", path, err)
 		}

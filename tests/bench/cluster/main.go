@@ -1,5 +1,6 @@
 // Command cluster measures a cluster that it starts: its idle cost, its inserts beside those of the
-// bare Raft library, a failover, and how fast a node catches up. Run it with make bench-cluster.
+// bare Raft library, a failover, and how fast a node catches up.
+// Run it with make bench-replication.
 package main
 
 import (

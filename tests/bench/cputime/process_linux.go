@@ -1,4 +1,4 @@
-package main
+package cputime
 
 import (
 	"time"
@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// exactCPU returns the processor time of a running process, or false if it has ended. /proc rounds
+// Of returns the processor time of a running process, or false if it has ended. /proc rounds
 // it down to ticks, which loses much of the time of a server with a process for each client.
-func exactCPU(pid int) (time.Duration, bool) {
+func Of(pid int) (time.Duration, bool) {
 	const schedulerClock = 2 // the kind of clock that clock_getcpuclockid returns
 	var t unix.Timespec
 	err := unix.ClockGettime(int32(^pid<<3|schedulerClock), &t)

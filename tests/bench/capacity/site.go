@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
+)
+
+// site is one server or a cluster, with its users connected. Each user has a live query on their
+// room.
+type site struct {
+	opts  *options
+	route string
+	env   *harness.Env
+	nodes []*harness.Node
+	users []user
+
+	lastID    atomic.Int64 // of requests and strangers
+	delivered atomic.Int64 // rows, to all users
+	listeners sync.WaitGroup
+
+	mu      sync.Mutex
+	hints   map[string]int // node numbers by owner
+	idle    map[int][]*blackbox.Wire
+	sockets []*blackbox.Socket
+}
+
+type user struct{ name, room, authorization string }
+
+func newUser(name, room string) user {
+	claims := blackbox.AccessClaims(name, time.Now())
+	claims.ExpiresAt += 24 * 3600
+	return user{name, room, "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)}
+}
+
+// startSite returns a site that has been warmed up. The caller must close it, also after an error.
+func startSite(ctx context.Context, o *options, binary string, nodes int, route string) (
+	s *site, err error,
+) {
+	s = &site{opts: o, route: route, hints: map[string]int{}, idle: map[int][]*blackbox.Wire{}}
+	s.env, err = harness.Start(ctx, harness.Config{Binary: binary}, harness.Scenario{Nodes: nodes},
+		[]string{fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)})
+	if err != nil {
+		return s, err
+	}
+	s.nodes = s.env.Members()
+	root := s.env.Client("schema", "")
+	for _, sql := range schema {
+		if _, err := root.Ask(ctx, sql); err != nil {
+			return s, err
+		}
+	}
+	for i := range o.users / roomSize * roomSize {
+		s.users = append(s.users, newUser(fmt.Sprint("user", i), fmt.Sprint("room", i/roomSize)))
+	}
+	err = inParallel(len(s.users)/roomSize, func(i int) error {
+		return s.fillRoom(ctx, s.users[i*roomSize:][:roomSize])
+	})
+	if err == nil {
+		err = inParallel(len(s.users), func(i int) error { return s.connect(ctx, s.users[i]) })
+	}
+	if err == nil {
+		_, _, err = s.load(ctx, mixes["chat"], min(o.duration, 2*time.Second))
+	}
+	return s, err
+}
+
+// inParallel calls f for 0 to n-1, and returns the first error of each goroutine.
+func inParallel(n int, f func(int) error) error {
+	errs := make([]error, 16)
+	var wg sync.WaitGroup
+	for w := range errs {
+		wg.Go(func() {
+			for i := w; i < n && errs[w] == nil; i += len(errs) {
+				errs[w] = f(i)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func (s *site) fillRoom(ctx context.Context, members []user) error {
+	room := members[0].room
+	root, member := s.env.Client(room, ""), s.env.Client(room+" members", "")
+	if _, err := root.Ask(ctx, "CREATE GROUP '"+room+"'"); err != nil {
+		return err
+	}
+	for _, u := range members {
+		member.Authorization = u.authorization
+		if _, err := member.Ask(ctx, "INSERT INTO chat.profiles VALUES (1, $1)", u.name); err != nil {
+			return err
+		}
+		if _, err := root.Ask(ctx, "ALTER GROUP '"+room+"' ADD MEMBER '"+u.name+"'"); err != nil {
+			return err
+		}
+	}
+	member.Group = room
+	_, err := member.Ask(ctx,
+		"INSERT INTO chat.messages (text) VALUES ($1)"+strings.Repeat(", ($1)", 59), messageText)
+	return err
+}
+
+// connect gets a user's hints, and opens their live query.
+func (s *site) connect(ctx context.Context, u user) error {
+	personal := ping
+	personal.personal = true
+	if err := errors.Join(s.send(ctx, ping, u), s.send(ctx, personal, u)); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, harness.Patience)
+	defer cancel()
+	header := http.Header{"Authorization": {u.authorization}}
+	socket, err := blackbox.Dial(ctx, s.nodeFor(u.room).URL, header)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.sockets = append(s.sockets, socket)
+	s.mu.Unlock()
+	err = socket.Send(map[string]any{"type": "subscribe", "subscription": map[string]any{
+		"id": "1", "sql": "SELECT id, sender, text FROM chat.messages", "group": u.room,
+		"options": map[string]any{"last_rows": 1},
+	}})
+	for m := new(blackbox.Message); err == nil && m.Type != "initial_data_batch"; {
+		if m, err = socket.Read(ctx); err == nil && m.Type == "error" {
+			err = fmt.Errorf("subscribe: %s", m.Raw)
+		}
+	}
+	if err == nil {
+		s.listeners.Go(func() { s.listen(socket) })
+	}
+	return err
+}
+
+// listen counts deliveries until the socket ends. If that is too early, load misses them.
+func (s *site) listen(socket *blackbox.Socket) {
+	for {
+		var m struct {
+			Type string
+			Rows []json.RawMessage
+		}
+		data, err := socket.ReadRaw()
+		if err != nil || json.Unmarshal(data, &m) != nil {
+			return
+		}
+		if m.Type == "change" {
+			s.delivered.Add(int64(len(m.Rows)))
+		}
+	}
+}
+
+// nodeFor returns the node for an owner's next request.
+func (s *site) nodeFor(owner string) *harness.Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id := s.hints[owner]; id > 0 && s.route == costs.Hint {
+		return s.nodes[id-1]
+	}
+	return s.nodes[rand.IntN(len(s.nodes))]
+}
+
+func (s *site) close() error {
+	for _, socket := range s.sockets {
+		_ = socket.Close() // the servers are killed next
+	}
+	s.listeners.Wait()
+	s.closeIdle()
+	return s.env.Close()
+}

@@ -1,0 +1,2 @@
+// Package cputime reads the exact processor time of another process.
+package cputime
