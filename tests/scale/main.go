@@ -1,10 +1,10 @@
-// Command scale prints the tables of docs/scale.md: what 10 million users, 1 million
-// subscribers and 100 nodes would take, by the costs in costs.go, and what two small
-// simulations say. With -write it puts them into the page, with -check it fails when
-// the page has others.
+// Command scale computes the tables of docs/scale.md, and the README's summary: the capacity of
+// clusters from measured.json, which make bench-cluster records, and what 10 million users on 100
+// nodes would take. With -write it puts them into the pages, and with -check it compares them.
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 )
 
 func main() {
@@ -25,30 +26,42 @@ func main() {
 }
 
 func run(check, write bool) error {
-	if !check && !write {
-		for _, t := range tables() {
-			fmt.Printf("%s\n\n%s\n", t.name, t.text)
-		}
-		return nil
-	}
 	root, err := testkit.Root()
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(root, "docs", "scale.md")
+	measured, err := costs.Read(filepath.Join(root, "tests", "scale", "measured.json"))
+	if err != nil {
+		return err
+	}
+	for name, list := range pages(measured) {
+		if check || write {
+			if err := update(filepath.Join(root, name), list, write); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			continue
+		}
+		for _, t := range list {
+			fmt.Printf("%s in %s\n\n%s\n", t.name, name, t.text)
+		}
+	}
+	return nil
+}
+
+// update writes a page's tables, or else returns an error if they are outdated.
+func update(file string, list []table, write bool) error {
 	page, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	want, err := fill(string(page), tables())
+	want, err := fill(string(page), list)
 	switch {
 	case err != nil:
 		return err
 	case write:
 		return os.WriteFile(file, []byte(want), 0o644)
 	case want != string(page):
-		return fmt.Errorf("the tables of docs/scale.md are not what the program says; " +
-			"run go run ./tests/scale -write")
+		return errors.New("its tables are outdated; run go run ./tests/scale -write")
 	}
 	return nil
 }
@@ -61,11 +74,11 @@ func fill(page string, list []table) (string, error) {
 		begin, end := "<!-- "+t.name+" -->\n", "<!-- end -->"
 		before, rest, ok := strings.Cut(page, begin)
 		if !ok {
-			return "", fmt.Errorf("docs/scale.md has no mark %q", strings.TrimSpace(begin))
+			return "", fmt.Errorf("the page has no mark %q", strings.TrimSpace(begin))
 		}
 		_, after, ok := strings.Cut(rest, end)
 		if !ok {
-			return "", fmt.Errorf("docs/scale.md has no %q behind %q", end, strings.TrimSpace(begin))
+			return "", fmt.Errorf("the page has no %q behind %q", end, strings.TrimSpace(begin))
 		}
 		page = before + begin + t.text + end + after
 	}

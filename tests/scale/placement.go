@@ -12,13 +12,12 @@ import (
 // placement.
 type cluster struct {
 	nodes  []ident.NodeID
-	copies int
 	shards []placement.Shard
 }
 
 // found places shards on nodes that have none.
 func found(nodes, shards, copies int) *cluster {
-	c := &cluster{copies: copies}
+	c := new(cluster)
 	for n := range nodes {
 		c.nodes = append(c.nodes, ident.NodeID(n+1))
 	}
@@ -39,68 +38,6 @@ func scattered(nodes, shards, copies int) *cluster {
 		}
 	}
 	return c
-}
-
-// loss is what the death of a node brings: replicas copied, shards that lost their
-// leader, leaders that moved besides, and how many nodes have what is copied, and get it.
-type loss struct{ copied, led, moved, from, to int }
-
-// lose takes a node away and plans anew.
-func (c *cluster) lose(node ident.NodeID) (l loss) {
-	c.nodes = slices.DeleteFunc(c.nodes, func(n ident.NodeID) bool { return n == node })
-	next := placement.Plan(c.nodes, c.copies, c.shards)
-	from, to := make(map[ident.NodeID]bool), make(map[ident.NodeID]bool)
-	for i, now := range next {
-		was := c.shards[i]
-		for _, n := range now.Replicas {
-			if slices.Contains(was.Replicas, n) {
-				continue
-			}
-			l.copied++
-			to[n] = true
-			for _, m := range was.Replicas {
-				if m != node {
-					from[m] = true
-				}
-			}
-		}
-		switch {
-		case was.Leader == node:
-			l.led++
-		case was.Leader != now.Leader:
-			l.moved++
-		}
-	}
-	l.from, l.to = len(from), len(to)
-	c.shards = next
-	return l
-}
-
-func (c *cluster) replicas() map[ident.NodeID]int {
-	counts := make(map[ident.NodeID]int)
-	for _, s := range c.shards {
-		for _, n := range s.Replicas {
-			counts[n]++
-		}
-	}
-	return counts
-}
-
-func (c *cluster) leads() map[ident.NodeID]int {
-	counts := make(map[ident.NodeID]int)
-	for _, s := range c.shards {
-		counts[s.Leader]++
-	}
-	return counts
-}
-
-// span is the least and the most of the nodes that live.
-func (c *cluster) span(counts map[ident.NodeID]int) (low, high int) {
-	low = len(c.shards)
-	for _, n := range c.nodes {
-		low, high = min(low, counts[n]), max(high, counts[n])
-	}
-	return low, high
 }
 
 // without counts the shards that have no majority when these nodes are gone at once.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"math"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 )
 
 func TestPage_HasTheTablesOfTheProgram(t *testing.T) {
@@ -47,7 +47,7 @@ func TestCosts_SayWhereTheyAreFrom(t *testing.T) {
 		}
 		page = append(page, b...)
 	}
-	for _, c := range costs {
+	for _, c := range otherCosts {
 		switch {
 		case c.value <= 0:
 			t.Errorf("%q costs %v", c.what, c.value)
@@ -61,7 +61,7 @@ func TestCosts_SayWhereTheyAreFrom(t *testing.T) {
 
 func ofName(t *testing.T, l load, what string) need {
 	t.Helper()
-	list := l.needs()
+	list := l.needs(sample)
 	i := slices.IndexFunc(list, func(n need) bool { return n.what == what })
 	if i < 0 {
 		t.Fatalf("no need %q", what)
@@ -70,7 +70,7 @@ func ofName(t *testing.T, l load, what string) need {
 }
 
 func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
-	list := base().needs()
+	list := base().needs(sample)
 	if !slices.IsSortedFunc(list, func(a, b need) int {
 		return int(math.Copysign(1, b.share()-a.share()))
 	}) {
@@ -90,43 +90,28 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 	if n := ofName(t, base(), "disk space for the audit log"); math.Abs(n.need-651) > 1 {
 		t.Errorf("an audit log of %v GB, not 651", n.need)
 	}
-	near := base()
-	near.direct = true
-	// Live queries take a socket to and from each of 99 nodes, which hold 97 % of the shards.
-	far := ofName(t, base(), files)
-	if near := ofName(t, near, files); math.Abs(far.need-near.need-2*99*0.97) > 1 {
-		t.Errorf("%v files where clients go to their shard, %v elsewhere", near.need, far.need)
+	// 1,500 requests a second on each node, at 9 * 100 µs.
+	if n := ofName(t, base(), processor); math.Abs(n.need-1.35) > 0.001 {
+		t.Errorf("%v cores, not 1.35", n.need)
 	}
 }
 
-func TestAway_IsBoundByEntriesOrBytes(t *testing.T) {
-	if got := away(65536, 1); got != 0.5 {
-		t.Errorf("by entries: %v", got)
-	}
-	if got := away(1, 32<<20); got != 1 {
-		t.Errorf("by bytes: %v", got)
-	}
+var sample = []costs.Measurement{
+	{Mix: "chat", Route: costs.Random, Nodes: 9, Shards: 10, Busiest: 300, Ratio: 1},
+	{Mix: "chat", Route: costs.Hint, Nodes: 9, Shards: 10, Busiest: 150, Ratio: 2},
+	{Mix: "chat", Route: costs.Hint, Nodes: 9, Shards: 36, Busiest: 100, Ratio: 3},
+	{Mix: "chat", Route: costs.Hint, Nodes: 3, Shards: 10, Busiest: 200, Ratio: 1.5},
+	{Mix: "read", Route: costs.Hint, Nodes: 12, Shards: 10, Busiest: 50, Ratio: 6},
 }
 
-func TestCluster_KeepsItsCopiesAsNodesDie(t *testing.T) {
-	c := found(20, 100, 3)
-	r := rand.New(rand.NewPCG(1, 2))
-	for len(c.nodes) > 5 {
-		node := c.nodes[r.IntN(len(c.nodes))]
-		had, leads := c.replicas()[node], c.leads()[node]
-		l := c.lose(node)
-		if l.copied < had || l.led != leads || l.from < 2 || l.to < 1 {
-			t.Fatalf("node %d with %d replicas and %d leaders: %+v", node, had, leads, l)
-		}
-		for _, s := range c.shards {
-			if len(slices.Compact(slices.Sorted(slices.Values(s.Replicas)))) != 3 ||
-				slices.Contains(s.Replicas, node) || !slices.Contains(s.Replicas, s.Leader) {
-				t.Fatalf("shard %v without node %d", s, node)
-			}
-		}
-		if low, high := c.span(c.replicas()); high-low > 1 {
-			t.Fatalf("%d to %d replicas", low, high)
-		}
+func TestCapacitySummary(t *testing.T) {
+	const want = `| capacity for a chat, relative to one server | 3 nodes | 9 nodes |
+| --- | ---: | ---: |
+| requests to random nodes |  | 1.0 with 10 shards |
+| requests that follow the servers' hints | 1.5 with 10 shards | 3.0 with 36 shards |
+`
+	if got := capacitySummary(sample); got != want {
+		t.Errorf("got\n%s", got)
 	}
 }
 
@@ -160,20 +145,5 @@ func TestStorm_ServesInTurnAndMindsTheLimit(t *testing.T) {
 	s = storm{nodes: 4, dead: 1, each: 30, limit: 1000, groups: 1, resumes: 10, unevenly: true}
 	if o := s.run(); o.queue != 30 {
 		t.Errorf("all to one node: %+v", o)
-	}
-}
-
-func TestElection_SplitsWhereMessagesAreSlow(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
-	for range 100 {
-		seconds, rounds := election{voters: 5}.once(r)
-		if rounds != 1 || seconds < 0.8 || seconds > 1.6 {
-			t.Fatalf("without delays: %v s, %d rounds", seconds, rounds)
-		}
-	}
-	_, _, few := election{5, 0.01, 0.04}.run(300)
-	_, _, many := election{100, 0.01, 0.04}.run(300)
-	if few < 1 || many < 1.3*few {
-		t.Errorf("%v rounds of 5 voters, %v of 100", few, many)
 	}
 }
