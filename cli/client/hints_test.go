@@ -178,3 +178,29 @@ func TestHintCache_isBoundedAndPausesForAWhile(t *testing.T) {
 		}
 	})
 }
+
+func TestHints_goWithTheSocket(t *testing.T) {
+	hints := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != wire.PathWS {
+			hinting("2", "")(w, r)
+			return
+		}
+		select {
+		case hints <- r.Header.Get(wire.HeaderNode):
+		default:
+		}
+		http.Error(w, "no sockets", http.StatusForbidden)
+	}))
+	defer server.Close()
+	c := (&hintServers{t: t}).client(Options{URL: server.URL, Group: "room"})
+	if _, err := c.Query(t.Context(), "SELECT 1"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.dialWith(t.Context(), "token"); !fault.Is(err, fault.PermissionDenied) {
+		t.Fatal(err)
+	}
+	if got := <-hints; got != "2" {
+		t.Errorf("the socket's hint is %q", got)
+	}
+}
