@@ -40,7 +40,7 @@ func (v *Version) hears(name string) bool { return action.Hears(v.Action, name) 
 
 // actionOf returns the action that a change of a system table stands for. A flow does not hear of
 // its own runs.
-func (f *Flow) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
+func (t *stream) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 	if c.New == nil {
 		return e, false
 	}
@@ -69,7 +69,7 @@ func (f *Flow) actionOf(k *catalog.Kept, c *feed.Change) (e event, ok bool) {
 			return e, false
 		}
 		a, ok = now.action()
-		ok = ok && now.Flow != f.ID
+		ok = ok && now.Flow != t.flowID && t.has(&now)
 		e.Depth = now.Event.Depth + 1
 	}
 	if !ok {

@@ -18,7 +18,8 @@ import (
 // ownerAction returns the event of a change, if that is the action which v listens to.
 func (p *events) ownerAction(v *Version, c *feed.Change) (e event, ok bool, err error) {
 	t := p.stream
-	e = event{Shard: t.id, Seq: c.Seq, Owner: c.Owner, Action: v.Action, Time: c.Seq.Time().UTC()}
+	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: v.Action,
+		Time: c.Seq.Time().UTC()}
 	var user ident.UserID
 	var role string
 	if v.Action == action.UserCreated {

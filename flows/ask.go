@@ -1,6 +1,7 @@
 package flows
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -24,7 +25,8 @@ type question struct {
 	Current   bool   `json:"current,omitempty"`    // CURRENT VERSION
 	Cancel    string `json:"cancel,omitempty"`     // the id of a run
 
-	Round *roundOrder `json:"round,omitempty"` // in place of all the above
+	Round  *roundOrder `json:"round,omitempty"`  // in place of all the above
+	Stored string      `json:"stored,omitempty"` // likewise; the id of a run that may have a document
 }
 
 // Serve answers another node's request to list, explain, retry or cancel runs in a
@@ -44,6 +46,10 @@ func (s *Service) Serve(ctx context.Context, id ident.ShardID, args json.RawMess
 	switch {
 	case q.Round != nil:
 		answer, err = s.roundHere(ctx, id, q.Round)
+	case q.Stored != "":
+		var r *run
+		r, err = s.readRun(id, q.Stored)
+		answer = r != nil
 	case q.Explain != "":
 		answer, err = s.explainHere(id, q.Explain)
 	case q.Retry != "":
@@ -86,13 +92,24 @@ func ask[A any](ctx context.Context, s *Service, shards []ident.ShardID, q quest
 	return answers, nil
 }
 
+// askAll is ask for all shards. It returns store.ErrMoved if one was split meanwhile.
+func askAll[A any](ctx context.Context, s *Service, q question) ([]A, error) {
+	layout := s.DB.Layout()
+	answers, err := ask[A](ctx, s, layout.All(), q)
+	if err != nil {
+		return nil, err
+	}
+	return answers, s.CheckLayout(ctx, layout)
+}
+
 // askAbout returns the line with which the leader of a run's shard answers, if somebody may see
 // the run.
 func (s *Service) askAbout(ctx context.Context, by session.Identity, run string, q question) (
 	string, error,
 ) {
 	flow, shard, _, ok := parseRunID(run)
-	if !ok || int(shard) >= len(s.allShards()) {
+	layout := s.DB.Layout()
+	if !ok || shard > layout.Last() {
 		return "", fault.New(fault.InvalidParameter,
 			"%.60q is not a valid run id; see SHOW FLOW RUNS",
 			run)
@@ -101,11 +118,16 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 		return "", errNoRun(run)
 	}
 	q.Viewer = viewerOf(by)
-	lines, err := ask[string](ctx, s, []ident.ShardID{shard}, q)
-	if err != nil {
-		return "", err
+	for _, id := range withDescendants(layout, shard) {
+		lines, err := ask[string](ctx, s, []ident.ShardID{id}, q)
+		if err == nil {
+			return lines[0], nil
+		}
+		if !fault.Is(err, fault.NotFound) {
+			return "", err
+		}
 	}
-	return lines[0], nil
+	return "", cmp.Or(s.CheckLayout(ctx, layout), errNoRun(run))
 }
 
 func errNoRun(id string) error {
@@ -150,8 +172,13 @@ func (s *Service) one(shard ident.ShardID, id string) (r *run, f *Flow, err erro
 			return nil, nil, err
 		}
 	}
-	if r == nil {
-		return nil, nil, errNoRun(id)
+	v := s.DB.View()
+	owners, err := v.Owners(shard)
+	if v.Release(); err != nil {
+		return nil, nil, err
+	}
+	if r == nil || !owners.Has(r.Event.Owner) {
+		return nil, nil, cmp.Or(owners.Check(), errNoRun(id))
 	}
 	gone, err := s.erased(&r.Event)
 	if gone {

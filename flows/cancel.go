@@ -57,9 +57,12 @@ func (s *Service) cancelHere(ctx context.Context, shard ident.ShardID, id string
 		if err != nil || f == nil {
 			return message, err
 		}
-		r, err = s.cancelOne(ctx, shard, r.childID(f, shard))
+		parent := r
+		r, err = s.cancelOne(ctx, shard, r.childID(f))
 		switch {
-		case fault.Is(err, fault.NotFound), err == nil && r.State == Completed:
+		case fault.Is(err, fault.NotFound):
+			return message, s.checkOwner(shard, parent)
+		case err == nil && r.State == Completed:
 			return message, nil
 		case err != nil:
 			return "", err
@@ -77,9 +80,12 @@ func (s *Service) cancelOne(ctx context.Context, shard ident.ShardID, id string)
 		}
 		r, _, err := s.one(shard, id)
 		switch missing := fault.Is(err, fault.NotFound); {
-		case missing && last != nil && last.kept > 0:
-			return last, nil // the run of an old event expires as soon as it ends
-		case missing && last != nil: // the shard is reading its change again
+		case missing && last != nil:
+			// A stored run of an old event expires as soon as it ends. For any other, the shard is
+			// reading its change again.
+			if err := s.checkOwner(shard, last); err != nil || last.kept > 0 {
+				return last, err
+			}
 		case err != nil:
 			return nil, err
 		case r.State.final():
@@ -112,7 +118,7 @@ func (s *Service) cancelDeadLetter(ctx context.Context, shard ident.ShardID, r *
 	r.markCancelled(s.Now())
 	r.dropFinishedValues()
 	err = s.On(shard).Put(ctx, catalog.KeptRuns, r.docName(), r, earlier,
-		catalog.KeptOpenRuns.Delete(r.ID, r.kept))
+		catalog.KeptOpenRuns.Delete(r.ID, r.kept), ownerFence(r))
 	if err == nil {
 		s.countOutcome(r)
 	}
@@ -152,7 +158,7 @@ func (t *stream) cancelRequested() error {
 		if r.kept, err = t.On(t.id).Get(catalog.KeptOpenRuns, id, r); err != nil {
 			return err
 		}
-		if r.kept > 0 && r.State != Failed {
+		if r.kept > 0 && r.State != Failed && t.has(r) {
 			t.dropAlarm(r)
 			r.markCancelled(t.Now())
 			t.add(r)

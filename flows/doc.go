@@ -25,7 +25,8 @@
 // backlog.go), and the flows of one ordinary user share a budget (budget.go).
 // Steps may loop (loop.go), wait (wait.go) and call services (http.go). A schedule for
 // each owner starts their runs in batches (round.go). Operators repair runs by retrying
-// them (retry.go, move.go) or cancelling them (cancel.go).
+// them (retry.go, move.go) or cancelling them (cancel.go). Runs go with their owners when a
+// shard is split (split.go).
 //
 // See docs/flows.md, docs/format/flows.md and docs/adr/0030-flows.md.
 package flows

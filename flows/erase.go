@@ -71,7 +71,7 @@ func (s *Service) redactRun(shard ident.ShardID, d *catalog.Document, e erasedUs
 		return true, nil
 	}
 	if r.Cursor != nil {
-		return s.redactCursor(d, &r, e.id)
+		return s.redactCursor(shard, d, &r, e.id)
 	}
 	if !e.id.NamedInJSON(d.Text) && !r.hasBase64() {
 		return false, nil

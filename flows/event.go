@@ -64,6 +64,9 @@ func (p *events) unlessStarted(r *run) (*run, error) {
 	if err != nil || seq > 0 {
 		return nil, err
 	}
+	if started, err := t.startedInAncestor(r); started || err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -82,7 +85,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	if action.HasOwner(v.Action) {
 		e, ok, err = p.ownerAction(v, c)
 	} else if kept := catalog.KeptByID(c.Table.ID); kept != nil {
-		e, ok = f.actionOf(kept, c)
+		e, ok = t.actionOf(kept, c)
 		ok = ok && v.hears(e.Action)
 	} else if ok = v.listensTo(c); ok {
 		of = c.Table
@@ -91,7 +94,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	r := f.run(runID(f, t.id, e.Seq), e)
+	r := f.run(runID(f, t.origin(e.Seq), e.Seq), e)
 	r.Version, r.of = v.Number, v
 	if v.When != "" {
 		if p.source != of {
@@ -148,7 +151,7 @@ func (v *Version) listensTo(c *feed.Change) bool {
 // eventOf returns the event of a row's change, and the values of the new row and then the old one.
 func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error) {
 	t := p.stream
-	e = event{Shard: t.id, Seq: c.Seq, Owner: c.Owner, Action: actionOn(c.Op),
+	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: actionOn(c.Op),
 		Time: c.Seq.Time().UTC()}
 	part, err := t.Feed.Machine.Partition(t.id)
 	if err == nil {

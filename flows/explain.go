@@ -105,7 +105,7 @@ func (s *Service) reason(shard ident.ShardID, r *run, f *Flow) (string, error) {
 		if err != nil || other == nil {
 			return waits + "for flow " + r.nameOf(step.Run) + ", which was dropped, and will fail", err
 		}
-		return waits + "for run '" + r.childID(other, shard) + "' of " + other.FullName() +
+		return waits + "for run '" + r.childID(other) + "' of " + other.FullName() +
 			" to finish", nil
 	}
 	return waits + "until " + shownTime(r.Next), nil

@@ -35,10 +35,8 @@ func (s *Service) LaggingFollower(t *ddl.Table, id ident.ShardID, upTo clock.Seq
 	if len(followers) == 0 {
 		return ""
 	}
-	s.mu.Lock()
-	sh := s.shards[id]
-	s.mu.Unlock()
-	if sh == nil || !sh.loaded.Load() {
+	sh := s.loadedShard(id)
+	if sh == nil {
 		return followers[0]
 	}
 	seen, topic := sh.feed.Lagging(t, upTo)

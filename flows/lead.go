@@ -2,6 +2,7 @@ package flows
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -32,12 +33,32 @@ type lease struct {
 	Term uint64       `json:"term"`
 }
 
+// watchAll calls watch for each shard, including those that splits add.
+func (s *Service) watchAll(ctx context.Context) {
+	for watched := 0; ; {
+		changed := s.DB.SplitsChanged()
+		for _, id := range s.allShards()[watched:] {
+			s.wg.Go(func() { s.watch(ctx, id) })
+			watched++
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // watch runs the flows in a shard whenever this node leads it.
 func (s *Service) watch(ctx context.Context, id ident.ShardID) {
 	var failing time.Time // since when; the first tries may meet a cluster that is just beginning
 	for {
 		from := time.Now()
-		if err := s.lead(ctx, id); err != nil && ctx.Err() == nil {
+		err := s.lead(ctx, id)
+		if errors.Is(err, errCut) {
+			continue
+		}
+		if err != nil && ctx.Err() == nil {
 			switch {
 			case failing.IsZero() || time.Since(from) > tellAfter:
 				failing = time.Now()
@@ -74,6 +95,10 @@ func (s *Service) lead(ctx context.Context, id ident.ShardID) error {
 	if err := sh.claim(); err != nil || !sh.leads() {
 		return err
 	}
+	if err := sh.loadSplit(); err != nil {
+		return err
+	}
+	sh.workers.Go(sh.endAtCut)
 	s.mu.Lock()
 	s.shards[id] = sh
 	s.mu.Unlock()

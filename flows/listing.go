@@ -137,7 +137,7 @@ func (t *stream) status() (runs int, trouble string) {
 func (s *Service) runRows(ctx context.Context, q question, readOnly bool) (
 	rows [][]value.Value, err error,
 ) {
-	answers, err := ask[[]*run](ctx, s, s.allShards(), q)
+	answers, err := askAll[[]*run](ctx, s, q)
 	all := slices.Concat(answers...)
 	slices.SortFunc(all, func(a, b *run) int {
 		return cmp.Or(cmp.Compare(b.Event.Seq, a.Event.Seq), cmp.Compare(a.ID, b.ID))
@@ -212,16 +212,26 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 	asked := func(flow int) bool {
 		return s.flow(flow) != nil && (q.Flows == nil || slices.Contains(q.Flows, flow))
 	}
+	inMemory := s.inMemory(shard, asked, q.Table == system.FlowSteps)
+	v := s.DB.View() // afterwards, so that it has the runs that have left memory
+	defer v.Release()
+	owners, err := currentOwners(v, shard)
+	if err != nil {
+		return nil, err
+	}
 	var all []*run
 	held := make(map[string]bool) // memory has them as they are now
 	add := func(r *run) error {
+		if !owners.Has(r.Event.Owner) {
+			return nil
+		}
 		gone, err := s.erased(&r.Event)
 		if !gone && (q.Table != system.DeadLetters || r.State == Failed) {
 			all = append(all, r)
 		}
 		return err
 	}
-	for _, r := range s.inMemory(shard, asked, q.Table == system.FlowSteps) {
+	for _, r := range inMemory {
 		if held[r.ID] = true; len(all) == mostShownOpen {
 			continue
 		}
@@ -229,8 +239,6 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 			return nil, err
 		}
 	}
-	v := s.DB.View()
-	defer v.Release()
 	read := func(k *catalog.Kept, idAt, most int) error {
 		err := k.On(shard).Between(s.DB, v, "0", ":", true, func(name string, _ clock.Seq,
 			decode func(any) error,
@@ -254,7 +262,7 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 		}
 		return err
 	}
-	err := read(catalog.KeptOpenRuns, 0, mostShownOpen)
+	err = read(catalog.KeptOpenRuns, 0, mostShownOpen)
 	if err == nil && q.Table != system.DeadLetters {
 		err = read(catalog.KeptRuns, seqDigits, len(all)+mostShownCompleted)
 	}

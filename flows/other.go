@@ -71,9 +71,9 @@ func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.
 	if tooDeep(r.Event.Depth + 1) {
 		return nil, errCircle
 	}
-	child, err := t.readRun(t.id, r.childID(f, t.id))
+	child, err := t.readRun(t.id, r.childID(f))
 	if child == nil && r.Restored != nil {
-		child = r.restoredChild(r.childID(f, t.id))
+		child = r.restoredChild(r.childID(f))
 	}
 	switch {
 	case err != nil:
@@ -105,7 +105,8 @@ func (r *run) nameOf(n *ast.RunFlow) string {
 
 // childID returns the id of the run of f that a run's present step starts. It is made of the
 // run's own, so there is one such run however often the step is tried.
-func (r *run) childID(f *Flow, s ident.ShardID) string {
+func (r *run) childID(f *Flow) string {
+	_, s, _, _ := parseRunID(r.ID)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%s", r.originalID(), r.stepKey()))
 	return fmt.Sprintf("%d-%d-%d-%x", f.ID, s, r.Event.Seq, sum[:8])
 }
@@ -116,7 +117,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 	if err := t.checkRecipient(id.Caller, f); err != nil {
 		return err
 	}
-	child := f.run(r.childID(f, t.id), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
+	child := f.run(r.childID(f), event{Seq: r.Event.Seq, Owner: r.Event.Owner,
 		Action: runAction, Time: t.Now().UTC(), Depth: r.Event.Depth + 1, Adopted: r.Event.Adopted})
 	child.Parent, child.Erased = r.ID, r.Erased
 	if args != "" {
@@ -126,6 +127,11 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 	}
 	if t.flow(f.ID) == nil { // the shard adopts runs of the flows that this node knows
 		if err := t.reload(f); err != nil {
+			return err
+		}
+	}
+	if r.kept == 0 && r.Event.Owner == "" { // see startedInAncestor
+		if err := t.record(r); err != nil {
 			return err
 		}
 	}

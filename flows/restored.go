@@ -85,7 +85,7 @@ func (sh *shard) expectRestored(f *Flow) error {
 		func(_ string, _ clock.Seq, decode func(any) error) error {
 			var r run
 			err := decode(&r)
-			if err == nil && r.State != Failed && r.State != loopPage {
+			if err == nil && r.State != Failed && r.State != loopPage && sh.has(&r) {
 				sh.stream(f.ID).expect(&r)
 			}
 			return err

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // A retry rewrites the document of a dead letter as a queued run, which the shard's leader finds in
@@ -61,7 +62,7 @@ func (s *Service) retryHere(ctx context.Context, shard ident.ShardID, q *questio
 		message += fmt.Sprintf(" of version %d, although the flow is at version %d; if it fails "+
 			"again, add CURRENT VERSION", r.Version, f.Number)
 	}
-	return message, s.On(shard).Put(ctx, catalog.KeptOpenRuns, r.ID, r, r.kept)
+	return message, s.On(shard).Put(ctx, catalog.KeptOpenRuns, r.ID, r, r.kept, ownerFence(r))
 }
 
 // requeue turns a dead letter into a queued run, or returns the reason why it can't be retried.
@@ -104,8 +105,11 @@ func (s *Service) retryAll(ctx context.Context, c *statement.Call, n *ast.RetryF
 	if err != nil {
 		return nil, err
 	}
-	answers, err := ask[retryCounts](ctx, s, s.allShards(),
+	answers, err := askAll[retryCounts](ctx, s,
 		question{RetryFlow: f.ID, Current: n.CurrentVersion, Viewer: viewerOf(c.ID)})
+	if store.IsMoved(err) { // or the engine would run it again, and report too few
+		err = fault.New(fault.TransactionConflict, "a shard was split meanwhile")
+	}
 	if err != nil {
 		return nil, fault.Wrap(fault.CodeOf(err), err, "some dead letters of flow %s may have been "+
 			"retried; send the statement again for the others", f.FullName())
@@ -169,17 +173,22 @@ func (s *Service) planRetries(ctx context.Context, shard ident.ShardID, f *Flow,
 ) (batch retryBatch, err error) {
 	v := s.DB.View()
 	defer v.Release()
+	owners, err := currentOwners(v, shard)
+	if err != nil {
+		return batch, err
+	}
 	size := 0
 	_, end := runNames(f.ID)
 	err = catalog.KeptOpenRuns.On(shard).Between(s.DB, v, from, end, false, func(name string,
 		seq clock.Seq, decode func(any) error,
 	) error {
-		if len(batch.writes) == pageRuns || size >= largeWrite {
+		if batch.Retried == pageRuns || size >= largeWrite {
 			batch.next = name
 			return errEnough
 		}
 		r := new(run)
-		if err := cmp.Or(ctx.Err(), decode(r)); err != nil || r.State != Failed {
+		err := cmp.Or(ctx.Err(), decode(r))
+		if err != nil || r.State != Failed || !owners.Has(r.Event.Owner) {
 			return err
 		}
 		r.of = f.version(r.Version)
@@ -192,7 +201,7 @@ func (s *Service) planRetries(ctx context.Context, shard ident.ShardID, f *Flow,
 			return nil
 		}
 		w, err := catalog.KeptOpenRuns.Put(name, r, seq)
-		batch.writes, size = append(batch.writes, w), size+len(w.Payload)
+		batch.writes, size = append(batch.writes, w, ownerFence(r)), size+len(w.Payload)
 		batch.Retried++
 		return err
 	})

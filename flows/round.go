@@ -28,6 +28,8 @@ import (
 //     owner gets one run however often a request is repeated.
 //   - In a shard, a round has at most one batch of runs that have not had their first attempt, so
 //     memory does not depend on the number of owners. Waiting and retried runs no longer count.
+//   - A shard that is split off inherits the cursor, and each of the two goes on with its own
+//     owners. The round does not finish before it has asked the new shard.
 //   - The cursors are removed only after the round has stored that all shards are finished.
 //
 // Letting each shard work through its owners by itself was rejected: every leader would have to
@@ -130,17 +132,19 @@ func (t *stream) startBatches(r *run) error {
 	order := &roundOrder{Round: r.ID, Version: r.Version, Event: r.Event}
 	order.Event.Depth = before.Depth
 	reports, errs := t.askShards(r.ctx, order)
-	if err := r.ctx.Err(); err != nil {
-		return err
+	// A shard that was split meanwhile has answered only for the owners that it still has.
+	if t.Log.Barrier(r.ctx, ident.SystemShard) != nil || r.ctx.Err() != nil {
+		return cmp.Or(r.ctx.Err(), error(errWait{t.Now().Add(errorRest)}))
 	}
-	now := &roundProgress{Shards: make([]shardProgress, len(reports)), Depth: before.Depth}
+	shards := t.DB.Layout().Users()
+	now := &roundProgress{Shards: make([]shardProgress, len(shards)), Depth: before.Depth}
 	copy(now.Shards, before.Shards)
 	var busy time.Duration
 	var commitsAfterRest uint64
-	changed := r.Round == nil
+	changed := len(now.Shards) != len(before.Shards)
 	for i, report := range reports {
 		if errs[i] != nil { // a failover or a full disk must not end the round for all owners
-			now.Error = fmt.Sprintf("shard %d: %s", i+1, fault.Excerpt(errs[i].Error(), 500))
+			now.Error = fmt.Sprintf("shard %d: %s", shards[i], fault.Excerpt(errs[i].Error(), 500))
 			continue
 		}
 		changed = changed || report.Busy > 0 || report.shardProgress != now.Shards[i]

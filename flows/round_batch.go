@@ -76,10 +76,12 @@ type batch struct {
 	*Service
 	order   *roundOrder
 	shard   ident.ShardID
-	prefix  string // of the ids of the round's runs in the shard
+	root    ident.ShardID // the initial shard that it descends from, or itself
+	prefix  string        // of the ids of the round's runs in the root and its descendants
 	flow    *Flow
 	version *Version
-	stream  *stream // nil if the flow has no runs here
+	stream  *stream        // nil if the flow has no runs here
+	fence   writeset.Write // of the shard's lease, which a split ends
 
 	cursor   roundCursor
 	cursorAt clock.Seq // of its document; 0 for none
@@ -96,11 +98,14 @@ func (s *Service) roundHere(ctx context.Context, id ident.ShardID, order *roundO
 		return report, fault.New(fault.MalformedRequest, "%.60q is not the id of a round", order.Round)
 	}
 	unique := strings.SplitN(order.Round, "-", 3)[2]
-	b := &batch{Service: s, order: order, shard: id,
-		prefix: fmt.Sprintf("%d-%d-%s%s", flow, id, unique, ownerInfix)}
+	b := &batch{Service: s, order: order, shard: id, root: rootOf(s.DB.Layout(), id)}
+	b.prefix = fmt.Sprintf("%d-%d-%s%s", flow, b.root, unique, ownerInfix)
 	page := run{Cursor: &b.cursor}
 	if b.cursorAt, err = s.On(id).Get(catalog.KeptOpenRuns, b.cursorName(), &page); err != nil {
 		return report, err
+	}
+	if page.Event.Shard != id { // it is inherited, and the shard that wrote it reports these
+		b.cursor.Started, b.cursor.Skipped = 0, 0
 	}
 	if order.Forget {
 		if b.cursorAt > 0 {
@@ -140,7 +145,8 @@ func (b *batch) prepare(ctx context.Context, flow int) (err error) {
 	if b.version == nil || b.version.Each == nil {
 		return errNoRun(b.order.Round)
 	}
-	for !b.hasLoaded(b.shard) { // a new leader needs a moment
+	sh := b.loadedShard(b.shard)
+	for ; sh == nil; sh = b.loadedShard(b.shard) { // a new leader needs a moment
 		if !b.Leads(b.shard) {
 			return replica.NotLeading(b.shard)
 		}
@@ -148,15 +154,19 @@ func (b *batch) prepare(ctx context.Context, flow int) (err error) {
 			return err
 		}
 	}
-	b.stream = b.streamIn(b.shard, flow)
+	b.stream, b.fence = b.streamIn(b.shard, flow), sh.fence
 	return nil
 }
 
-// hasLoaded reports whether this node runs the flows of a shard, and has read their stored runs.
-func (s *Service) hasLoaded(id ident.ShardID) bool {
+// loadedShard returns nil unless this node runs the flows of a shard, and has read their stored
+// runs.
+func (s *Service) loadedShard(id ident.ShardID) *shard {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.shards[id] != nil && s.shards[id].loaded.Load()
+	if sh := s.shards[id]; sh != nil && sh.loaded.Load() {
+		return sh
+	}
+	return nil
 }
 
 // run starts as many runs as there is room for, waits for them, and returns how long that took.
@@ -180,7 +190,7 @@ func (b *batch) run(ctx context.Context) (busy time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
-	out, err := b.On(b.shard).Commit(ctx, nil, append(writes, w)...)
+	out, err := b.On(b.shard).Commit(ctx, nil, append(writes, w, b.fence)...)
 	if err != nil {
 		return 0, err
 	}
@@ -394,7 +404,7 @@ func (t *stream) mayHaveRunsOf(owner ident.UserID) bool {
 // unfinishedRounds returns the prefixes of the flow's rounds that have unfinished runs in the
 // shard, oldest first. It skips the rest of a round once it has found one.
 func (b *batch) unfinishedRounds(v *store.View) (prefixes []string, err error) {
-	all := fmt.Sprintf("%d-%d-", b.flow.ID, b.shard)
+	all := fmt.Sprintf("%d-%d-", b.flow.ID, b.root)
 	for from := all; ; {
 		err := catalog.KeptOpenRuns.On(b.shard).Between(b.DB, v, from, all+afterIDs, false,
 			func(name string, _ clock.Seq, decode func(any) error) error {
@@ -413,7 +423,9 @@ func (b *batch) unfinishedRounds(v *store.View) (prefixes []string, err error) {
 }
 
 // redactCursor moves a cursor that points at an erased user on to the next owner.
-func (s *Service) redactCursor(d *catalog.Document, page *run, erased ident.UserID) (bool, error) {
+func (s *Service) redactCursor(shard ident.ShardID, d *catalog.Document, page *run,
+	erased ident.UserID,
+) (bool, error) {
 	c := page.Cursor
 	if c.Next != erased {
 		return false, nil
@@ -421,7 +433,7 @@ func (s *Service) redactCursor(d *catalog.Document, page *run, erased ident.User
 	v := s.DB.View()
 	defer v.Release()
 	everybody := &ast.FlowOwners{Users: true} // the table of IN may be gone
-	owners, err := s.listOwners(v, page.Event.Shard, everybody, justAfter(erased))
+	owners, err := s.listOwners(v, shard, everybody, justAfter(erased))
 	if err == nil {
 		c.Next, err = owners.next(s.life)
 	}

@@ -91,6 +91,9 @@ func (s *Service) listOwners(v *store.View, id ident.ShardID, each *ast.FlowOwne
 	if err != nil {
 		return nil, err
 	}
+	if _, err := currentOwners(v, id); err != nil {
+		return nil, err
+	}
 	l := &ownerList{Service: s, view: v, each: each}
 	if each.In.Name == "" && each.Groups {
 		tables = append(tables, catalog.KeptGroups.Table())
@@ -164,7 +167,7 @@ func (l *ownerList) seekAccount(id ident.ShardID, from ident.UserID) (ident.User
 	var found ident.UserID
 	err := catalog.KeptUsers.Between(l.DB, l.view, string(from), afterAllUsers, false,
 		func(name string, _ clock.Seq, decode func(any) error) error {
-			if l.DB.Layout().Of(ident.UserID(name)) != id {
+			if l.view.Layout().Of(ident.UserID(name)) != id {
 				return nil
 			}
 			var account struct{ Role ident.Role }

@@ -95,9 +95,7 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 			stop()
 			return nil, err
 		}
-		for _, n := range s.allShards() {
-			s.wg.Go(func() { s.watch(ctx, n) })
-		}
+		s.wg.Go(func() { s.watchAll(ctx) })
 		s.wg.Go(func() { s.clock(ctx) })
 		return s, nil
 	}
@@ -127,9 +125,4 @@ func (s *Service) Topics() statements.Topics { return s.topics }
 // none reports whether there are neither flows nor topics.
 func (s *Service) none() bool { return len(s.defs.Load().byID) == 0 && s.topics.None() }
 
-func (s *Service) allShards() (all []ident.ShardID) {
-	for n := ident.SystemShard; n <= s.DB.Layout().Last(); n++ {
-		all = append(all, n)
-	}
-	return all
-}
+func (s *Service) allShards() []ident.ShardID { return s.DB.Layout().All() }

@@ -32,6 +32,7 @@ type shard struct {
 	fence   writeset.Write // the condition that the lease is still this one
 	workers sync.WaitGroup
 	feed    *topics.Feed
+	split   splitView
 
 	writingLarge chan struct{} // has a token during a large write; see admitWrite
 	loaded       atomic.Bool   // the streams know of all stored runs
@@ -112,14 +113,15 @@ func (sh *shard) begin() error {
 		_ clock.Seq, decode func(any) error,
 	) error {
 		var r run
-		err := decode(&r)
-		if err == nil && r.State != Failed && r.State != loopPage {
-			sh.stream(r.Flow).expect(&r)
+		if err := decode(&r); err != nil || !sh.has(&r) {
+			return err
 		}
 		if r.State == Failed {
 			sh.addDeadLetters(r.Flow, 1)
+		} else if r.State != loopPage {
+			sh.stream(r.Flow).expect(&r)
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
@@ -338,7 +340,7 @@ func (sh *shard) adopt() error {
 			if err := catalog.KeptOpenRuns.Decode(*c.New, &r); err != nil {
 				return err
 			}
-			if r.State != Queued {
+			if r.State != Queued || !sh.has(&r) {
 				continue
 			}
 			if defs := sh.defs.Load(); defs != sh.known { // its flow may be new

@@ -178,6 +178,10 @@ func (o *object) add(name string, v value.Value) {
 
 // send hands messages to the leader of a partition, in pieces that it takes.
 func (f *Feed) send(t *Topic, partition int, all []sent) error {
+	level, err := f.level()
+	if err != nil {
+		return err
+	}
 	for len(all) > 0 {
 		n, size := 0, 0
 		for n < len(all) && (n == 0 || size+all[n].size() <= batchBytes) {
@@ -185,7 +189,8 @@ func (f *Feed) send(t *Topic, partition int, all []sent) error {
 			n++
 		}
 		_, err := f.ask(f.ctx, topics.ShardOf(t.ID, partition, f.DB.Shards()), &request{
-			Topic: t.ID, Partition: partition, Send: &parcel{Shard: f.shard, Messages: all[:n]},
+			Topic: t.ID, Partition: partition,
+			Send: &parcel{Shard: f.shard, Messages: all[:n], Level: level},
 		})
 		if fault.Is(err, fault.PayloadTooLarge) && cut(all[:n]) {
 			continue

@@ -36,6 +36,7 @@ type partition struct {
 type parcel struct {
 	Shard    ident.ShardID `json:"shard"`
 	Messages []sent        `json:"messages"`
+	Level    int           `json:"level,omitempty"` // of the shard; see marks.go
 }
 
 // sent is a message on its way.
@@ -115,39 +116,28 @@ func (p *partition) write(ctx context.Context, round []*arrival) error {
 	}
 	v := p.DB.View()
 	defer v.Release()
-	ends := catalog.KeptTopicEnds.On(p.shard)
 	var end endDoc
-	seq, err := ends.Get(p.DB, v, p.prefix(), &end)
+	seq, err := catalog.KeptTopicEnds.On(p.shard).Get(p.DB, v, p.prefix(), &end)
 	if err != nil {
 		return err
 	}
-	type taken struct {
-		takenDoc
-		stored clock.Seq // of its row
-	}
-	known := make(map[string]*taken)
+	known := marks{partition: p, view: v, byName: make(map[string]*mark)}
 	batch := batchDoc{Time: p.Now().UTC()}
 	for _, a := range round {
+		end.Level = max(end.Level, a.Level)
 		for i := range a.Messages {
 			m := &a.Messages[i]
-			name := p.taken(m.From, a.Shard)
-			t := known[name]
-			if t == nil {
-				t = new(taken)
-				if t.stored, err = ends.Get(p.DB, v, name, &t.takenDoc); err != nil {
-					return err
-				}
-				known[name] = t
-			}
 			gone, err := p.erased(m.Owner, m.Seq)
+			isNew := false
+			if err == nil && !gone {
+				isNew, err = known.take(a.parcel, m, end.Level)
+			}
 			if err != nil {
 				return err
 			}
-			if m.Seq <= t.Seq || gone {
-				continue
+			if isNew {
+				batch.Messages = append(batch.Messages, m.stored)
 			}
-			t.Seq = m.Seq
-			batch.Messages = append(batch.Messages, m.stored)
 		}
 	}
 	if len(batch.Messages) == 0 {
@@ -165,8 +155,10 @@ func (p *partition) write(ctx context.Context, round []*arrival) error {
 	}
 	put(catalog.KeptTopicEnds, p.prefix(), end, seq)
 	put(catalog.KeptTopicMessages, p.at(first), batch, 0)
-	for name, t := range known {
-		put(catalog.KeptTopicEnds, name, t.takenDoc, t.stored)
+	for name, m := range known.byName {
+		if m.raised {
+			put(catalog.KeptTopicEnds, name, m.takenDoc, m.stored)
+		}
 	}
 	if err != nil {
 		return err

@@ -43,17 +43,8 @@ const numbersName = "numbers"
 
 // endDoc says where a partition ends: KeptTopicEnds has it under the partition's prefix.
 type endDoc struct {
-	Next int64 `json:"next"` // offset of the next message
-}
-
-// takenDoc says up to which change a partition has messages of a source in one shard. It stands
-// beside the endDoc.
-type takenDoc struct {
-	Seq clock.Seq `json:"seq"`
-}
-
-func (at place) taken(source int, s ident.ShardID) string {
-	return fmt.Sprintf("%s%d/%d", at.prefix(), source, s)
+	Next  int64 `json:"next"`            // offset of the next message
+	Level int   `json:"level,omitempty"` // the highest of its marks
 }
 
 // batchDoc are messages that came at once. KeptTopicMessages has it under the first offset.

@@ -76,6 +76,9 @@ func (s *Splitter) serveCopy(
 	if c.own, err = s.Machine.Partition(parent); err != nil {
 		return err
 	}
+	if err := c.recordBirth(ctx); err != nil {
+		return err
+	}
 	defer s.db.Watch(c.changes.note)()
 	begin := command.Split{Step: command.SplitBegin, Attempt: o.Attempt}
 	if _, err := propose(ctx, s.Tables.Log, s.command(c.child, begin)); err != nil {
@@ -211,7 +214,7 @@ func (c *copier) scanSome(ctx context.Context, from source, lo []byte) (next []b
 			next = bytes.Clone(it.Key())
 			break
 		}
-		err = c.copyKey(ctx, v, from, it.Key(), it.Value())
+		err = c.copyKey(ctx, v, from, it.Key(), it.Value(), false)
 	}
 	if err = cmp.Or(err, it.Close(), ctx.Err()); err != nil {
 		return nil, err
@@ -219,7 +222,10 @@ func (c *copier) scanSome(ctx context.Context, from source, lo []byte) (next []b
 	return next, c.flush(ctx)
 }
 
-func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, val []byte) error {
+// copyKey copies a key if the child needs it. changed is true if the child may have an older value.
+func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, val []byte,
+	changed bool,
+) error {
 	wanted := from.table == 0 && apply.Inherits(key, c.moves)
 	if from.table != 0 {
 		owners := keyOwners{v, from.table, from.part}
@@ -228,6 +234,9 @@ func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, v
 			return err
 		}
 		wanted = c.moves(owner) || owners.isShared(key)
+		if changed && !wanted && owner == "" && owners.hasDocumentsOfOwners() {
+			return c.add(ctx, key, nil, false) // an erasure may have removed all that named its owner
+		}
 	}
 	if !wanted {
 		return nil
@@ -266,7 +275,7 @@ func (c *copier) drainOne(ctx context.Context, v *store.View, from source, of ch
 	for _, key := range slices.Sorted(maps.Keys(of.keys)) {
 		val, found, err := v.Get(from.part, []byte(key))
 		if err == nil && found {
-			err = c.copyKey(ctx, v, from, []byte(key), val)
+			err = c.copyKey(ctx, v, from, []byte(key), val, true)
 		} else if err == nil {
 			err = c.add(ctx, []byte(key), nil, false)
 		}

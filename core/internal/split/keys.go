@@ -2,8 +2,11 @@ package split
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -12,10 +15,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Names of documents in catalog.KeptCursors; see docs/format/flows.md.
+// Names of documents in catalog.KeptCursors and catalog.KeptOpenRuns; see docs/format/flows.md.
 const (
 	flowPositions = "positions"
 	flowLease     = "lease"
+	flowBirths    = "births"
+
+	roundCursorSuffix = "/page/owners"
 )
 
 // keyOwners tells whose the keys of one table's partition are, as of a view.
@@ -40,22 +46,35 @@ func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	case k.table == catalog.KeptGroups.Table().ID: // of a dropped group
 		return ident.GroupID(name).Owner(), nil
 	}
-	name, _, _ = strings.Cut(name, "/page/") // a page of a loop belongs to its run
-	stored, found, err := k.view.Get(k.part, row.Key("", value.AppendKey(nil, value.NewText(name))))
-	if err != nil || !found {
-		return "", err
-	}
-	rec, err := row.ParseRecord(stored)
+	rec, err := k.lastText(value.AppendKey(nil, value.NewText(name)))
 	if err != nil || len(rec.Payload) == 0 {
 		return "", err
 	}
-	var run struct {
+	var run struct { // or a page of its loop
 		Event struct {
 			Owner ident.UserID `json:"owner"`
 		} `json:"event"`
 	}
 	err = catalog.KeptRuns.Decode(rec, &run)
 	return run.Event.Owner, err
+}
+
+// lastText returns the record of a document or, if that was deleted, the last version that the
+// history has. The record has no payload if there is neither.
+func (k keyOwners) lastText(pk []byte) (rec row.Record, err error) {
+	stored, found, err := k.view.Get(k.part, row.Key("", pk))
+	if err == nil && found {
+		rec, err = row.ParseRecord(stored)
+	}
+	if err != nil || len(rec.Payload) > 0 {
+		return rec, err
+	}
+	prefix := append(row.VersionPrefix(""), pk...)
+	it := k.view.Scan(k.part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix), Reverse: true})
+	for err == nil && len(rec.Payload) == 0 && it.Next() {
+		rec, err = row.ParseRecord(bytes.Clone(it.Value()))
+	}
+	return rec, cmp.Or(err, it.Close())
 }
 
 func (k keyOwners) hasDocumentsOfOwners() bool {
@@ -86,14 +105,35 @@ func documentName(key, val []byte) (string, error) {
 	return name.Str(), err
 }
 
-var positionsKey = row.Key("", value.AppendKey(nil, value.NewText(flowPositions)))
-
 // isShared reports whether both shards need a key: what the partition says about its history and
-// indexes, and how far the flows have read.
+// indexes, and how far flows and their rounds have come.
 func (k keyOwners) isShared(key []byte) bool {
-	if k.table == catalog.KeptCursors.Table().ID && bytes.Equal(key, positionsKey) {
-		return true
+	_, pk, err := row.SplitKey(key)
+	if err != nil {
+		_, n := row.OwnerOf(key)
+		return n == 0 && !table.IsRowCount(key)
 	}
-	_, n := row.OwnerOf(key)
-	return n == 0 && !table.IsRowCount(key)
+	cursors := k.table == catalog.KeptCursors.Table().ID
+	if !cursors && k.table != catalog.KeptOpenRuns.Table().ID {
+		return false
+	}
+	name, _, err := value.CutKey(pk, value.Text)
+	return err == nil && (cursors && (name.Str() == flowPositions || name.Str() == flowBirths) ||
+		strings.HasSuffix(name.Str(), roundCursorSuffix))
+}
+
+// recordBirth adds the parent's own birth to those of its ancestors, for the child to inherit. The
+// id of a flow run names the shard in which its change was made.
+func (c *copier) recordBirth(ctx context.Context) error {
+	state, err := c.state(c.parent)
+	if err != nil || state.Born == 0 {
+		return err
+	}
+	births := make(map[ident.ShardID]clock.Seq)
+	seq, err := c.Tables.On(c.parent).Get(catalog.KeptCursors, flowBirths, &births)
+	if err != nil || births[c.parent] == state.Born {
+		return err
+	}
+	births[c.parent] = state.Born
+	return c.Tables.On(c.parent).Put(ctx, catalog.KeptCursors, flowBirths, births, seq)
 }
