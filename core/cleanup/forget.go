@@ -93,7 +93,7 @@ func (c *Cleaner) traces(s ident.ShardID, user ident.UserID) (keys []command.For
 				continue
 			}
 			key := table.ErasedKey(user)
-			if _, found, err := v.Get(part, key); err != nil {
+			if _, found, err := v.Get(part.Unguarded(), key); err != nil { // in every shard
 				return nil, err
 			} else if found {
 				keys = append(keys, command.Forgotten{Table: t.ID, Key: key})
