@@ -13,7 +13,7 @@ import (
 // openSplits makes what runs CLUSTER SPLIT.
 func (e *Engine) openSplits(context.Context) error {
 	o := split.Options{
-		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, Nodes: e.nodes,
+		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, Nodes: e.nodes, Logger: e.opts.Logger,
 		Jobs: func() *job.Manager { return e.jobs }, Upgraded: e.upgradedTo04, Term: e.self.Duty.Term,
 		BetweenChanges: func(ctx context.Context, f func() error) error {
 			return e.exec.BetweenChanges(ctx, f)

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -16,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -39,6 +43,7 @@ type progress struct {
 type copier struct {
 	edits
 	step
+	paused  bool
 	emit    func(progress) error
 	changes changes
 	own     store.Partition // of the parent
@@ -88,11 +93,21 @@ func (s *Splitter) serveCopy(
 	if err := c.scan(ctx, source{0, c.own}); err != nil {
 		return err
 	}
-	if err := c.follow(ctx); err != nil {
-		return err
+	for pauses := 1; ; pauses++ {
+		if err := c.follow(ctx); err != nil {
+			return err
+		}
+		if err := c.cut(ctx); !errors.Is(err, errPauseOver) || pauses == maxPauses {
+			return err
+		}
+		if err := retry.Sleep(ctx, command.SplitPauseTime); err != nil { // lets writers through
+			return fault.From(err)
+		}
 	}
-	return c.cut(ctx)
 }
+
+// maxPauses is how often the parent is paused before the copy is given up.
+const maxPauses = 3
 
 func (c *copier) moves(owner ident.UserID) bool {
 	return owner != "" && c.layout.Of(owner) == c.child
@@ -244,14 +259,27 @@ func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, v
 	return c.add(ctx, key, val, true)
 }
 
-// drain copies the keys that have changed since the last call.
-func (c *copier) drain(ctx context.Context) error {
+// parallelCommands bounds the commands of a drain that are under way.
+const parallelCommands = 32
+
+// drain copies the keys that have changed since the last call. It takes about one round of the
+// child's log, however many tables have changed, since it must fit into a pause.
+func (c *copier) drain(ctx context.Context) (err error) {
 	taken, err := c.changes.take()
 	if err != nil {
 		return err
 	}
 	v := c.db.View()
 	defer v.Release()
+	c.parallel = new(errgroup.Group)
+	c.parallel.SetLimit(parallelCommands)
+	defer func() { err, c.parallel = cmp.Or(err, c.parallel.Wait()), nil }()
+	if c.paused { // the child must still accept this attempt after the pause has begun; see Settle
+		empty := command.Split{Step: command.SplitCopy, Attempt: c.split.Attempt}
+		if err := c.submit(ctx, c.command(c.child, empty)); err != nil {
+			return err
+		}
+	}
 	for id, changed := range taken {
 		if err := c.drainOne(ctx, v, c.sources[id], changed); err != nil {
 			return err

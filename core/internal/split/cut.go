@@ -25,15 +25,12 @@ func (c *copier) cut(ctx context.Context) error {
 		return err
 	}
 	failpoint.Here(failpoint.SplitPaused)
+	c.paused = true
+	defer func() { c.paused = false }()
 	if err := c.awaitTransactions(ctx); err != nil {
 		return err
 	}
 	if err := c.catchUp(ctx); err != nil {
-		return err
-	}
-	// The child must still accept this attempt after the pause has begun; see Settle.
-	last := command.Split{Step: command.SplitCopy, Attempt: attempt}
-	if _, err := propose(ctx, log, c.command(c.child, last)); err != nil {
 		return err
 	}
 	state := store.SplitState{Count: c.count, Phase: store.SplitHoldingJobs}
@@ -48,13 +45,18 @@ func (c *copier) cut(ctx context.Context) error {
 		cut.Writes = system.Planned([]writeset.Write{catalog.KeptCursors.Delete(flowLease, lease)})
 	}
 	if c.Placement == nil {
-		return c.cutAndPublish(ctx, cut)
-	}
-	if _, err = propose(ctx, log, cut); err == nil {
+		err = c.cutAndPublish(ctx, cut)
+	} else if _, err = propose(ctx, log, cut); err == nil {
 		failpoint.Here(failpoint.SplitCut)
+	}
+	if fault.Is(err, fault.TransactionConflict) { // it was refused
+		return errPauseOver
 	}
 	return err
 }
+
+var errPauseOver = fault.New(fault.TransactionConflict,
+	"the shard is too busy to finish the copy within a pause")
 
 // awaitTransactions waits until the parent has no prepared transaction, and this node has reported
 // the changes of the last one.
@@ -72,7 +74,7 @@ func (c *copier) awaitTransactions(ctx context.Context) error {
 			return nil
 		}
 		if retry.Sleep(ctx, time.Millisecond) != nil {
-			return fault.New(fault.TransactionConflict, "a transaction across shards took too long")
+			return errPauseOver
 		}
 	}
 }

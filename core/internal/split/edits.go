@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
@@ -22,6 +24,9 @@ type edits struct {
 	split command.Split
 	bytes int
 	sent  int64 // in all
+
+	// parallel, if set, proposes the commands without waiting for each. Its Wait must be called.
+	parallel *errgroup.Group
 }
 
 // add stores a key, or deletes it if found is false.
@@ -44,13 +49,25 @@ func (e *edits) flush(ctx context.Context) error {
 	if len(e.split.Ranges)+len(e.split.Gone)+len(e.split.Pairs) == 0 {
 		return nil
 	}
-	_, err := propose(ctx, e.Tables.Log, e.command(e.shard, e.split))
+	c := e.command(e.shard, e.split)
 	e.sent += int64(e.bytes)
 	e.split.Ranges, e.split.Gone, e.split.Pairs, e.bytes = nil, nil, nil, 0
-	if err == nil && e.split.Step == command.SplitPrune {
-		failpoint.Here(failpoint.SplitPruning)
-	} else if err == nil {
-		failpoint.Here(failpoint.SplitCopying)
+	return e.submit(ctx, c)
+}
+
+func (e *edits) submit(ctx context.Context, c *command.Command) error {
+	run := func() error {
+		_, err := propose(ctx, e.Tables.Log, c)
+		if err == nil && c.Split.Step == command.SplitPrune {
+			failpoint.Here(failpoint.SplitPruning)
+		} else if err == nil {
+			failpoint.Here(failpoint.SplitCopying)
+		}
+		return err
 	}
-	return err
+	if e.parallel == nil || len(c.Split.Ranges) > 0 { // the keys that follow may be in the ranges
+		return run()
+	}
+	e.parallel.Go(run)
+	return nil
 }

@@ -12,6 +12,7 @@ package split
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"strconv"
 	"sync"
 	"time"
@@ -49,6 +50,7 @@ type Options struct {
 	Placement Placement // nil on a single server
 	Jobs      func() *job.Manager
 	Upgraded  upgrade.Gate // to release 0.4
+	Logger    *slog.Logger
 	// Term returns the term in which this node runs the jobs, or 0 on a single server.
 	Term func() uint64
 	// BetweenChanges calls f while no definition changes.
@@ -150,6 +152,7 @@ func (s *Splitter) run(ctx context.Context, w *job.Work) error {
 		}
 		failures++
 		w.Say("%d user shards so far; trying again after: %s", count, fault.From(err).Message)
+		s.Logger.Warn("failed to split a shard; will retry", "shards", count, "error", err)
 		if s.cleanUp(ctx) != nil { // so that jobs need not wait; the next round reports the error
 			failures++
 		}
