@@ -312,7 +312,7 @@ func (d *database) topicExamples() {
 }
 
 func (d *database) clusterExamples() {
-	d.run("SHOW CLUSTER", "CLUSTER UPGRADE", "SET READ STALENESS")
+	d.run("SHOW CLUSTER", "CLUSTER UPGRADE", "CLUSTER SPLIT", "SET READ STALENESS")
 	for _, name := range []string{
 		"CLUSTER JOIN", "CLUSTER LEAVE", "CLUSTER REPLACE", "CLUSTER TRANSFER", "CLUSTER REBALANCE", "CLUSTER SNAPSHOT",
 		"CLUSTER RECOVER",

@@ -118,6 +118,7 @@ var ofOthers = map[dialect.Kind]bool{
 	dialect.ClusterJoin:  true, dialect.ClusterLeave: true, dialect.ClusterReplace: true,
 	dialect.ClusterTransfer: true, dialect.ClusterRebalance: true,
 	dialect.ClusterUpgrade: true, dialect.ClusterSnapshot: true, dialect.ClusterRecover: true,
+	dialect.ClusterSplit: true, // which would split the shards of other scripts
 }
 
 // TestCorpus_CoversStatements fails when a kind of statement or a data type of

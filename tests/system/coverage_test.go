@@ -25,7 +25,7 @@ var sentByFault = map[dialect.Kind]harness.Fault{
 	dialect.ClusterJoin: harness.Join, dialect.ClusterLeave: harness.Leave,
 	dialect.ClusterReplace: harness.Replace, dialect.ClusterUpgrade: harness.Release,
 	dialect.ClusterTransfer: harness.MoveLeader, dialect.ClusterRebalance: harness.MoveLeader,
-	dialect.ClusterSnapshot: harness.MoveLeader,
+	dialect.ClusterSnapshot: harness.MoveLeader, dialect.ClusterSplit: harness.Split,
 }
 
 func statementName(k dialect.Kind) string { return "statement " + k.String() }

@@ -40,6 +40,7 @@ const (
 	Delay       Fault = "delay"        // a node's links are slow
 	Loss        Fault = "loss"         // a node's links lose packets
 	MoveLeader  Fault = "move-leader"  // an operator moves leaders and truncates the logs
+	Split       Fault = "split"        // an operator doubles the shards, and a node may crash meanwhile
 	Join        Fault = "join"         // a node joins
 	Leave       Fault = "leave"        // the oldest node leaves; another joins first if it must
 	Replace     Fault = "replace"      // the oldest node is lost with its disk
@@ -54,11 +55,12 @@ var (
 // Faults returns the faults that apply to every storage engine.
 func Faults() []Fault {
 	return slices.Concat([]Fault{Kill, KillAll, Failpoint, Restart, Pause, PauseLeader, Clock,
-		FullDisk, MoveLeader, Release}, networkFaults, membershipFaults)
+		FullDisk, MoveLeader, Split, Release}, networkFaults, membershipFaults)
 }
 
 // At returns the fault that crashes nodes at one failpoint. For failpoint.RetainPurged, all clocks
-// first jump ahead by ClockJump, so that there is history to purge.
+// first jump ahead by ClockJump, so that there is history to purge. For a step of a split, the
+// shards are doubled.
 func At(p failpoint.Point) Fault { return Failpoint + ":" + Fault(p) }
 
 func (f Fault) kind() Fault {
@@ -181,6 +183,8 @@ func (s strike) run(ctx context.Context) error {
 		s.network.heal()
 	case MoveLeader:
 		return s.moveLeader(ctx, n)
+	case Split:
+		return s.split(ctx)
 	case Join:
 		return s.grow(ctx, max(Replicas, len(s.Members())+1))
 	case Leave:
@@ -270,6 +274,9 @@ func (s strike) crashAtFailpoint(ctx context.Context) error {
 	point := points[s.rand.IntN(len(points))]
 	if _, name, ok := strings.Cut(string(s.fault), ":"); ok {
 		point = failpoint.Point(name)
+	}
+	if strings.HasPrefix(string(point), "split_") {
+		return s.crashInSplit(ctx, point)
 	}
 	if s.killAll(); point == failpoint.RetainPurged {
 		s.ahead.Add(int64(ClockJump))
