@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -114,7 +115,12 @@ func inCluster(r *rand.Rand, c *command.Command, some func(int) []byte) {
 	for i := range c.Fences {
 		c.Fences[i].Emptied = c.Fences[i].Dropped && r.IntN(2) == 0
 	}
-	switch r.IntN(9) {
+	switch r.IntN(10) {
+	case 9:
+		c.Split = &command.Split{Step: command.SplitStep(1 + r.IntN(9)), Attempt: clock.Seq(r.Int64()),
+			State: store.SplitState{Count: r.IntN(4097), Reserved: r.IntN(4097), Phase: store.SplitCopying},
+			Table: ident.TableID(r.Uint32()), Gone: [][]byte{{1}}, Pairs: []command.Pair{{Key: []byte{2}, Value: []byte{3}}},
+			Ranges: []command.Pair{{Key: []byte{4}, Value: []byte{5}}}}
 	case 7:
 		c.Gap = true
 	case 0:

@@ -40,7 +40,7 @@ const (
 	Delay       Fault = "delay"        // a node's links are slow
 	Loss        Fault = "loss"         // a node's links lose packets
 	MoveLeader  Fault = "move-leader"  // an operator moves leaders and truncates the logs
-	Split       Fault = "split"        // an operator doubles the shards, and a node may crash meanwhile
+	Split       Fault = "split"        // the shards are doubled; a node may crash meanwhile
 	Join        Fault = "join"         // a node joins
 	Leave       Fault = "leave"        // the oldest node leaves; another joins first if it must
 	Replace     Fault = "replace"      // the oldest node is lost with its disk
