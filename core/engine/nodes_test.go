@@ -58,6 +58,7 @@ func TestCluster_system(t *testing.T) {
 		"FilesMissedByALiveNode":      testClusterFilesMissedByALiveNode,
 		"GroupExportOnEveryNode":      testClusterGroupExportOnEveryNode,
 		"GroupListSurvivesFailover":   testClusterGroupListSurvivesFailover,
+		"FiveVoters":                  testClusterFiveVoters,
 		"Handover":                    testClusterHandover,
 		"IssuersWaitForUpgrade":       testClusterIssuersWaitForUpgrade,
 		"Joining":                     testClusterJoining,

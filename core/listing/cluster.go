@@ -111,9 +111,10 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 		state := "ready"
 		if sh.RecoverOn != 0 {
 			state = "recovering"
-		} else if leader == 0 && r.lacksMajority(sh.Has) {
+		} else if leader == 0 && r.lacksMajority(sh.Voters()) {
 			state = "unavailable"
-		} else if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed {
+		} else if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed ||
+			!slices.Equal(sh.NonVoting, sh.Followers) {
 			state = "moving"
 		}
 		rows = append(rows, []value.Value{
@@ -122,6 +123,7 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 			result.Int(int(sh.Leader)), result.Text(state),
 			value.NewBool(log.Holds(sh.ID)), value.NewBigInt(files.Missing()),
 			value.NewBigInt(files.Lost()), result.TextOrNull(files.LostFrom()),
+			result.Text(numbers(sh.Voters())),
 		})
 	}
 	return rows, nil

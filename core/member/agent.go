@@ -133,6 +133,8 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 			keep(a.finishRepair(ctx, shards, s))
 		case s.left(me, a.Groups.Figures(s.ID).Replica):
 			keep(a.Groups.StopGroup(ctx, s.ID))
+		case s.isDemoted(me, a.Groups.Figures(s.ID).Replica):
+			keep(a.rejoin(ctx, s))
 		case s.wants(me) && s.has(me):
 			keep(a.lead(ctx, s))
 		case s.wants(me):
@@ -143,6 +145,7 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		keep(a.retire(ctx, nodes, shards))
 		keep(a.storeZones(ctx, nodes))
 		keep(a.rebuild(ctx, nodes))
+		keep(a.storeFollowers(ctx, nodes, shards))
 	}
 	keep(a.balanceLeaders(ctx, nodes, shards))
 	return first
@@ -159,13 +162,22 @@ func (a *Agent) direct(ctx context.Context, nodes []Node, shards []Shard, s *Sha
 	if err != nil {
 		return err
 	}
-	if err := a.note(ctx, s, m); err != nil {
+	var followers []ident.NodeID
+	if everywhere(shards, int(s.ID)) {
+		followers = s.completeFollowers(m)
+	}
+	if err := a.note(ctx, s, m, followers); err != nil {
 		return err
+	}
+	if len(followers) > 0 || len(s.Followers) > 0 {
+		if tried, err := a.moveVote(ctx, nodes, s, m); tried {
+			return err
+		}
 	}
 	complete := true
 	for _, n := range s.Wanted {
 		id := m.Replica(n)
-		if m.Voting[id] != "" {
+		if m.Voting[id] != "" || slices.Contains(followers, n) && id != 0 && s.Replicas[n] == uint64(id) {
 			continue
 		}
 		complete = false
@@ -179,14 +191,16 @@ func (a *Agent) direct(ctx context.Context, nodes []Node, shards []Shard, s *Sha
 	return a.remove(ctx, shards, s, m)
 }
 
-// note stores who has a vote now.
-func (a *Agent) note(ctx context.Context, s *Shard, m replica.Membership) error {
-	var has []ident.NodeID
+// note stores who has the shard now: the voters, and some followers.
+func (a *Agent) note(
+	ctx context.Context, s *Shard, m replica.Membership, followers []ident.NodeID,
+) error {
+	has := slices.Clone(followers)
 	for id := range m.Voting {
 		has = append(has, id.Node())
 	}
 	slices.Sort(has)
-	if slices.Equal(has, s.Has) {
+	if slices.Equal(has, s.Has) && slices.Equal(followers, s.NonVoting) {
 		return nil
 	}
 	return a.edit(ctx, s.ID, func(d *Shard) {
@@ -194,12 +208,13 @@ func (a *Agent) note(ctx context.Context, s *Shard, m replica.Membership) error 
 			slices.ContainsFunc(has, func(n ident.NodeID) bool { return !d.mayHave(n) }) {
 			d.Unconfirmed = true
 		}
-		d.Has = has
-		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
+		d.Has, d.NonVoting = has, followers
+		// A node that was not ready has lost a vote, and may not know of its new replica yet.
 		d.Replicas = maps.Clone(d.Replicas)
 		maps.DeleteFunc(d.Replicas, func(n ident.NodeID, _ uint64) bool {
-			return slices.Contains(has, n)
+			return d.votes(n) && slices.Contains(d.Ready, n)
 		})
+		d.Ready = slices.DeleteFunc(slices.Clone(d.Ready), d.has)
 	})
 }
 
@@ -234,8 +249,8 @@ func (a *Agent) add(
 	})
 }
 
-// remove ends the membership of nodes that are not wanted, one at a time. A voter stays until
-// the others have the files.
+// remove ends the membership of nodes that are not wanted, one at a time. A complete replica
+// stays until the others have the files.
 func (a *Agent) remove(
 	ctx context.Context, shards []Shard, s *Shard, m replica.Membership,
 ) error {
@@ -251,10 +266,11 @@ func (a *Agent) remove(
 		slices.Sort(list)
 		return list
 	}
-	if list := unwanted(m.NonVoting); len(list) > 0 {
-		return a.Groups.RemoveReplica(ctx, s.ID, list[0])
+	list := unwanted(m.NonVoting)
+	if at := slices.IndexFunc(list, func(n ident.NodeID) bool { return !s.has(n) }); at >= 0 {
+		return a.Groups.RemoveReplica(ctx, s.ID, list[at])
 	}
-	list := unwanted(m.Voting)
+	list = append(list, unwanted(m.Voting)...)
 	if len(list) == 0 {
 		return a.confirmNewVoters(ctx, shards, s)
 	}
@@ -270,7 +286,7 @@ func (a *Agent) remove(
 func (a *Agent) lead(ctx context.Context, s *Shard) error {
 	me := a.Groups.Node()
 	now := a.Now()
-	if s.Leader != me || now.Sub(a.moved[s.ID]) < transferLooks*a.interval() {
+	if s.Leader != me || !s.votes(me) || now.Sub(a.moved[s.ID]) < transferLooks*a.interval() {
 		return nil
 	}
 	if err := a.Groups.Barrier(ctx, s.ID); err != nil {

@@ -138,7 +138,7 @@ func bestLeaderMove(from ident.NodeID, shards []Shard, samples []nodeLoads) (
 		}
 		for _, to := range s.Wanted {
 			m := leaderMove{s.ID, from, to}
-			if peak, ok := m.evaluate(samples); ok && (!found || peak < least) {
+			if peak, ok := m.evaluate(samples); ok && !s.isFollower(to) && (!found || peak < least) {
 				best, least, found = m, peak, true
 			}
 		}

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
@@ -10,11 +11,22 @@ import (
 // maxRebuilds is the number of shards being copied at which no further rebuild begins.
 const maxRebuilds = 2
 
-// health is the state of the cluster by which rebuilds are planned.
+// health is the state of the cluster by which rebuilds and votes are planned.
 type health struct {
 	answers func(ident.NodeID) bool
-	dead    func(ident.NodeID) bool // for cluster.replace_after
+	dead    func(ident.NodeID) bool
 	leader  func(ident.ShardID) ident.NodeID
+}
+
+func (a *Agent) health(deadAfter time.Duration) health {
+	return health{
+		answers: a.routes.Answers,
+		dead:    func(n ident.NodeID) bool { return a.routes.Dead(n, deadAfter) },
+		leader: func(s ident.ShardID) ident.NodeID {
+			leader, _ := a.routes.Leader(s)
+			return leader
+		},
+	}
 }
 
 // rebuild moves the replicas of dead nodes to others. It only changes where shards are wanted; the
@@ -23,14 +35,7 @@ func (a *Agent) rebuild(ctx context.Context, nodes []Node) error {
 	if a.replaceAfter == 0 {
 		return nil
 	}
-	h := health{
-		answers: a.routes.Answers,
-		dead:    func(n ident.NodeID) bool { return a.routes.Dead(n, a.replaceAfter) },
-		leader: func(s ident.ShardID) ident.NodeID {
-			leader, _ := a.routes.Leader(s)
-			return leader
-		},
-	}
+	h := a.health(a.replaceAfter)
 	// A leader of release 0.3 would move a shard without its files.
 	if !slices.ContainsFunc(nodes, func(n Node) bool { return h.dead(n.ID) }) || !a.upgraded() {
 		return nil

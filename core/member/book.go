@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Book reads and changes the documents.
@@ -37,27 +38,41 @@ type state struct {
 	shardSeqs map[ident.ShardID]clock.Seq
 }
 
-func (b *Book) read() (*state, error) {
-	v := b.DB.View()
-	defer v.Release()
-	st := &state{nodeSeqs: map[ident.NodeID]clock.Seq{}, shardSeqs: map[ident.ShardID]clock.Seq{}}
-	err := catalog.KeptNodes.Each(b.DB, v, func(decode func(any) error) error {
+func (b *Book) nodesIn(v *store.View) (nodes []Node, err error) {
+	err = catalog.KeptNodes.Each(b.DB, v, func(decode func(any) error) error {
 		var n Node
 		err := decode(&n)
-		st.nodes = append(st.nodes, n)
+		nodes = append(nodes, n)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+	return nodes, nil
+}
+
+func (b *Book) shardsIn(v *store.View) (shards []Shard, err error) {
 	err = catalog.KeptShards.Each(b.DB, v, func(decode func(any) error) error {
 		var s Shard
 		err := decode(&s)
 		s.added = s.ID > v.Layout().Shared()
-		st.shards = append(st.shards, s)
+		shards = append(shards, s)
 		return err
 	})
 	if err != nil {
+		return nil, err
+	}
+	return shards, nil
+}
+
+func (b *Book) read() (_ *state, err error) {
+	v := b.DB.View()
+	defer v.Release()
+	st := &state{nodeSeqs: map[ident.NodeID]clock.Seq{}, shardSeqs: map[ident.ShardID]clock.Seq{}}
+	if st.nodes, err = b.nodesIn(v); err != nil {
+		return nil, err
+	}
+	if st.shards, err = b.shardsIn(v); err != nil {
 		return nil, err
 	}
 	for _, n := range st.nodes {
@@ -75,20 +90,16 @@ func (b *Book) read() (*state, error) {
 
 // Nodes returns all nodes by number, those that are gone among them.
 func (b *Book) Nodes() ([]Node, error) {
-	st, err := b.read()
-	if err != nil {
-		return nil, err
-	}
-	return st.nodes, nil
+	v := b.DB.View()
+	defer v.Release()
+	return b.nodesIn(v)
 }
 
 // Shards returns all shards by number.
 func (b *Book) Shards() ([]Shard, error) {
-	st, err := b.read()
-	if err != nil {
-		return nil, err
-	}
-	return st.shards, nil
+	v := b.DB.View()
+	defer v.Release()
+	return b.shardsIn(v)
 }
 
 // Holders returns the nodes that have a replica of a shard with a vote, as far as this
@@ -103,7 +114,7 @@ func (b *Book) Holders(id ident.ShardID) (list []Node, err error) {
 	return st.voters(&st.shards[id]), nil
 }
 
-// voters returns the nodes with a vote in a shard, the wanted leader first.
+// voters returns the nodes with a complete replica of a shard, the wanted leader first.
 func (st *state) voters(s *Shard) (list []Node) {
 	for _, n := range st.nodes {
 		switch {

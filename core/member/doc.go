@@ -51,8 +51,13 @@ type Shard struct {
 	ID     ident.ShardID  `json:"shard"`
 	Wanted []ident.NodeID `json:"wanted"`
 	Leader ident.NodeID   `json:"leader"` // that is wanted
-	// Has are the nodes with a vote in the group, as its leader last saw.
-	Has []ident.NodeID `json:"has,omitempty"`
+	// Has are the nodes with a complete replica, as the group's leader last saw. All of them vote,
+	// except for NonVoting.
+	Has       []ident.NodeID `json:"has,omitempty"`
+	NonVoting []ident.NodeID `json:"non_voting,omitempty"`
+	// Followers are the wanted nodes that are to have no vote. Only the system and shared shards
+	// have any.
+	Followers []ident.NodeID `json:"followers,omitempty"`
 	// Replicas are the numbers under which the group took up nodes that are to catch
 	// up, and Ready those of the nodes that have.
 	Replicas map[ident.NodeID]uint64 `json:"replicas,omitempty"`
@@ -107,7 +112,10 @@ func replan(nodes []Node, shards []Shard, replicas int) {
 		}
 	}
 	for i, p := range zonesOf(nodes).Plan(stay, replicas, wantedPlacement(shards)) {
-		shards[i].Wanted, shards[i].Leader = p.Replicas, p.Leader
+		if shards[i].Wanted = p.Replicas; p.Everywhere {
+			p.Leader = shards[i].keepVotingLeader(p.Leader)
+		}
+		shards[i].Leader = p.Leader
 	}
 }
 

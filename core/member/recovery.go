@@ -49,6 +49,7 @@ func (a *Agent) recover(ctx context.Context, s *Shard) error {
 			if d.Recoveries == s.Recoveries {
 				d.Has, d.Replicas, d.Ready = []ident.NodeID{s.RecoverOn}, nil, nil
 				d.RecoverOn, d.RecoverEmpty, d.Unrepaired = 0, false, !complete
+				d.NonVoting = nil
 			}
 		})
 	}

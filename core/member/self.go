@@ -303,8 +303,23 @@ func (s *Self) CaughtUp(ctx context.Context) bool {
 	if s.member != nil && s.member.Rejected() != nil {
 		return false
 	}
-	follows := slices.DeleteFunc(s.Log.Follows(), s.lostMajority)
+	follows := slices.DeleteFunc(s.follows(), s.lostMajority)
 	return caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
+}
+
+// follows is Log.Follows, with the shared shard also if this node has it without a vote.
+func (s *Self) follows() []ident.ShardID {
+	list := s.Log.Follows()
+	if s.DB == nil {
+		return list
+	}
+	shared := s.DB.Layout().Shared()
+	_, complete := cluster.Find(s.Holders(shared), s.Node)
+	if complete && s.Log.Holds(shared) && !replica.Leads(s.Log, shared) &&
+		!slices.Contains(list, shared) {
+		list = append(list, shared)
+	}
+	return list
 }
 
 // lostMajority reports whether half or more of the nodes that have a shard give no answer.

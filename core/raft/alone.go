@@ -96,11 +96,15 @@ func agree(m *raftpb.Message) (answer raftpb.Message, ok bool) {
 // Finish returns once this node has applied all that its log has, and transactions over
 // several shards are ended. The log is one that was opened with Options.Alone. It returns
 // the shards that stay as they are, behind what was acknowledged or empty: this node has no
-// replica of them that had a vote.
+// replica of them that had a vote, or that Options.Groups lists as complete.
 func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 	var whole []ident.ShardID
 	for _, g := range r.allGroups() {
-		switch votes, err := g.votes(); {
+		votes, err := g.votes()
+		if err == nil && !votes && r.opts.Groups[g.shard] != nil {
+			votes, err = g.promoteAlone()
+		}
+		switch {
 		case err != nil:
 			return nil, fault.Wrap(fault.Internal, err, "read the log of shard %d", g.shard)
 		case votes:
@@ -126,6 +130,43 @@ func (r *Log) Finish(ctx context.Context) (without []ident.ShardID, err error) {
 				"log; progress is saved, so run the command again")
 		}
 	}
+}
+
+// promoteAlone has the stand-in act as a last leader, which commits the replica's whole log and
+// gives it a vote. It reports false if the replica has been removed, or has only just rejoined.
+func (g *group) promoteAlone() (bool, error) {
+	r, id := g.r, g.replica.Load()
+	log, err := r.host.GetLogReader(raftShard(g.shard))
+	if id == 0 || errors.Is(err, dragonboat.ErrLogDBNotCreatedOrClosed) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	state, _ := log.NodeState()
+	_, last := log.GetRange()
+	if last == 0 || last < g.applied.Load() {
+		return false, nil
+	}
+	lastTerm, err := log.Term(last)
+	if err != nil {
+		return false, err
+	}
+	change := raftpb.ConfigChange{Type: raftpb.AddNode, ReplicaID: id, Address: r.opts.Advertise}
+	cmd, err := change.Marshal()
+	if err != nil {
+		return false, err
+	}
+	const noNode = 1 << 16 // a replica of node 0
+	term := state.Term + 1
+	r.standIn.messages(raftpb.MessageBatch{
+		DeploymentId: max(r.opts.Cluster, 1), BinVer: raftio.TransportBinVersion,
+		Requests: []raftpb.Message{{
+			Type: raftpb.Replicate, ShardID: raftShard(g.shard), From: noNode, To: id, Term: term,
+			LogIndex: last, LogTerm: lastTerm, Commit: last + 1,
+			Entries: []raftpb.Entry{{Type: raftpb.ConfigChangeEntry, Index: last + 1, Term: term, Cmd: cmd}},
+		}},
+	})
+	return true, nil
 }
 
 // entriesAtOnce bounds, in bytes, how much of a log votes reads at a time.
@@ -195,7 +236,7 @@ func Forget(db *store.DB, m *apply.Machine) error {
 	if err != nil {
 		return err
 	}
-	for _, key := range []string{keyInherited, keyInstalling, keyLeft, keyNonVoting} {
+	for _, key := range []string{keyInherited, keyInstalling, keyLeft, keyNonVoting, keyRejoining} {
 		b.DeleteRange(node, []byte(key), []byte(key+"\xff\xff\xff"))
 	}
 	if err := db.Commit(&b, true); err != nil {

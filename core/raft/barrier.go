@@ -199,7 +199,7 @@ func (g *group) readIndex() error {
 	deadline := time.Now().Add(g.r.opts.Timeout)
 	late := make(chan struct{}, 1) // has a value when an earlier ask was answered
 	for {
-		changed := g.changed()
+		changed, id := g.changed(), g.replica.Load()
 		began := readStart{time.Now(), g.leases.beginRound()}
 		rs, err := g.askReadIndex()
 		var result <-chan dragonboat.RequestResult
@@ -208,7 +208,7 @@ func (g *group) readIndex() error {
 		case err == nil:
 			result = rs.AppliedC()
 		case errors.Is(err, dragonboat.ErrShardNotFound):
-			g.held.Store(false)
+			g.replicaStopped(id)
 			return replica.NotHere(g.shard)
 		default:
 			again.Reset(retryPause)

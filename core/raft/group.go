@@ -21,6 +21,7 @@ type group struct {
 	part    store.Partition
 	held    atomic.Bool   // a replica is here and readers may read it
 	replica atomic.Uint64 // its replica.ReplicaID
+	heldMu  sync.Mutex    // orders the start of a replica and replicaStopped
 	durable atomic.Pointer[replicaLog]
 	founded atomic.Bool // this run started the group anew, so its members may not be in the log yet
 	// gapFor is the count of the latest recovery whose gap this run has recorded.
@@ -38,6 +39,7 @@ type group struct {
 	leases   leases
 	progress replica.News // of applied commands
 	lastAck  lastAck
+	rejoin   rejoinState
 
 	leadership // guarded by its own mutex
 
@@ -107,6 +109,16 @@ func (r *Log) addGroups(last ident.ShardID) error {
 func (r *Log) Holds(s ident.ShardID) bool {
 	g := r.group(s)
 	return g != nil && g.held.Load()
+}
+
+// replicaStopped turns readers away after the library has not found a replica, unless another one
+// has been started since.
+func (g *group) replicaStopped(id uint64) {
+	g.heldMu.Lock()
+	defer g.heldMu.Unlock()
+	if g.replica.Load() == id {
+		g.held.Store(false)
+	}
 }
 
 // retryPause is how long is waited before what failed for now is tried again.

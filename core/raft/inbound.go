@@ -37,7 +37,8 @@ func (f inboundFilter) Create(
 	}, func(chunk raftpb.Chunk) bool {
 		return !f.shutsOut(chunk.ShardID, chunk.From, chunk.ReplicaID) && !f.halted() && chunks(chunk)
 	})
-	return recoveryTransport{outboundFilter{t, f.r}, f.r, standIn{messages}}
+	f.r.standIn = standIn{messages}
+	return recoveryTransport{outboundFilter{t, f.r}, f.r, f.r.standIn}
 }
 
 // deliver gives the library the messages that it may receive, after the leases have seen them.
@@ -48,6 +49,10 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 			return false
 		}
 		g := f.r.group(ident.ShardID(m.ShardID - 1))
+		if g.shard == ident.SystemShard && g.isSupersededBy(m.To) {
+			g.rejoinSoon(m.To)
+			return false
+		}
 		keep := g.leases.receive(m, &effects)
 		if effects.needsRound {
 			effects.needsRound = false

@@ -55,6 +55,7 @@ func (in *installer) begin() error {
 	return g.r.hand(&portion{do: func() error {
 		var mark store.Batch
 		mark.Put(g.r.node, shardKey(keyInstalling, g.shard), nil)
+		mark.Delete(g.r.node, shardKey(keyRejoining, g.shard))
 		if err := g.r.db.Commit(&mark, true); err != nil {
 			return err
 		}
@@ -74,6 +75,7 @@ func (g *group) clear() ([]keyspace.Name, error) {
 		return nil, err
 	}
 	var b store.Batch
+	b.Delete(g.r.node, shardKey(keyRejoining, g.shard))
 	for _, name := range append(names, g.part.Name) {
 		if p, ok := g.r.db.Partition(name); ok {
 			b.DeleteRange(p, nil, nil)

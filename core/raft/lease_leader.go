@@ -19,6 +19,7 @@ type leaderLeases struct {
 
 // followerLease is what a leader knows of one follower.
 type followerLease struct {
+	beatAt   instant // when it was last sent a heartbeat
 	stamp    instant // the latest that it has echoed
 	acked    uint64  // highest index that it has acknowledged
 	released uint64  // and that the library has heard of
@@ -36,6 +37,22 @@ type followerLease struct {
 }
 
 func (ll *leaderLeases) knowsVoters() bool { return ll.voters != nil && ll.changeAt <= ll.votersAt }
+
+func (ll *leaderLeases) follower(id uint64) *followerLease {
+	f := ll.followers[id]
+	if f == nil {
+		f = new(followerLease)
+		ll.followers[id] = f
+	}
+	return f
+}
+
+// lacksHeartbeat reports whether this leader has skipped a heartbeat to a follower.
+func (l *leases) lacksHeartbeat(to uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leader != nil && l.nowLocked()-l.leader.follower(to).beatAt > (heartbeatRTT+1)*l.tick
+}
 
 func (l *leases) sendAsLeaderLocked(m *raftpb.Message) {
 	if l.leader == nil {
@@ -58,13 +75,13 @@ func (l *leases) sendAsLeaderLocked(m *raftpb.Message) {
 
 // stampLocked adds a stamp to a heartbeat, and a lease if the follower has asked for one.
 func (l *leases) stampLocked(m *raftpb.Message) {
-	now := l.nowLocked()
-	if !l.inUseLocked(now) {
+	now, f := l.nowLocked(), l.leader.follower(m.To)
+	if f.beatAt = now; !l.inUseLocked(now) {
 		return
 	}
 	l.promised = now + promiseTicks*l.tick
 	note := leaseNote{tick: l.tick, stamp: now}
-	if f := l.leader.followers[m.To]; f != nil && f.ask != 0 {
+	if f.ask != 0 {
 		if now < l.heldUntil && now >= f.barredUntil && l.isRecentLocked(f.askedAt, now) {
 			// The follower asked before askedAt, so its lease ends before the leader's.
 			f.leaseEnd = max(f.leaseEnd, l.heldUntil+l.tick/2)
@@ -78,11 +95,7 @@ func (l *leases) stampLocked(m *raftpb.Message) {
 
 func (l *leases) receiveAsLeaderLocked(m *raftpb.Message, note leaseNote, effects *leaseEffects) {
 	ll, now := l.leader, l.nowLocked()
-	f := ll.followers[m.From]
-	if f == nil {
-		f = new(followerLease)
-		ll.followers[m.From] = f
-	}
+	f := ll.follower(m.From)
 	isAck := m.Type == raftpb.ReplicateResp && !m.Reject
 	if isAck {
 		f.acked = max(f.acked, m.LogIndex)

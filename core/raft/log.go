@@ -101,6 +101,7 @@ func orInt[T ~int | ~int64 | ~uint64](v *T, def T) {
 // Close.
 type Log struct {
 	opts    Options
+	life    context.Context // of its background work, which timeouts and Close end
 	db      *store.DB
 	machine *apply.Machine
 	clock   *clock.Clock
@@ -130,6 +131,7 @@ type Log struct {
 	failed   atomic.Pointer[fault.Error]
 
 	lostEntries atomic.Bool // see inboundFilter
+	standIn     standIn
 }
 
 var _ replica.Log = (*Log)(nil)
@@ -154,7 +156,7 @@ func Open(
 	r := &Log{
 		opts: opts, db: db, machine: m, clock: ck, audience: replica.NewAudience(db, opts.Publish),
 		applier: newApplier(), leaders: newLeaders(), refusing: make(chan struct{}),
-		closing: make(chan struct{}),
+		closing: make(chan struct{}), life: context.WithoutCancel(ctx),
 	}
 	r.groups.Store(new([]*group))
 	r.several = replica.NewCoordinator(db, m, ck, r)

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,10 +36,24 @@ type filteredConnection struct {
 
 // SendMessageBatch implements raftio.IConnection.
 func (c filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
+	var heartbeats []raftpb.Message
 	batch.Requests = keepMessages(batch.Requests, func(m *raftpb.Message) bool {
 		g := c.r.group(ident.ShardID(m.ShardID - 1))
-		return g == nil || g.leases.send(m) && !g.lastAck.repeats(m, c.r.opts.RTT)
+		if g == nil {
+			return true
+		}
+		// While any read is pending, the library sends no heartbeats to replicas without a vote. A
+		// busy one would get no lease, and after a lost message no entries either.
+		if m.Type == raftpb.ReadIndexResp && g.leases.lacksHeartbeat(m.To) {
+			beat := raftpb.Message{
+				Type: raftpb.Heartbeat, ShardID: m.ShardID, From: m.From, To: m.To, Term: m.Term,
+			}
+			g.leases.send(&beat)
+			heartbeats = append(heartbeats, beat)
+		}
+		return g.leases.send(m) && !g.lastAck.repeats(m, c.r.opts.RTT)
 	})
+	batch.Requests = append(slices.Clip(batch.Requests), heartbeats...)
 	if len(batch.Requests) == 0 {
 		return nil
 	}

@@ -297,6 +297,7 @@ func (c *carriage) carry() {
 func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, ended bool) {
 	timeout := c.g.r.opts.Timeout * time.Duration(1+c.extensions)
 	var rs *dragonboat.RequestState
+	id := c.g.replica.Load()
 	err := dragonboat.ErrShardNotReady
 	if !c.g.awaitsGap() || c.entry.commands[0].Gap {
 		rs, err = c.g.r.host.Propose(c.g.session, c.bytes, timeout)
@@ -312,7 +313,7 @@ func (c *carriage) attempt(changed <-chan struct{}, wait time.Duration) (given, 
 			"the write is too large for the Raft log; split it into smaller writes"))
 		return false, false
 	case errors.Is(err, dragonboat.ErrShardNotFound):
-		c.g.held.Store(false)
+		c.g.replicaStopped(id)
 		c.gone = true
 		return false, false
 	default:

@@ -37,9 +37,15 @@ func (r *Log) startGroups(ctx context.Context) error {
 	if err := r.addGroups(r.machine.LastShard()); err != nil {
 		return err
 	}
-	known := make(map[ident.ShardID]bool)
+	known, err := r.resumeRejoins()
+	if err != nil {
+		return err
+	}
 	for _, info := range r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{}).LogInfo {
 		s := ident.ShardID(info.ShardID - 1)
+		if known[s] {
+			continue
+		}
 		switch err := r.start(s, replica.ReplicaID(info.ReplicaID), nil, false); {
 		case err == nil:
 			known[s] = true
@@ -124,6 +130,8 @@ func (r *Log) start(s ident.ShardID, id replica.ReplicaID, members Members, join
 	if log, err := r.host.GetLogReader(raftShard(s)); err == nil { // else it was removed meanwhile
 		g.durable.Store(&replicaLog{log, uint64(id)})
 	}
+	g.heldMu.Lock()
+	defer g.heldMu.Unlock()
 	g.replica.Store(uint64(id))
 	g.held.Store(true)
 	return nil

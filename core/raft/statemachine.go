@@ -45,12 +45,17 @@ func (m stateMachine) Open(<-chan struct{}) (uint64, error) {
 		return 0, err
 	}
 	g.applied.Store(index)
-	return index, nil
+	return g.openRejoined(v, index)
 }
 
 // Update applies entries and returns when readers see them and who proposed them here
 // is answered.
-func (m stateMachine) Update(list []statemachine.Entry) ([]statemachine.Entry, error) {
+func (m stateMachine) Update(all []statemachine.Entry) ([]statemachine.Entry, error) {
+	list, err := m.g.unapplied(all)
+	if err != nil {
+		m.g.r.fail(err)
+		return m.stall(all)
+	}
 	p := &portion{g: m.g, entries: make([]indexed, len(list))}
 	for i := range list {
 		// What is parsed is kept by the batch and by live queries, and aliases the bytes,
@@ -58,15 +63,15 @@ func (m stateMachine) Update(list []statemachine.Entry) ([]statemachine.Entry, e
 		e, err := parseEntry(bytes.Clone(list[i].Cmd))
 		if err != nil {
 			m.g.r.fail(err)
-			return m.stall(list)
+			return m.stall(all)
 		}
 		p.entries[i] = indexed{entry: e, index: list[i].Index, bytes: len(list[i].Cmd)}
 	}
 	if err := m.g.r.hand(p); err != nil {
-		return m.stall(list)
+		return m.stall(all)
 	}
 	m.g.cutLog()
-	return list, nil
+	return all, nil
 }
 
 // stall keeps entries that can't be applied from being taken for applied until the log

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -55,6 +56,15 @@ func (r *replicas) Digests(ctx context.Context, s ident.ShardID, p keyspace.Name
 	var holders []ident.NodeID
 	for id := range members.Voting {
 		holders = append(holders, id.Node())
+	}
+	shards, err := r.watch.Shards()
+	if err != nil {
+		return nil, err
+	}
+	for id := range members.NonVoting {
+		if int(s) < len(shards) && slices.Contains(shards[s].Has, id.Node()) {
+			holders = append(holders, id.Node())
+		}
 	}
 	mark, err := r.groups.Mark(ctx, s)
 	if err != nil {

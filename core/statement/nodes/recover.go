@@ -90,7 +90,7 @@ func (p *nodes) planRecovery(ctx context.Context, id ident.ShardID) (*recoveryPl
 			"node %d is already recovering shard %d; see system.shards for progress", s.RecoverOn, id)
 	}
 	plan := &recoveryPlan{shard: id, on: p.Log.Node()}
-	for _, n := range append(slices.Clone(s.Has), s.RecoverOn) {
+	for _, n := range append(s.Voters(), s.RecoverOn) {
 		if _, answers := states[n]; !answers && n != 0 && !slices.Contains(plan.lost, n) {
 			plan.lost = append(plan.lost, n)
 		}
@@ -104,10 +104,16 @@ func (p *nodes) planRecovery(ctx context.Context, id ident.ShardID) (*recoveryPl
 			plan.on, plan.from = n, state
 		}
 	}
-	if led || len(plan.lost) == 0 || 2*len(plan.lost) < len(s.Has) {
+	if led || len(plan.lost) == 0 || 2*len(plan.lost) < len(s.Voters()) {
 		return nil, fault.New(fault.InvalidParameter, "shard %d has a leader or a responding "+
 			"majority, so it needs no recovery; remove a dead node with CLUSTER REPLACE or CLUSTER "+
 			"LEAVE", id)
+	}
+	for _, n := range s.NonVoting {
+		if _, answers := states[n]; answers && !plan.from.Votes {
+			return nil, fault.New(fault.InvalidParameter, "all voters of shard %d are lost, but node %d "+
+				"has its rows; take that node out of the cluster with recover --alone", id, n)
+		}
 	}
 	return plan, p.checkDead(plan.lost)
 }

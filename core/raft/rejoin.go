@@ -1,0 +1,178 @@
+package raft
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/statemachine"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// The library can't take a vote away from a replica. So the leader removes the replica, and adds
+// the node again without a vote. The node then rejoins: it replaces its log, but keeps its data.
+// Emptying the system shard instead would show the node a past placement while the log is replayed.
+//
+// The library refuses a new replica whose state machine has applied anything. Until the new log has
+// an entry, the state machine therefore reports that it is empty, and skips what it already has.
+
+// keyRejoining is in the node's partition, with a shard: -> the replica that takes over the data.
+const keyRejoining = "rejoining"
+
+// rejoinState is a group's progress in rejoining.
+type rejoinState struct {
+	running  atomic.Bool   // a goroutine is replacing the replica
+	recorded atomic.Bool   // the store has keyRejoining
+	skipUpTo atomic.Uint64 // index that an earlier replica has applied
+}
+
+// Rejoin replaces this node's replica of a shard by a later one without a vote, which the group has
+// given it instead. It does nothing if the node has no earlier replica. After an error, call it
+// again.
+func (r *Log) Rejoin(ctx context.Context, s ident.ShardID, id replica.ReplicaID) error {
+	r.moving.RLock()
+	defer r.moving.RUnlock()
+	if r.still {
+		return replica.ErrClosing
+	}
+	g := r.group(s)
+	if g == nil || !g.isSupersededBy(uint64(id)) {
+		return nil
+	}
+	// The old replica must finish a snapshot, or the new one would apply entries to half of it.
+	if err := g.requireWhole(); err != nil {
+		return err
+	}
+	var b store.Batch
+	b.Put(r.node, nonVotingKey(s, id), nil)
+	b.Put(r.node, shardKey(keyRejoining, s), binary.BigEndian.AppendUint64(nil, uint64(id)))
+	if err := r.db.Commit(&b, true); err != nil {
+		return err
+	}
+	old := g.replica.Load()
+	err := r.host.StopReplica(raftShard(s), old)
+	if err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
+		return fault.Wrap(fault.Internal, err, "stop the replica of shard %d", s)
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
+	defer cancel()
+	if err := r.host.SyncRemoveData(ctx, raftShard(s), old); err != nil {
+		return fault.Wrap(fault.Internal, err, "remove the log of shard %d", s)
+	}
+	return g.startRejoined(id)
+}
+
+func (g *group) isSupersededBy(id uint64) bool {
+	current := g.replica.Load()
+	return current != 0 && id > current && nodeOf(id) == g.r.opts.Node
+}
+
+func (g *group) requireWhole() error {
+	v := g.r.db.View()
+	defer v.Release()
+	installing, err := g.isInstalling(v)
+	if err == nil && installing {
+		err = fault.New(fault.StorageUnavailable, "shard %d can't rejoin its group while a snapshot is "+
+			"half installed; if this persists, replace the node with CLUSTER REPLACE", g.shard)
+	}
+	return err
+}
+
+func (g *group) startRejoined(id replica.ReplicaID) error {
+	if err := g.requireWhole(); err != nil {
+		return err
+	}
+	g.founded.Store(false)
+	return g.r.start(g.shard, id, nil, true)
+}
+
+// rejoinSoon is Rejoin in the background. It is for the system shard, where the node can learn of
+// its new replica only from the leader's messages to that. Each of them is a reason to try again.
+func (g *group) rejoinSoon(id uint64) {
+	if !g.rejoin.running.CompareAndSwap(false, true) {
+		return
+	}
+	g.r.begin(func() {
+		defer g.rejoin.running.Store(false)
+		if err := g.r.Rejoin(g.r.life, g.shard, replica.ReplicaID(id)); err != nil {
+			g.r.opts.Logger.Warn("failed to rejoin a shard without a vote; will retry",
+				"shard", g.shard, "error", err)
+		}
+	})
+}
+
+// rejoiningAs returns the replica that is taking over the shard's data, or 0.
+func (g *group) rejoiningAs(v *store.View) (replica.ReplicaID, error) {
+	val, found, err := v.Get(g.r.node, shardKey(keyRejoining, g.shard))
+	if err != nil || !found {
+		return 0, err
+	}
+	if len(val) != 8 {
+		return 0, fault.New(fault.Corruption, "the replica id of shard %d is damaged", g.shard)
+	}
+	return replica.ReplicaID(binary.BigEndian.Uint64(val)), nil
+}
+
+// resumeRejoins finishes the rejoins that a crash has interrupted, and returns their shards.
+func (r *Log) resumeRejoins() (map[ident.ShardID]bool, error) {
+	v := r.db.View()
+	defer v.Release()
+	started := make(map[ident.ShardID]bool)
+	for _, info := range r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{}).LogInfo {
+		g := r.group(ident.ShardID(info.ShardID - 1))
+		if g == nil {
+			continue
+		}
+		id, err := g.rejoiningAs(v)
+		if err == nil && info.ReplicaID < uint64(id) {
+			err = r.host.RemoveData(info.ShardID, info.ReplicaID)
+		}
+		if err != nil {
+			return nil, fault.Wrap(fault.Internal, err, "remove the old log of shard %d", g.shard)
+		}
+	}
+	for _, g := range r.allGroups() {
+		id, err := g.rejoiningAs(v)
+		if started[g.shard] = id != 0; err == nil && id != 0 {
+			err = g.startRejoined(id)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return started, nil
+}
+
+// openRejoined returns the index that the library is told has been applied.
+func (g *group) openRejoined(v *store.View, applied uint64) (uint64, error) {
+	id, err := g.rejoiningAs(v)
+	if g.rejoin.recorded.Store(id != 0); id == 0 {
+		g.rejoin.skipUpTo.Store(0)
+		return applied, err
+	}
+	g.rejoin.skipUpTo.Store(applied)
+	return 0, nil
+}
+
+// unapplied returns the entries that no earlier replica has applied. The new log has them, so from
+// now on a restart can report the real index.
+func (g *group) unapplied(list []statemachine.Entry) ([]statemachine.Entry, error) {
+	if g.rejoin.recorded.Swap(false) {
+		var b store.Batch
+		b.Delete(g.r.node, shardKey(keyRejoining, g.shard))
+		if err := g.r.db.Commit(&b, true); err != nil {
+			return nil, err
+		}
+	}
+	skip := g.rejoin.skipUpTo.Load()
+	for len(list) > 0 && list[0].Index <= skip {
+		list = list[1:]
+	}
+	return list, nil
+}
