@@ -99,7 +99,7 @@ func testClusterFiveVoters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := open(t, ns.dirs[alone], engine.Options{Shards: ns.shards}).Query(t.Context(), root,
+	got, err := open(t, ns.dirs[alone], engine.Options{Shards: ns.shards}).DB.Query(t.Context(), root,
 		"SELECT COUNT(*) FROM app.s")
 	if want := fmt.Sprintf("[%d ]", rows); err != nil || fmt.Sprint(rowsOf(got)) != want {
 		t.Errorf("the recovered node has %v rows, want %s: %v", rowsOf(got), want, err)

@@ -60,7 +60,7 @@ func (r *run) notedOwners() ownerPlan {
 func (x *Executor) ServeOwners(s OwnerServices) {
 	x.owners = s
 	x.gather = gather.New(gather.Options{DB: x.Env.DB, Cold: x.Env.Cold, Catalog: x.Reader.Catalog,
-		Nodes: s.Nodes, Rights: x.rightsIn})
+		Nodes: s.Nodes, Log: x.Reader.Log, Rights: x.rightsIn})
 }
 
 // rightsIn returns a caller's rights in a view, outside any statement.

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -61,4 +62,32 @@ func (n *Nodes) catchUpSoon(ctx context.Context, shards []ident.ShardID) bool {
 	ctx, cancel := context.WithTimeout(ctx, localWait)
 	defer cancel()
 	return n.opts.Log.Barrier(ctx, shards...) == nil
+}
+
+// HolderOfMost returns the node that has the first of some shards and as many of the others as
+// possible, with those that it has. It chooses at random among equals. The node is 0 for none.
+func (n *Nodes) HolderOfMost(shards []ident.ShardID) (node ident.NodeID, held []ident.ShardID) {
+	if len(shards) == 0 {
+		return 0, nil
+	}
+	byNode := make(map[ident.NodeID][]ident.ShardID)
+	for i, s := range shards {
+		for _, holder := range n.opts.Candidates(s) {
+			if i == 0 || byNode[holder.ID] != nil {
+				byNode[holder.ID] = append(byNode[holder.ID], s)
+			}
+		}
+	}
+	equals := 0
+	for holder, list := range byNode {
+		if len(list) > len(held) {
+			equals = 0
+		}
+		if len(list) >= len(held) {
+			if equals++; rand.N(equals) == 0 {
+				node, held = holder, list
+			}
+		}
+	}
+	return node, held
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -34,6 +35,7 @@ type Options struct {
 	Cold    table.Cold
 	Catalog *catalog.Catalog
 	Nodes   *remote.Nodes
+	Log     replica.Log
 	// Rights returns a caller's rights in a view.
 	Rights func(session.Identity, *store.View) *access.Rights
 }
@@ -43,6 +45,8 @@ type Reader struct {
 	opts  Options
 	pages *remote.Func[pageRequest, page]
 	named *remote.Func[namedRequest, ident.UserID]
+
+	firstPages *remote.Func[firstPagesRequest, page]
 }
 
 // New returns a Reader. REQUIRES: o.Nodes answers no calls yet.
@@ -50,6 +54,7 @@ func New(o Options) *Reader {
 	r := &Reader{opts: o}
 	r.pages = remote.New(o.Nodes, "owner rows", r.servePage)
 	r.named = remote.New(o.Nodes, "named owner", r.serveNamed)
+	r.firstPages = remote.New(o.Nodes, "first owner rows", r.serveFirstPages)
 	return r
 }
 

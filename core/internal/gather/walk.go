@@ -38,6 +38,7 @@ type remotePart struct {
 	shard  ident.ShardID
 	owners []ident.UserID // nil for all
 	from   position
+	tried  bool // its first page has been asked for
 }
 
 func (w *walk) start() error {
@@ -144,7 +145,14 @@ func (w *walk) fetch(ctx context.Context) error {
 	for _, s := range q.Spans {
 		req.Spans = append(req.Spans, keyRange{s.Lo, s.Hi})
 	}
-	p, err := w.page(ctx, part.shard, &req)
+	key, err := pageKey(part.shard, &req)
+	if err == nil && !part.tried && part.owners != nil && len(w.parts) > 1 && w.cache[key] == nil {
+		err = w.prefetch(ctx, req)
+	}
+	if part.tried = true; err != nil {
+		return err
+	}
+	p, err := w.page(ctx, part.shard, &req, key)
 	if err != nil {
 		return err
 	}
@@ -156,29 +164,36 @@ func (w *walk) fetch(ctx context.Context) error {
 	return nil
 }
 
-// page returns a page from another node, or from the cache.
-func (s *source) page(ctx context.Context, shard ident.ShardID, req *pageRequest) (*page, error) {
+func pageKey(shard ident.ShardID, req *pageRequest) (string, error) {
 	encoded, err := json.Marshal(req)
-	if err != nil {
-		return nil, err
-	}
-	key := shard.String() + string(encoded)
+	return shard.String() + string(encoded), err
+}
+
+// page returns a page from another node, or from the cache.
+func (s *source) page(ctx context.Context, shard ident.ShardID, req *pageRequest, key string) (
+	*page, error,
+) {
 	if p := s.cache[key]; p != nil {
 		return p, nil
 	}
 	p, err := call(ctx, s.reader.pages, shard, *req)
-	if err != nil {
-		return nil, err
+	if err != nil || req.Owners == nil {
+		return &p, err
 	}
+	return &p, s.cachePage(key, &p)
+}
+
+// cachePage keeps a page if there is space for it.
+func (s *source) cachePage(key string, p *page) error {
 	size := len(key) + p.size()
-	if req.Owners == nil || s.cacheBytes+size > maxCacheBytes {
-		return &p, nil
+	if s.cacheBytes+size > maxCacheBytes {
+		return nil
 	}
 	if s.cache == nil {
 		s.cache = make(map[string]*page)
 	}
-	s.cache[key], s.cacheBytes = &p, s.cacheBytes+size
-	return &p, s.Env.Memory.Grow(int64(size))
+	s.cache[key], s.cacheBytes = p, s.cacheBytes+size
+	return s.Env.Memory.Grow(int64(size))
 }
 
 func (o *ownerRows) parse() (result.OwnerRows, error) {
