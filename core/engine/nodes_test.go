@@ -67,6 +67,7 @@ func TestCluster_system(t *testing.T) {
 		"LiveInbox":                   testClusterLiveInbox,
 		"MaintenanceAsFlows":          testClusterMaintenanceAsFlows,
 		"Members":                     testClusterMembers,
+		"MembersRowsInOneCall":        testClusterMembersRowsInOneCall,
 		"MoreNodesThanReplicas":       testClusterMoreNodesThanReplicas,
 		"MySQLNewTable":               testClusterMySQLNewTable,
 		"MySQLSessions":               testClusterMySQLSessions,
