@@ -10,7 +10,7 @@ import (
 
 // A read lease lets a replica pass a barrier without a message. The library has no leases, so they
 // are built on the messages that it sends and receives, which are only ever dropped, delayed or
-// weakened. Raft is safe under all three. See docs/adr/0074-read-leases.md.
+// weakened. Raft is safe under all three. See docs/adr/0076-read-leases.md.
 //
 //  1. While a group is being read, its leader stamps each heartbeat with its clock. A node that
 //     sends or receives a stamp promises to send no vote, and no request for one, for promiseTicks.
