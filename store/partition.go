@@ -14,10 +14,9 @@ type PartitionID uint32
 // that can be copied and stored. It is valid until the partition is dropped; after
 // that, reads find nothing.
 type Partition struct {
-	ID   PartitionID
-	Name keyspace.Name
-
-	unguarded bool
+	ID        PartitionID
+	unguarded bool // in the padding after ID
+	Name      keyspace.Name
 }
 
 const prefixLen = 4
