@@ -9,8 +9,8 @@ const sqlPath = "/v1/api/sql";
  * get them, with their credentials.
  *
  * It ignores all other addresses, and those with http if the client's URL has https. It follows no
- * redirects from a node, for which `send` must support `redirect: "manual"`; React Native's `fetch`
- * does not. If a node fails, the client retries at its own URL.
+ * redirects from a node, for which `send` must support `redirect: "manual"`. React Native's `fetch`
+ * does not, so this function throws there. If a node fails, the client retries at its own URL.
  *
  * @example
  * createClient({ url, fetch: directFetch(["https://db1.example.com", "https://db2.example.com"]) });
@@ -18,6 +18,10 @@ const sqlPath = "/v1/api/sql";
 export function directFetch(
   nodeUrls: readonly string[], send: typeof fetch = (input, init) => globalThis.fetch(input, init),
 ): typeof fetch {
+  if ((globalThis as { navigator?: { product?: string } }).navigator?.product === "ReactNative") {
+    throw new KalamError("UNSUPPORTED",
+      "React Native follows redirects with the credentials; omit directFetch, and route on X-Kalam-Node in a proxy");
+  }
   const allowed = new Set(nodeUrls.map((text) => {
     const url = normalize(text);
     if (url !== undefined) return url;

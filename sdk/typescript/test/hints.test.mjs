@@ -123,3 +123,10 @@ test("the number of hints is bounded", async () => {
   await db.query("SELECT 1", [], { as: "user0" });
   assert.equal(node, undefined);
 });
+
+test("directFetch is refused in React Native, which follows redirects", (t) => {
+  const before = Object.getOwnPropertyDescriptor(globalThis, "navigator");
+  t.after(() => (before ? Object.defineProperty(globalThis, "navigator", before) : delete globalThis.navigator));
+  Object.defineProperty(globalThis, "navigator", { value: { product: "ReactNative" }, configurable: true });
+  assert.throws(() => directFetch(["https://db1.example.com"]), { code: "UNSUPPORTED" });
+});
