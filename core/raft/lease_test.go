@@ -28,7 +28,7 @@ type leasedCluster struct {
 func startLeasedCluster(t *testing.T) *leasedCluster {
 	c := &leasedCluster{cluster: newCluster(t, 3)}
 	c.options = func(o *raft.Options) {
-		o.RTT = testkit.Slower * 50 * time.Millisecond
+		o.RTT = testkit.Slower * 100 * time.Millisecond
 		self := o.Node
 		o.Lost = func(from ident.NodeID) bool {
 			cut := ident.NodeID(c.cutOff.Load())
@@ -88,7 +88,7 @@ func (c *leasedCluster) awaitLeases() (leader ident.NodeID) {
 func TestLeases_aNodeThatIsCutOffMissesNoWrite(t *testing.T) {
 	t.Parallel()
 	c := startLeasedCluster(t)
-	for _, offset := range []ident.NodeID{1, 0} { // a follower, and then the leader
+	for _, offset := range []ident.NodeID{1, 2, 0} { // each follower, and then the leader
 		cut := (c.awaitLeases()-1+offset)%3 + 1
 		for range 20 {
 			c.insert(c.any())
