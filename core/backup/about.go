@@ -59,10 +59,12 @@ type About struct {
 	Database string    `json:"database"` // id of the data directory or the cluster
 	Began    time.Time `json:"began"`
 	// At is the moment that the backup has. From and To are the seqs of all shards behind which it
-	// begins, and up to which it has everything.
+	// begins, and up to which it has everything. From lacks the shards that splits have added since.
 	At   time.Time   `json:"at"`
 	From []clock.Seq `json:"from,omitempty"`
 	To   []clock.Seq `json:"to"`
+	// InitialShards is the number of user shards before the first split, or 0 if there was none.
+	InitialShards int `json:"initial_shards,omitempty"`
 	// Exact says that a restore may stop at any moment in it: the parts of a transaction over
 	// several shards have one time.
 	Exact bool `json:"exact,omitempty"`

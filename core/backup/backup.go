@@ -136,7 +136,9 @@ const (
 func Kinds(of func() *Backups) []job.Kind {
 	run := func(f func(*Backups, context.Context, *job.Work) error) func(
 		context.Context, *job.Work) error {
-		return func(ctx context.Context, w *job.Work) error { return f(of(), ctx, w) }
+		return func(ctx context.Context, w *job.Work) error {
+			return retryIfMoved(f(of(), ctx, w))
+		}
 	}
 	return []job.Kind{
 		{Name: job.Backup, Resume: true, Run: run((*Backups).runBackup)},

@@ -68,6 +68,11 @@ func (f *changeFrame) change(c *table.Changes) error {
 	if err := f.endRun(e.PK); err != nil {
 		return err
 	}
+	if f.owner == "" {
+		if stale, err := f.isStaleCopy(f.table, f.from.Part, e.PK); stale || err != nil {
+			return err
+		}
+	}
 	after, err := c.After()
 	if f.def.Kind == ddl.SystemTable && fault.Is(err, fault.Corruption) {
 		return nil // an erasure has removed the version; a later change has what is left of it

@@ -93,7 +93,7 @@ func (t *taking) writeDigests(changed map[apply.Part]bool) error {
 	for id, list := range owners {
 		s := &sums{taking: t, table: id}
 		for _, u := range list {
-			p, ok := t.parts[shardOf{id, t.defs[id].ShardIn(t.DB.Layout(), u)}]
+			p, ok := t.parts[shardOf{id, t.defs[id].ShardIn(t.view.Layout(), u)}]
 			if !ok {
 				continue
 			}

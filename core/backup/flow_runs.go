@@ -98,8 +98,18 @@ func (t *taking) wasStored(id string) (bool, error) {
 	if !ok || int(r.shard) >= len(t.To) {
 		return false, nil
 	}
-	seq, err := catalog.KeptOpenRuns.On(r.shard).Seq(t.DB, t.view, id)
-	return seq > 0, err
+	if t.runShards == nil {
+		t.runShards = make([][]ident.ShardID, len(t.To))
+	}
+	if t.runShards[r.shard] == nil { // a run moves with its owner
+		t.runShards[r.shard] = withDescendants(t.view.Layout(), r.shard)
+	}
+	for _, s := range t.runShards[r.shard] {
+		if seq, err := catalog.KeptOpenRuns.On(s).Seq(t.DB, t.view, id); seq > 0 || err != nil {
+			return seq > 0, err
+		}
+	}
+	return false, nil
 }
 
 // writeMarks adds the write marks. The documents of runs must have been added.
@@ -111,7 +121,7 @@ func (t *taking) writeMarks() error {
 	for s := range t.To {
 		var after clock.Seq
 		if t.From != nil {
-			after = t.From[s]
+			after = t.from(ident.ShardID(s))
 		}
 		if err := f.addMarks(ident.ShardID(s), after); err != nil {
 			return err

@@ -220,7 +220,7 @@ func (s *runSet) newID(old string, owner ident.UserID) (string, ident.ShardID) {
 	}
 	switch layout := s.DB.Layout(); {
 	case id.shard == ident.SystemShard:
-	case int(id.shard) == len(s.links[0].To)-1:
+	case id.shard == s.links[0].sharedShard():
 		id.shard = layout.Shared()
 	case owner != "":
 		id.shard = layout.Of(owner)

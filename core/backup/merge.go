@@ -189,7 +189,7 @@ func (m *merger) run(list []*entry) error {
 	}
 	for p := range m.changed { // the view is that of the last shipment
 		if def := m.defs[p.Table]; def != nil {
-			if err := m.locate(def, def.ShardIn(m.DB.Layout(), p.Owner)); err != nil {
+			if err := m.locate(def, def.ShardIn(m.view.Layout(), p.Owner)); err != nil {
 				return err
 			}
 		}

@@ -142,7 +142,7 @@ func (s *shardRestore) rollBack(ctx context.Context, f *filling, u ident.UserID)
 	s.written, s.deleted = s.written+rb.written, s.deleted+rb.deleted
 	switch {
 	case err == nil:
-	case ctx.Err() != nil || fault.CodeOf(err).Info().Retryable:
+	case ctx.Err() != nil || fault.CodeOf(retryIfMoved(err)).Info().Retryable:
 		return err
 	case fault.Is(err, fault.TableNotFound):
 		s.remarks[fault.From(err).Message] = true
@@ -179,6 +179,7 @@ func (s *shardRestore) report() error {
 		s.notef("%d groups returned with the members that they had then, so repeat any later removal "+
 			"of a member or group", n)
 	}
+	s.noteLaterShards()
 	s.notef("the shard's flow runs, topic messages and consumer positions are not restored")
 	summary := fmt.Sprintf("as of %s: %d users and groups, %d rows written, %d deleted%s",
 		formatTime(s.as), s.owners, s.written, s.deleted, s.warnings())
@@ -189,6 +190,21 @@ func (s *shardRestore) report() error {
 	}
 	s.w.Say("shard %d restored %s", s.Shard, summary)
 	return nil
+}
+
+// noteLaterShards names the shards that have taken owners from this one since the restored moment.
+// If it was lost before that, they lack their rows too.
+func (s *shardRestore) noteLaterShards() {
+	then := s.last().To
+	if s.last().From != nil && s.as.Before(s.last().At) {
+		then = s.last().From
+	}
+	later := slices.DeleteFunc(withDescendants(s.DB.Layout(), s.Shard)[1:],
+		func(other ident.ShardID) bool { return int(other) < len(then) })
+	if s.own && len(later) > 0 {
+		s.notef("warning: the shard has been split since; if it lost its rows before that, also "+
+			"restore shard %s", strings.ReplaceAll(strings.Trim(fmt.Sprint(later), "[]"), " ", ", "))
+	}
 }
 
 // shardsToRestore returns the shards that a restore writes to.

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
@@ -24,14 +25,17 @@ import (
 // The leader of the system tables makes and restores all backups. It reads and writes the shards of
 // other nodes as a statement does; see docs/adr/0071-backups-of-remote-shards.md.
 
-func (b *Backups) allShards() (all []ident.ShardID) {
-	for s := ident.SystemShard; s <= b.DB.Layout().Last(); s++ {
-		all = append(all, s)
-	}
-	return all
-}
+func (b *Backups) allShards() []ident.ShardID { return b.DB.Layout().All() }
 
 func (b *Backups) isRemote(s ident.ShardID) bool { return !b.Log.Holds(s) }
+
+// retryIfMoved makes the error of a shard that has just left this node a retryable one.
+func retryIfMoved(err error) error {
+	if replica.IsElsewhere(err) && fault.Is(err, fault.Internal) {
+		return fault.New(fault.TransactionConflict, "a shard has moved (%v); try again", err)
+	}
+	return err
+}
 
 // checkReach refuses shards of other nodes while these may not serve them.
 func (b *Backups) checkReach(shards ...ident.ShardID) error {
@@ -82,16 +86,15 @@ func (b *Backups) propose(ctx context.Context, c *command.Command) (apply.Outcom
 func (b *Backups) settled(ctx context.Context, scope Scope) (
 	v *store.View, to []clock.Seq, err error,
 ) {
-	all := b.allShards()
-	if err := b.mark(ctx, all); err != nil {
+	if err := b.mark(ctx, b.allShards()); err != nil {
 		return nil, nil, err
 	}
 	if b.Alone {
-		v = b.DB.View()
-	} else if v, err = b.cut(ctx, scope, all); err != nil {
+		v = b.DB.View() // a single server splits a shard in one batch
+	} else if v, err = b.cut(ctx, scope); err != nil {
 		return nil, nil, err
 	}
-	for _, s := range all {
+	for _, s := range v.Layout().All() {
 		p, err := b.Machine.Partition(s)
 		seq := clock.Seq(0)
 		if err == nil {
@@ -110,20 +113,27 @@ func (b *Backups) settled(ctx context.Context, scope Scope) (
 // coordinator has died is resolved.
 const cutTime = 6 * replica.Patience
 
+var cutPause = retry.Backoff{Min: time.Millisecond, Max: 50 * time.Millisecond}
+
 // cut returns a view of a cluster's shards that has each transaction whole or not at all, and whose
 // rows match its definitions. Each attempt opens all shards at once: if only those that lag were
 // opened again, they would be ahead of the others, and under load that never ends.
-func (b *Backups) cut(ctx context.Context, scope Scope, all []ident.ShardID) (*store.View, error) {
-	look, deadline := b.Machine.Look(all...), time.Now().Add(cutTime)
-	pause := retry.Backoff{Min: time.Millisecond, Max: 50 * time.Millisecond}
+func (b *Backups) cut(ctx context.Context, scope Scope) (*store.View, error) {
+	var look *apply.Look
+	var layout keyspace.Layout // of look
+	deadline := time.Now().Add(cutTime)
 	for attempt := 1; ; attempt++ {
 		before, err := b.presentTables(ctx, scope)
 		if err != nil {
 			return nil, err
 		}
-		v, err := b.openView(ctx, all...)
+		v, err := b.openAll(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if layout != v.Layout() {
+			layout = v.Layout()
+			look = b.Machine.Look(layout.All()...)
 		}
 		ok, err := b.isConsistent(ctx, v, look, scope, before)
 		if ok && err == nil {
@@ -137,7 +147,7 @@ func (b *Backups) cut(ctx context.Context, scope Scope, all []ident.ShardID) (*s
 			return nil, fault.New(fault.TransactionConflict, "for %s, a schema change or a transaction "+
 				"across shards was always in progress, so the backup could not begin; try again", cutTime)
 		}
-		if err := retry.Sleep(ctx, pause.Delay(attempt)); err != nil {
+		if err := retry.Sleep(ctx, cutPause.Delay(attempt)); err != nil {
 			return nil, fault.From(err)
 		}
 	}
@@ -159,7 +169,8 @@ func (b *Backups) isConsistent(
 		return false, err
 	}
 	after, err := b.presentTables(ctx, scope)
-	return maps.Equal(before, inView) && maps.Equal(inView, after), err
+	// After a split, another shard may have half of a transaction with the new one.
+	return maps.Equal(before, inView) && maps.Equal(inView, after) && b.DB.Layout() == v.Layout(), err
 }
 
 func (b *Backups) presentTables(ctx context.Context, scope Scope) (tableSet, error) {

@@ -35,7 +35,8 @@ type taking struct {
 	pace   func(context.Context)
 	rows   int64
 
-	storedRuns map[string]bool // ids of the unfinished runs in the pack
+	storedRuns map[string]bool   // ids of the unfinished runs in the pack
+	runShards  [][]ident.ShardID // where a run may be, by the shard in its id
 
 	releaseFiles func()
 	endReading   func() // nil for a full backup
@@ -69,6 +70,9 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 		return nil, err
 	}
 	t.Began, t.At, t.Exact = b.Now().UTC(), slices.Min(t.To).Time().UTC(), b.Alone
+	if layout := t.view.Layout(); layout.Count > layout.Initial {
+		t.InitialShards = layout.Initial
+	}
 	if t.erased, err = b.Erasures.List(ctx); err != nil {
 		return nil, err
 	}
@@ -95,7 +99,7 @@ func (b *Backups) probe(ctx context.Context, scope Scope,
 	from func(*store.View) ([]clock.Seq, error),
 ) (t *taking, err error) {
 	t = &taking{Backups: b, About: About{Scope: scope}, ctx: ctx}
-	if t.view, err = b.openView(ctx, b.allShards()...); err != nil {
+	if t.view, err = b.openAll(ctx); err != nil {
 		return nil, err
 	}
 	if t.From, err = from(t.view); err == nil {
@@ -152,7 +156,7 @@ func (t *taking) locateAll(def *ddl.Table) error {
 	if !t.has(def) {
 		return nil
 	}
-	for _, s := range def.ShardsIn(t.DB.Layout()) {
+	for _, s := range def.ShardsIn(t.view.Layout()) {
 		if err := t.locate(def, s); err != nil {
 			return err
 		}
@@ -234,8 +238,12 @@ func (t *taking) store() (int64, error) {
 }
 
 // formatVersion returns a version that release 0.3 refuses if it would restore the backup
-// incorrectly: it lacks the newer features of tables, and leaves erased authors in primary keys.
+// incorrectly: it lacks the newer features of tables, leaves erased authors in primary keys, and
+// takes the last shard for that of the shared tables.
 func (t *taking) formatVersion() byte {
+	if t.InitialShards != 0 {
+		return packVersion04
+	}
 	if !t.Alone && t.Machine.CommandVersion() < command.Release04 {
 		return packVersion // a node of 0.3 may have to continue the backup
 	}

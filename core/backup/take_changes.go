@@ -50,7 +50,7 @@ func (t *taking) surveyChanges() error {
 	t.delta = &delta{dropped: make(map[ident.TableID]droppedTable),
 		shown: make(map[ident.TableID]bool), parts: make(map[shardPart]partState),
 		changed: make(map[apply.Part]bool)}
-	if len(t.From) != len(t.To) {
+	if len(t.From) > len(t.To) || len(t.From) <= int(t.view.Layout().Shared()) {
 		return fault.New(fault.CursorTooOld, "the base backup has a different number of shards")
 	}
 	if err := t.surveyTables(); err != nil {
@@ -154,7 +154,7 @@ func readyTable(rec *row.Record) (*ddl.Table, error) {
 // after the tables, so it may still seem to cover that time.
 func (t *taking) checkHistory(tb table.Table, s ident.ShardID) error {
 	trimmed, err := tb.Trimmed(t.view)
-	if err == nil && trimmed > t.From[s] {
+	if err == nil && trimmed > t.from(s) {
 		err = fault.New(fault.CursorTooOld, "the history of %s does not go back to the base backup",
 			tb.Part.Name)
 	}
@@ -182,7 +182,7 @@ func (t *taking) surveyShard(s ident.ShardID) error {
 		return err
 	}
 	named := make(map[apply.Part]partState)
-	for from := t.From[s]; ; {
+	for from := t.from(s); ; {
 		// The journal's own filter would drop the names of dropped tables.
 		page, err := j.ReadOf(t.ctx, t.view, from, journalPage, func(p apply.Part) bool {
 			named[p] = partState{true, named[p].erased}
@@ -220,7 +220,7 @@ func (t *taking) surveyShown(def *ddl.Table) error {
 	if err := t.locateAll(def); err != nil {
 		return err
 	}
-	for _, s := range def.ShardsIn(t.DB.Layout()) {
+	for _, s := range def.ShardsIn(t.view.Layout()) {
 		p, ok := t.parts[shardOf{def.ID, s}]
 		if !ok {
 			continue
@@ -247,10 +247,10 @@ func (t *taking) hasChanges() (bool, error) {
 			continue
 		}
 		tb := table.Table{Part: p}
-		changes := tb.Changes(t.ctx, t.view, key.Owner, t.From[key.shard])
+		changes := tb.Changes(t.ctx, t.view, key.Owner, t.from(key.shard))
 		found := changes.Next()
 		gone, err := tb.ErasedUpTo(t.view, key.Owner)
-		if err = errors.Join(err, changes.Close()); err != nil || found || gone > t.From[key.shard] {
+		if err = errors.Join(err, changes.Close()); err != nil || found || gone > t.from(key.shard) {
 			return true, err
 		}
 	}
@@ -274,7 +274,7 @@ func (t *taking) writeChanges() error {
 func (t *taking) writeParts(saved map[apply.Part]bool) error {
 	for id := range t.delta.shown { // the journal has no names of restored rows
 		if d, ok := t.delta.dropped[id]; ok && !saved[apply.Part{Table: id}] {
-			for _, s := range d.def.ShardsIn(t.DB.Layout()) {
+			for _, s := range d.def.ShardsIn(t.view.Layout()) {
 				if _, ok := t.parts[shardOf{id, s}]; !ok {
 					t.addHole(apply.Part{Table: id, Owner: t.Owner}, d.at)
 				}
@@ -304,7 +304,7 @@ func (t *taking) writeParts(saved map[apply.Part]bool) error {
 // writePart writes the changes of an owner's rows in a table. saved is true if the pack has those
 // from before the owner was dropped.
 func (t *taking) writePart(key shardPart, state partState, saved bool) error {
-	def, from := t.definition(key.Table), t.From[key.shard]
+	def, from := t.definition(key.Table), t.from(key.shard)
 	tb := t.rowsIn(t.view, t.parts[shardOf{key.Table, key.shard}])
 	if err := t.checkHistory(tb, key.shard); err != nil {
 		return err

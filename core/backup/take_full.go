@@ -172,8 +172,15 @@ type pairFrame struct {
 // leavesOut reports whether a pair is not backed up, which may be because of an error in f.err.
 func (f *pairFrame) leavesOut(key []byte) bool {
 	var u ident.UserID
-	if u, f.err = ownerOf(key); f.err != nil || u == "" {
-		return f.err != nil
+	if u, f.err = ownerOf(key); f.err != nil {
+		return true
+	}
+	if u == "" {
+		stale := false
+		if _, pk, err := row.SplitKey(key); err == nil {
+			stale, f.err = f.isStaleCopy(f.table, f.part, pk)
+		}
+		return stale || f.err != nil
 	}
 	if u != f.last {
 		f.last = u
@@ -304,7 +311,7 @@ func (t *taking) content(ctx context.Context, def *ddl.Table, k kept) error {
 	if err != nil {
 		return err
 	}
-	if s := def.ShardIn(t.DB.Layout(), k.owner); remoteshard.InView(t.view, s) {
+	if s := def.ShardIn(t.view.Layout(), k.owner); remoteshard.InView(t.view, s) {
 		if ok, err := t.addRemoteContent(ctx, s, k); ok || err != nil {
 			return err
 		}
@@ -343,7 +350,7 @@ func (t *taking) segment(ctx context.Context, s ownedSegment) error {
 	if s.remote {
 		file := shardfiles.Single(shardfiles.Object{Storage: s.Storage, Path: s.Path, Bytes: s.Bytes,
 			Checksum: s.Checksum})
-		ok, err := t.addFromReplicas(ctx, s.table.ShardIn(t.DB.Layout(), s.owner), file)
+		ok, err := t.addFromReplicas(ctx, s.table.ShardIn(t.view.Layout(), s.owner), file)
 		if ok || err != nil {
 			return err
 		}

@@ -100,7 +100,7 @@ var errFileDeleted = fault.New(fault.TransactionConflict,
 
 // checkInUse returns errFileDeleted if a cluster no longer uses a segment.
 func (t *taking) checkInUse(ctx context.Context, s ownedSegment) error {
-	shard := s.table.ShardIn(t.DB.Layout(), s.owner)
+	shard := s.table.ShardIn(t.view.Layout(), s.owner)
 	return t.checkPresent(ctx, s.table, shard, func(v *store.View, p store.Partition) (bool, error) {
 		e, found, err := manifest.Get(v, nil, p, s.owner, s.ID)
 		return found && e.State == manifest.There, err
@@ -109,7 +109,7 @@ func (t *taking) checkInUse(ctx context.Context, s ownedSegment) error {
 
 // checkStored returns errFileDeleted if a cluster no longer has the content of a file.
 func (t *taking) checkStored(ctx context.Context, def *ddl.Table, k kept) error {
-	shard := def.ShardIn(t.DB.Layout(), k.owner)
+	shard := def.ShardIn(t.view.Layout(), k.owner)
 	return t.checkPresent(ctx, def, shard, func(v *store.View, _ store.Partition) (bool, error) {
 		contents := catalog.KeptContents.On(shard).Of(k.owner)
 		then, err := contents.Seq(t.DB, t.view, k.sum)

@@ -55,7 +55,7 @@ func (b *Backups) runTrial(ctx context.Context, w *job.Work) error {
 
 // recordTrial stores the outcome of a trial restore, which is err, and returns it.
 func (b *Backups) recordTrial(ctx context.Context, id string, err error) error {
-	if err != nil && (ctx.Err() != nil || fault.CodeOf(err).Info().Retryable) {
+	if err != nil && (ctx.Err() != nil || fault.CodeOf(retryIfMoved(err)).Info().Retryable) {
 		return err // which says nothing of the backup
 	}
 	verdict := "restored and compared"

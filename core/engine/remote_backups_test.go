@@ -198,7 +198,7 @@ func testClusterRestoreShard(t *testing.T) {
 	ns := withRooms(t, t.TempDir())
 	ns.complete("BACKUP DATABASE TO STORAGE safe")
 	ns.refuses("RESTORE SHARD 0 FROM STORAGE safe", "system tables")
-	ns.refuses("RESTORE SHARD 4 FROM STORAGE safe", "choose one from 1 to 3")
+	ns.refuses("RESTORE SHARD 4 FROM STORAGE safe", "holds no users")
 	ns.refuses("RESTORE SHARD 1 FROM STORAGE safe VERIFY ONLY", "can't be verified")
 	for i := range people {
 		ns.must(1, person(i), "DELETE FROM app.t; DELETE FROM app.user_files")
