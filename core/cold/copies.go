@@ -115,11 +115,14 @@ func (t *Tier) Spread(ctx context.Context, s ident.ShardID, c Copy) error {
 // since this call. A move copies only the files that are committed when it checks them. So a writer
 // calls WatchReplicas before Spread, and the result between its commit and its acknowledgement:
 // either the move finds the file, or the writer finds the new replicas.
-func (t *Tier) WatchReplicas(s ident.ShardID) (respread func(context.Context, ...Copy) error) {
+// shard returns the present shard of the files' owner, which a split may change.
+func (t *Tier) WatchReplicas(shard func() ident.ShardID) (
+	respread func(context.Context, ...Copy) error,
+) {
 	if t.Peers == nil {
 		return func(context.Context, ...Copy) error { return nil }
 	}
-	before := t.Peers.Others(s)
+	before := t.Peers.Others(shard())
 	return func(ctx context.Context, copies ...Copy) error {
 		if len(copies) == 0 {
 			return nil
@@ -130,6 +133,7 @@ func (t *Tier) WatchReplicas(s ident.ShardID) (respread func(context.Context, ..
 		if err := t.Log.Barrier(ctx, ident.SystemShard); err != nil {
 			return err
 		}
+		s := shard()
 		if slices.Equal(before, t.Peers.Others(s)) {
 			return nil
 		}

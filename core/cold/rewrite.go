@@ -208,7 +208,7 @@ func (r *rewrite) segment(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	respread := t.WatchReplicas(r.shard)
+	respread := t.WatchReplicas(func() ident.ShardID { return r.shard })
 	if err := t.spread(ctx, r.shard, &r.entry); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (f *Files) attach(ctx context.Context, id session.Identity, t *ddl.Table, n
 	file := f.Gen.ULID()
 	sent := Sent{Ref: Ref{Namespace: t.Namespace, Path: folder + "/" + file + "/" + name}, Type: kind,
 		Keep: file}
-	respread := f.Tier.WatchReplicas(f.shard(id.Owner()))
+	respread := f.watchReplicas(id.Owner())
 	c, err := f.bring(ctx, id, sent, size, r, paidBy)
 	if err != nil {
 		return nil, err

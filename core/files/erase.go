@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // erasing says whose contents go, with the readers that they have.
@@ -34,12 +35,12 @@ type Erased struct {
 // Erase removes all contents that an owner has, or the one that was kept under an id, from their
 // storages. The owner's rows are not touched.
 func (f *Files) Erase(ctx context.Context, owner ident.UserID, kept string) (Erased, error) {
-	return on(ctx, f.erases, f.shard(owner), erasing{Owner: owner, Kept: kept})
+	return f.erases.call(ctx, owner, erasing{Owner: owner, Kept: kept})
 }
 
 // EraseKept removes a content that Keep or Take has returned.
 func (f *Files) EraseKept(ctx context.Context, owner ident.UserID, k *Kept) error {
-	_, err := on(ctx, f.erases, f.shard(owner), erasing{Owner: owner, Kept: k.ID(), Complete: true})
+	_, err := f.erases.call(ctx, owner, erasing{Owner: owner, Kept: k.ID(), Complete: true})
 	return err
 }
 
@@ -145,7 +146,7 @@ func (f *Files) eachOf(s ident.ShardID, k *catalog.Kept, do func(*catalog.Docume
 		if err != nil {
 			return err
 		}
-		if err = do(&all[i]); fault.Is(err, fault.TransactionConflict) {
+		if err = do(&all[i]); fault.Is(err, fault.TransactionConflict) && !store.IsMoved(err) {
 			err = nil // it has changed, and is looked at again
 		}
 	}

@@ -74,14 +74,14 @@ type Files struct {
 	holds   atomic.Int32  // of those who need contents that no row has any more
 	clouds  chan struct{} // a token for each upload to a cloud
 	storing sync.Map      // by contentKey: a channel that is closed when the content is stored
-	begins  *remote.Func[beginning, draft]
-	renews  *remote.Func[renewal, struct{}]
-	stores  *remote.Func[storing, Stored]
-	finds   *remote.Func[finding, found]
-	uploads *remote.Func[advance, draft]
+	begins  ownerCall[beginning, draft]
+	renews  ownerCall[renewal, struct{}]
+	stores  ownerCall[storing, Stored]
+	finds   ownerCall[finding, found]
+	uploads ownerCall[advance, draft]
 	deletes *remote.Func[objects, struct{}]
-	erases  *remote.Func[erasing, Erased]
-	usages  *remote.Func[ident.UserID, Usage]
+	erases  ownerCall[erasing, Erased]
+	usages  ownerCall[ident.UserID, Usage]
 	joiner  joiner
 	removed *lru.Cache[[sha256.Size]byte, time.Time] // by the hash of objects.Base
 	damaged *lru.Cache[[sha256.Size]byte, struct{}]  // likewise; see verifiedReader
@@ -110,16 +110,16 @@ func New(p Parts, l Limits) *Files {
 				return quota.Amount{FileBytes: usage.Total()}, err
 			}})
 	}
-	f.usages = remote.New(p.Nodes, "file usage", f.usageHere)
-	f.begins = remote.New(p.Nodes, "begin file", f.beginHere)
-	f.renews = remote.New(p.Nodes, "renew file", f.renewHere)
-	f.stores = remote.New(p.Nodes, "store file", f.storeHere)
-	f.finds = remote.New(p.Nodes, "find file", f.findHere)
-	f.uploads = remote.New(p.Nodes, "upload file", f.advanceHere)
+	f.usages = newOwnerCall(f, "file usage", f.usageHere)
+	f.begins = newOwnerCall(f, "begin file", f.beginHere)
+	f.renews = newOwnerCall(f, "renew file", f.renewHere)
+	f.stores = newOwnerCall(f, "store file", f.storeHere)
+	f.finds = newOwnerCall(f, "find file", f.findHere)
+	f.uploads = newOwnerCall(f, "upload file", f.advanceHere)
 	f.joiner = newJoiner(f)
 	f.thumbnails = newThumbnails(&p)
 	f.deletes = remote.New(p.Nodes, "delete objects", f.deleteHere)
-	f.erases = remote.New(p.Nodes, "erase files", f.eraseHere)
+	f.erases = newOwnerCall(f, "erase files", f.eraseHere)
 	return f
 }
 
@@ -183,17 +183,6 @@ func (f *Files) table(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, er
 			"again")
 	}
 	return t, nil
-}
-
-// on has a function run where a shard is led, and returns the one value that it emits.
-func on[A, R any](
-	ctx context.Context, f *remote.Func[A, R], s ident.ShardID, args A,
-) (out R, err error) {
-	err = f.Each(ctx, []ident.ShardID{s}, args, func(_ ident.ShardID, r R) error {
-		out = r
-		return nil
-	})
-	return out, err
 }
 
 // who returns an identity as it is sent to other nodes: whoever has the request ends it in time.

@@ -47,7 +47,7 @@ func (f *Files) open(ctx context.Context, id session.Identity, ref Ref, fileID s
 	if _, err := f.table(ctx, ref.Namespace); err != nil {
 		return File{}, nil, err
 	}
-	is, err := on(ctx, f.finds, f.shard(id.Owner()), finding{who(id), ref, fileID})
+	is, err := f.finds.call(ctx, id.Owner(), finding{who(id), ref, fileID})
 	switch {
 	case err != nil:
 		return File{}, nil, err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
@@ -39,14 +38,14 @@ type joinRequest struct {
 
 // joiner is the state of the joins on this node.
 type joiner struct {
-	call   *remote.Func[joinRequest, Content]
+	joins  ownerCall[joinRequest, Content]
 	queue  chan joinRequest
 	inline chan struct{} // has a token while a request joins; like the queue, one at a time
 }
 
 func newJoiner(f *Files) joiner {
 	return joiner{
-		call:  remote.New(f.Nodes, "join file", f.joinHere),
+		joins: newOwnerCall(f, "join file", f.joinHere),
 		queue: make(chan joinRequest, joinQueueLength), inline: make(chan struct{}, 1),
 	}
 }
@@ -54,7 +53,7 @@ func newJoiner(f *Files) joiner {
 // joined returns a content as one object if that is possible now, and otherwise unchanged. A
 // failure is only logged, because the server can still send the pieces itself.
 func (f *Files) joined(ctx context.Context, owner ident.UserID, c Content) Content {
-	whole, err := on(ctx, f.joiner.call, f.shard(owner), joinRequest{owner, c.Sum})
+	whole, err := f.joiner.joins.call(ctx, owner, joinRequest{owner, c.Sum})
 	if err == nil {
 		return whole
 	}
@@ -182,7 +181,7 @@ func (f *Files) copyPieces(ctx context.Context, owner ident.UserID, c Content, d
 				break
 			}
 			r := renewal{Owner: owner, ID: d.ID}
-			if _, err := on(ctx, f.renews, f.shard(owner), r); err != nil {
+			if _, err := f.renews.call(ctx, owner, r); err != nil {
 				return err
 			}
 		}

@@ -146,7 +146,7 @@ func (f *Files) onlyExport(owner ident.UserID, id string) (only bool, err error)
 	v := f.DB.View()
 	defer v.Release()
 	only, now := true, f.Now()
-	err = f.eachDraft(v, owner, func(d *draft) {
+	err = f.eachDraft(v, v.Layout().Of(owner), owner, func(d *draft) {
 		if d.Export && d.ID != id && d.Until.After(now) && (d.Reserved > 0 || d.ID < id) {
 			only = false
 		}
@@ -160,7 +160,7 @@ const TakenLife = time.Hour
 // Take keeps a content that somebody sends, who may be at any node, for an hour. It counts against
 // the quota of the identity's owner.
 func (f *Files) Take(ctx context.Context, id session.Identity, r io.Reader) (Kept, error) {
-	d, err := on(ctx, f.begins, f.shard(id.Owner()), beginning{Who: who(id), Keep: true})
+	d, err := f.begins.call(ctx, id.Owner(), beginning{Who: who(id), Keep: true})
 	if err != nil {
 		return Kept{}, err
 	}
@@ -235,7 +235,7 @@ func (f *Files) Read(ctx context.Context, k Kept) *Reader {
 
 // Drop has a content that was kept be swept, and frees its quota.
 func (f *Files) Drop(ctx context.Context, owner ident.UserID, id string) error {
-	_, err := on(ctx, f.renews, f.shard(owner), renewal{Owner: owner, ID: id, End: true})
+	_, err := f.renews.call(ctx, owner, renewal{Owner: owner, ID: id, End: true})
 	return err
 }
 
@@ -279,7 +279,7 @@ func (f *Files) ContentAt(
 	ctx context.Context, v *store.View, owner ident.UserID, sum string,
 ) (*Reader, error) {
 	r := &Reader{ctx: ctx, f: f}
-	seq, err := catalog.KeptContents.On(f.shard(owner)).Of(owner).Get(f.DB, v, sum, &r.c)
+	seq, err := catalog.KeptContents.On(v.Layout().Of(owner)).Of(owner).Get(f.DB, v, sum, &r.c)
 	if err == nil && seq == 0 {
 		err = fault.New(fault.NotFound, "the content of a file of %s no longer exists",
 			owner.Shown())

@@ -46,7 +46,7 @@ func (u Usage) Total() int64 {
 
 // Usage counts what an owner stores.
 func (f *Files) Usage(ctx context.Context, owner ident.UserID) (Usage, error) {
-	return on(ctx, f.usages, f.shard(owner), owner)
+	return f.usages.call(ctx, owner, owner)
 }
 
 func (f *Files) usageHere(
@@ -56,7 +56,7 @@ func (f *Files) usageHere(
 	defer v.Release()
 	usage := Usage{Tables: make(map[ident.TableID]int64)}
 	uploads, now := make(map[string]int64), f.Now()
-	err := f.eachDraft(v, owner, func(d *draft) {
+	err := f.eachDraft(v, s, owner, func(d *draft) {
 		if d.Upload != nil {
 			uploads[d.ID] = d.charge(now)
 		} else {
@@ -72,7 +72,7 @@ func (f *Files) usageHere(
 			continue
 		}
 		id, size, sum := t.Column(ddl.FileID), t.Column(ddl.FileSize), t.Column(ddl.FileSum)
-		err := f.eachRow(ctx, v, t, owner, func(row []value.Value) {
+		err := f.eachRow(ctx, v, t, s, owner, func(row []value.Value) {
 			if row[sum].IsNull() {
 				usage.Tables[t.ID] += uploads[row[id].Str()]
 			} else if !counted[row[sum].Str()] {
@@ -87,8 +87,10 @@ func (f *Files) usageHere(
 	return emit(usage)
 }
 
-func (f *Files) eachDraft(v *store.View, owner ident.UserID, visit func(*draft)) error {
-	_, err := catalog.KeptUploads.On(f.shard(owner)).Of(owner).Documents(f.DB, v,
+func (f *Files) eachDraft(
+	v *store.View, s ident.ShardID, owner ident.UserID, visit func(*draft),
+) error {
+	_, err := catalog.KeptUploads.On(s).Of(owner).Documents(f.DB, v,
 		func(doc *catalog.Document) (bool, error) {
 			if strings.HasPrefix(doc.Name, commit.HeldPrefix) ||
 				strings.HasPrefix(doc.Name, commit.LoosePrefix) {
@@ -104,10 +106,10 @@ func (f *Files) eachDraft(v *store.View, owner ident.UserID, visit func(*draft))
 	return err
 }
 
-func (f *Files) eachRow(
-	ctx context.Context, v *store.View, t *ddl.Table, owner ident.UserID, visit func([]value.Value),
+func (f *Files) eachRow(ctx context.Context, v *store.View, t *ddl.Table, s ident.ShardID,
+	owner ident.UserID, visit func([]value.Value),
 ) (err error) {
-	part, ok := f.DB.Partition(t.Partition(f.shard(owner)))
+	part, ok := f.DB.Partition(t.Partition(s))
 	if !ok {
 		return nil
 	}
@@ -221,7 +223,7 @@ func (m *meter) reserve(need int64) error {
 func (m *meter) resize(ctx context.Context, size int64) error {
 	r := m.draft
 	r.Reserve = &size
-	_, err := on(ctx, m.files.renews, m.files.shard(r.Owner), r)
+	_, err := m.files.renews.call(ctx, r.Owner, r)
 	if err == nil {
 		m.reserved, m.grown = size, true
 	}

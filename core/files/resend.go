@@ -5,13 +5,14 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 // WatchReplicas is cold.Tier.WatchReplicas for an owner's content, which another node may write.
 // Call it before the content is stored, and resend after the record that names it is committed.
 func (f *Files) WatchReplicas(owner ident.UserID) (resend func(context.Context, Kept) error) {
-	respread := f.Tier.WatchReplicas(f.shard(owner))
+	respread := f.watchReplicas(owner)
 	return func(ctx context.Context, k Kept) error {
 		err := respread(ctx, k.copies()...)
 		if fault.Is(err, fault.NotFound) { // this node has no copy
@@ -19,6 +20,10 @@ func (f *Files) WatchReplicas(owner ident.UserID) (resend func(context.Context, 
 		}
 		return err
 	}
+}
+
+func (f *Files) watchReplicas(owner ident.UserID) func(context.Context, ...cold.Copy) error {
+	return f.Tier.WatchReplicas(func() ident.ShardID { return f.shard(owner) })
 }
 
 // Resend sends a content to the current replicas of its owner's shard, after fetching it if this

@@ -77,7 +77,7 @@ func (f *Files) begin(ctx context.Context, b beginning) (draft, error) {
 	if _, err := f.table(ctx, b.Namespace); err != nil {
 		return draft{}, err
 	}
-	return on(ctx, f.begins, f.shard(b.Who.Owner()), b)
+	return f.begins.call(ctx, b.Who.Owner(), b)
 }
 
 func (f *Files) checkSize(n int64) error {
@@ -162,7 +162,7 @@ func (f *Files) putDraft(
 func (f *Files) Used(owner ident.UserID) (used int64, err error) {
 	v := f.DB.View()
 	defer v.Release()
-	err = catalog.KeptContents.On(f.shard(owner)).Of(owner).Each(f.DB, v,
+	err = catalog.KeptContents.On(v.Layout().Of(owner)).Of(owner).Each(f.DB, v,
 		func(decode func(any) error) error {
 			var c Content
 			err := decode(&c)
@@ -239,13 +239,13 @@ type Stored struct {
 func (f *Files) Put(
 	ctx context.Context, id session.Identity, sent Sent, size int64, r io.Reader,
 ) (Stored, error) {
-	respread := f.Tier.WatchReplicas(f.shard(id.Owner()))
+	respread := f.watchReplicas(id.Owner())
 	c, err := f.bring(ctx, id, sent, size, r, "")
 	if err != nil {
 		return Stored{}, err
 	}
 	failpoint.Here(failpoint.FileReceived)
-	stored, err := on(ctx, f.stores, f.shard(c.Who.Owner()), c)
+	stored, err := f.stores.call(ctx, c.Who.Owner(), c)
 	if err != nil {
 		f.abandon(ctx, c.Who.Owner(), c.Draft)
 		return stored, err
@@ -318,7 +318,7 @@ func (f *Files) receive(
 		return err
 	}
 	defer leave()
-	renewed, respread := time.Now(), f.Tier.WatchReplicas(f.shard(owner))
+	renewed, respread := time.Now(), f.watchReplicas(owner)
 	for !b.ended() {
 		of := piece{most: min(pieceBytes, most-b.size+1), least: 1, until: time.Now().Add(renewEvery)}
 		if err := f.take(ctx, owner, &d.objects, b, of); err != nil {
@@ -331,7 +331,7 @@ func (f *Files) receive(
 			continue
 		}
 		r := renewal{Owner: owner, ID: d.ID}
-		if _, err := on(ctx, f.renews, f.shard(owner), r); err != nil {
+		if _, err := f.renews.call(ctx, owner, r); err != nil {
 			return err
 		}
 		renewed = time.Now()

@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // readTime is how long a content stays that no row has any more, for those who read it.
@@ -53,7 +54,7 @@ func (f *Files) Sweep(ctx context.Context) error {
 		if !replica.Leads(f.Log, s) {
 			continue
 		}
-		if err := f.sweepShard(ctx, s); err != nil {
+		if err := f.sweepShard(ctx, s); !store.IsMoved(err) { // else it is being split just now
 			failed = errors.Join(failed, err)
 		}
 		if ctx.Err() != nil {
@@ -295,7 +296,7 @@ func (f *Files) Look(ctx context.Context) error {
 		if !replica.Leads(f.Log, s) {
 			continue
 		}
-		if err := f.lookShard(ctx, s); err != nil {
+		if err := f.lookShard(ctx, s); err != nil && !store.IsMoved(err) {
 			return err
 		}
 	}

@@ -141,7 +141,7 @@ func (f *Files) Declare(ctx context.Context, id session.Identity, upload string,
 
 func (f *Files) advance(ctx context.Context, id session.Identity, a advance) (draft, error) {
 	a.Who = who(id)
-	return on(ctx, f.uploads, f.shard(id.Owner()), a)
+	return f.uploads.call(ctx, id.Owner(), a)
 }
 
 // errUpload is about an upload that is not there, or another's.
@@ -281,7 +281,7 @@ func (f *Files) Append(
 			return came, fault.New(fault.FileTooLarge,
 				"the upload has more than %d pieces; start it again with larger pieces", mostParts)
 		}
-		before, respread := b.size, f.Tier.WatchReplicas(f.shard(id.Owner()))
+		before, respread := b.size, f.watchReplicas(id.Owner())
 		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts),
 			until: time.Now().Add(pieceTime)}
 		if err := f.take(ctx, id.Owner(), &d.objects, b, of); err != nil || b.size == before {

@@ -43,6 +43,9 @@ const pageRecords = 256
 // walk calls visit with the files of a shard that this node holds. It holds no view during the
 // calls, so it may or may not visit files that are added meanwhile.
 func (m *Manager) walk(ctx context.Context, s ident.ShardID, visit func(*File) error) error {
+	if s > m.DB.Layout().Last() { // a split has reserved it, and its parent still has the files
+		return nil
+	}
 	for _, index := range m.Indexes(s) {
 		for rest := index.Range; rest.Lo != nil; {
 			page, next, err := m.readPage(s, &index, rest)
