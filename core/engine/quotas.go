@@ -93,7 +93,7 @@ func (e *Engine) observeGrowth(next publisher) publisher {
 func (e *Engine) openQuotas() quota.Ledgers {
 	limits := e.opts.UserLimits
 	created := creators.New(creators.Parts{
-		DB: e.db, Accounts: e.accounts, Nodes: e.nodes, Index: &e.quotas.index,
+		Tables: e.tables, Accounts: e.accounts, Nodes: e.nodes, Index: &e.quotas.index,
 	})
 	l := quota.Ledgers{Indexes: limits.ChargeIndexes}
 	o := quota.Options{Now: e.opts.Now, Version: e.tablesVersion}

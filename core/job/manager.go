@@ -39,9 +39,9 @@ type Options struct {
 	// Leads reports whether the jobs are this node's turn, so that TakeUp is on its way; nil
 	// means never.
 	Leads func() bool
-	// Held reports whether a split keeps other jobs from beginning; nil means never. It must not
+	// Held reports whether a split keeps jobs of a kind from beginning; nil means never. It must not
 	// block. Call Manager.Wake when it changes.
-	Held func() bool
+	Held func(kind string) bool
 
 	NewID  func() ident.JobID // ids sort by time; required
 	Now    func() time.Time   // nil means time.Now

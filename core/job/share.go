@@ -69,7 +69,8 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 	switch {
 	case a.kind.Name == Split:
 		return true
-	case !a.begun && m.opts.Held != nil && m.opts.Held(), running >= m.opts.Running && !a.reserved():
+	case !a.begun && m.opts.Held != nil && m.opts.Held(a.kind.Name),
+		running >= m.opts.Running && !a.reserved():
 		return false
 	}
 	var own, ordinary int

@@ -127,10 +127,31 @@ func (l *leftover) finish(
 			"cluster and does not have the system tables; recover another node, or restore a "+
 			"backup", l.node.Node)
 	}
+	if without, err = l.addUnfilled(without); err != nil {
+		return nil, err
+	}
 	l.secrets.Tables = &system.Tables{DB: l.DB, Log: log, Clock: l.clock}
 	if err := l.secrets.Unshare(ctx); err != nil {
 		return nil, err
 	}
 	book := member.Book{Tables: l.secrets.Tables, Now: time.Now}
 	return without, book.Forget(ctx)
+}
+
+// addUnfilled adds to a list the new shards of a split whose replica on this node had not got its
+// owners yet, and which therefore start empty. It leaves out shards that are only reserved.
+func (l *leftover) addUnfilled(without []ident.ShardID) ([]ident.ShardID, error) {
+	v := l.DB.View()
+	defer v.Release()
+	without = slices.DeleteFunc(without, func(s ident.ShardID) bool { return s > v.Layout().Last() })
+	for _, s := range v.Layout().Users() {
+		state, err := v.SplitState(s)
+		if err != nil {
+			return nil, err
+		}
+		if state.Count == 0 {
+			without = append(without, s)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(without))), nil
 }

@@ -17,12 +17,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
-	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Parts are the dependencies of Creators. All are required.
 type Parts struct {
-	DB       *store.DB
+	*system.Tables
 	Accounts *system.Accounts
 	Nodes    *remote.Nodes
 	Index    *Index
@@ -76,12 +75,15 @@ func (c *Creators) Groups(ctx context.Context, user ident.UserID) ([]ident.UserI
 	if _, ok := user.Group(); ok {
 		return nil, nil
 	}
-	shards := c.DB.Layout().Users()
+	layout := c.DB.Layout()
 	var all []ident.UserID
-	err := c.created.Each(ctx, shards, user, func(_ ident.ShardID, g ident.UserID) error {
+	err := c.created.Each(ctx, layout.Users(), user, func(_ ident.ShardID, g ident.UserID) error {
 		all = append(all, g)
 		return nil
 	})
+	if err == nil {
+		err = c.CheckLayout(ctx, layout)
+	}
 	slices.Sort(all)
 	return slices.Compact(all), err // a shard may answer twice
 }

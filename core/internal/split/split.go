@@ -124,7 +124,10 @@ func (s *Splitter) Entry() schedule.Entry {
 }
 
 // HoldsJobs is job.Options.Held.
-func (s *Splitter) HoldsJobs() bool { return s.db.SplitPhase() >= store.SplitHoldingJobs }
+func (s *Splitter) HoldsJobs(kind string) bool {
+	phase := s.db.SplitPhase()
+	return phase >= store.SplitHoldingJobs || phase == store.SplitCopying && kind == job.Erase
+}
 
 var backoff = retry.Backoff{Min: 100 * time.Millisecond, Max: 10 * time.Second}
 
@@ -172,6 +175,9 @@ const reservedAhead = 16
 
 // splitNext adds one shard to the layout. It leaves the rest to cleanUp.
 func (s *Splitter) splitNext(ctx context.Context, w *job.Work, target int) error {
+	if err := s.awaitErasures(ctx, w, false); err != nil { // those that the last step has held up
+		return err
+	}
 	next := s.next()
 	reserved := next.count
 	if s.Placement != nil {
@@ -180,6 +186,9 @@ func (s *Splitter) splitNext(ctx context.Context, w *job.Work, target int) error
 		return err
 	}
 	attempt, err := s.plan(ctx, store.SplitState{Reserved: reserved, Phase: store.SplitCopying})
+	if err == nil {
+		err = s.awaitErasures(ctx, w, true)
+	}
 	if err == nil {
 		err = s.awaitPlacement(ctx, w, next)
 	}
