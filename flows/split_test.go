@@ -256,3 +256,21 @@ func TestSplit_runsEndDuringTheCopy(t *testing.T) {
 	statements.Wait()
 	s.wantStates("f", "cancelled|16")
 }
+
+// Only the round's cursor remembers the owners whose runs have expired.
+func TestSplit_roundKeepsItsCursor(t *testing.T) {
+	t.Parallel()
+	s, calls := openShopToSplit(t)
+	s.orderForAll(1)
+	s.run(root, "CREATE FLOW shop.f ON SCHEDULE '@yearly' FOR EACH USER IN shop.orders DO ("+
+		"WHEN EVENT.owner = 'u0' HTTP POST '"+calls.url+"') WITH (timeout = '100h')")
+	s.run(root, "RUN FLOW shop.f")
+	const ofOthers = "SELECT COUNT(*) FROM system.flow_runs WHERE owner_id <> 'u0'"
+	s.eventually(root, ofOthers+" AND status = 'completed'", "15")
+	s.pass(25 * time.Hour)
+	s.trim()
+	s.split()
+	close(calls.released)
+	s.eventually(root, "SELECT JSON_UNQUOTE(JSON_EXTRACT(output, '$.runs')) FROM system.flow_steps WHERE step = 'round'", "16")
+	s.eventually(root, ofOthers, "0")
+}

@@ -229,7 +229,7 @@ func (c *copier) scanSome(ctx context.Context, from source, lo []byte) (next []b
 			next = bytes.Clone(it.Key())
 			break
 		}
-		err = c.copyKey(ctx, v, from, it.Key(), it.Value(), false)
+		err = c.copyKey(ctx, v, from, it.Key(), it.Value())
 	}
 	if err = cmp.Or(err, it.Close(), ctx.Err()); err != nil {
 		return nil, err
@@ -237,10 +237,7 @@ func (c *copier) scanSome(ctx context.Context, from source, lo []byte) (next []b
 	return next, c.flush(ctx)
 }
 
-// copyKey copies a key if the child needs it. changed is true if the child may have an older value.
-func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, val []byte,
-	changed bool,
-) error {
+func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, val []byte) error {
 	wanted := from.table == 0 && apply.Inherits(key, c.moves)
 	if from.table != 0 {
 		owners := keyOwners{v, from.table, from.part}
@@ -249,9 +246,6 @@ func (c *copier) copyKey(ctx context.Context, v *store.View, from source, key, v
 			return err
 		}
 		wanted = c.moves(owner) || owners.isShared(key)
-		if changed && !wanted && owner == "" && owners.hasDocumentsOfOwners() {
-			return c.add(ctx, key, nil, false) // an erasure may have removed all that named its owner
-		}
 	}
 	if !wanted {
 		return nil
@@ -303,7 +297,7 @@ func (c *copier) drainOne(ctx context.Context, v *store.View, from source, of ch
 	for _, key := range slices.Sorted(maps.Keys(of.keys)) {
 		val, found, err := v.Get(from.part, []byte(key))
 		if err == nil && found {
-			err = c.copyKey(ctx, v, from, []byte(key), val, true)
+			err = c.copyKey(ctx, v, from, []byte(key), val)
 		} else if err == nil {
 			err = c.add(ctx, []byte(key), nil, false)
 		}

@@ -1,8 +1,6 @@
 package split
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"strings"
 
@@ -46,7 +44,11 @@ func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	case k.table == catalog.KeptGroups.Table().ID: // of a dropped group
 		return ident.GroupID(name).Owner(), nil
 	}
-	rec, err := k.lastText(value.AppendKey(nil, value.NewText(name)))
+	stored, found, err := k.view.Get(k.part, row.Key("", value.AppendKey(nil, value.NewText(name))))
+	if err != nil || !found {
+		return "", err
+	}
+	rec, err := row.ParseRecord(stored) // a tombstone keeps the document
 	if err != nil || len(rec.Payload) == 0 {
 		return "", err
 	}
@@ -57,24 +59,6 @@ func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	}
 	err = catalog.KeptRuns.Decode(rec, &run)
 	return run.Event.Owner, err
-}
-
-// lastText returns the record of a document or, if that was deleted, the last version that the
-// history has. The record has no payload if there is neither.
-func (k keyOwners) lastText(pk []byte) (rec row.Record, err error) {
-	stored, found, err := k.view.Get(k.part, row.Key("", pk))
-	if err == nil && found {
-		rec, err = row.ParseRecord(stored)
-	}
-	if err != nil || len(rec.Payload) > 0 {
-		return rec, err
-	}
-	prefix := append(row.VersionPrefix(""), pk...)
-	it := k.view.Scan(k.part, store.Range{Lo: prefix, Hi: row.PrefixEnd(prefix), Reverse: true})
-	for err == nil && len(rec.Payload) == 0 && it.Next() {
-		rec, err = row.ParseRecord(bytes.Clone(it.Value()))
-	}
-	return rec, cmp.Or(err, it.Close())
 }
 
 func (k keyOwners) hasDocumentsOfOwners() bool {
