@@ -159,7 +159,7 @@ func (g *ledger) writeChunk(ctx context.Context, counts map[act]*count, chunk []
 	stored := catalog.KeptAudit.On(g.shard)
 	writes := make([]writeset.Write, len(chunk))
 	for i, a := range chunk {
-		c, key := counts[a], a.key()
+		c, key := counts[a], g.keyOf(a)
 		e := a.entry()
 		e.ID, e.Time, e.RequestID = key, c.first.UTC(), c.requestID
 		seq, err := stored.Get(g.tables.DB, v, key, &e)
@@ -179,4 +179,13 @@ func (g *ledger) writeChunk(ctx context.Context, counts map[act]*count, chunk []
 func (a act) entry() Entry {
 	return Entry{Actor: a.actor, ActingFor: a.actingFor, Kind: a.kind, Object: a.object,
 		Outcome: a.outcome, Remote: a.remote, Marked: a.actingFor != "" && a.object != ""}
+}
+
+// keyOf returns the key of an act's row. A shard that a split has added has keys of its own, since
+// its parent may have counted the same act in that minute, and a restore must keep both rows.
+func (g *ledger) keyOf(a act) string {
+	if g.shard > g.tables.DB.Layout().Shared() {
+		a.remote += "\x00" + g.shard.String()
+	}
+	return a.key()
 }
