@@ -119,22 +119,26 @@ func testClusterWaitFollowsTheJob(t *testing.T) {
 	first := ns.leader(ident.SystemShard)
 	id := ns.job(first, "FLUSH TABLE app.t")
 	ns.until(first, root, "SELECT status FROM system.jobs", "[running ]")
-	answer := make(chan string, 1)
-	go func() {
-		rows, err := ns.ask(first, root, "WAIT FOR JOB '"+id+"' TIMEOUT '2m'")
-		answer <- fmt.Sprint(rows, err)
-	}()
-	ns.until(first, root, "SELECT COUNT(*) > 0 FROM system.processes WHERE kind = 'WAIT FOR JOB'", "[true ]")
+	answer := make(chan string, 2)
+	for _, node := range []ident.NodeID{first, (first+1)%3 + 1} {
+		go func() {
+			rows, err := ns.ask(node, root, "WAIT FOR JOB '"+id+"' TIMEOUT '2m'")
+			answer <- fmt.Sprint(rows, err)
+		}()
+	}
+	// The forwarded one has waited for longer than cluster.forward_timeout.
+	ns.until(first, root, "SELECT COUNT(*) FROM system.processes WHERE kind = 'WAIT FOR JOB' AND "+
+		"milliseconds > 11000", "[2 ]")
 	ns.must(first, root, fmt.Sprintf("CLUSTER TRANSFER LEADER OF 0 TO %d", first%3+1))
 	ns.until(first, root, "SELECT attempts > 1 FROM system.jobs", "[true ]")
-	for {
+	for waiting := 2; waiting > 0; {
 		select {
 		case let <- nil: // once for each node that still runs it
 		case got := <-answer:
 			if !strings.Contains(got, " completed ") || !strings.HasSuffix(got, "<nil>") {
 				t.Errorf("the statement returned %s", got)
 			}
-			return
+			waiting--
 		}
 	}
 }

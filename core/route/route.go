@@ -268,7 +268,11 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 	until, first := time.Now().Add(t.r.opts.Timeout), nextStatement(&t.req)
 	var last error
 	for round := 0; ; round++ {
+		began := time.Now()
 		answered, err := t.tryAll(ctx, e)
+		if err == nil && time.Since(began) > t.r.opts.Timeout/2 {
+			until = time.Now().Add(t.r.opts.Timeout) // a node has handed back a long wait, as for a job
+		}
 		switch {
 		case answered && elsewhere(err) != nil: // this node may be the one
 			t.req.Shard = 0
