@@ -36,7 +36,10 @@ func (r *recoveryPlan) statement() string {
 // losses describes the cost of the plan.
 func (r *recoveryPlan) losses() string {
 	rows := "no replica is left, so all of its rows are lost unless you restore them from a backup"
-	if r.from.Votes {
+	if r.from.Votes && r.from.Seq == 0 {
+		rows = fmt.Sprintf("the replica on node %d has not got the shard's rows yet, so all of them "+
+			"may be lost unless you restore them from a backup", r.on)
+	} else if r.from.Votes {
 		rows = fmt.Sprintf("the replica on node %d has applied the writes up to %s, and later ones "+
 			"may be lost, including parts of transactions, erasures, schema changes, and removals of "+
 			"members and groups",
@@ -161,6 +164,14 @@ func (p *nodes) replicaStateHere(
 	state, err := groups.ReplicaState(s)
 	if err != nil {
 		return err
+	}
+	v := p.DB.View()
+	split, err := v.SplitState(s)
+	if v.Release(); err != nil {
+		return err
+	}
+	if split.Count == 0 { // a partial copy from a split, which the recovery discards
+		state.Seq = 0
 	}
 	return emit(state)
 }
