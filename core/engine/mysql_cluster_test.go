@@ -15,6 +15,9 @@ import (
 func testClusterMySQLSessions(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
 	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	for node := range ns.open { // a node drops its other replicas a moment after they have moved
+		ns.until(node, root, "SELECT COUNT(*) FROM system.shards WHERE held AND holds = 'users'", "[1 ]")
+	}
 	home := ns.leader(keyspace.ShardOf("alice", ns.shards))
 	second, third := home%3+1, (home+1)%3+1
 	connect := func(node ident.NodeID) *sessionClient { return connectMySQL(t, ns.engine(node), enginetest.Alice) }
