@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	tables "github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -99,7 +100,7 @@ func askAll[A any](ctx context.Context, s *Service, q question) ([]A, error) {
 	if err != nil {
 		return nil, err
 	}
-	return answers, s.CheckLayout(ctx, layout)
+	return answers, tables.CheckLayout(ctx, s.DB, s.Log, layout)
 }
 
 // askAbout returns the line with which the leader of a run's shard answers, if somebody may see
@@ -127,7 +128,7 @@ func (s *Service) askAbout(ctx context.Context, by session.Identity, run string,
 			return "", err
 		}
 	}
-	return "", cmp.Or(s.CheckLayout(ctx, layout), errNoRun(run))
+	return "", cmp.Or(tables.CheckLayout(ctx, s.DB, s.Log, layout), errNoRun(run))
 }
 
 func errNoRun(id string) error {

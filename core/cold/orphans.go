@@ -49,7 +49,7 @@ func (u *Upkeep) strike(ctx context.Context, files map[ident.SegmentID][]string)
 	if err != nil {
 		return err
 	}
-	return (&system.Tables{DB: u.Tier.DB, Log: u.Tier.Log}).CheckLayout(ctx, layout)
+	return system.CheckLayout(ctx, u.Tier.DB, u.Tier.Log, layout)
 }
 
 // namedOn emits those of some segments that the manifests of a shard name.

@@ -582,7 +582,7 @@ func (e *Engine) resendFiles(ctx context.Context, owner ident.UserID, sums []str
 func (e *Engine) openRoute() {
 	o := route.Options{
 		Here: e.exec, Places: e, Nodes: e.nodes, Total: e.hub.Total(), Logger: e.opts.Logger,
-		Layout: e.db.Layout, Groups: e.opts.Live.MaxGroups,
+		DB: e.db, Groups: e.opts.Live.MaxGroups,
 		Inbox: inbox.NewInspector(e.db, e.catalog, e.nodes),
 	}
 	if c := e.opts.Cluster; c != nil {

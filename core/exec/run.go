@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -185,7 +186,7 @@ func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
 	ran, err := r.once(ctx, emit)
 	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
 	for tries := 0; !told && tx == nil && store.IsMoved(err) && tries < maxMoves; tries++ {
-		if err = r.x.Reader.AwaitLayout(ctx); err != nil {
+		if err = system.AwaitLayout(ctx, r.x.Reader.DB, r.x.Reader.Log); err != nil {
 			break
 		}
 		r.id = asked

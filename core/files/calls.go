@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -33,7 +34,7 @@ func (c ownerCall[A, R]) call(ctx context.Context, owner ident.UserID, args A) (
 		if !store.IsMoved(err) || moves == maxMoves {
 			return out, err
 		}
-		if err := c.files.AwaitLayout(ctx); err != nil {
+		if err := system.AwaitLayout(ctx, c.files.DB, c.files.Log); err != nil {
 			return out, err
 		}
 	}

@@ -48,7 +48,8 @@ func (g *Groups) tell(ctx context.Context, h hinting) error {
 		h.Shards = layout.Count
 		err := g.hints.Each(ctx, slices.Sorted(maps.Keys(seen)), h,
 			func(ident.ShardID, struct{}) error { return nil })
-		if !store.IsMoved(err) || g.AwaitLayout(ctx) != nil || g.DB.Layout() == layout {
+		if !store.IsMoved(err) || system.AwaitLayout(ctx, g.DB, g.Log) != nil ||
+			g.DB.Layout() == layout {
 			return err
 		}
 	}

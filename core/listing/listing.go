@@ -120,18 +120,17 @@ func (t *Tables) For(by Viewer) *Rows { return &Rows{t, by} }
 
 // SystemRows implements result.SystemRows.
 func (r *Rows) SystemRows(ctx context.Context, t system.Table) ([][]value.Value, error) {
-	stored := &tables.Tables{DB: r.DB, Log: r.Log}
 	for tries := 0; ; tries++ {
 		layout := r.DB.Layout()
 		rows, err := r.rowsOf(ctx, t)
 		splitting := r.DB.SplitPhase() != store.SplitIdle || r.DB.Layout() != layout
 		if err == nil && splitting && listsShards[t] {
-			err = stored.CheckLayout(ctx, layout)
+			err = tables.CheckLayout(ctx, r.DB, r.Log, layout)
 		}
 		if !store.IsMoved(err) || tries == maxMoves {
 			return rows, err
 		}
-		if err := stored.AwaitLayout(ctx); err != nil {
+		if err := tables.AwaitLayout(ctx, r.DB, r.Log); err != nil {
 			return nil, err
 		}
 	}

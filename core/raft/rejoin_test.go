@@ -44,7 +44,7 @@ func TestRaft_Rejoin(t *testing.T) {
 				c.stop()
 				check(t, c.start(3, c.members).log.Rejoin(t.Context(), shard, ids[shard]))
 				c.stop()
-				first = c.start(1, c.members)
+				c.start(1, c.members)
 				c.start(2, c.members)
 			}
 			if tt.down || tt.crash {

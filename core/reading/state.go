@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	tables "github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -179,7 +180,7 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		s := &State{reader: r, waited: w}
 		err := s.begin(ctx)
 		if store.IsMoved(err) { // a shard is ahead of this node's layout, or behind it
-			if err = r.AwaitLayout(ctx); err == nil {
+			if err = tables.AwaitLayout(ctx, r.DB, r.Log); err == nil {
 				w.st.Age, w.shards = 0, r.needed(st)
 				continue
 			}

@@ -156,7 +156,7 @@ func (g *groupsOf) open(chosen selection, from *place) {
 		trusted := g.trustedAmongNew(chosen)
 		unavailable := make(map[ident.ShardID]error) // is waited for once, not for each group
 		for id, since := range chosen.joined {
-			shard := g.f.r.opts.Layout().Of(id.Owner())
+			shard := g.f.r.layout().Of(id.Owner())
 			err := unavailable[shard]
 			if err == nil {
 				err = g.join(id, since, from, trusted[id])
@@ -233,7 +233,7 @@ func (g *groupsOf) join(id ident.GroupID, since time.Time, from *place, trusted 
 	sub.Of, sub.ID, sub.After, sub.Known, sub.Options.Groups = id, "", nil, nil, ""
 	sub.Options.From, sub.GoesOn, sub.Notify = nil, true, func() { g.wake(p) }
 	if from != nil {
-		seq, ok := from.of(id, since, from.shardOf(id, g.f.r.opts.Layout()))
+		seq, ok := from.of(id, since, from.shardOf(id, g.f.r.layout()))
 		if ok {
 			sub.Options.From, p.loaded, p.known.Cursor = &seq, true, seq
 		} else { // a part of it may have been told

@@ -317,7 +317,7 @@ func (g *groupsOf) tell() string {
 	}
 	g.mu.Unlock()
 	var at place
-	layout := g.f.r.opts.Layout()
+	layout := g.f.r.layout()
 	for _, p := range parts {
 		seq, all := settled(p.source)
 		switch {

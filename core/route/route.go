@@ -82,10 +82,10 @@ type Options struct {
 	Nodes  *remote.Nodes // have this node run requests of others; nil for none
 	Wire   remote.Wire   // nil when no other node can be asked
 	Former Former        // nil when all nodes are of this release
-	Shards int           // of users, if Layout is nil
+	Shards int           // of users, if DB is nil
 	Groups int           // most that a live query over ns.groups.t follows; 1000
-	// Layout returns the current mapping of owners to shards.
-	Layout func() keyspace.Layout
+	// DB has the current mapping of owners to shards. store.DB does.
+	DB interface{ Layout() keyspace.Layout }
 	// Inbox describes the groups of a user who has more; with nil, the oldest are followed.
 	Inbox *inbox.Inspector
 	// Timeout is how long a request is tried where no node takes it; 10 seconds.
@@ -129,9 +129,6 @@ type lacking struct {
 func New(ctx context.Context, o Options) *Router {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	o.AtOnce, o.Groups = cmp.Or(o.AtOnce, 512), cmp.Or(o.Groups, 1000)
-	if o.Layout == nil {
-		o.Layout = func() keyspace.Layout { return keyspace.Layout{Initial: o.Shards, Count: o.Shards} }
-	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -152,6 +149,13 @@ func New(ctx context.Context, o Options) *Router {
 		o.Nodes.Handle(funcInterrupt, r.interruptInSession)
 	}
 	return r
+}
+
+func (r *Router) layout() keyspace.Layout {
+	if r.opts.DB == nil {
+		return keyspace.Layout{Initial: r.opts.Shards, Count: r.opts.Shards}
+	}
+	return r.opts.DB.Layout()
 }
 
 // Leave ends the live queries that other nodes follow here, and refuses further ones: the nodes
@@ -299,7 +303,7 @@ func (t *trip) run(ctx context.Context, e *replica.Elsewhere) error {
 		// refused it lack. Those of release 0.3 don't name it, so every other time, plan it here.
 		t.req.Shard, t.needed = t.needed, 0
 		if t.req.Shard == 0 && round%2 == 0 && !e.Leader && onlyNamesRows(&t.req) {
-			t.req.Shard = t.r.opts.Layout().Shared()
+			t.req.Shard = t.r.layout().Shared()
 		}
 		err = t.r.opts.Here.Run(ctx, t.id, t.req, t.sink)
 		if e = elsewhere(err); e == nil || nextStatement(&t.req) > first {

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -15,15 +16,15 @@ const splitWait = 5 * time.Second
 
 // AwaitLayout is called after store.ErrMoved. It waits for a while if this node knows of a
 // hand-over of owners that is not finished.
-func (t *Tables) AwaitLayout(ctx context.Context) error {
-	if err := t.Log.Barrier(ctx, ident.SystemShard); err != nil {
+func AwaitLayout(ctx context.Context, db *store.DB, log replica.Log) error {
+	if err := log.Barrier(ctx, ident.SystemShard); err != nil {
 		return err
 	}
 	timer := time.NewTimer(splitWait)
 	defer timer.Stop()
 	for {
-		changed := t.DB.SplitsChanged()
-		if t.DB.SplitPhase() != store.SplitHandingOver {
+		changed := db.SplitsChanged()
+		if db.SplitPhase() != store.SplitHandingOver {
 			return nil
 		}
 		select {
@@ -38,11 +39,11 @@ func (t *Tables) AwaitLayout(ctx context.Context) error {
 
 // CheckLayout returns store.ErrMoved if l is out of date. Whoever has asked all shards of l calls
 // it afterwards, since a shard leaves out the owners that it has given away.
-func (t *Tables) CheckLayout(ctx context.Context, l keyspace.Layout) error {
-	if err := t.Log.Barrier(ctx, ident.SystemShard); err != nil {
+func CheckLayout(ctx context.Context, db *store.DB, log replica.Log, l keyspace.Layout) error {
+	if err := log.Barrier(ctx, ident.SystemShard); err != nil {
 		return err
 	}
-	if t.DB.Layout() != l {
+	if db.Layout() != l {
 		return store.ErrMoved
 	}
 	return nil

@@ -82,7 +82,7 @@ func (c *Creators) Groups(ctx context.Context, user ident.UserID) ([]ident.UserI
 		return nil
 	})
 	if err == nil {
-		err = c.CheckLayout(ctx, layout)
+		err = system.CheckLayout(ctx, c.DB, c.Log, layout)
 	}
 	slices.Sort(all)
 	return slices.Compact(all), err // a shard may answer twice
