@@ -17,7 +17,7 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	if r.of == nil || *r.of == "" || env.Reads == nil {
 		return env
 	}
-	reads, layout := env.Reads, env.View.Layout()
+	reads, layout := env.Reads, env.Layout()
 	ofUser, ofGroup := layout.Of(r.id.User()), layout.Of(r.of.Owner())
 	env.Reads = func(t *ddl.Table, shard ident.ShardID, write bool) error {
 		if shard == ofUser {

@@ -142,7 +142,7 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 		return nil, false, err
 	}
 	// A live query runs where its rows are, so Env.Reads has to send it there.
-	shard := t.ShardIn(env.View.Layout(), user)
+	shard := t.ShardIn(env.Layout(), user)
 	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
 	if local && env.Reads != nil {
 		if err := env.Reads(t, shard, false); err != nil {

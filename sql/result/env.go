@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -225,7 +226,7 @@ func (env *Env) reads(t *ddl.Table, owner ident.UserID, write bool) error {
 	if env.Reads == nil {
 		return nil
 	}
-	return env.Reads(t, t.ShardIn(env.View.Layout(), owner), write)
+	return env.Reads(t, t.ShardIn(env.Layout(), owner), write)
 }
 
 // Author returns whom the AUTHOR column of an inserted row names: who is acted for, else the
@@ -294,4 +295,13 @@ func (env *Env) LastInsertID() (int64, error) {
 	record := row.Record{Schema: t.Version, Codec: t.Codec, Payload: env.Inserted.Payload}
 	err := t.Schema().Decode(record, vals)
 	return vals[t.AutoIncrement()].Int(), err
+}
+
+// Layout returns the mapping of owners to shards: that of View, or of DB for a statement that is
+// only compiled.
+func (env *Env) Layout() keyspace.Layout {
+	if env.View == nil {
+		return env.DB.Layout()
+	}
+	return env.View.Layout()
 }

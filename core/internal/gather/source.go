@@ -39,11 +39,11 @@ type source struct {
 var _ result.OwnerSource = (*source)(nil)
 
 func (s *source) shardOf(owner ident.UserID) ident.ShardID {
-	return s.Env.View.Layout().Of(owner)
+	return s.Env.Layout().Of(owner)
 }
 
 func (r *Reader) newSource(st Statement, set result.OwnerSet) *source {
-	layout := st.Env.View.Layout()
+	layout := st.Env.Layout()
 	s := &source{Statement: st, reader: r, set: set, inView: make([]bool, layout.Last()+1)}
 	for _, shard := range layout.Users() {
 		if s.inView[shard] = st.InView(shard); s.inView[shard] {

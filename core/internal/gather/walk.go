@@ -45,7 +45,7 @@ func (w *walk) start() error {
 	w.started = true
 	if w.set == result.AllOwners && w.query.Only == nil {
 		w.scanned, w.written = w.shards, w.writtenOwners()
-		for _, s := range w.Env.View.Layout().Users() {
+		for _, s := range w.Env.Layout().Users() {
 			if !w.inView[s] {
 				w.parts = append(w.parts, remotePart{shard: s})
 			}
@@ -141,7 +141,7 @@ func (w *walk) fetch(ctx context.Context) error {
 	part, q := &w.parts[0], w.query
 	req := pageRequest{Who: w.Rights.ID, Table: w.Table.ID, Set: w.set, Owners: part.owners,
 		From: part.from, Index: q.Index, Columns: q.Columns, Deleted: q.Deleted,
-		Shards: w.Env.View.Layout().Count}
+		Shards: w.Env.Layout().Count}
 	for _, s := range q.Spans {
 		req.Spans = append(req.Spans, keyRange{s.Lo, s.Hi})
 	}

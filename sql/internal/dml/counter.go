@@ -23,7 +23,7 @@ func (w *writer) openCounter() error {
 	if w.counter < 0 || env.Reads == nil || !w.res.Resolves {
 		return nil
 	}
-	return env.Reads(w.def, w.def.ShardIn(env.View.Layout(), w.source.Owner), false)
+	return env.Reads(w.def, w.def.ShardIn(env.Layout(), w.source.Owner), false)
 }
 
 // nextCount returns the counter's value for the current row.

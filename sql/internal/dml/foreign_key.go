@@ -68,7 +68,7 @@ func (w *writer) openKeys() error {
 	w.links = links
 	for _, l := range links.Parents { // now, so that a discarded attempt takes no counter values
 		if env.Reads != nil && l.Parent != nil && l.Parent.Kind != w.def.Kind {
-			if err := env.Reads(l.Parent, l.Parent.ShardIn(env.View.Layout(), ""), false); err != nil {
+			if err := env.Reads(l.Parent, l.Parent.ShardIn(env.Layout(), ""), false); err != nil {
 				return err
 			}
 		}

@@ -38,7 +38,7 @@ func (s *statement) insertForOwners(cells []syntax.Cell) error {
 				return s.blame(system.ColOwner, err)
 			}
 		}
-		if inserts && t.def.ShardIn(env.View.Layout(), id) == shard {
+		if inserts && t.def.ShardIn(env.Layout(), id) == shard {
 			byOwner[id] = append(byOwner[id], givenRow{slices.Concat(r.values[:at], r.values[at+1:]),
 				slices.Concat(r.byDefault[:at], r.byDefault[at+1:])})
 			s.x.Grow(expr.SizeOf(r.values) + entryOverhead)

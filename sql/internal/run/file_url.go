@@ -144,7 +144,7 @@ func (x *Execution) FindFile(id string) (ident.NamespaceID, ident.UserID, error)
 
 // hasFile ignores the writes of an open transaction, which can't add files.
 func (x *Execution) hasFile(p filePlace, key []byte) (bool, error) {
-	part, ok := x.Env.View.Partition(p.files.Partition(p.files.ShardIn(x.Env.View.Layout(), p.owner)))
+	part, ok := x.Env.View.Partition(p.files.Partition(p.files.ShardIn(x.Env.Layout(), p.owner)))
 	if !ok { // the table was dropped meanwhile
 		return false, nil
 	}

@@ -146,7 +146,7 @@ func (s *Source) openStore() error {
 	if env.View != nil { // describing a statement or compiling a live query needs none
 		find = env.View.Partition
 	}
-	part, ok := find(def.Partition(def.ShardIn(env.View.Layout(), s.Owner)))
+	part, ok := find(def.Partition(def.ShardIn(env.Layout(), s.Owner)))
 	if !ok {
 		return fault.New(fault.TransactionConflict,
 			"table %s was dropped or truncated while the statement ran; run it again", def.FullName())

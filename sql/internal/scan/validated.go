@@ -12,7 +12,7 @@ import (
 // RecordRead records that spans of the owner's rows were read, or all rows if there are none.
 func (s *Source) RecordRead(spans ...readset.Span) {
 	if s.env.ValidatesReads && s.Table.Owner != syntax.AllOwners { // see recordAllOwners
-		s.record(s.Table.Stored().ShardIn(s.env.View.Layout(), s.Owner), s.Owner, spans)
+		s.record(s.Table.Stored().ShardIn(s.env.Layout(), s.Owner), s.Owner, spans)
 	}
 }
 
@@ -61,7 +61,7 @@ func (c *Cursor) recordAllOwners(q *result.OwnerScan) {
 		}
 		for _, id := range q.Only { // which may be that of a user or of a group
 			for _, owner := range [...]ident.UserID{ident.UserID(id), ident.GroupID(id).Owner()} {
-				if id != "" && s.Table.Stored().ShardIn(s.env.View.Layout(), owner) == shard {
+				if id != "" && s.Table.Stored().ShardIn(s.env.Layout(), owner) == shard {
 					s.record(shard, owner, spans)
 				}
 			}

@@ -67,7 +67,7 @@ func (c *Cache) Get(f *expr.Frame, src Source) Snapshot {
 		return Snapshot{}
 	}
 	env := f.Env
-	seq, err := c.applied(env.View, src.Table.ShardIn(env.View.Layout(), src.Owner))
+	seq, err := c.applied(env.View, src.Table.ShardIn(env.Layout(), src.Owner))
 	if f.Fail(err); err != nil {
 		return Snapshot{}
 	}
