@@ -43,6 +43,12 @@ func (c *shard) walk(ctx context.Context, f *Finding) (err error) {
 	if err := it.Err(); err != nil {
 		return err
 	}
+	if id, ok := c.part.Name.UserShard(); ok {
+		// After a split, the count includes the rows that the shard has yet to delete.
+		if state, err := c.view.SplitState(id); err != nil || state.Phase == store.SplitPruning {
+			return err
+		}
+	}
 	counted, err := table.Table{Part: c.part}.Count(c.view)
 	if err == nil && counted != c.live {
 		f.wrong("partition %s has a recorded count of %d live rows, but contains %d",

@@ -50,6 +50,9 @@ func TestSplit_waitsForJobsAndCanBeKilled(t *testing.T) {
 	})
 	l.job("COMPACT TABLE chat.messages") // other jobs are not held up meanwhile
 	b.Run(root, "KILL JOB '"+split+"'; WAIT FOR JOB '"+split+"'")
+	testkit.Eventually(t, time.Minute, "a job has cleaned up", func() bool {
+		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'split' AND status = 'completed'") == "1"
+	})
 	b.Want(root, "2", countUserShards)
 	for i := range 20 {
 		b.Run(root, fmt.Sprintf("EXECUTE AS USER 'u%d' (DELETE FROM chat.messages WHERE id = 5)", i))

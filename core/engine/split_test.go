@@ -178,6 +178,9 @@ func (l *splitLoad) transfer() {
 	if !store.IsMoved(err) && (err != nil || rows[0] != "16 1600") {
 		l.t.Errorf("the total is %v, %v", rows, err)
 	}
+	if got := l.must(root, "CHECK TABLE app.money"); strings.Contains(got, string(fault.Corruption)) {
+		l.t.Errorf("CHECK TABLE: %s", got)
+	}
 	if got := l.must(root, "SELECT COUNT(*) FROM system.groups"); got != "8" {
 		l.t.Errorf("%s groups are listed", got)
 	}

@@ -114,7 +114,7 @@ func (s *Splitter) Start(ctx context.Context, r job.Request) (job.Record, error)
 // Entry returns the periodic task that cleans up after a split that was killed or has failed.
 func (s *Splitter) Entry() schedule.Entry {
 	return schedule.Entry{Name: "clean up after a split", Times: schedule.Every(5 * time.Second),
-		Place: schedule.SystemLeader, Run: func(ctx context.Context) error {
+		First: schedule.AtOnce, Place: schedule.SystemLeader, Run: func(ctx context.Context) error {
 			if s.db.SplitPhase() == store.SplitIdle || s.Jobs().Expected(0, job.Split) {
 				return nil
 			}
