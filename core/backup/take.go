@@ -152,11 +152,19 @@ func (t *taking) survey() (err error) {
 	return nil
 }
 
+// shardsOf returns the shards that hold the scope's rows of a table.
+func (t *taking) shardsOf(def *ddl.Table) []ident.ShardID {
+	if t.Owner != "" {
+		return []ident.ShardID{def.ShardIn(t.view.Layout(), t.Owner)}
+	}
+	return def.ShardsIn(t.view.Layout())
+}
+
 func (t *taking) locateAll(def *ddl.Table) error {
 	if !t.has(def) {
 		return nil
 	}
-	for _, s := range def.ShardsIn(t.view.Layout()) {
+	for _, s := range t.shardsOf(def) {
 		if err := t.locate(def, s); err != nil {
 			return err
 		}

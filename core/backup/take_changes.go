@@ -220,7 +220,7 @@ func (t *taking) surveyShown(def *ddl.Table) error {
 	if err := t.locateAll(def); err != nil {
 		return err
 	}
-	for _, s := range def.ShardsIn(t.view.Layout()) {
+	for _, s := range t.shardsOf(def) {
 		p, ok := t.parts[shardOf{def.ID, s}]
 		if !ok {
 			continue
@@ -274,7 +274,7 @@ func (t *taking) writeChanges() error {
 func (t *taking) writeParts(saved map[apply.Part]bool) error {
 	for id := range t.delta.shown { // the journal has no names of restored rows
 		if d, ok := t.delta.dropped[id]; ok && !saved[apply.Part{Table: id}] {
-			for _, s := range d.def.ShardsIn(t.view.Layout()) {
+			for _, s := range t.shardsOf(d.def) {
 				if _, ok := t.parts[shardOf{id, s}]; !ok {
 					t.addHole(apply.Part{Table: id, Owner: t.Owner}, d.at)
 				}

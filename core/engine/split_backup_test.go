@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -54,6 +55,35 @@ func testClusterSplitKeepsBackupChains(t *testing.T) {
 	})
 	ns.must(1, root, "DROP NAMESPACE app CASCADE")
 	checkChainsThroughSplit(ns, newSplitLoad(t, ns.engine(1), ns.engine(2), ns.engine(3)))
+}
+
+func TestSplit_backupsOfOneOwner(t *testing.T) {
+	t.Parallel()
+	ns := singleServer(t, engine.Options{Shards: 3})
+	l := newSplitLoad(t, ns.engine(1))
+	ns.must(1, root, createSafe(t.TempDir())+"; CREATE TABLE app.gone (id INT PRIMARY KEY)")
+	users := slices.DeleteFunc(slices.Clone(l.owners), func(id engine.Identity) bool { return id.Group != "" })
+	const toChain = "BACKUP USER '%s' TO STORAGE safe PATH 'chain%d'"
+	for i, id := range users {
+		ns.complete(fmt.Sprintf(toChain, id.Caller, i))
+		l.must(id, "INSERT INTO app.gone VALUES (1); INSERT INTO app.log (n) VALUES (100)")
+		uploadText(t, ns.engine(1), id, "first", "text")
+	}
+	ns.split()
+	ns.must(1, root, "DROP TABLE app.gone")
+	for i, id := range users {
+		l.must(id, "INSERT INTO app.log (n) VALUES (101)")
+		ns.complete(fmt.Sprintf(toChain+" INCREMENTAL", id.Caller, i), "incremental backup")
+		ns.complete(fmt.Sprintf("BACKUP USER '%s' TO STORAGE safe PATH 'full%d'", id.Caller, i))
+		for _, path := range []string{"chain", "full"} {
+			restore := fmt.Sprintf("RESTORE USER '%s' FROM STORAGE safe PATH '%s%d'", id.Caller, path, i)
+			l.must(id, "DELETE FROM app.log WHERE n > 1")
+			ns.complete(restore + " VERIFY ONLY")
+			ns.complete(restore)
+			ns.expect(id, "SELECT COUNT(*), SUM(n) FROM app.log", "[5 207 ]")
+			wantDownload(t, ns.engine(1), id, "first", "text")
+		}
+	}
 }
 
 // uploadDuring has each owner store and read files while f runs, and returns how many each has.
