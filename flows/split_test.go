@@ -210,8 +210,8 @@ func TestSplit_actionsOfMovedRuns(t *testing.T) {
 	s.wantStates("waits", "waiting|49")
 }
 
+// It is not parallel, because a full batch needs much processor time under the race detector.
 func TestSplit_duringARound(t *testing.T) {
-	t.Parallel()
 	const owners = 600 // more than a batch
 	s, calls := openShopToSplit(t)
 	s.addOwners(owners)

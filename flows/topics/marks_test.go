@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -35,10 +36,13 @@ func TestFeed_split(t *testing.T) {
 			f.Close()
 		}
 	}
+	var mu sync.Mutex
 	var late []json.RawMessage
 	delayed := func(h *engine.Host) {
 		h.Leads = func(ident.ShardID) bool { return false }
 		h.AskTopics = func(_ context.Context, _ ident.ShardID, args json.RawMessage, _ func(json.RawMessage) error) error {
+			mu.Lock()
+			defer mu.Unlock()
 			late = append(late, args)
 			return nil
 		}
