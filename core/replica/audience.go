@@ -141,7 +141,7 @@ func (a *Audience) Replaced(s ident.ShardID) {
 	a.news.Tell()
 }
 
-// Tell tells what was heard, shard by shard, after the batch has become visible. A shard that has
+// Tell reports the collected changes by shard, after the batch has become visible. A shard that has
 // given owners away is first published without any change.
 func (a *Audience) Tell() {
 	defer a.changed.reset()

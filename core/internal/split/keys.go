@@ -22,7 +22,7 @@ const (
 	roundCursorSuffix = "/page/owners"
 )
 
-// keyOwners tells whose the keys of one table's partition are, as of a view.
+// keyOwners finds the owner of each key in one table's partition, as of a view.
 type keyOwners struct {
 	view  *store.View
 	table ident.TableID
