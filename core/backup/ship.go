@@ -347,7 +347,9 @@ func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64)
 	if changes == s.seen && !slices.ContainsFunc(b.allShards(), b.isRemote) {
 		return false, nil
 	}
-	t, err := b.probe(ctx, r.Scope, func(*store.View) ([]clock.Seq, error) { return s.last.To, nil })
+	// The last pack may have changes from after its own time, which only a later pack reaches.
+	reached := slices.Repeat([]clock.Seq{slices.Min(s.last.To)}, len(s.last.To))
+	t, err := b.probe(ctx, r.Scope, func(*store.View) ([]clock.Seq, error) { return reached, nil })
 	if fault.Is(err, fault.CursorTooOld) {
 		return true, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -213,4 +214,29 @@ func TestMerge_missesAShipment(t *testing.T) {
 	})
 	s.job("RESTORE NAMESPACE n AS back FROM STORAGE safe")
 	s.expect(user("alice"), "SELECT COUNT(*) FROM back.t", strconv.Itoa(rows))
+}
+
+// A write that a shipment takes along can be later than the shipment's own time.
+func TestShip_reachesAWriteDuringAShipment(t *testing.T) {
+	t.Parallel()
+	var lead atomic.Int64 // gives each write a millisecond of its own
+	s := start(t, t.TempDir(), engine.Options{Backups: neverMerged, Now: func() time.Time {
+		return time.Now().Add(time.Duration(lead.Add(int64(time.Millisecond))))
+	}})
+	s.run(root, "CREATE NAMESPACE n; CREATE TABLE n.t (id INT PRIMARY KEY)")
+	s.job("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
+	for round := range 90 {
+		s.insert(100 * round)
+		shipped := make(chan error)
+		go func() { shipped <- s.Backups().Ship(t.Context()) }()
+		for i := range round % 3 {
+			s.insert(100*round + i + 1)
+		}
+		if err := <-shipped; err != nil {
+			t.Fatal(err)
+		}
+		s.ship()
+		written := s.rows(user("alice"), "SELECT MAX(_updated) FROM n.t")
+		s.expect(root, "SELECT reaches >= '"+written+"' FROM system.backups", "true")
+	}
 }
