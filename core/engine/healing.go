@@ -67,7 +67,7 @@ func (e *Engine) repairRecoveredShard(ctx context.Context, recovered ident.Shard
 	return skipped, nil
 }
 
-// handOverWait bounds the wait for a change of the schema before a planned move of the leader.
+// handOverWait bounds the wait for work in progress before a planned move of a leader or replica.
 const handOverWait = 3 * time.Second
 
 // systemHandOver returns member.Self.AskForSystemShard. A change of the schema fails if the leader
@@ -86,6 +86,28 @@ func (e *Engine) systemHandOver() func(context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, handOverWait)
 		defer cancel()
 		_, err := handOver.List(ctx, []ident.ShardID{ident.SystemShard}, e.NodeID())
+		return err
+	}
+}
+
+// drainer is a log whose replicas can finish their writes before they are removed; see raft.Log.
+type drainer interface {
+	Drain(context.Context, ident.ShardID) error
+}
+
+// replicaDrain returns member.Self.Drain.
+func (e *Engine) replicaDrain() func(context.Context, ident.ShardID, ident.NodeID) error {
+	drain := remote.New(e.nodes, "drain a replica",
+		func(ctx context.Context, _, s ident.ShardID, _ func(struct{}) error) error {
+			if log, ok := e.self.Log.(drainer); ok {
+				return log.Drain(ctx, s)
+			}
+			return nil
+		})
+	return func(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
+		ctx, cancel := context.WithTimeout(ctx, handOverWait)
+		defer cancel()
+		_, err := drain.On(ctx, n, s)
 		return err
 	}
 }

@@ -131,6 +131,8 @@ func TestCluster_system(t *testing.T) {
 		"SchemaChangesDuringMoves":    testClusterSchemaChangesDuringMoves,
 		"RecoverTwoShards":            testClusterRecoverTwoShards,
 		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
+		"WritesDuringMoves":           testClusterWritesDuringMoves,
+		"IDsAfterAFastClock":          testClusterIDsAfterAFastClock,
 		"Subscribe":                   testClusterSubscribe,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -287,12 +287,26 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 	} else if e.tables.Log, err = upgrade.Protect(ctx, e.tables, e.machine); err != nil {
 		return err
 	}
-	e.gen = clock.NewGenerator(e.opts.Now, uint16(e.self.Node), e.clock.Now())
+	floor := max(e.clock.Now(), clock.SeqAt(e.idTime()))
+	e.gen = clock.NewGenerator(e.idTime, uint16(e.self.Node), floor)
 	e.audit = audit.New(audit.Parts{
 		Tables: e.tables, Nodes: e.nodes, Gen: e.gen, Now: e.opts.Now, Logger: e.opts.Logger,
 		Spread: e.spread,
 	})
 	return nil
+}
+
+// idTime returns the time for generated ids. It is after the writes of nodes whose clocks are ahead,
+// so that a reply does not sort before its question.
+func (e *Engine) idTime() time.Time {
+	now := e.opts.Now()
+	if !e.InCluster() {
+		return now
+	}
+	if last := e.clock.Last().Time(); last.After(now) {
+		return last.Add(time.Millisecond)
+	}
+	return now
 }
 
 // spread reports whether all nodes look for rows of system tables in the shards of users.
@@ -511,6 +525,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		return err
 	}
 	e.self.RepairShard, e.self.AskForSystemShard = e.repairRecoveredShard, e.systemHandOver()
+	e.self.Drain = e.replicaDrain()
 	e.serveOwners()
 	e.openRoute()
 	e.files = files.New(files.Parts{

@@ -53,7 +53,9 @@ type Agent struct {
 	recoverShard func(context.Context, ident.ShardID) error
 	repairShard  func(context.Context, ident.ShardID) (skipped []ident.ShardID, err error)
 
-	askForSystemShard func(context.Context) error // may be nil
+	// These may be nil.
+	askForSystemShard func(context.Context) error
+	drain             func(context.Context, ident.ShardID, ident.NodeID) error
 
 	tasks   map[ident.ShardID]*fileTask
 	running sync.WaitGroup              // the tasks
@@ -277,7 +279,18 @@ func (a *Agent) remove(
 	if !a.mayRetire(ctx, shards, s, list) {
 		return nil
 	}
-	return a.Groups.RemoveReplica(ctx, s.ID, list[0])
+	return a.removeReplica(ctx, s.ID, list[0])
+}
+
+// removeReplica removes a replica that may be in use, once its node has finished its writes.
+func (a *Agent) removeReplica(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
+	if a.drain != nil && a.routes.Answers(n) {
+		// A node that is slow or runs release 0.3 must not hold up the move.
+		if err := a.drain(ctx, s, n); err != nil {
+			a.Logger.Debug("failed to drain a replica", "shard", s, "node", n, "error", err)
+		}
+	}
+	return a.Groups.RemoveReplica(ctx, s, n)
 }
 
 // lead has this node lead a group where it is to. It asks for that itself, when it has all

@@ -171,7 +171,7 @@ func (a *Agent) moveVote(ctx context.Context, nodes []Node, s *Shard, m replica.
 
 // demote replaces a node's replica by one without a vote; see raft.Log.Rejoin.
 func (a *Agent) demote(ctx context.Context, nodes []Node, s *Shard, n ident.NodeID) error {
-	if err := a.Groups.RemoveReplica(ctx, s.ID, n); err != nil {
+	if err := a.removeReplica(ctx, s.ID, n); err != nil {
 		return err
 	}
 	return a.add(ctx, nodes, s, n, 0)

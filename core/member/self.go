@@ -106,6 +106,8 @@ type Self struct {
 	RepairShard func(context.Context, ident.ShardID) (skipped []ident.ShardID, err error)
 	// AskForSystemShard asks its leader to make this node the next one. Set it before Begin.
 	AskForSystemShard func(context.Context) error
+	// Drain asks a node to finish its writes to a shard; see raft.Log.Drain. Set it before Begin.
+	Drain func(context.Context, ident.ShardID, ident.NodeID) error
 
 	routes   *routing.Table
 	greetNow chan struct{} // see Watch.greetNow
@@ -239,7 +241,7 @@ func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(cont
 	agent := &Agent{
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		routes: s.routes, replaceAfter: s.ReplaceAfter, recoverShard: s.recoverShard,
-		askForSystemShard: s.AskForSystemShard, repairShard: s.RepairShard,
+		askForSystemShard: s.AskForSystemShard, repairShard: s.RepairShard, drain: s.Drain,
 		upgraded: func() bool { return s.storedBarrier() >= int(command.Release04) },
 		// A new cluster has no older release to wait for.
 		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },

@@ -127,7 +127,21 @@ func (k *checker) findings(ctx context.Context, t *ddl.Table) (all []check.Findi
 			shards = append(shards, k.DB.Layout().Users()...) // which may have rows of it
 		}
 	}
-	away := slices.DeleteFunc(slices.Clone(shards), k.Log.Holds)
+	here := make(map[ident.ShardID][]check.Finding)
+	var away []ident.ShardID
+	for _, s := range shards {
+		if k.Log.Holds(s) {
+			err = k.checkShard(ctx, s, t.ID, func(f check.Finding) error {
+				here[s] = append(here[s], f)
+				return nil
+			})
+		}
+		if !k.Log.Holds(s) { // the replica may have left during its check
+			away, err = append(away, s), nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
 	found, err := k.shard.List(ctx, away, t.ID)
 	if err != nil && !fault.Is(err, fault.NoQuorum) {
 		return nil, err
@@ -136,13 +150,7 @@ func (k *checker) findings(ctx context.Context, t *ddl.Table) (all []check.Findi
 		of, ok := found[s]
 		switch {
 		case !slices.Contains(away, s):
-			err := k.checkShard(ctx, s, t.ID, func(f check.Finding) error {
-				of = append(of, f)
-				return nil
-			})
-			if err != nil {
-				return nil, err
-			}
+			of = here[s]
 		case !ok:
 			of = []check.Finding{check.Unread(t, s, err)}
 		}

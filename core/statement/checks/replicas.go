@@ -2,6 +2,8 @@ package checks
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -83,6 +85,16 @@ func (r *replicas) Digests(ctx context.Context, s ident.ShardID, p keyspace.Name
 		}
 		all[n] = d
 	}
+	if errors.Join(errs...) == nil {
+		return all, nil
+	}
+	// A replica that was moved away meanwhile is not missing.
+	if members, err = r.groups.Members(ctx, s); err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(all, func(n ident.NodeID, d check.Digest) bool {
+		return d.Err != nil && members.Replica(n) == 0
+	})
 	return all, nil
 }
 
