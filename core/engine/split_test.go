@@ -138,6 +138,9 @@ func (l *splitLoad) follow(id engine.Identity, sub engine.Subscription, done fun
 				for _, r := range m.Rows {
 					numbers = append(numbers, int(r[0].Int()))
 				}
+				if sub.Options.From == nil {
+					slices.Sort(numbers) // a snapshot without ORDER BY has no order
+				}
 				at(m.LastSeq, m.Groups)
 			case live.Changed:
 				for _, r := range m.Rows {
@@ -158,7 +161,7 @@ func (l *splitLoad) follow(id engine.Identity, sub engine.Subscription, done fun
 func (l *splitLoad) wantNumbers(what string, got []int, from, to int) {
 	for i, n := range got {
 		if n != from+i {
-			l.t.Errorf("%s: %d follows %d", what, n, from+i-1)
+			l.t.Errorf("%s: %d follows %d in %v", what, n, from+i-1, got)
 			return
 		}
 	}
