@@ -296,8 +296,8 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 	return nil
 }
 
-// idTime returns the time for generated ids. It is after the writes of nodes whose clocks are ahead,
-// so that a reply does not sort before its question.
+// idTime returns the time for generated ids. It is after the writes of nodes whose clocks are
+// ahead, so that a reply does not sort before its question.
 func (e *Engine) idTime() time.Time {
 	now := e.opts.Now()
 	if !e.InCluster() {
