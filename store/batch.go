@@ -22,6 +22,9 @@ type Op struct {
 	Kind  OpKind
 	Key   []byte
 	Value []byte
+	// Suffix, if not nil, may be added to the key's stored value instead of putting Value; see
+	// [Batch.Extend].
+	Suffix []byte
 }
 
 // Batch collects writes that [DB.Commit] applies atomically and in order. Until then,
@@ -46,6 +49,15 @@ func (b *Batch) Put(p Partition, key, value []byte) {
 		b.resplit = append(b.resplit, p)
 	}
 	b.add(Op{Kind: OpPut, Key: b.physical(p, key), Value: value})
+}
+
+// Extend is Put for a value that its readers treat the same as the key's present value followed by
+// suffix. An engine may store either, and later reads return the one that it chose. With a nil
+// suffix it is Put.
+//
+// REQUIRES: the key exists.
+func (b *Batch) Extend(p Partition, key, value, suffix []byte) {
+	b.add(Op{Kind: OpPut, Key: b.physical(p, key), Value: value, Suffix: suffix})
 }
 
 // Delete removes key from p. It is not an error if the key does not exist.

@@ -161,6 +161,15 @@ func (d *DB) ID() string {
 	return d.home.label.ID
 }
 
+// CreatedBy returns the release that created the data directory, such as "0.4". It is "" for
+// earlier ones, and for an in-memory store.
+func (d *DB) CreatedBy() string {
+	if d.home == nil {
+		return ""
+	}
+	return d.home.label.Release
+}
+
 // Dir returns the data directory, or "" if there is none.
 func (d *DB) Dir() string {
 	if d.home == nil {

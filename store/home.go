@@ -26,6 +26,9 @@ const (
 // creates.
 const FormatVersion = 1
 
+// release is the newest release whose formats this package writes.
+const release = "0.4"
+
 // label is the content of the file KALAMDB.
 type label struct {
 	Format  int           `json:"format"`
@@ -34,6 +37,7 @@ type label struct {
 	Hash    keyspace.Hash `json:"hash"` // "" where an earlier release made the directory
 	ID      string        `json:"id"`
 	Created time.Time     `json:"created"`
+	Release string        `json:"release,omitempty"` // that created it; "" before 0.4
 }
 
 // home is a data directory that is locked for this process. Its methods do
@@ -221,7 +225,7 @@ func (h *home) begin(opts Options) error {
 	}
 	h.label = label{
 		Format: FormatVersion, Engine: opts.Engine, Shards: opts.Shards, Hash: keyspace.XXHash64,
-		ID: id.String(), Created: time.Now().UTC().Truncate(time.Second),
+		ID: id.String(), Created: time.Now().UTC().Truncate(time.Second), Release: release,
 	}
 	if h.label.Shards == 0 {
 		h.label.Shards = DefaultShards

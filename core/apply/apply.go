@@ -72,6 +72,8 @@ type admission struct {
 	// By number of the write, nil for none.
 	appended map[int]appended
 	lost     map[int]ident.SegmentID // where rows were that are cold no more
+
+	inPieces bool // no earlier release reads the store, so appends may store just their text
 }
 
 // admit tells whether a command may be applied, and reads the records under
@@ -182,6 +184,7 @@ func (m *Machine) change(
 		s.note(b, first, noteFenced, f.Table, "")
 	}
 	s.setIndexes(b, c.Indexes)
+	a.inPieces = m.CommandVersion() >= command.Release04
 	if out, err = s.stageWrites(b, v, c, a, first); err != nil {
 		return Outcome{}, err
 	}
@@ -359,6 +362,9 @@ func (a *admission) write(i int, w *command.Write, seq clock.Seq, last bool) tab
 	if done, ok := a.appended[i]; ok {
 		tw.Schema, tw.Codec = tw.Present.Schema, tw.Present.Codec
 		tw.Payload, tw.Piece = done.payload, done.piece
+		if a.inPieces {
+			tw.Tail, tw.Text = w.Tail, w.Payload
+		}
 	}
 	return tw
 }

@@ -3,6 +3,8 @@ package engine_test
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -435,4 +437,45 @@ func TestAppend_Streams(t *testing.T) {
 	mine("update 1 new") // it still has the row that has expired
 	s.evict()
 	s.stored(1, "typing")
+}
+
+// A long answer is stored in pieces, which no reader can tell.
+func TestAppend_WritesItsOwnSize(t *testing.T) {
+	t.Parallel()
+	b := answers(t, engine.Options{SyncInterval: time.Hour})
+	want := strings.Repeat("picture", 30_000)
+	b.Run(alice, "INSERT INTO ai.answers (id, content) VALUES (1, $1)", want)
+	const content = "SELECT id, content FROM ai.answers"
+	watching, resuming := b.view(alice, content, false), b.view(alice, content, false)
+	resuming.drain()
+	stream := func(pieces int) {
+		for i := range pieces {
+			want += fmt.Sprint("wörd ", i)
+			if b.Run(alice, appendOne, fmt.Sprint("wörd ", i)); i%50 == 0 {
+				b.Want(alice, "true", "SELECT content = $1 FROM ai.answers", want)
+			}
+		}
+	}
+	stream(500)
+	watching.check()
+	resuming.reconnect()
+	resuming.check()
+	files, err := os.ReadDir(filepath.Join(b.Dir, "pebble"))
+	noError(t, err)
+	var size int64
+	for _, f := range files {
+		if info, err := f.Info(); err == nil { // otherwise it was just removed
+			size += info.Size()
+		}
+	}
+	if size > 5<<20 {
+		t.Errorf("the store has %d bytes", size)
+	}
+	b.Close()
+	b.Open()
+	stream(3)
+	b.Complete("FLUSH TABLE ai.answers")
+	stream(3)
+	b.Want(alice, "true", "SELECT content = $1 FROM ai.answers", want)
+	b.Sound("ai.answers")
 }

@@ -120,6 +120,7 @@ func Open(dir string, o Options) (*Engine, error) {
 	po := &pebble.Options{
 		FS:                          zeroFill{room, renewed},
 		Cache:                       keeper.cache,
+		Merger:                      concatenate,
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2,
@@ -239,14 +240,22 @@ func (e *Engine) run(what string, f func() error) error {
 
 // encode returns b as a batch of pebble.
 func (e *Engine) encode(b *store.Batch) (w *pebble.Batch, err error) {
-	w = e.db.NewBatchWithSize(b.Bytes() + 16*b.Len())
+	size := b.Bytes() + 16*b.Len()
 	for _, op := range b.Ops() {
-		switch op.Kind {
-		case store.OpPut:
+		if op.Suffix != nil {
+			size += len(op.Suffix) - len(op.Value)
+		}
+	}
+	w = e.db.NewBatchWithSize(size)
+	for _, op := range b.Ops() {
+		switch {
+		case op.Suffix != nil:
+			err = w.Merge(op.Key, op.Suffix, nil)
+		case op.Kind == store.OpPut:
 			err = w.Set(op.Key, op.Value, nil)
-		case store.OpDelete:
+		case op.Kind == store.OpDelete:
 			err = w.Delete(op.Key, nil)
-		case store.OpDeleteRange:
+		case op.Kind == store.OpDeleteRange:
 			err = w.DeleteRange(op.Key, op.Value, nil)
 		}
 		if err != nil {

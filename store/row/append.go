@@ -31,31 +31,27 @@ type Layout struct {
 // version, or its text is NULL. A text that would get too long is a
 // VALUE_OUT_OF_RANGE.
 func (t *Tail) Append(r Record, text []byte) (payload []byte, p Piece, ok bool, err error) {
-	at := slices.IndexFunc(t.Layouts, func(l Layout) bool { return l.Schema == r.Schema })
-	if at < 0 {
+	layout := t.layout(r.Schema)
+	if layout == nil {
 		return nil, p, false, nil
 	}
-	layout := &t.Layouts[at]
-	codec, err := serde.ByID(r.Codec)
-	if err != nil {
-		return nil, p, false, err
+	p = Piece{Column: t.Column, Length: len(text)}
+	payload, p.Offset, err = serde.ExtendText(r.Codec, r.Payload, layout.Kinds, layout.At, text)
+	if payload == nil || err != nil {
+		return nil, Piece{}, false, err
 	}
-	vals := make([]value.Value, len(layout.Kinds))
-	if err := codec.DecodeRow(r.Payload, layout.Kinds, vals); err != nil {
-		return nil, p, false, err
-	}
-	end := &vals[layout.At]
-	if end.Kind() != value.Text {
-		return nil, p, false, nil
-	}
-	p = Piece{Column: t.Column, Offset: len(end.Str()), Length: len(text)}
 	if size := p.Offset + p.Length; size > t.Most {
 		return nil, p, false, fault.New(fault.ValueOutOfRange,
 			"the text would be %d bytes, over the limit of %d; continue in a new row", size, t.Most)
 	}
-	*end = value.NewText(end.Str() + string(text))
-	const length = 8 // bytes by which the length of the text may take more
-	payload, err = codec.AppendRow(
-		make([]byte, 0, len(r.Payload)+len(text)+length), layout.Kinds, vals)
-	return payload, p, err == nil, err
+	return payload, p, true, nil
+}
+
+// layout returns the layout of a schema version, or nil.
+func (t *Tail) layout(schema ident.SchemaVersion) *Layout {
+	at := slices.IndexFunc(t.Layouts, func(l Layout) bool { return l.Schema == schema })
+	if at < 0 {
+		return nil
+	}
+	return &t.Layouts[at]
 }

@@ -19,6 +19,7 @@ const (
 	recordFormat     = 1
 	recordFormatRun  = 2 // with the column of Record.Run
 	recordFormatCold = 3 // with that column, 0 for none, and a Place as the payload
+	recordFormatOpen = 4 // a run to which pieces may have been added; see pieces.go
 )
 
 const flagDeleted = 1
@@ -41,7 +42,9 @@ type Record struct {
 	// another change. Appends to one column with no other change between them
 	// are a run, of which only the last record is kept.
 	Run ident.ColumnID
-	cut int // 1 more than the bytes of Run's text; 0 for all of it
+	// parts is 1 more than the number of pieces in an open record, and 0 for other formats.
+	parts uint32
+	cut   int // 1 more than the bytes of Run's text; 0 for all of it
 }
 
 // Place says where in a segment a cold row is.
@@ -67,6 +70,7 @@ func (r Record) Place() Place {
 func (r Record) At(p Place) Record {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, placeSize), uint64(p.Segment))
 	r.Payload, r.Cold, r.Thawed = binary.BigEndian.AppendUint32(b, p.Ordinal), true, false
+	r.parts = 0
 	return r
 }
 
@@ -88,10 +92,6 @@ func (r Record) Before(seq clock.Seq, length int) Record {
 // AppendRecord appends r: format, codec, flags, schema version as a varint, seq
 // in eight big-endian bytes, the column of a run as a varint, payload or place.
 func AppendRecord(dst []byte, r Record) []byte {
-	var flags byte
-	if r.Deleted {
-		flags |= flagDeleted
-	}
 	format := byte(recordFormat)
 	switch {
 	case r.Cold:
@@ -99,16 +99,24 @@ func AppendRecord(dst []byte, r Record) []byte {
 	case r.Run != 0:
 		format = recordFormatRun
 	}
+	return append(appendHeader(dst, &r, format), r.Payload...)
+}
+
+func appendHeader(dst []byte, r *Record, format byte) []byte {
+	var flags byte
+	if r.Deleted {
+		flags |= flagDeleted
+	}
 	dst = append(dst, format, byte(r.Codec), flags)
 	dst = binary.AppendUvarint(dst, uint64(r.Schema))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(r.Seq))
 	if format != recordFormat {
 		dst = binary.AppendUvarint(dst, uint64(r.Run))
 	}
-	return append(dst, r.Payload...)
+	return dst
 }
 
-// ParseRecord reads a record. Its payload aliases b.
+// ParseRecord reads a record. Its payload may alias b.
 func ParseRecord(b []byte) (r Record, err error) {
 	err = r.Parse(b)
 	return r, err
@@ -125,7 +133,7 @@ func (r *Record) Parse(b []byte) error {
 			return nil
 		}
 	}
-	if len(b) < 12 || b[0]-recordFormat > recordFormatCold-recordFormat ||
+	if len(b) < 12 || b[0]-recordFormat > recordFormatOpen-recordFormat ||
 		b[2]&^flagDeleted != 0 {
 		return errRecord
 	}
@@ -143,7 +151,7 @@ func (r *Record) Parse(b []byte) error {
 	payload, run := b[3+n+8:], uint64(0)
 	if b[0] != recordFormat {
 		run, n = binary.Uvarint(payload)
-		if n <= 0 || run > 1<<32-1 || run == 0 && b[0] == recordFormatRun {
+		if n <= 0 || run > 1<<32-1 || run == 0 && b[0] != recordFormatCold {
 			return errRecord
 		}
 		payload = payload[n:]
@@ -155,6 +163,10 @@ func (r *Record) Parse(b []byte) error {
 	r.Cold = b[0] == recordFormatCold
 	r.Seq, r.Schema, r.Codec = clock.Seq(seq), ident.SchemaVersion(version), serde.ID(b[1])
 	r.Deleted, r.Payload, r.Run = b[2]&flagDeleted != 0, payload, ident.ColumnID(run)
+	if b[0] == recordFormatOpen && !r.joinPieces() {
+		*r = Record{}
+		return errRecord
+	}
 	return nil
 }
 

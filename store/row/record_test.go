@@ -99,7 +99,7 @@ func TestParseRecord_Damaged(t *testing.T) {
 	}
 	for name, b := range map[string][]byte{
 		"nothing":             {},
-		"a newer format":      edit(0, 4),
+		"a newer format":      edit(0, 5),
 		"no format":           edit(0, 0),
 		"a cut place":         {3, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0},
 		"no segment":          {3, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1},
@@ -156,6 +156,8 @@ func FuzzParseRecord(f *testing.F) {
 	for _, r := range records {
 		f.Add(row.AppendRecord(nil, r))
 	}
+	stored, _ := appendPieces(f, serde.Row, 1030, 3)
+	f.Add(stored)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := row.ParseRecord(b)
 		if err != nil {

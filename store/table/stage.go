@@ -28,6 +28,9 @@ type Write struct {
 	Codec   serde.ID
 	Payload []byte
 	Piece   row.Piece // of an Append
+	// Tail, if set, lets an Append store only its Text; see [row.Tail.Encode].
+	Tail *row.Tail
+	Text []byte
 
 	// Entries are all that indexes hold of the new row, in a table whose rows are
 	// evicted: Evict removes them with it. They are not staged themselves.
@@ -62,7 +65,12 @@ func (t Table) Stage(b *store.Batch, w Write) (delta int, err error) {
 			b.Put(t.Part, key, row.AppendRecord(sized(old.Payload), *old))
 		}
 	}
-	b.Put(t.Part, row.Key(w.User, w.PK), row.AppendRecord(sized(next.Payload), next))
+	if key := row.Key(w.User, w.PK); w.Op == row.Append && w.Tail != nil {
+		stored, suffix := w.Tail.Encode(*w.Present, next, w.Text)
+		b.Extend(t.Part, key, stored, suffix)
+	} else {
+		b.Put(t.Part, key, row.AppendRecord(sized(next.Payload), next))
+	}
 	b.Put(t.Part, row.ChangeKey(w.User, w.Seq), row.AppendChange(sized(w.PK), change))
 	switch w.Op {
 	case row.Insert:

@@ -62,6 +62,11 @@ func (l *protectingLog) ProposeAll(
 func (l *protectingLog) raiseForCommand(ctx context.Context, c *command.Command) error {
 	for i := range c.Writes {
 		w := &c.Writes[i]
+		if w.Op == row.Append {
+			if err := l.raiseForAppend(ctx); err != nil {
+				return err
+			}
+		}
 		rule := ruleFor(w.Table)
 		if rule == nil || l.covers(rule) || w.Op != row.Insert && w.Op != row.Update {
 			continue
@@ -73,6 +78,15 @@ func (l *protectingLog) raiseForCommand(ctx context.Context, c *command.Command)
 		}
 	}
 	return nil
+}
+
+// raiseForAppend lets apply store appended text in pieces, which release 0.3 can't read. An older
+// directory keeps its way back until CLUSTER UPGRADE.
+func (l *protectingLog) raiseForAppend(ctx context.Context) error {
+	if l.machine.CommandVersion() >= command.Release04 || l.tables.DB.CreatedBy() == "" {
+		return nil
+	}
+	return l.tables.Raise(ctx, command.Release04)
 }
 
 var errCovered = errors.New("upgrade: the barrier covers the remaining documents")

@@ -1,9 +1,11 @@
 package upgrade_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -137,5 +139,27 @@ func runJob(f *enginetest.Fixture, sql string) {
 	column := slices.IndexFunc(started.Columns, func(c result.Column) bool { return c.Name == "job_id" })
 	if r := f.Run(enginetest.Root, "WAIT FOR JOB '"+started.Rows[0][column].Str()+"'").Rows[0]; r[2].Str() != "completed" {
 		f.T.Fatalf("%s: %v", sql, r)
+	}
+}
+
+// Appended text ends the way back only if the directory has never been one of release 0.3.
+func TestProtect_append(t *testing.T) {
+	t.Parallel()
+	for label, want := range map[string]bool{`"release"`: true, `"unknown"`: false} {
+		f := newServer(t)
+		f.Close()
+		path := filepath.Join(f.Dir, "KALAMDB")
+		text, err := os.ReadFile(path)
+		if err = errors.Join(err, os.WriteFile(path, bytes.Replace(text, []byte(`"release"`), []byte(label), 1), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		f.Open()
+		f.Run(enginetest.Root, "CREATE TABLE app.a (id INT PRIMARY KEY, s TEXT); INSERT INTO app.a VALUES (1, REPEAT('x', 5000))")
+		for range 3 {
+			f.Run(enginetest.Root, "UPDATE app.a SET s = CONCAT(s, 'y') WHERE id = 1")
+		}
+		if got := takeBarrier(t, f); got == command.Release04 != want {
+			t.Errorf("with %s in the label, the barrier is %d", label, got)
+		}
 	}
 }

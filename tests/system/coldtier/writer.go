@@ -64,6 +64,9 @@ func (m *realm) statement(random *rand.Rand) (sql string, c change, refused stri
 	case 8:
 		to := m.rows[some]
 		to.body += "+" + word(random)
+		if some%2 == 0 && len(to.body) < 1024 { // only a large row is stored in pieces
+			to.body += strings.Repeat(" more", 210)
+		}
 		return fmt.Sprintf("UPDATE %s SET body = CONCAT(body, '%s') WHERE id = %d", m.table,
 			to.body[len(m.rows[some].body):], some), change{some: &to}, ""
 	case 9:

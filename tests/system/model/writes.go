@@ -112,8 +112,11 @@ func (s *sequence) appendText() {
 		return
 	}
 	k := item{owner, pick(s.rand, keys)}
-	for range 1 + s.rand.IntN(3) {
+	for i := range 1 + s.rand.IntN(3) {
 		piece := words(s.rand) + "."
+		if i == 0 && len(piece)%2 == 0 { // only a large row is stored in pieces
+			piece = strings.Repeat(piece, 1024/len(piece)+1)
+		}
 		s.changeAtomically(func() {
 			s.write(s.memberFor(owner), fmt.Sprintf("UPDATE %s SET %s = CONCAT(%[2]s, %s) WHERE id = %s",
 				s.fullName(t), c.name, c.typ.literal(piece), t.columns[0].typ.literal(k.key)))
