@@ -3,7 +3,6 @@ package commit
 import (
 	"context"
 	"hash/crc32"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,40 +23,6 @@ import (
 
 // The steps of a CALL are added to a Transaction, but the CALL is one statement to its client: it
 // has one result, is planned again after a conflict, and leaves nothing if it fails.
-
-// Savepoint is a state of a transaction that it can return to.
-type Savepoint struct {
-	set        *writeset.Set
-	locks      map[lockKey]command.Write
-	conditions map[ident.ShardID]map[lockKey]command.Write
-	answers    int
-}
-
-// Savepoint returns the transaction's present state. Its cost grows with the transaction's size.
-func (tx *Transaction) Savepoint() *Savepoint {
-	return &Savepoint{
-		tx.set.Clone(), maps.Clone(tx.locks), cloneConditions(tx.conditions), len(tx.outcome.Affected),
-	}
-}
-
-// RollbackTo undoes the statements since a savepoint, which were not added as repeatable. The
-// savepoint stays valid.
-func (tx *Transaction) RollbackTo(sp *Savepoint) {
-	tx.set, tx.locks, tx.conditions = *sp.set.Clone(), maps.Clone(sp.locks),
-		cloneConditions(sp.conditions)
-	tx.outcome.Affected = tx.outcome.Affected[:sp.answers]
-	tx.rows.Store(int64(tx.set.Len() + len(tx.locks)))
-	tx.bytes.Store(int64(tx.set.Bytes()))
-}
-
-func cloneConditions(all map[ident.ShardID]map[lockKey]command.Write,
-) map[ident.ShardID]map[lockKey]command.Write {
-	all = maps.Clone(all)
-	for shard, conditions := range all {
-		all[shard] = maps.Clone(conditions)
-	}
-	return all
-}
 
 // EndCall makes the statements since a savepoint count as one, whose result is that of the call.
 func (tx *Transaction) EndCall(sp *Savepoint, call *result.Result, repeatable bool) (

@@ -145,5 +145,7 @@ func (tx *Transaction) keep(shard ident.ShardID, one command.Write) {
 	if tx.conditions[shard] == nil {
 		tx.conditions[shard] = make(map[lockKey]command.Write)
 	}
-	tx.conditions[shard][lockKey{one.Table, one.User, string(one.PK)}] = one
+	k := lockKey{one.Table, one.User, string(one.PK)}
+	tx.saveCondition(shard, k, &one)
+	tx.conditions[shard][k] = one
 }

@@ -11,14 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Undo is like RollbackTo for a savepoint that the client made. It keeps the results of the undone
-// statements, because a repeated request runs those statements again.
-func (tx *Transaction) Undo(sp *Savepoint) {
-	withResults := *sp
-	withResults.answers = len(tx.outcome.Affected)
-	tx.RollbackTo(&withResults)
-}
-
 // Rebase prepares a transaction whose statements read different states to be committed on v, which
 // must be at least as new as all of them.
 func (w *Writer) Rebase(ctx context.Context, v *store.View, tx *Transaction) error {

@@ -38,8 +38,11 @@ type Transaction struct {
 	conditions map[ident.ShardID]map[lockKey]command.Write
 	// reads are validated by the commit. A savepoint does not undo them.
 	reads readset.Set
-	rows  atomic.Int64 // of set and locks
-	bytes atomic.Int64
+
+	savepoints int          // not released yet
+	undo       []func()     // restores the locks and conditions, while there are savepoints
+	rows       atomic.Int64 // of set and locks
+	bytes      atomic.Int64
 
 	outcome txOutcome  // of its writes so far
 	kept    int        // bytes of rows in outcome
@@ -86,6 +89,9 @@ func (tx *Transaction) Lock(t *ddl.Table, owner ident.UserID, pk []byte, seq clo
 		Table: t.ID, Schema: t.Version, User: owner, Expect: seq, PK: []byte(k.pk),
 	}
 	tx.rows.Add(1)
+	if tx.savepoints > 0 {
+		tx.undo = append(tx.undo, func() { delete(tx.locks, k) })
+	}
 }
 
 // Repeat has the transaction answer what an earlier copy of it has, and write nothing.

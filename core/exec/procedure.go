@@ -188,15 +188,11 @@ func (r *run) callInTransaction(ctx context.Context, key string, args []argument
 	if err := r.x.Reader.CatchUpTo(ctx, 0); err != nil {
 		return nil, err
 	}
-	// The savepoint copies the transaction's list of rows.
-	copied := int64(tx.Size().Rows) * transaction.PendingRowBytes
-	if err := tx.Memory.Resize(tx.MemorySize() + copied); err != nil {
-		return nil, err
-	}
 	defer tx.SettleMemory()
 	present := r.x.Env.DB.View()
 	defer present.Release()
 	savepoint := tx.Savepoint()
+	defer tx.ReleaseSavepoints(1)
 	var c *invocation
 	var planned *result.Result
 	s, err := r.onCallState(ctx, key, func(s *reading.State) (err error) {

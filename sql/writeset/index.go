@@ -41,7 +41,11 @@ func (s *Set) Holder(t ident.TableID, u ident.UserID, e row.Entry) *Write {
 // belongs to the later write; who cares asks Holder before.
 func (s *Set) hold(w *Write) {
 	for _, e := range w.Entries {
-		s.held = nil
+		in := index{owner{w.Table.ID, w.User}, e.Index}
+		if all, ok := s.held[in]; ok {
+			h := heldOf(w, e)
+			s.held[in] = slices.Insert(all, searchHeld(all, h.Key), h)
+		}
 		if e.Unique {
 			if s.unique == nil {
 				s.unique = make(map[unique]*Write)
@@ -54,7 +58,12 @@ func (s *Set) hold(w *Write) {
 // letGo forgets the entries of a write whose row changes again.
 func (s *Set) letGo(w *Write) {
 	for _, e := range w.Entries {
-		s.held = nil
+		in := index{owner{w.Table.ID, w.User}, e.Index}
+		if all, ok := s.held[in]; ok {
+			at := searchHeld(all, heldOf(w, e).Key)
+			at += slices.IndexFunc(all[at:], func(h Held) bool { return h.Write == w })
+			s.held[in] = slices.Delete(all, at, at+1)
+		}
 		if !e.Unique {
 			continue
 		}
@@ -82,29 +91,33 @@ func (s *Set) HeldIn(t ident.TableID, u ident.UserID, id ident.IndexID, lo, hi [
 		}
 		s.held[in] = all
 	}
-	at := func(key []byte) int {
-		i, _ := slices.BinarySearchFunc(all, key, func(h Held, k []byte) int {
-			return bytes.Compare(h.Key, k)
-		})
-		return i
-	}
-	from, to := at(lo), len(all)
+	from, to := searchHeld(all, lo), len(all)
 	if hi != nil {
-		to = max(from, at(hi))
+		to = max(from, searchHeld(all, hi))
 	}
 	return slices.Clone(all[from:to])
 }
 
+// searchHeld returns the position of the first entry whose key is at least key.
+func searchHeld(sorted []Held, key []byte) int {
+	i, _ := slices.BinarySearchFunc(sorted, key, func(h Held, key []byte) int {
+		return bytes.Compare(h.Key, key)
+	})
+	return i
+}
+
 func appendHeld(all []Held, w *Write, id ident.IndexID) []Held {
 	for _, e := range w.Entries {
-		if e.Index != id {
-			continue
+		if e.Index == id {
+			all = append(all, heldOf(w, e))
 		}
-		key := e.Columns
-		if !e.Unique {
-			key = append(slices.Clone(key), w.PK...)
-		}
-		all = append(all, Held{key, w})
 	}
 	return all
+}
+
+func heldOf(w *Write, e row.Entry) Held {
+	if e.Unique {
+		return Held{e.Columns, w}
+	}
+	return Held{slices.Concat(e.Columns, w.PK), w}
 }

@@ -49,6 +49,7 @@ type Write struct {
 	// existed is set if the key had a row before the set's first write of it. For one statement,
 	// that may be a row that its transaction inserted, whose Expect is 0.
 	existed bool
+	epoch   int // of the set, when the write was last made or saved for a rollback
 }
 
 func (w *Write) size() int {
@@ -74,9 +75,11 @@ type Set struct {
 	writes []*Write
 	byKey  map[key]*Write // once there are more than few
 	bytes  int
-	sorted map[owner][]*Write // by primary key; made by Range, dropped by a new key
+	sorted map[owner][]*Write // by primary key; made by Range
 	unique map[unique]*Write  // the new rows that have a unique entry
-	held   map[index][]Held   // made by HeldIn, dropped by any write
+	held   map[index][]Held   // made by HeldIn
+
+	undo undoLog
 }
 
 // owner is whose rows of which table.
@@ -111,9 +114,12 @@ func (s *Set) Add(w Write) {
 	if prev == nil {
 		w.existed = w.Expect != 0 || w.Op == row.Update || w.Op == row.Delete
 		s.bytes += w.size()
+		w.epoch = s.undo.epoch
 		s.put(&w)
 		return
 	}
+	s.undo.save(prev)
+	s.expectChanges(len(w.Entries) + len(prev.Entries))
 	w.Old, w.Keys = prev.Old, prev.Keys.merged(w.Keys)
 	w.RepeatedKeyBytes = max(w.RepeatedKeyBytes, prev.RepeatedKeyBytes) // of the stored row too
 	w.RemovedTextBytes = max(w.RemovedTextBytes, prev.RemovedTextBytes)
@@ -138,8 +144,11 @@ func (s *Set) Add(w Write) {
 
 // put adds a write of a new key.
 func (s *Set) put(w *Write) {
+	s.expectChanges(len(w.Entries))
 	s.writes = append(s.writes, w)
-	delete(s.sorted, owner{w.Table.ID, w.User})
+	if all, ok := s.sorted[owner{w.Table.ID, w.User}]; ok {
+		s.sorted[owner{w.Table.ID, w.User}] = slices.Insert(all, searchWrites(all, w.PK), w)
+	}
 	s.hold(w)
 	if s.byKey == nil && len(s.writes) > few {
 		s.byKey = make(map[key]*Write)
@@ -201,21 +210,35 @@ func (s *Set) Range(t ident.TableID, u ident.UserID, lo, hi []byte) []*Write {
 		}
 		s.sorted[own] = all
 	}
-	at := func(key []byte) int {
-		i, _ := slices.BinarySearchFunc(all, key, func(w *Write, k []byte) int {
-			return bytes.Compare(w.PK, k)
-		})
-		return i
-	}
-	from, to := at(lo), len(all)
+	from, to := searchWrites(all, lo), len(all)
 	if hi != nil {
-		to = max(from, at(hi))
+		to = max(from, searchWrites(all, hi))
 	}
 	return slices.Clone(all[from:to])
 }
 
+// searchWrites returns the position of the first write whose key is at least pk.
+func searchWrites(sorted []*Write, pk []byte) int {
+	i, _ := slices.BinarySearchFunc(sorted, pk, func(w *Write, pk []byte) int {
+		return bytes.Compare(w.PK, pk)
+	})
+	return i
+}
+
+// maxSortedChanges is how many writes are moved into or out of the sorted lists one by one. For
+// more, it is cheaper to sort the lists again when they are next read.
+const maxSortedChanges = 256
+
+// expectChanges prepares the sorted lists for n changes.
+func (s *Set) expectChanges(n int) {
+	if n > maxSortedChanges {
+		s.sorted, s.held = nil, nil
+	}
+}
+
 // Merge adds all writes of other, in order.
 func (s *Set) Merge(other *Set) {
+	s.expectChanges(len(other.writes))
 	for _, w := range other.writes {
 		if w.Op != 0 {
 			s.Add(*w)

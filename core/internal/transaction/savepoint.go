@@ -20,7 +20,7 @@ type savepoint struct {
 	state       *commit.Savepoint
 	claims      keys.Savepoint
 	afterCommit int   // the length of Transaction.AfterCommit
-	bytes       int64 // of this savepoint's copy of the transaction's rows
+	bytes       int64 // of the savepoint itself
 }
 
 // UnknownSavepoint returns the error for the name of a savepoint that does not exist.
@@ -70,7 +70,7 @@ func (tx *Transaction) addSavepoint(name string) error {
 		return fault.New(fault.PayloadTooLarge, "a transaction can have at most %d savepoints; "+
 			"release those that you no longer need", maxSavepoints)
 	}
-	bytes := int64(tx.Size().Rows+tx.Claims.Len()+1) * PendingRowBytes
+	bytes := int64(tx.Claims.Len()+1) * PendingRowBytes
 	if err := tx.Memory.Resize(tx.MemorySize() + bytes); err != nil {
 		return err
 	}
@@ -89,4 +89,5 @@ func (tx *Transaction) dropSavepoints(from, to int) {
 		tx.savepointBytes -= sp.bytes
 	}
 	tx.savepoints = slices.Delete(tx.savepoints, from, to)
+	tx.ReleaseSavepoints(to - from)
 }

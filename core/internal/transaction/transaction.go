@@ -72,8 +72,9 @@ func PendingSize(rows, bytes int) int64 {
 
 // MemorySize returns the memory that the transaction should be charged.
 func (tx *Transaction) MemorySize() int64 {
-	size := tx.Size()
-	n := PendingSize(size.Rows, size.Bytes+tx.ReadBytes()) + tx.savepointBytes
+	size, saved := tx.Size(), tx.SavedSize()
+	n := PendingSize(size.Rows, size.Bytes+tx.ReadBytes()) + tx.savepointBytes +
+		int64(saved.Rows)*PendingRowBytes + int64(saved.Bytes)
 	if tx.locking != nil {
 		locks, _ := tx.locking.holder.Counts()
 		n += int64(locks) * lockBytes
