@@ -25,6 +25,7 @@ type reader struct {
 	sought   bool // the key of the current span has been looked up
 	drained  bool // keyed has the last keys of the span
 	record   row.Record
+	deleted  int // how many of the last records of rows were deleted
 	keyBytes int // charged for the keys of keyed
 }
 
@@ -83,7 +84,7 @@ func (c *Cursor) seek(s Span) {
 			c.finder, c.finding = store.Finder(f.Env.View, owner), true
 		}
 	case spec.Index == nil:
-		if c.mode = byRange; c.rows != nil {
+		if c.mode, c.deleted = byRange, 0; c.rows != nil {
 			c.rows.Seek(span)
 		} else {
 			c.rows = store.Scan(f.Ctx, f.Env.View, owner, span)
@@ -177,6 +178,12 @@ func (c *Cursor) nextStored() bool {
 	case byRange:
 		if c.rows.Next() {
 			c.stored, c.batch, c.at = c.rows.Present(), c.rows.Batch(), 0
+			if c.batch != nil || !c.stored.Deleted {
+				c.deleted = 0
+			} else if c.deleted++; c.deleted == minDeletedRun && !c.spec.Table.Deleted {
+				c.frame.Fail(c.skipDeleted())
+				return c.frame.Err() == nil && c.nextStored()
+			}
 			return true
 		}
 		err = c.rows.Err()

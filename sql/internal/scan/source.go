@@ -38,6 +38,8 @@ type Source struct {
 	CurrentOnly bool
 	// Changed is set if the statement updates or deletes the rows that it finds.
 	Changed bool
+	// DeletedRuns may be set after Open.
+	DeletedRuns *DeletedRuns
 
 	// If restricted is set, a write to ns.*.t reads only the rows in keys; none if that is nil.
 	restricted bool
