@@ -7,6 +7,7 @@
 package catalog
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"sync"
@@ -467,12 +468,13 @@ func NextTableID(db *store.DB, v *store.View) (ident.TableID, writeset.Write, er
 type Catalog struct {
 	db      *store.DB
 	current atomic.Pointer[Snapshot]
-	mu      sync.Mutex // one Refresh at a time
+	mu      sync.Mutex  // one Refresh at a time
+	decoded *tableCache // guarded by mu
 }
 
 // Open reads the definitions from db, whose system partitions exist.
 func Open(db *store.DB) (*Catalog, error) {
-	c := &Catalog{db: db}
+	c := &Catalog{db: db, decoded: &tableCache{}}
 	return c, c.Refresh()
 }
 
@@ -500,17 +502,42 @@ func (c *Catalog) Refresh() error {
 	if err != nil {
 		return err
 	}
-	err = KeptTables.Each(c.db, v, func(decode func(any) error) error {
-		t := new(ddl.Table)
-		if err := decode(t); err != nil {
-			return err
-		}
-		next.addTable(t)
-		return nil
-	})
-	if err != nil {
+	if err := c.decoded.addTables(v, next); err != nil {
 		return err
 	}
 	c.current.Store(next)
 	return nil
+}
+
+// tableCache has the tables of the last Refresh, by the seqs of their rows.
+type tableCache struct {
+	tables map[clock.Seq]*decodedTable
+}
+
+// decodedTable is a stored definition, which is decoded only once.
+type decodedTable struct {
+	payload []byte
+	def     ddl.Table
+	schemas map[ident.SchemaVersion]*row.Schema
+}
+
+// addTables adds the stored tables to a snapshot. Each gets a new address, so that no cached plan
+// outlives a change of another table, such as a new foreign key.
+func (c *tableCache) addTables(v *store.View, next *Snapshot) error {
+	decoded := make(map[clock.Seq]*decodedTable, len(c.tables)+1)
+	err := KeptTables.eachOwner(v, func(_ ident.UserID, rec row.Record) error {
+		d := c.tables[rec.Seq]
+		if d == nil || !bytes.Equal(d.payload, rec.Payload) {
+			d = &decodedTable{payload: bytes.Clone(rec.Payload)}
+			if err := KeptTables.decode(rec, &d.def); err != nil {
+				return err
+			}
+			d.schemas = schemasOf(&d.def)
+		}
+		decoded[rec.Seq] = d
+		next.addEntry(&entry{def: new(d.def), schemas: d.schemas})
+		return nil
+	})
+	c.tables = decoded
+	return err
 }

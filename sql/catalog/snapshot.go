@@ -65,11 +65,18 @@ func (s *Snapshot) addNamespace(n *ddl.Namespace) {
 	s.tables[n.Name] = make(map[ident.TableName]*ddl.Table)
 }
 
-func (s *Snapshot) addTable(t *ddl.Table) {
-	e := &entry{def: t, schemas: make(map[ident.SchemaVersion]*row.Schema, len(t.Past)+1)}
+func (s *Snapshot) addTable(t *ddl.Table) { s.addEntry(&entry{def: t, schemas: schemasOf(t)}) }
+
+func schemasOf(t *ddl.Table) map[ident.SchemaVersion]*row.Schema {
+	schemas := make(map[ident.SchemaVersion]*row.Schema, len(t.Past)+1)
 	for _, v := range t.Versions() {
-		e.schemas[v.Number], _ = t.SchemaOf(v.Number)
+		schemas[v.Number], _ = t.SchemaOf(v.Number)
 	}
+	return schemas
+}
+
+func (s *Snapshot) addEntry(e *entry) {
+	t := e.def
 	s.byID[t.ID] = e
 	if s.paused = s.paused || t.WritesPaused(); t.Rewrite != nil && t.Rewrite.Previous != nil {
 		s.addTable(t.Rewrite.Previous)
