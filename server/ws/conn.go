@@ -88,6 +88,7 @@ type conn struct {
 	ready        []*sub            // have something to tell, oldest first
 	progress     bool              // cursors are to be moved
 	subs         map[string]*sub
+	polls        slowPolls
 
 	farewell []byte // the last frame; nothing follows it. nil while open
 	gone     bool   // nothing can be written any more
@@ -102,7 +103,9 @@ type sub struct {
 	live *live.Subscription // nil while it is being opened
 	// warnings are told with the next message that answers its client.
 	warnings []string
-	queued   bool // stands in conn.ready
+	queued   bool           // stands in conn.ready
+	detached bool           // a poll that has outlasted its writer is running
+	polled   []live.Message // by such a poll, and not yet told
 }
 
 func newConn(s *Server, c net.Conn, leftover []byte) *conn {
@@ -155,7 +158,7 @@ func (c *conn) finish(err error) {
 		source.Close(live.Unsubscribed)
 	}
 	c.mu.Lock()
-	for c.working || c.writing {
+	for c.working || c.writing || c.polls.detached > 0 {
 		c.changed.Wait()
 	}
 	c.dropReadyLocked()
@@ -342,9 +345,13 @@ func (c *conn) wakeLocked(s *sub) {
 func (c *conn) startWriterLocked() {
 	if !c.writing && !c.gone {
 		c.writing = true
-		go c.write() // finish waits for it
+		c.goWrite(nil)
 	}
+	c.watchPollLocked()
 }
+
+// goWrite starts a writer that begins with the given messages. finish waits for it.
+func (c *conn) goWrite(told []byte) { go c.write(told) }
 
 // identity returns who the client is; an AUTH_REQUIRED error until it said so.
 func (c *conn) identity() (session.Identity, error) {

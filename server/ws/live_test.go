@@ -278,3 +278,25 @@ func TestQuery_TransactionOverSeveralQueries(t *testing.T) {
 		t.Errorf("count after a client left in a transaction = %s", got)
 	}
 }
+
+// The result takes longer than the test, so every other message has to pass it.
+func TestLive_AComputationDoesNotHoldUpTheSocket(t *testing.T) {
+	t.Parallel()
+	s := withMessages(t)
+	s.MustSQL(t, user("alice"), "INSERT INTO chat.messages WITH RECURSIVE g (i) AS "+
+		"(SELECT 1 UNION ALL SELECT i + 1 FROM g WHERE i < 900) SELECT i, 'x' FROM g")
+	c := login(t, s, "alice")
+	c.subscribe("slow", "SELECT MAX(a.id * b.id % c.id) FROM chat.messages a, chat.messages b, chat.messages c")
+	c.subscribe("quick", "SELECT id FROM chat.messages WHERE id > 899")
+	if n := c.ready("quick"); n != 1 {
+		t.Errorf("snapshot of %d rows", n)
+	}
+	c.raw(`{"type":"unsubscribe","subscription_id":"slow"}`)
+	if m := c.expect(wire.TypeUnsubscribed); m.text("subscription_id") != "slow" {
+		t.Errorf("unsubscribed = %v", m)
+	}
+	c.subscribe("slow", "SELECT id FROM chat.messages WHERE id > 898")
+	if n := c.ready("slow"); n != 2 {
+		t.Errorf("snapshot of %d rows", n)
+	}
+}

@@ -90,8 +90,8 @@ type followed struct {
 // write does what there is to do and ends. What one subscription after the
 // other has to tell is written together: a socket with many of them, and a
 // client that opens many, would else cost a system call for each.
-func (c *conn) write() {
-	var told []byte // by subscriptions, not yet written
+// told is what they have told and an earlier writer has not written.
+func (c *conn) write(told []byte) {
 	var began time.Time
 	for {
 		j, ok := c.nextJob(len(told) == 0)
@@ -108,6 +108,9 @@ func (c *conn) write() {
 		}
 		if ok {
 			told, err = c.do(told, j, err)
+		}
+		if errors.Is(err, errDetached) {
+			return
 		}
 		if err != nil || j.last {
 			c.endWriting(err)
@@ -157,7 +160,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 		c.progress = false
 		j := job{}
 		for _, s := range c.subs {
-			if s.live != nil {
+			if s.live != nil && !s.detached && s.polled == nil {
 				j.progress = append(j.progress, followed{s.id, s.dialect, s.live})
 			}
 		}
@@ -313,9 +316,9 @@ func (c *conn) dismiss(rest []byte) {
 
 // poll appends what a subscription has to tell to buf, up to pollMost messages.
 func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, error) {
-	msgs, more, err := source.Poll(c.ctx, pollMost)
-	if err != nil {
-		return buf, nil // the connection's end; the reader takes it down
+	msgs, more, err := c.pollOrDetach(buf, s, source)
+	if err != nil || len(msgs) == 0 && !more {
+		return buf, err
 	}
 	if buf == nil {
 		buf = getBuffer()
