@@ -3,6 +3,8 @@ package value
 import (
 	"strings"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 )
 
 // appendDate appends days since 1970-01-01 as "2026-01-02".
@@ -71,98 +73,37 @@ func floorDiv(a, b int64) int64 {
 // parseDate reads "2026-01-02". The text of a point in time is read as its day
 // in UTC.
 func parseDate(s string) (Value, error) {
-	if len(s) > len(time.DateOnly) {
-		v, err := parseInstant(DateTime, s)
-		if err != nil {
-			return Value{}, mismatch(Date, s)
-		}
-		return NewInt(Date, floorDiv(v.Int(), microsPerDay)), nil
-	}
-	t, err := time.Parse(time.DateOnly, s)
-	if err != nil {
+	t, ok := parseDay(s)
+	if !ok {
 		return Value{}, mismatch(Date, s)
 	}
-	return CheckedInt(Date, floorDiv(t.Unix(), 86400))
+	return CheckedInt(Date, floorDiv(t.UnixMicro(), microsPerDay))
 }
 
-// parseInstant reads RFC 3339, the same with a space for the T and without a
-// zone (which means UTC), or a day (which means its midnight).
+// parseInstant reads RFC 3339, and the shorter forms of MySQL. A time without a
+// zone is in UTC, and a day means its midnight.
 func parseInstant(k Kind, s string) (Value, error) {
-	layout := time.DateOnly
-	if len(s) > len(layout) {
-		switch s[len(layout)] {
-		case 'T', 't':
-			layout += s[len(layout):len(layout)+1] + time.TimeOnly
-		case ' ':
-			layout = time.DateTime
-		}
-		if zone := s[len(time.DateOnly):]; strings.ContainsAny(zone, "Zz") {
-			layout += zone[len(zone)-1:]
-		} else if strings.ContainsAny(zone, "+-") {
-			layout += zoneLayout(zone)
-		}
-	}
-	t, err := time.Parse(layout, s)
-	if err != nil {
+	t, ok := parseDay(s)
+	if !ok {
 		return Value{}, mismatch(k, s)
 	}
 	return CheckedInt(k, t.UnixMicro())
 }
 
-func zoneLayout(s string) string {
-	zone := s[strings.LastIndexAny(s, "+-"):]
-	switch {
-	case len(zone) == len("+00"):
-		return "-07"
-	case strings.Contains(zone, ":"):
-		return "-07:00"
-	}
-	return "-0700"
+// parseDay reads a day and its time, if any. Unlike CAST, it refuses to guess that 01/02/03 starts
+// with the year, or that a number is a date.
+func parseDay(s string) (time.Time, bool) {
+	const yearDigits = 4
+	r, ok := timetext.Parse(strings.Replace(s, ",", ".", 1)) // ISO 8601 allows a decimal comma
+	return r.At, ok && r.HasDay && strings.IndexAny(s, "-/") == yearDigits
 }
 
 // parseTime reads "[-]15:04[:05[.000000]]" with up to 838 hours. Digits behind
 // the microseconds are dropped.
 func parseTime(s string) (Value, error) {
-	rest, neg := s, strings.HasPrefix(s, "-")
-	if neg {
-		rest = s[1:]
-	}
-	rest, fraction, hasFraction := strings.Cut(rest, ".")
-	parts := strings.Split(rest, ":")
-	if len(parts) < 2 || len(parts) > 3 || hasFraction && len(parts) != 3 {
+	r, ok := timetext.Parse(s)
+	if !ok || r.HasDay || !strings.Contains(s, ":") {
 		return Value{}, mismatch(Time, s)
 	}
-	var micros int64
-	for i, unit := range []int64{3600, 60, 1} {
-		if i == len(parts) {
-			break
-		}
-		n, ok := smallNumber(parts[i], 3)
-		if !ok || i > 0 && (n > 59 || len(parts[i]) != 2) {
-			return Value{}, mismatch(Time, s)
-		}
-		micros += n * unit * microsPerSecond
-	}
-	if hasFraction {
-		n, ok := smallNumber((fraction + "000000")[:6], 6)
-		if !ok || fraction == "" || !digits(fraction) {
-			return Value{}, mismatch(Time, s)
-		}
-		micros += n
-	}
-	if neg {
-		micros = -micros
-	}
-	return CheckedInt(Time, micros)
-}
-
-// smallNumber reads 1 to most digits.
-func smallNumber(s string, most int) (n int64, ok bool) {
-	if s == "" || len(s) > most || !digits(s) {
-		return 0, false
-	}
-	for i := 0; i < len(s); i++ {
-		n = n*10 + int64(s[i]-'0')
-	}
-	return n, true
+	return CheckedInt(Time, r.Span.Microseconds())
 }

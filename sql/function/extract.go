@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -56,10 +57,10 @@ func Extract(unit string, v value.Value) (value.Value, error) {
 	if from, to := between(unit); from >= 0 {
 		return extractClock(r, from, to), nil
 	}
-	if !r.day {
+	if !r.HasDay {
 		return value.NullValue, nil
 	}
-	year, month, _ := r.at.Date()
+	year, month, _ := r.At.Date()
 	switch unit {
 	case "YEAR":
 		return value.NewBigInt(int64(year)), nil
@@ -70,19 +71,19 @@ func Extract(unit string, v value.Value) (value.Value, error) {
 	case "YEAR_MONTH":
 		return value.NewBigInt(int64(year)*100 + int64(month)), nil
 	case "WEEK": // as WEEK does: weeks begin on Sundays, the first is that of the first Sunday
-		return value.NewBigInt(int64(r.at.YearDay()-1+7-int(r.at.Weekday())) / 7), nil
+		return value.NewBigInt(int64(r.At.YearDay()-1+7-int(r.At.Weekday())) / 7), nil
 	}
 	return value.NullValue, invalid("EXTRACT does not support the unit %s", unit)
 }
 
-func extractClock(r reading, from, to int) value.Value {
-	left, sign := r.span.Abs(), int64(1)
-	if r.day {
-		left = r.at.Sub(r.at.Truncate(24*time.Hour)) + time.Duration(r.at.Day())*24*time.Hour
-	} else if r.span < 0 {
+func extractClock(r timetext.Reading, from, to int) value.Value {
+	left, sign := r.Span.Abs(), int64(1)
+	if r.HasDay {
+		left = r.At.Sub(r.At.Truncate(24*time.Hour)) + time.Duration(r.At.Day())*24*time.Hour
+	} else if r.Span < 0 {
 		sign = -1
 	}
-	if from > 0 && (from > 1 || r.day) { // a TIME has more hours than a day
+	if from > 0 && (from > 1 || r.HasDay) { // a TIME has more hours than a day
 		left %= units[from-1].size
 	}
 	n := int64(0)
@@ -117,7 +118,7 @@ func Interval(unit string, v value.Value) (n int64, ok bool) {
 	}
 	slices.Reverse(fields) // one that is left out is the largest
 	for i, f := range fields {
-		part, fits := digits(f, 9)
+		part, fits := timetext.Digits(f, 9)
 		if !fits {
 			return 0, false
 		}
@@ -125,7 +126,7 @@ func Interval(unit string, v value.Value) (n int64, ok bool) {
 		case months:
 			n += int64(part) * []int64{1, 12}[i]
 		case units[to-i].name == "MICROSECOND": // the digits behind the point
-			us, fits := microseconds(f)
+			us, fits := timetext.Microseconds(f)
 			if !fits {
 				return 0, false
 			}

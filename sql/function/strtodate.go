@@ -5,6 +5,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -84,7 +85,7 @@ func (f *fields) date() (time.Time, bool) {
 	if f.year >= 0 && f.ofYear > 0 {
 		return time.Date(f.year, 1, f.ofYear, 0, 0, 0, 0, time.UTC), true
 	}
-	return dayOf(f.year, f.month, f.day)
+	return timetext.Day(f.year, f.month, f.day)
 }
 
 // read returns what is left of a text behind a format.
@@ -142,12 +143,12 @@ func (f *fields) part(s string, sign byte) (rest string, ok bool) {
 		for end < len(s) && end < n.digits && s[end] >= '0' && s[end] <= '9' {
 			end++
 		}
-		v, ok := digits(s[:end], n.digits)
+		v, ok := timetext.Digits(s[:end], n.digits)
 		if !ok || v < n.least || v > n.most {
 			return s, false
 		}
 		if sign == 'y' || sign == 'Y' && end <= 2 {
-			v = century(v)
+			v = timetext.Century(v)
 		}
 		*n.into(f) = v
 		f.twelve = f.twelve || strings.IndexByte("hIl", sign) >= 0
@@ -167,7 +168,7 @@ func (f *fields) part(s string, sign byte) (rest string, ok bool) {
 		if end == 0 || end > 6 {
 			return s, false
 		}
-		f.micros, ok = digits((s[:end] + "00000")[:6], 6)
+		f.micros, ok = timetext.Digits((s[:end] + "00000")[:6], 6)
 		return s[end:], ok
 	case 'D': // 1st, 2nd
 		if s, ok = f.part(s, 'd'); !ok || len(s) < 2 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	clocks "github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -98,15 +99,15 @@ func shifted(sign time.Duration) func([]value.Value) (value.Value, error) {
 	return func(a []value.Value) (value.Value, error) {
 		r, ok := read(a[0])
 		by, is := read(a[1])
-		if !ok || !is || by.day {
+		if !ok || !is || by.HasDay {
 			return value.NullValue, nil
 		}
 		var out value.Value
 		var err error
-		if r.day {
-			out, err = instant(r.at.Add(sign * by.span))
+		if r.HasDay {
+			out, err = instant(r.At.Add(sign * by.Span))
 		} else {
-			out = timeValue(r.span + sign*by.span)
+			out = timeValue(r.Span + sign*by.Span)
 		}
 		if err == nil && asClock([]value.Kind{a[0].Kind()}) == value.Text {
 			out = value.NewText(strings.TrimSuffix(Text(out), ".000000"))
@@ -118,14 +119,14 @@ func shifted(sign time.Duration) func([]value.Value) (value.Value, error) {
 // timestamp returns a day with its time, and another time behind that.
 func timestamp(a []value.Value) (value.Value, error) {
 	t, ok := moment(a[0])
-	by := reading{clock: true}
+	by := timetext.Reading{HasClock: true}
 	if len(a) == 2 && ok {
 		by, ok = read(a[1])
 	}
-	if !ok || by.day {
+	if !ok || by.HasDay {
 		return value.NullValue, nil
 	}
-	return instant(t.Add(by.span))
+	return instant(t.Add(by.Span))
 }
 
 func secToTime(a []value.Value) (value.Value, error) {
@@ -173,7 +174,7 @@ func makeDate(a []value.Value) (value.Value, error) {
 		return value.NullValue, nil
 	}
 	if year < 100 {
-		year = int64(century(int(year)))
+		year = int64(timetext.Century(int(year)))
 	}
 	t := time.Date(int(year), 1, int(day), 0, 0, 0, 0, time.UTC)
 	if t.Year() > 9999 {
@@ -190,7 +191,7 @@ func months(v value.Value) (int64, error) {
 		return 0, invalid("%d is not a valid period; use the format YYYYMM, such as 202401", n)
 	}
 	if year < 100 {
-		year = int64(century(int(year)))
+		year = int64(timetext.Century(int(year)))
 	}
 	return year*12 + month - 1, nil
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 	_ "time/tzdata" // the machine may have no time zone database
+
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 )
 
 // zones caches the results of loadZone, including nil for unknown names, because loading a zone
@@ -48,7 +50,7 @@ func zone(name string) (*time.Location, bool) {
 
 // loadZone returns nil if there is no such zone.
 func loadZone(name string) *time.Location {
-	if d, ok := offsetOf(name); ok && strings.Contains(name, ":") {
+	if d, ok := timetext.Offset(name); ok && strings.Contains(name, ":") {
 		return time.FixedZone("", int(d/time.Second))
 	}
 	l, err := time.LoadLocation(name)
