@@ -97,13 +97,12 @@ func (e *Event) setKey(q *predicate.Query, full, projected []value.Value) {
 	columns := make([]result.Column, 0, len(t.PrimaryKey)+1)
 	vals := make([]value.Value, 0, cap(columns))
 	for _, k := range t.PrimaryKey {
-		c := &t.Columns[k]
-		columns = append(columns,
-			result.Column{Name: c.Shown(), Kind: c.Type.Kind, Key: true, NotNull: true})
-		vals = append(vals, detached(full[k]))
+		if c, ok := keyColumn(q, k); ok {
+			columns, vals = append(columns, c), append(vals, detached(full[k]))
+		}
 	}
 	for i := range projected {
-		if q.Columns[i].Key && !isKeyColumn(t, &q.Columns[i]) {
+		if q.Columns[i].Key && !isKeyColumn(q, &q.Columns[i]) {
 			columns, vals = append(columns, q.Columns[i]), append(vals, detached(projected[i]))
 		}
 	}

@@ -261,15 +261,19 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 	return true, changes.Err()
 }
 
+// matchChange decodes the current change, and reports whether its row matches before and after.
+func (g *glance) matchChange(changes *table.Changes, im *images) (was, is bool, err error) {
+	if err = im.loadChange(changes, g.query.Table); err == nil {
+		was, err = matches(g.query, im.old, im.before)
+	}
+	if err == nil {
+		is, err = matches(g.query, im.new, im.after)
+	}
+	return was, is, err
+}
+
 func (k *groups) take(g *glance, changes *table.Changes, im *images) error {
-	if err := im.loadChange(changes, g.query.Table); err != nil {
-		return err
-	}
-	was, err := matches(g.query, im.old, im.before)
-	if err != nil {
-		return err
-	}
-	is, err := matches(g.query, im.new, im.after)
+	was, is, err := g.matchChange(changes, im)
 	if err != nil {
 		return err
 	}
@@ -283,23 +287,14 @@ func (k *groups) take(g *glance, changes *table.Changes, im *images) error {
 }
 
 // each gives visit the rows that match.
-func (g *glance) each(ctx context.Context, visit func(vals []value.Value) error) (err error) {
-	rows := g.rows.Scan(ctx, g.view, g.user, table.Span{Lo: g.query.Lo, Hi: g.query.Hi})
-	defer func() { err = errors.Join(err, rows.Close()) }()
-	var decoded []value.Value
-	for n := 1; rows.Next(); n++ {
-		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
-			return ctx.Err()
-		}
-		match := false
-		if decoded, match, err = g.match(rows.Record(), decoded); err == nil && match {
-			err = visit(asRead(g.query.Table, decoded))
-		}
-		if err != nil {
-			return err
-		}
+func (g *glance) each(ctx context.Context, visit func(vals []value.Value) error) error {
+	path, err := usablePath(g.view, g.rows, g.query, g.query.Path)
+	if err != nil {
+		return err
 	}
-	return rows.Err()
+	return g.matching(ctx, path, 0, func(_ []byte, _ row.Record, vals []value.Value) (bool, error) {
+		return true, visit(vals)
+	})
 }
 
 // match decodes a row, as decodeRow does, and reports whether it is there and matches.

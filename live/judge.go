@@ -2,6 +2,7 @@ package live
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -244,19 +245,20 @@ func equal(a, b []value.Value) bool {
 }
 
 // setOld fills Old with the primary key, under its own names, and the
-// projected columns whose value in old differs from now, all when now is nil.
+// projected columns whose value in old differs from now, all when now is nil or the key
+// can't be named.
 func (e *Event) setOld(q *predicate.Query, full, old, now []value.Value) {
 	t := q.Table
 	columns := make([]result.Column, 0, len(t.PrimaryKey)+len(old))
 	vals := make([]value.Value, 0, cap(columns))
 	for _, k := range t.PrimaryKey {
-		c := &t.Columns[k]
-		columns = append(columns,
-			result.Column{Name: c.Shown(), Kind: c.Type.Kind, Key: true, NotNull: true})
-		vals = append(vals, full[k])
+		if c, ok := keyColumn(q, k); ok {
+			columns, vals = append(columns, c), append(vals, full[k])
+		}
 	}
+	whole := now == nil || len(columns) < len(t.PrimaryKey)
 	for i := range old {
-		if now != nil && old[i] == now[i] || isKeyColumn(t, &q.Columns[i]) {
+		if !whole && old[i] == now[i] || isKeyColumn(q, &q.Columns[i]) {
 			continue
 		}
 		columns = append(columns, q.Columns[i])
@@ -265,14 +267,22 @@ func (e *Event) setOld(q *predicate.Query, full, old, now []value.Value) {
 	e.OldColumns, e.Old = columns, [][]value.Value{vals}
 }
 
+// keyColumn returns the column under which events show a column of the primary key. ok is false if
+// the query has given that name to something else.
+func keyColumn(q *predicate.Query, position int) (_ result.Column, ok bool) {
+	c := &q.Table.Columns[position]
+	return result.Column{Name: c.Shown(), Kind: c.Type.Kind, Key: true, NotNull: true},
+		!slices.Contains(q.Shadowed, position)
+}
+
 // isKeyColumn reports whether a projected column is a primary key column under
 // its own name.
-func isKeyColumn(t *ddl.Table, c *result.Column) bool {
+func isKeyColumn(q *predicate.Query, c *result.Column) bool {
 	i := -1
 	if c.Key {
-		i = t.Column(c.Name)
+		i = q.Table.Column(c.Name)
 	}
-	return i >= 0 && t.IsKey(i)
+	return i >= 0 && q.Table.IsKey(i) && !slices.Contains(q.Shadowed, i)
 }
 
 // eventOverhead is the memory of an Event apart from its values.

@@ -89,7 +89,16 @@ func resultTooLarge(opts *Options) error {
 }
 
 // sameColumns reports whether a run gave the columns that were announced.
-func sameColumns(a, b []result.Column) bool {
+func sameColumns(run, announced []result.Column) bool {
+	if equalColumns(run, announced) {
+		return true
+	}
+	run = slices.Clone(run)
+	predicate.RenameDuplicates(run)
+	return equalColumns(run, announced)
+}
+
+func equalColumns(a, b []result.Column) bool {
 	return slices.EqualFunc(a, b, func(a, b result.Column) bool {
 		return a.Name == b.Name && a.Kind == b.Kind
 	})

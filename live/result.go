@@ -132,6 +132,9 @@ func (r *keptResult) newKeeper() keeper {
 	case predicate.WindowRows:
 		return &window{}
 	case predicate.Aggregates:
+		if r.query.Groups.Extremes != nil {
+			return &extremes{}
+		}
 		return &groups{}
 	}
 	if incrementalPlan(r.query) != nil {

@@ -20,7 +20,9 @@ type differ struct {
 	// that has moved. Where they don't, a row that moves goes and comes.
 	found bool
 	whole bool // as of predicate.Query
-	folds bool // a row's key may change its spelling
+	// keyHidden is set if another column has the name of one in key, which is then left out.
+	keyHidden bool
+	folds     bool // a row's key may change its spelling
 }
 
 func newDiffer(q *predicate.Query) differ {
@@ -28,14 +30,13 @@ func newDiffer(q *predicate.Query) differ {
 	if q.Window != nil {
 		d.ordered, d.folds = true, q.Table.HasFoldedKey()
 		for _, k := range q.Table.PrimaryKey {
-			c := &q.Table.Columns[k]
-			d.key = append(d.key,
-				result.Column{Name: c.Shown(), Kind: c.Type.Kind, Key: true, NotNull: true})
+			c, _ := keyColumn(q, k)
+			d.key = append(d.key, c)
 		}
 		for i := range q.Columns {
-			d.inKey[i] = isKeyColumn(q.Table, &q.Columns[i])
+			d.inKey[i] = isKeyColumn(q, &q.Columns[i])
 		}
-		d.found = holdsKey(q)
+		d.found, d.keyHidden = holdsKey(q), q.Shadowed != nil
 		return d
 	}
 	d.ordered = q.Rerun != nil && q.Rerun.Ordered
@@ -53,7 +54,7 @@ func holdsKey(q *predicate.Query) bool {
 	for _, k := range q.Table.PrimaryKey {
 		name := q.Table.Columns[k].Shown()
 		if !slices.ContainsFunc(q.Columns, func(c result.Column) bool {
-			return c.Name == name && isKeyColumn(q.Table, &c)
+			return c.Name == name && isKeyColumn(q, &c)
 		}) {
 			return false
 		}
@@ -301,6 +302,10 @@ func (d *differ) setAppend(e *Event, m *move) bool {
 // setOld fills Old with the key and the columns whose value differs from now:
 // all of them when now is nil, or when there is no key to find the row by.
 func (d *differ) setOld(e *Event, old, now *entry) {
+	if d.keyHidden {
+		e.OldColumns, e.Old = d.columns, [][]value.Value{old.row}
+		return
+	}
 	columns := slices.Clone(d.key)
 	vals := slices.Clone(old.key)
 	for i := range old.row {

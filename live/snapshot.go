@@ -16,9 +16,10 @@ import (
 // changed after seq is read as it was at seq, from the versions that history
 // keeps.
 type snapshot struct {
-	seq  clock.Seq // what the snapshot shows; 0 until the first page
-	num  int       // of the next batch
-	next []byte    // the first primary key of the next page; nil for the start
+	seq   clock.Seq // what the snapshot shows; 0 until the first page
+	num   int       // of the next batch
+	next  []byte    // the first primary key of the next page; nil for the start
+	scans bool      // the query's index has too many keys to sort, so the table is scanned
 
 	// With LastRows a walk down the keys first finds where the rows begin.
 	seeking bool
@@ -56,7 +57,7 @@ func (r *reading) load(ctx context.Context) error {
 		return err
 	}
 	if snap.seeking {
-		if err := r.seek(ctx); err != nil || snap.seeking {
+		if err := r.seek(ctx); err != nil || snap.seeking || snap.none {
 			return err
 		}
 	}
@@ -71,7 +72,7 @@ func (r *reading) seek(ctx context.Context) error {
 	if below != nil {
 		span.Hi = below
 	}
-	end, err := r.walk(ctx, span,
+	end, err := r.walk(ctx, span, left,
 		func(pk []byte, _ []value.Value) (bool, error) {
 			left--
 			below = bytes.Clone(pk)
@@ -106,7 +107,7 @@ func (r *reading) page(ctx context.Context) error {
 	if snap.next != nil {
 		span.Lo = snap.next
 	}
-	next, err := r.walk(ctx, span,
+	next, err := r.walk(ctx, span, r.sub.opts.BatchSize-len(p.rows),
 		func(_ []byte, vals []value.Value) (bool, error) {
 			projected, err := project(r.query, vals)
 			if err != nil {
@@ -124,7 +125,7 @@ func (r *reading) page(ctx context.Context) error {
 		r.began(snap.seq)
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
-	p.next = next
+	p.next, p.scans = next, snap.scans
 	if next != nil && !full {
 		*snap = p
 		return nil
@@ -158,10 +159,13 @@ func (r *reading) finish(p snapshot, last bool) {
 // walk gives visit the matching rows of a span as they were at the snapshot's
 // seq, until visit wants no more, ScanRows are read or the span ends. It
 // returns the bound at which a walk in the same direction goes on, nil at the
-// span's end.
-func (r *reading) walk(ctx context.Context, span table.Span,
+// span's end. wanted is the number of rows that visit is looking for.
+func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 	visit func(pk []byte, vals []value.Value) (bool, error)) (next []byte, err error) {
-	rows := r.rows.Scan(ctx, r.view, r.user, span)
+	rows, rest, err := r.openSpan(ctx, span, wanted)
+	if err != nil {
+		return nil, err
+	}
 	defer func() {
 		if closed := rows.Close(); err == nil {
 			err = closed
@@ -184,13 +188,22 @@ func (r *reading) walk(ctx context.Context, span table.Span,
 		case err != nil:
 			return nil, err
 		case goOn && n < r.sub.hub.opts.ScanRows:
-		case span.Reverse:
-			return bytes.Clone(rows.PK()), nil
 		default:
-			return append(bytes.Clone(rows.PK()), 0), nil
+			return boundAfter(rows.PK(), span.Reverse), nil
 		}
 	}
-	return nil, nil
+	if rest == nil {
+		return nil, nil
+	}
+	return boundAfter(rest, span.Reverse), nil
+}
+
+// boundAfter returns the bound at which a walk continues after a key.
+func boundAfter(pk []byte, reverse bool) []byte {
+	if reverse {
+		return bytes.Clone(pk)
+	}
+	return append(bytes.Clone(pk), 0)
 }
 
 func (r *reading) visitMatch(pk []byte, vals []value.Value,

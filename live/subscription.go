@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -140,10 +141,11 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 	return s
 }
 
-// warnings says which tables a query reads whose changes it does not follow.
-func warnings(q *predicate.Query) (list []string) {
+// warnings returns those of a query, and one for each table whose changes it does not follow.
+func warnings(q *predicate.Query) []string {
+	list := slices.Clone(q.Warnings)
 	if q.Rerun == nil {
-		return nil
+		return list
 	}
 	for _, t := range q.Rerun.Reads {
 		list = append(list, fmt.Sprintf("changes to the SHARED table %s do not update this live "+

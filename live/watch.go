@@ -149,12 +149,15 @@ func (h *Hub) Cost(q *predicate.Query) string {
 	switch q.Kind() {
 	case predicate.WindowRows:
 		refill := "a scan of all rows that may match"
-		if q.Window.Order == nil {
+		if q.Window.Order == nil || q.Path != nil && (q.Path.Sorted || q.Path.Rank != nil) {
 			refill = "a scan of the window's rows"
 		}
 		return "a read by key; " + refill +
 			" if rows leave the window and no cached rows remain to replace them"
 	case predicate.Aggregates:
+		if q.Groups.Extremes != nil {
+			return "an evaluation of the old and the new row; a seek if the current MIN or MAX is removed"
+		}
 		return "an evaluation of the old and the new row; a scan of all rows that may match if " +
 			"the current MIN or MAX is removed"
 	case predicate.Reevaluated:

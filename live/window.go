@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // window keeps the first rows in an order, and some behind them: a reserve to
@@ -182,64 +181,57 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 	return e, nil
 }
 
-// fill reads the window from the table: in the order of the key just its rows,
-// else all rows that may match.
-func (w *window) fill(ctx context.Context, g *glance) (err error) {
-	q := g.query.Window
+// fill reads the window from the table. It stops once the order of the path shows that no later row
+// can belong in it.
+func (w *window) fill(ctx context.Context, g *glance) error {
+	path, err := usablePath(g.view, g.rows, g.query, g.query.Path)
+	if err != nil {
+		return err
+	}
 	w.rows, w.whole = make([]*entry, 0, min(w.full, 2*maxReserve)), true
-	rows := g.rows.Scan(ctx, g.view, g.user,
-		table.Span{Lo: g.query.Lo, Hi: g.query.Hi, Reverse: q.Reverse})
-	defer func() { err = errors.Join(err, rows.Close()) }()
-	inOrder := q.Order == nil
-	slack := w.full // rows beyond, before they are sorted out
-	if inOrder {
-		slack = 0
+	wanted := 0
+	if path.Sorted || path.Rank != nil {
+		wanted = w.full + 1
 	}
-	var vals []value.Value
-	for n := 1; rows.Next(); n++ {
-		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
-			return ctx.Err()
+	var rank, lastRank []byte
+	err = g.matching(ctx, path, wanted, func(pk []byte, rec row.Record, vals []value.Value) (
+		_ bool, err error,
+	) {
+		if path.Rank != nil {
+			rank, lastRank = lastRank, rank
+			if rank, err = path.Rank(rank[:0], vals); err != nil {
+				return false, err
+			}
+			if w.overflows() && !bytes.Equal(rank, lastRank) {
+				return false, nil
+			}
 		}
-		rec := rows.Record()
-		if rec.Deleted || rec.Seq < g.expired {
-			continue
+		if err = w.collect(g, pk, rec, vals); len(w.rows) > 2*w.full {
+			w.order(g)
 		}
-		if vals, err = w.collect(g, bytes.Clone(rows.PK()), rec, vals); err != nil {
-			return err
-		}
-		if len(w.rows) <= w.full+slack {
-			continue
-		}
-		w.order(g)
-		if inOrder {
-			return nil
-		}
-	}
+		return !path.Sorted || !w.overflows(), err
+	})
 	w.order(g)
-	return rows.Err()
+	return err
 }
 
+// overflows reports whether fill has found more rows than the window stores.
+func (w *window) overflows() bool { return !w.whole || len(w.rows) > w.full }
+
 // collect appends a row that matches.
-func (w *window) collect(g *glance, pk []byte, rec row.Record, decoded []value.Value) (
-	[]value.Value, error,
-) {
-	decoded, match, err := g.match(rec, decoded)
-	if err != nil || !match {
-		return decoded, err
-	}
-	vals := asRead(g.query.Table, decoded)
+func (w *window) collect(g *glance, pk []byte, rec row.Record, vals []value.Value) error {
 	sort, err := sortKey(g.query.Window, pk, vals)
 	if err != nil {
-		return decoded, err
+		return err
 	}
 	if !w.whole && len(w.rows) >= w.full && sort > w.rows[w.full-1].sort {
-		return decoded, nil // behind rows that are sorted and enough
+		return nil // behind rows that are sorted and enough
 	}
 	e, err := newEntry(g.query, pk, sort, rec, vals)
 	if err == nil {
 		w.rows, err = append(w.rows, e), g.memory.Grow(e.size())
 	}
-	return decoded, err
+	return err
 }
 
 // order sorts what was collected and cuts what is beyond the window.

@@ -3,6 +3,7 @@ package ddl
 import (
 	"math"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -54,9 +55,12 @@ func (c *Column) checkLength(v value.Value) error {
 }
 
 // loosen makes the conversions that an assignment does in SQL and that
-// value.Convert leaves out: fractions are rounded for an integer column, and
-// numbers become text for a text column.
+// value.Convert leaves out: fractions are rounded for an integer column,
+// numbers become text for a text column, and JSON numbers and booleans are unwrapped.
 func loosen(to value.Kind, v value.Value) value.Value {
+	if v.Kind() == value.JSON && to >= value.Bool && to <= value.Decimal {
+		v = jsonScalar(v)
+	}
 	from := v.Kind()
 	numeric := from >= value.Int8 && from <= value.Decimal
 	switch {
@@ -75,6 +79,21 @@ func loosen(to value.Kind, v value.Value) value.Value {
 		if err == nil {
 			return loosen(to, d)
 		}
+	}
+	return v
+}
+
+// jsonScalar returns the number or boolean that a JSON value is, or else v.
+func jsonScalar(v value.Value) value.Value {
+	text, kind := v.Str(), value.Decimal
+	switch {
+	case text == "true" || text == "false":
+		return value.NewBool(text == "true")
+	case strings.ContainsAny(text, "eE"):
+		kind = value.Float64
+	}
+	if number, err := value.Parse(kind, text); err == nil {
+		return number
 	}
 	return v
 }

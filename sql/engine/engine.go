@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/internal/cache"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/internal/vector"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -48,8 +49,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Engine plans and runs statements. It is safe for concurrent use. Apart from the arrays of
-// vector indexes, it holds nothing of the data that it reads.
+// Engine plans and runs statements. It is safe for concurrent use. Apart from the arrays of vector
+// indexes and the bounds of deleted rows, it holds nothing of the data that it reads.
 type Engine struct {
 	opts   Options
 	limits expr.Limits
@@ -62,7 +63,9 @@ type Engine struct {
 	policies *cache.Cache[*ddl.Policy, *policyPlan]
 	formulas *cache.Cache[formulaKey, *formula]
 
-	vectors *vector.Cache // nil until UseVectorIndexes
+	// These are nil until UseVectorIndexes.
+	vectors     *vector.Cache
+	deletedRuns *scan.DeletedRuns
 
 	hits, misses atomic.Int64
 }

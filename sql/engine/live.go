@@ -126,6 +126,7 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 		return nil, err
 	}
 	q := &predicate.Query{Table: follows[0], Columns: x.columns(st.Outputs), Views: st.Views}
+	q.Warnings = predicate.RenameDuplicates(q.Columns)
 	for _, i := range st.Result.Key {
 		q.Key = append(q.Key, q.Columns[i].Name)
 	}

@@ -37,6 +37,7 @@ func (x *execution) compileGroupTable(b *expr.Builder, st *rel.Statement) (
 	}
 	t := st.Tables[0]
 	q = &predicate.Query{Table: t.Def, Columns: x.columns(st.Outputs)}
+	q.Warnings = predicate.RenameDuplicates(q.Columns)
 	if q.Text, err = x.canonicalText(st, q.Columns); err != nil {
 		return nil, err
 	}

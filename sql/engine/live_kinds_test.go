@@ -35,7 +35,7 @@ func TestCompileLive_Kinds(t *testing.T) {
 		{predicate.Reevaluated, "", "SELECT id FROM messages WHERE id IN (SELECT id FROM messages)"},
 		{predicate.Reevaluated, "conversation_id id", "SELECT conversation_id, id FROM messages " +
 			"WHERE EXISTS (SELECT 1)"},
-		{predicate.Reevaluated, "conversation_id id id", "SELECT m.conversation_id, m.id, r.id " +
+		{predicate.Reevaluated, "conversation_id id_1 id", "SELECT m.conversation_id, m.id, r.id " +
 			"FROM messages m JOIN rooms r ON r.id = m.conversation_id"},
 		{predicate.Reevaluated, "", "SELECT m.id, r.id FROM messages m LEFT JOIN rooms r ON r.id = m.id"},
 		{predicate.Reevaluated, "", "SELECT q.id FROM (SELECT * FROM messages) q"},

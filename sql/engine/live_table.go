@@ -92,7 +92,8 @@ func (x *execution) compileSingleTable(
 	p := x.newRowProgram(b, s.table.First())
 	s.conditions = s.inline(s.conditions)
 	if q.Match = p.condition(s.conditions); s.aggregate == nil {
-		q.Project = p.projection(s.inline(st.Exprs()))
+		outputs := s.inline(st.Exprs())
+		q.Project, q.Shadowed = p.projection(outputs), s.shadowedKey(q.Columns, outputs)
 	}
 	if r.Limit != nil {
 		q.Window = s.window(p, r.OrderBy)
@@ -100,8 +101,22 @@ func (x *execution) compileSingleTable(
 	}
 	if s.table.Def.Bare == nil {
 		x.narrow(b, &s, q)
+		pathPlanner{x, b, &s}.choosePaths(q, p, r.OrderBy)
 	}
 	return true
+}
+
+// shadowedKey returns the positions of the key columns whose names are those of other outputs.
+func (s *singleTable) shadowedKey(columns []predicate.Column, outputs []*expr.Expr) (list []int) {
+	def := s.table.Def
+	for i, c := range columns {
+		named := def.Column(c.Name)
+		if shown, ok := s.position(outputs[i]); named >= 0 && def.IsKey(named) &&
+			(!ok || shown != named) && (c.Key || c.Name == def.Columns[named].Shown()) {
+			list = append(list, named)
+		}
+	}
+	return list
 }
 
 func liveLimit(b *expr.Builder, op *rel.Limit) (count, offset int) {
@@ -151,15 +166,22 @@ func (s *singleTable) window(p *rowProgram, order []rel.Order) *predicate.Window
 	if reverse, ok := opt.InKeyOrder(s.table, s.conditions, order); ok {
 		return &predicate.Window{Reverse: reverse}
 	}
+	return &predicate.Window{Order: s.orderKey(p, order)}
+}
+
+// orderKey returns a function that appends the sort key of a row.
+func (s *singleTable) orderKey(
+	p *rowProgram, order []rel.Order,
+) func([]byte, []value.Value) ([]byte, error) {
 	key := p.projection(s.inline([]*expr.Expr{sortKey(order)}))
-	return &predicate.Window{Order: func(dst []byte, row []value.Value) ([]byte, error) {
+	return func(dst []byte, row []value.Value) ([]byte, error) {
 		var room [1]value.Value
 		encoded, err := key(room[:0], row)
 		if err != nil {
 			return nil, err
 		}
 		return append(dst, encoded[0].Str()...), nil
-	}}
+	}
 }
 
 // sortKey returns an expression whose bytes compare as rows do in an order.

@@ -84,5 +84,7 @@ func (x *execution) total(
 		}
 		return project(nil, totals)
 	}
-	return &predicate.Total{Columns: x.columns(partial.Outputs), Combine: combine}
+	columns := x.columns(partial.Outputs)
+	predicate.RenameDuplicates(columns) // as for the result's own
+	return &predicate.Total{Columns: columns, Combine: combine}
 }

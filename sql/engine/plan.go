@@ -202,10 +202,11 @@ func (x *execution) checkLocking(locks bool) error {
 
 func (x *execution) open(t *rel.Table) error {
 	x.Sources = append(x.Sources, scan.Source{})
-	err := x.Sources[len(x.Sources)-1].Open(x.Ctx, x.Env, t, x.Args)
-	if err != nil {
+	source := &x.Sources[len(x.Sources)-1]
+	if err := source.Open(x.Ctx, x.Env, t, x.Args); err != nil {
 		return fault.From(err).At(0, x.text.Offset(t.Pos))
 	}
+	source.DeletedRuns = x.engine.deletedRuns
 	return nil
 }
 

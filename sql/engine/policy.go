@@ -73,7 +73,7 @@ func (e *Engine) openPolicy(
 
 // prepare finds or compiles the policy, and opens the tables of its subqueries.
 func (x *policyExecution) prepare() error {
-	// Each catalogue has its own copy of a definition, so the address identifies the version.
+	// Each version of a definition has its own policies, so the address identifies it.
 	if p, ok := x.engine.policies.Get(x.policy); ok && isCurrent(p.Statement, x.env.Catalog) {
 		x.compiled, x.text, x.Args = p, p.text, p.args
 		if err := x.openAll(p.Statement); err != nil || x.hasIndexes(p.indexes) {

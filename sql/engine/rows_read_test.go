@@ -46,6 +46,11 @@ var boundedQueries = []struct {
 	{2, "SELECT id FROM users WHERE id = 2 AND id IN (SELECT sender_id FROM messages)"},
 	{1, "SELECT name FROM users WHERE email = 'u05@example.com'"},
 	{10, "SELECT name FROM users WHERE email LIKE 'u0%'"},
+	{10, "SELECT name FROM users WHERE email LIKE CONCAT('u0', '%')"},
+	{10, "SELECT name FROM users WHERE email LIKE CONCAT(LOWER('U0'), '_@%')"},
+	{1, "SELECT body FROM messages WHERE (5 IS NULL OR id = 5) AND (NULL IS NULL OR sent = NULL)"},
+	{1, "SELECT body FROM messages WHERE 5 = 0 OR id = 5"},
+	{1, "SELECT body FROM messages WHERE id = COALESCE(5, id) AND sent = IFNULL(NULL, sent)"},
 	{3, "SELECT body FROM messages WHERE id IN (7, 5, 9, 5, NULL, 1.5)"},
 	{2, "SELECT emoji FROM reactions WHERE (message_id, user_id) IN ((10, 2), (20, 4))"},
 	{9, "SELECT body FROM messages WHERE id < 5 OR id > 2995"},
@@ -143,4 +148,17 @@ func TestRun_MergesPendingRows(t *testing.T) {
 	// Without ORDER BY, rows are in the order of the primary key.
 	const unordered = "SELECT id, body FROM messages WHERE conversation_id IN (77, 3)"
 	pending.want(show(plain.run(unordered).rows), unordered)
+}
+
+func TestPlanCache_TellsOptionalFiltersApart(t *testing.T) {
+	w := appWorld(t)
+	for _, condition := range []string{"$1 IS NULL OR id = $1", "$1 = 0 OR id = $1", "NOT ($1 > 1) OR id = $1",
+		"id = COALESCE($1, id)", "$1 IS NOT NULL AND $1 <> 2 OR id < 3"} {
+		for _, param := range []any{2, nil, 0, 3, 1, 2} {
+			got := show(w.run("SELECT COUNT(*) FROM users WHERE "+condition, param).rows)
+			if want := show(w.run("SELECT COUNT(IF("+condition+", 1, NULL)) FROM users", param).rows); got != want {
+				t.Errorf("%s with %v: %s, want %s", condition, param, got, want)
+			}
+		}
+	}
 }

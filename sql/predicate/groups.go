@@ -1,12 +1,17 @@
 package predicate
 
-import "github.com/kalamdb/kalamdb-go/commons/value"
+import (
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
 
 // Groups makes a result of aggregates over groups of the rows that match. Where
 // the columns of GROUP BY are shown they are marked as Key.
 type Groups struct {
 	Keys  []int // columns of the table; none makes one group of all rows
 	Cells []Cell
+	// Extremes is set if there are no Keys, and each cell is a Least or Greatest that an index
+	// provides. It has the path of each, whose first matching row with a value holds the result.
+	Extremes []*Path
 }
 
 // Call is an aggregate, or none.

@@ -57,6 +57,9 @@ type Query struct {
 	// Key are the names of the columns that tell rows apart, in the order of the
 	// key; none when the result does not show all of them.
 	Key []string
+	// Shadowed are the columns of the primary key, by position in Table.Columns, whose names the
+	// result gives to other values.
+	Shadowed []int
 	// Match reports whether a row belongs to the result. Nil in a Rerun.
 	Match func(row []value.Value) (bool, error)
 	// Equal are comparisons that hold for every row that Match accepts, one for a
@@ -66,6 +69,8 @@ type Query struct {
 	// Lo, nil for the first, to below Hi, nil for no end. Both are empty where it
 	// accepts none. Nil in a Rerun.
 	Lo, Hi []byte
+	// Path, if not nil, finds the rows faster than Lo and Hi do.
+	Path *Path
 	// Project appends the projected values of a row to dst. Nil in Groups and in a
 	// Rerun.
 	Project func(dst, row []value.Value) ([]value.Value, error)
@@ -73,6 +78,8 @@ type Query struct {
 	Whole bool
 	// Views are the views that the statement reads.
 	Views []*ddl.View
+	// Warnings are for the subscriber.
+	Warnings []string
 
 	// One of these is set when a change of a row can change what the result
 	// shows of others.

@@ -39,6 +39,9 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 		add("reads without following", tableNames(q.Rerun.Reads))
 	}
 	add("key", liveKey(q))
+	if q.Path != nil && q.Path.Index != nil {
+		add("index", q.Path.Index.Shown())
+	}
 	add("change costs", e.hub.Cost(q))
 	if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
 		add("resumes", "with a resync and a new snapshot, because it reads other users' rows")

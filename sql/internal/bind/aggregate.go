@@ -131,10 +131,12 @@ func (b *binder) typedAggregate(c *syntax.Call, s *scope) *rel.Call {
 	case "bit_and", "bit_or", "bit_xor":
 		args[0], call.Type = b.Convert(args[0], expr.Unsigned), expr.Unsigned
 	case "group_concat":
+		call.Type = expr.Text
 		for i, e := range args {
 			args[i] = b.Convert(e, expr.Text)
+			call.Type.Collation = max(call.Type.Collation, args[i].Type.Collation)
 		}
-		if call.Type = args[0].Type; c.Separator != nil {
+		if c.Separator != nil {
 			call.Separator = b.Convert(b.scalar(c.Separator, s), expr.Text)
 		}
 	case "json_arrayagg":

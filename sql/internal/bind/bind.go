@@ -156,7 +156,7 @@ func (b *binder) node(op rel.Op, inputs ...*rel.Node) *rel.Node {
 func (b *binder) oneRow() *rel.Node { return b.node(&rel.Values{Rows: [][]*expr.Expr{nil}}) }
 
 func (b *binder) filter(input *rel.Node, condition *expr.Expr) *rel.Node {
-	return b.node(&rel.Filter{Conditions: condition.Terms(expr.OpAnd)}, input)
+	return b.node(&rel.Filter{Conditions: b.Simplify(condition).Terms(expr.OpAnd)}, input)
 }
 
 // newColumn allocates a register for a value of the type of e.

@@ -254,6 +254,7 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	}
 	op := &rel.Join{}
 	using := b.usingColumns(j, left, right)
+	b.noteNaturalJoin(j, left, using)
 	for _, pair := range using {
 		op.On = append(op.On, b.Compare(expr.Eq, left.columns[pair[0]].expr, right.columns[pair[1]].expr))
 	}

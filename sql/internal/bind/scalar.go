@@ -201,7 +201,8 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 		b.out.Culprit = "escape"
 	}
 	if b.Err() != nil || x.Op != expr.OpColumn || x.Type.Kind != value.Text ||
-		!b.isIndexed(x.Index) || p.Op != expr.OpArg || p.Type.Kind != value.Text {
+		!b.isIndexed(x.Index) || !p.IsConstant() || p.Type.Kind != value.Text ||
+		p.Type.Collation.Explicit() {
 		return like
 	}
 	escape := '\\'
@@ -214,12 +215,7 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 			return like // its other case escapes too
 		}
 	}
-	hasPrefix := func(args []value.Value) bool {
-		return pattern.LikePrefix(args[p.Index].Str(), escape) != ""
-	}
-	expected := hasPrefix(b.Args)
-	b.Guard(func(args []value.Value) bool { return hasPrefix(args) == expected })
-	if !expected {
+	if !b.mayHavePrefix(p, escape) {
 		return like
 	}
 	bound := func(op expr.Cmp, name, suffix string) *expr.Expr {
@@ -230,6 +226,23 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 	}
 	// No character's encoding starts with 0xFF.
 	return expr.And(bound(expr.Ge, "prefix_start", ""), bound(expr.Lt, "prefix_end", "\xff"), like)
+}
+
+// mayHavePrefix reports whether a constant pattern is likely to start with plain text. If it does
+// not after all, its range is the whole index.
+func (b *binder) mayHavePrefix(p *expr.Expr, escape rune) bool {
+	for p.Op == expr.OpCall && len(p.Args) > 0 && strings.EqualFold(p.Func.Name, "concat") {
+		p = p.Args[0]
+	}
+	if p.Op != expr.OpArg || p.Type.Kind != value.Text {
+		return true
+	}
+	hasPrefix := func(args []value.Value) bool {
+		return pattern.LikePrefix(args[p.Index].Str(), escape) != ""
+	}
+	expected := hasPrefix(b.Args)
+	b.Guard(func(args []value.Value) bool { return hasPrefix(args) == expected })
+	return expected
 }
 
 // isIndexed reports whether a register is a column of a primary key or an index.

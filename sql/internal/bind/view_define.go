@@ -60,8 +60,8 @@ func View(
 }
 
 // Query returns the text to store, which keeps its meaning when tables gain columns and when it is
-// read from another namespace: each * is replaced by its columns, and table names are relative to
-// the view's namespace. With qualify, the names of columns get their tables too.
+// read from another namespace: each * and NATURAL is replaced by its columns, and table names are
+// relative to the view's namespace. With qualify, the names of columns get their tables too.
 func (d *ViewDefinition) Query(qualify bool) string {
 	var out strings.Builder
 	copied := 0
@@ -137,6 +137,30 @@ func (b *binder) noteStar(item syntax.Item, from relation, columns []*column, co
 	}
 	d.edit(textEdit{start: d.start(item.Span.First), end: d.start(item.Span.Last) + len("*"),
 		text: strings.Join(names, ", ")})
+}
+
+// noteNaturalJoin records the columns that a NATURAL join makes equal, as a USING clause.
+func (b *binder) noteNaturalJoin(j *syntax.Join, left relation, using [][2]int) {
+	d := b.definition()
+	if d == nil || !j.Natural {
+		return
+	}
+	keyword, end, ok := d.text.NaturalJoin(j)
+	if !ok {
+		b.fail(0, unsupported("this NATURAL JOIN is not supported in a view; write it with USING"))
+		return
+	}
+	var names []string
+	for _, pair := range using {
+		c := left.columns[pair[0]]
+		names = append(names, quote.Ident(cmp.Or(c.label, c.name)))
+	}
+	condition := " ON TRUE"
+	if names != nil {
+		condition = " USING (" + strings.Join(names, ", ") + ")"
+	}
+	d.edits[keyword] = textEdit{start: keyword, end: keyword + len("NATURAL")}
+	d.edits[end] = textEdit{start: end, end: end, text: condition}
 }
 
 // noteColumn records the table of a column that was named without one.

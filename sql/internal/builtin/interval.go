@@ -71,16 +71,33 @@ func scaledAmount(n, size int64, ok bool) value.Value {
 	return value.NewBigInt(n * size)
 }
 
-// shiftOperator defines x + INTERVAL or x - INTERVAL, which read text as a DATETIME.
+// shiftOperator defines x + INTERVAL or x - INTERVAL, which read text as a DATETIME. A literal
+// or parameter without a time is a DATE.
 func shiftOperator(name string, sign int64) Def {
 	build := func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		x := args[0]
-		if !x.Type.IsTemporal() {
+		if isDateArg(b, x) {
+			x = b.Convert(x, expr.Type{Kind: value.Date})
+		} else if !x.Type.IsTemporal() {
 			x = b.Convert(x, expr.DateTime)
 		}
 		return buildShift(b, x, args[1], args[2].Value.Str(), sign)
 	}
 	return Def{Name: name, Min: 3, Max: 3, Build: build}
+}
+
+// isDateArg reports whether e is a literal or parameter with the text of a date and no time.
+func isDateArg(b *expr.Builder, e *expr.Expr) bool {
+	if e.Op != expr.OpArg || e.Type.Kind != value.Text {
+		return false
+	}
+	isDate := func(args []value.Value) bool {
+		_, hasTime, ok := function.Moment(args[e.Index])
+		return ok && !hasTime
+	}
+	expected := isDate(b.Args)
+	b.Guard(func(args []value.Value) bool { return isDate(args) == expected })
+	return expected
 }
 
 // shiftFunction defines a function such as DATE_ADD. If it has a default unit, it also accepts a

@@ -162,7 +162,7 @@ func TestIntervals(t *testing.T) {
 	expectScalar(t, "Date 2025-02-28", "+ interval", day, "1-1", keyword("YEAR_MONTH"))
 	expectScalar(t, "DateTime 2024-01-31T01:30:00Z", "+ interval", day, "1:30", keyword("HOUR_MINUTE"))
 	expectScalar(t, "DateTime 2024-01-30T23:59:58.500000Z", "date_sub", day, 1.5, keyword("SECOND"))
-	expectScalar(t, "DateTime 2025-12-31T00:00:00Z", "- interval", "2026-01-01", 1, keyword("DAY"))
+	expectScalar(t, "Date 2025-12-31", "- interval", "2026-01-01", 1, keyword("DAY"))
 	expectScalar(t, "Text 2026-01-08", "date_add", "2026-01-01", 1, keyword("WEEK"))
 	expectScalar(t, "Text 2026-01-01 01:00:00", "timestampadd", keyword("HOUR"), 1, "2026-01-01")
 	expectScalar(t, "Date 2024-02-01", "adddate", day, 1)

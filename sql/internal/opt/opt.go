@@ -16,6 +16,7 @@
 package opt
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -192,17 +193,27 @@ func (req *request) split(below func(*expr.Expr) *expr.Expr) (above []*expr.Expr
 }
 
 // readingOnly returns a function for split that moves the conditions which read no other
-// columns of n than the given ones.
+// columns of n than the given ones. Where those are the keys of collated columns, a condition may
+// read these columns through their keys.
 func readingOnly(n *rel.Node, columns []*expr.Expr) func(*expr.Expr) *expr.Expr {
-	var regs []int
+	var regs, collated []int
 	for _, c := range columns {
 		if c.Op == expr.OpColumn && !c.Type.Unrounded {
 			regs = append(regs, c.Index)
 		}
+		if keyed := cmp.Or(c.Source, c).KeyedColumn(); keyed != nil {
+			collated = append(collated, keyed.Index)
+		}
 	}
 	hidden := n.Out.Minus(expr.SetOf(regs...))
+	withoutKeys := func(e *expr.Expr) *expr.Expr {
+		if c := e.KeyedColumn(); c != nil && slices.Contains(collated, c.Index) {
+			return expr.Null(e.Type)
+		}
+		return nil
+	}
 	return func(c *expr.Expr) *expr.Expr {
-		if c.Free.Overlaps(hidden) {
+		if c.Replace(withoutKeys).Free.Overlaps(hidden) {
 			return nil
 		}
 		return c

@@ -213,6 +213,9 @@ func (a *access) price(req request) {
 		}
 		fraction := min(1, wanted/max(rows, 1))
 		read, rows = read*fraction, rows*fraction
+		if !ordered { // unlike a full sort, this one stays cheap if the estimate is far too low
+			rows /= 2
+		}
 	}
 	if a.cost = a.seeks*seekCost + read; a.sorted < len(req.order) {
 		a.cost += rows * req.orderCost
@@ -342,4 +345,15 @@ func (o *Optimizer) suggestIndex(a access, req request) (names []string) {
 		return nil
 	}
 	return names
+}
+
+// LivePath returns the cheapest way to read whole rows of t, and how many terms of an order it
+// provides. The terms may be registers that are computed by definitions. limit is the number of
+// rows that are needed, or 0 for all.
+func (o *Optimizer) LivePath(
+	t *rel.Table, filters []*expr.Expr, order []rel.Order, definitions map[int]*expr.Expr, limit int,
+) (scan rel.Scan, sorted int) {
+	a := o.choosePath(t, request{filters: filters, need: t.Regs(), limit: float64(limit),
+		order: byCollatedColumns(order, definitions), orderCost: topCost})
+	return a.scan, a.sorted
 }

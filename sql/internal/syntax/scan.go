@@ -23,7 +23,7 @@ func scan(sql string, variables map[string]value.Value) (*Text, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Text{SQL: sql, tokenList: tokenList{src: sql, tokens: normalize(tokens)}}
+	t := &Text{SQL: sql, tokenList: tokenList{src: sql, tokens: normalize(sql, tokens)}}
 	t.variables = variables
 	t.markOwnerSets()
 	if err := t.countParams(); err != nil {
@@ -38,10 +38,15 @@ func scan(sql string, variables map[string]value.Value) (*Text, error) {
 	return t, nil
 }
 
-// normalize merges adjacent strings into one token and drops final semicolons, in place.
-func normalize(tokens []dialect.Token) []dialect.Token {
+// normalize merges adjacent strings into one token, and drops final semicolons and the N of a
+// national string such as N'a', in place.
+func normalize(sql string, tokens []dialect.Token) []dialect.Token {
 	out := tokens[:0]
 	for _, tok := range tokens {
+		if n := len(out); tok.Kind == dialect.String && n > 0 && out[n-1].End == tok.Start &&
+			out[n-1].Kind == dialect.Identifier && strings.EqualFold(out[n-1].Text(sql), "n") {
+			out = out[:n-1]
+		}
 		if n := len(out); tok.Kind == dialect.String && n > 0 && out[n-1].Kind == dialect.String {
 			out[n-1].End = tok.End
 		} else {

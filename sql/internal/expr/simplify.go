@@ -1,0 +1,72 @@
+package expr
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
+
+// Simplify returns a condition that accepts the same rows as a WHERE clause does with the present
+// arguments, and adds the guards for that. It resolves optional filters such as $1 IS NULL OR c =
+// $1 and c = COALESCE($1, c), which no index could serve.
+func (b *Builder) Simplify(condition *Expr) *Expr {
+	var terms []*Expr
+	for _, term := range condition.Terms(OpAnd) {
+		if term.Op == OpOr && !term.HasSubquery {
+			term = b.simplifyOr(term)
+		}
+		if term != nil {
+			terms = append(terms, term.Replace(firstIfNotNull))
+		}
+	}
+	return And(terms...)
+}
+
+// simplifyOr returns a disjunction without its terms that depend only on the arguments, or nil if
+// one of those is true.
+func (b *Builder) simplifyOr(or *Expr) *Expr {
+	var rest []*Expr
+	for _, term := range or.Args {
+		if !testsArgs(term) || !b.Tick() {
+			rest = append(rest, term)
+			continue
+		}
+		c := Compiler{}
+		test := c.Test(term)
+		holds := func(args []value.Value) bool {
+			f := &Frame{Args: args}
+			f.Allocate(c.Layout)
+			return test(f)
+		}
+		expected := holds(b.Args)
+		if b.Guard(func(args []value.Value) bool { return holds(args) == expected }); expected {
+			return nil
+		}
+	}
+	return Or(rest...)
+}
+
+// maxTestSize bounds the work of a guard, which runs in every execution.
+const maxTestSize = 16
+
+// testsArgs reports whether a condition only compares arguments, so that it can't fail and needs no
+// environment.
+func testsArgs(e *Expr) bool {
+	switch e.Op {
+	case OpArg, OpConst, OpIsNull, OpNot, OpAnd, OpOr, OpCompare:
+		return len(e.Free) == 0 && e.Size <= maxTestSize &&
+			!slices.ContainsFunc(e.Args, func(a *Expr) bool { return !testsArgs(a) })
+	}
+	return false
+}
+
+// firstIfNotNull replaces a COALESCE by its first operand, if that is a constant other than NULL.
+func firstIfNotNull(e *Expr) *Expr {
+	if e.Op != OpCoalesce || e.HasSubquery {
+		return nil
+	}
+	if first := e.Args[0]; first.NotNull && first.IsConstant() && first.Type.Kind == e.Type.Kind {
+		return first
+	}
+	return nil
+}

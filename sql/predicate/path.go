@@ -1,0 +1,21 @@
+package predicate
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Path is the planner's choice of keys for a live query over one table. They include those of all
+// rows that the query matches.
+type Path struct {
+	Index   *ddl.Index   // nil for the primary key
+	Spans   []table.Span // ascending and without overlaps; only Lo and Hi are set
+	Reverse bool
+	// Sorted is set if the rows arrive in the order that the query needs.
+	Sorted bool
+	// Rank, if not nil, appends the leading terms of that order, by which the rows do arrive.
+	Rank func(dst []byte, row []value.Value) ([]byte, error)
+	// KeyPrefix, if not nil, starts all of the index's keys, and the primary key follows it.
+	KeyPrefix []byte
+}
