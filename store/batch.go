@@ -85,9 +85,12 @@ func (b *Batch) Grow(n int) {
 	b.ops = slices.Grow(b.ops, n)
 }
 
+// usualOps is enough operations for the write of one row.
+const usualOps = 8
+
 func (b *Batch) add(op Op) {
 	if b.latest == nil {
-		b.latest = make(map[string]int)
+		b.Grow(usualOps)
 	}
 	b.latest[unsafe.String(unsafe.SliceData(op.Key), len(op.Key))] = len(b.ops) // it never changes
 	b.ops = append(b.ops, op)

@@ -22,10 +22,10 @@ type reader struct {
 
 	finder   table.Finder
 	finding  bool
-	sought   bool // the key of the current span has been looked up
-	drained  bool // keyed has the last keys of the span
+	sought   bool  // the key of the current span has been looked up
+	drained  bool  // keyed has the last keys of the span
+	deleted  int32 // how many of the last records of rows were deleted
 	record   row.Record
-	deleted  int // how many of the last records of rows were deleted
 	keyBytes int // charged for the keys of keyed
 }
 

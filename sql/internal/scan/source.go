@@ -32,14 +32,14 @@ type Source struct {
 	Expired clock.Seq
 	// Groups has the source of each group for ns.groups.t.
 	Groups []*Source
+	// DeletedRuns may be set after Open.
+	DeletedRuns *DeletedRuns
 	// Redacts is set if the caller may not see the contents of deleted rows.
 	Redacts bool
 	// CurrentOnly is set if the caller reads through the option READERS, and so sees no deleted rows.
 	CurrentOnly bool
 	// Changed is set if the statement updates or deletes the rows that it finds.
 	Changed bool
-	// DeletedRuns may be set after Open.
-	DeletedRuns *DeletedRuns
 
 	// If restricted is set, a write to ns.*.t reads only the rows in keys; none if that is nil.
 	restricted bool
