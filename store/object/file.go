@@ -28,14 +28,16 @@ const draftPrefix = ".kalamdb-draft-"
 // left behind: their times, by the file system's clock, may be before its start.
 var ownDrafts = draftPrefix + strconv.Itoa(os.Getpid()) + "-" + rand.Text() + "-"
 
+// lastDraft numbers the drafts of all folders, because one directory may be open several times.
+var lastDraft atomic.Uint64
+
 // folder is a Bucket of files in a folder. Nothing outside of the folder is
 // reached, by symbolic links neither.
 //
 // The folder is opened for each call: a disk may be mounted there, or taken away,
 // at any time.
 type folder struct {
-	dir  string
-	next atomic.Uint64 // number of the next draft
+	dir string
 	// sync makes a file or folder durable; a test counts it.
 	sync func(*os.File) error
 	// syncing counts the bytes that are being synced.
@@ -85,7 +87,7 @@ func (f *folder) Put(ctx context.Context, name string, write func(io.Writer) err
 	if err := errors.Join(CheckPath(name, false), Ended(ctx)); err != nil {
 		return fault.From(err)
 	}
-	draft := ownDrafts + strconv.FormatUint(f.next.Add(1), 10)
+	draft := ownDrafts + strconv.FormatUint(lastDraft.Add(1), 10)
 	return f.in(func(root *os.Root) error {
 		err := f.draft(ctx, root, draft, write)
 		if err == nil {

@@ -258,3 +258,18 @@ func TestFolder_putWhileDeleteRemovesEmptyFolders(t *testing.T) {
 	}
 	writers.Wait()
 }
+
+func TestFolder_openedTwiceWritesAtOnce(t *testing.T) {
+	first, dir := madeFolder(t)
+	err := first.Put(t.Context(), "a", func(w io.Writer) error {
+		return errors.Join(newFolder(dir).Put(t.Context(), "b", write("b")), write("a")(w))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"a", "b"} {
+		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(got) != name {
+			t.Errorf("%s has %q, %v", name, got, err)
+		}
+	}
+}
