@@ -242,8 +242,12 @@ func compareLiveWithSelect(t *testing.T, rounds int) {
 		if g, s := show(got), show(res.rows); g != s {
 			t.Fatalf("%s\n  live %s\nselect %s", sql, g, s)
 		}
-		if !slices.Equal(kindsOf(q.Columns), kindsOf(res.Columns)) {
-			t.Fatalf("%s: columns\n  live %v\nselect %v", sql, q.Columns, res.Columns)
+		want := kindsOf(res.Columns)
+		if expr == "id" { // a live query can't send two columns with one name
+			want[0] = strings.Replace(want[0], "id", "id_1", 1)
+		}
+		if !slices.Equal(kindsOf(q.Columns), want) {
+			t.Fatalf("%s: columns\n  live %v\n  want %v", sql, q.Columns, want)
 		}
 	}
 }
