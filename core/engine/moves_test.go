@@ -57,3 +57,21 @@ func testClusterIDsAfterAFastClock(t *testing.T) {
 		ns.expect(person(0), "SELECT n FROM app.chat ORDER BY "+column, "[1  2 ]")
 	}
 }
+
+// While seqs are ahead of all wall clocks, as after a crash, ids still follow the order of writes.
+func testClusterIDsWhileSeqsAreAhead(t *testing.T) {
+	var lead atomic.Int64
+	ns := withPeople(t, 3, func(id ident.NodeID, o *engine.Options) {
+		if id == 1 {
+			o.Now = func() time.Time { return time.Now().Add(time.Duration(lead.Load())) }
+		}
+	})
+	ns.must(1, root, "CREATE TABLE app.chat (id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT)")
+	lead.Store(int64(400 * time.Millisecond))
+	for n, node := range []ident.NodeID{1, 3, 2} {
+		ns.must(node, person(0), "SELECT n FROM app.chat")
+		ns.must(node, person(0), fmt.Sprintf("INSERT INTO app.chat (n) VALUES (%d)", n))
+		lead.Store(0)
+	}
+	ns.expect(person(0), "SELECT n FROM app.chat ORDER BY id", "[0  1  2 ]")
+}

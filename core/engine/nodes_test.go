@@ -132,6 +132,7 @@ func TestCluster_system(t *testing.T) {
 		"RecoverTwoShards":            testClusterRecoverTwoShards,
 		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
 		"WritesDuringMoves":           testClusterWritesDuringMoves,
+		"IDsWhileSeqsAreAhead":        testClusterIDsWhileSeqsAreAhead,
 		"IDsAfterAFastClock":          testClusterIDsAfterAFastClock,
 		"Subscribe":                   testClusterSubscribe,
 	} {

@@ -287,26 +287,12 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 	} else if e.tables.Log, err = upgrade.Protect(ctx, e.tables, e.machine); err != nil {
 		return err
 	}
-	floor := max(e.clock.Now(), clock.SeqAt(e.idTime()))
-	e.gen = clock.NewGenerator(e.idTime, uint16(e.self.Node), floor)
+	e.gen = clock.NewGenerator(e.idTime(), uint16(e.self.Node), e.clock.Now())
 	e.audit = audit.New(audit.Parts{
 		Tables: e.tables, Nodes: e.nodes, Gen: e.gen, Now: e.opts.Now, Logger: e.opts.Logger,
 		Spread: e.spread,
 	})
 	return nil
-}
-
-// idTime returns the time for generated ids. It is after the writes of nodes whose clocks are
-// ahead, so that a reply does not sort before its question.
-func (e *Engine) idTime() time.Time {
-	now := e.opts.Now()
-	if !e.InCluster() {
-		return now
-	}
-	if last := e.clock.Last().Time(); last.After(now) {
-		return last.Add(time.Millisecond)
-	}
-	return now
 }
 
 // spread reports whether all nodes look for rows of system tables in the shards of users.

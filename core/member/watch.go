@@ -92,6 +92,13 @@ func (w *Watch) Heard(n ident.NodeID) Heard {
 	return w.heard[n]
 }
 
+// Peers returns how many other nodes this one has greeted.
+func (w *Watch) Peers() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.heard)
+}
+
 // Away returns how many members give no answer.
 func (w *Watch) Away() (away int) {
 	w.mu.Lock()

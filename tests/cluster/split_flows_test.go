@@ -128,7 +128,7 @@ func (l *followedLoad) check() {
 		for id := range n {
 			numbers = append(numbers, fmt.Sprint(id+1))
 		}
-		for what, want := range map[string][]string{"'direct' ORDER BY n": numbers, "'waits' ORDER BY id": numbers,
+		for what, want := range map[string][]string{"'direct' ORDER BY _seq": numbers, "'waits' ORDER BY id": numbers,
 			"'rounds'": slices.Repeat([]string{"0"}, l.rounds)} {
 			got := slices.Concat(l.try("", fmt.Sprintf("SELECT id FROM shop.u%d.done WHERE flow = %s", i, what), l.revive)...)
 			if !slices.Equal(got, want) {
