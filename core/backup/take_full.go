@@ -133,6 +133,9 @@ func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) e
 				}
 				t.rows++
 				sums.add(u, pk, rec.Seq)
+				if rec.Run != 0 { // it may be stored in pieces, which release 0.3 can't restore
+					val = row.AppendRecord(nil, rec)
+				}
 			}
 			f.add(key, val)
 		}

@@ -44,3 +44,47 @@ func TestRollback(t *testing.T) {
 	}
 	run(current, "CHECK TABLE app.t", "2")
 }
+
+// TestRollback_appendedText checks that an upgraded directory returns to the former release with
+// its appended text. A new one stores pieces, so it is refused, but its backup can be restored.
+func TestRollback_appendedText(t *testing.T) {
+	t.Parallel()
+	former, current := os.Getenv(formerServer), testkit.Binary(t, "kalamdb-server")
+	if former == "" {
+		t.Skipf("run make rolling, or set %s to a kalamdb-server of the former release", formerServer)
+	}
+	run := func(binary, dir string, statements ...string) {
+		t.Helper()
+		p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: binary, DataDir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Kill()
+		root := &blackbox.Client{URL: p.URL, Authorization: blackbox.Basic(blackbox.RootUser, blackbox.RootPassword)}
+		for _, sql := range statements {
+			testkit.Must(t, root, sql)
+			for _, job := range testkit.Must(t, root, "SELECT job_id FROM system.jobs").Strings() {
+				testkit.Must(t, root, "WAIT FOR JOB '"+job[0]+"' TIMEOUT '60s'")
+			}
+		}
+		testkit.WantRows(t, root, "SELECT LENGTH(body), RIGHT(body, 3) FROM app.t", []string{"2003", "abc"})
+	}
+	const create = "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, body TEXT); " +
+		"INSERT INTO app.t VALUES (1, CONCAT(REPEAT('x', 2000), 'abc'))"
+	stream := "UPDATE app.t SET body = REPEAT('x', 2000)"
+	for _, piece := range []string{"a", "b", "c"} {
+		stream += "; UPDATE app.t SET body = CONCAT(body, '" + piece + "') WHERE id = 1"
+	}
+	upgraded, fresh := t.TempDir(), t.TempDir()
+	run(former, upgraded, create)
+	run(current, upgraded, stream)
+	run(former, upgraded)
+
+	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
+	run(current, fresh, create, stream, storage, "BACKUP NAMESPACE app TO STORAGE safe")
+	if p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: former, DataDir: fresh}); err == nil {
+		p.Kill()
+		t.Error("the former release opens a directory with pieces")
+	}
+	run(former, t.TempDir(), storage, "RESTORE NAMESPACE app FROM STORAGE safe")
+}
