@@ -30,7 +30,13 @@ func (m *Machine) raise(b *store.Batch, s *shard, f command.Fence, seq clock.Seq
 	case known != nil && !f.Dropped:
 		known.fence = f
 	case f.Dropped:
-		delete(s.touched, known)
+		if known != nil && !known.fence.Dropped {
+			delete(s.touched, known)
+			// The count is not kept from now on, and must not depend on where this batch began.
+			if err := known.table.PutCount(b, 0); err != nil {
+				return nil, err
+			}
+		}
 		s.tables[f.Table] = &tableState{fence: f}
 	default:
 		if err := s.addTable(m.db, f); err != nil {

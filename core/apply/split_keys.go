@@ -78,11 +78,10 @@ func (m *Machine) editKeys(b *store.Batch, v *store.View, s *shard, step *comman
 		err = cmp.Or(err, e.count(p.Key, p.Value))
 		b.Put(part, p.Key, p.Value)
 	}
-	if t.fence.Dropped {
-		err = cmp.Or(err, e.table.AddCount(v, b, e.rows))
-	} else {
-		t.delta, s.touched[t] = t.delta+e.rows, struct{}{}
+	if t.fence.Dropped { // its counts are not kept
+		return err
 	}
+	t.delta, s.touched[t] = t.delta+e.rows, struct{}{}
 	return cmp.Or(err, e.table.AddCold(v, b, e.cold))
 }
 
