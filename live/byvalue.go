@@ -35,7 +35,7 @@ func indexKeyOf(q *predicate.Query) indexKey {
 func valuesOf(q *predicate.Query) string {
 	var key []byte
 	for _, e := range q.Equal {
-		key = value.AppendKey(key, e.Value)
+		key = q.Table.Columns[e.Column].Type.AppendKey(key, e.Value)
 	}
 	return string(key)
 }
@@ -136,7 +136,7 @@ func (x *valueIndex) values(row []value.Value) string {
 		if row[e.Column].IsNull() {
 			return ""
 		}
-		key = value.AppendKey(key, row[e.Column])
+		key = x.table.Columns[e.Column].Type.AppendKey(key, row[e.Column])
 	}
 	return string(key)
 }

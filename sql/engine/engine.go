@@ -52,8 +52,9 @@ func (o Options) withDefaults() Options {
 // Engine plans and runs statements. It is safe for concurrent use. Apart from the arrays of vector
 // indexes and the bounds of deleted rows, it holds nothing of the data that it reads.
 type Engine struct {
-	opts   Options
-	limits expr.Limits
+	opts    Options
+	limits  expr.Limits
+	without expr.Shortcuts // set only by tests
 
 	texts  *cache.Cache[string, *syntax.Text]
 	plans  *cache.Cache[planKey, []*plan]

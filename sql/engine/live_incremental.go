@@ -16,21 +16,26 @@ import (
 // with one more condition, which selects the affected rows of the result. The optimizer pushes
 // that condition down to the indexes. See predicate.Incremental and rel.Effects.
 
+// route is a list of a query's columns. Those with ByKey are compared under their collation.
+type route []rel.Order
+
 // routes lists the distinct routes of a query's tables, and returns the number of each table's
 // route, or -1.
-func routes(st *rel.Statement) (effects []rel.Effect, list [][]*expr.Expr, numbers []int) {
+func routes(st *rel.Statement) (effects []rel.Effect, list []route, numbers []int) {
 	r := &st.Result
 	effects = rel.Effects(r.Unordered, append(st.Exprs(), rel.OrderExprs(r.OrderBy)...), st.Tables)
 	for _, e := range effects {
 		if e.Table.Owner == syntax.GroupMembers {
 			e.Links = memberLinks(e, r.Limit != nil)
 		}
-		columns := make([]*expr.Expr, len(e.Links))
+		columns := make(route, len(e.Links))
 		for i, link := range e.Links {
-			columns[i] = link.Result
+			columns[i] = rel.Order{Expr: link.Result, ByKey: link.Loose}
 		}
-		number := slices.IndexFunc(list, func(route []*expr.Expr) bool {
-			return slices.EqualFunc(route, columns, func(a, b *expr.Expr) bool { return a.Index == b.Index })
+		number := slices.IndexFunc(list, func(known route) bool {
+			return slices.EqualFunc(known, columns, func(a, b rel.Order) bool {
+				return a.Expr.Index == b.Expr.Index && a.ByKey == b.ByKey
+			})
 		})
 		switch {
 		case len(columns) == 0 || e.Table.Def.Kind == ddl.SharedTable || r.Limit != nil && !r.Ordered:
@@ -73,13 +78,21 @@ func (x *execution) incremental(b *expr.Builder, st *rel.Statement) *predicate.I
 		}
 		source.Key = func(row []value.Value) (key []value.Value, ok bool) {
 			for _, link := range e.Links {
-				key = append(key, row[link.Column])
+				key = append(key, linkKey(link, row[link.Column]))
 			}
 			return key, true
 		}
 		inc.Sources = append(inc.Sources, source)
 	}
 	return inc
+}
+
+// linkKey returns what stands for a changed row's value in the key of a route.
+func linkKey(link rel.Link, v value.Value) value.Value {
+	if !link.Loose || v.IsNull() {
+		return v
+	}
+	return value.NewString(value.Bytes, link.Result.Type.Collation.StoredKey(v.Str()))
 }
 
 // partKind says which part of a live query's result a plan computes.
@@ -119,10 +132,12 @@ func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
 		limitArg := len(x.Args) - len(st.ViewArgs) - len(part.Key) - 1
 		var conditions []*expr.Expr
 		for i, v := range part.Key {
-			column, arg := list[part.Route][i], b.Arg(limitArg+1+i, false)
-			if conditions = append(conditions, b.Compare(expr.Eq, column, arg)); v.IsNull() {
-				conditions[i] = expr.IsNull(column)
+			term := list[part.Route][i]
+			condition := hasKey(b, term, b.Arg(limitArg+1+i, false))
+			if v.IsNull() {
+				condition = expr.IsNull(term.Expr)
 			}
+			conditions = append(conditions, condition.Terms(expr.OpAnd)...)
 		}
 		order = totalOrder(st, list)
 		st.Root = rel.New(&rel.Sort{OrderBy: order},
@@ -132,20 +147,38 @@ func (x *execution) restrictToPart(b *expr.Builder, st *rel.Statement) {
 		}
 	}
 	st.Outputs = append(st.Outputs, rel.Output{Expr: sortKey(order), Hidden: true})
-	for _, route := range list {
-		st.Outputs = append(st.Outputs, rel.Output{Expr: sortKey(rel.Ascending(route)), Hidden: true})
+	for _, columns := range list {
+		keys := slices.Clone(columns)
+		for i, term := range keys {
+			if term.ByKey {
+				keys[i] = rel.Order{Expr: b.Key(term.Expr)}
+			}
+		}
+		st.Outputs = append(st.Outputs, rel.Output{Expr: sortKey(keys), Hidden: true})
 	}
+}
+
+// hasKey returns the condition that a route's column has a value that linkKey returned.
+func hasKey(b *expr.Builder, term rel.Order, key *expr.Expr) *expr.Expr {
+	switch {
+	case term.ByKey:
+		return b.Compare(expr.Eq, b.Key(term.Expr), key)
+	case term.Expr.Type.Folded():
+		exact, _ := expr.ParseCollation("binary")
+		key = b.Collate(key, exact)
+	}
+	return b.Compare(expr.Eq, term.Expr, key)
 }
 
 // totalOrder extends a query's order by the columns that tell its rows apart, so that rows
 // which are computed separately can be merged.
-func totalOrder(st *rel.Statement, routes [][]*expr.Expr) []rel.Order {
+func totalOrder(st *rel.Statement, routes []route) []rel.Order {
 	order := slices.Clone(st.Result.OrderBy)
 	var columns []*expr.Expr
 	for _, i := range st.Result.Key {
 		columns = append(columns, st.Outputs[i].Expr)
 	}
-	for _, c := range append(columns, slices.Concat(routes...)...) {
+	for _, c := range append(columns, rel.OrderExprs(slices.Concat(routes...))...) {
 		if c.Op == expr.OpColumn && st.Result.Unordered.Out.Has(c.Index) &&
 			!slices.ContainsFunc(order, func(o rel.Order) bool { return o.Expr.Index == c.Index }) {
 			order = append(order, rel.Order{Expr: c})

@@ -20,6 +20,12 @@ type pathPlanner struct {
 	query   *singleTable
 }
 
+// liveOptimizer returns an optimizer that uses all indexes. Whether one is complete is checked in
+// each view that is read.
+func (x *execution) liveOptimizer() *opt.Optimizer {
+	return opt.New(&x.Frame, opt.Options{Usable: func(*rel.Table, *ddl.Index) bool { return true }})
+}
+
 // choosePaths sets the paths of a compiled query. order is that of its window.
 func (p pathPlanner) choosePaths(q *predicate.Query, program *rowProgram, order []rel.Order) {
 	if q.Window != nil {
@@ -36,9 +42,7 @@ func (p pathPlanner) choosePaths(q *predicate.Query, program *rowProgram, order 
 func (p pathPlanner) path(conditions []*expr.Expr, order []rel.Order, limit int) (
 	path *predicate.Path, sorted int,
 ) {
-	// Whether an index is complete is checked in each view that is read.
-	o := opt.New(&p.Frame, opt.Options{Usable: func(*rel.Table, *ddl.Index) bool { return true }})
-	s, sorted := o.LivePath(p.query.table, conditions, order, p.query.computed, limit)
+	s, sorted := p.liveOptimizer().LivePath(p.query.table, conditions, order, p.query.computed, limit)
 	path = &predicate.Path{Index: s.Index, Spans: p.spans(&s, s.Ranges), Reverse: s.Reverse,
 		Sorted: len(order) > 0 && sorted == len(order)}
 	if n := columnsBeforeKey(&s); n > 0 && len(path.Spans) == 1 {

@@ -85,7 +85,8 @@ func (x *execution) compileSingleTable(
 		return false
 	}
 	if s.aggregate != nil {
-		if q.Groups = s.groups(st); q.Groups == nil {
+		if q.Groups = s.groups(st); q.Groups == nil || x.seeksGroups(&s, st) {
+			q.Groups = nil
 			return false
 		}
 	}
@@ -104,6 +105,19 @@ func (x *execution) compileSingleTable(
 		pathPlanner{x, b, &s}.choosePaths(q, p, r.OrderBy)
 	}
 	return true
+}
+
+// seeksGroups reports whether a SELECT finds the MIN or MAX of each group by one seek. Running it
+// again for a changed group is then cheaper than reading all rows to keep the extremes.
+func (x *execution) seeksGroups(s *singleTable, st *rel.Statement) (seeks bool) {
+	if len(s.aggregate.Keys) == 0 || s.table.Def.Bare != nil {
+		return false
+	}
+	x.liveOptimizer().Plan(st.Root, expr.FreeIn(st.Exprs()...)).Walk(func(n *rel.Node) {
+		op, ok := n.Op.(*rel.Scan)
+		seeks = seeks || ok && op.GroupPrefix > 0
+	})
+	return seeks
 }
 
 // shadowedKey returns the positions of the key columns whose names are those of other outputs.
@@ -139,8 +153,7 @@ func (x *execution) narrow(b *expr.Builder, s *singleTable, q *predicate.Query) 
 	equal := make(map[int]expr.Eval)
 	for column, constraints := range opt.ColumnConstraints(s.table, s.conditions) {
 		for _, k := range constraints {
-			if k.IsSingle() && k.Cmp == expr.Eq && column < len(def.Columns) &&
-				!def.Columns[column].Type.Folded() {
+			if k.IsSingle() && k.Cmp == expr.Eq && column < len(def.Columns) {
 				equal[column] = c.Compile(k.Values[0])
 			}
 		}
@@ -155,6 +168,9 @@ func (x *execution) narrow(b *expr.Builder, s *singleTable, q *predicate.Query) 
 		t := &def.Columns[column].Type
 		key, ok := scan.KeyValue(t, equal[column](&x.Frame))
 		v, err := value.Convert(t.Kind, key)
+		if t.Folded() { // key is the value's key under the collation
+			v, _, err = t.CutKey(value.AppendKey(nil, value.NewText(key.Str())))
+		}
 		if ok && err == nil && (t.Kind == value.Text || t.Kind >= value.Int8 && t.Kind <= value.Int64) {
 			q.Equal = append(q.Equal, predicate.Equal{Column: column, Value: v})
 		}

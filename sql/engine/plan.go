@@ -243,7 +243,7 @@ func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
 		return nil, nil, err
 	}
 	x.Sources = x.Sources[:0]
-	b := &expr.Builder{Frame: &x.Frame}
+	b := &expr.Builder{Frame: &x.Frame, Without: x.engine.without}
 	st := bind.Statement(b, x.text, tree, x.open)
 	x.culprit.Name = st.Culprit
 	if err := x.checkLocking(st.Locks); err != nil {

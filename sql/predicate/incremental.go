@@ -64,7 +64,8 @@ type Source struct {
 	Route int
 	// Key returns the key of a row for Route, and false if the row affects nothing.
 	// The key is values for Part.Key and, encoded with value.AppendKey one after another,
-	// equals the hidden column of the affected result rows.
+	// equals the hidden column of the affected result rows. Text that is compared under a
+	// collation is given as the bytes of its key.
 	Key func(row []value.Value) (key []value.Value, ok bool)
 }
 

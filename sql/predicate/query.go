@@ -121,7 +121,7 @@ func (q *Query) Follows() []*ddl.Table {
 	return []*ddl.Table{q.Table}
 }
 
-// Equal says that a column of a table has a value, and not NULL.
+// Equal says that a column of a table equals a value under its collation, and is not NULL.
 type Equal struct {
 	Column int         // position in Table.Columns
 	Value  value.Value // of the column's kind, a signed integer or text

@@ -207,6 +207,10 @@ func (b *binder) anyOf(
 	for i := range left {
 		left[i], columns[i], domains[i] = b.Comparable(left[i], columns[i])
 		notNull = notNull && left[i].NotNull && columns[i].NotNull
+		if x, y, ok := expr.ImpliedKeys(left[i], columns[i]); ok && op == expr.Eq {
+			left, columns = append(left, x), append(slices.Clip(columns), y)
+			domains = append(domains, expr.StringDomain)
+		}
 	}
 	return expr.New(expr.Expr{Op: expr.OpAny, Cmp: op, Type: expr.Bool, NotNull: notNull, Args: left,
 		Sub: rel.NewSubquery(node, columns, domains)})

@@ -202,7 +202,7 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 	}
 	if b.Err() != nil || x.Op != expr.OpColumn || x.Type.Kind != value.Text ||
 		!b.isIndexed(x.Index) || !p.IsConstant() || p.Type.Kind != value.Text ||
-		p.Type.Collation.Explicit() {
+		p.Type.Collation.Explicit() || b.Without&expr.LikeRanges != 0 {
 		return like
 	}
 	escape := '\\'

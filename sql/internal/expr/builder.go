@@ -22,6 +22,8 @@ type Builder struct {
 	Assigning bool
 	// Guards are the conditions under which the expressions are valid for other arguments.
 	Guards Guards
+	// Without are the shortcuts that must not be taken.
+	Without Shortcuts
 
 	regs int
 }

@@ -101,6 +101,9 @@ func (b *Builder) Collate(e *Expr, c Collation) *Expr {
 // search in text use it, because it keeps the positions of characters.
 func (c Collation) Fold(r rune) rune { return c.rules().Fold(r) }
 
+// StoredKey is like [Collation.Key] for a stored value, whose length is limited.
+func (c Collation) StoredKey(s string) string { return c.rules().Key(s) }
+
 // Key returns bytes that compare as s does under the collation.
 func (c Collation) Key(f *Frame, s string) string {
 	rules := c.rules()
@@ -143,20 +146,55 @@ func (e *Expr) KeyedColumn() *Expr {
 	return nil
 }
 
-// withIndexableEquality adds to an exact equality of a folded column the equality of the keys,
-// which it implies and an index can be searched for.
-func withIndexableEquality(equality *Expr) *Expr {
-	for i, column := range equality.Args {
-		other := equality.Args[1-i]
-		isIDColumn := other.Op == OpColumn && other.Type.Collation.OfID()
-		if column.Op == OpColumn && column.Type.Folded() && other.Type.Kind == value.Text &&
-			(other.IsConstant() || isIDColumn) {
-			c := column.Type.Collation
-			return And(Comparison(Eq, collationKey(column, c), collationKey(other, c), StringDomain),
-				equality)
+// WithoutKey returns the text of which e is the key under a collation, or else e.
+func (e *Expr) WithoutKey() *Expr {
+	if e.Op == OpCast && e.Func.keyRules != 0 {
+		return e.Args[0]
+	}
+	return e
+}
+
+// ImpliedKeys returns the keys of x and y under the collation of x, if x is a folded column that is
+// compared exactly with the text y. An index on x can be searched only for the equality of those
+// keys, which that of x and y implies.
+func ImpliedKeys(x, y *Expr) (xKey, yKey *Expr, ok bool) {
+	if x.Op != OpColumn || !x.Type.Folded() || y.Type.Kind != value.Text || y.Volatile {
+		return nil, nil, false
+	}
+	return collationKey(x, x.Type.Collation), collationKey(y, x.Type.Collation), true
+}
+
+// withIndexableEquality adds to an exact = or IN of a folded column that of its [ImpliedKeys].
+func withIndexableEquality(e *Expr) *Expr {
+	if keyed := keyedEquality(e, e.Args); keyed != nil {
+		return And(keyed, e)
+	}
+	if e.Op == OpCompare {
+		if keyed := keyedEquality(e, []*Expr{e.Args[1], e.Args[0]}); keyed != nil {
+			return And(keyed, e)
 		}
 	}
-	return equality
+	return e
+}
+
+// keyedEquality returns e with the keys of args, of which the first must be a folded column. It
+// returns nil if no index could be searched for them.
+func keyedEquality(e *Expr, args []*Expr) *Expr {
+	var keys []*Expr
+	for _, y := range args[1:] {
+		isID := (y.Op == OpColumn || y.Op == OpScalar && len(y.Free) == 0) && y.Type.Collation.OfID()
+		xKey, yKey, ok := ImpliedKeys(args[0], y)
+		if !ok || !y.IsConstant() && !isID {
+			return nil
+		}
+		if keys == nil {
+			keys = append(keys, xKey)
+		}
+		keys = append(keys, yKey)
+	}
+	keyed := *e
+	keyed.Args = keys
+	return New(keyed)
 }
 
 // asLabel replaces text by the label of an ENUM that equals it under the ENUM's collation. The

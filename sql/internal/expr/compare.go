@@ -362,7 +362,7 @@ func (b *Builder) In(x *Expr, items []*Expr) *Expr {
 				in.Args[0], in.Args[1+j], in.Domain = b.Comparable(x, item)
 			}
 			in.NotNull = notNull(in.Args)
-			terms[i] = New(in)
+			terms[i] = withIndexableEquality(New(in))
 		}
 		return Or(terms...)
 	}

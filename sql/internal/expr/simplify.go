@@ -7,9 +7,14 @@ import (
 )
 
 // Simplify returns a condition that accepts the same rows as a WHERE clause does with the present
-// arguments, and adds the guards for that. It resolves optional filters such as $1 IS NULL OR c =
-// $1 and c = COALESCE($1, c), which no index could serve.
+// arguments, and adds the guards for that. It resolves optional filters, which no index can serve:
+//
+//	$1 IS NULL OR c = $1
+//	c = COALESCE($1, c)
 func (b *Builder) Simplify(condition *Expr) *Expr {
+	if b.Without&OptionalFilters != 0 {
+		return condition
+	}
 	var terms []*Expr
 	for _, term := range condition.Terms(OpAnd) {
 		if term.Op == OpOr && !term.HasSubquery {

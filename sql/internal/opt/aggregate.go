@@ -48,11 +48,16 @@ func (o *Optimizer) groupOrder(
 	if len(keys) == 0 {
 		return nil, 0
 	}
-	rest, desc := slices.Clone(keys), false
+	terms := make([]rel.Order, len(keys))
+	for i, key := range keys {
+		terms[i] = rel.GroupTerm(key)
+	}
+	rest, desc := slices.Clone(terms), false
 	take := func(reg int) bool {
-		i := slices.IndexFunc(rest, func(k *expr.Expr) bool { return k.Index == reg })
+		i := slices.IndexFunc(rest, func(k rel.Order) bool { return k.Expr.Index == reg })
 		if i >= 0 {
-			order = append(order, rel.Order{Expr: rest[i], Desc: desc})
+			rest[i].Desc = desc
+			order = append(order, rest[i])
 			rest = slices.Delete(rest, i, i+1)
 		}
 		return i >= 0
@@ -61,7 +66,7 @@ func (o *Optimizer) groupOrder(
 		for _, term := range req.order {
 			if desc = term.Desc; !take(term.Expr.Index) {
 				if len(rest) > 0 {
-					limit, order, rest = 0, nil, slices.Clone(keys)
+					limit, order, rest = 0, nil, slices.Clone(terms)
 				}
 				break
 			}
@@ -71,20 +76,20 @@ func (o *Optimizer) groupOrder(
 		desc = agg != nil && len(agg.Calls) == 1 && agg.Calls[0].Name == "max"
 	}
 	if t, filters, ok := singleTable(input); ok && len(order) == 0 {
-		for _, reg := range o.groupingIndex(t, slices.Concat(filters, req.filters), keys) {
+		for _, reg := range o.groupingIndex(t, slices.Concat(filters, req.filters), terms) {
 			take(reg)
 		}
 	}
 	for len(rest) > 0 {
-		take(rest[0].Index)
+		take(rest[0].Expr.Index)
 	}
 	return order, limit
 }
 
 // groupingIndex returns the registers of the keys in the order in which an index has them,
 // apart from columns that the filters fix. It returns nil if there is no such index.
-func (o *Optimizer) groupingIndex(t *rel.Table, filters, keys []*expr.Expr) []int {
-	wanted, fixed := expr.FreeIn(keys...), fixedColumns(t, filters)
+func (o *Optimizer) groupingIndex(t *rel.Table, filters []*expr.Expr, keys []rel.Order) []int {
+	wanted, fixed := expr.FreeIn(rel.OrderExprs(keys)...), fixedColumns(t, filters)
 	for _, p := range o.paths(t) {
 		var regs []int
 		for _, c := range p.columns {
@@ -111,7 +116,7 @@ func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.O
 	p planned, ok bool,
 ) {
 	_, _, single := singleTable(input)
-	if !single || len(agg.Calls) > maxSeeks || o.opts.Locks {
+	if !single || len(agg.Calls) > maxSeeks || o.opts.Locks || !o.may(expr.GroupSeeks) {
 		return p, false
 	}
 	if len(agg.Calls) == 0 {
@@ -122,8 +127,8 @@ func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.O
 	}
 	var branches []*rel.Node
 	for _, call := range agg.Calls {
-		if call.Name != "min" && call.Name != "max" || call.Key != nil ||
-			call.Args[0].Op != expr.OpColumn {
+		if call.Name != "min" && call.Name != "max" || call.Args[0].Op != expr.OpColumn ||
+			call.Key != nil && call.Key.KeyedColumn() == nil {
 			return p, false
 		}
 		if p, ok = o.extreme(input, call.Args[0], call.Name == "max", groups, req); !ok {
@@ -141,7 +146,7 @@ func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.O
 func (o *Optimizer) extreme(
 	input *rel.Node, column *expr.Expr, greatest bool, groups []rel.Order, req request,
 ) (p planned, ok bool) {
-	last := rel.Order{Expr: column, Desc: greatest}
+	last := rel.Order{Expr: column, Desc: greatest, ByKey: column.Type.Folded()}
 	if len(groups) == 0 {
 		req.order, req.limit = []rel.Order{last}, 1
 		if !column.NotNull {
@@ -167,7 +172,9 @@ func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned
 	above := req.split(readingOnly(n, op.Keys))
 	input, wanted := n.Inputs[0], req.order
 	req.need, req.keyOrder, req.groupTerms = req.need.Union(expr.FreeIn(op.Keys...)), false, 0
-	computed := slices.ContainsFunc(op.Keys, func(e *expr.Expr) bool { return e.Op != expr.OpColumn })
+	computed := slices.ContainsFunc(op.Keys, func(e *expr.Expr) bool {
+		return rel.GroupTerm(e).Expr.Op != expr.OpColumn
+	})
 	if !computed {
 		sub := request{filters: req.filters, need: req.need, repeated: req.repeated}
 		var order []rel.Order

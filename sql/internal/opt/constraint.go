@@ -145,6 +145,9 @@ func multiply(a, b [][]columnConstraint) (product [][]columnConstraint) {
 // ranges returns the ranges of a path that contain all rows accepted by the filters, or nil
 // if that takes all of its keys.
 func (o *Optimizer) ranges(t *rel.Table, p *path, filters []*expr.Expr) (ranges []rel.Range) {
+	if !o.may(expr.KeyRanges) {
+		return nil
+	}
 	for _, alternative := range o.alternatives(filters, t, p.columns) {
 		var r rel.Range
 		for _, column := range p.columns {

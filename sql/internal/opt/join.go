@@ -22,6 +22,7 @@ type joinGraph struct {
 	conditions []*expr.Expr // of WHERE and of the inner joins
 	all        expr.Set     // the registers of all members
 	need       expr.Set     // those that the consumer or a condition reads
+	simplifies bool         // see [expr.SimplerJoins]
 }
 
 func (g *joinGraph) add(n *rel.Node) {
@@ -29,7 +30,7 @@ func (g *joinGraph) add(n *rel.Node) {
 	switch {
 	case !ok || op.Kind == rel.FullJoin:
 		g.members = append(g.members, member{node: n})
-	case op.Kind == rel.InnerJoin || rejectsNulls(g.conditions, n.Inputs[1].Out):
+	case op.Kind == rel.InnerJoin || g.simplifies && rejectsNulls(g.conditions, n.Inputs[1].Out):
 		g.conditions = append(g.conditions, op.On...)
 		g.add(n.Inputs[0])
 		g.add(n.Inputs[1])
@@ -98,7 +99,8 @@ func (o *Optimizer) join(n *rel.Node, req request) planned {
 	if op, _ := n.Op.(*rel.Join); op.Kind == rel.FullJoin {
 		return o.fullJoin(n, op, req)
 	}
-	g := &joinGraph{conditions: slices.Clone(req.filters), all: n.Out}
+	g := &joinGraph{conditions: slices.Clone(req.filters), all: n.Out,
+		simplifies: o.may(expr.SimplerJoins)}
 	g.add(n)
 	g.need = g.need.Union(req.need).Union(expr.FreeIn(g.conditions...))
 	for _, m := range g.members {
@@ -247,7 +249,7 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 			p = o.plan(m.node, sub)
 		case m.optional:
 			sub.filters, sub.need = m.on, need.Union(expr.FreeIn(now...))
-			p = o.filter(o.loop(outerJoinKind(m.node, now), p, m.node, sub), now)
+			p = o.filter(o.loop(g.outerJoinKind(m.node, now), p, m.node, sub), now)
 		default:
 			p = o.loop(rel.InnerJoin, p, m.node, sub)
 		}
@@ -257,9 +259,9 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 
 // outerJoinKind returns AntiJoin if the conditions above a left join reject every match, by
 // asking for NULL in a NOT NULL column of the right side.
-func outerJoinKind(right *rel.Node, conditions []*expr.Expr) rel.JoinKind {
+func (g *joinGraph) outerJoinKind(right *rel.Node, conditions []*expr.Expr) rel.JoinKind {
 	t, _, ok := singleTable(right)
-	if ok && slices.ContainsFunc(conditions, func(c *expr.Expr) bool {
+	if ok && g.simplifies && slices.ContainsFunc(conditions, func(c *expr.Expr) bool {
 		return c.Op == expr.OpIsNull && c.Args[0].Op == expr.OpColumn &&
 			t.Regs().Has(c.Args[0].Index) && t.Columns[c.Args[0].Index-t.First()].NotNull
 	}) {

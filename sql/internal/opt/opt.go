@@ -16,7 +16,6 @@
 package opt
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -33,6 +32,8 @@ type Options struct {
 	Locks bool
 	// Constant evaluates an expression, and restricts the plan to the arguments that it reads.
 	Constant func(*expr.Expr) (value.Value, bool)
+	// Without are the shortcuts that must not be taken.
+	Without expr.Shortcuts
 }
 
 // Optimizer plans the parts of one statement.
@@ -103,6 +104,8 @@ type planned struct {
 	// probes is set if it searches an index for values that are set outside of it.
 	probes bool
 }
+
+func (o *Optimizer) may(s expr.Shortcuts) bool { return o.opts.Without&s == 0 }
 
 func (o *Optimizer) node(op rel.Op, inputs ...*rel.Node) *rel.Node {
 	n := rel.New(op, inputs...)
@@ -201,8 +204,8 @@ func readingOnly(n *rel.Node, columns []*expr.Expr) func(*expr.Expr) *expr.Expr 
 		if c.Op == expr.OpColumn && !c.Type.Unrounded {
 			regs = append(regs, c.Index)
 		}
-		if keyed := cmp.Or(c.Source, c).KeyedColumn(); keyed != nil {
-			collated = append(collated, keyed.Index)
+		if term := rel.GroupTerm(c); term.ByKey {
+			collated = append(collated, term.Expr.Index)
 		}
 	}
 	hidden := n.Out.Minus(expr.SetOf(regs...))

@@ -56,8 +56,8 @@ func (o *Optimizer) sortBeforeJoin(
 	}
 	join, ok := input.Op.(*rel.Join)
 	if !ok || join.Kind != rel.LeftJoin || top == nil || req.filters != nil || n.Volatile ||
-		o.opts.Locks || expr.FreeIn(slices.Concat(filter.Conditions,
-		op.Exprs())...).Overlaps(input.Inputs[1].Out) {
+		o.opts.Locks || !o.may(expr.SortBeforeJoin) ||
+		expr.FreeIn(slices.Concat(filter.Conditions, op.Exprs())...).Overlaps(input.Inputs[1].Out) {
 		return p, false
 	}
 	left, right, inner := input.Inputs[0], input.Inputs[1], request{filters: join.On,

@@ -142,9 +142,11 @@ func (o *Optimizer) choosePath(t *rel.Table, req request) access {
 	rows := math.Inf(1) // the same for every path, so the best informed estimate counts
 	for _, p := range o.paths(t) {
 		a := o.accessBy(t, p, req.filters)
-		a.scan.Covering = p.covers(t, need) && !o.opts.Locks
+		a.scan.Covering = p.covers(t, need) && !o.opts.Locks && o.may(expr.CoveringIndexes)
 		var prefix int
-		a.sorted, a.scan.Reverse, prefix = p.provides(t, fixed, req.order, req.groupTerms)
+		if o.may(expr.IndexOrder) {
+			a.sorted, a.scan.Reverse, prefix = p.provides(t, fixed, req.order, req.groupTerms)
+		}
 		if req.groupTerms > 0 && a.sorted == len(req.order) {
 			a.scan.GroupPrefix = prefix
 		}
@@ -240,7 +242,7 @@ func (o *Optimizer) scan(t *rel.Table, req request) planned {
 			return p
 		}
 	}
-	if req.repeated && !o.opts.Locks {
+	if req.repeated && !o.opts.Locks && o.may(expr.HashedScans) {
 		if p, ok := o.adaptiveScan(t, a, req); ok {
 			return p
 		}
@@ -284,7 +286,7 @@ const maxUnion = 8
 // rows that an earlier one returned.
 func (o *Optimizer) indexUnion(t *rel.Table, req request) (p planned, ok bool) {
 	for i, or := range req.filters {
-		if or.Op != expr.OpOr || len(or.Args) > maxUnion || or.Volatile {
+		if or.Op != expr.OpOr || len(or.Args) > maxUnion || or.Volatile || !o.may(expr.IndexUnions) {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(req.filters), i, i+1)

@@ -14,7 +14,7 @@ import (
 // toIn rewrites the condition EXISTS (SELECT ... WHERE y = x AND c) as x IN (SELECT y ... WHERE
 // c), if an index finds few rows for c.
 func (o *Optimizer) toIn(c *expr.Expr) *expr.Expr {
-	if c.Op != expr.OpExists || o.opts.Locks {
+	if c.Op != expr.OpExists || o.opts.Locks || !o.may(expr.SemiJoins) {
 		return c
 	}
 	t, filters, ok := singleTable(rel.PlanOf(c.Sub))
@@ -38,7 +38,7 @@ func (o *Optimizer) narrowPicks(t *rel.Table, filters []*expr.Expr) []*expr.Expr
 	narrowed := slices.Clone(filters)
 	for i, c := range filters {
 		p, ok := rel.PickOf(c, t)
-		if !ok || c.Op != expr.OpAny || !o.frame.Tick() {
+		if !ok || c.Op != expr.OpAny || !o.may(expr.NarrowedPicks) || !o.frame.Tick() {
 			continue
 		}
 		var conditions []*expr.Expr
@@ -66,7 +66,8 @@ func (o *Optimizer) semiJoin(c *expr.Expr) *expr.Expr {
 	if c.Op == expr.OpNot && c.NotNull && c.Args[0].Op == expr.OpAny {
 		return expr.Not(o.semiJoin(c.Args[0]))
 	}
-	if c.Op != expr.OpAny || c.Cmp != expr.Eq || c.Volatile || c.Sub.Volatile {
+	if c.Op != expr.OpAny || c.Cmp != expr.Eq || c.Volatile || c.Sub.Volatile ||
+		!o.may(expr.SemiJoins) {
 		return c
 	}
 	if o.semiJoins[c] == nil {

@@ -28,6 +28,8 @@ type Effect struct {
 type Link struct {
 	Column int
 	Result *expr.Expr
+	// Loose is set if the values may be equal only under the collation of Result.
+	Loose bool
 }
 
 // Effects returns the effect of each of a query's tables. outputs are evaluated on root's rows.
@@ -132,8 +134,8 @@ func (a *effectAnalysis) node(n *Node) (effects []Effect) {
 	case *Scan:
 		e := Effect{Table: op.Table}
 		for i, c := range op.Table.Columns[:len(op.Table.Def.Columns)] {
-			if hasOneEncoding(c.Type) {
-				e.Links = append(e.Links, Link{i, c})
+			if hasKeyEncoding(c.Type) {
+				e.Links = append(e.Links, Link{Column: i, Result: c})
 			}
 		}
 		return []Effect{e}
@@ -154,11 +156,11 @@ func (a *effectAnalysis) node(n *Node) (effects []Effect) {
 		if op.Rollup != nil {
 			return seal(effects, n.Out)
 		}
-		seal(effects, n.Out.Minus(plainColumns(op.Keys)))
+		keepGroups(effects, n.Out, op.Keys)
 	case *Window:
-		seal(effects, n.Out.Minus(plainColumns(op.Partition)))
+		keepGroups(effects, n.Out, op.Partition)
 	case *Distinct:
-		seal(effects, n.Out.Minus(plainColumns(op.Keys)))
+		keepGroups(effects, n.Out, op.Keys)
 	case *Limit:
 		seal(effects, n.Out)
 	case *SetOp:
@@ -190,10 +192,23 @@ func (a *effectAnalysis) subqueries(exprs []*expr.Expr) (effects []Effect) {
 	return effects
 }
 
-func plainColumns(exprs []*expr.Expr) expr.Set {
-	return expr.FreeIn(slices.DeleteFunc(slices.Clone(exprs), func(e *expr.Expr) bool {
-		return e.Op != expr.OpColumn
-	})...)
+// keepGroups seals the effects of an operator that combines the rows with equal keys, and keeps
+// only their links to those keys.
+func keepGroups(effects []Effect, out expr.Set, keys []*expr.Expr) {
+	var plain, folded []*expr.Expr
+	for _, key := range keys {
+		if term := GroupTerm(key); term.ByKey {
+			folded = append(folded, term.Expr)
+		} else if key.Op == expr.OpColumn {
+			plain = append(plain, key)
+		}
+	}
+	loose := expr.FreeIn(folded...)
+	for _, e := range seal(effects, out.Minus(expr.FreeIn(plain...).Union(loose))) {
+		for i, link := range e.Links {
+			e.Links[i].Loose = link.Loose || loose.Has(link.Result.Index)
+		}
+	}
 }
 
 func (e *Effect) drop(regs expr.Set) {
@@ -226,11 +241,11 @@ func followPicks(effects []Effect, conditions []*expr.Expr) []*expr.Expr {
 					continue
 				}
 				if inner != nil && slices.Contains(p.Groups, column) {
-					inner.Links = append(inner.Links, Link{column, own})
+					inner.Links = append(inner.Links, Link{column, own, own.Type.Folded()})
 				}
 				for _, equality := range p.Conditions {
-					if other := equalColumn(equality, p.Inner.Columns[column]); other != nil &&
-						c.Free.Has(other.Index) {
+					other := follow(Link{Result: p.Inner.Columns[column]}, equality).Result
+					if other != nil && c.Free.Has(other.Index) {
 						implied = append(implied, ReplaceColumn(equality, p.Inner.Columns[column], own))
 					}
 				}
@@ -248,7 +263,7 @@ func followPicks(effects []Effect, conditions []*expr.Expr) []*expr.Expr {
 // holdsOwn reports whether a column's register still has the value of the table's row.
 func (e *Effect) holdsOwn(column int) bool {
 	return slices.ContainsFunc(e.Links, func(l Link) bool {
-		return l.Column == column && l.Result.Index == e.Table.First()+column
+		return l.Column == column && l.Result.Index == e.Table.First()+column && !l.Loose
 	})
 }
 
@@ -263,7 +278,7 @@ func restrict(effects []Effect, conditions []*expr.Expr) {
 		}
 		for next := 0; next < len(e.Links); next++ {
 			for _, c := range conditions {
-				link := Link{e.Links[next].Column, equalColumn(c, e.Links[next].Result)}
+				link := follow(e.Links[next], c)
 				if link.Result != nil && !slices.ContainsFunc(e.Links, func(l Link) bool {
 					return l.Column == link.Column && l.Result.Index == link.Result.Index
 				}) {
@@ -274,21 +289,24 @@ func restrict(effects []Effect, conditions []*expr.Expr) {
 	}
 }
 
-// equalColumn returns the column that a condition equates with the given one, if equal values of
-// the two have the same key encoding. Otherwise it returns nil.
-func equalColumn(c, column *expr.Expr) *expr.Expr {
+// follow returns the link to the column that a condition equates with a link's Result, if equal
+// values of the two have the same key encoding. Otherwise its Result is nil.
+func follow(link Link, c *expr.Expr) Link {
 	if c.Op != expr.OpCompare || c.Cmp != expr.Eq {
-		return nil
+		return Link{}
 	}
 	signed := func(t expr.Type) bool { return t.Kind >= value.Int8 && t.Kind <= value.Int64 }
 	for i, side := range c.Args {
 		other := c.Args[1-i]
+		if keyed := side.KeyedColumn(); keyed != nil && keyed.Index == link.Result.Index {
+			return Link{link.Column, other.KeyedColumn(), true}
+		}
 		t, u := side.Type, other.Type
-		if side.Op == expr.OpColumn && side.Index == column.Index && other.Op == expr.OpColumn &&
-			!u.Unrounded && (t.Kind == u.Kind || signed(t) && signed(u) ||
+		if side.Op == expr.OpColumn && side.Index == link.Result.Index && other.Op == expr.OpColumn &&
+			!link.Loose && !u.Unrounded && (t.Kind == u.Kind || signed(t) && signed(u) ||
 			t.IsUnsigned() && u.IsUnsigned()) {
-			return other
+			return Link{Column: link.Column, Result: other}
 		}
 	}
-	return nil
+	return Link{}
 }

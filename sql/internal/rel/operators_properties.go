@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -141,4 +142,13 @@ func Ascending(columns []*expr.Expr) []Order {
 		order[i].Expr = c
 	}
 	return order
+}
+
+// GroupTerm returns the ascending order that makes the rows with equal values of a grouping key
+// adjacent. For the key of a folded column it names that column, so that a scan can provide it.
+func GroupTerm(key *expr.Expr) Order {
+	if column := cmp.Or(key.Source, key).KeyedColumn(); column != nil {
+		return Order{Expr: column, ByKey: true}
+	}
+	return Order{Expr: key}
 }

@@ -1,6 +1,7 @@
 package rel
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -47,8 +48,9 @@ func PickOf(c *expr.Expr, t *Table) (p Pick, ok bool) {
 		case *Scan:
 			p.Outer, p.Inner = t, op.Table
 			for _, key := range groups {
-				if i := key.Index - p.Inner.First(); !limited && i >= 0 && i < len(t.Def.Columns) &&
-					hasOneEncoding(key.Type) {
+				column := GroupTerm(key).Expr
+				if i := column.Index - p.Inner.First(); !limited && i >= 0 && i < len(t.Def.Columns) &&
+					hasKeyEncoding(column.Type) {
 					p.Groups = append(p.Groups, i)
 				}
 			}
@@ -64,11 +66,15 @@ func keySubquery(c *expr.Expr, t *Table) (*expr.Subquery, *expr.Expr) {
 	if !c.HasSubquery || c.Cmp != expr.Eq || len(t.Def.PrimaryKey) != 1 {
 		return nil, nil
 	}
-	isKey := func(e *expr.Expr) bool { return e.Op == expr.OpColumn && e.Index == t.Key()[0].Index }
+	isKey := func(e *expr.Expr) bool {
+		e = cmp.Or(e.KeyedColumn(), e)
+		return e.Op == expr.OpColumn && e.Index == t.Key()[0].Index
+	}
 	if c.Op == expr.OpAny && len(c.Args) == 1 && isKey(c.Args[0]) {
-		return c.Sub, c.Sub.Columns[0]
+		return c.Sub, c.Sub.Columns[0].WithoutKey()
 	}
 	for i, side := range c.Args {
+		side = side.WithoutKey()
 		if c.Op == expr.OpCompare && side.Op == expr.OpScalar && isKey(c.Args[1-i]) {
 			return side.Sub, side.Sub.Columns[side.Index]
 		}
@@ -94,9 +100,9 @@ func haveSameRows(a, b *Table) bool {
 		a.Owner == b.Owner && a.Owner != syntax.NamedOwner
 }
 
-// hasOneEncoding reports whether equal values of a type are identical.
-func hasOneEncoding(t expr.Type) bool {
-	return !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding && !t.Folded()
+// hasKeyEncoding reports whether equal values of a type have the same encoding in a key.
+func hasKeyEncoding(t expr.Type) bool {
+	return !t.IsFloat() && t.Kind != value.JSON && t.Kind != value.Embedding
 }
 
 // ReplaceColumn returns e with one column in the place of another. It does not look inside

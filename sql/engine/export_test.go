@@ -1,0 +1,12 @@
+package engine
+
+import (
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+)
+
+// NewWithout returns an engine that does not take some shortcuts.
+func NewWithout(s expr.Shortcuts) *Engine {
+	e := New(Options{})
+	e.without = s
+	return e
+}
