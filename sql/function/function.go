@@ -1,96 +1,144 @@
-// Package function holds scalar functions of SQL as MySQL documents them, in plain Go
-// on values: no table, no session, no clock. Functions are safe for concurrent use.
+// Package function offers SQL's scalar functions and conversions to Go programs. They work on
+// values, without a table, a session or a clock, and are safe for concurrent use.
+//
+// The package implements nothing itself: it calls what the engine runs.
 package function
 
 import (
-	"slices"
-	"strings"
+	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/cockroachdb/apd/v3"
+
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
-// Any is the most arguments of a function that takes any number of them.
-const Any = 1 << 10
+// Any is the largest number of arguments of a function that takes any number of them.
+const Any = function.Any
 
-// A Function is one of SQL's. A call has from Least to Most arguments.
-type Function struct {
-	Name        string // lower case
-	Least, Most int
-	// Kind returns the kind of the result for arguments of these kinds. NULL's is
-	// value.Null.
-	Kind func(args []value.Kind) value.Kind
-	// Call computes the result of arguments that are not NULL: with one that is, the
-	// result is. Its errors are *fault.Error.
-	Call func(args []value.Value) (value.Value, error)
-	// Nulls says that Call takes NULL among the arguments.
-	Nulls bool
-	// Size returns an upper bound for the length of Call's result, without computing it. It is
-	// nil unless the result can be much longer than the arguments.
-	Size func(args []value.Value) int64
-	// Limited is like Call, but observes limits while it runs. It is set for the functions whose
-	// time or result cannot be estimated in advance.
-	Limited func(args []value.Value, limits Limits) (value.Value, error)
-}
+// Function is one of SQL's scalar functions.
+type Function = function.Function
 
-// Limits lets a caller stop a function. If a method returns false, the function returns at once,
-// and its result is meaningless.
-type Limits interface {
-	// Tick is called regularly, and reports whether to continue.
-	Tick() bool
-	// Fits reports whether the result may grow to n bytes.
-	Fits(n int64) bool
-}
+// Limits lets a caller stop a function.
+type Limits = function.Limits
 
-type unlimited struct{}
-
-func (unlimited) Tick() bool      { return true }
-func (unlimited) Fits(int64) bool { return true }
-
-// All returns the functions by name.
-func All() []Function {
-	return slices.Concat(texts, patterns, times, numbers, choices)
-}
-
-// always is the Kind of functions whose result is always of kind k.
-func always(k value.Kind) func([]value.Kind) value.Kind {
-	return func([]value.Kind) value.Kind { return k }
-}
-
-// asFirst is the Kind of functions that return a part or a form of a text: bytes for
-// bytes, a text for all else.
-func asFirst(args []value.Kind) value.Kind {
-	if len(args) > 0 && args[0] == value.Bytes {
-		return value.Bytes
+// Number reads v as a decimal: a text by the number that it begins with, or 0, and a date or time
+// as YYYYMMDDHHMMSS.
+func Number(v value.Value) *apd.Decimal {
+	d, _, err := apd.NewFromString(function.Number(v).String())
+	if err != nil { // it has more digits than apd allows
+		return new(apd.Decimal)
 	}
-	return value.Text
+	return d
+}
+
+// Compound reports whether a unit of INTERVAL and EXTRACT is of several parts, such as
+// HOUR_MINUTE.
+func Compound(unit string) bool {
+	return function.Compound(unit)
+}
+
+// Date is CAST AS DATE, NULL for what has no day.
+func Date(v value.Value) value.Value {
+	return function.Date(v)
+}
+
+// DateTime is CAST AS DATETIME(digits), NULL for what has no day or something behind it. An
+// offset from UTC is taken into account.
+func DateTime(v value.Value, digits int) value.Value {
+	return function.DateTime(v, digits)
+}
+
+// Decimal is CAST AS DECIMAL(precision, scale). What is too large becomes the number of
+// so many nines.
+func Decimal(v value.Value, precision, scale int) value.Value {
+	return function.Decimal(v, precision, scale)
+}
+
+// Extract is EXTRACT(unit FROM v), NULL where v has no such part.
+func Extract(unit string, v value.Value) (value.Value, error) {
+	return function.Extract(unit, v)
+}
+
+// FormatDate formats t with the specifiers of DATE_FORMAT.
+func FormatDate(t time.Time, format string) string {
+	return function.FormatDate(t, format)
+}
+
+// FormatNeedsDate reports whether a format of DATE_FORMAT has a specifier for a part of the date.
+func FormatNeedsDate(format string) bool {
+	return function.FormatNeedsDate(format)
+}
+
+// FormatTime is TIME_FORMAT. ok is false if v is not a time, or if the format needs a date.
+// Numeric parts of a date are zero.
+func FormatTime(v value.Value, format string) (s string, ok bool) {
+	return function.FormatTime(v, format)
+}
+
+// FormattedSize returns an upper bound for the length of the result of FormatDate or FormatTime.
+func FormattedSize(format string) int64 {
+	return function.FormattedSize(format)
+}
+
+// Integer converts v to the nearest BIGINT. As in MySQL, a floating-point number that lies halfway
+// between two integers is rounded to the even one, and any other number away from zero.
+func Integer(v value.Value) int64 {
+	return function.Integer(v)
+}
+
+// Interval returns how many microseconds, or months for YEAR_MONTH, an interval of a
+// compound unit has: '1:30' HOUR_MINUTE. ok is false for what does not read.
+func Interval(unit string, v value.Value) (n int64, ok bool) {
+	return function.Interval(unit, v)
+}
+
+// Moment returns the point in time that v represents, in UTC. For a date without a time, that is
+// midnight, and hasTime is false. ok is false if v does not contain a valid date.
+func Moment(v value.Value) (t time.Time, hasTime, ok bool) {
+	return function.Moment(v)
+}
+
+// RoundFloat is ROUND for a floating-point number: it rounds f to a number of decimal places,
+// which may be negative, and rounds halves to even.
+func RoundFloat(f float64, places int64) float64 {
+	return function.RoundFloat(f, places)
+}
+
+// Signed is CAST AS SIGNED. What is too large becomes the nearest BIGINT, but a BIGINT
+// UNSIGNED keeps its bits.
+func Signed(v value.Value) value.Value {
+	return function.Signed(v)
+}
+
+// StrToDateKind returns what STR_TO_DATE gives for a format: a day, a time, or both.
+func StrToDateKind(format string) value.Kind {
+	return function.StrToDateKind(format)
 }
 
 // Text returns v as the text that functions read: as answers show it, but points in time
 // with a space and without a zone, and booleans as 1 and 0.
 func Text(v value.Value) string {
-	switch v.Kind() {
-	case value.Bool:
-		if v.Bool() {
-			return "1"
-		}
-		return "0"
-	case value.DateTime, value.Timestamp:
-		return strings.TrimSuffix(strings.Replace(v.Text(), "T", " ", 1), "Z")
-	case value.Time:
-		return strings.TrimSuffix(v.Text(), ".000000")
-	}
-	return v.Text()
+	return function.Text(v)
 }
 
-// like returns s as a value of the kind that asFirst gives for v.
-func like(v value.Value, s string) value.Value {
-	if v.Kind() == value.Bytes {
-		return value.NewString(value.Bytes, s)
-	}
-	return value.NewText(s)
+// Time is CAST AS TIME(digits), NULL for what is no time.
+func Time(v value.Value, digits int) value.Value {
+	return function.Time(v, digits)
 }
 
-func invalid(format string, args ...any) error {
-	return fault.New(fault.InvalidSQL, format, args...)
+// Unsigned is CAST AS UNSIGNED. A negative whole number keeps its bits, another one
+// becomes 0, and what is too large the largest BIGINT UNSIGNED.
+func Unsigned(v value.Value) value.Value {
+	return function.Unsigned(v)
+}
+
+// WeekOf returns the week of a date for a mode of WEEK, and the year to which that week belongs.
+func WeekOf(at time.Time, mode int64) (year, n int) {
+	return function.WeekOf(at, mode)
+}
+
+// Zone returns the time zone with a name such as Europe/Paris, or with an offset such as +02:00.
+func Zone(name string) (*time.Location, bool) {
+	return function.Zone(name)
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 // encodings are the functions that hash or encode their argument.

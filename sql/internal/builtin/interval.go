@@ -7,9 +7,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 // intervalFunctions add intervals to dates and times, and measure the interval between two.

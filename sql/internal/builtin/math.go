@@ -3,7 +3,6 @@ package builtin
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -131,56 +130,4 @@ func buildSign(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		}
 		return intValue(decimal.Of(v).Sign())
 	})
-}
-
-// extremes are GREATEST and LEAST.
-var extremes = []Def{extreme("greatest", expr.Gt), extreme("least", expr.Lt)}
-
-// extreme defines a function that returns the argument which beats all others under op.
-func extreme(name string, op expr.Cmp) Def {
-	resultKind := libraryFunction(name).Kind
-	build := func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-		kinds := kindsOf(args)
-		t := expr.Type{Kind: resultKind(kinds)}
-		switch t.Kind {
-		case value.Null:
-			return expr.Null(t)
-		case value.Text:
-			t = textType(args)
-		case value.Decimal:
-			for _, a := range args {
-				t.Scale, t.Unrounded = max(t.Scale, a.Type.Scale), t.Unrounded || a.Type.Unrounded
-			}
-		}
-		domain := expr.DomainOf(t)
-		if !t.IsInteger() {
-			args = convertAll(b, args, t)
-		} else if slices.Contains(kinds, value.Uint64) {
-			domain = expr.ExactDomain // only the result is sure to fit t
-		}
-		fn := &expr.Func{Name: name, Total: true, Call: chooser(op, t, domain)}
-		return expr.Call(fn, t, args...)
-	}
-	return Def{Name: name, Min: 1, Max: Variadic, Build: build}
-}
-
-// chooser returns the implementation of GREATEST or LEAST for a result of type t.
-func chooser(op expr.Cmp, t expr.Type, domain expr.Domain) expr.Impl {
-	folds, isInteger := t.Collation&expr.IgnoreCase != 0, t.IsInteger()
-	return func(f *expr.Frame, args []value.Value) value.Value {
-		var best, bestKey value.Value
-		for _, v := range args {
-			key := v
-			if folds {
-				key = value.NewText(foldText(f, t.Collation, v.Str()))
-			}
-			if best.IsNull() || op.Holds(domain.Compare(key, bestKey)) {
-				best, bestKey = v, key
-			}
-		}
-		if isInteger {
-			return value.NewInt(t.Kind, best.Int())
-		}
-		return best
-	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 // addresses are the functions on IP addresses.

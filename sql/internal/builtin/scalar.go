@@ -4,16 +4,16 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 // scalarFunctions are all functions and operators except the conditionals and those on JSON.
 //
 // There are two ways to define one. Functions that queries call for every row, or that need
 // static types or the frame, are typed: they convert their arguments when the expression is
-// built. The others are a function.Function, which takes values of any kind, and are adapted.
-// A typed definition replaces the one in package function that has the same name.
+// built. The others are a function.Function, which takes values of any kind, and are adapted,
+// unless a typed one of the same name wraps them.
 var scalarFunctions = withAdapted(
 	slices.Concat(textFunctions, searchFunctions, matchOperators, mathFunctions, roundingFunctions,
 		extremes, dateFunctions, intervalFunctions, sessionFunctions, vectorFunctions),

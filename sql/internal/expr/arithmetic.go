@@ -6,8 +6,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 type binaryFunc = func(f *Frame, a, b value.Value) value.Value

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 )
 
@@ -296,7 +296,7 @@ func (b *Builder) dateDigits(e *Expr, t Type) *Expr {
 			case t.Kind == value.Date:
 				date = function.Date(date)
 			}
-			return value.NewString(value.Decimal, function.Number(date).Text('f'))
+			return function.Number(date).Value()
 		})
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
+	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
 // strictness says what happens to text that is not a number.
@@ -45,7 +45,7 @@ func (b *Builder) number(e *Expr, mode strictness) *Expr {
 	case e.Type.IsTemporal():
 		digits := cast(e, Type{Kind: value.Decimal, Unrounded: true}, "digits",
 			func(_ *Frame, v value.Value) value.Value {
-				return value.NewString(value.Decimal, function.Number(v).Text('f'))
+				return function.Number(v).Value()
 			})
 		if kind == value.Date {
 			return b.Convert(digits, BigInt)

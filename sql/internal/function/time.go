@@ -14,9 +14,6 @@ var times = []Function{
 	{Name: "str_to_date", Least: 2, Most: 2, Kind: always(value.DateTime), Call: strToDate},
 	{Name: "date_format", Least: 2, Most: 2, Kind: always(value.Text), Call: dateFormat,
 		Size: formattedSize},
-	{Name: "hour", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Hour, 0)},
-	{Name: "minute", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Minute, 60)},
-	{Name: "second", Least: 1, Most: 1, Kind: always(value.Int32), Call: part(time.Second, 60)},
 	{Name: "microsecond", Least: 1, Most: 1, Kind: always(value.Uint64), Call: micros},
 	{Name: "time_to_sec", Least: 1, Most: 1, Kind: always(value.Int64), Call: timeToSec},
 	{Name: "time", Least: 1, Most: 1, Kind: always(value.Time), Call: timeOf},
@@ -50,22 +47,6 @@ func convertTZ(a []value.Value) (value.Value, error) {
 	}
 	_, offset := t.In(to).Zone()
 	return instant(t.Add(time.Duration(offset) * time.Second))
-}
-
-// part returns how many units a time has beside whole ones of the next, of which it has
-// so many; 0 for hours, of which a TIME may have more than 24.
-func part(unit, of time.Duration) func([]value.Value) (value.Value, error) {
-	return func(a []value.Value) (value.Value, error) {
-		d, ok := span(a[0])
-		if !ok {
-			return value.NullValue, nil
-		}
-		n := d.Abs() / unit
-		if of > 0 {
-			n %= of
-		}
-		return value.NewInt(value.Int32, int64(n)), nil
-	}
 }
 
 func micros(a []value.Value) (value.Value, error) {
@@ -143,9 +124,9 @@ func timeToSec(a []value.Value) (value.Value, error) {
 
 // seconds reads a number of seconds, to a microsecond.
 func seconds(v value.Value) time.Duration {
-	d := Number(v)
-	if d.Exponent += 6; d.NumDigits()+int64(d.Exponent) > 17 {
-		if d.Negative {
+	d := Number(v).Shift(6)
+	if !d.Fits(17) {
+		if d.Sign() < 0 {
 			return -maxSpan
 		}
 		return maxSpan

@@ -5,9 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cockroachdb/apd/v3"
-
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 )
 
 // Signed is CAST AS SIGNED. What is too large becomes the nearest BIGINT, but a BIGINT
@@ -16,28 +15,22 @@ func Signed(v value.Value) value.Value {
 	if v.Kind() == value.Uint64 {
 		return value.NewBigInt(int64(v.Uint()))
 	}
-	if d := wholeText(v); d != nil {
-		if n, err := d.Int64(); err == nil {
-			return value.NewBigInt(n)
-		}
+	if d, ok := wholeText(v); ok {
 		return value.NewBigInt(wholeOf(d))
 	}
 	return value.NewBigInt(Integer(v))
 }
 
-// wholeText returns the digits that a text begins with, nil for what is no text.
-func wholeText(v value.Value) *apd.Decimal {
+// wholeText returns the integer that a text begins with. ok is false if v is not a text.
+func wholeText(v value.Value) (d decimal.Number, ok bool) {
 	if v.Kind() != value.Text && v.Kind() != value.Bytes {
-		return nil
+		return d, false
 	}
 	s := numberIn(v.Str())
-	s, _, _ = strings.Cut(s, ".")
-	s, _, _ = strings.Cut(strings.ToLower(s), "e")
-	d, _, err := apd.NewFromString(s)
-	if err != nil { // nothing before the point
-		return new(apd.Decimal)
+	if end := strings.IndexAny(s, ".eE"); end >= 0 {
+		s = s[:end]
 	}
-	return d
+	return decimal.Parse(s), true
 }
 
 // Unsigned is CAST AS UNSIGNED. A negative whole number keeps its bits, another one
@@ -49,19 +42,17 @@ func Unsigned(v value.Value) value.Value {
 	if v.Kind().Form() == value.FormFloat {
 		v = value.NewFloat(value.Float64, math.RoundToEven(v.Float()))
 	}
-	d := wholeText(v)
-	if d == nil {
+	d, isText := wholeText(v)
+	if !isText {
 		d = Number(v)
-		if d.Negative {
-			return value.NewUint(value.Uint64, 0)
-		}
 	}
-	r, ok := scaled(d, 0, apd.RoundHalfUp)
-	if ok && r.Negative {
-		return value.NewUint(value.Uint64, uint64(wholeOf(r)))
-	}
-	if out, err := value.Parse(value.Uint64, r.Text('f')); ok && err == nil {
-		return out
+	switch n, ok := d.Round(0, decimal.HalfUp).Uint(); {
+	case d.Sign() < 0 && isText:
+		return value.NewUint(value.Uint64, uint64(wholeOf(d)))
+	case d.Sign() < 0:
+		return value.NewUint(value.Uint64, 0)
+	case ok:
+		return value.NewUint(value.Uint64, n)
 	}
 	return value.NewUint(value.Uint64, math.MaxUint64)
 }
@@ -69,20 +60,15 @@ func Unsigned(v value.Value) value.Value {
 // Decimal is CAST AS DECIMAL(precision, scale). What is too large becomes the number of
 // so many nines.
 func Decimal(v value.Value, precision, scale int) value.Value {
-	d := Number(v)
-	r, ok := scaled(d, int64(scale), apd.RoundHalfUp)
-	if !ok || r.NumDigits() > int64(precision) {
-		nines := strings.Repeat("9", precision-scale) + "." + strings.Repeat("9", scale)
-		nines = strings.TrimSuffix(strings.TrimPrefix(nines, "."), ".")
-		if strings.HasPrefix(nines, "9") && precision == scale {
-			nines = "0." + nines
-		}
-		if d.Negative {
-			nines = "-" + nines
-		}
-		return value.NewString(value.Decimal, nines)
+	d := Number(v).Round(scale, decimal.HalfUp)
+	if d.Fits(precision - scale) {
+		return d.Value()
 	}
-	return value.NewString(value.Decimal, r.Text('f'))
+	nines := decimal.Parse(strings.Repeat("9", precision)).Shift(-scale)
+	if d.Sign() < 0 {
+		nines = nines.Neg()
+	}
+	return nines.Value()
 }
 
 // fractions rounds to so many digits of a second.

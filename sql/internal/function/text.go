@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -27,8 +26,6 @@ var texts = []Function{
 	{Name: "repeat", Least: 2, Most: 2, Kind: always(value.Text), Call: repeat, Size: repeatedSize},
 	{Name: "space", Least: 1, Most: 1, Kind: always(value.Text), Call: space, Size: spaceSize},
 	{Name: "reverse", Least: 1, Most: 1, Kind: asFirst, Call: reverse},
-	{Name: "instr", Least: 2, Most: 2, Kind: always(value.Int64), Call: instr},
-	{Name: "locate", Least: 2, Most: 3, Kind: always(value.Int32), Call: locate},
 	{Name: "substring_index", Least: 3, Most: 3, Kind: always(value.Text), Call: substringIndex},
 	{Name: "trim", Least: 1, Most: 2, Kind: asFirst, Call: trim(true, true)},
 	{Name: "ltrim", Least: 1, Most: 2, Kind: asFirst, Call: trim(true, false)},
@@ -162,36 +159,6 @@ func reverse(a []value.Value) (value.Value, error) {
 	r := []rune(s)
 	slices.Reverse(r)
 	return value.NewText(string(r)), nil
-}
-
-func instr(a []value.Value) (value.Value, error) {
-	s := Text(a[0])
-	at := strsearch.Index(s, Text(a[1]))
-	if at < 0 {
-		return value.NewBigInt(0), nil
-	}
-	return value.NewBigInt(length(a[0], s[:at]) + 1), nil
-}
-
-// locate finds letters of either case, unless one of the texts is bytes.
-func locate(a []value.Value) (value.Value, error) {
-	part, in := Text(a[0]), Text(a[1])
-	from := int64(1)
-	if len(a) == 3 {
-		from = Integer(a[2])
-	}
-	if from < 1 || from > length(a[1], in)+1 {
-		return value.NewInt(value.Int32, 0), nil
-	}
-	in = in[offset(a[1], in, from-1):]
-	if a[0].Kind() != value.Bytes && a[1].Kind() != value.Bytes {
-		part, in = strings.Map(unicode.ToLower, part), strings.Map(unicode.ToLower, in)
-	}
-	at := strsearch.Index(in, part)
-	if at < 0 {
-		return value.NewInt(value.Int32, 0), nil
-	}
-	return value.NewInt(value.Int32, from+length(a[1], in[:at])), nil
 }
 
 func substringIndex(a []value.Value) (value.Value, error) {

@@ -1,0 +1,96 @@
+// Package function holds scalar functions of SQL as MySQL documents them, in plain Go
+// on values: no table, no session, no clock. Functions are safe for concurrent use.
+package function
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+)
+
+// Any is the most arguments of a function that takes any number of them.
+const Any = 1 << 10
+
+// A Function is one of SQL's. A call has from Least to Most arguments.
+type Function struct {
+	Name        string // lower case
+	Least, Most int
+	// Kind returns the kind of the result for arguments of these kinds. NULL's is
+	// value.Null.
+	Kind func(args []value.Kind) value.Kind
+	// Call computes the result of arguments that are not NULL: with one that is, the
+	// result is. Its errors are *fault.Error.
+	Call func(args []value.Value) (value.Value, error)
+	// Nulls says that Call takes NULL among the arguments.
+	Nulls bool
+	// Size returns an upper bound for the length of Call's result, without computing it. It is
+	// nil unless the result can be much longer than the arguments.
+	Size func(args []value.Value) int64
+	// Limited is like Call, but observes limits while it runs. It is set for the functions whose
+	// time or result cannot be estimated in advance.
+	Limited func(args []value.Value, limits Limits) (value.Value, error)
+}
+
+// Limits lets a caller stop a function. If a method returns false, the function returns at once,
+// and its result is meaningless.
+type Limits interface {
+	// Tick is called regularly, and reports whether to continue.
+	Tick() bool
+	// Fits reports whether the result may grow to n bytes.
+	Fits(n int64) bool
+}
+
+type unlimited struct{}
+
+func (unlimited) Tick() bool      { return true }
+func (unlimited) Fits(int64) bool { return true }
+
+// All returns the functions by name.
+func All() []Function {
+	return slices.Concat(texts, patterns, times, numbers)
+}
+
+// always is the Kind of functions whose result is always of kind k.
+func always(k value.Kind) func([]value.Kind) value.Kind {
+	return func([]value.Kind) value.Kind { return k }
+}
+
+// asFirst is the Kind of functions that return a part or a form of a text: bytes for
+// bytes, a text for all else.
+func asFirst(args []value.Kind) value.Kind {
+	if len(args) > 0 && args[0] == value.Bytes {
+		return value.Bytes
+	}
+	return value.Text
+}
+
+// Text returns v as the text that functions read: as answers show it, but points in time
+// with a space and without a zone, and booleans as 1 and 0.
+func Text(v value.Value) string {
+	switch v.Kind() {
+	case value.Bool:
+		if v.Bool() {
+			return "1"
+		}
+		return "0"
+	case value.DateTime, value.Timestamp:
+		return strings.TrimSuffix(strings.Replace(v.Text(), "T", " ", 1), "Z")
+	case value.Time:
+		return strings.TrimSuffix(v.Text(), ".000000")
+	}
+	return v.Text()
+}
+
+// like returns s as a value of the kind that asFirst gives for v.
+func like(v value.Value, s string) value.Value {
+	if v.Kind() == value.Bytes {
+		return value.NewString(value.Bytes, s)
+	}
+	return value.NewText(s)
+}
+
+func invalid(format string, args ...any) error {
+	return fault.New(fault.InvalidSQL, format, args...)
+}
