@@ -16,11 +16,34 @@ import (
 // Any is the largest number of arguments of a function that takes any number of them.
 const Any = function.Any
 
-// Function is one of SQL's scalar functions.
-type Function = function.Function
+// A Function is one of SQL's. A call has from Least to Most arguments.
+type Function struct {
+	Name        string // lower case
+	Least, Most int
+	// Kind returns the kind of the result for arguments of these kinds. NULL's is
+	// value.Null.
+	Kind func(args []value.Kind) value.Kind
+	// Call computes the result of arguments that are not NULL: with one that is, the
+	// result is. Its errors are *fault.Error.
+	Call func(args []value.Value) (value.Value, error)
+	// Nulls says that Call takes NULL among the arguments.
+	Nulls bool
+	// Size returns an upper bound for the length of Call's result, without computing it. It is
+	// nil unless the result can be much longer than the arguments.
+	Size func(args []value.Value) int64
+	// Limited is like Call, but observes limits while it runs. It is set for the functions whose
+	// time or result cannot be estimated in advance.
+	Limited func(args []value.Value, limits Limits) (value.Value, error)
+}
 
-// Limits lets a caller stop a function.
-type Limits = function.Limits
+// Limits lets a caller stop a function. If a method returns false, the function returns at once,
+// and its result is meaningless.
+type Limits interface {
+	// Tick is called regularly, and reports whether to continue.
+	Tick() bool
+	// Fits reports whether the result may grow to n bytes.
+	Fits(n int64) bool
+}
 
 // Number reads v as a decimal: a text by the number that it begins with, or 0, and a date or time
 // as YYYYMMDDHHMMSS.

@@ -13,32 +13,21 @@ import (
 // Any is the most arguments of a function that takes any number of them.
 const Any = 1 << 10
 
-// A Function is one of SQL's. A call has from Least to Most arguments.
+// Function is a scalar function on values. The fields are those of the released type, and are
+// described in package sql/function.
 type Function struct {
-	Name        string // lower case
+	Name        string
 	Least, Most int
-	// Kind returns the kind of the result for arguments of these kinds. NULL's is
-	// value.Null.
-	Kind func(args []value.Kind) value.Kind
-	// Call computes the result of arguments that are not NULL: with one that is, the
-	// result is. Its errors are *fault.Error.
-	Call func(args []value.Value) (value.Value, error)
-	// Nulls says that Call takes NULL among the arguments.
-	Nulls bool
-	// Size returns an upper bound for the length of Call's result, without computing it. It is
-	// nil unless the result can be much longer than the arguments.
-	Size func(args []value.Value) int64
-	// Limited is like Call, but observes limits while it runs. It is set for the functions whose
-	// time or result cannot be estimated in advance.
-	Limited func(args []value.Value, limits Limits) (value.Value, error)
+	Kind        func(args []value.Kind) value.Kind
+	Call        func(args []value.Value) (value.Value, error)
+	Nulls       bool
+	Size        func(args []value.Value) int64
+	Limited     func(args []value.Value, limits Limits) (value.Value, error)
 }
 
-// Limits lets a caller stop a function. If a method returns false, the function returns at once,
-// and its result is meaningless.
+// Limits lets a caller stop a function, which returns at once if a method returns false.
 type Limits interface {
-	// Tick is called regularly, and reports whether to continue.
 	Tick() bool
-	// Fits reports whether the result may grow to n bytes.
 	Fits(n int64) bool
 }
 

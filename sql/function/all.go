@@ -17,7 +17,10 @@ var typed = []string{"instr", "locate", "hour", "minute", "second", "round", "tr
 
 // All returns the functions that can be called on values.
 func All() []Function {
-	all := function.All()
+	var all []Function
+	for _, fn := range function.All() {
+		all = append(all, exported(fn))
+	}
 	for _, name := range typed {
 		def := builtin.Lookup(name)
 		all = append(all, Function{Name: name, Least: def.Min, Most: min(def.Max, Any),
@@ -27,6 +30,17 @@ func All() []Function {
 		})
 	}
 	return all
+}
+
+func exported(fn function.Function) Function {
+	out := Function{Name: fn.Name, Least: fn.Least, Most: fn.Most, Kind: fn.Kind, Call: fn.Call,
+		Nulls: fn.Nulls, Size: fn.Size}
+	if fn.Limited != nil {
+		out.Limited = func(args []value.Value, limits Limits) (value.Value, error) {
+			return fn.Limited(args, limits)
+		}
+	}
+	return out
 }
 
 func newBuilder() *expr.Builder {
