@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 )
 
 // Shown returns the index's name in the case in which it was declared.
@@ -20,7 +21,7 @@ func (p IndexPart) AppendKey(dst []byte, t *Type, v value.Value) []byte {
 // AppendFolded is like [IndexPart.AppendKey] for a value that is already folded.
 func (p IndexPart) AppendFolded(dst []byte, v value.Value) []byte {
 	if p.Prefix > 0 && len(v.Str()) > p.Prefix {
-		v = value.NewString(v.Kind(), prefixOf(v, p.Prefix))
+		v = value.NewString(v.Kind(), p.prefixOf(v))
 	}
 	start := len(dst)
 	if dst = value.AppendKey(dst, v); p.Desc {
@@ -46,13 +47,16 @@ func invert(b []byte) {
 	}
 }
 
-// prefixOf returns the first n characters of text, or n bytes of a longer binary value.
-func prefixOf(v value.Value, n int) string {
-	s := v.Str()
+// prefixOf returns the first characters of text, or bytes of a longer binary value.
+func (p IndexPart) prefixOf(v value.Value) string {
+	s, n := v.Str(), p.Prefix
 	if v.Kind() != value.Text {
 		return s[:n]
 	}
 	for i := range s {
+		if p.WholeSymbols && collation.ContinuesSymbol(s, i) {
+			continue
+		}
 		if n--; n < 0 {
 			return s[:i]
 		}

@@ -68,3 +68,8 @@ func TestRun_SearchesAFoldedIndexForIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestRun_GreatestFollowsTheOrderOfACollation(t *testing.T) {
+	const ci = " COLLATE utf8mb4_0900_ai_ci"
+	newWorld(t).want("1|_|st", "SELECT GREATEST('_'"+ci+", '1'), LEAST('_'"+ci+", '1'), GREATEST('ß'"+ci+", 'st')")
+}

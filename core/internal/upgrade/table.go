@@ -57,6 +57,8 @@ func TableFeatures(t *ddl.Table) []Feature {
 		l.addIf(!x.Ordinary(), command.Release03, x.Kind.SQL()+" indexes")
 		l.addIf(x.Parts != nil, command.Release03, "descending and prefix indexes")
 		l.addIf(x.KeyDigests, command.Release04, "FULLTEXT indexes with digests of keys")
+		l.addIf(slices.ContainsFunc(x.Parts, func(p ddl.IndexPart) bool { return p.WholeSymbols }),
+			command.Release04, "unique prefixes that count a symbol as one character")
 		l.addName(x.Name)
 	}
 	for _, c := range t.Checks {

@@ -88,9 +88,9 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	}
 	warnOfAuthorPrefixes(c, t, next)
 	if work == ddl.CopyRows {
-		s.useKeyDigests(nil, next)
+		s.chooseIndexFormats(nil, next)
 	} else {
-		s.useKeyDigests(t, next)
+		s.chooseIndexFormats(t, next)
 	}
 	if err := s.requireRelease(t, next); err != nil {
 		return "", nil, err

@@ -48,7 +48,7 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	warn(c, warnings...)
 	t.Version, t.State = 1, ddl.Creating
 	recordDialect(t)
-	s.useKeyDigests(nil, t)
+	s.chooseIndexFormats(nil, t)
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
@@ -40,18 +41,27 @@ func recordDialect(t *ddl.Table) {
 	}
 }
 
-// useKeyDigests selects the compact format for the full-text indexes of next that have no entries
-// yet. previous is nil if that is true of all. Release 0.3 can't read the format, so it is used
-// only where a key can be long, and in a cluster only after CLUSTER UPGRADE.
-func (s *steps) useKeyDigests(previous, next *ddl.Table) {
+// chooseIndexFormats selects the formats for the indexes of next that have no entries yet. previous
+// is nil if that is true of all. Release 0.3 can't read the newer formats, so they are used only
+// where they make a difference, and in a cluster only after CLUSTER UPGRADE.
+func (s *steps) chooseIndexFormats(previous, next *ddl.Table) {
+	upgraded := func() bool { return s.UpgradedTo04 == nil || s.UpgradedTo04() }
 	canBeLong := slices.ContainsFunc(next.PrimaryKey, func(column int) bool {
 		kind := next.Columns[column].Type.Kind
 		return kind == value.Text || kind == value.Bytes
 	})
-	for i, x := range next.Indexes {
-		if x.Kind == ddl.FullTextIndex && (previous == nil || previous.IndexByID(x.ID) == nil) {
-			next.Indexes = slices.Clone(next.Indexes)
-			next.Indexes[i].KeyDigests = canBeLong && (s.UpgradedTo04 == nil || s.UpgradedTo04())
+	next.Indexes = slices.Clone(next.Indexes)
+	for i := range next.Indexes {
+		x := &next.Indexes[i]
+		if previous != nil && previous.IndexByID(x.ID) != nil {
+			continue
+		}
+		x.KeyDigests = x.Kind == ddl.FullTextIndex && canBeLong && upgraded()
+		x.Parts = slices.Clone(x.Parts)
+		for n, column := range next.Positions(x)[:len(x.Parts)] {
+			t := &next.Columns[column].Type
+			x.Parts[n].WholeSymbols = x.Unique && x.Parts[n].Prefix > 0 && t.Folded() &&
+				strings.HasSuffix(t.Collation, "_ci") && upgraded()
 		}
 	}
 }

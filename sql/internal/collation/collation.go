@@ -87,6 +87,13 @@ func isSymbol(c rune) bool {
 	return c >= utf8.RuneSelf && unicode.In(c, unicode.S, unicode.P, unicode.Z)
 }
 
+// ContinuesSymbol reports whether the character at key[i] is the second of the two that stand for a
+// symbol in the key of a text that ignores case.
+func ContinuesSymbol(key string, i int) bool {
+	c, _ := utf8.DecodeRuneInString(key[i:])
+	return i > 0 && key[i-1] == asciiWeights['$'] && isSymbol(c)
+}
+
 // asciiOrder is that of the Unicode Collation Algorithm: white space, punctuation and symbols come
 // before digits and letters.
 const asciiOrder = " _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz"

@@ -199,11 +199,15 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 	if b.part.Prefix > 0 { // values on both sides of a limit may share its prefix
 		lower.Inclusive, upper.Inclusive = true, true
 	}
+	lowerPart, upperPart := b.part, b.part
+	if b.part.WholeSymbols { // such prefixes are not in order, but lie between these two forms
+		lowerPart.WholeSymbols, upperPart.Prefix = false, 0
+	}
 	if b.part.Desc {
-		lower, upper = upper, lower
+		lower, upper, lowerPart, upperPart = upper, lower, upperPart, lowerPart
 	}
 	if !lower.Value.IsNull() {
-		key := b.key(prefix, lower.Value)
+		key := b.partKey(lowerPart, prefix, lower.Value)
 		if !lower.Inclusive {
 			key = b.end(key)
 		}
@@ -212,7 +216,7 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 		}
 	}
 	if !upper.Value.IsNull() {
-		key := b.key(prefix, upper.Value)
+		key := b.partKey(upperPart, prefix, upper.Value)
 		if upper.Inclusive {
 			key = b.end(key)
 		}
@@ -224,8 +228,12 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 
 // key returns prefix followed by the encoding of v.
 func (b *SpanBuffer) key(prefix []byte, v value.Value) []byte {
+	return b.partKey(b.part, prefix, v)
+}
+
+func (b *SpanBuffer) partKey(part ddl.IndexPart, prefix []byte, v value.Value) []byte {
 	start := len(b.keys)
-	b.keys = b.part.AppendFolded(append(b.keys, prefix...), v)
+	b.keys = part.AppendFolded(append(b.keys, prefix...), v)
 	return slices.Clip(b.keys[start:])
 }
 
