@@ -120,12 +120,20 @@ func (g *shortcutGenerator) condition(table string, depth int) string {
 			g.equality(inner, table), g.condition(inner, depth-1))
 	case 11:
 		return fmt.Sprintf("%s %sIN (SELECT %s FROM %s %s WHERE %s)", x, not, g.operand(inner, c), g.source(), inner,
-			g.condition(inner, depth-1))
+			g.anyCondition(inner, depth-1))
 	case 12:
 		return fmt.Sprintf("%s.%s = %s AND %[1]s.id IN (SELECT MAX(id) FROM %[4]s GROUP BY %[2]s)", table, c,
 			g.constant(c), g.any("a", "a", g.source()))
 	}
 	return fmt.Sprintf("%s.id = (SELECT MIN(id) FROM %s %s WHERE %s)", table, g.source(), inner, g.equality(inner, table))
+}
+
+// anyCondition is like condition, but often accepts all rows.
+func (g *shortcutGenerator) anyCondition(table string, depth int) string {
+	if g.one(3) {
+		return "TRUE"
+	}
+	return g.condition(table, depth)
 }
 
 // next returns a statement, and whether the order of its rows is defined.
@@ -139,7 +147,9 @@ func (g *shortcutGenerator) next() (sql string, ordered bool) {
 		from += g.any(" JOIN ", " LEFT JOIN ", " LEFT JOIN ") + g.source() + " y ON " + g.equality("y", "x")
 		tables = append(tables, g.any("x", "y"))
 	}
-	if !g.one(4) {
+	if len(tables) > 1 && g.one(4) {
+		from += " WHERE y." + g.column() + " IS NULL"
+	} else if !g.one(4) {
 		from += " WHERE " + g.condition(g.any(tables...), 2)
 	}
 	first, second := "x."+g.column(), g.any(tables...)+"."+g.column()

@@ -168,14 +168,14 @@ func (o *Optimizer) extreme(
 	return p, p.skips
 }
 
+// isComputed reports whether a grouping key is neither a column nor the key of a folded one.
+func isComputed(key *expr.Expr) bool { return rel.GroupTerm(key).Expr.Op != expr.OpColumn }
+
 func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned {
 	above := req.split(readingOnly(n, op.Keys))
 	input, wanted := n.Inputs[0], req.order
 	req.need, req.keyOrder, req.groupTerms = req.need.Union(expr.FreeIn(op.Keys...)), false, 0
-	computed := slices.ContainsFunc(op.Keys, func(e *expr.Expr) bool {
-		return rel.GroupTerm(e).Expr.Op != expr.OpColumn
-	})
-	if !computed {
+	if !slices.ContainsFunc(op.Keys, isComputed) {
 		sub := request{filters: req.filters, need: req.need, repeated: req.repeated}
 		var order []rel.Order
 		rows := input

@@ -249,7 +249,7 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 			p = o.plan(m.node, sub)
 		case m.optional:
 			sub.filters, sub.need = m.on, need.Union(expr.FreeIn(now...))
-			p = o.filter(o.loop(g.outerJoinKind(m.node, now), p, m.node, sub), now)
+			p = o.filter(o.loop(g.outerJoinKind(m, now), p, m.node, sub), now)
 		default:
 			p = o.loop(rel.InnerJoin, p, m.node, sub)
 		}
@@ -258,12 +258,13 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 }
 
 // outerJoinKind returns AntiJoin if the conditions above a left join reject every match, by
-// asking for NULL in a NOT NULL column of the right side.
-func (g *joinGraph) outerJoinKind(right *rel.Node, conditions []*expr.Expr) rel.JoinKind {
-	t, _, ok := singleTable(right)
+// asking for NULL in a column of the right side that is NOT NULL, or that ON compares.
+func (g *joinGraph) outerJoinKind(right member, conditions []*expr.Expr) rel.JoinKind {
+	t, _, ok := singleTable(right.node)
 	if ok && g.simplifies && slices.ContainsFunc(conditions, func(c *expr.Expr) bool {
 		return c.Op == expr.OpIsNull && c.Args[0].Op == expr.OpColumn &&
-			t.Regs().Has(c.Args[0].Index) && t.Columns[c.Args[0].Index-t.First()].NotNull
+			t.Regs().Has(c.Args[0].Index) && (t.Columns[c.Args[0].Index-t.First()].NotNull ||
+			rejectsNulls(right.on, c.Args[0].Free))
 	}) {
 		return rel.AntiJoin
 	}

@@ -63,6 +63,9 @@ func (o *Optimizer) Subquery(sub *expr.Subquery) *rel.Node {
 	if len(sub.Columns) == 0 { // EXISTS
 		req.limit = 1
 	}
+	if p, ok := o.distinctValues(sub, req); ok {
+		return p.node
+	}
 	return o.plan(rel.PlanOf(sub), req).node
 }
 

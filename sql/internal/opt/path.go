@@ -230,7 +230,7 @@ func (o *Optimizer) scan(t *rel.Table, req request) planned {
 	if slices.ContainsFunc(req.filters, func(c *expr.Expr) bool { return c.Volatile }) {
 		req.groupTerms = 0
 	}
-	req.filters = o.narrowPicks(t, req.filters)
+	req.filters = o.probeForFewRows(t, o.narrowPicks(t, req.filters))
 	a := o.choosePath(t, req)
 	if req.score != nil {
 		if p, ok := o.scanByScore(t, a, req); ok {

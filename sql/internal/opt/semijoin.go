@@ -60,11 +60,10 @@ func (o *Optimizer) narrowPicks(t *rel.Table, filters []*expr.Expr) []*expr.Expr
 }
 
 // semiJoin rewrites the condition x IN (SELECT y ...) as EXISTS (SELECT ... WHERE y = x), if
-// that can search an index or saves collecting all rows again for each outer row. NOT IN is
-// rewritten only if no NULL is possible.
+// that can search an index or saves collecting all rows again for each outer row.
 func (o *Optimizer) semiJoin(c *expr.Expr) *expr.Expr {
-	if c.Op == expr.OpNot && c.NotNull && c.Args[0].Op == expr.OpAny {
-		return expr.Not(o.semiJoin(c.Args[0]))
+	if c.Op == expr.OpNot && c.Args[0].Op == expr.OpAny {
+		return o.antiJoin(c)
 	}
 	if c.Op != expr.OpAny || c.Cmp != expr.Eq || c.Volatile || c.Sub.Volatile ||
 		!o.may(expr.SemiJoins) {
@@ -74,6 +73,75 @@ func (o *Optimizer) semiJoin(c *expr.Expr) *expr.Expr {
 		o.semiJoins[c] = o.toExists(c)
 	}
 	return o.semiJoins[c]
+}
+
+// antiJoin is semiJoin for x NOT IN (SELECT y ...). That is also not true if some y is NULL, or if
+// x is NULL and there is any y.
+func (o *Optimizer) antiJoin(c *expr.Expr) *expr.Expr {
+	in := c.Args[0]
+	if c.NotNull {
+		return expr.Not(o.semiJoin(in))
+	}
+	if len(in.Args) > 1 || len(in.Sub.Free) > 0 || o.semiJoin(in) == in {
+		return c
+	}
+	if o.semiJoins[c] == nil {
+		plan, x, y := rel.PlanOf(in.Sub), in.Args[0], in.Sub.Columns[0].WithoutKey()
+		var unknown []*expr.Expr
+		if !x.NotNull {
+			unknown = append(unknown, expr.And(expr.IsNull(x), o.exists(plan)))
+		}
+		_, filters, _ := singleTable(plan)
+		if !y.NotNull && (y.Op != expr.OpColumn || !rejectsNulls(filters, y.Free)) {
+			unknown = append(unknown, o.exists(plan, expr.IsNull(y)))
+		}
+		o.semiJoins[c] = expr.Not(expr.Or(append(unknown, o.semiJoin(in))...))
+	}
+	return o.semiJoins[c]
+}
+
+// exists returns the condition that a row of plan meets some conditions.
+func (o *Optimizer) exists(plan *rel.Node, conditions ...*expr.Expr) *expr.Expr {
+	sub := rel.NewSubquery(o.node(&rel.Filter{Conditions: conditions}, plan), nil, nil)
+	return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
+}
+
+// probeForFewRows turns the subqueries of IN that would read much of a table into probes, if the
+// other filters leave few rows of t. Otherwise such a subquery would supply the keys of t.
+func (o *Optimizer) probeForFewRows(t *rel.Table, filters []*expr.Expr) []*expr.Expr {
+	probing := filters
+	for i, c := range filters {
+		if c.Op != expr.OpAny || len(c.Sub.Free) > 0 {
+			continue
+		}
+		inner, own, ok := singleTable(rel.PlanOf(c.Sub))
+		if ok && o.choosePath(inner, request{filters: own}).keys > rowsPerValue {
+			probing = slices.Clone(probing)
+			probing[i] = o.semiJoin(c)
+		}
+	}
+	if slices.Equal(probing, filters) ||
+		o.choosePath(t, request{filters: probing}).keys > rowsPerValue {
+		return filters
+	}
+	return probing
+}
+
+// distinctValues plans the subquery of IN with one seek for each value, if an index that has
+// several rows for a value allows that.
+func (o *Optimizer) distinctValues(sub *expr.Subquery, req request) (p planned, ok bool) {
+	if sub.Domains == nil || req.repeated || slices.ContainsFunc(sub.Columns, isComputed) {
+		return p, false
+	}
+	order, _ := o.groupOrder(rel.PlanOf(sub), sub.Columns, nil, req)
+	if p, ok = o.extremes(rel.PlanOf(sub), &rel.Aggregate{}, order, req); ok {
+		p.node.Walk(func(n *rel.Node) {
+			if s, isScan := n.Op.(*rel.Scan); isScan && s.GroupPrefix == len(s.KeyColumns) {
+				ok = false
+			}
+		})
+	}
+	return p, ok
 }
 
 func (o *Optimizer) toExists(c *expr.Expr) *expr.Expr {
@@ -89,6 +157,5 @@ func (o *Optimizer) toExists(c *expr.Expr) *expr.Expr {
 			return c
 		}
 	}
-	sub := rel.NewSubquery(o.node(&rel.Filter{Conditions: equalities}, plan), nil, nil)
-	return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
+	return o.exists(plan, equalities...)
 }
