@@ -49,12 +49,12 @@ type Index struct {
 // IndexPart holds the options of one column of an index.
 type IndexPart struct {
 	Desc bool `json:"desc,omitempty"`
-	// Prefix is how many characters of a text, or bytes of a binary value, are indexed. Zero
-	// means all.
-	Prefix int `json:"prefix,omitempty"`
 	// WholeSymbols says that a symbol such as € counts as one character of the prefix, although its
 	// key under a collation that ignores case has two. It can't change while the index has entries.
 	WholeSymbols bool `json:"whole_symbols,omitempty"`
+	// Prefix is how many characters of a text, or bytes of a binary value, are indexed. Zero
+	// means all.
+	Prefix int `json:"prefix,omitempty"`
 }
 
 // Part returns the options of the i-th column of the index.
