@@ -1,7 +1,6 @@
 package function
 
 import (
-	"context"
 	"math"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -44,7 +43,7 @@ func exported(fn function.Function) Function {
 }
 
 func newBuilder() *expr.Builder {
-	return &expr.Builder{Frame: &expr.Frame{Ctx: context.Background(), Env: &result.Env{},
+	return &expr.Builder{Frame: &expr.Frame{Env: &result.Env{},
 		Limits: expr.Limits{Memory: math.MaxInt64, String: math.MaxInt}}}
 }
 
