@@ -31,11 +31,8 @@ type seekableRows interface {
 // usablePath returns a path if a view can read it, and otherwise the query's range of primary keys.
 func usablePath(
 	v *store.View, rows table.Table, q *predicate.Query, path *predicate.Path,
-) (_ *predicate.Path, err error) {
-	usable := path != nil
-	if usable && path.Index != nil {
-		usable, err = rows.IndexComplete(v, path.Index.ID)
-	}
+) (*predicate.Path, error) {
+	usable, err := isComplete(v, rows, path)
 	if usable || err != nil {
 		return path, err
 	}
@@ -44,6 +41,18 @@ func usablePath(
 		path.Reverse, path.Sorted = w.Reverse, w.Order == nil
 	}
 	return path, nil
+}
+
+// isComplete reports whether there is a path, and its indexes have all rows of a view.
+func isComplete(v *store.View, rows table.Table, path *predicate.Path) (ok bool, err error) {
+	if path != nil && path.Index != nil {
+		return rows.IndexComplete(v, path.Index.ID)
+	}
+	ok = path != nil
+	for i := 0; ok && err == nil && i < len(path.Branches); i++ {
+		ok, err = isComplete(v, rows, path.Branches[i])
+	}
+	return ok, err
 }
 
 // pathRows walks the records in the spans of a path, which may include deleted ones.
@@ -91,11 +100,29 @@ func (p *pathRows) Next() bool {
 	return true
 }
 
+// open starts a walk over a path. It reads the branches instead if they find few enough rows.
+func (g *glance) open(ctx context.Context, path *predicate.Path, wanted int) (rowIterator, error) {
+	if path.Branches != nil {
+		keys := keyList{rows: g.rows, view: g.view, user: g.user,
+			span: table.Span{Reverse: path.Reverse}, most: g.hub.opts.ScanRows}
+		if err := keys.addFound(path, wanted); err != nil {
+			return nil, err
+		}
+		if !keys.tooMany {
+			return keys.open(ctx, true, wanted), nil
+		}
+	}
+	return openPath(ctx, g.view, g.rows, g.user, path, wanted), nil
+}
+
 // matching calls visit with the rows of a path that match, until it returns false.
 func (g *glance) matching(ctx context.Context, path *predicate.Path, wanted int,
 	visit func(pk []byte, rec row.Record, vals []value.Value) (bool, error),
 ) (err error) {
-	rows := openPath(ctx, g.view, g.rows, g.user, path, wanted)
+	rows, err := g.open(ctx, path, wanted)
+	if err != nil {
+		return err
+	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	var decoded []value.Value
 	for n, more := 1, true; more && rows.Next(); n++ {

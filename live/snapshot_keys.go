@@ -7,7 +7,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -26,13 +28,14 @@ func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 	if err != nil {
 		return nil, nil, err
 	}
-	if path.Index == nil {
+	if path.Index == nil && path.Branches == nil {
 		within := &predicate.Path{Spans: clipSpans(path.Spans, span), Reverse: span.Reverse}
 		return openPath(ctx, r.view, r.rows, r.user, within, 0), nil, nil
 	}
 	if snap := r.sub.snap; !snap.scans {
-		keys := keyList{span: span, most: r.sub.hub.opts.ScanRows}
-		if err := keys.addIndexed(r, path, wanted); err != nil {
+		keys := keyList{rows: r.rows, view: r.view, user: r.user, span: span,
+			most: r.sub.hub.opts.ScanRows}
+		if err := keys.addFound(path, wanted); err != nil {
 			return nil, nil, err
 		}
 		indexed := len(keys.list)
@@ -40,7 +43,7 @@ func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 			return nil, nil, err
 		}
 		if snap.scans = keys.tooMany; !snap.scans {
-			return keys.open(ctx, r, len(keys.list) == indexed, wanted), keys.last, nil
+			return keys.open(ctx, len(keys.list) == indexed, wanted), keys.last, nil
 		}
 	}
 	return r.rows.Scan(ctx, r.view, r.user, span), nil, nil
@@ -64,6 +67,9 @@ func clipSpans(spans []table.Span, within table.Span) (clipped []table.Span) {
 
 // keyList collects the primary keys of a span whose rows may have matched at a snapshot's seq.
 type keyList struct {
+	rows    table.Table
+	view    *store.View
+	user    ident.UserID
 	span    table.Span
 	most    int // entries or changes to read
 	list    [][]byte
@@ -82,14 +88,49 @@ func (k *keyList) add(pk []byte) {
 	}
 }
 
-func (k *keyList) addIndexed(r *reading, path *predicate.Path, wanted int) error {
+// addFound adds the keys of a path through an index, or of a path's branches.
+func (k *keyList) addFound(path *predicate.Path, wanted int) (err error) {
+	if path.Branches == nil {
+		return k.addIndexed(path, wanted)
+	}
+	for _, branch := range path.Branches {
+		if branch.Index == nil {
+			err = k.addPrimary(branch.Spans)
+		} else {
+			err = k.addIndexed(branch, 0)
+		}
+		if k.tooMany = k.tooMany || len(k.list) > k.most; err != nil || k.tooMany {
+			break
+		}
+	}
+	return err
+}
+
+func (k *keyList) addPrimary(spans []table.Span) error {
+	read := 0
+	for _, s := range clipSpans(spans, k.span) {
+		rows := k.rows.Headers(k.view, k.user, s)
+		for ; !k.tooMany && rows.Next(); read++ {
+			if !rows.Present().Deleted {
+				k.add(rows.PK())
+			}
+			k.tooMany = read >= k.most
+		}
+		if err := rows.Close(); err != nil || k.tooMany {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *keyList) addIndexed(path *predicate.Path, wanted int) error {
 	spans, enough := path.Spans, math.MaxInt
 	if prefix := path.KeyPrefix; prefix != nil { // the entries are in the order of their keys
 		spans = clipSpans(spans, table.Span{Lo: slices.Concat(prefix, k.span.Lo),
 			Hi: row.PrefixEnd(slices.Concat(prefix, k.span.Hi))})
 		enough = min(max(wanted+1, minPageKeys), k.most)
 	}
-	entries := r.rows.ScanIndex(r.view, r.user, path.Index.ID, table.Span{Hi: []byte{}})
+	entries := k.rows.ScanIndex(k.view, k.user, path.Index.ID, table.Span{Hi: []byte{}})
 	read := 0
 	for _, s := range spans {
 		s.Reverse = k.span.Reverse
@@ -120,16 +161,16 @@ func (k *keyList) addChanged(ctx context.Context, r *reading) error {
 
 // open returns the records of the keys. If all come from the index, their cold rows can be read
 // ahead.
-func (k *keyList) open(ctx context.Context, r *reading, indexed bool, wanted int) rowIterator {
+func (k *keyList) open(ctx context.Context, indexed bool, wanted int) rowIterator {
 	slices.SortFunc(k.list, bytes.Compare)
 	keys := slices.CompactFunc(k.list, bytes.Equal)
 	if k.span.Reverse {
 		slices.Reverse(keys)
 	}
 	if indexed {
-		return r.rows.RowsByKey(ctx, r.view, r.user, keys, table.Need{Rows: wanted})
+		return k.rows.RowsByKey(ctx, k.view, k.user, keys, table.Need{Rows: wanted})
 	}
-	return &foundRows{ctx: ctx, finder: r.rows.Finder(r.view, r.user), keys: keys}
+	return &foundRows{ctx: ctx, finder: k.rows.Finder(k.view, k.user), keys: keys}
 }
 
 // foundRows walks the records of keys that may be deleted or missing.

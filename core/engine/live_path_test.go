@@ -30,6 +30,7 @@ func TestLive_readsOnlyTheRowsThatItNeeds(t *testing.T) {
 			"SELECT id" + from + "room = 1 AND sent < 20", "SELECT id" + from + "id IN (2, 800)",
 			"SELECT id" + from + "room = 1 ORDER BY id DESC LIMIT 10",
 			"SELECT id, sent" + from + "room = 1 ORDER BY sent DESC, id LIMIT 10",
+			"SELECT id" + from + "(id = 4 OR tag = 'ROOM2')", "SELECT COUNT(*)" + from + "(room = 2 OR tag = 'x')",
 			"SELECT MIN(sent), MAX(id)" + from + "room = 1",
 			"SELECT sent, COUNT(*)" + from + "room = 2 GROUP BY sent",
 		} {
@@ -56,7 +57,8 @@ func TestLive_readsOnlyTheRowsThatItNeeds(t *testing.T) {
 var (
 	pathIndexes = []string{"n", "n, conv", "n, conv, id", "topic", "topic(1), n DESC", "conv, n", "n DESC, d", "d", "id"}
 	pathFilters = []string{"TRUE", "n = 2", "n IN (1, 4)", "n > 2", "n IS NULL", "n = 3 AND conv = 1 AND id > 2",
-		"topic = 'b'", "topic = 'a' AND n < 4", "conv = 2", "id IN (1, 7)", "(conv, id) IN ((1, 1), (2, 7))", "n = NULL"}
+		"topic = 'b'", "topic = 'a' AND n < 4", "conv = 2", "id IN (1, 7)", "(conv, id) IN ((1, 1), (2, 7))", "n = NULL",
+		"(n = 2 OR conv = 1)", "(n = 4 OR topic = 'b' OR conv = 2 AND id = 7)"}
 	pathOrders = []string{"conv, id", "conv DESC, id DESC", "n, conv, id", "n DESC, conv, id", "n DESC, conv DESC, id DESC",
 		"n DESC, d, conv, id", "topic, conv, id", "d DESC, conv, id", "id, conv"}
 )

@@ -48,6 +48,12 @@ func (p pathPlanner) path(conditions []*expr.Expr, order []rel.Order, limit int)
 	if n := columnsBeforeKey(&s); n > 0 && len(path.Spans) == 1 {
 		path.KeyPrefix = p.spans(&s, []rel.Range{s.Ranges[0][:n]})[0].Lo
 	}
+	if s.Index == nil && s.Ranges == nil && !s.Table.Deleted && !(s.Few && len(order) > 0) {
+		for _, b := range p.liveOptimizer().LiveUnion(p.query.table, conditions) {
+			branch := &predicate.Path{Index: b.Index, Spans: p.spans(&b, b.Ranges)}
+			path.Branches = append(path.Branches, branch)
+		}
+	}
 	return path, sorted
 }
 

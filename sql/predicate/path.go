@@ -18,4 +18,7 @@ type Path struct {
 	Rank func(dst []byte, row []value.Value) ([]byte, error)
 	// KeyPrefix, if not nil, starts all of the index's keys, and the primary key follows it.
 	KeyPrefix []byte
+	// Branches, if not nil, are searches for the branches of an OR, which may find a row twice. They
+	// can be read in place of Spans, which then are of the primary key.
+	Branches []*Path
 }

@@ -41,6 +41,8 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 	add("key", liveKey(q))
 	if q.Path != nil && q.Path.Index != nil {
 		add("index", q.Path.Index.Shown())
+	} else if q.Path != nil && q.Path.Branches != nil {
+		add("index", branchNames(q.Path.Branches))
 	}
 	add("change costs", e.hub.Cost(q))
 	if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
@@ -93,4 +95,14 @@ func livePolicy(q *predicate.Query) string {
 	}
 	return fmt.Sprintf("receives only the difference from its last result; policies %q and %q "+
 		"behave the same", live.Replay, live.Conflate)
+}
+
+func branchNames(branches []*predicate.Path) string {
+	names := make([]string, len(branches))
+	for i, b := range branches {
+		if names[i] = "PRIMARY"; b.Index != nil {
+			names[i] = b.Index.Shown()
+		}
+	}
+	return strings.Join(names, ", ")
 }

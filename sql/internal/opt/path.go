@@ -285,27 +285,45 @@ const maxUnion = 8
 // indexUnion plans a = 1 OR b = 2 as one index search per branch. Each branch leaves out the
 // rows that an earlier one returned.
 func (o *Optimizer) indexUnion(t *rel.Table, req request) (p planned, ok bool) {
+	var nodes []*rel.Node
+	for _, b := range o.unionBranches(t, req) {
+		nodes, p.probes = append(nodes, o.scanBy(b.access, b.request).node), p.probes || b.probes
+	}
+	if nodes == nil {
+		return p, false
+	}
+	p.node = o.node(&rel.SetOp{}, nodes...)
+	return p, true
+}
+
+type unionBranch struct {
+	access
+	request request
+}
+
+// unionBranches returns nil unless there is an OR with a cheap search for each of its branches.
+func (o *Optimizer) unionBranches(t *rel.Table, req request) []unionBranch {
 	for i, or := range req.filters {
 		if or.Op != expr.OpOr || len(or.Args) > maxUnion || or.Volatile || !o.may(expr.IndexUnions) {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(req.filters), i, i+1)
-		var branches []*rel.Node
-		cost, probes := 0.0, false
+		var branches []unionBranch
+		cost := 0.0
 		for _, branch := range or.Args {
 			sub := request{filters: slices.Concat(branch.Terms(expr.OpAnd), rest), need: req.need}
 			a := o.choosePath(t, sub)
 			if cost += a.cost; a.scan.Ranges == nil || cost >= tableRows {
 				break
 			}
-			branches, probes = append(branches, o.scanBy(a, sub).node), probes || a.probes
+			branches = append(branches, unionBranch{a, sub})
 			rest = append(rest, expr.Not(expr.IsTrue(branch)))
 		}
 		if len(branches) == len(or.Args) {
-			return planned{node: o.node(&rel.SetOp{}, branches...), probes: probes}, true
+			return branches
 		}
 	}
-	return p, false
+	return nil
 }
 
 // suggestIndex returns the columns of an index that would save reading all rows of the table,
@@ -358,4 +376,12 @@ func (o *Optimizer) LivePath(
 	a := o.choosePath(t, request{filters: filters, need: t.Regs(), limit: float64(limit),
 		order: byCollatedColumns(order, definitions), orderCost: topCost})
 	return a.scan, a.sorted
+}
+
+// LiveUnion returns searches that together find all rows which pass the filters, or nil.
+func (o *Optimizer) LiveUnion(t *rel.Table, filters []*expr.Expr) (scans []rel.Scan) {
+	for _, b := range o.unionBranches(t, request{filters: filters, need: t.Regs()}) {
+		scans = append(scans, b.scan)
+	}
+	return scans
 }
