@@ -94,6 +94,7 @@ func parseInstant(k Kind, s string) (Value, error) {
 // with the year, or that a number is a date.
 func parseDay(s string) (time.Time, bool) {
 	const yearDigits = 4
+	s = strings.TrimSpace(s)
 	r, ok := timetext.Parse(strings.Replace(s, ",", ".", 1)) // ISO 8601 allows a decimal comma
 	return r.At, ok && r.HasDay && strings.IndexAny(s, "-/") == yearDigits
 }

@@ -86,9 +86,10 @@ func shiftOperator(name string, sign int64) Def {
 	return Def{Name: name, Min: 3, Max: 3, Build: build}
 }
 
-// isDateArg reports whether e is a literal or parameter with the text of a date and no time.
+// isDateArg reports whether e is a literal or parameter with the text or digits of a date and no
+// time.
 func isDateArg(b *expr.Builder, e *expr.Expr) bool {
-	if e.Op != expr.OpArg || e.Type.Kind != value.Text {
+	if e.Op != expr.OpArg || e.Type.Kind != value.Text && !e.Type.IsInteger() {
 		return false
 	}
 	isDate := func(args []value.Value) bool {
