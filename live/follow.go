@@ -54,7 +54,7 @@ func sameBase(before, now *predicate.Query) bool {
 			continue
 		}
 		if is := &now.Table.Columns[at]; is.ID != was.ID || is.Type.Kind != was.Type.Kind ||
-			is.Type.CollationName() != was.Type.CollationName() {
+			!is.Type.SameCollation(&was.Type) {
 			return false
 		}
 	}

@@ -310,6 +310,15 @@ func (e *Engine) upgradedTo03() bool { return e.hasBarrier(command.Release03) }
 // upgradedTo04 is upgraded for release 0.4.
 func (e *Engine) upgradedTo04() bool { return e.hasBarrier(command.Release04) }
 
+// noWayBackTo03 reports whether the data was upgraded to release 0.4, or never had an earlier one.
+func (e *Engine) noWayBackTo03() bool {
+	if e.InCluster() {
+		return e.upgradedTo04()
+	}
+	inMemory := e.db.ID() == ""
+	return e.machine.CommandVersion() >= command.Release04 || e.db.CreatedBy() != "" || inMemory
+}
+
 func (e *Engine) hasBarrier(v command.Version) bool {
 	if !e.InCluster() || e.machine.CommandVersion() >= v {
 		return true
@@ -481,7 +490,8 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		ResendFiles: e.resendFiles,
 		Attached:    e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
-		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
+		NoWayBackTo03: e.noWayBackTo03,
+		Joining:       e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
 		Upkeep: e.upkeep, Quotas: quotas, Board: board,
 		StartSplit: e.splitter.Start, SettleSplit: e.splitter.Settle,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{

@@ -165,6 +165,18 @@ func (s *Snapshot) Tables(ns ident.NamespaceID) []*ddl.Table {
 	return out
 }
 
+// HasOutdatedCollation reports whether that is true of any column in a namespace.
+func (s *Snapshot) HasOutdatedCollation(ns ident.NamespaceID) bool {
+	for _, t := range s.tables[ns] {
+		for i := range t.Columns {
+			if t.Columns[i].Type.HasOutdatedCollation() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // All returns every table that has an id of its own, by id, also those that
 // are being made or dropped. System tables are not among them.
 func (s *Snapshot) All() []*ddl.Table {

@@ -49,11 +49,12 @@ func (set *SetCollation) apply(a *alteration) error {
 	}
 	t.Collation, a.acted = set.Collation, true
 	for _, c := range t.Columns {
-		if !set.Convert || !c.Type.Collated || c.Type.Collation == set.Collation {
+		outdated := c.Type.HasOutdatedCollation() && a.origin.ConvertedCollations > 0
+		if !set.Convert || !c.Type.Collated || c.Type.Collation == set.Collation && !outdated {
 			continue
 		}
 		c.Type.Collation = set.Collation
-		if err := (&ModifyColumn{Column: c}).apply(a); err != nil {
+		if err := a.modify(c, true); err != nil {
 			return err
 		}
 	}

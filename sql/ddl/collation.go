@@ -10,6 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 )
 
+// LatestCollationVersion is the version of the collations that has MySQL's weights. Version 0 only
+// approximates those that ignore case.
+const LatestCollationVersion = collation.Latest
+
 // ResolveCollation returns the collation that the clauses CHARACTER SET and COLLATE select. Either
 // name may be "". The result is "" if both are.
 func ResolveCollation(charset, name string) string {
@@ -35,7 +39,7 @@ func ResolveCollation(charset, name string) string {
 }
 
 func validateCollation(name string) error {
-	if _, ok := collation.Parse(name); !ok || strings.Trim(name, nameCharacters) != "" {
+	if _, ok := collation.Parse(name, 0); !ok || strings.Trim(name, nameCharacters) != "" {
 		return fault.New(fault.Unsupported, "collation %s is not supported; use %s to ignore case "+
 			"and accents, or %s", fault.Excerpt(name, 64), DefaultCollation, BinaryCollation)
 	}
@@ -48,12 +52,30 @@ func (t *Type) rules() collation.Rules {
 	if !t.Collated {
 		return 0
 	}
-	rules, _ := collation.Parse(t.Collation)
+	rules, _ := collation.Parse(t.Collation, t.CollationVersion)
 	return rules
+}
+
+// SetCollationVersion selects a version of t's collation, if it has more than one.
+func (t *Type) SetCollationVersion(version uint8) {
+	if t.CollationVersion = 0; t.rules().Approximate() {
+		t.CollationVersion = version
+	}
+}
+
+// HasOutdatedCollation reports whether there is a later version of t's collation.
+func (t *Type) HasOutdatedCollation() bool { return t.rules().Approximate() }
+
+// SameCollation reports whether t and u have the same collation, in the same version.
+func (t *Type) SameCollation(u *Type) bool {
+	return t.CollationName() == u.CollationName() && t.CollationVersion == u.CollationVersion
 }
 
 func (t *Type) validateCollation() error {
 	switch {
+	case t.CollationVersion > LatestCollationVersion:
+		return fault.New(fault.Unsupported, "version %d of collation %s needs a later release",
+			t.CollationVersion, t.Collation)
 	case !t.Collated:
 		return nil
 	case t.File || t.Kind != value.Text && t.Kind != value.Enum:

@@ -49,9 +49,9 @@ type Index struct {
 // IndexPart holds the options of one column of an index.
 type IndexPart struct {
 	Desc bool `json:"desc,omitempty"`
-	// WholeSymbols says that a symbol such as € counts as one character of the prefix, although its
-	// key under a collation that ignores case has two. It can't change while the index has entries.
-	WholeSymbols bool `json:"whole_symbols,omitempty"`
+	// ExactPrefix says that the index holds the collation's key of the first characters. Otherwise
+	// it holds the first code points of the key, in which a symbol such as € takes two.
+	ExactPrefix bool `json:"exact_prefix,omitempty"`
 	// Prefix is how many characters of a text, or bytes of a binary value, are indexed. Zero
 	// means all.
 	Prefix int `json:"prefix,omitempty"`

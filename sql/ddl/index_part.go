@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/internal/collation"
 )
 
 // Shown returns the index's name in the case in which it was declared.
@@ -15,12 +14,30 @@ func (x *Index) Shown() string { return cmp.Or(x.Label, x.Name) }
 
 // AppendKey appends the encoding that an index holds for a value of a column of type t.
 func (p IndexPart) AppendKey(dst []byte, t *Type, v value.Value) []byte {
-	return p.AppendFolded(dst, t.fold(v))
+	return p.AppendFolded(dst, p.Truncate(t, t.fold(v)))
 }
 
-// AppendFolded is like [IndexPart.AppendKey] for a value that is already folded.
+// Truncate returns the prefix of a folded value if p has ExactPrefix, and otherwise the value.
+func (p IndexPart) Truncate(t *Type, v value.Value) value.Value {
+	if p.ExactPrefix && len(v.Str()) > p.Prefix {
+		return value.NewString(v.Kind(), t.rules().Prefix(v.Str(), p.Prefix))
+	}
+	return v
+}
+
+// TruncateLowerBound is like [IndexPart.Truncate] for the start of a range. An exact prefix does not
+// keep the order of values, so the result may be less. The end of a range needs no truncation.
+func (p IndexPart) TruncateLowerBound(t *Type, v value.Value) value.Value {
+	if p.ExactPrefix && !v.IsNull() {
+		return value.NewString(v.Kind(), t.rules().LeastPrefix(v.Str(), p.Prefix))
+	}
+	return v
+}
+
+// AppendFolded is like [IndexPart.AppendKey] for a value that is already folded, and has passed
+// through [IndexPart.Truncate].
 func (p IndexPart) AppendFolded(dst []byte, v value.Value) []byte {
-	if p.Prefix > 0 && len(v.Str()) > p.Prefix {
+	if p.Prefix > 0 && !p.ExactPrefix && len(v.Str()) > p.Prefix {
 		v = value.NewString(v.Kind(), p.prefixOf(v))
 	}
 	start := len(dst)
@@ -54,9 +71,6 @@ func (p IndexPart) prefixOf(v value.Value) string {
 		return s[:n]
 	}
 	for i := range s {
-		if p.WholeSymbols && collation.ContinuesSymbol(s, i) {
-			continue
-		}
 		if n--; n < 0 {
 			return s[:i]
 		}

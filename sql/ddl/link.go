@@ -66,6 +66,12 @@ func (l *Link) referencedColumns(parent *Table) (columns []int, err error) {
 			return nil, l.unfit("needs the column %s in table %s", name, parent.FullName())
 		}
 		from, to := &child.Columns[l.ChildColumns[i]], &parent.Columns[at]
+		if from.Type.CollationName() == to.Type.CollationName() && !from.Type.SameCollation(&to.Type) {
+			return nil, l.unfit("cannot refer from column %s to %s.%s, because one of them has the "+
+				"version of %s from release 0.3; convert both with ALTER TABLE ... CONVERT TO "+
+				"CHARACTER SET or MODIFY ... COLLATE while there is no key between them",
+				from.Name, parent.Name, name, to.Type.Collation)
+		}
 		if !from.Type.mayRefer(to.Type) {
 			return nil, l.unfit("cannot refer from column %s (%s) to %s.%s (%s); give both the same "+
 				"type and collation", from.Name, from.Type.SQL(), parent.Name, name, to.Type.SQL())
@@ -87,7 +93,7 @@ func (t Type) mayRefer(to Type) bool {
 		return isInteger(t.Kind) && (rank(t.Kind, to.Kind) || rank(to.Kind, t.Kind))
 	}
 	shared := min(len(t.Labels), len(to.Labels))
-	return t.Scale == to.Scale && t.CollationName() == to.CollationName() &&
+	return t.Scale == to.Scale && t.SameCollation(&to) &&
 		slices.Equal(t.Labels[:shared], to.Labels[:shared])
 }
 
@@ -124,7 +130,7 @@ func (t *Table) keepsValues(before *Table, i int) bool {
 	was := &before.Columns[at]
 	neverRounded := c.Type.Restriction == nil && (isInteger(c.Type.Kind) && isInteger(was.Type.Kind) ||
 		c.Type.Kind == was.Type.Kind && (c.Type.Kind == value.Text || c.Type.Kind == value.Bytes))
-	if c.Type.CollationName() != was.Type.CollationName() ||
+	if !c.Type.SameCollation(&was.Type) ||
 		!neverRounded && !was.Type.widensTo(c.Type) {
 		return false
 	}

@@ -42,6 +42,9 @@ type Type struct {
 	// it if Collated is true, and by code point otherwise.
 	Collation string `json:"collation,omitempty"`
 	Collated  bool   `json:"collated,omitempty"`
+	// CollationVersion is at most [LatestCollationVersion]. It is 0 for a column from release 0.3,
+	// and for a collation that has only one version.
+	CollationVersion uint8 `json:"collation_version,omitempty"`
 	// Restriction excludes some values of the kind, or is nil.
 	Restriction *Restriction `json:"restriction,omitempty"`
 }

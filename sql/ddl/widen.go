@@ -1,14 +1,17 @@
 package ddl
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
-func (modify *ModifyColumn) apply(a *alteration) error {
-	next := modify.Column
+func (modify *ModifyColumn) apply(a *alteration) error { return a.modify(modify.Column, false) }
+
+// modify redefines a column. If convert is set, it gets the latest version of its collation.
+func (a *alteration) modify(next Column, convert bool) error {
 	i, err := a.find(next.Name)
 	if err != nil {
 		return err
@@ -17,8 +20,17 @@ func (modify *ModifyColumn) apply(a *alteration) error {
 	if c.RowID {
 		return a.notKey(i, "modified")
 	}
+	namesCollation := next.Type.Collation != ""
 	a.t.InheritCollation(&next)
 	next.NotNull = next.NotNull || a.t.IsKey(i)
+	switch {
+	case convert, namesCollation && c.restates(next):
+		next.Type.SetCollationVersion(max(c.Type.CollationVersion, a.origin.ConvertedCollations))
+	case next.Type.CollationName() == c.Type.CollationName():
+		next.Type.SetCollationVersion(c.Type.CollationVersion)
+	default:
+		next.Type.SetCollationVersion(a.origin.NewCollations)
+	}
 	if err := next.Validate(); err != nil {
 		return err
 	}
@@ -52,6 +64,13 @@ func (modify *ModifyColumn) apply(a *alteration) error {
 	return nil
 }
 
+// restates reports whether next differs from c only in what a statement does not declare.
+func (c *Column) restates(next Column) bool {
+	next.ID, next.Label, next.Fill = c.ID, c.Label, c.Fill
+	next.Type.CollationVersion = c.Type.CollationVersion
+	return reflect.DeepEqual(*c, next)
+}
+
 // modifyWork returns the work that redefining the column at position i needs, and the reason.
 func (a *alteration) modifyWork(i int, next *Column) (RowWork, string) {
 	c := &a.t.Columns[i]
@@ -59,7 +78,7 @@ func (a *alteration) modifyWork(i int, next *Column) (RowWork, string) {
 	unbounded := to
 	unbounded.Length = 0
 	retyped := from.Kind != to.Kind
-	recollated := from.CollationName() != to.CollationName()
+	recollated := !from.SameCollation(&to)
 	checked := a.t.CheckOn(c.ID) != nil
 	switch {
 	case !from.widensTo(unbounded) && !from.widensTo(to):

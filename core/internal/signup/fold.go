@@ -21,15 +21,33 @@ type equivalence struct {
 
 // equivalences are searched one after the other. A single fold for both would make too many ids
 // equal: ᾳ is αι by its form, and α under a collation.
-var equivalences = []equivalence{newEquivalence(fold), newEquivalence(collate)}
+var equivalences = []equivalence{
+	newEquivalence(fold),
+	newEquivalence(collator(ddl.DefaultCollation, 0)),
+	newEquivalence(collator(ddl.DefaultCollation, ddl.LatestCollationVersion)),
+	newEquivalence(collator("utf8mb4_unicode_ci", ddl.LatestCollationVersion)),
+	newEquivalence(collator("utf8mb4_unicode_520_ci", ddl.LatestCollationVersion)),
+	newEquivalence(collator("utf8mb4_general_ci", ddl.LatestCollationVersion)),
+}
 
-// collate returns the key of s under the collation that ignores the most, apart from trailing
-// spaces. An app may keep ids in such a column, and compare them with parameters or JSON, which the
-// server can't recognize as ids.
-func collate(s string) string {
-	column := ddl.Type{Kind: value.Text, Collated: true, Collation: ddl.DefaultCollation}
-	key, _, _ := value.CutKey(column.AppendKey(nil, value.NewText(s)), value.Text) // just encoded
-	return key.Str()
+// endsInBlank reports whether a collation takes an id for nothing, or for one that ends in a space.
+func endsInBlank(id string) bool {
+	return slices.ContainsFunc(equivalences, func(e equivalence) bool {
+		folded := e.fold(id)
+		return folded == "" || strings.HasSuffix(folded, " ")
+	})
+}
+
+// collator returns a function with the same result for all texts that are equal under a collation,
+// apart from trailing spaces. An app may keep ids in such a column, and compare them with
+// parameters or JSON, which the server can't recognize as ids.
+func collator(name string, version uint8) func(string) string {
+	column := ddl.Type{Kind: value.Text, Collated: true, Collation: name, CollationVersion: version}
+	return func(s string) string {
+		// The final dot keeps spaces, so that a text's result is that of its characters in turn.
+		text, _, _ := column.CutKey(column.AppendKey(nil, value.NewText(s+"."))) // just encoded
+		return strings.TrimSuffix(text.Str(), ".")
+	}
 }
 
 // fold returns the same string for all spellings that differ only in case or Unicode form: "Ana"
@@ -76,14 +94,16 @@ type foldedRune struct {
 	foldedParts
 }
 
-// lastFoldedRune is the end of the last Unicode plane that has cases, decompositions or symbols.
-const lastFoldedRune = 0x2FFFF
+// foldedRanges are the parts of Unicode that have cases, decompositions, symbols or invisible marks.
+var foldedRanges = [][2]rune{{0, 0x33FF}, {0xA000, 0x1FFFF}, {0x2F800, 0x2FA1F}, {0xE0000, 0xE01FF}}
 
 func newEquivalence(fold func(string) string) equivalence {
 	return equivalence{fold, sync.OnceValue(func() (list []foldedRune) {
-		for r := rune(0); r <= lastFoldedRune; r++ {
-			if folded := fold(string(r)); folded != string(r) && utf8.ValidRune(r) {
-				list = append(list, foldedRune{r, splitMarks(folded)})
+		for _, bounds := range foldedRanges {
+			for r := bounds[0]; r <= bounds[1]; r++ {
+				if folded := fold(string(r)); folded != string(r) && utf8.ValidRune(r) {
+					list = append(list, foldedRune{r, splitMarks(folded)})
+				}
 			}
 		}
 		return list
@@ -118,7 +138,7 @@ func (e equivalence) spellingsOf(id string) *spellings {
 		s.alphabet = append(s.alphabet, foldedRune{r, splitMarks(e.fold(string(r)))})
 	}
 	for _, c := range e.changed() {
-		if at := strings.Index(s.parts.bases, c.bases); at >= 0 {
+		if at := strings.Index(s.parts.bases, c.bases); at >= 0 && c.r != 0 { // NUL ends an id's key
 			if _, ok := (foldedParts{s.parts.bases[at:], s.parts.marks}).consume(c.foldedParts); ok {
 				s.alphabet = append(s.alphabet, c)
 			}

@@ -25,14 +25,14 @@ func parseNewID(text string) (ident.UserID, error) {
 	if err != nil {
 		return "", err
 	}
-	folded, key := fold(text), collate(text)
+	folded := fold(text)
 	var problem string
 	switch _, err := ident.ParseUserID(folded); {
 	case strings.ContainsAny(folded, ":@|"): // these are for outside providers and email addresses
 		problem = "must not contain :, @ or |"
 	case strings.ContainsFunc(folded, isInvisible):
 		problem = "must not contain invisible characters"
-	case strings.TrimRight(key, " ") != key || key == "": // as a collation sees it
+	case endsInBlank(text):
 		problem = "must not end with an accent that has no letter"
 	case strings.HasPrefix(folded, "dropped-") || strings.HasPrefix(folded, "erased-"):
 		problem = "is reserved" // for the AUTHOR of rows whose user is gone

@@ -69,9 +69,10 @@ func TestProtect_definitions(t *testing.T) {
 			"CREATE PROCEDURE app.p() DO (SELECT TOKEN_CLAIM('plan'))",
 			"CREATE VIEW app.v AS SELECT id FROM app.t WHERE EMAIL_VERIFIED()",
 			"CREATE TABLE app.u (id TEXT PRIMARY KEY, s TEXT, FULLTEXT (s))",
+			"CREATE TABLE app.u (id INT PRIMARY KEY, s VARCHAR(9) COLLATE utf8mb4_0900_ai_ci ENFORCED UNIQUE)",
 		},
 		command.Release03: {
-			"CREATE TABLE app.u (id INT PRIMARY KEY, s VARCHAR(9) COLLATE utf8mb4_0900_ai_ci ENFORCED UNIQUE)",
+			"CREATE TABLE app.u (id INT PRIMARY KEY, s VARCHAR(9) COLLATE utf8mb4_bin ENFORCED UNIQUE)",
 			"CREATE TABLE app.u (id INT PRIMARY KEY, twice INT AS (id * 2))",
 			"CREATE TABLE app.u (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES app.t (id) ENFORCED)",
 			"CREATE INDEX x ON app.t (s DESC)",
@@ -142,24 +143,32 @@ func runJob(f *enginetest.Fixture, sql string) {
 	}
 }
 
+// makeOlder restarts a server with a directory that an earlier release seems to have created.
+func makeOlder(t *testing.T, f *enginetest.Fixture) {
+	t.Helper()
+	f.Close()
+	path := filepath.Join(f.Dir, "KALAMDB")
+	text, err := os.ReadFile(path)
+	if err = errors.Join(err, os.WriteFile(path, bytes.Replace(text, []byte(`"release"`), []byte(`"unknown"`), 1), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	f.Open()
+}
+
 // Appended text ends the way back only if the directory has never been one of release 0.3.
 func TestProtect_append(t *testing.T) {
 	t.Parallel()
-	for label, want := range map[string]bool{`"release"`: true, `"unknown"`: false} {
+	for _, want := range []bool{true, false} {
 		f := newServer(t)
-		f.Close()
-		path := filepath.Join(f.Dir, "KALAMDB")
-		text, err := os.ReadFile(path)
-		if err = errors.Join(err, os.WriteFile(path, bytes.Replace(text, []byte(`"release"`), []byte(label), 1), 0o600)); err != nil {
-			t.Fatal(err)
+		if !want {
+			makeOlder(t, f)
 		}
-		f.Open()
 		f.Run(enginetest.Root, "CREATE TABLE app.a (id INT PRIMARY KEY, s TEXT); INSERT INTO app.a VALUES (1, REPEAT('x', 5000))")
 		for range 3 {
 			f.Run(enginetest.Root, "UPDATE app.a SET s = CONCAT(s, 'y') WHERE id = 1")
 		}
 		if got := takeBarrier(t, f); got == command.Release04 != want {
-			t.Errorf("with %s in the label, the barrier is %d", label, got)
+			t.Errorf("created by this release: %v; the barrier is %d", want, got)
 		}
 	}
 }

@@ -57,8 +57,8 @@ func TableFeatures(t *ddl.Table) []Feature {
 		l.addIf(!x.Ordinary(), command.Release03, x.Kind.SQL()+" indexes")
 		l.addIf(x.Parts != nil, command.Release03, "descending and prefix indexes")
 		l.addIf(x.KeyDigests, command.Release04, "FULLTEXT indexes with digests of keys")
-		l.addIf(slices.ContainsFunc(x.Parts, func(p ddl.IndexPart) bool { return p.WholeSymbols }),
-			command.Release04, "unique prefixes that count a symbol as one character")
+		l.addIf(slices.ContainsFunc(x.Parts, func(p ddl.IndexPart) bool { return p.ExactPrefix }),
+			command.Release04, "unique prefixes that follow their collation")
 		l.addName(x.Name)
 	}
 	for _, c := range t.Checks {
@@ -77,6 +77,7 @@ func (l *featureList) addColumn(c *ddl.Column, isKey bool) {
 	l.addIf(c.OnUpdate, Release02, "ON UPDATE CURRENT_TIMESTAMP")
 	l.addIf(c.Type.File || c.Type.Coarse > 0, Release02, "the type "+c.Type.SQL())
 	l.addIf(c.Type.Collated, command.Release03, "enforced collations")
+	l.addIf(c.Type.CollationVersion > 0, command.Release04, "collations with MySQL's weights")
 	l.addIf(c.Generated != nil, command.Release03, "generated columns")
 	l.addIf(c.Default != nil && c.Default.Func == ddl.FuncExpression, command.Release03,
 		"expressions in DEFAULT")

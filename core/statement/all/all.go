@@ -138,6 +138,8 @@ type Parts struct {
 	UpgradedTo03 func() bool
 	// UpgradedTo04 is Upgraded for release 0.4.
 	UpgradedTo04 func() bool
+	// NoWayBackTo03 is described at [schema.Parts].
+	NoWayBackTo03 func() bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // nil for none
@@ -169,6 +171,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		SettleSplit: p.SettleSplit,
 		BackedUp:    p.backedUp,
 		Upgraded:    p.Upgraded, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
+		NoWayBackTo03: p.NoWayBackTo03,
 		Indexing: indexing.New(indexing.Parts{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold,
 		}),

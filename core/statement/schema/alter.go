@@ -69,9 +69,11 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	env := &result.Env{
 		Gen: s.Gen, Now: s.Now(), Caller: c.ID.Caller, Role: c.ID.Role, User: c.ID.Acting(),
 	}
-	next, work, err := ddl.Plan(t, resolveRenames(c, n.Actions), ddl.Origin{
+	origin := ddl.Origin{
 		Now: env.Now.UTC(), By: c.ID.Caller, Eval: env.Generate, MySQL: c.MySQL != nil,
-	})
+	}
+	origin.NewCollations, origin.ConvertedCollations = s.collationVersions(t.Namespace)
+	next, work, err := ddl.Plan(t, resolveRenames(c, n.Actions), origin)
 	if err != nil {
 		return "", nil, err
 	}
@@ -87,11 +89,7 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return "", nil, err
 	}
 	warnOfAuthorPrefixes(c, t, next)
-	if work == ddl.CopyRows {
-		s.chooseIndexFormats(nil, next)
-	} else {
-		s.chooseIndexFormats(t, next)
-	}
+	s.chooseIndexFormats(t, next, work)
 	if err := s.requireRelease(t, next); err != nil {
 		return "", nil, err
 	}

@@ -113,7 +113,7 @@ func redefinition(from, to *ddl.Column, written bool) string {
 	case from == nil || to == nil:
 	case from.Type.SQL() != to.Type.SQL() && !onlyGrows(from.Type, to.Type):
 		return fmt.Sprintf("whose type changed from %s to %s", from.Type.SQL(), to.Type.SQL())
-	case from.Type.CollationName() != to.Type.CollationName():
+	case !from.Type.SameCollation(&to.Type):
 		return "whose collation changed"
 	case written && to.Generated != nil && from.Generated == nil:
 		return "which is now generated"

@@ -61,6 +61,9 @@ type Parts struct {
 	UpgradedTo03 func() bool
 	// UpgradedTo04 is Upgraded for release 0.4.
 	UpgradedTo04 func() bool
+	// NoWayBackTo03 reports whether statements that release 0.3 knows may store what it can't read.
+	// Unlike UpgradedTo04, it is false on a single server that might be rolled back. It may be nil.
+	NoWayBackTo03 func() bool
 }
 
 // Schema changes the catalogue. It is safe for concurrent use.

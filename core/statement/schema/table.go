@@ -48,7 +48,10 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	warn(c, warnings...)
 	t.Version, t.State = 1, ddl.Creating
 	recordDialect(t)
-	s.chooseIndexFormats(nil, t)
+	if err := s.chooseCollationVersions(t); err != nil {
+		return "", err
+	}
+	s.chooseIndexFormats(nil, t, ddl.NoRowWork)
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err
 	}

@@ -2,8 +2,8 @@ package schema
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
@@ -41,10 +41,11 @@ func recordDialect(t *ddl.Table) {
 	}
 }
 
-// chooseIndexFormats selects the formats for the indexes of next that have no entries yet. previous
-// is nil if that is true of all. Release 0.3 can't read the newer formats, so they are used only
-// where they make a difference, and in a cluster only after CLUSTER UPGRADE.
-func (s *steps) chooseIndexFormats(previous, next *ddl.Table) {
+// chooseIndexFormats selects the formats for the new indexes of next, and for all if its rows are
+// copied. previous is nil for a new table. Release 0.3 can't read the newer formats, so they are
+// used only where they make a difference, and in a cluster only after CLUSTER UPGRADE. An index that
+// exists changes its format only when that can't prevent a rollback.
+func (s *steps) chooseIndexFormats(previous, next *ddl.Table, work ddl.RowWork) {
 	upgraded := func() bool { return s.UpgradedTo04 == nil || s.UpgradedTo04() }
 	canBeLong := slices.ContainsFunc(next.PrimaryKey, func(column int) bool {
 		kind := next.Columns[column].Type.Kind
@@ -53,15 +54,46 @@ func (s *steps) chooseIndexFormats(previous, next *ddl.Table) {
 	next.Indexes = slices.Clone(next.Indexes)
 	for i := range next.Indexes {
 		x := &next.Indexes[i]
-		if previous != nil && previous.IndexByID(x.ID) != nil {
+		if previous != nil && previous.IndexByID(x.ID) != nil &&
+			(work != ddl.CopyRows || s.mayRollBack()) {
 			continue
 		}
 		x.KeyDigests = x.Kind == ddl.FullTextIndex && canBeLong && upgraded()
 		x.Parts = slices.Clone(x.Parts)
 		for n, column := range next.Positions(x)[:len(x.Parts)] {
-			t := &next.Columns[column].Type
-			x.Parts[n].WholeSymbols = x.Unique && x.Parts[n].Prefix > 0 && t.Folded() &&
-				strings.HasSuffix(t.Collation, "_ci") && upgraded()
+			x.Parts[n].ExactPrefix = x.Unique && x.Parts[n].Prefix > 0 &&
+				next.Columns[column].Type.Folded() && upgraded()
 		}
 	}
+}
+
+func (s *steps) mayRollBack() bool { return s.NoWayBackTo03 != nil && !s.NoWayBackTo03() }
+
+// collationVersions returns the version of the collations for the new columns of a namespace, and
+// for those that a statement converts. New columns follow the outdated ones of their namespace, so
+// that foreign keys and joins between them work.
+func (s *steps) collationVersions(ns ident.NamespaceID) (added, converted uint8) {
+	if s.mayRollBack() {
+		return 0, 0
+	}
+	if s.Catalog.Snapshot().HasOutdatedCollation(ns) {
+		return 0, ddl.LatestCollationVersion
+	}
+	return ddl.LatestCollationVersion, ddl.LatestCollationVersion
+}
+
+// chooseCollationVersions selects the version of the collations of a new table.
+func (s *steps) chooseCollationVersions(t *ddl.Table) error {
+	outdated := func(c ddl.Column) bool { return c.Type.HasOutdatedCollation() }
+	if !slices.ContainsFunc(t.Columns, outdated) {
+		return nil
+	}
+	version, _ := s.collationVersions(t.Namespace)
+	t.Columns = slices.Clone(t.Columns)
+	for i := range t.Columns {
+		if outdated(t.Columns[i]) {
+			t.Columns[i].Type.SetCollationVersion(version)
+		}
+	}
+	return t.Validate() // the labels of an ENUM may have become equal
 }

@@ -134,7 +134,7 @@ func (b *binder) typedAggregate(c *syntax.Call, s *scope) *rel.Call {
 		call.Type = expr.Text
 		for i, e := range args {
 			args[i] = b.Convert(e, expr.Text)
-			call.Type.Collation = max(call.Type.Collation, args[i].Type.Collation)
+			call.Type.Collation = call.Type.Collation.Meet(args[i].Type.Collation)
 		}
 		if c.Separator != nil {
 			call.Separator = b.Convert(b.scalar(c.Separator, s), expr.Text)

@@ -3,7 +3,6 @@ package bind
 import (
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -143,9 +142,7 @@ func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 	case "IS NULL":
 		return expr.IsNull(x)
 	case "BETWEEN":
-		return b.Let(x, func(x *expr.Expr) *expr.Expr {
-			return expr.And(b.compare(expr.Ge, x, args[1]), b.compare(expr.Le, x, args[2]))
-		})
+		return b.between(x, args[1], args[2])
 	case "LIKE":
 		return b.like(args)
 	case "ILIKE", "REGEXP", "MEMBER OF":
@@ -190,6 +187,17 @@ func (b *binder) logical(c *syntax.Call, s *scope) *expr.Expr {
 	return expr.IsTrue(expr.Not(args[0]))
 }
 
+// between binds BETWEEN. As in MySQL, text is compared as a number with both limits if either is one.
+func (b *binder) between(x, low, high *expr.Expr) *expr.Expr {
+	isText := func(e *expr.Expr) bool { return e.Type.Kind == value.Text }
+	if isText(x) && (isText(low) && high.Type.IsNumber() || low.Type.IsNumber() && isText(high)) {
+		x = b.Convert(x, expr.Double)
+	}
+	return b.Let(x, func(x *expr.Expr) *expr.Expr {
+		return expr.And(b.compare(expr.Ge, x, low), b.compare(expr.Le, x, high))
+	})
+}
+
 // like binds LIKE. If the pattern starts with plain text, it adds the range that an index on
 // the column can be searched for.
 func (b *binder) like(args []*expr.Expr) *expr.Expr {
@@ -211,16 +219,15 @@ func (b *binder) like(args []*expr.Expr) *expr.Expr {
 		if !ok || v.Kind() != value.Text || len(v.Str()) != 1 {
 			return like
 		}
-		if escape = rune(v.Str()[0]); x.Type.Folded() && unicode.IsLetter(escape) {
-			return like // its other case escapes too
-		}
+		escape = rune(v.Str()[0])
 	}
 	if !b.mayHavePrefix(p, escape) {
 		return like
 	}
 	bound := func(op expr.Cmp, name, suffix string) *expr.Expr {
 		fn := &expr.Func{Name: name, Unary: func(f *expr.Frame, v value.Value) value.Value {
-			return value.NewText(x.Type.Collation.Key(f, pattern.LikePrefix(v.Str(), escape)) + suffix)
+			prefix := pattern.LikePrefix(v.Str(), escape)
+			return value.NewText(x.Type.Collation.KeyPrefix(f, prefix) + suffix)
 		}}
 		return expr.Comparison(op, b.Key(x), expr.Call(fn, expr.Text, p), expr.StringDomain)
 	}

@@ -35,8 +35,7 @@ var jsonFunctions = []Def{
 	jsonSignature{result: expr.Bool, first: "DD"}.
 		define("json_overlaps", 2, 2, (*jsonCall).overlaps),
 	jsonSignature{result: expr.Bool, first: "vc"}.define("member of", 2, 2, (*jsonCall).memberOf),
-	jsonSignature{result: expr.JSON, first: "D", rest: "t", acceptsNull: true}.
-		define("json_search", 3, Variadic, (*jsonCall).search),
+	{Name: "json_search", Min: 3, Max: Variadic, Build: buildJSONSearch},
 
 	defineJSONEdit("json_set", jsonpath.Path.Set),
 	defineJSONEdit("json_insert", jsonpath.Path.Insert),

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 	"github.com/kalamdb/kalamdb-go/sql/internal/pattern"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
@@ -16,9 +17,18 @@ const (
 	jsonSearchFirstPath = 4
 )
 
+// buildJSONSearch builds JSON_SEARCH. As in MySQL, only the collation of the pattern counts, since
+// the strings of a document have none.
+func buildJSONSearch(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	collation := args[2].Type.Collation
+	search := func(c *jsonCall, args []value.Value) value.Value { return c.search(args, collation) }
+	signature := jsonSignature{result: expr.JSON, first: "D", rest: "t", acceptsNull: true}
+	return signature.define("json_search", 3, Variadic, search).Build(b, args)
+}
+
 // search is JSON_SEARCH(doc, 'one' or 'all', pattern[, escape[, path, ...]]). It returns the paths
 // of the strings that match a LIKE pattern: one as a string, and several as an array.
-func (c *jsonCall) search(args []value.Value) value.Value {
+func (c *jsonCall) search(args []value.Value, collation expr.Collation) value.Value {
 	for i, v := range args {
 		if v.IsNull() && i != jsonSearchEscape {
 			return value.NullValue
@@ -26,7 +36,7 @@ func (c *jsonCall) search(args []value.Value) value.Value {
 	}
 	doc, ok := c.parse(args[0].Str())
 	all, valid := c.wantsAll(args[1])
-	like, compiled := c.searchPattern(args)
+	like, compiled := c.searchPattern(args, collation)
 	roots, parsed := c.searchRoots(args)
 	if !ok || !valid || !compiled || !parsed {
 		return value.NullValue
@@ -41,6 +51,9 @@ func (c *jsonCall) search(args []value.Value) value.Value {
 		}
 		root.Walk(doc, func(location []byte, v any) bool {
 			s, isString := v.(string)
+			if collation&expr.IgnoreCase != 0 {
+				s = foldText(c.frame, collation, s)
+			}
 			if isString && like.Match(s, tick) && c.frame.TickBytes(len(location)) &&
 				!seen[string(location)] && c.hold(matchBytes+2*len(location)) {
 				path := string(location)
@@ -58,7 +71,9 @@ func (c *jsonCall) search(args []value.Value) value.Value {
 	return jsondoc.Value(matches)
 }
 
-func (c *jsonCall) searchPattern(args []value.Value) (like *pattern.Like, ok bool) {
+func (c *jsonCall) searchPattern(
+	args []value.Value, collation expr.Collation,
+) (like *pattern.Like, ok bool) {
 	escape := pattern.DefaultEscape
 	if len(args) > jsonSearchEscape && args[jsonSearchEscape].Str() != "" {
 		text := args[jsonSearchEscape].Str()
@@ -69,7 +84,11 @@ func (c *jsonCall) searchPattern(args []value.Value) (like *pattern.Like, ok boo
 		}
 		escape, _ = utf8.DecodeRuneInString(text)
 	}
-	return pattern.CompileLike(args[2].Str(), escape, false), true
+	text := args[2].Str()
+	if collation&expr.IgnoreCase != 0 {
+		text, escape = pattern.FoldLike(text, escape, collation.Fold, c.frame.Tick), pattern.DefaultEscape
+	}
+	return pattern.CompileLike(text, escape, false), true
 }
 
 // searchRoots returns the paths below which to search.

@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -31,19 +32,36 @@ func likeOperator(name string, flags expr.Collation) Def {
 		bytes := operands[0].Type.Kind == value.Bytes
 		if len(args) == 3 {
 			text := escapeText(b, args[2])
-			if c := textType(args[:2]).Collation | flags; !bytes && c&expr.IgnoreCase != 0 {
-				text = foldText(b.Frame, c, text) // like the pattern
-			}
 			if escape, _ = utf8.DecodeRuneInString(text); text == "" {
 				escape = pattern.NoEscape
 			}
 			operands = append(operands, expr.Const(value.NewText(strings.Clone(text))))
+		}
+		if c := textType(args[:2]).Collation | flags; !bytes && c&expr.IgnoreCase != 0 {
+			operands = []*expr.Expr{operands[0], foldPattern(b.Convert(args[1], expr.Text), c, escape)}
+			escape = pattern.DefaultEscape
 		}
 		fn := &expr.Func{Name: "LIKE", Infix: len(operands) == 2, Total: true,
 			Prepare: func() expr.Impl { return newLikeMatcher(escape, bytes) }}
 		return expr.Call(fn, expr.Bool, operands...)
 	}
 	return Def{Name: name, Min: 2, Max: 3, Build: build}
+}
+
+// foldPattern returns a LIKE pattern with folded characters and the default escape character.
+func foldPattern(e *expr.Expr, c expr.Collation, escape rune) *expr.Expr {
+	name := "fold " + c.Label()
+	if escape != pattern.DefaultEscape {
+		name += " ESCAPE " + strconv.QuoteRune(escape)
+	}
+	fn := &expr.Func{Name: name + " pattern", Total: true,
+		Unary: func(f *expr.Frame, v value.Value) value.Value {
+			if !f.Fits("LIKE", int64(len(v.Str()))) {
+				return value.NullValue
+			}
+			return value.NewText(pattern.FoldLike(v.Str(), escape, c.Fold, f.Tick))
+		}}
+	return expr.Call(fn, expr.Text, e)
 }
 
 // escapeText returns the value of an ESCAPE clause. NULL stands for the default.

@@ -130,7 +130,7 @@ func kindsOf(args []*expr.Expr) []value.Kind {
 func textType(args []*expr.Expr) expr.Type {
 	t := expr.Text
 	for _, a := range args {
-		t.Collation = max(t.Collation, a.Type.Collation)
+		t.Collation = t.Collation.Meet(a.Type.Collation)
 	}
 	return t
 }

@@ -6,7 +6,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/strsearch"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 )
 
@@ -55,7 +54,7 @@ func searchable(b *expr.Builder, args []*expr.Expr, extra expr.Collation) []*exp
 	if c&expr.IgnoreCase == 0 {
 		return converted
 	}
-	fn := &expr.Func{Name: "fold " + c.String(), Total: true,
+	fn := &expr.Func{Name: "fold " + c.Label(), Total: true,
 		Unary: func(f *expr.Frame, v value.Value) value.Value {
 			return value.NewText(foldText(f, c, v.Str()))
 		}}
@@ -67,7 +66,7 @@ func searchable(b *expr.Builder, args []*expr.Expr, extra expr.Collation) []*exp
 
 // foldText folds each character of s, under a collation that ignores case.
 func foldText(f *expr.Frame, c expr.Collation, s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	if isASCII(s) {
 		return strings.ToLower(s)
 	}
 	if !f.Fits("COLLATE", int64(len(s))) {
@@ -95,59 +94,34 @@ func sortKeys(b *expr.Builder, args []*expr.Expr) []*expr.Expr {
 	return keys
 }
 
-// buildLocate builds LOCATE(part, text[, start]).
-func buildLocate(
-	b *expr.Builder, result expr.Type, args []*expr.Expr, extra expr.Collation,
-) *expr.Expr {
-	fn := &expr.Func{Name: "locate", Total: true,
-		Call: func(_ *expr.Frame, args []value.Value) value.Value {
-			start := int64(1)
-			if len(args) > 2 {
-				start = args[2].Int()
-			}
-			return value.NewInt(result.Kind, locate(args[0].Str(), args[1], start))
-		}}
-	return expr.Call(fn, result,
-		append(searchable(b, args[:2], extra), convertAll(b, args[2:], expr.BigInt)...)...)
-}
-
-// locate returns the position of part in text, at or after start, or 0. Positions count from 1.
-func locate(part string, text value.Value, start int64) int64 {
-	s := text.Str()
-	if start < 1 || start > 1 && start > int64(charCount(text))+1 {
-		return 0
-	}
-	if text.Kind() == value.Bytes {
-		s = s[start-1:]
-	} else {
-		for range start - 1 {
-			_, width := utf8.DecodeRuneInString(s)
-			s = s[width:]
-		}
-	}
-	at := strsearch.Index(s, part)
-	if at < 0 {
-		return 0
-	}
-	return start + int64(charCount(value.NewString(text.Kind(), s[:at])))
-}
-
 func buildFindInSet(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-	fn := &expr.Func{Name: "find_in_set", Total: true, Binary: findInSet}
-	return expr.Call(fn, expr.BigInt, searchable(b, args, expr.Binary)...)
+	c := textType(args).Collation &^ expr.PadSpace
+	if !c.HasWeights() || hasBytes(args) {
+		c, args = expr.Binary, searchable(b, args, expr.Binary)
+	} else {
+		args = convertAll(b, args, expr.Text)
+	}
+	fn := &expr.Func{Name: "find_in_set", Total: true,
+		Binary: func(f *expr.Frame, member, list value.Value) value.Value {
+			return value.NewBigInt(findInSet(f, c, member.Str(), list.Str()))
+		}}
+	return expr.Call(fn, expr.BigInt, args...)
 }
 
-func findInSet(f *expr.Frame, member, list value.Value) value.Value {
-	position := int64(0)
-	for item := range strings.SplitSeq(list.Str(), ",") {
-		if list.Str() == "" || !f.Tick() {
+func findInSet(f *expr.Frame, c expr.Collation, member, list string) (position int64) {
+	if list == "" || len(list) < len(member) { // as in MySQL, even if they would be equal
+		return 0
+	}
+	key := c.Key(f, member)
+	for item := range strings.SplitSeq(list, ",") {
+		if !f.Tick() {
 			break
 		}
-		if position++; item == member.Str() {
-			return value.NewBigInt(position)
+		if position++; c.Key(f, item) == key {
+			return position
 		}
 	}
-	return value.NewBigInt(0)
+	return 0
 }
 
 // buildField builds FIELD, which compares numbers if any argument is one, and otherwise strings.

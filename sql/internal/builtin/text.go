@@ -86,6 +86,10 @@ func charCount(v value.Value) int {
 	return utf8.RuneCountInString(v.Str())
 }
 
+func isASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf })
+}
+
 // firstCode is ORD: the bytes of the first character, as a big-endian number.
 func firstCode(v value.Value) int {
 	width := 1

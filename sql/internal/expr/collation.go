@@ -9,8 +9,8 @@ import (
 )
 
 // Collation says which texts are equal, and how they sort. Its low bits are the rules, and its high
-// bits their origin. Where two texts meet, the greater Collation applies.
-type Collation uint8
+// bits their origin. See [Collation.Meet] for which one applies to two texts.
+type Collation uint16
 
 // The rules of collations.
 const (
@@ -23,7 +23,7 @@ const (
 // The origins of collations, by rising precedence. As in MySQL, a case-sensitive column wins over
 // a case-insensitive one.
 const (
-	fromColumn Collation = (iota + 1) << 4
+	fromColumn Collation = (iota + 1) << 8
 	// OfUserID is the collation of the ids of users and groups. Ids that differ in case or accents
 	// belong to different owners, so a query must tell them apart whatever it compares them with.
 	OfUserID
@@ -35,7 +35,7 @@ const (
 
 // ParseCollation returns the collation that a COLLATE clause names, in lower case.
 func ParseCollation(name string) (c Collation, ok bool) {
-	rules, ok := collation.Parse(name)
+	rules, ok := collation.Parse(name, collation.Latest)
 	return Collation(rules) | fromClause, ok
 }
 
@@ -43,7 +43,7 @@ func columnCollation(t *ddl.Type) Collation {
 	if !t.Collated {
 		return Binary
 	}
-	rules, _ := collation.Parse(t.Collation)
+	rules, _ := collation.Parse(t.Collation, t.CollationVersion)
 	if rules&collation.IgnoreCase == 0 {
 		return Collation(rules) | fromSensitiveColumn
 	}
@@ -63,7 +63,21 @@ func IDColumnType(t ddl.Type) Type {
 // OfID reports whether c is the collation of an id.
 func (c Collation) OfID() bool { return c == OfUserID || c == ofCollatedID }
 
-func (c Collation) rules() collation.Rules { return collation.Rules(c) & collation.All }
+func (c Collation) rules() collation.Rules { return collation.Rules(c) }
+
+// Meet returns the collation under which texts of collations c and d are compared. The one with the
+// stronger origin wins. A column with version 0 of its collation imposes that version.
+func (c Collation) Meet(d Collation) Collation { return max(c, d).inVersionOf(c).inVersionOf(d) }
+
+func (c Collation) inVersionOf(d Collation) Collation {
+	if d >= fromColumn && d.rules().Approximate() {
+		return c &^ Collation(^collation.Flags)
+	}
+	return c
+}
+
+// HasWeights reports whether c ignores case, and compares by MySQL's tables of weights.
+func (c Collation) HasWeights() bool { return c&IgnoreCase != 0 && !c.rules().Approximate() }
 
 // Exact reports whether only identical texts are equal.
 func (c Collation) Exact() bool { return c.rules() == 0 }
@@ -72,18 +86,14 @@ func (c Collation) Exact() bool { return c.rules() == 0 }
 func (c Collation) Explicit() bool { return c >= fromClause }
 
 // String returns the name of the closest collation of MySQL.
-func (c Collation) String() string {
-	switch {
-	case c.Exact():
-		return "utf8mb4_0900_bin"
-	case c&IgnoreCase == 0:
-		return "utf8mb4_bin"
-	case c&IgnoreAccents == 0:
-		return "utf8mb4_0900_as_ci"
-	case c&PadSpace != 0:
-		return "utf8mb4_general_ci"
+func (c Collation) String() string { return c.rules().String() }
+
+// Label is like String, but also tells versions apart. It is for the names of functions.
+func (c Collation) Label() string {
+	if c >= fromColumn && c.rules().Approximate() {
+		return c.String() + " (version 0)"
 	}
-	return "utf8mb4_0900_ai_ci"
+	return c.String()
 }
 
 // Folded reports whether t is text whose values are compared, sorted and indexed by their keys
@@ -92,7 +102,8 @@ func (t Type) Folded() bool { return t.Kind == value.Text && !t.Collation.Exact(
 
 // Collate returns e COLLATE c.
 func (b *Builder) Collate(e *Expr, c Collation) *Expr {
-	return Call(&Func{Name: "COLLATE " + c.String(), Total: true,
+	c = c.inVersionOf(e.Type.Collation)
+	return Call(&Func{Name: "COLLATE " + c.Label(), Total: true,
 		Unary: func(_ *Frame, v value.Value) value.Value { return v },
 	}, Type{Kind: value.Text, Collation: c}, b.Convert(e, Text))
 }
@@ -110,15 +121,36 @@ func (c Collation) Key(f *Frame, s string) string {
 	if len(s) <= bytesPerTick || c&IgnoreCase == 0 {
 		return rules.Key(s)
 	}
+	var accents []byte
 	weights := make([]byte, 0, len(s))
-	for len(s) > 0 && f.Tick() {
+	// Ligatures make a key up to eight times as long as its text.
+	for charged := len(s); len(s) > 0 && f.Tick(); {
 		n := min(len(s), bytesPerTick)
 		for n < len(s) && !utf8.RuneStart(s[n]) {
 			n++
 		}
-		weights, s = rules.AppendWeights(weights, s[:n]), s[n:]
+		weights, accents = rules.AppendWeights(weights, s[:n]), rules.AppendAccents(accents, s[:n])
+		if s = s[n:]; len(weights) > 2*charged {
+			charged = len(weights)
+			f.Fits("COLLATE", int64(charged))
+		}
 	}
-	return rules.Trim(string(weights))
+	return rules.Join(weights, accents)
+}
+
+// KeyPrefix returns bytes that start the key of every text that starts with s.
+func (c Collation) KeyPrefix(f *Frame, s string) string {
+	if c.HasWeights() {
+		c |= IgnoreAccents // they come last
+	}
+	return c.Key(f, s)
+}
+
+// AppendWeights appends the key of a short piece of text, with its trailing spaces.
+//
+// REQUIRES: c ignores case and accents.
+func (c Collation) AppendWeights(dst []byte, s string) []byte {
+	return c.rules().AppendWeights(dst, s)
 }
 
 // collationKey returns the key of a text under a collation.
@@ -126,7 +158,7 @@ func collationKey(e *Expr, c Collation) *Expr {
 	if c.Exact() {
 		return e
 	}
-	key := cast(e, Bytes, "key "+c.String(), func(f *Frame, v value.Value) value.Value {
+	key := cast(e, Bytes, "key "+c.Label(), func(f *Frame, v value.Value) value.Value {
 		return value.NewString(value.Bytes, c.Key(f, v.Str()))
 	})
 	key.Func.keyRules = c.rules()

@@ -216,7 +216,7 @@ func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 	case u.Labels != nil && !u.Collation.Exact() && t.Equal(Text):
 		return asLabel(x, u), b.Convert(y, Text), StringDomain
 	}
-	c := max(x.Type.Collation, y.Type.Collation)
+	c := x.Type.Collation.Meet(y.Type.Collation)
 	return collationKey(b.comparedString(x), c), collationKey(b.comparedString(y), c), StringDomain
 }
 

@@ -104,6 +104,25 @@ func LikePrefix(pattern string, escape rune) string {
 	return prefix.String()
 }
 
+// FoldLike applies fold to the characters of a pattern that stand for themselves. The result has
+// the default escape character, and no new wildcards even if fold returns % or _.
+func FoldLike(pattern string, escape rune, fold func(rune) rune, tick func() bool) string {
+	var folded strings.Builder
+	folded.Grow(len(pattern))
+	for pattern != "" && tick() {
+		char, wild, rest := cutToken(pattern, escape)
+		c, _ := utf8.DecodeRuneInString(char)
+		if !wild {
+			if c = fold(c); c == '%' || c == '_' || c == DefaultEscape {
+				folded.WriteRune(DefaultEscape)
+			}
+		}
+		folded.WriteRune(c)
+		pattern = rest
+	}
+	return folded.String()
+}
+
 // Match reports whether the whole of s matches the pattern.
 func (l *Like) Match(s string, tick func() bool) bool {
 	m := meter{tick: tick}

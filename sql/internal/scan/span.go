@@ -130,7 +130,7 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 		b.next = b.next[:0]
 		for _, prefix := range b.prefixes {
 			for _, v := range values {
-				b.next = append(b.next, b.key(prefix, v))
+				b.next = append(b.next, b.key(prefix, b.part.Truncate(r.types[i], v)))
 				if size := 2*len(b.keys) + spanBytes*(len(b.spans)+len(b.next)); size > maxProduct &&
 					(!f.Tick() || !f.Reserve(&b.charged, size)) {
 					return
@@ -199,15 +199,12 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 	if b.part.Prefix > 0 { // values on both sides of a limit may share its prefix
 		lower.Inclusive, upper.Inclusive = true, true
 	}
-	lowerPart, upperPart := b.part, b.part
-	if b.part.WholeSymbols { // such prefixes are not in order, but lie between these two forms
-		lowerPart.WholeSymbols, upperPart.Prefix = false, 0
-	}
+	lower.Value = b.part.TruncateLowerBound(t, lower.Value)
 	if b.part.Desc {
-		lower, upper, lowerPart, upperPart = upper, lower, upperPart, lowerPart
+		lower, upper = upper, lower
 	}
 	if !lower.Value.IsNull() {
-		key := b.partKey(lowerPart, prefix, lower.Value)
+		key := b.key(prefix, lower.Value)
 		if !lower.Inclusive {
 			key = b.end(key)
 		}
@@ -216,7 +213,7 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 		}
 	}
 	if !upper.Value.IsNull() {
-		key := b.partKey(upperPart, prefix, upper.Value)
+		key := b.key(prefix, upper.Value)
 		if upper.Inclusive {
 			key = b.end(key)
 		}
@@ -228,12 +225,8 @@ func (b *SpanBuffer) narrow(s *Span, prefix []byte, t *ddl.Type, k bound, v valu
 
 // key returns prefix followed by the encoding of v.
 func (b *SpanBuffer) key(prefix []byte, v value.Value) []byte {
-	return b.partKey(b.part, prefix, v)
-}
-
-func (b *SpanBuffer) partKey(part ddl.IndexPart, prefix []byte, v value.Value) []byte {
 	start := len(b.keys)
-	b.keys = part.AppendFolded(append(b.keys, prefix...), v)
+	b.keys = b.part.AppendFolded(append(b.keys, prefix...), v)
 	return slices.Clip(b.keys[start:])
 }
 

@@ -1,0 +1,59 @@
+package upgrade_test
+
+import (
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+)
+
+// In version 0 of the default collation, ı equals i and ² differs from 2. In MySQL it is the reverse.
+func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
+	t.Parallel()
+	f, root := newServer(t), enginetest.Root
+	makeOlder(t, f)
+	create := func(name, more string) {
+		f.Run(root, "CREATE TABLE "+name+" (s VARCHAR(9) PRIMARY KEY, n INT"+more+")")
+		f.Run(root, "INSERT INTO "+name+" VALUES ('sık', 0), ('m²', 1)")
+	}
+	wantVersion := func(name, version string) {
+		t.Helper()
+		for _, suffix := range []string{"", " COLLATE utf8mb4_0900_ai_ci"} {
+			f.Want(root, version, "SELECT n FROM "+name+" WHERE s = 'sik'"+suffix+" OR s = 'm2'"+suffix)
+			f.Want(root, version, "SELECT n FROM "+name+" WHERE CONCAT(s, '') LIKE 'si%'"+suffix+" OR s LIKE 'm2%'")
+		}
+		f.Sound(name)
+	}
+	const convert = " CONVERT TO CHARACTER SET utf8mb4"
+	f.Run(root, "CREATE NAMESPACE old WITH (compatibility = 'mysql')")
+	create("old.parent", "")
+	f.Run(root, "ALTER TABLE old.parent"+convert)
+	wantVersion("old.parent", "0")
+	if got := takeBarrier(t, f); got != command.Release03 {
+		t.Errorf("before CLUSTER UPGRADE, the barrier is %d", got)
+	}
+
+	f.Open()
+	f.Run(root, "CLUSTER UPGRADE; CREATE NAMESPACE fresh WITH (compatibility = 'mysql')")
+	create("fresh.t", "")
+	wantVersion("fresh.t", "1")
+	create("old.child", ", CONSTRAINT k FOREIGN KEY (s) REFERENCES old.parent (s)")
+	f.Run(root, "ALTER TABLE old.child MODIFY s VARCHAR(20) COLLATE utf8mb4_0900_ai_ci")
+	wantVersion("old.child", "0")
+	f.Want(root, "2", "SELECT COUNT(*) FROM fresh.t a JOIN old.parent b ON a.s = b.s")
+
+	f.Fails(root, fault.InvalidSQL, "ALTER TABLE old.child"+convert)
+	f.Run(root, "ALTER TABLE old.child DROP FOREIGN KEY k; ALTER TABLE old.child"+convert)
+	wantVersion("old.child", "1")
+	const link = "ALTER TABLE old.child ADD FOREIGN KEY (s) REFERENCES old.parent (s)"
+	f.Fails(root, fault.InvalidSQL, link)
+
+	const restate = "ALTER TABLE old.parent MODIFY s VARCHAR(9) COLLATE utf8mb4_0900_ai_ci"
+	f.Run(root, "INSERT INTO old.parent VALUES ('m2', 2)")
+	f.Fails(root, fault.DuplicateKey, restate)
+	f.Run(root, "DELETE FROM old.parent WHERE n = 2; "+restate+"; "+link)
+	wantVersion("old.parent", "1")
+	create("old.later", "")
+	wantVersion("old.later", "1")
+}
