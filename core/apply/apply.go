@@ -330,9 +330,9 @@ func (s *shard) check(b *store.Batch, v *store.View, w *command.Write, now clock
 		}
 	}
 	switch {
-	case w.Op == row.Append && live == 0:
+	case w.Op == row.Append && w.Expect == 0 && live == 0:
 		return nil, reread, nil
-	case live == w.Expect, w.Op == row.Append:
+	case live == w.Expect, w.Op == row.Append && w.Expect == 0:
 		return present, Outcome{}, nil
 	case w.Op == command.Fill:
 		return nil, Outcome{}, nil // it was changed, with its entries

@@ -143,7 +143,7 @@ type Write struct {
 	// not, Add those that it gets.
 	Remove, Add []row.Entry
 	// Tail says where an Append puts its text, which is the Payload. The row must
-	// be there, whatever its seq; Expect says nothing. It keeps its schema version
+	// be there, with any seq if Expect is 0. It keeps its schema version
 	// and codec. nil for all other operations.
 	Tail *row.Tail
 }

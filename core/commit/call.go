@@ -74,12 +74,15 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 		}
 		cs[i].Request = st.Request.with(recorded)
 	}
+	written := len(cs)
+	if cs, err = w.withAppends(st.View, tx, w.withReads(cs, &tx.reads)); err != nil {
+		return 0, Answer{}, "", err
+	}
 	charged, err := w.charge(ctx, st.View, writes)
 	if err != nil {
 		return 0, Answer{}, "", err
 	}
-	began, written := time.Now(), len(cs)
-	cs = w.withReads(cs, &tx.reads)
+	began := time.Now()
 	outs, err := replica.ProposeAll(ctx, w.log(st.View), cs)
 	w.took.Observe(time.Since(began))
 	charged.settle(err, outs...)

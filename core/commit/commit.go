@@ -46,6 +46,9 @@ type Parts struct {
 	Quotas quota.Ledgers
 	// Settler is told of rows whose appended text is not indexed yet. It may be nil.
 	Settler *fulltext.Settler
+	// ChecksAppends reports whether all nodes observe the expected seq of an append, as releases
+	// from 0.4 on do. nil means that they don't.
+	ChecksAppends func() bool
 	// Remote reaches the shards of other nodes. It may be nil.
 	Remote *remoteshard.Shards
 }
@@ -273,6 +276,11 @@ func (w *Writer) command(st *Statement, writes []writeset.Write) (*command.Comma
 	}
 	if err := w.indexWrites(st.View, writes, c.Writes); err != nil {
 		return nil, err
+	}
+	for i := range writes {
+		if err := w.shortenToAppend(st.View, &writes[i], &c.Writes[i]); err != nil {
+			return nil, err
+		}
 	}
 	if len(writes) == 0 { // only the request is recorded
 		c.Shard = w.DB.Layout().Of(st.Owner)

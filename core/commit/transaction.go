@@ -230,15 +230,20 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 		}
 		cs[0].Request = request.with(recorded)
 	}
+	written := len(cs)
+	cs = w.withReads(cs, &tx.reads)
+	proposed, err := w.withAppends(v, tx, cs)
+	if err != nil {
+		return "", err
+	}
 	var charged *charges
 	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // Writes copies the list
 		if charged, err = w.charge(ctx, v, tx.set.Writes()); err != nil {
 			return "", err
 		}
 	}
-	began, written := time.Now(), len(cs)
-	cs = w.withReads(cs, &tx.reads)
-	outs, err := replica.ProposeAll(ctx, w.log(v), cs)
+	began := time.Now()
+	outs, err := replica.ProposeAll(ctx, w.log(v), proposed)
 	w.took.Observe(time.Since(began))
 	if err == nil && slices.ContainsFunc(outs, func(o apply.Outcome) bool { return o.Reread }) {
 		outs, err = w.commitThawed(ctx, v, cs)

@@ -439,11 +439,50 @@ func TestAppend_Streams(t *testing.T) {
 	s.stored(1, "typing")
 }
 
-// A long answer is stored in pieces, which no reader can tell.
+// A long answer is stored in pieces, which no reader can tell, also if the statement reads its row.
 func TestAppend_WritesItsOwnSize(t *testing.T) {
 	t.Parallel()
-	b := answers(t, engine.Options{SyncInterval: time.Hour})
-	want := strings.Repeat("picture", 30_000)
+	for name, c := range map[string]struct{ setup, statement string }{
+		"plain":     {statement: appendOne},
+		"guard":     {statement: appendOne + " AND state = 'on'"},
+		"coalesce":  {statement: strings.Replace(appendOne, "(content", "(COALESCE(content, '')", 1)},
+		"policy":    {"CREATE POLICY p ON ai.answers FOR UPDATE CHECK (OLD.state = 'on')", appendOne},
+		"full-text": {"CREATE FULLTEXT INDEX words ON ai.answers (content)", appendOne + " AND state = 'on'"},
+		"procedure": {"CREATE PROCEDURE ai.grow(piece TEXT) DO (" + strings.Replace(appendOne, "$1", "piece", 1) +
+			"); GRANT EXECUTE ON PROCEDURE ai.grow TO user", "CALL ai.grow($1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := answers(t, engine.Options{SyncInterval: time.Hour})
+			if c.setup != "" {
+				b.Run(root, c.setup)
+			}
+			streamLongAnswer(t, b, c.statement)
+		})
+	}
+}
+
+// An append that has read its row conflicts like the update that it stands for.
+func TestAppend_KeepsThePreconditionOfAnUpdate(t *testing.T) {
+	t.Parallel()
+	b := answers(t, engine.Options{})
+	long := strings.Repeat("x", 2000)
+	b.Run(alice, "INSERT INTO ai.answers (id, content) VALUES (1, $1)", long)
+	c := b.Client(alice)
+	c.OK("", "BEGIN")
+	c.OK("", "UPDATE ai.answers SET content = CONCAT(content, 'late') WHERE id = 1 AND state = 'on'")
+	b.Run(alice, "UPDATE ai.answers SET state = 'off'")
+	c.Refused(fault.TransactionConflict, "COMMIT")
+
+	c.OK("", "BEGIN")
+	c.OK("", "UPDATE ai.answers SET content = CONCAT(content, 'cold') WHERE id = 1")
+	b.Complete("FLUSH TABLE ai.answers")
+	c.OK("", "COMMIT")
+	b.Want(alice, "xcold off", "SELECT RIGHT(content, 5), state FROM ai.answers")
+}
+
+func streamLongAnswer(t *testing.T, b *bench, statement string) {
+	want := strings.Repeat("picture", 15_000) + " "
 	b.Run(alice, "INSERT INTO ai.answers (id, content) VALUES (1, $1)", want)
 	const content = "SELECT id, content FROM ai.answers"
 	watching, resuming := b.view(alice, content, false), b.view(alice, content, false)
@@ -451,7 +490,7 @@ func TestAppend_WritesItsOwnSize(t *testing.T) {
 	stream := func(pieces int) {
 		for i := range pieces {
 			want += fmt.Sprint("wörd ", i)
-			if b.Run(alice, appendOne, fmt.Sprint("wörd ", i)); i%50 == 0 {
+			if b.Run(alice, statement, fmt.Sprint("wörd ", i)); i%50 == 0 {
 				b.Want(alice, "true", "SELECT content = $1 FROM ai.answers", want)
 			}
 		}

@@ -41,7 +41,7 @@ type Write struct {
 	// those that it adds.
 	RemovedTextBytes int
 	// Tail is where an Append puts the text in Payload. Its row was not read, and
-	// Expect says nothing.
+	// Expect says nothing. In an Update, it is a hint that only this text may have grown.
 	Tail *row.Tail
 	// Keys is nil unless the write matters to a foreign key or a counter.
 	Keys *Keys

@@ -16,6 +16,21 @@ import (
 // older version is updated normally, which brings it to the newest.
 const maxLayouts = 8
 
+// concatenatedTail returns the column that a target assigns, if that is its only assignment and
+// a CONCAT of text. Otherwise it returns nil.
+func concatenatedTail(target *rel.Target) *row.Tail {
+	if len(target.Set) != 1 {
+		return nil
+	}
+	def, e := target.Table.Def, target.Set[0].Value
+	c := &def.Columns[target.Set[0].Column]
+	if e == nil || e.Op != expr.OpCall || !strings.EqualFold(e.Func.Name, "concat") ||
+		c.Type.Kind != value.Text || c.Type.File {
+		return nil
+	}
+	return tailOf(def, c.ID)
+}
+
 // appendOf recognizes UPDATE t SET c = CONCAT(c, ...) WHERE key = .... Its row is read where
 // the write is applied, so that concurrent appends don't conflict. That is possible only if
 // nothing else depends on the column: no key, check or limit on its length, and no index other
@@ -23,19 +38,18 @@ const maxLayouts = 8
 func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 	filter, ok := query.Op.(*rel.Filter)
 	t := target.Table
-	if !ok || len(target.Set) != 1 || len(filter.Conditions) != len(t.Def.PrimaryKey) {
+	if !ok || target.Tail == nil || len(filter.Conditions) != len(t.Def.PrimaryKey) {
 		return nil
 	}
 	set := target.Set[0]
 	e := set.Value
-	if e == nil || e.Op != expr.OpCall || !strings.EqualFold(e.Func.Name, "concat") ||
-		len(e.Args) < 2 || e.Args[0] != t.Columns[set.Column] || !isAppendable(t.Def, set.Column) ||
+	if len(e.Args) < 2 || e.Args[0] != t.Columns[set.Column] || !isAppendable(t.Def, set.Column) ||
 		slices.ContainsFunc(e.Args[1:], func(piece *expr.Expr) bool {
 			return piece.Op != expr.OpArg || piece.Type.Kind != value.Text
 		}) {
 		return nil
 	}
-	a := &rel.Append{Pieces: e.Args[1:], Tail: tailOf(t.Def, t.Def.Columns[set.Column].ID)}
+	a := &rel.Append{Pieces: e.Args[1:], Tail: target.Tail}
 	for i := range t.Def.Indexes {
 		if x := &t.Def.Indexes[i]; slices.Contains(x.Columns, a.Tail.Column) {
 			a.Entries = append(a.Entries, x.PendingEntry())
@@ -61,7 +75,7 @@ func (b *binder) appendOf(target *rel.Target, query *rel.Node) *rel.Append {
 func isAppendable(def *ddl.Table, position int) bool {
 	c := &def.Columns[position]
 	// An index that is being built fills in only rows that have not changed since it read them.
-	return c.Type.Kind == value.Text && c.Type.Length == 0 && !c.Type.File && !def.IsKey(position) &&
+	return c.Type.Length == 0 && !def.IsKey(position) &&
 		position != def.AuthorColumn() && len(def.Checks) == 0 &&
 		c.Type.Restriction == nil && !def.HasGenerated() &&
 		!slices.ContainsFunc(def.Columns, func(c ddl.Column) bool { return c.OnUpdate }) &&

@@ -59,8 +59,10 @@ func (b *binder) change(ch *syntax.Change, returning []syntax.Item) {
 		return
 	}
 	allOwners := b.checkAllOwnersWrite(ch, w, returning != nil)
-	if returning == nil && ch.Limit == nil && !w.Joined && !allOwners &&
-		b.Without&expr.BlindAppends == 0 {
+	if !allOwners && b.Without&expr.BlindAppends == 0 {
+		w.Targets[0].Tail = concatenatedTail(w.Targets[0])
+	}
+	if returning == nil && ch.Limit == nil && !w.Joined {
 		w.Append = b.appendOf(w.Targets[0], q.node)
 	}
 	if len(order) == 0 {

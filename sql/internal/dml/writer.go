@@ -144,6 +144,9 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 			return err
 		}
 	}
+	if op == row.Update && w.Target != nil {
+		write.Tail = w.Tail
+	}
 	write.KeepsEntries = op == row.Update && old.vals != nil && w.sameIndexedValues(old.vals, vals)
 	removed, err := w.measureText(&write, old.vals)
 	if err != nil {

@@ -117,6 +117,8 @@ type Target struct {
 	Table *Table
 	// Set is evaluated with the stored row in the table's registers.
 	Set []Assignment
+	// Tail is set if the only assignment may append to a text; see [writeset.Write.Tail].
+	Tail *row.Tail
 }
 
 // Assignment sets a column. A nil Value stands for DEFAULT.
