@@ -28,26 +28,27 @@ type userBudget struct {
 	used usage
 }
 
-// budgetsOf returns the budgets of the users who have own flows, reusing those in old.
-func budgetsOf(flows map[int]*Flow, old *definitions) map[ident.UserID]*userBudget {
-	budgets := make(map[ident.UserID]*userBudget)
-	for _, f := range flows {
-		switch {
-		case !f.Own || budgets[f.By] != nil:
-		case old != nil && old.budgets[f.By] != nil:
-			budgets[f.By] = old.budgets[f.By]
-		default:
-			budgets[f.By] = &userBudget{reading: make(chan struct{}, 1),
-				working: make(chan struct{}, userWorkers)}
+// updateBudget gives a budget to a user who has own flows, and removes that of a user who has none.
+// An existing budget is retained with its usage. REQUIRES: d is not published yet.
+func (d *definitions) updateBudget(user ident.UserID) {
+	for f := range d.createdBy(user) {
+		if !f.Own {
+			continue
 		}
+		if _, ok := d.budgets.Get(user); !ok {
+			d.budgets.Set(user, &userBudget{reading: make(chan struct{}, 1),
+				working: make(chan struct{}, userWorkers)})
+		}
+		return
 	}
-	return budgets
+	d.budgets.Delete(user)
 }
 
 // budgetOf returns the budget that a flow draws from, nil for a flow of a dba or a service.
 func (d *definitions) budgetOf(flow int) *userBudget {
-	if f := d.byID[flow]; f != nil && f.Own {
-		return d.budgets[f.By]
+	if f := d.flow(flow); f != nil && f.Own {
+		b, _ := d.budgets.Get(f.By)
+		return b
 	}
 	return nil
 }
@@ -131,8 +132,8 @@ func (s *Service) checkDefinitionSize(f *Flow) error {
 	if old := s.flow(f.ID); !f.Own || old != nil && size <= old.size() {
 		return nil
 	}
-	for _, other := range s.defs.Load().byID {
-		if other.Own && other.By == f.By && other.ID != f.ID {
+	for other := range s.defs.Load().createdBy(f.By) {
+		if other.Own && other.ID != f.ID {
 			size += other.size()
 		}
 	}

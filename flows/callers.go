@@ -46,13 +46,21 @@ func (s *Service) callOf(f *Flow, step int) *ast.Call {
 	return n
 }
 
+// childName returns the full name of the flow that a step runs, or "" if it runs none.
+func (f *Flow) childName(step int) string {
+	n := f.Steps[step].Run
+	if n == nil {
+		return ""
+	}
+	return string(cmp.Or(n.Namespace, f.Namespace)) + "." + n.Flow
+}
+
 // warnOfRunners names the steps that run a dropped flow, in the flows that the caller may see.
 func (s *Service) warnOfRunners(c *statement.Call, dropped string) {
 	var calls []dependant.Call
-	for _, f := range s.list() {
+	for f := range s.defs.Load().find(indexKey{kind: byChild, name: dropped}) {
 		for i := range f.Steps {
-			n := f.Steps[i].Run
-			if n != nil && sees(c.ID, f) && string(cmp.Or(n.Namespace, f.Namespace))+"."+n.Flow == dropped {
+			if sees(c.ID, f) && f.childName(i) == dropped {
 				calls = append(calls, dependant.Call{Flow: f.FullName(), Step: f.Steps[i].Name})
 			}
 		}

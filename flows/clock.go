@@ -2,7 +2,7 @@ package flows
 
 import (
 	"context"
-	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -56,12 +56,21 @@ func (s *Service) clock(ctx context.Context) {
 			continue
 		}
 		now, defs := s.Now(), s.defs.Load()
-		if defs == seen && now.Before(soonest) {
-			continue
+		var flows []*Flow // whose times may have come or changed
+		if seen != nil {
+			for _, id := range defs.changedSince(seen) {
+				if f := defs.flow(id); f == nil {
+					delete(known, id)
+				} else if f.Cron != "" {
+					flows = append(flows, f)
+				}
+			}
 		}
-		seen, soonest = defs, now.Add(time.Hour)
-		maps.DeleteFunc(known, func(id int, _ *timed) bool { return defs.byID[id] == nil })
-		for _, f := range defs.scheduled {
+		if seen == nil || !now.Before(soonest) {
+			flows, soonest = slices.Collect(defs.find(indexKey{kind: bySchedule})), now.Add(time.Hour)
+		}
+		seen = defs
+		for _, f := range flows {
 			if known[f.ID] == nil {
 				known[f.ID] = new(timed)
 			}

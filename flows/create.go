@@ -170,10 +170,8 @@ func (f *Flow) replacedBy(defined *Flow) *Flow {
 }
 
 func (s *Service) countOf(by ident.UserID) (n int) {
-	for _, f := range s.defs.Load().byID {
-		if f.By == by {
-			n++
-		}
+	for range s.defs.Load().createdBy(by) {
+		n++
 	}
 	return n
 }

@@ -115,7 +115,7 @@ func (s *Service) belongsTo(r *run, e erasedUser) bool {
 // markInMemory makes sure that the runs now in memory are stored and shown without the user's id.
 // It can't change their values, which their workers read without a lock; see applyErasures.
 func (s *Service) markInMemory(shard ident.ShardID, e erasedUser) {
-	for id := range s.defs.Load().byID {
+	for id := range s.defs.Load().all() {
 		t := s.streamIn(shard, id)
 		if t == nil {
 			continue

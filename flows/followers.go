@@ -20,7 +20,7 @@ func (s *Service) FollowersOf(t *ddl.Table) []string {
 }
 
 func (s *Service) flowsOf(t *ddl.Table) (list []*Flow) {
-	for _, f := range s.defs.Load().byID {
+	for _, f := range s.defs.Load().all() {
 		if f.Table.Namespace == t.Namespace && f.Table.Name == t.Name {
 			list = append(list, f)
 		}

@@ -8,6 +8,7 @@ require (
 	github.com/kalamdb/kalamdb-go/internal v0.0.0
 	github.com/kalamdb/kalamdb-go/sql v0.0.0
 	github.com/kalamdb/kalamdb-go/store v0.0.0
+	github.com/tidwall/btree v1.8.2
 )
 
 require github.com/blevesearch/snowballstem v0.9.0 // indirect
@@ -127,7 +128,6 @@ require (
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/spiffe/go-spiffe/v2 v2.8.1 // indirect
 	github.com/thejerf/suture/v4 v4.0.6 // indirect
-	github.com/tidwall/btree v1.8.2 // indirect
 	github.com/valyala/fastrand v1.1.0 // indirect
 	github.com/valyala/histogram v1.2.0 // indirect
 	github.com/vmihailenco/msgpack/v5 v5.4.1 // indirect

@@ -70,7 +70,7 @@ func parseRate(text string) (time.Duration, error) {
 
 // callInterval returns the time between two calls of a flow, or 0 if it has no rate limit.
 func (d *definitions) callInterval(flow int) (interval time.Duration) {
-	if f := d.byID[flow]; f != nil {
+	if f := d.flow(flow); f != nil {
 		interval, _ = parseRate(f.Rate) // checked when it was set
 	}
 	return interval
@@ -79,10 +79,14 @@ func (d *definitions) callInterval(flow int) (interval time.Duration) {
 func (s *Service) limiterOf(flow int) *rateLimiter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.limiters[flow] == nil {
-		s.limiters[flow] = &rateLimiter{first: make(chan struct{}, 1)}
+	l := s.limiters[flow]
+	if l == nil {
+		l = &rateLimiter{first: make(chan struct{}, 1)}
+		if s.flow(flow) != nil { // install removes a dropped flow's entry only once
+			s.limiters[flow] = l
+		}
 	}
-	return s.limiters[flow]
+	return l
 }
 
 // awaitTurn waits until a run may make its call: after the time in Retry-After, which is still

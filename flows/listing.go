@@ -273,7 +273,7 @@ func (s *Service) runsHere(ctx context.Context, shard ident.ShardID, q *question
 func (s *Service) inMemory(shard ident.ShardID, asked func(flow int) bool, steps bool) (
 	all []*run,
 ) {
-	for id := range s.defs.Load().byID {
+	for id := range s.defs.Load().all() {
 		if t := s.streamIn(shard, id); t != nil && asked(id) {
 			t.mu.Lock()
 			for _, r := range t.runs {

@@ -126,7 +126,7 @@ func (t *stream) startChild(ctx context.Context, r *run, id session.Identity, f 
 		}
 	}
 	if t.flow(f.ID) == nil { // the shard adopts runs of the flows that this node knows
-		if err := t.reload(f); err != nil {
+		if err := t.load(); err != nil {
 			return err
 		}
 	}

@@ -2,120 +2,34 @@ package flows
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// definitions are the flows that a node knows at one moment. They never change.
-type definitions struct {
-	byID      map[int]*Flow
-	following map[source][]*Flow
-	scheduled []*Flow
-	budgets   map[ident.UserID]*userBudget
-	// current ends when there are newer definitions.
-	current context.Context
-	outdate context.CancelFunc
-}
-
-// source is the rows that a flow follows: those of a table, of one owner or, for "", of all.
-type source struct {
-	table string
-	owner ident.UserID
-}
-
 // flow returns a flow as it is defined now, nil for one that was dropped.
-func (s *Service) flow(id int) *Flow { return s.defs.Load().byID[id] }
+func (s *Service) flow(id int) *Flow { return s.defs.Load().flow(id) }
 
 // list returns the flows in the order of their numbers.
-func (s *Service) list() []*Flow {
-	return slices.SortedFunc(maps.Values(s.defs.Load().byID),
-		func(a, b *Flow) int { return a.ID - b.ID })
-}
+func (s *Service) list() []*Flow { return s.defs.Load().byID.Values() }
 
 // read returns the stored definition of a name, nil for none.
-func (s *Service) read(name string) (f *Flow, err error) {
+func (s *Service) read(name string) (*Flow, error) {
+	v := s.DB.View()
+	defer v.Release()
+	return s.readIn(v, name)
+}
+
+// readIn is read in a given view.
+func (s *Service) readIn(v *store.View, name string) (f *Flow, err error) {
 	f = new(Flow)
-	if f.stored, err = s.Get(catalog.KeptFlows, name, f); err != nil || f.stored == 0 {
+	if f.stored, err = catalog.KeptFlows.Get(s.DB, v, name, f); err != nil || f.stored == 0 {
 		return nil, err
 	}
 	return f, nil
-}
-
-// load reads the definitions that have changed.
-func (s *Service) load() error {
-	s.loading.Lock()
-	defer s.loading.Unlock()
-	old := s.defs.Load().byID
-	known := make(map[string]*Flow, len(old))
-	for _, f := range old {
-		known[f.FullName()] = f
-	}
-	v := s.DB.View()
-	defer v.Release()
-	all := make(map[int]*Flow, len(old))
-	err := catalog.KeptFlows.EachNamed(s.DB, v, func(_ ident.UserID, name string, seq clock.Seq,
-		decode func(any) error,
-	) error {
-		f := known[name]
-		if f == nil || f.stored != seq {
-			f = &Flow{stored: seq}
-			if err := decode(f); err != nil {
-				return err
-			}
-		}
-		all[f.ID] = f
-		return nil
-	})
-	if err == nil && !maps.Equal(all, old) {
-		s.install(all)
-	}
-	return err
-}
-
-// reload reads the definition of one flow again.
-func (s *Service) reload(of *Flow) error {
-	s.loading.Lock()
-	defer s.loading.Unlock()
-	f, err := s.read(of.FullName())
-	if err != nil {
-		return err
-	}
-	all := maps.Clone(s.defs.Load().byID)
-	if delete(all, of.ID); f != nil {
-		all[f.ID] = f
-	}
-	s.install(all)
-	return nil
-}
-
-// install replaces the definitions. REQUIRES: s.loading is held, or nobody else has s yet.
-func (s *Service) install(all map[int]*Flow) {
-	d := &definitions{byID: all, following: make(map[source][]*Flow)}
-	if all == nil {
-		d.byID = make(map[int]*Flow)
-	}
-	d.budgets = budgetsOf(all, s.defs.Load())
-	d.current, d.outdate = context.WithCancel(s.life)
-	for _, f := range all {
-		if f.Cron != "" {
-			d.scheduled = append(d.scheduled, f)
-		}
-		for _, src := range f.sources() {
-			d.following[src] = append(d.following[src], f)
-		}
-	}
-	if old := s.defs.Swap(d); old != nil {
-		old.outdate()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.running, func(id int, _ chan struct{}) bool { return all[id] == nil })
-	maps.DeleteFunc(s.limiters, func(id int, _ *rateLimiter) bool { return all[id] == nil })
 }
 
 // change runs do while no other definition changes on this node.
@@ -137,7 +51,7 @@ func (s *Service) save(ctx context.Context, f *Flow, also ...writeset.Write) err
 	if err := s.Put(ctx, catalog.KeptFlows, f.FullName(), f, f.stored, also...); err != nil {
 		return err
 	}
-	return s.reload(f)
+	return s.load()
 }
 
 // latest returns a flow with every change that was answered on any node, or is under way on this
@@ -158,7 +72,7 @@ func (s *Service) latest(ctx context.Context, id int) (*Flow, error) {
 	seq, err := catalog.KeptFlows.Seq(s.DB, v, f.FullName())
 	v.Release()
 	if err == nil && seq != f.stored {
-		err = s.reload(f)
+		err = s.load()
 	}
 	return s.flow(id), err
 }
@@ -174,10 +88,8 @@ func (s *Service) nextID() (int, writeset.Write, error) {
 	if err != nil {
 		return 0, writeset.Write{}, err
 	}
-	for other := range s.defs.Load().byID {
-		id = max(id, other)
-	}
-	id = max(id, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1
+	highest, _, _ := s.defs.Load().byID.Max()
+	id = max(id, highest, int(s.Clock.Now().Time().Unix()-clock.Epoch.Unix())) + 1
 	w, err := catalog.KeptCursors.Put(lastIDName, id, seq)
 	return id, w, err
 }

@@ -224,7 +224,7 @@ func (s *Service) requireRole(ctx context.Context, flow, version int) error {
 		}
 		v := f.version(version)
 		if v == nil || v.NeedsRole {
-			return s.reload(f)
+			return s.load()
 		}
 		v.NeedsRole = true
 		return s.save(ctx, f)

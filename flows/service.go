@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -54,9 +55,10 @@ type Service struct {
 	needed chan struct{}
 	need   func()
 
-	defs     atomic.Pointer[definitions]
-	loading  sync.Mutex    // held to replace defs: of two readers, the later one counts
-	changing chan struct{} // has a token while this node changes a definition
+	defs       atomic.Pointer[definitions]
+	loading    sync.Mutex    // held to replace defs: of two readers, the later one counts
+	loadCursor clock.Seq     // the newest change that defs includes; guarded by loading
+	changing   chan struct{} // has a token while this node changes a definition
 
 	sweptFailed atomic.Int64 // when Trim last looked for old dead letters, in Unix seconds
 
@@ -83,10 +85,10 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 		s := &Service{Host: h, opts: o, life: ctx, stop: stop, needed: make(chan struct{}),
 			changing: make(chan struct{}, 1), running: make(map[int]chan struct{}),
 			shards: make(map[ident.ShardID]*shard), programs: make(map[string]program),
-			registered: make(chan struct{})}
+			registered: make(chan struct{}), loadCursor: noCursor}
 		s.need = sync.OnceFunc(func() { close(s.needed) })
 		s.connections, s.limiters = newConnections(&s.opts), make(map[int]*rateLimiter)
-		s.install(nil)
+		s.defs.Store(newDefinitions(ctx))
 		var err error
 		if s.topics, err = topics.New(h, o.Topics, s.journals); err == nil {
 			err = s.Follow()
@@ -123,6 +125,6 @@ func (s *Service) Follow() error {
 func (s *Service) Topics() statements.Topics { return s.topics }
 
 // none reports whether there are neither flows nor topics.
-func (s *Service) none() bool { return len(s.defs.Load().byID) == 0 && s.topics.None() }
+func (s *Service) none() bool { return s.defs.Load().byID.Len() == 0 && s.topics.None() }
 
 func (s *Service) allShards() []ident.ShardID { return s.DB.Layout().All() }

@@ -94,7 +94,7 @@ func (sh *shard) begin() error {
 	// Nothing from before the oldest flow is anybody's, unless topics have yet to see it.
 	defs := sh.defs.Load()
 	sh.seen = sh.adopted
-	for _, f := range defs.byID {
+	for _, f := range defs.all() {
 		sh.seen = min(sh.seen, f.Begun)
 	}
 	if sh.storedAt > 0 && (sh.stored.Seen > sh.seen || !sh.topics.None()) {
@@ -126,15 +126,19 @@ func (sh *shard) begin() error {
 	if err != nil {
 		return err
 	}
-	for _, f := range defs.byID {
+	for _, f := range defs.all() {
 		for _, from := range []clock.Seq{f.Begun, f.From} {
 			if sh.seen.Time().Sub(from.Time()) < lateFlow {
 				sh.catchUp(f, from)
 			}
 		}
 	}
+	// The stored state may also be of flows that were dropped.
+	ids := slices.AppendSeq(defs.byID.Keys(), maps.Keys(sh.streams))
 	sh.known = defs
-	sh.renew(defs)
+	for _, id := range slices.AppendSeq(ids, maps.Keys(sh.replays)) {
+		sh.renewFlow(id, defs.flow(id))
+	}
 	sh.feed = sh.topics.Open(sh.ctx, sh.id, &sh.workers, sh.seen, sh.stored.Topics)
 	return nil
 }
@@ -194,44 +198,6 @@ func (sh *shard) wake(t *stream) {
 	t.kick()
 }
 
-// catchUp has a flow or version that began at from read what the shard passed before it knew.
-func (sh *shard) catchUp(f *Flow, from clock.Seq) {
-	if from < sh.seen && len(f.sources()) > 0 {
-		sh.stream(f.ID).rewind(from, sh.seen)
-	}
-}
-
-// renew acts on what has changed in the definitions.
-func (sh *shard) renew(defs *definitions) {
-	for id, f := range defs.byID {
-		if old := sh.known.byID[id]; old == nil {
-			sh.catchUp(f, f.Begun)
-			if err := sh.expectRestored(f); err != nil {
-				sh.abort(err)
-			}
-		} else if next := f.version(old.Number + 1); next != nil {
-			sh.catchUp(f, next.From)
-		}
-		if f.Replay > sh.replays[id] {
-			sh.replays[id] = f.Replay
-			sh.stream(id).rewind(f.Replayed, sh.seen)
-		}
-	}
-	maps.DeleteFunc(sh.replays, func(id, _ int) bool { return defs.byID[id] == nil })
-	for id, t := range sh.streams {
-		switch f := defs.byID[id]; {
-		case f == nil:
-			t.cancel()
-			sh.mu.Lock()
-			delete(sh.streams, id)
-			sh.mu.Unlock()
-		case f != sh.known.byID[id] || !t.served:
-			sh.wake(t)
-		}
-	}
-	sh.known = defs
-}
-
 // look reads the next page of the journal, and wakes the flows and topics that it concerns. It
 // returns how long the next page may wait.
 func (sh *shard) look() (pause time.Duration, err error) {
@@ -242,9 +208,13 @@ func (sh *shard) look() (pause time.Duration, err error) {
 	waited, woken := make(map[source]bool), make(map[source]bool)
 	waitedFor := func(src source) bool {
 		is, met := waited[src]
-		if followers := sh.known.following[src]; !met && followers != nil {
-			is = slices.ContainsFunc(followers, func(f *Flow) bool { return sh.streams[f.ID].caughtUp() })
-			waited[src], woken[src] = is, !is
+		if !met {
+			for f := range sh.known.following(src) {
+				is = sh.streams[f.ID].caughtUp()
+				if waited[src], woken[src] = is, !is; is {
+					break
+				}
+			}
 		}
 		return is
 	}
@@ -278,7 +248,7 @@ func (sh *shard) look() (pause time.Duration, err error) {
 		if !is {
 			continue
 		}
-		for _, f := range sh.known.following[src] {
+		for f := range sh.known.following(src) {
 			t := sh.stream(f.ID)
 			t.extend(sh.seen, page.Next)
 			sh.wake(t)
@@ -346,7 +316,7 @@ func (sh *shard) adopt() error {
 			if defs := sh.defs.Load(); defs != sh.known { // its flow may be new
 				sh.renew(defs)
 			}
-			if sh.known.byID[r.Flow] != nil {
+			if sh.known.flow(r.Flow) != nil {
 				t := sh.stream(r.Flow)
 				t.expect(&r)
 				sh.wake(t)

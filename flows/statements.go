@@ -170,7 +170,7 @@ func (s *Service) drop(ctx context.Context, c *statement.Call, n *ast.DropFlow) 
 		}
 		a = said("flow %s dropped", f.FullName())
 		defer s.warnOfRunners(c, f.FullName())
-		return s.reload(f)
+		return s.load()
 	})
 	if fault.Is(err, fault.NotFound) && n.IfExists {
 		return said("flow %s does not exist", n.Flow), nil

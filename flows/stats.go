@@ -56,7 +56,7 @@ func (s *Service) FlowStats() (app, users flows.Stats) {
 		}
 		return &app
 	}
-	defs := s.defs.Load().byID
+	defs := s.defs.Load()
 	s.mu.Lock()
 	shards := slices.Collect(maps.Values(s.shards))
 	s.mu.Unlock()
@@ -65,18 +65,18 @@ func (s *Service) FlowStats() (app, users flows.Stats) {
 		streams, deadLetters := maps.Clone(sh.streams), maps.Clone(sh.deadLetters)
 		sh.mu.Unlock()
 		for id, t := range streams {
-			if f := defs[id]; f != nil {
+			if f := defs.flow(id); f != nil {
 				t.addStats(statsOf(f), f.Paused)
 			}
 		}
 		for id, n := range deadLetters {
-			if f := defs[id]; f != nil {
+			if f := defs.flow(id); f != nil {
 				statsOf(f).DeadLetters += n
 			}
 		}
 	}
 	if s.Leads(ident.SystemShard) {
-		for _, f := range defs {
+		for _, f := range defs.all() {
 			// A flow whose creator can't be read does not run either.
 			if _, stopped, err := s.obstacle(f); stopped || err != nil {
 				statsOf(f).Stopped++

@@ -183,7 +183,7 @@ func (t *stream) nextTurn() (d time.Duration, ok bool) {
 // goes first. more says that another turn would start further ones.
 func (t *stream) turn() (more bool, err error) {
 	defs := t.defs.Load()
-	f, budget := defs.byID[t.flowID], defs.budgetOf(t.flowID)
+	f, budget := defs.flow(t.flowID), defs.budgetOf(t.flowID)
 	if t.useBudget(budget); f == nil || f.Paused {
 		return false, nil
 	}

@@ -160,7 +160,7 @@ func (t *stream) takePlace(r *run) (p place, ok bool) {
 	for r.ctx.Err() == nil {
 		defs := t.defs.Load()
 		var tokens chan struct{} // nil has no room
-		if f := defs.byID[t.flowID]; f != nil && !f.Paused {
+		if f := defs.flow(t.flowID); f != nil && !f.Paused {
 			tokens = t.places(f)
 		}
 		if !takeToken(r.ctx, defs, tokens) {
@@ -173,7 +173,7 @@ func (t *stream) takePlace(r *run) (p place, ok bool) {
 				p.ofUser = b.working
 			}
 		}
-		if ok && t.flow(t.flowID) == defs.byID[t.flowID] {
+		if ok && t.flow(t.flowID) == defs.flow(t.flowID) {
 			return p, true
 		}
 		p.release()
@@ -199,7 +199,9 @@ func (s *Service) places(f *Flow) chan struct{} {
 	c := s.running[f.ID]
 	if cap(c) != f.Concurrency {
 		c = make(chan struct{}, f.Concurrency)
-		s.running[f.ID] = c
+		if s.flow(f.ID) != nil { // install removes a dropped flow's entry only once
+			s.running[f.ID] = c
+		}
 	}
 	return c
 }
