@@ -101,6 +101,7 @@ func TestService_Follow(t *testing.T) {
 		}, "b|paused b100|active"},
 		{"it finds a change that was trimmed", func(n otherNode) {
 			n.pause("shop.a")
+			n.pass(2 * time.Hour)
 			n.check(n.TrimHistory(n.t.Context()))
 		}, "a|paused b|active"},
 		{"it finds a deletion that was erased from the history", func(n otherNode) {
@@ -115,7 +116,7 @@ func TestService_Follow(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			n := openOtherNode(t, engine.Options{HistoryRetention: time.Nanosecond})
+			n := openOtherNode(t, engine.Options{HistoryRetention: time.Hour})
 			n.run(root, "CREATE FLOW shop.a ON RUN DO (SELECT 1)")
 			n.run(root, "CREATE FLOW shop.b ON RUN DO (SELECT 1)")
 			c.change(n)
