@@ -30,8 +30,9 @@ func noSleep(f *File) []Finding {
 // rootContexts are the folders outside of main and tests whose files may make
 // a root context, each with its reason.
 var rootContexts = map[string]string{
-	"core/engine":   "an engine lives from Open to Close, not as long as a call",
-	"store/rediskv": "an engine talks to Redis from Open to Close",
+	"core/engine":    "an engine lives from Open to Close, not as long as a call",
+	"store/pebblekv": "an engine compacts from Open to Close",
+	"store/rediskv":  "an engine talks to Redis from Open to Close",
 }
 
 func contextComesIn(f *File) []Finding {

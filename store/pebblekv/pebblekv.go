@@ -9,6 +9,7 @@
 package pebblekv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -92,7 +93,8 @@ type Engine struct {
 	lookups *lookupCache
 
 	reclaimer    sync.WaitGroup
-	deletedRange atomic.Bool // a range was deleted since reclaim last flushed
+	stop         context.CancelFunc // ends compactTombstones
+	deletedRange atomic.Bool        // a range was deleted since reclaim last flushed
 
 	mu     sync.Mutex
 	broken error // of the first write that failed
@@ -150,7 +152,10 @@ func Open(dir string, o Options) (*Engine, error) {
 	}
 	go keeper.run(db)
 	e := &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
-		lookups: newLookupCache(o.CacheBytes), reader: reader{db}}
+		lookups: newLookupCache(o.CacheBytes), reader: reader{db, newTombstoneTracker()}}
+	var life context.Context
+	life, e.stop = context.WithCancel(context.Background())
+	e.reclaimer.Go(func() { e.compactTombstones(life, o) })
 	if o.Disk != nil {
 		e.reclaimer.Go(func() { e.reclaim(o, keeper.stopped) })
 	}
@@ -281,7 +286,7 @@ func (e *Engine) Sync() error {
 func (e *Engine) Snapshot() (store.Snapshot, error) {
 	number := e.lookups.applied.Load() // first; see lookupCache
 	s := e.db.NewSnapshot()
-	return &snapshot{snap: s, reader: reader{s}, lookups: e.lookups, number: number}, nil
+	return &snapshot{snap: s, reader: reader{s, e.tombstones}, lookups: e.lookups, number: number}, nil
 }
 
 // Size returns the disk space that the engine's directory uses, in bytes. Unlike
@@ -302,6 +307,7 @@ func (e *Engine) RangeSize(lo, hi []byte) (int64, error) {
 // returns nil, since that error has already been reported.
 func (e *Engine) Close() error {
 	e.keeper.stop()
+	e.stop()
 	e.mu.Lock()
 	broken := e.broken != nil
 	e.mu.Unlock()

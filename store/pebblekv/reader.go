@@ -10,7 +10,10 @@ import (
 )
 
 // reader reads a database or a snapshot of one.
-type reader struct{ src pebble.Reader }
+type reader struct {
+	src        pebble.Reader
+	tombstones *tombstoneTracker
+}
 
 // pointOptions have the filters of the last level asked as well, where most keys are:
 // each INSERT looks for a key that is not there, and needs no block of rows for it.
@@ -43,7 +46,7 @@ func (r reader) Scan(lo, hi []byte, reverse bool) store.Iterator {
 	if err != nil {
 		return store.ErrorIterator(mapError(err, "open an iterator"))
 	}
-	return &iterator{it: it, reverse: reverse}
+	return &iterator{it: it, reverse: reverse, lo: lo, hi: hi, tombstones: r.tombstones}
 }
 
 type snapshot struct {
@@ -81,6 +84,11 @@ type iterator struct {
 	started bool
 	closed  bool
 	err     error
+
+	// State of reportTombstones. The bounds belong to the caller, so they are only a hint.
+	tombstones   *tombstoneTracker
+	lo, hi       []byte
+	wastedBefore int
 
 	// State of Find.
 	snapshot                *snapshot // nil if it reads the database itself
@@ -131,6 +139,7 @@ func (i *iterator) Close() error {
 		return i.err
 	}
 	i.closed = true
+	i.reportTombstones()
 	if err := i.it.Close(); i.err == nil {
 		i.err = mapError(err, "close an iterator")
 	}

@@ -14,7 +14,10 @@ var _ store.Seeker = (*iterator)(nil)
 func (i *iterator) Reset(lo, hi []byte, reverse bool) {
 	if !i.closed {
 		i.it.SetBounds(lo, hi)
-		i.reverse, i.started = reverse, false
+		if i.started {
+			i.wastedBefore = i.wastedSteps()
+		}
+		i.lo, i.hi, i.reverse, i.started = lo, hi, reverse, false
 	}
 }
 
