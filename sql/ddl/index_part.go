@@ -25,8 +25,8 @@ func (p IndexPart) Truncate(t *Type, v value.Value) value.Value {
 	return v
 }
 
-// TruncateLowerBound is like [IndexPart.Truncate] for the start of a range. An exact prefix does not
-// keep the order of values, so the result may be less. The end of a range needs no truncation.
+// TruncateLowerBound is like [IndexPart.Truncate] for the start of a range. An exact prefix does
+// not keep the order of values, so the result may be less. The end of a range needs no truncation.
 func (p IndexPart) TruncateLowerBound(t *Type, v value.Value) value.Value {
 	if p.ExactPrefix && !v.IsNull() {
 		return value.NewString(v.Kind(), t.rules().LeastPrefix(v.Str(), p.Prefix))

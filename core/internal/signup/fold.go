@@ -94,7 +94,7 @@ type foldedRune struct {
 	foldedParts
 }
 
-// foldedRanges are the parts of Unicode that have cases, decompositions, symbols or invisible marks.
+// foldedRanges are the parts of Unicode with cases, decompositions, symbols or invisible marks.
 var foldedRanges = [][2]rune{{0, 0x33FF}, {0xA000, 0x1FFFF}, {0x2F800, 0x2FA1F}, {0xE0000, 0xE01FF}}
 
 func newEquivalence(fold func(string) string) equivalence {

@@ -43,8 +43,8 @@ func recordDialect(t *ddl.Table) {
 
 // chooseIndexFormats selects the formats for the new indexes of next, and for all if its rows are
 // copied. previous is nil for a new table. Release 0.3 can't read the newer formats, so they are
-// used only where they make a difference, and in a cluster only after CLUSTER UPGRADE. An index that
-// exists changes its format only when that can't prevent a rollback.
+// used only where they make a difference, and in a cluster only after CLUSTER UPGRADE. An index
+// that exists changes its format only when that can't prevent a rollback.
 func (s *steps) chooseIndexFormats(previous, next *ddl.Table, work ddl.RowWork) {
 	upgraded := func() bool { return s.UpgradedTo04 == nil || s.UpgradedTo04() }
 	canBeLong := slices.ContainsFunc(next.PrimaryKey, func(column int) bool {

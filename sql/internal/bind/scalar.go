@@ -187,7 +187,7 @@ func (b *binder) logical(c *syntax.Call, s *scope) *expr.Expr {
 	return expr.IsTrue(expr.Not(args[0]))
 }
 
-// between binds BETWEEN. As in MySQL, text is compared as a number with both limits if either is one.
+// between binds BETWEEN. As in MySQL, text is compared as a number if either limit is one.
 func (b *binder) between(x, low, high *expr.Expr) *expr.Expr {
 	isText := func(e *expr.Expr) bool { return e.Type.Kind == value.Text }
 	if isText(x) && (isText(low) && high.Type.IsNumber() || low.Type.IsNumber() && isText(high)) {

@@ -37,9 +37,9 @@ type table struct {
 	runs    [][]weight // the weights of that character; the last one grows by one within the run
 	general bool       // each character has one weight, which is a code point
 
-	asciiWeights []weight            // distinct, in ascending order
-	asciiBase    byte                // the code of asciiWeights[0]
-	asciiCodes   [utf8.RuneSelf]byte // 0 for a character without a weight
+	asciiWeights []weight  // distinct, in ascending order
+	asciiBase    byte      // the code of asciiWeights[0]
+	asciiCodes   [256]byte // by byte of a text; 0 if it has no weight, or is not ASCII
 	// The codes of the vowels and final consonants into which Korean syllables expand.
 	firstJamo, lastJamo rune
 
@@ -53,9 +53,7 @@ func lazyTable(name string) func() *table {
 		if err := t.read(name); err != nil {
 			panic(fmt.Errorf("collation: read the embedded table %s: %w", name, err))
 		}
-		if !t.general {
-			t.assignCodes()
-		}
+		t.assignCodes()
 		t.representatives = sync.OnceValue(func() map[string]rune { return t.index(false) })
 		t.accentedRepresentatives = sync.OnceValue(func() map[string]rune { return t.index(true) })
 		return t

@@ -34,6 +34,12 @@ const (
 // assignCodes numbers the weights of ASCII so that a space remains a space.
 func (t *table) assignCodes() {
 	var room [maxWeights]weight
+	if t.general {
+		for c := range rune(utf8.RuneSelf) {
+			t.asciiCodes[c] = byte(t.lookup(&room, c)[0])
+		}
+		return
+	}
 	for c := range rune(utf8.RuneSelf) {
 		t.asciiWeights = append(t.asciiWeights, t.lookup(&room, c)...)
 	}
@@ -89,20 +95,26 @@ func decodeImplicit(code string) weight {
 }
 
 func (t *table) appendWeights(dst []byte, s string) []byte {
-	dst = slices.Grow(dst, len(s))
-	for i, c := range s {
-		switch {
-		case c >= utf8.RuneSelf:
-			dst = t.appendCodes(dst, c)
-		case t.general && c >= 'a' && c <= 'z':
-			dst = append(dst, s[i]-'a'+'A')
-		case t.general:
-			dst = append(dst, s[i])
-		case t.asciiCodes[c] != 0:
-			dst = append(dst, t.asciiCodes[c])
+	for s != "" {
+		if dst, s = t.appendASCII(dst, s); s != "" {
+			c, size := utf8.DecodeRuneInString(s)
+			dst, s = t.appendCodes(dst, c), s[size:]
 		}
 	}
 	return dst
+}
+
+// appendASCII appends the codes of the leading bytes of s that have one, and returns the rest.
+func (t *table) appendASCII(dst []byte, s string) (_ []byte, rest string) {
+	start := len(dst)
+	dst = slices.Grow(dst, len(s))
+	codes := dst[start : start+len(s)]
+	for i := range codes {
+		if codes[i] = t.asciiCodes[s[i]]; codes[i] == 0 {
+			return dst[:start+i], s[i:]
+		}
+	}
+	return dst[:start+len(s)], ""
 }
 
 func (t *table) appendCodes(dst []byte, c rune) []byte {
