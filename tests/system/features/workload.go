@@ -13,6 +13,7 @@ import (
 // all lists the features. Each function runs once, before the first fault.
 var all = map[string]func(*actor) script{
 	"accounts":     accounts,
+	"answers":      answers,
 	"backups":      backups,
 	"bucket":       bucket,
 	"catalogue":    catalogue,
