@@ -109,7 +109,7 @@ func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, 
 		}
 	}
 	if len(k.rows) <= most {
-		return k.rows, false, nil
+		return k.rows, k.truncated, nil // as after an error in the row just beyond the window
 	}
 	return slices.Clone(k.rows[:most]), true, nil // a copy, so that it does not pin the reserve
 }

@@ -300,6 +300,21 @@ func TestEngine_LiveCurrentUserInGroup(t *testing.T) {
 	}
 }
 
+func TestEngine_LiveWindowHasOlderRowsBeforeAnError(t *testing.T) {
+	t.Parallel()
+	b, _ := chatApp(t, 3, 2)
+	b.Run(alice, "UPDATE chat.messages SET reactions = 7 WHERE conversation = 3")
+	v := b.view(alice, `SELECT c.id, (SELECT m.id FROM chat.messages m WHERE m.conversation = c.id AND m.reactions = 7) AS liked
+		FROM chat.conversations c ORDER BY c.id LIMIT 1`, true)
+	v.check()
+	noError(t, v.sub.LoadOlder(1))
+	msgs, _, err := v.sub.Poll(t.Context(), 10)
+	noError(t, err)
+	if batch, ok := msgs[0].(live.Batch); !ok || len(batch.Rows) != 1 || !batch.HasMore {
+		t.Errorf("got %+v, want the second row and more to load", msgs)
+	}
+}
+
 func TestEngine_LiveWindowIgnoresErrorsBeyondIt(t *testing.T) {
 	t.Parallel()
 	b, _ := chatApp(t, 3, 2)
