@@ -93,8 +93,7 @@ type Engine struct {
 	lookups *lookupCache
 
 	reclaimer    sync.WaitGroup
-	stop         context.CancelFunc // ends compactTombstones
-	deletedRange atomic.Bool        // a range was deleted since reclaim last flushed
+	deletedRange atomic.Bool // a range was deleted since reclaim last flushed
 
 	mu     sync.Mutex
 	broken error // of the first write that failed
@@ -154,7 +153,7 @@ func Open(dir string, o Options) (*Engine, error) {
 	e := &Engine{db: db, dir: dir, fs: room, renewed: renewed, keeper: keeper,
 		lookups: newLookupCache(o.CacheBytes), reader: reader{db, newTombstoneTracker()}}
 	var life context.Context
-	life, e.stop = context.WithCancel(context.Background())
+	life, e.tombstones.stop = context.WithCancel(context.Background())
 	e.reclaimer.Go(func() { e.compactTombstones(life, o) })
 	if o.Disk != nil {
 		e.reclaimer.Go(func() { e.reclaim(o, keeper.stopped) })
@@ -307,7 +306,7 @@ func (e *Engine) RangeSize(lo, hi []byte) (int64, error) {
 // returns nil, since that error has already been reported.
 func (e *Engine) Close() error {
 	e.keeper.stop()
-	e.stop()
+	e.tombstones.stop()
 	e.mu.Lock()
 	broken := e.broken != nil
 	e.mu.Unlock()

@@ -37,7 +37,8 @@ type wastefulRange struct {
 
 // tombstoneTracker adds up the reports of scans. It is safe for concurrent use.
 type tombstoneTracker struct {
-	due chan wastefulRange // a report is dropped if one is waiting
+	due  chan wastefulRange // a report is dropped if one is waiting
+	stop context.CancelFunc // ends compactTombstones
 
 	mu    sync.Mutex
 	steps map[string]int // by the bound at which the scans start
