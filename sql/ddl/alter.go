@@ -77,9 +77,9 @@ type Origin struct {
 	// MySQL is true for a statement of a MySQL client. Actions then follow MySQL's rules, as they
 	// always do in a table with [Table.MySQL].
 	MySQL bool
-	// NewCollations is the version of its collation that a column gets if it is added, or gets
-	// another collation. ConvertedCollations is the version after CONVERT TO, and after a MODIFY
-	// that names the column's collation and changes nothing else.
+	// NewCollations is the version of its collation that a column gets if it is added, or at
+	// least if it gets another collation. ConvertedCollations is the version after CONVERT TO, and
+	// after a MODIFY that names the column's collation and changes nothing else.
 	NewCollations, ConvertedCollations uint8
 }
 

@@ -141,6 +141,9 @@ type Table struct {
 	// [Table.InheritCollation].
 	Collation string `json:"collation,omitempty"`
 	Collated  bool   `json:"collated,omitempty"`
+	// ClauseCollations is the version of the collations that COLLATE names in the table's CHECK
+	// constraints, generated columns and defaults. Stored rows depend on it.
+	ClauseCollations uint8 `json:"clause_collations,omitempty"`
 
 	Codec     serde.ID     `json:"codec"`
 	Comment   string       `json:"comment,omitempty"`

@@ -29,7 +29,7 @@ func (a *alteration) modify(next Column, convert bool) error {
 	case next.Type.CollationName() == c.Type.CollationName():
 		next.Type.SetCollationVersion(c.Type.CollationVersion)
 	default:
-		next.Type.SetCollationVersion(a.origin.NewCollations)
+		next.Type.SetCollationVersion(max(c.Type.CollationVersion, a.origin.NewCollations))
 	}
 	if err := next.Validate(); err != nil {
 		return err

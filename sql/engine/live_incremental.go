@@ -164,7 +164,7 @@ func hasKey(b *expr.Builder, term rel.Order, key *expr.Expr) *expr.Expr {
 	case term.ByKey:
 		return b.Compare(expr.Eq, b.Key(term.Expr), key)
 	case term.Expr.Type.Folded():
-		exact, _ := expr.ParseCollation("binary")
+		exact, _ := expr.ParseCollation("binary", 0)
 		key = b.Collate(key, exact)
 	}
 	return b.Compare(expr.Eq, term.Expr, key)

@@ -19,7 +19,7 @@ var undeclared = []string{
 	"Table.ID", "Table.State", "Table.Version", "Table.Created", "Table.CreatedBy", "Table.CreatedAs",
 	"Table.NextColumn", "Table.NextIndex", "Table.Past", "Table.Changed", "Table.ChangedBy", "Table.Since",
 	"Table.LastRewrite", "Table.CopiedAt", "Check.Dialect", "Index.KeyDigests", "IndexPart.ExactPrefix",
-	"Type.CollationVersion",
+	"Type.CollationVersion", "Table.ClauseCollations",
 	// Unfinished schema changes, which a restore discards.
 	"Table.Unfenced", "Table.Successor", "Table.Former", "Table.Gone", "Table.Rewrite", "Index.Building",
 	"Check.Unverified", "Check.Replaced", "ForeignKey.Unverified", "ForeignKey.Replaced", "ForeignKey.Trusted",

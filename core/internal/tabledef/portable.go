@@ -18,5 +18,6 @@ func Standalone(t *ddl.Table) *ddl.Table {
 		Columns: t.Columns, PrimaryKey: t.PrimaryKey, Indexes: t.Indexes, Checks: t.Checks,
 		Author: t.Author, Readers: t.Readers, CounterStart: t.CounterStart, Codec: t.Codec,
 		MySQL: t.MySQL, Collation: t.Collation, Collated: t.Collated,
+		ClauseCollations: t.ClauseCollations,
 	}
 }

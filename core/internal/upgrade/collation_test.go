@@ -28,7 +28,12 @@ func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
 	const convert = " CONVERT TO CHARACTER SET utf8mb4"
 	f.Run(root, "CREATE NAMESPACE old WITH (compatibility = 'mysql')")
 	create("old.parent", "")
-	f.Run(root, "ALTER TABLE old.parent"+convert)
+	if out := f.Run(root, "ALTER TABLE old.parent"+convert); len(out.Warnings) != 1 {
+		t.Errorf("a conversion that has to wait gives the warnings %q", out.Warnings)
+	}
+	const checked = " (id INT PRIMARY KEY, s TEXT, CHECK (s <> 'm2' COLLATE utf8mb4_0900_ai_ci), " +
+		"same INT AS (s = 'm2' COLLATE utf8mb4_0900_ai_ci))"
+	f.Run(root, "CREATE TABLE app.before"+checked+"; INSERT INTO app.before (id, s) VALUES (1, 'm²')")
 	wantVersion("old.parent", "0")
 	if got := takeBarrier(t, f); got != command.Release03 {
 		t.Errorf("before CLUSTER UPGRADE, the barrier is %d", got)
@@ -36,6 +41,9 @@ func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
 
 	f.Open()
 	f.Run(root, "CLUSTER UPGRADE; CREATE NAMESPACE fresh WITH (compatibility = 'mysql')")
+	f.Run(root, "ALTER TABLE app.before ADD n INT; UPDATE app.before SET n = 1; CREATE TABLE app.after"+checked)
+	f.Want(root, "0", "SELECT same FROM app.before")
+	f.Fails(root, fault.CheckViolation, "INSERT INTO app.after (id, s) VALUES (1, 'm²')")
 	create("fresh.t", "")
 	wantVersion("fresh.t", "1")
 	create("old.child", ", CONSTRAINT k FOREIGN KEY (s) REFERENCES old.parent (s)")
@@ -46,6 +54,12 @@ func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
 	f.Fails(root, fault.InvalidSQL, "ALTER TABLE old.child"+convert)
 	f.Run(root, "ALTER TABLE old.child DROP FOREIGN KEY k; ALTER TABLE old.child"+convert)
 	wantVersion("old.child", "1")
+	create("old.grandchild", ", FOREIGN KEY (s) REFERENCES old.child (s)")
+	f.Run(root, "ALTER TABLE old.grandchild DROP FOREIGN KEY grandchild_ibfk_1")
+	for _, name := range []string{"utf8mb4_0900_as_ci", "utf8mb4_0900_ai_ci"} {
+		f.Run(root, "ALTER TABLE old.grandchild MODIFY s VARCHAR(9) COLLATE "+name)
+	}
+	wantVersion("old.grandchild", "1")
 	const link = "ALTER TABLE old.child ADD FOREIGN KEY (s) REFERENCES old.parent (s)"
 	f.Fails(root, fault.InvalidSQL, link)
 

@@ -41,6 +41,7 @@ func TableFeatures(t *ddl.Table) []Feature {
 	l.addIf(t.Counter() >= 0, command.Release03, "AUTO_INCREMENT counters")
 	l.addIf(t.MySQL, command.Release03, "compatibility = 'mysql'")
 	l.addIf(t.Collated, command.Release03, "enforced collations")
+	l.addIf(t.ClauseCollations > 0, command.Release04, "collations with MySQL's weights")
 	l.addIf(t.Keyless(), command.Release03, "tables without a primary key")
 	l.addIf(t.CreatedAs != nil, command.Release03, "renaming tables")
 	l.addIf(t.Rewrite != nil || t.LastRewrite != 0, command.Release03,

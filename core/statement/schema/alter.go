@@ -78,6 +78,8 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return "", nil, err
 	}
 	warnOfKeys(c, next, n.Actions)
+	s.warnOfUnconvertedColumns(c, next, n.Actions)
+	s.chooseClauseCollations(t, next)
 	if !next.Collated {
 		warn(c, n.CollationWarnings...)
 	}

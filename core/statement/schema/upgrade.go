@@ -3,7 +3,6 @@ package schema
 import (
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
@@ -68,32 +67,3 @@ func (s *steps) chooseIndexFormats(previous, next *ddl.Table, work ddl.RowWork) 
 }
 
 func (s *steps) mayRollBack() bool { return s.NoWayBackTo03 != nil && !s.NoWayBackTo03() }
-
-// collationVersions returns the version of the collations for the new columns of a namespace, and
-// for those that a statement converts. New columns follow the outdated ones of their namespace, so
-// that foreign keys and joins between them work.
-func (s *steps) collationVersions(ns ident.NamespaceID) (added, converted uint8) {
-	if s.mayRollBack() {
-		return 0, 0
-	}
-	if s.Catalog.Snapshot().HasOutdatedCollation(ns) {
-		return 0, ddl.LatestCollationVersion
-	}
-	return ddl.LatestCollationVersion, ddl.LatestCollationVersion
-}
-
-// chooseCollationVersions selects the version of the collations of a new table.
-func (s *steps) chooseCollationVersions(t *ddl.Table) error {
-	outdated := func(c ddl.Column) bool { return c.Type.HasOutdatedCollation() }
-	if !slices.ContainsFunc(t.Columns, outdated) {
-		return nil
-	}
-	version, _ := s.collationVersions(t.Namespace)
-	t.Columns = slices.Clone(t.Columns)
-	for i := range t.Columns {
-		if outdated(t.Columns[i]) {
-			t.Columns[i].Type.SetCollationVersion(version)
-		}
-	}
-	return t.Validate() // the labels of an ENUM may have become equal
-}

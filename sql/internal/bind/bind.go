@@ -40,6 +40,8 @@ type binder struct {
 	matches        []*expr.Expr // the different calls of MATCH
 	fullJoins      int
 	literalsPinned bool
+	// collationVersion is that of the collations in COLLATE clauses.
+	collationVersion uint8
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
 	withoutJSONParam map[*expr.Expr]bool
 }
@@ -49,8 +51,9 @@ func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Op
 		b.Pin(index)
 	}
 	return &binder{Builder: b, text: text, open: open,
-		out:  &rel.Statement{Params: make([]expr.Type, text.Params)},
-		ctes: make(map[*syntax.CTE]*boundCTE), withoutJSONParam: make(map[*expr.Expr]bool)}
+		collationVersion: ddl.LatestCollationVersion,
+		out:              &rel.Statement{Params: make([]expr.Type, text.Params)},
+		ctes:             make(map[*syntax.CTE]*boundCTE), withoutJSONParam: make(map[*expr.Expr]bool)}
 }
 
 // Statement binds a statement. The result is valid only if builder.Err returns nil.
@@ -85,6 +88,7 @@ func Condition(
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
 		return b.fail(0, unsupported("the expression is not a valid condition")), b.out
 	}
+	b.collationVersion = def.ClauseCollations
 	s := &scope{clause: "a CHECK constraint"}
 	s.from = b.tableRelation(b.newTable(def, string(def.Name), false), string(def.Namespace))
 	return b.condition(st.Query.Select.Where, s), b.out

@@ -58,7 +58,7 @@ func (b *binder) jsonColumnType(c syntax.JSONColumn) ddl.Type {
 	if c.Collation != "" {
 		t.Collation, t.Collated = ddl.ResolveCollation("", c.Collation), true
 		t.CollationVersion = collation.Latest
-		if _, known := expr.ParseCollation(t.Collation); !known || t.Kind != value.Text {
+		if _, known := collation.Parse(t.Collation, 0); !known || t.Kind != value.Text {
 			b.fail(c.Name.Pos, invalid("column %s cannot have the collation %s; use a text type and a "+
 				"collation of utf8mb4", c.Name.Name, fault.Excerpt(c.Collation, maxExcerpt)))
 		}

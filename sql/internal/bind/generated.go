@@ -15,7 +15,7 @@ func ColumnValue(
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
 		return b.fail(0, unsupported("the expression is not valid")), b.out
 	}
-	b.Strict, b.Assigning = true, true
+	b.Strict, b.Assigning, b.collationVersion = true, true, def.ClauseCollations
 	t := b.newTable(def, string(def.Name), false)
 	s := &scope{clause: "the definition of a column", from: b.tableRelation(t, string(def.Namespace))}
 	return b.stored(b.scalar(st.Query.Select.Where, s), t, position), b.out

@@ -149,7 +149,7 @@ func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 		return b.builtin(strings.ToLower(c.Name), args...)
 	case "COLLATE":
 		name := args[1].Value.Str()
-		collation, ok := expr.ParseCollation(name)
+		collation, ok := expr.ParseCollation(name, b.collationVersion)
 		if !ok {
 			return b.fail(c.Pos, invalid("collation %s does not exist; use utf8mb4_0900_ai_ci to "+
 				"ignore case and accents, or utf8mb4_0900_bin", fault.Excerpt(name, maxExcerpt)))

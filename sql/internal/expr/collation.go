@@ -34,8 +34,8 @@ const (
 )
 
 // ParseCollation returns the collation that a COLLATE clause names, in lower case.
-func ParseCollation(name string) (c Collation, ok bool) {
-	rules, ok := collation.Parse(name, collation.Latest)
+func ParseCollation(name string, version uint8) (c Collation, ok bool) {
+	rules, ok := collation.Parse(name, version)
 	return Collation(rules) | fromClause, ok
 }
 

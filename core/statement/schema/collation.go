@@ -1,0 +1,98 @@
+package schema
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+)
+
+// collationVersions returns the version of the collations for the new columns of a namespace, and
+// for those that a statement converts. New columns follow the outdated ones of their namespace, so
+// that foreign keys and joins between them work.
+func (s *steps) collationVersions(ns ident.NamespaceID) (added, converted uint8) {
+	if s.mayRollBack() {
+		return 0, 0
+	}
+	if s.Catalog.Snapshot().HasOutdatedCollation(ns) {
+		return 0, ddl.LatestCollationVersion
+	}
+	return ddl.LatestCollationVersion, ddl.LatestCollationVersion
+}
+
+// chooseCollationVersions selects the version of the collations of a new table. A column of a
+// foreign key follows its parent.
+func (s *steps) chooseCollationVersions(t *ddl.Table) error {
+	s.chooseClauseCollations(nil, t)
+	if !slices.ContainsFunc(t.Columns, hasOutdatedCollation) {
+		return nil
+	}
+	version, _ := s.collationVersions(t.Namespace)
+	t.Columns = slices.Clone(t.Columns)
+	for i := range t.Columns {
+		if c := &t.Columns[i]; hasOutdatedCollation(*c) {
+			if parent := s.referencedType(t, c.ID); parent != nil {
+				c.Type.SetCollationVersion(parent.CollationVersion)
+			} else {
+				c.Type.SetCollationVersion(version)
+			}
+		}
+	}
+	return t.Validate() // the labels of an ENUM may have become equal
+}
+
+func hasOutdatedCollation(c ddl.Column) bool { return c.Type.HasOutdatedCollation() }
+
+// referencedType returns the type of a column of another table that a column refers to, or nil.
+func (s *steps) referencedType(t *ddl.Table, column ident.ColumnID) *ddl.Type {
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		ns, name := t.ParentOf(k)
+		n := slices.Index(k.Columns, column)
+		parent, err := s.Catalog.Snapshot().Table(ns, string(name))
+		if err != nil || n < 0 || n >= len(k.ParentColumns) { // checkForeignKeys reports errors
+			continue
+		}
+		if at := parent.Column(k.ParentColumns[n]); at >= 0 {
+			return &parent.Columns[at].Type
+		}
+	}
+	return nil
+}
+
+// chooseClauseCollations selects the version for COLLATE in a table's expressions, when it gets the
+// first such expression. previous is nil for a new table.
+func (s *steps) chooseClauseCollations(previous, next *ddl.Table) {
+	if hasCollateClause(next) && (previous == nil || !hasCollateClause(previous)) && !s.mayRollBack() {
+		next.ClauseCollations = ddl.LatestCollationVersion
+	}
+}
+
+func hasCollateClause(t *ddl.Table) bool {
+	has := func(text string) bool { return strings.Contains(strings.ToUpper(text), "COLLATE") }
+	return slices.ContainsFunc(t.Checks, func(c ddl.Check) bool { return has(c.Expr) }) ||
+		slices.ContainsFunc(t.Columns, func(c ddl.Column) bool {
+			return c.Generated != nil && has(c.Generated.Expr) ||
+				c.Default != nil && c.Default.Func == ddl.FuncExpression && has(c.Default.Text)
+		})
+}
+
+// warnOfUnconvertedColumns tells the caller if a conversion had to wait for CLUSTER UPGRADE.
+func (s *steps) warnOfUnconvertedColumns(c *statement.Call, t *ddl.Table, actions []ddl.Action) {
+	namesCollation := func(action ddl.Action) bool {
+		switch action := action.(type) {
+		case *ddl.SetCollation:
+			return action.Convert && slices.ContainsFunc(t.Columns, hasOutdatedCollation)
+		case *ddl.ModifyColumn:
+			at := t.Column(action.Column.Name)
+			return action.Column.Type.Collation != "" && at >= 0 && hasOutdatedCollation(t.Columns[at])
+		}
+		return false
+	}
+	if s.mayRollBack() && slices.ContainsFunc(actions, namesCollation) {
+		warn(c, "the collation keeps the rules of release 0.3, so that a rollback remains possible; "+
+			"for MySQL's exact rules, run CLUSTER UPGRADE and then this statement again")
+	}
+}
