@@ -152,10 +152,20 @@ func TestFlow_changeBesideManyFlows(t *testing.T) {
 	}
 }
 
+// awaitScheduler waits until the scheduler has taken in the flows that exist. It does so in the order
+// of their ids, so a run of a newer flow shows that it is done.
+func (n otherNode) awaitScheduler() {
+	n.run(root, "CREATE SHARED TABLE shop.ticks (id INT PRIMARY KEY)")
+	n.run(root, "CREATE FLOW shop.witness ON SCHEDULE '@every 1s' DO (REPLACE INTO shop.ticks VALUES (1))")
+	n.eventually(root, "SELECT id FROM shop.ticks", "1")
+	n.run(root, "DROP FLOW shop.witness; DROP TABLE shop.ticks")
+}
+
 // bytesPerLifecycle returns the bytes allocated to create, change and drop one flow. It takes the
 // median of several rounds, because periodic work falls into some of them.
 func (n otherNode) bytesPerLifecycle(trigger string) uint64 {
 	n.check(n.service.Follow()) // new flows get higher ids than the copies
+	n.awaitScheduler()
 	rounds := make([]uint64, 31)
 	for i := range rounds {
 		var before, after runtime.MemStats
