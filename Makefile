@@ -7,7 +7,7 @@ MODULES := commons store sql live core flows server cli internal tests
 
 # One static binary, without cgo. Tests use the same flags, so that everything is compiled once.
 export CGO_ENABLED ?= 0
-# These tags drop parts of libraries that we don't use; docs/install.md explains each.
+# These tags drop parts of libraries that we don't use; docs/start/install.md explains each.
 TAGS := disable_grpc_modules,grpcnotrace,gomailnotpl,arrow_json_stdlib
 # For programs that add a tag of their own.
 export KALAM_BUILD_TAGS := $(TAGS)
@@ -44,7 +44,7 @@ LDFLAGS  := -s -w -X main.version=$(VERSION) -X main.revision=$(REVISION) \
             -X main.branch=$(BRANCH)
 GOBUILD  := go build -ldflags "$(LDFLAGS)"
 
-# Tests come in three tiers; docs/contributing.md says what belongs in each. A test's name ends
+# Tests come in three tiers; docs/internals/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
 SYSTEM_PKGS   := tests/cluster tests/e2e tests/crash core/raft tests/releases tests/erased \
                  tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
@@ -345,9 +345,9 @@ bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN
 
 # All parts but those that need other programs, or 10 GB.
 BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
-bench-docs: build ## measure the figures of docs/benchmarks-full.md again; takes 25 minutes in which nothing else may run
+bench-docs: build ## measure the figures of docs/reference/benchmarks.md again; takes 25 minutes in which nothing else may run
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -only '$(BENCH_DOCS)' -table > $(BIN)/benchmarks-full.md
-	mv $(BIN)/benchmarks-full.md docs/benchmarks-full.md
+	mv $(BIN)/benchmarks-full.md docs/reference/benchmarks.md
 
 # A profile records the path of its program, so the server runs from a temporary folder.
 PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$

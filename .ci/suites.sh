@@ -29,18 +29,18 @@ describe() {
         inputs="$common $harness tests/tagrelease *example_test.go server/cmd cli/cmd" ;;
     python)
         programs=python3
-        inputs="$common $http sdk/python docs/langgraph.md docs/openai-agents.md docs/topics.md" ;;
+        inputs="$common $http sdk/python docs/clients/python-agents.md docs/background/topics.md" ;;
     sdk)
         programs='node npm'
-        inputs="$common $http sdk/typescript examples README.md docs/ai-sdk.md docs/group-chat.md
-            docs/topics.md" ;;
+        inputs="$common $http sdk/typescript examples README.md docs/clients/ai-sdk.md docs/start/group-chat.md
+            docs/background/topics.md" ;;
     test-console)
         programs='node npm chromium'
         inputs="$common $http console server/internal/console core/system core/listing sdk/typescript" ;;
     example)
         programs='node npm chromium'
         inputs="$common $http examples sdk/typescript flows core/internal/procedure cli/cmd cli/schema
-            cli/internal/migrate docs/first-app.md docs/group-chat.md" ;;
+            cli/internal/migrate docs/start/first-app.md docs/start/group-chat.md" ;;
     mysql-clients)
         inputs="$common $harness $server tests/mysqlclients server/internal/mysql sql core/exec
             core/internal/sessions core/internal/transaction

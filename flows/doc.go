@@ -28,5 +28,5 @@
 // them (retry.go, move.go) or cancelling them (cancel.go). Runs go with their owners when a
 // shard is split (split.go).
 //
-// See docs/flows.md, docs/format/flows.md and docs/adr/0030-flows.md.
+// See docs/background/flows.md, docs/format/flows.md and docs/adr/0030-flows.md.
 package flows

@@ -44,7 +44,7 @@ func TestManual(t *testing.T) {
 	} {
 		s.run(root, sql)
 	}
-	examples := append(sqlBlocks(t, "flows.md", "example"), sqlBlocks(t, "flows-schedules.md", "example")...)
+	examples := append(sqlBlocks(t, "background/flows.md", "example"), sqlBlocks(t, "background/schedules.md", "example")...)
 	for _, sql := range examples {
 		s.run(root, sql)
 	}

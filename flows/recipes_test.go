@@ -12,15 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 )
 
-// createRecipes creates the schema of the recipes in docs/flows.md and some of their flows, which call the mock.
+// createRecipes creates the schema of the recipes in docs/background/flows.md and some of their flows, which call the mock.
 func (a *mockAPI) createRecipes(names ...string) {
 	a.t.Helper()
-	blocks := sqlBlocks(a.t, "flows.md", "recipe")
+	blocks := sqlBlocks(a.t, "background/flows.md", "recipe")
 	a.run(root, blocks[0])
 	for _, name := range names {
 		at := slices.IndexFunc(blocks, func(sql string) bool { return strings.HasPrefix(sql, "CREATE FLOW chat."+name+" ") })
 		if at < 0 {
-			a.t.Fatalf("docs/flows.md has no recipe %s", name)
+			a.t.Fatalf("docs/background/flows.md has no recipe %s", name)
 		}
 		a.run(root, strings.NewReplacer("https://api.openai.com", a.url, "https://push.example.com", a.url).Replace(blocks[at]))
 		a.run(root, "ALTER FLOW chat."+name+" SET (secret_key = 'key')")

@@ -51,7 +51,7 @@ type modelPolicy struct {
 	holds            func(modelWrite) bool
 }
 
-// rulesModel decides statements on one table, by the rules of docs/rules.md.
+// rulesModel decides statements on one table, by the rules of docs/access/rules.md.
 type rulesModel struct {
 	*enginetest.Fixture
 	r        *rand.Rand

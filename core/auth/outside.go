@@ -15,7 +15,7 @@ import (
 
 // Issuer describes an outside identity provider whose tokens are accepted. Its fields Name, Issuer,
 // JWKSURL, Audience, AuthorizedParties (azp), FormerIssuers and Require are the keys of
-// [[auth.issuers]], which docs/providers.md explains.
+// [[auth.issuers]], which docs/access/providers.md explains.
 type Issuer = issuer.Config
 
 // ValidateIssuers returns an INVALID_PARAMETER error for the first mistake in a list of providers.

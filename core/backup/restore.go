@@ -177,7 +177,7 @@ func (b *Backups) finishedBefore(w *job.Work, r *Restore) bool {
 		if n.Restore != "" && n.Restore == w.Params[paramID] {
 			w.Say("%s restored as of %s; the server stopped as the job ended, so the list of "+
 				"items that were not restored is lost; see \"What backups leave out\" in "+
-				"docs/backup.md", r.Scope,
+				"docs/operate/backup.md", r.Scope,
 				formatTime(n.RestoredAs))
 			return true
 		}

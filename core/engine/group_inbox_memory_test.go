@@ -84,7 +84,7 @@ func TestEngine_inboxLimitsCopiesOfALargeQuery(t *testing.T) {
 	})
 }
 
-// These are the ways around a stranger's large rows that docs/groups.md recommends.
+// These are the ways around a stranger's large rows that docs/access/groups.md recommends.
 func TestEngine_selectAroundLargeGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,6 @@
 // Package topics turns row changes into messages for workers outside the
 // server. Programs enable it with flows.Open, configure it with [Options], and
-// use it through SQL; see docs/topics.md.
+// use it through SQL; see docs/background/topics.md.
 //
 // The leader of each shard reads its journal, as it does for flows, and sends
 // messages to the leaders of the topic's partitions; see [Feed]. There, each

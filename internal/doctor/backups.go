@@ -23,7 +23,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if err != nil {
 		return nil, err
 	}
-	const make = "Set backup.schedule and backup.storage. See docs/backup.md."
+	const make = "Set backup.schedule and backup.storage. See docs/operate/backup.md."
 	var last []string // that is there
 	var hours int64   // since the latest moment; an older continuous backup may have it
 	for _, r := range rows {
@@ -42,7 +42,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	if failed > 0 && (last == nil || last[2] == "" || isTrue(last[2])) {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("%s failed the trial restore.", plural.Count(failed, "backup")),
-			Do:   "See docs/monitoring.md#kalamdbbackupdamaged.",
+			Do:   "See docs/operate/monitoring.md#kalamdbbackupdamaged.",
 			SQL:  "SELECT id, storage, path, trial FROM system.backups WHERE NOT restorable"})
 	}
 	if last == nil {
@@ -71,12 +71,12 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	case !isTrue(last[2]):
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Backup %s can't be restored: %s", last[5], last[3]),
-			Do:   "Take a new backup. See docs/backup.md."})
+			Do:   "Take a new backup. See docs/operate/backup.md."})
 	}
 	if last[4] == "filesystem" {
 		found = append(found, Finding{Urgency: Hint,
 			What: "Backups go to a folder. If it is on the server's own disk, you can lose both at once.",
-			Do:   "Copy them to another machine, or use cloud storage. See docs/backup.md."})
+			Do:   "Copy them to another machine, or use cloud storage. See docs/operate/backup.md."})
 	}
 	return found, nil
 }
@@ -97,7 +97,7 @@ func shipping(ctx context.Context, s *Server) ([]Finding, error) {
 	}
 	return []Finding{{Urgency: Urgent,
 		What: fmt.Sprintf("A continuous backup is %s behind.", time.Duration(delay)*time.Second),
-		Do:   "See docs/monitoring.md#kalamdbbackupbehind.",
+		Do:   "See docs/operate/monitoring.md#kalamdbbackupbehind.",
 		SQL:  "SELECT id, storage, path, reaches, error FROM system.backups WHERE kind = 'continuous'",
 	}}, nil
 }
@@ -109,7 +109,7 @@ func erasures(ctx context.Context, s *Server) ([]Finding, error) {
 	}
 	return []Finding{{Urgency: Urgent,
 		What: fmt.Sprintf("An erasure is still unfinished after %s.", time.Duration(age)*time.Second),
-		Do:   "See docs/monitoring.md#kalamdberasurestuck.",
+		Do:   "See docs/operate/monitoring.md#kalamdberasurestuck.",
 		SQL:  "SELECT job_id, status, error FROM system.jobs WHERE kind = 'erase'",
 	}}, nil
 }

@@ -46,7 +46,7 @@ var checks = []struct {
 func alarms(_ context.Context, s *Server) (found []Finding, err error) {
 	for _, a := range s.Alarms {
 		found = append(found, Finding{Urgency: Urgent, What: a.Message + ".",
-			Do: "See docs/monitoring.md#kalamdbalarm."})
+			Do: "See docs/operate/monitoring.md#kalamdbalarm."})
 	}
 	return found, nil
 }
@@ -59,7 +59,7 @@ func damage(ctx context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("%s failed with %s since the server started.",
 				plural.Count(number(r[1]), "statement"), code),
-			Do: "The server's log has the details. See docs/monitoring.md#kalamdbfaults."})
+			Do: "The server's log has the details. See docs/operate/monitoring.md#kalamdbfaults."})
 	}
 	return found, err
 }
@@ -79,14 +79,14 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 		away++
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Node %s (%s) is not responding.", r[0], r[4]),
-			Do:   "Start it, or replace it. See docs/cluster.md#replacing-a-dead-node."})
+			Do:   "Start it, or replace it. See docs/operate/cluster.md#replacing-a-dead-node."})
 	}
 	switch spare := (len(rows) - 1) / 2; {
 	case away > spare:
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("The cluster has no quorum: %d of its %d nodes can't be reached.",
 				away, len(rows)),
-			Do: "See docs/monitoring.md#kalamdbnoleader."})
+			Do: "See docs/operate/monitoring.md#kalamdbnoleader."})
 	case away > 0 && away == spare:
 		found = append(found, Finding{Urgency: Urgent,
 			What: "If one more node fails, the cluster loses its quorum.",
@@ -94,13 +94,13 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if len(versions) > 1 {
 		found = append(found, Finding{Urgency: Soon, What: "The nodes are running different releases.",
-			Do: "Finish the upgrade. See docs/cluster.md#rolling-upgrade."})
+			Do: "Finish the upgrade. See docs/operate/cluster.md#rolling-upgrade."})
 	}
 	if len(rows)%2 == 0 {
 		found = append(found, Finding{Urgency: Hint,
 			What: fmt.Sprintf("The cluster has %d nodes, but tolerates no more failures than it "+
 				"would with %d.", len(rows), len(rows)-1),
-			Do: "Add or remove a node to get an odd number. See docs/cluster.md."})
+			Do: "Add or remove a node to get an odd number. See docs/operate/cluster.md."})
 	}
 	return found, nil
 }
@@ -115,7 +115,7 @@ func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	if n := number(rows[0][0]); n > 0 {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Statements fail on %s without a leader.", plural.Count(n, "shard")),
-			Do:   "See docs/monitoring.md#kalamdbnoleader."})
+			Do:   "See docs/operate/monitoring.md#kalamdbnoleader."})
 	}
 	if n := number(rows[0][1]); n > 0 {
 		found = append(found, Finding{Urgency: Hint,
@@ -144,7 +144,8 @@ func disk(_ context.Context, s *Server) ([]Finding, error) {
 	}
 	f := Finding{Urgency: Soon,
 		What: fmt.Sprintf("The data disk has only %.1f GB (%.0f%%) free.", free/1e9, 100*free/all),
-		Do:   "Free up space; writes fail once it is full. See docs/monitoring.md#kalamdbdiskfills."}
+		Do: "Free up space; writes fail once it is full. " +
+			"See docs/operate/monitoring.md#kalamdbdiskfills."}
 	if free/all < nearlyFull {
 		f.Urgency = Urgent
 	}
@@ -167,7 +168,7 @@ func Expiry(c *x509.Certificate, now time.Time) []Finding {
 	f := Finding{Urgency: Urgent, About: "certificate",
 		What: "The certificate expires on " + date + ".",
 		Do: "Replace the file; no restart is needed. With tls.auto, check the log for why it wasn't " +
-			"renewed. See docs/tls.md."}
+			"renewed. See docs/operate/network.md."}
 	switch {
 	case left >= min(21*day, c.NotAfter.Sub(c.NotBefore)/4): // some last only six days
 		return nil
@@ -184,7 +185,7 @@ func storages(ctx context.Context, s *Server) (found []Finding, err error) {
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Storage %s is failing: %s", r[0], r[1]),
-			Do:   "See docs/cold-tier.md#when-a-storage-fails."})
+			Do:   "See docs/operate/storage.md#when-a-storage-fails."})
 	}
 	return found, err
 }
@@ -196,7 +197,7 @@ func jobs(ctx context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("%s failed in the last 24 hours, for example with %s",
 				plural.Count(number(r[1]), r[0]+" job"), r[2]),
-			Do: "See docs/monitoring.md#kalamdbjobsfail."})
+			Do: "See docs/operate/monitoring.md#kalamdbjobsfail."})
 	}
 	return found, err
 }
@@ -224,7 +225,7 @@ func clocks(_ context.Context, s *Server) (found []Finding, err error) {
 	if ms := s.Metrics["kalamdb_cluster_clock_offset"]; ms > 250 {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("The clocks of two nodes are %.0f ms apart.", ms),
-			Do:   "See docs/monitoring.md#kalamdbclocksapart."})
+			Do:   "See docs/operate/monitoring.md#kalamdbclocksapart."})
 	}
 	return found, nil
 }
@@ -238,11 +239,11 @@ func diskSpeed(_ context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("A disk sync takes %.0f ms on average, and every write waits for one.",
 				1000*s.Metrics[name+"_sum"]/n),
-			Do: "See docs/monitoring.md#kalamdbdiskslow."})
+			Do: "See docs/operate/monitoring.md#kalamdbdiskslow."})
 	}
 	if s.Metrics["kalamdb_store_top_files"] > 200 {
 		found = append(found, Finding{Urgency: Soon, What: "Compaction can't keep up with writes.",
-			Do: "See docs/monitoring.md#kalamdbcompactionbehind."})
+			Do: "See docs/operate/monitoring.md#kalamdbcompactionbehind."})
 	}
 	if _, timed := s.Metrics[name+"_count"]; !timed { // as on the nodes of a cluster
 		return found, errNotApplicable
@@ -262,12 +263,12 @@ func connections(_ context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("Connections in use: %.0f of %.0f. At the limit, new clients have to wait.",
 				open, most),
-			Do: "See docs/monitoring.md#kalamdbconnectionsfull."})
+			Do: "See docs/operate/monitoring.md#kalamdbconnectionsfull."})
 	}
 	if files := s.Metrics["process_max_fds"]; files > 0 && files < fewFiles {
 		found = append(found, Finding{Urgency: Hint,
 			What: fmt.Sprintf("The server can only open %.0f files, which limits its connections.", files),
-			Do:   "Raise the limit to 65536 with LimitNOFILE or ulimit -n. See docs/running.md."})
+			Do:   "Raise the limit to 65536 with LimitNOFILE or ulimit -n. See docs/operate/running.md."})
 	}
 	return found, nil
 }
@@ -282,7 +283,7 @@ func logins(_ context.Context, s *Server) ([]Finding, error) {
 	}
 	return []Finding{{Urgency: Soon,
 		What: fmt.Sprintf("%.0f logins have failed since the server started.", failed),
-		Do:   "See docs/monitoring.md#kalamdbfailedlogins."}}, nil
+		Do:   "See docs/operate/monitoring.md#kalamdbfailedlogins."}}, nil
 }
 
 func mail(ctx context.Context, s *Server) ([]Finding, error) {
@@ -292,7 +293,7 @@ func mail(ctx context.Context, s *Server) ([]Finding, error) {
 	}
 	return []Finding{{Urgency: Soon,
 		What: fmt.Sprintf("The server has given up on %s since it started.", plural.Count(lost, "mail")),
-		Do:   "The server's log has the reasons. See docs/monitoring.md#kalamdbmaillost."}}, nil
+		Do:   "The server's log has the reasons. See docs/operate/monitoring.md#kalamdbmaillost."}}, nil
 }
 
 func slow(ctx context.Context, s *Server) (found []Finding, err error) {
@@ -308,7 +309,7 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 		if len(text) > mostShown {
 			text = append(text[:mostShown], '…')
 		}
-		f := Finding{Urgency: Hint, Do: "See docs/monitoring.md#a-slow-statement."}
+		f := Finding{Urgency: Hint, Do: "See docs/operate/monitoring.md#a-slow-statement."}
 		timeouts := ""
 		if n := number(r[6]); n > 0 {
 			f.Urgency, timeouts = Soon, " and timed out "+plural.Count(n, "time")

@@ -29,7 +29,7 @@ func flows(ctx context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("Flow %s gave up on %s.", r[0], plural.Count(number(r[1]), "run")),
 			Do: "system.flow_dead_letters has the errors. Fix the cause, then retry each run, " +
-				"or all at once as in docs/flows-operations.md:",
+				"or all at once as in docs/background/runs.md:",
 			SQL: "RETRY FLOW RUN " + literal(r[2])})
 	}
 	rows, err = s.Query(ctx, "SELECT topic_id, group_id, COUNT(*) FROM system.topic_dead_letters "+

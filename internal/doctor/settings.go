@@ -25,7 +25,7 @@ func settings(ctx context.Context, s *Server) (found []Finding, err error) {
 		if !slices.ContainsFunc(there, func(r []string) bool { return r[0] == to }) {
 			found = append(found, Finding{Urgency: Urgent,
 				What: fmt.Sprintf("backup.storage is set to %s, but there is no such storage.", to),
-				Do:   "Create it as described in docs/backup.md, for example:",
+				Do:   "Create it as described in docs/operate/backup.md, for example:",
 				SQL:  "CREATE STORAGE " + to + " TYPE filesystem WITH (uri = '/mnt/backups')"})
 		}
 	}
@@ -44,7 +44,7 @@ func settings(ctx context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Soon,
 			What: "Passwords and data cross the network unencrypted: the server listens on " +
 				is["server.host"] + " without TLS.",
-			Do: "Set tls.cert or tls.auto, or put a TLS proxy in front of it. See docs/tls.md."})
+			Do: "Set tls.cert or tls.auto, or put a TLS proxy in front of it. See docs/operate/network.md."})
 	}
 	if strings.Contains(is["auth.allowed_origins"], "*") {
 		found = append(found, Finding{Urgency: Soon,
@@ -53,7 +53,8 @@ func settings(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if open && is["metrics.public"] == "true" {
 		found = append(found, Finding{Urgency: Hint, What: "Anyone can read /metrics without logging in.",
-			Do: "Turn off metrics.public and use an API key with the role monitor. See docs/monitoring.md."})
+			Do: "Turn off metrics.public and use an API key with the role monitor. " +
+				"See docs/operate/monitoring.md."})
 	}
 	if is["backup.schedule"] != "" && is["backup.key"] == "" {
 		found = append(found, Finding{Urgency: Hint, What: "Backups are not encrypted.",

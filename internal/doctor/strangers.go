@@ -53,13 +53,14 @@ func strangers(ctx context.Context, s *Server) (found []Finding, err error) {
 				Do:   advice + " The details:", SQL: "SELECT * FROM system.stranger_access WHERE " + filter})
 		}
 	}
-	list("read", read, "Limit that with ACCESS, READERS or REVOKE SELECT; see docs/rules.md.",
+	list("read", read, "Limit that with ACCESS, READERS or REVOKE SELECT; see docs/access/rules.md.",
 		"privileges LIKE 'SELECT%'")
-	list("write", write, "Limit that with OWNERS, REVOKE or a policy; see docs/rules.md.",
+	list("write", write, "Limit that with OWNERS, REVOKE or a policy; see docs/access/rules.md.",
 		"kind = 'table' AND privileges <> 'SELECT'")
-	list("call", call, "Limit that with REVOKE EXECUTE; see docs/procedures.md.", "kind = 'procedure'")
-	list("get into groups", groups, "Limit that with auth.deny or ALTER GROUP; see docs/joining.md.",
-		"kind = 'group'")
+	list("call", call, "Limit that with REVOKE EXECUTE; see docs/access/procedures.md.",
+		"kind = 'procedure'")
+	list("get into groups", groups,
+		"Limit that with auth.deny or ALTER GROUP; see docs/access/groups.md.", "kind = 'group'")
 	return found, nil
 }
 
@@ -70,12 +71,12 @@ func wayAround(kind, name, warning string) Finding {
 	switch {
 	case kind == "procedure":
 		f.Do = "If that gives something away, define the procedure again with COMMIT ON RETURN. See " +
-			"docs/procedures.md."
+			"docs/access/procedures.md."
 	case strings.Contains(warning, "foreign key"):
 		f.Do = "If that is not intended, revoke that privilege too, or make the key RESTRICT."
 	default:
 		f.Urgency, f.Do = Soon, "Say who has rows in the table with ALTER TABLE ... SET (OWNERS = "+
-			"'users') or 'groups', or revoke it from writer and admin too. See docs/rules.md."
+			"'users') or 'groups', or revoke it from writer and admin too. See docs/access/rules.md."
 	}
 	return f
 }

@@ -32,14 +32,14 @@ func zones(ctx context.Context, s *Server) (found []Finding, err error) {
 	case without > 0:
 		return []Finding{{Urgency: Soon,
 			What: fmt.Sprintf("The zone of %s is not set.", plural.Count(without, "node")),
-			Do:   "Set cluster.zone on every node. See docs/cluster.md#zones."}}, nil
+			Do:   "Set cluster.zone on every node. See docs/operate/cluster.md#zones."}}, nil
 	}
 	for _, zone := range slices.Sorted(maps.Keys(sizes)) {
 		if 2*sizes[zone] >= len(nodes) {
 			found = append(found, Finding{Urgency: Hint,
 				What: fmt.Sprintf("Zone %s has %d of the %d nodes, so the cluster stops if it fails.",
 					zone, sizes[zone], len(nodes)),
-				Do: "Spread the nodes evenly over three or more zones. See docs/cluster.md#zones."})
+				Do: "Spread the nodes evenly over three or more zones. See docs/operate/cluster.md#zones."})
 		}
 	}
 	shards, err := s.Query(ctx,

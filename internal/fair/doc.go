@@ -3,7 +3,7 @@
 // shares processor time between statements that run for long.
 //
 // The package starts no goroutines, except for a timer that fires while tasks wait for a
-// Scheduler. See docs/limits.md for the limits that use it.
+// Scheduler. See docs/operate/fair-shares.md for the limits that use it.
 package fair
 
 import "github.com/kalamdb/kalamdb-go/commons/ident"

@@ -11,7 +11,7 @@ var order = []string{"commons", "store", "sql", "live", "core", "flows", "server
 
 // mayImport returns the modules of ours that a module may import. It is the
 // one place where the direction of dependencies is written in code;
-// docs/modules.md says it in words.
+// docs/internals/modules.md says it in words.
 func mayImport(module string) []string {
 	switch module {
 	case "cli":

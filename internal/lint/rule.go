@@ -18,7 +18,7 @@ func Rules() []Rule {
 		{"no-sleep-in-tests", "a test waits for a state, not for time", perFile(noSleep)},
 		{"context-comes-in", "only main and tests make a root context", perFile(contextComesIn)},
 		{"no-print", "libraries log or return, they do not print", perFile(noPrint)},
-		{"no-loose-ends", "what is left to do stands in docs/roadmap.md", perFile(noLooseEnds)},
+		{"no-loose-ends", "what is left to do stands in docs/internals/roadmap.md", perFile(noLooseEnds)},
 		{"package-comment", "each package says what it is", packageComment},
 		{"exported-doc", "each exported name has a sentence", perFile(exportedDoc)},
 		{"file-length", "a file holds one idea", perFile(fileLength)},

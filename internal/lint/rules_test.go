@@ -41,7 +41,7 @@ func TestRules_seeWhatBreaksThem(t *testing.T) {
 			"import \"fmt\"\nfunc f() { fmt.Println() }", "import \"fmt\"\nvar _ = fmt.Sprint(1)"},
 		{"no-print", "core/a/a.go", "func f() { println() }", "func f() {}"},
 		{"no-loose-ends", "core/a/a.go",
-			"// TO" + "DO: later.\nvar x int", "// TO" + "DO: see docs/roadmap.md, Flows.\nvar x int"},
+			"// TO" + "DO: later.\nvar x int", "// TO" + "DO: see docs/internals/roadmap.md, Flows.\nvar x int"},
 		{"package-comment", "core/a/a.go", `var x int`, ``},
 		{"exported-doc", "core/a/a.go", "func F() {}", "// F does.\nfunc F() {}"},
 		{"exported-doc", "core/a/a.go", "// Does it.\ntype T int", "// A T is.\ntype T int"},

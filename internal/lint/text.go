@@ -61,12 +61,12 @@ func noLooseEnds(f *File) []Finding {
 	for _, group := range f.Syntax.Comments {
 		for _, c := range group.List {
 			word := looseEnd.FindString(c.Text)
-			if word == "" || strings.Contains(group.Text(), "docs/roadmap.md") ||
+			if word == "" || strings.Contains(group.Text(), "docs/internals/roadmap.md") ||
 				within(f.Path, "internal/lint") {
 				continue
 			}
 			found = append(found, f.at(f.Line(c.Pos()),
-				word+" that names no entry of docs/roadmap.md; write one there, or do it"))
+				word+" that names no entry of docs/internals/roadmap.md; write one there, or do it"))
 		}
 	}
 	return found

@@ -142,7 +142,7 @@ func TestMonitoring_namesMetricsThatExist(t *testing.T) {
 
 func TestMonitoring_saysWhatToDo(t *testing.T) {
 	t.Parallel()
-	rules, page := readFile(t, shipped+"alerts.yml"), readFile(t, "../../docs/monitoring.md")
+	rules, page := readFile(t, shipped+"alerts.yml"), readFile(t, "../../docs/operate/monitoring.md")
 	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	links := regexp.MustCompile(`runbook_url: \S+/docs/monitoring\.md#(\w+)`).
 		FindAllStringSubmatch(rules, -1)

@@ -22,7 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
-// proxy is a program for which docs/proxy.md has configurations.
+// proxy is a program for which docs/operate/network.md has configurations.
 type proxy struct {
 	program, before, after string
 	args                   func(dir, config string) []string
@@ -48,7 +48,7 @@ func (p proxy) require(t *testing.T) {
 // start runs the code block whose label is the program's name and a suffix, and returns the proxy's
 // address. addresses are pairs of a server's address in the page and its real one.
 func (p proxy) start(t *testing.T, suffix string, addresses ...string) string {
-	page, err := os.ReadFile("../../docs/proxy.md")
+	page, err := os.ReadFile("../../docs/operate/network.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func (p proxy) start(t *testing.T, suffix string, addresses ...string) string {
 	return front
 }
 
-// TestProxies_packages runs the configurations of docs/proxy.md. The client comes from 127.0.0.5, and
+// TestProxies_packages runs the configurations of docs/operate/network.md. The client comes from 127.0.0.5, and
 // what the proxies pass on from 127.0.0.1.
 func TestProxies_packages(t *testing.T) {
 	t.Parallel()

@@ -37,9 +37,10 @@ var authSettings = []Setting{
 			"It does not apply to auth.issuers.",
 		field: func(c *Config) any { return &c.Auth.Audience }},
 	{Section: "auth", Key: "issuers",
-		Doc: "Outside identity providers whose tokens are accepted (see docs/providers.md). Write " +
-			"one [[auth.issuers]] table for each, with name, issuer, audience or azp, and optionally " +
-			"jwks_url and former_issuers. The environment variable takes a JSON array of objects with " +
+		Doc: "Outside identity providers whose tokens are accepted (see docs/access/providers.md). " +
+			"Write one [[auth.issuers]] table for each, with name, issuer, audience or azp, and " +
+			"optionally jwks_url and former_issuers. " +
+			"The environment variable takes a JSON array of objects with " +
 			"the same keys.",
 		field: func(c *Config) any { return &c.Auth.Issuers }},
 	{Section: "auth", Key: "issuer_leeway", Default: "30s", Min: second, Max: 5 * minute,

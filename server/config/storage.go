@@ -70,8 +70,8 @@ var storageSettings = []Setting{
 	{Section: "storage", Key: "engine", Default: EnginePebble,
 		Values: []string{EnginePebble, EngineBadger, EngineMemory, EngineRedis},
 		Doc: "Storage engine. It can't be changed after the data directory is created. redis keeps " +
-			"the data both in memory and in a Redis server (see docs/redis.md). memory loses all data " +
-			"when the server stops.",
+			"the data both in memory and in a Redis server (see docs/operate/storage.md). " +
+			"memory loses all data when the server stops.",
 		field: func(c *Config) any { return &c.Storage.Engine }},
 	{Section: "storage", Key: "durability", Default: DurabilitySync,
 		Values: []string{DurabilitySync, DurabilityInterval},

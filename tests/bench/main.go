@@ -33,7 +33,7 @@ type Figure struct {
 	Conditions string  `json:"conditions"`
 }
 
-// page is how docs/benchmarks-full.md begins.
+// page is how docs/reference/benchmarks.md begins.
 const page = "# Benchmarks in full\n\n" +
 	"Written by `make bench-docs`, on 2 cores of a shared host with nothing else running. " +
 	"The conditions say\nwhat each figure is; [benchmarks](benchmarks.md) has the summary.\n\n"
@@ -69,7 +69,7 @@ func main() {
 	million := flag.Int("million", 1_000_000, "how many users, or rows, the large parts have")
 	messages := flag.Int("messages", 10_000, "how many messages the part sql has")
 	vectors := flag.String("vectors", "20000,200000", "how many rows the part vectors has, in turn")
-	table := flag.Bool("table", false, "print the page docs/benchmarks-full.md instead of JSON")
+	table := flag.Bool("table", false, "print the page docs/reference/benchmarks.md instead of JSON")
 	flag.Parse()
 	parts, err := regexp.Compile(*only)
 	wanted, loadsErr := regexp.Compile(*loads)

@@ -14,7 +14,7 @@ import (
 )
 
 // TestCluster_RecoverAlone loses two of three nodes for good, and goes on with the third as
-// docs/cluster.md says: alone, then as the first node of a new cluster.
+// docs/operate/cluster.md says: alone, then as the first node of a new cluster.
 func TestCluster_RecoverAlone(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)

@@ -13,7 +13,7 @@ import (
 )
 
 // TestCluster_OtherSecrets changes the secret of the nodes and that of tokens, node by node,
-// as docs/cluster.md says it, while a client writes and another follows.
+// as docs/operate/cluster.md says it, while a client writes and another follows.
 func TestCluster_OtherSecrets(t *testing.T) {
 	t.Parallel()
 	const oldTokens, newTokens = "the-secret-that-tokens-begin-with", "the-secret-that-tokens-end-up-with"

@@ -11,11 +11,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-// TestPatterns_ofOtherReaders tries the patterns of docs/cold-tier.md, by which pyarrow, pandas,
+// TestPatterns_ofOtherReaders tries the patterns of docs/operate/storage.md, by which pyarrow, pandas,
 // DuckDB and Spark are given the files of a table: they find each, and nothing but Parquet.
 func TestPatterns_ofOtherReaders(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/cold-tier.md")
+	page, err := os.ReadFile("../../docs/operate/storage.md")
 	if err != nil {
 		t.Fatal(err)
 	}

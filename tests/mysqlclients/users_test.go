@@ -53,13 +53,13 @@ func TestKalamDB_liveQueryInBrowser(t *testing.T) {
 
 // The manual's examples are the files that TestKalamDB_perUserAccess imports.
 func TestManual_showsTestedCode(t *testing.T) {
-	page, err := os.ReadFile("../../docs/mysql.md")
+	page, err := os.ReadFile("../../docs/clients/mysql.md")
 	must(t, err)
 	for _, file := range []string{"node/as-user.mjs", "python/sqlalchemy_user.py", "python/django_user.py"} {
 		code, err := os.ReadFile(file)
 		must(t, err)
 		if !strings.Contains(string(page), "\n"+string(code)+"```") {
-			t.Errorf("docs/mysql.md does not show %s as it is", file)
+			t.Errorf("docs/clients/mysql.md does not show %s as it is", file)
 		}
 	}
 }

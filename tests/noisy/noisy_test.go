@@ -118,13 +118,13 @@ func recommendedSettings(t *testing.T) (env []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "running.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "operate", "running.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	block := regexp.MustCompile("(?s)\n## A public app\n.*?```toml\n(.*?)```").FindSubmatch(page)
 	if block == nil {
-		t.Fatal(`docs/running.md has no settings under "A public app"`)
+		t.Fatal(`docs/operate/running.md has no settings under "A public app"`)
 	}
 	var section string
 	for line := range strings.Lines(string(block[1])) {

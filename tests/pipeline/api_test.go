@@ -5,7 +5,7 @@ import "testing"
 func TestCheckAPI_system(t *testing.T) {
 	r := newRepository(t)
 	const check = ".ci/check-api ./apidiff . store"
-	r.write("docs/embedding.md", read(t, "docs/embedding.md"))
+	r.write("docs/clients/embedding.md", read(t, "docs/clients/embedding.md"))
 	r.write("apidiff", "#!/bin/sh\necho Ignoring internal package x >&2; cat $2\n")
 	r.write(".ci/api-additions.txt", "")
 

@@ -112,7 +112,7 @@ test("oidc-provider: getToken renews the token of an open socket", async (t) => 
   assert.deepEqual(errors, []);
 });
 
-test("Better Auth, set up as in docs/providers.md", async (t) => {
+test("Better Auth, set up as in docs/access/providers.md", async (t) => {
   const app = await listen(t);
   app.handler = toNodeHandler(betterAuth({
     baseURL: app.url, secret: "a secret for Better Auth in tests, 0123456789",

@@ -24,7 +24,7 @@ func TestFirstApp_showsTheExample(t *testing.T) {
 		return string(text)
 	}
 	shown := 0
-	for i, part := range strings.Split(read("docs/first-app.md"), "```") {
+	for i, part := range strings.Split(read("docs/start/first-app.md"), "```") {
 		fence, body, _ := strings.Cut(part, "\n")
 		language, name, _ := strings.Cut(fence, " ")
 		if i%2 == 0 || language == "sh" {
@@ -32,10 +32,10 @@ func TestFirstApp_showsTheExample(t *testing.T) {
 		}
 		shown++
 		if !strings.Contains(read(filepath.Join("examples/chat", name)), body) {
-			t.Errorf("examples/chat/%s does not have what docs/first-app.md shows of it:\n%s", name, body)
+			t.Errorf("examples/chat/%s does not have what docs/start/first-app.md shows of it:\n%s", name, body)
 		}
 	}
 	if shown == 0 {
-		t.Error("docs/first-app.md shows nothing of the example")
+		t.Error("docs/start/first-app.md shows nothing of the example")
 	}
 }

@@ -128,10 +128,10 @@ func (p *Page) Follow(t *testing.T, at Place, files map[string]string) {
 }
 
 // FollowLoggedIn does the same with the README's page and a server that wants a login, after
-// the steps of docs/install.md for that. The server knows the origin of the page.
+// the steps of docs/start/install.md for that. The server knows the origin of the page.
 func (p *Page) FollowLoggedIn(t *testing.T, at Place) {
 	t.Helper()
-	const install = "docs/install.md"
+	const install = "docs/start/install.md"
 	at.Type(t, `bin/kalam -c "`+Blocks(t, install, "user")[0]+`"`)
 	page, found := Blocks(t, "README.md", "page")[0], "  socket.onopen"
 	if !strings.Contains(page, found) {

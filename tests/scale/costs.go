@@ -1,7 +1,7 @@
 package main
 
 // cost is what one thing takes. Where figure is set it names the row of
-// docs/benchmarks.md that says so; source tells how else it was found, or that it is
+// docs/reference/benchmarks.md that says so; source tells how else it was found, or that it is
 // assumed.
 type cost struct {
 	what   string

@@ -1,6 +1,7 @@
-// Command scale computes the tables of docs/scale.md, and the README's summary: the capacity of
-// clusters from measured.json, which make bench-cluster records, and what 10 million users on 100
-// nodes would take. With -write it puts them into the pages, and with -check it compares them.
+// Command scale computes the tables of docs/operate/capacity.md, and the README's summary: the
+// capacity of clusters from measured.json, which make bench-cluster records, and what 10 million
+// users on 100 nodes would take. With -write it puts them into the pages, and with -check it
+// compares them.
 package main
 
 import (

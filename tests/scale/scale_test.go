@@ -54,7 +54,7 @@ func TestCosts_SayWhereTheyAreFrom(t *testing.T) {
 		case c.figure == "" && c.source == "":
 			t.Errorf("%q has no source", c.what)
 		case !strings.Contains(string(page), c.figure):
-			t.Errorf("%q: docs/benchmarks.md has no %q", c.what, c.figure)
+			t.Errorf("%q: docs/reference/benchmarks.md has no %q", c.what, c.figure)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // pages returns the generated parts of each page, by its path in the repository.
 func pages(measured []costs.Measurement) map[string][]table {
 	return map[string][]table{
-		"docs/scale.md": {
+		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured)},
 			{"shards", shardTable()}, {"together", togetherTable()}, {"resumes", resumeTable()},
 			{"costs", costTable()},

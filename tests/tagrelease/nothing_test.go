@@ -31,6 +31,6 @@ func TestRelease_fromNothing(t *testing.T) {
 	}
 
 	began := time.Now()
-	command(t, home, "sh", "-ec", quickstart.Blocks(t, "docs/install.md", "go")[0])
+	command(t, home, "sh", "-ec", quickstart.Blocks(t, "docs/start/install.md", "go")[0])
 	quickstart.TryFolder(t, filepath.Join(home, "go"), began)
 }

@@ -27,7 +27,7 @@ func benchCommand(started *bool) *cobra.Command {
 		Long: "Writes and reads rows in a new namespace, kalam_bench_*, and drops it afterwards,\n" +
 			"even if you press Ctrl-C. It needs the role dba. It puts the server under full load,\n" +
 			"so don't run it on one that is in use. If you run it on the server's machine, the two\n" +
-			"share the CPUs, as they did for docs/benchmarks.md.",
+			"share the CPUs, as they did for docs/reference/benchmarks.md.",
 		Args:   cobra.NoArgs,
 		PreRun: func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,7 +17,7 @@ func clusterCommand(started *bool) *cobra.Command {
 		Use:   "cluster",
 		Short: "manage a cluster: status, members, leaders, upgrades and logs",
 		Long: "Each command sends a SQL statement, which any node accepts. Write a node as\n" +
-			"number=host:port, with its log replication port; see docs/cluster.md. These\n" +
+			"number=host:port, with its log replication port; see docs/operate/cluster.md. These\n" +
 			"commands need the role dba.",
 		Example: "  kalam cluster status --url http://db1:8080\n" +
 			"  kalam cluster replace 2 4=db4:7001",

@@ -161,7 +161,7 @@ func (st Status) LossError() error {
 	if st.Lost() == 0 {
 		return nil
 	}
-	advice := "restore or delete the data; see docs/monitoring.md#kalamdbfileslost"
+	advice := "restore or delete the data; see docs/operate/monitoring.md#kalamdbfileslost"
 	if failed := st.where(func(r report) bool { return r.BackupError != "" }); len(failed) > 0 {
 		advice = "a repair from a backup failed (" + failed[0].BackupError + "); " + advice
 	}

@@ -29,7 +29,7 @@ type Topics interface {
 	// Consume returns messages, none when there are none in time. With a group they are hidden from
 	// others of it until they are acknowledged, or the visibility timeout has passed.
 	Consume(ctx context.Context, n *ast.Consume) (*Batch, error)
-	// Ack notes that messages have been worked off. See docs/topics.md for which.
+	// Ack notes that messages have been worked off. See docs/background/topics.md for which.
 	Ack(ctx context.Context, n *ast.Ack) error
 	// Retry delivers dead letters again, and returns how many.
 	Retry(ctx context.Context, n *ast.RetryTopic) (int, error)

@@ -10,7 +10,7 @@ import { binaries, end, freePort, password, Server, until } from "../../../sdk/t
 import { browser, noBrowser } from "./browser.mjs";
 
 const example = fileURLToPath(new URL("..", import.meta.url));
-const tutorial = readFileSync(new URL("../../../docs/first-app.md", import.meta.url), "utf8");
+const tutorial = readFileSync(new URL("../../../docs/start/first-app.md", import.meta.url), "utf8");
 
 /** Makes a checkout that has the example only, with the ports of this test in place of those of the tutorial. */
 async function checkout(t) {

@@ -1,4 +1,4 @@
-// Plays the page that docs/group-chat.md shows, with its schema and its settings.
+// Plays the page that docs/start/group-chat.md shows, with its schema and its settings.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -7,7 +7,7 @@ import { freePort, Server, until } from "../../../sdk/typescript/test/server.mjs
 import { browser, noBrowser } from "./browser.mjs";
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), "utf8");
-const manual = read("../../../docs/group-chat.md");
+const manual = read("../../../docs/start/group-chat.md");
 const block = (name) => new RegExp(`\`\`\`\\w+ ${name}\\n([^]*?)\`\`\``).exec(manual)[1];
 
 async function enter(page, label, text) {
@@ -21,7 +21,7 @@ test("the manual's group chat", { skip: noBrowser }, async (t) => {
   const settings = block("server").replace("http://localhost:3000", url).match(/KALAMDB_\w+=\S+/g);
   const server = await Server.start(t, Object.fromEntries(settings.map((s) => s.split("="))));
   // The first tutorial leaves its server running for this one.
-  assert.ok(read("../../../docs/first-app.md").includes(block("server").match(/KALAMDB_\w+=\S+/g).join(" ")));
+  assert.ok(read("../../../docs/start/first-app.md").includes(block("server").match(/KALAMDB_\w+=\S+/g).join(" ")));
   await server.sql(read("../schema.sql"));
   await server.sql(block("schema.sql"));
   const files = createServer((request, response) => {

@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Each runbook_url says what to do. The job that asks the servers is
-# called kalamdb: see docs/monitoring.md.
+# called kalamdb: see docs/operate/monitoring.md.
 groups:
   - name: kalamdb-server
     rules:
@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} is not responding'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbdown
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbdown
       - alert: KalamdbAlarm
         expr: 'kalamdb_alarm == 1'
         for: 1m
@@ -18,7 +18,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} reports {{ $labels.code }} {{ $labels.storage }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbalarm
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbalarm
       - alert: KalamdbFaults
         expr: >-
           sum by (job, instance, code)
@@ -28,7 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: 'statements on {{ $labels.instance }} are failing with {{ $labels.code }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfaults
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbfaults
       - alert: KalamdbStatementsFail
         expr: >-
           sum by (job, instance) (rate(kalamdb_statements_failed_total[5m])) / sum by (job,
@@ -38,7 +38,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value | humanizePercentage }} of the statements on {{ $labels.instance }} are failing'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbstatementsfail
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbstatementsfail
       - alert: KalamdbSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -49,7 +49,7 @@ groups:
           severity: warning
         annotations:
           summary: '1% of the statements on {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbslow
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbslow
       - alert: KalamdbDiskSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le)
@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: '1% of the disk syncs on {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbdiskslow
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbdiskslow
       - alert: KalamdbDiskFills
         expr: >-
           kalamdb_disk_free_bytes / kalamdb_disk_size_bytes < 0.1 or (kalamdb_disk_free_bytes
@@ -70,7 +70,7 @@ groups:
           severity: warning
         annotations:
           summary: 'the disk of {{ $labels.instance }} is nearly full, or will be within a day'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbdiskfills
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbdiskfills
       - alert: KalamdbCompactionBehind
         expr: 'kalamdb_store_top_files > 200'
         for: 15m
@@ -78,7 +78,7 @@ groups:
           severity: warning
         annotations:
           summary: 'compaction on {{ $labels.instance }} can''t keep up with writes'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbcompactionbehind
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbcompactionbehind
       - alert: KalamdbConnectionsFull
         expr: 'kalamdb_connections / kalamdb_connections_limit > 0.9'
         for: 5m
@@ -86,7 +86,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its connection limit'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbconnectionsfull
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbconnectionsfull
       - alert: KalamdbCertificateExpires
         expr: >-
           kalamdb_certificate_expiry_timestamp_seconds - time()
@@ -96,7 +96,7 @@ groups:
           severity: warning
         annotations:
           summary: 'the certificate of {{ $labels.domain }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbcertificateexpires
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbcertificateexpires
       - alert: KalamdbFailedLogins
         expr: 'sum by (job, instance) (rate(kalamdb_logins_failed_total[10m])) > 0.5'
         for: 10m
@@ -104,7 +104,7 @@ groups:
           severity: warning
         annotations:
           summary: 'many logins are failing on {{ $labels.instance }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfailedlogins
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbfailedlogins
       - alert: KalamdbMailLost
         expr: 'increase(kalamdb_mails_lost_total[1h]) > 0'
         for: 0m
@@ -112,7 +112,7 @@ groups:
           severity: warning
         annotations:
           summary: 'mails to users were given up on {{ $labels.instance }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbmaillost
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbmaillost
       - alert: KalamdbJobsFail
         expr: 'increase(kalamdb_jobs_failed_total[1h]) > 0'
         for: 0m
@@ -120,7 +120,7 @@ groups:
           severity: warning
         annotations:
           summary: 'jobs are failing on {{ $labels.instance }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbjobsfail
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbjobsfail
       - alert: KalamdbBackupOld
         expr: 'kalamdb_backup_age_seconds > 48 * 3600'
         for: 0m
@@ -128,7 +128,7 @@ groups:
           severity: critical
         annotations:
           summary: 'the newest backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbbackupold
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbbackupold
       - alert: KalamdbBackupBehind
         expr: 'kalamdb_backup_shipping_delay_seconds > 60'
         for: 1m
@@ -136,7 +136,7 @@ groups:
           severity: critical
         annotations:
           summary: 'a continuous backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbbackupbehind
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbbackupbehind
       - alert: KalamdbBackupDamaged
         expr: 'kalamdb_backup_trials_failed > 0'
         for: 0m
@@ -144,7 +144,7 @@ groups:
           severity: critical
         annotations:
           summary: 'a backup of {{ $labels.instance }} failed its trial restore'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbbackupdamaged
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbbackupdamaged
       - alert: KalamdbErasureStuck
         expr: 'kalamdb_erasure_age_seconds > 3600'
         for: 0m
@@ -152,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: 'an erasure on {{ $labels.instance }} has not finished for {{ $value | humanizeDuration }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdberasurestuck
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdberasurestuck
   - name: kalamdb-flows
     rules:
       - alert: KalamdbFlowBehind
@@ -162,7 +162,7 @@ groups:
           severity: warning
         annotations:
           summary: 'a flow on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbflowbehind
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbflowbehind
       - alert: KalamdbFlowStopped
         expr: 'kalamdb_flows_stopped{scope="app"} > 0'
         for: 5m
@@ -170,7 +170,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} flows have stopped'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbflowstopped
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbflowstopped
       - alert: KalamdbFlowStepsFail
         expr: 'rate(kalamdb_flow_step_retries_total{scope="app"}[15m]) > 0.5 * rate(kalamdb_flow_runs_completed_total{scope="app"}[15m])'
         for: 15m
@@ -178,7 +178,7 @@ groups:
           severity: warning
         annotations:
           summary: 'many steps of flows fail on {{ $labels.instance }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbflowstepsfail
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbflowstepsfail
       - alert: KalamdbFlowDeadLetters
         expr: 'kalamdb_flow_dead_letters{scope="app"} > 0'
         for: 5m
@@ -186,7 +186,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} runs of flows have failed on {{ $labels.instance }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbflowdeadletters
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbflowdeadletters
   - name: kalamdb-cluster
     rules:
       - alert: KalamdbNodeAway
@@ -196,7 +196,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} can''t reach {{ $value }} nodes'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnodeaway
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbnodeaway
       - alert: KalamdbNoLeader
         expr: 'kalamdb_cluster_shards_without_leader > 0'
         for: 30s
@@ -204,7 +204,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} shards have no leader'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnoleader
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbnoleader
       - alert: KalamdbNoQuorum
         expr: 'increase(kalamdb_cluster_no_quorum_total[5m]) > 0'
         for: 1m
@@ -212,7 +212,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} can''t reach a quorum'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnoquorum
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbnoquorum
       - alert: KalamdbNodeBehind
         expr: 'kalamdb_cluster_entries_behind > 10000'
         for: 10m
@@ -220,7 +220,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is falling behind the other nodes'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbnodebehind
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbnodebehind
       - alert: KalamdbClocksApart
         expr: 'kalamdb_cluster_clock_offset > 250'
         for: 5m
@@ -228,7 +228,7 @@ groups:
           severity: warning
         annotations:
           summary: 'the clock of {{ $labels.instance }} is {{ $value }} ms off that of another node'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbclocksapart
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbclocksapart
       - alert: KalamdbFilesMissing
         expr: 'kalamdb_cold_files_missing > 0'
         for: 30m
@@ -236,7 +236,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is missing {{ $value }} files'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfilesmissing
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbfilesmissing
       - alert: KalamdbFilesLost
         expr: 'max by (job) (kalamdb_cold_files_lost) > 0'
         for: 5m
@@ -244,7 +244,7 @@ groups:
           severity: critical
         annotations:
           summary: 'no node has an intact copy of {{ $value }} files'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbfileslost
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbfileslost
   - name: kalamdb-topics
     rules:
       - alert: KalamdbTopicLag
@@ -254,7 +254,7 @@ groups:
           severity: warning
         annotations:
           summary: 'a message of topic {{ $labels.topic }} has been unacknowledged for {{ $value | humanizeDuration }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbtopiclag
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbtopiclag
       - alert: KalamdbTopicDeliveriesFail
         expr: >-
           sum by (job, topic) (rate(kalamdb_topic_delivery_failures_total[15m]))
@@ -264,7 +264,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value | humanizePercentage }} of the deliveries of topic {{ $labels.topic }} are failing'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbtopicdeliveriesfail
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbtopicdeliveriesfail
       - alert: KalamdbTopicDeadLetters
         expr: 'sum by (job, topic) (increase(kalamdb_topic_messages_given_up_total[1h])) > 0'
         for: 0m
@@ -272,7 +272,7 @@ groups:
           severity: warning
         annotations:
           summary: 'topic {{ $labels.topic }} has new dead letters'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbtopicdeadletters
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbtopicdeadletters
       - alert: KalamdbTopicBlocked
         expr: 'sum by (job, topic) (kalamdb_topic_blocked_shards) > 0'
         for: 5m
@@ -280,4 +280,4 @@ groups:
           severity: warning
         annotations:
           summary: 'changes can''t be copied to topic {{ $labels.topic }}'
-          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/monitoring.md#kalamdbtopicblocked
+          runbook_url: https://github.com/kalamdb/kalamdb-go/blob/main/docs/operate/monitoring.md#kalamdbtopicblocked

@@ -43,7 +43,7 @@ def test_openai_agents(
     model = ScriptedModel([[assistant_message("San Francisco")], [assistant_message("California")]])
     monkeypatch.setattr("agents.MultiProvider.get_model", lambda *_: model)
     monkeypatch.delenv("OPENAI_API_KEY", raising=False)
-    page = "docs/openai-agents.md"
+    page = "docs/clients/python-agents.md"
     run_page(page, own_server, capsys)
     with own_server.client() as root:
         history = root.as_user("alice").query(blocks(page, "sql")[1])

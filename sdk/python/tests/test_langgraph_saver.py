@@ -442,7 +442,7 @@ def test_a_graph_resumes_after_kill_9(own_server: Server) -> None:
 
 
 def test_the_example_in_the_docs(own_server: Server) -> None:
-    page = (REPOSITORY / "docs/langgraph.md").read_text()
+    page = (REPOSITORY / "docs/clients/python-agents.md").read_text()
     program = "\n".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
     with own_server.client() as root:
         root.query(f"CREATE USER 'alice' WITH PASSWORD '{PASSWORD}' ROLE user")

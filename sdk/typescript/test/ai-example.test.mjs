@@ -1,4 +1,4 @@
-// Type-checks the example in docs/ai-sdk.md, and runs it with useChat in Chromium.
+// Type-checks the example in docs/clients/ai-sdk.md, and runs it with useChat in Chromium.
 import assert from "node:assert/strict";
 import { existsSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";

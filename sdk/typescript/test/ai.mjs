@@ -7,7 +7,7 @@ import { createClient } from "../dist/index.js";
 import { block } from "./consumer.mjs";
 import { Server, tokenOf, until } from "./server.mjs";
 
-export const example = (name) => block(name, "../../docs/ai-sdk.md");
+export const example = (name) => block(name, "../../docs/clients/ai-sdk.md");
 
 export async function chatServer(t, env) {
   const server = await Server.start(t, env);

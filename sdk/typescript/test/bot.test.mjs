@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { block, Consumer } from "./consumer.mjs";
 import { end, Server, until } from "./server.mjs";
 
-test("the bot of docs/topics.md answers once, in the same room", async (t) => {
+test("the bot of docs/background/topics.md answers once, in the same room", async (t) => {
   const server = await Server.start(t);
-  await server.sql(block("schema.sql", "../../docs/group-chat.md") + block("bot.sql", "../../docs/topics.md"));
+  await server.sql(block("schema.sql", "../../docs/start/group-chat.md") + block("bot.sql", "../../docs/background/topics.md"));
   for (const room of ["a", "b", "c"]) {
     await server.sql(`CREATE GROUP '${room}'; ALTER GROUP '${room}' ADD MEMBER 'ana' ROLE writer`);
   }
@@ -19,7 +19,7 @@ test("the bot of docs/topics.md answers once, in the same room", async (t) => {
   await say("a", "hello @bot");
 
   const c = Consumer.linked(t);
-  const code = block("bot.mjs", "../../docs/topics.md").replace("http://localhost:8080", server.url);
+  const code = block("bot.mjs", "../../docs/background/topics.md").replace("http://localhost:8080", server.url);
   // A second consumer group gets the same messages, as the first would after a crash.
   for (const group of ["bots", "again"]) {
     c.write("bot.mjs", code.replaceAll('"bots"', `"${group}"`));

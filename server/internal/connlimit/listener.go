@@ -1,5 +1,5 @@
 // Package connlimit bounds the connections of a listener, so that no client can keep others out by
-// holding connections open. See docs/limits.md and ADR 0066.
+// holding connections open. See docs/operate/fair-shares.md and ADR 0066.
 //
 // A new connection can't be judged, because its client is unknown until it has sent a request. So
 // the listener always accepts it, and closes another if it is full (evict.go). WebSockets are idle

@@ -47,7 +47,7 @@ func stderr(err error) []byte {
 	return nil
 }
 
-// duckQuery is what docs/cold-tier.md says of reading a folder, with each column
+// duckQuery is what docs/operate/storage.md says of reading a folder, with each column
 // as text.
 func duckQuery(folder string, columns []Column, key []string) string {
 	keys := strings.Join(key, ", ")

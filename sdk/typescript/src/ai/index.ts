@@ -1,4 +1,4 @@
-/** A chat transport for the Vercel AI SDK, and its server-side half. See docs/ai-sdk.md. */
+/** A chat transport for the Vercel AI SDK, and its server-side half. See docs/clients/ai-sdk.md. */
 export { streamAnswer, type Answer, type AnswerOptions, type Generate } from "./answer.js";
 export type { AnswerStatus, TableOptions } from "./table.js";
 export { KalamChatTransport, type KalamChatTransportOptions } from "./transport.js";

@@ -5,7 +5,7 @@ import type { Param } from "../values.js";
 
 /** Where chats are stored. */
 export interface TableOptions {
-  /** The table, with the columns in docs/ai-sdk.md. Defaults to "ai.messages". */
+  /** The table, with the columns in docs/clients/ai-sdk.md. Defaults to "ai.messages". */
   table?: string;
   /** The user to act for. Defaults to the client's. */
   as?: string;
