@@ -10,16 +10,15 @@ from agents.testing import ScriptedModel, assistant_message
 from harness import REPOSITORY, Server
 
 
-def blocks(page: str, language: str) -> list[str]:
-    text = (REPOSITORY / page).read_text()
+def blocks(text: str, language: str) -> list[str]:
     return re.findall(rf"^```{language}\b.*?\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
-def run_page(page: str, server: Server, output: pytest.CaptureFixture[str]) -> None:
+def run_page(text: str, server: Server, output: pytest.CaptureFixture[str]) -> None:
     with server.client() as root:
-        root.exec(blocks(page, "sql")[0])
+        root.exec(blocks(text, "sql")[0])
     scope: dict[str, object] = {}
-    examples = blocks(page, "python")
+    examples = blocks(text, "python")
     assert examples
     for example in examples:
         exec(example.replace("http://localhost:8080", server.url), scope)
@@ -33,7 +32,7 @@ def test_readme(
     tmp_path: Path,
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    run_page("sdk/python/README.md", own_server, capsys)
+    run_page((REPOSITORY / "sdk/python/README.md").read_text(), own_server, capsys)
 
 
 def test_openai_agents(
@@ -43,8 +42,9 @@ def test_openai_agents(
     model = ScriptedModel([[assistant_message("San Francisco")], [assistant_message("California")]])
     monkeypatch.setattr("agents.MultiProvider.get_model", lambda *_: model)
     monkeypatch.delenv("OPENAI_API_KEY", raising=False)
-    page = "docs/clients/python-agents.md"
-    run_page(page, own_server, capsys)
+    page = (REPOSITORY / "docs/clients/python-agents.md").read_text()
+    section = page.split("\n## Sessions for the OpenAI Agents SDK\n")[1]
+    run_page(section, own_server, capsys)
     with own_server.client() as root:
-        history = root.as_user("alice").query(blocks(page, "sql")[1])
+        history = root.as_user("alice").query(blocks(section, "sql")[1])
     assert [row["role"] for row in history] == ["user", "assistant"] * 2
