@@ -144,7 +144,7 @@ func TestMonitoring_saysWhatToDo(t *testing.T) {
 	t.Parallel()
 	rules, page := readFile(t, shipped+"alerts.yml"), readFile(t, "../../docs/operate/monitoring.md")
 	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
-	links := regexp.MustCompile(`runbook_url: \S+/docs/monitoring\.md#(\w+)`).
+	links := regexp.MustCompile(`runbook_url: \S+/docs/operate/monitoring\.md#(\w+)`).
 		FindAllStringSubmatch(rules, -1)
 	headings := regexp.MustCompile(`(?m)^### (\w+)`).FindAllStringSubmatch(page, -1)
 	if len(alerts) == 0 || len(alerts) != len(links) || len(alerts) != len(headings) {
