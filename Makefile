@@ -149,7 +149,7 @@ test-system: ## run the tests with server processes, clusters, crashes and the r
 	@.ci/suite go-processes go-long scenarios race
 
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
-	@.ci/suite go-packages short-bucket emulators test-release short-bench official duckdb dist-native \
+	@.ci/suite go-packages short-bucket emulators test-release short-bench official duckdb site dist-native \
 	    sdk test-console example providers mysql-clients python test-dist
 
 go-system: go-processes go-long ## test-system without the scenarios and the race detector
@@ -343,11 +343,10 @@ VECTORS ?= 20000,200000
 bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN= is the folder of a PostgreSQL that has it
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^vectors$$' -vectors $(VECTORS)
 
-# All parts but those that need other programs, or 10 GB.
-BENCH_DOCS := ^(start|requests|notify|append|stalled|subscriptions|reconnect|rooms?|fanout|groups|own|users|cold|points|shapes|flushing|flows)$$
-bench-docs: build ## measure the figures of docs/reference/benchmarks.md again; takes 25 minutes in which nothing else may run
-	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 4s -only '$(BENCH_DOCS)' -table > $(BIN)/benchmarks-full.md
-	mv $(BIN)/benchmarks-full.md docs/reference/benchmarks.md
+BENCH_DOCS ?= -time 3s
+bench-docs: build ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 11 minutes on an idle machine (needs PostgreSQL, MariaDB and sysbench)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
+	go run ./tests/scale -write
 
 # A profile records the path of its program, so the server runs from a temporary folder.
 PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$
@@ -461,6 +460,21 @@ ifndef SMOKE
 endif
 	cd sdk/python && KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no \
 	    $(if $(SMOKE),$(patsubst %,tests/test_%.py,query live docs))
+
+SITE_TOOLS := .cache/site/bin
+.PHONY: site
+site: ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.11 with venv)
+	@.ci/cached site 'command -v python3; python3 -VV; cat packaging/site/requirements.txt' \
+	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --no-deps --disable-pip-version-check -r packaging/site/requirements.txt'
+	$(SITE_TOOLS)/ruff check --config sdk/python/pyproject.toml packaging/site
+	$(SITE_TOOLS)/ruff format --check --config sdk/python/pyproject.toml packaging/site
+	$(SITE_TOOLS)/mypy --strict packaging/site
+	$(SITE_TOOLS)/mkdocs build --config-file packaging/site/mkdocs.yml
+
+.PHONY: vulncheck
+vulncheck: ## look for known vulnerabilities that the code can reach (needs vuln.go.dev)
+	@$(call gotool,internal/tools,govulncheck)
+	.cache/govulncheck/govulncheck -tags $(TAGS) $(API_MODULES:%=./%/...)
 
 mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$@,testname) -count=1 ./tests/mysqlclients
 .PHONY: mysql-clients mysql-clients-oracle mysql-clients-install

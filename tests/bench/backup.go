@@ -36,20 +36,26 @@ func (b *bench) backup(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, tier := range []string{"hot", "cold"} {
-		if tier == "cold" {
-			if _, err := s.job(ctx, "FLUSH TABLE "+coldTable); err != nil {
-				return err
-			}
-		}
-		if err := b.backedUp(ctx, s, tier); err != nil {
+	if b.loads.MatchString("backup_hot") {
+		if err := b.backedUp(ctx, s, "hot"); err != nil {
 			return err
 		}
-		if tier == "hot" {
-			if err := b.insertsInBackup(ctx, s); err != nil {
-				return err
-			}
+	}
+	if b.loads.MatchString("backup_insert") {
+		if err := b.insertsInBackup(ctx, s); err != nil {
+			return err
 		}
+	}
+	if b.loads.MatchString("backup_cold") {
+		if _, err := s.job(ctx, "FLUSH TABLE "+coldTable); err != nil {
+			return err
+		}
+		if err := b.backedUp(ctx, s, "cold"); err != nil {
+			return err
+		}
+	}
+	if !b.loads.MatchString("pgbackrest") {
+		return nil
 	}
 	return b.pgbackrest(ctx)
 }
@@ -68,8 +74,8 @@ func (b *bench) backedUp(ctx context.Context, s *server, tier string) error {
 		if err != nil {
 			return err
 		}
-		err = b.report(Figure{Name: step.name, Value: took.Seconds(), Unit: "s", Durability: "sync",
-			Conditions: fmt.Sprintf(step.conditions, b.million)})
+		err = b.report(Figure{Name: step.name + "_" + tier, Value: took.Seconds(), Unit: "s",
+			Durability: "sync", Conditions: fmt.Sprintf(step.conditions, b.million)})
 		if err != nil {
 			return err
 		}

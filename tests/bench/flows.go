@@ -73,19 +73,24 @@ func (b *bench) flows(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := b.firstStep(ctx, s); err != nil {
-		return err
+	for _, load := range []struct {
+		name string
+		run  func(context.Context, *server) error
+	}{
+		{"flow_first_step", b.firstStep},
+		{"dbos", func(ctx context.Context, _ *server) error { return b.dbos(ctx) }},
+		{"insert_feeding_failing_flow", b.besideFailing},
+		{"flows_idle", b.idleFlows},
+		{"flow_backlog", b.backlog},
+	} {
+		if !b.loads.MatchString(load.name) {
+			continue
+		}
+		if err := load.run(ctx, s); err != nil {
+			return err
+		}
 	}
-	if err := b.dbos(ctx); err != nil {
-		return err
-	}
-	if err := b.besideFailing(ctx, s); err != nil {
-		return err
-	}
-	if err := b.idleFlows(ctx, s); err != nil {
-		return err
-	}
-	return b.backlog(ctx, s)
+	return nil
 }
 
 // besideFailing compares inserts that feed a failing flow with inserts that no flow follows, in

@@ -5,6 +5,8 @@
 // The part requests uses the clients that programs use. In the other parts the
 // load generator is kept cheap, because it shares the machine with the server:
 // its own HTTP over kept connections, one goroutine for each client.
+//
+// With -record it also saves the figures from which tests/scale writes the docs.
 package main
 
 import (
@@ -32,11 +34,6 @@ type Figure struct {
 	Cores      int     `json:"cores"`
 	Conditions string  `json:"conditions"`
 }
-
-// page is how docs/reference/benchmarks.md begins.
-const page = "# Benchmarks in full\n\n" +
-	"Written by `make bench-docs`, on 2 cores of a shared host with nothing else running. " +
-	"The conditions say\nwhat each figure is; [benchmarks](benchmarks.md) has the summary.\n\n"
 
 // bench is one run: what to measure, for how long, and where figures go.
 type bench struct {
@@ -69,7 +66,8 @@ func main() {
 	million := flag.Int("million", 1_000_000, "how many users, or rows, the large parts have")
 	messages := flag.Int("messages", 10_000, "how many messages the part sql has")
 	vectors := flag.String("vectors", "20000,200000", "how many rows the part vectors has, in turn")
-	table := flag.Bool("table", false, "print the page docs/reference/benchmarks.md instead of JSON")
+	record := flag.String("record", "",
+		"run the parts that the docs show, and save their figures in this file")
 	flag.Parse()
 	parts, err := regexp.Compile(*only)
 	wanted, loadsErr := regexp.Compile(*loads)
@@ -81,16 +79,15 @@ func main() {
 	b := &bench{binary: *bin, duration: *duration, only: parts, loads: wanted, million: *million,
 		messages: *messages, notes: os.Stderr, vectorRows: vectorRows}
 	b.print = func(f Figure) error { return json.NewEncoder(os.Stdout).Encode(f) }
-	if *table {
-		fmt.Print(page + "| figure | value | unit | clients | durability | conditions |\n" +
-			"| --- | ---: | --- | ---: | --- | --- |\n")
-		b.print = func(f Figure) error {
-			_, err := fmt.Printf("| %s | %.5g | %s | %d | %s | %s |\n",
-				f.Name, f.Value, f.Unit, f.Clients, f.Durability, f.Conditions)
-			return err
-		}
+	switch {
+	case *record == "":
+		err = b.run(ctx)
+	case *only != "" || *loads != "":
+		err = errors.New("-record chooses the parts and loads itself; remove -only and -load")
+	default:
+		err = b.record(ctx, *record)
 	}
-	if err := b.run(ctx); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}

@@ -39,6 +39,11 @@ func (b *bench) search(ctx context.Context) (err error) {
 	if s.messages, err = demo.Read(path); err != nil {
 		return err
 	}
+	err = b.report(Figure{Name: "search_corpus", Value: float64(min(len(s.messages), b.million/10)),
+		Unit: "messages", Durability: "none", Conditions: "repeated to fill the tables"})
+	if err != nil {
+		return err
+	}
 	const columns = " (id BIGINT PRIMARY KEY, content TEXT NOT NULL)" + hot
 	s.server, err = b.setUp(ctx, []string{
 		"CREATE USER TABLE bench.plain" + columns, "CREATE USER TABLE bench.indexed" + columns,

@@ -49,9 +49,18 @@ func (s *server) dial(user string) (*blackbox.Wire, error) {
 	return blackbox.DialWire(s.host(), blackbox.Bearer(user, time.Now()), "")
 }
 
-// start measures the time from exec to the first healthy answer, and the
+// start measures the binary's size, the time from exec to the first healthy answer, and the
 // memory of a server that does nothing.
 func (b *bench) start(ctx context.Context) (err error) {
+	binary, err := os.Stat(b.binary)
+	if err != nil {
+		return err
+	}
+	err = b.report(Figure{Name: "binary_size", Value: float64(binary.Size()) / 1e6, Unit: "MB",
+		Durability: "none", Conditions: "the server's file"})
+	if err != nil {
+		return err
+	}
 	s, err := b.launch(ctx)
 	if err != nil {
 		return err

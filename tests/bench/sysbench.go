@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 	"github.com/kalamdb/kalamdb-go/tests/mariadb"
 )
 
@@ -80,10 +81,10 @@ func (b *bench) compareSysbench(ctx context.Context, targets ...sysbenchTarget) 
 		}
 	}
 	for _, load := range []string{"oltp_point_select", "oltp_read_write"} {
-		if !b.loads.MatchString(load) {
-			continue
-		}
 		for _, clients := range []int{1, 16} {
+			if !b.loads.MatchString(load) && !b.loads.MatchString(results.Key(load, clients)) {
+				continue
+			}
 			if err := b.measureSysbench(ctx, targets, load, clients); err != nil {
 				return err
 			}

@@ -1,39 +1,42 @@
 package main
 
-// cost is what one thing takes. Where figure is set it names the row of
-// docs/reference/benchmarks.md that says so; source tells how else it was found, or that it is
-// assumed.
+import "github.com/kalamdb/kalamdb-go/tests/bench/results"
+
+// cost is the amount of a resource that one thing takes, and the source of that figure.
 type cost struct {
 	what   string
 	value  float64
 	unit   string
-	figure string
 	source string
 }
 
-// Costs other than processor time for requests, which measured.json has.
+// Costs that no data file has. When you measure one again, update the release in its source.
 var (
-	busyNode    = cost{"memory of a busy node", 385, "MB", "", three}
-	groupMemory = cost{"memory per replica", 0.82, "MB", "", three}
-	writeBytes  = cost{"traffic between nodes per write, unbatched", 2981, "B", "", three}
-	rowDisk     = cost{"disk space per hot row with its history", 1067, "B", "", three}
-	actBytes    = cost{"audit entry for acting as a user", 93, "B", "",
-		"`go test ./core/audit -run '^$' -bench Log/10`"}
-	sync       = cost{"fdatasync of 4,000 bytes", 0.136, "ms", "", "the slowest on the test machine"}
-	subscriber = cost{"memory per subscriber", 11.392, "KB", "memory_per_idle_subscriber", ""}
-	userRAM    = cost{"memory per idle user", 190, "B", "1,000,000 users with a row each", ""}
-	resumes    = cost{"resumed live queries", 2999, "/s", "resume_all", ""}
-	snapshot   = cost{"rows copied with a shard", 110_000, "/s", "110,000 rows a second", ""}
-	failover   = cost{"longest failover of a shard", 2.9, "s", "",
-		"`go test ./core/raft -run '^$' -bench RaftFailover`"}
-	keyDisk = cost{"local disk space per cold row", 60, "B", "", "assumed"}
+	busyNode    = cost{"memory of a busy node", 385, "MB", threeNodes}
+	groupMemory = cost{"memory per replica", 0.82, "MB", threeNodes}
+	writeBytes  = cost{"traffic between nodes per write, unbatched", 2981, "B", threeNodes}
+	rowDisk     = cost{"disk per hot row with its history", 1067, "B", threeNodes}
+	snapshot    = cost{"copying a shard", 110_000, "rows/s", threeNodes}
+	failover    = cost{"a shard's longest failover", 2.9, "s",
+		"`BenchmarkRaftFailover` in `core/raft`, before release 0.2"}
+	actBytes = cost{"audit entry for acting as a user", 93, "B",
+		"`BenchmarkLog/10` in `core/audit`, before release 0.2"}
+	sync = cost{"slowest fdatasync of 4,000 bytes", 0.136, "ms",
+		"the test machine, before release 0.2"}
+	keyDisk = cost{"local disk per cold row", 60, "B", "assumed"}
 )
 
-const three = "three nodes on one machine"
+const threeNodes = "three nodes on one machine, before release 0.2"
 
-var otherCosts = []cost{
-	busyNode, groupMemory, writeBytes, rowDisk, actBytes, sync, subscriber, userRAM, resumes,
-	snapshot, failover, keyDisk,
+// allCosts returns the costs other than processor time for requests, which measured.json has.
+func allCosts(bench results.Summary) []cost {
+	const source = "[benchmarks](../reference/benchmarks.md)"
+	return []cost{
+		{"memory per subscriber", bench.SubscriberBytes / 1e3, "KB", source},
+		{"memory per user, including caches", bench.UserBytes, "B", source},
+		{"resuming", bench.ResumesPerSecond, "queries/s", source},
+		busyNode, groupMemory, writeBytes, rowDisk, snapshot, failover, actBytes, sync, keyDisk,
+	}
 }
 
 // machine is a node, assumed.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 // load is what a cluster is to hold and how it is set.
@@ -58,21 +59,21 @@ func (l load) rows() float64 { return l.writes * l.average * 365 * 86400 * l.yea
 
 // needs returns the needs of the busiest node, the scarcest first. They include its processor if
 // the chat mix, which has this load's ratio of writes to reads, has been measured with hints.
-func (l load) needs(measured []costs.Measurement) []need {
+func (l load) needs(measured []costs.Measurement, bench results.Summary) []need {
 	hot := min(l.rows(), l.users*l.minRows/2)
 	disk := l.perNode((l.rows()*keyDisk.value + hot*rowDisk.value) * l.replicas)
 	acts := l.perNode((l.writes + l.reads) * l.average * l.acts * l.replicas)
 	ram := (busyNode.value+l.groups()*groupMemory.value)*1e6 +
-		l.perNode(l.subscribers)*(1+l.elsewhere())*subscriber.value*1e3 +
-		l.perNode(l.users*l.replicas)*userRAM.value
+		l.perNode(l.subscribers)*(1+l.elsewhere())*bench.SubscriberBytes +
+		l.perNode(l.users*l.replicas)*bench.UserBytes
 	syncs := l.perNode((l.writes+l.auditCommands())*l.replicas) + l.shared
 	list := []need{
 		{"connections after one node fails", l.subscribers / (l.nodes - 1), l.connections, "sockets"},
-		{"disk space for hot rows and keys of cold rows", disk / 1e9, node.disk / 1e9, "GB"},
-		{"disk space for the audit log", acts * l.auditDays * 86400 * actBytes.value / 1e9,
+		{"disk for hot rows and cold keys", disk / 1e9, node.disk / 1e9, "GB"},
+		{"disk for the audit log", acts * l.auditDays * 86400 * actBytes.value / 1e9,
 			node.disk / 1e9, "GB"},
-		{"time spent syncing the log, without batching", syncs * sync.value / 1e3, 1, "s/s"},
-		{"outbound traffic on the leader of shared tables",
+		{"syncing the log, unbatched", syncs * sync.value / 1e3, 1, "s/s"},
+		{"traffic from the shared tables' leader",
 			l.shared * writeBytes.value / 2 * (l.nodes - 1) / 1e6, node.network / 1e6, "MB/s"},
 		{"memory", ram / 1e9, node.memory / 1e9, "GB"},
 	}

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"encoding/xml"
+	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -8,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 func TestPage_HasTheTablesOfTheProgram(t *testing.T) {
@@ -33,35 +36,58 @@ func TestFill_RefusesAPageWithoutMarks(t *testing.T) {
 	}
 }
 
-// A row of the benchmarks that is renamed or dropped is no source any more.
-func TestCosts_SayWhereTheyAreFrom(t *testing.T) {
-	root, err := testkit.Root()
-	if err != nil {
+func TestUpdate(t *testing.T) {
+	const old = "<!-- a -->\nold\n<!-- end -->\n"
+	root := t.TempDir()
+	page := filepath.Join(root, "page.md")
+	if err := os.WriteFile(page, []byte(old), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	var page []byte
-	for _, name := range []string{"benchmarks.md", "benchmarks-full.md"} {
-		b, err := os.ReadFile(filepath.Join(root, "docs", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		page = append(page, b...)
+	all := map[string][]table{"page.md": {{"a", "new\n"}}, "chart.svg": {{wholeFile, "<svg/>"}}}
+	if err := update(root, all, false); err == nil || !strings.Contains(err.Error(), "chart.svg, page.md") {
+		t.Errorf("checking outdated files returned %v", err)
 	}
-	for _, c := range otherCosts {
-		switch {
-		case c.value <= 0:
-			t.Errorf("%q costs %v", c.what, c.value)
-		case c.figure == "" && c.source == "":
-			t.Errorf("%q has no source", c.what)
-		case !strings.Contains(string(page), c.figure):
-			t.Errorf("%q: docs/reference/benchmarks.md has no %q", c.what, c.figure)
+	all["unmarked.md"] = []table{{"a", "new\n"}}
+	if err := update(root, all, true); err == nil {
+		t.Error("a page without marks was accepted")
+	}
+	if got, err := os.ReadFile(page); err != nil || string(got) != old {
+		t.Errorf("a failed update left %q, %v", got, err)
+	}
+	delete(all, "unmarked.md")
+	if err := errors.Join(update(root, all, true), update(root, all, false)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestChart_IsWellFormedAndToScale(t *testing.T) {
+	svg := chart([]results.Comparison{{Group: "a & b", Label: "<c>", PostgreSQL: 1, MariaDB: 3}})
+	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil {
+		t.Error(err)
+	}
+	for _, want := range []string{
+		fmt.Sprintf(`width="%d"`, plotWidth), fmt.Sprintf(`width="%d"`, plotWidth/3),
+		fmt.Sprintf(`class="parity" d="M%d `, plotLeft+plotWidth/3),
+	} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("no %s in\n%s", want, svg)
 		}
 	}
 }
 
+func TestCosts_HaveSources(t *testing.T) {
+	for _, c := range allCosts(sampleBench) {
+		if c.value <= 0 || c.source == "" {
+			t.Errorf("%q costs %v according to %q", c.what, c.value, c.source)
+		}
+	}
+}
+
+var sampleBench = results.Summary{SubscriberBytes: 12_000, UserBytes: 200, ResumesPerSecond: 3000}
+
 func ofName(t *testing.T, l load, what string) need {
 	t.Helper()
-	list := l.needs(sample)
+	list := l.needs(sample, sampleBench)
 	i := slices.IndexFunc(list, func(n need) bool { return n.what == what })
 	if i < 0 {
 		t.Fatalf("no need %q", what)
@@ -70,7 +96,7 @@ func ofName(t *testing.T, l load, what string) need {
 }
 
 func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
-	list := base().needs(sample)
+	list := base().needs(sample, sampleBench)
 	if !slices.IsSortedFunc(list, func(a, b need) int {
 		return int(math.Copysign(1, b.share()-a.share()))
 	}) {
@@ -83,11 +109,11 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 	}
 	quiet := base()
 	quiet.acts = 0
-	if n := ofName(t, quiet, "disk space for the audit log"); n.need != 0 {
+	if n := ofName(t, quiet, "disk for the audit log"); n.need != 0 {
 		t.Errorf("an audit log of %v GB without acts", n.need)
 	}
 	// 0.2 * 150,000 acts a second * 93 bytes for 90 days, three times on 100 nodes.
-	if n := ofName(t, base(), "disk space for the audit log"); math.Abs(n.need-651) > 1 {
+	if n := ofName(t, base(), "disk for the audit log"); math.Abs(n.need-651) > 1 {
 		t.Errorf("an audit log of %v GB, not 651", n.need)
 	}
 	// 1,500 requests a second on each node, at 9 * 100 µs.

@@ -6,17 +6,27 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 // pages returns the generated parts of each page, by its path in the repository.
-func pages(measured []costs.Measurement) map[string][]table {
+func pages(
+	measured []costs.Measurement, run results.Run, bench results.Summary,
+) map[string][]table {
 	return map[string][]table{
 		"docs/operate/capacity.md": {
-			{"capacity", capacityTable(measured)}, {"needs", needTable(measured)},
-			{"shards", shardTable()}, {"together", togetherTable()}, {"resumes", resumeTable()},
-			{"costs", costTable()},
+			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
+			{"shards", shardTable()}, {"together", togetherTable()}, {"resumes", resumeTable(bench)},
+			{"costs", costTable(bench)},
 		},
-		"README.md": {{"capacity", capacitySummary(measured)}},
+		"docs/reference/benchmarks.md": {
+			{"run", runDescription(run)}, {"comparisons", comparisonTable(bench.Comparisons)},
+			{"measurements", measurementTable(bench.Measurements)},
+		},
+		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
+		"README.md": {
+			{"figures", bullets(bench.Headlines)}, {"capacity", capacitySummary(measured)},
+		},
 	}
 }
 
@@ -53,22 +63,24 @@ func number(f float64) string {
 
 func percent(share float64) string {
 	if share < 0.01 {
-		return "below 1 %"
+		return "<1%"
 	}
-	return fmt.Sprintf("%.0f %%", 100*share)
+	return fmt.Sprintf("%.0f%%", 100*share)
 }
 
-func costTable() string {
+// costTable has a row for each source.
+func costTable(bench results.Summary) string {
 	var lines []string
-	for _, c := range otherCosts {
-		source := c.source
-		if c.figure != "" {
-			source = "[benchmarks](benchmarks.md)"
+	var source string
+	for _, c := range allCosts(bench) {
+		text := c.what + ": " + results.Number(c.value) + " " + c.unit
+		if ifChanged(c.source, &source) != "" {
+			lines = append(lines, source+"|"+text)
+		} else {
+			lines[len(lines)-1] += "; " + text
 		}
-		value := strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", c.value), "0"), ".")
-		lines = append(lines, c.what+"|"+source+"|"+strings.TrimSpace(value+" "+c.unit))
 	}
-	return rows(2, "cost|source|value", lines...)
+	return rows(2, "source|costs", lines...)
 }
 
 func capacityTable(measured []costs.Measurement) string {
@@ -78,7 +90,7 @@ func capacityTable(measured []costs.Measurement) string {
 		if m.FormerRatio > 0 {
 			former = fmt.Sprintf("%.1f", m.FormerRatio)
 		}
-		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f to %.1f)|%s",
+		lines = append(lines, fmt.Sprintf("%s|%s|%d|%d|%.0f|%.0f|%.0f|**%.1f** (%.1f–%.1f)|%s",
 			m.Mix, m.Route, m.Nodes, m.Shards, m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High, former))
 	}
 	return rows(2, "mix|route|nodes|shards|one server (µs)|all nodes (µs)|busiest node (µs)|"+
@@ -114,9 +126,9 @@ func capacitySummary(measured []costs.Measurement) string {
 	return rows(1, head, lines...)
 }
 
-func needTable(measured []costs.Measurement) string {
+func needTable(measured []costs.Measurement, bench results.Summary) string {
 	var lines []string
-	for _, n := range base().needs(measured) {
+	for _, n := range base().needs(measured, bench) {
 		lines = append(lines, fmt.Sprintf("%s|%s|%s|%s", n.what,
 			strings.TrimSpace(number(n.need)+" "+n.unit), number(n.has), percent(n.share())))
 	}
@@ -130,28 +142,27 @@ func togetherTable() string {
 		line := fmt.Sprint(k)
 		for _, c := range list {
 			often, shards := c.together(k, 500)
-			line += fmt.Sprintf("|%.1f %%, %.1f shards", often, shards)
+			line += fmt.Sprintf("|%.1f%% (%.1f)", often, shards)
 		}
 		lines = append(lines, line)
 	}
-	return rows(0, "nodes failing at once|3 replicas, initial placement|"+
-		"3 replicas, random placement|5 replicas, initial placement", lines...)
+	return rows(0, "failed nodes|3 replicas, initial|3 replicas, random|5 replicas, initial", lines...)
 }
 
-func resumeTable() string {
+func resumeTable(bench results.Summary) string {
 	l := base()
 	each := int(l.perNode(l.subscribers))
 	one := storm{nodes: int(l.nodes), dead: 1, each: each, limit: 2 * each,
 		proxied: int(float64(each) * l.elsewhere()), groups: int(l.shards),
 		led: int(l.perNode(l.shards)), spread: 1,
-		resumes: resumes.value, detect: 0.8, failover: failover.value}
+		resumes: bench.ResumesPerSecond, detect: 0.8, failover: failover.value}
 	list := []struct {
 		what string
 		do   func(*storm)
 	}{
-		{"1 node fails, clients reconnect within 1 s", func(*storm) {}},
-		{"1 node, all clients reconnect to the same node", func(s *storm) { s.unevenly = true }},
-		{"33 nodes fail, a third of the cluster", func(s *storm) { s.dead = 33 }},
+		{"1 node", func(*storm) {}},
+		{"1 node, whose clients all choose the same replacement", func(s *storm) { s.unevenly = true }},
+		{"33 nodes", func(s *storm) { s.dead = 33 }},
 	}
 	var lines []string
 	for _, c := range list {
@@ -160,7 +171,7 @@ func resumeTable() string {
 		o := s.run()
 		lines = append(lines, fmt.Sprintf("%s|%.2f|%.2f|%d", c.what, o.p50, o.p99, o.queue))
 	}
-	return rows(1, "scenario|p50 (s)|p99 (s)|longest queue", lines...)
+	return rows(1, "failure|p50 (s)|p99 (s)|longest queue", lines...)
 }
 
 func shardTable() string {
@@ -171,6 +182,6 @@ func shardTable() string {
 		lines = append(lines, fmt.Sprintf("%.0f|%.0f|%s|%s", shards, l.groups(),
 			number(l.writes/shards), number(l.rows()/shards/snapshot.value/60)))
 	}
-	return rows(0, "shards|replicas per node|writes per second per shard|"+
+	return rows(0, "shards|replicas per node|writes/s per shard|"+
 		"minutes to copy a year of a shard's keys", lines...)
 }

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"debug/buildinfo"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
+	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+)
+
+// recordedParts are the parts and loads whose figures the docs show. With -time 3s they should take
+// under 12 minutes on 2 cores, of which creating a million users takes three.
+var recordedParts = []struct {
+	part, loads string
+	timeFactor  float64 // of -time
+}{
+	{"start", "", 1},
+	{"requests", "", 1},
+	{"sysbench", "/16$", 1},
+	{"sql", "", 1},
+	{"search", "^search_(words|insert_100)$", 1},
+	{"notify", "", 2},
+	{"room", "", 4}, // sends only five messages a second
+	{"append", "^append_rows$", 2},
+	{"reconnect", "", 1},
+	{"flows", "^flow$", 1},
+	{"points", "", 1},
+	{"shapes", "", 1},
+	{"backup", "^backup_hot$", 1},
+	{"users", "^users_signed_in$", 0.5}, // runs ten loads
+}
+
+// record measures recordedParts and saves their figures. It leaves the file unchanged if a program
+// or a figure is missing.
+func (b *bench) record(ctx context.Context, path string) error {
+	run, err := b.describe(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range recordedParts {
+		part := *b
+		part.only, part.loads = regexp.MustCompile("^"+p.part+"$"), regexp.MustCompile(p.loads)
+		part.duration = time.Duration(float64(b.duration) * p.timeFactor)
+		part.print = func(f Figure) error {
+			run.Add(results.Key(f.Name, f.Clients), f.Value)
+			return b.print(f)
+		}
+		start := time.Now()
+		if err := part.run(ctx); err != nil {
+			return err
+		}
+		if err := ctx.Err(); err != nil { // an interrupted load returns no error
+			return err
+		}
+		fmt.Fprintf(b.notes, "%s took %.0f s\n", p.part, time.Since(start).Seconds())
+	}
+	return run.Write(path)
+}
+
+// describe returns a run without figures. It fails if one of the other programs is missing.
+func (b *bench) describe(ctx context.Context) (results.Run, error) {
+	run := results.Run{Date: time.Now().UTC().Format(time.DateOnly), Cores: runtime.NumCPU(),
+		Seconds: b.duration.Seconds(), Million: b.million, Messages: b.messages}
+	var errs [6]error
+	run.Commit, errs[0] = programVersion(ctx, b.binary, 1)
+	run.PGO, errs[1] = builtWithPGO(b.binary)
+	run.CPU, errs[2] = cpuModel()
+	run.PostgreSQL, errs[3] = postgresVersion(ctx)
+	run.MariaDB, errs[4] = mariadbVersion(ctx)
+	run.Sysbench, errs[5] = programVersion(ctx, "sysbench", 1)
+	if err := errors.Join(errs[:]...); err != nil {
+		return run, fmt.Errorf("-record needs a server, PostgreSQL, MariaDB and sysbench:\n%w", err)
+	}
+	return run, nil
+}
+
+// programVersion returns the word with the given index in the output of program --version.
+func programVersion(ctx context.Context, program string, index int) (string, error) {
+	out, err := exec.CommandContext(ctx, program, "--version").Output()
+	if err != nil {
+		return "", fmt.Errorf("%s --version: %w", program, err)
+	}
+	words := strings.Fields(string(out))
+	if len(words) <= index {
+		return "", fmt.Errorf("%s --version printed no version: %q", program, out)
+	}
+	return words[index], nil
+}
+
+func postgresVersion(ctx context.Context) (string, error) {
+	bin, err := postgresBin()
+	if err != nil {
+		return "", err
+	}
+	return programVersion(ctx, filepath.Join(bin, "postgres"), 2) // postgres (PostgreSQL) 15.8
+}
+
+func mariadbVersion(ctx context.Context) (version string, err error) {
+	s, err := mariadb.Start(ctx, nil, nil)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	db, err := s.Open("")
+	if err != nil {
+		return "", err
+	}
+	err = db.QueryRowContext(ctx, "SELECT SUBSTRING_INDEX(VERSION(), '-', 1)").Scan(&version)
+	return version, errors.Join(err, db.Close())
+}
+
+func builtWithPGO(binary string) (bool, error) {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-pgo" && s.Value != "off"
+	}), nil
+}
+
+// cpuModel returns the processor's name, or its architecture if the kernel has no name, as on ARM.
+func cpuModel() (string, error) {
+	info, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil {
+		return "", err
+	}
+	for line := range strings.Lines(string(info)) {
+		if key, value, _ := strings.Cut(line, ":"); strings.TrimSpace(key) == "model name" {
+			return strings.TrimSpace(value), nil
+		}
+	}
+	return runtime.GOARCH, nil
+}
