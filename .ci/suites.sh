@@ -19,6 +19,7 @@ describe() {
     mysqld) programs=micromamba ;;
     race | race-build) programs=${CC:-cc} ;;
     official) programs=cargo ;;
+    site) programs=python3 ;;
     duckdb | emulators | providers) programs=npm ;;
     dist-native) programs=xz ;;
     test-dist)

@@ -79,7 +79,7 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 		away++
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Node %s (%s) is not responding.", r[0], r[4]),
-			Do:   "Start it, or replace it. See docs/operate/cluster.md#replacing-a-dead-node."})
+			Do:   "Start it, or replace it. See docs/operate/recovery.md#replacing-a-dead-node."})
 	}
 	switch spare := (len(rows) - 1) / 2; {
 	case away > spare:
@@ -94,7 +94,7 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if len(versions) > 1 {
 		found = append(found, Finding{Urgency: Soon, What: "The nodes are running different releases.",
-			Do: "Finish the upgrade. See docs/operate/cluster.md#rolling-upgrade."})
+			Do: "Finish the upgrade. See docs/operate/upgrade.md#upgrading-a-cluster."})
 	}
 	if len(rows)%2 == 0 {
 		found = append(found, Finding{Urgency: Hint,

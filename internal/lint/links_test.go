@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -12,10 +13,11 @@ import (
 
 var (
 	pageLink  = regexp.MustCompile(`\]\(([^)\s:]*)\)`)                       // of Markdown, not to the web
-	named     = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md(?:#[a-z0-9-]+)?`) // in code
+	named     = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md(?:#[a-z0-9-]+)?`) // in any text
 	fence     = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")                // is no link
 	anchorOut = regexp.MustCompile(`[^\p{L}\p{N}\s_-]`)                      // of a heading
 	ownName   = regexp.MustCompile(`<a (?:id|name)="([^"]+)"`)               // in place of a heading's
+	webLink   = regexp.MustCompile(`https?://[^\s)"]+`)
 	headings  = regexp.MustCompile(`(?m)^#+ +(.*?)\s*$`)
 )
 
@@ -31,17 +33,18 @@ func TestLinks_lead(t *testing.T) {
 	count := 0
 	for name := range strings.Lines(string(out)) {
 		name = strings.TrimSpace(name)
+		if strings.Contains(name, "testdata/") || strings.HasPrefix(name, "internal/lint/") || isSymlink(t, name) {
+			continue
+		}
 		var links []string
-		switch ext := path.Ext(name); {
-		case strings.Contains(name, "testdata/"), strings.HasPrefix(name, "internal/lint/"):
-		case ext == ".md":
-			for _, m := range pageLink.FindAllStringSubmatch(fence.ReplaceAllString(read(t, name), ""), -1) {
+		text := read(t, name)
+		if path.Ext(name) == ".md" {
+			for _, m := range pageLink.FindAllStringSubmatch(fence.ReplaceAllString(text, ""), -1) {
 				links = append(links, m[1])
 			}
-		case ext == ".go", ext == ".ts", ext == ".toml", ext == ".yml", ext == ".service":
-			for _, m := range named.FindAllString(read(t, name), -1) {
-				links = append(links, "/"+m)
-			}
+		}
+		for _, m := range named.FindAllString(webLink.ReplaceAllStringFunc(text, ownAddress), -1) {
+			links = append(links, "/"+m)
 		}
 		for _, link := range links {
 			count++
@@ -52,6 +55,36 @@ func TestLinks_lead(t *testing.T) {
 	}
 	if count < 100 {
 		t.Errorf("there are only %d links", count)
+	}
+}
+
+// ownAddress drops the addresses of other projects, whose pages can't be checked here.
+func ownAddress(url string) string {
+	if strings.HasPrefix(url, "https://github.com/kalamdb/kalamdb-go/") {
+		return url
+	}
+	return ""
+}
+
+func isSymlink(t *testing.T, name string) bool {
+	info, err := os.Lstat(filepath.Join(root, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return info.Mode()&os.ModeSymlink != 0
+}
+
+// The site's navigation comes from the index, so a page that it lacks can't be found.
+func TestManual_indexListsEveryPage(t *testing.T) {
+	index := read(t, "docs/README.md")
+	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "docs")), "*/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatal(pages, err)
+	}
+	for _, page := range pages {
+		if !strings.Contains(index, "]("+page+")") && !strings.Contains(index, "]("+path.Dir(page)+")") {
+			t.Errorf("docs/README.md does not list %s", page)
+		}
 	}
 }
 
