@@ -158,13 +158,10 @@ func (g *group) promoteAlone() (bool, error) {
 	}
 	const noNode = 1 << 16 // a replica of node 0
 	term := state.Term + 1
-	r.standIn.messages(raftpb.MessageBatch{
-		DeploymentId: max(r.opts.Cluster, 1), BinVer: raftio.TransportBinVersion,
-		Requests: []raftpb.Message{{
-			Type: raftpb.Replicate, ShardID: raftShard(g.shard), From: noNode, To: id, Term: term,
-			LogIndex: last, LogTerm: lastTerm, Commit: last + 1,
-			Entries: []raftpb.Entry{{Type: raftpb.ConfigChangeEntry, Index: last + 1, Term: term, Cmd: cmd}},
-		}},
+	r.deliverLocally(raftpb.Message{
+		Type: raftpb.Replicate, ShardID: raftShard(g.shard), From: noNode, To: id, Term: term,
+		LogIndex: last, LogTerm: lastTerm, Commit: last + 1,
+		Entries: []raftpb.Entry{{Type: raftpb.ConfigChangeEntry, Index: last + 1, Term: term, Cmd: cmd}},
 	})
 	return true, nil
 }

@@ -71,6 +71,14 @@ func (f inboundFilter) deliver(batch raftpb.MessageBatch, messages raftio.Messag
 	}
 }
 
+// deliverLocally gives the library a message as if it had come from another node.
+func (r *Log) deliverLocally(m raftpb.Message) {
+	r.standIn.messages(raftpb.MessageBatch{
+		DeploymentId: max(r.opts.Cluster, 1), BinVer: raftio.TransportBinVersion,
+		Requests: []raftpb.Message{m},
+	})
+}
+
 // shutsOut reports whether to drop everything that a replica sends to another one in a group.
 func (f inboundFilter) shutsOut(group, from, to uint64) bool {
 	g := f.r.group(ident.ShardID(group - 1))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -84,6 +85,45 @@ func TestRaft_restartsAfterAskingForARemovedReplica(t *testing.T) {
 	second.fill(1, 1, 2)
 	second.close()
 	c.start(2, nil).fill(1, 2, 3)
+	c.same(1)
+}
+
+// A read that waits for the second voter while that is removed stays pending in the library.
+func TestRaft_growsAfterShrinkingToOneVoterDuringReads(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	first, second := c.start(1, raft.Members{1: c.members[1]}), c.start(2, nil)
+	check(t, first.propose(fenceOf(c, 1)).Err)
+	c.admit(1, second, true)
+	for round := range 5 {
+		second.fill(1, 2*round, 2*round+1)
+		reading, stop := context.WithCancel(t.Context())
+		var readers sync.WaitGroup
+		for range 4 {
+			readers.Go(func() {
+				for reading.Err() == nil {
+					_, _ = first.log.Members(reading, 1) // only the read matters
+				}
+			})
+		}
+		err := first.log.RemoveReplica(t.Context(), 1, 2)
+		stop()
+		readers.Wait()
+		check(t, err)
+		check(t, second.log.StopGroup(t.Context(), 1))
+
+		id, err := first.log.AddNonVoting(t.Context(), 1, 2, c.members[2])
+		check(t, err)
+		first.fill(1, 2*round+1, 2*round+2) // the replica misses the first message
+		check(t, second.log.StartGroup(1, id, false))
+		testkit.Eventually(t, 30*time.Second, "the new replica hears from the leader", func() bool {
+			_, err := first.log.Members(t.Context(), 1)
+			leader, _ := second.log.Leader(1)
+			return err == nil && leader == 1 && second.log.Figures(1).Applied == first.log.Figures(1).Applied
+		})
+		_, err = first.log.AddReplica(t.Context(), 1, 2, c.members[2])
+		check(t, err)
+	}
 	c.same(1)
 }
 

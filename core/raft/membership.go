@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -22,7 +23,33 @@ func (r *Log) Members(ctx context.Context, s ident.ShardID) (m replica.Membershi
 		m, err = r.members(ctx, s)
 		return err
 	})
+	if err == nil && len(m.Voting) == 1 {
+		r.resumeNonVoting(s, m)
+	}
 	return m, err
+}
+
+// resumeNonVoting makes a group's only voter send again to the replicas that get no heartbeats.
+//
+// A read that is waiting for the second voter when that is removed stays pending in the library
+// until the group has two voters again. Meanwhile replicas without a vote get no heartbeats, and
+// after one lost message the leader sends them nothing until they respond to one. So a new replica
+// could never catch up. The leader's agent polls Members, which responds in their place. The
+// response confirms no read and acknowledges no entry.
+func (r *Log) resumeNonVoting(s ident.ShardID, m replica.Membership) {
+	g := r.group(s)
+	leader, term := r.Leader(s)
+	if leader != r.opts.Node || r.opts.Alone {
+		return
+	}
+	for id := range m.NonVoting {
+		if g.leases.lacksHeartbeat(uint64(id)) {
+			r.deliverLocally(raftpb.Message{
+				Type: raftpb.HeartbeatResp, ShardID: raftShard(s), From: uint64(id),
+				To: g.replica.Load(), Term: term,
+			})
+		}
+	}
 }
 
 // members is one attempt of Members.
