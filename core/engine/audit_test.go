@@ -276,7 +276,7 @@ func storedAudits(t *testing.T, dir string, shards int) (group, apart int) {
 func testClusterAuditsActsForOthers(t *testing.T) {
 	const users = 9
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	for id := range ns.open {
 		ns.until(id, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'",
 			fmt.Sprintf("[%d ]", command.MaxVersion()))

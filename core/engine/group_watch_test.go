@@ -233,7 +233,7 @@ func (v *viewer) eventually(want ...string) {
 // testClusterJoining runs where each shard is on one node only.
 func testClusterJoining(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
 	one := func(at int, id engine.Identity, sql string) string {
 		t.Helper()

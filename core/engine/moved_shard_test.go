@@ -13,7 +13,7 @@ import (
 
 func testClusterTransactionsOfAMovedShard(t *testing.T) {
 	ns := startNodesWith(t, 1, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
 	// A "!" marks the statements that must fail with a conflict.
 	const insert, read = "INSERT INTO app.t VALUES (2)", "SELECT id FROM app.t"

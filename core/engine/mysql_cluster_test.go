@@ -14,7 +14,7 @@ import (
 
 func testClusterMySQLSessions(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	for node := range ns.open { // a node drops its other replicas a moment after they have moved
 		ns.until(node, root, "SELECT COUNT(*) FROM system.shards WHERE held AND holds = 'users'", "[1 ]")
 	}
@@ -67,7 +67,7 @@ func testClusterMySQLSessions(t *testing.T) {
 // The first statement of a transaction may reach a node that has not heard of its table yet.
 func testClusterMySQLNewTable(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	ns.must(1, root, "CREATE NAMESPACE app")
 	leader := ns.leader(ident.SystemShard)
 	c := connectMySQL(t, ns.engine(leader), enginetest.Service)

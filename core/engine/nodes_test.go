@@ -360,6 +360,16 @@ func (ns *nodes) until(at ident.NodeID, id engine.Identity, sql, want string) {
 	})
 }
 
+// untilPlaced waits until no shard is moving. A removed replica stops only after its shard is
+// ready, and that rolls back the transactions of its node.
+func (ns *nodes) untilPlaced(shards int) {
+	ns.t.Helper()
+	for _, n := range ns.list {
+		ns.until(n.ID, root, fmt.Sprintf("SELECT COUNT(*) FROM system.shards WHERE state = 'ready' "+
+			"AND held = (replicas LIKE '%%%d%%')", n.ID), fmt.Sprintf("[%d ]", shards))
+	}
+}
+
 // testClusterAnyNode has each statement see what another node has answered just
 // before, whatever it was.
 func testClusterAnyNode(t *testing.T) {
@@ -470,7 +480,7 @@ func testClusterHandover(t *testing.T) {
 // has not all of their shards, and statements run where their shard is.
 func testClusterMoreNodesThanReplicas(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(2, root, "CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
 	for i := range 9 {

@@ -83,7 +83,7 @@ func testClusterRecoverAloneStorages(t *testing.T) {
 // can write again, and the cluster that is made from it keeps their rows.
 func testClusterRecoverAloneSomeShards(t *testing.T) {
 	ns := startNodesWith(t, 3, 1)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE held", "[3 ]")
 	ns.must(1, root, "CREATE NAMESPACE a")
 	ns.must(1, root, "CREATE TABLE a.t (id INT PRIMARY KEY, n INT, INDEX by_n (n))")

@@ -323,7 +323,7 @@ func TestSplit_underLoad(t *testing.T) {
 
 func testClusterSplit(t *testing.T) {
 	ns := startNodes(t, 5)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	l := newSplitLoad(t, ns.engine(1), ns.engine(2), ns.engine(3), ns.engine(4), ns.engine(5))
 	l.during(func() { l.split(6) })
 	t.Logf("the longest write took %s", l.longest)

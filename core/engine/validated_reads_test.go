@@ -17,7 +17,7 @@ import (
 // their own rows. No stake may arrive after the close was acknowledged.
 func testClusterValidatedReads(t *testing.T) {
 	ns := startNodesWith(t, 3, 3)
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
+	ns.untilPlaced(5)
 	for _, sql := range []string{
 		"CREATE NAMESPACE app",
 		"CREATE SHARED TABLE app.bets (id INT PRIMARY KEY, closed BOOLEAN)",
