@@ -21,7 +21,7 @@ hooks: [hooks.py]
 
 theme:
   name: material
-  font: false # no requests to other sites
+  font: false # no fonts from other sites
   features: [content.code.copy, navigation.tabs, navigation.footer, search.highlight]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default}
