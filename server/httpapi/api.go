@@ -137,7 +137,7 @@ type Parts struct {
 // API is an http.Handler. It is safe for concurrent use.
 type API struct {
 	opts       Options
-	mux        *http.ServeMux
+	mux        router
 	parts      atomic.Pointer[Parts] // nil until Ready
 	health     atomic.Pointer[wire.Health]
 	open       chan struct{} // a token for each request that is there, its body maybe not
@@ -155,7 +155,7 @@ const maxOpen = 1 << 17
 
 // New returns an API that answers that the server is starting.
 func New(opts Options) *API {
-	a := &API{opts: opts.withDefaults(), mux: http.NewServeMux(), stopping: make(chan struct{})}
+	a := &API{opts: opts.withDefaults(), stopping: make(chan struct{})}
 	a.open = make(chan struct{}, maxOpen)
 	a.requests, a.transfers = newRequestSlots(a.opts), newTransferSlots()
 	a.setHealth(wire.Starting)

@@ -11,7 +11,9 @@ import (
 	"crypto/sha256"
 	"embed"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -65,6 +67,11 @@ func lazyAsset(name, contentType string) func() (asset, error) {
 
 // redirects maps paths to the relative location of the page.
 var redirects = map[string]string{"/": "console", Path + "/": "../console"}
+
+// Paths returns the paths that Serve answers, in no particular order.
+func Paths() []string {
+	return slices.AppendSeq(slices.Collect(maps.Keys(assets)), maps.Keys(redirects))
+}
 
 // Serve answers a GET or HEAD request for the console, and reports whether the request was one.
 func Serve(w http.ResponseWriter, r *http.Request) bool {
