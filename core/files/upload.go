@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding"
+	"errors"
 	"io"
 	"time"
 
@@ -122,11 +123,34 @@ type advance struct {
 
 // Upload returns an upload of an identity's owner that has not ended.
 func (f *Files) Upload(ctx context.Context, id session.Identity, upload string) (Upload, error) {
-	d, err := f.advance(ctx, id, advance{ID: upload, Offset: unknownSize})
+	query := advance{ID: upload, Offset: unknownSize}
+	d, err := f.advance(ctx, id, query)
+	if err == nil && d.Ended == nil {
+		err = f.requireRow(ctx, id, &d)
+	}
+	if fault.Is(err, fault.FileNotFound) { // it may have just finished, and replaced another row
+		if d, err = f.advance(ctx, id, query); err == nil && d.Ended == nil {
+			err = errUpload
+		}
+	}
 	if err != nil {
 		return Upload{}, err
 	}
 	return d.uploadState(), nil
+}
+
+// requireRow fails if an upload's row was deleted. Its draft stays until the next sweep.
+func (f *Files) requireRow(ctx context.Context, id session.Identity, d *draft) error {
+	return f.Run(ctx, bookkeeper(id), exec.Request{
+		SQL:    "SELECT 1 FROM " + tableOf(d.Upload.Namespace) + " WHERE id = $1",
+		Params: []value.Value{value.NewText(d.ID)},
+	}, func(res *exec.Result) error {
+		_, err := res.Rows.Next(ctx)
+		if errors.Is(err, io.EOF) {
+			return errUpload
+		}
+		return err
+	})
 }
 
 // Declare says how large an upload is.

@@ -170,6 +170,9 @@ func TestQuota_filesAndUploads(t *testing.T) {
 	_, err = f.Begin(ctx, alice, sent, 1)
 	b.refused("files.quota", err)
 	b.must(f.GiveUp(ctx, alice, declared.ID))
+	if _, err := f.Upload(ctx, alice, declared.ID); !fault.Is(err, fault.FileNotFound) {
+		t.Errorf("an upload that was given up: %v", err)
+	}
 
 	deferred, err := f.Begin(ctx, alice, sent, -1)
 	b.must(err)
