@@ -39,7 +39,7 @@ var authSettings = []Setting{
 	{Section: "auth", Key: "issuers",
 		Doc: "Outside identity providers whose tokens are accepted (see docs/access/providers.md). " +
 			"Write one [[auth.issuers]] table for each, with name, issuer, audience or azp, and " +
-			"optionally jwks_url and former_issuers. " +
+			"optionally jwks_url, former_issuers and require. " +
 			"The environment variable takes a JSON array of objects with " +
 			"the same keys.",
 		field: func(c *Config) any { return &c.Auth.Issuers }},
