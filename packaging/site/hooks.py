@@ -22,6 +22,7 @@ INDEX_ENTRY = re.compile(r"^## (.+)|^\* \[(.+?)\]\((.+?)\)(?:: ([^;\n]+))?", re.
 CODE_OR_LINK = re.compile(r"```.*?```|`[^`\n]*`|\]\(([^)\s]+)\)", re.DOTALL)
 # Tests find examples by a word after the language, which MkDocs does not accept.
 TAGGED_FENCE = re.compile(r"^( *```\w+) +(\S.*)$", re.MULTILINE)
+TABLE_CELL = re.compile(r"<td.*?</td>")
 
 
 def site_path(path: str) -> str | None:
@@ -57,6 +58,9 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     """Adds the pages from outside docs."""
     for page, source in OUTSIDE_PAGES.items():
         files.append(File.generated(config, page, abs_src_path=str(ROOT / source)))
+    # Names such as limits.body_size must not break in narrow columns.
+    css = ".md-typeset td code { word-break: normal; }"
+    files.append(File.generated(config, "tables.css", content=css))
 
 
 def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Files) -> str:
@@ -84,4 +88,12 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
     def untag(match: re.Match[str]) -> str:
         return f'{match[1]} title="{match[2]}"' if "." in match[2] else match[1]
 
+    if here.startswith(("adr/", "format/")) or source == "CHANGELOG.md":
+        page.meta["search"] = {"boost": 0.2}  # the guides come first
     return TAGGED_FENCE.sub(untag, CODE_OR_LINK.sub(relink, markdown))
+
+
+@event_priority(50)
+def on_page_content(html: str, page: Page, config: MkDocsConfig, files: Files) -> str:
+    """Removes the backslash that GitHub needs before a bar in a table's code."""
+    return TABLE_CELL.sub(lambda cell: cell[0].replace("\\|", "|"), html)

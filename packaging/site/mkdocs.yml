@@ -18,6 +18,7 @@ validation:
   unrecognized_links: warn
   anchors: warn
 hooks: [hooks.py]
+extra_css: [tables.css] # from the hooks
 
 theme:
   name: material

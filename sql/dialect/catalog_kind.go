@@ -2,8 +2,9 @@ package dialect
 
 const (
 	showFilter   = " [LIKE 'pattern' | WHERE condition]"
-	noteAnyShape = "Has MySQL's columns; see [reading the schema](../catalogue.md)."
-	noteNoRows   = "Returns no rows; see [reading the schema](../catalogue.md)."
+	noteAnyShape = "Has MySQL's columns; see " + schemaLink + "."
+	noteNoRows   = "Returns no rows; see " + schemaLink + "."
+	schemaLink   = "[reading the schema](../clients/mysql.md#reading-the-schema)"
 )
 
 // The rows of the table of kinds for views, and for MySQL's SHOW statements.
@@ -12,7 +13,7 @@ var (
 		Form: "CREATE [OR REPLACE] VIEW [ns.]v [(column, ...)] AS SELECT ... | " +
 			"ALTER VIEW [ns.]v [(column, ...)] AS SELECT ...",
 		Example: "CREATE VIEW chat.texts AS SELECT id, content FROM chat.messages",
-		Note:    "See [views](../views.md)."}
+		Note:    "See [views](../data/sql.md#views)."}
 	dropViewInfo = KindInfo{Area: areaTable, Text: "DROP VIEW", Class: Schema, Who: whoMakers,
 		Form: "DROP VIEW [IF EXISTS] [ns.]v, ...", Example: "DROP VIEW chat.texts"}
 	showCreateViewInfo = KindInfo{Area: areaTable, Text: "SHOW CREATE VIEW", Class: Session,

@@ -18,7 +18,7 @@ var (
 			"[STEP name] SELECT | INSERT | UPDATE | DELETE | REPLACE ..., or RAISE message [WHEN condition]",
 		Example: "CREATE PROCEDURE chat.say(words TEXT) DO (RAISE 'say something' WHEN words = ''; " +
 			"INSERT INTO chat.messages (content) VALUES (words) RETURNING id)",
-		Note: "See [procedures](../procedures.md)."}
+		Note: "See [procedures](../access/procedures.md)."}
 	dropProcedureInfo = KindInfo{Area: areaProcedure, Text: "DROP PROCEDURE", Class: Schema,
 		Who: whoDefiners, Form: "DROP PROCEDURE [IF EXISTS] [ns.]p", Example: "DROP PROCEDURE chat.say"}
 	callInfo = KindInfo{Area: areaProcedure, Text: "CALL", Class: Write, Who: whoExecutes,

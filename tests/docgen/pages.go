@@ -87,8 +87,8 @@ func functions() page {
 			"everywhere except in live queries.\n" +
 			"* *Refused* functions, the spatial `ST_` functions and any not listed here are " +
 			"rejected.\n\n" +
-			"`FILE('name')` stores a [file that is sent with the statement](../files.md) and returns " +
-			"its id. It works in INSERT, REPLACE and UPDATE."}
+			"`FILE('name')` stores a [file that is sent with the statement](../data/files.md) " +
+			"and returns its id. It works in INSERT, REPLACE and UPDATE."}
 	names := map[string][]string{}
 	for _, f := range engine.Functions() {
 		if f.Own {
@@ -130,7 +130,7 @@ func dataTypes() page {
 	return page{file: "data-types.md", title: "Data types", parts: []table{t},
 		intro: "The available column types. SERIAL and BIGSERIAL imply AUTO_INCREMENT. " +
 			"`system.data_types` lists the types with their main aliases, except for " +
-			"[FILE](../files.md), which is stored as TEXT."}
+			"[FILE](../data/files.md), which is stored as TEXT."}
 }
 
 func systemTables() page {
@@ -184,7 +184,7 @@ func allMetrics() page {
 	p := page{file: "metrics.md", title: "Metrics",
 		intro: "The metrics that `GET /metrics` serves, besides the standard `go_` and `process_` " +
 			"ones. Counters and histograms start at zero when the server starts. " +
-			"[Monitoring](../monitoring.md) explains which ones to watch.\n\n" +
+			"[Monitoring](../operate/monitoring.md) explains which ones to watch.\n\n" +
 			"`system.stats` has the same counters and gauges, without the prefix `kalamdb_` and the " +
 			"suffix `_total`. A label's value follows the name after a dot, as in `shard_changes.0`."}
 	for _, s := range metrics.Reference() {
