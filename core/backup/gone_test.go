@@ -27,31 +27,31 @@ func TestRestore_afterAnIDWasReused(t *testing.T) {
 	s.job("RESTORE NAMESPACE a AS later FROM STORAGE safe PATH 'later'")
 	s.wantRows(root, "SELECT who FROM later.room.t", alias)
 
-	s.wantJob("RESTORE NAMESPACE a AS b FROM STORAGE safe", "completed", "WITH DROPPED USERS): alice")
+	s.wantJob("RESTORE NAMESPACE a AS b FROM STORAGE safe PATH 'backups'", "completed", "WITH DROPPED USERS): alice")
 	s.wantRows(alice, "SELECT id FROM b.t", "")
 	s.wantRows(root, "SELECT who FROM b.room.t", alias)
-	s.wantJob(restoreAlice, "failed", "add WITH DROPPED USERS")
+	s.wantJob(restoreAlice+" PATH 'backups'", "failed", "add WITH DROPPED USERS")
 	s.wantRows(alice, "SELECT id FROM a.t", "3")
 	for _, sql := range []string{
-		"RESTORE USER 'room' FROM STORAGE safe", "IMPORT USER DATA FROM '" + export + "' AS 'room'",
+		"RESTORE USER 'room' FROM STORAGE safe PATH 'backups'", "IMPORT USER DATA FROM '" + export + "' AS 'room'",
 	} {
 		s.run(root, "DELETE FROM a.room.t")
 		s.job(sql)
 		s.wantRows(root, "SELECT who FROM a.room.t", alias)
 	}
-	s.job("RESTORE DATABASE FROM STORAGE safe VERIFY ONLY")
+	s.job("RESTORE DATABASE FROM STORAGE safe PATH 'backups' VERIFY ONLY")
 
 	unrelated := start(t, folder, engine.Options{})
 	unrelated.script(root, "CREATE USER 'alice';"+reuse)
-	unrelated.wantJob("RESTORE NAMESPACE a FROM STORAGE safe", "completed", "same people: alice")
+	unrelated.wantJob("RESTORE NAMESPACE a FROM STORAGE safe PATH 'backups'", "completed", "same people: alice")
 
-	s.job(restoreAlice + " WITH DROPPED USERS")
+	s.job(restoreAlice + " PATH 'backups' WITH DROPPED USERS")
 	s.wantRows(alice, "SELECT id FROM a.t", "1 2")
 	s.job(restoreAlice + " PATH 'later'")
 	s.wantRows(alice, "SELECT id FROM a.t", "3")
 
 	s.script(root, "DROP NAMESPACE a CASCADE; DROP NAMESPACE b CASCADE")
-	s.job("RESTORE DATABASE FROM STORAGE safe")
+	s.job("RESTORE DATABASE FROM STORAGE safe PATH 'backups'")
 	s.wantRows(alice, "SELECT id FROM a.t", "")
 	s.wantRows(alice, "SELECT COUNT(*) FROM system.groups", "0")
 }

@@ -26,6 +26,24 @@ type Found struct {
 
 // In returns what a storage has, also of databases that are no more, by path.
 func (b *Backups) In(ctx context.Context, id ident.StorageID) (all []Found, err error) {
+	folders, err := b.listFolders(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range slices.Sorted(maps.Keys(folders)) {
+		own, err := b.ownDatabases(folders[folder])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, summarize(folder, folders[folder], own)...)
+	}
+	return all, nil
+}
+
+// listFolders lists a whole storage, and returns the packs of each folder, oldest first and linked.
+func (b *Backups) listFolders(ctx context.Context, id ident.StorageID) (
+	map[string][]*entry, error,
+) {
 	top, err := b.at(ctx, id, "", false)
 	if err != nil {
 		return nil, err
@@ -53,14 +71,7 @@ func (b *Backups) In(ctx context.Context, id ident.StorageID) (all []Found, err 
 			return nil, err
 		}
 	}
-	for _, folder := range names {
-		own, err := b.ownDatabases(folders[folder])
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, summarize(folder, folders[folder], own)...)
-	}
-	return all, nil
+	return folders, nil
 }
 
 // summarize returns what the packs of a folder can restore, by database and scope.

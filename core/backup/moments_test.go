@@ -246,7 +246,7 @@ func TestBackup_ofRestoredTables(t *testing.T) {
 	s.run(alice, "INSERT INTO n.t VALUES (1, 'a'), (2, 'b'), (3, 'c')")
 	s.job("BACKUP DATABASE TO STORAGE safe")
 	s.job("BACKUP DATABASE TO STORAGE safe PATH 'shipped' CONTINUOUS")
-	s.job("RESTORE NAMESPACE n AS copy FROM STORAGE safe")
+	s.job("RESTORE NAMESPACE n AS copy FROM STORAGE safe PATH 'backups'")
 	restored := moment()
 	s.run(alice, "UPDATE copy.t SET body = 'new' WHERE id = 1")
 	s.run(alice, "DELETE FROM copy.t WHERE id = 2")

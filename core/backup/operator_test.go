@@ -83,7 +83,10 @@ func TestBackup_changedKey(t *testing.T) {
 	})
 
 	other := start(t, place, engine.Options{Backups: backup.Options{Key: testKey}})
-	other.job("RESTORE DATABASE FROM STORAGE safe")
+	if end := other.failure("RESTORE DATABASE FROM STORAGE safe"); !strings.Contains(end, "unreadable") {
+		t.Errorf("a restore beside a newer backup with another key: %s", end)
+	}
+	other.job("RESTORE DATABASE FROM STORAGE safe PATH 'backups'")
 	if _, err := other.Auth().Login(t.Context(), "alice", "alice-password"); err == nil {
 		t.Error("the erased user is back")
 	}

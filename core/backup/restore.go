@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -41,6 +40,7 @@ type Restore struct {
 }
 
 // Restore starts a job that restores. It reports at once the mistakes that are quick to find.
+// Without a Path, it refuses with INVALID_PARAMETER if another path has a better restore point.
 func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 	if r.Shard != 0 {
 		if err := b.checkShard(&r); err != nil {
@@ -48,7 +48,15 @@ func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 		}
 	}
 	err := checkBriefly(ctx, func(ctx context.Context) error { return b.checkRestore(ctx, &r) })
-	if err != nil && !fault.Is(err, fault.Corruption) { // the job records damage in system.backups
+	if fault.Is(err, fault.Corruption) { // the job records damage in system.backups
+		err = nil
+	}
+	// A better path is more useful to know than what the default one lacks.
+	pathErr := b.checkDefaultPath(ctx, &r)
+	if err == nil || fault.Is(pathErr, fault.InvalidParameter) {
+		err = pathErr
+	}
+	if err != nil {
 		return job.Record{}, err
 	}
 	doc, err := json.Marshal(r)
@@ -164,7 +172,6 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	case r.Shard != 0:
 		err = run.ofShard(ctx)
 	default:
-		run.noteNewerPaths(ctx)
 		err = run.whole(ctx)
 	}
 	return b.recordRestore(ctx, &r, c, err)
@@ -208,25 +215,6 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 	}
 	run.gone.erased, err = b.erasures(ctx, c.place)
 	return run, err
-}
-
-// noteNewerPaths warns a restore of the database from the default path about newer backups. After a
-// disaster the backups continue in another path, which is easy to forget at the next one.
-func (r *restoring) noteNewerPaths(ctx context.Context) {
-	if r.Path != "" || r.Scope != (Scope{}) || !r.Until.IsZero() {
-		return
-	}
-	all, err := r.In(ctx, r.place.Storage)
-	if err != nil {
-		r.notef("other paths of the storage may have newer backups, and could not be listed (%v)", err)
-	}
-	var newer []string
-	for _, f := range all {
-		if f.Path != DefaultFolder && f.Scope == (Scope{}) && f.Reaches.After(r.as) {
-			newer = append(newer, fmt.Sprintf("%s (up to %s)", f.Path, formatTime(f.Reaches)))
-		}
-	}
-	r.noteNames("warning: these paths of the storage have newer backups", newer)
 }
 
 // restoring is one restore.

@@ -365,7 +365,14 @@ func (b *Backups) due(ctx context.Context, s *series, r *record, changes uint64)
 func (b *Backups) resume(ctx context.Context, at *place, s *series, r *record) error {
 	s.endMerge()
 	all, err := at.list(ctx)
-	if err = errors.Join(err, b.ours(at, all)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := b.ours(at, all); fault.Is(err, fault.InUse) || isKeyError(err) {
+		return fault.Wrap(fault.CodeOf(err), err, "it can't continue in its path, so start a new one "+
+			"in an unused path (BACKUP ... PATH 'name' CONTINUOUS), and drop this one only when you "+
+			"no longer need it, because DROP BACKUP deletes its files")
+	} else if err != nil {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(e *entry) bool { return !e.partOf(r.ID) })

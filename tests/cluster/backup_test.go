@@ -71,7 +71,7 @@ func TestCluster_Backup(t *testing.T) {
 	alone := testkit.Start(t)
 	testkit.Must(t, alone.Root(), "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+place+"')")
 	for _, to := range []*blackbox.Client{root, alone.Root()} {
-		for i, from := range []string{"", " PATH 'b'"} {
+		for i, from := range []string{" PATH 'backups'", " PATH 'b'"} {
 			ns := fmt.Sprintf("bank%d", i)
 			done(to, "RESTORE NAMESPACE bank AS "+ns+" FROM STORAGE 'safe'"+from)
 			sum := 0

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -92,7 +90,8 @@ func restoreCommand(started *bool) *cobra.Command {
 		Long: "Restores the latest state in the backups, or the state at a point in time. A\n" +
 			"namespace is restored only if none with that name exists; use --as to restore it\n" +
 			"under another name. Restoring a user or group replaces their data, and saves the\n" +
-			"replaced data as an export.",
+			"replaced data as an export. --path is required if another path has a newer\n" +
+			"backup than the default one.",
 		Example: "  kalam restore archive\n  kalam restore archive --namespace chat --as chat_before " +
 			"--until '2026-07-01 12:00'\n  kalam restore archive --for alice\n" +
 			"  kalam restore archive --verify",
@@ -119,9 +118,6 @@ func restoreCommand(started *bool) *cobra.Command {
 			if verify {
 				sql += " VERIFY ONLY"
 			}
-			if s.path == "" && until == "" {
-				return f.job(cmd.Context(), sql, s.checkDefaultPath(args[0]))
-			}
 			return f.job(cmd.Context(), sql)
 		},
 	}
@@ -136,50 +132,8 @@ func restoreCommand(started *bool) *cobra.Command {
 	return cmd
 }
 
-// defaultPath is where the server looks for backups unless it is given a path.
-const defaultPath = "backups"
-
-// checkDefaultPath returns a check that asks for --path if the storage has newer backups of the
-// scope in other paths. After a disaster backups continue in a new path, and after the next one the
-// default would restore old data. The newest is not taken unasked, as it may be another database's.
-func (s *scope) checkDefaultPath(storage string) func(context.Context, *client.Client) error {
-	return func(ctx context.Context, c *client.Client) error {
-		found, err := c.Query(ctx, "SHOW BACKUPS IN STORAGE "+sqltext.String(storage))
-		if err != nil {
-			return fmt.Errorf("find the newest backup (use --path to skip this check): %w", err)
-		}
-		var newest time.Time
-		var newestPath string
-		var choices []string
-		for _, row := range found.Rows {
-			path, of := row.Text(0), row.Text(1)
-			reaches, err := row.Time("reaches")
-			own, failed := row.Bool("of_this_database")
-			switch {
-			case err != nil || failed != nil:
-				return errors.Join(err, failed)
-			case of != "database" && of != "namespace "+s.namespace && of != "user "+s.owner:
-				continue
-			case own && path == defaultPath: // a running server goes back to its own backup
-				return nil
-			case reaches.After(newest):
-				newest, newestPath = reaches, path
-			}
-			choices = append(choices, fmt.Sprintf("--path %s (%s, up to %s)", path, of,
-				reaches.UTC().Format(time.DateTime)))
-		}
-		if newestPath == "" || newestPath == defaultPath {
-			return nil
-		}
-		return fmt.Errorf("the newest backup in storage %s is in path %s, not in the default "+
-			"path; choose one of: %s", storage, newestPath, strings.Join(choices, "; "))
-	}
-}
-
-// job runs a statement that starts a job, unless a check refuses it, and waits for the job.
-func (f *flags) job(ctx context.Context, sql string,
-	checks ...func(context.Context, *client.Client) error,
-) error {
+// job runs a statement that starts a job, and waits for the job.
+func (f *flags) job(ctx context.Context, sql string) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	c, err := f.client(ctx)
@@ -187,11 +141,6 @@ func (f *flags) job(ctx context.Context, sql string,
 		return err
 	}
 	defer c.Close() // it has no subscriptions
-	for _, check := range checks {
-		if err := check(ctx, c); err != nil {
-			return err
-		}
-	}
 	rs, err := c.Do(ctx, client.Request{SQL: sql})
 	if err != nil {
 		return err

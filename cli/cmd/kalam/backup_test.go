@@ -53,6 +53,7 @@ func TestKalam_restore_asksForThePath(t *testing.T) {
 	k.want(0, "full backup", "", "", "backup", "safe", "--path", "second", "--url", first.URL)
 
 	testkit.Must(t, second.Root(), storage)
-	k.want(1, "", "--path second (database, up to ", "", "restore", "safe", "--url", second.URL)
+	k.want(1, "", "--path second", "", "restore", "safe", "--url", second.URL)
+	k.want(1, "", "--path second", "", "restore", "safe", "--verify", "--url", first.URL)
 	k.want(0, "database restored", "", "", "restore", "safe", "--path", "second", "--url", second.URL)
 }

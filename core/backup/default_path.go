@@ -1,0 +1,171 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// Backups move to a new path after a disaster, a downgrade or a change of key, and the default path
+// keeps the old ones. A restore without PATH would then silently bring back old data, so it is
+// refused if another path gets closer to the wanted moment. Choosing that path automatically would
+// be wrong, because it may hold the backups of another database.
+//
+// The statement makes the check, not the job: a job that resumes must finish what it has begun,
+// whichever backups were taken meanwhile.
+
+const defaultPrefix = DefaultFolder + "/"
+
+// restoreRange is a period whose moments a backup can restore. For a full backup, from equals to.
+type restoreRange struct {
+	folder     string
+	scope      Scope
+	from, to   time.Time
+	unreadable bool // the scope is unknown, for example because the backup has another key
+}
+
+// checkDefaultPath refuses a restore without a path if another path has a better restore point.
+func (b *Backups) checkDefaultPath(ctx context.Context, r *Restore) error {
+	if r.Path != "" {
+		return nil
+	}
+	ranges, err := b.recordedRanges(r)
+	if err != nil {
+		return err
+	}
+	// The records suffice if this database backs up to the default path. They lack the backups of
+	// a lost server, which is what a restore of the whole database usually reads.
+	wholeDatabase := r.Scope == (Scope{}) && r.Shard == 0 && !r.VerifyOnly
+	if wholeDatabase || !slices.ContainsFunc(ranges, restoreRange.inDefaultPath) {
+		listed, err := b.listedRanges(ctx, r)
+		if err != nil {
+			return fault.Wrap(fault.CodeOf(err), err, "look for newer backups in other paths "+
+				"(to skip this, add PATH '%s' or --path %[1]s)", DefaultFolder)
+		}
+		ranges = append(ranges, listed...)
+	}
+	return betterPathError(r, closestPoints(ranges, r))
+}
+
+func (p restoreRange) inDefaultPath() bool { return p.folder == defaultPrefix }
+
+// canEndInIncrement reports whether the moments between two backups can be restored.
+func (r *Restore) canEndInIncrement(standalone bool) bool { return standalone || r.Owner != "" }
+
+// recordedRanges returns the ranges of this database's backups that can serve a restore.
+func (b *Backups) recordedRanges(r *Restore) (ranges []restoreRange, err error) {
+	all, err := b.records()
+	shipping, now := current(all), b.Clock.Time()
+	takenAt := make(map[string]time.Time)
+	for _, rec := range all {
+		takenAt[rec.ID] = rec.At
+		if rec.Storage != r.Storage || rec.At.IsZero() || rec.Dropping || !rec.serves(r.Scope) {
+			continue
+		}
+		p := restoreRange{folder: rec.Folder, scope: rec.Scope, from: rec.At, to: b.reaches(rec)}
+		if base := takenAt[rec.Base]; !base.IsZero() && r.canEndInIncrement(b.Alone) {
+			p.from = base
+		}
+		// An idle series covers the present, and two healthy ones are equally new.
+		if slices.Contains(shipping, rec) && b.isUpToDate(rec, now) && now.After(p.to) {
+			p.to = now
+		}
+		ranges = append(ranges, p)
+	}
+	return ranges, err
+}
+
+// isUpToDate reports whether a continuous backup ships without errors or a long delay.
+func (b *Backups) isUpToDate(r *record, now time.Time) bool {
+	status, limit := b.ship.status(r.ID), b.opts.ShipInterval+shipmentWait
+	return b.shipError(r) == "" &&
+		(!status.here || b.Now().Sub(status.complete) < limit || now.Sub(b.reaches(r)) < limit)
+}
+
+// listedRanges returns the ranges of all packs in the storage that may serve a restore.
+func (b *Backups) listedRanges(ctx context.Context, r *Restore) (ranges []restoreRange, err error) {
+	folders, err := b.listFolders(ctx, r.Storage)
+	for folder, packs := range folders {
+		for _, e := range packs {
+			h := e.described()
+			p := restoreRange{folder: folder, from: e.at, to: e.at, unreadable: h == nil}
+			if h != nil {
+				p.scope = h.Scope
+			}
+			if e.prev != nil && (e.series != "" || r.canEndInIncrement(h != nil && h.Exact)) {
+				p.from = e.prev.at
+			}
+			if folder != "" && p.scope.serves(r.Scope) { // no PATH names the top of a storage
+				ranges = append(ranges, p)
+			}
+		}
+	}
+	return ranges, err
+}
+
+// closestPoints returns, by folder, the range that gets closest to the moment of a restore, cut off
+// at that moment.
+func closestPoints(ranges []restoreRange, r *Restore) map[string]restoreRange {
+	until := r.Until.Truncate(time.Millisecond)
+	// Like findChain, restore an owner from a backup of one namespace only as a last resort.
+	hasComplete := r.Owner != "" && slices.ContainsFunc(ranges, func(p restoreRange) bool {
+		return p.inDefaultPath() && p.scope.Namespace == "" && !p.unreadable &&
+			(until.IsZero() || !p.from.After(until) && !p.to.Before(until))
+	})
+	closest := make(map[string]restoreRange)
+	for _, p := range ranges {
+		if hasComplete && p.inDefaultPath() && p.scope.Namespace != "" {
+			continue
+		}
+		if !until.IsZero() && p.to.After(until) {
+			p.to = until
+		}
+		if !p.from.After(p.to) && p.to.After(closest[p.folder].to) {
+			closest[p.folder] = p
+		}
+	}
+	return closest
+}
+
+// maxPathsNamed bounds the list of paths in an error.
+const maxPathsNamed = 5
+
+// betterPathError names the paths that get closer than the default one. It is nil if none does.
+func betterPathError(r *Restore, closest map[string]restoreRange) error {
+	inDefault := closest[defaultPrefix].to
+	better := slices.DeleteFunc(slices.Collect(maps.Values(closest)), func(p restoreRange) bool {
+		return !p.to.After(inDefault)
+	})
+	if len(better) == 0 {
+		return nil
+	}
+	slices.SortFunc(better, func(a, b restoreRange) int {
+		return cmp.Or(b.to.Compare(a.to), cmp.Compare(a.folder, b.folder))
+	})
+	var choices []string
+	for _, p := range better[:min(len(better), maxPathsNamed)] {
+		scope := p.scope.String()
+		if p.unreadable {
+			scope = "unreadable on this server"
+		}
+		choices = append(choices, fmt.Sprintf("'%s' (%s, up to %s)",
+			strings.TrimSuffix(p.folder, "/"), scope, formatTime(p.to)))
+	}
+	problem, state := "a newer backup", "has no suitable backup"
+	if !r.Until.IsZero() {
+		problem = "a backup closer to " + formatTime(r.Until)
+	}
+	if !inDefault.IsZero() {
+		state = fmt.Sprintf("only reaches %s; to use it anyway, add PATH '%s'",
+			formatTime(inDefault), DefaultFolder)
+	}
+	return fault.New(fault.InvalidParameter, "storage %s has %s in another path: %s; choose a path, "+
+		"as in PATH '%s' (kalam restore --path %[4]s); the default path %s", r.Storage, problem,
+		strings.Join(choices, ", "), strings.TrimSuffix(better[0].folder, "/"), state)
+}
