@@ -89,6 +89,7 @@ func TestCluster_system(t *testing.T) {
 		"RecoverAloneSomeShards":      testClusterRecoverAloneSomeShards,
 		"RecoverAloneStorages":        testClusterRecoverAloneStorages,
 		"RecoverShard":                testClusterRecoverShard,
+		"RecoverShardFromAJoinedNode": testClusterRecoverShardFromAJoinedNode,
 		"RecoverShardEmpty":           testClusterRecoverShardEmpty,
 		"RecoveryOutlastsAnotherLoss": testClusterRecoveryOutlastsAnotherLoss,
 		"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,

@@ -92,6 +92,41 @@ func testClusterRecoverShard(t *testing.T) {
 	ns.until(4, alice, "SELECT id FROM app.t ORDER BY id", "[1  3 ]")
 }
 
+// The last replica got its vote after its node had started.
+func testClusterRecoverShardFromAJoinedNode(t *testing.T) {
+	ns := newNodes(t, 5)
+	ns.shards = 2
+	founders := ns.list[:3]
+	all := ns.list
+	ns.list = founders
+	ns.each(func(id ident.NodeID) { ns.start(id, founders, false) })
+	ns.list = all
+	for _, n := range all[3:] {
+		ns.must(1, root, "CLUSTER JOIN "+nodeAddress(n))
+		requireOK(t, ns.tryStart(n.ID, all[:n.ID], true))
+		ns.until(n.ID, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[4 ]")
+	}
+	ns.untilPlaced(4)
+	var shard ident.ShardID
+	var first, second, last ident.NodeID
+	placed := ns.must(1, root, "SELECT shard, replicas FROM system.shards WHERE holds = 'users' "+
+		"ORDER BY RIGHT(replicas, 1) DESC LIMIT 1")
+	_, err := fmt.Sscanf(placed, "[%d %d, %d, %d", &shard, &first, &second, &last)
+	if err != nil || last <= 3 {
+		t.Fatalf("no joined node has a shard of users: %s, %v", placed, err)
+	}
+	user := userOn(keyspace.Layout{Initial: 2, Count: 2}, shard, "u")
+	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
+	ns.must(last, user, "INSERT INTO app.t VALUES (1); SELECT * FROM app.t")
+	ns.stop(first)
+	ns.stop(second)
+
+	confirm := fmt.Sprintf("CLUSTER RECOVER SHARD %d WITHOUT %d, %d", shard, first, second)
+	ns.untilRefused(last, confirm+" EMPTY", fmt.Sprintf("the replica on node %d has applied", last))
+	ns.must(last, root, confirm)
+	ns.until(last, user, "SELECT id FROM app.t", "[1 ]")
+}
+
 func testClusterRecoverShardEmpty(t *testing.T) {
 	ns, users := startPlaced(t, 4, 1, nil)
 	ns.until(3, root, shardReplicas, "[1  2 ]")

@@ -169,8 +169,8 @@ func (g *group) promoteAlone() (bool, error) {
 // entriesAtOnce bounds, in bytes, how much of a log votes reads at a time.
 const entriesAtOnce = 16 << 20
 
-// votes reports whether this node's replica had a vote when it was started. It reads the committed
-// changes of members itself: after a start, the library's list lacks them for a while.
+// votes reports whether this node's replica has a vote. The library's list of members lacks the
+// committed changes for a while after a start, so until it has a later one, they are read here.
 func (g *group) votes() (votes bool, err error) {
 	id := g.replica.Load()
 	if id == 0 || g.founded.Load() {
@@ -182,7 +182,10 @@ func (g *group) votes() (votes bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
-	state, atSnapshot := log.NodeState()
+	state, atSnapshot := log.NodeState() // state is that of the replica's start
+	if info := g.info(); info.ConfigChangeIndex > state.Commit {
+		return info.Replicas[id] != "", nil
+	}
 	_, votes = atSnapshot.Addresses[id]
 	for next, _ := log.GetRange(); next <= state.Commit; {
 		entries, err := log.Entries(next, state.Commit+1, entriesAtOnce)

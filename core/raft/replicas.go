@@ -323,13 +323,19 @@ func (r *Log) retireLeases() {
 // addresses.
 func (g *group) members() map[replica.ReplicaID]string {
 	all := make(map[replica.ReplicaID]string)
-	info := g.r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
-	for _, s := range info.ShardInfoList {
-		if s.ShardID == raftShard(g.shard) {
-			for id, addr := range s.Replicas {
-				all[replica.ReplicaID(id)] = addr
-			}
-		}
+	for id, addr := range g.info().Replicas {
+		all[replica.ReplicaID(id)] = addr
 	}
 	return all
+}
+
+// info returns the library's description of this node's replica, which is empty if it has none.
+func (g *group) info() dragonboat.ShardInfo {
+	host := g.r.host.GetNodeHostInfo(dragonboat.NodeHostInfoOption{SkipLogInfo: true})
+	for _, s := range host.ShardInfoList {
+		if s.ShardID == raftShard(g.shard) {
+			return s
+		}
+	}
+	return dragonboat.ShardInfo{}
 }

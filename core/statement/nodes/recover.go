@@ -112,8 +112,10 @@ func (p *nodes) planRecovery(ctx context.Context, id ident.ShardID) (*recoveryPl
 			"majority, so it needs no recovery; remove a dead node with CLUSTER REPLACE or CLUSTER "+
 			"LEAVE", id)
 	}
-	for _, n := range s.NonVoting {
-		if _, answers := states[n]; answers && !plan.from.Votes {
+	// A listed voter has no vote if the others were lost before it heard of its promotion.
+	for _, n := range s.Has {
+		state, answers := states[n]
+		if answers && !plan.from.Votes && (state.Seq > 0 || slices.Contains(s.NonVoting, n)) {
 			return nil, fault.New(fault.InvalidParameter, "all voters of shard %d are lost, but node %d "+
 				"has its rows; take that node out of the cluster with recover --alone", id, n)
 		}
