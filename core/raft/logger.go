@@ -3,6 +3,7 @@ package raft
 import (
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -40,6 +41,10 @@ func (r raftLogger) Infof(format string, args ...any) {
 
 // Warningf implements logger.ILogger.
 func (r raftLogger) Warningf(format string, args ...any) {
+	if strings.Contains(format, "dropped read index") { // for each retry, while there is no leader
+		r.Infof(format, args...)
+		return
+	}
 	libraryLogger.Load().Info(library, r.about(), text, said{format, args})
 }
 
