@@ -162,6 +162,10 @@ func TestEngine_ColumnOptionsInColdRows(t *testing.T) {
 	}
 	b.Run(root, "ALTER TABLE m.log MODIFY line TEXT COLLATE utf8mb4_0900_ai_ci ENFORCED, ADD up TEXT AS (UPPER(line)), ADD KEY (line)")
 	b.Want(alice, "b  B\nA  A\nb  B", "SELECT * FROM m.log WHERE line IN ('a', 'B')")
+	if res := b.Run(root, "ALTER TABLE m.log MODIFY line TEXT COLLATE utf8mb4_0900_ai_ci"); res.Warnings != nil {
+		t.Errorf("warnings %q for a column whose collation was enforced", res.Warnings)
+	}
+	b.Want(alice, "b  B\nA  A\nb  B", "SELECT * FROM m.log WHERE line IN ('a', 'B')")
 	b.Run(root, "ALTER TABLE m.t MODIFY k TEXT COLLATE utf8mb4_0900_bin")
 	b.Want(alice, "Zed 3\nann 3\nÉva 4", "SELECT k, n FROM m.t")
 }

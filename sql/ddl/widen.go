@@ -21,6 +21,9 @@ func (a *alteration) modify(next Column, convert bool) error {
 		return a.notKey(i, "modified")
 	}
 	namesCollation := next.Type.Collation != ""
+	if namesCollation && c.Type.Collated { // it stays enforced
+		next.Type.Collated = true
+	}
 	a.t.InheritCollation(&next)
 	next.NotNull = next.NotNull || a.t.IsKey(i)
 	switch {

@@ -80,7 +80,7 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	warnOfKeys(c, next, n.Actions)
 	s.warnOfUnconvertedColumns(c, next, n.Actions)
 	s.chooseClauseCollations(t, next)
-	if !next.Collated {
+	if !next.Collated && !enforcesCollations(next, n.Actions) {
 		warn(c, n.CollationWarnings...)
 	}
 	if err := s.checkForeignKeys(c, t, next); err != nil {
@@ -189,4 +189,19 @@ func (s *steps) settle(ctx context.Context, t *ddl.Table) error {
 		return s.giveUpIndexes(ctx, t)
 	}
 	return nil
+}
+
+// enforcesCollations reports whether the actions only redefine columns whose collations t enforces.
+func enforcesCollations(t *ddl.Table, actions []ddl.Action) bool {
+	return !slices.ContainsFunc(actions, func(a ddl.Action) bool {
+		switch a := a.(type) {
+		case *ddl.RenameColumn: // the first half of CHANGE
+			return false
+		case *ddl.ModifyColumn:
+			return !slices.ContainsFunc(t.Columns, func(c ddl.Column) bool {
+				return c.Name == a.Column.Name && c.Type.Collated
+			})
+		}
+		return true
+	})
 }
