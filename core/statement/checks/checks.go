@@ -175,6 +175,11 @@ func (k *checker) checkShard(
 	if !ok {
 		return fault.New(fault.TableNotFound, "the table was dropped while it was being checked")
 	}
+	if _, has := k.DB.Partition(t.Partition(s)); !has && t.Kind != ddl.SystemTable {
+		if err := k.Log.Barrier(ctx, s); err != nil { // a new replica may not have caught up
+			return err
+		}
+	}
 	env := check.Env{DB: k.DB, Catalog: cat, Files: k.Storages.Bucket, Copies: k.Copies}
 	if k.replicas != nil {
 		env.Replicas = k.replicas
