@@ -16,8 +16,8 @@ func (e *Engine) openRemoteShards(ctx context.Context) error {
 	e.remote.Store(remoteshard.New(ctx, remoteshard.Options{
 		DB: e.db, Machine: e.machine, Clock: e.clock, Log: e.log, Coordinator: e.self.Log.Coordinator(),
 		Cold: e.cold, Nodes: e.nodes, Wire: c.Calls, Admit: e.room.Admit,
-		Candidates: e.self.Watch.Routes.Candidates,
-		Upgraded:   e.allRun04, Patience: c.QuorumTimeout, Memory: e.memory,
+		Candidates: e.self.Watch.Routes.Candidates, HasMajority: e.self.Watch.Routes.HasMajority,
+		Upgraded: e.allRun04, Patience: c.QuorumTimeout, Memory: e.memory,
 	}))
 	return nil
 }

@@ -48,8 +48,8 @@ func (f *Frozen) viewFor(ctx context.Context) *store.View {
 	return remoteshard.Join(ctx, f.local, f.far)
 }
 
-// remoteWait is how long BEGIN waits for the shards of other nodes, which the transaction may never
-// use. It is long enough for an election.
+// remoteWait is how long BEGIN waits for a shard that has lost its majority, which the transaction
+// may never use.
 const remoteWait = 3 * time.Second
 
 // Freeze returns the state that a transaction of a caller reads, which has all that was
@@ -107,9 +107,7 @@ func (r *Reader) openRemote(ctx context.Context, f *Frozen, shards []ident.Shard
 	if len(shards) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, remoteWait)
-	defer cancel()
-	opened, errs := r.Remote.OpenAll(ctx, shards)
+	opened, errs := r.Remote.OpenAvailable(ctx, shards, remoteWait)
 	for i, s := range shards {
 		if errs[i] == nil {
 			f.far, f.caughtUp = append(f.far, opened[i]), append(f.caughtUp, s)

@@ -59,6 +59,8 @@ type Options struct {
 	Admit func(adds bool) error
 	// Candidates returns the nodes to try for a shard, the likely leader first.
 	Candidates func(ident.ShardID) []cluster.Node
+	// HasMajority reports whether most voters of a shard respond.
+	HasMajority func(ident.ShardID) bool
 	// Upgraded reports whether all nodes answer the calls of this package.
 	Upgraded func() bool
 	// Patience is how long a shard is waited for when none of its nodes accepts a call. The

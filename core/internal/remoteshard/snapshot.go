@@ -84,11 +84,36 @@ func (s *Shards) open(ctx context.Context, req openRequest) (sn *Snapshot, err e
 
 // OpenAll is Open for several shards at once. Each has either a snapshot or an error.
 func (s *Shards) OpenAll(ctx context.Context, shards []ident.ShardID) ([]*Snapshot, []error) {
+	return openEach(ctx, shards, func(shard ident.ShardID) (*Snapshot, error) {
+		return s.Open(ctx, shard, 0)
+	})
+}
+
+// OpenAvailable is like OpenAll, but gives up on a shard after wait if most of its nodes are down.
+// A shard that is only slow gets the usual time.
+func (s *Shards) OpenAvailable(ctx context.Context, shards []ident.ShardID, wait time.Duration) (
+	[]*Snapshot, []error,
+) {
+	return openEach(ctx, shards, func(shard ident.ShardID) (*Snapshot, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer time.AfterFunc(wait, func() {
+			if !s.opts.HasMajority(shard) {
+				cancel()
+			}
+		}).Stop()
+		return s.Open(ctx, shard, 0)
+	})
+}
+
+func openEach(
+	ctx context.Context, shards []ident.ShardID, open func(ident.ShardID) (*Snapshot, error),
+) ([]*Snapshot, []error) {
 	fair.Pause(ctx) // waiting for another node is not running time
 	snapshots, errs := make([]*Snapshot, len(shards)), make([]error, len(shards))
 	var wg sync.WaitGroup
 	for i, shard := range shards {
-		wg.Go(func() { snapshots[i], errs[i] = s.Open(ctx, shard, 0) })
+		wg.Go(func() { snapshots[i], errs[i] = open(shard) })
 	}
 	wg.Wait()
 	return snapshots, errs

@@ -181,6 +181,15 @@ func (t *Table) MajorityAnswers(nodes []ident.NodeID) bool {
 	return 2*count > len(nodes)
 }
 
+// HasMajority reports whether most voters of a shard respond.
+func (t *Table) HasMajority(s ident.ShardID) bool {
+	var nodes []ident.NodeID
+	for _, n := range t.voters(s) {
+		nodes = append(nodes, n.ID)
+	}
+	return t.MajorityAnswers(nodes)
+}
+
 // Holders returns the voters of a shard: the leader first, and those that don't respond last.
 func (t *Table) Holders(s ident.ShardID) []cluster.Node {
 	leader, _ := t.Leader(s)
