@@ -100,6 +100,7 @@ func testClusterRecoverShardFromAJoinedNode(t *testing.T) {
 	all := ns.list
 	ns.list = founders
 	ns.each(func(id ident.NodeID) { ns.start(id, founders, false) })
+	ns.untilPlaced(4)
 	ns.list = all
 	for _, n := range all[3:] {
 		ns.must(1, root, "CLUSTER JOIN "+nodeAddress(n))
