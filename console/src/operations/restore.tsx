@@ -23,7 +23,7 @@ export function RestoreDialog({ storages, source, at }: {
   const firstNamespace = useCatalog().data?.find(({ kind }) => kind !== "SYSTEM")?.namespace;
   const [target, setTarget] = useState(scopeKind === "user" ? "owner" : firstNamespace ?? scopeKind ? "namespace" : "database");
   const [storage, setStorage] = useState(source?.storage ?? storages[0]!);
-  const [path, setPath] = useState(source?.path ?? "backups");
+  const [path, setPath] = useState(source?.path ?? "");
   const [until, setUntil] = useState(at === undefined ? "" : new Date(at).toISOString().slice(0, -1).replace("T", " "));
   const [namespace, setNamespace] = useState((scopeKind === "namespace" ? scopeName : firstNamespace) ?? "");
   const [copy, setCopy] = useState("");
@@ -46,7 +46,8 @@ export function RestoreDialog({ storages, source, at }: {
     database: "DATABASE",
     verify: wholeBackup,
   }[target];
-  const sql = `RESTORE ${subject}\nFROM STORAGE ${literal(storage)} PATH ${literal(path.trim())}` +
+  // Without PATH, the server refuses the default path if another one has a newer backup.
+  const sql = `RESTORE ${subject}\nFROM STORAGE ${literal(storage)}${path.trim() && ` PATH ${literal(path.trim())}`}` +
     `${until.trim() && `\nUNTIL ${literal(until.trim())}`}${target === "verify" ? " VERIFY ONLY" : ""}`;
 
   return (
@@ -62,7 +63,7 @@ export function RestoreDialog({ storages, source, at }: {
       <TextField label="Moment" hint="in UTC" placeholder="the latest" value={until} onChange={setUntil} />
       <div class="field-row">
         <SelectField label="Storage" options={[...new Set([...storages, storage])]} value={storage} onChange={setStorage} />
-        <TextField label="Path" value={path} onChange={setPath} />
+        <TextField label="Path" placeholder="backups" value={path} onChange={setPath} />
       </div>
     </ActionDialog>
   );
