@@ -113,6 +113,9 @@ type Options struct {
 	// Deny lists the statements that the role user may not run: kinds from system.statements,
 	// "ADD MEMBER" or "SET PASSWORD".
 	Deny []string
+	// MySQLExact chooses MySQL's behaviour where release 0.3 differs visibly, like the server's
+	// setting mysql.exact. All nodes of a cluster should have the same value.
+	MySQLExact bool
 
 	// EvictInterval is how often expired rows are removed from stream tables. Queries never return
 	// expired rows, but live windows and re-executed live queries are updated only when the rows

@@ -17,7 +17,7 @@ import (
 func (r *run) call() *statement.Call {
 	return &statement.Call{
 		ID: r.id, Statement: r.st, Namespace: r.req.Namespace, Runner: (*runner)(r),
-		MySQL: r.req.MySQL, Sender: r.sender(),
+		MySQL: r.req.MySQL, Sender: r.sender(), MySQLExact: r.x.MySQLExact,
 	}
 }
 

@@ -83,6 +83,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
+	// MySQLExact is the setting mysql.exact.
+	MySQLExact bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // that statements and transactions draw from; nil for none
@@ -154,7 +156,7 @@ func New(parts Parts, limits Limits) *Executor {
 	})
 	x.transactions = transaction.Manager{
 		Reader: parts.Reader, Commits: parts.Commits, Memory: parts.Memory, Gen: parts.Env.Gen,
-		Now: parts.Now, Limits: transaction.Limits{
+		MySQLExact: parts.MySQLExact, Now: parts.Now, Limits: transaction.Limits{
 			Timeout: limits.TransactionTimeout, StatementTimeout: limits.StatementTimeout,
 			Size: commit.Size{Rows: limits.TransactionRows, Bytes: limits.TransactionBytes},
 		},

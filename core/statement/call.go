@@ -29,6 +29,8 @@ type Call struct {
 	Warnings *[]string
 	// MySQL is the state of the session if it is in MySQL mode, and nil otherwise.
 	MySQL *result.MySQLSession
+	// MySQLExact is the setting mysql.exact.
+	MySQLExact bool
 	// Sender is ID without the user and group of an EXECUTE AS. It owns the request's attached files.
 	Sender session.Identity
 	Runner

@@ -221,6 +221,7 @@ func (s *server) open(opts Options, stop <-chan struct{}) error {
 		return err
 	}
 	engineOpts.Signup, engineOpts.Deny = signup, s.config.Signup.Deny
+	engineOpts.MySQLExact = s.config.MySQL.Exact
 	db, err := engine.Open(dataDir(s.config), engineOpts)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import "time"
 // MySQL configures the port for MySQL clients.
 type MySQL struct {
 	Enabled         bool
+	Exact           bool
 	Host            string // "" means Server.Host
 	Port            int
 	RequireTLS      bool
@@ -19,6 +20,10 @@ var mysqlSettings = []Setting{
 		Doc: "Whether the server accepts MySQL clients. If this is not set, --dev accepts them on " +
 			"127.0.0.1. With --dev, a busy port is only a warning.",
 		field: func(c *Config) any { return &c.MySQL.Enabled }},
+	{Section: "mysql", Key: "exact", Default: "false",
+		Doc: "Whether to behave like MySQL where release 0.3 differs visibly; see " +
+			"docs/clients/mysql.md. Set it for a new database, and on all nodes of a cluster.",
+		field: func(c *Config) any { return &c.MySQL.Exact }},
 	{Section: "mysql", Key: "host",
 		Doc:   "Address to listen on for MySQL clients. If it is empty, server.host is used.",
 		field: func(c *Config) any { return &c.MySQL.Host }},

@@ -39,6 +39,8 @@ type Manager struct {
 	Gen     *clock.Generator
 	Now     func() time.Time
 	Limits  Limits
+	// MySQLExact is the setting mysql.exact.
+	MySQLExact bool
 
 	locks locktable.Table
 	open  sync.Map // of *Transaction

@@ -119,6 +119,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
+	// MySQLExact is the setting mysql.exact.
+	MySQLExact bool
 	// Owners takes owners as a whole; it is there once statements are run.
 	Owners func() *owner.Owners
 	// Backups makes and restores backups; likewise.
@@ -192,7 +194,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		}),
 		Accounts: p.Auth, Statements: p.guard(p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
-		Deny: p.Deny,
+		Deny: p.Deny, MySQLExact: p.MySQLExact,
 		Hub:  p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
 		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
