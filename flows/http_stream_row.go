@@ -84,7 +84,7 @@ func isKeyCondition(condition string, t *ddl.Table) bool {
 			strings.Trim(text, "0123456789().=") == "",
 			i+1 < len(toks) && toks[i+1].Kind == dialect.Dot:
 		default:
-			at := t.Column(strings.ToLower(strings.Trim(text, "`")))
+			at := t.Column(strings.ToLower(tok.Name(condition)))
 			if at < 0 || !t.IsKey(at) {
 				return false
 			}

@@ -116,10 +116,10 @@ func (id QueryID) Number() int64 {
 	return n
 }
 
-// Maximum lengths of identifiers, in bytes.
+// Maximum lengths of identifiers.
 const (
-	MaxUserID = 256
-	MaxName   = 64
+	MaxUserID = 256 // in bytes
+	MaxName   = 64  // in characters
 )
 
 // Role determines what a caller may do.
@@ -183,60 +183,6 @@ func parseOwner(what, s string) (string, error) {
 // ns.user.table.
 var reservedUsers = map[string]bool{
 	"system": true, "user": true, "shared": true, "stream": true, "null": true,
-}
-
-// ParseNamespaceID validates the name of a new namespace and converts it to lower case.
-// The name must start with a letter, contain only letters, digits and underscores, be
-// at most [MaxName] bytes long, and not be reserved.
-func ParseNamespaceID(s string) (NamespaceID, error) {
-	n, err := parseName("namespace", s)
-	if err != nil {
-		return "", err
-	}
-	if reservedNamespaces[n] {
-		return "", fault.New(fault.InvalidParameter, "namespace name %q is reserved; choose another", n)
-	}
-	return NamespaceID(n), nil
-}
-
-var reservedNamespaces = map[string]bool{
-	"system": true, "information_schema": true, "mysql": true, "performance_schema": true,
-	"sys": true, "user": true, "kalam": true,
-}
-
-// ParseTableName validates a table name and converts it to lower case. The syntax is
-// the same as for [ParseNamespaceID].
-func ParseTableName(s string) (TableName, error) {
-	n, err := parseName("table", s)
-	return TableName(n), err
-}
-
-// ParseColumnName validates a column name and converts it to lower case. Names that
-// begin with an underscore are reserved for system columns.
-func ParseColumnName(s string) (string, error) { return parseName("column", s) }
-
-// ParseIndexName validates the name of an index or a constraint and converts it to lower case.
-func ParseIndexName(s string) (string, error) { return parseName("index", s) }
-
-func parseName(what, s string) (string, error) {
-	if s == "" || len(s) > MaxName {
-		return "", fault.New(fault.InvalidParameter,
-			"%s name %q must be 1 to %d characters long",
-			what, fault.Excerpt(s, maxExcerpt), MaxName)
-	}
-	for i, c := range []byte(s) {
-		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z':
-		case c == '_' && (what == "table" || what == "index"): // as in _prisma_migrations
-		case i > 0 && (c == '_' || c >= '0' && c <= '9'):
-		default:
-			return "", fault.New(fault.InvalidParameter,
-				"%s name %q must start with a letter and contain only letters, digits and "+
-					"underscores",
-				what, fault.Excerpt(s, maxExcerpt))
-		}
-	}
-	return strings.ToLower(s), nil
 }
 
 // String returns the number in decimal.

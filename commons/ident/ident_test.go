@@ -95,17 +95,22 @@ func TestParseName_folds_and_checks(t *testing.T) {
 	if c, err := ident.ParseColumnName("createdAt"); err != nil || c != "createdat" {
 		t.Errorf("%q, %v", c, err)
 	}
-	for _, bad := range []string{
-		"", "1a", "_a", "a-b", "a.b", "a b", "é", "a\x00", "..", strings.Repeat("a", 65), "a;drop",
+	// Each name has the kinds that refuse it: namespace, table, column and index.
+	for name, want := range map[string]string{
+		"1a": "", "_a": "", "a-b": "", " a b": "", "é": "", "a;drop": "", strings.Repeat("é", 64): "",
+		"a.b": "nt", "..": "nt", "a/b": "n", "a~b": "t", "_SEQ": "c", "_owner": "c",
+		"": "ntci", "a\x00": "ntci", "a\n": "ntci", "a ": "ntci", "\xff": "ntci", "🙂": "ntci",
+		"a\u202eb": "ntci", strings.Repeat("a", 65): "ntci",
 	} {
-		if _, err := ident.ParseNamespaceID(bad); !fault.Is(err, fault.InvalidParameter) {
-			t.Errorf("namespace %q: %v", bad, err)
-		}
-		if _, err := ident.ParseTableName(bad); fault.Is(err, fault.InvalidParameter) == (bad == "_a") { // as in _prisma_migrations
-			t.Errorf("table %q: %v", bad, err)
-		}
-		if _, err := ident.ParseColumnName(bad); !fault.Is(err, fault.InvalidParameter) {
-			t.Errorf("column %q: %v", bad, err)
+		var errs [4]error
+		_, errs[0] = ident.ParseNamespaceID(name)
+		_, errs[1] = ident.ParseTableName(name)
+		_, errs[2] = ident.ParseColumnName(name)
+		_, errs[3] = ident.ParseIndexName(name)
+		for i, kind := range "ntci" {
+			if fault.Is(errs[i], fault.InvalidParameter) != strings.ContainsRune(want, kind) {
+				t.Errorf("%q as %c: %v", name, kind, errs[i])
+			}
 		}
 	}
 	for _, taken := range []string{"system", "SYSTEM", "information_schema", "mysql", "sys", "user"} {

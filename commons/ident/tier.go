@@ -25,7 +25,7 @@ const LocalStorage StorageID = "local"
 // and be at most [MaxName] bytes long.
 func ParseStorageID(s string) (StorageID, error) {
 	name := strings.ReplaceAll(s, "-", "_")
-	if _, err := parseName("storage", name); err != nil {
+	if !IsPlainName(name) || name[0] == '_' {
 		return "", fault.New(fault.InvalidParameter, "storage id %q must start with a letter, "+
 			"contain only letters, digits, underscores and hyphens, and be at most %d characters "+
 			"long", fault.Excerpt(s, maxExcerpt), MaxName)

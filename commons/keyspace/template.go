@@ -109,8 +109,8 @@ type Place struct {
 // with a dropped table of the same name, or with one in another namespace.
 func (t Template) Folder(p Place) string {
 	return strings.NewReplacer(
-		holdNamespace, pathElement(string(p.Namespace)),
-		holdTable, pathElement(string(p.Table))+"-"+p.ID.String(),
+		holdNamespace, NameElement(string(p.Namespace)),
+		holdTable, NameElement(string(p.Table))+"-"+p.ID.String(),
 		holdShard, p.Shard.String(),
 		holdUser, pathElement(string(p.User)),
 	).Replace(string(t))
@@ -148,6 +148,18 @@ func pathElement(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	const kept = 130
 	return EscapePath(s[:kept/3]) + "%-" + hex.EncodeToString(sum[:])
+}
+
+// NameElement encodes the name of a namespace or table as one path element of at most
+// [ident.MaxName] bytes. It is [EscapePath] if that fits, and otherwise the start of the name and
+// a hash.
+func NameElement(name string) string {
+	escaped := EscapePath(name)
+	if len(escaped) <= ident.MaxName {
+		return escaped
+	}
+	sum := sha256.Sum256([]byte(name))
+	return EscapePath(name[:10]) + "%-" + hex.EncodeToString(sum[:16])
 }
 
 // maxExcerpt is the most bytes of user input that an error message quotes.

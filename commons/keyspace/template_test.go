@@ -128,3 +128,16 @@ func TestParseSegmentFile(t *testing.T) {
 		}
 	}
 }
+
+func TestNameElement(t *testing.T) {
+	plain, long := strings.Repeat("a", ident.MaxName), strings.Repeat("表", ident.MaxName-1)
+	for name, want := range map[string]string{plain: plain, "my-app": "my-app", `../\`: "%2e%2e%2f%5c"} {
+		if got := keyspace.NameElement(name); got != want {
+			t.Errorf("%q: got %q, want %q", name, got, want)
+		}
+	}
+	a, b := keyspace.NameElement(long+"a"), keyspace.NameElement(long+"b")
+	if a == b || len(a) > ident.MaxName {
+		t.Errorf("long names became %q and %q", a, b)
+	}
+}

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"strconv"
 	"strings"
 
@@ -38,6 +39,12 @@ func (a *About) systemTables() []*catalog.Kept {
 	return list
 }
 
+// runNamePrefix returns how the name of a flow of a namespace starts in the JSON of a run.
+func runNamePrefix(ns ident.NamespaceID) []byte {
+	quoted, _ := json.Marshal(ns + ".") // a string always has an encoding
+	return append([]byte(`"name":`), quoted[:len(quoted)-1]...)
+}
+
 // includes reports whether a version of a row belongs in the backup, which is true of all but some
 // runs. It also notes the unfinished runs that the backup has.
 func (t *taking) includes(table ident.TableID, pk []byte, rec *row.Record) bool {
@@ -49,7 +56,7 @@ func (t *taking) includes(table ident.TableID, pk []byte, rec *row.Record) bool 
 		return open
 	case !open && !bytes.Contains(rec.Payload, []byte(`"parent":"`)):
 		return false
-	case t.Namespace != "" && !bytes.Contains(rec.Payload, []byte(`"name":"`+t.Namespace+".")):
+	case t.Namespace != "" && !bytes.Contains(rec.Payload, runNamePrefix(t.Namespace)):
 		return false
 	case open:
 		if t.storedRuns == nil {

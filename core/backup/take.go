@@ -261,6 +261,11 @@ func (t *taking) formatVersion() byte {
 			return packVersion04
 		}
 	}
+	for _, n := range t.Catalog.Snapshot().Namespaces() {
+		if (t.Namespace == "" || t.Namespace == n.Name) && len(upgrade.NamespaceFeatures(n)) > 0 {
+			return packVersion04
+		}
+	}
 	return packVersion
 }
 

@@ -63,7 +63,7 @@ func (s rowStore) Export(ctx context.Context, to *ownerdata.Export) error {
 }
 
 func (e *tableExport) folder() string {
-	return e.to.Folder + keyspace.EscapePath(string(e.t.Namespace)) + "/"
+	return e.to.Folder + keyspace.NameElement(string(e.t.Namespace)) + "/"
 }
 
 // write adds the table's entries.
@@ -74,7 +74,7 @@ func (e *tableExport) write(ctx context.Context) error {
 			return err
 		}
 	}
-	at := e.folder() + keyspace.EscapePath(string(e.t.Name))
+	at := e.folder() + keyspace.NameElement(string(e.t.Name))
 	plain := tabledef.Portable(e.t)
 	definition := ddl.ShowCreate(plain)
 	plain.Rules = nil // readers of the manifest expect one statement

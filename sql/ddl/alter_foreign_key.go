@@ -94,8 +94,7 @@ func (add *AddForeignKey) apply(a *alteration) error {
 		k.ParentNamespace = add.ParentNamespace
 	}
 	for n := 1; k.Name == "" || t.foreignKeyNamed(k.Name) >= 0; n++ {
-		suffix := "_ibfk_" + strconv.Itoa(n)
-		k.Name = string(t.Name[:min(len(t.Name), ident.MaxName-len(suffix))]) + suffix
+		k.Name = withSuffix(t.Shown(), "_ibfk_"+strconv.Itoa(n))
 	}
 	for _, name := range add.Columns {
 		i, err := a.find(name)
@@ -120,8 +119,11 @@ func (a *alteration) indexForeignKeys() error {
 		if _, ok := a.t.indexStartingWith(columns); ok {
 			continue
 		}
-		name, err := ident.ParseColumnName(cmp.Or(add.Name, add.IndexName))
-		if err != nil || name == PrimaryIndex || a.t.Index(name) != nil {
+		name, err := ident.ParseIndexName(cmp.Or(add.Name, add.IndexName))
+		// Release 0.3 accepts special characters in the name of the key, but not of its index.
+		special := !ident.IsPlainName(name) || name[0] == '_'
+		if err != nil || name == PrimaryIndex || a.t.Index(name) != nil ||
+			special && !a.t.KeepCapitals {
 			name = ""
 		}
 		index := &AddIndex{Name: name, Columns: add.Columns}

@@ -103,7 +103,7 @@ func (a *alteration) vacateNames(actions []Action) []Action {
 		if taker < 0 {
 			continue
 		}
-		temporary := rename.From + " (before)"
+		temporary := rename.From + " (before) " // no real name ends in a space
 		actions[i] = &RenameColumn{From: temporary, To: rename.To, Label: rename.Label}
 		actions = slices.Insert(actions, taker, Action(&RenameColumn{From: rename.From, To: temporary}))
 		i++

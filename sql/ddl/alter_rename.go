@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -24,13 +25,20 @@ func (t *Table) OriginalPath() TablePath {
 }
 
 // RenameTable gives the table another name, and moves it to another namespace unless To.Namespace
-// is "". The caller must check that the name is free.
-type RenameTable struct{ To TablePath }
+// is "". The caller must check that the name is free. Label is the new name as it was written, if
+// it has capitals; only a table with KeepCapitals stores it.
+type RenameTable struct {
+	To    TablePath
+	Label string
+}
 
 func (rename *RenameTable) apply(a *alteration) error {
 	t := a.t
 	to := TablePath{cmp.Or(rename.To.Namespace, t.Namespace), rename.To.Name}
 	moves := to.Namespace != t.Namespace
+	if t.KeepCapitals && t.Label != rename.Label {
+		t.Label, a.acted = rename.Label, true
+	}
 	switch {
 	case !moves && to.Name == t.Name:
 		return nil
@@ -45,7 +53,7 @@ func (rename *RenameTable) apply(a *alteration) error {
 			"policies would read other tables there; drop the policies first", t.FullName())
 	}
 	if a.likeMySQL() {
-		t.renameConstraints(to.Name)
+		t.renameConstraints(cmp.Or(t.Label, string(to.Name)))
 	}
 	original := t.OriginalPath()
 	t.Namespace, t.Name, t.CreatedAs = to.Namespace, to.Name, &original
@@ -55,11 +63,11 @@ func (rename *RenameTable) apply(a *alteration) error {
 
 // renameConstraints makes generated names such as posts_ibfk_1 follow the table, as MySQL does.
 // Later migrations drop constraints by these names. A name that is too long or taken stays.
-func (t *Table) renameConstraints(to ident.TableName) {
+func (t *Table) renameConstraints(to string) {
 	renamed := func(name, infix string) (string, bool) {
 		suffix, ok := strings.CutPrefix(strings.ToLower(name), string(t.Name)+infix)
-		name = string(to) + infix + suffix
-		return name, ok && len(name) <= ident.MaxName
+		name = to + infix + suffix
+		return name, ok && utf8.RuneCountInString(name) <= ident.MaxName
 	}
 	t.ForeignKeys, t.Checks = slices.Clone(t.ForeignKeys), slices.Clone(t.Checks)
 	for i, k := range t.ForeignKeys {
@@ -69,6 +77,7 @@ func (t *Table) renameConstraints(to ident.TableName) {
 	}
 	for i, c := range t.Checks {
 		name, ok := renamed(c.Name, "_chk_")
+		name = strings.ToLower(name)
 		if ok && !slices.ContainsFunc(t.Checks, func(c Check) bool { return c.Name == name }) {
 			t.Checks[i].Name = name
 		}

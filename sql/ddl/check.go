@@ -61,11 +61,10 @@ func (t *Table) checkName(n int) string {
 		return name
 	}
 	table := strings.TrimLeft(string(t.Name), "_")
-	prefixed := table[:min(len(table), ident.MaxName-len(name)-1)] + "_" + name
-	if _, err := ident.ParseColumnName(prefixed); err != nil {
+	if ident.IsPlainName(string(t.Name)) && !ident.IsPlainName(table) { // such as _1
 		return name
 	}
-	return prefixed
+	return withSuffix(table, "_"+name)
 }
 
 // NameChecks names the constraints of a new table at the given positions in t.Checks, which were
@@ -91,9 +90,10 @@ func (t *Table) validateChecks() error {
 	seen := make(map[string]bool, len(checks))
 	for i := range checks {
 		c := &checks[i]
-		if name, err := ident.ParseColumnName(c.Name); err != nil || name != c.Name {
+		if name, err := ident.ParseIndexName(c.Name); err != nil || name != c.Name {
 			return t.invalid(fault.InvalidParameter,
-				"has invalid constraint name %q; use only letters, digits and underscores", c.Name)
+				"has invalid constraint name %q; use 1 to %d printable characters, and no space at "+
+					"the end", c.Name, ident.MaxName)
 		}
 		if seen[c.Name] {
 			return t.invalid(fault.InvalidSQL, "declares constraint %s twice", c.Name)

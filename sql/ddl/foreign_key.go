@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -133,9 +134,9 @@ func (t *Table) validateForeignKeys() error {
 }
 
 func (t *Table) validateForeignKey(k *ForeignKey) error {
-	if k.Name == "" || len(k.Name) > ident.MaxName {
-		return t.invalid(fault.InvalidParameter, "has a foreign key whose name is not 1 to %d bytes "+
-			"long", ident.MaxName)
+	if k.Name == "" || utf8.RuneCountInString(k.Name) > ident.MaxName {
+		return t.invalid(fault.InvalidParameter, "has a foreign key whose name is not 1 to %d "+
+			"characters long", ident.MaxName)
 	}
 	if k.OnDelete == SetDefaultAction || k.OnUpdate == SetDefaultAction {
 		return t.invalid(fault.Unsupported, "has SET DEFAULT in foreign key %s, which is not "+

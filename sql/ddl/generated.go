@@ -55,7 +55,8 @@ func (a *alteration) notGeneratedFrom(i int, what string) error {
 
 func (c *Column) validateGenerated() error {
 	bad := func(format string, args ...any) error {
-		return fault.New(fault.InvalidSQL, "generated column "+c.Name+" "+format, args...)
+		return fault.New(fault.InvalidSQL, "generated column "+escapeFormat(c.Name)+" "+format,
+			args...)
 	}
 	switch g := c.Generated; {
 	case g == nil:

@@ -226,8 +226,7 @@ func FreeIndexName(indexes []Index, column string) string {
 		if !taken {
 			return name
 		}
-		suffix := "_" + strconv.Itoa(n)
-		name = column[:min(len(column), ident.MaxName-len(suffix))] + suffix
+		name = withSuffix(column, "_"+strconv.Itoa(n))
 	}
 }
 
@@ -280,8 +279,8 @@ func (t *Table) validateIndexes() error {
 		x := &t.Indexes[i]
 		name, err := ident.ParseIndexName(x.Name)
 		if err != nil || name != x.Name || name == PrimaryIndex {
-			return t.invalid(fault.InvalidParameter, "has invalid index name %q; use only "+
-				"letters, digits and underscores, and not the reserved name primary", x.Name)
+			return t.invalid(fault.InvalidParameter, "has invalid index name %q; use 1 to %d "+
+				"printable characters, and not the reserved name primary", x.Name, ident.MaxName)
 		}
 		if names[x.Name] {
 			return t.invalid(fault.InvalidSQL, "declares index %s twice", x.Name)

@@ -29,7 +29,7 @@ func ShowCreate(t *Table) string {
 	if t.Namespace != "" {
 		b.WriteString(quote.Ident(string(t.Namespace)) + ".")
 	}
-	b.WriteString(quote.Ident(string(t.Name)) + " (\n")
+	b.WriteString(quote.Ident(t.Shown()) + " (\n")
 	var elements []string
 	for i := range t.Columns {
 		if c := &t.Columns[i]; !c.RowID {

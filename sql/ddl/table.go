@@ -72,8 +72,8 @@ type Column struct {
 	NotNull bool           `json:"not_null,omitempty"`
 	Default *Default       `json:"default,omitempty"`
 	Comment string         `json:"comment,omitempty"`
-	// Label is the display name if the name was quoted and has capital letters, and ""
-	// otherwise.
+	// Label is the display name if the name has capital letters, and was quoted or is in a table
+	// with KeepCapitals. It is "" otherwise.
 	Label string `json:"label,omitempty"`
 	// OnUpdate sets the column to the current time whenever an UPDATE changes the row.
 	OnUpdate bool `json:"on_update,omitempty"`
@@ -116,6 +116,12 @@ type Table struct {
 	// Owners says whether the rows of users, of groups or of both can be written. It applies only to
 	// per-user tables.
 	Owners Owners `json:"owners,omitempty"`
+
+	// KeepCapitals is true if the table was created with mysql.exact in a namespace with
+	// compatibility = 'mysql'. Its columns then get labels without quotes too, and Label is the
+	// table's own display name if that has capital letters.
+	KeepCapitals bool   `json:"keep_capitals,omitempty"`
+	Label        string `json:"label,omitempty"`
 
 	// MySQL is true if the table was created in a namespace with compatibility = 'mysql'. What
 	// ALTER TABLE adds to it then gets the same defaults.

@@ -89,7 +89,7 @@ func (t *Table) Validate() error {
 		return t.invalid(fault.InvalidParameter,
 			"is a %s table; FILE columns are supported only in USER tables", t.Kind)
 	}
-	if err := t.validateChecks(); err != nil {
+	if err := cmp.Or(t.validateColumnPaths(), t.validateChecks()); err != nil {
 		return err
 	}
 	if err := t.validateIndexes(); err != nil {
@@ -120,7 +120,7 @@ func (t *Table) Validate() error {
 }
 
 func (t *Table) invalid(code fault.Code, format string, args ...any) error {
-	return fault.New(code, "table "+string(t.Name)+" "+format, args...)
+	return fault.New(code, "table "+escapeFormat(string(t.Name))+" "+format, args...)
 }
 
 func (t *Table) validateOptions() error {

@@ -26,6 +26,8 @@ const (
 type View struct {
 	Namespace ident.NamespaceID `json:"namespace"`
 	Name      ident.TableName   `json:"name"`
+	// Label is the display name, as in a [Table] with KeepCapitals.
+	Label string `json:"label,omitempty"`
 	// Query is a SELECT in which each * has been replaced by its columns. A table name without a
 	// namespace refers to the namespace of the view.
 	Query string `json:"query"`

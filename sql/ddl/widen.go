@@ -52,6 +52,8 @@ func (a *alteration) modify(next Column, convert bool) error {
 	next.ID = c.ID
 	if next.Label == "" {
 		next.Label = c.Label
+	} else if next.Label == next.Name { // which removes the label
+		next.Label = ""
 	}
 	if c.Type.widensTo(next.Type) {
 		if next.Fill, err = c.widenFill(next.Type); err != nil {

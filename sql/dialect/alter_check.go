@@ -30,7 +30,7 @@ func (p *parser) addCheck() (ddl.Action, error) {
 		return nil, err
 	}
 	if name != "" {
-		if name, err = ident.ParseColumnName(name); err != nil {
+		if name, err = ident.ParseIndexName(name); err != nil {
 			return nil, p.at(at, err)
 		}
 	}

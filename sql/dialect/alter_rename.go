@@ -33,7 +33,7 @@ func (p *parser) renameTables() (Kind, Node, error) {
 		if err != nil {
 			return 0, nil, err
 		}
-		n.Renames = append(n.Renames, ast.TableRename{From: from, To: to})
+		n.Renames = append(n.Renames, ast.TableRename{From: from, To: to, Label: p.lastLabel()})
 	}
 	return p.complete(RenameTable, n)
 }
@@ -70,7 +70,10 @@ func (p *parser) rename() (ddl.Action, error) {
 	case p.accept("TO"), p.accept("AS"),
 		!p.is("COLUMN") && (kind == 0 || kind == Comma || kind == Dot):
 		to, err := p.table(true)
-		return &ddl.RenameTable{To: ddl.TablePath{Namespace: to.Namespace, Name: to.Name}}, err
+		if err != nil {
+			return nil, err
+		}
+		return &ddl.RenameTable{To: ddl.TablePath(to), Label: p.lastLabel()}, nil
 	case second.is("TO") || !p.accept("INDEX") && !p.accept("KEY"): // a column may be called index
 		return p.renameColumn()
 	}

@@ -36,7 +36,7 @@ func (p *parser) alterTable() (Kind, Node, error) {
 		}
 		if !p.acceptKind(Comma) && !p.startsTableOption() {
 			n.Actions = append(n.Actions, p.foreignKeyActions()...)
-			n.CollationWarnings = p.collationWarnings
+			n.CollationWarnings, n.Capitals = p.collationWarnings, p.capitals
 			return p.complete(AlterTable, n)
 		}
 	}

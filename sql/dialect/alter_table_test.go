@@ -112,7 +112,7 @@ func TestParse_RefusesAlterations(t *testing.T) {
 		{"ADD CHECK ()", fault.InvalidSQL, "a condition"},
 		{"ADD CHECK (a > ?)", fault.Unsupported, "literal"},
 		{"ADD CHECK (a > 0) NOT ENFORCED", fault.Unsupported, "NOT ENFORCED"},
-		{"ADD _a INT", fault.InvalidParameter, "reserved"},
+		{"ADD _owner INT", fault.InvalidParameter, "reserved"},
 		{"ADD a INT DEFAULT 'x'", fault.TypeMismatch, ""},
 		{"ADD (a INT", fault.InvalidSQL, "unclosed"},
 		{"ADD PRIMARY KEY ()", fault.InvalidSQL, "column"},

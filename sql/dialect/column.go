@@ -1,11 +1,8 @@
 package dialect
 
 import (
-	"strings"
-
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -48,7 +45,7 @@ func (b *tableBuilder) column() error {
 }
 
 // columnName consumes the name of a new column. label is the name as it was written, if
-// it stood in quotes and has capitals.
+// it stood in quotes and has capitals. An unquoted name with capitals goes to b.capitals.
 func (b *tableBuilder) columnName() (name, label string, err error) {
 	at := b.i
 	quoted := b.peek().Kind == QuotedIdentifier
@@ -56,13 +53,7 @@ func (b *tableBuilder) columnName() (name, label string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	name = written
-	if strings.HasPrefix(name, "_") || system.IsColumn(strings.ToLower(name)) {
-		return "", "", b.at(at, fault.New(fault.InvalidParameter,
-			"column name %q is reserved: only system columns can start with an underscore",
-			fault.Excerpt(name, maxExcerpt)))
-	}
-	name, err = ident.ParseColumnName(name)
+	name, err = ident.ParseColumnName(written)
 	if err != nil {
 		return "", "", b.at(at, err)
 	}
@@ -74,6 +65,11 @@ func (b *tableBuilder) columnName() (name, label string, err error) {
 	}
 	if quoted && written != name {
 		label = written
+	} else if written != name {
+		if b.capitals == nil {
+			b.capitals = make(map[string]string)
+		}
+		b.capitals[name] = written
 	}
 	return name, label, nil
 }

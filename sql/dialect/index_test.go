@@ -114,7 +114,7 @@ func TestParse_RefusesIndexes(t *testing.T) {
 		"CREATE INDEX i ON t (lower(a))":            fault.Unsupported,
 		"CREATE INDEX CONCURRENTLY i ON t (a)":      fault.Unsupported,
 		"CREATE INDEX i ON system.users (id)":       fault.InvalidParameter,
-		"CREATE INDEX `a b` ON t (a)":               fault.InvalidParameter,
+		"CREATE INDEX `ab ` ON t (a)":               fault.InvalidParameter,
 		"CREATE INDEX primary ON t (a)":             fault.InvalidParameter,
 		"CREATE INDEX i ON t (?)":                   fault.Unsupported,
 		"CREATE UNIQUE TABLE t (a INT PRIMARY KEY)": fault.InvalidSQL,

@@ -23,6 +23,8 @@ type parser struct {
 	foreignKeys []*ddl.AddForeignKey // that the statement has declared so far
 	// collationWarnings apply only if the table turns out not to enforce collations.
 	collationWarnings []string
+	// capitals maps the unquoted names of new columns to their spelling, if it has capitals.
+	capitals map[string]string
 
 	mysql bool // the session is in MySQL mode
 }
@@ -210,7 +212,7 @@ func (p *parser) ownNamespace() (ident.NamespaceID, error) {
 
 // anyNamespace consumes the name of a namespace that is only looked at.
 func (p *parser) anyNamespace() (ident.NamespaceID, error) {
-	if p.is("SYSTEM") || strings.EqualFold(p.peek().Name(p.src), system.Namespace) {
+	if p.is("SYSTEM") || strings.ToLower(p.peek().Name(p.src)) == system.Namespace {
 		p.i++
 		return system.Namespace, nil
 	}
@@ -244,6 +246,14 @@ func (p *parser) table(own bool) (ast.TableRef, error) {
 	}
 	ref.Name, err = ident.ParseTableName(name)
 	return ref, p.at(at, err)
+}
+
+// lastLabel returns the name that was just consumed if it has capitals, and "" otherwise.
+func (p *parser) lastLabel() string {
+	if written := p.toks[p.i-1].Name(p.src); written != strings.ToLower(written) {
+		return written
+	}
+	return ""
 }
 
 // ifExists consumes IF EXISTS.

@@ -60,20 +60,19 @@ func (p *parser) procedureRef() (r ast.ProcedureRef, err error) {
 	return r, err
 }
 
-// plainName consumes a name that follows the rules for table names, and returns it in lower case.
+// plainName consumes a name without special characters, and returns it in lower case.
 func (p *parser) plainName(of string) (string, error) {
 	at := p.i
 	name, err := p.name("a " + of + " name")
 	if err != nil {
 		return "", err
 	}
-	valid, err := ident.ParseTableName(name)
-	if err != nil {
+	if !ident.IsPlainName(name) {
 		return "", p.at(at, fault.New(fault.InvalidParameter, "%s name %q must start with a letter, "+
 			"and have at most %d letters, digits and underscores", of, fault.Excerpt(name, maxExcerpt),
 			ident.MaxName))
 	}
-	return string(valid), nil
+	return strings.ToLower(name), nil
 }
 
 // textFrom returns the text from token first up to the next token. There must be at least one.

@@ -146,13 +146,12 @@ func (p *parser) policyName() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	valid, err := ident.ParseColumnName(name)
-	if err != nil {
+	if !ident.IsPlainName(name) || name[0] == '_' {
 		return "", p.at(p.i-1, fault.New(fault.InvalidParameter, "%q is not a valid policy name; "+
 			"start with a letter, and use only letters, digits and underscores",
 			fault.Excerpt(name, maxExcerpt)))
 	}
-	return valid, nil
+	return strings.ToLower(name), nil
 }
 
 func (p *parser) policyEvents() (list []ddl.Privilege, err error) {

@@ -20,7 +20,7 @@ func (p *parser) createTable() (Kind, Node, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	b.n.Namespace, b.n.Name = ref.Namespace, ref.Name
+	b.n.Namespace, b.n.Name, b.n.Label = ref.Namespace, ref.Name, p.lastLabel()
 	if p.is("AS") || p.is(wordSelect) {
 		return 0, nil, p.unsupported("CREATE TABLE ... %s is not supported; list the columns or use "+
 			"CREATE TABLE ... LIKE, then run INSERT ... SELECT", p.word())
@@ -267,7 +267,7 @@ func (b *tableBuilder) oneKey(at int) error {
 // the table's name.
 func (b *tableBuilder) finish(at int) error {
 	n := b.n
-	n.ForeignKeys = b.foreignKeys
+	n.ForeignKeys, n.Capitals = b.foreignKeys, b.capitals
 	if n.Kind == "" {
 		n.Kind = ddl.UserTable
 	}

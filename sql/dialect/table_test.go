@@ -49,7 +49,7 @@ func TestParse_CreateTable(t *testing.T) {
 			{ID: 6, Name: "at", Type: ddl.Type{Kind: value.Timestamp, Declared: "timestamp(6)"},
 				Default: ddl.FuncDefault(ddl.FuncNow)},
 		},
-		PrimaryKey: []int{0, 1}, Codec: serde.JSON, Comment: "talk",
+		PrimaryKey: []int{0, 1}, Codec: serde.JSON, Comment: "talk", Label: "Messages",
 	}
 	if st.Kind != dialect.CreateUserTable || !reflect.DeepEqual(st.Node, want) {
 		t.Errorf("%v\n got %+v\nwant %+v", st.Kind, st.Node, want)
@@ -138,8 +138,8 @@ func TestParse_RefusesTables(t *testing.T) {
 		{"(a INT NOT NULL NOT NULL)", fault.InvalidSQL, 17, "twice"},
 		{"(a INT DEFAULT 1 DEFAULT 2)", fault.InvalidSQL, 18, "twice"},
 		{"(_seq INT PRIMARY KEY)", fault.InvalidParameter, 2, "reserved"},
-		{"(`_x` INT PRIMARY KEY)", fault.InvalidParameter, 2, "reserved"},
-		{"(\"a b\" INT PRIMARY KEY)", fault.InvalidParameter, 2, "letter"},
+		{"(`_old` INT PRIMARY KEY)", fault.InvalidParameter, 2, "reserved"},
+		{"(\"ab \" INT PRIMARY KEY)", fault.InvalidParameter, 2, "space"},
 		{"(a INTT PRIMARY KEY)", fault.InvalidSQL, 4, "did you mean INT?"},
 		{"(a PRIMARY KEY)", fault.InvalidSQL, 4, "unknown type"},
 		{"(a)", fault.InvalidSQL, 3, "a type"},
@@ -202,7 +202,7 @@ func TestParse_RefusesTables(t *testing.T) {
 		{"(a INT, KEY i (a) INVISIBLE)", fault.Unsupported, 19, "invisible indexes"},
 		{"(a INT, KEY i ((a + 1)))", fault.Unsupported, 16, "expression"},
 		{"(a INT, KEY primary (a))", fault.InvalidParameter, 13, "primary"},
-		{"(a INT, KEY `a b` (a))", fault.InvalidParameter, 13, ""},
+		{"(a INT, KEY `ab ` (a))", fault.InvalidParameter, 13, ""},
 		{"(a INT PRIMARY KEY, KEY i (a, a))", fault.InvalidSQL, 0, "twice"},
 		{"(a INT PRIMARY KEY, KEY i (a), KEY I (a))", fault.InvalidSQL, 0, "index i twice"},
 		{"(a INT PRIMARY KEY, j JSON, KEY i (j))", fault.Unsupported, 0, "JSON"},
@@ -215,7 +215,7 @@ func TestParse_RefusesTables(t *testing.T) {
 		{"(a INT PRIMARY KEY) TABLEPLACE = x", fault.InvalidParameter, 21,
 			"ACCESS, AUTHOR, CODEC, COMMENT, DELETED_RETENTION, FLUSH_POLICY, OWNERS, READERS, RETAIN, RETAIN_BY, SCOPE, STORAGE,"},
 		{"(a INT PRIMARY KEY, b TEXT) WITH (AUTHOR = 'c')", fault.ColumnNotFound, 35, "column c"},
-		{"(a INT PRIMARY KEY, b TEXT) WITH (AUTHOR = 'b c')", fault.InvalidParameter, 35, ""},
+		{"(a INT PRIMARY KEY, b TEXT) WITH (AUTHOR = 'b ')", fault.InvalidParameter, 35, ""},
 		{"(a INT PRIMARY KEY) WITH (AUTHOR = 'a')", fault.InvalidParameter, 0, "use TEXT"},
 		{"(a INT PRIMARY KEY, b CHAR(20)) WITH (AUTHOR = 'b')", fault.InvalidParameter, 0, "use TEXT"},
 		{"(a TEXT PRIMARY KEY) TYPE SHARED AUTHOR a", fault.InvalidParameter, 0, "USER and STREAM"},

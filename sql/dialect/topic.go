@@ -59,8 +59,7 @@ func checkTopic(name string) error {
 	} else if _, err := ident.ParseNamespaceID(ns); err != nil {
 		return err
 	}
-	_, err := ident.ParseTableName(name)
-	if err != nil {
+	if !ident.IsPlainName(name) {
 		return fault.New(fault.InvalidParameter,
 			"%.40q is not a valid topic name; use up to 64 letters, digits and underscores", name)
 	}

@@ -80,6 +80,9 @@ func (p *parser) createView() (Kind, Node, error) {
 	if err == nil {
 		n.TableRef, err = p.table(true)
 	}
+	if err == nil {
+		n.Label = p.lastLabel()
+	}
 	if err == nil && p.acceptKind(LeftParen) {
 		n.Columns, err = p.viewColumns()
 	}
@@ -190,7 +193,7 @@ func RenameNamespaceIn(query string, from, to ident.NamespaceID) (string, error)
 	copied := int32(0)
 	for i, t := range toks {
 		if i == 0 || !slices.Contains([]TokenKind{Identifier, QuotedIdentifier}, t.Kind) ||
-			!isDot(i+1) || isDot(i-1) || !strings.EqualFold(t.Name(query), string(from)) {
+			!isDot(i+1) || isDot(i-1) || strings.ToLower(t.Name(query)) != string(from) {
 			continue
 		}
 		if isDot(i+3) || toks[i-1].Is(query, "FROM") || toks[i-1].Is(query, "JOIN") {

@@ -137,7 +137,7 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 		q.Rerun = &predicate.Rerun{Follows: follows, Reads: reads, Ordered: st.Result.Ordered,
 			One: st.Result.OneRow, Incremental: x.incremental(b, st), Members: members}
 		for _, t := range reads {
-			q.Text += fmt.Sprintf(" /* %s version %d */", t.FullName(), t.Version)
+			q.Text += fmt.Sprintf(" /* %s version %d */", t.SQLName(), t.Version)
 		}
 	}
 	for i := range q.Columns {
@@ -260,7 +260,7 @@ func (x *execution) forSubscriber(shared *predicate.Query, owner ident.UserID) *
 	}
 	for i := range x.Sources {
 		if s := &x.Sources[i]; s.Redacts {
-			q.Text += fmt.Sprintf(" /* %s redacted */", s.Table.Def.FullName())
+			q.Text += fmt.Sprintf(" /* %s redacted */", s.Table.Def.SQLName())
 		}
 		if x.Sources[i].CurrentOnly {
 			q.Text += " /* as a reader */" + x.userComment()

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -38,10 +37,10 @@ func (x *execution) canonicalText(st *rel.Statement, columns []result.Column) (s
 				i += 2
 			}
 			def := table.Def
-			if text = def.FullName(); table.Owner == syntax.GroupMembers {
-				text = fmt.Sprintf("%s.@members.%s", def.Namespace, def.Name)
+			if text = def.SQLName(); table.Owner == syntax.GroupMembers {
+				text = strings.Replace(text, ".", ".@members.", 1)
 			} else if def.Bare != nil {
-				text = fmt.Sprintf("%s.groups.%s", def.Namespace, def.Name)
+				text = strings.Replace(text, ".", ".groups.", 1)
 			}
 		case t.Kind == dialect.Parameter:
 			number, err := strconv.Atoi(text[1:])

@@ -14,7 +14,7 @@ import (
 // undeclared lists the fields of a definition that CREATE TABLE does not set.
 var undeclared = []string{
 	// The test sets these through the namespace, or a fixture's setup or change.
-	"Table.MySQL", "Table.Rules", "Column.Fill",
+	"Table.MySQL", "Table.KeepCapitals", "Table.Label", "Table.Rules", "Column.Fill",
 	// The server's records of a table's history.
 	"Table.ID", "Table.State", "Table.Version", "Table.Created", "Table.CreatedBy", "Table.CreatedAs",
 	"Table.NextColumn", "Table.NextIndex", "Table.Past", "Table.Changed", "Table.ChangedBy", "Table.Since",

@@ -26,7 +26,8 @@ type database struct {
 }
 
 func newDatabase(t *testing.T, namespaceOptions string) *database {
-	s := testkit.Start(t, "KALAMDB_STORAGE_DURABILITY=interval", "KALAMDB_STORAGE_SHARDS=2")
+	s := testkit.Start(t, "KALAMDB_STORAGE_DURABILITY=interval", "KALAMDB_STORAGE_SHARDS=2",
+		"KALAMDB_MYSQL_EXACT=true")
 	s.Process(t) // the names are fixed, so the server must be the test's own
 	d := &database{T: t, root: s.Root(), ana: s.User(t, "ana"), home: t.TempDir(), tables: fixtures()}
 	for _, storage := range []string{"safe", "other"} {

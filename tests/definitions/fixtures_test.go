@@ -157,6 +157,10 @@ var optionFixtures = []fixture{
 	{name: "presentation", elements: "`camelCase` INT COMMENT 'it''s', hidden INT INVISIBLE, PRIMARY KEY (n)",
 		options: "COMMENT = 'a; b'", columns: "camelCase, hidden", rows: [3]string{"1, 4", "2, 5", "3, 6"},
 		setup: "ALTER TABLE @ MODIFY hidden INT INVISIBLE FIRST", change: "ALTER TABLE @ ADD filled INT NOT NULL DEFAULT 7"},
+	{name: "SpecialNames", elements: "userId INT, _order INT, `Größe (%)` INT, `a.b` INT, PRIMARY KEY (n), " +
+		"INDEX `by size` (`größe (%)`), CONSTRAINT `a.b > 0` CHECK (`a.b` > 0)",
+		columns: "userid, _order, `größe (%)`, `a.b`", rows: [3]string{"1, 1, 1, 1", "2, 2, 2, 2", "3, 3, 3, 3"},
+		probe: "`größe (%)` = 2", change: "ALTER TABLE @ ADD `reply-to` INT, MODIFY userId BIGINT"},
 	{name: "computed", elements: "v INT, k INT AS (v * 2) STORED, g INT AS (v + 1) NOT NULL, PRIMARY KEY (k), UNIQUE (g)",
 		columns: "v", rows: numbers, change: "ALTER TABLE @ MODIFY g TEXT AS (CONCAT('g', v)) NOT NULL"},
 	{name: "author_key", elements: "v INT, PRIMARY KEY (who, n), UNIQUE (v, who)", columns: "v", rows: numbers},

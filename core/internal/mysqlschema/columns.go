@@ -24,8 +24,9 @@ func columnRows(_ *Lister, t *ddl.Table) (rows []row) {
 		if c.RowID {
 			continue
 		}
-		r := about(t.Namespace, t.Name, row{"COLUMN_NAME": c.Shown(), "ORDINAL_POSITION": len(rows) + 1,
-			"IS_NULLABLE": yesNo(!c.NotNull), "DATA_TYPE": c.Type.MySQLName(),
+		r := about(t.Namespace, t.Shown(), row{"COLUMN_NAME": c.Shown(),
+			"ORDINAL_POSITION": len(rows) + 1,
+			"IS_NULLABLE":      yesNo(!c.NotNull), "DATA_TYPE": c.Type.MySQLName(),
 			"COLUMN_TYPE": c.Type.MySQL(), "COLUMN_KEY": t.KeyMark(i), "EXTRA": extra(t, c),
 			"PRIVILEGES": privileges, "COLUMN_COMMENT": c.Comment, "GENERATION_EXPRESSION": ""})
 		if d := defaultOf(t, c); d.kind != noDefault {

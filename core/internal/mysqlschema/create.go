@@ -26,7 +26,7 @@ func CreateDatabase(n *ddl.Namespace, ifNotExists bool, q Quoting) string {
 
 // CreateView returns the text of SHOW CREATE VIEW. With qualified, it names the view's namespace.
 func CreateView(v *ddl.View, qualified bool, q Quoting) string {
-	name := q.name(string(v.Name))
+	name := q.name(v.Shown())
 	if qualified {
 		name = q.name(string(v.Namespace)) + "." + name
 	}
@@ -63,7 +63,7 @@ func (l *Lister) CreateTable(t *ddl.Table, q Quoting) string {
 	if t.Kind != ddl.UserTable {
 		kind = string(t.Kind) + " "
 	}
-	return fmt.Sprintf("CREATE %sTABLE %s (\n  %s\n) %s", kind, q.name(string(t.Name)),
+	return fmt.Sprintf("CREATE %sTABLE %s (\n  %s\n) %s", kind, q.name(t.Shown()),
 		strings.Join(lines, ",\n  "), q.tableOptions(t))
 }
 
@@ -182,8 +182,8 @@ func (q Quoting) foreignKey(t *ddl.Table, k foreignKey) string {
 		columns = append(columns, q.name(t.Columns[position].Shown()))
 		referenced = append(referenced, q.name(k.parentColumns[i]))
 	}
-	ns, name := t.ParentOf(k.ForeignKey)
-	parent := q.name(string(name))
+	ns, _ := t.ParentOf(k.ForeignKey)
+	parent := q.name(k.parentName)
 	if ns != t.Namespace {
 		parent = q.name(string(ns)) + "." + parent
 	}

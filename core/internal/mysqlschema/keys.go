@@ -38,7 +38,7 @@ func statisticsRows(_ *Lister, t *ddl.Table) (rows []row) {
 	for _, k := range keysOf(t) {
 		for i, position := range k.columns {
 			c, part := &t.Columns[position], k.index.Part(i)
-			r := about(t.Namespace, t.Name, row{"NON_UNIQUE": 1, "INDEX_SCHEMA": t.Namespace,
+			r := about(t.Namespace, t.Shown(), row{"NON_UNIQUE": 1, "INDEX_SCHEMA": t.Namespace,
 				"INDEX_NAME": k.name, "SEQ_IN_INDEX": i + 1, "COLUMN_NAME": c.Shown(), "COLLATION": "A",
 				"NULLABLE": "", "INDEX_TYPE": "BTREE", "COMMENT": "", "INDEX_COMMENT": k.index.Comment,
 				"IS_VISIBLE": "YES"})
@@ -68,7 +68,7 @@ func statisticsRows(_ *Lister, t *ddl.Table) (rows []row) {
 func constraint(t *ddl.Table, name string, r row) row {
 	r["CONSTRAINT_CATALOG"], r["CONSTRAINT_SCHEMA"] = catalogName, t.Namespace
 	r["CONSTRAINT_NAME"] = name
-	return about(t.Namespace, t.Name, r)
+	return about(t.Namespace, t.Shown(), r)
 }
 
 // foreignKey is a foreign key with the names that it refers to.
@@ -76,7 +76,8 @@ type foreignKey struct {
 	*ddl.ForeignKey
 	columns []int      // positions in the child
 	parent  *ddl.Table // nil while it does not exist
-	// parentColumns are display names if the parent exists.
+	// parentName and parentColumns are display names if the parent exists.
+	parentName    string
 	parentColumns []string
 }
 
@@ -84,13 +85,13 @@ type foreignKey struct {
 func (l *Lister) foreignKeys(t *ddl.Table) (keys []foreignKey) {
 	for _, k := range t.VerifiedForeignKeys() {
 		fk := foreignKey{ForeignKey: &k, columns: t.ForeignKeyColumns(&k),
-			parentColumns: slices.Clone(k.ParentColumns)}
+			parentName: string(k.Parent), parentColumns: slices.Clone(k.ParentColumns)}
 		ns, name := t.ParentOf(&k)
 		if parent, err := l.Rights.Catalog.Table(ns, string(name)); err == nil {
 			if !l.Rights.MaySee(parent) {
 				continue
 			}
-			fk.parent = parent
+			fk.parent, fk.parentName = parent, parent.Shown()
 			for i, column := range k.ParentColumns {
 				if position := parent.Column(column); position >= 0 {
 					fk.parentColumns[i] = parent.Columns[position].Shown()
@@ -137,7 +138,8 @@ func keyColumnRows(l *Lister, t *ddl.Table) (rows []row) {
 	for _, k := range l.foreignKeys(t) {
 		for i, position := range k.columns {
 			r := usage(k.Name, i, position)
-			r["REFERENCED_TABLE_SCHEMA"], r["REFERENCED_TABLE_NAME"] = t.ParentOf(k.ForeignKey)
+			r["REFERENCED_TABLE_SCHEMA"], _ = t.ParentOf(k.ForeignKey)
+			r["REFERENCED_TABLE_NAME"] = k.parentName
 			r["POSITION_IN_UNIQUE_CONSTRAINT"], r["REFERENCED_COLUMN_NAME"] = i+1, k.parentColumns[i]
 			rows = append(rows, r)
 		}
@@ -149,7 +151,8 @@ func referentialRows(l *Lister, t *ddl.Table) (rows []row) {
 	for _, k := range l.foreignKeys(t) {
 		r := constraint(t, k.Name, row{"UNIQUE_CONSTRAINT_CATALOG": catalogName, "MATCH_OPTION": "NONE",
 			"UPDATE_RULE": k.OnUpdate.Rule(), "DELETE_RULE": k.OnDelete.Rule()})
-		r["UNIQUE_CONSTRAINT_SCHEMA"], r["REFERENCED_TABLE_NAME"] = t.ParentOf(k.ForeignKey)
+		r["UNIQUE_CONSTRAINT_SCHEMA"], _ = t.ParentOf(k.ForeignKey)
+		r["REFERENCED_TABLE_NAME"] = k.parentName
 		if name := k.parentKey(); name != "" {
 			r["UNIQUE_CONSTRAINT_NAME"] = name
 		}

@@ -40,7 +40,7 @@ func schemaRows(l *Lister) (rows []row) {
 }
 
 // about returns a row that names a table or view.
-func about(ns ident.NamespaceID, name ident.TableName, r row) row {
+func about(ns ident.NamespaceID, name string, r row) row {
 	r["TABLE_CATALOG"], r["TABLE_SCHEMA"], r["TABLE_NAME"] = catalogName, ns, name
 	return r
 }
@@ -49,7 +49,7 @@ func createTime(t time.Time) value.Value { return result.Time(t.Truncate(time.Se
 
 // tableRows leaves sizes and the next AUTO_INCREMENT value NULL, since each owner has their own.
 func tableRows(_ *Lister, t *ddl.Table) []row {
-	r := about(t.Namespace, t.Name, row{"TABLE_TYPE": "SYSTEM VIEW", "VERSION": 10,
+	r := about(t.Namespace, t.Shown(), row{"TABLE_TYPE": "SYSTEM VIEW", "VERSION": 10,
 		"CREATE_TIME": createTime(t.Created), "CREATE_OPTIONS": "", "TABLE_COMMENT": t.Comment})
 	if t.Kind != ddl.SystemTable {
 		r["TABLE_TYPE"], r["ENGINE"], r["ROW_FORMAT"] = "BASE TABLE", engineName, "Dynamic"
@@ -63,17 +63,17 @@ func partitionRows(_ *Lister, t *ddl.Table) []row {
 	if t.Kind == ddl.SystemTable {
 		return nil
 	}
-	return []row{about(t.Namespace, t.Name, row{"CREATE_TIME": createTime(t.Created),
+	return []row{about(t.Namespace, t.Shown(), row{"CREATE_TIME": createTime(t.Created),
 		"PARTITION_COMMENT": "", "NODEGROUP": ""})}
 }
 
 func (l *Lister) viewTableRows(_ context.Context, v *ddl.View) []row {
-	return []row{about(v.Namespace, v.Name, row{"TABLE_TYPE": "VIEW",
+	return []row{about(v.Namespace, v.Shown(), row{"TABLE_TYPE": "VIEW",
 		"CREATE_TIME": createTime(v.Created), "TABLE_COMMENT": "VIEW"})}
 }
 
 func (l *Lister) viewRows(_ context.Context, v *ddl.View) []row {
-	return []row{about(v.Namespace, v.Name, row{"VIEW_DEFINITION": v.Query, "CHECK_OPTION": "NONE",
+	return []row{about(v.Namespace, v.Shown(), row{"VIEW_DEFINITION": v.Query, "CHECK_OPTION": "NONE",
 		"IS_UPDATABLE": "NO", "DEFINER": string(v.CreatedBy) + "@%", "SECURITY_TYPE": "INVOKER",
 		"CHARACTER_SET_CLIENT": ViewCharset, "COLLATION_CONNECTION": ViewCollation})}
 }
@@ -90,7 +90,7 @@ func (l *Lister) viewColumnRows(ctx context.Context, v *ddl.View) []row {
 // ViewTable returns a table with the name and the columns of a view, or an error if the view is
 // invalid. It is only a description, and has no key.
 func (l *Lister) ViewTable(ctx context.Context, v *ddl.View) (t *ddl.Table, err error) {
-	t = &ddl.Table{Namespace: v.Namespace, Name: v.Name, Kind: ddl.SystemTable}
+	t = &ddl.Table{Namespace: v.Namespace, Name: v.Name, Label: v.Label, Kind: ddl.SystemTable}
 	if l.Views != nil {
 		t.Columns, err = l.Views.ViewColumns(ctx, v, l.Rights.Catalog)
 	}

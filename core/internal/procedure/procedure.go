@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -45,8 +46,13 @@ func Key(ns ident.NamespaceID, name string) string { return string(ns) + "." + n
 // FullName returns the name with its namespace.
 func (d *Definition) FullName() string { return Key(d.Namespace, d.Name) }
 
+// SQLName is FullName for use in SQL.
+func (d *Definition) SQLName() string {
+	return quote.IdentIfNeeded(string(d.Namespace)) + "." + d.Name
+}
+
 // Statement returns the CREATE PROCEDURE statement.
-func (d *Definition) Statement() string { return "CREATE PROCEDURE " + d.FullName() + d.Text }
+func (d *Definition) Statement() string { return "CREATE PROCEDURE " + d.SQLName() + d.Text }
 
 // DefinedAt returns when the procedure was created or last replaced.
 func (d *Definition) DefinedAt() time.Time { return d.Defined.Time() }

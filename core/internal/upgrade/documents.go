@@ -74,6 +74,9 @@ func tableNeeds(t *ddl.Table) (v command.Version) {
 }
 
 func namespaceNeeds(n *ddl.Namespace) command.Version {
+	if len(NamespaceFeatures(n)) > 0 {
+		return command.Release04
+	}
 	for _, v := range n.Views {
 		if FunctionOf04(v.Query) != "" {
 			return command.Release04

@@ -65,6 +65,13 @@ func TestProtect_definitions(t *testing.T) {
 			"CREATE USER 'worker' WITH API KEY ROLE service",
 		},
 		command.Release04: {
+			"CREATE NAMESPACE `my-app`",
+			"CREATE TABLE app.`1st` (id INT PRIMARY KEY)",
+			"RENAME TABLE app.t TO app.`a b`",
+			"CREATE VIEW app.`a b` AS SELECT id FROM app.t",
+			"ALTER TABLE app.t ADD _order INT",
+			"CREATE INDEX `by-s` ON app.t (s)",
+			"ALTER TABLE app.t ADD CONSTRAINT `id > 0` CHECK (id > 0)",
 			"CREATE PROCEDURE app.p() COMMIT ON RETURN DO (DELETE FROM app.t)",
 			"CREATE PROCEDURE app.p() DO (SELECT TOKEN_CLAIM('plan'))",
 			"CREATE VIEW app.v AS SELECT id FROM app.t WHERE EMAIL_VERIFIED()",
@@ -75,6 +82,7 @@ func TestProtect_definitions(t *testing.T) {
 			"CREATE TABLE app.u (id INT PRIMARY KEY, s VARCHAR(9) COLLATE utf8mb4_bin ENFORCED UNIQUE)",
 			"CREATE TABLE app.u (id INT PRIMARY KEY, twice INT AS (id * 2))",
 			"CREATE TABLE app.u (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES app.t (id) ENFORCED)",
+			"CREATE TABLE app._u (id INT PRIMARY KEY, t INT, CONSTRAINT `u-t` FOREIGN KEY (t) REFERENCES app.t (id) ENFORCED)",
 			"CREATE INDEX x ON app.t (s DESC)",
 			"CREATE FULLTEXT INDEX x ON app.t (s)",
 			"ALTER TABLE app.t MODIFY s INT",
@@ -99,6 +107,16 @@ func TestProtect_definitions(t *testing.T) {
 					t.Errorf("the barrier after a start is %d, want %d", got, want)
 				}
 			})
+		}
+	}
+}
+
+func TestProtect_capitals(t *testing.T) {
+	for _, sql := range []string{"CREATE TABLE app.T (id INT PRIMARY KEY)", "CREATE VIEW app.V AS SELECT 1"} {
+		f := enginetest.New(t, t.TempDir(), engine.Options{Shards: 2, MySQLExact: true})
+		f.Run(enginetest.Root, "CREATE NAMESPACE app WITH (compatibility = 'mysql'); "+sql)
+		if got := takeBarrier(t, f); got != command.Release04 {
+			t.Errorf("the barrier after %s is %d", sql, got)
 		}
 	}
 }

@@ -50,6 +50,7 @@ func TableFeatures(t *ddl.Table) []Feature {
 	l.addIf(t.Owners != ddl.BothOwners, command.Release04, "OWNERS")
 	l.addPolicies(t.Rules)
 	l.addName(string(t.Name))
+	l.addNames(t)
 	for i := range t.Columns {
 		l.addColumn(&t.Columns[i], t.IsKey(i))
 	}

@@ -92,6 +92,9 @@ func (s *steps) free(a *Adoption) error {
 		if _, ok := cat.Namespace(n.Name); ok {
 			return Taken(n.Name)
 		}
+		if err := s.requireReleaseOf(n); err != nil {
+			return err
+		}
 		if len(n.Views) > 0 {
 			if err := upgrade.Gate(s.UpgradedTo03).Require("views"); err != nil {
 				return err

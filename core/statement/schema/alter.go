@@ -73,7 +73,7 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		Now: env.Now.UTC(), By: c.ID.Caller, Eval: env.Generate, MySQL: c.MySQL != nil,
 	}
 	origin.NewCollations, origin.ConvertedCollations = s.collationVersions(t.Namespace)
-	next, work, err := ddl.Plan(t, resolveRenames(c, n.Actions), origin)
+	next, work, err := ddl.Plan(t, resolveRenames(c, withCapitals(t, n)), origin)
 	if err != nil {
 		return "", nil, err
 	}

@@ -13,8 +13,11 @@ import (
 func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 	t *ddl.Table, warnings []string, err error,
 ) {
+	keep := keepsCapitals(c, ns) && n.Name != ddl.FilesTable
 	if n.Like == nil {
-		return n.TableIn(ns)
+		declared := *n // the parsed statement may be shared
+		declared.KeepCapitals = keep
+		return declared.TableIn(ns)
 	}
 	source, err := c.Table(n.Like)
 	if err != nil {
@@ -36,6 +39,9 @@ func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 		Flush: source.Flush, DeletedRetention: source.DeletedRetention, Collation: source.Collation,
 		Collated: source.Collated, Codec: source.Codec, Comment: source.Comment,
 		Retain: source.Retain, RetainBy: source.RetainBy, Owners: source.Owners}
+	if keep {
+		t.KeepCapitals, t.Label = true, n.Label
+	}
 	for i := range t.Columns {
 		t.Columns[i].Fill = nil
 	}

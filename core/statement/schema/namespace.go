@@ -35,6 +35,9 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 	if err := s.checkCompatibility(c, doc.Options); err != nil {
 		return "", err
 	}
+	if err := s.requireReleaseOf(&doc); err != nil {
+		return "", err
+	}
 	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
 }

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -36,6 +37,9 @@ func (s *steps) renameTables(ctx context.Context, c *statement.Call, n *ast.Rena
 	var renamed []string
 	for i, t := range before {
 		if t.FullName() == after[i].FullName() {
+			if t.Label != after[i].Label {
+				renamed = append(renamed, fmt.Sprintf("%s renamed to %s", t.Shown(), after[i].Shown()))
+			}
 			continue
 		}
 		if err := s.admitRename(t, after[i]); err != nil {
@@ -96,12 +100,12 @@ func (s *steps) planRenames(ctx context.Context, c *statement.Call, n *ast.Renam
 		if t == nil || !rights.MaySee(t) {
 			return nil, nil, cat.Missing(ns, string(r.From.Name))
 		}
-		rename := renameAction(c, ddl.TablePath{Namespace: r.To.Namespace, Name: r.To.Name})
+		rename := renameAction(c, ddl.RenameTable{To: ddl.TablePath(r.To), Label: r.Label})
 		next, err := ddl.Alter(t, []ddl.Action{rename}, ddl.Origin{Now: s.Now().UTC(), By: c.ID.Caller})
 		if err != nil {
 			return nil, nil, err
 		}
-		if tables[next.FullName()] != nil {
+		if other := tables[next.FullName()]; other != nil && (other != t || next == t) {
 			return nil, nil, fault.New(fault.AlreadyExists, "table %s already exists", next.FullName())
 		}
 		delete(tables, t.FullName())
@@ -137,11 +141,11 @@ func relink(tables map[string]*ddl.Table, t, next *ddl.Table) error {
 
 // renameAction returns the action for a new name as it was written. For a MySQL client a name
 // without a namespace is in the current one. Otherwise the table stays where it is.
-func renameAction(c *statement.Call, to ddl.TablePath) *ddl.RenameTable {
-	if to.Namespace == "" && c.MySQL != nil {
-		to.Namespace = c.Namespace
+func renameAction(c *statement.Call, rename ddl.RenameTable) *ddl.RenameTable {
+	if rename.To.Namespace == "" && c.MySQL != nil {
+		rename.To.Namespace = c.Namespace
 	}
-	return &ddl.RenameTable{To: to}
+	return &rename
 }
 
 // resolveRenames returns the actions of ALTER TABLE with renameAction applied.
@@ -149,7 +153,7 @@ func resolveRenames(c *statement.Call, actions []ddl.Action) []ddl.Action {
 	actions = slices.Clone(actions)
 	for i, a := range actions {
 		if rename, ok := a.(*ddl.RenameTable); ok {
-			actions[i] = renameAction(c, rename.To)
+			actions[i] = renameAction(c, *rename)
 		}
 	}
 	return actions
@@ -180,7 +184,7 @@ func (s *steps) admitRename(t, next *ddl.Table) error {
 				t.FullName(), strings.Join(followers, ", "))
 		}
 	}
-	return upgrade.Gate(s.UpgradedTo03).Require("renaming tables")
+	return cmp.Or(upgrade.Gate(s.UpgradedTo03).Require("renaming tables"), s.requireRelease(t, next))
 }
 
 // replace stores definitions in place of others, whose names they may change or exchange. The

@@ -44,7 +44,7 @@ func otherGranteeWarnings(t *ddl.Table, revoke *ddl.SetGrants) (warnings []strin
 		return p.Privilege == ddl.SelectPrivilege
 	})
 	revokeFrom := func(held, grantees string) string {
-		return fmt.Sprintf("REVOKE %s ON %s FROM %s", held, t.FullName(), grantees)
+		return fmt.Sprintf("REVOKE %s ON %s FROM %s", held, t.SQLName(), grantees)
 	}
 
 	switch held, roles := holders(t, writes, memberGrantees...); {
@@ -226,7 +226,7 @@ func policyWarnings(t *ddl.Table, name string) []string {
 }
 
 func setOwners(t *ddl.Table, owners ddl.Owners) string {
-	return fmt.Sprintf("ALTER TABLE %s SET (OWNERS = '%s')", t.FullName(), owners)
+	return fmt.Sprintf("ALTER TABLE %s SET (OWNERS = '%s')", t.SQLName(), owners)
 }
 
 func privilegeSQL(p ddl.ColumnPrivilege) string {

@@ -29,6 +29,14 @@ func (s *steps) requireRelease(previous, next *ddl.Table) error {
 	return nil
 }
 
+// requireReleaseOf is requireRelease for a namespace and its views.
+func (s *steps) requireReleaseOf(n *ddl.Namespace) error {
+	if features := upgrade.NamespaceFeatures(n); len(features) > 0 {
+		return upgrade.Gate(s.UpgradedTo04).Require(features[0].Name)
+	}
+	return nil
+}
+
 // recordDialect marks the constraints that a statement defines as written for this release, which
 // keeps them out of system.upgrade_warnings.
 func recordDialect(t *ddl.Table) {

@@ -63,6 +63,9 @@ func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.Create
 	}
 	v := &ddl.View{Namespace: ns, Name: n.Name, Query: n.Query, Columns: n.Columns,
 		Algorithm: n.Algorithm, Since: s.Clock.Now(), Created: s.Now().UTC(), CreatedBy: c.ID.Caller}
+	if keepsCapitals(c, &doc) {
+		v.Label = n.Label
+	}
 	rights, old, verb := c.Rights(), doc.Views[n.Name], "replaced"
 	switch visible := old != nil && rights.MaySeeView(old); {
 	case n.MustExist && !visible:
@@ -84,6 +87,9 @@ func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.Create
 		return "", err
 	}
 	if err := doc.SetView(v); err != nil {
+		return "", err
+	}
+	if err := s.requireReleaseOf(&doc); err != nil {
 		return "", err
 	}
 	if err := s.Put(ctx, catalog.KeptNamespaces, string(ns), doc, seq); err != nil {

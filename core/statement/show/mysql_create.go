@@ -43,7 +43,7 @@ func (s mysqlShow) createTable(ctx context.Context, c *statement.Call, n *ast.Sh
 	if t.Kind == ddl.SystemTable {
 		return createTable(ctx, c, n) // which explains that it has no definition
 	}
-	return textRow("Table", string(t.Name),
+	return textRow("Table", t.Shown(),
 		"Create Table", s.lister(c).CreateTable(t, quoting(c))), nil
 }
 
@@ -62,7 +62,7 @@ func createView(_ context.Context, c *statement.Call, n *ast.ShowCreateView) (
 }
 
 func viewDefinition(c *statement.Call, v *ddl.View) *statement.Answer {
-	return textRow("View", string(v.Name),
+	return textRow("View", v.Shown(),
 		"Create View", mysqlschema.CreateView(v, c.Namespace != v.Namespace, quoting(c)),
 		"character_set_client", mysqlschema.ViewCharset,
 		"collation_connection", mysqlschema.ViewCollation)

@@ -115,7 +115,7 @@ func createTable(_ context.Context, c *statement.Call, n *ast.ShowCreateTable) (
 			{Name: "table_name", Kind: value.Text}, {Name: "create_table", Kind: value.Text},
 		},
 		Rows: result.Given([][]value.Value{
-			{value.NewText(string(t.Name)), value.NewText(ddl.ShowCreate(t))},
+			{value.NewText(t.Shown()), value.NewText(ddl.ShowCreate(t))},
 		}),
 	}, nil
 }

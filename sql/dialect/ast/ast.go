@@ -121,6 +121,13 @@ type CreateTable struct {
 	CollationWarnings []string `json:",omitempty"`
 	// Like is the table whose definition is copied, or nil. There are no columns then.
 	Like *TableRef `json:",omitempty"`
+
+	// Label is the table's name as it was written, if it has capitals. Capitals has the same for
+	// the columns whose names were not quoted, by name. Both apply only if the caller of
+	// [CreateTable.TableIn] sets KeepCapitals; see [ddl.Table].
+	Label        string            `json:"-"`
+	Capitals     map[string]string `json:"-"`
+	KeepCapitals bool              `json:"-"`
 }
 
 // Tier holds a table's cold tier options; see [ddl.Table].
@@ -194,6 +201,8 @@ type AlterTable struct {
 	Actions  []ddl.Action
 	// CollationWarnings apply unless the table enforces collations.
 	CollationWarnings []string `json:",omitempty"`
+	// Capitals is as in [CreateTable], and applies to a table with KeepCapitals.
+	Capitals map[string]string `json:"-"`
 }
 
 // Wants returns the table kind that the statement specifies, or "" if any kind matches.

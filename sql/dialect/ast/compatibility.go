@@ -17,6 +17,14 @@ func (c *CreateTable) TableIn(ns *ddl.Namespace) (t *ddl.Table, warnings []strin
 	if t.MySQL {
 		c.expandSerials(t)
 	}
+	if c.KeepCapitals {
+		t.KeepCapitals, t.Label = true, c.Label
+		for i := range t.Columns {
+			if written, ok := c.Capitals[t.Columns[i].Name]; ok {
+				t.Columns[i].Label = written
+			}
+		}
+	}
 	t.DecideAutoIncrement()
 	t.NameChecks(c.UnnamedChecks)
 	warnings = c.decideCollations(t, ns)

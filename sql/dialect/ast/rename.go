@@ -9,7 +9,10 @@ import (
 type RenameTables struct{ Renames []TableRename } // never empty
 
 // TableRename is one rename of [RenameTables].
-type TableRename struct{ From, To TableRef }
+type TableRename struct {
+	From, To TableRef
+	Label    string `json:"-"` // the new name as it was written, if it has capitals
+}
 
 // Target returns the first table that is renamed; see [AboutTable].
 func (r *RenameTables) Target() (ident.NamespaceID, ident.TableName) {

@@ -5,6 +5,7 @@ import "github.com/kalamdb/kalamdb-go/commons/ident"
 // CreateView is CREATE [OR REPLACE] VIEW v [(column, ...)] AS query, or ALTER VIEW.
 type CreateView struct {
 	TableRef
+	Label     string `json:"-"` // the name as it was written, if it has capitals
 	Replace   bool
 	MustExist bool     // ALTER VIEW
 	Columns   []string // as written; nil if the query names them

@@ -3,11 +3,24 @@
 // has no state.
 package quote
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+)
 
 // Ident quotes name as an identifier, with backticks, which are valid in every SQL
 // mode.
 func Ident(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+// IdentIfNeeded is [Ident] for a name with special characters, and returns other names unchanged.
+// It does not quote keywords, so use it only where a name is certain, such as beside a dot.
+func IdentIfNeeded(name string) string {
+	if ident.IsPlainName(name) {
+		return name
+	}
+	return Ident(name)
+}
 
 // UnquoteIdent returns the name inside "x" or `x`, and unescapes doubled quotes.
 // Unquoted text is returned unchanged.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
@@ -272,13 +271,9 @@ func (e *explainer) suggest(op *rel.Scan) {
 	}
 	names := slices.Clone(op.Suggestion)
 	for i, name := range names {
-		if strings.ContainsFunc(name, func(r rune) bool {
-			return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-		}) {
-			names[i] = quote.Ident(name)
-		}
+		names[i] = quote.IdentIfNeeded(name)
 	}
-	text := fmt.Sprintf("An index may help: CREATE INDEX ON %s (%s)", op.Table.Def.FullName(),
+	text := fmt.Sprintf("An index may help: CREATE INDEX ON %s (%s)", op.Table.Def.SQLName(),
 		strings.Join(names, ", "))
 	if !slices.Contains(e.suggestions, text) {
 		e.suggestions = append(e.suggestions, text)

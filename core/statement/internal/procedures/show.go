@@ -83,7 +83,7 @@ func (p *Parts) showCreate(_ context.Context, c *statement.Call, n *ast.ShowProc
 	}
 	text := d.Statement()
 	if len(d.Grants) > 0 {
-		text += ";\nGRANT EXECUTE ON PROCEDURE " + d.FullName() + " TO " + strings.Join(d.Grants, ", ")
+		text += ";\nGRANT EXECUTE ON PROCEDURE " + d.SQLName() + " TO " + strings.Join(d.Grants, ", ")
 	}
 	return &statement.Answer{
 		Columns: textColumns("procedure_name", "create_procedure"),
