@@ -328,8 +328,10 @@ func (b *BoundRow) remove(ctx context.Context) error {
 
 // ttl returns how long a row of the table lives.
 func (b *BoundRow) ttl(ctx context.Context) (time.Duration, error) {
-	plain := strings.NewReplacer("`", "", `"`, "", " ", "").Replace(b.table)
-	names := strings.Split(strings.ToLower(plain), ".")
+	names := strings.Split(strings.ToLower(b.table), ".") // only an owner's id can contain a dot
+	for i, name := range names {
+		names[i] = sqltext.Unquote(strings.TrimSpace(name))
+	}
 	namespace := strings.ToLower(cmp.Or(b.opts.Namespace, b.l.c.opts.Namespace))
 	if len(names) > 1 {
 		namespace = names[0]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 )
 
@@ -58,21 +59,30 @@ func (v *vocabulary) refresh(ctx context.Context, c *client.Client) {
 		keep(r.Rows)
 	}
 	read(system.Statements, "kind", func(rows []client.Row) { v.statements = first(rows) })
-	read(system.Namespaces, "name", func(rows []client.Row) { v.namespaces = first(rows) })
+	read(system.Namespaces, "name", func(rows []client.Row) {
+		v.namespaces = nil
+		for _, r := range rows {
+			v.namespaces = append(v.namespaces, typedName(r, 0))
+		}
+	})
 	read("groups", "id", func(rows []client.Row) { v.groups = first(rows) })
 	read(system.Tables, "namespace, name", func(rows []client.Row) {
 		v.tables = nil
 		for _, r := range rows {
-			v.tables = append(v.tables, r.Text(0)+"."+r.Text(1))
+			v.tables = append(v.tables, typedName(r, 0)+"."+typedName(r, 1))
 		}
 	})
 	read(system.ColumnDefs, "namespace, table_name, name", func(rows []client.Row) {
 		v.columns = nil
 		for _, r := range rows {
-			v.columns = append(v.columns, column{r.Text(0) + "." + r.Text(1), r.Text(2)})
+			v.columns = append(v.columns,
+				column{typedName(r, 0) + "." + typedName(r, 1), typedName(r, 2)})
 		}
 	})
 }
+
+// typedName returns the name in a column of a row as it must be typed.
+func typedName(r client.Row, column int) string { return sqltext.IdentIfNeeded(r.Text(column)) }
 
 func first(rows []client.Row) []string {
 	var out []string
@@ -110,7 +120,7 @@ func (v *vocabulary) complete(before, line, namespace string) (words []string, t
 	text := strings.ToLower(before + " " + line)
 	for _, t := range v.tables {
 		ns, name, _ := strings.Cut(t, ".")
-		if ns == namespace {
+		if sqltext.Unquote(ns) == namespace {
 			all = append(all, name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
@@ -84,7 +85,7 @@ func (s *Shell) metaImport(ctx context.Context, args string) error {
 			`a table and a file are required, as in \import namespace.table file.csv`))
 	}
 	if !strings.Contains(table, ".") && s.namespace != "" {
-		table = s.namespace + "." + table
+		table = sqltext.IdentIfNeeded(s.namespace) + "." + table
 	}
 	return s.work(ctx, func(ctx context.Context) error {
 		return s.opts.Import(ctx, Importing{Client: s.client, Target: s.target, Group: s.group,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
@@ -16,8 +17,9 @@ func FilesQuery(place string) (sql string, params []string, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	return "SELECT path, size, content_type, updated_at FROM `" + string(ns) + "`.user_files " +
-		"WHERE path >= $1 AND path < $2 ORDER BY path", []string{path, path + "\U0010FFFF"}, nil
+	return "SELECT path, size, content_type, updated_at FROM " + sqltext.Ident(string(ns)) +
+			".user_files WHERE path >= $1 AND path < $2 ORDER BY path",
+		[]string{path, path + "\U0010FFFF"}, nil
 }
 
 // metaFiles lists files, by default of the namespace of USE.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/internal/plural"
 )
 
@@ -343,8 +344,9 @@ func (s *Shell) after(ctx context.Context, sql string) {
 	}
 	switch strings.ToUpper(words[0]) {
 	case "USE":
-		if len(words) == 2 {
-			s.namespace = strings.Trim(words[1], "\"`")
+		name := strings.TrimSpace(strings.TrimSpace(fold(sql))[len(words[0]):])
+		if parts := sqltext.NameParts(name); len(parts) == 1 {
+			s.namespace = parts[0]
 		}
 	case "CREATE", "ALTER", "DROP":
 		if s.opts.Interactive {

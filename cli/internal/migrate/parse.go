@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 )
 
@@ -104,7 +105,7 @@ const gap = `(?:\s|/\*.*?\*/|(?:--|#)[^\n]*(?:\n|$))`
 var (
 	firstWord    = regexp.MustCompile(`^[A-Za-z_]+`)
 	useStatement = regexp.MustCompile(`(?is)^use` + gap + `*?(?:namespace` + gap + `+)?` +
-		"(\\w+|\"\\w+\"|`\\w+`)" + gap + `*$`)
+		"(\\w+|\"(?:[^\"]|\"\")+\"|`(?:[^`]|``)+`)" + gap + `*$`)
 	// downSection matches the comments with which other tools start the undo part of a file.
 	downSection = regexp.MustCompile(
 		`(?im)^[ \t]*--[ \t]*(migrate:down|\+goose down|\+migrate down)\b`)
@@ -155,7 +156,7 @@ func parseSteps(name, text string) ([]step, error) {
 			problem = "savepoints and chained transactions are not supported"
 		case word == "USE":
 			if m := useStatement.FindStringSubmatch(st.Text); m != nil {
-				namespace = strings.ToLower(strings.Trim(m[1], "\"`"))
+				namespace = strings.ToLower(sqltext.Unquote(m[1]))
 			} else {
 				problem = "expected USE, the name of a namespace and a semicolon"
 			}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/internal/steps"
 )
 
@@ -23,7 +24,9 @@ type tableName struct{ namespace, name string }
 
 func (n tableName) String() string { return n.namespace + "." + n.name }
 
-func (n tableName) forAllOwners() string { return n.namespace + ".*." + n.name }
+func (n tableName) forAllOwners() string {
+	return sqltext.IdentIfNeeded(n.namespace) + ".*." + sqltext.IdentIfNeeded(n.name)
+}
 
 // trackedTable is a table across its renames.
 type trackedTable struct {

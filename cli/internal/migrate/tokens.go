@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/internal/steps"
 )
 
@@ -29,7 +30,7 @@ func tokenize(sql string) (list tokens) {
 			continue
 		}
 		t := steps.Token{Kind: cmp.Or(tokenKinds[sql[m[0]]], steps.Operator)}
-		t.Value = strings.ToLower(strings.Trim(sql[m[0]:m[1]], "\"`")) // a string keeps its quotes
+		t.Value = strings.ToLower(sqltext.Unquote(sql[m[0]:m[1]])) // a string keeps its quotes
 		if m[4] >= 0 {
 			t.Kind = steps.Identifier
 		}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 )
 
 var escaper = strings.NewReplacer(`\`, `\\`, `'`, `''`, "\x00", `\0`)
@@ -17,7 +19,25 @@ func String(s string) string { return "'" + escaper.Replace(s) + "'" }
 // Ident returns name as a quoted identifier.
 func Ident(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
+// IdentIfNeeded is Ident for a name with special characters, and returns other names unchanged.
+func IdentIfNeeded(name string) string {
+	if ident.IsPlainName(name) {
+		return name
+	}
+	return Ident(name)
+}
+
+// Unquote returns the name inside "x" or `x`. It returns other text unchanged.
+func Unquote(text string) string {
+	if text == "" || quotedName.FindString(text) != text {
+		return text
+	}
+	mark := text[:1]
+	return strings.ReplaceAll(text[1:len(text)-1], mark+mark, mark)
+}
+
 var (
+	quotedName    = regexp.MustCompile("^(?:\"(?:[^\"]|\"\")*\"|`(?:[^`]|``)*`)")
 	stringLiteral = regexp.MustCompile(`(?s)'((?:[^'\\]|''|\\.)*)'`)
 	unescaper     = strings.NewReplacer(`\\`, `\`, `''`, `'`, `\0`, "\x00")
 )
@@ -38,10 +58,11 @@ func NameParts(text string) []string {
 	for {
 		var part string
 		if quote := text[:min(1, len(text))]; quote == `"` || quote == "`" {
-			var closed bool
-			if part, text, closed = strings.Cut(text[1:], quote); !closed {
+			quoted := quotedName.FindString(text)
+			if quoted == "" {
 				return nil
 			}
+			part, text = Unquote(quoted), text[len(quoted):]
 		} else {
 			end := strings.IndexFunc(text, func(r rune) bool {
 				return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)

@@ -33,6 +33,7 @@ func TestNameParts(t *testing.T) {
 	for text, want := range map[string][]string{
 		"chat.messages":             {"chat", "messages"},
 		"chat.\"room 1\".`a.b`":     {"chat", "room 1", "a.b"},
+		"`a``b`.\"c\"\"\"":          {"a`b", `c"`},
 		"chat.messages; SELECT 1":   nil,
 		"chat.messages WHERE FALSE": nil,
 		`chat."open`:                nil,
