@@ -59,6 +59,10 @@ func (j *job) check(ctx context.Context) error {
 			return j.state.changed(j.name)
 		}
 	}
+	j.checked = prefix.sum()
+	if j.total == 0 && j.FromTable != "" {
+		j.note("%s has no rows of yours; import as the account that loaded it", j.name)
+	}
 	if j.total < j.state.Rows {
 		return j.state.changed(j.name)
 	}
@@ -90,7 +94,7 @@ func firstRequired(columns []*column) *column {
 func (j *job) noteSkipped() {
 	var fields []string
 	for i, field := range j.source.fields() {
-		if j.goal[i] == nil && field != "" && !j.skips(field) {
+		if j.goal[i] == nil && field != "" && !j.skips(field) && i != j.ownerField {
 			fields = append(fields, field)
 		}
 	}
@@ -139,6 +143,12 @@ func (m *misfit) Error() string {
 // checkRecord returns the first misfit of a record, as a *misfit.
 func (j *job) checkRecord(rec *record) error {
 	if err := j.shape(rec); err != nil {
+		return err
+	}
+	if _, err := j.ownerOf(rec); err != nil {
+		return err
+	}
+	if err := j.checkCounter(rec); err != nil {
 		return err
 	}
 	for i, x := range rec.cells {

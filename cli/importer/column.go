@@ -1,6 +1,8 @@
 package importer
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"regexp"
 	"slices"
 	"strconv"
@@ -174,6 +176,13 @@ func (c *column) fit(text string) (any, error) {
 		}
 		return text, nil
 	case value.Bytes:
+		if digits, ok := strings.CutPrefix(text, `\x`); ok { // as PostgreSQL writes bytea
+			raw, err := hex.DecodeString(digits)
+			if err != nil {
+				return nil, fault.New(fault.TypeMismatch, `starts with \x, but is not hexadecimal`)
+			}
+			return base64.StdEncoding.EncodeToString(raw), nil
+		}
 		if _, err := value.FromJSON(c.kind, value.AppendJSONString(nil, text)); err != nil {
 			return nil, fault.New(fault.TypeMismatch,
 				"is not valid base64, which a BYTES column requires")

@@ -25,11 +25,14 @@ func (r *refusal) Unwrap() error { return r.err }
 // deliver sends a batch. The server takes the rows of a request all or not at all; when it
 // refuses one, that one is left out, or ends the import where none may be.
 func (s *sender) deliver(ctx context.Context, b *batch, id string) error {
-	width := len(s.targets)
+	request := s.request
+	if s.OwnerColumn != "" {
+		request = s.requestForOwners
+	}
 	for at, size := 0, len(b.lines); at < len(b.lines); {
 		n := min(size, len(b.lines)-at)
 		part := fmt.Sprintf("%s-%d-%d", id, at, n)
-		bad, err := s.request(ctx, b, part, b.values[at*width:(at+n)*width])
+		bad, err := request(ctx, b, part, at, at+n)
 		switch {
 		case err == nil:
 			at, size = at+n, size*2
@@ -49,10 +52,12 @@ func (s *sender) deliver(ctx context.Context, b *batch, id string) error {
 	return nil
 }
 
-// request sends rows, and returns the place of the one that the server refused, -1 for none.
+// request sends the rows from..to of a batch. It returns the position among them of the one that
+// the server refused, or -1.
 func (s *sender) request(
-	ctx context.Context, b *batch, id string, values []any,
+	ctx context.Context, b *batch, id string, from, to int,
 ) (bad int, err error) {
+	values := b.values[from*len(s.targets) : to*len(s.targets)]
 	sql, params, rowsAt := s.insert.statement(values)
 	rs, err := s.Client.Do(ctx, client.Request{SQL: sql, Params: params, Group: s.Group,
 		RequestID: id, Retry: s.begun.Running})
@@ -62,6 +67,11 @@ func (s *sender) request(
 		}
 		return -1, nil
 	}
+	return s.refusedRow(b, sql, rowsAt, err)
+}
+
+// refusedRow returns the row of an INSERT that an error is about, or -1.
+func (s *sender) refusedRow(b *batch, sql string, rowsAt int, err error) (bad int, _ error) {
 	f := fault.From(err)
 	switch f.Code {
 	case fault.PayloadTooLarge:

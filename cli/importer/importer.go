@@ -9,6 +9,8 @@
 // server applies an id once. An import that was cut off sends what may have arrived again, under
 // the same ids, so that no row is doubled. A small file says how far it came.
 //
+// The rows may also come from another table, and may name their owners; see owners.go.
+//
 // The package reads whole files and the state file, and nothing else. Its goroutine, which sends
 // one batch while the next is read, has ended when Run returns. Memory does not grow with the
 // file.
@@ -48,6 +50,11 @@ type Options struct {
 	Group  string // whose rows they become; "" for the user's own
 	File   string // path, or "-" for standard input
 	Format Format // "" for that of the file's name
+
+	// OwnerColumn is the field that has the user or group of each row; "" if all have one owner.
+	OwnerColumn string
+	// FromTable is a table whose rows, of the caller, are imported instead of File.
+	FromTable string
 
 	Encoding  string            // as web pages name it; "" to find it out
 	Separator byte              // 0 to find it out
@@ -103,11 +110,14 @@ type job struct {
 	state   *state
 	start   time.Time
 	report  Report
+
+	ownerField int    // position of Options.OwnerColumn among the fields, or -1
+	checked    string // the digest of all rows, as they were checked
 }
 
 // Run imports a file. What it returns beside an error is what was done before it.
 func Run(ctx context.Context, o Options) (Report, error) {
-	j := &job{Options: o, start: time.Now()}
+	j := &job{Options: o, start: time.Now(), ownerField: -1}
 	err := j.run(ctx)
 	j.report.Took = time.Since(j.start)
 	return j.report, err
@@ -121,14 +131,16 @@ func (j *job) run(ctx context.Context) error {
 	if j.table, err = describe(ctx, j.Client, &j.Options); err != nil {
 		return err
 	}
-	file, done, err := openFile(ctx, j.File)
+	if j.OwnerColumn != "" {
+		if err := j.checkOwnerTarget(ctx); err != nil {
+			return err
+		}
+	}
+	done, err := j.openSource(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
-	if err := j.open(file); err != nil {
-		return err
-	}
 	if j.state, err = loadState(&j.Options, j.table.id); err != nil {
 		return err
 	}
@@ -136,6 +148,22 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 	return j.send(ctx)
+}
+
+// openSource opens the file or the table that has the rows. done releases it.
+func (j *job) openSource(ctx context.Context) (done func(), err error) {
+	if j.FromTable != "" {
+		return func() {}, j.openTable(ctx)
+	}
+	file, done, err := openFile(ctx, j.File)
+	if err != nil {
+		return nil, err
+	}
+	if err := j.open(file); err != nil {
+		done()
+		return nil, err
+	}
+	return done, nil
 }
 
 func (j *job) validate() error {
@@ -288,6 +316,9 @@ func (j *job) note(format string, args ...any) {
 
 // columnFor returns the column that a field of the file goes to, nil for none.
 func (o *Options) columnFor(t *table, field string) *column {
+	if t.ownerOnly != nil && o.isOwnerField(field) {
+		return t.ownerOnly
+	}
 	if name, ok := o.renamed(field); ok {
 		return t.find(name)
 	}
@@ -311,6 +342,9 @@ func (o *Options) skips(field string) bool {
 
 // resolve finds the columns of fields that are new.
 func (j *job) resolve() error {
+	if err := j.findOwnerField(); err != nil {
+		return err
+	}
 	var unknown []string
 	for _, field := range j.source.fields()[len(j.goal):] {
 		c := j.columnFor(j.table, field)
@@ -318,7 +352,7 @@ func (j *job) resolve() error {
 			!system.IsColumn(field) {
 			unknown = append(unknown, cmp.Or(to, field))
 		}
-		if c != nil && c.generated {
+		if c != nil && (c.generated || c == j.table.ownerOnly) {
 			c = nil
 		}
 		if c != nil && slices.Contains(j.goal, c) {

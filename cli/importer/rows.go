@@ -61,8 +61,10 @@ func (p *parquetRows) next() (*record, error) {
 
 func (p *parquetRows) head() []byte { return headCSV(p.names) }
 
-// appendRecord writes the row as CSV, which people can mend.
-func (p *parquetRows) appendRecord(dst []byte, r *record) []byte {
+func (p *parquetRows) appendRecord(dst []byte, r *record) []byte { return appendExact(dst, r) }
+
+// appendExact writes a row of typed values as CSV, which people can mend.
+func appendExact(dst []byte, r *record) []byte {
 	cells := make([]cell, len(r.cells))
 	for i, c := range r.cells {
 		if c.form == binary {

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type batch struct {
 	end     int64 // number of the row behind the last one
 	digest  string
 	lines   []int64
+	owners  []string // of each row; "" without Options.OwnerColumn
 	values  []any    // of all rows, one behind another
 	raw     [][]byte // the rows as the file has them, when they can be left out
 	misfits [][]byte // rows that were left out already
@@ -93,6 +95,7 @@ func (s *sender) batches(ctx context.Context) error {
 	}
 	rows := max(1, min(batchRows, batchValues/max(1, len(s.targets))))
 	var sum digest
+	owners := make(map[string]bool) // of the batch
 	b := &batch{done: make(chan struct{})}
 	for n := int64(0); n < s.total; n++ { // rows that were added since the check wait
 		rec, err := s.source.next()
@@ -112,9 +115,14 @@ func (s *sender) batches(ctx context.Context) error {
 			b.size += len(x.text)
 		}
 		b.end = n + 1
-		if b.end-b.first < int64(rows) && b.size < batchSize && b.end < s.total {
+		if s.ownerField >= 0 && s.ownerField < len(rec.cells) {
+			owners[rec.cells[s.ownerField].text] = true
+		}
+		if b.end-b.first < int64(rows) && b.size < batchSize && b.end < s.total &&
+			len(owners) < batchOwners {
 			continue
 		}
+		clear(owners)
 		if b.end > s.begun.Rows {
 			b.digest = sum.sum()
 			if err := s.start(ctx, b); err != nil {
@@ -123,13 +131,29 @@ func (s *sender) batches(ctx context.Context) error {
 		}
 		b = &batch{first: b.end, done: make(chan struct{})}
 	}
+	if s.FromTable == "" {
+		return nil
+	}
+	// A table gets new rows anywhere in its order, so they may have displaced checked ones.
+	_, err := s.source.next()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if err == nil || sum.sum() != s.checked {
+		return fault.New(fault.InvalidParameter, "%s changed during the import; stop its writers, "+
+			"and import it again with --from 1 --skip-existing", s.name)
+	}
 	return nil
 }
 
 // add converts a record into the parameters of a batch.
 func (s *sender) add(b *batch, rec *record) error {
 	at := len(b.values)
-	err := s.shape(rec)
+	owner, invalidOwner := s.ownerOf(rec)
+	err := cmp.Or(s.shape(rec), invalidOwner)
+	if err == nil {
+		err = s.checkCounter(rec)
+	}
 	for i := 0; i < len(s.targets) && err == nil; i++ {
 		c, x := s.targets[i], rec.cells[s.from[i]]
 		v, why := c.read(x, c.ways)
@@ -146,7 +170,7 @@ func (s *sender) add(b *batch, rec *record) error {
 		b.misfits = append(b.misfits, s.source.appendRecord(nil, rec))
 		return nil
 	}
-	b.lines = append(b.lines, rec.line)
+	b.lines, b.owners = append(b.lines, rec.line), append(b.owners, owner)
 	if s.SkipErrors != "" {
 		b.raw = append(b.raw, s.source.appendRecord(nil, rec))
 	}

@@ -18,6 +18,8 @@ type table struct {
 	name    string // as the user wrote it
 	id      string // of this table and no later one of its name; "" if it is not told
 	columns []*column
+	// ownerOnly stands for Options.OwnerColumn if no column stores that field.
+	ownerOnly *column
 }
 
 // column is a column of the table, and what is known of how the file writes its values.
@@ -32,6 +34,7 @@ type column struct {
 	hasDefault bool
 	key        bool
 	generated  bool // the server computes it
+	counter    bool // AUTO_INCREMENT counts 1, 2, 3
 	restriction
 
 	null     *string // what the user said stands for NULL; nil for nothing said
@@ -66,6 +69,8 @@ func describe(ctx context.Context, c *client.Client, o *Options) (*table, error)
 		col := &column{name: field("Field"), declared: field("Type"), nullable: field("Null") == "YES",
 			hasDefault: !row.IsNull("Default"), key: field("Key") == "PRI", jsonNull: o.JSONNull}
 		col.generated = slices.Contains(strings.Fields(field("Extra")), "GENERATED")
+		col.counter = field("Default") == "AUTO_INCREMENT" &&
+			strings.Contains(field("Extra"), "DEFAULT_GENERATED")
 		col.hasDefault = col.hasDefault || col.generated
 		if err := col.parseType(); err != nil {
 			return nil, err

@@ -51,10 +51,24 @@ func importCommand(started *bool) *cobra.Command {
 		Example: "  kalam import chat.messages messages.csv --as alice\n" +
 			"  zcat events.ndjson.gz | kalam import app.events - --format ndjson\n" +
 			"  kalam import chat.messages chatgpt-export.zip --as alice\n" +
+			"  kalam import app.notes notes.csv --owner-column user_id\n" +
+			"  kalam import app.notes --from-table old.notes --owner-column user_id\n" +
 			"  kalam import alice-2026-12-20.zip -u alice",
-		Args:   tableAndFileOrExport,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if i.o.FromTable != "" {
+				return checkArgs(args, "TABLE")
+			}
+			if i.o.OwnerColumn != "" {
+				return checkArgs(args, "TABLE", "FILE")
+			}
+			return tableAndFileOrExport(cmd, args)
+		},
 		PreRun: func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if i.o.FromTable != "" {
+				i.o.Table = args[0]
+				return i.run(cmd.Context())
+			}
 			if len(args) == 1 {
 				return i.login.importExport(cmd.Context(), args[0])
 			}
@@ -71,9 +85,14 @@ func importCommand(started *bool) *cobra.Command {
 	set := cmd.Flags()
 	set.StringVar(&i.o.SkipErrors, "skip-errors", "",
 		"skip invalid rows and write them to this file")
+	set.StringVar(&i.o.OwnerColumn, "owner-column", "",
+		"give each row to the user or group that this field names; needs the role service or dba")
+	set.StringVar(&i.o.FromTable, "from-table", "", "import your rows of this table instead of a file")
 	set.BoolVar(&i.o.SkipExisting, "skip-existing", false,
 		"skip rows whose key is already in the table")
 	set.Int64Var(&i.o.From, "from", 0, "start at this row (the first is 1), ignoring earlier progress")
+	cmd.MarkFlagsMutuallyExclusive("owner-column", "as")
+	cmd.MarkFlagsMutuallyExclusive("from-table", "format")
 	return cmd
 }
 
@@ -151,7 +170,7 @@ func (i *importFlags) run(ctx context.Context) error {
 // do imports rows or, of an export of another service, chats. Then it calls ended and tells
 // what was done, where out says.
 func (i *importFlags) do(ctx context.Context, ended func(), out func(error) io.Writer) error {
-	if i.o.File != "-" && (i.o.Format == "" || i.service != "") {
+	if i.o.File != "-" && i.o.FromTable == "" && (i.o.Format == "" || i.service != "") {
 		export, err := chats.Open(i.o.File, i.service)
 		if err != nil {
 			return err
@@ -174,6 +193,9 @@ func (i *importFlags) chats(
 	if i.login.group != "" {
 		return usageError{errors.New("--group cannot be used with a chat export, because each " +
 			"conversation becomes its own group")}
+	}
+	if i.o.OwnerColumn != "" {
+		return usageError{errors.New("--owner-column cannot be used with a chat export; use --as")}
 	}
 	report, err := export.Import(ctx, chats.Options{Client: i.o.Client, Table: i.o.Table,
 		Progress: i.o.Progress})
@@ -229,7 +251,9 @@ func (i *importFlags) state(home *home) (string, error) {
 		return "", nil
 	}
 	file := i.o.File
-	if file != "-" {
+	if i.o.FromTable != "" {
+		file = i.o.FromTable
+	} else if file != "-" {
 		var err error
 		if file, err = filepath.Abs(file); err != nil {
 			return "", err
@@ -240,6 +264,7 @@ func (i *importFlags) state(home *home) (string, error) {
 	for _, part := range []string{who.url, who.user, who.as, who.group, i.o.Table, file} {
 		fmt.Fprintf(sum, "%q", part)
 	}
+	fmt.Fprint(sum, i.o.OwnerColumn)
 	return filepath.Join(home.path(importsFolder), hex.EncodeToString(sum.Sum(nil)[:12])+".json"), nil
 }
 

@@ -32,9 +32,12 @@ func (p *progressBar) show(s importer.Stage) {
 	part := float64(s.Rows) / float64(max(1, s.Total))
 	rate := float64(s.Rows-s.Begun) / max(now.Sub(p.begun).Seconds(), 0.001)
 	left := time.Duration(float64(s.Total-s.Rows) / max(rate, 1) * float64(time.Second))
-	fmt.Fprintf(p.out, "\r\x1b[K%d of %s, %.1f of %.1f MB, %.0f rows/s, %v left",
-		s.Rows, plural.Count(s.Total, "row"), part*float64(s.Bytes)/1e6, float64(s.Bytes)/1e6, rate,
-		left.Round(time.Second))
+	size := "" // a table has none
+	if s.Bytes > 0 {
+		size = fmt.Sprintf(", %.1f of %.1f MB", part*float64(s.Bytes)/1e6, float64(s.Bytes)/1e6)
+	}
+	fmt.Fprintf(p.out, "\r\x1b[K%d of %s%s, %.0f rows/s, %v left",
+		s.Rows, plural.Count(s.Total, "row"), size, rate, left.Round(time.Second))
 }
 
 // clear removes the line.

@@ -16,6 +16,14 @@ var escaper = strings.NewReplacer(`\`, `\\`, `'`, `''`, "\x00", `\0`)
 // reads backslash escapes.
 func String(s string) string { return "'" + escaper.Replace(s) + "'" }
 
+var lineEscaper = strings.NewReplacer("\n", `\n`, "\r", `\r`, "\x1a", `\Z`)
+
+// Line is String for scripts, whose readers may change line ends or stop at Ctrl-Z.
+func Line(s string) string { return OneLine(String(s)) }
+
+// OneLine escapes the line ends in a string literal.
+func OneLine(literal string) string { return lineEscaper.Replace(literal) }
+
 // Ident returns name as a quoted identifier.
 func Ident(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
