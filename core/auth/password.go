@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/argon2"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 )
 
@@ -51,6 +52,11 @@ func (h *hasher) Hash(ctx context.Context, password string) (string, error) {
 		return "", fault.New(fault.InvalidParameter, "the password is longer than %d bytes",
 			maxPassword)
 	}
+	return h.hashAnyLength(ctx, password)
+}
+
+// hashAnyLength is Hash for a password that another system has accepted.
+func (h *hasher) hashAnyLength(ctx context.Context, password string) (string, error) {
 	if err := h.acquire(ctx); err != nil {
 		return "", err
 	}
@@ -81,6 +87,9 @@ func (h *hasher) Check(ctx context.Context, encoded, password string) (bool, err
 		return false, err
 	}
 	defer func() { <-h.slots }()
+	if passwordhash.IsImported(encoded) {
+		return passwordhash.Verify(encoded, password), nil
+	}
 	key := argon2.IDKey([]byte(password), p.salt, p.passes, p.memory, p.threads, uint32(len(p.key)))
 	return subtle.ConstantTimeCompare(key, p.key) == 1 && known, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
+	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -288,7 +289,32 @@ func (s *Service) checkFrom(ctx context.Context, from source, id ident.UserID, p
 	if !ok {
 		return nil, errCredentials
 	}
+	if passwordhash.IsImported(u.Secret) {
+		s.replaceImportedHash(ctx, u, password)
+	}
 	return u, nil
+}
+
+// replaceImportedHash stores our own hash of a password that was just verified. The password stays
+// the same, so no login ends. If this fails, the login succeeds and the next one tries again.
+func (s *Service) replaceImportedHash(ctx context.Context, verified *ddl.User, password string) {
+	const timeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	secret, err := s.hasher.hashAnyLength(ctx, password)
+	if err == nil {
+		err = s.change(ctx, verified.ID, func(u *ddl.User, _ clock.Seq) bool {
+			if u.Secret != verified.Secret || u.Deleted != nil {
+				return false
+			}
+			u.Secret = secret
+			return true
+		})
+	}
+	if err != nil {
+		s.opts.Logger.Warn("cannot replace an imported password hash; the next login tries again",
+			"user", verified.ID, "error", err)
+	}
 }
 
 // checkNewer checks a password that was wrong once more where the account has another

@@ -31,6 +31,7 @@ func testClusterRelease04WaitsForUpgrade(t *testing.T) {
 		"CREATE TABLE app.o (id INT PRIMARY KEY) WITH (OWNERS = 'users')",
 		"ALTER TABLE app.t SET (OWNERS = 'groups')",
 		"INSERT INTO app.*.t (_owner, id) VALUES ('g', 1)",
+		"CREATE USER 'moved' WITH PASSWORD HASH 'pbkdf2_sha1$2$salt$6mwBTcctb4zNHtkqzh1B8NjeiVc='",
 	}
 	for _, sql := range statements {
 		if _, err := ns.ask(1, root, sql); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {

@@ -378,14 +378,15 @@ var kinds = [kindEnd]KindInfo{
 		Form: "SHOW POLICIES [ON [ns.]t]", Example: "SHOW POLICIES"},
 
 	CreateUser: {Area: areaUser, Text: "CREATE USER", Who: whoMakers, Class: Account,
-		Form: "CREATE USER [IF NOT EXISTS] 'id' [WITH] [PASSWORD 'p' | API KEY] [READ ONLY] " +
+		Form: "CREATE USER [IF NOT EXISTS] 'id' [WITH] [PASSWORD [HASH] 'p' | API KEY] [READ ONLY] " +
 			"[ROLE user | service | dba | monitor] [EMAIL 'e'] [STORAGE 'id']",
 		Note: "The default role is user. A service can create only accounts with that role, " +
-			"without API KEY or STORAGE, and can't reuse the id of a dropped user.",
+			"without API KEY or STORAGE, and can't reuse the id of a dropped user. " +
+			"HASH takes [another system's hash](../access/accounts.md#imported-passwords).",
 		Example: "CREATE USER 'alice' WITH PASSWORD 'plum-Kettle-47' ROLE user " +
 			"EMAIL 'alice@example.com'"},
 	AlterUser: {Area: areaUser, Text: "ALTER USER", Who: whoSelf, Class: Account,
-		Form: "ALTER USER 'id' SET PASSWORD 'p' | API KEY | READ ONLY | READ WRITE | " +
+		Form: "ALTER USER 'id' SET PASSWORD [HASH] 'p' | API KEY | READ ONLY | READ WRITE | " +
 			"ROLE r | EMAIL 'e' | STORAGE 'id' | NULL",
 		Example: "ALTER USER 'alice' SET ROLE service"},
 	DropUser: {Area: areaUser, Text: "DROP USER", Who: whoDBA, Class: Account,

@@ -18,6 +18,7 @@ const (
 // account collects the clauses of CREATE USER and ALTER USER.
 type account struct {
 	password *string
+	isHash   bool
 	role     *ident.Role
 	email    *string
 	storage  *ident.StorageID
@@ -38,7 +39,7 @@ func (p *parser) createUser() (Kind, Node, error) {
 			return 0, nil, err
 		}
 	}
-	n.Password, n.APIKey = a.password, a.key
+	n.Password, n.PasswordIsHash, n.APIKey = a.password, a.isHash, a.key
 	n.ReadOnly = a.readOnly != nil && *a.readOnly
 	if a.role != nil {
 		n.Role = *a.role
@@ -72,7 +73,7 @@ func (p *parser) alterUser() (Kind, Node, error) {
 		}
 	}
 	n.Password, n.Role, n.Email, n.Storage = a.password, a.role, a.email, a.storage
-	n.APIKey, n.ReadOnly = a.key, a.readOnly
+	n.PasswordIsHash, n.APIKey, n.ReadOnly = a.isHash, a.key, a.readOnly
 	return AlterUser, n, nil
 }
 
@@ -83,7 +84,7 @@ func (p *parser) accountClause(a *account) error {
 	var err error
 	switch {
 	case p.accept("PASSWORD"), p.accept("IDENTIFIED", "BY"):
-		given = a.password != nil
+		given, a.isHash = a.password != nil, p.accept("HASH")
 		a.password, err = p.password()
 	case p.accept("ROLE"):
 		given = a.role != nil

@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -75,7 +76,9 @@ func (s *Service) ChangePassword(
 		return auth.Tokens{}, err
 	}
 	u, err := s.updateAccount(ctx, id.Caller, func(u *ddl.User) error {
-		if u.Secret != before.Secret || u.Epoch != before.Epoch {
+		// The login above has replaced an imported hash. Any new password also raises the epoch.
+		replaced := u.Secret != before.Secret && !passwordhash.IsImported(before.Secret)
+		if replaced || u.Epoch != before.Epoch {
 			return fault.New(fault.InvalidCredentials, "your login has ended meanwhile; log in again")
 		}
 		u.Secret, u.Configured = secret, false

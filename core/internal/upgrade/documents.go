@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -32,7 +33,7 @@ var documentRules = []documentRule{
 	always(catalog.KeptGroups, Release02),
 	always(catalog.KeptContents, Release02),
 	byContent(catalog.KeptErasures, command.Release04, erasureNeeds),
-	byContent(catalog.KeptUsers, command.Release03, accountNeeds),
+	byContent(catalog.KeptUsers, command.Release04, accountNeeds),
 }
 
 func ruleFor(id ident.TableID) *documentRule {
@@ -115,6 +116,8 @@ func erasureNeeds(e *storedErasure) command.Version {
 
 func accountNeeds(u *ddl.User) command.Version {
 	switch {
+	case passwordhash.IsImported(u.Secret):
+		return command.Release04
 	case u.ReadOnly || u.Issuer != "" || u.EmailVerified || u.Reused != 0:
 		return command.Release03
 	case u.APIKey != "" || u.Role == ident.RoleMonitor:

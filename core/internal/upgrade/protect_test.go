@@ -72,6 +72,7 @@ func TestProtect_definitions(t *testing.T) {
 			"ALTER TABLE app.t ADD _order INT",
 			"CREATE INDEX `by-s` ON app.t (s)",
 			"ALTER TABLE app.t ADD CONSTRAINT `id > 0` CHECK (id > 0)",
+			"CREATE USER 'moved' WITH PASSWORD HASH 'pbkdf2_sha1$2$salt$6mwBTcctb4zNHtkqzh1B8NjeiVc='",
 			"CREATE PROCEDURE app.p() COMMIT ON RETURN DO (DELETE FROM app.t)",
 			"CREATE PROCEDURE app.p() DO (SELECT TOKEN_CLAIM('plan'))",
 			"CREATE VIEW app.v AS SELECT id FROM app.t WHERE EMAIL_VERIFIED()",

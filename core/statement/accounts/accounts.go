@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -49,6 +50,8 @@ type Parts struct {
 	Upgraded func() bool
 	// UpgradedTo03 is Upgraded for release 0.3.
 	UpgradedTo03 func() bool
+	// UpgradedTo04 is Upgraded for release 0.4.
+	UpgradedTo04 func() bool
 	// Quotas charge groups to their creator only while that is an active account with the role user.
 	Quotas quota.Ledgers
 }
@@ -124,7 +127,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 		}
 	}
 	if n.Password != nil {
-		if u.Secret, err = a.Auth.HashPassword(ctx, *n.Password); err != nil {
+		if u.Secret, err = a.secretFor(ctx, *n.Password, n.PasswordIsHash); err != nil {
 			return "", err
 		}
 	}
@@ -147,6 +150,17 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	}
 	err = a.put(ctx, u, seq)
 	return fmt.Sprintf("user %s created%s", n.ID, warning), err
+}
+
+// secretFor returns what an account stores for a password, or for another system's hash of one.
+func (a *accounts) secretFor(ctx context.Context, password string, isHash bool) (string, error) {
+	if !isHash {
+		return a.Auth.HashPassword(ctx, password)
+	}
+	if err := upgrade.Gate(a.UpgradedTo04).Require("PASSWORD HASH"); err != nil {
+		return "", err
+	}
+	return passwordhash.Import(password)
 }
 
 // newSyntax names the clause that release 0.2 can't read, or returns "". Such a node would let a
@@ -207,6 +221,10 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 	if !dba && !own {
 		return "", fault.New(fault.PermissionDenied, "you may only change your own password")
 	}
+	if !dba && n.PasswordIsHash { // it could hide a short password, or make logins costly
+		return "", fault.New(fault.PermissionDenied, "only a dba may set a PASSWORD HASH; use "+
+			"SET PASSWORD with the password itself")
+	}
 	u, seq, err := a.editable(n.ID)
 	switch {
 	case err != nil:
@@ -226,7 +244,7 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 		return "", err
 	}
 	if n.Password != nil {
-		if u.Secret, err = a.Auth.HashPassword(ctx, *n.Password); err != nil {
+		if u.Secret, err = a.secretFor(ctx, *n.Password, n.PasswordIsHash); err != nil {
 			return "", err
 		}
 		u.Configured = false

@@ -195,7 +195,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Accounts: p.Auth, Statements: p.guard(p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
 		Deny: p.Deny, MySQLExact: p.MySQLExact,
-		Hub:  p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
+		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
 		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
 	}, limits)
@@ -214,7 +214,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
-			Quotas: p.Quotas, UpgradedTo03: p.UpgradedTo03,
+			Quotas: p.Quotas, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
 		}),
 		groups.Statements(groupParts),
 		groups.JoiningStatements(groupParts),

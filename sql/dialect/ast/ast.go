@@ -250,6 +250,8 @@ type CreateUser struct {
 	Storage     ident.StorageID // "" for none
 	IfNotExists bool
 	ReadOnly    bool
+
+	PasswordIsHash bool // PASSWORD HASH: Password is a hash from another system
 }
 
 // Object returns the name of the account.
@@ -265,6 +267,8 @@ type AlterUser struct {
 	Email    *string
 	Storage  *ident.StorageID
 	ReadOnly *bool // READ ONLY or READ WRITE
+
+	PasswordIsHash bool // as in CreateUser
 }
 
 // Object returns the name of the account.
