@@ -41,6 +41,7 @@ func (d *database) runOperations() {
 	d.openExport()
 	d.importExport("an import", want)
 	d.roundTripCSV(want)
+	d.roundTripDump(want)
 
 	for _, f := range d.tables {
 		d.alter(&f, f.change)

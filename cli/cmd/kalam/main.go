@@ -73,7 +73,7 @@ func run(args []string) int {
 	cmd.AddCommand(verifyCommand(&started), clusterCommand(&started), manCommand())
 	cmd.AddCommand(schemaCommand(&started), importCommand(&started), filesCommand(&started))
 	cmd.AddCommand(exportCommand(&started), openCommand(&started), receiptCommand(&started))
-	cmd.AddCommand(backupCommand(&started), restoreCommand(&started))
+	cmd.AddCommand(backupCommand(&started), restoreCommand(&started), dumpCommand(&started))
 	cmd.AddCommand(flowsCommand(&started), doctorCommand(&started), benchCommand(&started))
 	cmd.AddCommand(initCommand(&started), migrateCommand(&started), mcpCommand(&started))
 	cmd.PreRun = func(*cobra.Command, []string) { started = true }

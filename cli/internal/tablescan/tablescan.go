@@ -41,6 +41,7 @@ func (c *Column) TypeName() string {
 type Layout struct {
 	Columns []Column // without system columns, and without the key of a table that declares none
 	Key     []Column
+	Keyless bool // Key is the invisible my_row_id
 	// Indexes has the rows of SHOW INDEX, with MySQL's columns.
 	Indexes []client.Row
 }
@@ -68,7 +69,7 @@ func Describe(ctx context.Context, c *client.Client, table string) (*Layout, err
 		switch {
 		case slices.Contains(extra, "SYSTEM"):
 		case key == nil && Field(row, "Key") == "PRI":
-			l.Key = append(l.Key, col)
+			l.Key, l.Keyless = append(l.Key, col), true
 		default:
 			l.Columns = append(l.Columns, col)
 			if at := slices.Index(key, col.Name); at >= 0 {

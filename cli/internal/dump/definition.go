@@ -1,0 +1,163 @@
+package dump
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// definition is the text of SHOW CREATE TABLE, split into the parts that a dump moves or changes.
+// It relies on the server's format, in which all names are in backticks.
+type definition struct {
+	kind        string   // USER, SHARED or STREAM
+	head        string   // CREATE ... TABLE name
+	elements    []string // columns, indexes and checks
+	foreignKeys []foreignKey
+	suffix      string   // between the elements and WITH
+	options     []string // NAME = value
+	rules       []string // statements
+}
+
+type foreignKey struct {
+	text, name             string
+	columns, parentColumns []string
+	parentNamespace        string // "" for the table's own
+	parent                 string
+	actions                string // ON DELETE ... ON UPDATE ...
+}
+
+const (
+	quotedName    = "`(?:[^`]|``)*`"
+	quotedString  = `'(?:[^'\\]|''|\\(?s:.))*'`
+	listOfNames   = `\(((?:` + quotedName + `(?:, )?)+)\)`
+	sqlComment    = `/\*(?s:.*?)\*/|(?:#|--[ \t]).*`
+	doubleQuoted  = `"(?:[^"]|"")*"`
+	opaqueOrPunct = quotedName + "|" + quotedString + "|" + doubleQuoted + "|" + sqlComment + "|[(),;]"
+)
+
+var (
+	tokenPattern      = regexp.MustCompile(opaqueOrPunct)
+	namePattern       = regexp.MustCompile(quotedName)
+	foreignKeyPattern = regexp.MustCompile(`^CONSTRAINT (` + quotedName + `) FOREIGN KEY ` +
+		listOfNames + ` REFERENCES (?:(` + quotedName + `)\.)?(` + quotedName + `) ` + listOfNames +
+		`(.*) ENFORCED$`)
+)
+
+// split splits SQL at a comma or semicolon outside of quotes, comments and parentheses.
+func split(sql, separator string) (parts []string) {
+	depth, start := 0, 0
+	for _, at := range tokenPattern.FindAllStringIndex(sql, -1) {
+		switch token := sql[at[0]:at[1]]; {
+		case token == "(":
+			depth++
+		case token == ")":
+			depth--
+		case token == separator && depth == 0:
+			parts, start = append(parts, strings.Trim(sql[start:at[0]], " \n")), at[1]
+		}
+	}
+	return append(parts, strings.Trim(sql[start:], " \n"))
+}
+
+// cutParentheses splits SQL around its first parentheses. Without any, before is all of it.
+func cutParentheses(sql string) (before, inside, after string) {
+	depth, start := 0, 0
+	for _, at := range tokenPattern.FindAllStringIndex(sql, -1) {
+		switch sql[at[0]:at[1]] {
+		case "(":
+			if depth++; depth == 1 {
+				start = at[0]
+			}
+		case ")":
+			if depth--; depth == 0 {
+				return sql[:start], sql[start+1 : at[0]], sql[at[1]:]
+			}
+		}
+	}
+	return sql, "", ""
+}
+
+// escapeLineEnds escapes the line ends in the strings of a statement.
+func escapeLineEnds(sql string) string {
+	return tokenPattern.ReplaceAllStringFunc(sql, func(token string) string {
+		if token[0] == '\'' {
+			return sqltext.OneLine(token)
+		}
+		return token
+	})
+}
+
+// namesIn returns the names that stand in backticks.
+func namesIn(sql string) []string {
+	names := namePattern.FindAllString(sql, -1)
+	for i, name := range names {
+		names[i] = strings.ReplaceAll(name[1:len(name)-1], "``", "`")
+	}
+	return names
+}
+
+func parseDefinition(sql string) (*definition, error) {
+	statements := split(escapeLineEnds(sql), ";")
+	head, body, rest := cutParentheses(statements[0])
+	words := strings.Fields(head)
+	if len(words) < 4 || body == "" {
+		return nil, fault.New(fault.Unsupported, "cannot read the definition %q; upgrade kalam",
+			fault.Excerpt(sql, 60))
+	}
+	d := &definition{kind: words[1], head: head, rules: statements[1:]}
+	for _, element := range split(body, ",") {
+		m := foreignKeyPattern.FindStringSubmatch(element)
+		if m == nil {
+			d.elements = append(d.elements, element)
+			continue
+		}
+		d.foreignKeys = append(d.foreignKeys, foreignKey{text: element, name: namesIn(m[1])[0],
+			columns: namesIn(m[2]), parentNamespace: strings.Join(namesIn(m[3]), ""),
+			parent: namesIn(m[4])[0], parentColumns: namesIn(m[5]), actions: m[6]})
+	}
+	suffix, options, _ := cutParentheses(rest)
+	if d.suffix = strings.TrimSuffix(suffix, " WITH "); options != "" {
+		d.options = split(options, ",")
+	}
+	return d, nil
+}
+
+// option returns the value of a table option as SQL, or "".
+func (d *definition) option(name string) string {
+	for _, option := range d.options {
+		if value, ok := strings.CutPrefix(option, name+" = "); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// optionsExcept returns the table options without some.
+func (d *definition) optionsExcept(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(d.options), func(option string) bool {
+		name, _, _ := strings.Cut(option, " ")
+		return slices.Contains(names, name)
+	})
+}
+
+// isOutside reports whether a key refers to a table that is not in the dump, and notes that.
+func (d *dumper) isOutside(t *table, k *foreignKey) bool {
+	if d.parentOf(k) == nil {
+		d.note("Left out: the foreign key %s of %s, because its parent is not in the dump.", k.name,
+			t.name)
+	}
+	return d.parentOf(k) == nil
+}
+
+func (d *dumper) parentOf(k *foreignKey) *table {
+	for _, t := range d.tables {
+		if strings.EqualFold(t.name, k.parent) &&
+			(k.parentNamespace == "" || strings.EqualFold(k.parentNamespace, d.Namespace)) {
+			return t
+		}
+	}
+	return nil
+}
