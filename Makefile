@@ -316,6 +316,11 @@ NOISY ?= -duration 10m
 noisy: build ## measure quiet users while ten others send the most expensive requests, for 10 minutes
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
 
+.PHONY: moving
+MOVING ?= -rows 1000000 -owners 10000
+moving: build ## move a million rows of 10,000 owners in and out again, and compare them
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/moving -vet=off -count=1 -v -timeout 0 -run InAndOut $(MOVING)
+
 ORACLE ?= -statements 1000000
 oracle: ## compare a million random statements with MySQL 8.4 (KALAM_MYSQLD names its mysqld); KALAM_SEED=new tries new ones
 	go test ./tests/oracle -vet=off -count=1 -v -timeout 0 -run '_packages$$' $(ORACLE)
