@@ -72,6 +72,8 @@ const (
 	MySQLGeneratedColumnValue  MySQLNumber = 3105
 	MySQLAccountLocked         MySQLNumber = 3118
 	MySQLInsecureTransport     MySQLNumber = 3159
+	MySQLUnresolvedTableLock   MySQLNumber = 3568
+	MySQLDuplicateTableLock    MySQLNumber = 3569
 	MySQLLockNoWait            MySQLNumber = 3572
 	MySQLDropReferencedTable   MySQLNumber = 3730
 	MySQLCheckViolation        MySQLNumber = 3819

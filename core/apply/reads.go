@@ -34,8 +34,8 @@ const maxValidatedKeys = 100_000
 var errTooManyKeys = errors.New("apply: too many keys to validate")
 
 var readChanged = Outcome{Err: fault.New(fault.TransactionConflict,
-	"a concurrent write changed rows that a policy or procedure had read; nothing was written, so "+
-		"run it again")}
+	"a concurrent write changed rows that a statement, policy or procedure had read; nothing was "+
+		"written, so run it again")}
 
 // readValidator checks conditions against one state of a shard.
 type readValidator struct {

@@ -57,6 +57,7 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 		outcome, a, err := w.Write(ctx, st)
 		return outcome, a, a.Seq(), err
 	}
+	st.Turn.endPlanning(st.OwnReads)
 	if st.Turn.lacks(w.turns.queued(writes)) {
 		return Contested, Answer{}, "", nil
 	}
@@ -74,6 +75,9 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 		}
 		cs[i].Request = st.Request.with(recorded)
 	}
+	if err := w.addOwnReads(ctx, &tx.reads, st, writes); err != nil {
+		return 0, Answer{}, "", err
+	}
 	written := len(cs)
 	if cs, err = w.withAppends(st.View, tx, w.withReads(cs, &tx.reads)); err != nil {
 		return 0, Answer{}, "", err
@@ -84,7 +88,9 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 	}
 	began := time.Now()
 	outs, err := replica.ProposeAll(ctx, w.log(st.View), cs)
-	w.took.Observe(time.Since(began))
+	took := time.Since(began)
+	w.took.Observe(took)
+	st.Turn.endProposal(took)
 	charged.settle(err, outs...)
 	if err != nil {
 		return 0, Answer{}, "", err
@@ -105,7 +111,7 @@ func (w *Writer) WriteCall(ctx context.Context, tx *Transaction, st *Statement) 
 func (w *Writer) judgeCall(st *Statement, c *command.Command, out apply.Outcome) (
 	Outcome, Answer, error,
 ) {
-	if fault.Is(out.Err, fault.DuplicateKey) {
+	if fault.Is(out.Err, fault.DuplicateKey) && len(st.OwnReads.Reads()) == 0 {
 		w.conflicts.Add(1)
 		st.Turn.wants(contested(out, c.Writes))
 		return Contested, Answer{}, nil

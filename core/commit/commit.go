@@ -57,6 +57,7 @@ type Parts struct {
 type Writer struct {
 	Parts
 	turns     turns
+	readLocks readLocks
 	changing  sync.Map // of request ids: a channel that is closed when the change has ended
 	conflicts atomic.Int64
 	took      histogram.Durations // of writes in the log
@@ -94,6 +95,8 @@ type Statement struct {
 	Turn *Turn
 	// Reads must be unchanged when the writes are applied. It may be nil.
 	Reads *readset.Set
+	// OwnReads are like Reads, unless the statement is slow; see Turn.BeginAttempt. It may be nil.
+	OwnReads *readset.Own
 	// Files are stored with the rows, where these refer to them.
 	Files []NewFile
 	// Stores says that core/files stores a file, and Beside is what it writes with the rows.
@@ -128,6 +131,7 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if len(writes) == 0 && st.Request == nil {
 		return Written, answerOf(st.Planned, 0, 0), nil
 	}
+	st.Turn.endPlanning(st.OwnReads)
 	if st.Turn.lacks(w.turns.queued(writes)) {
 		return Contested, Answer{}, nil
 	}
@@ -170,6 +174,9 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 		if err := w.dateReads(ctx, &reads, st.View, st.Reads); err != nil {
 			return 0, Answer{}, err
 		}
+		if err := w.addOwnReads(ctx, &reads, st, writes); err != nil {
+			return 0, Answer{}, err
+		}
 	}
 	charged, err := w.charge(ctx, st.View, writes, files)
 	if err != nil {
@@ -184,7 +191,9 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	}
 	began := time.Now()
 	c, out, err := w.propose(ctx, w.log(st.View), c, &reads)
-	w.took.Observe(time.Since(began))
+	took := time.Since(began)
+	w.took.Observe(took)
+	st.Turn.endProposal(took)
 	charged.settle(err, out)
 	if err != nil || out.Err != nil || out.Repeat || out.Stale {
 		undo()
@@ -231,7 +240,13 @@ func (w *Writer) judge(st *Statement, c *command.Command, writes int, out apply.
 		return Misjudged, Answer{}, nil
 	case fault.Is(out.Err, fault.TransactionConflict) && failedRead(c, out) != nil:
 		w.conflicts.Add(1)
-		st.Turn.lostRead(failedRead(c, out))
+		st.Turn.lostRead(failedRead(c, out).Table, failedRead(c, out).User)
+		return Contested, Answer{}, nil
+	case fault.Is(out.Err, fault.DuplicateKey) && len(st.OwnReads.Reads()) > 0:
+		// The plan has looked the key up, and may compute another one from newer rows.
+		w.conflicts.Add(1)
+		read := st.OwnReads.Reads()[0]
+		st.Turn.lostRead(read.Table, read.Owner)
 		return Contested, Answer{}, nil
 	case fault.Is(out.Err, fault.TransactionConflict),
 		out.Err != nil && out.Refused >= writes && writes > 0,

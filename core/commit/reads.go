@@ -14,16 +14,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // What policies and definers' procedures have read becomes conditions of the commit; see
 // docs/adr/0065-validated-reads.md.
-
-// maxCountedEntries bounds the index entries that one condition covers, since a shard may have to
-// scan them. A larger read is validated like one of all the owner's rows.
-const maxCountedEntries = 1024
 
 // dateReads adds reads to dst, with the state that they had in v.
 func (w *Writer) dateReads(
@@ -48,6 +45,18 @@ func (w *Writer) dateReads(
 		dst.Add(target, keys...)
 	}
 	return nil
+}
+
+// addOwnReads takes the locks for all reads of a statement, and adds those of its own that must be
+// validated to dated, which has the others.
+func (w *Writer) addOwnReads(
+	ctx context.Context, dated *readset.Set, st *Statement, writes []writeset.Write,
+) error {
+	own, err := st.Turn.lockReads(ctx, st.OwnReads, dated, writes)
+	if err != nil {
+		return err
+	}
+	return w.dateReads(ctx, dated, st.View, own)
 }
 
 // prepareShard gives the shard of a read what it needs to validate it.
@@ -110,10 +119,11 @@ func (w *Writer) countEntries(v *store.View, r *readset.Read) (readset.Keys, err
 			continue
 		}
 		entries := table.Table{Part: part}.ScanIndex(v, r.Owner, s.Index, table.Span{Lo: s.Lo, Hi: s.Hi})
-		for s.Entries = 0; total <= maxCountedEntries && entries.Next(); total++ {
+		for s.Entries = 0; total <= readset.MaxEntries && entries.Next(); total++ {
 			s.Entries++
 		}
-		if err := errors.Join(entries.Err(), entries.Close()); err != nil || total > maxCountedEntries {
+		err := errors.Join(entries.Err(), entries.Close())
+		if err != nil || total > readset.MaxEntries {
 			return nil, err
 		}
 	}
@@ -125,8 +135,8 @@ func (w *Writer) AddReads(
 	ctx context.Context, tx *Transaction, v *store.View, reads *readset.Set,
 ) error {
 	if n := len(tx.reads.All()) + len(reads.All()); n > tx.most.Rows && len(reads.All()) > 0 {
-		return fault.New(fault.PayloadTooLarge, "policies and procedures would have read %d sets of "+
-			"rows in the transaction, but the limit is %d (limits.transaction_rows); split it into "+
+		return fault.New(fault.PayloadTooLarge, "the commit would have to check %d sets of rows that "+
+			"the transaction has read, but the limit is %d (limits.transaction_rows); split it into "+
 			"smaller transactions", n, tx.most.Rows)
 	}
 	return w.dateReads(ctx, &tx.reads, v, reads)

@@ -236,6 +236,11 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	if err != nil {
 		return "", err
 	}
+	held := heldReads{locks: &w.readLocks}
+	defer held.release()
+	if _, err := held.take(ctx, tx.reads.All(), nil); err != nil {
+		return "", err
+	}
 	var charged *charges
 	if w.Quotas.Rows != nil || w.Quotas.Files != nil { // Writes copies the list
 		if charged, err = w.charge(ctx, v, tx.set.Writes()); err != nil {

@@ -113,6 +113,9 @@ type Turn struct {
 	held   []heldRow // in order
 	wanted []rowID
 	read   *readTurn // nil until it meets a reader or loses a read
+
+	reads    heldReads
+	attempts attempts
 }
 
 type heldRow struct {
@@ -121,10 +124,13 @@ type heldRow struct {
 }
 
 // Turn returns a statement's, which ends it.
-func (w *Writer) Turn() *Turn { return &Turn{turns: &w.turns} }
+func (w *Writer) Turn() *Turn {
+	return &Turn{turns: &w.turns, reads: heldReads{locks: &w.readLocks}}
+}
 
 // End gives all rows up.
 func (t *Turn) End() {
+	t.reads.release()
 	t.read.release()
 	t.giveUp(0)
 }
@@ -136,6 +142,7 @@ func (t *Turn) Wait(ctx context.Context) (waited bool, err error) {
 	if t.wanted = nil; len(rows) == 0 {
 		return t.waitToRead(ctx)
 	}
+	t.reads.release()
 	t.read.release()
 	return true, t.add(ctx, rows...)
 }

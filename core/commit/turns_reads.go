@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -44,9 +44,9 @@ func (t *Turn) noteSetback() {
 }
 
 // lostRead records that a condition on reads has failed.
-func (t *Turn) lostRead(condition *command.Write) {
+func (t *Turn) lostRead(table ident.TableID, owner ident.UserID) {
 	if t.noteSetback(); t.read.setbacks > 1 {
-		t.read.wanted = rowID{table: condition.Table, user: condition.User}
+		t.read.wanted = rowID{table: table, user: owner}
 	}
 }
 
@@ -56,7 +56,7 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	wanted := t.read.wanted
-	if t.read.wanted = (rowID{}); wanted == (rowID{}) || wanted == t.read.held {
+	if t.read.wanted = (rowID{}); wanted == (rowID{}) || wanted == t.read.held || t.reads.slow {
 		return wanted != rowID{}, nil
 	}
 	t.read.release()
@@ -70,7 +70,7 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 
 // yieldToReaders waits briefly for the statements that have a turn to read what writes change.
 func (t *Turn) yieldToReaders(ctx context.Context, writes []writeset.Write) {
-	if t == nil || t.read != nil && t.read.end != nil {
+	if t == nil || t.reads.slow || t.read != nil && t.read.end != nil {
 		return
 	}
 	queued := t.turns.queuedReads(writes)

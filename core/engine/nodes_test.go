@@ -85,6 +85,7 @@ func TestCluster_system(t *testing.T) {
 		"Procedures":                  testClusterProcedures,
 		"ValidatedReads":              testClusterValidatedReads,
 		"ReadOnlyWaitsForUpgrade":     testClusterReadOnlyWaitsForUpgrade,
+		"ReadThenWrite":               testClusterReadThenWrite,
 		"Ready":                       testClusterReady,
 		"RecoverAloneSomeShards":      testClusterRecoverAloneSomeShards,
 		"RecoverAloneStorages":        testClusterRecoverAloneStorages,

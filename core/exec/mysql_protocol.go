@@ -49,6 +49,9 @@ func (r *run) lockQuery(ctx context.Context, s *reading.State, rows result.Rows)
 	if err == nil {
 		err = r.locks.Acquire(s, nil)
 	}
+	if err == nil {
+		err = r.locks.KeepRanges(ctx, s)
+	}
 	if err != nil {
 		return nil, errors.Join(err, rows.Close())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -66,15 +67,17 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 	}
 	turn := r.x.Commits.Turn()
 	defer turn.End()
+	wait := r.x.transactions.CommitWait(r.locks)
+	defer wait.End()
 	if err := r.queueCall(ctx, key, turn); err != nil {
 		return nil, err
 	}
 	for left := tries; left >= 0; {
-		res, err := r.tryCall(ctx, key, args, request, turn)
+		res, err := r.tryCall(ctx, key, args, request, turn, wait)
 		if res != nil || err != nil {
 			return res, err
 		}
-		waited, err := turn.Wait(ctx)
+		waited, err := awaitRivals(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +112,9 @@ func (r *run) queueCall(ctx context.Context, key string, turn *commit.Turn) erro
 // tryCall makes one attempt. Without a result or an error, the call must be tried again.
 func (r *run) tryCall(
 	ctx context.Context, key string, args []argument, request *commit.Request, turn *commit.Turn,
+	wait *transaction.CommitWait,
 ) (*Result, error) {
+	turn.BeginAttempt()
 	var first *commit.Earlier
 	var c *invocation
 	var planned *result.Result
@@ -132,12 +137,19 @@ func (r *run) tryCall(
 	if first != nil {
 		return r.replyAgain(first)
 	}
+	if err := r.routeToLocks(c.tx.Pending()); err != nil {
+		return nil, err
+	}
+	if !wait.Enter(c.tx.Pending()) {
+		return nil, nil
+	}
+	defer wait.Leave()
 	if err := r.locks.Acquire(s, c.tx.Pending()); err != nil {
 		return nil, err
 	}
 	st := commit.Statement{View: s.View, Planned: planned, Owner: r.id.Owner(), Turn: turn}
 	if c.procedure.Writes {
-		st.Request = request
+		st.Request, st.OwnReads = request, c.own
 		if err := r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads); err != nil {
 			return nil, err
 		}
@@ -246,6 +258,9 @@ func (r *run) keepReads(
 	if !c.procedure.Writes {
 		return nil
 	}
+	if c.own != nil {
+		c.reads.Merge(&c.own.Set)
+	}
 	return r.x.Commits.AddReads(ctx, c.tx, s.View, &c.reads)
 }
 
@@ -286,7 +301,8 @@ func (r *run) invoke(
 			return nil, err
 		}
 	}
-	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx}, nil
+	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx,
+		own: r.resetOwnReads(new(readset.Own))}, nil
 }
 
 // callerInGroup returns the acting user's membership in the request's group. It is the zero value

@@ -36,7 +36,8 @@ type invocation struct {
 	member    ident.MemberRole // the caller's role in the group, if any
 	tx        *commit.Transaction
 
-	reads    readset.Set // of the steps, if they have the definer's rights, and of policies
+	reads    readset.Set  // of the steps, if they have the definer's rights, and of policies
+	own      *readset.Own // of an invoker's steps; nil if they are not validated
 	inserted commit.LastInsert
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
@@ -52,6 +53,7 @@ func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
 	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
 	env.InsertID = 0
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
+	env.OwnReads = c.own
 }
 
 // runSteps adds the writes of all steps to c.tx, and returns the result of the last one.

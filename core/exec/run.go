@@ -80,6 +80,7 @@ type run struct {
 	// These are set while the statement is planned.
 	owners    *ownerPlan  // nil for most statements; see notedOwners
 	validated readset.Set // see result.Env.Validated
+	own       readset.Own // see result.Env.OwnReads
 }
 
 // rest returns the statements of the request that follow this one.
@@ -355,6 +356,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	if tx := r.session.Tx; tx != nil {
 		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.Reads.At
 	}
+	env.OwnReads = r.resetOwnReads(&r.own)
 	if r.locks != nil {
 		r.locks.Adjust(&env, rights)
 	}

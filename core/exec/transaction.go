@@ -89,6 +89,9 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	if err := r.locks.Acquire(s, planned.Writes); err != nil {
 		return err
 	}
+	if err := r.locks.KeepRanges(ctx, s); err != nil {
+		return err
+	}
 	st := commit.Statement{View: s.View, Planned: planned, User: r.id.Acting(), Reads: &r.validated}
 	st.RecordsInsertID = r.req.RequestID != "" && r.setsInsertID()
 	if r.req.Beside != nil {
@@ -114,10 +117,18 @@ func (r *run) commit(ctx context.Context, emit Sink) error {
 		return r.commitAgain(ctx, emit)
 	}
 	defer r.session.End(nil)
+	wait := r.x.transactions.CommitWait(r.locks)
+	defer wait.End()
+	for !wait.Enter(tx.Pending()) {
+		if err := wait.Wait(ctx); err != nil {
+			return err
+		}
+	}
 	if err := r.recheckCalls(ctx); err != nil {
 		return err
 	}
 	seqs, err := r.x.Commits.Commit(ctx, tx.Reads.View, tx.Transaction, r.commitRequest(r.number))
+	wait.End() // before a slow client gets its answer
 	if tx.Claims.End(mayBeCommitted(err)); err != nil {
 		return err
 	}

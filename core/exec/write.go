@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/commit"
+	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -73,13 +74,15 @@ func (r *run) mayBind() error {
 func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result, error) {
 	turn := r.x.Commits.Turn()
 	defer turn.End()
+	wait := r.x.transactions.CommitWait(r.locks)
+	defer wait.End()
 	for left := tries; left >= 0; {
 		r.overtaken = false
-		res, err := r.tryWrite(ctx, request, turn)
+		res, err := r.tryWrite(ctx, request, turn, wait)
 		if res != nil || err != nil {
 			return res, err
 		}
-		waited, err := turn.Wait(ctx)
+		waited, err := awaitRivals(ctx, turn, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -96,9 +99,10 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 
 // tryWrite plans the statement on the present state and proposes it. Without a result it is to
 // be tried again: others were faster, or what its plan assumed was not so.
-func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commit.Turn) (
-	*Result, error,
-) {
+func (r *run) tryWrite(
+	ctx context.Context, request *commit.Request, turn *commit.Turn, wait *transaction.CommitWait,
+) (*Result, error) {
+	turn.BeginAttempt()
 	var planned *result.Result
 	var first *commit.Earlier
 	s, err := r.onState(ctx, func(s *reading.State) (err error) {
@@ -129,6 +133,13 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 		return r.replyAgain(first)
 	}
 	defer planned.Rows.Close()
+	if err := r.routeToLocks(planned.Writes); err != nil {
+		return nil, err
+	}
+	if r.req.Beside == nil && !wait.Enter(planned.Writes) {
+		return nil, nil
+	}
+	defer wait.Leave()
 	if err := r.locks.Acquire(s, planned.Writes); err != nil {
 		return nil, err
 	}
@@ -137,7 +148,7 @@ func (r *run) tryWrite(ctx context.Context, request *commit.Request, turn *commi
 	}
 	st := commit.Statement{
 		View: s.View, Planned: planned, Request: request, Owner: r.id.Owner(), Turn: turn,
-		User: r.id.Acting(), Reads: &r.validated, RecordsInsertID: r.setsInsertID(),
+		User: r.id.Acting(), Reads: &r.validated, OwnReads: &r.own, RecordsInsertID: r.setsInsertID(),
 	}
 	if r.req.Bind {
 		st.Before = r.session.Bound.Bind

@@ -20,6 +20,10 @@ const (
 	maxSpanBytes = 32 << 10
 )
 
+// MaxEntries bounds the index entries that one condition covers, since a shard may have to scan
+// them. A larger read is validated like one of all the owner's rows.
+const MaxEntries = 1024
+
 // Estimates of the memory of a Read and of a Span, without keys.
 const (
 	readBytes = 300

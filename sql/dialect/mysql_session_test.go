@@ -30,7 +30,7 @@ func TestMySQLSyntax_Normalize(t *testing.T) {
 
 func TestParseMySQL_removesSessionClauses(t *testing.T) {
 	for text, want := range map[string]string{
-		"SELECT a INTO @a, @b FROM t FOR SHARE OF t, u.v SKIP LOCKED": "SELECT a  FROM t FOR UPDATE",
+		"SELECT a INTO @a, @b FROM t FOR SHARE OF t, u.v SKIP LOCKED": "SELECT a  FROM t FOR UPDATE OF t, u.v",
 		"SELECT (SELECT t.for FROM t LOCK IN SHARE MODE) + 1":         "SELECT (SELECT t.for FROM t FOR UPDATE) + 1",
 		"SELECT 1 FROM t FOR UPDATE":                                  "SELECT 1 FROM t FOR UPDATE",
 	} {

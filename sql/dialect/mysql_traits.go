@@ -22,8 +22,8 @@ type MySQLTraits struct {
 	ReleasesLocks  bool // it calls RELEASE_LOCK or RELEASE_ALL_LOCKS, and no related function
 	HasLimit       bool // outside parentheses
 
-	// LocksRows is set if there is a locking clause, which Statement.Text has as plain FOR UPDATE.
-	// Exclusive is false for FOR SHARE.
+	// LocksRows is set if there is a locking clause, which Statement.Text has as plain FOR UPDATE,
+	// followed by its OF list. Exclusive is false for FOR SHARE.
 	LocksRows, Exclusive, NoWait, SkipLocked bool
 }
 
@@ -72,7 +72,7 @@ func (p *parser) inspect(st *Statement, source string) error {
 			}
 			replace(first, "")
 		case p.lockingClause(t, traits):
-			replace(first, "FOR UPDATE")
+			replace(first, "FOR UPDATE"+p.lockingOptions(traits))
 		case p.peek().Kind == LeftParen:
 			p.noteCall(t, traits)
 		}
@@ -108,7 +108,7 @@ func (p *parser) intoVariables(traits *MySQLTraits) error {
 	return nil
 }
 
-// lockingClause consumes the rest of a locking clause that starts with first, and reports whether
+// lockingClause consumes the mode of a locking clause that starts with first, and reports whether
 // there is one.
 func (p *parser) lockingClause(first Token, traits *MySQLTraits) bool {
 	switch {
@@ -120,18 +120,24 @@ func (p *parser) lockingClause(first Token, traits *MySQLTraits) bool {
 	case !p.accept("SHARE"):
 		return false
 	}
-	if p.accept("OF") {
+	traits.LocksRows = true
+	return true
+}
+
+// lockingOptions consumes the rest of a locking clause, and returns its OF list after a space.
+func (p *parser) lockingOptions(traits *MySQLTraits) (tables string) {
+	if first := p.i; p.accept("OF") {
 		for p.acceptKind(Identifier) || p.acceptKind(QuotedIdentifier) {
 			if !p.acceptKind(Comma) && !p.acceptKind(Dot) {
 				break
 			}
 		}
+		tables = " " + p.src[p.toks[first].Start:p.toks[p.i-1].End]
 	}
 	if p.accept("NOWAIT") {
 		traits.NoWait = true
 	} else if p.accept("SKIP", "LOCKED") {
 		traits.SkipLocked = true
 	}
-	traits.LocksRows = true
-	return true
+	return tables
 }

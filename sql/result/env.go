@@ -55,6 +55,8 @@ type Env struct {
 	// Validated collects the reads that the commit has to validate: those of policies, and with
 	// ValidatesReads all others too. It may be nil unless that is set.
 	Validated *readset.Set
+	// OwnReads, if not nil, collects the statement's own reads, unless ValidatesReads is set.
+	OwnReads *readset.Own
 	// Inserted is the first row of the session's last INSERT, whose Table is nil for none.
 	Inserted writeset.Write
 	// InsertID stands in for Inserted if that INSERT ran elsewhere or earlier. It is -1 if unknown.

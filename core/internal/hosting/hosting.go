@@ -22,6 +22,8 @@ type Options struct {
 	// Snapshot makes a query read the transaction's snapshot, which the first such query takes.
 	// Other statements read the newest state.
 	Snapshot bool `json:"snapshot,omitempty"`
+	// ReadCommitted is set below REPEATABLE READ, where InnoDB locks no gaps.
+	ReadCommitted bool `json:"read_committed,omitempty"`
 	// TableLock, if not 0, is the mode in which the statement locks all tables that it uses: until
 	// UnlockTables if KeepTableLock is set, and otherwise until the transaction ends.
 	TableLock     locktable.Mode `json:"table_lock,omitempty"`

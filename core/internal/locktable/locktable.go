@@ -38,13 +38,16 @@ const (
 	WholeTable // one owner's rows of a table
 	Named
 	Definition // a table's definition, for all owners
+	Span       // the bounds of a search
+	Ranges     // all that one transaction has read of an owner's rows of a table
 )
 
 // Mode is the strength of a lock. Two holders can have a lock together if both have it only as
 // Shared, or both only as Intent.
 type Mode uint8
 
-// The modes. Intent is taken on a table before any of its rows is locked exclusively.
+// The modes. Intent is taken on a table before any of its rows is locked exclusively, and on a row
+// by writers that need not wait for each other.
 const (
 	Shared Mode = 1 << iota
 	Intent

@@ -69,6 +69,8 @@ func (tx *mysqlTransaction) configure(opts *hosting.Options, st *dialect.Stateme
 		opts.Snapshot = st.Kind == dialect.Select && !st.MySQL.LocksRows
 	case sysvar.Serializable:
 		opts.TableLock = locktable.Shared
+	default:
+		opts.ReadCommitted = true
 	}
 }
 
@@ -191,7 +193,7 @@ func (m *mysqlRequest) commit(ctx context.Context, res *Result) error {
 			return nil
 		})
 		if err == nil {
-			_, err = m.runOn(ctx, tx.host, out, hosting.Options{})
+			_, err = m.runOn(ctx, tx.host, out, hosting.Options{LockWait: m.lockWait})
 		}
 	}
 	if err != nil {

@@ -29,9 +29,13 @@ type lockingTransaction struct {
 	holder    *locktable.Holder
 	snapshot  *reading.Frozen // nil until a query needs it
 	renewable bool
+
+	claims     []*rangeClaim
+	claimBytes int64
 }
 
-func (tx *lockingTransaction) end() {
+func (tx *lockingTransaction) end(m *Manager) {
+	m.ranges.dropClaims(tx.claims)
 	if tx.snapshot != nil {
 		tx.snapshot.Release()
 	}
@@ -83,17 +87,17 @@ func (s *State) RunHosted(ctx context.Context, h Hosted, attempt func(*Locks) er
 }
 
 func (s *State) runWithLocks(ctx context.Context, h Hosted, attempt func(*Locks) error) error {
-	for {
+	for outdated := 0; ; {
 		if s.locks.holder.Revoked() && h.Statement.Kind != dialect.Rollback {
 			return errLockRevoked
 		}
 		l := &Locks{hosted: h, state: s, holder: s.locks.holder, traits: h.Statement.MySQL,
-			releases: s.Manager.locks.Releases(), autocommit: s.Tx == nil}
+			releases: s.Manager.locks.Releases(), autocommit: s.Tx == nil, outdated: outdated}
 		if err := l.prepareTransaction(ctx); err != nil {
 			return err
 		}
 		err := attempt(l)
-		if !l.planAgain {
+		if outdated = l.outdated; !l.planAgain {
 			return err
 		}
 		if err := ctx.Err(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/locktable"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -35,8 +36,9 @@ import (
 // It keeps its locks when it starts over, so no row makes it start over twice.
 //
 // Invariant: when a statement ends, its transaction has the newest version of each row that it has
-// locked, as far as other MySQL sessions are concerned. Other protocols take no locks, and COMMIT
-// checks every row as it always does, so their writes fail the transaction instead of being lost.
+// locked, as far as other MySQL sessions are concerned. Other protocols wait at most briefly
+// (see CommitWait), and COMMIT checks every row as it always does, so their writes fail the
+// transaction instead of being lost.
 //
 // Waiting inside the scan, as InnoDB does, would save the second plan. But the scan would have to
 // switch to a newer state halfway, for one row, and would keep its view open while it waits.
@@ -67,8 +69,9 @@ type Locks struct {
 	snapshot *reading.Frozen // that the statement reads; nil for the newest state
 
 	rights access.Rights
-	view   *store.View // that the statement is planned on
-	err    error       // the first one in reading the caller's rights
+	view   *store.View  // that the statement is planned on
+	err    error        // the first one in reading the caller's rights
+	own    *readset.Own // of the plan; nil if they are not recorded
 	tables []*usedTable
 	reads  []lockedRow // that COMMIT must check
 	fresh  []lockedRow // that this attempt has newly locked
@@ -76,6 +79,7 @@ type Locks struct {
 	removesParent bool // a key in fresh is given up by its parent
 
 	autocommit bool // no transaction was open when the attempt began
+	outdated   int  // how often the statement has started over because its ranges had changed
 	planAgain  bool
 	blocked    *locktable.Request // to wait for before the next attempt
 }
@@ -120,7 +124,7 @@ func (l *Locks) Traits() *dialect.MySQLTraits { return l.traits }
 func (l *Locks) Adjust(env *result.Env, rights *access.Rights) {
 	kind := l.hosted.Statement.Kind
 	l.reads, l.rights, l.view = l.reads[:0], *rights, env.View
-	l.rights.Seen = nil
+	l.rights.Seen, l.own = nil, env.OwnReads
 	if env.ReadAt = l.state.Manager.Reader.Clock.Time(); l.snapshot != nil {
 		env.ReadAt = l.snapshot.At
 	}
@@ -278,6 +282,9 @@ func (l *Locks) Acquire(s *reading.State, writes *writeset.Set) error {
 		return err
 	}
 	if err := l.lockTables(); err != nil {
+		return err
+	}
+	if err := l.lockSpans(s); err != nil {
 		return err
 	}
 	if err := l.lockWrites(writes); err != nil {

@@ -42,8 +42,9 @@ type Manager struct {
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
 
-	locks locktable.Table
-	open  sync.Map // of *Transaction
+	locks  locktable.Table
+	ranges rangeRegistry
+	open   sync.Map // of *Transaction
 }
 
 // WaitingForLocks returns the number of statements that wait for a lock.
@@ -114,7 +115,7 @@ func (s *State) End(why *fault.Error) {
 	tx.Reads.Release()
 	tx.Claims.End(false)
 	if tx.locking != nil {
-		tx.locking.end()
+		tx.locking.end(s.Manager)
 	}
 	tx.Memory.Close()
 	s.Manager.open.Delete(tx)

@@ -40,6 +40,7 @@ type binder struct {
 	matches        []*expr.Expr // the different calls of MATCH
 	fullJoins      int
 	literalsPinned bool
+	locksAll       bool // there is a FOR UPDATE without OF
 	// collationVersion is that of the collations in COLLATE clauses.
 	collationVersion uint8
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
@@ -62,6 +63,9 @@ func Statement(
 ) *rel.Statement {
 	b := newBinder(builder, text, st, open)
 	b.statement(st)
+	if b.locksAll {
+		markLocked(b.out.Tables)
+	}
 	return b.out
 }
 

@@ -29,6 +29,15 @@ type fromClause struct {
 
 // from binds a table expression. left holds the tables before it, which LATERAL can read.
 func (b *binder) from(t syntax.Table, c *fromClause, left relation) relation {
+	first := len(b.out.Tables)
+	r := b.tableExpr(t, c, left)
+	if len(r.sources) == 1 {
+		r.sources[0].reads = b.out.Tables[first:]
+	}
+	return r
+}
+
+func (b *binder) tableExpr(t syntax.Table, c *fromClause, left relation) relation {
 	if b.Err() != nil {
 		return relation{node: b.oneRow()}
 	}

@@ -41,6 +41,7 @@ type source struct {
 	namespace string // "" if it has an alias or is not a table
 	columns   []*column
 	table     *rel.Table
+	reads     []*rel.Table // its table, or those of its view or subquery
 	key       []*expr.Expr // the columns that identify a row of a view, if it has such
 }
 

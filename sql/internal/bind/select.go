@@ -17,9 +17,9 @@ import (
 func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *query {
 	sel := q.Select
 	s := &scope{parent: outer, windowDefs: sel.Windows, hasGroupBy: len(sel.GroupBy) > 0}
-	b.out.Locks = b.out.Locks || sel.ForUpdate
 	clause := &fromClause{outer: outer, deleted: deletedQualifiers(sel.Where, nil)}
 	s.from = b.from(sel.From, clause, relation{})
+	b.lockingClause(sel, s)
 	node := b.where(s, sel.Where)
 	if sel.Rollup {
 		s.from = nullable(s.from)

@@ -147,6 +147,10 @@ func (p *Plan) Run(
 	if err == nil {
 		err = s.checkGrants()
 	}
+	readsOwnRows := false
+	if err == nil {
+		readsOwnRows, err = s.markSources()
+	}
 	switch {
 	case err != nil:
 	case p.Owners != nil:
@@ -156,6 +160,9 @@ func (p *Plan) Run(
 		err = s.insert(cells)
 	case p.Append == nil || !assumes || s.checksUpdates || !s.appendText():
 		err = s.change()
+	}
+	if readsOwnRows {
+		x.Env.OwnReads.RowsRead += x.RowsRead
 	}
 	if s.keys != nil && err == nil && x.Err() == nil {
 		err = s.enforceKeys()

@@ -22,6 +22,7 @@ type Table struct {
 	OwnerPos syntax.Pos
 
 	Write   bool // the statement changes its rows
+	Locked  bool // a locking clause applies to it
 	Deleted bool // deleted rows are visible
 	InView  bool // a view reads it; Pos is that of the view's name
 	Remote  bool // the rows come from another node, in no order that a plan can choose

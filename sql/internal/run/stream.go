@@ -30,7 +30,7 @@ func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
 	}
 	ranges := scan.CompileRanges(&c.Compiler, t.Stored(), op.KeyColumns, op.Ranges, c.valueList)
 	ranges.OfIndex(op.Index)
-	spec := scan.Compile(&c.Compiler, op, ranges, opt.ColumnConstraints(t, op.Filters), c.opts.Locks)
+	spec := scan.Compile(&c.Compiler, op, ranges, opt.ColumnConstraints(t, op.Filters), t.Locked)
 	if filter, owners := opt.OwnerFilter(t, op.Filters); filter != nil {
 		spec.Owners = c.CompileAll(owners)
 	}

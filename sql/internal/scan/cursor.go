@@ -35,7 +35,8 @@ type Cursor struct {
 	span   Span   // the current one
 	open   bool
 	// skipTo excludes the keys before it in the direction of the scan.
-	skipTo []byte
+	skipTo   []byte
+	progress spanProgress
 
 	reader
 	decoder
@@ -67,6 +68,7 @@ func (c *Cursor) Init(f *expr.Frame, spec *Spec, source *Source) {
 // Start positions the cursor before the first row, for the current values of the registers
 // that the scan's ranges depend on.
 func (c *Cursor) Start() {
+	c.leaveSpan()
 	c.open, c.batch, c.at, c.skipTo = false, nil, 0, nil
 	if c.spec.Match != nil {
 		c.startMatches()
@@ -91,6 +93,7 @@ func (c *Cursor) Start() {
 
 // Stop makes Next return false until the next Start.
 func (c *Cursor) Stop() {
+	c.leaveSpan()
 	c.open, c.batch, c.left, c.groups, c.at = false, nil, nil, nil, math.MaxInt
 	if c.matches != nil {
 		c.matches.rows = nil
@@ -110,6 +113,9 @@ func (c *Cursor) Next() bool {
 			}
 		case c.open:
 			if c.open = c.advance(); c.open && c.batch == nil && c.load() {
+				if c.progress == spanBegun {
+					c.progress = spanHasRow
+				}
 				return true
 			}
 		case c.hasRecords():
@@ -127,6 +133,7 @@ func (c *Cursor) Next() bool {
 
 // SkipGroup skips the remaining rows that agree with the current one on the leading key columns.
 func (c *Cursor) SkipGroup() {
+	c.leaveSpan()
 	var prefix []byte
 	columns := c.spec.Table.Stored().Columns
 	for n, i := range c.spec.KeyColumns[:c.spec.GroupPrefix] {
@@ -139,6 +146,7 @@ func (c *Cursor) SkipGroup() {
 }
 
 func (c *Cursor) nextSpan() bool {
+	c.leaveSpan()
 	for len(c.left) == 0 {
 		if len(c.groups) == 0 {
 			return c.nextMatches() || c.nextOther()
@@ -173,7 +181,9 @@ func (c *Cursor) begin(s Span) bool {
 	}
 	c.awaitKey(s)
 	c.recordSpan(s)
-	c.span = s
+	if c.span = s; c.owner.recordsOwnReads() {
+		c.progress = spanBegun
+	}
 	c.seek(s)
 	if c.overlaid {
 		c.pending, c.ahead, c.ended = c.pendingIn(s), false, false
@@ -289,4 +299,7 @@ func (c *Cursor) nextSystemRow() bool {
 }
 
 // Close releases the cursor's iterators.
-func (c *Cursor) Close() error { return c.reader.close() }
+func (c *Cursor) Close() error {
+	c.leaveSpan()
+	return c.reader.close()
+}

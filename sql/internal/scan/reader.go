@@ -152,8 +152,12 @@ func (c *Cursor) beginInKeyOrder() {
 		c.awaitKey(s)
 		c.recordSpan(s)
 		c.seekEntries(table.Span{Lo: s.Lo, Hi: s.Hi})
+		before := len(keys)
 		for c.entries.Next() && f.Tick() && f.Reserve(&c.keyBytes, size) {
 			keys, size = append(keys, bytes.Clone(c.entries.PK())), size+len(c.entries.PK())+2*sliceBytes
+		}
+		if c.owner.recordsOwnReads() {
+			c.addOwnRead(c.readSpan(s), c.readSpan(s), len(keys) > before)
 		}
 		if f.Fail(c.entries.Err()); c.overlaid {
 			for _, h := range c.pendingIn(s) {

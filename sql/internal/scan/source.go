@@ -40,6 +40,9 @@ type Source struct {
 	CurrentOnly bool
 	// Changed is set if the statement updates or deletes the rows that it finds.
 	Changed bool
+	// FeedsWrite is set if the statement writes rows of the same owner that depend on these, and
+	// ReadsTarget if it writes them to the same table.
+	FeedsWrite, ReadsTarget bool
 
 	// If restricted is set, a write to ns.*.t reads only the rows in keys; none if that is nil.
 	restricted bool

@@ -13,6 +13,8 @@ import (
 func (s *Source) RecordRead(spans ...readset.Span) {
 	if s.env.ValidatesReads && s.Table.Owner != syntax.AllOwners { // see recordAllOwners
 		s.record(s.Table.Stored().ShardIn(s.env.Layout(), s.Owner), s.Owner, spans)
+	} else if s.recordsOwnReads() {
+		s.env.OwnReads.Add(s.ownTarget(), spans...)
 	}
 }
 
@@ -24,11 +26,15 @@ func (s *Source) RecordKey(pk []byte) {
 }
 
 func (s *Source) record(shard ident.ShardID, owner ident.UserID, spans []readset.Span) {
+	s.env.Validated.Add(s.target(shard, owner), spans...)
+}
+
+func (s *Source) target(shard ident.ShardID, owner ident.UserID) readset.Target {
 	def := s.Table.Stored()
-	s.env.Validated.Add(readset.Target{
+	return readset.Target{
 		Table: def.ID, Schema: def.Version, Shard: shard, Partition: def.Partition(shard),
 		Owner: owner, AnyOwner: owner == "" && def.PerUser(),
-	}, spans...)
+	}
 }
 
 func (c *Cursor) recordSpan(s Span) {

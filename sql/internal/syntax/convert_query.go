@@ -132,6 +132,11 @@ func (c *converter) selectBody(s *ast.Select, q *Query) {
 		c.fail(c.syntaxError(c.next(0)))
 	}
 	out := &Select{Distinct: s.QueryOpts.Distinct, ForUpdate: locks(s.Lock)}
+	if out.ForUpdate {
+		for _, name := range s.Lock.Tables {
+			out.LockOf = append(out.LockOf, c.tableName(name))
+		}
+	}
 	out.Items, out.From, out.Where = c.items(s), c.tables(s.From), c.where(s.Where)
 	groupBy := s.GroupBy
 	if n := len(groupBy); n > 0 && c.is(c.markerToken(groupBy[n-1]), "WITH") {

@@ -292,6 +292,7 @@ func (r *rewriter) contextualKeyword(i int, word string) (last int, ok bool) {
 		word == "OFFSET" && r.isKeyword(i-2, "LIMIT"),
 		word == "FULL" && r.is(i+1, "JOIN", "OUTER"),
 		word == "JSON_TABLE" && beforeParen,
+		word == "OF" && r.startsWith(i-2, "FOR", "UPDATE"),
 		r.startsWith(i-1, "ON", "DUPLICATE", "KEY"), r.startsWith(i-2, "ON", "DUPLICATE", "KEY"):
 		r.operator(i, word)
 	default:

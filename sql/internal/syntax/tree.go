@@ -58,6 +58,7 @@ type Select struct {
 	Having    Expr
 	Windows   []*Window // of the WINDOW clause
 	ForUpdate bool
+	LockOf    []*TableName // of FOR UPDATE OF; nil for all tables
 }
 
 // Item is an element of a select list or of RETURNING.
