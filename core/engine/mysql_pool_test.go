@@ -128,3 +128,30 @@ func TestMySQLSession_schemaChangesWaitForTransactions(t *testing.T) {
 	dba.ok("", "SET lock_wait_timeout = 1; ALTER TABLE t ADD y INT")
 	a.fails(fault.MySQLDeadlock, "COMMIT")
 }
+
+func TestMySQLSession_timeoutAbortsTheTransaction(t *testing.T) {
+	var o engine.Options
+	o.Limits.TransactionTimeout = testkit.Slower * 300 * time.Millisecond
+	f, c, other := twoSessions(t, o)
+	for _, begin := range []string{"BEGIN", "SET autocommit = 0"} {
+		for _, end := range []string{"ROLLBACK", "COMMIT"} {
+			c.ok("", begin+"; UPDATE t SET n = n - 5 WHERE id = 1")
+			testkit.Eventually(t, 20*time.Second, "the transaction times out", func() bool {
+				return f.Rows(enginetest.Root, "SELECT COUNT(*) FROM system.transactions") == "0"
+			})
+			const second = "UPDATE t SET n = n + 5 WHERE id = 2"
+			c.fails(fault.MySQLQueryTimeout, second)
+			for _, sql := range []string{second, "SELECT n FROM t", "SAVEPOINT s", "LOCK TABLES t WRITE", second} {
+				c.fails(fault.MySQLDeadlock, sql)
+			}
+			if c.ok("1", "SELECT 1"); !c.Status().InTransaction {
+				t.Error("a driver would see no need for ROLLBACK")
+			}
+			if _, err := c.send(end); (err != nil) != (end == "COMMIT") {
+				t.Errorf("%s: %v", end, err)
+			}
+			c.ok("10,20", "SELECT n FROM t; ROLLBACK")
+			other.ok("10,20", "SELECT n FROM t")
+		}
+	}
+}

@@ -231,10 +231,10 @@ func (m *mysqlRequest) runOn(ctx context.Context, h *host, out outgoing, opts ho
 	case opts.Lead != 0 && errors.Is(err, replica.NotLeading(opts.Lead)):
 		return false, err
 	case !opts.Transaction:
-	case h.state.InTransaction:
+	case h.state.InTransaction, err == nil: // the transaction may have timed out just now
 		m.tx.host = h
 	case err != nil && (hadTransaction || h.state.Lost || fault.Is(err, fault.TransactionConflict)):
-		m.abort(ctx)
+		m.abort(ctx, err)
 	}
 	return true, err
 }

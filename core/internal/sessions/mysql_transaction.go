@@ -25,8 +25,9 @@ type mysqlTransaction struct {
 	actor    actor // SET kalam_user and kalam_group
 	host     *host // nil until it needs one
 
-	// aborted is set if the server rolled back a transaction that acted for somebody, or was meant
-	// to. Until the client ends it, statements fail; they would otherwise use another owner's rows.
+	// aborted is set if the server rolled back a transaction that the client may believe to be open.
+	// Until the client ends it, statements fail. They would otherwise commit without the earlier
+	// ones, or use another owner's rows.
 	aborted bool
 }
 
@@ -37,7 +38,7 @@ type transactionModes struct {
 
 var (
 	errAborted = fault.New(fault.TransactionConflict, "the transaction was rolled back after an "+
-		"error, so it can't act for its kalam_user or kalam_group; send ROLLBACK and run it again")
+		"error or a timeout; send ROLLBACK and run it again")
 	errReadOnly = fault.New(fault.InvalidSQL, "the statement cannot run in a READ ONLY transaction").
 			WithMySQL(fault.MySQLReadOnlyTransaction)
 )
@@ -236,10 +237,11 @@ func (m *mysqlRequest) rollback(ctx context.Context) {
 	}
 }
 
-// abort ends a transaction that its host has rolled back.
-func (m *mysqlRequest) abort(ctx context.Context) {
+// abort handles a transaction that its host has rolled back with the error cause. Clients expect a
+// rollback only after a conflict, which is MySQL's error 1213.
+func (m *mysqlRequest) abort(ctx context.Context, cause error) {
 	tx := m.tx
-	if m.rollback(ctx); tx.actor != (actor{}) {
+	if m.rollback(ctx); tx.actor != (actor{}) || !fault.Is(cause, fault.TransactionConflict) {
 		tx.host, tx.aborted = nil, true
 		m.tx = tx
 	}
