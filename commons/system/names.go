@@ -88,5 +88,9 @@ const (
 	StandardPrefix = "standard_"
 )
 
+// MySQL is the database that MySQL's tools expect on every server. It has no tables, and exists
+// only in MySQL sessions.
+const MySQL = "mysql"
+
 // RootUser is the account that is created on the first start, with the role dba.
 const RootUser = "root"

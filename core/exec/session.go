@@ -43,6 +43,7 @@ type MySQLOptions struct {
 	ConnectionID uint32 // the result of CONNECTION_ID()
 	Host         string // the client's host, for USER()
 	FoundRows    bool   // the client set CLIENT_FOUND_ROWS
+	Dumping      bool   // the client is mysqldump or a similar program
 	// Variables replaces the defaults of system variables that describe the server, such as port,
 	// have_ssl, max_allowed_packet and wait_timeout. Names are in lower case.
 	Variables map[string]string

@@ -168,6 +168,9 @@ func Columns(t *ddl.Table) []result.Column {
 
 // NoNamespace is the error of naming a namespace that does not exist.
 func NoNamespace(n ident.NamespaceID) error {
+	if n == system.MySQL {
+		return fault.New(fault.NamespaceNotFound, "database mysql is always empty; use another one")
+	}
 	return fault.New(fault.NamespaceNotFound, "namespace %s does not exist", n)
 }
 

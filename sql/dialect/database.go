@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -15,10 +16,21 @@ func (p *parser) acceptDatabase() bool {
 	return p.mysql && (p.accept("DATABASE") || p.accept("SCHEMA"))
 }
 
+// acceptMySQLDatabase consumes the name of the database mysql in MySQL mode.
+func (p *parser) acceptMySQLDatabase() bool {
+	ok := p.mysql && strings.EqualFold(p.peek().Name(p.src), system.MySQL)
+	if ok {
+		p.i++
+	}
+	return ok
+}
+
 // createDatabase reads [IF NOT EXISTS] name [options] of CREATE DATABASE.
 func (p *parser) createDatabase() (_ Kind, _ Node, err error) {
 	n := &ast.CreateNamespace{IfNotExists: p.ifNotExists()}
-	if n.Name, err = p.ownNamespace(); err != nil {
+	if p.acceptMySQLDatabase() { // a dump of all databases has this statement
+		n.Name = system.MySQL
+	} else if n.Name, err = p.ownNamespace(); err != nil {
 		return 0, nil, err
 	}
 	n.Options = map[string]string{ddl.OptionCompatibility: ddl.CompatibilityMySQL}

@@ -216,6 +216,9 @@ func (p *parser) anyNamespace() (ident.NamespaceID, error) {
 		p.i++
 		return system.Namespace, nil
 	}
+	if p.acceptMySQLDatabase() {
+		return system.MySQL, nil
+	}
 	return p.ownNamespace()
 }
 

@@ -15,6 +15,8 @@ type MySQLSession struct {
 	Host string `json:"host,omitempty"`
 	// FoundRows is set if the client asked that UPDATE count matched rows, not changed rows.
 	FoundRows bool `json:"found_rows,omitempty"`
+	// Dumping is set if the client is mysqldump or a similar program.
+	Dumping bool `json:"dumping,omitempty"`
 	// SkipForeignKeyChecks is set while foreign_key_checks is 0.
 	SkipForeignKeyChecks bool `json:"skip_foreign_key_checks,omitempty"`
 	// NoAutoValueOnZero is set while sql_mode contains NO_AUTO_VALUE_ON_ZERO: inserting 0 into an

@@ -35,6 +35,8 @@ type Lister struct {
 	// means all.
 	Namespace ident.NamespaceID
 	Name      ident.TableName
+	// Session is nil unless the rows answer a SHOW statement in a MySQL session.
+	Session *result.MySQLSession
 }
 
 // row has the values of a row by the names of their columns. Those that it lacks are NULL.
@@ -100,10 +102,23 @@ func (l *Lister) Rows(ctx context.Context, def *ddl.Table) (rows [][]value.Value
 // InformationSchema stands for the namespace information_schema, which has no definition.
 var InformationSchema = &ddl.Namespace{Name: system.Standard}
 
+// MySQLDatabase stands for the empty database mysql. mysqldump --all-databases writes nothing
+// unless SHOW DATABASES lists it.
+var MySQLDatabase = &ddl.Namespace{
+	Name: system.MySQL, Options: map[string]string{ddl.OptionCompatibility: ddl.CompatibilityMySQL},
+}
+
 func (l *Lister) namespaces() []*ddl.Namespace {
 	all := append([]*ddl.Namespace{InformationSchema}, l.Rights.Catalog.Namespaces()...)
+	if l.Session != nil {
+		all = append(all, MySQLDatabase)
+	}
 	return slices.DeleteFunc(all, func(n *ddl.Namespace) bool {
-		return l.Namespace != "" && n.Name != l.Namespace
+		if l.Namespace != "" {
+			return n.Name != l.Namespace
+		}
+		// A dump leaves out only MySQL's own system databases, and would fail on ours.
+		return n.Name == system.Namespace && l.Session != nil && l.Session.Dumping
 	})
 }
 

@@ -196,7 +196,7 @@ func TestShowCreateTable_replaysWithoutLoss(t *testing.T) {
 
 func TestShow_hasMySQLsColumns(t *testing.T) {
 	c := shop(t)
-	c.want("SHOW DATABASES", "Database", "d", "information_schema", "system")
+	c.want("SHOW DATABASES", "Database", "d", "information_schema", "mysql", "system")
 	c.want("SHOW SCHEMAS LIKE 'd'", "Database (d)", "d")
 	c.want("SHOW TABLES", "Tables_in_d", "c", "p", "v")
 	c.want("SHOW FULL TABLES FROM d LIKE 'V%'", "Tables_in_d (V%)|Table_type", "v|VIEW")

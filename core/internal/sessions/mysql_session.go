@@ -16,6 +16,7 @@ type MySQLOptions struct {
 	ConnectionID uint32
 	Host         string
 	FoundRows    bool
+	Dumping      bool
 	Variables    map[string]string
 	Status       func() map[string]string
 }
@@ -76,6 +77,7 @@ func (m *mysqlState) init(manager *Manager, opts MySQLOptions, database ident.Na
 		hosts: map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
 		settings: result.MySQLSession{
 			ConnectionID: opts.ConnectionID, Host: opts.Host, FoundRows: opts.FoundRows,
+			Dumping: opts.Dumping,
 		},
 	}
 	m.applyVariables()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -20,12 +21,12 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 ) {
 	var old ddl.Namespace
 	seq, err := s.Get(catalog.KeptNamespaces, string(n.Name), &old)
-	switch {
+	switch exists := seq != 0 || n.Name == system.MySQL; {
 	case err != nil:
 		return "", err
-	case seq != 0 && n.IfNotExists:
+	case exists && n.IfNotExists:
 		return fmt.Sprintf("namespace %s already exists", n.Name), nil
-	case seq != 0:
+	case exists:
 		return "", fault.New(fault.AlreadyExists, "namespace %s already exists", n.Name).
 			WithMySQL(fault.MySQLDatabaseExists)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -20,7 +21,7 @@ func Statements() statement.Table {
 }
 
 func use(_ context.Context, c *statement.Call, n *ast.UseNamespace) (*statement.Answer, error) {
-	if _, ok := c.Rights().Catalog.Namespace(n.Name); !ok {
+	if _, ok := c.Rights().Catalog.Namespace(n.Name); !ok && n.Name != system.MySQL {
 		return nil, statement.NoNamespace(n.Name)
 	}
 	return &statement.Answer{

@@ -127,7 +127,7 @@ func mysqlForm(c *statement.Call) *ast.ShowCatalog {
 }
 
 func (s mysqlShow) lister(c *statement.Call) *mysqlschema.Lister {
-	return &mysqlschema.Lister{Rights: c.Rights(), Views: s.views}
+	return &mysqlschema.Lister{Rights: c.Rights(), Views: s.views, Session: c.MySQL}
 }
 
 // selector is implemented by the statement.Runner of core/exec.
@@ -195,6 +195,9 @@ func findNamespace(c *statement.Call, named ident.NamespaceID) (*ddl.Namespace, 
 	}
 	if name == system.Standard {
 		return mysqlschema.InformationSchema, nil
+	}
+	if name == system.MySQL {
+		return mysqlschema.MySQLDatabase, nil
 	}
 	if n, ok := c.Rights().Catalog.Namespace(name); ok {
 		return n, nil

@@ -67,6 +67,7 @@ type loginRequest struct {
 	user         string
 	database     string
 	plugin       string
+	program      string // the connection attribute program_name
 	noPassword   bool
 }
 
@@ -78,7 +79,7 @@ func isSSLRequest(packet []byte) bool {
 	return len(packet) == sslRequestSize && d.uint(4)&capSSL != 0
 }
 
-// parseHandshake parses a handshake response. It ignores the character set and the attributes.
+// parseHandshake parses a handshake response. It ignores the character set.
 func parseHandshake(packet []byte) (loginRequest, error) {
 	d := decoder{rest: packet}
 	req := loginRequest{capabilities: uint32(d.uint(4)) & serverCapabilities}
@@ -98,7 +99,20 @@ func parseHandshake(packet []byte) (loginRequest, error) {
 	if d.failed || req.capabilities&capProtocol41 == 0 {
 		return loginRequest{}, errBadHandshake
 	}
+	if req.capabilities&capConnectAttrs != 0 {
+		req.program = findAttribute(d.bytes(d.length()), "program_name")
+	}
 	return req, nil
+}
+
+// findAttribute returns the value of a connection attribute, or "" if it is missing or malformed.
+func findAttribute(attributes []byte, name string) string {
+	for d := (decoder{rest: attributes}); len(d.rest) > 0; {
+		if key, text := d.bytes(d.length()), d.bytes(d.length()); string(key) == name {
+			return string(text)
+		}
+	}
+	return ""
 }
 
 // parseChangeUser parses the arguments of COM_CHANGE_USER. It leaves the plugin empty, because

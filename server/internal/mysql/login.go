@@ -139,7 +139,7 @@ func (c *conn) login(req loginRequest) error {
 		return err
 	}
 	c.deadline = time.Time{}
-	c.startSession(id)
+	c.startSession(id, req.program)
 	if req.database != "" {
 		if err := c.useDatabase(req.database); err != nil {
 			return err
@@ -226,7 +226,7 @@ func looksLikeToken(s string) bool {
 }
 
 // startSession replaces the session and all else that belongs to the previous user.
-func (c *conn) startSession(id engine.Identity) {
+func (c *conn) startSession(id engine.Identity, program string) {
 	db := c.server.opts.Engine
 	if c.session != nil {
 		c.session.Close()
@@ -234,6 +234,7 @@ func (c *conn) startSession(id engine.Identity) {
 	c.session = db.NewMySQLSession(engine.MySQLOptions{
 		ConnectionID: c.id, Host: c.host, FoundRows: c.capabilities&capFoundRows != 0,
 		Variables: c.server.variables, Status: c.statusVariables,
+		Dumping: program == "mysqldump" || program == "mariadb-dump" || program == "mydumper",
 	})
 	c.mayHoldLocks = false
 	c.mu.Lock()
