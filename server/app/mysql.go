@@ -66,6 +66,10 @@ func (s *server) serveMySQL(opts Options) (err error) {
 			"accepted; raise it with ulimit -n or LimitNOFILE",
 			"limit", c.MySQL.Connections, "taken", connections)
 	}
+	if !c.MySQL.Exact {
+		s.log.Info("MySQL clients get the behaviour of release 0.3; for MySQL's own, set " +
+			"mysql.exact = true (see docs/clients/mysql.md)")
+	}
 	s.mysql, err = mysql.Serve(s.requests, s.mysqlPort, mysql.Options{
 		Engine: s.db, Slots: s.api.StatementSlots(), Logger: s.log, Dev: opts.Dev,
 		TLS: s.mysqlTLS(), RequireTLS: c.MySQL.RequireTLS && c.TLS.On(),

@@ -223,7 +223,7 @@ func (a *alteration) literal(c *Column) (*Default, error) {
 	}
 	v, err := a.origin.Eval(c.Default.Func)
 	if err == nil {
-		v, err = c.Type.Convert(v)
+		v, err = c.Type.Convert(c.Type.TruncateTime(v))
 	}
 	if err == nil {
 		v, err = c.Type.Fit(v)

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"unicode/utf8"
 
@@ -195,6 +196,16 @@ func (t Type) Fit(v value.Value) (value.Value, error) {
 			"a value of length %d is too long for %s", n, t.SQL())
 	}
 	return v, nil
+}
+
+// TruncateTime drops the digits of a TIMESTAMP that a column of type t does not store, and leaves
+// other values unchanged. Apply it to the current time, which [Type.Fit] could round into the
+// future.
+func (t Type) TruncateTime(v value.Value) value.Value {
+	if t.Coarse == 0 || v.Kind() != value.Timestamp {
+		return v
+	}
+	return value.NewInt(value.Timestamp, v.Int()-v.Int()%int64(math.Pow10(t.Coarse)))
 }
 
 // roundTo rounds a number to a multiple of 10 to the power of digits, halves away

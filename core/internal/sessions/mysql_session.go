@@ -72,9 +72,9 @@ func (m *Manager) NewMySQLSession(opts MySQLOptions) *Session {
 
 func (m *mysqlState) init(manager *Manager, opts MySQLOptions, database ident.NamespaceID) {
 	*m = mysqlState{
-		opts: opts, database: database, system: sysvar.Values{Server: opts.Variables},
-		plain: manager.NewSession(),
-		hosts: map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
+		opts: opts, database: database, plain: manager.NewSession(),
+		system: sysvar.Values{Server: opts.Variables, Exact: manager.Transactions.MySQLExact},
+		hosts:  map[ident.NodeID]*host{}, homes: map[ident.ShardID]*host{},
 		settings: result.MySQLSession{
 			ConnectionID: opts.ConnectionID, Host: opts.Host, FoundRows: opts.FoundRows,
 			Dumping: opts.Dumping,

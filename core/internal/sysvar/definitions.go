@@ -43,7 +43,8 @@ const (
 	defaultCollation = "utf8mb4_0900_ai_ci"
 	year             = 365 * 24 * 60 * 60 // seconds
 
-	defaultSQLMode = "ANSI_QUOTES,ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE," +
+	defaultSQLMode = "ANSI_QUOTES," + exactSQLMode
+	exactSQLMode   = "ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE," +
 		"NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_ENGINE_SUBSTITUTION"
 )
 

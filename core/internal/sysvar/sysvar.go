@@ -26,6 +26,8 @@ type definition struct {
 type Values struct {
 	// Server replaces defaults with values that describe this server, in the form of SHOW VARIABLES.
 	Server map[string]string
+	// Exact is the setting mysql.exact, which takes ANSI_QUOTES out of the default sql_mode.
+	Exact bool
 
 	changed map[string]value.Value
 }
@@ -39,6 +41,8 @@ func (vs *Values) Global(name string) (value.Value, error) {
 		return value.NullValue, fault.New(fault.InvalidParameter,
 			"unknown system variable '%s'; SHOW VARIABLES lists all of them",
 			fault.Excerpt(name, maxExcerpt)).WithMySQL(fault.MySQLUnknownVariable)
+	case !replaced && name == SQLMode && vs.Exact:
+		return value.NewText(exactSQLMode), nil
 	case !replaced:
 		return def.initial, nil
 	case def.boolean:

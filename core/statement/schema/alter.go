@@ -73,7 +73,8 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		Now: env.Now.UTC(), By: c.ID.Caller, Eval: env.Generate, MySQL: c.MySQL != nil,
 	}
 	origin.NewCollations, origin.ConvertedCollations = s.collationVersions(t.Namespace)
-	next, work, err := ddl.Plan(t, resolveRenames(c, withCapitals(t, n)), origin)
+	actions := actionsWithWholeSeconds(c, t, resolveRenames(c, withCapitals(t, n)))
+	next, work, err := ddl.Plan(t, actions, origin)
 	if err != nil {
 		return "", nil, err
 	}

@@ -17,7 +17,10 @@ func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 	if n.Like == nil {
 		declared := *n // the parsed statement may be shared
 		declared.KeepCapitals = keep
-		return declared.TableIn(ns)
+		if t, warnings, err = declared.TableIn(ns); err == nil {
+			applyWholeSeconds(c, t)
+		}
+		return t, warnings, err
 	}
 	source, err := c.Table(n.Like)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 // a caller move it by up to a day, so it applies only if the caller could have written the column.
 func (w *writer) assignAutomatic(i int, v value.Value, p ddl.Privilege) (value.Value, error) {
 	c := &w.def.Columns[i]
+	v = c.Type.TruncateTime(v)
 	if v.IsNull() || w.x.Env.Zone() == nil || w.grantee == "" ||
 		w.def.Grant(w.grantee, p).Covers(c.ID) {
 		return w.assign(i, v)
