@@ -5,11 +5,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
-// tokenBytes is the memory needed to split a text into tokens, per byte of the text.
-const tokenBytes = 8
+// scanSize estimates the memory needed to split a text into tokens and values. The tokens of a very
+// long text are counted, because it may be little more than one large value.
+func scanSize(text string) int64 {
+	const veryLong, perByte, perToken = 1 << 20, 8, 32
+	if len(text) <= veryLong {
+		return perByte * int64(len(text))
+	}
+	return 2*int64(len(text)) + perToken*int64(dialect.CountTokens(text))
+}
 
 func payerOf(id session.Identity) memory.Payer {
 	return memory.PayerOf(id.Caller, id.Role, id.Acting())

@@ -469,8 +469,7 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 
 // plan has the query engine run the statement on s. The caller keeps s.
 func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error) {
-	text := tokenBytes * int64(len(r.st.Text))
-	if err := r.memory.Resize(text); err != nil { // an earlier plan is gone
+	if err := r.memory.Resize(scanSize(r.st.Text)); err != nil { // an earlier plan is gone
 		return nil, err
 	}
 	if err := s.Parse(); err != nil {

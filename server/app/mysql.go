@@ -48,6 +48,23 @@ func mysqlConnections(c *config.Config, l net.Listener) int {
 	return max(1, connectionsFor(4*c.MySQL.Connections, openFiles())/4)
 }
 
+// mysqlTextBytes returns the limit on the SQL text of a MySQL client, which reads it as
+// max_allowed_packet. Drivers and dumps put values into the text, so it may fill a whole request.
+func mysqlTextBytes(c *config.Loaded) int {
+	if c.Source("limits.sql_size") == config.FromDefault {
+		return int(c.Limits.BodySize)
+	}
+	return int(c.Limits.SQLSize)
+}
+
+// mysqlTokens returns the limit on the tokens of a MySQL client's query or write.
+func mysqlTokens(c *config.Loaded) int {
+	if c.Source("limits.sql_tokens") == config.FromDefault {
+		return max(c.Limits.SQLTokens, mysqlTextBytes(c))
+	}
+	return c.Limits.SQLTokens
+}
+
 // filesBeside returns the open-file limit that remains beside n connections, or 0 if it is unknown.
 func filesBeside(n int) uint64 {
 	files := openFiles()
@@ -74,8 +91,8 @@ func (s *server) serveMySQL(opts Options) (err error) {
 		Engine: s.db, Slots: s.api.StatementSlots(), Logger: s.log, Dev: opts.Dev,
 		TLS: s.mysqlTLS(), RequireTLS: c.MySQL.RequireTLS && c.TLS.On(),
 		MaxConnections: connections, UserConnections: c.MySQL.UserConnections,
-		MaxPacketBytes: int(c.Limits.BodySize),
-		LoginTimeout:   c.MySQL.LoginTimeout, IdleTimeout: c.MySQL.IdleTimeout,
+		MaxPacketBytes: int(c.Limits.BodySize), MaxTextBytes: mysqlTextBytes(opts.Config),
+		LoginTimeout: c.MySQL.LoginTimeout, IdleTimeout: c.MySQL.IdleTimeout,
 		TransferTimeout: c.API.StreamWriteTimeout,
 	})
 	if err != nil {

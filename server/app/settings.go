@@ -68,6 +68,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 			SQL: dialect.Limits{
 				MaxBytes: int(c.Limits.SQLSize), MaxTokens: c.Limits.SQLTokens,
 				MaxStatements: c.Limits.Statements,
+				MySQLBytes:    mysqlTextBytes(c), MySQLTokens: mysqlTokens(c),
 			},
 			StatementTimeout:   c.Limits.StatementTimeout,
 			TransactionTimeout: c.Limits.TransactionTimeout,

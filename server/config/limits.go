@@ -27,10 +27,12 @@ var limitsSettings = []Setting{
 		Doc:   "Maximum size of a request body.",
 		field: func(c *Config) any { return &c.Limits.BodySize }},
 	{Section: "limits", Key: "sql_size", Default: "1MiB", Min: int64(KiB),
-		Doc:   "Maximum size of the SQL text in a request.",
+		Doc: "Maximum size of the SQL text in a request. If this is not set, the limit for MySQL " +
+			"clients is body_size. They read it as max_allowed_packet.",
 		field: func(c *Config) any { return &c.Limits.SQLSize }},
 	{Section: "limits", Key: "sql_tokens", Default: "100000", Min: 100,
-		Doc:   "Maximum number of SQL tokens in a request.",
+		Doc: "Maximum number of SQL tokens in a request. If this is not set, it does not apply to " +
+			"the queries and writes of MySQL clients.",
 		field: func(c *Config) any { return &c.Limits.SQLTokens }},
 	{Section: "limits", Key: "statements", Default: "64", Min: 1,
 		Doc:   "Maximum number of statements in a request.",

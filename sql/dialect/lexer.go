@@ -25,7 +25,11 @@ func Lex(text string, lim Limits) ([]Token, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
-	lx := lexer{src: text, tokens: make([]Token, 0, len(text)/4+8)}
+	capacity := len(text)/4 + 8
+	if len(text) > longText {
+		capacity = CountTokens(text)
+	}
+	lx := lexer{src: text, tokens: make([]Token, 0, capacity)}
 	for {
 		more, err := lx.next()
 		if err != nil {
@@ -33,6 +37,25 @@ func Lex(text string, lim Limits) ([]Token, error) {
 		}
 		if !more {
 			return lx.tokens, nil
+		}
+	}
+}
+
+// longText is the size in bytes from which [Lex] allocates exactly the tokens that it needs.
+const longText = 1 << 20
+
+// CountTokens returns the number of tokens in text, up to the first malformed one. It needs little
+// memory, so that a caller can charge for that of [Lex] in advance.
+func CountTokens(text string) (n int) {
+	const lookBack = 8 // more tokens than the lexer looks at
+	lx := lexer{src: text, tokens: make([]Token, 0, 1024)}
+	for {
+		if more, err := lx.next(); !more || err != nil {
+			return n + len(lx.tokens)
+		}
+		if len(lx.tokens) == cap(lx.tokens) {
+			done := len(lx.tokens) - lookBack
+			n, lx.tokens = n+done, append(lx.tokens[:0], lx.tokens[done:]...)
 		}
 	}
 }

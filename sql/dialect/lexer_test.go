@@ -103,3 +103,13 @@ func TestQuote_ReadsBack(t *testing.T) {
 		t.Error("double-quoted and bare names read wrong")
 	}
 }
+
+func TestCountTokens(t *testing.T) {
+	for _, n := range []int{0, 1, 204, 205, 5000} {
+		text := strings.Repeat("t.a, 'b' /* ' */ + ", n)
+		tokens, err := dialect.Lex(text, dialect.Limits{})
+		if got := dialect.CountTokens(text); err != nil || got != len(tokens) {
+			t.Errorf("%d repetitions: counted %d tokens of %d, %v", n, got, len(tokens), err)
+		}
+	}
+}

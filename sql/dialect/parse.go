@@ -16,7 +16,12 @@ func Parse(text string, lim Limits) ([]Statement, error) { return parseText(text
 
 // ParseMySQL is like [Parse] for a session in MySQL mode, which accepts more statements and
 // versioned comments. For a text that has only comments, it returns no statements and no error.
+//
+// The text may be the result of [MySQLSyntax.Normalize], which at most doubles its size. So it may
+// have twice [Limits.MySQLBytes], and the caller must check the size of what the client has sent.
 func ParseMySQL(text string, lim Limits) ([]Statement, error) {
+	lim = lim.WithDefaults()
+	lim.MaxBytes = 2 * lim.MySQLBytes
 	all, err := parseText(MySQLSyntax{}.Normalize(text), lim, true)
 	if fault.Is(err, fault.EmptySQL) && strings.Trim(text, "; \t\r\n") != "" {
 		return nil, nil
@@ -92,8 +97,8 @@ func cut(src string, toks []Token) (one, rest []Token) {
 // parseOne recognises the statement that toks are; there is at least one.
 func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, error) {
 	var st Statement
-	if mysql && len(toks) > lim.MaxTokens {
-		lim.MaxTokens += constantRowTokens(src, toks)
+	if mysql && len(toks) > lim.MaxTokens && isQueryOrWrite(src, toks[0]) {
+		lim.MaxTokens = lim.MySQLTokens + constantRowTokens(src, toks)
 	}
 	if err := bound(src, toks, lim); err != nil {
 		return st, err
@@ -122,6 +127,13 @@ func parseOne(src string, toks []Token, lim Limits, mysql bool) (Statement, erro
 		err = p.inspect(&st, source)
 	}
 	return st, err
+}
+
+// isQueryOrWrite reports whether a statement with this first token is for the query engine, which
+// charges the memory of its tokens before it parses them.
+func isQueryOrWrite(src string, first Token) bool {
+	_, ok := engineKinds[strings.ToUpper(first.Text(src))]
+	return ok || first.Is(src, wordWith) || first.Kind == LeftParen
 }
 
 // execute reads EXECUTE [AS [USER] 'id'] [IN GROUP 'id'] (statement [;]), notes in st who and

@@ -49,6 +49,12 @@ type Limits struct {
 	MaxDepth      int // nesting depth of parentheses and CASE; default 200
 	MaxHeight     int // height of an expression tree, in operators; default 2,000
 	MaxStatements int // statements per text; default 64
+
+	// MySQLBytes replaces MaxBytes for the text of a MySQL client, and MySQLTokens replaces
+	// MaxTokens for its queries and writes. Drivers put values into the text, up to the size of a
+	// packet. They default to MaxBytes and MaxTokens if those are set, and otherwise to 16 MiB and
+	// to no limit.
+	MySQLBytes, MySQLTokens int
 }
 
 // WithDefaults returns l with each zero or negative field set to its default.
@@ -58,6 +64,10 @@ func (l Limits) WithDefaults() Limits {
 			*n = def
 		}
 	}
+	set(&l.MySQLBytes, l.MaxBytes)
+	set(&l.MySQLBytes, 16<<20)
+	set(&l.MySQLTokens, l.MaxTokens)
+	set(&l.MySQLTokens, l.MySQLBytes)
 	set(&l.MaxBytes, 1<<20)
 	set(&l.MaxTokens, 200_000)
 	set(&l.MaxDepth, 200)

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -30,11 +31,17 @@ func (m *Manager) Inspect(
 	}
 	s.state.Lock()
 	defer s.state.Unlock()
+	limits := m.Limits
 	if req.MySQL = nil; s.mysql != nil {
-		req.MySQL = new(s.mysql.settings)
-		req.Namespace, req.SQL = s.mysql.database, s.mysql.syntax.Normalize(req.SQL)
+		var account memory.Account
+		defer account.Close()
+		if req.SQL, err = m.admitMySQLText(id, s.mysql.syntax, req.SQL, &account); err != nil {
+			return 0, err
+		}
+		req.MySQL, req.Namespace = new(s.mysql.settings), s.mysql.database
+		limits = m.normalizedLimits(req.SQL)
 	}
-	if params, err = countParams(req.SQL, m.Limits); err != nil {
+	if params, err = countParams(req.SQL, limits); err != nil {
 		return 0, err
 	}
 	stmts, err := m.parse(&req)

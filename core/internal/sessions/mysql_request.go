@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -45,9 +46,11 @@ func (c *call) parseMySQL() ([]dialect.Statement, error) {
 		return nil, fault.New(fault.InvalidParameter, "a MySQL session accepts only SQL text and "+
 			"parameters; send lists of statements, request ids and bound rows in another session")
 	}
-	text := req.SQL
-	if m.syntax != (dialect.MySQLSyntax{}) {
-		text = m.syntax.Normalize(text)
+	var account memory.Account
+	defer account.Close()
+	text, err := c.m.admitMySQLText(c.id, m.syntax, req.SQL, &account)
+	if err != nil {
+		return nil, err
 	}
 	q := Query{text, req.Params}
 	stmts, err := c.m.ParseQuery(&q, true)

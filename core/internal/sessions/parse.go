@@ -91,11 +91,12 @@ func (m *Manager) ParseQuery(q *Query, mysql bool) ([]dialect.Statement, error) 
 	if len(q.Params) == 0 || refused == nil && (len(list) != 1 || !list[0].NeedsLiterals()) {
 		return list, refused
 	}
-	text := q.SQL
+	text, limits := q.SQL, m.Limits
 	if mysql {
 		text = dialect.MySQLSyntax{}.Normalize(text)
+		limits = m.normalizedLimits(text)
 	}
-	in, err := dialect.InlineParams(text, q.Params, m.Limits)
+	in, err := dialect.InlineParams(text, q.Params, limits)
 	if err != nil || !in.Changed {
 		return list, cmp.Or(err, refused)
 	}

@@ -48,6 +48,9 @@ type Options struct {
 	MaxConnections  int
 	UserConnections int // of one account with the role user
 	MaxPacketBytes  int
+	// MaxTextBytes is the engine's limit on SQL text, which is announced as max_allowed_packet. 0
+	// means MaxPacketBytes.
+	MaxTextBytes int
 
 	LoginTimeout    time.Duration // for a whole login, including TLS
 	IdleTimeout     time.Duration // between commands
@@ -95,7 +98,7 @@ func Serve(ctx context.Context, l net.Listener, opts Options) (*Server, error) {
 		conns: make(map[uint32]*conn), perUser: make(map[ident.UserID]int),
 		variables: map[string]string{
 			"port":                port,
-			"max_allowed_packet":  strconv.Itoa(opts.MaxPacketBytes),
+			"max_allowed_packet":  strconv.Itoa(cmp.Or(opts.MaxTextBytes, opts.MaxPacketBytes)),
 			"max_connections":     strconv.Itoa(opts.MaxConnections),
 			"wait_timeout":        idle,
 			"interactive_timeout": idle,

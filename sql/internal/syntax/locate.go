@@ -24,7 +24,7 @@ func (t *Text) Locate(f *fault.Error, params []value.Value, c Culprit) *fault.Er
 	if f.Position > 0 || c.Name == "" && c.Row == 0 && !isAboutValue(f.Code) {
 		return f
 	}
-	tokens, err := dialect.Lex(t.SQL, dialect.Limits{}) // t.tokens lacks the rows
+	tokens, err := dialect.Lex(t.SQL, dialect.Limits{MaxBytes: len(t.SQL)}) // t.tokens lacks the rows
 	if err != nil || len(tokens) == 0 {
 		return f
 	}

@@ -19,7 +19,7 @@ const maxParams = 65535
 func Scan(sql string) (*Text, error) { return scan(sql, nil) }
 
 func scan(sql string, variables map[string]value.Value) (*Text, error) {
-	tokens, err := dialect.Lex(sql, dialect.Limits{})
+	tokens, err := dialect.Lex(sql, dialect.Limits{MaxBytes: len(sql)}) // dialect.Parse has limited it
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func stringContent(s string) string {
 	if end == len(s) {
 		return dialect.UnquoteString(s)
 	}
-	parts, err := dialect.Lex(s, dialect.Limits{})
+	parts, err := dialect.Lex(s, dialect.Limits{MaxBytes: len(s)})
 	if err != nil { // cannot happen: s is a sequence of tokens
 		return s
 	}
