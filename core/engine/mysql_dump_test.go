@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -29,5 +30,60 @@ func TestMySQLSession_databaseMySQL(t *testing.T) {
 	f.Fails(enginetest.Root, fault.InvalidParameter, "USE mysql")
 	if got := f.Rows(enginetest.Root, "SELECT COUNT(*) FROM information_schema.schemata WHERE schema_name = 'mysql'"); got != "0" {
 		t.Errorf("other protocols list the database: %s", got)
+	}
+}
+
+var removals = []string{"DROP TABLE t", "DROP TABLE IF EXISTS own, t", "TRUNCATE t", "DROP DATABASE app"}
+
+func TestMySQLExact_dropNeedsConfirmation(t *testing.T) {
+	f, alice, _ := twoSessions(t, engine.Options{MySQLExact: true})
+	c := connectMySQL(t, f.DB, enginetest.Root)
+	c.ok("", "CREATE TABLE own (id INT PRIMARY KEY); INSERT INTO own VALUES (1); INSERT INTO t (n) VALUES (1)")
+	refused := func() {
+		t.Helper()
+		for _, sql := range removals {
+			if _, err := c.send(sql); !fault.Is(err, fault.NotEmpty) || !strings.Contains(err.Error(), "SET kalam_drop_all_owners = 1") {
+				t.Fatalf("%s: %v", sql, err)
+			}
+		}
+	}
+	refused()
+	f.RunJob("FLUSH TABLE app.t", "completed")
+	refused()
+	alice.ok("2", "SELECT COUNT(*) FROM t; DELETE FROM t")
+	c.ok("1", "SELECT id FROM own; TRUNCATE t; DROP TABLE own; SHOW WARNINGS")
+
+	f.Run(enginetest.Root, "CREATE GROUP 'room'")
+	c.ok("", "EXECUTE IN GROUP 'room' (INSERT INTO t (n) VALUES (1))")
+	refused()
+	c.ok("", "SET kalam_drop_all_owners = 1; TRUNCATE t; SHOW WARNINGS")
+	c.Reset()
+	alice.ok("", "INSERT INTO t (n) VALUES (1)")
+	refused()
+	f.Run(enginetest.Root, "DROP TABLE app.t") // other protocols need no confirmation
+	c.ok("", "CREATE SHARED TABLE news (id INT PRIMARY KEY); INSERT INTO news VALUES (1); DROP DATABASE app")
+}
+
+func TestMySQLSession_warnsOfOtherOwners(t *testing.T) {
+	f, alice, _ := twoSessions(t, engine.Options{})
+	c := connectMySQL(t, f.DB, enginetest.Root)
+	c.ok("", "CREATE TABLE own (id INT PRIMARY KEY); INSERT INTO own VALUES (1); CREATE VIEW v AS SELECT id FROM t")
+	dump := connectDump(t, f.DB, enginetest.Root)
+	for _, step := range []struct {
+		client *sessionClient
+		table  string
+		warns  bool
+	}{{dump, "t", true}, {dump, "own", false}, {dump, "v", false}, {c, "t", false}, {connectDump(t, f.DB, enginetest.Bob), "t", false}} {
+		got, err := step.client.send("SHOW CREATE TABLE app." + step.table)
+		if err != nil || strings.Contains(got, "-- WARNING") != step.warns {
+			t.Errorf("%s for %s: %q, %v", step.table, step.client.id.Caller, got, err)
+		}
+	}
+	for _, sql := range removals {
+		c.ok("", strings.Replace(sessionTable, "TABLE", "TABLE IF NOT EXISTS", 1))
+		alice.ok("", "INSERT INTO t (n) VALUES (1)")
+		if got, err := c.send(sql + "; SHOW WARNINGS"); err != nil || !strings.Contains(got, "owners other than root from app.t") {
+			t.Errorf("%s: %q, %v", sql, got, err)
+		}
 	}
 }

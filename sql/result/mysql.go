@@ -17,6 +17,8 @@ type MySQLSession struct {
 	FoundRows bool `json:"found_rows,omitempty"`
 	// Dumping is set if the client is mysqldump or a similar program.
 	Dumping bool `json:"dumping,omitempty"`
+	// DropsAllOwners is set while kalam_drop_all_owners is 1.
+	DropsAllOwners bool `json:"drops_all_owners,omitempty"`
 	// SkipForeignKeyChecks is set while foreign_key_checks is 0.
 	SkipForeignKeyChecks bool `json:"skip_foreign_key_checks,omitempty"`
 	// NoAutoValueOnZero is set while sql_mode contains NO_AUTO_VALUE_ON_ZERO: inserting 0 into an

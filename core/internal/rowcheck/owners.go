@@ -8,21 +8,36 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// ownerSearch asks whether a table has rows of groups, or else of users.
+// ownerSearch asks whether a table has rows of groups, or else of users. If Except is set, it
+// asks for the rows of any owner but that one.
 type ownerSearch struct {
 	Table  ident.TableID `json:"table"`
 	Groups bool          `json:"groups"`
+	Except ident.UserID  `json:"except,omitempty"`
 }
 
 // HasExcludedRows reports whether t has rows of the kind of owner that its option OWNERS excludes.
 //
 // REQUIRES: t.Owners != ddl.BothOwners
 func (v *Verifier) HasExcludedRows(ctx context.Context, t *ddl.Table) (bool, error) {
-	search := ownerSearch{Table: t.ID, Groups: t.Owners == ddl.UserOwners}
+	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Groups: t.Owners == ddl.UserOwners})
+}
+
+// HasRowsOfOthers reports whether t has rows that belong to a user or group other than owner.
+//
+// REQUIRES: t.PerUser()
+func (v *Verifier) HasRowsOfOthers(ctx context.Context, t *ddl.Table, owner ident.UserID) (
+	bool, error,
+) {
+	return v.hasRows(ctx, t, ownerSearch{Table: t.ID, Except: owner})
+}
+
+func (v *Verifier) hasRows(ctx context.Context, t *ddl.Table, search ownerSearch) (bool, error) {
 	err := v.ownerSearches.Each(ctx, t.ShardsIn(v.DB.Layout()), search,
 		func(ident.ShardID, struct{}) error { return errFound })
 	if errors.Is(err, errFound) {
@@ -47,27 +62,36 @@ func (v *Verifier) searchOwners(
 		return nil
 	}
 	s := &shardScan{rows: table.Table{Part: part}, expired: clock.ExpiredBelow(v.Clock.Time(), t.TTL)}
-	s.next, s.end = row.RowSpace()
-	// The keys of groups begin with a mark that sorts before every user id.
-	firstUser := row.PrefixEnd([]byte(string(s.next) + string(ident.GroupID("").Owner())))
-	if search.Groups {
-		s.end = firstUser
-	} else {
-		s.next = firstUser
-	}
-	for s.next != nil {
-		if err := ctx.Err(); err != nil {
-			return fault.From(err)
-		}
-		view := v.DB.View()
-		owners, err := s.nextKeys(view)
-		view.Release()
-		if err != nil {
-			return err
-		}
-		if len(owners) > 0 {
-			return emit(struct{}{})
+	for _, keys := range search.ranges() {
+		for s.next, s.end = keys.Lo, keys.Hi; s.next != nil; {
+			if err := ctx.Err(); err != nil {
+				return fault.From(err)
+			}
+			view := v.DB.View()
+			owners, err := s.nextKeys(view)
+			view.Release()
+			if err != nil {
+				return err
+			}
+			if len(owners) > 0 {
+				return emit(struct{}{})
+			}
 		}
 	}
 	return nil
+}
+
+// ranges returns the keys of the rows that are searched for.
+func (s ownerSearch) ranges() []store.Range {
+	lo, hi := row.RowSpace()
+	if s.Except != "" {
+		own := row.UserPrefix(s.Except, 0)
+		return []store.Range{{Lo: lo, Hi: own}, {Lo: row.PrefixEnd(own), Hi: hi}}
+	}
+	// The keys of groups begin with a mark that sorts before every user id.
+	firstUser := row.PrefixEnd([]byte(string(lo) + string(ident.GroupID("").Owner())))
+	if s.Groups {
+		return []store.Range{{Lo: lo, Hi: firstUser}}
+	}
+	return []store.Range{{Lo: firstUser, Hi: hi}}
 }

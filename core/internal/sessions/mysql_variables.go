@@ -76,6 +76,7 @@ func (m *mysqlState) applyVariables() {
 	m.maxExecutionTime = time.Duration(vars.Known(sysvar.MaxExecutionTime).Int()) * time.Millisecond
 	m.selectLimit = vars.Known(sysvar.SelectLimit).Uint()
 	s.SkipForeignKeyChecks = vars.Known(sysvar.ForeignKeyChecks).Int() == 0
+	s.DropsAllOwners = vars.Known(sysvar.DropAllOwners).Int() != 0
 	s.NoAutoValueOnZero = vars.HasMode("NO_AUTO_VALUE_ON_ZERO")
 	s.AllowUngrouped = !vars.HasMode("ONLY_FULL_GROUP_BY")
 	s.ANSIQuotes = vars.HasMode("ANSI_QUOTES")

@@ -16,6 +16,7 @@ import (
 // The variables that change how statements run.
 const (
 	Autocommit           = "autocommit"
+	DropAllOwners        = "kalam_drop_all_owners"
 	ForeignKeyChecks     = "foreign_key_checks"
 	RowLockWait          = "innodb_lock_wait_timeout"
 	TableLockWait        = "lock_wait_timeout"
@@ -50,6 +51,7 @@ const (
 
 var definitions = map[string]definition{
 	Autocommit:           flag(true),
+	DropAllOwners:        flag(false),
 	ForeignKeyChecks:     flag(true),
 	RowLockWait:          number(50, 1, year),
 	TableLockWait:        number(year, 1, year),

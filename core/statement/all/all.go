@@ -240,7 +240,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 			Groups: p.Groups,
 		}),
 		sessions.Statements(),
-		show.WithMySQL(show.Statements(p.Listing), p.SQL),
+		changes.WithDumpWarning(show.WithMySQL(show.Statements(p.Listing), p.SQL)),
 		storages.WithBackupWarnings(storages.Statements(p.Storages, changes), p.Backups),
 		topics.CheckedStatements(p.topics, p.Auth),
 	}

@@ -56,6 +56,9 @@ func (s *steps) dropTables(ctx context.Context, c *statement.Call, n *ast.DropTa
 	if err := s.keepPolicies(ctx, nil, tables...); err != nil {
 		return "", err
 	}
+	if err := s.guardOtherOwners(ctx, c, tables...); err != nil {
+		return "", err
+	}
 	if err := s.hide(ctx, tables); err != nil {
 		return "", err
 	}

@@ -105,6 +105,9 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 	if err := s.keepPolicies(ctx, nil, tables...); err != nil {
 		return "", err
 	}
+	if err := s.guardOtherOwners(ctx, c, tables...); err != nil {
+		return "", err
+	}
 	for _, t := range tables {
 		if err := s.drop(ctx, t); err != nil {
 			return "", err

@@ -162,6 +162,9 @@ func (s *steps) dropTable(ctx context.Context, c *statement.Call, n *ast.DropTab
 	if err := s.keepPolicies(ctx, nil, t); err != nil {
 		return "", err
 	}
+	if err := s.guardOtherOwners(ctx, c, t); err != nil {
+		return "", err
+	}
 	return fmt.Sprintf("table %s dropped", t.FullName()), s.drop(ctx, t)
 }
 

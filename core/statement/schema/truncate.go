@@ -21,6 +21,9 @@ func (s *steps) truncateTable(ctx context.Context, c *statement.Call, n *ast.Tru
 	if err == nil {
 		err = s.checkUnreferenced(c, "truncate", t)
 	}
+	if err == nil {
+		err = s.guardOtherOwners(ctx, c, t)
+	}
 	if err != nil {
 		return "", err
 	}
