@@ -37,6 +37,7 @@ const (
 	MySQLPacketTooLarge        MySQLNumber = 1153
 	MySQLPacketsOutOfOrder     MySQLNumber = 1156
 	MySQLTooManyRows           MySQLNumber = 1172
+	MySQLUnsafeUpdate          MySQLNumber = 1175
 	MySQLNoFullTextIndex       MySQLNumber = 1191
 	MySQLUnknownVariable       MySQLNumber = 1193
 	MySQLLockWaitTimeout       MySQLNumber = 1205

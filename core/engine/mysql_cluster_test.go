@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -36,6 +37,11 @@ func testClusterMySQLSessions(t *testing.T) {
 	finish()
 	transferConcurrently([]*sessionClient{a, b, connect(home), connect(second)}, 5)
 	a.ok("32,40,1", "SELECT n FROM t WHERE id <= 2; SELECT GET_LOCK('m', 0)")
+
+	// Long texts and the session's modes reach the other node.
+	a.ok("2000000", "BEGIN; SELECT LENGTH(_binary '"+strings.Repeat("\xfe", 2_000_000)+"') FROM t WHERE id = 1; ROLLBACK")
+	a.fails(fault.MySQLUnsafeUpdate, "SET sql_safe_updates = 1; DELETE FROM t")
+	a.ok("", "SET sql_safe_updates = 0")
 
 	// A cancelled statement leaves its transaction open on the other node.
 	b.ok("", "BEGIN; UPDATE t SET n = 0 WHERE id = 1; SET max_execution_time = 100")

@@ -123,7 +123,7 @@ func TestMySQLSession_variables(t *testing.T) {
 	c.fails(fault.MySQLWrongVariableValue, "SET @p = 6, autocommit = 2")
 	c.ok("5", "SELECT @p")
 	for _, sql := range []string{"SET NAMES latin1", "SET sql_mode = 'PIPES_AS_CONCAT'",
-		"SET sql_safe_updates = 1", "SET version = '9'"} {
+		"SET sql_auto_is_null = 1", "SET version = '9'"} {
 		c.fails(fault.MySQLWrongVariableValue, sql)
 	}
 	c.fails(fault.MySQLUnknownTimeZone, "SET time_zone = 'Nowhere'")

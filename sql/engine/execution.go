@@ -86,6 +86,9 @@ func (x *execution) start() error {
 		x.result.Columns = x.columns(p.write.Returning)
 		return cmp.Or(p.write.Run(&x.Execution, x.text.Cells, &x.result, &x.culprit), x.Execution.Close())
 	}
+	if x.Env.MySQL != nil {
+		x.MaxRowsRead = x.Env.MySQL.MaxJoinSize
+	}
 	x.result.Columns = x.columns(p.statement.Outputs)
 	x.rows, x.row = p.query.New(&x.Execution), make([]value.Value, len(p.outputs))
 	x.rows.Open()
@@ -128,7 +131,7 @@ func (x *execution) Next(ctx context.Context) (row []value.Value, err error) {
 	x.Ctx = ctx
 	x.Fail(ctx.Err())
 	found := x.rows.Next()
-	if found {
+	if x.CheckRowsRead(); found {
 		for i, eval := range x.plan.outputs {
 			x.row[i] = eval(&x.Frame)
 		}

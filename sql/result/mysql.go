@@ -29,6 +29,10 @@ type MySQLSession struct {
 	// AllowUngrouped is set while sql_mode lacks ONLY_FULL_GROUP_BY: a column that is neither
 	// grouped nor in an aggregate then has its value in any row of the group.
 	AllowUngrouped bool `json:"allow_ungrouped,omitempty"`
+	// SafeUpdates is set while sql_safe_updates is 1.
+	SafeUpdates bool `json:"safe_updates,omitempty"`
+	// MaxJoinSize is the number of stored rows that a query may read, or 0 for any.
+	MaxJoinSize int64 `json:"max_join_size,omitempty"`
 	// TimeZone is the value of time_zone, such as "+02:00" or "Europe/Paris"; "" means UTC.
 	TimeZone string `json:"time_zone,omitempty"`
 	// Zone is the location that TimeZone names, or nil for UTC.

@@ -77,6 +77,10 @@ func (m *mysqlState) applyVariables() {
 	m.selectLimit = vars.Known(sysvar.SelectLimit).Uint()
 	s.SkipForeignKeyChecks = vars.Known(sysvar.ForeignKeyChecks).Int() == 0
 	s.DropsAllOwners = vars.Known(sysvar.DropAllOwners).Int() != 0
+	s.SafeUpdates = vars.Known(sysvar.SafeUpdates).Int() != 0
+	if s.MaxJoinSize = 0; vars.Known(sysvar.BigSelects).Int() == 0 {
+		s.MaxJoinSize = vars.Known(sysvar.MaxJoinSize).Int()
+	}
 	s.NoAutoValueOnZero = vars.HasMode("NO_AUTO_VALUE_ON_ZERO")
 	s.AllowUngrouped = !vars.HasMode("ONLY_FULL_GROUP_BY")
 	s.ANSIQuotes = vars.HasMode("ANSI_QUOTES")

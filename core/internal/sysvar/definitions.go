@@ -21,6 +21,9 @@ const (
 	RowLockWait          = "innodb_lock_wait_timeout"
 	TableLockWait        = "lock_wait_timeout"
 	MaxExecutionTime     = "max_execution_time"
+	MaxJoinSize          = "max_join_size"
+	BigSelects           = "sql_big_selects"
+	SafeUpdates          = "sql_safe_updates"
 	SQLMode              = "sql_mode"
 	SelectLimit          = "sql_select_limit"
 	TimeZone             = "time_zone"
@@ -56,6 +59,9 @@ var definitions = map[string]definition{
 	RowLockWait:          number(50, 1, year),
 	TableLockWait:        number(year, 1, year),
 	MaxExecutionTime:     number(0, 0, math.MaxUint32),
+	MaxJoinSize:          number(math.MaxInt64, 1, math.MaxInt64),
+	BigSelects:           flag(true),
+	SafeUpdates:          flag(false),
 	SQLMode:              {initial: value.NewText(defaultSQLMode), check: checkSQLMode},
 	TimeZone:             {initial: value.NewText("SYSTEM"), check: checkTimeZone},
 	TransactionIsolation: oneOf(RepeatableRead, ReadUncommitted, ReadCommitted, Serializable),
@@ -79,11 +85,9 @@ var definitions = map[string]definition{
 	"innodb_strict_mode":              flag(true),
 	"interactive_timeout":             number(28800, 1, year),
 	"long_query_time":                 number(10, 0, year),
-	"max_join_size":                   number(math.MaxInt64, 1, math.MaxInt64),
 	"net_read_timeout":                number(30, 1, year),
 	"net_write_timeout":               number(60, 1, year),
 	"sort_buffer_size":                number(256<<10, 0, math.MaxInt64),
-	"sql_big_selects":                 flag(true),
 	"sql_log_bin":                     flag(true),
 	"sql_notes":                       flag(true),
 	"sql_quote_show_create":           flag(true),
@@ -105,7 +109,6 @@ var definitions = map[string]definition{
 	"sql_auto_is_null":                                 only(flag(false)),
 	"sql_generate_invisible_primary_key":               only(flag(false)),
 	"sql_require_primary_key":                          only(flag(false)),
-	"sql_safe_updates":                                 only(flag(false)),
 
 	"character_set_database":   fixedText(utf8mb4),
 	"character_set_filesystem": fixedText("binary"),

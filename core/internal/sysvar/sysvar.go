@@ -88,8 +88,10 @@ func (vs *Values) Put(name string, v value.Value) {
 		vs.changed = make(map[string]value.Value)
 	}
 	vs.changed[strings.Clone(name)] = v
-	switch name { // these two imply each other
-	case characterSetConnection:
+	switch name {
+	case MaxJoinSize:
+		vs.changed[BigSelects] = flag(v == definitions[name].initial).initial
+	case characterSetConnection: // it and the collation imply each other
 		vs.changed[collationConnection] = value.NewText(defaultCollations[v.Str()])
 	case collationConnection:
 		charset, _, _ := strings.Cut(v.Str(), "_")

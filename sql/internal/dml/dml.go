@@ -42,6 +42,8 @@ type Plan struct {
 	appendKey, pieces []expr.Eval
 	// blind is set for an INSERT that reads nothing, and so need not look up its keys.
 	blind bool
+	// limited is set for an UPDATE or DELETE with LIMIT.
+	limited bool
 
 	idPositions []int // see idPositions
 }
@@ -67,6 +69,7 @@ func Compile(c *run.Compiler, st *rel.Statement, check Checker, openPolicy OpenP
 	p.blind = w.Kind == rel.Insert && w.Conflict.Action == rel.Fail && len(st.Tables) == 1
 	p.idPositions = idPositions(st)
 	if st.Root != nil {
+		p.limited = hasLimit(st.Root)
 		p.query = c.Query(st.Root, expr.FreeIn(st.Exprs()...).Union(expr.SetOf(w.Carry...)))
 	}
 	for _, values := range w.Rows {
@@ -150,6 +153,9 @@ func (p *Plan) Run(
 	readsOwnRows := false
 	if err == nil {
 		readsOwnRows, err = s.markSources()
+	}
+	if err == nil {
+		err = s.checkSafeUpdate()
 	}
 	switch {
 	case err != nil:

@@ -31,6 +31,8 @@ type Frame struct {
 	// Execution is the *run.Execution that the frame belongs to, through which subqueries run.
 	Execution any
 	RowsRead  int64 // stored rows read so far
+	// MaxRowsRead is the max_join_size of a MySQL session's query, or 0 for no limit.
+	MaxRowsRead int64
 	// ColdFetches counts the lookups by primary key that had to read a cold file.
 	ColdFetches int
 
@@ -129,12 +131,22 @@ func (f *Frame) Poll() bool {
 	case f.forked:
 		f.Fail(f.Ctx.Err())
 	default:
+		f.CheckRowsRead()
 		f.Fail(fair.Yield(f.Ctx))
 	}
 	if f.fuel = 0; f.err == nil {
 		f.fuel = ticksPerCheck
 	}
 	return f.err == nil
+}
+
+// CheckRowsRead fails the execution if it has read more than MaxRowsRead rows. MySQL refuses such a
+// query by an estimate, but there are no statistics here.
+func (f *Frame) CheckRowsRead() {
+	if f.MaxRowsRead > 0 && f.RowsRead > f.MaxRowsRead {
+		f.Fail(fault.New(fault.ResultTooLarge, "the query reads more than %d rows (max_join_size); "+
+			"narrow its WHERE clause, or run SET sql_big_selects = 1", f.MaxRowsRead))
+	}
 }
 
 // chargeUnit is the granularity of charges to the server's memory budget.
