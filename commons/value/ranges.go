@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 )
 
 // Upper limits for all values. A column's type may set lower ones.
@@ -128,6 +129,9 @@ func mismatch(k Kind, text string) error {
 		hint = "; write a valid time as hh:mm:ss"
 	case DateTime, Timestamp:
 		hint = "; write a valid date and time as YYYY-MM-DD hh:mm:ss"
+	}
+	if (k == Date || k == DateTime || k == Timestamp) && timetext.IsZeroDate(text) {
+		hint = "; " + timetext.ZeroDateAdvice
 	}
 	return fault.New(fault.TypeMismatch, "%q can't be read as %s%s",
 		fault.Excerpt(text, maxExcerpt), k.SQL(), hint)

@@ -87,3 +87,26 @@ func TestMySQLSession_warnsOfOtherOwners(t *testing.T) {
 		}
 	}
 }
+
+func TestMySQLSession_refusalsNameTheAlternative(t *testing.T) {
+	f, _, _ := twoSessions(t, engine.Options{})
+	c := connectMySQL(t, f.DB, enginetest.Root)
+	c.ok("", "SET sql_mode = ''; CREATE TABLE e (id INT PRIMARY KEY, at DATETIME, day DATE)")
+	const trigger = " TRIGGER x BEFORE INSERT ON t FOR EACH ROW BEGIN IF NEW.n < 0 THEN SET NEW.n = 0; END IF; END"
+	for sql, want := range map[string]string{
+		"CREATE" + trigger:                        "CREATE FLOW",
+		"CREATE DEFINER = CURRENT_USER" + trigger: "CREATE FLOW",
+		"/*!50003 CREATE*/ /*!50017 DEFINER=`root`@`localhost`*/ /*!50003" + trigger + " */": "CREATE FLOW",
+		"CREATE DEFINER=`root`@`%` FUNCTION f(a INT) RETURNS int DETERMINISTIC RETURN a + 1": "CREATE PROCEDURE",
+		"/*!50003 DROP FUNCTION IF EXISTS `f` */":                                            "CREATE PROCEDURE",
+		"CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DELETE FROM t":                            "CREATE FLOW",
+		"INSERT INTO e (id, at) VALUES (1, '0000-00-00 00:00:00')":                           "use NULL",
+		"INSERT INTO e (id, day) VALUES (1, '2026-01-00')":                                   "use NULL",
+		"ALTER TABLE e ADD x TIMESTAMP NOT NULL DEFAULT '0000-00-00 00:00:00'":               "use NULL",
+		"SELECT id FROM e WHERE at = '0000-00-00 00:00:00'":                                  "use NULL",
+	} {
+		if _, err := c.send(sql); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v; want the advice %q", sql, err, want)
+		}
+	}
+}

@@ -90,6 +90,9 @@ func (p *parser) statement() (Kind, Node, error) {
 	if kind, ok := engineKinds[word]; ok {
 		return kind, nil, nil
 	}
+	if err := p.refuseStoredProgram(); err != nil {
+		return 0, nil, err
+	}
 	if parse := p.acceptProcedureStatement(); parse != nil {
 		return parse()
 	}

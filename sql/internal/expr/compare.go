@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/timetext"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/function"
@@ -260,8 +261,12 @@ func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
 		if out := convert(f, v); !out.IsNull() {
 			return out
 		}
-		return f.Failf(fault.TypeMismatch, "%q can't be read as %s; write it as in "+
-			"'2026-01-31 23:59:59'", fault.Excerpt(v.Str(), maxExcerpt), t.Kind.SQL())
+		advice := "write it as in '2026-01-31 23:59:59'"
+		if timetext.IsZeroDate(v.Str()) {
+			advice = timetext.ZeroDateAdvice
+		}
+		return f.Failf(fault.TypeMismatch, "%q can't be read as %s; %s",
+			fault.Excerpt(v.Str(), maxExcerpt), t.Kind.SQL(), advice)
 	})
 }
 
