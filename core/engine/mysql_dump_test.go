@@ -23,6 +23,8 @@ func TestMySQLSession_databaseMySQL(t *testing.T) {
 	c.ok("app,mysql,system", list)
 	connectDump(t, f.DB, enginetest.Root).ok("app,mysql", list)
 	c.ok("mysql", "CREATE DATABASE IF NOT EXISTS `mysql`; USE MySQL; SHOW TABLES; SHOW TABLE STATUS; SELECT DATABASE()")
+	c.ok("", "SET @old = @@INNODB_STATS_AUTO_RECALC; SET GLOBAL INNODB_STATS_AUTO_RECALC = OFF")
+	c.ok("", "SET GLOBAL INNODB_STATS_AUTO_RECALC = @old")
 	c.ok("", "USE app; SHOW FULL TABLES FROM mysql")
 	c.fails(fault.MySQLDatabaseExists, "CREATE DATABASE mysql")
 	c.fails(fault.MySQLUnknownDatabase, "USE mysql; CREATE TABLE u (id INT PRIMARY KEY)")
@@ -92,6 +94,7 @@ func TestMySQLSession_refusalsNameTheAlternative(t *testing.T) {
 	f, _, _ := twoSessions(t, engine.Options{})
 	c := connectMySQL(t, f.DB, enginetest.Root)
 	c.ok("", "SET sql_mode = ''; CREATE TABLE e (id INT PRIMARY KEY, at DATETIME, day DATE)")
+	c.ok("", "INSERT INTO e VALUES (9, NOW(), NULL)")
 	const trigger = " TRIGGER x BEFORE INSERT ON t FOR EACH ROW BEGIN IF NEW.n < 0 THEN SET NEW.n = 0; END IF; END"
 	for sql, want := range map[string]string{
 		"CREATE" + trigger:                        "CREATE FLOW",

@@ -24,7 +24,10 @@ func (p *parser) setVariables() (Node, error) {
 	}
 	n, scope := &ast.SetVariables{}, ast.ScopeUnspecified
 	for more := true; more; more = p.acceptKind(Comma) {
-		if isGlobalScope(p.word()) {
+		// A dump of all databases sets this variable, which has no effect in any scope.
+		if p.is("GLOBAL", "INNODB_STATS_AUTO_RECALC") {
+			p.i++
+		} else if isGlobalScope(p.word()) {
 			return nil, p.at(p.i, errSetGlobal)
 		}
 		if named, ok := variableScopes[p.word()]; ok { // it also applies to the later assignments

@@ -38,6 +38,15 @@ func TestKalamDB_perUserAccess(t *testing.T) {
 	}
 }
 
+func TestKalamDB_dumpOfAllDatabases(t *testing.T) {
+	s, root := startKalamDB(t, "KALAMDB_MYSQL_EXACT=true")
+	root.exec(t, "CREATE DATABASE app")
+	root.exec(t, "CREATE TABLE app.notes (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT NOT NULL)")
+	root.exec(t, "CREATE USER 'ana' WITH PASSWORD 'password-of-ana' ROLE user")
+	testkit.Must(t, s.Root().WithUser("ana"), "INSERT INTO app.notes (body) VALUES ('of ana')")
+	shell("all-databases").run(t, root.env("app"))
+}
+
 func TestKalamDB_liveQueryInBrowser(t *testing.T) {
 	installation(t)
 	chromium, err := exec.LookPath("chromium")

@@ -82,6 +82,7 @@ var definitions = map[string]definition{
 	"default_storage_engine":          oneOf("InnoDB"),
 	"group_concat_max_len":            number(16<<20, 4, math.MaxInt64),
 	"information_schema_stats_expiry": number(0, 0, year),
+	"innodb_stats_auto_recalc":        flag(true),
 	"innodb_strict_mode":              flag(true),
 	"interactive_timeout":             number(28800, 1, year),
 	"long_query_time":                 number(10, 0, year),
