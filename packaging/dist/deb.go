@@ -104,6 +104,8 @@ func (r *release) debFiles(b binaries) (tree, error) {
 	if bytes.Equal(settings, r.common.settings) {
 		return nil, errors.New("kalamdb.toml has no data_dir that could be set")
 	}
+	// An upgrade replaces an unedited file, and must not change how the server behaves.
+	settings = bytes.Replace(settings, []byte("\nexact = true"), []byte("\n# exact = true"), 1)
 	t.program("usr/bin/kalam", b.kalam)
 	t.program("usr/bin/kalamdb-server", b.server)
 	t.add("usr/lib/systemd/system/kalamdb.service", unit)
