@@ -179,6 +179,9 @@ func (c *converter) delete(s *ast.Delete) *Change {
 		c.fail(refuse("PARTITION is not supported"))
 	}
 	out := c.change(s.With, s.TableExprs, s.Where, s.OrderBy, s.Limit)
+	if t, ok := out.From.(*TableName); ok && c.alias > 0 {
+		t.Alias = c.identAt(c.alias)
+	}
 	for _, t := range s.Targets {
 		out.Targets = append(out.Targets, c.lastPart(t.Name.String(), 3))
 	}

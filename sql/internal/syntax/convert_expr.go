@@ -50,6 +50,9 @@ func (c *converter) expr(e ast.Expr) Expr {
 	case ast.ValTuple:
 		return &Row{Items: c.exprs(e)}
 	case *ast.AndExpr:
+		if joined := c.joinChain(e); joined != nil {
+			return c.expr(joined)
+		}
 		return operator("AND", c.flatten(nil, "AND", e)...)
 	case *ast.OrExpr:
 		return operator("OR", c.flatten(nil, "OR", e)...)
@@ -97,7 +100,7 @@ func (c *converter) expr(e ast.Expr) Expr {
 func (c *converter) flatten(list []Expr, op string, e ast.Expr) []Expr {
 	switch e := unparenthesize(e).(type) {
 	case *ast.AndExpr:
-		if op == "AND" {
+		if op == "AND" && c.chainStart(e.Right) == nil {
 			return c.flatten(c.flatten(list, op, e.Left), op, e.Right)
 		}
 	case *ast.OrExpr:

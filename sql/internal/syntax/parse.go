@@ -80,6 +80,7 @@ type parser struct {
 	args    []int  // for each parameter, literal and owner id, its index in Args
 	isName  []bool // the word is a name, even if it is spelled like a keyword
 	pinned  []int
+	chained int // the number of comparisons that chain has rewritten
 
 	// The results of rewrite.
 	out        []string         // what Vitess reads in place of each token
@@ -87,6 +88,7 @@ type parser struct {
 	casts      map[int]CastType // by the index of :: or of a function's name
 	hasKeyword map[int]bool     // calls that have FROM or IN between their arguments
 	collations map[int]string   // of the columns of JSON_TABLE, by the index of their name
+	alias      int              // the index of a in DELETE FROM t AS a, or 0
 }
 
 func newParser(t *Text, isName []bool) *parser {
@@ -153,6 +155,7 @@ func (p *parser) parse() (out parts, err error) {
 	if err := p.rewrite(); err != nil {
 		return out, err
 	}
+	p.cutDeleteAlias()
 	conflict, returning := p.findClauses()
 	if out.main, err = p.parseRange("", 0, conflict); err != nil {
 		return out, err
@@ -168,17 +171,38 @@ func (p *parser) parse() (out parts, err error) {
 	return out, err
 }
 
+// verb returns the first token after the WITH clause, if there is one.
+func (p *parser) verb() (i int) {
+	if p.is(0, "WITH") {
+		for i < len(p.tokens) && (p.kind(i-1) != dialect.RightParen ||
+			!p.is(i, "SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE")) {
+			i = p.next(i)
+		}
+	}
+	return i
+}
+
+// cutDeleteAlias hides the alias in DELETE FROM t [AS] a from Vitess, whose grammar lacks it.
+func (p *parser) cutDeleteAlias() {
+	verb := p.verb()
+	if !p.startsWith(verb, "DELETE", "FROM") {
+		return
+	}
+	first := p.nameEnd(verb+2) + 1
+	alias := first
+	if p.isKeyword(first, "AS") {
+		alias++
+	}
+	if p.isWord(alias) && !reserved[p.word(alias)] &&
+		(alias+1 == len(p.tokens) || p.is(alias+1, "WHERE", "ORDER", "LIMIT", "RETURNING")) {
+		p.alias, p.out[first], p.out[alias] = alias, "", ""
+	}
+}
+
 // findClauses returns the first tokens of ON CONFLICT and RETURNING. An absent clause starts
 // where the next one does, or at the end.
 func (p *parser) findClauses() (conflict, returning int) {
-	end := len(p.tokens)
-	verb := 0
-	if p.is(0, "WITH") {
-		for verb < end && (p.kind(verb-1) != dialect.RightParen ||
-			!p.is(verb, "SELECT", "INSERT", "REPLACE", "UPDATE", "DELETE")) {
-			verb = p.next(verb)
-		}
-	}
+	end, verb := len(p.tokens), p.verb()
 	if !p.is(verb, "INSERT", "REPLACE", "UPDATE", "DELETE") {
 		return end, end
 	}
@@ -285,7 +309,11 @@ func (p *parser) parseRange(prefix string, first, end int) (ast.Statement, error
 		return nil, p.syntaxError(first)
 	}
 	n, _ := slices.BinarySearch(starts, position-1)
-	return nil, p.errorNear(first+max(n-1, 0), m[1])
+	rejected := first + max(n-1, 0)
+	if rejected < end && p.chain(rejected) {
+		return p.parseRange(prefix, first, end)
+	}
+	return nil, p.errorNear(rejected, m[1])
 }
 
 // refuse returns the error for valid SQL that is not supported.
