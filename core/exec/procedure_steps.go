@@ -51,7 +51,7 @@ func (c *invocation) adjust(env *result.Env, s *reading.State, step *run) {
 	groups.step = step
 	env.User, env.Groups = c.caller.id.Acting(), groups
 	env.Pending, env.Lock, env.Inserted = c.tx.Pending(), c.tx.Lock, c.inserted.Write
-	env.InsertID = 0
+	env.InsertID, env.InProcedure = 0, true
 	env.Validated, env.ValidatesReads = &c.reads, !c.procedure.Invoker
 	env.OwnReads = c.own
 }

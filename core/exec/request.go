@@ -102,7 +102,8 @@ type Result struct {
 	// InsertID is the first AUTO_INCREMENT value that an INSERT generated, else the last one that
 	// it was given, else 0. It is only set in a MySQL session.
 	InsertID uint64
-	// Generated is set if InsertID was generated, so that LAST_INSERT_ID() returns it from now on.
+	// Generated is set if InsertID was generated or passed to LAST_INSERT_ID(expr), so that
+	// LAST_INSERT_ID() returns it from now on.
 	Generated bool
 	// Unchanged is how many rows an UPDATE matched that already had the new values. It is only set
 	// in a MySQL session, where Affected includes these rows only with MySQLOptions.FoundRows.

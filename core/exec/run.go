@@ -392,7 +392,15 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 			return err
 		}
 	}
-	out := &Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r}}
+	if res.SetsInsertID { // the id is sent before the rows
+		all, err := r.readRows(ctx, res.Rows, true, &r.memory)
+		if err != nil {
+			return err
+		}
+		res.Rows = result.Given(all)
+	}
+	out := &Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r},
+		InsertID: res.Counts.InsertID, Generated: res.Counts.Generated}
 	if r.notedOwners().ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/run"
 	"github.com/kalamdb/kalamdb-go/sql/internal/scan"
@@ -68,6 +69,10 @@ func (x *execution) fail(err error) error {
 // start runs a write, or opens the rows of a query.
 func (x *execution) start() error {
 	p := x.plan
+	x.result.SetsInsertID = p.statement.SetsInsertID
+	if x.result.SetsInsertID && (x.Env.MySQL == nil || x.Env.InProcedure) {
+		return bind.ErrSetsInsertID()
+	}
 	for _, call := range p.statement.SessionCalls {
 		if call.Name == "group_role" && x.Env.GroupRole == "" {
 			if err := x.Env.LoadGroupRole(); err != nil {
@@ -84,6 +89,7 @@ func (x *execution) start() error {
 	x.result.Rows, x.result.RowsRead = x, x.rowsRead
 	if p.write != nil {
 		x.result.Columns = x.columns(p.write.Returning)
+		defer x.noteAssignedInsertID()
 		return cmp.Or(p.write.Run(&x.Execution, x.text.Cells, &x.result, &x.culprit), x.Execution.Close())
 	}
 	if x.Env.MySQL != nil {
@@ -93,6 +99,13 @@ func (x *execution) start() error {
 	x.rows, x.row = p.query.New(&x.Execution), make([]value.Value, len(p.outputs))
 	x.rows.Open()
 	return x.Err()
+}
+
+// noteAssignedInsertID reports the value of LAST_INSERT_ID(expr), unless an id was generated.
+func (x *execution) noteAssignedInsertID() {
+	if id, counts := x.Env.AssignedInsertID, &x.result.Counts; id != nil && !counts.Generated {
+		counts.InsertID, counts.Generated = *id, true
+	}
 }
 
 func (x *execution) rowsRead() int64 { return x.RowsRead }
@@ -141,6 +154,7 @@ func (x *execution) Next(ctx context.Context) (row []value.Value, err error) {
 		return nil, x.fail(x.Err())
 	case !found:
 		x.rows = nil
+		x.noteAssignedInsertID()
 		return nil, io.EOF
 	}
 	return x.row, nil

@@ -73,9 +73,9 @@ var own = map[string][2]string{
 	"snippet": {"text, words [, length]", "an excerpt of at most 160 characters, or the given " +
 		"length, around the search words, as escaped HTML with the matches in `<mark>` elements; " +
 		"NULL if an argument is NULL"},
-	"last_insert_id": {"", "the AUTO_INCREMENT value of the first row added by the session's last " +
-		"INSERT, or 0 if there is none. A request that is not part of a session counts as its own " +
-		"session"},
+	"last_insert_id": {"[n]", "the AUTO_INCREMENT value of the first row added by the session's " +
+		"last INSERT, or 0 if there is none. A request that is not part of a session counts as its own " +
+		"session. With an argument, only over the MySQL protocol: returns n, and makes it that value"},
 	"snowflake_id": {"", "a new time-ordered BIGINT"},
 	"ulid":         {"", "a new time-ordered ULID, as text"},
 	"version": {"", "the MySQL version that the SQL dialect follows, and the name of this database: " +

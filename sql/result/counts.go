@@ -6,7 +6,8 @@ type WriteCounts struct {
 	// InsertID is the first AUTO_INCREMENT value that the statement generated for an inserted row.
 	// Without one, it is the value in the last row that an INSERT inserted or updated, or else 0.
 	InsertID uint64
-	// Generated is set if InsertID was generated.
+	// Generated is set if InsertID was generated. Without a generated value, one that was passed to
+	// LAST_INSERT_ID(expr) counts as such, also in a query.
 	Generated bool
 	// Unchanged counts the rows that an UPDATE or ON DUPLICATE KEY UPDATE left as they were.
 	Unchanged int64

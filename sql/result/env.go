@@ -61,6 +61,11 @@ type Env struct {
 	Inserted writeset.Write
 	// InsertID stands in for Inserted if that INSERT ran elsewhere or earlier. It is -1 if unknown.
 	InsertID int64
+	// AssignedInsertID is the last value that the execution has passed to LAST_INSERT_ID(expr), or
+	// nil. The caller makes it the session's once the statement has succeeded.
+	AssignedInsertID *uint64
+	// InProcedure is set for a step of a procedure, which must not change its caller's session.
+	InProcedure bool
 	// Reads is asked before rows of t on a shard are read or, with write, changed.
 	// An error of it ends the planning. nil allows all.
 	Reads  func(t *ddl.Table, s ident.ShardID, write bool) error
@@ -282,6 +287,9 @@ func (env *Env) ParamFor(k value.Kind, v value.Value) (value.Value, error) {
 // LastInsertID returns the result of LAST_INSERT_ID(). It decodes the inserted row only now, so
 // that an INSERT need not do anything for it.
 func (env *Env) LastInsertID() (int64, error) {
+	if env.AssignedInsertID != nil {
+		return int64(*env.AssignedInsertID), nil
+	}
 	if env.MySQL != nil {
 		return int64(env.MySQL.LastInsertID), nil
 	}

@@ -40,6 +40,9 @@ type Result struct {
 	Resolves bool
 	RowsRead func() int64 // stored rows read so far
 	Counts   WriteCounts
+	// SetsInsertID says that the statement has a call of LAST_INSERT_ID(expr). The Counts of a query
+	// are then complete only after its last row.
+	SetsInsertID bool
 }
 
 // Returned are the rows of a RETURNING clause. They are complete but for _seq

@@ -187,7 +187,9 @@ func (m *mysqlRequest) query(
 	ctx context.Context, st *dialect.Statement, params []value.Value, most int,
 ) (columns []result.Column, rows [][]value.Value, err error) {
 	err = m.execute(ctx, st, params, func(res *Result) (err error) {
-		columns = slices.Clone(res.Columns)
+		if columns = slices.Clone(res.Columns); res.Generated {
+			m.settings.LastInsertID = res.InsertID
+		}
 		rows, err = result.All(ctx, &limitedRows{Rows: res.Rows, left: uint64(most)})
 		return err
 	})

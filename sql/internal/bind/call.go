@@ -88,6 +88,11 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 	if def.Session {
 		b.out.SessionCalls = append(b.out.SessionCalls, syntax.Ident{Name: c.Name, Pos: c.Pos})
 	}
+	if c.Name == builtin.LastInsertID && len(args) > 0 {
+		if b.out.SetsInsertID = true; b.Env.MySQL == nil || b.inView != nil || b.policyOf != nil {
+			return b.fail(c.Pos, ErrSetsInsertID())
+		}
+	}
 	if c.Name == builtin.FileURL {
 		return b.fileURL(c, args, s)
 	}
@@ -98,6 +103,12 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 		b.checkJSONParam(args[0], args[1])
 	}
 	return b.builtin(c.Name, args...)
+}
+
+// ErrSetsInsertID returns the error for LAST_INSERT_ID(expr) where there is no session to change.
+func ErrSetsInsertID() error {
+	return unsupported("LAST_INSERT_ID(expr) is supported only in a MySQL client's own statements, " +
+		"not in live queries, stored SQL or over other protocols; use RETURNING")
 }
 
 var jsonValueKinds = map[string]value.Kind{

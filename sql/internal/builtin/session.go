@@ -52,7 +52,7 @@ var sessionFunctions = []Def{
 		}
 		return value.NewText(version)
 	}),
-	ofSession("last_insert_id", expr.BigInt, lastInsertID),
+	{Name: LastInsertID, Max: 1, Session: true, Build: buildLastInsertID},
 
 	newIdentifier("snowflake_id", expr.BigInt, generator(ddl.FuncSnowflake)),
 	newIdentifier("ulid", expr.Text, generator(ddl.FuncULID)),
@@ -122,6 +122,23 @@ func newIdentifier(name string, t expr.Type, impl expr.Impl) Def {
 
 func generator(fn ddl.Func) expr.Impl {
 	return func(f *expr.Frame, _ []value.Value) value.Value { return f.Check(f.Env.Generate(fn)) }
+}
+
+// LastInsertID is the name of the function that reads or sets the session's insert id.
+const LastInsertID = "last_insert_id"
+
+func buildLastInsertID(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	if len(args) == 0 {
+		return ofSession(LastInsertID, expr.BigInt, lastInsertID).Build(b, nil)
+	}
+	fn := &expr.Func{Name: LastInsertID, Call: setLastInsertID, Volatile: true, AcceptsNull: true}
+	return expr.Call(fn, expr.Unsigned, b.Cast(args[0], value.Uint64, -1, 0))
+}
+
+// setLastInsertID returns its argument. As in MySQL, NULL sets the id to 0.
+func setLastInsertID(f *expr.Frame, args []value.Value) value.Value {
+	f.Env.AssignedInsertID = new(args[0].Uint())
+	return args[0]
 }
 
 func lastInsertID(f *expr.Frame, _ []value.Value) value.Value {
