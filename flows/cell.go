@@ -121,6 +121,9 @@ type record map[string]cell
 func recordOf(t *ddl.Table, vals []value.Value) record {
 	r := make(record, len(vals))
 	for i := range t.Columns {
+		if t.Columns[i].ForIndex {
+			continue
+		}
 		c := cellOf(vals[i])
 		c.IsID = t.Author != 0 && t.Columns[i].ID == t.Author && c.Text != nil
 		r[t.Columns[i].Name] = c

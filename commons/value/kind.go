@@ -62,9 +62,9 @@ var kinds = []KindInfo{
 		Uint64, "UnsignedBigInt", "BIGINT UNSIGNED", nil, true, true,
 		"0 to 18446744073709551615; a string in JSON",
 	},
-	{Float32, "Float", "FLOAT", []string{"REAL"}, false, true, "32 bits; NaN and infinity are not " +
+	{Float32, "Float", "FLOAT", []string{"REAL"}, true, true, "32 bits; NaN and infinity are not " +
 		"allowed"},
-	{Float64, "Double", "DOUBLE", nil, false, true, "64 bits; NaN and infinity are not allowed"},
+	{Float64, "Double", "DOUBLE", nil, true, true, "64 bits; NaN and infinity are not allowed"},
 	{
 		Decimal, "Decimal", "DECIMAL", []string{"NUMERIC"}, true, true,
 		"(p, s): p digits in total (1 to 65), s of them after the decimal point (0 to 30); the default " +
@@ -93,7 +93,8 @@ var kinds = []KindInfo{
 	{
 		Enum, "Enum", "ENUM", nil, true, true,
 		"('a', 'b', ...): 1 to 4096 case-sensitive labels of 1 to 255 characters; a value is stored as " +
-			"its label's position; ORDER BY, GROUP BY, MIN and MAX use the position; comparisons use the " +
+			"its label's position; ORDER BY and GROUP BY use the position, MIN and MAX the label; " +
+			"comparisons use the " +
 			"label against text and the position against numbers; MODIFY COLUMN can append labels",
 	},
 	{

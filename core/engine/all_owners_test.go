@@ -124,7 +124,7 @@ func TestEngine_WriteAllOwners(t *testing.T) {
 	b.Want(root, "2 2536\n99 2", "SELECT n, COUNT(*) FROM app.*.c GROUP BY n ORDER BY n")
 
 	b.Run(root, "INSERT INTO app.c (id) VALUES (1)")
-	b.wantJob(service, "completed", "DELETE FROM app.*.c")
+	b.wantJob(service, "completed", "DELETE FROM app.*.c AS x WHERE x._owner <> ''")
 	b.Want(root, "root", "SELECT _owner FROM app.*.c")
 }
 

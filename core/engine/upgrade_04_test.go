@@ -28,6 +28,8 @@ func testClusterRelease04WaitsForUpgrade(t *testing.T) {
 	statements := []string{
 		"CREATE TABLE app.r (id INT PRIMARY KEY, at DATETIME) WITH (RETAIN = '1d', RETAIN_BY = 'at')",
 		"ALTER TABLE app.t SET (RETAIN = '1d', RETAIN_BY = 'at')",
+		"CREATE TABLE app.floats (d DOUBLE PRIMARY KEY)",
+		"CREATE TABLE app.lowered (id INT PRIMARY KEY, s TEXT, INDEX ((LOWER(s))))",
 		"CREATE TABLE app.o (id INT PRIMARY KEY) WITH (OWNERS = 'users')",
 		"ALTER TABLE app.t SET (OWNERS = 'groups')",
 		"INSERT INTO app.*.t (_owner, id) VALUES ('g', 1)",

@@ -106,14 +106,23 @@ func (r *Rows) indexes() (rows [][]value.Value, err error) {
 	return rows, err
 }
 
+// declaredColumns returns the columns of t without those that hold the expressions of indexes.
+func declaredColumns(t *ddl.Table) (columns []*ddl.Column) {
+	for i := range t.Columns {
+		if c := &t.Columns[i]; !c.ForIndex {
+			columns = append(columns, c)
+		}
+	}
+	return columns
+}
+
 func (r *Rows) columns() (rows [][]value.Value, err error) {
 	err = r.by.Rights.EachTable(func(t *ddl.Table) error {
-		for i := range t.Columns {
-			c := &t.Columns[i]
+		for i, c := range declaredColumns(t) {
 			rows = append(rows, []value.Value{
 				result.Text(t.Namespace), result.Text(t.Name), value.NewInt(value.Int32, int64(i+1)),
 				result.Text(c.Shown()), result.Text(c.Type.SQL()), value.NewBool(!c.NotNull),
-				defaultText(c), keyPosition(t, i), result.TextOrNull(c.Comment),
+				defaultText(c), keyPosition(t, t.Column(c.Name)), result.TextOrNull(c.Comment),
 			})
 		}
 		return nil

@@ -40,8 +40,8 @@ func (r *Rows) standardTables() (rows [][]value.Value, err error) {
 func (r *Rows) standardColumns(ctx context.Context) (rows [][]value.Value, err error) {
 	add := func(t *ddl.Table) error {
 		described := ddl.Describe(t) // name, type, NULL, key, default, extra, comment
-		for i := range t.Columns {
-			c, d := &t.Columns[i], described[i]
+		for i, c := range declaredColumns(t) {
+			d := described[i]
 			columnType := strings.ReplaceAll(strings.ToLower(c.Type.SQL()), ", ", ",")
 			if c.Type.Kind == value.Enum {
 				columnType = c.Type.SQL()

@@ -144,7 +144,10 @@ func (e *tableExport) ndjson(ctx context.Context, to io.Writer) (n int64, err er
 		line = line[:0]
 		for i := range vals {
 			c, sign := &e.t.Columns[i], byte(',')
-			if i == 0 {
+			if c.ForIndex {
+				continue
+			}
+			if len(line) == 0 {
 				sign = '{'
 			}
 			line = append(value.AppendJSONString(append(line, sign), c.Shown()), ':')
@@ -176,11 +179,32 @@ func oneLine(json []byte) {
 
 // parquet writes the rows as a segment.
 func (e *tableExport) parquet(ctx context.Context, to io.Writer) error {
-	w, err := segment.NewWriter(to, cold.Layout(e.t, e.to.Owner))
+	// The hidden columns of indexes are left out, so that an import doesn't need the same indexes.
+	declared := *e.t
+	declared.Columns, declared.PrimaryKey = nil, nil
+	for _, c := range e.t.Columns {
+		if !c.ForIndex {
+			declared.Columns = append(declared.Columns, c)
+		}
+	}
+	for _, i := range e.t.PrimaryKey {
+		declared.PrimaryKey = append(declared.PrimaryKey, declared.Column(e.t.Columns[i].Name))
+	}
+	w, err := segment.NewWriter(to, cold.Layout(&declared, e.to.Owner))
 	if err != nil {
 		return err
 	}
-	if err := e.each(ctx, w.Append); err != nil {
+	var row []value.Value
+	err = e.each(ctx, func(pk []byte, seq clock.Seq, vals []value.Value) error {
+		row = row[:0]
+		for i, v := range vals {
+			if !e.t.Columns[i].ForIndex {
+				row = append(row, v)
+			}
+		}
+		return w.Append(pk, seq, row)
+	})
+	if err != nil {
 		return errors.Join(err, w.Settle())
 	}
 	_, err = w.Close()

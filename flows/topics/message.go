@@ -134,6 +134,7 @@ func payload(t *ddl.Table, kind string, now, before []value.Value) ([]byte, erro
 		name := t.Columns[i].Name
 		key := slices.Contains(t.PrimaryKey, i)
 		switch {
+		case t.Columns[i].ForIndex:
 		case key, kind != keyPayload && kind != diffPayload:
 			o.add(name, about[i])
 		case kind == diffPayload && now != nil && before == nil:

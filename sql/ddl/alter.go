@@ -150,12 +150,14 @@ func (a *alteration) run(t *Table, actions []Action) (*Table, error) {
 }
 
 func (a *alteration) find(name string) (int, error) {
-	if i := a.t.Column(name); i >= 0 {
+	if i := a.t.Column(name); i >= 0 && !a.t.Columns[i].ForIndex {
 		return i, nil
 	}
-	names := make([]string, len(a.t.Columns))
+	var names []string
 	for i := range a.t.Columns {
-		names[i] = a.t.Columns[i].Name
+		if c := &a.t.Columns[i]; !c.ForIndex {
+			names = append(names, c.Name)
+		}
 	}
 	hint := ""
 	if near := fault.Nearest(name, names); near != "" {

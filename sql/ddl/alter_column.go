@@ -50,7 +50,8 @@ func (set *SetCollation) apply(a *alteration) error {
 	t.Collation, a.acted = set.Collation, true
 	for _, c := range t.Columns {
 		outdated := c.Type.HasOutdatedCollation() && a.origin.ConvertedCollations > 0
-		if !set.Convert || !c.Type.Collated || c.Type.Collation == set.Collation && !outdated {
+		if !set.Convert || !c.Type.Collated || c.ForIndex ||
+			c.Type.Collation == set.Collation && !outdated {
 			continue
 		}
 		c.Type.Collation = set.Collation

@@ -19,6 +19,9 @@ type AddIndex struct {
 	Label       string
 	Kind        IndexKind
 	Language    string
+	// Expressions has the expressions of the index, in order. Each stands for a "" in Columns.
+	// Only [Plan] accepts them, because their values are added to the rows.
+	Expressions []*Generated
 }
 
 // DropIndex removes a secondary index. Its ID is listed in Table.Gone until its entries
@@ -39,7 +42,18 @@ func (add *AddIndex) apply(a *alteration) error {
 	}
 	x := Index{Name: add.Name, Unique: add.Unique, Building: true, Parts: add.Parts,
 		Comment: add.Comment, Label: add.Label, Kind: add.Kind, Language: add.Language}
+	expressions := add.Expressions
 	for _, name := range add.Columns {
+		if name == "" && len(expressions) > 0 {
+			err := a.require(CopyRows, fault.New(fault.Unsupported,
+				"an index on an expression cannot be added without a rewrite"))
+			if err != nil {
+				return err
+			}
+			i := a.t.Column(a.t.AddIndexExpression(expressions[0]))
+			x.Columns, expressions = append(x.Columns, a.t.Columns[i].ID), expressions[1:]
+			continue
+		}
 		i, err := a.find(name)
 		if err != nil {
 			return err
@@ -76,6 +90,7 @@ func (drop *DropIndex) apply(a *alteration) error {
 		}
 		return fault.New(fault.NotFound, "table %s has no index %s%s", a.t.FullName(), drop.Name, hint)
 	}
+	a.removeIndexExpressions(x.Columns)
 	a.removeIndex(x.ID)
 	return nil
 }
@@ -88,11 +103,8 @@ func (a *alteration) removeIndex(id ident.IndexID) {
 
 // notIndexed refuses to drop a column that an index has.
 func (a *alteration) notIndexed(i int) error {
-	for n := range a.t.Indexes {
-		x := &a.t.Indexes[n]
-		if slices.Contains(x.Columns, a.t.Columns[i].ID) {
-			return a.notIndexedError(i, x)
-		}
+	if x := a.t.indexOn(a.t.Columns[i].ID); x != nil {
+		return a.notIndexedError(i, x)
 	}
 	return nil
 }

@@ -8,7 +8,24 @@ import (
 )
 
 // AddPrimaryKey gives a primary key to a table that has none, and makes its columns NOT NULL.
-type AddPrimaryKey struct{ Columns []string }
+type AddPrimaryKey struct {
+	Columns []string
+	Parts   []IndexPart // the prefix lengths, or nil if there are none; see [KeyPrefixIndex]
+}
+
+// KeyPrefixIndex is the name of the index that enforces the prefix lengths in a primary key, as in
+// PRIMARY KEY (name(191)). The key itself has the whole values, and this unique index on the same
+// columns has the prefixes. It is dropped with the key.
+const KeyPrefixIndex = "primary_prefix"
+
+// KeyPrefixes returns t's [KeyPrefixIndex], or nil.
+func (t *Table) KeyPrefixes() *Index {
+	x := t.Index(KeyPrefixIndex)
+	if x == nil || !x.Unique || x.Building || !slices.Equal(x.Columns, t.KeyColumnIDs()) {
+		return nil
+	}
+	return x
+}
 
 // DropPrimaryKey removes the primary key. Unless the same change adds another one, the table
 // becomes [Table.Keyless].
@@ -36,14 +53,20 @@ func (add *AddPrimaryKey) apply(a *alteration) error {
 		}
 		t.PrimaryKey = append(t.PrimaryKey, i)
 	}
-	a.acted = true
-	return nil
+	if a.acted = true; add.Parts == nil {
+		return nil
+	}
+	prefixes := AddIndex{Name: KeyPrefixIndex, Columns: add.Columns, Unique: true, Parts: add.Parts}
+	return prefixes.apply(a)
 }
 
 func (*DropPrimaryKey) apply(a *alteration) error {
 	if len(a.t.PrimaryKey) == 0 || a.t.Keyless() {
 		return fault.New(fault.NotFound, "table %s has no primary key", a.t.FullName()).
 			WithMySQL(fault.MySQLDropUnknownKey)
+	}
+	if x := a.t.KeyPrefixes(); x != nil {
+		a.removeIndex(x.ID)
 	}
 	a.t.PrimaryKey, a.acted = nil, true
 	return nil

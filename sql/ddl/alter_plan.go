@@ -45,8 +45,11 @@ func Plan(t *Table, actions []Action, o Origin) (*Table, RowWork, error) {
 func AddsConstraints(actions []Action) bool {
 	var indexes, constraints, drops bool
 	for _, action := range actions {
-		switch action.(type) {
+		switch action := action.(type) {
 		case *AddIndex:
+			if len(action.Expressions) > 0 {
+				return false
+			}
 			indexes = true
 		case *AddCheck, *AddForeignKey:
 			constraints = true

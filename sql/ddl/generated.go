@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 )
 
@@ -47,6 +46,9 @@ func (t *Table) GeneratedFrom(name string) *Column {
 func (a *alteration) notGeneratedFrom(i int, what string) error {
 	name := a.t.Columns[i].Name
 	if c := a.t.GeneratedFrom(name); c != nil {
+		if x := a.t.indexOn(c.ID); x != nil && c.ForIndex {
+			return a.notIndexedError(i, x)
+		}
 		return fault.New(fault.InUse, "column %s is used by generated column %s and cannot be %s; "+
 			"drop that column first", name, c.Name, what)
 	}
@@ -59,6 +61,8 @@ func (c *Column) validateGenerated() error {
 			args...)
 	}
 	switch g := c.Generated; {
+	case g == nil && c.ForIndex:
+		return bad("has no expression")
 	case g == nil:
 	case c.Default != nil || c.OnUpdate:
 		return bad("cannot have DEFAULT, AUTO_INCREMENT or ON UPDATE; remove the clause")
@@ -86,13 +90,7 @@ func (t *Table) AddRowID() error {
 		return t.invalid(fault.InvalidSQL, "has no primary key, so the column name %s is reserved; "+
 			"rename the column, or make it the PRIMARY KEY", RowIDColumn)
 	}
-	id := max(t.NextColumn, ident.ColumnID(1))
-	for i := range t.Columns {
-		id = max(id, t.Columns[i].ID+1)
-	}
-	if t.NextColumn != 0 {
-		t.NextColumn = id + 1
-	}
+	id := t.takeColumnID()
 	t.PrimaryKey = []int{len(t.Columns)}
 	t.Columns = append(t.Columns, Column{ID: id, Name: RowIDColumn, Type: Type{Kind: value.Int64},
 		NotNull: true, Default: FuncDefault(FuncSnowflake), Invisible: true, RowID: true})

@@ -109,11 +109,11 @@ func (t *Table) position(id ident.ColumnID) int {
 	return -1
 }
 
-// IndexColumns returns the names of the columns of x.
+// IndexColumns returns the names of the columns of x, and its expressions in parentheses.
 func (t *Table) IndexColumns(x *Index) []string {
 	names := make([]string, len(x.Columns))
 	for i, at := range t.Positions(x) {
-		names[i] = t.Columns[at].Name
+		names[i] = t.Columns[at].indexedName()
 	}
 	return names
 }
@@ -180,7 +180,7 @@ func (t *Table) KeyText(pk []byte) string { return t.keyText(&Index{}, t.Primary
 func (t *Table) keyText(x *Index, positions []int, columns []byte) string {
 	parts := t.keyValues(x, positions, columns)
 	for n := range parts {
-		parts[n] = t.Columns[positions[n]].Name + " = " + parts[n]
+		parts[n] = t.Columns[positions[n]].indexedName() + " = " + parts[n]
 	}
 	return strings.Join(parts, ", ")
 }
@@ -210,14 +210,21 @@ func (t *Table) DuplicateEntry(key string, values []string) string {
 // Duplicate returns the fault.DuplicateKey error for a row that violates the unique
 // index x.
 func (t *Table) Duplicate(x *Index, columns []byte) error {
+	name := x.Shown()
+	if x.Name == KeyPrefixIndex && t.KeyPrefixes() != nil {
+		name = "PRIMARY"
+	}
 	return fault.New(fault.DuplicateKey, "table %s already has a row with %s in unique index %s",
 		t.FullName(), t.EntryText(x, columns), x.Name).
-		WithMySQLMessage(t.DuplicateEntry(x.Shown(), t.keyValues(x, t.Positions(x), columns)))
+		WithMySQLMessage(t.DuplicateEntry(name, t.keyValues(x, t.Positions(x), columns)))
 }
 
 // FreeIndexName generates a name for an unnamed index: the name of its first column,
-// followed by _2, _3 and so on if that name is taken.
+// followed by _2, _3 and so on if that name is taken. column is "" for an expression.
 func FreeIndexName(indexes []Index, column string) string {
+	if column == "" {
+		column = "functional_index"
+	}
 	name := column
 	for n := 2; ; n++ {
 		taken := name == PrimaryIndex || slices.ContainsFunc(indexes, func(x Index) bool {
@@ -233,8 +240,11 @@ func FreeIndexName(indexes []Index, column string) string {
 // definition returns the index as CREATE TABLE reads it.
 func (t *Table) indexDefinition(x *Index) string {
 	names := t.IndexColumns(x)
-	for i := range names {
-		names[i] = quote.Ident(names[i]) + x.Part(i).sql()
+	for i, at := range t.Positions(x) {
+		if !t.Columns[at].ForIndex {
+			names[i] = quote.Ident(names[i])
+		}
+		names[i] += x.Part(i).sql()
 	}
 	s := "INDEX "
 	if x.Unique {
@@ -259,10 +269,6 @@ func (t *Table) indexDefinition(x *Index) string {
 // indexed reports whether values of a kind can stand in an index: those whose
 // encoding sorts as the values do.
 func indexed(k value.Kind) bool {
-	switch k {
-	case value.Bool, value.Float32, value.Float64, value.Decimal, value.Time, value.Bytes, value.Enum:
-		return true
-	}
 	info, err := k.Info()
 	return err == nil && info.Key
 }

@@ -32,7 +32,7 @@ func ShowCreate(t *Table) string {
 	b.WriteString(quote.Ident(t.Shown()) + " (\n")
 	var elements []string
 	for i := range t.Columns {
-		if c := &t.Columns[i]; !c.RowID {
+		if c := &t.Columns[i]; !c.RowID && !c.ForIndex {
 			elements = append(elements, c.definition(t))
 		}
 	}
@@ -185,6 +185,9 @@ func Describe(t *Table) [][]value.Value {
 	rows := make([][]value.Value, 0, len(t.Columns)+len(system.Columns))
 	for i := range t.Columns {
 		c := &t.Columns[i]
+		if c.ForIndex {
+			continue
+		}
 		extra := ""
 		if c.Default != nil && c.Default.Func != "" {
 			extra = extraFunc

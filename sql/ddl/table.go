@@ -86,6 +86,9 @@ type Column struct {
 	Invisible bool `json:"invisible,omitempty"`
 	// RowID marks the invisible key of a table that declares none; see [Table.Keyless].
 	RowID bool `json:"row_id,omitempty"`
+	// ForIndex marks the invisible, generated column that holds an expression of an index. It is
+	// added and dropped with that index, and descriptions of the table leave it out.
+	ForIndex bool `json:"for_index,omitempty"`
 }
 
 // Table is a table's definition. PrimaryKey holds positions in Columns.

@@ -96,7 +96,7 @@ func (p *parser) addPrimaryKey() (ddl.Action, error) {
 	if err := b.primaryKey(); err != nil {
 		return nil, err
 	}
-	return &ddl.AddPrimaryKey{Columns: b.keys}, p.using()
+	return &ddl.AddPrimaryKey{Columns: b.keys, Parts: b.keyParts}, p.using()
 }
 
 // startsTableOption reports whether an option in MySQL's form comes next. Several of them may

@@ -145,10 +145,14 @@ func (b *columnBuilder) generated(at int) error {
 	if err != nil {
 		return err
 	}
-	b.c.Generated = &ddl.Generated{Expr: b.plain(e.first, e.last),
-		Names:  slices.Compact(slices.Sorted(slices.Values(b.namesIn(e)))),
-		Stored: !b.accept("VIRTUAL") && b.accept("STORED")}
+	b.c.Generated = b.generatedBy(e)
+	b.c.Generated.Stored = !b.accept("VIRTUAL") && b.accept("STORED")
 	return nil
+}
+
+func (b *tableBuilder) generatedBy(e pendingCheck) *ddl.Generated {
+	return &ddl.Generated{Expr: b.plain(e.first, e.last),
+		Names: slices.Compact(slices.Sorted(slices.Values(b.namesIn(e))))}
 }
 
 // enclosedExpression consumes an expression in parentheses, which the query engine will interpret,

@@ -15,13 +15,15 @@ import (
 type indexDef struct {
 	name      string // lower case; "" to be given one
 	unique    bool
-	columns   []string // lower case
+	columns   []string // lower case; "" for an expression
 	columnsAt []int    // their tokens
 	parts     []ddl.IndexPart
 	label     string // the name as written, if it has capitals
 	comment   string
 	kind      ddl.IndexKind
 	language  string
+
+	expressions []*ddl.Generated
 }
 
 // startsIndex reports whether the definition of an index comes next.
@@ -136,19 +138,14 @@ func (p *parser) using() error {
 	return nil
 }
 
-// indexColumns consumes (column [(length)] [ASC | DESC], ...).
+// indexColumns consumes ({column [(length)] | (expression)} [ASC | DESC], ...).
 func (p *parser) indexColumns(x *indexDef) error {
 	if err := p.expectKind(LeftParen); err != nil {
 		return err
 	}
 	for {
 		at := p.i
-		call := p.i+2 < len(p.toks) && p.toks[p.i+1].Kind == LeftParen && p.toks[p.i+2].Kind != Number
-		if p.peek().Kind == LeftParen || call {
-			return p.unsupported("indexes on expressions are not supported; add a generated " +
-				"column, as in c TEXT AS (LOWER(name)), and index that")
-		}
-		name, err := p.existingColumn()
+		name, err := p.indexedValue(x)
 		if err != nil {
 			return err
 		}
@@ -174,6 +171,31 @@ func (p *parser) indexColumns(x *indexDef) error {
 	}
 }
 
+// indexedValue consumes a column and returns its name, or adds (expression) to x and returns "".
+func (p *parser) indexedValue(x *indexDef) (string, error) {
+	if p.peek().Kind != LeftParen {
+		if p.i+2 < len(p.toks) && p.toks[p.i+1].Kind == LeftParen && p.toks[p.i+2].Kind != Number {
+			return "", p.unsupported("an expression in an index needs its own parentheses, as in " +
+				"INDEX ((LOWER(name)))")
+		}
+		return p.existingColumn()
+	}
+	if x.kind != ddl.OrdinaryIndex {
+		return "", p.unsupported("a %s index cannot have an expression; index a generated column",
+			x.kind.SQL())
+	}
+	b := tableBuilder{parser: p}
+	e, err := b.enclosedExpression("an index")
+	if err != nil {
+		return "", err
+	}
+	if p.peek().Kind == LeftParen {
+		return "", p.unsupported("an expression in an index cannot have a prefix length; use LEFT")
+	}
+	x.expressions = append(x.expressions, b.generatedBy(e))
+	return "", nil
+}
+
 // indexPart consumes [(length)] [ASC | DESC].
 func (p *parser) indexPart() (part ddl.IndexPart, err error) {
 	if p.acceptKind(LeftParen) {
@@ -190,7 +212,8 @@ func (p *parser) indexPart() (part ddl.IndexPart, err error) {
 // addIndex returns x as an action of ALTER TABLE.
 func (x *indexDef) addIndex() *ddl.AddIndex {
 	return &ddl.AddIndex{Name: x.name, Columns: x.columns, Unique: x.unique, Parts: x.parts,
-		Comment: x.comment, Label: x.label, Kind: x.kind, Language: x.language}
+		Comment: x.comment, Label: x.label, Kind: x.kind, Language: x.language,
+		Expressions: x.expressions}
 }
 
 // createIndex reads [UNIQUE | FULLTEXT | VECTOR] INDEX [IF NOT EXISTS] i ON t (column, ...) of
@@ -289,6 +312,9 @@ func (b *tableBuilder) resolveIndexes(t *ddl.Table) error {
 			Parts: def.parts, Comment: def.comment, Label: def.label, Kind: def.kind,
 			Language: def.language}
 		for n, name := range def.columns {
+			if name == "" {
+				name, def.expressions = t.AddIndexExpression(def.expressions[0]), def.expressions[1:]
+			}
 			at := t.Column(name)
 			if at < 0 {
 				return b.at(def.columnsAt[n], fault.New(fault.ColumnNotFound,

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -101,9 +102,10 @@ func (p *parser) tableKind() ddl.TableKind {
 type tableBuilder struct {
 	*parser
 	n        *ast.CreateTable
-	columnAt []int    // the token of each column's name
-	keys     []string // names of the key's columns
-	keyAt    []int    // their tokens
+	columnAt []int           // the token of each column's name
+	keys     []string        // names of the key's columns
+	keyAt    []int           // their tokens
+	keyParts []ddl.IndexPart // nil unless the key has a prefix length
 	hasKey   bool
 	checks   []pendingCheck
 	indexes  []indexDef
@@ -240,13 +242,20 @@ func (b *tableBuilder) primaryKey() error {
 			return err
 		}
 		b.keys, b.keyAt = append(b.keys, strings.ToLower(name)), append(b.keyAt, at)
-		switch b.accept("ASC"); {
+		part, err := b.indexPart()
+		if err != nil {
+			return err
+		}
+		switch b.keyParts = append(b.keyParts, part); {
+		case part.Desc:
+			return b.at(b.i-1, fault.New(fault.Unsupported, "DESC is not supported in a primary key; "+
+				"remove it (keys can be read in both directions)"))
 		case b.acceptKind(RightParen):
+			if !slices.ContainsFunc(b.keyParts, func(p ddl.IndexPart) bool { return p.Prefix > 0 }) {
+				b.keyParts = nil
+			}
 			return b.using()
 		case b.acceptKind(Comma):
-		case b.is("DESC"), b.peek().Kind == LeftParen:
-			return b.unsupported("DESC and prefix lengths are not supported in a primary key; " +
-				"remove them (keys can be read in both directions)")
 		default:
 			return b.failExpected("a comma or )")
 		}
@@ -307,10 +316,14 @@ func (b *tableBuilder) finish(at int) error {
 	n.Collation, n.Collated = b.rules.resolved(), b.rules.enforced
 	b.noteCollationWarnings(&b.rules)
 	n.CollationWarnings = b.collationWarnings
+	if b.keyParts != nil {
+		b.indexes = append(b.indexes, indexDef{name: ddl.KeyPrefixIndex, unique: true,
+			columns: b.keys, columnsAt: b.keyAt, parts: b.keyParts})
+	}
 	if err := b.resolveIndexes(t); err != nil {
 		return err
 	}
-	n.Indexes = t.Indexes
+	n.Columns, n.Indexes = t.Columns, t.Indexes
 	t.Checks = b.resolveChecks()
 	if err := b.noColumns(t.Checks); err != nil {
 		return err

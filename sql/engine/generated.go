@@ -24,6 +24,7 @@ type formulaKey struct {
 
 // formula is the compiled expression of a generated column or of a default.
 type formula struct {
+	bound   *expr.Expr
 	program *rowProgram
 	ofRow   func(dst, row []value.Value) ([]value.Value, error) // for a generated column
 	eval    expr.Eval                                           // for a default
@@ -38,6 +39,17 @@ func formulaText(c *ddl.Column) string {
 		return c.Default.Text
 	}
 	return ""
+}
+
+// formulaName returns what messages call the expression of a column.
+func formulaName(c *ddl.Column) string {
+	switch {
+	case c.ForIndex:
+		return "index expression (" + fault.Excerpt(c.Generated.Expr, 64) + ")"
+	case c.Generated != nil:
+		return "generated column " + c.Name
+	}
+	return "default of column " + c.Name
 }
 
 // ComputeGenerated sets the generated columns of a row, whose values are in the order of t's
@@ -55,7 +67,7 @@ func (e *Engine) ComputeGenerated(ctx context.Context, t *ddl.Table, vals []valu
 		}
 		out, err := f.ofRow(room[:0], vals)
 		if err != nil {
-			return fault.Wrap(fault.CodeOf(err), err, "generated column %s", c.Name)
+			return fault.Wrap(fault.CodeOf(err), err, "%s", formulaName(c))
 		}
 		if vals[i], err = c.Assign(out[0]); err != nil {
 			return err
@@ -112,10 +124,6 @@ func (e *Engine) compileFormulas(ctx context.Context, t *ddl.Table) error {
 func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int) (*formula, error) {
 	c := &t.Columns[position]
 	x, f := e.newExecution(ctx, &result.Env{}), &formula{}
-	what := "default of column"
-	if c.Generated != nil {
-		what = "generated column"
-	}
 	err := x.guard(func() error {
 		if err := x.scan("SELECT 1 FROM DUAL WHERE (" + formulaText(c) + ")"); err != nil {
 			return err
@@ -129,7 +137,7 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 		if x.Err() != nil {
 			return x.Err()
 		}
-		f.program = x.newRowProgram(b, st.Tables[0].First())
+		f.bound, f.program = bound, x.newRowProgram(b, st.Tables[0].First())
 		if c.Generated == nil {
 			f.eval = f.program.compiler.Compile(bound)
 			return checkDefault(bound, st)
@@ -139,7 +147,7 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 	})
 	if err != nil {
 		cause := fault.From(err)
-		return nil, fault.New(cause.Code, "%s %s: %s", what, c.Name, cause.Message)
+		return nil, fault.New(cause.Code, "%s: %s", formulaName(c), cause.Message)
 	}
 	return f, nil
 }

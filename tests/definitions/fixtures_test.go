@@ -39,7 +39,6 @@ type usage int
 
 const (
 	inRow usage = iota
-	inIndex
 	inKey
 )
 
@@ -59,10 +58,10 @@ var columnTypes = []struct {
 	{"SMALLINT UNSIGNED", inKey, "0", "255", "TINYINT UNSIGNED"},
 	{"INT UNSIGNED", inKey, "0", "4294967295", "BIGINT"},
 	{"BIGINT UNSIGNED", inKey, "0", "18446744073709551615", ""},
-	{"FLOAT", inIndex, "0.1", "-3.4e38", "DOUBLE"},
-	{"DOUBLE", inIndex, "5e-324", "-1.234", ""},
-	{"FLOAT(7, 2)", inIndex, "0.1", "-12345.67", ""},
-	{"DOUBLE UNSIGNED", inIndex, "0", "1.5", "DOUBLE"},
+	{"FLOAT", inKey, "0.1", "-3.4e38", "DOUBLE"},
+	{"DOUBLE", inKey, "5e-324", "-1.234", ""},
+	{"FLOAT(7, 2)", inKey, "0.1", "-12345.67", ""},
+	{"DOUBLE UNSIGNED", inKey, "0", "1.5", "DOUBLE"},
 	{"DECIMAL(30, 2)", inKey, "-0.01", "'1234567890123456789012345678.90'", "DECIMAL(40, 4)"},
 	{"DECIMAL(5, 1) UNSIGNED", inKey, "0", "9999.9", ""},
 	{"YEAR", inKey, "0", "2155", "INT"},
@@ -98,14 +97,11 @@ func typeFixtures() (all []fixture) {
 		f := fixture{name: fmt.Sprintf("t%d_%s", i, strings.ToLower(name)), elements: columns("", t.sql),
 			columns: "k, v", rows: [3]string{t.a + ", " + t.b, t.b + ", NULL", t.b + ", " + t.a}}
 		if t.usage == inKey {
-			f.elements += ", PRIMARY KEY (k, n)"
+			f.elements += ", PRIMARY KEY (k, n), UNIQUE (v), INDEX (g DESC, k)"
 		} else {
 			f.elements += ", PRIMARY KEY (n)"
 		}
-		if t.usage >= inIndex {
-			f.elements += ", UNIQUE (v), INDEX (g DESC, k)"
-		}
-		if t.usage == inKey {
+		if t.usage == inKey && !strings.HasPrefix(t.sql, "FLOAT") { // which no literal equals
 			f.probe = "v = " + t.b
 		}
 		if t.becomes != "" {
@@ -131,6 +127,7 @@ func indexFixtures() (all []fixture) {
 		{"columns", "INDEX xy (v, who)", "", "INDEX xy (who, v)", equal},
 		{"collation", "INDEX xy (v)", "ALTER TABLE @ MODIFY v TEXT COLLATE utf8mb4_0900_as_ci ENFORCED;",
 			"INDEX xy (v)", equal},
+		{"expression", "UNIQUE INDEX xy ((LOWER(v)))", "", "INDEX xy ((UPPER(v)), who)", "UPPER(v) = 'APPLES'"},
 		{"kind", "INDEX xy (v)", "", "FULLTEXT INDEX xy (v)", equal},
 		{"language", "FULLTEXT INDEX xy (v) WITH (language = 'german')", "", "FULLTEXT INDEX xy (v)", match},
 	} {
@@ -163,6 +160,11 @@ var optionFixtures = []fixture{
 		probe: "`größe (%)` = 2", change: "ALTER TABLE @ ADD `reply-to` INT, MODIFY userId BIGINT"},
 	{name: "computed", elements: "v INT, k INT AS (v * 2) STORED, g INT AS (v + 1) NOT NULL, PRIMARY KEY (k), UNIQUE (g)",
 		columns: "v", rows: numbers, change: "ALTER TABLE @ MODIFY g TEXT AS (CONCAT('g', v)) NOT NULL"},
+	{name: "expressions", elements: "v TEXT, PRIMARY KEY (n), UNIQUE ((LOWER(v))), INDEX ((CONCAT(who, n)) DESC)",
+		columns: "v", rows: [3]string{"'Ana'", "NULL", "'Bo'"}, probe: "LOWER(v) = 'ana'",
+		setup: "ALTER TABLE @ ADD later INT DEFAULT 4"},
+	{name: "key_prefix", elements: "v TEXT, PRIMARY KEY (v(2))", columns: "v",
+		rows: [3]string{"'abc'", "'acc'", "'b'"}, probe: "v = 'acc'"},
 	{name: "author_key", elements: "v INT, PRIMARY KEY (who, n), UNIQUE (v, who)", columns: "v", rows: numbers},
 	{name: "collated", elements: "v VARCHAR(9) PRIMARY KEY", suffix: "COLLATE utf8mb4_0900_ai_ci ENFORCED",
 		columns: "v", rows: [3]string{"'É'", "'a'", "'Z'"}, probe: "v = 'e'"},

@@ -21,7 +21,7 @@ func columnRows(_ *Lister, t *ddl.Table) (rows []row) {
 	}
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.RowID {
+		if c.RowID || c.ForIndex {
 			continue
 		}
 		r := about(t.Namespace, t.Shown(), row{"COLUMN_NAME": c.Shown(),

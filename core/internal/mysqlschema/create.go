@@ -46,8 +46,8 @@ func CreateView(v *ddl.View, qualified bool, q Quoting) string {
 func (l *Lister) CreateTable(t *ddl.Table, q Quoting) string {
 	var lines []string
 	for i := range t.Columns {
-		if !t.Columns[i].RowID {
-			lines = append(lines, q.column(t, &t.Columns[i]))
+		if c := &t.Columns[i]; !c.RowID && !c.ForIndex {
+			lines = append(lines, q.column(t, c))
 		}
 	}
 	for _, k := range keysOf(t) {
@@ -150,8 +150,11 @@ func (q Quoting) columnDefault(t *ddl.Table, c *ddl.Column) string {
 func (q Quoting) key(t *ddl.Table, k key) string {
 	columns := make([]string, len(k.columns))
 	for i, position := range k.columns {
-		part := k.index.Part(i)
-		if columns[i] = q.name(t.Columns[position].Shown()); part.Prefix > 0 {
+		c, part := &t.Columns[position], k.index.Part(i)
+		if columns[i] = q.name(c.Shown()); c.ForIndex {
+			columns[i] = "(" + q.expression(t, c.Generated.Expr) + ")"
+		}
+		if part.Prefix > 0 {
 			columns[i] += fmt.Sprintf("(%d)", part.Prefix)
 		}
 		if part.Desc {

@@ -21,12 +21,15 @@ func keysOf(t *ddl.Table) (keys []key) {
 	if t.Kind == ddl.SystemTable {
 		return nil
 	}
-	if !t.Keyless() {
+	prefixes := t.KeyPrefixes()
+	if prefixes != nil {
+		keys = append(keys, key{primaryName, t.PrimaryKey, *prefixes})
+	} else if !t.Keyless() {
 		keys = append(keys, key{primaryName, t.PrimaryKey, ddl.Index{Unique: true}})
 	}
 	for _, unique := range []bool{true, false} {
 		for _, x := range t.Indexes {
-			if x.Unique == unique && !x.Building {
+			if x.Unique == unique && !x.Building && (prefixes == nil || x.ID != prefixes.ID) {
 				keys = append(keys, key{x.Shown(), t.Positions(&x), x})
 			}
 		}
@@ -44,6 +47,10 @@ func statisticsRows(_ *Lister, t *ddl.Table) (rows []row) {
 				"IS_VISIBLE": "YES"})
 			if k.index.Unique {
 				r["NON_UNIQUE"] = 0
+			}
+			if c.ForIndex {
+				r["EXPRESSION"] = backticks.expression(t, c.Generated.Expr)
+				delete(r, "COLUMN_NAME")
 			}
 			if !k.index.Ordinary() {
 				r["INDEX_TYPE"] = k.index.Kind.SQL()
@@ -130,7 +137,7 @@ func keyColumnRows(l *Lister, t *ddl.Table) (rows []row) {
 	}
 	for _, k := range keysOf(t) {
 		for i, position := range k.columns {
-			if k.index.Unique {
+			if k.index.Unique && !t.Columns[position].ForIndex {
 				rows = append(rows, usage(k.name, i, position))
 			}
 		}

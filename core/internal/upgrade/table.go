@@ -87,6 +87,9 @@ func (l *featureList) addColumn(c *ddl.Column, isKey bool) {
 	l.addIf(c.Type.Restriction != nil, command.Release03, "the type "+c.Type.SQL())
 	l.addIf(isKey && isNewKeyKind(c.Type.Kind), command.Release03,
 		"primary keys of type "+c.Type.Kind.SQL())
+	l.addIf(isKey && c.Type.Kind.Form() == value.FormFloat, command.Release04,
+		"primary keys of type "+c.Type.Kind.SQL())
+	l.addIf(c.ForIndex, command.Release04, "indexes on expressions")
 }
 
 func isNewKeyKind(k value.Kind) bool {

@@ -81,6 +81,11 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	warnOfKeys(c, next, n.Actions)
 	s.warnOfUnconvertedColumns(c, next, n.Actions)
 	s.chooseClauseCollations(t, next)
+	if retyped, err := s.typeIndexExpressions(ctx, t, next); err != nil {
+		return "", nil, err
+	} else if retyped {
+		work = ddl.CopyRows
+	}
 	if !next.Collated && !enforcesCollations(next, n.Actions) {
 		warn(c, n.CollationWarnings...)
 	}

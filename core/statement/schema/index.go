@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -39,7 +40,7 @@ func (s *Schema) changeTable(ctx context.Context, c *statement.Call, n *ast.Alte
 	}
 	var begun *ddl.Table
 	message, err := inTurn(s, func(
-		in *steps, ctx context.Context, c *statement.Call, n *ast.AlterTable,
+		in *steps, ctx context.Context, c *statement.Call, _ dialect.Node,
 	) (message string, err error) {
 		message, begun, err = in.alterOrBeginRewrite(ctx, c, n)
 		return message, err
@@ -53,7 +54,8 @@ func (s *Schema) changeTable(ctx context.Context, c *statement.Call, n *ast.Alte
 func (s *Schema) createIndex(ctx context.Context, c *statement.Call, n *ast.CreateIndex) (
 	string, error,
 ) {
-	return s.addIndexes(ctx, c, &ast.AlterTable{TableRef: n.TableRef, Actions: []ddl.Action{&n.Index}})
+	return s.changeTable(ctx, c,
+		&ast.AlterTable{TableRef: n.TableRef, Actions: []ddl.Action{&n.Index}})
 }
 
 func (s *Schema) dropIndex(ctx context.Context, c *statement.Call, n *ast.DropIndex) (
@@ -65,11 +67,11 @@ func (s *Schema) dropIndex(ctx context.Context, c *statement.Call, n *ast.DropIn
 	})
 }
 
-// addsIndexes reports whether an ALTER TABLE does nothing but add indexes.
+// addsIndexes reports whether an ALTER TABLE does nothing but add indexes on columns.
 func addsIndexes(n *ast.AlterTable) bool {
 	return len(n.Actions) > 0 && !slices.ContainsFunc(n.Actions, func(a ddl.Action) bool {
-		_, ok := a.(*ddl.AddIndex)
-		return !ok
+		add, ok := a.(*ddl.AddIndex)
+		return !ok || len(add.Expressions) > 0
 	})
 }
 

@@ -51,6 +51,9 @@ func (s *steps) createTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.chooseCollationVersions(t); err != nil {
 		return "", err
 	}
+	if _, err := s.typeIndexExpressions(ctx, nil, t); err != nil {
+		return "", err
+	}
 	s.chooseIndexFormats(nil, t, ddl.NoRowWork)
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return "", err

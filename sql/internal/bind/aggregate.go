@@ -123,6 +123,11 @@ func (b *binder) typedAggregate(c *syntax.Call, s *scope) *rel.Call {
 			call.Type.Unrounded = args[0].Type.Unrounded
 		}
 	case "min", "max", "first", "last":
+		// As in MySQL, MIN and MAX of an ENUM are those of its labels. The argument is then no longer
+		// a column, which keeps the shortcuts from using the order of positions.
+		if args[0].Type.Kind == value.Enum && (call.Name == "min" || call.Name == "max") {
+			args[0] = b.Convert(args[0], expr.Text)
+		}
 		args[0] = b.Narrow(args[0])
 		if key := b.Key(args[0]); key != args[0] {
 			call.Key = key

@@ -37,7 +37,7 @@ func (b *binder) scalar(e syntax.Expr, s *scope) *expr.Expr {
 	if out.Size > maxExprSize {
 		return b.fail(0, unsupported("an expression is too complex; simplify the statement"))
 	}
-	return out
+	return b.orIndexed(out, s)
 }
 
 // condition binds an expression whose truth is tested.
@@ -99,7 +99,7 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 			if operand == nil {
 				conditions[i] = b.condition(e.When[i], s)
 			} else {
-				conditions[i] = b.compare(expr.Eq, operand, b.scalar(e.When[i], s))
+				conditions[i] = b.caseMatches(operand, b.scalar(e.When[i], s))
 			}
 			results[i] = b.scalar(e.Then[i], s)
 		}
@@ -112,6 +112,26 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 		return build(nil)
 	}
 	return b.Let(b.scalar(e.Operand, s), build)
+}
+
+// caseMatches compares the operand of CASE with the value of a WHEN. As in MySQL, and unlike
+// with =, JSON is compared with a string by its text, so that JSON's null matches 'null', and with
+// a number as a number.
+func (b *binder) caseMatches(x, y *expr.Expr) *expr.Expr {
+	b.checkOperands(x, y)
+	if x.Type.Kind != value.JSON {
+		if y.Type.Kind != value.JSON {
+			return b.Compare(expr.Eq, x, y)
+		}
+		x, y = y, x
+	}
+	switch t := y.Type; {
+	case t.IsString() || t.Kind == value.Enum:
+		x, y = b.Convert(x, expr.Bytes), b.Convert(y, expr.Bytes)
+	case t.IsNumber():
+		x = b.Number(x)
+	}
+	return b.Compare(expr.Eq, x, y)
 }
 
 func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {

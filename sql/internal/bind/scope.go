@@ -78,6 +78,8 @@ type scope struct {
 	windows    []*windowCall
 	inWindow   *syntax.Call // the window function whose arguments are being bound
 
+	indexed []indexedExpr // set while WHERE is being bound
+
 	newRow *source // the row that an upsert was about to insert
 }
 

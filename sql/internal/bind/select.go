@@ -83,7 +83,8 @@ func (b *binder) where(s *scope, condition syntax.Expr) *rel.Node {
 	}
 	assigning := b.Assigning
 	s.clause, b.Assigning = "WHERE", false
-	defer func() { b.Assigning = assigning }()
+	s.indexed = b.indexedExprs(s)
+	defer func() { b.Assigning, s.indexed = assigning, nil }()
 	return b.filter(s.from.node, b.condition(condition, s))
 }
 

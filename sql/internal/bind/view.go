@@ -135,11 +135,7 @@ func (b *binder) viewQuery(frame *viewFrame) *query {
 		b.fail(0, err)
 		return nil
 	}
-	if b.out.ViewArgs == nil {
-		b.out.FirstViewArg = len(b.Args)
-	}
-	b.out.ViewArgs = append(b.out.ViewArgs, text.Literals()...)
-	b.text, b.Args = text, slices.Concat(b.Args, text.Literals())
+	b.enterText(text)
 	q := b.query(tree.Query, nil, false)
 	if want := len(frame.view.Columns); b.Err() == nil && len(q.columns) != want {
 		b.fail(0, invalid("its query now has %d columns instead of %d", len(q.columns), want))
@@ -148,6 +144,15 @@ func (b *binder) viewQuery(frame *viewFrame) *query {
 		b.out.SessionCalls[i].Pos = frame.pos
 	}
 	return q
+}
+
+// enterText makes stored SQL the text that is being bound, and adds its literals to the arguments.
+func (b *binder) enterText(text *syntax.Text) {
+	if b.out.ViewArgs == nil {
+		b.out.FirstViewArg = len(b.Args)
+	}
+	b.out.ViewArgs = append(b.out.ViewArgs, text.Literals()...)
+	b.text, b.Args = text, slices.Concat(b.Args, text.Literals())
 }
 
 // explain returns an error in the view's query at the position of the view's name. If the

@@ -79,6 +79,9 @@ func (c Collation) inVersionOf(d Collation) Collation {
 // HasWeights reports whether c ignores case, and compares by MySQL's tables of weights.
 func (c Collation) HasWeights() bool { return c&IgnoreCase != 0 && !c.rules().Approximate() }
 
+// SameRules reports whether c and d compare alike, whatever their origins.
+func (c Collation) SameRules(d Collation) bool { return c.rules() == d.rules() }
+
 // Exact reports whether only identical texts are equal.
 func (c Collation) Exact() bool { return c.rules() == 0 }
 

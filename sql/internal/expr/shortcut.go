@@ -19,6 +19,7 @@ const (
 	HashedScans                           // a hash table instead of repeated searches
 	SimplerJoins                          // an inner join or anti-join for a left join
 	SortBeforeJoin                        // joining only the rows within a LIMIT
+	IndexedExprs                          // the hidden column of an index for its expression
 
 	AllShortcuts Shortcuts = 1<<iota - 1
 )
