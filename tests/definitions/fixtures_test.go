@@ -160,7 +160,7 @@ var optionFixtures = []fixture{
 		probe: "`größe (%)` = 2", change: "ALTER TABLE @ ADD `reply-to` INT, MODIFY userId BIGINT"},
 	{name: "computed", elements: "v INT, k INT AS (v * 2) STORED, g INT AS (v + 1) NOT NULL, PRIMARY KEY (k), UNIQUE (g)",
 		columns: "v", rows: numbers, change: "ALTER TABLE @ MODIFY g TEXT AS (CONCAT('g', v)) NOT NULL"},
-	{name: "expressions", elements: "v TEXT, PRIMARY KEY (n), UNIQUE ((LOWER(v))), INDEX ((CONCAT(who, n)) DESC)",
+	{name: "expressions", elements: "v TEXT, PRIMARY KEY (n), UNIQUE ((LOWER(v))), INDEX ((CONCAT(v, n)) DESC)",
 		columns: "v", rows: [3]string{"'Ana'", "NULL", "'Bo'"}, probe: "LOWER(v) = 'ana'",
 		setup: "ALTER TABLE @ ADD later INT DEFAULT 4"},
 	{name: "key_prefix", elements: "v TEXT, PRIMARY KEY (v(2))", columns: "v",
