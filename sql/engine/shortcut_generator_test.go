@@ -10,7 +10,9 @@ const shortcutColumns = "id INT NOT NULL, n INT, d DECIMAL(4, 1), s VARCHAR(8), 
 	"f VARCHAR(8) COLLATE utf8mb4_0900_ai_ci ENFORCED"
 
 const shortcutTables = "CREATE TABLE a (" + shortcutColumns + ", body TEXT, PRIMARY KEY (id), " +
-	"INDEX (n), INDEX (s(1), n), INDEX (f, n), INDEX (d DESC), INDEX (day), INDEX (e));" +
+	"INDEX (n), INDEX (s(1), n), INDEX (f, n), INDEX (d DESC), INDEX (day), INDEX (e), " +
+	"INDEX ((CAST(d AS SIGNED))), INDEX ((CAST(n AS CHAR)), n), INDEX ((CAST(n AS DOUBLE)) DESC), " +
+	"INDEX ((CAST(d AS DECIMAL(4, 0)))), INDEX ((CAST(day AS DATETIME))), INDEX ((s COLLATE utf8mb4_0900_ai_ci)));" +
 	"CREATE TABLE b (" + shortcutColumns + " NOT NULL, body TEXT, PRIMARY KEY (f), " +
 	"UNIQUE (id), INDEX (n, d), INDEX (s))"
 

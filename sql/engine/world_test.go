@@ -160,6 +160,9 @@ func (w *world) create(sql string) {
 		}
 		def := tableDef(1000+len(w.tables), string(c.Name), c.Kind, c.PrimaryKey, c.Columns...)
 		def.Namespace, def.Indexes = cmp.Or(c.Namespace, def.Namespace), c.Indexes
+		def.ClauseCollations = ddl.LatestCollationVersion
+		_, err := w.engine.TypeIndexExpressions(w.t.Context(), nil, def)
+		w.must(err)
 		w.must(def.Validate())
 		w.define(append(slices.Clone(w.tables), def)...)
 	}
