@@ -93,7 +93,8 @@ var kinds = []KindInfo{
 	{
 		Enum, "Enum", "ENUM", nil, true, true,
 		"('a', 'b', ...): 1 to 4096 case-sensitive labels of 1 to 255 characters; a value is stored as " +
-			"its label's position; ORDER BY and GROUP BY use the position, MIN and MAX the label; " +
+			"its label's position; ORDER BY and GROUP BY use the position; " +
+			"so do MIN and MAX, except over the MySQL protocol or with MySQL's defaults; " +
 			"comparisons use the " +
 			"label against text and the position against numbers; MODIFY COLUMN can append labels",
 	},

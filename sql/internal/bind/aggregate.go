@@ -125,7 +125,8 @@ func (b *binder) typedAggregate(c *syntax.Call, s *scope) *rel.Call {
 	case "min", "max", "first", "last":
 		// As in MySQL, MIN and MAX of an ENUM are those of its labels. The argument is then no longer
 		// a column, which keeps the shortcuts from using the order of positions.
-		if args[0].Type.Kind == value.Enum && (call.Name == "min" || call.Name == "max") {
+		if args[0].Type.Kind == value.Enum && (call.Name == "min" || call.Name == "max") &&
+			b.followsMySQL() {
 			args[0] = b.Convert(args[0], expr.Text)
 		}
 		args[0] = b.Narrow(args[0])

@@ -57,6 +57,17 @@ func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Op
 		ctes:             make(map[*syntax.CTE]*boundCTE), withoutJSONParam: make(map[*expr.Expr]bool)}
 }
 
+// followsMySQL reports whether MySQL's rule applies where release 0.3 had another: in a MySQL
+// client's own statement, and in one that uses a table with MySQL's defaults. The expressions that
+// are stored with a table never change their meaning.
+func (b *binder) followsMySQL() bool {
+	if b.open == nil || b.policyOf != nil {
+		return false
+	}
+	return b.Env != nil && b.Env.MySQL != nil && b.inView == nil && b.defining == nil ||
+		slices.ContainsFunc(b.out.Tables, func(t *rel.Table) bool { return t.Def.MySQL })
+}
+
 // Statement binds a statement. The result is valid only if builder.Err returns nil.
 func Statement(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open,

@@ -49,8 +49,9 @@ func (b *binder) storedExpr(sql string, collationVersion uint8, s *scope) *expr.
 	if err != nil {
 		return nil
 	}
-	outerText, outerVersion := b.text, b.collationVersion
-	defer func() { b.text, b.collationVersion = outerText, outerVersion }()
+	outerText, outerVersion, open := b.text, b.collationVersion, b.open
+	defer func() { b.text, b.collationVersion, b.open = outerText, outerVersion, open }()
+	b.open = nil // as when the column's values are computed
 	b.enterText(text)
 	b.collationVersion = collationVersion
 	return b.scalar(tree.Query.Select.Where, &scope{clause: "an index", from: s.from})

@@ -118,6 +118,9 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 // with =, JSON is compared with a string by its text, so that JSON's null matches 'null', and with
 // a number as a number.
 func (b *binder) caseMatches(x, y *expr.Expr) *expr.Expr {
+	if !b.followsMySQL() {
+		return b.compare(expr.Eq, x, y)
+	}
 	b.checkOperands(x, y)
 	if x.Type.Kind != value.JSON {
 		if y.Type.Kind != value.JSON {
