@@ -84,7 +84,7 @@ func TestMySQLSession_warnsOfOtherOwners(t *testing.T) {
 	for _, sql := range removals {
 		c.ok("", strings.Replace(sessionTable, "TABLE", "TABLE IF NOT EXISTS", 1))
 		alice.ok("", "INSERT INTO t (n) VALUES (1)")
-		if got, err := c.send(sql + "; SHOW WARNINGS"); err != nil || !strings.Contains(got, "owners other than root from app.t") {
+		if got, err := c.send(sql + "; SHOW WARNINGS"); err != nil || !strings.Contains(got, "owners other than the current one from app.t") {
 			t.Errorf("%s: %q, %v", sql, got, err)
 		}
 	}

@@ -48,12 +48,12 @@ func (s *steps) guardOtherOwners(ctx context.Context, c *statement.Call, tables 
 			return fault.Wrap(fault.Internal, err, "could not check whether %s has rows of other "+
 				"owners, which would be removed too (%s)", t.FullName(), confirm)
 		case found && c.MySQLExact:
-			return fault.New(fault.NotEmpty, "table %s has rows of owners other than %s, which this "+
-				"statement would remove and a mysqldump does not contain; %s", t.FullName(),
-				c.ID.Owner().Shown(), confirm)
+			return fault.New(fault.NotEmpty, "table %s has rows of owners other than the current one, "+
+				"which this statement would remove and a mysqldump does not contain; %s", t.FullName(),
+				confirm)
 		case found:
-			warn(c, fmt.Sprintf("this also removed the rows of owners other than %s from %s, which a "+
-				"mysqldump does not contain; mysql.exact refuses that", c.ID.Owner().Shown(), t.FullName()))
+			warn(c, fmt.Sprintf("this also removed the rows of owners other than the current one from "+
+				"%s, which a mysqldump does not contain; mysql.exact refuses that", t.FullName()))
 		}
 	}
 	return nil
