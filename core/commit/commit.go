@@ -57,7 +57,6 @@ type Parts struct {
 type Writer struct {
 	Parts
 	turns     turns
-	readLocks readLocks
 	changing  sync.Map // of request ids: a channel that is closed when the change has ended
 	conflicts atomic.Int64
 	took      histogram.Durations // of writes in the log

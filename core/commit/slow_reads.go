@@ -110,8 +110,10 @@ func (h *heldReads) take(ctx context.Context, reads []*readset.Read, targets []l
 	return fresh, nil
 }
 
+func (h *heldReads) isSlow() bool { return h != nil && h.slow }
+
 func (h *heldReads) release() {
-	if h.holder == nil {
+	if h == nil || h.holder == nil {
 		return
 	}
 	for _, key := range h.read {
@@ -124,22 +126,24 @@ func (h *heldReads) release() {
 	h.read, h.slow = nil, false
 }
 
+var processStart = time.Now()
+
 // attempts measures the attempts of a statement.
 type attempts struct {
-	began time.Time     // of the current one
+	began time.Duration // of the current one, since processStart
 	clock uint64        // readLocks.clock at that time
 	spent time.Duration // in planning and in the log
 }
 
 // BeginAttempt must be called before each plan of a statement that has Statement.OwnReads.
 func (t *Turn) BeginAttempt() {
-	t.attempts.began, t.attempts.clock = time.Now(), t.reads.locks.clock.Load()
+	t.attempts.began, t.attempts.clock = time.Since(processStart), t.turns.readLocks.clock.Load()
 }
 
 // endPlanning adds the time of the current plan to that which the statement has spent.
 func (t *Turn) endPlanning(own *readset.Own) {
 	if len(own.Reads()) > 0 {
-		t.attempts.spent += time.Since(t.attempts.began)
+		t.attempts.spent += time.Since(processStart) - t.attempts.began
 	}
 }
 
@@ -148,7 +152,7 @@ func (t *Turn) endProposal(took time.Duration) {
 	if t == nil {
 		return
 	}
-	if t.attempts.spent += took; !t.reads.slow {
+	if t.attempts.spent += took; !t.reads.isSlow() {
 		t.reads.release()
 	}
 }
@@ -161,13 +165,16 @@ func (t *Turn) lockReads(
 	if t == nil || len(own.Reads())+len(others.All()) == 0 {
 		return nil, nil
 	}
+	if t.reads == nil {
+		t.reads = &heldReads{locks: &t.turns.readLocks}
+	}
 	targets := t.targetsIfSlow(own, writes)
 	fresh, err := t.reads.take(ctx, slices.Concat(own.Reads(), others.All()), targets)
 	if err != nil || own == nil {
 		return nil, err
 	}
 	if len(targets) > 0 && !slices.ContainsFunc(fresh, func(key locktable.Key) bool {
-		return t.reads.locks.lastRelease(key).Load() > t.attempts.clock
+		return t.turns.readLocks.lastRelease(key).Load() > t.attempts.clock
 	}) {
 		return nil, nil
 	}

@@ -236,7 +236,7 @@ func (w *Writer) Commit(ctx context.Context, v *store.View, tx *Transaction, req
 	if err != nil {
 		return "", err
 	}
-	held := heldReads{locks: &w.readLocks}
+	held := heldReads{locks: &w.turns.readLocks}
 	defer held.release()
 	if _, err := held.take(ctx, tx.reads.All(), nil); err != nil {
 		return "", err

@@ -36,6 +36,8 @@ const mostInQueue = 10_000
 
 // turns are the queues for rows. The zero turns are ready to use.
 type turns struct {
+	readLocks readLocks
+
 	busy atomic.Int32 // number of queues: without any nobody takes the lock
 
 	mu     sync.Mutex
@@ -114,7 +116,7 @@ type Turn struct {
 	wanted []rowID
 	read   *readTurn // nil until it meets a reader or loses a read
 
-	reads    heldReads
+	reads    *heldReads // nil until it has reads to lock
 	attempts attempts
 }
 
@@ -124,9 +126,7 @@ type heldRow struct {
 }
 
 // Turn returns a statement's, which ends it.
-func (w *Writer) Turn() *Turn {
-	return &Turn{turns: &w.turns, reads: heldReads{locks: &w.readLocks}}
-}
+func (w *Writer) Turn() *Turn { return &Turn{turns: &w.turns} }
 
 // End gives all rows up.
 func (t *Turn) End() {

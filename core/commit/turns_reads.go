@@ -56,7 +56,7 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	wanted := t.read.wanted
-	if t.read.wanted = (rowID{}); wanted == (rowID{}) || wanted == t.read.held || t.reads.slow {
+	if t.read.wanted = (rowID{}); wanted == (rowID{}) || wanted == t.read.held || t.reads.isSlow() {
 		return wanted != rowID{}, nil
 	}
 	t.read.release()
@@ -70,7 +70,7 @@ func (t *Turn) waitToRead(ctx context.Context) (bool, error) {
 
 // yieldToReaders waits briefly for the statements that have a turn to read what writes change.
 func (t *Turn) yieldToReaders(ctx context.Context, writes []writeset.Write) {
-	if t == nil || t.reads.slow || t.read != nil && t.read.end != nil {
+	if t == nil || t.reads.isSlow() || t.read != nil && t.read.end != nil {
 		return
 	}
 	queued := t.turns.queuedReads(writes)

@@ -9,6 +9,8 @@ type Own struct {
 	Set
 	// Ranges adds that search, and locking reads. It is set before the statement runs.
 	Ranges bool
+	// OnLeader is set if the write runs on the node to which all others of its owner are sent.
+	OnLeader bool
 	// Exclusive has the spans for which two statements should wait for each other, with the bounds
 	// that were searched, however early the scan ended.
 	Exclusive Set
@@ -16,8 +18,6 @@ type Own struct {
 	RowsRead int64
 	// Router, if not nil, is asked before a write reads.
 	Router Router
-	// OnLeader is set if the write runs on the node to which all others of its owner are sent.
-	OnLeader bool
 }
 
 // Router decides where writes that read an owner's rows run.

@@ -64,16 +64,10 @@ type Env struct {
 	// AssignedInsertID is the last value that the execution has passed to LAST_INSERT_ID(expr), or
 	// nil. The caller makes it the session's once the statement has succeeded.
 	AssignedInsertID *uint64
-	// InProcedure is set for a step of a procedure, which must not change its caller's session.
-	InProcedure bool
 	// Reads is asked before rows of t on a shard are read or, with write, changed.
 	// An error of it ends the planning. nil allows all.
 	Reads  func(t *ddl.Table, s ident.ShardID, write bool) error
 	Params []value.Value
-	// JSONParams says that Params came as JSON; see ParamFor.
-	JSONParams bool
-	// ReadOnly refuses locking reads. The caller refuses the statements that write.
-	ReadOnly bool
 	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account
@@ -96,6 +90,12 @@ type Env struct {
 	SkipsForeignKeys bool
 	// Analyze makes EXPLAIN run the statement and report what each step cost.
 	Analyze bool
+	// JSONParams says that Params came as JSON; see ParamFor.
+	JSONParams bool
+	// ReadOnly refuses locking reads. The caller refuses the statements that write.
+	ReadOnly bool
+	// InProcedure is set for a step of a procedure, which must not change its caller's session.
+	InProcedure bool
 	// Part, if set, selects the part of a live query's result to compute; see
 	// predicate.Incremental.
 	Part *predicate.Part

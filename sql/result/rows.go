@@ -25,24 +25,24 @@ type Result struct {
 	Rows     Rows
 	Writes   *writeset.Set // nil for statements that only read
 	Returned *Returned     // nil without RETURNING; Rows gives its rows
-	// Assumed says that the keys of inserted rows were taken to be free, or a row
-	// that is appended to was taken to be there, and were not looked up: when that
-	// is not so, the statement is to be planned again by the engine, which tells
-	// it.
-	Assumed bool
 	// Affected counts the rows that a write matched, inserted or replaced. ON
 	// DUPLICATE KEY UPDATE counts as in MySQL: 1 for a row inserted, 2 for one
 	// updated, 0 for one that stays as it was.
 	Affected int64
-	// Resolves says that the statement tells what to do with a row that is there
-	// already: a duplicate that came up since is no error but a reason to plan it
-	// again.
-	Resolves bool
 	RowsRead func() int64 // stored rows read so far
 	Counts   WriteCounts
 	// SetsInsertID says that the statement has a call of LAST_INSERT_ID(expr). The Counts of a query
 	// are then complete only after its last row.
 	SetsInsertID bool
+	// Assumed says that the keys of inserted rows were taken to be free, or a row
+	// that is appended to was taken to be there, and were not looked up: when that
+	// is not so, the statement is to be planned again by the engine, which tells
+	// it.
+	Assumed bool
+	// Resolves says that the statement tells what to do with a row that is there
+	// already: a duplicate that came up since is no error but a reason to plan it
+	// again.
+	Resolves bool
 }
 
 // Returned are the rows of a RETURNING clause. They are complete but for _seq

@@ -19,11 +19,17 @@ import (
 // Write is one row's change. Expect is the seq that the live row had when it
 // was read, 0 when the key was free (absent or a tombstone).
 type Write struct {
-	Table   *ddl.Table
-	User    ident.UserID // whose row; "" unless Table is per user
-	Op      row.Op       // Insert, Update or Delete, relative to the stored row; or Append
-	PK      []byte       // encoded primary key
-	Payload []byte       // the new row by the table's codec; the old one for Delete
+	Table *ddl.Table
+	User  ident.UserID // whose row; "" unless Table is per user
+	Op    row.Op       // Insert, Update or Delete, relative to the stored row; or Append
+	// KeepsEntries may be set for an Update whose Entries are those of the stored row, which then
+	// need not be read again.
+	KeepsEntries bool
+	// existed is set if the key had a row before the set's first write of it. For one statement,
+	// that may be a row that its transaction inserted, whose Expect is 0.
+	existed bool
+	PK      []byte // encoded primary key
+	Payload []byte // the new row by the table's codec; the old one for Delete
 	Expect  clock.Seq
 	// Old is the stored row as it was fetched from a segment; nil where it is not
 	// cold.
@@ -31,9 +37,6 @@ type Write struct {
 	// Entries are what the indexes of Table hold of the new row; none for
 	// Delete. See ddl.Table.UpdatedEntries for those of full-text indexes.
 	Entries []row.Entry
-	// KeepsEntries may be set for an Update whose Entries are those of the stored row, which then
-	// need not be read again.
-	KeepsEntries bool
 	// RepeatedKeyBytes is the size of the copies of a long primary key in the full-text entries that
 	// the write adds and removes; see ddl.Index.RepeatedKeyBytes.
 	RepeatedKeyBytes int
@@ -46,10 +49,7 @@ type Write struct {
 	// Keys is nil unless the write matters to a foreign key or a counter.
 	Keys *Keys
 
-	// existed is set if the key had a row before the set's first write of it. For one statement,
-	// that may be a row that its transaction inserted, whose Expect is 0.
-	existed bool
-	epoch   int // of the set, when the write was last made or saved for a rollback
+	epoch int // of the set, when the write was last made or saved for a rollback
 }
 
 func (w *Write) size() int {

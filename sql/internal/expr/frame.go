@@ -37,10 +37,10 @@ type Frame struct {
 	ColdFetches int
 
 	err     error
-	fuel    int   // ticks until the context is checked again
+	fuel    int32 // ticks until the context is checked again
+	forked  bool
 	used    int64 // bytes held
 	charged int64 // bytes charged to Env.Memory; at least used
-	forked  bool
 }
 
 // Layout is the size of the frames that compiled code needs.
@@ -119,7 +119,7 @@ const bytesPerTick = 256
 
 // TickBytes is Tick for work in proportion to n bytes.
 func (f *Frame) TickBytes(n int) bool {
-	f.fuel -= n / bytesPerTick
+	f.fuel -= int32(min(n/bytesPerTick, ticksPerCheck))
 	return f.fuel > 0 || f.Poll()
 }
 

@@ -29,14 +29,14 @@ type Cursor struct {
 
 	matches *matchQueue // nil unless the scan has a Match
 
-	buffer SpanBuffer
-	spans  []Span
-	left   []Span // those not begun
-	span   Span   // the current one
-	open   bool
-	// skipTo excludes the keys before it in the direction of the scan.
-	skipTo   []byte
+	buffer   SpanBuffer
+	spans    []Span
+	left     []Span // those not begun
+	span     Span   // the current one
+	open     bool
 	progress spanProgress
+	// skipTo excludes the keys before it in the direction of the scan.
+	skipTo []byte
 
 	reader
 	decoder
