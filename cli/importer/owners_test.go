@@ -139,6 +139,18 @@ func TestRun_ownerColumnResumes_system(t *testing.T) {
 }
 
 // Each key makes the pages of the source end inside a run of equal first columns.
+func TestRun_namesThatDifferOnlyInPunctuation_system(t *testing.T) {
+	t.Parallel()
+	p := newPlace(t)
+	const columns = "(_id INT, id INT, _id_ INT)"
+	o := importer.Options{FromTable: p.table("source", columns), Table: p.table("target", columns)}
+	testkit.Must(t, p.server.Root(), "INSERT INTO "+o.FromTable+" VALUES (1, 2, 3)")
+	if _, notes, err := p.runFile(o); err != nil {
+		t.Fatal(err, notes)
+	}
+	testkit.WantRows(t, p.server.Root(), "SELECT CONCAT(_id, id, _id_) FROM "+o.Table, []string{"123"})
+}
+
 func TestRun_fromTable_system(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t)

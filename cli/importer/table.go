@@ -144,20 +144,20 @@ func cutLast(s, sep string) (before, after string, found bool) {
 // find returns the column that a file calls by name: in any case, and with spaces or other signs
 // between the words; nil for none, or for one of several.
 func (t *table) find(name string) *column {
-	var near *column
+	var near []*column
 	plain := letters(name)
 	for _, c := range t.columns {
-		switch {
-		case strings.EqualFold(c.name, strings.TrimSpace(name)):
+		if strings.EqualFold(c.name, strings.TrimSpace(name)) {
 			return c
-		case plain == "" || letters(c.name) != plain:
-		case near != nil:
-			return nil
-		default:
-			near = c
+		}
+		if plain != "" && letters(c.name) == plain {
+			near = append(near, c)
 		}
 	}
-	return near
+	if len(near) != 1 {
+		return nil
+	}
+	return near[0]
 }
 
 // letters returns the letters and digits of a name in small letters.
