@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"reflect"
+	"regexp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -39,9 +40,25 @@ func (e *Engine) TypeIndexExpressions(ctx context.Context, previous, t *ddl.Tabl
 		if problem != "" {
 			return false, fault.New(fault.InvalidSQL, "%s %s", formulaName(&c), problem)
 		}
+		if typ.Kind == value.Text && isUniqueCast(t, &c, f.bound) {
+			typ.Collated, typ.Collation = true, ddl.DefaultCollation
+			typ.SetCollationVersion(t.ClauseCollations)
+		}
 		t.Columns[i].Type = typ
 	}
 	return changed, nil
+}
+
+var castCall = regexp.MustCompile(`(?i)^[(\s]*(CAST|CONVERT)\s*\(`)
+
+// isUniqueCast reports whether c is a cast without a collation, in a unique index of a table with
+// MySQL's defaults. MySQL gives it the connection's collation, so its values must differ in more
+// than case.
+func isUniqueCast(t *ddl.Table, c *ddl.Column, e *expr.Expr) bool {
+	return t.MySQL && e.Type.Collation.Exact() && !e.Type.Collation.Explicit() &&
+		castCall.MatchString(c.Generated.Expr) && slices.ContainsFunc(t.Indexes, func(x ddl.Index) bool {
+		return x.Unique && slices.Contains(x.Columns, c.ID)
+	})
 }
 
 // computedType clears the fields of a column's type that have no effect on expressions.
