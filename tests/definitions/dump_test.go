@@ -26,7 +26,7 @@ var changedByDump = regexp.MustCompile("STORAGE = 'other', |,\n[^\n]*REFERENCES 
 // roundTripDump loads a dump into an empty server, and compares rows and definitions.
 func (d *database) roundTripDump(want state) {
 	d.asRoot().kalam("dump", "app", "--out", "app.sql")
-	s := testkit.Start(d, "KALAMDB_STORAGE_DURABILITY=interval", "KALAMDB_STORAGE_SHARDS=3")
+	s := testkit.Start(d, "KALAMDB_STORAGE_DURABILITY=interval", "KALAMDB_STORAGE_SHARDS=3", "KALAMDB_MYSQL_EXACT=true")
 	loaded := &database{T: d.T, root: s.Root(), ana: s.User(d, "ana"), home: d.home}
 	loaded.asRoot().kalam("-f", "app.sql")
 	for _, f := range d.tables {

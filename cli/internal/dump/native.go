@@ -75,6 +75,9 @@ func (n *native) createTable(t *table) {
 	if storage := t.option("STORAGE"); storage != "" && storage != "'local'" {
 		n.note("Left out: STORAGE = %s of %s, which uses the default storage.", storage, t.name)
 	}
+	if t.name != strings.ToLower(t.name) {
+		n.note("The name %s keeps its capitals only on a server with mysql.exact.", t.name)
+	}
 	n.printf("\n%s(\n  %s\n)%s%s;\n", t.head, strings.Join(elements, ",\n  "), suffix,
 		with(t.optionsExcept("AUTHOR", "STORAGE")))
 	if t.Keyless { // the rows keep their my_row_id, which clients may have selected
