@@ -125,8 +125,14 @@ func keepWriting(t *testing.T, db *engine.Engine, statements ...string) (stop fu
 
 func TestReadThenWrite_slowStatementsFinishAmongWriters(t *testing.T) {
 	f, a, b := readThenWriteSessions(t, false)
-	a.ok("", "INSERT INTO indexed (seq) VALUES (0)"+strings.Repeat(", (0)", 2500))
 	const slowZero = "(SELECT COUNT(*) FROM indexed x, indexed y WHERE x.id + y.id < 0)"
+	// The join must count as slow on a fast machine, and stay far below the timeout on a slow one.
+	for took := time.Duration(0); took < 300*time.Millisecond; {
+		a.ok("", "INSERT INTO indexed (seq) VALUES (0)"+strings.Repeat(", (0)", 199))
+		began := time.Now()
+		a.ok("0", "SELECT "+slowZero)
+		took = time.Since(began)
+	}
 	const plain = "INSERT INTO app.scanned (room, seq) VALUES (9, 0)"
 	stop := keepWriting(t, f.DB, plain, "BEGIN; "+plain+"; COMMIT", nextNumber("scanned", 0))
 	slow := strings.Replace(nextNumber("scanned", 0), "+ 1", "+ 1 + "+slowZero, 1)
