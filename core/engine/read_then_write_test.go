@@ -290,14 +290,18 @@ func testClusterReadThenWrite(t *testing.T) {
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
 	ns.until(1, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[3 ]")
 	ns.must(1, root, "CREATE NAMESPACE app; "+sessionTable+"; "+readThenWriteTables)
-	race := func(rounds int) {
-		var clients []*sessionClient
+	connect := func() (clients []*sessionClient) {
 		for i := range 16 {
 			clients = append(clients, connectSocket(t, ns.engine(ident.NodeID(1+i%3))))
 		}
-		raceReadThenWrite(t, clients, rounds)
+		return clients
 	}
-	race(3) // the nodes would stop at a command of a newer release
+	// Before the upgrade they run as in release 0.3, whose nodes would stop at a newer command.
+	var wg sync.WaitGroup
+	for _, c := range connect() {
+		wg.Go(func() { c.ok("", nextNumber("indexed", 0)) })
+	}
+	wg.Wait()
 
 	reads = command.MaxVersion()
 	for id := range ident.NodeID(3) {
@@ -308,7 +312,7 @@ func testClusterReadThenWrite(t *testing.T) {
 		_, err := ns.ask(1, root, "CLUSTER UPGRADE")
 		return err == nil
 	})
-	race(6)
+	raceReadThenWrite(t, connect(), 6)
 
 	leader := ns.leader(keyspace.ShardOf("alice", ns.shards))
 	backEnd, browser := connectMySQL(t, ns.engine(leader), enginetest.Alice), connectSocket(t, ns.engine(leader%3+1))

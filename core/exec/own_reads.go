@@ -21,8 +21,17 @@ func (r *run) resetOwnReads(own *readset.Own) *readset.Own {
 	if *own = (readset.Own{}); !records || r.req.Step != nil || r.req.Beside != nil {
 		return nil
 	}
+	if r.awaitsUpgrade() { // the coordinator would validate, and rivals would keep failing each other
+		return nil
+	}
 	own.Ranges, own.Router = ranges, (*leaderRouter)(r)
 	return own
+}
+
+// awaitsUpgrade reports whether the cluster may have nodes of release 0.3.
+func (r *run) awaitsUpgrade() bool {
+	upgraded := r.x.owners.UpgradedTo04
+	return !r.x.Reader.Alone() && upgraded != nil && !upgraded()
 }
 
 // leaderRouter sends a statement to the leader of an owner's shard, where it meets its rivals.
@@ -34,7 +43,7 @@ func (l *leaderRouter) Route(owner ident.UserID) (onLeader bool, err error) {
 	if r.x.Reader.Alone() {
 		return true, nil
 	}
-	if upgraded := r.x.owners.UpgradedTo04; upgraded != nil && !upgraded() {
+	if r.awaitsUpgrade() {
 		return false, nil // the leader may have a release that does not validate
 	}
 	log, shard := r.x.Reader.Log, r.x.Env.DB.Layout().Of(owner)
