@@ -68,7 +68,11 @@ func TestDump_loadsIntoMySQL_packages(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, f := range d.owned() {
-			query := "SELECT COUNT(*) FROM app." + f.name + " WHERE _owner = 'ana'"
+			name := f.name
+			if options == "" { // only tables with MySQL's defaults keep their capitals
+				name = strings.ToLower(name)
+			}
+			query := "SELECT COUNT(*) FROM app." + name + " WHERE _owner = 'ana'"
 			want := 3
 			if f.stream() {
 				want = 0
