@@ -181,7 +181,7 @@ export class BoundRow implements Tenant {
       tableName(this.table, this.namespace));
     const [, n, unit] = /^(\d+)(\w+)$/.exec(String(rows[0]?.[0])) ?? [];
     if (unit === undefined || !(unit in units)) {
-      throw new KalamError("INVALID_PARAMETER", `"${this.table}" is not a valid table name; use a name such as chat.presence`);
+      throw new KalamError("INVALID_PARAMETER", `"${this.table}" is not a STREAM table`);
     }
     return Number(n) * units[unit]!;
   }
