@@ -63,7 +63,7 @@ func (p *parquetRows) head() []byte { return headCSV(p.names) }
 
 func (p *parquetRows) appendRecord(dst []byte, r *record) []byte { return appendExact(dst, r) }
 
-// appendExact writes a row of typed values as CSV, which people can mend.
+// appendExact writes a row of typed values as CSV, so that it can be corrected by hand.
 func appendExact(dst []byte, r *record) []byte {
 	cells := make([]cell, len(r.cells))
 	for i, c := range r.cells {
