@@ -17,7 +17,7 @@ func TestFlow_missed(t *testing.T) {
 	dir := t.TempDir()
 	var day atomic.Int64 // of July, at noon
 	open := func() *server {
-		db, err := engine.Open(dir, engine.Options{RootPassword: "root-password",
+		db, err := openEngine(dir, engine.Options{RootPassword: "root-password",
 			Flows: flows.Open(flows.Options{Keep: 1000 * time.Hour}), Now: func() time.Time {
 				return time.Date(2026, 7, int(day.Load()), 12, 0, 0, 0, time.UTC)
 			}})

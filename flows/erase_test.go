@@ -59,7 +59,7 @@ func TestFlow_erasedAuthorInTopic(t *testing.T) {
 	s.run(user("42"), "INSERT INTO a.room.chat (id, v) VALUES (1, 'hello')")
 	s.run(user("bob"), "INSERT INTO a.room.chat (id, v) VALUES (2, '42')")
 	messages := func() string { return s.text(root, "CONSUME FROM a.news FROM EARLIEST") }
-	testkit.Eventually(t, testkit.Patience, "both messages", func() bool { return strings.Contains(messages(), "bob") })
+	testkit.Eventually(t, "both messages", func() bool { return strings.Contains(messages(), "bob") })
 	s.run(root, "ERASE USER '42'")
 	s.eventually(root, "SELECT status FROM system.erasures", "completed")
 	if got := messages(); !strings.Contains(got, `"id":1,"who":"erased-`) || !strings.Contains(got, `"who":"bob","v":"42"`) {
@@ -88,7 +88,7 @@ func TestFlow_erasedAuthorInKey(t *testing.T) {
 	var messages string
 	awaitMessage := func(text string) {
 		t.Helper()
-		testkit.Eventually(t, testkit.Patience, text, func() bool {
+		testkit.Eventually(t, text, func() bool {
 			messages = s.text(root, "CONSUME FROM a.news FROM EARLIEST")
 			return strings.Contains(messages, text)
 		})

@@ -21,12 +21,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 func TestMain(m *testing.M) {
 	passwordcost.LowerForTests()
 	testkit.Main(m)
+}
+
+// openEngine is engine.Open with generous timeouts wherever o has none.
+func openEngine(dir string, o engine.Options) (*engine.Engine, error) {
+	timelimit.Fill(&o.Limits.StatementTimeout, &o.Limits.TransactionTimeout, &o.Live.RerunTimeout)
+	return engine.Open(dir, o)
 }
 
 var root = engine.Identity{Caller: "root", Role: ident.RoleDBA}
@@ -42,7 +49,7 @@ type server struct {
 
 func start(t testing.TB, dir string, o flows.Options) *server {
 	t.Helper()
-	db, err := engine.Open(dir, engine.Options{RootPassword: "root-password", Flows: flows.Open(o)})
+	db, err := openEngine(dir, engine.Options{RootPassword: "root-password", Flows: flows.Open(o)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -422,7 +429,7 @@ func TestFlow_paused(t *testing.T) {
 	s.run(root, "ALTER FLOW shop.mail PAUSE")
 	s.run(user("alice"), "INSERT INTO shop.orders VALUES (1, 1, 'new')")
 	service := s.Flows().(*flows.Service)
-	testkit.Eventually(t, time.Minute, "the place of the flow to be kept", func() bool {
+	testkit.Eventually(t, "the place of the flow to be kept", func() bool {
 		for n := range service.DB.Shards() + 2 {
 			var kept struct{ Flows map[int]clock.Seq }
 			_, err := service.On(ident.ShardID(n)).Get(catalog.KeptCursors, "positions", &kept)

@@ -13,7 +13,7 @@ import (
 // withBackups starts a server whose storage safe is a folder.
 func withBackups(t *testing.T, folder, key string, o flows.Options) *server {
 	t.Helper()
-	db, err := engine.Open(t.TempDir(), engine.Options{RootPassword: "root-password", Flows: flows.Open(o),
+	db, err := openEngine(t.TempDir(), engine.Options{RootPassword: "root-password", Flows: flows.Open(o),
 		Backups: backup.Options{Key: key}})
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func (s *server) completes(sql string, mentions ...string) string {
 	s.t.Helper()
 	row := s.run(root, sql).Rows[0]
 	id := row[len(row)-1].Str()
-	s.run(root, "WAIT FOR JOB '"+id+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+id+"'")
 	end := s.text(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+id+"'")
 	for _, text := range append(mentions, "completed|") {
 		if !strings.Contains(end, text) {

@@ -50,7 +50,7 @@ func TestRound_owners(t *testing.T) {
 	s := openShop(t, flows.Options{})
 	s.run(root, createLog+`; CREATE GROUP 'empty'; CREATE GROUP 'room'; CREATE GROUP 'gone'; CREATE USER 'dropped' WITH PASSWORD 'a password';
 		CREATE USER 'api' WITH PASSWORD 'a password' ROLE service; INSERT INTO shop.cold.orders (id) VALUES (1)`)
-	s.run(root, "WAIT FOR JOB '"+s.run(root, "FLUSH TABLE shop.orders").Rows[0][0].Str()+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+s.run(root, "FLUSH TABLE shop.orders").Rows[0][0].Str()+"'")
 	for _, owner := range []string{"alice", "bob", "dropped", "token", "tokens"} {
 		s.run(user(owner), "INSERT INTO shop.orders (id) VALUES (1), (2)")
 	}

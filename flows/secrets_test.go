@@ -56,7 +56,7 @@ func TestFlow_webhookSecretForms(t *testing.T) {
 	}
 	signsWith("not base64")
 
-	db, err := engine.Open("", engine.Options{Storage: engine.Memory, RootPassword: "root-password",
+	db, err := openEngine("", engine.Options{Storage: engine.Memory, RootPassword: "root-password",
 		Flows: flows.Open(flows.Options{Secret: "not base64"})})
 	if err == nil {
 		db.Close()

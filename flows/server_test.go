@@ -43,7 +43,7 @@ func (s *shop) open() {
 	if o.Flows == nil {
 		o.Flows = flows.Open(s.opts)
 	}
-	db, err := engine.Open(s.dir, o)
+	db, err := openEngine(s.dir, o)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func (s *server) await(what string, cond func() bool) {
 	s.t.Helper()
 	backoff := retry.Backoff{Min: 2 * time.Millisecond, Max: 50 * time.Millisecond}
 	failures, next := 0, time.Now()
-	testkit.Eventually(s.t, testkit.Patience, what, func() bool {
+	testkit.Eventually(s.t, what, func() bool {
 		if time.Now().Before(next) {
 			return false
 		}

@@ -76,7 +76,7 @@ func openShopToSplit(t *testing.T) (*shop, *heldCalls) {
 func (s *server) split() {
 	s.t.Helper()
 	id := s.run(root, "CLUSTER SPLIT").Rows[0][0].Str()
-	if end := s.text(root, "WAIT FOR JOB '"+id+"' TIMEOUT '300s'"); !strings.Contains(end, "|completed|") {
+	if end := s.text(root, "WAIT FOR JOB '"+id+"'"); !strings.Contains(end, "|completed|") {
 		s.t.Fatalf("CLUSTER SPLIT: %s", end)
 	}
 }

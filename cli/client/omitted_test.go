@@ -15,6 +15,6 @@ func TestSubscription_OmittedGroups(t *testing.T) {
 	r.next()
 	for _, want := range []int{3, 0} {
 		s.Raw(fmt.Sprintf(`{"type":"progress","subscription_id":"$id","seq":"0","omitted_groups":%d}`, want))
-		testkit.Eventually(t, testkit.Patience, "the number of omitted groups", func() bool { return r.sub.OmittedGroups() == want })
+		testkit.Eventually(t, "the number of omitted groups", func() bool { return r.sub.OmittedGroups() == want })
 	}
 }

@@ -275,5 +275,5 @@ func TestClient_Close_ends_subscriptions(t *testing.T) {
 
 func until(t *testing.T, ok func() bool) {
 	t.Helper()
-	testkit.Eventually(t, 2*time.Minute, "the server to see it", ok)
+	testkit.Eventually(t, "the server to see it", ok)
 }

@@ -29,7 +29,7 @@ func TestRun_reads_the_files_of_the_cold_tier_system(t *testing.T) {
 		NULL, FALSE)`)
 	testkit.Must(t, p.server.Root(), "FLUSH TABLE "+from)
 	var file string
-	testkit.Eventually(t, testkit.Patience, "a file of cold rows", func() bool {
+	testkit.Eventually(t, "a file of cold rows", func() bool {
 		err := filepath.WalkDir(p.server.Process(t).DataDir(), func(path string, _ fs.DirEntry, err error) error {
 			if strings.HasSuffix(path, ".parquet") {
 				file = path

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/cli/client/clienttest"
@@ -119,7 +118,7 @@ func TestShell_fits_snapshots_to_the_terminal(t *testing.T) {
 	var out screen
 	play(t, s.URL, func(o *shell.Options) { o.Out, o.Width = &out, func() int { return 12 } }, `\subscribe SELECT * FROM chat.messages`,
 		func() {
-			testkit.Eventually(t, 2*time.Minute, "the snapshot", func() bool { return strings.Contains(out.String(), "up to date") })
+			testkit.Eventually(t, "the snapshot", func() bool { return strings.Contains(out.String(), "up to date") })
 		})
 	if !strings.Contains(out.String(), "text │ message 1\n") {
 		t.Errorf("got\n%s", out.String())

@@ -294,7 +294,7 @@ func TestShell_subscribe(t *testing.T) {
 	shown := func(text string) func() {
 		return func() {
 			t.Helper()
-			testkit.Eventually(t, 2*time.Minute, text, func() bool {
+			testkit.Eventually(t, text, func() bool {
 				return strings.Contains(out.String(), text)
 			})
 		}

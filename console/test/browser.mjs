@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
-import { password } from "../../sdk/typescript/test/server.mjs";
+import { password, patience } from "../../sdk/typescript/test/server.mjs";
 
 export { freePort, password, Server, tokenOf, until } from "../../sdk/typescript/test/server.mjs";
 
@@ -19,7 +19,7 @@ export async function openConsole(t, url, { user = "root", secret = password, ha
     await browser.close();
     assert.deepEqual(problems, []);
   });
-  page.setDefaultTimeout(Number(process.env.KALAM_CONSOLE_WAIT_MS ?? 60_000));
+  page.setDefaultTimeout(Number(process.env.KALAM_CONSOLE_WAIT_MS ?? patience));
   page.on("pageerror", (error) => problems.push(error.stack));
   page.on("dialog", (dialog) => problems.push(`a script opened ${dialog.type()}`));
   page.on("console", (message) => /Content Security|Trusted/.test(message.text()) && problems.push(message.text()));

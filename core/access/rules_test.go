@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -219,7 +218,7 @@ func TestRules_openTransactions(t *testing.T) {
 // awaitEnd returns how a subscription ends, and fails if it gets a change first.
 func awaitEnd(t *testing.T, s *live.Subscription) (end live.Ended) {
 	t.Helper()
-	testkit.Eventually(t, 10*time.Second, "the subscription ends", func() bool {
+	testkit.Eventually(t, "the subscription ends", func() bool {
 		messages, _, err := s.Poll(t.Context(), 100)
 		if err != nil {
 			t.Fatal(err)
@@ -282,7 +281,7 @@ func TestRules_inboxFollowsRoles(t *testing.T) {
 	rows := 0
 	await := func(want int) {
 		t.Helper()
-		testkit.Eventually(t, 10*time.Second, "the inbox has the readable rows", func() bool {
+		testkit.Eventually(t, "the inbox has the readable rows", func() bool {
 			messages, _, err := s.Poll(t.Context(), 100)
 			if err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/check"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/store/storetest"
 )
 
@@ -32,7 +33,7 @@ type server struct {
 func start(t *testing.T, place string, o engine.Options) *server {
 	t.Helper()
 	o.RootPassword = "root-password"
-	db, err := engine.Open(t.TempDir(), o)
+	db, err := enginetest.Open(t.TempDir(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +58,7 @@ func (s *server) job(sql string) (id, message string) {
 	s.t.Helper()
 	row := s.run(root, sql).Rows[0]
 	job := row[len(row)-1].Str()
-	s.run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+job+"'")
 	got := s.run(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+job+"'").Rows[0]
 	if got[0].Str() != "completed" {
 		s.t.Fatalf("%s: job %s: %s, %s", sql, got[0].Str(), got[1].Text(), got[2].Text())
@@ -392,7 +393,7 @@ func TestBackup_refusals(t *testing.T) {
 		}
 	}
 	row := s.run(root, "RESTORE USER 'carol' FROM STORAGE 'safe'").Rows[0]
-	s.run(root, "WAIT FOR JOB '"+row[0].Str()+"' TIMEOUT '60s'")
+	s.run(root, "WAIT FOR JOB '"+row[0].Str()+"'")
 	got := s.run(root, "SELECT status, error FROM system.jobs WHERE job_id = '"+row[0].Str()+"'").Rows[0]
 	if got[0].Str() != "failed" || !strings.Contains(got[1].Text(), "no data for user carol") {
 		t.Errorf("a user of whom there is nothing: %v", got)

@@ -179,7 +179,7 @@ func TestTrial_followsASeries(t *testing.T) {
 	rewrite(t, damaged, flipMiddle)
 	s.run(root, "RUN FLOW system.try_backups")
 	trial := "SELECT trial FROM system.backups WHERE NOT restorable AND id = '" + id + "'"
-	testkit.Eventually(t, time.Minute, "the trial to fail", func() bool {
+	testkit.Eventually(t, "the trial to fail", func() bool {
 		return strings.Contains(s.rows(root, trial), filepath.Base(damaged))
 	})
 	s.insert(3)

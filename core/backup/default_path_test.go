@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/backup"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -86,7 +87,7 @@ func TestBackups_scheduledTrialsCoverAnOlderDefaultPath(t *testing.T) {
 	s.job("BACKUP DATABASE TO STORAGE safe")
 	s.job("BACKUP DATABASE TO STORAGE safe PATH 'second'")
 	s.run(root, "RUN FLOW system.try_backups")
-	testkit.Eventually(t, time.Minute, "both trials", func() bool {
+	testkit.Eventually(t, "both trials", func() bool {
 		return s.rows(root, "SELECT COUNT(*) FROM system.backups WHERE restorable") == "2"
 	})
 }
@@ -98,7 +99,7 @@ func TestShip_asksForANewPath(t *testing.T) {
 			t.Parallel()
 			place, dir := t.TempDir(), t.TempDir()
 			withKey := func(key string) *server {
-				db, err := engine.Open(dir, engine.Options{RootPassword: "root-password",
+				db, err := enginetest.Open(dir, engine.Options{RootPassword: "root-password",
 					Backups: backup.Options{Key: key}})
 				if err != nil {
 					t.Fatal(err)

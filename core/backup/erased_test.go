@@ -23,7 +23,7 @@ func (s *server) live(from int) {
 		if i == from+2 {
 			for _, table := range []string{"messages", "said"} {
 				job := s.run(root, "FLUSH TABLE chat."+table).Rows[0][0].Str()
-				s.run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+				s.run(root, "WAIT FOR JOB '"+job+"'")
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestBackup_erased(t *testing.T) {
 	}
 
 	begun := s.run(root, "ERASE USER 'alice'").Rows[0]
-	s.run(root, "WAIT FOR JOB '"+begun[1].Str()+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+begun[1].Str()+"'")
 	if found := s.traces("chat"); len(found) > 0 {
 		t.Fatalf("after the erasure:\n%s", strings.Join(found, "\n"))
 	}
@@ -123,7 +123,7 @@ func TestBackup_erased(t *testing.T) {
 	s.t = t
 	for _, path := range []string{"full", "chain", "own"} {
 		row := s.run(root, "RESTORE USER 'alice' FROM STORAGE 'safe' PATH '"+path+"'").Rows[0]
-		s.run(root, "WAIT FOR JOB '"+row[0].Str()+"' TIMEOUT '60s'")
+		s.run(root, "WAIT FOR JOB '"+row[0].Str()+"'")
 		got := s.run(root, "SELECT status FROM system.jobs WHERE job_id = '"+row[0].Str()+"'").Rows[0]
 		if got[0].Str() != "failed" {
 			t.Errorf("RESTORE USER from %s: %s", path, got[0].Str())

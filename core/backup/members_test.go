@@ -16,7 +16,7 @@ func TestBackup_restoredGroupKeepsAnAdmin(t *testing.T) {
 		s.run(root, "CREATE USER '"+id+"' WITH PASSWORD 'long enough'; ALTER GROUP 'g' ADD MEMBER '"+id+"'")
 	}
 	s.job("BACKUP DATABASE TO STORAGE 'safe' PATH 'before'")
-	s.run(root, "WAIT FOR JOB '"+s.run(root, "ERASE USER 'boss'").Rows[0][1].Str()+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+s.run(root, "ERASE USER 'boss'").Rows[0][1].Str()+"'")
 
 	fresh := start(t, place, engine.Options{})
 	fresh.job("RESTORE DATABASE FROM STORAGE 'safe' PATH 'before'")

@@ -3,7 +3,6 @@ package backup_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/backup"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -31,7 +30,7 @@ func TestBackups_In_countsAContinuousBackupOnce(t *testing.T) {
 	s.run(root, "CREATE NAMESPACE chat")
 	const first, reaches, backups = 2, 3, 4 // columns
 	show := func() engine.Table { return s.run(root, "SHOW BACKUPS IN STORAGE safe") }
-	testkit.Eventually(t, time.Minute, "a change is shipped", func() bool {
+	testkit.Eventually(t, "a change is shipped", func() bool {
 		row := show().Rows[0]
 		return row[reaches].Text() != row[first].Text()
 	})

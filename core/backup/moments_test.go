@@ -61,7 +61,7 @@ func (s *server) failure(sql string) string {
 		return err.Error()
 	}
 	job := got.Rows[0][len(got.Rows[0])-1].Str()
-	s.run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+job+"'")
 	end := s.rows(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+job+"'")
 	if !strings.HasPrefix(end, "failed") {
 		s.t.Fatalf("%s: %s; want a failure", sql, end)
@@ -72,7 +72,7 @@ func (s *server) failure(sql string) string {
 // awaitCleanup waits until the rows of dropped tables and groups are gone.
 func (s *server) awaitCleanup() {
 	s.t.Helper()
-	testkit.Eventually(s.t, 2*time.Minute, "the clean-up", func() bool {
+	testkit.Eventually(s.t, "the clean-up", func() bool {
 		return s.rows(root, "SELECT COUNT(*) > 0 AND SUM(status = 'completed') = COUNT(*) "+
 			"FROM system.jobs WHERE kind = 'cleanup'") == "true"
 	})
@@ -80,7 +80,7 @@ func (s *server) awaitCleanup() {
 
 func (s *server) flush() {
 	s.t.Helper()
-	s.run(root, "WAIT FOR JOB '"+s.run(root, "FLUSH TABLE n.t").Rows[0][0].Str()+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+s.run(root, "FLUSH TABLE n.t").Rows[0][0].Str()+"'")
 }
 
 func (s *server) ship() {
@@ -139,11 +139,11 @@ func TestRestore_justBeforeADrop(t *testing.T) {
 					s.ship()
 					s.run(root, "CREATE NAMESPACE other")
 					s.ship()
-					testkit.Eventually(t, time.Minute, "the merge", func() bool {
+					testkit.Eventually(t, "the merge", func() bool {
 						return len(packs(t, place, "-log-")) == 0
 					})
 				}
-				testkit.Eventually(t, time.Minute, "the saved changes to be deleted", func() bool {
+				testkit.Eventually(t, "the saved changes to be deleted", func() bool {
 					_, err := os.Stat(place + "/backups/dropped")
 					return os.IsNotExist(err)
 				})
@@ -225,7 +225,7 @@ func TestRestore_betweenSchemaChanges(t *testing.T) {
 		want = append(want, s.rows(alice, fmt.Sprintf(all, "n")), s.rows(alice, fmt.Sprintf(byIndex, "n")))
 	}
 	s.flush() // which would convert the rows to the last schema
-	s.run(root, "WAIT FOR JOB '"+s.run(root, "COMPACT TABLE n.t").Rows[0][0].Str()+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+s.run(root, "COMPACT TABLE n.t").Rows[0][0].Str()+"'")
 	s.job("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
 	for i, at := range moments {
 		ns := fmt.Sprint("n", i)
@@ -294,13 +294,13 @@ func TestErase_waitsForADroppedTable(t *testing.T) {
 	}
 	s.run(root, "DROP TABLE n.t")
 	s.run(root, "ERASE USER 'alice'")
-	testkit.Eventually(t, time.Minute, "the erasure to wait", func() bool {
+	testkit.Eventually(t, "the erasure to wait", func() bool {
 		return strings.Contains(s.rows(root, "SELECT message FROM system.jobs WHERE kind = 'erase'"), "dropped table")
 	})
 	if err := os.Remove(place + "/backups/dropped"); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, time.Minute, "the erasure to end", func() bool {
+	testkit.Eventually(t, "the erasure to end", func() bool {
 		return s.rows(root, "SELECT status FROM system.erasures") == "completed"
 	})
 	s.expect(root, "SELECT status FROM system.jobs WHERE kind = 'cleanup'", "completed")
@@ -313,7 +313,7 @@ func TestRestore_beforeAnIdleGroupWasReplaced(t *testing.T) {
 	s.run(root, "CREATE GROUP 'g'")
 	s.run(inGroup, "INSERT INTO n.t VALUES (1)")
 	written := time.Now()
-	testkit.Eventually(t, time.Minute, "the journal's next period", func() bool {
+	testkit.Eventually(t, "the journal's next period", func() bool {
 		return clock.SeqAt(time.Now())>>32 > clock.SeqAt(written.Add(10*time.Millisecond))>>32 &&
 			clock.SeqAt(time.Now().Add(-10*time.Millisecond))>>32 == clock.SeqAt(time.Now())>>32
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/backup"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -16,7 +17,7 @@ import (
 // await waits for all jobs, which must complete.
 func (s *server) await() {
 	s.t.Helper()
-	testkit.Eventually(s.t, 2*time.Minute, "the jobs", func() bool {
+	testkit.Eventually(s.t, "the jobs", func() bool {
 		return s.rows(root, "SELECT kind FROM system.jobs WHERE finished_at IS NULL") == ""
 	})
 	s.expect(root, "SELECT kind, error FROM system.jobs WHERE status = 'failed'", "")
@@ -61,7 +62,7 @@ func TestBackup_changedKey(t *testing.T) {
 	}
 	place, dir := t.TempDir(), t.TempDir()
 	withKey := func(key string) *server {
-		db, err := engine.Open(dir, engine.Options{RootPassword: "root-password",
+		db, err := enginetest.Open(dir, engine.Options{RootPassword: "root-password",
 			Backups: backup.Options{Key: key, Times: nightly, To: "safe"}})
 		if err != nil {
 			t.Fatal(err)
@@ -78,7 +79,7 @@ func TestBackup_changedKey(t *testing.T) {
 	s = withKey(testKey + " any more")
 	s.job("ERASE USER 'alice'")
 	s.run(root, "RUN FLOW system.backup")
-	testkit.Eventually(t, time.Minute, "a backup with the new key", func() bool {
+	testkit.Eventually(t, "a backup with the new key", func() bool {
 		return s.rows(root, "SELECT status FROM system.backups WHERE path <> 'backups'") == "completed"
 	})
 
@@ -140,7 +141,7 @@ func TestErase_reachesAStorageThatWasAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	ahead.Add(int64(15 * time.Second)) // until the next attempt
-	testkit.Eventually(t, time.Minute, "the list of erasures", func() bool {
+	testkit.Eventually(t, "the list of erasures", func() bool {
 		_, err := os.Stat(place + "/backups/erased-" + s.Backups().Database)
 		return err == nil
 	})

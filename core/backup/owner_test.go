@@ -43,7 +43,7 @@ func (s *server) wantRows(id engine.Identity, sql, want string) {
 // jobEnd waits for a job and returns its status, message and error.
 func (s *server) jobEnd(id string) string {
 	s.t.Helper()
-	s.run(root, "WAIT FOR JOB '"+id+"' TIMEOUT '120s'")
+	s.run(root, "WAIT FOR JOB '"+id+"'")
 	return s.rowsText(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+id+"'")
 }
 

@@ -34,7 +34,7 @@ func TestBackups_scheduled(t *testing.T) {
 	s.schema()
 	there := func(want string) {
 		t.Helper()
-		testkit.Eventually(t, time.Minute, "backups of "+want, func() bool {
+		testkit.Eventually(t, "backups of "+want, func() bool {
 			days := ""
 			for _, r := range s.run(root, "SELECT DAY(created_at) FROM system.backups "+
 				"WHERE status = 'completed' ORDER BY id").Rows {
@@ -48,7 +48,7 @@ func TestBackups_scheduled(t *testing.T) {
 		there(want)
 	}
 	s.run(root, "RUN FLOW system.try_backups")
-	testkit.Eventually(t, time.Minute, "the trial", func() bool {
+	testkit.Eventually(t, "the trial", func() bool {
 		return len(s.run(root, "SELECT id FROM system.backups WHERE restorable").Rows) == 1
 	})
 	s.run(root, "ALTER FLOW system.backup PAUSE")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/backup"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -18,7 +19,7 @@ var neverMerged = backup.Options{ShipInterval: time.Hour}
 // openDir starts a server on a data directory, which may have data.
 func openDir(t *testing.T, dir string) *server {
 	t.Helper()
-	db, err := engine.Open(dir, engine.Options{RootPassword: "root-password", Backups: neverMerged})
+	db, err := enginetest.Open(dir, engine.Options{RootPassword: "root-password", Backups: neverMerged})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,10 +127,10 @@ func TestShip_aFailingStorageHoldsUpNoOther(t *testing.T) {
 	shipped := len(packs(t, place, ""))
 	s.insert(1)
 	const failing = "SELECT storage FROM system.backups WHERE error IS NOT NULL"
-	testkit.Eventually(t, time.Minute, "one to ship and one to fail", func() bool {
+	testkit.Eventually(t, "one to ship and one to fail", func() bool {
 		return len(packs(t, place, "")) > shipped && s.rows(root, failing) == "broken"
 	})
-	testkit.Eventually(t, time.Minute, "the delay to show", func() bool {
+	testkit.Eventually(t, "the delay to show", func() bool {
 		return s.rows(root, "SELECT value > 0 FROM system.stats WHERE name = 'backup_shipping_delay_seconds'") == "true"
 	})
 	if err := os.Remove(broken + "/backups"); err != nil {
@@ -138,7 +139,7 @@ func TestShip_aFailingStorageHoldsUpNoOther(t *testing.T) {
 	if err := os.Rename(broken+"/away", broken+"/backups"); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, time.Minute, "it to recover", func() bool { return s.rows(root, failing) == "" })
+	testkit.Eventually(t, "it to recover", func() bool { return s.rows(root, failing) == "" })
 	for _, storage := range []string{"safe", "broken"} {
 		s.job("RESTORE NAMESPACE n AS from_" + storage + " FROM STORAGE " + storage)
 		s.expectIDs("from_"+storage+".t", "1")
@@ -201,7 +202,7 @@ func TestMerge_missesAShipment(t *testing.T) {
 	s.job("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
 	// Lose a shipment that is not the last. A merge may get to it first, so go on until one notices.
 	rows := 0
-	testkit.Eventually(t, time.Minute, "a new full backup", func() bool {
+	testkit.Eventually(t, "a new full backup", func() bool {
 		rows++
 		s.insert(rows)
 		s.ship()

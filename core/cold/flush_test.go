@@ -19,7 +19,7 @@ import (
 
 func (b *bench) wantFiles(dir string, n int) {
 	b.T.Helper()
-	testkit.Eventually(b.T, 2*time.Minute, fmt.Sprintf("%d files", n), func() bool {
+	testkit.Eventually(b.T, fmt.Sprintf("%d files", n), func() bool {
 		return len(enginetest.ColdFiles(b.T, dir)) == n
 	})
 }
@@ -129,10 +129,10 @@ func TestEngine_CleansUp(t *testing.T) {
 	b.Open()
 	b.wantFiles(dir, 0)
 	b.Want(alice, "0", "SELECT count(*) FROM chat.messages")
-	testkit.Eventually(t, 2*time.Minute, "the partitions to go", func() bool {
+	testkit.Eventually(t, "the partitions to go", func() bool {
 		return b.Rows(root, partitions) == before
 	})
-	testkit.Eventually(t, 2*time.Minute, "the last job to be noted as completed", func() bool {
+	testkit.Eventually(t, "the last job to be noted as completed", func() bool {
 		return b.Rows(root, "SELECT count(*) FROM system.jobs "+
 			"WHERE kind = 'cleanup' AND status = 'completed'") == "3"
 	})
@@ -153,15 +153,15 @@ func TestEngine_FlushesByPolicy(t *testing.T) {
 	b.Fill(bob, 0, 3)
 	b.Run(root, "ALTER TABLE chat.messages SET (FLUSH_POLICY = 'rows:25,interval:1s')")
 	const there = "SELECT user_id, rows FROM system.manifest WHERE status = 'there' ORDER BY user_id"
-	testkit.Eventually(t, 2*time.Minute, "alice's rows in a segment", func() bool {
+	testkit.Eventually(t, "alice's rows in a segment", func() bool {
 		move(time.Second)
 		return b.Rows(root, there) == "alice 30"
 	})
-	testkit.Eventually(t, 2*time.Minute, "the job to tell what it did", func() bool {
+	testkit.Eventually(t, "the job to tell what it did", func() bool {
 		return b.Rows(root, "SELECT message, user_id FROM system.jobs WHERE rows = 30") ==
 			"30 rows of 1 users in 1 segments; 1 users were skipped until they have more rows system"
 	})
-	testkit.Eventually(t, 2*time.Minute, "bob's rows to be old enough", func() bool {
+	testkit.Eventually(t, "bob's rows to be old enough", func() bool {
 		move(time.Minute)
 		return b.Rows(root, there) == "alice 30\nbob 3"
 	})
@@ -184,7 +184,7 @@ func TestEngine_FlushToAStorageThatFails(t *testing.T) {
 	b.Fill(alice, 0, 10)
 	down.Store(true)
 	id := b.Job(root, "FLUSH TABLE chat.messages")
-	testkit.Eventually(t, 2*time.Minute, "the second attempt", func() bool {
+	testkit.Eventually(t, "the second attempt", func() bool {
 		r := b.Run(root, "SELECT attempts, error FROM system.jobs").Rows[0]
 		return r[0].Int() > 1 && strings.HasPrefix(r[1].Text(), "STORAGE_UNAVAILABLE: the storage")
 	})
@@ -230,17 +230,17 @@ func TestEngine_RetainsInTheColdTier(t *testing.T) {
 	}
 	b.Want(alice, "row 4", "SELECT content FROM chat.messages WHERE _deleted = TRUE")
 	move(31 * time.Minute)
-	testkit.Eventually(t, 2*time.Minute, "the segment to be rewritten", func() bool {
+	testkit.Eventually(t, "the segment to be rewritten", func() bool {
 		return b.Rows(root, "SELECT rows FROM system.manifest WHERE status = 'there'") == "9"
 	})
 	b.Want(alice, "", "SELECT content FROM chat.messages WHERE _deleted = TRUE")
 	move(2 * time.Minute)
-	testkit.Eventually(t, 2*time.Minute, "the old file to go", func() bool {
+	testkit.Eventually(t, "the old file to go", func() bool {
 		list := enginetest.ColdFiles(t, dir)
 		return len(list) == 1 && list[0] != first[0]
 	})
 	b.Want(alice, "9 row 9", "SELECT count(*), max(content) FROM chat.messages")
-	testkit.Eventually(t, 2*time.Minute, "the jobs to end", func() bool {
+	testkit.Eventually(t, "the jobs to end", func() bool {
 		return b.Rows(root, "SELECT DISTINCT kind, status FROM system.jobs "+
 			"WHERE kind IN ('retain', 'sweep') ORDER BY kind") == "retain completed\nsweep completed"
 	})

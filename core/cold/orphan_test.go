@@ -89,7 +89,7 @@ func TestEngine_sweepsFilesThatNoManifestNames(t *testing.T) {
 		return b.Rows(root, "SELECT JSON_UNQUOTE(JSON_EXTRACT(parameters, '$.storage')), status, message "+
 			"FROM system.jobs WHERE kind = 'sweep' ORDER BY 1")
 	}
-	testkit.Eventually(t, 2*time.Minute, "the storages to be swept", func() bool {
+	testkit.Eventually(t, "the storages to be swept", func() bool {
 		return strings.Count(jobs(), "completed") == 2
 	})
 	if got := jobs(); !strings.Contains(got, "archive completed 1 orphaned files deleted from storage archive") ||
@@ -119,7 +119,7 @@ func TestEngine_sweepsNoPlaceOfAnotherDatabase(t *testing.T) {
 	archive.put("a/b/"+orphan, "x", 10*day)
 	archive.put("kalamdb-storage.json", `{"format": 1, "database": "another", "storage": "x"}`, 0)
 	move(11 * time.Minute)
-	testkit.Eventually(t, 2*time.Minute, "the sweep to fail", func() bool {
+	testkit.Eventually(t, "the sweep to fail", func() bool {
 		return strings.HasPrefix(b.Rows(root, "SELECT error FROM system.jobs WHERE kind = 'sweep' "+
 			"AND JSON_UNQUOTE(JSON_EXTRACT(parameters, '$.storage')) = 'archive'"), "IN_USE")
 	})

@@ -285,7 +285,7 @@ func TestTier_Sweep_leavesWhatOthersRead(t *testing.T) {
 	}
 	w.tier = cold.New(parts, cold.Options{ReadElsewhere: time.Millisecond})
 	w.sweep()
-	testkit.Eventually(t, time.Minute, "the files of before are gone", func() bool {
+	testkit.Eventually(t, "the files of before are gone", func() bool {
 		w.sweep()
 		return w.files() == 1
 	})

@@ -109,7 +109,7 @@ func TestEngine_InsertAllOwnersResumes_system(t *testing.T) {
 	b.Run(root, "CREATE TABLE app.d (k INT AUTO_INCREMENT PRIMARY KEY, id INT, v TEXT)")
 	for _, source := range []string{"_owner FROM app.*.c", "who FROM app.s"} {
 		job := b.Job(root, "INSERT INTO app.*.d (id, v, _owner) SELECT id, REPEAT('x', 3000), "+source)
-		testkit.Eventually(t, testkit.Patience, "the job to make progress", func() bool {
+		testkit.Eventually(t, "the job to make progress", func() bool {
 			return b.Rows(root, "SELECT 1 FROM app.*.d LIMIT 1") != ""
 		})
 		b.Close()

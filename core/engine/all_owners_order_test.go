@@ -38,7 +38,7 @@ func TestEngine_WriteAllOwnersKeepsItsSourceIfItFails(t *testing.T) {
 	b.Fails(root, fault.InUse, "UPDATE app.*.c SET n = id DIV 3000 * 100 + LENGTH(v); ALTER TABLE app.c DROP v")
 	// On a busy machine, the ALTER gives up before the job has failed.
 	job := b.Rows(root, "SELECT job_id FROM system.jobs WHERE kind = 'update'")
-	b.Run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '2m'")
+	b.Run(root, "WAIT FOR JOB '"+job+"'")
 	b.Want(root, "failed", "SELECT status FROM system.jobs WHERE kind = 'update'")
 	b.Fails(root, fault.InUse, "ALTER TABLE app.c DROP v")
 	b.Run(root, "KILL JOB '"+job+"'")

@@ -71,7 +71,7 @@ func TestEngine_WarnsOfOwnRows(t *testing.T) {
 // finished waits for a job, and returns its status, message and error.
 func (b *bench) finished(job string) string {
 	b.T.Helper()
-	b.Run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '5m'") // the largest jobs take a minute under the race detector
+	b.Run(root, "WAIT FOR JOB '"+job+"'")
 	return strings.TrimSpace(b.Rows(root, "SELECT status, message, error FROM system.jobs WHERE job_id = $1", job))
 }
 
@@ -192,7 +192,7 @@ func TestEngine_WriteAllOwnersResumes_system(t *testing.T) {
 	job, interrupted := b.Job(root, "UPDATE app.*.c SET n = n + 1"), 0
 	for done := 0; done < total && interrupted < 4; interrupted++ {
 		before := done
-		testkit.Eventually(t, testkit.Patience, "the job to make progress", func() bool {
+		testkit.Eventually(t, "the job to make progress", func() bool {
 			done = changed()
 			return done > before
 		})
@@ -296,7 +296,7 @@ func testClusterOtherOwners(t *testing.T) {
 			t.Errorf("node %d, without READERS: %v", id, err)
 		}
 	}
-	testkit.Eventually(t, testkit.Patience, "the live query to end", func() bool {
+	testkit.Eventually(t, "the live query to end", func() bool {
 		_, ended := members.next().(live.Ended)
 		return ended
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -384,7 +384,7 @@ func (b *bench) replayed(t *testing.T, sql string, from clock.Seq) (text string,
 		t.Fatal(err)
 	}
 	defer sub.Close(live.Unsubscribed)
-	for end := time.Now().Add(testkit.Patience); time.Now().Before(end); {
+	for end := time.Now().Add(timelimit.Patience); time.Now().Before(end); {
 		msgs, more, err := sub.Poll(t.Context(), 7)
 		if err != nil {
 			t.Fatal(err)

@@ -302,7 +302,7 @@ func testClusterCopiesNeedsMost(t *testing.T) {
 		t.Fatalf("node 3 has %d files", got)
 	}
 	c.setAway()
-	testkit.Eventually(t, 2*time.Minute, "node 3 knows of the file, and gets it", func() bool {
+	testkit.Eventually(t, "node 3 knows of the file, and gets it", func() bool {
 		missing, err := c.open[3].FillCold(t.Context())
 		return missing == 0 && err == nil && len(c.segments(3)) == 1
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -170,7 +171,7 @@ func TestEngine_Restart(t *testing.T) {
 			}
 			b.Close()
 			b.Opts.Shards = 3
-			if _, err := engine.Open(b.Dir, b.Opts); !fault.Is(err, fault.InvalidParameter) {
+			if _, err := enginetest.Open(b.Dir, b.Opts); !fault.Is(err, fault.InvalidParameter) {
 				t.Errorf("another number of shards: %v", err)
 			}
 			b.Opts.Shards = 0
@@ -279,7 +280,7 @@ func TestEngine_Live(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer sub.Close(live.Unsubscribed)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	var seen []string
 	until := func(n int) {
@@ -324,7 +325,7 @@ func TestEngine_Live(t *testing.T) {
 		}
 	}
 	b.Run(root, "DROP TABLE chat.messages")
-	testkit.Eventually(t, 2*time.Minute, "the live query ends with its table", func() bool {
+	testkit.Eventually(t, "the live query ends with its table", func() bool {
 		msgs, _, err := sub.Poll(t.Context(), 10)
 		for _, m := range msgs {
 			if end, ok := m.(live.Ended); ok {
@@ -427,7 +428,7 @@ func TestOpen_Refuses(t *testing.T) {
 		if o.Storage == "paper" {
 			dir = t.TempDir()
 		}
-		if db, err := engine.Open(dir, o); !fault.Is(err, fault.InvalidParameter) {
+		if db, err := enginetest.Open(dir, o); !fault.Is(err, fault.InvalidParameter) {
 			t.Errorf("%s: %v", what, err)
 			if db != nil {
 				db.Close()

@@ -68,7 +68,7 @@ func (b *bench) account(id engine.Identity, n int) {
 	b.Run(root, fmt.Sprintf("CREATE USER '%s' WITH PASSWORD 'a long password' ROLE user", id.Caller))
 	b.Fill(id, 0, n)
 	b.Run(root, fmt.Sprintf("FLUSH TABLE chat.messages FOR USER '%s'", id.Caller))
-	testkit.Eventually(b.T, 2*time.Minute, "the flush to end", func() bool {
+	testkit.Eventually(b.T, "the flush to end", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'") == "0"
 	})
 	b.Run(id, "UPDATE chat.messages SET content = 'again' WHERE id = 1")
@@ -127,16 +127,16 @@ func TestEngine_erasesDroppedUsers(t *testing.T) {
 			b.Run(root, "DROP USER 'alice'")
 			move(25 * time.Hour)
 			const jobs = "SELECT status, message FROM system.jobs WHERE kind = 'cleanup' AND status <> 'skipped'"
-			testkit.Eventually(t, 2*time.Minute, "the rows to be removed", func() bool {
+			testkit.Eventually(t, "the rows to be removed", func() bool {
 				return b.Rows(root, jobs) == "completed 1201 rows of user alice removed from 3 tables; "+
 					"later sweeps will delete their files"
 			})
 			b.Fails(root, fault.UserNotFound, "RESTORE USER 'alice'")
 			move(2 * time.Minute)
-			testkit.Eventually(t, 2*time.Minute, "the files to go", func() bool {
+			testkit.Eventually(t, "the files to go", func() bool {
 				return len(enginetest.ColdFiles(t, dir)) == 1
 			})
-			testkit.Eventually(t, 2*time.Minute, "the manifest to forget them", func() bool {
+			testkit.Eventually(t, "the manifest to forget them", func() bool {
 				return b.Rows(root, "SELECT COUNT(*) FROM system.manifest") == "1"
 			})
 			b.undamaged()
@@ -170,7 +170,7 @@ func TestEngine_createsUsersAnew(t *testing.T) {
 		}
 		defer sub.Close(live.Unsubscribed)
 		resync, begun := false, false
-		testkit.Eventually(t, 2*time.Minute, "the subscription to begin", func() bool {
+		testkit.Eventually(t, "the subscription to begin", func() bool {
 			msgs, _, err := sub.Poll(t.Context(), 100)
 			if err != nil {
 				t.Fatal(err)
@@ -246,7 +246,7 @@ func eraseWithRestarts(t *testing.T, n int) (cuts int) {
 	all := left()
 	move(8 * 24 * time.Hour)
 	for range 200 {
-		testkit.Eventually(t, 2*time.Minute, "the removal to go on", func() bool {
+		testkit.Eventually(t, "the removal to go on", func() bool {
 			now := left()
 			defer func() { all = now }()
 			return now != all || now == "1"
@@ -260,7 +260,7 @@ func eraseWithRestarts(t *testing.T, n int) (cuts int) {
 		b.undamaged()
 		b.Fails(root, fault.UserNotFound, "RESTORE USER 'alice'")
 	}
-	testkit.Eventually(t, 2*time.Minute, "the removal to end", func() bool {
+	testkit.Eventually(t, "the removal to end", func() bool {
 		return b.Rows(root, "SELECT status FROM system.jobs WHERE kind = 'cleanup'") == "completed"
 	})
 	b.undamaged()

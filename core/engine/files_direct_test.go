@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -51,7 +52,7 @@ func TestS3_directDownloadOfAnUploadInPieces_packages(t *testing.T) {
 		if got := redirects(); got != (name == "small") {
 			t.Errorf("the first request for the %s file is redirected: %v", name, got)
 		}
-		testkit.Eventually(t, 3*testkit.Patience, "the download is redirected", redirects)
+		testkit.Within(t, timelimit.Workload, "the download is redirected", redirects)
 		if err := f.Sweep(ctx); err != nil {
 			t.Fatal(err)
 		}

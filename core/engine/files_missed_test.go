@@ -21,7 +21,7 @@ func testClusterFilesMissedByALiveNode(t *testing.T) {
 	noError(t, os.WriteFile(obstacle, nil, 0o600))
 	uploadText(t, ns.open[1], person(1), "a", "second")
 	noError(t, os.Remove(obstacle))
-	testkit.Eventually(t, testkit.Patience, "node 3 fetches the file", func() bool {
+	testkit.Eventually(t, "node 3 fetches the file", func() bool {
 		return len(storedObjects(t, ns.dirs[3], "/u1/")) == 1
 	})
 }

@@ -85,7 +85,7 @@ func testClusterFilesCommittedAfterAMove(t *testing.T) {
 
 	insert := engine.Request{SQL: "INSERT INTO app.notes VALUES (1, FILE('f'))", Attached: map[string]string{"f": "f"}}
 	file.Release = nil // the file must outlive an attempt on a node that is not the leader
-	testkit.Eventually(t, testkit.Patience, "the leader runs the statement", func() bool {
+	testkit.Eventually(t, "the leader runs the statement", func() bool {
 		e := ns.open[ns.leader(keyspace.ShardOf(owner.Caller, ns.shards))]
 		e.Files().Exec.Attached = func(context.Context, session.Identity, string, session.Identity, *ddl.Table) (*exec.NewFile, error) {
 			return file, nil
@@ -105,7 +105,7 @@ func testClusterRepeatedFormResends(t *testing.T) {
 	ns := withPeople(t, 3, nil)
 	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, f FILE)")
 	send := func() (err error) { // the sender is not the file's owner
-		testkit.Eventually(t, testkit.Patience, "the leader runs the statement", func() bool {
+		testkit.Eventually(t, "the leader runs the statement", func() bool {
 			e := ns.open[ns.leader(keyspace.ShardOf(person(1).Caller, ns.shards))]
 			file, failed := e.Owners().AttachFile(t.Context(), root, "a", "", strings.NewReader("text"))
 			noError(t, failed)
@@ -129,7 +129,7 @@ func testClusterRepeatedFormResends(t *testing.T) {
 	if got := copies(); len(got) < 2 {
 		t.Fatalf("the repetition is acknowledged with the copies %v", got)
 	}
-	testkit.Eventually(t, testkit.Patience, "all nodes have the file", func() bool { return len(copies()) == 3 })
+	testkit.Eventually(t, "all nodes have the file", func() bool { return len(copies()) == 3 })
 	flipBit(t, copies()...)
 	if err := send(); !fault.Is(err, fault.StorageUnavailable) {
 		t.Errorf("without an intact copy: %v", err)

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
 // TestFiles_sweep has contents go once no row has them, and those stay that one has.
@@ -26,7 +27,7 @@ func TestFiles_sweep(t *testing.T) {
 	ctx := t.Context()
 	var passed atomic.Int64 // the engine's own tasks read the clock too
 	dir := t.TempDir()
-	db, err := engine.Open(dir, engine.Options{RootPassword: "root-password",
+	db, err := enginetest.Open(dir, engine.Options{RootPassword: "root-password",
 		Now: func() time.Time { return time.Now().Add(time.Duration(passed.Load())) }})
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +107,7 @@ func TestFiles_sweep(t *testing.T) {
 // TestFiles_equalAtOnce has many equal contents of one owner be stored at once.
 func TestFiles_equalAtOnce(t *testing.T) {
 	t.Parallel()
-	db, err := engine.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
+	db, err := enginetest.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func (broken) Read([]byte) (int, error) { return 0, fmt.Errorf("broken: %w", con
 func TestFiles_inStorage(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	db, err := engine.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
+	db, err := enginetest.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
 	if err != nil {
 		t.Fatal(err)
 	}

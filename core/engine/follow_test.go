@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -39,7 +40,7 @@ func (ns *nodes) follow(at ident.NodeID, id engine.Identity, sub engine.Subscrip
 // next returns the next message.
 func (r *reader) next() live.Message {
 	r.t.Helper()
-	deadline := time.After(2 * time.Minute)
+	deadline := time.After(timelimit.Patience)
 	for len(r.msgs) == 0 {
 		msgs, more, err := r.sub.Poll(r.t.Context(), 10)
 		if err != nil {

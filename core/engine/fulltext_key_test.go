@@ -109,14 +109,12 @@ func TestFullText_indexThatRepeatsLongKeys(t *testing.T) {
 // therefore analyzes them, must find the same as the index.
 func TestFullText_longKeys(t *testing.T) {
 	t.Parallel()
-	var o engine.Options
 	// Under the race detector, Pebble checks every lookup of a digest, and one search can take minutes.
-	o.Limits.StatementTimeout, o.Limits.TransactionTimeout = 15*time.Minute, 15*time.Minute
 	count := 4000
 	if testing.Short() {
 		count = 500
 	}
-	b := openNotesWithTextKey(t, o)
+	b := openNotesWithTextKey(t, engine.Options{})
 	r := &searchRun{rand: rand.New(rand.NewPCG(3, 1)), skewed: true}
 	var rows []string
 	for i := range count { // the keys are on both sides of the length from which digests are used

@@ -137,7 +137,7 @@ func (in *inbox) agree() {
 			in.T.Logf("%s\ngot  %q\nwant %q", in.sql, got, want)
 		}
 	}()
-	testkit.Eventually(in.T, testkit.Patience, "the live query to have what SELECT answers", func() bool {
+	testkit.Eventually(in.T, "the live query to have what SELECT answers", func() bool {
 		for in.poll(5) {
 		}
 		got = texts(in.rows)
@@ -205,7 +205,7 @@ func TestEngine_groupsAtOnce(t *testing.T) {
 	}
 	for _, in := range all {
 		in.agree()
-		testkit.Eventually(t, testkit.Patience, in.sql+" to go on behind its cursor", func() bool {
+		testkit.Eventually(t, in.sql+" to go on behind its cursor", func() bool {
 			before := in.again
 			in.reconnect()
 			in.agree()

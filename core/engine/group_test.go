@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // as returns who acts for another.
@@ -221,7 +222,7 @@ func testManyMembers(t *testing.T, many int) {
 	b.Want(root, fmt.Sprint(many), "SELECT COUNT(*) FROM system.group_members WHERE group_id = 'big'")
 	b.Want(alice, fmt.Sprint(many), "SELECT COUNT(*) FROM system.groups")
 	b.Run(root, "DROP GROUP 'big'")
-	testkit.Eventually(t, 5*time.Minute, "the group to be removed", func() bool {
+	testkit.Within(t, timelimit.Workload, "the group to be removed", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE status <> 'completed'") == "0"
 	})
 }

@@ -224,7 +224,7 @@ func TestEngine_liveGroupsRandom(t *testing.T) {
 func (v *viewer) eventually(want ...string) {
 	v.T.Helper()
 	slices.Sort(want)
-	testkit.Eventually(v.T, time.Minute, fmt.Sprintf("%s to have %q", v.sql, want), func() bool {
+	testkit.Eventually(v.T, fmt.Sprintf("%s to have %q", v.sql, want), func() bool {
 		v.drain()
 		return slices.Equal(slices.Sorted(slices.Values(texts(v.rows))), want)
 	})

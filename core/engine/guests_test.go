@@ -54,7 +54,7 @@ func testClusterGuestsAndCodes(t *testing.T) {
 	if err := ns.engine(1).Signup().RequestCode(t.Context(), "", email); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, time.Minute, "the code is sent", func() bool { return code.Load() != nil })
+	testkit.Eventually(t, "the code is sent", func() bool { return code.Load() != nil })
 	var logins atomic.Int32
 	ns.each(func(at ident.NodeID) {
 		_, _, err := ns.engine(at).Signup().ConfirmCode(t.Context(), "", ana, email, code.Load().(string), "")

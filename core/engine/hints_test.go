@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Two users' shards have the same leader. Their requests arrive at a node that does not balance.
@@ -40,7 +40,7 @@ func testClusterLeadersFollowTheLoad(t *testing.T) {
 	if got := hints(); !slices.Equal(got, []ident.NodeID{2, 2}) {
 		t.Fatalf("the hints are %v", got)
 	}
-	testkit.Eventually(t, 5*time.Minute, "a leader has moved", func() bool {
+	testkit.Within(t, timelimit.Workload, "a leader has moved", func() bool {
 		for range 3 {
 			for _, u := range users {
 				ns.must(3, u, "SET READ STALENESS '1s'")

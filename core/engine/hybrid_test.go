@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -53,9 +52,9 @@ func TestHybridScore_ScalesOverTheRowsOfTheQuery(t *testing.T) {
 
 	// A row outside the result changes the scale, and so the scores of a live query.
 	live := follow(b, "SELECT id, HYBRID_SCORE(s, d) AS h FROM app.t ORDER BY h DESC LIMIT 1")
-	testkit.Eventually(t, time.Minute, "the first score", func() bool { return live.rows() == "2 1.25" })
+	testkit.Eventually(t, "the first score", func() bool { return live.rows() == "2 1.25" })
 	b.Run(alice, "INSERT INTO app.t (id, s, d) VALUES (7, 0, 2.5)")
-	testkit.Eventually(t, time.Minute, "the rescaled score", func() bool { return live.rows() == "2 1.3" })
+	testkit.Eventually(t, "the rescaled score", func() bool { return live.rows() == "2 1.3" })
 }
 
 // With a LIMIT, rows are dropped before the scales are known. The result must not change.

@@ -67,7 +67,7 @@ func TestIssuers_AccountsSurviveRestartAndRestore(t *testing.T) {
 
 func TestIssuers_OpenRefusesAMistake(t *testing.T) {
 	t.Parallel()
-	_, err := engine.Open("", engine.Options{Storage: engine.Memory, Issuers: []auth.Issuer{{Name: "idp"}}})
+	_, err := enginetest.Open("", engine.Options{Storage: engine.Memory, Issuers: []auth.Issuer{{Name: "idp"}}})
 	if !fault.Is(err, fault.InvalidParameter) {
 		t.Errorf("err = %v", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -39,7 +38,7 @@ func TestEngine_Jobs(t *testing.T) {
 		"FROM system.jobs"
 	wantState := func(want string) {
 		t.Helper()
-		testkit.Eventually(t, 2*time.Minute, "the jobs to be "+want, func() bool {
+		testkit.Eventually(t, "the jobs to be "+want, func() bool {
 			return b.Rows(root, state) == want
 		})
 	}

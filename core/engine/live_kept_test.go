@@ -187,7 +187,7 @@ func TestEngine_LiveReevaluatedAtABoundedRate(t *testing.T) {
 		if got := v.told(); got != "" && time.Since(start) < 300*time.Millisecond {
 			t.Errorf("told %s within the interval", got)
 		}
-		testkit.Eventually(t, 2*time.Minute, "the last state is told", func() bool {
+		testkit.Eventually(t, "the last state is told", func() bool {
 			select {
 			case <-woken:
 			case <-time.After(time.Second):

@@ -6,13 +6,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
 // An error of any statement of a request says which one, and where in the
 // whole text.
 func TestEngine_ErrorsSayWhere(t *testing.T) {
 	t.Parallel()
-	db, err := engine.Open("", engine.Options{Storage: engine.Memory})
+	db, err := enginetest.Open("", engine.Options{Storage: engine.Memory})
 	if err != nil {
 		t.Fatal(err)
 	}

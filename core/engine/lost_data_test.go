@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -98,7 +98,7 @@ func testClusterOlderCopyDoesNotVote(t *testing.T) {
 		requireOK(t, json.Unmarshal(raw, &s))
 		return s
 	}
-	testkit.Eventually(t, time.Minute, "node 2 has a later stamp of node 3", func() bool {
+	testkit.Eventually(t, "node 2 has a later stamp of node 3", func() bool {
 		return stamps(ns.dirs[2]).Seen[3] > stamps(older).Stamp
 	})
 	ns.stop(2)
@@ -116,7 +116,7 @@ func testClusterOlderCopyDoesNotVote(t *testing.T) {
 
 func testClusterGrownFromOneServer(t *testing.T) {
 	ns, folder := newNodes(t, 2), t.TempDir()
-	e, err := engine.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
+	e, err := enginetest.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
 	requireOK(t, err)
 	_, err = e.Query(t.Context(), root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+folder+"')")
 	requireOK(t, errors.Join(err, e.Close()))
@@ -128,13 +128,13 @@ func testClusterGrownFromOneServer(t *testing.T) {
 		return err == nil && bytes.Contains(now, []byte(ns.engine(1).ClusterID()))
 	}
 	requireOK(t, ns.tryStart(1, ns.list[:1], false))
-	testkit.Eventually(t, time.Minute, "the first node adopts the storage", adopted)
+	testkit.Eventually(t, "the first node adopts the storage", adopted)
 
 	requireOK(t, os.WriteFile(claim, original, 0o600)) // as release 0.3 left it
 	ns.until(1, root, readyShards, "[5 ]")
 	ns.must(1, root, "CLUSTER JOIN "+nodeAddress(ns.list[1]))
 	requireOK(t, ns.tryStart(2, ns.list, true))
-	testkit.Eventually(t, time.Minute, "the new node adopts the storage", adopted)
+	testkit.Eventually(t, "the new node adopts the storage", adopted)
 
 	ns.stop(1)
 	disk := ns.dirs[1]
@@ -184,7 +184,7 @@ func testClusterDamagedRaftLog(t *testing.T) {
 		if err != nil || !done.Discarded || len(done.Without) > 0 {
 			t.Fatalf("%s: %+v, %v", folder, done, err)
 		}
-		e, err := engine.Open(ns.dirs[1], engine.Options{})
+		e, err := enginetest.Open(ns.dirs[1], engine.Options{})
 		requireOK(t, err)
 		got, err := e.Query(t.Context(), root,
 			"INSERT INTO a.t VALUES (9, 'later'); SELECT COUNT(*) FROM a.t WHERE id < 9")
@@ -197,7 +197,7 @@ func testClusterDamagedRaftLog(t *testing.T) {
 
 func TestDropStorage_WarnsOfContinuousBackup(t *testing.T) {
 	t.Parallel()
-	e, err := engine.Open("", engine.Options{Storage: engine.Memory, Shards: 1})
+	e, err := enginetest.Open("", engine.Options{Storage: engine.Memory, Shards: 1})
 	requireOK(t, err)
 	t.Cleanup(func() { requireOK(t, e.Close()) })
 	run := func(sql string) (warnings []string) {
@@ -211,7 +211,7 @@ func TestDropStorage_WarnsOfContinuousBackup(t *testing.T) {
 		run("CREATE STORAGE " + name + " TYPE filesystem WITH (uri = '" + t.TempDir() + "')")
 	}
 	run("BACKUP DATABASE TO STORAGE safe CONTINUOUS")
-	testkit.Eventually(t, time.Minute, "the backup is shipping", func() bool {
+	testkit.Eventually(t, "the backup is shipping", func() bool {
 		got, err := e.Query(t.Context(), root, "SELECT status FROM system.jobs WHERE kind = 'backup'")
 		return err == nil && fmt.Sprint(rowsOf(got)) == "[completed ]"
 	})

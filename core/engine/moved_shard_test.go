@@ -45,7 +45,7 @@ func testClusterTransactionsOfAMovedShard(t *testing.T) {
 	ns.must(1, root, "CLUSTER JOIN '2="+second.Raft+"/2'")
 	noError(t, ns.tryStart(2, append(ns.list, second), true))
 	var moved ident.ShardID
-	testkit.Eventually(t, testkit.Patience, "a shard leaves the first node", func() bool {
+	testkit.Eventually(t, "a shard leaves the first node", func() bool {
 		_, err := fmt.Sscanf(ns.must(1, root, "SELECT shard FROM system.shards WHERE NOT held"), "[%d", &moved)
 		return err == nil
 	})

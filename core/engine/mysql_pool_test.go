@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMySQLSession_refusedUserAbortsTheTransaction(t *testing.T) {
@@ -115,7 +116,7 @@ func TestMySQLSession_schemaChangesWaitForTransactions(t *testing.T) {
 	altered := blocked(t, f.DB, func() { dba.ok("", "ALTER TABLE t ADD z INT") })
 	var queued sync.WaitGroup
 	queued.Go(func() { b.ok("0", "BEGIN; SELECT n FROM t WHERE id = 2 FOR UPDATE; COMMIT") })
-	testkit.Eventually(t, 20*time.Second, "both wait", func() bool {
+	testkit.Eventually(t, "both wait", func() bool {
 		got, err := a.send("SHOW STATUS LIKE 'innodb_row_lock_current_waits'")
 		return err == nil && strings.HasSuffix(got, " 2")
 	})
@@ -131,12 +132,12 @@ func TestMySQLSession_schemaChangesWaitForTransactions(t *testing.T) {
 
 func TestMySQLSession_timeoutAbortsTheTransaction(t *testing.T) {
 	var o engine.Options
-	o.Limits.TransactionTimeout = testkit.Slower * 300 * time.Millisecond
+	o.Limits.TransactionTimeout = timelimit.Slower * 300 * time.Millisecond
 	f, c, other := twoSessions(t, o)
 	for _, begin := range []string{"BEGIN", "SET autocommit = 0"} {
 		for _, end := range []string{"ROLLBACK", "COMMIT"} {
 			c.ok("", begin+"; UPDATE t SET n = n - 5 WHERE id = 1")
-			testkit.Eventually(t, 20*time.Second, "the transaction times out", func() bool {
+			testkit.Within(t, 20*time.Second, "the transaction times out", func() bool {
 				return f.Rows(enginetest.Root, "SELECT COUNT(*) FROM system.transactions") == "0"
 			})
 			const second = "UPDATE t SET n = n + 5 WHERE id = 2"

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // sessionClient is a connection with its own session.
@@ -70,7 +71,7 @@ func blocked(t *testing.T, db *engine.Engine, work func()) (finish func()) {
 	var wg sync.WaitGroup
 	wg.Go(work)
 	observer := connectMySQL(t, db, enginetest.Root)
-	testkit.Eventually(t, 20*time.Second, "a statement waits for a lock", func() bool {
+	testkit.Eventually(t, "a statement waits for a lock", func() bool {
 		got, err := observer.send("SHOW STATUS LIKE 'innodb_row_lock_current_waits'")
 		return err == nil && strings.HasSuffix(got, " 1")
 	})
@@ -208,11 +209,11 @@ func TestMySQLSession_transactions(t *testing.T) {
 
 func TestMySQLSession_transactionTimeout(t *testing.T) {
 	var o engine.Options
-	o.Limits.TransactionTimeout = testkit.Slower * 300 * time.Millisecond
+	o.Limits.TransactionTimeout = timelimit.Slower * 300 * time.Millisecond
 	f, idle, writer := twoSessions(t, o)
 	idle.ok("10,20", "SET autocommit = 0; SELECT n FROM t")
 	writer.ok("", "BEGIN; DELETE FROM t")
-	testkit.Eventually(t, 20*time.Second, "both transactions time out", func() bool {
+	testkit.Within(t, 20*time.Second, "both transactions time out", func() bool {
 		return f.Rows(enginetest.Root, "SELECT COUNT(*) FROM system.transactions") == "0"
 	})
 	idle.ok("10,20", "SELECT n FROM t FOR UPDATE NOWAIT; COMMIT")

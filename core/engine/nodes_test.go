@@ -16,8 +16,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // TestCluster_system runs the tests that start a cluster. All their nodes share this process,
@@ -25,7 +27,7 @@ import (
 // clusters run at once, and this test is not parallel with the package's other tests.
 func TestCluster_system(t *testing.T) {
 	slots := make(chan struct{}, 3)
-	if testkit.Slower > 1 { // the race detector
+	if timelimit.Slower > 1 { // the race detector
 		slots = make(chan struct{}, 2)
 	}
 	selected := clusterSample(t)
@@ -266,8 +268,9 @@ func (ns *nodes) tryStart(id ident.NodeID, list []cluster.Node, join bool) error
 	options := engine.Options{
 		Shards: ns.shards, RootPassword: "root password", Cluster: &engine.Cluster{
 			Node: id, Nodes: list, Join: join, Credentials: credentials, Sealer: sealer, Release: "test",
-			Replicas: ns.replicas, Tick: testkit.Slower * 20 * time.Millisecond,
-			MaxClockOffset: time.Second, QuorumTimeout: 10 * time.Second, StartTimeout: time.Minute,
+			Replicas: ns.replicas, Tick: timelimit.Tick,
+			MaxClockOffset: time.Second, StartTimeout: timelimit.Patience,
+			QuorumTimeout: timelimit.Quorum, ForwardTimeout: timelimit.Forward,
 			Files: ns.files, Calls: wires(ns.engine), Greet: ns.greet, Met: func(m *cluster.Member) {
 				ns.mu.Lock()
 				defer ns.mu.Unlock()
@@ -278,7 +281,7 @@ func (ns *nodes) tryStart(id ident.NodeID, list []cluster.Node, join bool) error
 	if ns.adjust != nil {
 		ns.adjust(id, &options)
 	}
-	e, err := engine.Open(ns.dirs[id], options)
+	e, err := enginetest.Open(ns.dirs[id], options)
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	if err != nil {
@@ -328,7 +331,7 @@ func (ns *nodes) stop(id ident.NodeID) {
 func (ns *nodes) leader(s ident.ShardID) ident.NodeID {
 	ns.t.Helper()
 	found := ident.NodeID(0)
-	testkit.Eventually(ns.t, 2*time.Minute, fmt.Sprintf("shard %d is led", s), func() bool {
+	testkit.Eventually(ns.t, fmt.Sprintf("shard %d is led", s), func() bool {
 		for id, e := range ns.open {
 			if node, _ := e.Leader(s); node == id {
 				found = id
@@ -341,7 +344,7 @@ func (ns *nodes) leader(s ident.ShardID) ident.NodeID {
 
 // ask sends a statement to a node, and on to where it belongs.
 func (ns *nodes) ask(at ident.NodeID, id engine.Identity, sql string) (string, error) {
-	for deadline := time.Now().Add(2 * time.Minute); ; {
+	for deadline := time.Now().Add(timelimit.Patience); ; {
 		got, err := ns.open[at].Query(ns.t.Context(), id, sql)
 		if !replica.IsElsewhere(err) || time.Now().After(deadline) {
 			return fmt.Sprint(rowsOf(got)), err
@@ -386,7 +389,7 @@ func (ns *nodes) until(at ident.NodeID, id engine.Identity, sql, want string) {
 			ns.t.Logf("shards as node %d has them: %v %v", id, rowsOf(got), err)
 		}
 	})
-	testkit.Eventually(ns.t, 2*time.Minute, sql+" is "+want, func() bool {
+	testkit.Eventually(ns.t, sql+" is "+want, func() bool {
 		got, err = ns.ask(at, id, sql)
 		return err == nil && got == want
 	})
@@ -491,14 +494,14 @@ func testClusterHandover(t *testing.T) {
 		t.Fatal(err)
 	}
 	ns.must(led, root, "DROP TABLE app.t; CREATE TABLE app.t (id INT PRIMARY KEY)")
-	testkit.Eventually(t, 2*time.Minute, "a live query elsewhere ends with its table", func() bool {
+	testkit.Eventually(t, "a live query elsewhere ends with its table", func() bool {
 		return len(ns.open[other].Hub().List("")) == 0
 	})
 	sub.Close("")
 	ns.must(other, alice, "INSERT INTO app.t VALUES (1), (2)")
 	ns.stop(led)
 	job := ""
-	testkit.Eventually(t, 2*time.Minute, "the next leader takes jobs", func() bool {
+	testkit.Eventually(t, "the next leader takes jobs", func() bool {
 		job, err = ns.ask(other, root, "FLUSH TABLE app.t")
 		return err == nil
 	})

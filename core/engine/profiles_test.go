@@ -49,7 +49,7 @@ func profilesInMemory(t *testing.T) *bench {
 // endOf polls a live query until it ends.
 func endOf(t *testing.T, s *live.Subscription) (end live.Ended) {
 	t.Helper()
-	testkit.Eventually(t, testkit.Patience, "the live query to end", func() bool {
+	testkit.Eventually(t, "the live query to end", func() bool {
 		msgs, _, err := s.Poll(t.Context(), 100)
 		if err != nil {
 			t.Fatal(err)

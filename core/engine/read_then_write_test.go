@@ -314,7 +314,7 @@ func testClusterReadThenWrite(t *testing.T) {
 		ns.stop(id + 1)
 	}
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	testkit.Eventually(t, time.Minute, "the cluster is upgraded", func() bool {
+	testkit.Eventually(t, "the cluster is upgraded", func() bool {
 		_, err := ns.ask(1, root, "CLUSTER UPGRADE")
 		return err == nil
 	})
@@ -358,12 +358,12 @@ func testClusterReadThenWriteOnTwoLeaders(t *testing.T) {
 			slow.ok("", slowNumber(table))
 			ended.Store(true)
 		})
-		testkit.Eventually(t, time.Minute, "the slow statement runs", func() bool {
+		testkit.Eventually(t, "the slow statement runs", func() bool {
 			return ended.Load() || ns.must(old, root,
 				"SELECT COUNT(*) FROM system.processes WHERE kind = 'INSERT' AND milliseconds > 100") == "[1 ]"
 		})
 		ns.must(old, root, fmt.Sprintf("CLUSTER TRANSFER LEADER OF %d TO %d", shard, next))
-		testkit.Eventually(t, time.Minute, "the leader has moved", func() bool {
+		testkit.Eventually(t, "the leader has moved", func() bool {
 			leader, _ := ns.engine(next).Leader(shard)
 			return leader == next
 		})

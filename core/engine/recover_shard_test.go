@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -18,7 +17,7 @@ import (
 // untilRefused repeats a statement of root until its error has a text.
 func (ns *nodes) untilRefused(at ident.NodeID, sql, want string) {
 	ns.t.Helper()
-	testkit.Eventually(ns.t, 2*time.Minute, sql+" fails with "+want, func() bool {
+	testkit.Eventually(ns.t, sql+" fails with "+want, func() bool {
 		_, err := ns.ask(at, root, sql)
 		if err == nil {
 			ns.t.Fatalf("%s succeeded", sql)

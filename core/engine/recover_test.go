@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -34,7 +35,7 @@ func testClusterRecoverAloneStorages(t *testing.T) {
 		written++
 		run(e, fmt.Sprintf("INSERT INTO a.t VALUES (%d, 'x')", written))
 		run(e, "FLUSH TABLE a.t")
-		testkit.Eventually(t, testkit.Patience, "the rows are cold", func() bool {
+		testkit.Eventually(t, "the rows are cold", func() bool {
 			got := run(e, "SELECT COUNT(*) FROM system.jobs WHERE status = 'completed' AND kind = 'flush'")
 			return got == fmt.Sprintf("[%d ]", written)
 		})
@@ -42,7 +43,7 @@ func testClusterRecoverAloneStorages(t *testing.T) {
 	}
 	serve := func() {
 		t.Helper()
-		e, err := engine.Open(dir, alone)
+		e, err := enginetest.Open(dir, alone)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +64,7 @@ func testClusterRecoverAloneStorages(t *testing.T) {
 		}
 		use(ns.open[1])
 		ns.stop(1)
-		if _, err := engine.Open(dir, alone); err == nil {
+		if _, err := enginetest.Open(dir, alone); err == nil {
 			t.Fatal("a node of a cluster is opened alone")
 		}
 		sealer, err := cluster.NewSealer(clusterSecret)

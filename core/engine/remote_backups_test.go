@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -310,7 +309,7 @@ func testClusterBackupWaitsForRelease04(t *testing.T) {
 
 func testClusterGrowingKeepsTheBackupChain(t *testing.T) {
 	ns, folder := newNodes(t, 2), t.TempDir()
-	e, err := engine.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
+	e, err := enginetest.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
 	requireOK(t, err)
 	ns.open[1] = e
 	ns.must(1, root, createSafe(folder)+"; CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
@@ -333,7 +332,7 @@ func testClusterGrowingKeepsTheBackupChain(t *testing.T) {
 	ns.must(1, root, "CLUSTER JOIN "+nodeAddress(ns.list[1]))
 	requireOK(t, ns.tryStart(2, ns.list, true))
 	write(3)
-	testkit.Eventually(t, 2*time.Minute, "the new node leads the system tables", func() bool {
+	testkit.Eventually(t, "the new node leads the system tables", func() bool {
 		_, err := ns.ask(1, root, "CLUSTER TRANSFER LEADER OF 0 TO 2")
 		return err == nil && ns.engine(2).Leads(0)
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -89,7 +90,7 @@ func testClusterTextAppendedOnOtherNodes(t *testing.T) {
 	}
 	search()
 	stored := &searchBench{&bench{&enginetest.Fixture{T: t, DB: ns.engine(holder)}}, nil}
-	testkit.Eventually(t, testkit.Patience/4, "the appended text is indexed", func() bool {
+	testkit.Within(t, 30*time.Second, "the appended text is indexed", func() bool {
 		_, pending := stored.entries(owner.Caller, textindex.Pending)
 		return len(pending) == 0
 	})

@@ -41,7 +41,7 @@ func TestEngine_reusedIDHasNoRestoredRows(t *testing.T) {
 	b.Run(root, "WAIT FOR JOB '"+b.Run(root, "BACKUP DATABASE TO STORAGE safe").Rows[0][1].Str()+"'")
 	b.Run(root, "DROP USER 'alice'")
 	move(2 * time.Hour)
-	testkit.Eventually(t, time.Minute, "the rows to be removed", func() bool {
+	testkit.Eventually(t, "the rows to be removed", func() bool {
 		return b.Rows(root, "SELECT 1 FROM system.jobs WHERE kind = 'cleanup' AND status = 'completed'") != ""
 	})
 	b.RunJob("RESTORE NAMESPACE chat AS restored FROM STORAGE safe", "completed")

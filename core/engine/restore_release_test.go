@@ -100,7 +100,7 @@ func testClusterRestoreWaitsForUpgrade(t *testing.T) {
 			source.start(1, source.list, false)
 			source.until(1, root, "SELECT state FROM system.nodes", "[member ]")
 		} else {
-			e, err := engine.Open(source.dirs[1], engine.Options{Shards: source.shards})
+			e, err := enginetest.Open(source.dirs[1], engine.Options{Shards: source.shards})
 			requireOK(t, err)
 			source.open[1] = e
 		}

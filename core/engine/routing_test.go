@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 const shardReplicas = "SELECT replicas FROM system.shards WHERE holds = 'users' AND state = 'ready' ORDER BY shard"
@@ -78,7 +79,7 @@ func testClusterRoutesAroundASilentNode(t *testing.T) {
 	ns.until(4, root, leader, "[3 false ]")
 
 	silent.Store(3)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	for range 5 {
 		if got, err := ns.open[4].Query(ctx, users[0], "SELECT n FROM app.t"); err != nil || len(got.Rows) != 1 {
@@ -91,7 +92,7 @@ func testClusterRoutesAroundASilentNode(t *testing.T) {
 	silent.Store(0)
 
 	ns.stop(3) // it stays the wanted leader
-	testkit.Eventually(t, 2*time.Minute, "node 4 knows the new leader", func() bool {
+	testkit.Eventually(t, "node 4 knows the new leader", func() bool {
 		known, _ := ns.open[4].Leader(1)
 		return (known == 1 || known == 2) && ns.open[known].Leads(1)
 	})
@@ -101,7 +102,7 @@ func zoneOfNode(id ident.NodeID) string { return fmt.Sprint("zone-", (id+1)/2) }
 
 func testClusterZonesAndRebuilds(t *testing.T) {
 	ns, users := startPlaced(t, 5, 3, func(_ *nodes, id ident.NodeID, c *engine.Cluster) {
-		c.Zone, c.ReplaceAfter = zoneOfNode(id), testkit.Slower*5*time.Second
+		c.Zone, c.ReplaceAfter = zoneOfNode(id), timelimit.Slower*5*time.Second
 	})
 	ns.until(2, root, "SELECT zone, SUM(replicas - 2) FROM system.nodes GROUP BY zone ORDER BY zone",
 		"[zone-1 2  zone-2 2  zone-3 2 ]")

@@ -30,7 +30,7 @@ func TestEngine_FlushesAtSetTimes(t *testing.T) {
 	b.Want(root, "0 3 * * * Europe/Berlin leader of the system tables 1  2026-07-01T01:00:00Z ",
 		shown)
 	move(31 * time.Minute)
-	testkit.Eventually(t, 2*time.Minute, "the flush", func() bool {
+	testkit.Eventually(t, "the flush", func() bool {
 		return b.Rows(root, "SELECT rows FROM system.manifest WHERE status = 'there'") == "3"
 	})
 	b.Want(root, "0 3 * * * Europe/Berlin leader of the system tables 1 2026-07-01T01:01:00Z "+
@@ -59,7 +59,7 @@ func TestEngine_MaintenanceAsFlows(t *testing.T) {
 	b.Want(root, "system.sweep_storages schedule @every 24h active", sweepFlow)
 	b.Run(root, "ALTER FLOW system.sweep_storages SET (schedule = '0 4 * * *')")
 	b.Run(root, "RUN FLOW system.sweep_storages")
-	testkit.Eventually(t, time.Minute, "the sweep", func() bool {
+	testkit.Eventually(t, "the sweep", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'sweep'") == "1"
 	})
 	b.Close()

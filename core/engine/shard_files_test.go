@@ -76,7 +76,7 @@ func wantScrub(t *testing.T, query func(sql string) string, want ...string) {
 	const ended = " FROM system.jobs WHERE kind = 'scrub' AND finished_at IS NOT NULL"
 	before := query("SELECT COUNT(*)" + ended)
 	query("RUN FLOW system.scrub_files")
-	testkit.Eventually(t, testkit.Patience, "the scrub ends", func() bool {
+	testkit.Eventually(t, "the scrub ends", func() bool {
 		return query("SELECT COUNT(*)"+ended) != before
 	})
 	got := query("SELECT status, message, error" + ended + " ORDER BY job_id DESC LIMIT 1")
@@ -102,7 +102,7 @@ func TestEngine_Scrub(t *testing.T) {
 	}
 	complete := func(kind, sql string) {
 		b.Run(root, sql)
-		testkit.Eventually(t, testkit.Patience, sql, func() bool {
+		testkit.Eventually(t, sql, func() bool {
 			return query("SELECT status FROM system.jobs WHERE kind = '"+kind+"'") == "completed"
 		})
 	}

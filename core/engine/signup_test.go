@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
 func TestEngine_Deny(t *testing.T) {
@@ -35,7 +36,7 @@ func TestEngine_Deny(t *testing.T) {
 	forAlice.As = "alice"
 	b.Run(forAlice, "ALTER GROUP 'room' ADD MEMBER 'bob'")
 
-	_, err = engine.Open("", engine.Options{Storage: engine.Memory, Deny: []string{"CREATE FLOWS"}})
+	_, err = enginetest.Open("", engine.Options{Storage: engine.Memory, Deny: []string{"CREATE FLOWS"}})
 	if !fault.Is(err, fault.InvalidParameter) {
 		t.Errorf("an unknown kind: %v", err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestSnippet_UsesTheLanguageOfTheIndex(t *testing.T) {
@@ -64,7 +64,7 @@ func TestTextSearch_stopsAtTheDeadline(t *testing.T) {
 			return err
 		})
 		cancel()
-		if took := time.Since(began); !fault.Is(err, fault.StatementTimeout) || took > testkit.Slower*2*time.Second {
+		if took := time.Since(began); !fault.Is(err, fault.StatementTimeout) || took > timelimit.Slower*2*time.Second {
 			t.Errorf("%.50s: got %v after %v", sql, err, took)
 		}
 	}

@@ -18,8 +18,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -29,7 +31,7 @@ func singleServer(t *testing.T, o engine.Options) *nodes {
 	t.Helper()
 	ns := newNodes(t, 1)
 	ns.shards, o.RootPassword = o.Shards, "root password"
-	e, err := engine.Open(ns.dirs[1], o)
+	e, err := enginetest.Open(ns.dirs[1], o)
 	requireOK(t, err)
 	ns.open[1] = e
 	return ns
@@ -132,7 +134,7 @@ func checkChainsThroughSplit(ns *nodes, l *splitLoad) {
 			ship(ns)
 			began = time.Now()
 			status := "SELECT status FROM system.jobs WHERE job_id = '" + ns.job(1, "CLUSTER SPLIT") + "'"
-			testkit.Eventually(t, 10*time.Minute, "the split completes", func() bool {
+			testkit.Within(t, timelimit.Workload, "the split completes", func() bool {
 				return ns.must(1, root, status) == "[completed ]"
 			})
 			ended = time.Now()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -44,13 +43,13 @@ func TestSplit_waitsForJobsAndCanBeKilled(t *testing.T) {
 	if again := b.Job(root, "CLUSTER SPLIT"); again != split {
 		t.Errorf("job %s was started beside %s", again, split)
 	}
-	testkit.Eventually(t, time.Minute, "the split waits for the job", func() bool {
+	testkit.Eventually(t, "the split waits for the job", func() bool {
 		message := b.Rows(root, "SELECT message FROM system.jobs WHERE job_id = $1", split)
 		return strings.Contains(message, blocker)
 	})
 	l.job("COMPACT TABLE chat.messages") // other jobs are not held up meanwhile
 	b.Run(root, "KILL JOB '"+split+"'; WAIT FOR JOB '"+split+"'")
-	testkit.Eventually(t, time.Minute, "a job has cleaned up", func() bool {
+	testkit.Eventually(t, "a job has cleaned up", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'split' AND status = 'completed'") == "1"
 	})
 	b.Want(root, "2", countUserShards)

@@ -199,7 +199,7 @@ func testClusterSplitMovesAnUpload(t *testing.T) {
 func testClusterSplitAndRecovery(t *testing.T) {
 	ns := newNodes(t, 3)
 	ns.shards, ns.replicas = 2, 1
-	e, err := engine.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
+	e, err := enginetest.Open(ns.dirs[1], engine.Options{Shards: ns.shards, RootPassword: "root password"})
 	requireOK(t, err)
 	ns.open[1] = e
 	layout := keyspace.Layout{Initial: 2, Count: 4}
@@ -275,7 +275,7 @@ func testClusterSplitAndRecovery(t *testing.T) {
 	if err != nil || fmt.Sprint(done.Without) != fmt.Sprint(elsewhere) {
 		t.Fatalf("%+v, %v; the node lacked %v", done, err, elsewhere)
 	}
-	ns.open[1], err = engine.Open(ns.dirs[at], engine.Options{Shards: ns.shards})
+	ns.open[1], err = enginetest.Open(ns.dirs[at], engine.Options{Shards: ns.shards})
 	requireOK(t, err)
 	write(1, 5)
 	ns.split()

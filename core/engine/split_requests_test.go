@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -107,7 +106,7 @@ func testClusterLeaderMovesBetweenStatements(t *testing.T) {
 		err := ns.engine(first).Execute(t.Context(), root, req, func(*engine.Result) error {
 			if results++; results == 1 {
 				ns.must(first, root, fmt.Sprint("CLUSTER TRANSFER LEADER OF 0 TO ", first%3+1))
-				testkit.Eventually(t, time.Minute, "the leader moves", func() bool {
+				testkit.Eventually(t, "the leader moves", func() bool {
 					leader, _ := ns.engine(first).Leader(ident.SystemShard)
 					return leader == first%3+1
 				})
@@ -203,7 +202,7 @@ func testClusterSchemaChangesDuringMoves(t *testing.T) {
 		to := ns.leader(ident.SystemShard)%3 + 1
 		ns.must(1, root, fmt.Sprint("CLUSTER TRANSFER LEADER OF 0 TO ", to))
 		n := 0
-		testkit.Eventually(t, time.Minute, "the leader moves", func() bool {
+		testkit.Eventually(t, "the leader moves", func() bool {
 			for range 5 {
 				n++
 				ns.must(to, root, fmt.Sprintf("CREATE TABLE app.t%d_%d (id INT); DROP TABLE app.t%[1]d_%[2]d", round, n))

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -74,7 +75,7 @@ func (l *splitLoad) must(id engine.Identity, sql string) string {
 
 func (l *splitLoad) job(sql string) {
 	id, _, _ := strings.Cut(l.must(root, sql), " ")
-	if end := l.must(root, "WAIT FOR JOB '"+id+"' TIMEOUT '300s'"); !strings.Contains(end, " completed ") {
+	if end := l.must(root, "WAIT FOR JOB '"+id+"'"); !strings.Contains(end, " completed ") {
 		l.t.Errorf("%s: %s", sql, end)
 	}
 }
@@ -131,7 +132,7 @@ func (l *splitLoad) follow(id engine.Identity, sub engine.Subscription, done fun
 			cursor.From = &seq
 		}
 	}
-	testkit.Eventually(l.t, 10*time.Minute, "the live query has all rows", func() bool {
+	testkit.Within(l.t, timelimit.Workload, "the live query has all rows", func() bool {
 		msgs, _, err := s.Poll(l.t.Context(), 1000)
 		for _, m := range msgs {
 			switch m := m.(type) {

@@ -142,7 +142,7 @@ func testClusterSpreadJobs(t *testing.T) {
 	}
 
 	ns.must(3, root, "DROP TABLE app.t")
-	testkit.Eventually(t, 2*time.Minute, "the files of a dropped table to go", func() bool {
+	testkit.Eventually(t, "the files of a dropped table to go", func() bool {
 		left := 0
 		for _, dir := range ns.dirs {
 			left += len(enginetest.ColdFiles(t, dir))
@@ -177,7 +177,7 @@ func (s stuck) Bucket(ctx context.Context, id ident.StorageID) (object.Bucket, e
 // await waits until the node is stuck in a call, or in none.
 func (s *sticking) await(t *testing.T, stuck bool) {
 	t.Helper()
-	testkit.Eventually(t, testkit.Patience, fmt.Sprint("stuck is ", stuck), func() bool {
+	testkit.Eventually(t, fmt.Sprint("stuck is ", stuck), func() bool {
 		return s.waiting.Load() > 0 == stuck
 	})
 }

@@ -66,7 +66,7 @@ func TestStorage_takesAwayUploadsThatWereCutOff(t *testing.T) {
 		}
 	}
 	b.Open()
-	testkit.Eventually(t, 2*time.Minute, "the draft is gone", func() bool {
+	testkit.Eventually(t, "the draft is gone", func() bool {
 		_, err := os.Stat(draft)
 		return os.IsNotExist(err)
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -158,7 +159,7 @@ func TestStream_EvictsByItself(t *testing.T) {
 	const count = "SELECT `rows` FROM system.streams"
 	b.Want(root, "2", count)
 	passed.Store(int64(time.Hour))
-	testkit.Eventually(t, 2*time.Minute, "expired rows are removed", func() bool {
+	testkit.Eventually(t, "expired rows are removed", func() bool {
 		return b.Rows(root, count) == "0"
 	})
 }
@@ -327,7 +328,7 @@ func (s *bench) follow(id engine.Identity, sql string, from *clock.Seq) func(wan
 	s.T.Cleanup(func() { sub.Close(live.Unsubscribed) })
 	return func(want string) {
 		s.T.Helper()
-		late := time.After(2 * time.Minute)
+		late := time.After(timelimit.Patience)
 		for {
 			msgs, more, err := sub.Poll(s.T.Context(), 100)
 			if err != nil {

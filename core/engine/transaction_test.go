@@ -147,7 +147,7 @@ func TestTransaction_LimitsAndStatementsThatDoNotFit(t *testing.T) {
 func TestTransaction_AbandonedOneIsRolledBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		db, err := engine.Open("", engine.Options{
+		db, err := enginetest.Open("", engine.Options{
 			Storage: engine.Memory, Limits: exec.Limits{TransactionTimeout: time.Second},
 		})
 		if err != nil {

@@ -95,7 +95,7 @@ func testClusterRelease04WaitsForUpgrade(t *testing.T) {
 		!slices.Contains(features, wire.FeatureDryRun) {
 		t.Errorf("the features after the upgrade are %q", features)
 	}
-	testkit.Eventually(t, testkit.Patience, "the erasure completes", func() bool {
+	testkit.Eventually(t, "the erasure completes", func() bool {
 		noError(t, ns.open[1].Owners().GoOnErasing(t.Context()))
 		return ns.must(1, root, erasures+"status = 'completed'") == "[1 ]"
 	})

@@ -62,7 +62,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 	become(1, command.MaxVersion())
 	become(2, command.MaxVersion())
 	become(2, old)
-	testkit.Eventually(t, time.Minute, "replicas are not compared in the middle of an upgrade",
+	testkit.Eventually(t, "replicas are not compared in the middle of an upgrade",
 		func() bool { return strings.Contains(compared(), "run CLUSTER UPGRADE") })
 	become(2, command.MaxVersion())
 	ns.must(1, root, "CLUSTER UPGRADE")
@@ -76,14 +76,14 @@ func testClusterRollingUpgrade(t *testing.T) {
 	ns.start(2, ns.list, false)
 	ns.must(1, root, "CLUSTER UPGRADE")
 	barrier(fmt.Sprint(command.MaxVersion()))
-	testkit.Eventually(t, time.Minute, "replicas are compared after an upgrade", func() bool {
+	testkit.Eventually(t, "replicas are compared after an upgrade", func() bool {
 		got := compared()
 		return strings.Contains(got, "replicas") && strings.Count(got, " ok ") == strings.Count(got, "shared.app.t")
 	})
 	ns.must(2, asAlice, "SELECT 1")
 	acts("[2 ]")
 	own := string(catalog.KeptAudit.Table().Partition(keyspace.ShardOf("alice", ns.shards)))
-	testkit.Eventually(t, time.Minute, "the audit log of alice's shard is compared", func() bool {
+	testkit.Eventually(t, "the audit log of alice's shard is compared", func() bool {
 		got := ns.must(1, root, "CHECK TABLE system.audit_log")
 		return strings.Contains(got, own+" ") && !strings.Contains(got, string(fault.Corruption))
 	})
@@ -158,12 +158,12 @@ func testClusterReady(t *testing.T) {
 	ns := newNodes(t, 3)
 	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.QuorumTimeout = 3 * time.Second }
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	testkit.Eventually(t, time.Minute, "a node with a majority is ready", func() bool {
+	testkit.Eventually(t, "a node with a majority is ready", func() bool {
 		return ns.engine(3).CaughtUp(t.Context()) // once all shards have elected a leader
 	})
 	ns.stop(1)
 	ns.stop(2)
-	testkit.Eventually(t, time.Minute, "a node without a majority is not ready", func() bool {
+	testkit.Eventually(t, "a node without a majority is not ready", func() bool {
 		return !ns.engine(3).CaughtUp(t.Context())
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -48,7 +47,7 @@ func testClusterValidatedReads(t *testing.T) {
 				}
 			})
 		}
-		testkit.Eventually(t, time.Minute, "stakes are placed", func() bool { return placed.Load() >= 12 })
+		testkit.Eventually(t, "stakes are placed", func() bool { return placed.Load() >= 12 })
 		ns.must(2, root, fmt.Sprintf("UPDATE app.bets SET closed = TRUE WHERE id = %d", bet))
 		counted := ns.must(2, root, fmt.Sprintf("SELECT COUNT(*) FROM app.*.stakes WHERE bet = %d", bet))
 		if wg.Wait(); counted != fmt.Sprintf("[%d ]", placed.Load()) {

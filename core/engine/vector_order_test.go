@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -135,7 +134,7 @@ func TestVectorIndex_liveSimilarity(t *testing.T) {
 		{"DELETE FROM app.t WHERE id IN (1, 2)", "4\n5"}, {"DELETE FROM app.t WHERE id = 4", "3\n5"},
 	} {
 		b.Run(alice, step[0])
-		testkit.Eventually(t, time.Minute, "the rows after "+step[0], func() bool { return live.rows() == step[1] })
+		testkit.Eventually(t, "the rows after "+step[0], func() bool { return live.rows() == step[1] })
 	}
 }
 
@@ -184,9 +183,7 @@ func TestHybridScore_UsesBothIndexes(t *testing.T) {
 
 func TestVectorIndex_ordersAgreeWithTheScan(t *testing.T) {
 	t.Parallel()
-	o := engine.Options{Shards: 1}
-	o.Limits.TransactionTimeout = 15 * time.Minute // one transaction spans many steps
-	b := withWordsAndVectors(open(t, t.TempDir(), o), 4)
+	b := withWordsAndVectors(open(t, t.TempDir(), engine.Options{Shards: 1}), 4)
 	b.r = rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	pick := func(list ...string) string { return list[b.r.IntN(len(list))] }
 	const ids = 600

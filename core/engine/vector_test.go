@@ -9,13 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -151,8 +149,7 @@ func TestVectorIndex_withMatch(t *testing.T) {
 
 func TestVectorIndex_model(t *testing.T) {
 	t.Parallel()
-	limits := exec.Limits{TransactionTimeout: enginetest.Patience} // one stays open for many steps
-	b := withVectors(open(t, t.TempDir(), engine.Options{Shards: 1, Limits: limits}), 6)
+	b := withVectors(open(t, t.TempDir(), engine.Options{Shards: 1}), 6)
 	b.r = rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	const ids = 700
 	b.Run(alice, b.insert("app.t", 0, ids))
@@ -273,7 +270,7 @@ func TestVectorIndex_followsTheTable(t *testing.T) {
 		"ALTER TABLE app.t DROP INDEX near", "CREATE VECTOR INDEX near ON app.t (e)", "TRUNCATE TABLE app.t",
 	} {
 		b.Run(root, sql)
-		testkit.Eventually(t, time.Minute, "the index is ready", func() bool {
+		testkit.Eventually(t, "the index is ready", func() bool {
 			return strings.Contains(sql, "DROP") != strings.Contains(b.Rows(alice, "EXPLAIN "+indexedSQL(query)), "Nearest")
 		})
 		b.agree(alice, query)
@@ -290,7 +287,7 @@ func TestVectorIndex_followsTheTable(t *testing.T) {
 		t.Errorf("an array of 1,000 rows is charged %d bytes", used-before)
 	}
 	runJob(root, "ERASE USER 'carol'")
-	testkit.Eventually(t, time.Minute, "the array is released", func() bool { return b.DB.MemoryBudget().Stats().Used <= before })
+	testkit.Eventually(t, "the array is released", func() bool { return b.DB.MemoryBudget().Stats().Used <= before })
 
 	b.Close()
 	b.Open()

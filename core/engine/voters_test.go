@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
@@ -18,7 +17,7 @@ import (
 // and ok accepts them.
 func (ns *nodes) awaitVoters(at ident.NodeID, ok func([]ident.NodeID) bool) (voters []ident.NodeID) {
 	ns.t.Helper()
-	testkit.Eventually(ns.t, 2*time.Minute, "the votes have settled", func() bool {
+	testkit.Eventually(ns.t, "the votes have settled", func() bool {
 		got, err := ns.ask(at, root, "SELECT voters FROM system.shards WHERE holds <> 'users' AND "+
 			"state = 'ready' GROUP BY voters HAVING COUNT(*) = 2")
 		voters = nil

@@ -38,12 +38,12 @@ func TestUndo_reachesLiveQueries(t *testing.T) {
 			}
 		}
 	}
-	testkit.Eventually(t, testkit.Patience, "the snapshot arrives", func() bool { poll(); return ready })
+	testkit.Eventually(t, "the snapshot arrives", func() bool { poll(); return ready })
 	if _, err := h.send(alice, engine.Request{SQL: "DELETE FROM chat.lists", DryRun: true}); err != nil {
 		t.Fatal(err)
 	}
 	h.Run(alice, "UNDO CHANGES LABEL 'a'")
-	testkit.Eventually(t, testkit.Patience, "the undo arrives", func() bool { poll(); return len(events) >= 3 })
+	testkit.Eventually(t, "the undo arrives", func() bool { poll(); return len(events) >= 3 })
 	slices.Sort(events)
 	// Each event ends with its numbers of old and new rows.
 	if want := []string{"1 edited 1 1", "2 deleted 0 1", "3 added 1 0"}; !slices.Equal(events, want) {

@@ -230,7 +230,7 @@ func TestHistory_chargesAndExpiresContents(t *testing.T) {
 	f.wantBytes("bob", 0)
 	f.wantBytes(ident.GroupID("one").Owner(), 7)
 	f.Run(root, "DROP GROUP 'one'")
-	testkit.Eventually(t, time.Minute, "the group's rows are removed", func() bool {
+	testkit.Eventually(t, "the group's rows are removed", func() bool {
 		return f.Rows(root, "SELECT status FROM system.jobs WHERE kind = 'cleanup'") == "completed"
 	})
 	f.wantBytes(ident.GroupID("one").Owner(), 0)

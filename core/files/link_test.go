@@ -307,7 +307,7 @@ func TestThumbnail_leavesNothingAfterADeleteOrAnErasure(t *testing.T) {
 			t.Fatal("the thumbnail is not cached")
 		}
 		remove()
-		testkit.Eventually(t, testkit.Patience, "the cache is empty", func() bool { return f.DB.Files().CachedThumbnailBytes() == 0 })
+		testkit.Eventually(t, "the cache is empty", func() bool { return f.DB.Files().CachedThumbnailBytes() == 0 })
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -97,7 +96,7 @@ func TestManager_RestAndClose(t *testing.T) {
 		}
 		closed <- err
 	}()
-	testkit.Eventually(t, time.Minute, "no job is taken on", func() bool {
+	testkit.Eventually(t, "no job is taken on", func() bool {
 		_, err := m.Start(t.Context(), job.Request{Kind: "k"})
 		return fault.Is(err, fault.ShuttingDown)
 	})

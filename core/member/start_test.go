@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/internal/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // arriving is a log whose system group can't be read at first, or only by those who wait
@@ -45,7 +46,7 @@ func TestAwait_systemTables(t *testing.T) {
 	if err := Await(t.Context(), log, slog.New(slog.DiscardHandler)); err != nil || len(log.until) > 0 {
 		t.Errorf("%v, with %d answers left", err, len(log.until))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	if err := Await(ctx, &arriving{slow: true}, slog.New(slog.DiscardHandler)); err != nil {
 		t.Errorf("with an answer that came late: %v", err)

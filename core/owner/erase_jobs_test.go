@@ -22,7 +22,7 @@ func TestErase_waitsForJobThatNamesUser(t *testing.T) {
 	b.Run(root, "INSERT INTO c.*.u SELECT * FROM c.*.t WHERE _owner <> '"+leaver+"' AND "+
 		"(SELECT SUM((x.i + y.i) % 7) FROM c.n x, c.n y) > 0") // slow for each owner
 	begun := b.Run(root, "ERASE USER '"+leaver+"'")
-	testkit.Eventually(t, testkit.Patience, "the erasure to wait or end", func() bool {
+	testkit.Eventually(t, "the erasure to wait or end", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'erase' AND "+
 			"(message LIKE 'waiting for job %' OR status = 'completed')") == "1"
 	})

@@ -63,7 +63,7 @@ func (b *bench) talk() {
 
 func (b *bench) untilAnonymous() {
 	b.T.Helper()
-	testkit.Eventually(b.T, time.Minute, "the author to be replaced", func() bool {
+	testkit.Eventually(b.T, "the author to be replaced", func() bool {
 		return strings.HasPrefix(b.Rows(root, `SELECT who FROM chat."room".said WHERE id = 1`), "erased-")
 	})
 }
@@ -137,7 +137,7 @@ func TestErase_afterAFailedCompaction(t *testing.T) {
 	down.Store(true)
 	begun := b.Run(root, "ERASE USER 'alice'")
 	b.untilAnonymous()
-	testkit.Eventually(t, time.Minute, "the second attempt", func() bool {
+	testkit.Eventually(t, "the second attempt", func() bool {
 		return b.Run(root, "SELECT attempts FROM system.jobs WHERE kind = 'erase'").Rows[0][0].Int() > 1
 	})
 	down.Store(false)

@@ -188,7 +188,7 @@ func (b *bench) interruptedImport(archive []byte) (job string) {
 		return ctx.Err()
 	})
 	job = b.startImport(alice, archive)
-	testkit.Eventually(b.T, testkit.Patience, "the import to reach its last batch", waiting.Load)
+	testkit.Eventually(b.T, "the import to reach its last batch", waiting.Load)
 	b.Want(alice, "400", "SELECT COUNT(*) FROM a.last WHERE v = 'text'")
 	return job
 }

@@ -249,7 +249,7 @@ func TestCleanup_removesHistoryAndLabels(t *testing.T) {
 	move(2 * time.Minute)
 	b.Run(root, "RUN FLOW system.remove_dropped_users")
 	tables := append(b.DB.Owners().Catalog.Snapshot().All(), catalog.KeptLabels.Table())
-	testkit.Eventually(t, testkit.Patience, "the cleanup", func() bool {
+	testkit.Eventually(t, "the cleanup", func() bool {
 		const ownerEnd = "\x00\x01"
 		return b.countKeys(tables, nil, "alice"+ownerEnd)+b.countKeys(tables, nil, "room"+ownerEnd) == 0
 	})

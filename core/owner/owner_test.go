@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
 // TestOwner_exportAndImport takes all that a user has out of one server, and into another as
@@ -25,7 +26,7 @@ func TestOwner_exportAndImport(t *testing.T) {
 		return engine.Identity{Caller: ident.UserID(id), Role: ident.RoleUser}
 	}
 	start := func() *engine.Engine {
-		db, err := engine.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
+		db, err := enginetest.Open(t.TempDir(), engine.Options{RootPassword: "root-password"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +62,7 @@ func TestOwner_exportAndImport(t *testing.T) {
 
 	made := run(db, user("alice"), "EXPORT USER DATA")
 	id, job := made.Rows[0][0].Str(), made.Rows[0][1].Str()
-	run(db, user("alice"), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+	run(db, user("alice"), "WAIT FOR JOB '"+job+"'")
 	if got := run(db, user("alice"), "SHOW EXPORTS").Rows; len(got) != 1 ||
 		got[0][2].Str() != "completed" {
 		t.Fatalf("SHOW EXPORTS: %v", got)
@@ -102,7 +103,7 @@ func TestOwner_exportAndImport(t *testing.T) {
 	wait := func(sql string) {
 		t.Helper()
 		job := run(other, user("carol"), sql).Rows[0][0].Str()
-		run(other, user("carol"), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+		run(other, user("carol"), "WAIT FOR JOB '"+job+"'")
 	}
 	for range 2 { // what is there already is left as it is
 		wait("IMPORT USER DATA FROM '" + sent.ID + "'")
@@ -121,7 +122,7 @@ func TestOwner_exportAndImport(t *testing.T) {
 	}
 	run(other, user("carol"), "UPDATE a.t SET v = 'mine' WHERE id = 449")
 	job = run(other, user("carol"), "IMPORT USER DATA FROM '"+sent.ID+"'").Rows[0][0].Str()
-	run(other, user("carol"), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+	run(other, user("carol"), "WAIT FOR JOB '"+job+"'")
 	why := run(other, user("carol"), "SELECT error FROM system.jobs WHERE job_id = '"+job+"'").Rows[0][0]
 	if !strings.Contains(why.Str(), "has a different row with the key 449") {
 		t.Errorf("a row that is there and differs: %q", why.Str())

@@ -64,7 +64,7 @@ func TestReuse_inheritsNothing(t *testing.T) {
 			if cleanedUp {
 				move(time.Minute)
 				b.Run(root, "RUN FLOW system.remove_dropped_users")
-				testkit.Eventually(t, testkit.Patience, "the cleanup", func() bool {
+				testkit.Eventually(t, "the cleanup", func() bool {
 					return b.Rows(root, "SELECT status FROM system.jobs WHERE kind = 'cleanup'") == "completed"
 				})
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/replica/replicatest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -141,7 +142,7 @@ func TestRaft_Bank(t *testing.T) {
 		})
 		clients.Go(func() {
 			r := rand.New(rand.NewPCG(seed, uint64(id)))
-			deadline := time.Now().Add(5 * time.Minute)
+			deadline := time.Now().Add(timelimit.Workload)
 			for left := moves; left > 0; {
 				done, err := n.move(t.Context(), r)
 				if err != nil && !fault.Is(err, fault.NoQuorum) || time.Now().After(deadline) {
@@ -177,7 +178,7 @@ func TestRaft_Bank(t *testing.T) {
 // told returns the seqs of what was published of a shard, once that are so many.
 func (n *node) told(s ident.ShardID, least int) (seqs []clock.Seq) {
 	n.c.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; {
+	for deadline := time.Now().Add(timelimit.Patience); ; {
 		n.mu.Lock()
 		seqs = nil
 		for _, c := range n.published[s] {

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -28,7 +29,7 @@ type leasedCluster struct {
 func startLeasedCluster(t *testing.T) *leasedCluster {
 	c := &leasedCluster{cluster: newCluster(t, 3)}
 	c.options = func(o *raft.Options) {
-		o.RTT = testkit.Slower * 100 * time.Millisecond
+		o.RTT = timelimit.Slower * 100 * time.Millisecond
 		self := o.Node
 		o.Lost = func(from ident.NodeID) bool {
 			cut := ident.NodeID(c.cutOff.Load())
@@ -77,7 +78,7 @@ func (c *leasedCluster) checkRead(n *node) {
 
 // awaitLeases returns the leader once all nodes hold a lease.
 func (c *leasedCluster) awaitLeases() (leader ident.NodeID) {
-	testkit.Eventually(c.t, time.Minute, "all nodes hold a lease", func() bool {
+	testkit.Eventually(c.t, "all nodes hold a lease", func() bool {
 		leader, _ = c.nodes[1].log.Leader(shard)
 		return leader != 0 && c.nodes[1].log.HoldsLease(shard) && c.nodes[2].log.HoldsLease(shard) &&
 			c.nodes[3].log.HoldsLease(shard)
@@ -121,7 +122,7 @@ func TestLeases_endBeforeATransferOrAChangeOfMembers(t *testing.T) {
 	check(t, next.log.RemoveReplica(t.Context(), shard, leader))
 	c.insert(next)
 	c.checkRead(c.nodes[leader])
-	testkit.Eventually(t, time.Minute, "the leader holds a lease again", func() bool {
+	testkit.Eventually(t, "the leader holds a lease again", func() bool {
 		return next.log.HoldsLease(shard)
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/pebblekv"
@@ -148,7 +149,7 @@ func (c *cluster) open(id ident.NodeID, members raft.Members) (*node, error) {
 	check(c.t, err)
 	options := raft.Options{
 		Node: id, Advertise: c.members[id], Dir: filepath.Join(dir, "raft"),
-		RTT: testkit.Slower * 20 * time.Millisecond, Logger: testLogger(c.t),
+		RTT: timelimit.Tick, Logger: testLogger(c.t),
 		Publish: func(s ident.ShardID, _ clock.Seq, changes []live.Change) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -202,7 +203,7 @@ func (c *cluster) stop() {
 func (n *node) propose(cmd *command.Command) apply.Outcome {
 	n.c.t.Helper()
 	cmd.Clock = n.clock.Now()
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(timelimit.Patience)
 	for {
 		out, err := n.log.Propose(context.Background(), cmd)
 		if err == nil {
@@ -217,7 +218,7 @@ func (n *node) propose(cmd *command.Command) apply.Outcome {
 // barrier repeats what failed for lack of a leader.
 func (n *node) barrier(s ident.ShardID) {
 	n.c.t.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(timelimit.Patience)
 	for {
 		err := n.log.Barrier(context.Background(), s)
 		if err == nil {
@@ -323,7 +324,7 @@ func TestRaft_Fresh(t *testing.T) {
 	if n.log.Fresh(1, time.Hour) {
 		t.Error("a shard of which nothing was heard is fresh")
 	}
-	testkit.Eventually(t, 2*time.Minute, "who asks finds it fresh later", func() bool {
+	testkit.Eventually(t, "who asks finds it fresh later", func() bool {
 		return n.log.Fresh(1, time.Hour)
 	})
 	if n.log.Fresh(1, 0) || n.log.Fresh(99, time.Hour) {
@@ -359,7 +360,7 @@ func TestRaft_OnLeader(t *testing.T) {
 	check(t, c.nodes[1].propose(fenceOf(c, 1)).Err)
 	old, before := c.nodes[1].log.Leader(1)
 	next := 1 + old%3
-	testkit.Eventually(t, 2*time.Minute, "the next node leads", func() bool {
+	testkit.Eventually(t, "the next node leads", func() bool {
 		return c.nodes[1].log.TransferLeader(context.Background(), 1, next) == nil
 	})
 	late := time.NewTimer(2 * time.Minute)
@@ -489,7 +490,7 @@ func TestRaft_TheOthersGoOnWithoutTheLeader(t *testing.T) {
 	c := startCluster(t, 3)
 	check(t, c.any().propose(on(1, write(row.Insert, "a", "1", "x", 0))).Err)
 	leader := ident.NodeID(0)
-	testkit.Eventually(t, time.Minute, "a node to know the leader", func() bool {
+	testkit.Eventually(t, "a node to know the leader", func() bool {
 		leader, _ = c.any().log.Leader(1)
 		return leader != 0
 	})
@@ -500,7 +501,7 @@ func TestRaft_TheOthersGoOnWithoutTheLeader(t *testing.T) {
 	if _, found := back.read(1, "a", "2"); !found {
 		t.Error("the node that was away has not what was written meanwhile")
 	}
-	testkit.Eventually(t, 2*time.Minute, "another leader", func() bool {
+	testkit.Eventually(t, "another leader", func() bool {
 		now, _ := n.log.Leader(1)
 		return now != 0
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -19,7 +20,7 @@ import (
 // marked returns the digests of a shard on all nodes at one mark.
 func (c *cluster) marked(s ident.ShardID) map[ident.NodeID]replica.Digest {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), timelimit.Patience)
 	defer cancel()
 	mark, err := c.nodes[1].log.Mark(ctx, s)
 	check(c.t, err)
@@ -85,7 +86,7 @@ func TestRaft_Cut(t *testing.T) {
 		if err != nil || cut.Index < 50 || cut.Removed < 30 {
 			t.Errorf("node %d: %+v %v", id, cut, err)
 		}
-		testkit.Eventually(t, 2*time.Minute, "the log is short", func() bool {
+		testkit.Eventually(t, "the log is short", func() bool {
 			return n.log.Figures(1).Entries <= before-cut.Removed
 		})
 		if again, err := n.log.Cut(t.Context(), 1, 10); err != nil || again.Removed != 0 {

@@ -116,7 +116,7 @@ func TestRaft_growsAfterShrinkingToOneVoterDuringReads(t *testing.T) {
 		check(t, err)
 		first.fill(1, 2*round+1, 2*round+2) // the replica misses the first message
 		check(t, second.log.StartGroup(1, id, false))
-		testkit.Eventually(t, 30*time.Second, "the new replica hears from the leader", func() bool {
+		testkit.Eventually(t, "the new replica hears from the leader", func() bool {
 			_, err := first.log.Members(t.Context(), 1)
 			leader, _ := second.log.Leader(1)
 			return err == nil && leader == 1 && second.log.Figures(1).Applied == first.log.Figures(1).Applied
@@ -142,7 +142,7 @@ func TestRaft_ANodeJoinsAndLeavesAndJoinsAgain(t *testing.T) {
 	check(t, first.propose(&command.Command{Shard: 1, Fences: []command.Fence{c.fence(1)}}).Err)
 	first.fill(1, 0, 100) // so that the log is cut
 	more := 1000
-	testkit.Eventually(t, 2*time.Minute, "the log is cut", func() bool {
+	testkit.Eventually(t, "the log is cut", func() bool {
 		first.fill(1, more, more+1) // it is looked at when something is written
 		more++
 		return first.log.Figures(1).Entries < 60
@@ -317,7 +317,7 @@ func failInInstall(t *testing.T, step int64) {
 	second := c.start(2, nil)
 	check(t, first.propose(fenceOf(c, 1)).Err)
 	first.fill(1, 0, 60)
-	testkit.Eventually(t, 2*time.Minute, "the log is cut", func() bool {
+	testkit.Eventually(t, "the log is cut", func() bool {
 		return first.log.Figures(1).Entries < 58
 	})
 	engines[2].last.Store(step)

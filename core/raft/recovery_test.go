@@ -70,7 +70,7 @@ func TestRaft_Recover(t *testing.T) {
 	if _, err := last.log.Propose(t.Context(), fenceOf(c, shard)); err == nil {
 		t.Error("a command was accepted before the gap")
 	}
-	testkit.Eventually(t, 2*time.Minute, "the shard is recovered", func() bool {
+	testkit.Eventually(t, "the shard is recovered", func() bool {
 		return last.log.Recover(t.Context(), shard) == nil
 	})
 	early, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -91,7 +91,7 @@ func TestRaft_Recover(t *testing.T) {
 	last.barrier(shard)
 	c.nodes[3].fill(shard, 100, 120)
 	fromLostNodes.Store(0)
-	testkit.Eventually(t, 2*time.Minute, "the old leader calls node 1", func() bool {
+	testkit.Eventually(t, "the old leader calls node 1", func() bool {
 		return fromLostNodes.Load() > 20
 	})
 	if leader, now := last.log.Leader(shard); leader != 1 || now >= term+3 {
@@ -102,7 +102,7 @@ func TestRaft_Recover(t *testing.T) {
 	}
 	now := time.Now()
 	last.log.Coordinator().RecoverBy(func() time.Time { now = now.Add(time.Minute); return now })
-	testkit.Eventually(t, 2*time.Minute, "the transaction is committed", func() bool {
+	testkit.Eventually(t, "the transaction is committed", func() bool {
 		err := last.log.Coordinator().Recover(context.Background())
 		_, found := last.read(shard, "a", "prepared")
 		return err == nil && found

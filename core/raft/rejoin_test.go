@@ -2,7 +2,6 @@ package raft_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -54,7 +53,7 @@ func TestRaft_Rejoin(t *testing.T) {
 			for range 2 {
 				for _, s := range shards {
 					third := c.nodes[3].log
-					testkit.Eventually(t, time.Minute, "the new replica can be read", func() bool {
+					testkit.Eventually(t, "the new replica can be read", func() bool {
 						return third.Figures(s).Replica == ids[s] && third.Barrier(t.Context(), s) == nil
 					})
 					c.same(s)

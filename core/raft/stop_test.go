@@ -52,7 +52,7 @@ func TestRaft_SyncOfANodeThatFailed(t *testing.T) {
 	delete(c.nodes, n.id) // it is closed here
 	synced := make(chan error, 1)
 	go func() { synced <- n.log.SyncFailed(1, io.ErrShortWrite) }()
-	testkit.Eventually(t, testkit.Patience, "the node has failed", func() bool { return !n.log.Holds(1) })
+	testkit.Eventually(t, "the node has failed", func() bool { return !n.log.Holds(1) })
 	if err := n.log.Close(); !errors.Is(err, io.ErrShortWrite) {
 		t.Errorf("Close: %v", err)
 	}

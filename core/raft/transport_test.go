@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/raft"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // received is what came to the transport of a node.
@@ -126,7 +127,7 @@ func TestTransport_WhatIsWrongEndsTheConnection(t *testing.T) {
 			defer c.Close()
 			_, err = c.Write(sent)
 			check(t, err)
-			check(t, c.SetReadDeadline(time.Now().Add(2*time.Minute)))
+			check(t, c.SetReadDeadline(time.Now().Add(timelimit.Patience)))
 			if n, err := c.Read(make([]byte, 1)); n != 0 || isTimeout(err) {
 				t.Errorf("it is still open: %d, %v", n, err)
 			}

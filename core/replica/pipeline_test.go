@@ -47,7 +47,7 @@ func (b *bench) send(c *command.Command) <-chan answer {
 // applied waits until the log has applied n commands since before.
 func (b *bench) applied(before replica.Figures, n int64) {
 	b.t.Helper()
-	testkit.Eventually(b.t, 2*time.Minute, "commands are applied while a batch syncs",
+	testkit.Eventually(b.t, "commands are applied while a batch syncs",
 		func() bool { return b.log.Figures().Commands >= before.Commands+n })
 }
 

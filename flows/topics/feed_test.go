@@ -92,7 +92,7 @@ func TestFeed_saysWhyItWaits(t *testing.T) {
 	f := b.open(n, nil)
 	b.insert(1, 1)
 	f.tell()
-	testkit.Eventually(t, 10*time.Second, "the reason", func() bool {
+	testkit.Eventually(t, "the reason", func() bool {
 		return strings.Contains(message(), "the disk is full")
 	})
 	full.Store(false)

@@ -52,7 +52,7 @@ func TestFeed_split(t *testing.T) {
 		copyAll(b.node(nil))
 		insert()
 		copyAll(b.node(delayed))
-		b.run(root, "WAIT FOR JOB '"+b.run(root, "CLUSTER SPLIT").Rows[0][0].Str()+"' TIMEOUT '300s'")
+		b.run(root, "WAIT FOR JOB '"+b.run(root, "CLUSTER SPLIT").Rows[0][0].Str()+"'")
 	}
 	insert()
 	copyAll(b.node(nil))

@@ -56,7 +56,7 @@ func newBench(t *testing.T, o topics.Options, options ...func(*engine.Options)) 
 	for _, set := range options {
 		set(&all)
 	}
-	db, err := engine.Open("", all)
+	db, err := openEngine("", all)
 	if err != nil {
 		t.Fatal(err)
 	}

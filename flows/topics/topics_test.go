@@ -13,11 +13,18 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMain(m *testing.M) {
 	passwordcost.LowerForTests()
 	testkit.Main(m)
+}
+
+// openEngine is engine.Open with generous timeouts wherever o has none.
+func openEngine(dir string, o engine.Options) (*engine.Engine, error) {
+	timelimit.Fill(&o.Limits.StatementTimeout, &o.Limits.TransactionTimeout, &o.Live.RerunTimeout)
+	return engine.Open(dir, o)
 }
 
 var root = engine.Identity{Caller: "root", Role: ident.RoleDBA}
@@ -33,7 +40,7 @@ type server struct {
 
 func start(t testing.TB, dir string, o topics.Options) *server {
 	t.Helper()
-	db, err := engine.Open(dir, engine.Options{RootPassword: "root-password",
+	db, err := openEngine(dir, engine.Options{RootPassword: "root-password",
 		Flows: flows.Open(flows.Options{Topics: o})})
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +150,7 @@ func TestTopic_payloads(t *testing.T) {
 			`{"id":1,"_table":"chat.messages"}|DELETE`,
 	} {
 		var got string
-		testkit.Eventually(t, 30*time.Second, "three messages", func() bool {
+		testkit.Eventually(t, "three messages", func() bool {
 			got = s.text("CONSUME FROM "+kind, "op", "payload")
 			return strings.Count(got, "|") == 3
 		})
@@ -168,7 +175,7 @@ func TestTopic_again(t *testing.T) {
 		}
 		s = start(t, dir, o)
 	}
-	testkit.Eventually(t, 30*time.Second, "the last delivery to time out", func() bool {
+	testkit.Within(t, 30*time.Second, "the last delivery to time out", func() bool {
 		return s.text("SELECT * FROM system.topic_offsets", "in_flight") == "0"
 	})
 	s.run(user("bob"), "INSERT INTO chat.messages VALUES (2, 'a', 'two')")
@@ -242,19 +249,19 @@ func TestTopic_erased(t *testing.T) {
 		s.run(root, "CREATE USER '"+u+"' WITH PASSWORD 'password of "+u+"'")
 		s.run(user(u), "INSERT INTO chat.messages VALUES (1, 'a', 'secret of "+u+"')")
 		// Changes of different shards reach a topic in any order.
-		testkit.Eventually(t, 30*time.Second, "the message of "+u, func() bool {
+		testkit.Eventually(t, "the message of "+u, func() bool {
 			return len(s.run(root, "CONSUME FROM chat.news").Rows) == i+1
 		})
 	}
 	for seen := 0; seen < 2; { // and then they are dead letters
 		seen += len(s.run(root, "CONSUME FROM chat.news GROUP 'w' WAIT '30s'").Rows)
 	}
-	testkit.Eventually(t, 30*time.Second, "two dead letters", func() bool {
+	testkit.Within(t, 30*time.Second, "two dead letters", func() bool {
 		s.run(root, "CONSUME FROM chat.news GROUP 'w'")
 		return len(s.run(root, "SELECT * FROM system.topic_dead_letters").Rows) == 2
 	})
 	job := s.run(root, "ERASE USER 'alice'").Rows[0][1].Str()
-	s.run(root, "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+	s.run(root, "WAIT FOR JOB '"+job+"'")
 	s.want("CONSUME FROM chat.news", "1|bob", "offset", "user_id")
 	s.want("SELECT * FROM system.topic_dead_letters", "bob", "user_id")
 }

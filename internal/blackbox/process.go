@@ -21,6 +21,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Options says how a server is started.
@@ -36,6 +38,10 @@ type Options struct {
 	Config string
 	Port   int
 	Host   string // at which the server is reached; default is 127.0.0.1
+
+	// DefaultTimeouts keeps the timeouts that users get. Otherwise those of timelimit.ServerEnv
+	// apply, unless Env has others.
+	DefaultTimeouts bool
 }
 
 // Credentials of every server that Start makes.
@@ -55,12 +61,8 @@ type Process struct {
 	err  error         // how it ended; read after done
 }
 
-// How long a server may take to answer its first health check, and to stop.
-const (
-	startLimit = 2 * time.Minute
-	stopLimit  = 2 * time.Minute
-	pollEvery  = 2 * time.Millisecond
-)
+// pollEvery is the shortest interval between health checks of a starting server.
+const pollEvery = 2 * time.Millisecond
 
 // Start starts a server on a free port and waits until it serves statements.
 // When it ends before that, the error holds the last lines of its output.
@@ -147,6 +149,9 @@ func (p *Process) environ() []string {
 			env = append(env, e)
 		}
 	}
+	if !p.opts.DefaultTimeouts {
+		env = append(env, timelimit.ServerEnv()...)
+	}
 	if p.opts.Config != "" {
 		return append(env, p.opts.Env...)
 	}
@@ -160,7 +165,7 @@ func (p *Process) environ() []string {
 }
 
 func (p *Process) waitHealthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Patience)
 	defer cancel()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -229,14 +234,14 @@ func (p *Process) Stop() error {
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	limit := time.NewTimer(stopLimit)
+	limit := time.NewTimer(timelimit.Patience)
 	defer limit.Stop()
 	select {
 	case <-p.done:
 		return p.err
 	case <-limit.C:
 		p.Kill()
-		return fmt.Errorf("the server did not stop within %v\n%s", stopLimit, p.Tail(20))
+		return fmt.Errorf("the server did not stop within %v\n%s", timelimit.Patience, p.Tail(20))
 	}
 }
 

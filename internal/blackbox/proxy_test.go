@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // echo is a server that sends back what it gets.
@@ -61,7 +62,7 @@ func TestProxy_cuts_in_the_middle_and_stalls(t *testing.T) {
 			return "", err
 		}
 		buf := make([]byte, n)
-		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second)) // a TCP socket takes it
+		_ = c.SetReadDeadline(time.Now().Add(timelimit.Patience)) // a TCP socket takes it
 		got, err := io.ReadFull(c, buf)
 		return string(buf[:got]), err
 	}

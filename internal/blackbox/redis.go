@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Redis is a Redis server of its own, in a new folder, that is reached by a socket in it. Its
@@ -63,7 +65,7 @@ func (r *Redis) Restart(ctx context.Context, args ...string) error {
 	if err := r.cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", RedisProgram, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Patience)
 	defer cancel()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 const credentials = "Authorization: Bearer x\r\n"
@@ -73,7 +74,7 @@ func (f *fixture) dialRaw() (net.Conn, *bufio.Reader) {
 	f.t.Cleanup(func() { socket.Close() })
 	in, err := handshake(socket, f.http.URL, Protocol)
 	if err == nil {
-		err = socket.SetDeadline(time.Now().Add(time.Minute))
+		err = socket.SetDeadline(time.Now().Add(timelimit.Patience))
 	}
 	if err != nil {
 		f.t.Fatal(err)
@@ -83,7 +84,7 @@ func (f *fixture) dialRaw() (net.Conn, *bufio.Reader) {
 
 func (f *fixture) awaitConns(n int) {
 	f.t.Helper()
-	testkit.Eventually(f.t, time.Minute, "the server has the expected number of connections", func() bool {
+	testkit.Eventually(f.t, "the server has the expected number of connections", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return len(f.conns) == n

@@ -182,7 +182,7 @@ func TestServer_limitsRequestsAndConnections(t *testing.T) {
 		t.Errorf("with all workers busy: %v", err)
 	}
 	close(g.open)
-	testkit.Eventually(t, time.Minute, "the extra workers have ended", func() bool {
+	testkit.Eventually(t, "the extra workers have ended", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return f.started == maxIdleWorkers
@@ -267,7 +267,7 @@ func TestServer_closesIdleConnectionsOnly(t *testing.T) {
 	g := newGate()
 	f := start(t, g.serve, func(o *Options) { o.IdleTimeout = time.Second })
 	var result <-chan error
-	testkit.Eventually(t, time.Minute, "a request arrives before its connection counts as idle", func() bool {
+	testkit.Eventually(t, "a request arrives before its connection counts as idle", func() bool {
 		result = g.hold(t.Context(), f.dial())
 		return result != nil
 	})
@@ -293,7 +293,7 @@ func TestServer_Shutdown(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cut := make(chan int)
 		go func() { cut <- f.Shutdown(ctx) }()
-		testkit.Eventually(t, time.Minute, "the client knows of the shutdown", func() bool { return !c.Usable() })
+		testkit.Eventually(t, "the client knows of the shutdown", func() bool { return !c.Usable() })
 		if _, err := f.tryDial(); err == nil {
 			t.Error("a stopping server accepted a connection")
 		}

@@ -96,7 +96,7 @@ func (s *Server) Resume(t testing.TB) {
 		t.Fatal(err)
 	}
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	testkit.Eventually(t, 20*time.Second, "the S3 server answers: "+s.out.String(), func() bool {
+	testkit.Eventually(t, "the S3 server answers: "+s.out.String(), func() bool {
 		answer, err := client.Get(s.Endpoint)
 		if err != nil {
 			return false

@@ -3,16 +3,22 @@ package testkit
 import (
 	"testing"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
-// Eventually waits until cond is true and fails the test when it is not within
-// the given time. cond is called from the test's goroutine every few
-// milliseconds, or less often if it is slow; what says what was awaited.
-//
-// The time bounds what a test waits for, and not how long it takes: give it Patience.
+// Eventually waits until cond is true, and fails the test after timelimit.Patience. It calls cond
+// from the test's goroutine every few milliseconds, or less often if cond is slow. what describes
+// the awaited state.
 //
 // Prefer testing/synctest or a channel where the code under test allows it.
-func Eventually(t testing.TB, within time.Duration, what string, cond func() bool) {
+func Eventually(t testing.TB, what string, cond func() bool) {
+	t.Helper()
+	Within(t, timelimit.Patience, what, cond)
+}
+
+// Within is Eventually with another limit: timelimit.Workload, or one that is the test's subject.
+func Within(t testing.TB, within time.Duration, what string, cond func() bool) {
 	t.Helper()
 	deadline := time.NewTimer(within)
 	defer deadline.Stop()
@@ -26,7 +32,3 @@ func Eventually(t testing.TB, within time.Duration, what string, cond func() boo
 		}
 	}
 }
-
-// Patience is how long a test waits for what comes in a moment: long enough for a machine that
-// has much else to do.
-const Patience = 2 * time.Minute

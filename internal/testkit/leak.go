@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Main runs the tests of a package that starts goroutines and fails when some
@@ -33,13 +35,10 @@ func Main(m *testing.M, cleanup ...func()) {
 	os.Exit(code)
 }
 
-// leakTime is how long goroutines may take to end. A server of net/http keeps a connection for
-// half a second after it has answered a request that it did not read to its end, which is
-// longer than goleak waits.
-const leakTime = 30 * time.Second
-
+// leaked gives goroutines longer to end than goleak does. For example, net/http keeps a connection
+// for half a second after it has answered a request that it did not read completely.
 func leaked() error {
-	for until := time.Now().Add(leakTime); ; {
+	for until := time.Now().Add(timelimit.Patience); ; {
 		if err := goleak.Find(); err == nil || time.Now().After(until) {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Server is a server that a test talks to: a process of its own, or the one
@@ -30,6 +31,12 @@ type Server struct {
 // storage engine of servers whose env does not.
 func Start(t testing.TB, env ...string) *Server {
 	t.Helper()
+	return StartWithDefaultTimeouts(t, append(timelimit.ServerEnv(), env...)...)
+}
+
+// StartWithDefaultTimeouts is Start for a test whose subject is the timeouts that users get.
+func StartWithDefaultTimeouts(t testing.TB, env ...string) *Server {
+	t.Helper()
 	requireTier(t, "_system")
 	if url := os.Getenv(envURL); url != "" {
 		return &Server{
@@ -41,6 +48,8 @@ func Start(t testing.TB, env ...string) *Server {
 		Binary:  Binary(t, "kalamdb-server"),
 		DataDir: filepath.Join(t.TempDir(), "data"),
 		Env:     append(EngineEnv(t, os.Getenv(envEngine)), env...),
+
+		DefaultTimeouts: true,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -129,7 +138,7 @@ func (s *Server) Namespace(t testing.TB) string {
 	Must(t, s.Root(), "CREATE NAMESPACE "+ns)
 	if s.process == nil {
 		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 10*time.Second)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), timelimit.Patience)
 			defer cancel()
 			if _, err := s.Root().SQL(ctx, "DROP NAMESPACE "+ns+" CASCADE"); err != nil {
 				t.Errorf("drop the test's namespace: %v", err)
@@ -191,7 +200,7 @@ func WantCode(t testing.TB, c *blackbox.Client, sql string, codes ...string) {
 func run(
 	t testing.TB, c *blackbox.Client, sql string, params ...any,
 ) (*blackbox.Result, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), timelimit.Patience)
 	defer cancel()
 	return c.SQL(ctx, sql, params...)
 }

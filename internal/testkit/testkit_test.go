@@ -11,7 +11,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 
 func TestEventually_waitsForTheState(t *testing.T) {
 	calls := 0
-	testkit.Eventually(t, time.Minute, "three calls", func() bool {
+	testkit.Eventually(t, "three calls", func() bool {
 		calls++
 		return calls == 3
 	})
@@ -40,5 +40,5 @@ func TestEventually_failsAfterItsTime(t *testing.T) {
 			t.Error("the test was not failed")
 		}
 	}()
-	testkit.Eventually(r, time.Millisecond, "never", func() bool { return false })
+	testkit.Within(r, time.Millisecond, "never", func() bool { return false })
 }

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
 // TestAllocations keeps the simplest requests cheap. It counts all allocations of the process, so it must not be parallel.
 // Raise a budget only for a feature that is worth the cost to every request.
 func TestAllocations(t *testing.T) {
-	if testkit.Slower > 1 {
+	if timelimit.Slower > 1 {
 		t.Skip("the race detector allocates, and empties pools")
 	}
 	s := servertest.Start(t, "KALAMDB_STORAGE_ENGINE=pebble")

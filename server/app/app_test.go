@@ -334,7 +334,7 @@ func TestRun_Reload(t *testing.T) {
 		t.Fatal(err)
 	}
 	reload <- os.Interrupt
-	testkit.Eventually(t, time.Minute, "the log goes on in a new file", func() bool {
+	testkit.Eventually(t, "the log goes on in a new file", func() bool {
 		text, err := os.ReadFile(c.Logging.File)
 		return err == nil && bytes.Contains(text, []byte("reloaded logging.level=debug")) &&
 			bytes.Contains(text, []byte("live.window_rows")) &&

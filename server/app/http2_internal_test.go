@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // endlessBody counts the bytes that the client has taken from it.
@@ -36,7 +37,7 @@ func TestHTTP2_stalledUploadsDoNotBlockOtherRequests(t *testing.T) {
 	defer server.Close()
 	client := server.Client()
 	client.Transport.(*http.Transport).MaxConnsPerHost = 1
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	var uploads sync.WaitGroup
 	defer uploads.Wait()
 	defer cancel()
@@ -54,7 +55,7 @@ func TestHTTP2_stalledUploadsDoNotBlockOtherRequests(t *testing.T) {
 				t.Errorf("a stalled upload was answered: %s, %v", res.Status, res.Body.Close())
 			}
 		})
-		testkit.Eventually(t, testkit.Patience, "the upload fills its window", func() bool {
+		testkit.Eventually(t, "the upload fills its window", func() bool {
 			return body.taken.Load() > streamWindow
 		})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -27,7 +28,7 @@ func dialMux(t *testing.T, s *servertest.Server) *mux.Conn {
 }
 
 func muxRequest(header, body string) *mux.Request {
-	return &mux.Request{Header: []byte(header), Body: []byte(body), Timeout: time.Minute, MaxResponse: 1 << 30}
+	return &mux.Request{Header: []byte(header), Body: []byte(body), Timeout: timelimit.Patience, MaxResponse: 1 << 30}
 }
 
 func TestMux_answersLikeHTTP(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
@@ -135,7 +136,7 @@ func run(t *testing.T, addr string, cmd *exec.Cmd) {
 			t.Logf("%s", said.String())
 		}
 	})
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(timelimit.Patience); time.Now().Before(deadline); {
 		c, err := net.Dial("tcp", addr)
 		if err == nil {
 			c.Close()

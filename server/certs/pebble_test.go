@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -111,7 +112,7 @@ func startPebble(t *testing.T, https, http int, valid time.Duration) *pebble {
 // get returns a page of the server, nil for none.
 func (p *pebble) get(url string) []byte {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{}}
-	res, err := (&http.Client{Transport: transport, Timeout: time.Minute}).Get(url)
+	res, err := (&http.Client{Transport: transport, Timeout: timelimit.Patience}).Get(url)
 	if err != nil {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/front"
 )
 
@@ -107,7 +108,7 @@ func talk(t testing.TB, addr string, raw []byte, size int) string {
 	t.Helper()
 	c := connect(t, addr)
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	sent := make(chan struct{})

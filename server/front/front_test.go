@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/front"
 )
 
@@ -28,7 +29,7 @@ func dial(t testing.TB, addr string) *peer {
 	t.Helper()
 	c := connect(t, addr)
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	return &peer{c, t, bufio.NewReader(c)}

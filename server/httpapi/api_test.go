@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
@@ -355,7 +356,7 @@ func (r repeated) Read(b []byte) (int, error) {
 
 func expectStatus(t *testing.T, conn net.Conn, status string) {
 	t.Helper()
-	if err := conn.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	line := make([]byte, len("HTTP/1.1 413"))

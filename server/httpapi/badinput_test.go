@@ -168,7 +168,7 @@ func imported(t *testing.T, s *servertest.Server, archive []byte) string {
 		return string(b)
 	}
 	job := answer.Results[0].Rows[0][0].(string)
-	s.MustSQL(t, user("alice"), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+	s.MustSQL(t, user("alice"), "WAIT FOR JOB '"+job+"'")
 	return fmt.Sprint(s.MustSQL(t, user("alice"), "SELECT error FROM system.jobs WHERE job_id = $1", job)[0].Rows)
 }
 

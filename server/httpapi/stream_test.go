@@ -18,6 +18,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -215,7 +216,7 @@ func begin(t *testing.T, s *servertest.Server, sql, accept string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	body := `{"sql":` + strconv.Quote(sql) + `}`

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/config"
 )
@@ -30,9 +32,6 @@ const (
 	RootPassword = "root-password"
 	Secret       = "a secret of the tests, 32 bytes or longer"
 )
-
-// patience bounds what a test waits for; it takes as long as it takes where all is well.
-const patience = 2 * time.Minute
 
 // Server is a running server.
 type Server struct {
@@ -82,7 +81,7 @@ func Config(t testing.TB, env ...string) *config.Loaded {
 		"KALAMDB_AUTH_ROOT_PASSWORD=" + RootPassword,
 		"KALAMDB_AUTH_JWT_SECRET=" + Secret,
 		"KALAMDB_LOGGING_LEVEL=debug",
-	}, env)})
+	}, timelimit.ServerEnv(), env)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +129,7 @@ func launch(opts app.Options) (*Server, error) {
 		return s, nil
 	case <-s.ended:
 		return nil, fmt.Errorf("server did not start: %w\n%s", s.err, s.Log)
-	case <-time.After(patience):
+	case <-time.After(timelimit.Patience):
 		stop()
 		return nil, fmt.Errorf("server did not start in time\n%s", s.Log)
 	}
@@ -223,7 +222,7 @@ func (s *Server) Do(t testing.TB, method, path string, body io.Reader, headers .
 	*http.Response, []byte,
 ) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Patience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, body)
 	if err != nil {
@@ -294,14 +293,5 @@ func WithMessages(t testing.TB, env ...string) *Server {
 // Eventually waits until ok, and fails the test when that takes too long.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("still not so: %s", what)
-		}
-	}
+	testkit.Eventually(t, what, ok)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -40,7 +41,7 @@ func apart(t *testing.T, env ...string) (with, without *servertest.Server) {
 // two nodes, one after another, and have a user each.
 func TestAway_system(t *testing.T) {
 	t.Parallel()
-	with, without := apart(t, "KALAMDB_LIVE_QUEUE_SIZE=64KiB", "KALAMDB_LIVE_WRITE_TIMEOUT=2m")
+	with, without := apart(t, "KALAMDB_LIVE_QUEUE_SIZE=64KiB")
 	for name, part := range map[string]func(t *testing.T, user string, with, without *servertest.Server){
 		"batches":     awayBatches,
 		"windows":     awayWindows,
@@ -346,7 +347,7 @@ func TestAway_ShardMoves_system(t *testing.T) {
 	writer := nodes[from%3]
 	moved := false
 	written := 0
-	deadline := time.Now().Add(time.Minute)
+	deadline := time.Now().Add(timelimit.Patience)
 	for after := 0; after < 20; written++ {
 		if time.Now().After(deadline) {
 			t.Fatalf("the shard did not leave node %d: %s", from, where(writer))

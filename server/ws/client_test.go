@@ -15,11 +15,9 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
-
-// patience bounds what a test waits for.
-const patience = 2 * time.Minute
 
 // message is a message of the server.
 type message map[string]any
@@ -50,7 +48,7 @@ func tryDial(t *testing.T, s *servertest.Server, headers http.Header, protocols 
 	*client, error,
 ) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Patience)
 	defer cancel()
 	d := ws.Dialer{Header: ws.HandshakeHeaderHTTP(headers), Protocols: protocols, TLSConfig: s.TLS}
 	conn, br, shake, err := d.Dial(ctx, "ws"+strings.TrimPrefix(s.URL, "http")+wire.PathWS)
@@ -85,7 +83,7 @@ func login(t *testing.T, s *servertest.Server, user string) *client {
 
 func (c *client) frame(f ws.Frame) {
 	c.t.Helper()
-	if err := c.conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.conn.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		c.t.Fatal(err)
 	}
 	if err := ws.WriteFrame(c.conn, ws.MaskFrameInPlace(f)); err != nil {
@@ -106,7 +104,7 @@ func (c *client) send(format string, args ...any) {
 // next returns the next frame that is not a ping, which it answers.
 func (c *client) next() (ws.Frame, error) {
 	for {
-		if err := c.conn.SetDeadline(time.Now().Add(patience)); err != nil {
+		if err := c.conn.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 			return ws.Frame{}, err
 		}
 		h, err := ws.ReadHeader(c.in)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -234,7 +235,7 @@ func TestLive_StalledReader(t *testing.T) {
 	}
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(timelimit.Patience):
 		t.Fatal("the other reader was held up")
 	}
 	servertest.Eventually(t, "the stalled reader is cut off", func() bool {

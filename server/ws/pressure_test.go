@@ -37,7 +37,7 @@ func foundSlow(s *servertest.Server) bool {
 
 func TestLive_Policies(t *testing.T) {
 	t.Parallel() // most of it is waiting
-	s := withMessages(t, "KALAMDB_LIVE_QUEUE_SIZE=64KiB", "KALAMDB_LIVE_WRITE_TIMEOUT=2m")
+	s := withMessages(t, "KALAMDB_LIVE_QUEUE_SIZE=64KiB")
 	open := func(policy string) *client {
 		c := login(t, s, "alice")
 		c.send(`{"type":"subscribe","subscription":{"id":"a","sql":"SELECT * FROM chat.messages",`+

@@ -59,7 +59,7 @@ func TestEngine_FullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testkit.Eventually(t, testkit.Patience, "the full disk is seen", func() bool {
+	testkit.Eventually(t, "the full disk is seen", func() bool {
 		return fault.Is(write(100), fault.StorageFull)
 	})
 	if err := disk.Admit(false); err != nil {
@@ -73,7 +73,7 @@ func TestEngine_FullDisk(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, testkit.Patience, "rows are taken once there is room", func() bool {
+	testkit.Eventually(t, "rows are taken once there is room", func() bool {
 		return write(2<<20) == nil
 	})
 	if got := count(t, e); got != rows-1 {

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store/cold"
 	"github.com/kalamdb/kalamdb-go/store/object"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -89,7 +90,7 @@ func (b *meetingBucket) Open(ctx context.Context, path string) (object.Reader, e
 	}
 	select {
 	case <-b.met:
-	case <-time.After(time.Minute):
+	case <-time.After(timelimit.Patience):
 		b.giveUp()
 	}
 	return b.Bucket.Open(ctx, path)
@@ -159,7 +160,7 @@ func TestPreload_leavesRoomForOtherUsers(t *testing.T) {
 			}
 		})
 		want := max(min(stalled+window, share), stalled+1)
-		testkit.Eventually(t, time.Minute, "the scan stalls", func() bool { return bucket.stalled.Load() >= want })
+		testkit.Eventually(t, "the scan stalls", func() bool { return bucket.stalled.Load() >= want })
 	}
 	f.table.Cold = f.reader.ForOwners(owners[scans*perScan:])
 	opened := f.reader.Figures().FilesOpened

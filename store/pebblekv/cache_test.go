@@ -3,7 +3,6 @@ package pebblekv
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -29,7 +28,7 @@ func TestEngine_cacheKeepsItsSizeWhileScansHoldMemTables(t *testing.T) {
 		}
 	}
 	waitForFullCache := func(when string) {
-		testkit.Eventually(t, time.Minute, "blocks to fill the cache "+when, func() bool {
+		testkit.Eventually(t, "blocks to fill the cache "+when, func() bool {
 			it := e.Scan(nil, nil, false)
 			for it.Next() {
 				it.Value()

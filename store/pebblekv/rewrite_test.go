@@ -12,7 +12,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -231,7 +230,7 @@ func (w *workload) settle() error {
 }
 
 func (w *workload) waitForCompactions() {
-	testkit.Eventually(w.t, time.Minute, "pebble has ended its compactions", func() bool {
+	testkit.Eventually(w.t, "pebble has ended its compactions", func() bool {
 		return w.e.db.Metrics().Compact.NumInProgress == 0
 	})
 }

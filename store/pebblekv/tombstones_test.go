@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -41,7 +40,7 @@ func TestScan_StopsSteppingOverAQueuesDeletedKeys(t *testing.T) {
 		if steps := readHead(); steps < size/2 {
 			t.Fatalf("the first scan took only %d steps", steps)
 		}
-		testkit.Eventually(t, time.Minute, "the deleted keys to go", func() bool { return readHead() < 10 })
+		testkit.Eventually(t, "the deleted keys to go", func() bool { return readHead() < 10 })
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
 		}

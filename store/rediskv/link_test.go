@@ -13,11 +13,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/rediskv"
 )
-
-const patience = time.Minute
 
 var part = store.Partition{ID: 7}
 
@@ -139,7 +138,7 @@ func TestEngine_redisChangesItsConfiguration_packages(t *testing.T) {
 	check(t, r.Restart(t.Context(), "--appendfsync", "no"))
 	wait, err := e.ApplyAsync(put("b", "2"))
 	check(t, err)
-	testkit.Eventually(t, patience, "writes are refused", func() bool {
+	testkit.Eventually(t, "writes are refused", func() bool {
 		return fault.Is(e.Room().Admit(false), fault.StorageUnavailable)
 	})
 	why, since := e.Room().Full()
@@ -309,14 +308,14 @@ func TestRoom_redisIsFull_packages(t *testing.T) {
 		b.Delete(part, fmt.Append(nil, i))
 		applySoon(t, e, b)
 	}
-	testkit.Eventually(t, patience, "there is room", func() bool { return e.Room().Admit(true) == nil })
+	testkit.Eventually(t, "there is room", func() bool { return e.Room().Admit(true) == nil })
 	check(t, e.Close())
 }
 
 // applySoon applies a batch, and fails the test if it is retried without end.
 func applySoon(t *testing.T, e *rediskv.Engine, b *store.Batch) {
 	t.Helper()
-	defer time.AfterFunc(patience, e.Room().Close).Stop()
+	defer time.AfterFunc(timelimit.Patience, e.Room().Close).Stop()
 	check(t, e.Apply(b, true))
 }
 

@@ -28,6 +28,7 @@ func (b *bench) launch(ctx context.Context, env ...string) (*server, error) {
 	}
 	p, err := blackbox.Start(ctx, blackbox.Options{
 		Binary: b.binary, DataDir: filepath.Join(dir, "data"), Env: env,
+		DefaultTimeouts: true,
 	})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 var (
@@ -140,7 +141,7 @@ func (b *bench) job(text string) string {
 	began, row := time.Now(), b.sql(text)[0]
 	id := row[len(row)-1]
 	var job []string
-	testkit.Eventually(b.t, 20*time.Minute, text+" ends", func() bool {
+	testkit.Within(b.t, timelimit.Workload, text+" ends", func() bool {
 		b.wait(50 * time.Millisecond)
 		job = b.sql("SELECT finished_at, status, error FROM system.jobs WHERE job_id = '" + id + "'")[0]
 		return job[0] != "NULL"
@@ -223,7 +224,7 @@ func (b *bench) fill() {
 				b.wait(10 * time.Millisecond)
 			}
 			had := have
-			testkit.Eventually(b.t, testkit.Patience, "the bucket has more objects", func() bool {
+			testkit.Eventually(b.t, "the bucket has more objects", func() bool {
 				have = len(b.objects())
 				return have != had
 			})
@@ -256,7 +257,7 @@ func (b *bench) measureLag(during func()) (worst time.Duration) {
 		tick := time.NewTicker(writeEvery)
 		defer tick.Stop()
 		var pending []time.Time // writes that are not shipped yet
-		for stopped := false; !stopped || len(pending) > 0 && worst < testkit.Patience; <-tick.C {
+		for stopped := false; !stopped || len(pending) > 0 && worst < timelimit.Patience; <-tick.C {
 			var err error
 			select {
 			case <-stop:

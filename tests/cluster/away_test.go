@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -28,7 +29,7 @@ func TestCluster_LiveElsewhere(t *testing.T) {
 	outsider := 1 + slices.Index(held, "2")
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE away; CREATE USER TABLE away.t (id BIGINT PRIMARY KEY)")
 	alice := c.User(outsider, "alice")
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Workload)
 	defer cancel()
 	t.Run("subscribers that share changes end separately", func(t *testing.T) { sharedRoom(ctx, t, c, outsider) })
 	written := 0
@@ -148,7 +149,7 @@ func sharedRoom(ctx context.Context, t *testing.T, c *cluster.Cluster, node int)
 // serving waits until one live query is listed, and returns the node in its id.
 func serving(t *testing.T, c *blackbox.Client) (node int) {
 	t.Helper()
-	testkit.Eventually(t, patience, "the live query is served", func() bool {
+	testkit.Eventually(t, "the live query is served", func() bool {
 		list := testkit.Must(t, c, "SELECT id FROM system.live_queries WHERE state = 'live'").Strings()
 		if len(list) != 1 {
 			return false

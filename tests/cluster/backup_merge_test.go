@@ -21,7 +21,7 @@ func TestCluster_MergeKeepsMoments(t *testing.T) {
 		t.Helper()
 		row := testkit.Must(t, root, sql).Strings()[0]
 		id := row[len(row)-1]
-		testkit.Must(t, root, "WAIT FOR JOB '"+id+"' TIMEOUT '60s'")
+		testkit.Must(t, root, "WAIT FOR JOB '"+id+"'")
 		end := testkit.Must(t, root, "SELECT status, error FROM system.jobs WHERE job_id = '"+id+"'").Strings()[0]
 		if end[0] != "completed" {
 			t.Fatalf("%s: %v", sql, end)
@@ -37,7 +37,7 @@ func TestCluster_MergeKeepsMoments(t *testing.T) {
 	// shipped waits for a shipment with all that was written so far, and returns the time.
 	shipped := func() string {
 		now := one("SELECT NOW(6)")
-		testkit.Eventually(t, patience, "a shipment", func() bool {
+		testkit.Eventually(t, "a shipment", func() bool {
 			testkit.Must(t, root, "REPLACE INTO a.ann.clock VALUES (1)")
 			return one("SELECT reaches > CAST('"+strings.TrimSuffix(now, "Z")+"' AS DATETIME(6)) FROM system.backups "+
 				"WHERE kind = 'continuous'") == "true"
@@ -63,11 +63,11 @@ func TestCluster_MergeKeepsMoments(t *testing.T) {
 	shipped()
 	// The old leader's last shipment may arrive late, and then goes with a later merge.
 	merges := files("*-incremental-*")
-	testkit.Eventually(t, patience, "two more merges", func() bool {
+	testkit.Eventually(t, "two more merges", func() bool {
 		shipped()
 		return files("*-incremental-*") >= merges+2
 	})
-	testkit.Eventually(t, patience, "all shipments to be merged", func() bool { return files("*-log-*") == 0 })
+	testkit.Eventually(t, "all shipments to be merged", func() bool { return files("*-log-*") == 0 })
 	if full := files("*.backup") - files("*-*.backup"); full != 1 {
 		t.Errorf("%d full backups; the new leader should continue the chain", full)
 	}

@@ -50,7 +50,7 @@ func TestCluster_Backup(t *testing.T) {
 		t.Helper()
 		row := testkit.Must(t, root, sql).Strings()[0]
 		job := row[len(row)-1]
-		testkit.Eventually(t, patience, sql, func() bool {
+		testkit.Eventually(t, sql, func() bool {
 			got := testkit.Must(t, root, "SELECT status, error FROM system.jobs WHERE job_id = '"+job+"'")
 			if status := got.Strings()[0]; status[0] == "failed" {
 				t.Fatalf("%s: %v", sql, status)
@@ -59,7 +59,7 @@ func TestCluster_Backup(t *testing.T) {
 		})
 	}
 	done(root, "BACKUP NAMESPACE bank TO STORAGE 'safe' CONTINUOUS")
-	testkit.Eventually(t, patience, "transfers to be sent as they come", func() bool {
+	testkit.Eventually(t, "transfers to be sent as they come", func() bool {
 		sent, err := filepath.Glob(filepath.Join(place, "backups", "*.backup"))
 		return err == nil && len(sent) > 3
 	})

@@ -16,13 +16,14 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Secret is the secret of the clusters that New makes.
 const Secret = "a-secret-of-the-nodes-of-a-test"
 
 // shortTick speeds up the timers of the test build. The released build ignores it.
-const shortTick = "FAILPOINT_TICK=20ms"
+var shortTick = "FAILPOINT_TICK=" + timelimit.Tick.String()
 
 // Node is a server of a cluster: a process, and what it is configured with.
 type Node struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -19,9 +20,6 @@ func TestMain(m *testing.M) {
 	testkit.LimitParallel()
 	testkit.Main(m)
 }
-
-// patience bounds waits for what takes a moment.
-const patience = testkit.Patience
 
 // TestCluster is what three servers with a config of five lines each promise. Its parts
 // share one cluster, one after another.
@@ -112,7 +110,7 @@ func socketQueries(t *testing.T, c *cluster.Cluster) {
 // next returns the next message that tells something.
 func next(t *testing.T, s *blackbox.Socket) *blackbox.Message {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	for {
 		m, err := s.Read(ctx)
@@ -137,7 +135,7 @@ func logins(t *testing.T, c *cluster.Cluster) {
 
 func health(t *testing.T, c *cluster.Cluster) {
 	for _, n := range c.Nodes {
-		testkit.Eventually(t, patience, "all nodes have heard each other", func() bool {
+		testkit.Eventually(t, "all nodes have heard each other", func() bool {
 			var h struct {
 				Status string
 				Node   int
@@ -162,7 +160,7 @@ func killEach(t *testing.T, c *cluster.Cluster) {
 	for _, n := range c.Nodes {
 		clients = append(clients, c.User(n.ID, "alice"))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Workload)
 	defer cancel()
 	stop := make(chan struct{})
 	written := make(chan int, 1)

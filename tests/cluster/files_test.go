@@ -21,7 +21,7 @@ func TestCluster_ColdFiles(t *testing.T) {
 		testkit.Must(t, root, fmt.Sprintf("INSERT INTO cold.t (id, v) VALUES (%[1]d, 'v%[1]d')", i))
 	}
 	testkit.Must(t, root, "FLUSH TABLE cold.t")
-	testkit.Eventually(t, patience, "the flush is done", func() bool {
+	testkit.Eventually(t, "the flush is done", func() bool {
 		got := testkit.Must(t, root, "SELECT status FROM system.jobs WHERE kind = 'flush'")
 		return fmt.Sprint(got.Rows) == "[[completed]]"
 	})
@@ -39,7 +39,7 @@ func TestCluster_ColdFiles(t *testing.T) {
 		testkit.Must(t, c.User(1+i%3, fmt.Sprintf("u%d", i)), "INSERT INTO cold.u VALUES (1)")
 	}
 	testkit.Must(t, root, "FLUSH TABLE cold.u")
-	testkit.Eventually(t, patience, "the shards are flushed", func() bool {
+	testkit.Eventually(t, "the shards are flushed", func() bool {
 		got := testkit.Must(t, root, "SELECT status FROM system.jobs WHERE table_name = 'u'")
 		return fmt.Sprint(got.Rows) == "[[completed]]"
 	})

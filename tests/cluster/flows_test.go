@@ -35,7 +35,7 @@ func TestCluster_Flows(t *testing.T) {
 	for u := range users {
 		sql := fmt.Sprintf("SELECT COUNT(*), COUNT(DISTINCT id) FROM shop.u%d.done", u)
 		want := fmt.Sprint([]string{fmt.Sprint(3 * (rows / 4)), fmt.Sprint(3 * (rows / 4))})
-		testkit.Eventually(t, patience, sql+" to be "+want, func() bool {
+		testkit.Eventually(t, sql+" to be "+want, func() bool {
 			got, err := root.SQL(t.Context(), sql)
 			return err == nil && fmt.Sprint(got.Strings()[0]) == want
 		})
@@ -72,7 +72,7 @@ func TestCluster_FlowsAcrossNodes(t *testing.T) {
 	testkit.Must(t, c.Root(3), "INSERT INTO shop."+players[0]+".balls VALUES (0)")
 	states := func(node int, want string) {
 		t.Helper()
-		testkit.Eventually(t, patience, "the runs to be "+want, func() bool {
+		testkit.Eventually(t, "the runs to be "+want, func() bool {
 			got, err := c.Root(node).SQL(t.Context(),
 				"SELECT status, COUNT(*) FROM system.flow_runs GROUP BY status ORDER BY status")
 			return err == nil && fmt.Sprint(got.Strings()) == want
@@ -121,7 +121,7 @@ func pausedFlow(t *testing.T, root *blackbox.Client) (resume func(root *blackbox
 	return func(root *blackbox.Client) {
 		testkit.WantRows(t, root, "SELECT COUNT(*) FROM owed.bob.done", []string{"0"})
 		testkit.Must(t, root, "ALTER FLOW owed.f RESUME")
-		testkit.Eventually(t, patience, "the flow has caught up", func() bool {
+		testkit.Eventually(t, "the flow has caught up", func() bool {
 			return len(testkit.Must(t, root, "SELECT id FROM owed.bob.done").Rows) == 1
 		})
 	}

@@ -10,13 +10,14 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
 // followGroups has a user follow all groups, whose shards are all over the cluster, while the
 // user joins and leaves some at another node and the node of the connection dies.
 func followGroups(t *testing.T, c *cluster.Cluster) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	c.Settle()
 	testkit.Must(t, c.Root(2), "CREATE NAMESPACE rooms; CREATE USER TABLE rooms.t (id BIGINT PRIMARY KEY)")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -107,7 +108,7 @@ func eventually(t *testing.T, what string, try func(context.Context) error) {
 			t.Logf("%s: %v", what, err)
 		}
 	}()
-	testkit.Eventually(t, 2*patience, what, func() bool {
+	testkit.Within(t, timelimit.Workload, what, func() bool {
 		err = try(t.Context())
 		return err == nil
 	})

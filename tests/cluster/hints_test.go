@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -49,7 +50,7 @@ func TestCluster_Hints(t *testing.T) {
 	t.Run("every node names the leader", func(t *testing.T) {
 		for _, url := range urls {
 			for node, owner := range ownerAt {
-				testkit.Eventually(t, patience, "the node knows the leader", func() bool {
+				testkit.Eventually(t, "the node knows the leader", func() bool {
 					return postSQL(t, url, `{"sql":"SELECT 1"}`, "Authorization", authorization,
 						wire.HeaderUserID, owner).Get(wire.HeaderNodeURL) == urls[node-1]
 				})
@@ -90,7 +91,7 @@ func TestCluster_Hints(t *testing.T) {
 		for node, owner := range ownerAt {
 			resp, err := conn.Do(t.Context(), &mux.Request{
 				Header: fmt.Appendf(nil, "Authorization: %s\r\nX-USER-ID: %s\r\nX-Kalam-Node: 1\r\n", authorization, owner),
-				Body:   []byte(`{"sql":"SELECT 1"}`), Timeout: patience, MaxResponse: 1 << 20,
+				Body:   []byte(`{"sql":"SELECT 1"}`), Timeout: timelimit.Patience, MaxResponse: 1 << 20,
 			})
 			if err != nil {
 				t.Fatal(err)

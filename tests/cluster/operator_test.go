@@ -36,7 +36,7 @@ func operate(t *testing.T, c *cluster.Cluster) {
 	testkit.Must(t, root, "INSERT INTO watched.t VALUES (1), (2)")
 	away := "SELECT node FROM system.nodes WHERE NOT answers"
 	dead.Kill()
-	testkit.Eventually(t, patience, "the dead node is named", func() bool {
+	testkit.Eventually(t, "the dead node is named", func() bool {
 		rows := testkit.Must(t, root, away).Strings()
 		return len(rows) == 1 && rows[0][0] == "3"
 	})
@@ -66,7 +66,7 @@ func operate(t *testing.T, c *cluster.Cluster) {
 		return all
 	}
 	for sql, kind := range map[string]string{"CHECK TABLE watched.t": "replicas", "CLUSTER SNAPSHOT": ""} {
-		testkit.Eventually(t, patience, sql+" tells that node 3 does not answer", func() bool {
+		testkit.Eventually(t, sql+" tells that node 3 does not answer", func() bool {
 			return strings.Contains(strings.Join(status(sql, kind), " "), "FORWARD_FAILED")
 		})
 	}

@@ -24,7 +24,7 @@ func TestCluster_RecoverAlone(t *testing.T) {
 		"CREATE SHARED TABLE kept.s (id BIGINT PRIMARY KEY, v TEXT) WITH (FLUSH_POLICY = 'none')")
 	testkit.Must(t, root, "INSERT INTO kept.s VALUES (-1, 'cold')")
 	testkit.Must(t, root, "FLUSH TABLE kept.s")
-	testkit.Eventually(t, patience, "the row is cold", func() bool {
+	testkit.Eventually(t, "the row is cold", func() bool {
 		got := testkit.Must(t, root, "SELECT status FROM system.jobs WHERE kind = 'flush'")
 		return fmt.Sprint(got.Rows) == "[[completed]]"
 	})
@@ -106,7 +106,7 @@ func TestCluster_RecoverAlone(t *testing.T) {
 	whole()
 	testkit.Must(t, root, "CREATE SHARED TABLE late.s (id BIGINT PRIMARY KEY)")
 	testkit.Must(t, root, "FLUSH TABLE kept.s")
-	testkit.Eventually(t, patience, "the new cluster runs jobs", func() bool {
+	testkit.Eventually(t, "the new cluster runs jobs", func() bool {
 		got := testkit.Must(t, root, "SELECT status FROM system.jobs WHERE kind = 'flush'")
 		return fmt.Sprint(got.Rows) == "[[completed] [completed]]"
 	})

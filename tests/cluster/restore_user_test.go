@@ -17,7 +17,7 @@ func TestCluster_RestoreUser(t *testing.T) {
 	job := func(sql string, column int) {
 		t.Helper()
 		id := testkit.Must(t, root, sql).Strings()[0][column]
-		testkit.Must(t, root, "WAIT FOR JOB '"+id+"' TIMEOUT '60s'")
+		testkit.Must(t, root, "WAIT FOR JOB '"+id+"'")
 		end := testkit.Must(t, root, "SELECT status, error FROM system.jobs WHERE job_id = '"+id+"'").Strings()[0]
 		if end[0] != "completed" {
 			t.Fatalf("%s: %v", sql, end)

@@ -64,7 +64,7 @@ func TestRollback_appendedText(t *testing.T) {
 		for _, sql := range statements {
 			testkit.Must(t, root, sql)
 			for _, job := range testkit.Must(t, root, "SELECT job_id FROM system.jobs").Strings() {
-				testkit.Must(t, root, "WAIT FOR JOB '"+job[0]+"' TIMEOUT '60s'")
+				testkit.Must(t, root, "WAIT FOR JOB '"+job[0]+"'")
 			}
 		}
 		testkit.WantRows(t, root, "SELECT LENGTH(body), RIGHT(body, 3) FROM app.t", []string{"2003", "abc"})

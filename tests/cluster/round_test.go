@@ -27,7 +27,7 @@ func TestCluster_Round(t *testing.T) {
 	id := testkit.Must(t, c.Root(2), "RUN FLOW shop.count").Strings()[0][0]
 	await := func(node int, query string) {
 		t.Helper()
-		testkit.Eventually(t, patience, query, func() bool {
+		testkit.Eventually(t, query, func() bool {
 			a, err := c.Root(node).Do(t.Context(), blackbox.Request{SQL: query})
 			return err == nil && a.Error == nil && len(a.Results[0].Rows) > 0
 		})

@@ -39,7 +39,7 @@ func TestCluster_RunFlow(t *testing.T) {
 		}
 	}
 	testkit.Must(t, c.Root(2), "RUN FLOW shop.note WITH (id = 99)")
-	testkit.Eventually(t, patience, "the last run", func() bool {
+	testkit.Eventually(t, "the last run", func() bool {
 		return len(testkit.Must(t, c.Root(1), "SELECT 1 FROM shop.log WHERE id = 99").Rows) > 0
 	})
 	testkit.WantRows(t, c.Root(3), "SELECT GROUP_CONCAT(id, ':', orders ORDER BY id) FROM shop.log",

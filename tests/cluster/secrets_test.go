@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -25,7 +26,7 @@ func TestCluster_OtherSecrets(t *testing.T) {
 			Authorization: "Bearer " + blackbox.Sign(blackbox.AccessClaims("alice", time.Now()), secret)}
 	}
 	clients := []*blackbox.Client{token(oldTokens, 1), token(oldTokens, 2), token(oldTokens, 3)}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Workload)
 	defer cancel()
 	stop, written := make(chan struct{}), make(chan int, 1)
 	go func() { // ends with stop, which is closed below

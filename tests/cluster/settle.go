@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Settle waits until every node reports that all nodes respond, and that each shard has the
@@ -17,7 +17,7 @@ import (
 // that are not about such changes call Settle first.
 func (c *Cluster) Settle() {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*testkit.Patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), timelimit.Workload)
 	defer cancel()
 	for {
 		var err error

@@ -43,17 +43,17 @@ func TestCluster_SlowLink(t *testing.T) {
 	const well, behind = "healthy healthy 200", "degraded degraded 503"
 
 	t.Run("a follower says that it is behind, and catches up", func(t *testing.T) {
-		testkit.Eventually(t, patience, "all are well", func() bool { return statuses(t, far) == well })
+		testkit.Eventually(t, "all are well", func() bool { return statuses(t, far) == well })
 		links[follower].Slow(128 << 10)
 		defer links[follower].Slow(0)
 		insert(t, 16)
 		// Heartbeats wait behind the rows, so it loses sight of the leader as well.
-		testkit.Eventually(t, patience, "the node says that it is behind", func() bool {
+		testkit.Eventually(t, "the node says that it is behind", func() bool {
 			lost := func() bool { return healthOf(t, far).Shards[shared].Leader == 0 }
 			return lost() && statuses(t, far) == behind && lost()
 		})
 		links[follower].Slow(0)
-		testkit.Eventually(t, patience, "the node has caught up", func() bool {
+		testkit.Eventually(t, "the node has caught up", func() bool {
 			return statuses(t, far) == well
 		})
 		testkit.WantRows(t, c.Root(follower), "SELECT COUNT(*) FROM slow.t", []string{"16"})

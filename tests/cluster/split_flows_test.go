@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -29,7 +30,7 @@ func (l *followedLoad) try(id, sql string, between func()) (rows [][]string) {
 	var failure any
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(patience); time.Now().Before(end) && l.t.Context().Err() == nil; <-tick.C {
+	for end := time.Now().Add(timelimit.Patience); time.Now().Before(end) && l.t.Context().Err() == nil; <-tick.C {
 		a, err := l.root.Do(l.t.Context(), blackbox.Request{SQL: sql, RequestID: id})
 		if failure = err; err == nil {
 			if failure = a.Error; a.Error == nil {
@@ -50,7 +51,7 @@ func (l *followedLoad) await(sql, want string) {
 			l.t.Logf("%s: %s", sql, got)
 		}
 	}()
-	testkit.Eventually(l.t, patience, sql+" to be "+want, func() bool {
+	testkit.Eventually(l.t, sql+" to be "+want, func() bool {
 		l.revive()
 		got = fmt.Sprint(l.try("", sql, l.revive))
 		return got == want

@@ -48,11 +48,11 @@ func TestCluster_Topics(t *testing.T) {
 		consume(id%3 + 1)
 		c.Restart(id)
 	}
-	testkit.Eventually(t, patience, "a message for each order", func() bool {
+	testkit.Eventually(t, "a message for each order", func() bool {
 		consume(2)
 		return len(orders) == 3*users*rows
 	})
-	testkit.Eventually(t, patience, "the group to have come to the end", func() bool {
+	testkit.Eventually(t, "the group to have come to the end", func() bool {
 		consume(1)
 		got, err := c.Root(3).SQL(t.Context(), "SELECT last_acked_offset FROM system.topic_offsets")
 		return err == nil && fmt.Sprint(got.Strings()) == fmt.Sprintf("[[%d]]", 3*users*rows-1)

@@ -55,7 +55,7 @@ func TestCluster_UserFiles(t *testing.T) {
 	}
 	c.Node(1).Kill()
 	for _, id := range []int{2, 3} {
-		testkit.Eventually(t, patience, "the file is read without node 1", func() bool { return read(id) })
+		testkit.Eventually(t, "the file is read without node 1", func() bool { return read(id) })
 	}
 }
 

@@ -51,7 +51,7 @@ func TestBackup(t *testing.T) {
 		}
 		other.CrashAndRestart(t)
 		to = other.Root()
-		testkit.Eventually(t, 2*time.Minute, "the restore to go on to its end", func() bool {
+		testkit.Eventually(t, "the restore to go on to its end", func() bool {
 			got := testkit.Must(t, to, "SELECT status FROM system.jobs WHERE kind = 'restore'").Strings()
 			return len(got) == 1 && got[0][0] == "completed"
 		})
@@ -82,5 +82,5 @@ func TestBackup(t *testing.T) {
 func waitFor(t *testing.T, c *blackbox.Client, sql string) {
 	t.Helper()
 	row := testkit.Must(t, c, sql).Strings()[0]
-	testkit.Must(t, c, "WAIT FOR JOB '"+row[len(row)-1]+"' TIMEOUT '60s'")
+	testkit.Must(t, c, "WAIT FOR JOB '"+row[len(row)-1]+"'")
 }

@@ -17,7 +17,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
@@ -145,7 +144,7 @@ func TestFiles(t *testing.T) {
 				}
 			})
 		}
-		testkit.Eventually(t, time.Minute, "some operations are done", func() bool {
+		testkit.Eventually(t, "some operations are done", func() bool {
 			return acts.Load() > fileLife*3/4
 		})
 		s.Kill()
@@ -164,7 +163,7 @@ func TestFiles(t *testing.T) {
 		if err := s.Restart(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		testkit.Eventually(t, time.Minute, "files were swept", func() bool {
+		testkit.Eventually(t, "files were swept", func() bool {
 			r := testkit.Must(t, root, "SELECT last_run, last_error FROM system.schedules "+
 				"WHERE name = 'sweep files' AND last_run IS NOT NULL")
 			return len(r.Rows) == 1

@@ -153,7 +153,7 @@ func (x *flowTrial) awaitRuns() {
 	}
 	x.t.Logf("%d runs book %d rows", expected, len(x.want))
 	next := time.Now()
-	testkit.Eventually(x.t, 3*time.Minute, "the runs to end", func() bool {
+	testkit.Eventually(x.t, "the runs to end", func() bool {
 		if time.Now().Before(next) { // listing the runs takes processor time from them
 			return false
 		}

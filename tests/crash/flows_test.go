@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 var (
@@ -65,7 +66,7 @@ func TestFlows(t *testing.T) {
 	}
 	for u := range 40 {
 		orders := count(u, "orders")
-		testkit.Eventually(t, 10*time.Minute, "a run for each order to end", func() bool {
+		testkit.Within(t, timelimit.Workload, "a run for each order to end", func() bool {
 			return count(u, "done WHERE step = 4") == orders
 		})
 		bad := testkit.Must(t, root, fmt.Sprintf("SELECT id, COUNT(*), COUNT(DISTINCT step), "+

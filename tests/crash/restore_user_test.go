@@ -3,7 +3,6 @@ package crash_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -27,12 +26,12 @@ func TestRestoreUser(t *testing.T) {
 	}
 	one := func(sql string) string { return testkit.Must(t, root, sql).Strings()[0][0] }
 	testkit.Must(t, root, "RESTORE USER 'ann' FROM STORAGE safe")
-	testkit.Eventually(t, 2*time.Minute, "the restore to write", func() bool {
+	testkit.Eventually(t, "the restore to write", func() bool {
 		return one("SELECT COUNT(*) FROM a.ann.t WHERE n = -1") == "0"
 	})
 	s.CrashAndRestart(t)
 	root = s.Root()
-	testkit.Eventually(t, 2*time.Minute, "the restore to complete", func() bool {
+	testkit.Eventually(t, "the restore to complete", func() bool {
 		return one("SELECT status FROM system.jobs WHERE kind = 'restore'") == "completed"
 	})
 	got := one(fmt.Sprintf("SELECT COUNT(*) FROM a.ann.t WHERE n = id AND LENGTH(body) = %d", size))

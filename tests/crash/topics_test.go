@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 var (
@@ -69,7 +69,7 @@ func TestTopics(t *testing.T) {
 		s.CrashAndRestart(t)
 		root = s.Root()
 	}
-	testkit.Eventually(t, 5*time.Minute, "each row to be acknowledged", func() bool {
+	testkit.Within(t, timelimit.Workload, "each row to be acknowledged", func() bool {
 		consume("1s")
 		return len(acked) == *topicRows
 	})

@@ -66,7 +66,7 @@ func (d *database) await(c *blackbox.Client, sql string) [][]string {
 	rows := d.run(c, sql)
 	for _, job := range d.run(d.root, "SELECT job_id FROM system.jobs WHERE kind <> 'sweep' "+
 		"AND status NOT IN ('completed', 'skipped')") {
-		end := d.run(d.root, "WAIT FOR JOB '"+job[0]+"' TIMEOUT '120s'")
+		end := d.run(d.root, "WAIT FOR JOB '"+job[0]+"'")
 		if len(end) != 1 || end[0][2] != "completed" && end[0][2] != "skipped" {
 			d.Fatalf("%s: %v", sql, end)
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
@@ -22,7 +21,7 @@ func TestEmbed_dumpAndTypes_system(t *testing.T) {
 	d.run(d.root, "CREATE NAMESPACE app; CREATE SHARED TABLE app.notes (id INT PRIMARY KEY, body TEXT, "+
 		"e EMBEDDING(384) EMBED body USING mini); INSERT INTO app.notes (id, body) VALUES (1, 'a text')")
 	awaitVector := func() {
-		testkit.Eventually(t, time.Minute, "the vector", func() bool {
+		testkit.Eventually(t, "the vector", func() bool {
 			return t.Failed() || fmt.Sprint(d.run(d.root, "SELECT COUNT(e) FROM app.notes")) == "[[1]]"
 		})
 	}

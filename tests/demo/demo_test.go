@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/demo"
 )
 
@@ -62,7 +63,7 @@ func load(t *testing.T, all []demo.Message, crashes []int) {
 		t.Fatal(err)
 	}
 	busiest := demo.Busiest(all)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	follower, err := demo.Follow(ctx, s.User(t, busiest))
 	if err != nil {
@@ -79,7 +80,7 @@ func load(t *testing.T, all []demo.Message, crashes []int) {
 	start := time.Now()
 	go func() { loaded <- loader.Load(t.Context(), all) }()
 	for _, at := range crashes {
-		testkit.Eventually(t, time.Minute, "enough messages", func() bool {
+		testkit.Eventually(t, "enough messages", func() bool {
 			return acknowledged.Load() >= int64(at)
 		})
 		p.Kill()
@@ -98,7 +99,7 @@ func load(t *testing.T, all []demo.Message, crashes []int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel = context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel = context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	if err := follower.Await(ctx, len(demo.ByUser(all)[busiest])); err != nil {
 		t.Error(err)

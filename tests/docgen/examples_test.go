@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/live"
 	sqlengine "github.com/kalamdb/kalamdb-go/sql/engine"
 	"github.com/kalamdb/kalamdb-go/store/object"
@@ -54,7 +55,7 @@ type database struct {
 func openDatabase(t *testing.T) *database {
 	t.Helper()
 	buckets := t.TempDir()
-	db, err := engine.Open(t.TempDir(), engine.Options{
+	o := engine.Options{
 		Shards: 2, SyncInterval: time.Second, Flows: flows.Open(flows.Options{}),
 		Models: engine.ModelOptions{Hosts: []string{"api.openai.com"}}, // only defined, never called
 		Objects: object.Options{
@@ -66,7 +67,9 @@ func openDatabase(t *testing.T) *database {
 				return object.Open(ctx, object.Location{Kind: object.Filesystem, Dir: dir}, object.Credentials{}, o)
 			},
 		},
-	})
+	}
+	timelimit.Fill(&o.Limits.StatementTimeout, &o.Limits.TransactionTimeout, &o.Live.RerunTimeout)
+	db, err := engine.Open(t.TempDir(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +137,7 @@ func (d *database) exec(sql string) record {
 // await returns the first row of a query once it has one.
 func (d *database) await(sql string) (row record) {
 	d.t.Helper()
-	testkit.Eventually(d.t, time.Minute, sql, func() bool { row = d.exec(sql); return row != nil || d.t.Failed() })
+	testkit.Eventually(d.t, sql, func() bool { row = d.exec(sql); return row != nil || d.t.Failed() })
 	return row
 }
 
@@ -319,7 +322,7 @@ func (d *database) flowExamples() {
 func (d *database) topicExamples() {
 	d.run("CREATE TOPIC", "ALTER TOPIC")
 	d.exec("INSERT INTO chat.messages (sender) VALUES ('a')" + strings.Repeat(", ('a')", 9))
-	testkit.Eventually(d.t, time.Minute, "the topic has ten messages", func() bool {
+	testkit.Eventually(d.t, "the topic has ten messages", func() bool {
 		rows, err := d.try("CONSUME FROM chat.news FROM EARLIEST LIMIT 10")
 		return err == nil && len(rows) == 10
 	})

@@ -166,7 +166,7 @@ func TestAppend_whatWasAcknowledgedSurvivesKill(t *testing.T) {
 		for _, w := range all {
 			wg.Go(func() { w.run(t.Context()) })
 		}
-		testkit.Eventually(t, patience, "enough text", func() bool { return length() > before+1000 })
+		testkit.Eventually(t, "enough text", func() bool { return length() > before+1000 })
 		p.Kill()
 		wg.Wait()
 		if err := p.Restart(t.Context()); err != nil {

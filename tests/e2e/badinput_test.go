@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // newBad starts a server with a table of one row for bad statements about it.
@@ -337,7 +338,7 @@ func TestBadInput_frames(t *testing.T) {
 			if err := s.SendText([]byte(text)); err != nil {
 				return // cut off while sending
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 			defer cancel()
 			m, err := s.Read(ctx)
 			for err == nil && m.Type == "auth_success" {

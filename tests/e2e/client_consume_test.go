@@ -63,7 +63,7 @@ func TestClient_Consume(t *testing.T) {
 			}
 			return nil
 		})
-		testkit.Eventually(t, testkit.Patience, "all messages are acknowledged", func() bool {
+		testkit.Eventually(t, "all messages are acknowledged", func() bool {
 			return len(keys) >= 7 && total(t, "backlog", work, "a") == "0"
 		})
 		stop()
@@ -84,7 +84,7 @@ func TestClient_Consume(t *testing.T) {
 				<-ctx.Done()
 				return ctx.Err()
 			})
-		testkit.Eventually(t, testkit.Patience, "the handler runs", started.Load)
+		testkit.Eventually(t, "the handler runs", started.Load)
 		if got := testkit.Must(t, root, "CONSUME FROM "+one+" GROUP 'b' WAIT '2500ms'").Strings(); len(got) > 0 {
 			t.Errorf("another consumer got %v", got)
 		}
@@ -116,9 +116,9 @@ func TestClient_Consume(t *testing.T) {
 				return ctx.Err()
 			})
 		defer stop()
-		testkit.Eventually(t, testkit.Patience, "the handler runs", started.Load)
+		testkit.Eventually(t, "the handler runs", started.Load)
 		testkit.Must(t, root, "RESET CONSUMER GROUP 'c' ON "+one+" TO LATEST")
-		testkit.Eventually(t, testkit.Patience, "the handler is cancelled", lost.Load)
+		testkit.Eventually(t, "the handler is cancelled", lost.Load)
 	})
 
 	t.Run("returns what a retry can't fix", func(t *testing.T) {

@@ -10,12 +10,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestClient_joining(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
-	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	room, host, guest := n.ns+"-room", n.ns+"-host", n.ns+"-guest"
 	as := func(user string) *client.Groups {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Windows, aggregates and joins that are followed by the client show what the
@@ -18,7 +18,7 @@ func TestClient_windows_and_aggregates(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	c := n.client(nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	var views []*client.View
 	for _, sql := range []string{
@@ -57,7 +57,7 @@ func TestClient_loads_older_rows(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	c := n.client(nil)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	var values []string
 	for id := range 40 {
@@ -73,7 +73,7 @@ func TestClient_loads_older_rows(t *testing.T) {
 	shows := func(limit int) {
 		t.Helper()
 		want := testkit.Must(t, n.direct, query+fmt.Sprint(limit)).Strings()
-		testkit.Eventually(t, patience, fmt.Sprintf("a window of %d", limit), func() bool {
+		testkit.Eventually(t, fmt.Sprintf("a window of %d", limit), func() bool {
 			var got [][]string
 			for _, r := range v.State().Rows {
 				got = append(got, []string{r.Text(0), r.Text(1)})

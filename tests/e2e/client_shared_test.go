@@ -51,7 +51,7 @@ func TestClient_sharedConnectionUnderFaults(t *testing.T) {
 	}
 	for round := range 12 {
 		before := writes.Load()
-		testkit.Eventually(t, time.Minute, "the clients write", func() bool { return ctx.Err() != nil || writes.Load() > before+300 })
+		testkit.Eventually(t, "the clients write", func() bool { return ctx.Err() != nil || writes.Load() > before+300 })
 		if round%6 == 3 {
 			n.server.CrashAndRestart(t)
 		} else {

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // network is a real server behind a proxy that breaks connections.
@@ -111,7 +112,7 @@ func (n *network) sameAs(v *client.View) {
 		}
 		return len(got) == len(want) && slices.EqualFunc(got, want, slices.Equal)
 	}
-	for deadline := time.Now().Add(patience); !show(); {
+	for deadline := time.Now().Add(timelimit.Patience); !show(); {
 		if time.Now().After(deadline) || v.Err() != nil {
 			n.t.Fatalf("%s (%v): the view has\n%v\nthe table\n%v", v.SQL(), v.Err(), got, want)
 		}
@@ -141,7 +142,7 @@ func TestClient_view_survives_a_bad_network(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	c := n.client(nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	var views []*client.View
 	for _, q := range [][2]string{{"*", ""}, {"*", " WHERE grp = 1"},
@@ -177,7 +178,7 @@ func TestClient_appended_text(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	c := n.client(nil)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	testkit.Must(t, n.direct, "INSERT INTO "+n.ns+".t (id, grp, n, text) VALUES (1, 0, 0, 'grüße')")
 	v, err := c.Live(ctx, "SELECT * FROM "+n.ns+".t", client.LiveOptions{})
@@ -220,7 +221,7 @@ func TestClient_events_come_once_over_broken_sockets(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	c := n.client(func(o *client.Options) { o.QueueSize = 8 })
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	sub, err := c.Subscribe(ctx, "SELECT id FROM "+n.ns+".t", client.SubscribeOptions{})
 	if err != nil {
@@ -273,7 +274,7 @@ func TestClient_renews_its_login_on_an_open_socket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	sub, err := c.Subscribe(ctx, "SELECT id FROM "+ns+".t", client.SubscribeOptions{})
 	if err != nil {

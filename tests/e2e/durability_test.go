@@ -100,7 +100,7 @@ func killUnderLoad(t *testing.T, s *testkit.Server, rounds, writers, enough int)
 			wg.Go(func() { w.run(t.Context(), t) })
 		}
 		watcher := s.User(t, "writer0")
-		testkit.Eventually(t, patience, "enough rows", func() bool {
+		testkit.Eventually(t, "enough rows", func() bool {
 			r, err := watcher.SQL(t.Context(), "SELECT COUNT(*) FROM "+ns+".t")
 			return err == nil && number(r.Strings()[0][0]) >= uint64((round+1)*enough/writers)
 		})

@@ -9,11 +9,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // content returns bytes that are the same for a seed.
@@ -142,7 +142,7 @@ func TestClient_files_go_on(t *testing.T) {
 	c := n.client(nil)
 	own := c.Files(client.FilesOptions{Namespace: n.ns})
 	room := c.Files(client.FilesOptions{Namespace: n.ns, Group: "room"})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	b := content(1, 20_000_000)
 	for _, size := range []int64{0, int64(len(b))} {

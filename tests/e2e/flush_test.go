@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -39,7 +38,7 @@ func TestFlush_crashInTheMiddle(t *testing.T) {
 	}
 	crashes := 0
 	for range 3 {
-		testkit.Eventually(t, patience, "some rows to be moved", func() bool {
+		testkit.Eventually(t, "some rows to be moved", func() bool {
 			r := job("status, rows")
 			n, err := strconv.Atoi(r[1])
 			return err == nil && n > 0 || r[0] == "completed"
@@ -53,7 +52,7 @@ func TestFlush_crashInTheMiddle(t *testing.T) {
 	if crashes == 0 {
 		t.Fatal("the flush had ended before it could be cut off")
 	}
-	end := testkit.Must(t, root, "WAIT FOR JOB '"+id+"' TIMEOUT '60s'").Strings()[0]
+	end := testkit.Must(t, root, "WAIT FOR JOB '"+id+"'").Strings()[0]
 	if end[2] != "completed" || job("attempts")[0] == "1" {
 		t.Errorf("after %d crashes it is %v, with attempts %s", crashes, end, job("attempts"))
 	}
@@ -68,17 +67,17 @@ func TestFlush_crashInTheMiddle(t *testing.T) {
 			t.Errorf("%v", r)
 		}
 	}
-	testkit.Eventually(t, 3*time.Minute, "no file that is not in the manifest", func() bool {
+	testkit.Eventually(t, "no file that is not in the manifest", func() bool {
 		known := testkit.Must(t, root, "SELECT path FROM system.manifest WHERE status = 'there'").Strings()
 		return len(known) == len(segmentFiles(t, dir))
 	})
-	testkit.Eventually(t, patience, "no unfinished file", func() bool {
+	testkit.Eventually(t, "no unfinished file", func() bool {
 		drafts, err := filepath.Glob(filepath.Join(dir, "cold", ".kalamdb-draft-*"))
 		return err == nil && len(drafts) == 0
 	})
 	testkit.Must(t, root, "DROP TABLE "+ns+".notes")
 	s.CrashAndRestart(t)
-	testkit.Eventually(t, patience, "the files of the dropped table to go", func() bool {
+	testkit.Eventually(t, "the files of the dropped table to go", func() bool {
 		return len(segmentFiles(t, dir)) == 0
 	})
 }

@@ -66,7 +66,7 @@ func TestFullDisk_SchemaChange(t *testing.T) {
 			testkit.Must(t, root, "TRUNCATE TABLE f.u")
 			testkit.Must(t, root, "DROP TABLE f.t")
 			if c.engine == "pebble" { // Badger frees space only when later writes cause a compaction
-				testkit.Eventually(t, 40*time.Second, "the dropped table's space is free", func() bool {
+				testkit.Within(t, 40*time.Second, "the dropped table's space is free", func() bool {
 					_, err := root.SQL(t.Context(), "INSERT INTO f.u VALUES (1)")
 					return err == nil
 				})

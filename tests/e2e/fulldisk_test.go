@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -68,7 +67,7 @@ func TestFullDisk(t *testing.T) {
 				t.Errorf("a file that fills the disk: %d %s, %v", res.StatusCode, answer, err)
 			}
 			testkit.WantRows(t, root, "SELECT COUNT(*) FROM f.user_files", []string{"0"})
-			testkit.Eventually(t, time.Minute, "what had come of the file is gone", func() bool {
+			testkit.Eventually(t, "what had come of the file is gone", func() bool {
 				return insert(0, 500_000) == nil
 			})
 			testkit.Must(t, root, "DELETE FROM f.t WHERE id = 0")
@@ -102,7 +101,7 @@ func TestFullDisk(t *testing.T) {
 
 			testkit.Must(t, root, "FLUSH TABLE f.t")
 			flush := "SELECT status, error LIKE '%STORAGE_FULL%' FROM system.jobs WHERE kind = 'flush'"
-			testkit.Eventually(t, time.Minute, "the flush waits for room", func() bool {
+			testkit.Eventually(t, "the flush waits for room", func() bool {
 				return fmt.Sprint(testkit.Must(t, root, flush).Strings()) == "[[retrying true]]"
 			})
 
@@ -114,10 +113,10 @@ func TestFullDisk(t *testing.T) {
 			if err := os.Remove(filler); err != nil {
 				t.Fatal(err)
 			}
-			testkit.Eventually(t, time.Minute, "rows are taken once there is room", func() bool {
+			testkit.Eventually(t, "rows are taken once there is room", func() bool {
 				return insert(1001, 10) == nil
 			})
-			testkit.Eventually(t, 2*time.Minute, "the flush goes on", func() bool {
+			testkit.Eventually(t, "the flush goes on", func() bool {
 				return testkit.Must(t, root, flush).Strings()[0][0] == "completed"
 			})
 			if got := get(t, p.URL+"/readyz"); !strings.Contains(got, `"healthy"`) {

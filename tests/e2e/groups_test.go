@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // TestClient_allGroups has the Go client follow all groups of a user over lost connections, while
@@ -18,7 +18,7 @@ import (
 func TestClient_allGroups(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	root := n.server.Root()
 	group := func(i int) string { return fmt.Sprintf("%s-%d", n.ns, i) }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // hole is a service that takes connections and answers nothing, once it is told
@@ -72,7 +73,7 @@ func TestInterrupt_theSecondStopsAtOnce(t *testing.T) {
 	testkit.Must(t, root, "INSERT INTO "+ns+".t VALUES (1), (2)")
 	h.hangs.Store(true)
 	id := testkit.Must(t, root, "FLUSH TABLE "+ns+".t").Strings()[0][0]
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	select {
 	case <-h.reached:
@@ -82,7 +83,7 @@ func TestInterrupt_theSecondStopsAtOnce(t *testing.T) {
 	if err := p.Interrupt(); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, patience, "the server to stop", func() bool {
+	testkit.Eventually(t, "the server to stop", func() bool {
 		return strings.Contains(p.Tail(20), "msg=stopping")
 	})
 	if !p.Alive() {
@@ -104,13 +105,13 @@ func TestInterrupt_theSecondStopsAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.WantRows(t, root, "SELECT id FROM "+ns+".t", []string{"1"}, []string{"2"})
-	testkit.Eventually(t, patience, "the job to be taken up again", func() bool {
+	testkit.Eventually(t, "the job to be taken up again", func() bool {
 		row := testkit.Must(t, root, "SELECT attempts, status FROM system.jobs WHERE job_id = '"+id+
 			"'").Strings()[0]
 		return row[0] != "1" && (row[1] == "running" || row[1] == "retrying")
 	})
 	testkit.Must(t, root, "KILL JOB '"+id+"'")
-	testkit.Eventually(t, patience, "the job to end", func() bool {
+	testkit.Eventually(t, "the job to end", func() bool {
 		return testkit.Must(t, root, "SELECT status FROM system.jobs WHERE job_id = '"+id+"'").
 			Strings()[0][0] == "cancelled"
 	})

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -250,5 +249,3 @@ func TestIsolation_systemTablesNameNobodyElse(t *testing.T) {
 		}
 	}
 }
-
-const patience = 2 * time.Minute

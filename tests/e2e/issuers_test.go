@@ -39,7 +39,7 @@ func TestIssuers_GoClientRetriesAndRenews(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, time.Minute, "the socket asks for new tokens", func() bool { return tokens.Load() > 3 })
+	testkit.Eventually(t, "the socket asks for new tokens", func() bool { return tokens.Load() > 3 })
 	if _, err := c.Exec(t.Context(), "INSERT INTO "+table+" VALUES (1)"); err != nil || sub.Err() != nil {
 		t.Errorf("insert: %v; subscription: %v", err, sub.Err())
 	}

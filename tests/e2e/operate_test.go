@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -73,7 +72,7 @@ func TestHangUp(t *testing.T) {
 	if err := syscall.Kill(p.PID(), syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, 2*time.Minute, "a new log, or the server's end", func() bool {
+	testkit.Eventually(t, "a new log, or the server's end", func() bool {
 		_, err := os.Stat(log)
 		return err == nil || !p.Alive()
 	})

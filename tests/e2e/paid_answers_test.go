@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/quickstart"
 )
 
@@ -93,7 +94,7 @@ func (w *paidWorkspace) watch(table string, columns ...string) func(want ...stri
 	}
 	return func(want ...string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 		defer cancel()
 		for state := view.State(); ; {
 			var got []string

@@ -34,7 +34,7 @@ func TestPatterns_ofOtherReaders(t *testing.T) {
 	for id := range flushes {
 		testkit.Must(t, alice, "INSERT INTO "+ns+"."+table+" VALUES ($1)", id)
 		job := testkit.Must(t, s.Root(), "FLUSH TABLE "+ns+"."+table).Strings()[0][0]
-		testkit.Must(t, s.Root(), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'")
+		testkit.Must(t, s.Root(), "WAIT FOR JOB '"+job+"'")
 	}
 	for _, p := range patterns {
 		pattern := filepath.Join(dir, "cold", ns, table+"-*", filepath.FromSlash(string(p[1])))

@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // A bound row outlives its TTL, lost connections and a killed server, and goes with its client.
 func TestClient_bound_rows(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	testkit.Must(t, n.server.Root(), "CREATE STREAM TABLE "+n.ns+".online (id BIGINT AUTO_INCREMENT PRIMARY KEY, "+
 		"who TEXT NOT NULL DEFAULT CURRENT_USER_ID(), state TEXT) WITH (TTL = '5s')")
@@ -25,7 +25,7 @@ func TestClient_bound_rows(t *testing.T) {
 	is := func(table string, want ...[]string) {
 		t.Helper()
 		var got [][]string
-		testkit.Eventually(t, time.Minute, "the rows of "+table, func() bool {
+		testkit.Eventually(t, "the rows of "+table, func() bool {
 			got = testkit.Must(t, n.direct, "SELECT * FROM "+n.ns+"."+table).Strings()
 			return slices.EqualFunc(got, want, slices.Equal)
 		})
@@ -94,7 +94,7 @@ func TestClient_bound_row_closedInFlight(t *testing.T) {
 	testkit.Must(t, n.server.Root(), "CREATE STREAM TABLE "+n.ns+".typing (room INT PRIMARY KEY) WITH (TTL = '2d')")
 	rooms := func(want string) {
 		t.Helper()
-		testkit.Eventually(t, time.Minute, "the rooms to be "+want, func() bool {
+		testkit.Eventually(t, "the rooms to be "+want, func() bool {
 			return fmt.Sprint(testkit.Must(t, n.direct, "SELECT room FROM "+n.ns+".typing").Strings()) == want
 		})
 	}

@@ -99,7 +99,7 @@ func TestRedis_isFull_packages(t *testing.T) {
 	testkit.Must(t, s.Root(), "CREATE SHARED TABLE "+ns+".t (id INT PRIMARY KEY, body TEXT)")
 	insert := "INSERT INTO " + ns + ".t VALUES (%d, '" + strings.Repeat("x", 300_000) + "')"
 	n := 0
-	testkit.Eventually(t, patience, "the store is full", func() bool {
+	testkit.Eventually(t, "the store is full", func() bool {
 		n++
 		_, err := s.Root().SQL(t.Context(), fmt.Sprintf(insert, n))
 		var e *blackbox.Error
@@ -108,7 +108,7 @@ func TestRedis_isFull_packages(t *testing.T) {
 	testkit.Must(t, s.Root(), "DELETE FROM "+ns+".t WHERE id = 1")
 	testkit.Must(t, s.Root(), "DROP TABLE "+ns+".t")
 	testkit.Must(t, s.Root(), "CREATE SHARED TABLE "+ns+".u (id INT PRIMARY KEY, body TEXT)")
-	testkit.Eventually(t, patience, "there is room again", func() bool {
+	testkit.Eventually(t, "there is room again", func() bool {
 		_, err := s.Root().SQL(t.Context(), "INSERT INTO "+ns+".u VALUES (1, 'short')")
 		return err == nil
 	})
@@ -128,12 +128,12 @@ func TestRedis_flushesToStoragesOnly_packages(t *testing.T) {
 		"WITH (STORAGE = 'archive')")
 	testkit.Must(t, s.Root(), "INSERT INTO "+ns+".stays VALUES (1), (2)")
 	testkit.Must(t, s.Root(), "INSERT INTO "+ns+".goes VALUES (1), (2)")
-	testkit.Eventually(t, patience, "the rows of the other table are flushed", func() bool {
+	testkit.Eventually(t, "the rows of the other table are flushed", func() bool {
 		return testkit.Must(t, s.Root(), jobs+"'goes' AND status = 'completed'").Strings()[0][0] != "0"
 	})
 	testkit.WantRows(t, s.Root(), jobs+"'stays'", []string{"0"})
 	job := testkit.Must(t, s.Root(), "FLUSH TABLE "+ns+".stays").Strings()[0][0]
-	ended := testkit.Must(t, s.Root(), "WAIT FOR JOB '"+job+"' TIMEOUT '60s'").Strings()
+	ended := testkit.Must(t, s.Root(), "WAIT FOR JOB '"+job+"'").Strings()
 	text := fmt.Sprint(ended)
 	if !strings.Contains(text, "failed") || !strings.Contains(text, "CREATE STORAGE") {
 		t.Errorf("the job of a flush without a storage: %s", text)
@@ -148,7 +148,7 @@ func TestRedis_isGoneAtTheStop_packages(t *testing.T) {
 	ns := s.Namespace(t)
 	testkit.Must(t, s.Root(), "CREATE SHARED TABLE "+ns+".t (id INT PRIMARY KEY)")
 	r.Kill()
-	testkit.Eventually(t, patience, "writes are refused", func() bool {
+	testkit.Eventually(t, "writes are refused", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the first one waits
 		defer cancel()
 		_, err := s.Root().SQL(ctx, "INSERT INTO "+ns+".t VALUES (3)")

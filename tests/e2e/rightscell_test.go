@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/tests/rights"
 )
@@ -294,7 +295,7 @@ func tryHTTP(t *testing.T, c *blackbox.Client, sql string) (got heard) {
 // answer.
 func trySocket(t *testing.T, c *blackbox.Client, sql string) heard {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	socket, err := blackbox.Dial(ctx, c.URL, c.Header())
 	var refused *blackbox.Error

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // subscribe sends a subscribe message without options.
@@ -27,7 +28,7 @@ func send(t *testing.T, s *blackbox.Socket, message any) {
 // the greeting to credentials of the upgrade.
 func read(t *testing.T, s *blackbox.Socket) *blackbox.Message {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	for {
 		m, err := s.Read(ctx)

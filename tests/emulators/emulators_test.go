@@ -141,7 +141,7 @@ func (s session) job(text string) {
 	s.t.Helper()
 	ids := strings.Join(s.sql(text)[0], "', '") // one of the columns is the job's id
 	var job []string
-	testkit.Eventually(s.t, 2*time.Minute, text+" ends", func() bool {
+	testkit.Eventually(s.t, text+" ends", func() bool {
 		job = s.sql("SELECT finished_at, status, error FROM system.jobs WHERE job_id IN ('" + ids + "')")[0]
 		return job[0] != "NULL"
 	})

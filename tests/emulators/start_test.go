@@ -86,7 +86,7 @@ func serve(t *testing.T, cmd *exec.Cmd, address string) {
 			t.Logf("%s: %v\n%s", cmd.Path, err, &output)
 		}
 	})
-	testkit.Eventually(t, 2*time.Minute, "the emulator listens", func() bool {
+	testkit.Eventually(t, "the emulator listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil
 	})

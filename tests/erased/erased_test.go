@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/receipt"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
@@ -39,7 +38,7 @@ func (p *person) run(c *blackbox.Client, sql string, params ...any) *blackbox.Re
 func (p *person) job(column int, sql string) {
 	p.t.Helper()
 	row := p.run(p.root, sql).Strings()[0]
-	done := p.run(p.root, "WAIT FOR JOB '"+row[column]+"' TIMEOUT '120s'").Strings()[0]
+	done := p.run(p.root, "WAIT FOR JOB '"+row[column]+"'").Strings()[0]
 	if done[2] != "completed" {
 		p.t.Fatalf("%s: %v", sql, done)
 	}
@@ -119,7 +118,7 @@ func (p *person) putFile(c *blackbox.Client, group, path, content string) {
 func (p *person) wait(erasure string) {
 	p.t.Helper()
 	var state []string
-	testkit.Eventually(p.t, 3*time.Minute, "the erasure to end", func() bool {
+	testkit.Eventually(p.t, "the erasure to end", func() bool {
 		r, err := p.root.SQL(p.t.Context(), "SELECT status, receipt FROM system.erasures WHERE id = '"+erasure+"'")
 		if err != nil || len(r.Strings()) == 0 {
 			return false
@@ -217,7 +216,7 @@ func TestErase_cluster(t *testing.T) {
 		t.Fatalf("ERASE USER: %+v, %v", a, err)
 	}
 	erasure := a.Results[0].Strings()[0][0]
-	testkit.Eventually(t, time.Minute, "the job to miss the node", func() bool {
+	testkit.Eventually(t, "the job to miss the node", func() bool {
 		r, err := p.root.SQL(t.Context(), "SELECT error FROM system.jobs WHERE kind = 'erase'")
 		return err == nil && len(r.Strings()) == 1 && r.Strings()[0][0] != "NULL"
 	})

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // ErrMissing is returned where MariaDB is not installed.
@@ -118,7 +120,7 @@ func (s *Server) start(ctx context.Context, server string, install, common, more
 		return err
 	}
 	defer db.Close()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Patience)
 	defer cancel()
 	for db.PingContext(ctx) != nil {
 		select {

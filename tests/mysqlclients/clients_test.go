@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/mariadb"
 )
 
@@ -139,7 +140,7 @@ func (p program) run(t *testing.T, env []string) {
 	must(t, os.CopyFS(dir, os.DirFS(".")))
 	must(t, os.Symlink(filepath.Join(clients, "node", "node_modules"), filepath.Join(dir, "node", "node_modules")))
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Workload)
 	defer cancel()
 	words := strings.Fields(p.command)
 	for i, word := range words {

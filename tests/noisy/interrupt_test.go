@@ -80,7 +80,7 @@ const runningStatements = "SELECT id FROM system.processes WHERE user_id = 'nois
 
 // awaitRunning returns the id of the noisy user's statement, or "" if it is answered first.
 func awaitRunning(t *testing.T, root *blackbox.Client, answered <-chan struct{}) (id string) {
-	testkit.Eventually(t, testkit.Patience, "the statement runs", func() bool {
+	testkit.Eventually(t, "the statement runs", func() bool {
 		select {
 		case <-answered:
 			return true
@@ -97,7 +97,7 @@ func awaitRunning(t *testing.T, root *blackbox.Client, answered <-chan struct{})
 // insist runs a statement until it does not time out, and returns its rows.
 func insist(t *testing.T, c *blackbox.Client, sql string) (rows [][]string) {
 	t.Helper()
-	testkit.Eventually(t, testkit.Patience, "a statement ends in time", func() bool {
+	testkit.Eventually(t, "a statement ends in time", func() bool {
 		res, err := c.SQL(t.Context(), sql)
 		if errorCode(err) == "STATEMENT_TIMEOUT" {
 			return false

@@ -40,7 +40,8 @@ func TestNoisyNeighbours(t *testing.T) {
 	if *duration == 0 {
 		t.Skip("this test measures times, so it runs alone: make noisy")
 	}
-	server := testkit.Start(t, append(recommendedSettings(t), fmt.Sprint("GOMEMLIMIT=", heapTarget))...)
+	server := testkit.StartWithDefaultTimeouts(t,
+		append(recommendedSettings(t), fmt.Sprint("GOMEMLIMIT=", heapTarget))...)
 	pid, root := server.Process(t).PID(), server.Root()
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		t.Skip("this test reads the server's memory from /proc, which only Linux has")

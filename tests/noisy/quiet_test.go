@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 const insertEvery = 400 * time.Millisecond
@@ -39,7 +40,7 @@ func newQuietUser(t *testing.T, c *blackbox.Client) *quietUser {
 // measure inserts rows for the given time, starting after offset. A latency counts from when the
 // insert was due, so a stall counts for every insert that it delays. No request of a quiet user may fail.
 func (q *quietUser) measure(t *testing.T, offset, length time.Duration) (l latencies) {
-	ctx, cancel := context.WithTimeout(t.Context(), length+testkit.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), length+timelimit.Patience)
 	defer cancel()
 	start, count, first := time.Now().Add(offset), int(length/insertEvery), q.sent
 	due := func(i int) time.Time { return start.Add(time.Duration(i) * insertEvery) }

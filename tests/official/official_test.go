@@ -7,19 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
 // envClient is the path of the client's program; make official sets it.
 const envClient = "KALAM_OFFICIAL_CLIENT"
-
-// patience is for everything that the program does; it ends as soon as it has done it.
-const patience = 10 * time.Minute
 
 func TestRustClient(t *testing.T) {
 	program := os.Getenv(envClient)
@@ -28,7 +25,7 @@ func TestRustClient(t *testing.T) {
 	}
 	s := testkit.Start(t, "KALAMDB_LIVE_PUBLIC_CLIENTS=true")
 	server := s.Process(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Workload)
 	defer cancel()
 	c := exec.CommandContext(ctx, program, s.URL, blackbox.RootPassword)
 	var stderr bytes.Buffer

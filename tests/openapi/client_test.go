@@ -14,10 +14,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -114,7 +114,7 @@ func (c client) send(o *operation, a args) (*http.Response, []byte) {
 		c.t.Fatal(err)
 	}
 	req.Header = header
-	transport := &http.Transport{ResponseHeaderTimeout: 2 * time.Minute} // it follows no redirects
+	transport := &http.Transport{ResponseHeaderTimeout: timelimit.Patience} // it follows no redirects
 	defer transport.CloseIdleConnections()
 	res, err := transport.RoundTrip(req)
 	if err != nil {

@@ -110,18 +110,18 @@ func (p *Page) Follow(t *testing.T, at Place, files map[string]string) {
 		if err := end(cmd, syscall.SIGKILL); err != nil {
 			t.Errorf("the browser ends with %v", err)
 		}
-		testkit.Eventually(t, patience, "the browser's folder is gone", func() bool {
+		testkit.Eventually(t, "the browser's folder is gone", func() bool {
 			return os.RemoveAll(home) == nil // its other processes end later
 		})
 	}()
 
-	testkit.Eventually(t, patience, "the page shows the rows", func() bool {
+	testkit.Eventually(t, "the page shows the rows", func() bool {
 		return p.count("hello") > 0
 	})
 	const text = "and there it is"
 	there := p.count(text)
 	at.Type(t, Blocks(t, "README.md", "then")[0])
-	testkit.Eventually(t, patience, "the page shows the new row", func() bool {
+	testkit.Eventually(t, "the page shows the new row", func() bool {
 		return p.count(text) > there
 	})
 	at.Tell(t, "a live query in a browser")

@@ -18,9 +18,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-// patience bounds each wait, for machines that are busy.
-const patience = 2 * time.Minute
-
 // Place is a server with the programs around it.
 type Place struct {
 	Dir      string // the folder to type in; it is the home of the user too
@@ -61,7 +58,7 @@ func Serve(t *testing.T, server *exec.Cmd, url string) (stop func()) {
 		}
 	})
 	t.Cleanup(stop)
-	testkit.Eventually(t, patience, "the server is healthy", func() bool {
+	testkit.Eventually(t, "the server is healthy", func() bool {
 		return blackbox.Healthy(t.Context(), url)
 	})
 	return stop
@@ -189,11 +186,11 @@ func Try(t *testing.T, p Place) {
 			t.Errorf("the live query ends with %v\n%s", err, told.String())
 		}
 	}()
-	testkit.Eventually(t, patience, "the live query has its snapshot", func() bool {
+	testkit.Eventually(t, "the live query has its snapshot", func() bool {
 		return strings.Contains(told.String(), "hello from alice")
 	})
 	p.Type(t, Blocks(t, "README.md", "then")[0])
-	testkit.Eventually(t, patience, "the new row arrives", func() bool {
+	testkit.Eventually(t, "the new row arrives", func() bool {
 		return strings.Contains(told.String(), "and there it is")
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -100,7 +99,7 @@ func TestSearchByMeaning(t *testing.T) {
 	run(root, "CREATE VECTOR INDEX by_meaning ON app.notes (e)")
 	expectAnswer := func(question, word string) {
 		t.Helper()
-		testkit.Eventually(t, time.Minute, "all vectors", func() bool {
+		testkit.Eventually(t, "all vectors", func() bool {
 			return run(ana, "SELECT COUNT(*) FROM app.notes WHERE e IS NULL")[0][0] == "0"
 		})
 		found := run(ana, "SELECT body FROM app.notes WHERE e IS NOT NULL "+

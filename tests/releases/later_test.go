@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -66,7 +65,7 @@ func (s *server) laterAnswers() string {
 // await returns the answer to a query in the group once it contains text.
 func (s *server) await(sql, text string) (answer string) {
 	s.t.Helper()
-	testkit.Eventually(s.t, 2*time.Minute, sql+" returns "+text, func() bool {
+	testkit.Eventually(s.t, sql+" returns "+text, func() bool {
 		answer = s.ask(sql, "--group", "room-1")
 		return strings.Contains(answer, text)
 	})

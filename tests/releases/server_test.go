@@ -105,7 +105,7 @@ func (s *server) complete(sql string, flags ...string) string {
 	if json.Unmarshal([]byte(row), &job) != nil || job.ID == "" {
 		s.t.Fatalf("%s: %s", sql, row)
 	}
-	row = s.ask("WAIT FOR JOB '" + job.ID + "' TIMEOUT '2m'")
+	row = s.ask("WAIT FOR JOB '" + job.ID + "'")
 	if json.Unmarshal([]byte(row), &job) != nil || job.Status != "completed" {
 		s.t.Fatalf("%s: %s", sql, row)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 const size = 6
@@ -85,7 +86,7 @@ func prepare(dir string) (ports [size][3]int, err error) {
 
 // awaitPlacement waits until no node holds all shards any more, as the founders do at first.
 func (c *cluster) awaitPlacement(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Patience)
 	defer cancel()
 	root := &blackbox.Client{
 		URL: c.nodes[0].URL, Authorization: blackbox.Basic(blackbox.RootUser, blackbox.RootPassword),

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/sqllogic"
 )
 
@@ -28,10 +29,12 @@ const app = "app"
 type inProcess struct{ db *engine.Engine }
 
 func newInProcess(t *testing.T) inProcess {
-	db, err := engine.Open("", engine.Options{
+	o := engine.Options{
 		Storage: engine.Memory, Flows: flows.Open(flows.Options{}),
 		Models: engine.ModelOptions{Hosts: []string{"models.invalid"}}, // only defined, never called
-	})
+	}
+	timelimit.Fill(&o.Limits.StatementTimeout, &o.Limits.TransactionTimeout, &o.Live.RerunTimeout)
+	db, err := engine.Open("", o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -118,7 +118,7 @@ func (r *Runner) flush(ctx context.Context, space string, tables []string) error
 		if len(job.Rows) == 0 || len(job.Rows[0]) == 0 {
 			return fmt.Errorf("FLUSH TABLE %s names no job", t)
 		}
-		wait := "WAIT FOR JOB '" + job.Rows[0][0] + "' TIMEOUT '60s'"
+		wait := "WAIT FOR JOB '" + job.Rows[0][0] + "'"
 		if _, err := root.Run(ctx, wait); err != nil {
 			return err
 		}

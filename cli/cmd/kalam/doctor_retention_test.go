@@ -2,7 +2,6 @@ package main_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -22,7 +21,7 @@ func TestKalam_doctor_retention(t *testing.T) {
 	} {
 		testkit.Must(t, root, sql)
 	}
-	testkit.Eventually(t, time.Minute, "the job to fail", func() bool {
+	testkit.Eventually(t, "the job to fail", func() bool {
 		return len(testkit.Must(t, root, "SELECT 1 FROM system.jobs WHERE status = 'failed'").Strings()) == 1
 	})
 	for _, want := range []string{"the deletion is paused", "1 expire job failed"} {

@@ -31,7 +31,7 @@ func TestKalam_doctor(t *testing.T) {
 		"(INSERT INTO chat.rooms VALUES (NEW.id)) WITH (retries = 0)")
 	testkit.Must(t, root, "INSERT INTO chat.rooms VALUES (1)")
 	testkit.Must(t, root, "BACKUP DATABASE TO STORAGE safe")
-	testkit.Eventually(t, time.Minute, "a backup, and the flow to fail", func() bool {
+	testkit.Eventually(t, "a backup, and the flow to fail", func() bool {
 		return len(testkit.Must(t, root, "SELECT 1 FROM system.flow_dead_letters, system.backups "+
 			"WHERE system.backups.status = 'completed'").Strings()) == 1
 	})

@@ -158,7 +158,7 @@ func TestKalam_files_put_goes_on(t *testing.T) {
 		}
 		return rows[0][0]
 	}
-	testkit.Eventually(t, time.Minute, "a part has come", func() bool { return uploads("id") != "" })
+	testkit.Eventually(t, "a part has come", func() bool { return uploads("id") != "" })
 	cancel()
 	if err := cmd.Wait(); err == nil {
 		t.Fatal("it ended before it was killed")

@@ -2,7 +2,6 @@ package main_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -18,7 +17,7 @@ func TestKalam_flows(t *testing.T) {
 		testkit.Must(t, root, "CREATE FLOW chat."+flow+" ON INSERT OF chat.rooms DO (SELECT 1)")
 	}
 	testkit.Must(t, root, "INSERT INTO chat.rooms VALUES (1)")
-	testkit.Eventually(t, time.Minute, "both to have run", func() bool {
+	testkit.Eventually(t, "both to have run", func() bool {
 		got := testkit.Must(t, root,
 			"SELECT COUNT(*) FROM system.flow_runs WHERE status = 'completed'").Strings()
 		return got[0][0] == "2"

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -48,7 +47,7 @@ func TestKalam_import_goes_on_after_a_kill(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		testkit.Eventually(t, time.Minute, "the first rows", func() bool { return count() > before })
+		testkit.Eventually(t, "the first rows", func() bool { return count() > before })
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/client/clienttest"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -36,7 +36,7 @@ func newKalam(t *testing.T, env ...string) *kalam {
 // run returns what the process printed and its exit code.
 func (k *kalam) run(stdin string, args ...string) (out, errs string, code int) {
 	k.t.Helper()
-	ctx, cancel := context.WithTimeout(k.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(k.t.Context(), timelimit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, testkit.Binary(k.t, "kalam"), args...)
 	cmd.Env = append([]string{"HOME=" + k.home}, k.env...)
@@ -232,7 +232,7 @@ func TestKalam_follows_until_the_query_ends(t *testing.T) {
 	k.want(1, "", "ERROR LIVE_SHARED_TABLE", "", "--url", s.URL,
 		"-c", `\subscribe SELECT * FROM chat.rooms`)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, testkit.Binary(t, "kalam"), "--url", s.URL,
 		"--format", "ndjson", "-c", `\subscribe SELECT * FROM chat.messages`)

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // openTerminal returns both ends of a new pseudo-terminal of 80 columns.
@@ -114,7 +114,7 @@ func TestKalam_prompts_for_piped_input_only_with_f(t *testing.T) {
 		{nil, true, false},
 	} {
 		screen, tty := openTerminal(t)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), timelimit.Patience)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, testkit.Binary(t, "kalam"), append(c.args, "--url", s.URL, "-u", "alice", "--format", "ndjson")...)
 		cmd.Env = []string{"HOME=" + t.TempDir()}

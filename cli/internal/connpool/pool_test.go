@@ -84,7 +84,7 @@ func (f *fixture) wantEcho(t *testing.T, body string) {
 
 func (f *fixture) awaitClosed(t *testing.T) {
 	t.Helper()
-	testkit.Eventually(t, time.Minute, "all connections are closed", func() bool { return f.closed.Load() == f.opened.Load() })
+	testkit.Eventually(t, "all connections are closed", func() bool { return f.closed.Load() == f.opened.Load() })
 }
 
 func echo(w http.ResponseWriter, r *http.Request) {
@@ -183,7 +183,7 @@ func TestPool_neitherWaitsForAnUpgradeNorLeavesConnections(t *testing.T) {
 		echo(w, r)
 	})
 	f.pool.active.Add(1) // as if another request were running
-	testkit.Eventually(t, time.Minute, "an upgrade has begun", func() bool {
+	testkit.Eventually(t, "an upgrade has begun", func() bool {
 		f.wantEcho(t, "x")
 		return upgrades.Load() > 0
 	})
@@ -200,7 +200,7 @@ func TestPool_noticesThatAnIdleConnectionWasClosed(t *testing.T) {
 	f.wantEcho(t, "first")
 	f.CloseClientConnections()
 	c := f.pool.idle[0]
-	testkit.Eventually(t, time.Minute, "the connection is not usable", func() bool { return !c.usable() })
+	testkit.Eventually(t, "the connection is not usable", func() bool { return !c.usable() })
 	f.wantEcho(t, "second")
 }
 

@@ -123,7 +123,7 @@ func TestWrite_duringTransfers_system(t *testing.T) {
 	for range 3 {
 		s.dumpTo(loaded, func() {
 			before := s.rows(count)[0][0]
-			testkit.Eventually(t, testkit.Patience, "another transfer", func() bool { return s.rows(count)[0][0] != before })
+			testkit.Eventually(t, "another transfer", func() bool { return s.rows(count)[0][0] != before })
 		})
 		testkit.WantRows(t, loaded.root, "SELECT COUNT(*), SUM(balance), SUM(ABS(balance)) = 2 * ("+count+"), "+
 			"(SELECT COUNT(*) FROM app.*.entries) = 2 * ("+count+") FROM app.*.accounts", []string{"40", "0", "true", "true"})
@@ -145,7 +145,7 @@ func TestWrite_outlivesItsTransaction_system(t *testing.T) {
 		{"CREATE INDEX by_balance ON app.accounts (balance)", "tables of app were changed"},
 	} {
 		script, err := s.dump(func() {
-			testkit.Eventually(t, testkit.Patience, "the transaction to expire", func() bool {
+			testkit.Eventually(t, "the transaction to expire", func() bool {
 				return len(s.rows("SELECT * FROM system.transactions")) == 0
 			})
 			s.sql(c.write)

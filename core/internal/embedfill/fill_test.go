@@ -135,7 +135,7 @@ func TestFill_streamWithPausesIsEmbeddedOnce(t *testing.T) {
 		// Once a later row is filled, the filler has seen the pause.
 		f.Run(alice, "INSERT INTO app.notes (id, body) VALUES ($1, 'other')", i)
 		f.pass(1100 * time.Millisecond)
-		testkit.Eventually(t, time.Minute, "the later row", func() bool { return f.unfilled(alice, "notes") <= 1 })
+		testkit.Eventually(t, "the later row", func() bool { return f.unfilled(alice, "notes") <= 1 })
 	}
 	f.awaitFilled(alice, "notes")
 	f.wantSent("piece", 1)
@@ -184,10 +184,10 @@ func TestFill_leavesHalfOfTheCalls(t *testing.T) {
 	f.insertTexts(alice, "notes", "text", 9)
 	f.insertTexts(root, "notes", "text", 30) // a dba has no limit
 	f.pass(time.Minute)
-	testkit.Eventually(t, time.Minute, "half of the calls", func() bool { return f.unfilled(alice, "notes") <= 4 })
+	testkit.Eventually(t, "half of the calls", func() bool { return f.unfilled(alice, "notes") <= 4 })
 	f.insertTexts(bob, "notes", "text", 2)
 	f.pass(time.Minute)
-	testkit.Eventually(t, time.Minute, "other owners", func() bool { return f.unfilled(root, "*.notes") <= 4 })
+	testkit.Eventually(t, "other owners", func() bool { return f.unfilled(root, "*.notes") <= 4 })
 	f.Want(alice, "5", "SELECT COUNT(e) FROM app.notes")
 	for i := range 5 {
 		f.Run(alice, "SELECT EMBED('mini', $1)", fmt.Sprint("question ", i))
@@ -202,7 +202,7 @@ func TestFill_groupPaysForItsRows(t *testing.T) {
 	f.Run(root, "GRANT EXECUTE ON MODEL mini TO user; CREATE GROUP 'room'; ALTER GROUP 'room' ADD MEMBER 'bob'")
 	f.insertTexts(bob, "room.notes", "text", 3)
 	f.pass(time.Minute)
-	testkit.Eventually(t, time.Minute, "half of the calls", func() bool { return f.unfilled(bob, "room.notes") <= 1 })
+	testkit.Eventually(t, "half of the calls", func() bool { return f.unfilled(bob, "room.notes") <= 1 })
 	f.Want(bob, "2", "SELECT COUNT(e) FROM app.room.notes")
 	f.Run(bob, "SELECT EMBED('mini', 'a'), EMBED('mini', 'b'), EMBED('mini', 'c'), EMBED('mini', 'd')")
 }

@@ -58,7 +58,7 @@ func (f *fixture) pass(d time.Duration) { f.ahead.Add(int64(d)) }
 // await lets time pass quickly until a condition holds.
 func (f *fixture) await(what string, done func() bool) {
 	f.T.Helper()
-	testkit.Eventually(f.T, time.Minute, what, func() bool {
+	testkit.Eventually(f.T, what, func() bool {
 		f.pass(time.Second)
 		return done()
 	})

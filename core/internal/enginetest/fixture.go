@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Callers for tests. They need no accounts.
@@ -33,6 +33,12 @@ type Fixture struct {
 	Opts engine.Options
 }
 
+// Open is engine.Open with the timeouts of package timelimit wherever o has none.
+func Open(dir string, o engine.Options) (*engine.Engine, error) {
+	timelimit.Fill(&o.Limits.StatementTimeout, &o.Limits.TransactionTimeout, &o.Live.RerunTimeout)
+	return engine.Open(dir, o)
+}
+
 // New opens an engine in dir.
 func New(t *testing.T, dir string, o engine.Options) *Fixture {
 	t.Helper()
@@ -45,7 +51,7 @@ func New(t *testing.T, dir string, o engine.Options) *Fixture {
 // Open opens the engine with the current Dir and Opts.
 func (f *Fixture) Open() {
 	f.T.Helper()
-	db, err := engine.Open(f.Dir, f.Opts)
+	db, err := Open(f.Dir, f.Opts)
 	if err != nil {
 		f.T.Fatal(err)
 	}
@@ -129,14 +135,8 @@ func (f *Fixture) Job(id engine.Identity, sql string) string {
 	return rows[0][0].Str()
 }
 
-// Patience is how long a job or a transaction may take. With the race detector and other tests
-// beside it, the work of seconds can exceed the engine's default of a minute.
-const Patience = testkit.Slower * testkit.Patience
-
 // WaitFor returns the statement that waits for a job.
-func WaitFor(job string) string {
-	return fmt.Sprintf("WAIT FOR JOB '%s' TIMEOUT '%.0fs'", job, Patience.Seconds())
-}
+func WaitFor(job string) string { return "WAIT FOR JOB '" + job + "'" }
 
 // RunJob runs a statement that starts one job, waits for the job to end with the given status,
 // and returns its message.

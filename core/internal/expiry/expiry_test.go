@@ -43,7 +43,7 @@ func start(t *testing.T) *server {
 func (s *server) expire(jobs int) {
 	s.T.Helper()
 	s.Run(root, "RUN FLOW system.delete_old_rows")
-	testkit.Eventually(s.T, time.Minute, "the jobs to end", func() bool {
+	testkit.Eventually(s.T, "the jobs to end", func() bool {
 		return s.Rows(root, "SELECT COUNT(*), COUNT(finished_at) FROM system.jobs WHERE kind = 'expire'") ==
 			fmt.Sprint(jobs, jobs)
 	})

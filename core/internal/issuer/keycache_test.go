@@ -17,8 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-const patience = time.Minute
-
 func (f *fixture) longToken() string {
 	return f.Token("ana", object{"exp": f.Now().Add(100 * time.Hour).Unix()})
 }
@@ -85,7 +83,7 @@ func TestVerifier_RefreshesAheadOfExpiry(t *testing.T) {
 	f.advance(9 * time.Minute)
 	f.accepts(token) // while the provider has not answered
 	close(release)
-	testkit.Eventually(t, patience, "the withdrawn key is refused", func() bool {
+	testkit.Eventually(t, "the withdrawn key is refused", func() bool {
 		_, _, err := f.verifier.Verify(t.Context(), token)
 		return fault.Is(err, fault.InvalidCredentials)
 	})

@@ -36,7 +36,7 @@ func openInspected(t *testing.T, dir string, o engine.Options) (fixture, *store.
 // awaitCount waits until a stored system table has that many documents in all shards.
 func (f fixture) awaitCount(db *store.DB, k *catalog.Kept, want int) {
 	f.T.Helper()
-	testkit.Eventually(f.T, 30*time.Second, "the documents of "+string(k.Table().Name), func() bool {
+	testkit.Eventually(f.T, "the documents of "+string(k.Table().Name), func() bool {
 		v, n := db.View(), 0
 		defer v.Release()
 		for s := range db.Shards() {

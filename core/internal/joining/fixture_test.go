@@ -81,7 +81,7 @@ func (f fixture) wantMembers(group, want string) {
 func (f fixture) job(by engine.Identity, sql string) (firstColumn string) {
 	f.T.Helper()
 	row := f.Run(by, sql).Rows[0]
-	if r := f.Run(root, "WAIT FOR JOB '"+row[len(row)-1].Str()+"' TIMEOUT '120s'").Rows[0]; r[2].Str() != "completed" {
+	if r := f.Run(root, "WAIT FOR JOB '"+row[len(row)-1].Str()+"'").Rows[0]; r[2].Str() != "completed" {
 		f.T.Fatalf("%s: the job is %s: %s", sql, r[2].Str(), r[12].Text())
 	}
 	return row[0].Str()

@@ -207,7 +207,7 @@ func TestSnapshot_releaseFreesTheOtherNodesView(t *testing.T) {
 	v, _ := l.view()
 	l.put([]string{"k"}, func() string { return "v" })
 	v.Release()
-	testkit.Eventually(t, time.Minute, "only the current view is open", func() bool { return l.db.OpenViews() == 1 })
+	testkit.Eventually(t, "only the current view is open", func() bool { return l.db.OpenViews() == 1 })
 }
 
 func TestShards_Leave_endsTheCallsOfIdleTransactions(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 var nobody engine.Identity
@@ -27,7 +28,7 @@ func (w *world) nextMail(to string) string {
 			w.T.Fatalf("want a mail to %s, got %+v", to, m)
 		}
 		return m.body
-	case <-time.After(time.Minute):
+	case <-time.After(timelimit.Patience):
 		w.T.Fatalf("no mail to %s", to)
 		return ""
 	}
@@ -219,7 +220,7 @@ func TestService_CodeSurvivesAnOutage(t *testing.T) {
 	var relay outage
 	w := open(t, "", func(o *engine.Options) { withGuests(o); relay.install(o) })
 	w.want("", w.requestCode("ana@example.com"))
-	testkit.Eventually(t, time.Minute, "an attempt has failed", func() bool { return relay.lastBody.Load() != nil })
+	testkit.Eventually(t, "an attempt has failed", func() bool { return relay.lastBody.Load() != nil })
 	relay.over.Store(true)
 	w.identify(w.useCode(nobody, "ana@example.com", codePattern.FindString(w.nextMail("ana@example.com"))))
 }

@@ -61,7 +61,7 @@ func (w *world) dueGuests() []ident.UserID {
 // awaitRows waits until a query has a result.
 func (w *world) awaitRows(want, sql string) {
 	w.T.Helper()
-	testkit.Eventually(w.T, time.Minute, sql+" is "+want, func() bool { return w.Rows(root, sql) == want })
+	testkit.Eventually(w.T, sql+" is "+want, func() bool { return w.Rows(root, sql) == want })
 }
 
 func TestService_GuestKeepsItsRowsWhenItUpgrades(t *testing.T) {

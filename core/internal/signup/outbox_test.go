@@ -41,7 +41,7 @@ func (w *world) metric(name string) string {
 
 func (w *world) awaitMetric(name, want string) {
 	w.T.Helper()
-	testkit.Eventually(w.T, time.Minute, name+" is "+want, func() bool { return w.metric(name) == want })
+	testkit.Eventually(w.T, name+" is "+want, func() bool { return w.metric(name) == want })
 }
 
 func TestService_MailSurvivesAnOutageAndARestart(t *testing.T) {
@@ -52,7 +52,7 @@ func TestService_MailSurvivesAnOutageAndARestart(t *testing.T) {
 	for range 3 {
 		w.want("", w.requestReset("ben@example.com"))
 	}
-	testkit.Eventually(t, time.Minute, "each request has had an attempt", func() bool {
+	testkit.Eventually(t, "each request has had an attempt", func() bool {
 		return w.DB.Signup().MailStats().FailedAttempts >= 3
 	})
 	w.awaitMetric("mails_pending", "1")

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMain(m *testing.M) {
@@ -116,7 +117,7 @@ func (w *world) token(action, to string) string {
 			w.T.Fatalf("want a mail to %s about %s, got %+v", to, action, m)
 		}
 		return match[1]
-	case <-time.After(time.Minute):
+	case <-time.After(timelimit.Patience):
 		w.T.Fatalf("no mail to %s", to)
 		return ""
 	}
@@ -447,7 +448,7 @@ func TestService_RestartRestoreAndErasure(t *testing.T) {
 	w.want("", w.requestReset("ana@example.com"))
 	token = w.token("reset", "ana@example.com")
 	w.Run(root, "ERASE USER 'ana'")
-	testkit.Eventually(t, time.Minute, "the erasure has completed", func() bool {
+	testkit.Eventually(t, "the erasure has completed", func() bool {
 		return w.Rows(root, "SELECT status FROM system.erasures") == "completed"
 	})
 	w.Want(root, "0", "SELECT COUNT(*) FROM system.audit_log WHERE actor = 'ana' OR object = 'ana'")

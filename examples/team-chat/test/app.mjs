@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { createClient } from "@kalamdb/client";
 import { chromium } from "playwright-core";
-import { binaries, end, freePort, until } from "../../../sdk/typescript/test/server.mjs";
+import { binaries, end, freePort, patience, serverTimeouts, until } from "../../../sdk/typescript/test/server.mjs";
 import { desktop } from "./page.mjs";
 
 export const folder = join(import.meta.dirname, "..");
@@ -45,6 +45,7 @@ export class App {
         DATA_DIR: this.dir,
         PORT: this.port,
         KALAM_PORT: this.databasePort,
+        ...serverTimeouts,
         ...env,
       },
     });
@@ -95,7 +96,7 @@ export class App {
   /** Opens a page with a browser profile of its own. */
   async open(address = this.url, options = {}) {
     const page = await this.browser.newPage({ viewport: desktop, locale: "en-US", ...options });
-    page.setDefaultTimeout(Number(process.env.KALAM_WAIT_MS ?? 60_000));
+    page.setDefaultTimeout(Number(process.env.KALAM_WAIT_MS ?? patience));
     page.on("pageerror", (error) => this.problems.push(error.stack));
     page.on("dialog", (dialog) =>
       dialog.type() === "confirm" ? dialog.accept() : this.problems.push("a script opened a dialog"),

@@ -15,7 +15,12 @@ from kalamdb import AsyncClient, Client
 
 REPOSITORY = Path(__file__).parents[3]
 PASSWORD = "a password for tests"
-PATIENCE = 120.0  # seconds; only a failing test waits this long
+PATIENCE = 180.0  # seconds, as in internal/testkit/timelimit; only a failing test waits this long
+SERVER_TIMEOUTS = dict(
+    line.split("=")
+    for line in (REPOSITORY / "internal/testkit/timelimit/server.env").read_text().splitlines()
+    if line.startswith("KALAMDB_")
+)
 
 
 def unique(prefix: str) -> str:
@@ -76,6 +81,7 @@ class Server:
             **self.settings,
         }
         env = {k: v for k, v in os.environ.items() if not k.startswith("KALAMDB_")}
+        env |= SERVER_TIMEOUTS
         env |= {f"KALAMDB_{name}": value for name, value in settings.items()}
         log = self.folder / "server.log"
         with log.open("wb") as output:

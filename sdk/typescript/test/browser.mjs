@@ -5,11 +5,12 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { end, until } from "./server.mjs";
+import { patience } from "./patience.mjs";
 
 function find() {
   for (const name of ["chromium", "chromium-browser", "google-chrome"]) {
     try {
-      execFileSync(name, ["--version"], { stdio: "ignore", timeout: 20_000 });
+      execFileSync(name, ["--version"], { stdio: "ignore", timeout: patience });
       return name;
     } catch {
       // not this one

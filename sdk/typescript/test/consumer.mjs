@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { binaries, password } from "./server.mjs";
+import { patience } from "./patience.mjs";
 
 const root = resolve(import.meta.dirname, "..");
 const read = (name) => readFileSync(join(root, name), "utf8");
@@ -89,7 +90,7 @@ export class Consumer {
 
 async function run(name, args, options) {
   try {
-    const { stdout } = await promisify(execFile)(name, args, { timeout: 120_000, maxBuffer: 1 << 26, ...options });
+    const { stdout } = await promisify(execFile)(name, args, { timeout: patience, maxBuffer: 1 << 26, ...options });
     return stdout;
   } catch (e) {
     throw new Error(`${name} ${args.join(" ")}: ${e.message}\n${e.stdout}\n${e.stderr}`);

@@ -130,7 +130,7 @@ export function watch(db, sql, options = {}, method = "live") {
   view.shows = (want) => until(() => {
     if (view.error) throw view.error;
     return view.texts() === want;
-  }, `${sql} shows ${want}`, 20_000).catch((error) => {
+  }, `${sql} shows ${want}`).catch((error) => {
     throw new Error(`${error.message}; it shows ${view.texts()}`);
   });
   return view;

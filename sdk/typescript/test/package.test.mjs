@@ -83,7 +83,7 @@ test("the package, installed elsewhere", async (t) => {
 
   await t.test("has a hook that subscribes as often as it must", { skip: noBrowser }, async (t) => {
     await server.sql("INSERT INTO app.t (id, room, text) VALUES (1, 'a', 'a1'), (2, 'b', 'b1')", "alice");
-    for (const name of ["react.app.mjs", "react.page.mjs"]) {
+    for (const name of ["patience.mjs", "react.app.mjs", "react.page.mjs"]) {
       copyFileSync(join(import.meta.dirname, name), join(consumer.dir, name));
     }
     consumer.write("render.mjs", `import { createClient } from "@kalamdb/client";

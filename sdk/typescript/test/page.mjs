@@ -1,5 +1,6 @@
 // Runs in the browser: drives the client and reports what it saw.
 import { createClient } from "/dist/index.js";
+import { patience } from "./patience.mjs";
 
 const { url, token, proxied, strict } = Object.fromEntries(new URLSearchParams(location.search));
 const report = (what) => fetch("/report", { method: "POST", body: JSON.stringify(what) });
@@ -13,7 +14,7 @@ try {
     await db.query("INSERT INTO app.t (id, text) VALUES ($1, $2)", [BigInt(i), "grüße 😀"]);
     if (i % 10 === 5) await fetch("/cut", { method: "POST" });
   }
-  const end = Date.now() + 20_000;
+  const end = Date.now() + patience;
   while (rows.length < 40 && Date.now() < end) await new Promise((done) => setTimeout(done, 10));
   const wrong = await db.query("SELECT * FROM app.nothing").catch((e) => e.code);
   const refused = await createClient({ url: strict, auth: { token } }).query("SELECT 1").catch((e) => e.message);

@@ -3,6 +3,7 @@ import { createClient } from "@kalamdb/client";
 import { usePresence } from "@kalamdb/client/react";
 import { createElement, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
+import { patience } from "./patience.mjs";
 
 const { url, ...tokens } = Object.fromEntries(new URLSearchParams(location.search));
 const report = (what) => fetch("/report", { method: "POST", body: JSON.stringify(what) });
@@ -31,7 +32,7 @@ function show(client) {
     render: (row) => root.render(createElement(StrictMode, null, createElement(Room, { client, row }))),
     unmount: () => root.unmount(),
     async until(text) {
-      const end = Date.now() + 60_000;
+      const end = Date.now() + patience;
       while (place.innerText !== text) {
         if (Date.now() > end) throw new Error(`not "${text}" but "${place.innerText}"; sent ${sent}`);
         await new Promise((done) => setTimeout(done, 5));

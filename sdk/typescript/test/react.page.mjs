@@ -4,6 +4,7 @@ import { configureQueries } from "@kalamdb/client/queries";
 import { createElement } from "react";
 import { createRoot, hydrateRoot } from "react-dom/client";
 import { App } from "./react.app.mjs";
+import { patience } from "./patience.mjs";
 
 const { url, token } = Object.fromEntries(new URLSearchParams(location.search));
 const report = (what) => fetch("/report", { method: "POST", body: JSON.stringify(what) });
@@ -21,7 +22,7 @@ class Recorded extends WebSocket {
 /** Waits until the page shows a text and no more than that, or for something else. */
 async function until(what) {
   const is = typeof what === "string" ? () => document.body.innerText.trim() === what : what;
-  const end = Date.now() + 60_000;
+  const end = Date.now() + patience;
   while (!is()) {
     if (Date.now() > end) throw new Error(`not ${what} but "${document.body.innerText}"; sent ${sent}`);
     await new Promise((done) => setTimeout(done, 5));

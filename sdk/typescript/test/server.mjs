@@ -6,13 +6,19 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { patience } from "./patience.mjs";
 
 const secret = "a-secret-of-tests-of-at-least-32-bytes";
 export const password = "root-password-of-tests";
 const here = dirname(fileURLToPath(import.meta.url));
 export const binaries = resolve(process.env.KALAM_TEST_BINARIES ?? join(here, "../../../bin"));
 
-export const patience = 60_000;
+export { patience };
+
+/** The generous timeouts of test servers, as environment variables. */
+export const serverTimeouts = Object.fromEntries(
+  readFileSync(join(here, "../../../internal/testkit/timelimit/server.env"), "utf8")
+    .match(/^KALAMDB_\S+/gm).map((line) => line.split("=")));
 
 const given = new Set();
 
@@ -70,7 +76,7 @@ export function tokenOf(user, seconds = 3600) {
 }
 
 /** Ends a process, by force when it takes too long: then it fails. */
-export async function end(process, signal = "SIGTERM", within = 30_000) {
+export async function end(process, signal = "SIGTERM", within = patience) {
   if (process.pid === undefined || process.exitCode !== null || process.signalCode !== null) return;
   const ended = new Promise((done) => process.once("exit", done));
   process.kill(signal);
@@ -112,6 +118,7 @@ export class Server {
         KALAMDB_STORAGE_DATA_DIR: join(this.dir, "data"),
         KALAMDB_AUTH_ROOT_PASSWORD: password,
         KALAMDB_AUTH_JWT_SECRET: secret,
+        ...serverTimeouts,
         ...this.env,
       },
     });

@@ -7,6 +7,7 @@ import { chromium } from "playwright-core";
 import { pages } from "./browser.mjs";
 import { appServer } from "./device.mjs";
 import { Proxy } from "./proxy.mjs";
+import { patience } from "./patience.mjs";
 
 const executablePath = process.env.PATH.split(delimiter)
   .flatMap((folder) => ["chromium", "chromium-browser", "google-chrome"].map((name) => join(folder, name))).find(existsSync);
@@ -23,7 +24,7 @@ export async function browserApp(t, script, tables) {
   const proxy = await Proxy.start(t, server.url);
   const browser = await launchBrowser();
   const context = await browser.newContext();
-  context.setDefaultTimeout(120_000);
+  context.setDefaultTimeout(patience);
   const errors = [];
   context.on("weberror", (e) => errors.push(e.error().stack));
   t.after(async () => {

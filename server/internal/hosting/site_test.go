@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 var script = strings.Repeat("console.log('hello');\n", 100)
@@ -197,7 +198,7 @@ func TestSite_Serve_fullCache(t *testing.T) {
 		return e.gzipped != nil
 	}
 	write(t, s.dir, "a.js", script)
-	for i, deadline := 0, time.Now().Add(time.Minute); compressed(strconv.Itoa(i)); i++ {
+	for i, deadline := 0, time.Now().Add(timelimit.Patience); compressed(strconv.Itoa(i)); i++ {
 		if time.Now().After(deadline) || s.cache.bytes > s.cache.limit {
 			t.Fatalf("the cache still compresses with %d of %d bytes", s.cache.bytes, s.cache.limit)
 		}

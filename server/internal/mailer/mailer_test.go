@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/internal/mailer"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
@@ -78,7 +79,7 @@ func (s *smtpServer) next(t *testing.T) receivedMail {
 	select {
 	case m := <-s.received:
 		return m
-	case <-time.After(time.Minute):
+	case <-time.After(timelimit.Patience):
 		t.Fatal("no mail arrived")
 		return receivedMail{}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
@@ -39,7 +40,7 @@ func dial(t testing.TB, s *servertest.Server) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = socket.Close() })
-	if err := socket.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := socket.SetDeadline(time.Now().Add(timelimit.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	return &client{t: t, net: socket}

@@ -175,7 +175,7 @@ func TestS3_Sweep_packages(t *testing.T) {
 	n := newNetwork(t, object.Options{Timeout: 2 * time.Second, Attempts: 1})
 	err := n.bucket.Put(t.Context(), "x", big(40, func(i int) {
 		if i == 30 { // some parts are there, and the rest is lost with the server
-			testkit.Eventually(t, testkit.Patience, "the server has a part", func() bool {
+			testkit.Eventually(t, "the server has a part", func() bool {
 				return len(n.stored(t)) > 0
 			})
 			n.server.Stop(t)
@@ -234,7 +234,7 @@ func TestS3_isFull_packages(t *testing.T) {
 	}
 	// The first part that fails cancels the others. The server notices that only later, and holds
 	// their space until then. Space that our upload had left behind would never come back.
-	testkit.Eventually(t, testkit.Patience, "the failed uploads' space is free", func() bool {
+	testkit.Eventually(t, "the failed uploads' space is free", func() bool {
 		err := b.Put(t.Context(), "small", func(w io.Writer) error {
 			_, err := io.WriteString(w, "x")
 			return err

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -144,7 +143,7 @@ func (f *table) check(t *testing.T) {
 	testkit.Must(t, f.client, f.insert("b", 12, 13))
 	f.run(t, "FLUSH TABLE "+f.name)
 	f.run(t, "COMPACT TABLE "+f.name)
-	testkit.Eventually(t, 2*time.Minute, "the files that were merged are gone", func() bool {
+	testkit.Eventually(t, "the files that were merged are gone", func() bool {
 		return !strings.Contains(fmt.Sprint(testkit.Must(t, f.root, "SHOW MANIFEST FOR "+f.name).
 			Strings()), "dying")
 	})
@@ -180,7 +179,7 @@ func (f *table) run(t *testing.T, sql string) {
 
 func wait(t *testing.T, c *blackbox.Client, job string) string {
 	t.Helper()
-	testkit.Must(t, c, "WAIT FOR JOB '"+job+"' TIMEOUT '15s'")
+	testkit.Must(t, c, "WAIT FOR JOB '"+job+"'")
 	return job
 }
 

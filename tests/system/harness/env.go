@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // Patience limits every wait. It is long enough for a busy machine.
-const Patience = 2 * time.Minute
+const Patience = timelimit.Patience
 
 // Config holds what all runs share.
 type Config struct {

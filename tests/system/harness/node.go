@@ -100,6 +100,7 @@ func (e *Env) launch(n *Node, extra ...string) (err error) {
 	n.process, err = blackbox.Launch(blackbox.Options{
 		Binary: command[0], Args: command[1:], Host: n.host, Port: n.port, DataDir: n.DataDir,
 		LogFile: n.logFile(), Env: slices.Concat(env, n.cluster, e.settings, extra),
+		DefaultTimeouts: true,
 	})
 	return err
 }

@@ -198,7 +198,7 @@ func TestBudget_isRemoved(t *testing.T) {
 		t.Errorf("%d budgets are left, and the erased user is in %v", f.storedBudgets(), files)
 	}
 	f.Run(root, "DROP USER 'dropped'; CREATE USER 'dropped' WITH API KEY; DROP GROUP 'g'")
-	testkit.Eventually(t, time.Minute, "the dropped owners' budgets go", func() bool { return f.storedBudgets() == 1 })
+	testkit.Eventually(t, "the dropped owners' budgets go", func() bool { return f.storedBudgets() == 1 })
 
 	f.move(50 * time.Minute)
 	f.useUp(bob, 2)
@@ -207,7 +207,7 @@ func TestBudget_isRemoved(t *testing.T) {
 		t.Errorf("a sweep left %d budgets: %v", f.storedBudgets(), err)
 	}
 	f.useUp(bob, 0)
-	testkit.Eventually(t, time.Minute, "the schedule removes the last budget", func() bool {
+	testkit.Eventually(t, "the schedule removes the last budget", func() bool {
 		f.move(time.Hour)
 		return f.storedBudgets() == 0
 	})

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -31,14 +30,14 @@ func TestCall_purchase(t *testing.T) {
 		}
 		return msgs
 	}
-	testkit.Eventually(t, time.Minute, "the snapshot arrives", func() bool { return len(poll()) > 0 })
+	testkit.Eventually(t, "the snapshot arrives", func() bool { return len(poll()) > 0 })
 
 	got := s.Run(alice, "CALL app.buy(?)", "hat")
 	if got.Affected != 1 || got.Seq == "" || got.Columns[0].Name != "id" {
 		t.Errorf("result: %+v", got)
 	}
 	s.Want(alice, got.Rows[0][0].Text()+" hat alice", "SELECT * FROM app.orders")
-	testkit.Eventually(t, time.Minute, "the change arrives", func() bool { return len(poll()) > 0 })
+	testkit.Eventually(t, "the change arrives", func() bool { return len(poll()) > 0 })
 
 	if err := s.Fails(alice, fault.Raised, "CALL app.buy('car')"); fault.From(err).Message != "not enough credit" {
 		t.Error(err)
@@ -233,7 +232,7 @@ func TestCall_definerChanges(t *testing.T) {
 	s.Run(dana, createBuy)
 	s.Run(alice, buy)
 	s.Run(root, "ERASE USER 'dana'")
-	testkit.Eventually(t, time.Minute, "the definer is erased", func() bool {
+	testkit.Eventually(t, "the definer is erased", func() bool {
 		return !strings.Contains(s.Rows(root, "SHOW PROCEDURES"), "dana")
 	})
 	s.Fails(alice, fault.PermissionDenied, buy)

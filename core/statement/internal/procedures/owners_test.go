@@ -46,7 +46,7 @@ func TestOwnerValues_readAndWrite(t *testing.T) {
 	s.Fails(alice, fault.Raised, `CALL app.move('{"to": "bob"}')`)
 	s.Want(root, "alice 91\nbob 15\nteam 8", allWallets)
 	s.Want(bob, "0", "SELECT COUNT(*) FROM app.orders")
-	testkit.Eventually(t, testkit.Patience, "the use of alice's rows is audited", func() bool {
+	testkit.Eventually(t, "the use of alice's rows is audited", func() bool {
 		return s.Rows(root, "SELECT DISTINCT object FROM system.audit_log WHERE actor = 'bob' AND acting_for = 'alice'") == "app.wallets"
 	})
 

@@ -112,7 +112,7 @@ func TestVisitor_shareLinkEndsWithItsOwner(t *testing.T) {
 		if strings.HasPrefix(sql, "DROP") {
 			s.Run(root, "ERASE USER 'alice'")
 		}
-		testkit.Eventually(t, testkit.Patience, "the id is free", func() bool {
+		testkit.Eventually(t, "the id is free", func() bool {
 			_, err := s.DB.Query(t.Context(), root, "CREATE USER 'alice' WITH PASSWORD 'long enough'")
 			return err == nil
 		})

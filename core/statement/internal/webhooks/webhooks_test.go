@@ -287,7 +287,7 @@ func TestWebhook_restores(t *testing.T) {
 	f.Complete("BACKUP NAMESPACE app TO STORAGE safe PATH 'one'")
 	f.deliver("handled", 10)
 	moment := time.Now().UTC().Add(2 * time.Millisecond)
-	testkit.Eventually(t, time.Minute, "the moment has passed", func() bool {
+	testkit.Eventually(t, "the moment has passed", func() bool {
 		return time.Since(moment) > 2*time.Millisecond
 	})
 	until := " UNTIL '" + moment.Format("2006-01-02 15:04:05.000") + "'"

@@ -121,7 +121,8 @@ func server(ctx context.Context, bin, url string) (*blackbox.Client, func(), err
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := blackbox.Start(ctx, blackbox.Options{Binary: bin, DataDir: filepath.Join(dir, "data")})
+	p, err := blackbox.Start(ctx, blackbox.Options{Binary: bin, DefaultTimeouts: true,
+		DataDir: filepath.Join(dir, "data")})
 	if err != nil {
 		return nil, nil, errors.Join(err, os.RemoveAll(dir))
 	}
