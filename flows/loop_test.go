@@ -178,9 +178,9 @@ func TestLoop_pagesGoWithTheirRun(t *testing.T) {
 	}
 }
 
-// It runs alone: its long query yields to every other goroutine, and so times out beside busy tests.
 func TestLoop_refused(t *testing.T) {
 	skipIfShort(t)
+	t.Parallel()
 	s := openShop(t, flows.Options{})
 	loop := func(name, body string) string { return "FOR EACH " + name + " IN (SELECT 1 AS n) DO (" + body + ")" }
 	for _, steps := range []string{

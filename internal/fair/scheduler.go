@@ -37,9 +37,10 @@ const (
 //
 // A Scheduler is safe for concurrent use.
 type Scheduler struct {
-	slots int
-	epoch time.Time
-	idle  func() int // returns the number of idle processors
+	slots   int
+	epoch   time.Time
+	idle    func() int // returns the number of idle processors
+	gosched func()     // runtime.Gosched, except in tests
 
 	waitingUsers atomic.Int32 // len(queues), for reading without mu
 
@@ -66,7 +67,8 @@ func NewScheduler() *Scheduler { return newScheduler(processors, idleProcessors)
 
 func newScheduler(slots int, idle func() int) *Scheduler {
 	return &Scheduler{
-		slots: slots, idle: idle, epoch: time.Now(), queues: make(map[ident.UserID]*taskQueue),
+		slots: slots, idle: idle, gosched: runtime.Gosched, epoch: time.Now(),
+		queues: make(map[ident.UserID]*taskQueue),
 	}
 }
 
@@ -107,9 +109,7 @@ func (s *Scheduler) takeTurn(ctx context.Context, t *Task) {
 			s.leave(t)
 		}
 	}
-	now := s.now()
-	t.waited.Add(now - began)
-	t.due.Store(now + int64(timeSlice))
+	t.startSlice(began)
 }
 
 // leave takes a task out of its slot or its queue.

@@ -52,6 +52,31 @@ func TestScheduler_sharesByUser(t *testing.T) {
 	})
 }
 
+func TestTask_getsWholeSlicesOnABusyServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const others, step, work = 10 * timeSlice, timeSlice / 100, 50 * timeSlice
+		s, yields := newScheduler(1, busy), 0
+		s.gosched = func() {
+			yields++
+			<-time.After(others)
+		}
+		ctx, task := s.Start(t.Context(), "a")
+		defer task.Pause()
+		ctx, cancel := WithRunTimeout(ctx, 2*work, time.Hour)
+		defer cancel()
+		for range work / step {
+			<-time.After(step)
+			task.Yield(ctx)
+		}
+		if yields != int(work/timeSlice) {
+			t.Errorf("the task yielded %d times in %d time slices", yields, work/timeSlice)
+		}
+		if ctx.Err() != nil {
+			t.Error("other goroutines' time counted against the task's timeout")
+		}
+	})
+}
+
 func TestScheduler_shortTasksNeverWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScheduler(1, busy)

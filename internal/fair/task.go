@@ -3,7 +3,6 @@ package fair
 import (
 	"container/list"
 	"context"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +21,7 @@ type Task struct {
 	scheduled atomic.Bool  // it has asked for a slot
 	due       atomic.Int64 // when it must next take a turn; 0 while its clock is stopped
 	used      atomic.Int64 // how much of the grace period had passed when the clock was stopped
-	waited    atomic.Int64 // total time spent waiting for slots
+	waited    atomic.Int64 // total time spent waiting for turns
 
 	// Guarded by Scheduler.mu.
 	granted int64         // when it got its slot
@@ -89,8 +88,19 @@ func (t *Task) Yield(ctx context.Context) {
 	}
 	if now >= due {
 		t.scheduler.takeTurn(ctx, t)
-		runtime.Gosched() // let short requests go first
+		// Let short requests go first. On a busy server that takes longer than a time slice, so it
+		// counts as waiting. Otherwise the task would yield again at once, and hardly ever run.
+		began := t.scheduler.now()
+		t.scheduler.gosched()
+		t.startSlice(began)
 	}
+}
+
+// startSlice gives the task a whole time slice, after a wait that began at the given time.
+func (t *Task) startSlice(waitBegan int64) {
+	now := t.scheduler.now()
+	t.waited.Add(now - waitBegan)
+	t.due.Store(now + int64(timeSlice))
 }
 
 // Pause frees the task's slot and stops its clock until the next Yield. Call it before a wait
