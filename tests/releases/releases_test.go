@@ -35,13 +35,40 @@ func TestDirectories_answerAsTheirReleaseDid(t *testing.T) {
 			t.Parallel()
 			want, later := recorded(t, release, engine)
 			dir := unpacked(t, archive)
-			s := start(t, dir, "KALAMDB_STORAGE_ENGINE="+engine)
-			compare(t, s.answers(), want)
-			if later != "" {
-				compare(t, s.laterAnswers(), later)
+			s := start(t, dir, append(settings(t, release), "KALAMDB_STORAGE_ENGINE="+engine,
+				"KALAMDB_AUTH_JWT_SECRET=")...) // the stored secret, which signed the saved tokens
+			name := filepath.Base(release)
+			additions, known := laterQuestions[name]
+			if !known {
+				t.Fatalf("add release %s to laterQuestions", name)
 			}
+			s.onlyCodes = len(additions) > 1 // as recorded since 0.3
+			compare(t, s.answers(), want)
+			var got strings.Builder
+			for _, answers := range additions {
+				got.WriteString(answers(s))
+			}
+			compare(t, got.String(), later)
 		})
 	}
+}
+
+// laterQuestions ask about the features that each release has beyond those of 0.1.
+var laterQuestions = map[string][]func(*server) string{
+	"18c7545":  nil,
+	"45871678": {(*server).laterAnswers},
+	"d955520c": {(*server).laterAnswers, answersOf03},
+	"95c1744f": {(*server).laterAnswers, answersOf03, answersOf04},
+}
+
+// settings returns the environment variables with which a release's data was made.
+func settings(t *testing.T, release string) []string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(release, "settings"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(text))
 }
 
 // recorded returns a release's answers: those to the questions that release 0.1 could answer, and

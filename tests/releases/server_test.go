@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
@@ -20,13 +22,20 @@ type server struct {
 	t    *testing.T
 	dir  string // contains the data directory, "data"
 	root *blackbox.Client
+
+	onlyCodes bool // shell leaves out warnings, and the messages of errors
 }
 
-// start starts a server on dir/data, and stops it when the test ends.
+// start starts a server on dir/data, and stops it when the test ends. In env, @PORT@ stands for its
+// port.
 func start(t *testing.T, dir string, env ...string) *server {
 	t.Helper()
+	port := testkit.FreePort(t)
+	for i := range env {
+		env[i] = strings.ReplaceAll(env[i], "@PORT@", strconv.Itoa(port))
+	}
 	p, err := blackbox.Start(t.Context(), blackbox.Options{
-		Binary: testkit.Binary(t, "kalamdb-server"), DataDir: filepath.Join(dir, "data"), Env: env,
+		Binary: testkit.Binary(t, "kalamdb-server"), DataDir: filepath.Join(dir, "data"), Env: env, Port: port,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -50,12 +59,20 @@ func (s *server) shell(password string, args ...string) string {
 	cmd := exec.CommandContext(s.t.Context(), testkit.Binary(s.t, "kalam"),
 		append([]string{"--url", s.root.URL, "--format", "ndjson"}, args...)...)
 	cmd.Env = append(os.Environ(), "HOME="+s.dir, "KALAM_PASSWORD="+password)
-	text, err := cmd.CombinedOutput()
+	var output, messages strings.Builder
+	cmd.Stdout, cmd.Stderr = &output, &output
+	if s.onlyCodes {
+		cmd.Stderr = &messages
+	}
+	err := cmd.Run()
 	var failed *exec.ExitError
 	if err != nil && !errors.As(err, &failed) {
 		s.t.Fatal(err)
 	}
-	return string(text)
+	if failed != nil {
+		output.WriteString(match("(?m)^ERROR [A-Z_]*", messages.String()))
+	}
+	return output.String()
 }
 
 // ask runs SQL in the shell as root, with further flags.
