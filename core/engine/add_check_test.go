@@ -131,8 +131,8 @@ func TestEngine_AddCheck_reads_cold_rows(t *testing.T) {
 }
 
 // testClusterAddCheck verifies rows where no node has all shards.
-func testClusterAddCheck(t *testing.T) {
-	ns := withPeople(t, 1, func(ident.NodeID, *engine.Options) {})
+func testClusterAddCheck(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	for i := range people {
 		ns.must(1, person(i), fmt.Sprintf("INSERT INTO app.t VALUES (9, %d, 'x')", 100+i))
 		if i == people/2 {

@@ -215,8 +215,8 @@ func TestEngine_WriteAllOwnersResumes_system(t *testing.T) {
 }
 
 // testClusterOtherOwners uses the rows of other owners where each node has one of three shards.
-func testClusterOtherOwners(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterOtherOwners(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	everywhere := func(who engine.Identity, sql, want string) {
 		t.Helper()
 		for id := range ns.open {

@@ -12,12 +12,7 @@ import (
 )
 
 // testClusterForeignKeys has more nodes than replicas.
-func testClusterForeignKeys(t *testing.T) {
-	ns := startNodesWith(t, 3, 2)
-	for id := range ns.open {
-		ns.until(id, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[3 ]")
-		ns.until(id, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
-	}
+func testClusterForeignKeys(t *testing.T, ns *nodes) {
 	for _, sql := range []string{
 		"CREATE NAMESPACE app WITH (compatibility = 'mysql')",
 		"CREATE SHARED TABLE app.kinds (id INT AUTO_INCREMENT PRIMARY KEY)",

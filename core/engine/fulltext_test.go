@@ -260,8 +260,8 @@ func TestFullText_searchesAllGroups(t *testing.T) {
 }
 
 // testClusterFullText searches groups where each node has one of three shards.
-func testClusterFullText(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterFullText(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, body TEXT) WITH (READERS = 'users')")
 	ns.must(1, root, "CREATE GROUP 'room'")
 	const insert = "INSERT INTO app.notes VALUES (1, 'black cat'), (2, 'dog'), (3, 'cow'), (4, 'cat')"

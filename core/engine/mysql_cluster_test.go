@@ -71,9 +71,7 @@ func testClusterMySQLSessions(t *testing.T) {
 }
 
 // The first statement of a transaction may reach a node that has not heard of its table yet.
-func testClusterMySQLNewTable(t *testing.T) {
-	ns := startNodesWith(t, 3, 1)
-	ns.untilPlaced(5)
+func testClusterMySQLNewTable(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app")
 	leader := ns.leader(ident.SystemShard)
 	c := connectMySQL(t, ns.engine(leader), enginetest.Service)

@@ -3,12 +3,9 @@ package engine_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -21,163 +18,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
-
-// TestCluster_system runs the tests that start a cluster. All their nodes share this process,
-// and Raft holds one election after another when it gets too little processor time. So only a few
-// clusters run at once, and this test is not parallel with the package's other tests.
-func TestCluster_system(t *testing.T) {
-	slots := make(chan struct{}, 3)
-	if timelimit.Slower > 1 { // the race detector
-		slots = make(chan struct{}, 2)
-	}
-	selected := clusterSample(t)
-	for name, test := range map[string]func(*testing.T){
-		"AddCheck":                    testClusterAddCheck,
-		"AddCheckWaitsForUpgrade":     testClusterAddCheckWaitsForUpgrade,
-		"SplitShards":                 testClusterSplit,
-		"Rewrite":                     testClusterRewrite,
-		"WaitFollowsTheJob":           testClusterWaitFollowsTheJob,
-		"AnyNode":                     testClusterAnyNode,
-		"AuditsActsForOthers":         testClusterAuditsActsForOthers,
-		"BoundRowsOfADeadNode":        testClusterBoundRowsOfADeadNode,
-		"BackupOfRemoteShards":        testClusterBackupOfRemoteShards,
-		"BackupKeepsTotals":           testClusterBackupKeepsTotals,
-		"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,
-		"BackupWaitsForRelease04":     testClusterBackupWaitsForRelease04,
-		"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
-		"BackupRestoresAShard":        testClusterRestoreShard,
-		"CallerFacts":                 testClusterCallerFacts,
-		"CallerFactsWaitForUpgrade":   testClusterCallerFactsWaitForUpgrade,
-		"CopiesNeedsMost":             testClusterCopiesNeedsMost,
-		"CopiesReadEverywhere":        testClusterCopiesReadEverywhere,
-		"CopiesSwept":                 testClusterCopiesSwept,
-		"FilesFollowTheirShard":       testClusterFilesFollowTheirShard,
-		"FilesOfANewNamespace":        testClusterFilesOfANewNamespace,
-		"FilesOfAShortCluster":        testClusterFilesOfAShortCluster,
-		"FilesCommittedAfterAMove":    testClusterFilesCommittedAfterAMove,
-		"RepeatedFormResends":         testClusterRepeatedFormResends,
-		"RestoreErasedSegments":       testClusterRestoreErasedSegments,
-		"DownloadRepairsAFile":        testClusterDownloadRepairsAFile,
-		"RestoreWaitsForUpgrade":      testClusterRestoreWaitsForUpgrade,
-		"Release04WaitsForUpgrade":    testClusterRelease04WaitsForUpgrade,
-		"FilesOnADeadNode":            testClusterFilesOnADeadNode,
-		"ForeignKeys":                 testClusterForeignKeys,
-		"ForeignKeysWaitForUpgrade":   testClusterForeignKeysWaitForUpgrade,
-		"FullText":                    testClusterFullText,
-		"FullTextWaitsForUpgrade":     testClusterFullTextWaitsForUpgrade,
-		"FilesMissedByALiveNode":      testClusterFilesMissedByALiveNode,
-		"GroupExportOnEveryNode":      testClusterGroupExportOnEveryNode,
-		"GroupListSurvivesFailover":   testClusterGroupListSurvivesFailover,
-		"FiveVoters":                  testClusterFiveVoters,
-		"Handover":                    testClusterHandover,
-		"IssuersWaitForUpgrade":       testClusterIssuersWaitForUpgrade,
-		"Joining":                     testClusterJoining,
-		"JoiningWaitsForUpgrade":      testClusterJoiningWaitsForUpgrade,
-		"KillQueryOfAnotherNode":      testClusterKillQueryOfAnotherNode,
-		"LiveInbox":                   testClusterLiveInbox,
-		"MaintenanceAsFlows":          testClusterMaintenanceAsFlows,
-		"Members":                     testClusterMembers,
-		"MembersRowsInOneCall":        testClusterMembersRowsInOneCall,
-		"Models":                      testClusterModels,
-		"MoreNodesThanReplicas":       testClusterMoreNodesThanReplicas,
-		"CreateTableAs":               testClusterCreateTableAs,
-		"MySQLNewTable":               testClusterMySQLNewTable,
-		"MySQLVariableCollations":     testClusterVariableCollations,
-		"MySQLSessions":               testClusterMySQLSessions,
-		"MySQLTemporaryTables":        testClusterMySQLTemporaryTables,
-		"MySQLTemporaryWaits":         testClusterMySQLTemporaryWaits,
-		"MySQLWaitsForUpgrade":        testClusterMySQLWaitsForUpgrade,
-		"NewClusterNeedsNoUpgrade":    testClusterNewClusterNeedsNoUpgrade,
-		"NewFeaturesWaitForUpgrade":   testClusterNewFeaturesWaitForUpgrade,
-		"NewSyntaxIsNotForwarded":     testClusterNewSyntaxIsNotForwarded,
-		"OlderCopyIsReplaced":         testClusterOlderCopyIsReplaced,
-		"OlderCopyDoesNotVote":        testClusterOlderCopyDoesNotVote,
-		"GrownFromOneServer":          testClusterGrownFromOneServer,
-		"DamagedRaftLog":              testClusterDamagedRaftLog,
-		"OtherOwners":                 testClusterOtherOwners,
-		"Upkeep":                      testClusterUpkeep,
-		"PopularRow":                  testClusterPopularRow,
-		"Procedures":                  testClusterProcedures,
-		"Visitors":                    testClusterVisitors,
-		"ValidatedReads":              testClusterValidatedReads,
-		"ReadOnlyWaitsForUpgrade":     testClusterReadOnlyWaitsForUpgrade,
-		"ReadThenWrite":               testClusterReadThenWrite,
-		"ReadThenWriteOnTwoLeaders":   testClusterReadThenWriteOnTwoLeaders,
-		"Ready":                       testClusterReady,
-		"RecoverAloneSomeShards":      testClusterRecoverAloneSomeShards,
-		"RecoverAloneStorages":        testClusterRecoverAloneStorages,
-		"RecoverShard":                testClusterRecoverShard,
-		"RecoverShardFromAJoinedNode": testClusterRecoverShardFromAJoinedNode,
-		"RecoverShardEmpty":           testClusterRecoverShardEmpty,
-		"RecoveryOutlastsAnotherLoss": testClusterRecoveryOutlastsAnotherLoss,
-		"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,
-		"RoutesAroundASilentNode":     testClusterRoutesAroundASilentNode,
-		"ZonesAndRebuilds":            testClusterZonesAndRebuilds,
-		"ZonesWaitForUpgrade":         testClusterZonesWaitForUpgrade,
-		"ResyncAfterRestart":          testClusterResyncAfterRestart,
-		"RollingUpgrade":              testClusterRollingUpgrade,
-		"NamedGroupOnAThirdNode":      testClusterNamedGroupOnAThirdNode,
-		"Rules":                       testClusterRules,
-		"VectorIndex":                 testClusterVectorIndex,
-		"NumberedWaitsForUpgrade":     testClusterNumberedWaitsForUpgrade,
-		"RulesWaitForUpgrade":         testClusterRulesWaitForUpgrade,
-		"Schedules":                   testClusterSchedules,
-		"SignUp":                      testClusterSignUp,
-		"GuestsAndCodes":              testClusterGuestsAndCodes,
-		"SignUpWaitsForUpgrade":       testClusterSignUpWaitsForUpgrade,
-		"SpreadEnds":                  testClusterSpreadEnds,
-		"SpreadJobs":                  testClusterSpreadJobs,
-		"TransactionsOfAMovedShard":   testClusterTransactionsOfAMovedShard,
-		"RemoteLastSeat":              testClusterLastSeat,
-		"RemoteTransfers":             testClusterTransfersBetweenNodes,
-		"RemoteRows":                  testClusterRowsOfOtherNodes,
-		"RemoteFileColumns":           testClusterFileColumnsOnOtherNodes,
-		"RemoteAppendedText":          testClusterTextAppendedOnOtherNodes,
-		"RemoteRooms":                 testClusterRoomsOnOtherNodes,
-		"RemoteNodeStops":             testClusterTransactionOutlivesANode,
-		"QuotaOnAllNodes":             testClusterQuotaOnAllNodes,
-		"QuotaOfARemoteGroup":         testClusterQuotaOfARemoteGroup,
-		"QuotaOfARemoteUser":          testClusterQuotaOfARemoteUser,
-		"RemoteLastSeatBeforeUpgrade": testClusterLastSeatBeforeUpgrade,
-		"RemoteLastInsertID":          testClusterLastInsertID,
-		"SplitKeepsBackupChains":      testClusterSplitKeepsBackupChains,
-		"SplitLetsNodesLeave":         testClusterSplitLetsNodesLeave,
-		"SplitMovesAnUpload":          testClusterSplitMovesAnUpload,
-		"SplitAndErasure":             testClusterSplitAndErasure,
-		"SplitAndRecovery":            testClusterSplitAndRecovery,
-		"SplitRequests":               testClusterSplitRequests,
-		"SplitRequestsOnSockets":      testClusterSplitRequestsOnSockets,
-		"RoomsOfSeveralNodes":         testClusterRoomsOfSeveralNodes,
-		"SchemaChangesDuringMoves":    testClusterSchemaChangesDuringMoves,
-		"RecoverTwoShards":            testClusterRecoverTwoShards,
-		"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
-		"WritesDuringMoves":           testClusterWritesDuringMoves,
-		"IDsWhileSeqsAreAhead":        testClusterIDsWhileSeqsAreAhead,
-		"IDsAfterAFastClock":          testClusterIDsAfterAFastClock,
-		"Subscribe":                   testClusterSubscribe,
-	} {
-		if !selected(name) {
-			continue
-		}
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			slots <- struct{}{}
-			t.Cleanup(func() { <-slots }) // runs last, after the nodes have stopped
-			test(t)
-		})
-	}
-}
-
-// clusterSample returns which cases run. All of them take half an hour with the race detector, so a
-// short run has a quarter, which the seed chooses. Cases that -run names are never left out.
-func clusterSample(t *testing.T) func(name string) bool {
-	if !testing.Short() || strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
-		return func(string) bool { return true }
-	}
-	t.Log("skipped: three quarters of the cases")
-	seed := testkit.Seed(t)
-	return func(name string) bool { return (uint64(crc32.ChecksumIEEE([]byte(name)))+seed)%4 == 1 }
-}
 
 // nodes are the engines of a cluster in this process, over real sockets. Requests
 // that belong on another node are sent there, as the server does.
@@ -219,14 +59,16 @@ func newNodes(t *testing.T, n int) *nodes {
 	for i := 1; i <= n; i++ {
 		ns.list = append(ns.list, ns.address(ident.NodeID(i)))
 	}
-	t.Cleanup(func() {
-		var wg sync.WaitGroup
-		for _, id := range slices.Collect(maps.Keys(ns.open)) { // stop deletes from it
-			wg.Go(func() { ns.stop(id) })
-		}
-		wg.Wait()
-	})
+	t.Cleanup(ns.stopAll)
 	return ns
+}
+
+func (ns *nodes) stopAll() {
+	var wg sync.WaitGroup
+	for _, id := range slices.Collect(maps.Keys(ns.open)) { // stop deletes from it
+		wg.Go(func() { ns.stop(id) })
+	}
+	wg.Wait()
 }
 
 // each calls f with all nodes at once.
@@ -407,8 +249,7 @@ func (ns *nodes) untilPlaced(shards int) {
 
 // testClusterAnyNode has each statement see what another node has answered just
 // before, whatever it was.
-func testClusterAnyNode(t *testing.T) {
-	ns := startNodes(t, 3)
+func testClusterAnyNode(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(2, root, "CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
 	ns.must(3, root, "CREATE SHARED TABLE app.s (id INT PRIMARY KEY, n INT) WITH (ACCESS = 'public')")
@@ -513,9 +354,7 @@ func testClusterHandover(t *testing.T) {
 
 // testClusterMoreNodesThanReplicas has tables made, changed and dropped by a leader that
 // has not all of their shards, and statements run where their shard is.
-func testClusterMoreNodesThanReplicas(t *testing.T) {
-	ns := startNodesWith(t, 3, 1)
-	ns.untilPlaced(5)
+func testClusterMoreNodesThanReplicas(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(2, root, "CREATE TABLE app.t (id INT PRIMARY KEY, n INT)")
 	for i := range 9 {

@@ -85,8 +85,7 @@ func TestEngine_PopularRowBesideTransactions(t *testing.T) {
 		"SELECT n FROM bank.a WHERE id < 3 ORDER BY id")
 }
 
-func testClusterPopularRow(t *testing.T) {
-	ns := startNodes(t, 3)
+func testClusterPopularRow(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(1, root, "CREATE TABLE app.n (id INT PRIMARY KEY, n BIGINT NOT NULL)")
 	ns.must(2, alice, "INSERT INTO app.n VALUES (1, 0)")

@@ -11,9 +11,7 @@ import (
 )
 
 // testClusterProcedures calls a procedure that writes two shards, at nodes that may lack the caller's.
-func testClusterProcedures(t *testing.T) {
-	ns := startNodesWith(t, 3, 2)
-	ns.untilPlaced(5)
+func testClusterProcedures(t *testing.T, ns *nodes) {
 	for _, sql := range []string{
 		"CREATE NAMESPACE app",
 		"CREATE TABLE app.orders (id BIGINT AUTO_INCREMENT PRIMARY KEY)",

@@ -21,8 +21,8 @@ func (ns *nodes) remoteOwner() (owner engine.Identity, holder, other ident.NodeI
 }
 
 // A row that is written from another node never refers to a file that is missing.
-func testClusterFileColumnsOnOtherNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterFileColumnsOnOtherNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	owner, holder, other := ns.remoteOwner()
 	in := strings.NewReplacer("@", `app."`+string(owner.Caller)+`".`).Replace
 	ns.must(1, root, "CREATE TABLE app.notes (id INT PRIMARY KEY, f FILE)")
@@ -71,8 +71,8 @@ func testClusterFileColumnsOnOtherNodes(t *testing.T) {
 }
 
 // The leader indexes appended text soon, whichever node ran the statement.
-func testClusterTextAppendedOnOtherNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterTextAppendedOnOtherNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	owner, holder, other := ns.remoteOwner()
 	ns.must(1, root, "CREATE NAMESPACE chat")
 	ns.must(1, root, "CREATE TABLE chat.notes (id INT PRIMARY KEY, body TEXT, FULLTEXT words (body))")

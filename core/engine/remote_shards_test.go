@@ -51,8 +51,9 @@ func (c *sessionClient) refused(code fault.Code, sql string) {
 }
 
 // A procedure that counts the rows of all owners must not give out more seats than there are.
-func testClusterLastSeat(t *testing.T) {
-	bookSeats(t, withPeople(t, 1, nil))
+func testClusterLastSeat(t *testing.T, ns *nodes) {
+	ns.addPeople()
+	bookSeats(t, ns)
 }
 
 // That holds as soon as all nodes run release 0.4.
@@ -100,8 +101,8 @@ func bookSeats(t *testing.T, ns *nodes) {
 }
 
 // Transfers keep the total, in every statement and transaction that reads it.
-func testClusterTransfersBetweenNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterTransfersBetweenNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	users := ns.onDifferentShards()
 	balance := func(i int) string { return fmt.Sprintf(`app."%s".t`, users[i].Caller) }
 	sum := fmt.Sprintf("SELECT (SELECT SUM(n) FROM %s) + (SELECT SUM(n) FROM %s) + (SELECT SUM(n) FROM %s)",
@@ -149,8 +150,8 @@ func (ns *nodes) wantSound(table string) {
 }
 
 // Each kind of index, constraint and storage works on the rows of another node.
-func testClusterRowsOfOtherNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterRowsOfOtherNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	ns.must(1, root, `CREATE TABLE app.notes (id INT AUTO_INCREMENT PRIMARY KEY, title VARCHAR(20), body TEXT,
 		e EMBEDDING(2), parent INT, UNIQUE (title), FULLTEXT (body), VECTOR INDEX (e),
 		FOREIGN KEY (parent) REFERENCES app.t (id) ON DELETE CASCADE ENFORCED)`)
@@ -189,8 +190,8 @@ func testClusterRowsOfOtherNodes(t *testing.T) {
 	ns.wantSound("app.notes")
 }
 
-func testClusterRoomsOnOtherNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterRoomsOnOtherNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	ns.must(1, root, "CREATE STREAM TABLE app.online (id INT PRIMARY KEY) WITH (TTL = '1h')")
 	ns.must(1, root, `CREATE PROCEDURE app.say() DO (
 		UPDATE app.user.t SET n = n - 1 WHERE id = 4; UPDATE t SET v = 'paid')`)

@@ -211,8 +211,8 @@ func TestEngine_RenameTable_keeps_rows_and_files(t *testing.T) {
 }
 
 // testClusterRewrite rewrites and renames a table where no node has all shards.
-func testClusterRewrite(t *testing.T) {
-	ns := withPeople(t, 1, func(ident.NodeID, *engine.Options) {})
+func testClusterRewrite(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	ns.ends(2, ns.job(1, "FLUSH TABLE app.t"), "completed")
 	if _, err := ns.ask(2, root, "ALTER TABLE app.t MODIFY v INT"); !fault.Is(err, fault.TypeMismatch) {
 		t.Errorf("a text as a number: %v", err)

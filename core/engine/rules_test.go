@@ -11,9 +11,7 @@ import (
 )
 
 // testClusterRules checks that a change of rules holds on every node as soon as it is answered.
-func testClusterRules(t *testing.T) {
-	ns := startNodesWith(t, 3, 2)
-	ns.untilPlaced(5)
+func testClusterRules(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY); CREATE SHARED TABLE app.banned (id INT PRIMARY KEY)")
 	ns.must(1, root, "INSERT INTO app.banned VALUES (0)")
 	ns.must(1, root, "CREATE POLICY p ON app.t FOR INSERT CHECK (id NOT IN (SELECT id FROM app.banned))")
@@ -57,9 +55,7 @@ func testClusterRulesWaitForUpgrade(t *testing.T) {
 }
 
 // testClusterNamedGroupOnAThirdNode names a group at a node that has neither its shard nor the user's.
-func testClusterNamedGroupOnAThirdNode(t *testing.T) {
-	ns := startNodesWith(t, 3, 1)
-	ns.untilPlaced(5)
+func testClusterNamedGroupOnAThirdNode(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY); REVOKE SELECT ON app.t FROM reader")
 	for g := range 6 {
 		ns.must(1, root, fmt.Sprintf("CREATE GROUP 'g%d'; ALTER GROUP 'g%[1]d' ADD MEMBER 'alice'", g))

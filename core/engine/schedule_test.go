@@ -39,8 +39,7 @@ func TestEngine_FlushesAtSetTimes(t *testing.T) {
 }
 
 // Every node tells what the leader of the system tables does.
-func testClusterSchedules(t *testing.T) {
-	ns := startNodes(t, 3)
+func testClusterSchedules(t *testing.T, ns *nodes) {
 	for _, n := range ns.list {
 		ns.until(n.ID, root, "SELECT COUNT(*) FROM system.schedules s, system.shards h "+
 			"WHERE s.name = 'flush and compact' AND h.shard = 0 AND s.node = h.leader "+

@@ -15,8 +15,8 @@ import (
 
 // With one replica of each shard, most of these requests need several nodes.
 
-func testClusterLastInsertID(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterLastInsertID(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	ns.must(1, root, "CREATE TABLE app.c (id INT AUTO_INCREMENT PRIMARY KEY, n INT)")
 	const insert, last = "INSERT INTO app.c (n) VALUES (0)", "SELECT LAST_INSERT_ID()"
 	users := ns.onDifferentShards()
@@ -42,8 +42,8 @@ func testClusterLastInsertID(t *testing.T) {
 }
 
 // Each statement runs once, in order, with the namespace that an earlier one chose.
-func testClusterSplitRequests(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterSplitRequests(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	users := ns.onDifferentShards()
 	for node := range ident.NodeID(3) {
 		table := fmt.Sprint("s", node)
@@ -73,8 +73,8 @@ func testClusterSplitRequests(t *testing.T) {
 }
 
 // A socket's transaction behaves as on one server, whatever else its requests contain.
-func testClusterSplitRequestsOnSockets(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterSplitRequestsOnSockets(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	for i, user := range ns.onDifferentShards() {
 		for node := range ident.NodeID(3) {
 			acting := root
@@ -121,8 +121,8 @@ func testClusterLeaderMovesBetweenStatements(t *testing.T) {
 }
 
 // Files, live queries and locks that name a member's rooms on different nodes.
-func testClusterRoomsOfSeveralNodes(t *testing.T) {
-	ns := withPeople(t, 1, nil)
+func testClusterRoomsOfSeveralNodes(t *testing.T, ns *nodes) {
+	ns.addPeople()
 	member, rooms := person(0), make([]string, 3)
 	for i := 0; slices.Contains(rooms, ""); i++ {
 		room := fmt.Sprint("room", i)

@@ -36,6 +36,13 @@ func withPeople(t *testing.T, replicas int, adjust func(ident.NodeID, *engine.Op
 	for id := range ns.open { // none gets files any more that it is not to have
 		ns.until(id, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", "[5 ]")
 	}
+	ns.addPeople()
+	return ns
+}
+
+// addPeople creates app.t, with five rows for each person.
+func (ns *nodes) addPeople() {
+	ns.t.Helper()
 	ns.must(1, root, "CREATE NAMESPACE app") // one by one, since leaders may still move
 	ns.must(1, root, "CREATE TABLE app.t (id INT PRIMARY KEY, n INT, v TEXT) "+
 		"WITH (FLUSH_POLICY = 'none')")
@@ -43,7 +50,6 @@ func withPeople(t *testing.T, replicas int, adjust func(ident.NodeID, *engine.Op
 		ns.must(ident.NodeID(1+i%3), person(i),
 			"INSERT INTO app.t VALUES (0, 0, 'a'), (1, 1, 'a'), (2, 2, 'b'), (3, 3, 'c'), (4, 4, 'd')")
 	}
-	return ns
 }
 
 // job starts a job and returns its id.

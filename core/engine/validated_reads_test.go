@@ -14,9 +14,7 @@ import (
 
 // testClusterValidatedReads closes a bet in a SHARED table while users on all nodes add stakes to
 // their own rows. No stake may arrive after the close was acknowledged.
-func testClusterValidatedReads(t *testing.T) {
-	ns := startNodesWith(t, 3, 3)
-	ns.untilPlaced(5)
+func testClusterValidatedReads(t *testing.T, ns *nodes) {
 	for _, sql := range []string{
 		"CREATE NAMESPACE app",
 		"CREATE SHARED TABLE app.bets (id INT PRIMARY KEY, closed BOOLEAN)",

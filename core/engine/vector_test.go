@@ -367,9 +367,7 @@ func TestVectorIndex_memory(t *testing.T) {
 }
 
 // testClusterVectorIndex searches on every node, with groups that are on other nodes too.
-func testClusterVectorIndex(t *testing.T) {
-	ns := startNodesWith(t, 3, 2)
-	ns.untilPlaced(5) // a move may lose a write
+func testClusterVectorIndex(t *testing.T, ns *nodes) {
 	b := &vectorBench{r: rand.New(rand.NewPCG(4, 5)), dimensions: 8}
 	ns.must(1, root, "CREATE NAMESPACE app")
 	ns.must(1, root, wordsAndVectorTable(8))

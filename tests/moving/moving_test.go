@@ -180,7 +180,7 @@ func TestInAndOut_system(t *testing.T) {
 }
 
 // In a cluster, the transactions of an import span shards with different leaders.
-func TestCluster_system(t *testing.T) {
+func TestInAndOut_inACluster_system(t *testing.T) {
 	node := servertest.StartNodes(t, 4)[3]
 	s := &site{t, &blackbox.Client{URL: node.URL, Authorization: blackbox.Basic("root", servertest.RootPassword)}, t.TempDir()}
 	want := s.writeNotes()

@@ -1,0 +1,220 @@
+package engine_test
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
+)
+
+// TestCluster_system runs the tests that need a cluster. All their nodes share this process,
+// and Raft holds one election after another when it gets too little processor time. So only a few
+// clusters run at once, and this test is not parallel with the package's other tests.
+//
+// .ci/sample finds the cases by the form of their lines: "Name": testClusterName.
+func TestCluster_system(t *testing.T) {
+	slots := make(chan struct{}, 3)
+	if timelimit.Slower > 1 { // the race detector
+		slots = make(chan struct{}, 2)
+	}
+	var wg sync.WaitGroup
+	inSlot := func(run func()) {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			run()
+		})
+	}
+	for replicas, cases := range sharedClusterCases {
+		inSlot(func() { runOnOneCluster(t, replicas, cases) })
+	}
+	for name, test := range ownClusterCases {
+		inSlot(func() { t.Run(name, test) })
+	}
+	wg.Wait()
+}
+
+// runOnOneCluster runs cases in turn on three nodes. After a failure it starts new nodes, so that
+// one fault does not fail the later cases.
+func runOnOneCluster(parent *testing.T, replicas int, cases map[string]func(*testing.T, *nodes)) {
+	var ns *nodes
+	stop := func() {
+		if ns != nil {
+			ns.t = parent
+			ns.stopAll()
+			ns = nil
+		}
+	}
+	defer stop()
+	for _, name := range slices.Sorted(maps.Keys(cases)) {
+		passed := parent.Run(name, func(t *testing.T) {
+			if ns == nil { // not earlier, since -run may select none of the cases
+				ns = newNodes(parent, 3)
+				ns.t, ns.replicas = t, replicas
+				ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
+				ns.untilPlaced(2 + ns.shards)
+			}
+			ns.t = t
+			ns.dropNamespacesAndGroups()
+			cases[name](t, ns)
+		})
+		if !passed {
+			stop()
+		}
+	}
+}
+
+func (ns *nodes) dropNamespacesAndGroups() {
+	ns.t.Helper()
+	list := func(sql string) []string { return strings.Fields(strings.Trim(ns.must(1, root, sql), "[]")) }
+	for _, name := range list("SELECT name FROM system.namespaces WHERE name NOT IN ('system', 'default')") {
+		ns.must(1, root, "DROP NAMESPACE "+name+" CASCADE")
+	}
+	for _, id := range list("SELECT id FROM system.groups") {
+		ns.must(1, root, "DROP GROUP '"+id+"'")
+	}
+	ns.until(1, root, "SELECT COUNT(*) FROM system.jobs WHERE status NOT IN ('completed', 'failed', 'cancelled')", "[0 ]")
+}
+
+// sharedClusterCases cause no faults and need no options, so those with the same number of replicas
+// share a cluster. Each starts without namespaces and groups, and must leave nothing else behind
+// that another case could notice.
+var sharedClusterCases = map[int]map[string]func(*testing.T, *nodes){
+	1: {
+		"AddCheck":               testClusterAddCheck,
+		"FullText":               testClusterFullText,
+		"MoreNodesThanReplicas":  testClusterMoreNodesThanReplicas,
+		"MySQLNewTable":          testClusterMySQLNewTable,
+		"NamedGroupOnAThirdNode": testClusterNamedGroupOnAThirdNode,
+		"OtherOwners":            testClusterOtherOwners,
+		"RemoteAppendedText":     testClusterTextAppendedOnOtherNodes,
+		"RemoteFileColumns":      testClusterFileColumnsOnOtherNodes,
+		"RemoteLastInsertID":     testClusterLastInsertID,
+		"RemoteLastSeat":         testClusterLastSeat,
+		"RemoteRooms":            testClusterRoomsOnOtherNodes,
+		"RemoteRows":             testClusterRowsOfOtherNodes,
+		"RemoteTransfers":        testClusterTransfersBetweenNodes,
+		"Rewrite":                testClusterRewrite,
+		"RoomsOfSeveralNodes":    testClusterRoomsOfSeveralNodes,
+		"SplitRequests":          testClusterSplitRequests,
+		"SplitRequestsOnSockets": testClusterSplitRequestsOnSockets,
+	},
+	2: {
+		"ForeignKeys": testClusterForeignKeys,
+		"Procedures":  testClusterProcedures,
+		"Rules":       testClusterRules,
+		"VectorIndex": testClusterVectorIndex,
+	},
+	3: {
+		"AnyNode":        testClusterAnyNode,
+		"PopularRow":     testClusterPopularRow,
+		"Schedules":      testClusterSchedules,
+		"ValidatedReads": testClusterValidatedReads,
+	},
+}
+
+// ownClusterCases start their own clusters.
+var ownClusterCases = map[string]func(*testing.T){
+	"AddCheckWaitsForUpgrade":     testClusterAddCheckWaitsForUpgrade,
+	"AuditsActsForOthers":         testClusterAuditsActsForOthers,
+	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
+	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,
+	"BackupKeepsTotals":           testClusterBackupKeepsTotals,
+	"BackupOfRemoteShards":        testClusterBackupOfRemoteShards,
+	"BackupRestoresAShard":        testClusterRestoreShard,
+	"BackupWaitsForRelease04":     testClusterBackupWaitsForRelease04,
+	"BoundRowsOfADeadNode":        testClusterBoundRowsOfADeadNode,
+	"CallerFacts":                 testClusterCallerFacts,
+	"CallerFactsWaitForUpgrade":   testClusterCallerFactsWaitForUpgrade,
+	"CopiesNeedsMost":             testClusterCopiesNeedsMost,
+	"CopiesReadEverywhere":        testClusterCopiesReadEverywhere,
+	"CopiesSwept":                 testClusterCopiesSwept,
+	"CreateTableAs":               testClusterCreateTableAs,
+	"DamagedRaftLog":              testClusterDamagedRaftLog,
+	"DownloadRepairsAFile":        testClusterDownloadRepairsAFile,
+	"FilesCommittedAfterAMove":    testClusterFilesCommittedAfterAMove,
+	"FilesFollowTheirShard":       testClusterFilesFollowTheirShard,
+	"FilesMissedByALiveNode":      testClusterFilesMissedByALiveNode,
+	"FilesOfANewNamespace":        testClusterFilesOfANewNamespace,
+	"FilesOfAShortCluster":        testClusterFilesOfAShortCluster,
+	"FilesOnADeadNode":            testClusterFilesOnADeadNode,
+	"FiveVoters":                  testClusterFiveVoters,
+	"ForeignKeysWaitForUpgrade":   testClusterForeignKeysWaitForUpgrade,
+	"FullTextWaitsForUpgrade":     testClusterFullTextWaitsForUpgrade,
+	"GroupExportOnEveryNode":      testClusterGroupExportOnEveryNode,
+	"GroupListSurvivesFailover":   testClusterGroupListSurvivesFailover,
+	"GrownFromOneServer":          testClusterGrownFromOneServer,
+	"GuestsAndCodes":              testClusterGuestsAndCodes,
+	"Handover":                    testClusterHandover,
+	"IDsAfterAFastClock":          testClusterIDsAfterAFastClock,
+	"IDsWhileSeqsAreAhead":        testClusterIDsWhileSeqsAreAhead,
+	"IssuersWaitForUpgrade":       testClusterIssuersWaitForUpgrade,
+	"Joining":                     testClusterJoining,
+	"JoiningWaitsForUpgrade":      testClusterJoiningWaitsForUpgrade,
+	"KillQueryOfAnotherNode":      testClusterKillQueryOfAnotherNode,
+	"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,
+	"LiveInbox":                   testClusterLiveInbox,
+	"MaintenanceAsFlows":          testClusterMaintenanceAsFlows,
+	"Members":                     testClusterMembers,
+	"MembersRowsInOneCall":        testClusterMembersRowsInOneCall,
+	"Models":                      testClusterModels,
+	"MySQLSessions":               testClusterMySQLSessions,
+	"MySQLTemporaryTables":        testClusterMySQLTemporaryTables,
+	"MySQLTemporaryWaits":         testClusterMySQLTemporaryWaits,
+	"MySQLVariableCollations":     testClusterVariableCollations,
+	"MySQLWaitsForUpgrade":        testClusterMySQLWaitsForUpgrade,
+	"NewClusterNeedsNoUpgrade":    testClusterNewClusterNeedsNoUpgrade,
+	"NewFeaturesWaitForUpgrade":   testClusterNewFeaturesWaitForUpgrade,
+	"NewSyntaxIsNotForwarded":     testClusterNewSyntaxIsNotForwarded,
+	"NumberedWaitsForUpgrade":     testClusterNumberedWaitsForUpgrade,
+	"OlderCopyDoesNotVote":        testClusterOlderCopyDoesNotVote,
+	"OlderCopyIsReplaced":         testClusterOlderCopyIsReplaced,
+	"QuotaOfARemoteGroup":         testClusterQuotaOfARemoteGroup,
+	"QuotaOfARemoteUser":          testClusterQuotaOfARemoteUser,
+	"QuotaOnAllNodes":             testClusterQuotaOnAllNodes,
+	"ReadOnlyWaitsForUpgrade":     testClusterReadOnlyWaitsForUpgrade,
+	"ReadThenWrite":               testClusterReadThenWrite,
+	"ReadThenWriteOnTwoLeaders":   testClusterReadThenWriteOnTwoLeaders,
+	"Ready":                       testClusterReady,
+	"RecoverAloneSomeShards":      testClusterRecoverAloneSomeShards,
+	"RecoverAloneStorages":        testClusterRecoverAloneStorages,
+	"RecoverShard":                testClusterRecoverShard,
+	"RecoverShardEmpty":           testClusterRecoverShardEmpty,
+	"RecoverShardFromAJoinedNode": testClusterRecoverShardFromAJoinedNode,
+	"RecoverTwoShards":            testClusterRecoverTwoShards,
+	"RecoveryOutlastsAnotherLoss": testClusterRecoveryOutlastsAnotherLoss,
+	"Release04WaitsForUpgrade":    testClusterRelease04WaitsForUpgrade,
+	"RemoteLastSeatBeforeUpgrade": testClusterLastSeatBeforeUpgrade,
+	"RemoteNodeStops":             testClusterTransactionOutlivesANode,
+	"RepeatedFormResends":         testClusterRepeatedFormResends,
+	"RestoreErasedSegments":       testClusterRestoreErasedSegments,
+	"RestoreWaitsForUpgrade":      testClusterRestoreWaitsForUpgrade,
+	"ResyncAfterRestart":          testClusterResyncAfterRestart,
+	"RollingUpgrade":              testClusterRollingUpgrade,
+	"RoutesAroundASilentNode":     testClusterRoutesAroundASilentNode,
+	"RulesWaitForUpgrade":         testClusterRulesWaitForUpgrade,
+	"SchemaChangesDuringMoves":    testClusterSchemaChangesDuringMoves,
+	"SignUp":                      testClusterSignUp,
+	"SignUpWaitsForUpgrade":       testClusterSignUpWaitsForUpgrade,
+	"SplitAndErasure":             testClusterSplitAndErasure,
+	"SplitAndRecovery":            testClusterSplitAndRecovery,
+	"SplitByAMovingLeader":        testClusterLeaderMovesBetweenStatements,
+	"SplitKeepsBackupChains":      testClusterSplitKeepsBackupChains,
+	"SplitLetsNodesLeave":         testClusterSplitLetsNodesLeave,
+	"SplitMovesAnUpload":          testClusterSplitMovesAnUpload,
+	"SplitShards":                 testClusterSplit,
+	"SpreadEnds":                  testClusterSpreadEnds,
+	"SpreadJobs":                  testClusterSpreadJobs,
+	"Subscribe":                   testClusterSubscribe,
+	"TransactionsOfAMovedShard":   testClusterTransactionsOfAMovedShard,
+	"Upkeep":                      testClusterUpkeep,
+	"Visitors":                    testClusterVisitors,
+	"WaitFollowsTheJob":           testClusterWaitFollowsTheJob,
+	"WritesDuringMoves":           testClusterWritesDuringMoves,
+	"ZonesAndRebuilds":            testClusterZonesAndRebuilds,
+	"ZonesWaitForUpgrade":         testClusterZonesWaitForUpgrade,
+}
