@@ -34,8 +34,6 @@ JOBS      ?= 2
 FUZZTIME  ?= 200000x
 COUNT     ?= 20
 BENCHTIME ?= 5s
-# SMOKE=yes shrinks the suites that have inputs in .ci/suites.sh.
-SMOKE     :=
 
 VERSION  := $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo unknown)
 REVISION := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
@@ -46,8 +44,9 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 
 # Tests come in three tiers; docs/internals/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
-SYSTEM_PKGS   := tests/cluster tests/e2e tests/crash core/raft tests/releases tests/erased \
-                 tests/noisy tests/demo tests/foreign/folder cli/cmd/kalam
+E2E_PKGS      := tests/e2e cli/cmd/kalam
+PROCESS_PKGS  := tests/cluster tests/crash core/raft tests/erased tests/noisy tests/demo tests/foreign/folder
+SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS) tests/releases
 PACKAGES_PKGS := tests/bucket tests/emulators tests/official tests/packages tests/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2).
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
@@ -59,8 +58,9 @@ QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(
 # Packages that run under the race detector: the concurrent ones, with fewer rounds of their
 # random tests. The slowest come first.
 RACE ?= -short
-RACE_PKGS ?= ./core/engine ./flows/... ./server/ws ./core/cold ./core/owner ./core/replica/... ./core/raft/... ./live/... \
-             ./core/apply/... ./core/audit ./core/backup ./core/group ./core/remote ./core/route ./core/schedule \
+RACE_SLOW_PKGS  := ./core/engine ./flows ./server/ws ./core/cold ./core/owner ./core/backup
+RACE_QUICK_PKGS := ./flows/topics ./core/replica/... ./live/... \
+             ./core/apply/... ./core/audit ./core/group ./core/remote ./core/route ./core/schedule \
              ./server/front ./server/internal/mysql/... ./server/uploads ./core/job ./core/files \
              ./core/internal/filelink ./core/internal/remoteshard ./core/internal/shardfiles \
              ./internal/fair ./internal/memory ./core/internal/quota \
@@ -69,18 +69,25 @@ RACE_PKGS ?= ./core/engine ./flows/... ./server/ws ./core/cold ./core/owner ./co
 # Checks of `verify`, each with a twin of the same name under `fix`.
 CHECKS := fmt vet lint static eslint console api tidy work docs
 
-.PHONY: help run build small test test-system test-packages test-programs go-system go-processes go-long go-packages test-repeat slowest \
+.PHONY: help help-all run build small test test-all test-system test-packages test-programs test-repeat slowest \
+        e2e releases go-processes go-cluster go-long go-packages race-quick race-slow race-raft race-cluster \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
-        release test-release test-six-nodes rolling dist dist-native test-dist noisy minutes clean FORCE \
+        release test-release test-six-nodes rolling rolling-03 dist native-packages test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
-help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | sort | expand -t 14
+MAIN_TARGETS := run build demo team-chat test verify fix docs test-all dist clean help-all
+describe = sed -nE 's/^($(1)):.*\#\# /\1	/p' Makefile
+help:
+	@$(foreach target,$(MAIN_TARGETS),$(call describe,$(target)) | expand -t 12;)
+	@printf '\nRun .ci/run before you submit a change; see docs/internals/contributing.md.\n'
+
+help-all: ## list all targets: single suites, benchmarks and releasing
+	@$(call describe,[a-z0-9-]+) | sort | expand -t 22
 
 run: build ## build and start the server; its data is in bin/data
 	@exec $(BIN)/kalamdb-server
 
-build: ## build bin/kalamdb-server and bin/kalam; PGO=yes optimises them like the packages
+build: ## build bin/kalamdb-server and bin/kalam
 	$(GOBUILD) -o $(BIN)/kalamdb-server ./server/cmd/kalamdb-server
 	$(GOBUILD) -o $(BIN)/kalam ./cli/cmd/kalam
 
@@ -95,9 +102,7 @@ FORCE:
 
 # Tools are built on first use, in a cache that all clones share. .cache has links into it.
 export KALAM_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kalamdb-dev
-.PHONY: cache-dir mysqld s3-server former-server
-cache-dir: ## print the folder of cached tools and of the records of .ci/run
-	@echo '$(KALAM_CACHE)'
+.PHONY: mysqld s3-server former-server
 
 # gotool builds the program $(2) of the module in folder $(1), as .cache/$(2)/$(2).
 gotool = .ci/cached $(2) 'go version; cat $(1)/go.mod $(1)/go.sum' \
@@ -112,17 +117,18 @@ $(GOTESTSUM) $(STATICCHECK) $(APIDIFF):
 s3-server:
 	@$(call gotool,internal/tools/s3,versitygw) || .ci/skip "the S3 server (it could not be built)"
 
-mysqld: ## install MySQL 8.4 as .cache/mysqld/bin/mysqld, for KALAM_MYSQLD (needs micromamba)
-	@.ci/cached mysqld : 'rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge mysql-server=8.4'
+export KALAM_MYSQLD ?= $(realpath .cache/mysqld/bin/mysqld)
+mysqld: ## install MySQL 8.4 for the tests, unless KALAM_MYSQLD names its mysqld (needs micromamba)
+	@[ -n "$$KALAM_MYSQLD" ] || .ci/cached mysqld : 'rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge mysql-server=8.4'
 
 # The previous release is built from the git history. Tests skip it if the clone lacks that commit.
-# FORMER=45871678 is release 0.2, and 18c7545 is 0.1. Both need the tag gms_pure_go.
-FORMER ?= d955520c
+FORMER ?= 95c1744f
+RELEASE_03 := d955520c
 FORMER_COMMIT := $(shell git rev-parse -q --verify '$(FORMER)^{commit}' 2> /dev/null)
 FORMER_SERVER := $(if $(FORMER_COMMIT),$(CURDIR)/.cache/release-$(FORMER)/kalamdb-server)
 # in_former is a build for .ci/cached that runs the command $(1) in the previous release's source.
 in_former = 'mkdir "$$OUT/src"; git archive $(FORMER_COMMIT) | tar -x -C "$$OUT/src"; cd "$$OUT/src"; \
-    GOFLAGS="$$GOFLAGS -tags=gms_pure_go,$(TAGS)"; $(1); cd ..; rm -rf src'
+    $(1); cd ..; rm -rf src'
 former-server:
 	@[ -z "$(FORMER_COMMIT)" ] || .ci/cached release-$(FORMER) 'go version' \
 	    $(call in_former,go build -ldflags "-s -w -X main.version=$(FORMER)" -o ../ ./server/cmd/kalamdb-server)
@@ -139,56 +145,76 @@ gotest = env KALAM_TEST_BINARIES=$(abspath $(BIN)) \
     KALAM_TEST_BUILD=$$(cat $(BIN)/kalam* 2> /dev/null | git hash-object --stdin) \
     $(GOTESTSUM) --format $(or $(2),pkgname) --format-icons text --hide-summary skipped \
     --jsonfile $(RESULTS)/$(1).json --post-run-command .ci/find-skips -- \
-    -vet=off -timeout 20m -parallel 8 $(TESTFLAGS)
+    -vet=off -timeout 25m -parallel 8 $(TESTFLAGS)
 
-test: build $(GOTESTSUM) ## run the tests that fit in one process, and the README's examples; TESTFLAGS=-count=1 ignores cached results
-	@KALAM_TEST_TIER=quick $(call gotest,quick) -p 4 -skip '_(system|packages)$$' $(QUICK_PKGS)
+# With PKG=FOLDER, a Go suite runs only that package, and with TEST=NAME only that test or subtest.
+# With SAMPLE=HASH, a slow suite runs the share of its tests that .ci/run picks for that commit.
+PKG  :=
+TEST :=
+# select gives go test the packages $(1), and their tests that match $(2) but not $(3). With SAMPLE,
+# it picks one in $(4) of them.
+select = -skip '$(or $(3),^$$)' $(if $(and $(4),$(SAMPLE),$(if $(PKG)$(TEST),,all)), \
+    $$(.ci/sample '$(SAMPLE)' $(4) '$(or $(2),.)' '$(or $(3),^$$)' $(1)), \
+    -run '$(if $(TEST),^$(subst /,$$/^,$(TEST))$$,$(2))' $(if $(PKG),./$(PKG:./%=%),$(1)))
+IN_MEMORY = TMPDIR=$$(.ci/temp-dir)
 
-# .ci/run runs the same suites, some of them at the same time.
+test: build $(GOTESTSUM) ## run the quick tests; PKG=core/engine and TEST=TestName select some
+	@KALAM_TEST_TIER=quick $(IN_MEMORY) $(call gotest,quick) -p 4 $(call select,$(QUICK_PKGS),,_(system|packages)$$)
+
+test-all: ## run every suite, which takes hours; run it again to continue where it stopped
+	$(if $(filter-out KEEP=% JOBS=% PGO=%,$(MAKEOVERRIDES)),$(error test-all takes only KEEP, JOBS and PGO; give other variables to a single suite))
+	@.ci/all $(if $(filter yes,$(KEEP)),--keep)
+
 test-system: ## run the tests with server processes, clusters, crashes and the race detector
-	@.ci/suite go-processes go-long scenarios race
+	@. .ci/suites.sh && .ci/suite $$system
 
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
-	@.ci/suite go-packages short-bucket emulators test-release short-bench official duckdb site dist-native \
-	    sdk test-console example providers nextjs mysql-clients python test-dist
+	@. .ci/suites.sh && .ci/suite $$packages
 
-go-system: go-processes go-long ## test-system without the scenarios and the race detector
+e2e: test-programs ## run the end-to-end tests of a server and the shell
+	@$(call gotest,$@) -p $(JOBS) $(call select,$(E2E_PKGS:%=./%),,_packages$$)
 
-go-processes: test-programs ## run the packages whose tests start servers
-	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,processes) -p $(JOBS) -skip '_packages$$' $(SYSTEM_PKGS:%=./%)
+releases: build $(GOTESTSUM) ## open the data directories and backups of all earlier releases
+	@$(call gotest,$@) $(call select,./tests/releases)
 
-SLOW_LONG_PKGS := tests/definitions core/engine
+# Suites with clusters have -p 1, so that go test builds no package while another one runs.
+ROLLING := ^Test(Rolling|Rollback)$$
+go-processes: test-programs ## test clusters of processes, Raft, crashes and erasures
+	@$(call gotest,processes) -p 1 $(call select,$(PROCESS_PKGS:%=./%),,_packages$$|$(ROLLING)|^TestRelease03,8)
+
+CLUSTER := ^TestCluster_system$$
+go-cluster: $(GOTESTSUM) ## test the engine in clusters within one process
+	@$(IN_MEMORY) $(call gotest,cluster) $(call select,./core/engine,$(CLUSTER),,6)
+
 go-long: test-programs ## run the other tests whose names end in _system
-	@$(call gotest,long) -p $(JOBS) -run '_system$$' $(SLOW_LONG_PKGS:%=./%) \
-	    $(call testdirs,_system,$(SLOW_LONG_PKGS) $(SYSTEM_PKGS))
+	@$(IN_MEMORY) $(call gotest,long) -p 1 $(call select,$(call testdirs,_system,$(SYSTEM_PKGS)),_system$$,$(CLUSTER),8)
 
 # Each of PACKAGES_PKGS has its own target. Results are not cached, since go test can't see that an
 # outside program has changed.
 go-packages: test-programs ## run the Go tests that need outside programs
-	@$(call gotest,packages) -count=1 -p $(JOBS) -run '_packages$$' $(call testdirs,_packages,$(PACKAGES_PKGS))
+	@$(call gotest,packages) -count=1 -p 1 $(call select,$(call testdirs,_packages,$(PACKAGES_PKGS)),_packages$$)
 
-test-repeat: ## run make test COUNT= times (default 20) beside a busy core
-	@while :; do :; done & trap "kill $$!" EXIT; trap 'exit 1' INT TERM; \
+test-repeat: ## run make test COUNT= times (default 20) beside two busy loops
+	@for i in 1 2; do while :; do :; done & loops="$$loops $$!"; done; trap "kill $$loops" EXIT; trap 'exit 1' HUP INT TERM; \
 	for i in $$(seq $(COUNT)); do echo "run $$i of $(COUNT)"; $(MAKE) -s test TESTFLAGS=-count=1 || exit 1; done
 
 slowest: $(GOTESTSUM) ## print the ten slowest tests of the last runs
 	@cat $(RESULTS)/*.json | $(GOTESTSUM) tool slowest --num 10 --threshold 0s
 
-# The clusters run by themselves. Beside other tests, their elections starve.
-racetest = CGO_ENABLED=1 $(call gotest,$(1)) -race $(RACE) -timeout $(if $(RACE),30m,3h) -p $(JOBS)
-race: build $(GOTESTSUM) ## run the concurrent packages under the race detector (needs a C compiler); RACE= does all of the long random tests
-	@status=0; $(call racetest,race) -skip '_packages$$|^TestCluster_system$$' $(RACE_PKGS) || status=1; \
-	$(if $(filter ./core/engine,$(RACE_PKGS)),$(call racetest,race-cluster) -run '^TestCluster_system$$' ./core/engine || status=1;) \
-	exit $$status
-
-# Compiles for make race, but links and runs nothing.
-.PHONY: race-build
-race-build:
-	@CGO_ENABLED=1 go list -race -export -test $(RACE_PKGS) > /dev/null
+racetest = CGO_ENABLED=1 $(call gotest,$@) -race $(RACE) $(if $(SAMPLE),,-timeout 3h)
+race: race-quick race-slow race-raft race-cluster ## run the concurrent packages under the race detector (needs a C compiler); RACE= runs the random tests at full size
+race-quick: build $(GOTESTSUM) ## the part of race with the packages that take seconds
+	@$(racetest) -p $(JOBS) $(call select,$(RACE_QUICK_PKGS),,_packages$$)
+race-slow: build $(GOTESTSUM) ## the part of race with the packages that take minutes
+	@$(racetest) -p 1 $(call select,$(RACE_SLOW_PKGS),,_packages$$|$(CLUSTER),16)
+race-raft: $(GOTESTSUM) ## the part of race with core/raft
+	@$(racetest) $(call select,./core/raft,,_packages$$,16)
+race-cluster: $(GOTESTSUM) ## the part of race with the cases of go-cluster
+	@$(racetest) $(call select,./core/engine,$(CLUSTER),,32)
 
 lint: verify-vet verify-lint verify-static ## go vet, the house rules and staticcheck
 
-verify: $(CHECKS:%=verify-%) ## all checks that change nothing
+verify: $(CHECKS:%=verify-%) ## check formatting, linters, exported names and generated pages
 
 fix: $(CHECKS:%=fix-%) ## fix what verify finds, where a program can
 
@@ -238,8 +264,7 @@ fix-console:
 
 .PHONY: test-console
 test-console: build console/node_modules ## use the web console in Chromium (needs Node 20 and npm)
-	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) \
-	    $(if $(SMOKE),node ../sdk/typescript/test/run.mjs test/pages.test.mjs,npm test)
+	cd console && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) npm test
 
 API_MODULES := $(filter-out internal tests,$(MODULES))
 verify-api: $(APIDIFF)
@@ -306,11 +331,11 @@ emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulator
 	@.ci/cached azurite 'cat internal/tools/azurite/package-lock.json' \
 	    'cp internal/tools/azurite/*.json "$$OUT"; cd "$$OUT"; npm ci --no-fund --no-audit --ignore-scripts --loglevel=error'
 	@KALAM_TEST_AZURITE=$(CURDIR)/.cache/azurite/node_modules/.bin/azurite-blob \
-	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 ./tests/emulators
+	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 $(call select,./tests/emulators)
 
 .PHONY: short-bucket short-bench
 short-bucket: build s3-server $(GOTESTSUM)
-	@$(call gotest,bucket,standard-verbose) -count=1 ./tests/bucket -objects 300 -duration 15s
+	@$(call gotest,bucket,standard-verbose) -count=1 $(call select,./tests/bucket) -objects 300 -duration 15s
 
 SLOW_BUCKET ?= -objects 5000 -duration 30m
 slow-bucket: build s3-server ## measure the lag of a continuous backup to a slow S3 server with 5,000 objects, for 30 minutes
@@ -389,32 +414,34 @@ crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times 
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
-bench-cluster: build former-server ## measure the capacity of clusters against one server of this and the previous release; BENCH_CLUSTER= has flags
-	@go run ./tests/bench/capacity -bin $(BIN)/kalamdb-server -former '$(FORMER_SERVER)' $(BENCH_CLUSTER)
+bench-cluster: build ## measure the capacity of clusters against one server of this release and of 0.3; BENCH_CLUSTER= has flags
+	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
+	@go run ./tests/bench/capacity -bin $(BIN)/kalamdb-server -former "$$(ls $(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server)" $(BENCH_CLUSTER)
 
 .PHONY: bench-replication
 bench-replication: build ## measure three nodes: idle cost, inserts, failover and catching up; BENCH_REPLICATION= has flags
 	@go run ./tests/bench/cluster -bin $(BIN)/kalamdb-server $(BENCH_REPLICATION)
 
 DRY_RUN ?= yes
-release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them
+release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them, once test-all has passed
+	@$(if $(filter no,$(DRY_RUN)),.ci/all --check)
 	@go run ./tests/tagrelease -version "$(VERSION)" $(if $(filter no,$(DRY_RUN)),-write)
 
-# The smoke test builds only the smallest module's example.
 test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
-	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m \
-	    -skip 'fromNothing$(if $(SMOKE),|outside/(go_install|example_of_(store|sql|live|core)))' ./tests/tagrelease
+	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m $(call select,./tests/tagrelease,,fromNothing)
 
-test-six-nodes: build examples/team-chat/node_modules ## run the end-to-end tests, the team chat and the public app on six nodes behind a round-robin proxy
+test-six-nodes: build sdk-build examples/team-chat/node_modules ## run the end-to-end tests, the team chat and the public app on six nodes behind a round-robin proxy
 	go build -o $(BIN)/six/kalamdb-server ./tests/sixnodes && cp $(BIN)/kalam $(BIN)/six/
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- go test -count=1 -skip '_packages$$' ./tests/e2e
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
 	cd tests/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test journey.test.mjs
 
-rolling: build former-server $(GOTESTSUM) ## test only a cluster that mixes this release with the previous one, or with commit FORMER=
-	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 -run 'TestRolling|TestRollback' ./tests/cluster
+rolling: build former-server $(GOTESTSUM) ## test a rolling upgrade from the previous release, and a rollback
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/cluster,$(ROLLING))
+
+rolling-03: ## test upgrades from release 0.3, and rollbacks to it
+	@$(MAKE) -s rolling FORMER=$(RELEASE_03) ROLLING='^Test(Rolling|Release03)'
 
 # The system test; see tests/system/README.md.
 SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server
@@ -423,7 +450,7 @@ soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER
 DURATION ?= 30m
 .PHONY: scenarios soak replay
 scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenarios, and check their coverage
-	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,scenarios) -count=1 -skip TestSoak ./tests/system
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,scenarios) -count=1 $(call select,./tests/system,,TestSoak)
 
 soak: $(SYSTEM_SERVERS) ## run the system test with new seeds for DURATION= (default 30m); SOAK= has further flags
 	KALAM_SEED=$${KALAM_SEED:-new} $(soak) -duration $(DURATION) $(SOAK)
@@ -433,34 +460,34 @@ replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shri
 
 duckdb: build $(GOTESTSUM) ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
 	cd tests/foreign/duckdb && npm ci --no-fund --no-audit
-	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 ./tests/foreign/folder
+	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 $(call select,./tests/foreign/folder)
 
 # The official Rust client, as it is published. cargo itself locks its folder and tracks the inputs.
 OFFICIAL := $(KALAM_CACHE)/cargo
 official: build $(GOTESTSUM) ## have the official Rust client use a server (needs cargo and a C compiler)
 	cargo build -j$(JOBS) --manifest-path tests/official/client/Cargo.toml --target-dir $(OFFICIAL)
-	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 ./tests/official
+	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 $(call select,./tests/official)
 
 sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && npm pack --loglevel=error --pack-destination $(CURDIR)/$(BIN) && \
-	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) \
-	    npm test $(if $(SMOKE),-- $(patsubst %,test/%.test.mjs,sql live browser docs))
+	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) KALAM_TEST_JOBS=$(JOBS) npm test
 
-.PHONY: client
+.PHONY: sdk-build client
+sdk-build:
+	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
+
 client: ## pack the TypeScript client into bin, without testing it (needs Node 20 and npm)
 	@mkdir -p $(BIN)
 	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && \
 	    npm pack --loglevel=error --pack-destination $(abspath $(BIN))
 
 .PHONY: providers
-providers: build ## test sign-in, webhooks, mail and push against local services (needs Node 20, npm and Chromium)
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run build
+providers: build sdk-build ## test sign-in, webhooks, mail and push against local services (needs Node 20, npm and Chromium)
 	cd tests/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 .PHONY: nextjs
-nextjs: build ## test the React hooks with React 18 and 19, and in a Next.js build (needs Node 20, npm and Chromium)
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run build
+nextjs: build sdk-build ## test the React hooks with React 18 and 19, and in a Next.js build (needs Node 20, npm and Chromium)
 	cd tests/nextjs && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
@@ -473,17 +500,14 @@ examples/team-chat/node_modules: examples/team-chat/package-lock.json
 	cd examples/team-chat && npm ci --loglevel=error && touch node_modules
 
 .PHONY: team-chat
-team-chat: build examples/team-chat/node_modules ## start the example team-chat with its own server and sample data (needs Node 20 and npm)
-	cd sdk/typescript && { [ -d node_modules ] || npm ci --no-fund --no-audit; } && npm run -s build
+team-chat: build sdk-build examples/team-chat/node_modules ## start the example app with sample data (needs Node 20 and npm)
 	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
 
 # The tests of chat build the client, which the others need too.
-example: build $(if $(SMOKE),,examples/team-chat/node_modules) ## play the examples chat and team-chat, and the template assistant, in Chromium (needs Node 20, npm and Chromium)
+example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the template assistant, in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
-ifndef SMOKE
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/assistant/assistant.test.mjs
-endif
 
 PYTHON := $(CURDIR)/.cache/python/bin
 .PHONY: python-tools
@@ -491,12 +515,29 @@ python-tools:
 	@.ci/cached python 'command -v python3; python3 -VV; cat sdk/python/requirements-dev.txt' \
 	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --no-deps --disable-pip-version-check -r sdk/python/requirements-dev.txt'
 
-python: build python-tools ## check the Python package and test it against a server (needs Python 3.11 with venv)
-ifndef SMOKE
-	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && $(PYTHON)/mypy
-endif
-	cd sdk/python && KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no \
-	    $(if $(SMOKE),$(patsubst %,tests/test_%.py,query live docs))
+PYTEST = cd sdk/python && COLUMNS=300 KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no
+python: build lint-python ## check the Python package and test it against a server (needs Python 3.11 with venv)
+	$(PYTEST)
+
+.PHONY: lint-clients lint-python lint-site smoke-typescript smoke-python smoke-mysql smoke-browser
+lint-clients: lint-python lint-site sdk-build examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
+	@$(MAKE) -s -C tests/mysqlclients lint
+	cd examples/team-chat && npm run -s check
+	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc
+lint-python: python-tools
+	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
+	    $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy
+
+smoke-typescript: build sdk-build ## run the TypeScript client's tests of queries and live queries
+	cd sdk/typescript && KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_JOBS=$(JOBS) \
+	    npm test -- test/sql.test.mjs test/live.test.mjs
+smoke-python: build python-tools ## run the Python client's tests of queries and live queries
+	$(PYTEST) tests/test_query.py tests/test_live.py
+smoke-mysql: build $(GOTESTSUM) ## use a server with PyMySQL and SQLAlchemy
+	@$(MAKE) -s -C tests/mysqlclients python
+	@$(call mysqlclients,^TestKalamDB_clients/^(pymysql|sqlalchemy)$$)
+smoke-browser: build console/node_modules ## open the console's pages in Chromium
+	cd console && KALAM_TEST_BINARIES=$(abspath $(BIN)) node ../sdk/typescript/test/run.mjs test/pages.test.mjs
 
 .PHONY: real-model
 real-model: build ## search by meaning with all-MiniLM-L6-v2, which it downloads (needs Python 3.11 with venv)
@@ -507,27 +548,29 @@ real-model: build ## search by meaning with all-MiniLM-L6-v2, which it downloads
 
 SITE_TOOLS := .cache/site/bin
 .PHONY: site
-site: ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.11 with venv)
+site: lint-site ## build the manual as a web site in bin/site, with search and llms.txt, for SITE_URL= (needs Python 3.11 with venv)
+	$(SITE_TOOLS)/mkdocs build --config-file packaging/site/mkdocs.yml
+lint-site:
 	@.ci/cached site 'command -v python3; python3 -VV; cat packaging/site/requirements.txt' \
 	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --no-deps --disable-pip-version-check -r packaging/site/requirements.txt'
 	$(SITE_TOOLS)/ruff check --config sdk/python/pyproject.toml packaging/site
 	$(SITE_TOOLS)/ruff format --check --config sdk/python/pyproject.toml packaging/site
-	$(SITE_TOOLS)/mypy --strict packaging/site
-	$(SITE_TOOLS)/mkdocs build --config-file packaging/site/mkdocs.yml
+	$(SITE_TOOLS)/mypy --strict --cache-dir $(SITE_TOOLS)/../mypy packaging/site
 
 .PHONY: vulncheck
 vulncheck: ## look for known vulnerabilities that the code can reach (needs vuln.go.dev)
 	@$(call gotool,internal/tools,govulncheck)
 	.cache/govulncheck/govulncheck -tags $(TAGS) $(API_MODULES:%=./%/...)
 
-mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$@,testname) -count=1 ./tests/mysqlclients
+mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$@,testname) -count=1 \
+    $(call select,./tests/mysqlclients,$(1))
 .PHONY: mysql-clients mysql-clients-oracle mysql-clients-install
 mysql-clients-install: $(GOTESTSUM)
-	@$(MAKE) -s -j5 -C tests/mysqlclients all $(if $(SMOKE),,lint)
+	@$(MAKE) -s -j5 -C tests/mysqlclients all lint
 mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
-	@$(mysqlclients) -run '^TestKalamDB$(if $(SMOKE),_clients/^(mysql|pymysql|mysql2|gorm|jdbc)$$)'
+	@$(call mysqlclients,^TestKalamDB)
 mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)
-	@$(mysqlclients) -run '^TestMySQL'
+	@$(call mysqlclients,^TestMySQL)
 
 .PHONY: mysql-suites django-suite sqlalchemy-suite mlflow-suite
 mysql-suites: django-suite sqlalchemy-suite mlflow-suite ## run Django's and SQLAlchemy's own tests and MLflow's migrations, and compare with MySQL 8.4 (needs KALAM_MYSQLD and Python 3.11); ONLY= selects tests
@@ -540,21 +583,19 @@ django-suite sqlalchemy-suite mlflow-suite: %-suite: build
 # What a release hands out. Platforms that are not among SERVERS get the shell alone.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 SERVERS   ?= $(filter-out windows/%,$(PLATFORMS))
-dist: ## build archives, Debian packages, container images, the npm package and the Python wheel in bin/dist, for PLATFORMS= (needs xz)
+dist: ## build all packages in bin/dist, for PLATFORMS= (needs xz)
 	@mkdir -p .cache
 	GOWORK=off go -C packaging/dist build -o ../../.cache/dist .
 	.cache/dist -out $(BIN)/dist -version $(VERSION) -revision $(REVISION) \
 	    -time $$(git log -1 --format=%ct) -platforms "$(PLATFORMS)" -servers "$(SERVERS)"
 
-dist-native:
+native-packages: ## run dist and test-dist for this platform only
 	@$(MAKE) dist PLATFORMS=$$(go env GOOS)/$$(go env GOARCH)
+	@$(MAKE) test-dist
 
-# The smoke test packs only fake programs.
 test-dist: $(GOTESTSUM) ## install the packages of bin/dist elsewhere and try the README's commands (root does all of it)
 	GOWORK=off go -C packaging/dist test -v ./...
-ifndef SMOKE
-	@KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist $(call gotest,dist,standard-verbose) -count=1 ./tests/packages
-endif
+	@KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist $(call gotest,dist,standard-verbose) -count=1 $(call select,./tests/packages)
 
 # The browser is Debian's package chromium.
 minutes: test-dist ## say how long it takes from nothing to a first row and to a live query in a browser, by each package of bin/dist and by go install

@@ -5,20 +5,22 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 4 * * 1" # vulnerabilities are published without a change here
+    - cron: "17 1 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   test:
-    if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 360
+    env:
+      EVERYTHING: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
     container:
       # .ci/install installs Debian's packages, as root.
       image: golang:1.26-trixie
@@ -32,12 +34,19 @@ jobs:
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --global --add safe.directory '*'
       - name: Install what .ci/install does not
+        if: env.EVERYTHING == 'true'
         run: apt-get update -qq && apt-get install -y -qq bzip2 rustup && rustup default stable
       - uses: mamba-org/setup-micromamba@v2
+        if: env.EVERYTHING == 'true'
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
+        if: env.EVERYTHING == 'false'
+        timeout-minutes: 90
+      - run: .ci/install && make test-all
+        if: env.EVERYTHING == 'true'
+        timeout-minutes: 345 # leaves time to upload the logs
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,11 +12,17 @@ import (
 // TestRollback moves a single server between this release and the former one.
 func TestRollback(t *testing.T) {
 	t.Parallel()
-	former, current := os.Getenv(formerServer), testkit.Binary(t, "kalamdb-server")
-	if former == "" {
-		t.Skipf("run make rolling, or set %s to a kalamdb-server of the former release", formerServer)
-	}
-	dir := filepath.Join(t.TempDir(), "data")
+	former, current := releases(t)
+	run := upgradeAndRollBack(t, filepath.Join(t.TempDir(), "data"))
+	run(current, "ALTER TABLE app.t SET (RETAIN = '90d', RETAIN_BY = 'at'); ALTER TABLE app.t SET (HISTORY = '1d')", "2")
+	run(former, "INSERT INTO app.t VALUES (3, 3, NOW())", "3")
+	run(current, "CHECK TABLE app.t", "3")
+}
+
+// upgradeAndRollBack writes two rows with the two releases in turn. It returns a function that
+// starts a server on dir, runs SQL, and compares the number of rows.
+func upgradeAndRollBack(t *testing.T, dir string) func(binary, sql, wantRows string) {
+	former, current := releases(t)
 	run := func(binary, sql, wantRows string) {
 		t.Helper()
 		p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: binary, DataDir: dir})
@@ -32,6 +37,15 @@ func TestRollback(t *testing.T) {
 	run(former, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, n INT, at TIMESTAMP, CHECK (n > 0))", "0")
 	run(current, "CREATE UNIQUE INDEX x ON app.t (n); INSERT INTO app.t VALUES (1, 1, NOW())", "1")
 	run(former, "INSERT INTO app.t VALUES (2, 2, NOW())", "2")
+	return run
+}
+
+// The tests named TestRelease03 need 0.3 as the former release; make rolling-03 runs them.
+func TestRelease03_rollback(t *testing.T) {
+	t.Parallel()
+	former, current := releases(t)
+	dir := filepath.Join(t.TempDir(), "data")
+	run := upgradeAndRollBack(t, dir)
 	run(current, "ALTER TABLE app.t SET (RETAIN = '90d', RETAIN_BY = 'at')", "2")
 
 	p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: former, DataDir: dir})
@@ -45,14 +59,11 @@ func TestRollback(t *testing.T) {
 	run(current, "CHECK TABLE app.t", "2")
 }
 
-// TestRollback_appendedText checks that an upgraded directory returns to the former release with
+// TestRelease03_appendedText checks that an upgraded directory returns to the former release with
 // its appended text. A new one stores pieces, so it is refused, but its backup can be restored.
-func TestRollback_appendedText(t *testing.T) {
+func TestRelease03_appendedText(t *testing.T) {
 	t.Parallel()
-	former, current := os.Getenv(formerServer), testkit.Binary(t, "kalamdb-server")
-	if former == "" {
-		t.Skipf("run make rolling, or set %s to a kalamdb-server of the former release", formerServer)
-	}
+	former, current := releases(t)
 	run := func(binary, dir string, statements ...string) {
 		t.Helper()
 		p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: binary, DataDir: dir})

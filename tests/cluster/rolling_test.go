@@ -12,18 +12,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
-// formerServer names the server of the release before this one.
-const formerServer = "KALAM_FORMER_SERVER"
+// releases returns the servers of the former release and of this one.
+func releases(t *testing.T) (former, current string) {
+	t.Helper()
+	if former = os.Getenv("KALAM_FORMER_SERVER"); former == "" {
+		t.Skip("run make rolling, or set KALAM_FORMER_SERVER to a kalamdb-server of the former release")
+	}
+	return former, testkit.Binary(t, "kalamdb-server")
+}
 
 // TestRolling has a cluster in the middle of an upgrade: it was founded by nodes of the former
 // release, and one is left of them. Each node takes requests and live queries about rows that it
 // lacks.
 func TestRolling(t *testing.T) {
 	t.Parallel()
-	former := os.Getenv(formerServer)
-	if former == "" {
-		t.Skipf("run make rolling, or set %s to a kalamdb-server of the former release", formerServer)
-	}
+	former, current := releases(t)
 	c := cluster.New(t, 3, "storage.shards = 6", "cluster.replicas = 1")
 	var wg sync.WaitGroup
 	for _, n := range c.Nodes {
@@ -49,7 +52,7 @@ func TestRolling(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Process = nil
-		if err := n.Launch(t, testkit.Binary(t, "kalamdb-server")); err != nil {
+		if err := n.Launch(t, current); err != nil {
 			t.Fatalf("upgrade node %d: %v", id, err)
 		}
 		placed()

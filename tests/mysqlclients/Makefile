@@ -27,7 +27,7 @@ lint: python
 	@if [ ! -e $(INTO)/python/installed ]; then \
 	    exec ../../.ci/skip "ruff and mypy (Python 3.11 with venv is not installed)"; fi; \
 	cd python && $(PYTHON)/ruff check -q --no-cache . && $(PYTHON)/ruff format -q --no-cache --check . && \
-	    $(PYTHON)/mypy --no-error-summary --cache-dir $(INTO)/mypy .
+	    $(PYTHON)/mypy --no-error-summary --cache-dir $(INTO)/python/mypy .
 
 # GORM has a module of its own, in a folder that go build ./... leaves out.
 gorm:

@@ -11,10 +11,8 @@ import (
 // In this Makefile, a suite prints its name and then runs the script fake/NAME, if that exists.
 const fakeMakefile = `Makefile FORCE: ;
 .PHONY: FORCE
-cache-dir:
-	@echo $(KALAM_CACHE)
 %: FORCE
-	@echo "ran $@ smoke=$(SMOKE)."; [ ! -e fake/$@ ] || sh fake/$@
+	@echo "ran $@ sample=$(SAMPLE)."; [ ! -e fake/$@ ] || sh fake/$@
 `
 
 // A repository has the real scripts, a fake Makefile and its own cache.
@@ -26,7 +24,7 @@ type repository struct {
 func newRepository(t *testing.T) *repository {
 	t.Parallel()
 	r := &repository{t, t.TempDir(), t.TempDir()}
-	for _, name := range []string{"cached", "check-api", "find-skips", "run", "skip", "suite", "suites.sh"} {
+	for _, name := range []string{"all", "cached", "check-api", "find-failures", "find-skips", "run", "sample", "skip", "suite", "suites.sh"} {
 		r.write(".ci/"+name, read(t, ".ci/"+name))
 	}
 	r.write(".ci/install", "#!/bin/sh\n")

@@ -1,7 +1,6 @@
 package pipeline_test
 
 import (
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,75 +37,6 @@ func TestSuite_missingProgram_system(t *testing.T) {
 	r := newRepository(t)
 	r.passes("CC=absent .ci/suite race", "incomplete: race", "absent is not installed")
 	r.fails("CI=true CC=absent .ci/suite race", "FAILED: race")
-}
-
-func TestSuite_shrinks_system(t *testing.T) {
-	r := newRepository(t)
-	const suite, full, smoke = "KALAM_RECORDS=$KALAM_CACHE .ci/suite mysql-clients", "smoke=.", "smoke=yes."
-	r.write("fake/mysql-clients", ".ci/skip something")
-	r.passes(suite, full, "incomplete")
-	r.write("fake/mysql-clients", "")
-	r.passes(suite, full)
-	r.commit("core/raft/a.go", "not an input")
-	r.passes(suite, smoke, "smoke test only")
-	r.passes(".ci/suite mysql-clients", full)
-
-	for _, input := range []string{"server/internal/mysql/a.go", "store/go.mod", "CHANGELOG.md"} {
-		r.commit(input, "## 0.2.0\n")
-		r.passes(suite, full)
-	}
-	r.write("fake/bin/go", "#!/bin/sh\necho 2\n")
-	r.passes(suite, full)
-
-	r.write("fake/mysql-clients", "exit 1")
-	r.fails(suite, smoke)
-	r.fails(suite, full)
-	r.fails(suite, full)
-}
-
-// tierSuites returns the suites of make test-system and make test-packages.
-func tierSuites(t *testing.T) (suites []string) {
-	makefile := strings.ReplaceAll(read(t, "Makefile"), "\\\n", "")
-	for _, match := range regexp.MustCompile(`@\.ci/suite (.*)`).FindAllStringSubmatch(makefile, -1) {
-		suites = append(suites, strings.Fields(match[1])...)
-	}
-	if len(suites) == 0 {
-		t.Fatal("the Makefile runs no suites")
-	}
-	return suites
-}
-
-func TestRun_system(t *testing.T) {
-	if _, err := exec.LookPath("timeout"); err != nil {
-		t.Skip(".ci/run needs the program timeout")
-	}
-	r := newRepository(t)
-	r.write("fake/bin/nice", "#!/bin/sh\nshift 2; exec \"$@\"\n") // the real one starves on a busy machine
-	all := []string{"ran verify smoke=.", "ran test smoke=."}
-	for _, suite := range tierSuites(t) {
-		all = append(all, "ran "+suite+" smoke=.")
-	}
-	r.write("fake/go-packages", "exit 1") // runs in the background
-	r.fails(".ci/run", append(all, "FAILED: go-packages")...)
-	r.write("fake/go-packages", "")
-	if out := r.passes(".ci/run", "ran test-dist smoke=yes.", "ran race smoke=."); strings.Contains(out, "dist-native") {
-		t.Errorf("the archives were built for a smoke test:\n%s", out)
-	}
-	r.passes(".ci/run --full", all...)
-	r.write("uncommitted", "")
-	r.write("fake/verify", "exit 1")
-	r.fails(".ci/run", all...)
-}
-
-// After a rename, an input that matches nothing would let a suite shrink although its code changed.
-func TestSuites_inputsExist_system(t *testing.T) {
-	cmd := exec.Command("sh", append([]string{"-efc", `. .ci/suites.sh
-		for suite; do describe $suite; git ls-files --error-unmatch -- Makefile $inputs > /dev/null; done`, "sh"},
-		tierSuites(t)...)...)
-	cmd.Dir = "../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("correct the inputs in .ci/suites.sh: %v\n%s", err, out)
-	}
 }
 
 func TestSuite_withoutTests_system(t *testing.T) {

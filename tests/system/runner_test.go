@@ -58,7 +58,7 @@ func newRunner(t *testing.T) *runner {
 	}
 	t.Cleanup(func() {
 		for _, name := range slices.Sorted(maps.Keys(r.counts)) {
-			t.Logf("%8d %s", r.counts[name], name)
+			fmt.Fprintf(t.Output(), "%8d %s\n", r.counts[name], name)
 		}
 	})
 	return r
@@ -80,7 +80,8 @@ func (r *runner) run(t *testing.T, s harness.Scenario) {
 	if report == nil || r.ctx.Err() != nil {
 		return
 	}
-	t.Logf("%v: %.0f s", s, time.Since(began).Seconds())
+	// Not t.Logf, whose entries .ci/find-failures would show instead of the failure.
+	fmt.Fprintf(t.Output(), "%v: %.0f s\n", s, time.Since(began).Seconds())
 	r.mu.Lock()
 	r.counts["scenarios"]++
 	for name, n := range report.Counts {

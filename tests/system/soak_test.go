@@ -150,7 +150,7 @@ func randomScenario(seed uint64, attempt int) harness.Scenario {
 			s.Workloads = append(s.Workloads, w.Name)
 		}
 	}
-	s.MySQLExact = *exact || !s.Has(harness.Release) && random.IntN(2) == 0
+	s.MySQLExact = *exact || random.IntN(2) == 0
 	return s
 }
 

@@ -22,7 +22,7 @@ const (
 	Tick = Slower * 20 * time.Millisecond
 )
 
-// These timeouts come from server.env, for fixtures that open the nodes of a cluster without a server.
+// These timeouts come from server.env, for clusters of engines without servers.
 var (
 	Quorum  = setting("CLUSTER_QUORUM_TIMEOUT")
 	Forward = setting("CLUSTER_FORWARD_TIMEOUT")

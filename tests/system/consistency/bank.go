@@ -140,9 +140,7 @@ func (b *bank) work(ctx context.Context) {
 				bankAccounts)
 		})
 	}
-	if b.run.ReachesAllShards() {
-		b.workAcross(ctx, &wg)
-	}
+	b.workAcross(ctx, &wg)
 	wg.Wait()
 }
 

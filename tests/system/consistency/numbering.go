@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
@@ -34,11 +33,6 @@ func (s *numbering) setUp(ctx context.Context) error {
 }
 
 func (s *numbering) work(ctx context.Context) {
-	for !s.run.Upgraded() { // release 0.3 does not isolate these statements
-		if retry.Sleep(ctx, retryPause) != nil {
-			return
-		}
-	}
 	var wg sync.WaitGroup
 	for i := range numberingClients {
 		c := s.run.Client(fmt.Sprintf("number-%d", i), numberingUser)

@@ -27,9 +27,7 @@ func accounts(root *actor) script {
 	return script{
 		before: func() {
 			previous, current = current, withKey("ALTER USER '@_ana' SET API KEY")
-			if root.env.Upgraded() { // release 0.3 answers before the other nodes know
-				verify()
-			}
+			verify()
 		},
 		after: verify,
 		last: func() {

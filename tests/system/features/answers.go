@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// answers checks long texts that grow in pieces, in a table whose keys ignore case. Its columns get
-// the collation of release 0.3 until the cluster is upgraded, and are converted at the end.
+// answers checks long texts that grow in pieces, in a table whose keys ignore case. Its columns are
+// converted at the end.
 func answers(root *actor) script {
 	ana := root.newUser("ana")
 	root.exec("CREATE TABLE @.answers (title VARCHAR(20) PRIMARY KEY, n INT, tag VARCHAR(20), " +
@@ -37,7 +37,7 @@ func answers(root *actor) script {
 		},
 		after: verify,
 		last: func() {
-			if !root.env.Upgraded() || !root.env.ReachesAllShards() || !root.hasLocalStorage() {
+			if !root.hasLocalStorage() {
 				return
 			}
 			root.createStorage("@")

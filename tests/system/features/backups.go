@@ -3,7 +3,7 @@ package features
 // backups checks that a backup from before the faults restores views, procedures and rules. The
 // workload model checks rows and files.
 func backups(root *actor) script {
-	if !root.env.ReachesAllShards() || !root.hasLocalStorage() {
+	if !root.hasLocalStorage() {
 		return script{}
 	}
 	ana := root.newUser("ana")

@@ -44,9 +44,6 @@ func bucket(root *actor) script {
 			root.exec("CLEAR CACHE")
 			root.expect("@", "SELECT DISTINCT storage FROM system.manifest WHERE namespace = '@'")
 			verify()
-			if !root.env.ReachesAllShards() {
-				return
-			}
 			root.runJob("BACKUP USER '@_ana' TO STORAGE @ PATH 'ana'")
 			ana.exec("DELETE FROM @.notes")
 			ana.exec("DELETE FROM @.user_files")

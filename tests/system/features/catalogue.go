@@ -20,11 +20,7 @@ var descriptions = [][2]string{
 func catalogue(root *actor) script {
 	root.exec("ALTER NAMESPACE @ SET (team = 'the-web-team')")
 	root.exec("CREATE TABLE @.drafts (id INT PRIMARY KEY)")
-	insert := "INSERT INTO @.drafts VALUES (1)"
-	if root.env.ReachesAllShards() {
-		insert = "BEGIN; " + insert + "; COMMIT"
-	}
-	root.exec("%s", insert)
+	root.exec("BEGIN; INSERT INTO @.drafts VALUES (1); COMMIT")
 	root.exec("ALTER TABLE @.drafts ADD COLUMN title VARCHAR(20) DEFAULT 'untitled'")
 	root.exec("CREATE UNIQUE INDEX by_title ON @.drafts (title)")
 	root.exec("RENAME TABLE @.drafts TO @.posts")
@@ -37,9 +33,7 @@ func catalogue(root *actor) script {
 					root.at(n).shows(d[1], "%s", d[0])
 				}
 			}
-			if root.env.ReachesAllShards() {
-				root.expect("untitled", "SET READ STALENESS '1s'; SELECT title FROM @.posts")
-			}
+			root.expect("untitled", "SET READ STALENESS '1s'; SELECT title FROM @.posts")
 			for _, absent := range []string{"TRIGGERS FROM @", "EVENTS FROM @", "FUNCTION STATUS"} {
 				root.returns("", "SHOW %s", absent)
 			}

@@ -81,7 +81,7 @@ func definitions(root *actor) script {
 				return nil
 			})
 			ben.shows(fmt.Sprintf("größe / orders %d ", root.phase), "SHOW USAGE")
-			if !root.env.ReachesAllShards() || !root.hasLocalStorage() {
+			if !root.hasLocalStorage() {
 				return
 			}
 			root.runJob("BACKUP NAMESPACE @_db TO STORAGE @")

@@ -5,13 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
-
-	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
-
-// admitsGuests reports whether a scenario's servers allow guests, and codes if they have a relay.
-// Release 0.3 refuses these settings.
-func admitsGuests(s harness.Scenario) bool { return !s.Has(harness.Release) }
 
 // guestSettings turn on guests without the defaults that come with them, which would bind the
 // other features and workloads.
@@ -37,9 +31,6 @@ func (a *actor) postAuth(status int, path, body string, args ...any) (tokens iss
 
 // guests checks that a guest outlasts a fault, and keeps its rows when it then upgrades.
 func guests(root *actor) script {
-	if !admitsGuests(root.env.Scenario) {
-		return script{}
-	}
 	root.exec("CREATE TABLE IF NOT EXISTS @.notes (id INT PRIMARY KEY)")
 	var tokens issuedTokens
 	return script{
@@ -67,9 +58,6 @@ var mailedCode = regexp.MustCompile(`(?m)^\d{6,}$`)
 // mailedCodes checks that a code from before a fault works once after it. It is part of mail,
 // which has the relay.
 func mailedCodes(root *actor, relay *relay) script {
-	if !admitsGuests(root.env.Scenario) {
-		return script{}
-	}
 	var box *mailbox
 	return script{
 		before: func() {

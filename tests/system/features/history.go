@@ -104,7 +104,7 @@ func (h *historyTest) last() {
 	if root.hasLocalStorage() {
 		root.runJob("COMPACT TABLE @.notes")
 	}
-	if root.hasLocalStorage() && root.env.ReachesAllShards() { // a backup has rows, but no history
+	if root.hasLocalStorage() { // a backup has rows, but no history
 		root.createStorage("@")
 		root.runJob("BACKUP NAMESPACE @ TO STORAGE @ PATH 'all'")
 		root.runJob("RESTORE NAMESPACE @ AS @_copy FROM STORAGE @ PATH 'all'")

@@ -16,9 +16,9 @@ const (
 )
 
 // chargesIndexes reports whether a scenario's servers have byteQuota and charge indexes against it.
-// Release 0.3 refuses the setting, and workloads other than the model store more than the quota.
+// Workloads other than the model store more than the quota.
 func chargesIndexes(s harness.Scenario) bool {
-	return !s.Has(harness.Release) && !slices.ContainsFunc(s.Workloads, func(name string) bool {
+	return !slices.ContainsFunc(s.Workloads, func(name string) bool {
 		return name != "features" && name != "model"
 	})
 }

@@ -26,14 +26,9 @@ func locks(root *actor) script {
 	const grant = "GRANT UPDATE, DELETE ON @.seats TO writer"
 	return script{
 		during: func() {
-			if root.env.Upgraded() { // release 0.3 lets a reader lock
-				root.eventually(l.lockWithoutRights)
-			}
+			root.eventually(l.lockWithoutRights)
 		},
 		after: func() {
-			if !root.env.Upgraded() {
-				return
-			}
 			root.eventually(l.lockWithoutRights)
 			root.once(setRole + "writer")
 			root.eventually(func() error {

@@ -21,9 +21,6 @@ func mail(root *actor) script {
 	return script{
 		before: func() {
 			call(codes.before)
-			if !root.env.Upgraded() { // release 0.3 keeps mail in memory
-				return
-			}
 			address := fmt.Sprintf("ana%d@example.com", root.phase)
 			box = relay.newMailbox(address)
 			root.once("ALTER USER '@_ana' SET EMAIL '%s'", address)

@@ -28,11 +28,9 @@ func rules(root *actor) script {
 			ana.expect(root.steps, read)
 			root.exec("REVOKE SELECT ON @.notes FROM user")
 			ana.refuses("PERMISSION_DENIED", read)
-			if root.env.Upgraded() {
-				root.exec("ALTER TABLE @.notes SET (OWNERS = 'groups')")
-				root.refuses("PERMISSION_DENIED", `UPDATE @."@_ana".notes SET n = n`)
-				root.exec("ALTER TABLE @.notes SET (OWNERS = 'users')")
-			}
+			root.exec("ALTER TABLE @.notes SET (OWNERS = 'groups')")
+			root.refuses("PERMISSION_DENIED", `UPDATE @."@_ana".notes SET n = n`)
+			root.exec("ALTER TABLE @.notes SET (OWNERS = 'users')")
 		},
 		last: func() {
 			root.exec("ALTER TABLE @.notes SET (OWNERS = 'users')")

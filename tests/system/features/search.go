@@ -11,16 +11,7 @@ import (
 func search(root *actor) script {
 	ana := root.newUser("ana")
 	root.exec("CREATE TABLE @.pages (id VARCHAR(500) PRIMARY KEY, n INT, body TEXT)")
-	const createIndex = "CREATE FULLTEXT INDEX words ON @.pages (body) WITH (language = 'none')"
-	root.once(createIndex)
-	hasDigests := root.env.Upgraded()
-	upgradeIndex := func() {
-		if !hasDigests && root.env.Upgraded() { // an index keeps its form until it is built again
-			root.once("DROP INDEX words ON @.pages")
-			root.once(createIndex)
-			hasDigests = true
-		}
-	}
+	root.once("CREATE FULLTEXT INDEX words ON @.pages (body) WITH (language = 'none')")
 
 	vocabulary := []string{"red", "green", "blue", "black"}
 	var pages [5][]string // the words of each row; nil if it doesn't exist
@@ -49,7 +40,6 @@ func search(root *actor) script {
 	}
 	random := root.client.Rand
 	return script{
-		before: upgradeIndex,
 		during: func() {
 			n, word := random.IntN(len(pages)), vocabulary[random.IntN(len(vocabulary))]
 			switch kind := random.IntN(4); {
@@ -66,10 +56,9 @@ func search(root *actor) script {
 		},
 		after: verify,
 		last: func() {
-			upgradeIndex()
 			put(len(pages)-1, vocabulary...)
 			verify()
-			if !root.env.ReachesAllShards() || !root.hasLocalStorage() {
+			if !root.hasLocalStorage() {
 				return
 			}
 			root.createStorage("@")

@@ -16,9 +16,6 @@ func sockets(root *actor) script {
 	root.exec("CREATE STREAM TABLE @.online (id INT PRIMARY KEY) WITH (TTL = '24h')")
 	root.exec("CREATE TABLE @.notes (id INT PRIMARY KEY)")
 	s := script{last: func() { killLiveQuery(ana) }}
-	if !root.env.ReachesAllShards() {
-		return s
-	}
 	var socket *blackbox.Socket
 	s.before = func() {
 		socket = ana.openSocket("result", map[string]any{"type": "query", "id": "1", "bind": true,

@@ -11,15 +11,10 @@ func tableQuery(root *actor) script {
 	var interrupted []string
 	return script{
 		during: func() {
-			if root.env.Upgraded() {
-				interrupted = append(interrupted, name())
-				root.exec(create, name())
-			}
+			interrupted = append(interrupted, name())
+			root.exec(create, name())
 		},
 		after: func() {
-			if !root.env.Upgraded() {
-				return
-			}
 			for _, table := range append(interrupted, "copy") {
 				root.exec(create, table)
 				root.expect(12, "SELECT SUM(n) FROM @.%s", table)

@@ -27,10 +27,5 @@ func temporaryTables(root *actor) script {
 		})
 		ana.expect("60", "SELECT SUM(n) FROM @.notes")
 	}
-	useIfUpgraded := func() {
-		if root.env.Upgraded() {
-			use()
-		}
-	}
-	return script{during: useIfUpgraded, after: useIfUpgraded, last: use}
+	return script{during: use, after: use, last: use}
 }

@@ -18,13 +18,13 @@ var all = map[string]func(*actor) script{
 	"bucket":       bucket,
 	"catalogue":    catalogue,
 	"counters":     counters,
-	"definitions":  afterUpgrade(definitions),
+	"definitions":  definitions,
 	"exports":      exports,
 	"flows":        flows,
 	"flow_repair":  flowRepair,
-	"generate":     afterUpgrade(generate),
+	"generate":     generate,
 	"guests":       guests,
-	"history":      afterUpgrade(history),
+	"history":      history,
 	"index_quota":  indexQuota,
 	"jobs":         jobs,
 	"joining":      joining,
@@ -35,13 +35,13 @@ var all = map[string]func(*actor) script{
 	"mysql_exact":  mysqlExact,
 	"numbered":     numbered,
 	"owners":       owners,
-	"passwords":    afterUpgrade(passwordHashes),
+	"passwords":    passwordHashes,
 	"procedures":   procedures,
-	"push":         afterUpgrade(webPush),
+	"push":         webPush,
 	"quotas":       quotas,
 	"rules":        rules,
 	"search":       search,
-	"totp":         afterUpgrade(secondFactor),
+	"totp":         secondFactor,
 	"secrets":      secrets,
 	"sign_in":      signIn,
 	"sockets":      sockets,
@@ -54,10 +54,10 @@ var all = map[string]func(*actor) script{
 	"vectors":      vectors,
 	"table_query":  tableQuery,
 	"views":        views,
-	"visitors":     afterUpgrade(visitors),
-	"models":       afterUpgrade(models),
-	"embeddings":   afterUpgrade(embeddingColumns),
-	"webhooks":     afterUpgrade(webhooks),
+	"visitors":     visitors,
+	"models":       models,
+	"embeddings":   embeddingColumns,
+	"webhooks":     webhooks,
 }
 
 // script is the parts of one feature's test. Any of them may be nil. Only during meets a fault.
@@ -89,10 +89,8 @@ func settings(s harness.Scenario) []string {
 		fmt.Sprint("KALAMDB_TOPICS_DELIVERIES=", maxDeliveries),
 		"KALAMDB_AUTH_SIGNUP_RATE=1000", // also limits the requests for mail
 	}
-	if admitsGuests(s) {
-		env = append(env, guestSettings...)
-		env = append(env, "KALAMDB_LIMITS_VISITOR_RATE=100000") // release 0.3 refuses this one too
-	}
+	env = append(env, guestSettings...)
+	env = append(env, "KALAMDB_LIMITS_VISITOR_RATE=100000")
 	if chargesIndexes(s) {
 		env = append(env, "KALAMDB_LIMITS_USER_CHARGE_INDEXES=true",
 			fmt.Sprint("KALAMDB_LIMITS_USER_BYTES=", byteQuota))

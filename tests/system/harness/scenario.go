@@ -21,7 +21,7 @@ type Scenario struct {
 	Engine    string   `json:"engine,omitempty"` // storage.engine; "" is pebble
 	Workloads []string `json:"workloads"`
 	Faults    []Fault  `json:"faults"` // one for each phase
-	// MySQLExact sets mysql.exact, which release 0.3 does not know.
+	// MySQLExact sets mysql.exact.
 	MySQLExact bool `json:"mysql_exact,omitempty"`
 
 	// Shrink sets these for a workload that numbers its sequences and their steps.
@@ -55,8 +55,6 @@ func (s Scenario) Validate() error {
 		return errors.New("the fault kill-redis needs the engine redis")
 	case s.IsCluster() && s.Engine == "redis":
 		return errors.New("the engine redis needs a single server")
-	case s.MySQLExact && s.Has(Release):
-		return errors.New("the fault release can't run with mysql.exact")
 	case s.Has(MoveLeader) && s.Nodes == 1:
 		return errors.New("the fault move-leader needs more than one node")
 	}
@@ -91,7 +89,3 @@ func (s Scenario) maxNodes() int {
 	}
 	return n
 }
-
-// ReachesAllShards reports whether a statement or backup can use the rows of any owner on any node,
-// at all times. With more nodes than replicas, all of them must run release 0.4.
-func (s Scenario) ReachesAllShards() bool { return s.maxNodes() <= Replicas || !s.Has(Release) }

@@ -257,13 +257,6 @@ func (a *actor) transfer(c caller, method, path, body string) (response []byte) 
 			defer resp.Body.Close()
 			response, err = io.ReadAll(resp.Body)
 		}
-		if err == nil && resp.StatusCode == http.StatusAccepted && !a.env.Upgraded() {
-			err = errors.New("a node of release 0.3 does not know yet that the export is ready")
-		}
-		if err == nil && !a.env.Upgraded() && !a.env.ReachesAllShards() &&
-			strings.Contains(path, "/exports/") && bytes.Contains(response, []byte("GROUP_NOT_FOUND")) {
-			err = errors.New("a node of release 0.3 finds a group's export only if it has the shard")
-		}
 		if err == nil && resp.StatusCode >= 300 {
 			err = fmt.Errorf("%s%s %s: %s: %s", c, method, path, resp.Status, response)
 			if !bytes.Contains(response, []byte(`"retryable":true`)) {

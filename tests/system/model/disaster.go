@@ -10,7 +10,7 @@ import (
 // moveToNewServer loses the server, restores the database on a new one, and compares the data of
 // every sequence.
 func (r *round) moveToNewServer() {
-	if !r.wants(r.lastStep()) || !r.hasBackups() {
+	if !r.wants(r.lastStep()) {
 		return
 	}
 	r.step, r.rand = "new server", r.source(0, r.lastStep())

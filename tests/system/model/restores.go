@@ -79,7 +79,7 @@ func (s *sequence) restoreNamespace() { s.restoreCopy(s.source(s.nsPath)) }
 
 // restorePresent brings the namespace's backups up to date, if it has any, and restores them.
 func (s *sequence) restorePresent() {
-	if !s.nsPath.empty() && s.env.Upgraded() {
+	if !s.nsPath.empty() {
 		s.catchUp(s.nsPath)
 		s.restoreCopy(restoreRequest{path: s.nsPath})
 	}

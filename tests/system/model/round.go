@@ -52,8 +52,6 @@ func (r *round) wants(step int) bool { return !slices.Contains(r.env.Skip, step)
 // lastStep returns the number of the restore on a new server.
 func (r *round) lastStep() int { return len(r.env.Faults) * stepsPerPhase }
 
-func (r *round) hasBackups() bool { return r.env.ReachesAllShards() }
-
 func (r *round) setUp() {
 	r.step, r.path = "set up", &backupPath{name: "db", scope: "DATABASE"}
 	r.storage = filepath.Join(r.env.Dir, "backups")
@@ -73,9 +71,7 @@ func (r *round) setUp() {
 		}
 	}
 	r.each((*sequence).setUp)
-	if r.hasBackups() {
-		r.takeBackup(r.path, full)
-	}
+	r.takeBackup(r.path, full)
 }
 
 func (r *round) createStorage() {
@@ -118,9 +114,6 @@ func (r *round) runOperations(p *harness.Phase) {
 // starts a few seconds ahead and stands still, so all writes of that period have the same moment.
 // After two crashes in a row it may be further ahead, and then only runs slowly.
 func (r *round) awaitClock(ctx context.Context) error {
-	if !r.hasBackups() {
-		return nil
-	}
 	c := r.env.Client("clock", "")
 	return harness.Eventually(ctx, func() error {
 		began := now()
@@ -149,7 +142,7 @@ func (r *round) runEvent(p *harness.Phase) {
 	if r.hasCopy {
 		e = choice[*round]{name: "roll back", run: (*round).rollBack}
 	}
-	if r.wants(step) && r.hasBackups() {
+	if r.wants(step) {
 		r.step = e.name
 		e.run(r)
 	}
@@ -187,7 +180,7 @@ func (r *round) whileStopped(description string, f func()) {
 
 // copyData copies the data directory. The next event is then a rollBack.
 func (r *round) copyData() {
-	if r.env.IsCluster() || len(r.env.Workloads) > 1 || !r.env.Upgraded() {
+	if r.env.IsCluster() || len(r.env.Workloads) > 1 {
 		return // a node refuses an older copy, and other workloads don't expect to lose writes
 	}
 	r.hasCopy = true

@@ -207,8 +207,6 @@ func (s *sequence) replaceIndex() {
 func (s *sequence) addIndex(t *table, name string, x index) {
 	c, _ := t.byID(x.column)
 	x.words = x.words && !x.unique && c.isText()
-	// On a single server, a new full-text index would prevent a rollback.
-	x.words = x.words && (s.env.Upgraded() || s.env.IsCluster())
 	part := c.name
 	if x.prefix && c.isText() {
 		part += "(2)"

@@ -19,9 +19,9 @@ var operations = []choice[*sequence]{
 	{"attach file", 1.5, (*sequence).attachFile},
 	{"delete file", 2, (*sequence).deleteFile},
 	{"flush", 4, (*sequence).flush},
-	{"insert for all owners", 3, afterUpgrade((*sequence).insertForOwners)},
-	{"expire rows", 1.5, afterUpgrade((*sequence).expireRows)},
-	{"scrub", 1, afterUpgrade((*sequence).scrub)},
+	{"insert for all owners", 3, (*sequence).insertForOwners},
+	{"expire rows", 1.5, (*sequence).expireRows},
+	{"scrub", 1, (*sequence).scrub},
 
 	{"create table", 2, (*sequence).createTable},
 	{"add column", 2, (*sequence).addColumn},
@@ -46,30 +46,13 @@ var operations = []choice[*sequence]{
 	{"drop group", 1, (*sequence).dropGroup},
 	{"export", 1.5, (*sequence).export},
 	{"import", 1.5, (*sequence).importExport},
-	{"erase", 0.8, afterUpgrade((*sequence).erase)},
+	{"erase", 0.8, (*sequence).erase},
 
-	{"back up", 4, withBackups((*sequence).backUp)},
-	{"restore namespace", 5, withBackups(afterUpgrade((*sequence).restoreNamespace))},
-	{"restore user", 2, withBackups(afterUpgrade((*sequence).restoreUser))},
-	{"verify", 1, withBackups(afterUpgrade((*sequence).verify))},
-	{"damage", 1, withBackups(afterUpgrade((*sequence).damage))},
-}
-
-// afterUpgrade is for an operation that the previous release lacks, or is known to get wrong.
-func afterUpgrade(operation func(*sequence)) func(*sequence) {
-	return func(s *sequence) {
-		if s.env.Upgraded() {
-			operation(s)
-		}
-	}
-}
-
-func withBackups(operation func(*sequence)) func(*sequence) {
-	return func(s *sequence) {
-		if s.round.hasBackups() {
-			operation(s)
-		}
-	}
+	{"back up", 4, (*sequence).backUp},
+	{"restore namespace", 5, (*sequence).restoreNamespace},
+	{"restore user", 2, (*sequence).restoreUser},
+	{"verify", 1, (*sequence).verify},
+	{"damage", 1, (*sequence).damage},
 }
 
 type choice[T any] struct {
@@ -152,7 +135,7 @@ func (s *sequence) setUp() {
 	if s.oneIn(2) {
 		s.putFile()
 	}
-	if !s.oneIn(4) && s.round.hasBackups() {
+	if !s.oneIn(4) {
 		s.backUpTo(s.nsPath, full)
 	}
 }
