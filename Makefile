@@ -48,12 +48,15 @@ E2E_PKGS      := tests/e2e cli/cmd/kalam
 PROCESS_PKGS  := tests/cluster tests/crash core/raft tests/erased tests/noisy tests/demo tests/foreign/folder
 SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS) tests/releases
 PACKAGES_PKGS := tests/bucket tests/emulators tests/official tests/packages tests/tagrelease
-# testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2).
+# testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2). With
+# -v as $(3), the name must not end so.
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
-    grep -rlE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*$(1)\b' --include='*_test.go' $(MODULES)))))))
+    grep -roE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*' --include='*_test.go' $(MODULES) | \
+    grep $(3) -E '($(1))$$' | cut -d : -f 1))))))
 # The slowest packages start first, so that the run does not end by waiting for one of them.
 SLOW_PKGS  := core/engine server/ws flows core/backup
-QUICK_PKGS  = $(SLOW_PKGS:%=./%) $(call testdirs,,$(SLOW_PKGS) $(SYSTEM_PKGS) $(PACKAGES_PKGS) tests/system)
+QUICK_PKGS  = $(SLOW_PKGS:%=./%) \
+    $(call testdirs,_system|_packages|TestMain,$(SLOW_PKGS) $(SYSTEM_PKGS) $(PACKAGES_PKGS) tests/system,-v)
 
 # Packages that run under the race detector: the concurrent ones, with fewer rounds of their
 # random tests. The slowest come first.
@@ -141,22 +144,24 @@ test-programs: build $(BIN)/kalamdb-server-failpoint $(GOTESTSUM) s3-server form
 # of the programs is passed in a variable that those tests read. $(2) is another output format.
 RESULTS := $(BIN)/test-results
 TESTFLAGS ?=
-gotest = env KALAM_TEST_BINARIES=$(abspath $(BIN)) \
+gotest = env KALAM_TEST_NAME='$(TEST)' KALAM_TEST_BINARIES=$(abspath $(BIN)) \
     KALAM_TEST_BUILD=$$(cat $(BIN)/kalam* 2> /dev/null | git hash-object --stdin) \
     $(GOTESTSUM) --format $(or $(2),pkgname) --format-icons text --hide-summary skipped \
-    --jsonfile $(RESULTS)/$(1).json --post-run-command .ci/find-skips -- \
+    --jsonfile $(RESULTS)/$(1).json --post-run-command .ci/after-go-test -- \
     -vet=off -timeout 25m -parallel 8 $(TESTFLAGS)
 
 # With PKG=FOLDER, a Go suite runs only that package, and with TEST=NAME only that test or subtest.
 # With SAMPLE=HASH, a slow suite runs the share of its tests that .ci/run picks for that commit.
 PKG  :=
 TEST :=
+$(if $(SAMPLE),$(if $(shell .ci/sample '$(SAMPLE)' || echo invalid),$(error correct SAMPLE)))
 # select gives go test the packages $(1), and their tests that match $(2) but not $(3). With SAMPLE,
 # it picks one in $(4) of them.
 select = -skip '$(or $(3),^$$)' $(if $(and $(4),$(SAMPLE),$(if $(PKG)$(TEST),,all)), \
     $$(.ci/sample '$(SAMPLE)' $(4) '$(or $(2),.)' '$(or $(3),^$$)' $(1)), \
     -run '$(if $(TEST),^$(subst /,$$/^,$(TEST))$$,$(2))' $(if $(PKG),./$(PKG:./%=%),$(1)))
-IN_MEMORY = TMPDIR=$$(.ci/temp-dir)
+# Tests in one process are faster with their files in memory, and with fewer garbage collections.
+IN_MEMORY = TMPDIR=$$(.ci/temp-dir) GOGC=300
 
 test: build $(GOTESTSUM) ## run the quick tests; PKG=core/engine and TEST=TestName select some
 	@KALAM_TEST_TIER=quick $(IN_MEMORY) $(call gotest,quick) -p 4 $(call select,$(QUICK_PKGS),,_(system|packages)$$)
@@ -334,7 +339,7 @@ emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulator
 	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 $(call select,./tests/emulators)
 
 .PHONY: short-bucket short-bench
-short-bucket: build s3-server $(GOTESTSUM)
+short-bucket: build s3-server $(GOTESTSUM) ## back up to a slow S3 server for 15 seconds
 	@$(call gotest,bucket,standard-verbose) -count=1 $(call select,./tests/bucket) -objects 300 -duration 15s
 
 SLOW_BUCKET ?= -objects 5000 -duration 30m
@@ -357,7 +362,7 @@ oracle: ## compare a million random statements with MySQL 8.4 (KALAM_MYSQLD name
 bench: build ## print figures as lines of JSON
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME)
 
-short-bench:
+short-bench: ## run the benchmarks briefly, to see that they work
 	@$(MAKE) bench BENCHTIME=300ms
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 100ms -million 2000 -only '^history$$'
 
@@ -430,9 +435,9 @@ release: ## make release VERSION=v0.2.0 prints the commit and tags of a release;
 test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
 	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m $(call select,./tests/tagrelease,,fromNothing)
 
-test-six-nodes: build sdk-build examples/team-chat/node_modules ## run the end-to-end tests, the team chat and the public app on six nodes behind a round-robin proxy
+test-six-nodes: build sdk-build examples/team-chat/node_modules ## run the end-to-end tests that neither stop nor configure their server, the team chat and the public app on six nodes behind a round-robin proxy
 	go build -o $(BIN)/six/kalamdb-server ./tests/sixnodes && cp $(BIN)/kalam $(BIN)/six/
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- go test -count=1 -skip '_packages$$' ./tests/e2e
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- go test -count=1 -timeout 1h -skip '_packages$$' ./tests/e2e
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
 	cd tests/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test journey.test.mjs
@@ -515,7 +520,8 @@ python-tools:
 	@.ci/cached python 'command -v python3; python3 -VV; cat sdk/python/requirements-dev.txt' \
 	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --no-deps --disable-pip-version-check -r sdk/python/requirements-dev.txt'
 
-PYTEST = cd sdk/python && COLUMNS=300 KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no
+# With CI=true, the summary of pytest has whole messages.
+PYTEST = cd sdk/python && CI=true KALAM_TEST_BINARIES=$(abspath $(BIN)) $(PYTHON)/pytest -q -ra --color=no
 python: build lint-python ## check the Python package and test it against a server (needs Python 3.11 with venv)
 	$(PYTEST)
 
@@ -544,7 +550,7 @@ real-model: build ## search by meaning with all-MiniLM-L6-v2, which it downloads
 	@.ci/cached real-model 'command -v python3; python3 -VV; cat tests/realmodel/requirements.txt' \
 	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --disable-pip-version-check -r tests/realmodel/requirements.txt'
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_MODEL_PYTHON=$(CURDIR)/.cache/real-model/bin/python \
-	    go test -count=1 ./tests/realmodel
+	    go test -count=1 -v ./tests/realmodel
 
 SITE_TOOLS := .cache/site/bin
 .PHONY: site

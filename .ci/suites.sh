@@ -29,3 +29,9 @@ required_programs() {
     test-console | smoke-browser | example | providers | nextjs | test-six-nodes) echo node npm chromium ;;
     esac
 }
+
+# use_defaults unsets the variables with which a suite could run less than it should.
+use_defaults() {
+    unset MAKEFLAGS ONLY SOAK KALAM_TEST_URL KALAM_TEST_ENGINE PYTEST_ADDOPTS \
+        $(sed -nE '/^JOBS/d; s/^([A-Z_]+) *\?=.*/\1/p' Makefile)
+}

@@ -9,10 +9,11 @@ import (
 )
 
 // In this Makefile, a suite prints its name and then runs the script fake/NAME, if that exists.
-const fakeMakefile = `Makefile FORCE: ;
-.PHONY: FORCE
-%: FORCE
-	@echo "ran $@ sample=$(SAMPLE)."; [ ! -e fake/$@ ] || sh fake/$@
+const fakeMakefile = `SUITES := $(sort a b c d race $(shell . .ci/suites.sh; echo $$gate))
+SIZE ?= full
+.PHONY: $(SUITES)
+$(SUITES):
+	@echo "ran $@ sample=$(SAMPLE). size=$(SIZE)"; [ ! -e fake/$@ ] || sh fake/$@
 `
 
 // A repository has the real scripts, a fake Makefile and its own cache.
@@ -24,7 +25,7 @@ type repository struct {
 func newRepository(t *testing.T) *repository {
 	t.Parallel()
 	r := &repository{t, t.TempDir(), t.TempDir()}
-	for _, name := range []string{"all", "cached", "check-api", "find-failures", "find-skips", "run", "sample", "skip", "suite", "suites.sh"} {
+	for _, name := range []string{"after-go-test", "all", "cached", "check-api", "find-failures", "find-skips", "run", "sample", "skip", "suite", "suites.sh"} {
 		r.write(".ci/"+name, read(t, ".ci/"+name))
 	}
 	r.write(".ci/install", "#!/bin/sh\n")

@@ -39,12 +39,24 @@ func TestRun_system(t *testing.T) {
 	}
 }
 
+func TestTypos_fail_system(t *testing.T) {
+	r := newRepository(t)
+	for _, args := range []string{"", "fake", "a PKG=p"} {
+		r.wantRan(r.fails(".ci/suite "+args, "is not a suite"))
+	}
+	r.write("a.json", `{"Action":"pass","Test":"TestA/it's"}`)
+	const check = " GOTESTSUM_JSONFILE=a.json .ci/after-go-test"
+	r.passes("KALAM_TEST_NAME=TestA/it.+s" + check)
+	r.fails("KALAM_TEST_NAME=TestA/other"+check, "no such test")
+}
+
 func TestSuites_areTargetsAndInTestAll_system(t *testing.T) {
 	r := newRepository(t)
-	all, makefile := r.suites("all"), read(t, "Makefile")
+	r.write("Makefile", read(t, "Makefile"))
+	all, targets := r.suites("all"), strings.Fields(r.passes("make -npq Makefile | grep ^.PHONY:"))
 	for _, suite := range append(r.suites("gate"), all...) {
-		if !strings.Contains(makefile, "\n"+suite+":") {
-			t.Errorf("the Makefile has no target %s", suite)
+		if !slices.Contains(targets, suite) {
+			t.Errorf("the Makefile has no phony target %s", suite)
 		}
 		if suite != "test-programs" && !strings.HasPrefix(suite, "smoke-") && !slices.Contains(all, suite) {
 			t.Errorf("make test-all leaves out %s", suite)
@@ -54,14 +66,14 @@ func TestSuites_areTargetsAndInTestAll_system(t *testing.T) {
 
 func TestAll_continues_system(t *testing.T) {
 	r := newRepository(t)
-	r.commit(".ci/suites.sh", "all='a b c d'; required_programs() { :; }")
+	r.commit(".ci/suites.sh", read(t, ".ci/suites.sh")+"all='a b c d'\n")
 	r.write("fake/b", "exit 1")
 	r.write("fake/c", "kill -9 $(cat fake/pid)")
 	r.passes(`sed 's,^results=,echo $$ > fake/pid; &,' .ci/suite > fake/suite; cat fake/suite > .ci/suite`)
 	r.commit("source", "1")
-	r.wantRan(r.fails("SAMPLE=7 .ci/all", "ran a sample=."), "a", "b", "c")
-	r.write("fake/c", "kill $(cat fake/pid)")
-	r.wantRan(r.fails(".ci/all", "not run: d", "FAILED b", "FAILED c: it did not finish"), "b", "c")
+	r.wantRan(r.fails("SAMPLE=7 SIZE=1 .ci/all", "ran a sample=. size=full", "== c"), "a", "b")
+	r.write("fake/c", "kill $(cat fake/pid); exec tail -f /dev/null")
+	r.wantRan(r.fails(".ci/all", "not run: d", "FAILED b", "FAILED c: it did not finish"), "b")
 
 	r.write("fake/b", ".ci/skip something")
 	r.write("fake/c", "")
