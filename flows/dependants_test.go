@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 // The table is in namespace @a, and its dependants are in @b.
@@ -37,8 +38,8 @@ var dependants = map[string]struct{ object, create string }{
 		"CREATE POLICY p ON @b.log FOR INSERT TO user CHECK (EXISTS (SELECT * FROM @a.t WHERE n = note))"},
 }
 
-func TestSchemaChange_names_its_dependants(t *testing.T) {
-	skipIfShort(t)
+func TestSchemaChange_names_its_dependants_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := start(t, t.TempDir(), flows.Options{})
 	const byName = "view nested reader param writer ordered star search shadowed step viewer flush each "

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -90,10 +91,10 @@ func (s *shop) expectInOrder(slow *slowSteps, u ident.UserID, n int) {
 
 const flowLag = "SELECT * FROM system.flows WHERE name = 'shop.f'"
 
-// TestFlow_backlogOfOthers serves a user behind the backlogs of others, also after a restart. Those then
+// TestFlow_backlogOfOthers_system serves a user behind the backlogs of others, also after a restart. Those then
 // have each run once, in order.
-func TestFlow_backlogOfOthers(t *testing.T) {
-	skipIfShort(t)
+func TestFlow_backlogOfOthers_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s, slow := openSlowShop(t)
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (SELECT NEW.id) WITH (timeout = '1h')")
@@ -120,9 +121,9 @@ func TestFlow_backlogOfOthers(t *testing.T) {
 	s.eventually(root, "SELECT message FROM system.flows WHERE name = 'shop.f'", "")
 }
 
-// TestFlow_dueRunsOfOthers serves a user whose wait ends after those of another user's many runs.
-func TestFlow_dueRunsOfOthers(t *testing.T) {
-	skipIfShort(t)
+// TestFlow_dueRunsOfOthers_system serves a user whose wait ends after those of another user's many runs.
+func TestFlow_dueRunsOfOthers_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s, slow := openSlowShop(t)
 	s.run(root, "CREATE FLOW shop.f ON INSERT OF shop.orders DO (WAIT '1h'; SELECT NEW.id) WITH (timeout = '1h')")
@@ -255,9 +256,9 @@ func TestFlow_busyServer(t *testing.T) {
 	s.eventually(root, "SELECT status FROM system.flow_runs", "completed")
 }
 
-// TestFlow_definitionsOfOneUser bounds the bytes of a user's flows, earlier versions included.
-func TestFlow_definitionsOfOneUser(t *testing.T) {
-	skipIfShort(t)
+// TestFlow_definitionsOfOneUser_system bounds the bytes of a user's flows, earlier versions included.
+func TestFlow_definitionsOfOneUser_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	define := func(n int) string {

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows"
 )
 
-func TestFlow_sees_each_change_once_across_rewrites(t *testing.T) {
+func TestFlow_sees_each_change_once_across_rewrites_system(t *testing.T) {
 	t.Parallel()
 	s := start(t, t.TempDir(), flows.Options{})
 	s.schema()

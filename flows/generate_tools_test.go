@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -194,7 +195,14 @@ func TestGenerate_lostRightsHold(t *testing.T) {
 
 // TestGenerate_crashAnywhere stops the server at each statement and each stored change of a run. The
 // model's calls differ in each request, so the notes must be those of the conversation that ends.
-func TestGenerate_crashAnywhere(t *testing.T) {
+func TestGenerate_crashAnywhere(t *testing.T) { testGenerateCrashAnywhere(t, true) }
+
+func TestGenerate_crashAnywhere_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testGenerateCrashAnywhere(t, false)
+}
+
+func testGenerateCrashAnywhere(t *testing.T, small bool) {
 	t.Parallel()
 	var countdown, serial atomic.Int32
 	var crashed atomic.Bool
@@ -240,7 +248,7 @@ func TestGenerate_crashAnywhere(t *testing.T) {
 	})
 	a.run(root, answerFlow(theQuestion+" TOOLS (note) LABEL UUID()"+intoAnswer))
 	stride := 1
-	if testing.Short() {
+	if small {
 		stride = 5
 	}
 	for at := 1; ; at += stride {
@@ -304,7 +312,7 @@ func TestGenerate_deadLetterKeepsItsConversation(t *testing.T) {
 
 func TestGenerate_toolThatAsksAgainEnds(t *testing.T) {
 	t.Parallel()
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	a := openAssistant(t, 0, nil)
 	a.noteOnce()
 	a.run(root, `CREATE OR REPLACE PROCEDURE shop.note(fact TEXT) DO (

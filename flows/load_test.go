@@ -130,9 +130,9 @@ func TestService_Follow(t *testing.T) {
 	}
 }
 
-// TestFlow_changeBesideManyFlows counts the bytes that the whole process allocates, so that it
+// TestFlow_changeBesideManyFlows_system counts the bytes that the whole process allocates, so that it
 // includes background work. It can't run in parallel with other tests.
-func TestFlow_changeBesideManyFlows(t *testing.T) {
+func TestFlow_changeBesideManyFlows_system(t *testing.T) {
 	const few, many = 300, 3000
 	for _, trigger := range []string{"INSERT OF shop.orders", "SCHEDULE '0 0 1 1 *'"} {
 		t.Run("on "+strings.Fields(trigger)[0], func(t *testing.T) {

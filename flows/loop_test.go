@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -120,7 +121,7 @@ func TestLoop_roundsAreSeparate(t *testing.T) {
 }
 
 func TestLoop_storedBytesGrowWithRows(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	stored := func(rows int) int64 {
 		var bytes atomic.Int64
@@ -179,7 +180,7 @@ func TestLoop_pagesGoWithTheirRun(t *testing.T) {
 }
 
 func TestLoop_refused(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	loop := func(name, body string) string { return "FOR EACH " + name + " IN (SELECT 1 AS n) DO (" + body + ")" }

@@ -25,7 +25,8 @@ func (s *shop) cursorsStored(behind bool) {
 	service := s.Flows().(*flows.Service)
 	shard := service.On(keyspace.ShardOf("alice", service.DB.Shards()))
 	last := s.run(user("alice"), "SELECT MAX(_seq) FROM shop.orders").Rows[0][0].Int()
-	testkit.Eventually(s.t, "the cursors to be stored", func() bool {
+	// A longer wait would also accept the periodic fallback.
+	testkit.Within(s.t, time.Minute, "the cursors to be stored", func() bool {
 		var kept struct {
 			Seen  int64
 			Flows map[int]int64

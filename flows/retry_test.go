@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 var mailStep = regexp.MustCompile(`<([^<>]+)>`)
@@ -142,8 +143,8 @@ func (s *server) message(id engine.Identity, sql string) string {
 	return s.run(id, sql).Message
 }
 
-func TestRetry_allDeadLetters(t *testing.T) {
-	skipIfShort(t)
+func TestRetry_allDeadLetters_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	s.define("STEP first WHEN NEW.id > 1 FAIL; <'a'>; FAIL")

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -81,9 +82,9 @@ func TestRound_owners(t *testing.T) {
 	s.refuses(user("alice"), fmt.Sprintf(create, "orders"), fault.PermissionDenied)
 }
 
-// TestRound_restarts stops the server in several batches, and has one command fail.
-func TestRound_restarts(t *testing.T) {
-	skipIfShort(t)
+// TestRound_restarts_system stops the server in several batches, and has one command fail.
+func TestRound_restarts_system(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	var statements, batches atomic.Int32
 	stopped := make(chan struct{}, 3)
@@ -120,7 +121,7 @@ func TestRound_restarts(t *testing.T) {
 
 // TestRound_pauseAndErase erases the user at which a paused round will continue.
 func TestRound_pauseAndErase(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	proceed := make(chan struct{})
 	s := openShopOn(t, engine.Options{Shards: 1, SyncInterval: time.Second}, func(h *engine.Host) {

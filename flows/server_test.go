@@ -69,14 +69,6 @@ func (s *shop) trim() {
 	}
 }
 
-// skipIfShort leaves a test with much data out of make race, where it would take minutes.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("too large for a short run")
-	}
-}
-
 // refuses checks that a statement fails with a code.
 func (s *server) refuses(id engine.Identity, sql string, want fault.Code) {
 	s.t.Helper()

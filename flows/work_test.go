@@ -27,7 +27,7 @@ const mailNew = "INSERT INTO shop.mails (about, text) VALUES (NEW.id, 'x')"
 func TestFlow_model(t *testing.T) { testModel(t, testkit.Seed(t), 200) }
 
 func TestFlow_model_system(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	testModel(t, testkit.Seed(t), 600)
 }
 
@@ -81,7 +81,7 @@ func testModel(t *testing.T, seed uint64, rows int) {
 func TestFlow_modelWithRepairs(t *testing.T) { testRepairModel(t, testkit.Seed(t), 80) }
 
 func TestFlow_modelWithRepairs_system(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	testRepairModel(t, testkit.Seed(t), 600)
 }
 
@@ -290,7 +290,7 @@ func TestFlow_listsRareRuns(t *testing.T) { testListsRareRuns(t, 1100) }
 func TestFlow_listsRareRuns_system(t *testing.T) { testListsRareRuns(t, 10_500) }
 
 func testListsRareRuns(t *testing.T, runs int) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := openShop(t, flows.Options{})
 	s.run(root, "CREATE FLOW shop.busy ON INSERT OF shop.orders WHEN NEW.id > 0 DO (SELECT 1)")

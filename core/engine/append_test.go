@@ -440,7 +440,7 @@ func TestAppend_Streams(t *testing.T) {
 }
 
 // A long answer is stored in pieces, which no reader can tell, also if the statement reads its row.
-func TestAppend_WritesItsOwnSize(t *testing.T) {
+func TestAppend_WritesItsOwnSize_system(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ setup, statement string }{
 		"plain":     {statement: appendOne},

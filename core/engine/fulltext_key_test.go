@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/limit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/textindex"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -53,7 +54,7 @@ func (b *searchBench) indexBytes(owner ident.UserID) (size int) {
 
 // A cluster creates indexes in the form of release 0.3 until it is upgraded. They store the primary
 // key with every word, so a small row can need a huge write.
-func TestFullText_indexThatRepeatsLongKeys(t *testing.T) {
+func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	t.Parallel()
 	ns, reads, b := newNodes(t, 1), command.Release03, &searchBench{}
 	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads, o.MemoryLimits.User = reads, 32<<20 }
@@ -107,11 +108,18 @@ func TestFullText_indexThatRepeatsLongKeys(t *testing.T) {
 
 // Scores don't depend on which rows are indexed, so a transaction that has written all rows, and
 // therefore analyzes them, must find the same as the index.
-func TestFullText_longKeys(t *testing.T) {
+func TestFullText_longKeys(t *testing.T) { testFullTextLongKeys(t, true) }
+
+func TestFullText_longKeys_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testFullTextLongKeys(t, false)
+}
+
+func testFullTextLongKeys(t *testing.T, small bool) {
 	t.Parallel()
 	// Under the race detector, Pebble checks every lookup of a digest, and one search can take minutes.
 	count := 4000
-	if testing.Short() {
+	if small {
 		count = 500
 	}
 	b := openNotesWithTextKey(t, engine.Options{})
@@ -197,7 +205,7 @@ func TestFullText_appendedTextWaitsForItsOwnersLimits(t *testing.T) {
 	}
 }
 
-func TestFullText_chargesTheWordsThatAreRemoved(t *testing.T) {
+func TestFullText_chargesTheWordsThatAreRemoved_system(t *testing.T) {
 	t.Parallel()
 	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
 	const rows = 20

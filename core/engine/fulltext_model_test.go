@@ -14,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/textindex"
 	"github.com/kalamdb/kalamdb-go/internal/textsearch"
 )
@@ -252,12 +253,21 @@ func TestFullText_agreesWithModel(t *testing.T) {
 
 // A large owner has words whose postings a search for the best rows does not read.
 func TestFullText_agreesWithModelForCommonWords(t *testing.T) {
+	testFullTextAgreesWithModelForCommonWords(t, true)
+}
+
+func TestFullText_agreesWithModelForCommonWords_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testFullTextAgreesWithModelForCommonWords(t, false)
+}
+
+func testFullTextAgreesWithModelForCommonWords(t *testing.T, small bool) {
 	t.Parallel()
 	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}, skewed: true}
 	r.connect()
 	var rows []string
 	count, steps := 5000, 40
-	if testing.Short() {
+	if small {
 		count, steps = 1000, 10
 	}
 	for id := range count {

@@ -80,7 +80,7 @@ func TestFullText_indexKeepsItsTokenizer(t *testing.T) {
 	b.wantTokenizer("after_move.notes", 2)
 }
 
-func TestFullText_clusterUsesTheOldTokenizerUntilItIsUpgraded(t *testing.T) {
+func TestFullText_clusterUsesTheOldTokenizerUntilItIsUpgraded_system(t *testing.T) {
 	t.Parallel()
 	ns, reads, b := newNodes(t, 1), command.Release03, &searchBench{}
 	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }

@@ -58,13 +58,20 @@ func TestHybridScore_ScalesOverTheRowsOfTheQuery(t *testing.T) {
 }
 
 // With a LIMIT, rows are dropped before the scales are known. The result must not change.
-func TestHybridScore_AgreesWithAModel(t *testing.T) {
+func TestHybridScore_AgreesWithAModel(t *testing.T) { testHybridScoreAgreesWithAModel(t, true) }
+
+func TestHybridScore_AgreesWithAModel_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testHybridScoreAgreesWithAModel(t, false)
+}
+
+func testHybridScoreAgreesWithAModel(t *testing.T, small bool) {
 	t.Parallel()
 	b := inMemory(t)
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	b.Run(root, "CREATE NAMESPACE app")
 	rounds := [][2]int{{1, 1}, {2, 3}, {1, 1000}, {1000, 1}, {5, 1000}, {1000, 1000}}
-	if testing.Short() {
+	if small {
 		rounds = rounds[4:]
 	}
 	for round, distinct := range rounds {

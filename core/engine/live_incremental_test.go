@@ -134,11 +134,18 @@ func randomChatWrite(r *rand.Rand, n int) string {
 	return writes[r.IntN(len(writes))]
 }
 
-func TestEngine_LiveJoinsEqualSelect(t *testing.T) {
+func TestEngine_LiveJoinsEqualSelect(t *testing.T) { testEngineLiveJoinsEqualSelect(t, true) }
+
+func TestEngine_LiveJoinsEqualSelect_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testEngineLiveJoinsEqualSelect(t, false)
+}
+
+func testEngineLiveJoinsEqualSelect(t *testing.T, small bool) {
 	t.Parallel()
 	const conversations = 40 // more than a window and its reserve
 	steps := 400
-	if testing.Short() {
+	if small {
 		steps = 100
 	}
 	r := rand.New(rand.NewPCG(testkit.Seed(t), 28))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
@@ -128,13 +129,14 @@ func testClusterGrownFromOneServer(t *testing.T) {
 		return err == nil && bytes.Contains(now, []byte(ns.engine(1).ClusterID()))
 	}
 	requireOK(t, ns.tryStart(1, ns.list[:1], false))
-	testkit.Eventually(t, "the first node adopts the storage", adopted)
+	// A longer wait would also accept the periodic fallback.
+	testkit.Within(t, time.Minute, "the first node adopts the storage", adopted)
 
 	requireOK(t, os.WriteFile(claim, original, 0o600)) // as release 0.3 left it
 	ns.until(1, root, readyShards, "[5 ]")
 	ns.must(1, root, "CLUSTER JOIN "+nodeAddress(ns.list[1]))
 	requireOK(t, ns.tryStart(2, ns.list, true))
-	testkit.Eventually(t, "the new node adopts the storage", adopted)
+	testkit.Within(t, time.Minute, "the new node adopts the storage", adopted)
 
 	ns.stop(1)
 	disk := ns.dirs[1]

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -33,12 +34,19 @@ update usage use using values varbinary varchar varcharacter varying virtual whe
 write xor year_month zerofill
 date time timestamp end user offset name type status text level data comment position action uuid json`
 
-func TestNames_ReservedWords(t *testing.T) {
+func TestNames_ReservedWords(t *testing.T) { testNamesReservedWords(t, true) }
+
+func TestNames_ReservedWords_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testNamesReservedWords(t, false)
+}
+
+func testNamesReservedWords(t *testing.T, small bool) {
 	t.Parallel()
 	b := inMemory(t)
 	b.Run(root, "CREATE NAMESPACE app")
 	for i, w := range strings.Fields(reservedWords) {
-		if testing.Short() && i%10 != 0 {
+		if small && i%10 != 0 {
 			continue
 		}
 		for _, sql := range []string{

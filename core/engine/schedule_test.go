@@ -58,7 +58,8 @@ func TestEngine_MaintenanceAsFlows(t *testing.T) {
 	b.Want(root, "system.sweep_storages schedule @every 24h active", sweepFlow)
 	b.Run(root, "ALTER FLOW system.sweep_storages SET (schedule = '0 4 * * *')")
 	b.Run(root, "RUN FLOW system.sweep_storages")
-	testkit.Eventually(t, "the sweep", func() bool {
+	// A longer wait would also accept the periodic fallback.
+	testkit.Within(t, time.Minute, "the sweep", func() bool {
 		return b.Rows(root, "SELECT COUNT(*) FROM system.jobs WHERE kind = 'sweep'") == "1"
 	})
 	b.Close()

@@ -177,7 +177,7 @@ func TestCounter_openTransactions(t *testing.T) {
 	b.OK("5002", insert)
 }
 
-func TestCounter_clusterReusesRefusedValues(t *testing.T) {
+func TestCounter_clusterReusesRefusedValues_system(t *testing.T) {
 	t.Parallel()
 	ns := newNodes(t, 1)
 	ns.start(1, ns.list, false)

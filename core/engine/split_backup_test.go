@@ -45,7 +45,7 @@ func (ns *nodes) split() {
 // shipOften makes shipments and merges overlap with every step of a split.
 var shipOften = backup.Options{ShipInterval: 5 * time.Millisecond, MergeInterval: 30 * time.Millisecond}
 
-func TestSplit_backupChains(t *testing.T) {
+func TestSplit_backupChains_system(t *testing.T) {
 	t.Parallel()
 	ns := singleServer(t, engine.Options{Shards: 3, Backups: shipOften})
 	checkChainsThroughSplit(ns, newSplitLoad(t, ns.engine(1)))
@@ -59,7 +59,7 @@ func testClusterSplitKeepsBackupChains(t *testing.T) {
 	checkChainsThroughSplit(ns, newSplitLoad(t, ns.engine(1), ns.engine(2), ns.engine(3)))
 }
 
-func TestSplit_backupsOfOneOwner(t *testing.T) {
+func TestSplit_backupsOfOneOwner_system(t *testing.T) {
 	t.Parallel()
 	ns := singleServer(t, engine.Options{Shards: 3})
 	l := newSplitLoad(t, ns.engine(1))

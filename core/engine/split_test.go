@@ -303,7 +303,7 @@ func (l *splitLoad) split(want int) {
 	}
 }
 
-func TestSplit_underLoad(t *testing.T) {
+func TestSplit_underLoad_system(t *testing.T) {
 	t.Parallel()
 	b := open(t, t.TempDir(), engine.Options{Shards: 3})
 	l := newSplitLoad(t, b.DB)

@@ -182,6 +182,15 @@ func TestHybridScore_UsesBothIndexes(t *testing.T) {
 }
 
 func TestVectorIndex_ordersAgreeWithTheScan(t *testing.T) {
+	testVectorIndexOrdersAgreeWithTheScan(t, true)
+}
+
+func TestVectorIndex_ordersAgreeWithTheScan_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testVectorIndexOrdersAgreeWithTheScan(t, false)
+}
+
+func testVectorIndexOrdersAgreeWithTheScan(t *testing.T, small bool) {
 	t.Parallel()
 	b := withWordsAndVectors(open(t, t.TempDir(), engine.Options{Shards: 1}), 4)
 	b.r = rand.New(rand.NewPCG(testkit.Seed(t), 0))
@@ -238,7 +247,7 @@ func TestVectorIndex_ordersAgreeWithTheScan(t *testing.T) {
 	direct, tx := b.Client(alice), b.Client(alice)
 	send(tx, "BEGIN")
 	steps := 120
-	if testing.Short() {
+	if small {
 		steps = 12
 	}
 	for step := 0; step < steps && !t.Failed(); step++ {

@@ -147,7 +147,14 @@ func TestVectorIndex_withMatch(t *testing.T) {
 	b.Want(alice, "1\n4", "SELECT id FROM app.t WHERE MATCH (body) AGAINST ('dog') = 0 ORDER BY e <=> '[1, 0]' LIMIT 3")
 }
 
-func TestVectorIndex_model(t *testing.T) {
+func TestVectorIndex_model(t *testing.T) { testVectorIndexModel(t, true) }
+
+func TestVectorIndex_model_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testVectorIndexModel(t, false)
+}
+
+func testVectorIndexModel(t *testing.T, small bool) {
 	t.Parallel()
 	b := withVectors(open(t, t.TempDir(), engine.Options{Shards: 1}), 6)
 	b.r = rand.New(rand.NewPCG(testkit.Seed(t), 0))
@@ -180,7 +187,7 @@ func TestVectorIndex_model(t *testing.T) {
 	direct, tx := b.Client(alice), b.Client(alice)
 	send(tx, "BEGIN")
 	steps := 300
-	if testing.Short() {
+	if small {
 		steps = 60
 	}
 	for step := 0; step < steps && !t.Failed(); step++ {
@@ -332,7 +339,7 @@ func TestVectorIndex_groups(t *testing.T) {
 	b.Want(bob, "", indexedSQL(query))
 }
 
-func TestVectorIndex_memory(t *testing.T) {
+func TestVectorIndex_memory_system(t *testing.T) {
 	t.Parallel()
 	const share = 1 << 20
 	b := withVectors(open(t, "", engine.Options{Storage: engine.Memory,

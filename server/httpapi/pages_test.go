@@ -130,7 +130,7 @@ func TestHosting_consolePort(t *testing.T) {
 	}
 }
 
-func TestHosting_cluster(t *testing.T) {
+func TestHosting_cluster_system(t *testing.T) {
 	t.Parallel()
 	etags := make(map[string]bool)
 	for _, node := range servertest.StartNodes(t, 3, publicDir(t)) {

@@ -57,9 +57,16 @@ func (w *world) planOf(sql string, params []any) string {
 
 // Each statement runs with all shortcuts, with none, and without a random one. The engines keep
 // their plans, so a plan also meets other literals and parameters.
-func TestShortcuts_keepResults(t *testing.T) {
+func TestShortcuts_keepResults(t *testing.T) { testShortcutsKeepResults(t, true) }
+
+func TestShortcuts_keepResults_system(t *testing.T) {
+	testkit.SkipIfShort(t)
+	testShortcutsKeepResults(t, false)
+}
+
+func testShortcutsKeepResults(t *testing.T, small bool) {
 	rounds := uint64(10)
-	if testing.Short() {
+	if small {
 		rounds = 3
 	}
 	var each []expr.Shortcuts

@@ -221,7 +221,7 @@ func randomQuery(r *rand.Rand, ids int) query {
 	return q
 }
 
-func TestBatches_AgreeWithModel(t *testing.T) {
+func TestBatches_AgreeWithModel_system(t *testing.T) {
 	const n = 5000
 	for _, cacheBytes := range []int64{1, 2 << 20, 32 << 20} {
 		r := storetest.Seed(t)

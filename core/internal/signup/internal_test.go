@@ -18,7 +18,7 @@ import (
 )
 
 // The search for spellings relies on these properties, which a new version of Unicode could break.
-func TestFold_EveryRune(t *testing.T) {
+func TestFold_EveryRune_system(t *testing.T) {
 	t.Parallel()
 	for i, e := range equivalences {
 		changed := make(map[rune]bool)
