@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// scenarios are those that CI runs, the longest first. Together they take about three minutes.
+// scenarios are those that CI runs, the longest first.
 var scenarios = []struct {
 	nodes                     int
 	engine, workloads, faults string
