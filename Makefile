@@ -44,9 +44,9 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 
 # Tests come in three tiers; docs/internals/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
-E2E_PKGS      := tests/e2e cli/cmd/kalam
+E2E_PKGS      := tests/releases tests/e2e cli/cmd/kalam
 PROCESS_PKGS  := tests/cluster tests/crash core/raft tests/erased tests/noisy tests/demo tests/foreign/folder
-SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS) tests/releases
+SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS)
 PACKAGES_PKGS := tests/bucket tests/emulators tests/official tests/packages tests/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2). With
 # -v as $(3), the name must not end so.
@@ -73,7 +73,7 @@ RACE_QUICK_PKGS := ./flows/topics ./core/replica/... ./live/... \
 CHECKS := fmt vet lint static eslint console api tidy work docs
 
 .PHONY: help help-all run build small test test-all test-system test-packages test-programs test-repeat slowest \
-        e2e releases go-processes go-cluster go-long go-packages race-quick race-slow race-raft race-cluster \
+        e2e go-processes go-cluster go-long go-packages race-quick race-slow race-raft race-cluster \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
         release test-release test-six-nodes rolling rolling-03 dist native-packages test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
@@ -176,11 +176,9 @@ test-system: ## run the tests with server processes, clusters, crashes and the r
 test-packages: ## run the tests with archives, other languages, browsers and outside servers
 	@. .ci/suites.sh && .ci/suite $$packages
 
-e2e: test-programs ## run the end-to-end tests of a server and the shell
-	@$(call gotest,$@) -p $(JOBS) $(call select,$(E2E_PKGS:%=./%),,_packages$$)
-
-releases: build $(GOTESTSUM) ## open the data directories and backups of all earlier releases
-	@$(call gotest,$@) $(call select,./tests/releases)
+# The tests of releases mostly wait, so they run beside the others.
+e2e: test-programs ## run the end-to-end tests of a server and the shell, and open the data of all earlier releases
+	@$(call gotest,$@) -p 3 $(call select,$(E2E_PKGS:%=./%),,_packages$$)
 
 # Suites with clusters have -p 1, so that go test builds no package while another one runs.
 ROLLING := ^Test(Rolling|Rollback)$$

@@ -1,6 +1,6 @@
 # The suites, in the order in which they run. Each is a target of the Makefile.
 
-servers='e2e releases rolling scenarios race-quick'
+servers='e2e rolling scenarios race-quick'
 # With SAMPLE, as in the gate, these run only a share of their tests.
 sampled='go-processes go-cluster go-long race-slow race-raft race-cluster'
 

@@ -15,10 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
-func TestMain(m *testing.M) {
-	testkit.LimitParallel()
-	testkit.Main(m)
-}
+// All directories open at once, since their old flow runs check their conditions only once a minute.
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 // Each folder of testdata/releases is a release; see its README.
 const folder = "../../testdata/releases"
