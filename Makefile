@@ -183,14 +183,14 @@ e2e: test-programs ## run the end-to-end tests of a server and the shell, and op
 # Suites with clusters have -p 1, so that go test builds no package while another one runs.
 ROLLING := ^Test(Rolling|Rollback)$$
 go-processes: test-programs ## test clusters of processes, Raft, crashes and erasures
-	@$(call gotest,processes) -p 1 $(call select,$(PROCESS_PKGS:%=./%),,_packages$$|$(ROLLING)|^TestRelease03,8)
+	@$(call gotest,processes) -p 1 $(call select,$(PROCESS_PKGS:%=./%),,_packages$$|$(ROLLING)|^TestRelease03,12)
 
 CLUSTER := ^TestCluster_system$$
 go-cluster: $(GOTESTSUM) ## test the engine in clusters within one process
-	@$(IN_MEMORY) $(call gotest,cluster) $(call select,./core/engine,$(CLUSTER),,6)
+	@$(IN_MEMORY) $(call gotest,cluster) $(call select,./core/engine,$(CLUSTER),,8)
 
 go-long: test-programs ## run the other tests whose names end in _system
-	@$(IN_MEMORY) $(call gotest,long) -p 1 $(call select,$(call testdirs,_system,$(SYSTEM_PKGS)),_system$$,$(CLUSTER),8)
+	@$(IN_MEMORY) $(call gotest,long) -p 1 $(call select,$(call testdirs,_system,$(SYSTEM_PKGS)),_system$$,$(CLUSTER),12)
 
 # Each of PACKAGES_PKGS has its own target. Results are not cached, since go test can't see that an
 # outside program has changed.
@@ -209,7 +209,7 @@ race: race-quick race-slow race-raft race-cluster ## run the concurrent packages
 race-quick: build $(GOTESTSUM) ## the part of race with the packages that take seconds
 	@$(racetest) -p $(JOBS) $(call select,$(RACE_QUICK_PKGS),,_packages$$)
 race-slow: build $(GOTESTSUM) ## the part of race with the packages that take minutes
-	@$(racetest) -p 1 $(call select,$(RACE_SLOW_PKGS),,_packages$$|$(CLUSTER),16)
+	@$(racetest) -p 1 $(call select,$(RACE_SLOW_PKGS),,_packages$$|$(CLUSTER),24)
 race-raft: $(GOTESTSUM) ## the part of race with core/raft
 	@$(racetest) $(call select,./core/raft,,_packages$$,16)
 race-cluster: $(GOTESTSUM) ## the part of race with the cases of go-cluster
