@@ -25,7 +25,9 @@ type repository struct {
 func newRepository(t *testing.T) *repository {
 	t.Parallel()
 	r := &repository{t, t.TempDir(), t.TempDir()}
-	for _, name := range []string{"after-go-test", "all", "cached", "check-api", "find-failures", "find-skips", "run", "sample", "skip", "suite", "suites.sh"} {
+	for _, name := range []string{
+		"after-go-test", "all", "cached", "check-api", "find-failures", "find-skips", "run", "sample", "skip", "suite", "suites.sh",
+	} {
 		r.write(".ci/"+name, read(t, ".ci/"+name))
 	}
 	r.write(".ci/install", "#!/bin/sh\n")
