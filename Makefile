@@ -208,7 +208,9 @@ racetest = CGO_ENABLED=1 $(call gotest,$@) -race $(RACE) $(if $(SAMPLE),,-timeou
 race: race-quick race-slow race-raft race-cluster ## run the concurrent packages under the race detector (needs a C compiler); RACE= runs the random tests at full size
 race-quick: build $(GOTESTSUM) ## the part of race with the packages that take seconds
 	@$(racetest) -p $(JOBS) $(call select,$(RACE_QUICK_PKGS),,_packages$$)
+# go list first compiles on all cores, which go test does not with -p 1.
 race-slow: build $(GOTESTSUM) ## the part of race with the packages that take minutes
+	@$(if $(PKG),,CGO_ENABLED=1 go list -race -export -test $(RACE_SLOW_PKGS) > /dev/null)
 	@$(racetest) -p 1 $(call select,$(RACE_SLOW_PKGS),,_packages$$|$(CLUSTER),24)
 race-raft: $(GOTESTSUM) ## the part of race with core/raft
 	@$(racetest) $(call select,./core/raft,,_packages$$,16)
