@@ -120,7 +120,8 @@ $(GOTESTSUM) $(STATICCHECK) $(APIDIFF):
 s3-server:
 	@$(call gotool,internal/tools/s3,versitygw) || .ci/skip "the S3 server (it could not be built)"
 
-export KALAM_MYSQLD ?= $(realpath .cache/mysqld/bin/mysqld)
+# Not ?=, because an outer make exports an empty value if it starts before MySQL is installed.
+export KALAM_MYSQLD := $(or $(KALAM_MYSQLD),$(realpath .cache/mysqld/bin/mysqld))
 mysqld: ## install MySQL 8.4 for the tests, unless KALAM_MYSQLD names its mysqld (needs micromamba)
 	@[ -n "$$KALAM_MYSQLD" ] || .ci/cached mysqld : 'rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge mysql-server=8.4'
 
