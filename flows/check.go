@@ -74,7 +74,7 @@ func (f *Flow) conditionTable(v *Version, t *ddl.Table) (*ddl.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + text + ") IS TRUE"}}
+	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + text + ") IS TRUE", Filter: true}}
 	return c, nil
 }
 

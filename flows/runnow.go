@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -84,8 +85,11 @@ func (s *Service) newRun(ctx context.Context, c *statement.Call, w statementWrit
 		return nil, fault.New(fault.InvalidSQL, "%v", errCircle)
 	}
 	if n.Args != "" {
-		err := w.Select(ctx, "SELECT "+n.Args,
-			func(res *exec.Result) (err error) { e.About, err = firstOf(ctx, res, prepared{}); return err })
+		err := w.Select(ctx, "SELECT "+n.Args, func(res *exec.Result) (err error) {
+			others := len(res.Warnings) // those of conversions come with the row
+			e.About, err = firstOf(ctx, res, prepared{})
+			return cmp.Or(err, steps.CheckArguments(res.Warnings[others:]))
+		})
 		if err != nil {
 			return nil, err
 		}

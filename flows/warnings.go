@@ -200,5 +200,6 @@ func failsForAnyValues(err error) bool {
 		return false // it is created at its first use
 	}
 	return fault.Is(err, fault.NamespaceNotFound) || fault.Is(err, fault.TableNotFound) ||
-		fault.Is(err, fault.ColumnNotFound) || fault.Is(err, fault.InvalidSQL)
+		fault.Is(err, fault.ColumnNotFound) || fault.Is(err, fault.InvalidSQL) ||
+		err != nil && fault.From(err).MySQL() == fault.MySQLTruncatedValue // such as || on text
 }

@@ -70,7 +70,7 @@ func TestExamine(t *testing.T) {
 		{name: "all is well"},
 		{name: "definitions of release 0.2", rows: map[string][][]string{"system.upgrade_warnings": {
 			{"check", "a.t.c", "false", "it rounds", "ALTER TABLE a.t"}, {"flow", "a.f", "true", "no", ""}}},
-			want: []string{"urgent old definitions: The flow a.f is", "soon old definitions: The check a.t.c may"}},
+			want: []string{"urgent old definitions: The flow a.f is", "soon old definitions: The check a.t.c is"}},
 		{name: "a way around a REVOKE, without sign-up", rows: map[string][][]string{"stranger_access": {
 			{"table", "a.t", "own groups", "SELECT, INSERT", "INSERT is revoked"}}},
 			want: []string{"soon strangers: In a.t, INSERT is revoked."}},

@@ -50,6 +50,7 @@ const (
 	MySQLUnknownStatement      MySQLNumber = 1243
 	MySQLAuthNotSupported      MySQLNumber = 1251
 	MySQLOutOfRange            MySQLNumber = 1264
+	MySQLTruncatedValue        MySQLNumber = 1292
 	MySQLTemporaryError        MySQLNumber = 1297
 	MySQLUnknownTimeZone       MySQLNumber = 1298
 	MySQLUnknownSavepoint      MySQLNumber = 1305
@@ -59,6 +60,7 @@ const (
 	MySQLIncorrectValue        MySQLNumber = 1366
 	MySQLTooManyPlaceholders   MySQLNumber = 1390
 	MySQLDataTooLong           MySQLNumber = 1406
+	MySQLWrongFunctionValue    MySQLNumber = 1411
 	MySQLNoOpenCursor          MySQLNumber = 1421
 	MySQLRowIsReferenced       MySQLNumber = 1451
 	MySQLNoReferencedRow       MySQLNumber = 1452
@@ -181,6 +183,8 @@ func (n MySQLNumber) SQLState() string {
 		return "22001"
 	case MySQLOutOfRange, MySQLResultOutOfRange:
 		return "22003"
+	case MySQLTruncatedValue:
+		return "22007"
 	case MySQLColumnNotNull, MySQLDuplicateKey, MySQLRowIsReferenced, MySQLNoReferencedRow:
 		return "23000"
 	case MySQLReadOnlyTransaction:

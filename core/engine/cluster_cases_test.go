@@ -86,6 +86,7 @@ func (ns *nodes) dropNamespacesAndGroups() {
 var sharedClusterCases = map[int]map[string]func(*testing.T, *nodes){
 	1: {
 		"AddCheck":               testClusterAddCheck,
+		"ConversionWarnings":     testClusterConversionWarnings,
 		"FullText":               testClusterFullText,
 		"MoreNodesThanReplicas":  testClusterMoreNodesThanReplicas,
 		"MySQLNewTable":          testClusterMySQLNewTable,

@@ -123,7 +123,7 @@ func TestMySQLSession_variables(t *testing.T) {
 	c.ok("5 two 3", "SELECT @p, @q, ?", 3)
 	c.fails(fault.MySQLWrongVariableValue, "SET @p = 6, autocommit = 2")
 	c.ok("5", "SELECT @p")
-	for _, sql := range []string{"SET NAMES latin1", "SET sql_mode = 'PIPES_AS_CONCAT'",
+	for _, sql := range []string{"SET NAMES latin1", "SET sql_mode = 'HIGH_NOT_PRECEDENCE'",
 		"SET sql_auto_is_null = 1", "SET version = '9'"} {
 		c.fails(fault.MySQLWrongVariableValue, sql)
 	}

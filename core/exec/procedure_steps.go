@@ -142,6 +142,9 @@ func (r *run) evaluateArgs(ctx context.Context, n *run, texts []string) ([]argum
 	}
 	defer s.Release()
 	rows, err := n.readRows(ctx, planned.Rows, false, &n.memory)
+	if err == nil && planned.Warnings != nil {
+		err = steps.CheckArguments(*planned.Warnings)
+	}
 	if err != nil {
 		return nil, inContext(err, "arguments")
 	}

@@ -103,7 +103,7 @@ type Result struct {
 	AsUser    ident.UserID      // the acting user
 	Seq       string            // "shard:seq" of a write
 	Namespace ident.NamespaceID // set by USE
-	Warnings  []string          // of what was taken and has no effect
+	Warnings  []string          // a query can add more while its Rows are read
 
 	// InsertID is the first AUTO_INCREMENT value that an INSERT generated, else the last one that
 	// it was given, else 0. It is only set in a MySQL session.
@@ -132,13 +132,11 @@ type Table struct {
 
 // Whole reads a result whole. It is meant for small ones.
 func (r *Result) Whole(ctx context.Context) (t Table, err error) {
-	t = Table{
-		Columns: r.Columns, Affected: r.Affected, Message: r.Message, Seq: r.Seq,
-		Warnings: r.Warnings,
-	}
+	t = Table{Columns: r.Columns, Affected: r.Affected, Message: r.Message, Seq: r.Seq}
 	if r.Rows != nil {
 		t.Rows, err = result.All(ctx, r.Rows)
 	}
+	t.Warnings = r.Warnings
 	return t, err
 }
 

@@ -187,7 +187,7 @@ func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
 		if r.st.Warnings != nil {
-			res.Warnings = *r.st.Warnings
+			res.Warnings = slices.Concat(*r.st.Warnings, res.Warnings)
 		}
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
@@ -359,7 +359,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
 	env.Rights, env.System = rights, r.x.System(rights, s)
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
-	env.Claims = r.id.Claims
+	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
@@ -431,8 +431,9 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 		}
 		res.Rows = result.Given(all)
 	}
-	out := &Result{Columns: res.Columns, Rows: &timed{Rows: res.Rows, ctx: ctx, run: r},
-		InsertID: res.Counts.InsertID, Generated: res.Counts.Generated}
+	out := &Result{Columns: res.Columns, InsertID: res.Counts.InsertID,
+		Generated: res.Counts.Generated}
+	out.Rows = &timed{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
 	if r.notedOwners().ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
 	}
@@ -450,6 +451,10 @@ type timed struct {
 	ctx     context.Context
 	run     *run
 	charged int64 // bytes, for the largest row so far
+
+	warnings *[]string // of the query; nil to drop them
+	out      *Result   // gets the warnings as they arise
+	copied   int       // the number that it has got
 }
 
 // Next implements result.Rows.
@@ -458,6 +463,9 @@ func (t *timed) Next(context.Context) ([]value.Value, error) {
 		return nil, errKilled
 	}
 	row, err := t.Rows.Next(t.ctx)
+	if w := t.warnings; w != nil && len(*w) > t.copied {
+		t.out.Warnings, t.copied = append(t.out.Warnings, (*w)[t.copied:]...), len(*w)
+	}
 	if err == nil {
 		err = t.run.memory.Raise(&t.charged, rowCopySize(row))
 	}

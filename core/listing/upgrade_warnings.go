@@ -2,12 +2,15 @@ package listing
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/dependant"
 	"github.com/kalamdb/kalamdb-go/internal/sqlchanges"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -19,46 +22,70 @@ func (r *Rows) upgradeWarnings(ctx context.Context) (rows [][]value.Value, err e
 			return nil, err
 		}
 	}
+	engine, ok := r.by.Engine.(definitionReviewer)
+	if !ok {
+		return rows, nil // this query engine does not evaluate definitions
+	}
 	for _, t := range r.by.Catalog.All() {
-		for _, c := range t.Checks {
-			if row := r.checkWarning(ctx, t, c); row != nil {
-				rows = append(rows, row)
+		add := func(kind, name string, effects []string, failure error, redefine string) {
+			if failure != nil {
+				effects = []string{fault.From(failure).Message}
 			}
+			if len(effects) > 0 {
+				rows = append(rows, []value.Value{result.Text(kind), result.Text(t.FullName() + "." + name),
+					value.NewBool(failure != nil), result.Text(strings.Join(effects, "; ")),
+					result.TextOrNull(redefine)})
+			}
+		}
+		for _, c := range t.Checks {
+			if c.Dialect < ddl.CheckDialect() {
+				doubts, err := engine.CheckDoubts(ctx, t, &c)
+				add("check", c.Name, append(changesSince02(t, &c), doubts...), err, redefineCheck(t, &c))
+			}
+		}
+		for i := range t.Columns {
+			doubts, err := engine.ColumnDoubts(ctx, t, i)
+			kind, name := columnOrIndex(t, &t.Columns[i])
+			add(kind, name, doubts, err, "")
+		}
+		for _, p := range t.Policies() {
+			add("policy", p.Name, nil, engine.BindPolicy(ctx, r.by.Catalog, t, &p).Err, "")
 		}
 	}
 	return rows, ctx.Err()
 }
 
-// checkWarning returns the row for a CHECK whose meaning may have changed, or nil.
-func (r *Rows) checkWarning(ctx context.Context, t *ddl.Table, c ddl.Check) []value.Value {
-	if c.Dialect == ddl.CheckDialect() {
+// definitionReviewer is the part of the query engine that finds doubtful definitions.
+type definitionReviewer interface {
+	CheckDoubts(context.Context, *ddl.Table, *ddl.Check) ([]string, error)
+	ColumnDoubts(ctx context.Context, t *ddl.Table, position int) ([]string, error)
+	BindPolicy(context.Context, *catalog.Snapshot, *ddl.Table, *ddl.Policy) dependant.Binding
+}
+
+// changesSince02 describes what may have changed for a CHECK of release 0.2. One of 0.3 can't be
+// told from it.
+func changesSince02(t *ddl.Table, c *ddl.Check) []string {
+	if c.Dialect > 0 {
 		return nil
 	}
 	columns := sqlchanges.Columns{}
 	for _, column := range t.Columns {
 		columns[column.Name] = []value.Kind{column.Type.Kind}
 	}
-	effects := sqlchanges.Since02(c.Expr, columns)
-	failure := r.compileCheck(ctx, *t, c)
-	if failure != nil {
-		effects = []string{fault.From(failure).Message}
-	}
-	if len(effects) == 0 {
-		return nil
-	}
-	redefine := "ALTER TABLE " + quote.Ident(string(t.Namespace)) + "." + quote.Ident(string(t.Name)) +
-		" DROP CHECK " + quote.Ident(c.Name) + ", ADD " + c.SQL()
-	return []value.Value{result.Text("check"), result.Text(t.FullName() + "." + c.Name),
-		value.NewBool(failure != nil), result.Text(strings.Join(effects, "; ")), result.Text(redefine)}
+	return sqlchanges.Since02(c.Expr, columns)
 }
 
-func (r *Rows) compileCheck(ctx context.Context, t ddl.Table, c ddl.Check) error {
-	compiler, ok := r.by.Engine.(interface {
-		CompileChecks(context.Context, *ddl.Table) error
-	})
-	if !ok {
-		return nil // this query engine does not evaluate constraints
+func redefineCheck(t *ddl.Table, c *ddl.Check) string {
+	return "ALTER TABLE " + quote.Ident(string(t.Namespace)) + "." + quote.Ident(string(t.Name)) +
+		" DROP CHECK " + quote.Ident(c.Name) + ", ADD " + c.SQL()
+}
+
+// columnOrIndex names a column, or the index whose expression it holds.
+func columnOrIndex(t *ddl.Table, c *ddl.Column) (kind, name string) {
+	for _, x := range t.Indexes {
+		if c.ForIndex && slices.Contains(x.Columns, c.ID) {
+			return "index", x.Name
+		}
 	}
-	t.Checks = []ddl.Check{c}
-	return compiler.CompileChecks(ctx, &t)
+	return "column", c.Name
 }

@@ -40,6 +40,9 @@ type part struct {
 
 	Progress *hosting.Progress `json:"progress,omitempty"` // in the last step
 	Session  *sessionReply     `json:"session,omitempty"`  // in the last step of funcRunInSession
+
+	// Warnings, with Last, are those that arose after the head of the result.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // head is an exec.Result without its rows.
@@ -196,6 +199,7 @@ func (s *sender) result(ctx context.Context, res *exec.Result) error {
 		}
 	}
 	s.kept, s.part.Result = true, headOf(res)
+	inHead := len(res.Warnings)
 	for res.Rows != nil {
 		row, err := res.Rows.Next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -214,7 +218,7 @@ func (s *sender) result(ctx context.Context, res *exec.Result) error {
 			s.data = serde.AppendValue(s.data, v)
 		}
 	}
-	s.part.Last = true
+	s.part.Last, s.part.Warnings = true, res.Warnings[inHead:]
 	return nil
 }
 

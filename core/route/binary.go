@@ -88,6 +88,7 @@ func (p *part) fields(c *fields.Codec) {
 		fields.Int(c, &p.MySQL)
 		fields.String(c, &p.MySQLMessage)
 		fields.JSON(c, &p.Session)
+		fields.List(c, &p.Warnings, fields.String[string])
 	})
 }
 

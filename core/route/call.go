@@ -328,7 +328,7 @@ func (a *answer) tell(sink exec.Sink) error {
 		}
 		res := head.result()
 		if head.Rows {
-			res.Rows = &rows{a: a, row: make([]value.Value, len(res.Columns))}
+			res.Rows = &rows{a: a, result: res, row: make([]value.Value, len(res.Columns))}
 		}
 		if err := sink(res); err != nil {
 			return err
@@ -339,8 +339,9 @@ func (a *answer) tell(sink exec.Sink) error {
 
 // rows are those of a result, as they come.
 type rows struct {
-	a   *answer
-	row []value.Value
+	a      *answer
+	result *exec.Result
+	row    []value.Value
 }
 
 // Next implements sqlengine.Rows.
@@ -349,6 +350,7 @@ func (r *rows) Next(ctx context.Context) ([]value.Value, error) {
 	for !a.data.More() {
 		switch {
 		case a.part.Last:
+			r.result.Warnings, a.part.Warnings = append(r.result.Warnings, a.part.Warnings...), nil
 			return nil, io.EOF
 		case a.ends: // in the middle of the rows
 			return nil, a.last

@@ -89,7 +89,7 @@ func (t *Topic) covers(src *Source) bool {
 // cached: a new table of the same name must not get those of the old one.
 func (s *Source) conditionTable(t *ddl.Table) *ddl.Table {
 	c := *t
-	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + s.Where + ") IS TRUE"}}
+	c.Checks = []ddl.Check{{Name: "condition", Expr: "(" + s.Where + ") IS TRUE", Filter: true}}
 	return &c
 }
 

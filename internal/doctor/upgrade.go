@@ -7,7 +7,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
-// oldDefinitions names the stored CHECKs and flows whose meaning has changed since release 0.2.
+// redefineAdvice says how to replace each kind of definition.
+var redefineAdvice = map[string]string{
+	"check":  "Review it, then define it again, which also verifies the existing rows:",
+	"column": "Review it in SHOW CREATE TABLE, then change its expression, or drop and add it.",
+	"index":  "Review it in SHOW CREATE TABLE, then drop it and create it again.",
+	"policy": "Create a corrected policy under another name, then drop this one.",
+	"flow":   "Review its definition in system.flows, then send it as CREATE OR REPLACE FLOW.",
+}
+
+// oldDefinitions names the definitions from earlier releases that need a review.
 func oldDefinitions(ctx context.Context, s *Server) (found []Finding, err error) {
 	rows, err := s.Query(ctx, "SELECT kind, name, fails, message, statement "+
 		"FROM system.upgrade_warnings ORDER BY kind, name")
@@ -16,16 +25,13 @@ func oldDefinitions(ctx context.Context, s *Server) (found []Finding, err error)
 	}
 	for _, r := range rows {
 		kind, name, message := r[0], r[1], r[3]
-		f := Finding{Urgency: Soon, SQL: r[4],
-			What: fmt.Sprintf("The %s %s may not do what it did in release 0.2: %s.", kind, name, message),
-			Do:   "Review it, then define it again, which also verifies the existing rows:"}
+		f := Finding{Urgency: Soon, SQL: r[4], Do: redefineAdvice[kind],
+			What: fmt.Sprintf("The %s %s is from an earlier release and may not do what you expect: %s.",
+				kind, name, message)}
 		if r[2] == "true" {
 			f.Urgency = Urgent
 			f.What = fmt.Sprintf("The %s %s is from an earlier release and now fails: %s.", kind, name,
 				message)
-		}
-		if kind == "flow" {
-			f.Do = "Review its definition in system.flows, then send it as CREATE OR REPLACE FLOW."
 		}
 		found = append(found, f)
 	}

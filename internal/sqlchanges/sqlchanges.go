@@ -40,6 +40,8 @@ var changes = []change{
 	{call(`regexp_\w+`) + `|\b(rlike|regexp)\b`, nil, `\\[wdsb]|\[:\w+:\]`,
 		`\w, \d, \s, \b and POSIX classes also match characters outside ASCII`},
 	{`(\bas|,|::)\s*(var)?char\s*\(\s*\d`, nil, "", "a cast to CHAR(n) truncates"},
+	{`\b(using|charset|character\s+set)\s+(ascii|latin1)\b`, nil, "",
+		"a conversion to ascii or latin1 replaces other characters, but did not in 0.3 and 0.4"},
 	{`\bcollate\b`, nil, "", "functions that search or compare honor COLLATE"},
 	{toText, []value.Kind{value.Time}, "", "a TIME becomes text without .000000"},
 	{toText, []value.Kind{value.JSON}, "", "JSON becomes text with spaces, as in [1, 2]"},

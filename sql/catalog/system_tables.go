@@ -504,13 +504,13 @@ var systemTables = []*ddl.Table{
 		columnDef{"started_at", value.Timestamp, "when the transaction started"},
 		columnDef{"rows", value.Int64, "number of rows written or locked"},
 		columnDef{"bytes", value.Int64, "number of bytes written"}),
-	systemTable(system.UpgradeWarnings, "CHECK constraints and flows from release 0.2 whose meaning "+
-		"may have changed. Constraints from release 0.3 can't be told from them, and are listed too. "+
-		"Defining one again removes it from the list.", 2,
-		columnDef{"kind", value.Text, "check or flow"},
-		columnDef{"name", value.Text, "namespace.table.constraint, or namespace.flow"},
+	systemTable(system.UpgradeWarnings, "Definitions from earlier releases that now fail, may have "+
+		"changed their meaning, or still guess where a conversion fails. Defining one again removes "+
+		"it from the list.", 2,
+		columnDef{"kind", value.Text, "check, column, index, policy or flow"},
+		columnDef{"name", value.Text, "namespace.table.name, or namespace.flow"},
 		columnDef{"fails", value.Bool, "whether the table's writes or the flow's runs now fail"},
-		columnDef{"message", value.Text, "what has changed"},
+		columnDef{"message", value.Text, "what to review"},
 		columnDef{"statement", value.Text, "for a check, the statement that defines it again"}),
 	systemTable(system.Usage, "Space that each user or group uses in each table. Callers see their "+
 		"own usage; a dba sees everyone's, up to 100,000 rows.", 3,

@@ -36,10 +36,13 @@ type Check struct {
 
 	// Dialect is the [CheckDialect] of the release that defined the constraint, or 0 before 0.4.
 	Dialect int `json:"dialect,omitempty"`
+	// Filter marks the condition of a flow or topic, which is compiled like a constraint but follows
+	// the rules of a query. It is never stored.
+	Filter bool `json:"-"`
 }
 
 // CheckDialect returns a number that grows when a release changes the results of expressions.
-func CheckDialect() int { return 1 }
+func CheckDialect() int { return 2 }
 
 // ParseCheckName returns the name of a CHECK constraint in lower case. As in MySQL, it follows the
 // rules for the name of an index, but may end in spaces.

@@ -16,6 +16,8 @@ type Generated struct {
 	// Names are the words of Expr that may be names of columns, in lower case.
 	Names  []string `json:"names,omitempty"`
 	Stored bool     `json:"stored,omitempty"` // declared STORED rather than VIRTUAL
+	// Dialect is the [CheckDialect] of the release that defined the expression, or 0 before 0.5.
+	Dialect int `json:"dialect,omitempty"`
 }
 
 // SQL returns the clause in CREATE TABLE syntax.

@@ -54,6 +54,10 @@ func (a *alteration) modify(next Column, convert bool) error {
 		}
 	}
 	next.ID = c.ID
+	if g := next.Generated; g != nil && c.Generated != nil && g.Expr == c.Generated.Expr {
+		next.Generated = new(*g)
+		next.Generated.Dialect = c.Generated.Dialect // the stored values stay
+	}
 	if next.Label == "" {
 		next.Label = c.Label
 	} else if next.Label == next.Name { // which removes the label

@@ -151,7 +151,7 @@ func (b *columnBuilder) generated(at int) error {
 }
 
 func (b *tableBuilder) generatedBy(e pendingCheck) *ddl.Generated {
-	return &ddl.Generated{Expr: b.plain(e.first, e.last),
+	return &ddl.Generated{Expr: b.plain(e.first, e.last), Dialect: ddl.CheckDialect(),
 		Names: slices.Compact(slices.Sorted(slices.Values(b.namesIn(e))))}
 }
 

@@ -40,11 +40,15 @@ func (p *parser) createDatabase() (_ Kind, _ Node, err error) {
 	return p.complete(CreateNamespace, n)
 }
 
-// alterDatabase reads name options of ALTER DATABASE.
+// alterDatabase reads [name] options of ALTER DATABASE.
 func (p *parser) alterDatabase() (_ Kind, _ Node, err error) {
 	n := &ast.AlterNamespace{Set: make(map[string]string)}
-	if n.Name, err = p.ownNamespace(); err != nil {
-		return 0, nil, err
+	switch p.word() {
+	case "DEFAULT", "CHARACTER", "CHARSET", "COLLATE": // the current database
+	default:
+		if n.Name, err = p.ownNamespace(); err != nil {
+			return 0, nil, err
+		}
 	}
 	if err := p.databaseOptions(n.Set); err != nil {
 		return 0, nil, err

@@ -22,11 +22,13 @@ type checkKey struct {
 	text    string
 	table   ident.TableID
 	version ident.SchemaVersion
+	dialect int // a constraint may have the text of the one that it replaces
 }
 
 // rowCondition is a compiled condition on one row.
 type rowCondition struct {
-	holds func(row []value.Value) (bool, error)
+	holds  func(row []value.Value) (bool, error)
+	doubts []string
 }
 
 // CompileChecks reports whether the CHECK constraints of a table can be enforced: they must name
@@ -48,7 +50,7 @@ func (e *Engine) Violates(
 ) (*ddl.Check, error) {
 	for i := range t.Checks {
 		c := &t.Checks[i]
-		key := checkKey{c.Expr, t.ID, t.Version}
+		key := checkKey{c.Expr, t.ID, t.Version, c.Dialect}
 		violation, ok := e.checks.Get(key)
 		if !ok {
 			var err error
@@ -78,10 +80,11 @@ func (e *Engine) compileCheck(
 			return err
 		}
 		b := &expr.Builder{Frame: &x.Frame}
-		condition, st := bind.Condition(b, x.text, tree, t)
+		condition, st := bind.Condition(b, x.text, tree, t, c)
 		if err := cmp.Or(x.Err(), checkable(condition, st)); err != nil {
 			return err
 		}
+		violation.doubts = b.Doubts
 		violation.holds = x.newRowProgram(b, st.Tables[0].First()).condition([]*expr.Expr{condition})
 		return nil
 	})

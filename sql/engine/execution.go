@@ -101,7 +101,8 @@ func (x *execution) start() error {
 	if x.Env.MySQL != nil {
 		x.MaxRowsRead = x.Env.MySQL.MaxJoinSize
 	}
-	x.result.Columns = x.columns(p.statement.Outputs)
+	x.result.Columns, x.Warnings = x.columns(p.statement.Outputs), p.statement.Warnings
+	x.result.Warnings = &x.Warnings
 	x.rows, x.row = p.query.New(&x.Execution), make([]value.Value, len(p.outputs))
 	x.rows.Open()
 	return x.Err()

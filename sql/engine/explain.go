@@ -92,7 +92,7 @@ func (e *Engine) Describe(ctx context.Context, st *dialect.Statement, env *resul
 		if x.Args, err = x.text.Args(local.Params); err != nil {
 			return err
 		}
-		_, bound, err := x.bind(x.connectionCollation())
+		_, bound, err := x.bind()
 		if err != nil {
 			return err
 		}

@@ -25,6 +25,7 @@ type formulaKey struct {
 // formula is the compiled expression of a generated column or of a default.
 type formula struct {
 	bound   *expr.Expr
+	doubts  []string
 	program *rowProgram
 	ofRow   func(dst, row []value.Value) ([]value.Value, error) // for a generated column
 	eval    expr.Eval                                           // for a default
@@ -97,7 +98,7 @@ func (e *Engine) EvalDefault(ctx context.Context, env *result.Env, t *ddl.Table,
 
 func (e *Engine) formula(ctx context.Context, t *ddl.Table, position int) (*formula, error) {
 	c := &t.Columns[position]
-	key := formulaKey{checkKey{formulaText(c), t.ID, t.Version}, c.ID}
+	key := formulaKey{checkKey{text: formulaText(c), table: t.ID, version: t.Version}, c.ID}
 	if f, ok := e.formulas.Get(key); ok {
 		return f, nil
 	}
@@ -137,7 +138,7 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 		if x.Err() != nil {
 			return x.Err()
 		}
-		f.bound, f.program = bound, x.newRowProgram(b, st.Tables[0].First())
+		f.bound, f.doubts, f.program = bound, b.Doubts, x.newRowProgram(b, st.Tables[0].First())
 		if c.Generated == nil {
 			f.eval = f.program.compiler.Compile(bound)
 			return checkDefault(bound, st)
@@ -155,7 +156,7 @@ func (e *Engine) compileFormula(ctx context.Context, t *ddl.Table, position int)
 // defaultFunctions are the functions of the session that a default may call. The others either
 // have an effect or need a connection.
 var defaultFunctions = strings.Fields(`now current_timestamp localtime localtimestamp utc_timestamp
-	curtime current_time utc_time curdate current_date utc_date sysdate unix_timestamp rand
+	curtime current_time utc_time curdate current_date utc_date unix_timestamp rand
 	random_bytes uuid uuid_short uuid_v7 ulid snowflake_id current_user current_user_id`)
 
 func checkDefault(e *expr.Expr, st *rel.Statement) error {

@@ -81,7 +81,7 @@ func (x *execution) liveQuery(sql string) (*liveQuery, error) {
 	if known, ok := x.engine.live.Get(key); ok && isCurrent(known.statement, x.Env.Catalog) {
 		return known, x.openAll(known.statement)
 	}
-	b, st, err := x.bind("") // all sessions share the query
+	b, st, err := x.bind()
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 		return nil, err
 	}
 	q := &predicate.Query{Table: follows[0], Columns: x.columns(st.Outputs), Views: st.Views}
-	q.Warnings = predicate.RenameDuplicates(q.Columns)
+	q.Warnings = append(predicate.RenameDuplicates(q.Columns), st.Warnings...)
 	for _, i := range st.Result.Key {
 		q.Key = append(q.Key, q.Columns[i].Name)
 	}

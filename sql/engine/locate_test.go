@@ -54,7 +54,7 @@ func TestRun_SaysWhere(t *testing.T) {
 		{fault.ValueOutOfRange, "SELECT id FROM messages WHERE id = ~'1e9999'", "1e9999"},
 		{fault.ValueOutOfRange, "~SELECT (id + 9223372036854775806) * (id + 5) FROM messages", "BIGINT"},
 		{fault.ValueOutOfRange, "UPDATE messages SET body = 1, author = id * ~9223372036854775807", "BIGINT"},
-		{fault.InvalidSQL, "UPDATE messages SET ~body = 1, body = 2", "twice"},
+		{fault.InvalidSQL, "UPDATE messages, stock SET ~body = 1, body = 2", "twice"},
 	} {
 		at := strings.IndexByte(x.sql, '~')
 		sql := strings.Replace(x.sql, "~", "", 1)

@@ -92,7 +92,7 @@ func (e *Engine) bindWith(
 		return env.Rights.CheckTable(t.Stored(), "", false)
 	}
 	local := &result.Env{Catalog: env.Catalog, Namespace: env.Namespace, Rights: env.Rights,
-		User: env.User}
+		User: env.User, InProcedure: true}
 	x := e.newExecution(ctx, local)
 	b.Err = x.guard(func() (err error) {
 		if x.text, err = syntax.Scan(sql); err != nil {

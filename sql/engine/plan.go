@@ -44,9 +44,10 @@ type planKey struct {
 	jsonParams bool
 	idParams   string // see idParams
 	part       partKind
+	stored     bool   // a step of a procedure or flow
 	mysql      bool   // information_schema has other columns
 	timeZone   string // of a MySQL session; "" for UTC
-	collation  string // see execution.connectionCollation
+	collation  string // likewise; "" without mysql.exact
 	ungrouped  bool   // sql_mode lacks ONLY_FULL_GROUP_BY
 }
 
@@ -122,14 +123,14 @@ func (x *execution) prepare(sql string) error {
 	}
 	e := x.engine
 	key := planKey{x.text.Shape, x.Env.Namespace, x.Env.JSONParams, idParams(x.Env.Params),
-		x.addPartArgs(), x.Env.MySQL != nil, "", x.connectionCollation(), false}
+		x.addPartArgs(), x.Env.InProcedure, x.Env.MySQL != nil, "", "", false}
 	if x.Env.TemporaryRows != nil { // its names mean other tables than in other sessions
 		e.misses.Add(1)
 		_, err := x.compile(false)
 		return err
 	}
-	if x.Env.MySQL != nil {
-		key.timeZone, key.ungrouped = x.Env.MySQL.TimeZone, x.Env.MySQL.AllowUngrouped
+	if s := x.Env.MySQL; s != nil {
+		key.timeZone, key.collation, key.ungrouped = s.TimeZone, s.Collation, s.AllowUngrouped
 	}
 	variants, _ := e.plans.Get(key)
 	stale := func(p *plan) bool { return !isCurrent(p.statement, x.Env.Catalog) }
@@ -243,17 +244,8 @@ func (x *execution) readsRemoteOwner() bool {
 	return false
 }
 
-// connectionCollation returns the collation of text that comes from no column, or "" if that
-// compares by code point. A procedure means the same to all its callers.
-func (x *execution) connectionCollation() string {
-	if x.Env.MySQL == nil || x.Env.InProcedure {
-		return ""
-	}
-	return x.Env.MySQL.Collation
-}
-
 // bind parses and binds the statement, and opens its tables.
-func (x *execution) bind(collation string) (*expr.Builder, *rel.Statement, error) {
+func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
 	if !x.Grow(bytesPerToken*x.text.NumTokens() + len(x.text.SQL)) {
 		return nil, nil, x.Err()
 	}
@@ -262,8 +254,7 @@ func (x *execution) bind(collation string) (*expr.Builder, *rel.Statement, error
 		return nil, nil, err
 	}
 	x.Sources = x.Sources[:0]
-	b := &expr.Builder{Frame: &x.Frame, Without: x.engine.without,
-		Connection: expr.ConnectionCollation(collation)}
+	b := &expr.Builder{Frame: &x.Frame, Without: x.engine.without}
 	st := bind.Statement(b, x.text, tree, x.open)
 	x.culprit.Name = st.Culprit
 	if err := x.checkLocking(st.Locks); err != nil {
@@ -274,7 +265,7 @@ func (x *execution) bind(collation string) (*expr.Builder, *rel.Statement, error
 
 // compile makes a new plan.
 func (x *execution) compile(analyze bool) (*run.Compiler, error) {
-	b, st, err := x.bind(x.connectionCollation())
+	b, st, err := x.bind()
 	if err != nil {
 		return nil, err
 	}

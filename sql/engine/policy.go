@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/run"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // A policy is compiled by itself, not into the plans of the statements that it checks. Plans are
@@ -141,6 +142,19 @@ func (x *policyExecution) Allows(stored, written []value.Value) (bool, error) {
 
 // ReadsTables implements dml.Policy.
 func (x *policyExecution) ReadsTables() bool { return len(x.Sources) > 0 }
+
+// Reads implements dml.Policy.
+func (x *policyExecution) Reads(id ident.TableID) bool {
+	return slices.ContainsFunc(x.compiled.Tables, func(t *rel.Table) bool { return t.Def.ID == id })
+}
+
+// See implements dml.Policy.
+func (x *policyExecution) See(pending *writeset.Set) error {
+	err := x.Close()
+	x.env.Pending = pending
+	x.Start(x.compiled.layout)
+	return err
+}
 
 // Close implements dml.Policy.
 func (x *policyExecution) Close() error {

@@ -36,7 +36,7 @@ func (e *Engine) TableColumns(ctx context.Context, query string, mysql bool, env
 		if err != nil {
 			return err
 		}
-		b := &expr.Builder{Frame: &x.Frame, Connection: expr.ConnectionCollation(x.connectionCollation())}
+		b := &expr.Builder{Frame: &x.Frame}
 		columns = bind.TableColumns(b, x.text, tree, x.open, mysql)
 		for i := range x.Sources {
 			t := x.Sources[i].Table

@@ -150,7 +150,7 @@ func TestUpsert_Refuses(t *testing.T) {
 		{fault.TableNotFound, "EXCLUDED", "ON DUPLICATE KEY UPDATE body = EXCLUDED.body"},
 		{fault.Unsupported, "COUNT", "ON DUPLICATE KEY UPDATE body = COUNT(*)"},
 		{fault.InvalidSQL, "is a system column", "ON DUPLICATE KEY UPDATE _seq = 1"},
-		{fault.InvalidSQL, "twice", "ON DUPLICATE KEY UPDATE body = 'x', body = 'y'"},
+		{fault.InvalidSQL, "twice", "ON CONFLICT ON CONSTRAINT primary DO UPDATE SET body = 'x', body = 'y'"},
 		{fault.NotNullViolation, "id", "ON DUPLICATE KEY UPDATE id = NULL"},
 		{fault.DuplicateKey, "id = 2", "ON DUPLICATE KEY UPDATE id = 2"},
 		{fault.InvalidSQL, "alias messages must differ", "AS messages ON DUPLICATE KEY UPDATE body = 'x'"},

@@ -101,7 +101,8 @@ type Env struct {
 	JSONParams bool
 	// ReadOnly refuses locking reads. The caller refuses the statements that write.
 	ReadOnly bool
-	// InProcedure is set for a step of a procedure, which must not change its caller's session.
+	// InProcedure is set for a step of a procedure or a flow. It means the same for every caller, and
+	// must not change the caller's session.
 	InProcedure bool
 	// Part, if set, selects the part of a live query's result to compute; see
 	// predicate.Incremental.

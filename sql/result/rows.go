@@ -31,6 +31,8 @@ type Result struct {
 	Affected int64
 	RowsRead func() int64 // stored rows read so far
 	Counts   WriteCounts
+	// Warnings points to the warnings of a query, which grow while its rows are read. It may be nil.
+	Warnings *[]string
 	// SetsInsertID says that the statement has a call of LAST_INSERT_ID(expr). The Counts of a query
 	// are then complete only after its last row.
 	SetsInsertID bool

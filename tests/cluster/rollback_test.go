@@ -19,6 +19,34 @@ func TestRollback(t *testing.T) {
 	run(current, "CHECK TABLE app.t", "3")
 }
 
+// TestUpgrade_storedExpressions needs 0.4 as the former release, which let conversions guess.
+func TestUpgrade_storedExpressions(t *testing.T) {
+	t.Parallel()
+	former, current := releases(t)
+	dir := filepath.Join(t.TempDir(), "data")
+	start := func(binary string) (*blackbox.Client, func()) {
+		p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: binary, DataDir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(p.Kill)
+		return &blackbox.Client{URL: p.URL, Authorization: blackbox.Basic(blackbox.RootUser, blackbox.RootPassword)}, p.Kill
+	}
+	root, stop := start(former)
+	testkit.Must(t, root, `CREATE NAMESPACE app; CREATE USER 'ann';
+		CREATE TABLE app.t (id INT PRIMARY KEY, s TEXT, n INT AS (CAST(s AS SIGNED)), a TEXT AS (CONVERT(s USING ascii)), sound INT AS (id + 1),
+			INDEX by_day ((CAST(s AS DATE))), CONSTRAINT piped CHECK (s LIKE '%' || 'x'), CONSTRAINT sound CHECK (id > 0));
+		CREATE POLICY own ON app.t CHECK (s LIKE '%' || CURRENT_USER()); INSERT INTO app.t (id, s) VALUES (1, '7é')`)
+	stop()
+
+	root, _ = start(current)
+	testkit.Must(t, root, "ALTER TABLE app.t MODIFY n INT AS (CAST(s AS SIGNED)) COMMENT 'same'; INSERT INTO app.t (id, s) VALUES (2, '7é')")
+	testkit.WantRows(t, root, "SELECT GROUP_CONCAT(n, ' ', a) FROM app.t WHERE CAST(s AS DATE) IS NULL", []string{"7 7é,7 7é"})
+	testkit.WantRows(t, root, "SELECT GROUP_CONCAT(kind, ' ', name, IF(fails, '!', '') ORDER BY kind, name) FROM system.upgrade_warnings",
+		[]string{"check app.t.piped,column app.t.a,column app.t.n,index app.t.by_day,policy app.t.own!"})
+	testkit.WantCode(t, root, "EXECUTE AS USER 'ann' (INSERT INTO app.t (id, s) VALUES (1, 'bob'))", "TYPE_MISMATCH")
+}
+
 // upgradeAndRollBack writes two rows with the two releases in turn. It returns a function that
 // starts a server on dir, runs SQL, and compares the number of rows.
 func upgradeAndRollBack(t *testing.T, dir string) func(binary, sql, wantRows string) {

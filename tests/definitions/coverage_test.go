@@ -21,7 +21,7 @@ var undeclared = []string{
 	// The server's records of a table's history.
 	"Table.ID", "Table.State", "Table.Version", "Table.Created", "Table.CreatedBy", "Table.CreatedAs",
 	"Table.NextColumn", "Table.NextIndex", "Table.Past", "Table.Changed", "Table.ChangedBy", "Table.Since",
-	"Table.LastRewrite", "Table.CopiedAt", "Check.Dialect", "Index.KeyDigests", "IndexPart.ExactPrefix",
+	"Table.LastRewrite", "Table.CopiedAt", "Check.Dialect", "Check.Filter", "Index.KeyDigests", "IndexPart.ExactPrefix",
 	"Type.CollationVersion", "Table.ClauseCollations", "Table.CrossNamespaceKey", "Table.HadHistory",
 	// Unfinished schema changes, which a restore discards.
 	"Table.Unfenced", "Table.Successor", "Table.Former", "Table.Gone", "Table.Rewrite", "Index.Building",

@@ -6,6 +6,8 @@
 // values collide, so that joins match and groups have several rows. The file differences.go
 // lists where KalamDB differs from MySQL on purpose, and how each case is handled.
 //
+// The writes of ill_typed.go are the exception: both databases must refuse the same ones.
+//
 // To debug the engine, collect many differences. They are shrunk and grouped by kind:
 //
 //	KALAM_MYSQLD=/path/to/mysqld go test ./tests/oracle -run _packages -v \

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -70,6 +71,9 @@ func (c *call) parseMySQL() ([]dialect.Statement, error) {
 func (m *mysqlRequest) runStatement(ctx context.Context, st *dialect.Statement) error {
 	class := st.Kind.Info().Class
 	switch {
+	case m.pipesAsConcat && hasPipes(st.MySQL.Source):
+		return fault.New(fault.Unsupported, "|| is not supported while sql_mode has PIPES_AS_CONCAT; "+
+			"use CONCAT(a, b) to join text, and OR for conditions")
 	case st.Kind == dialect.MySQLControl || class == dialect.Transaction:
 		if st.As != "" || st.Group != "" {
 			return fault.New(fault.Unsupported, "EXECUTE cannot run a statement about the session or "+
@@ -86,11 +90,22 @@ func (m *mysqlRequest) runStatement(ctx context.Context, st *dialect.Statement) 
 	}
 	return m.execute(ctx, st, m.req.Params, func(res *Result) error {
 		m.noteResult(st, res)
+		defer m.noteWarnings(res, len(res.Warnings)) // those that arise with the rows
 		if st.Kind == dialect.Select && !st.MySQL.HasLimit && m.selectLimit != math.MaxUint64 {
 			res.Rows = &limitedRows{Rows: res.Rows, left: m.selectLimit}
 		}
 		return m.sink(res)
 	})
+}
+
+// hasPipes reports whether a parsed statement has the operator ||.
+func hasPipes(sql string) bool {
+	if !strings.Contains(sql, "||") {
+		return false
+	}
+	tokens, err := dialect.Lex(sql, dialect.Limits{MaxBytes: len(sql)})
+	isPipes := func(t dialect.Token) bool { return t.Text(sql) == "||" }
+	return err != nil || slices.ContainsFunc(tokens, isPipes)
 }
 
 // runSessionStatement runs a statement about the session or its transaction.
@@ -133,9 +148,7 @@ func (m *mysqlRequest) runSessionStatement(ctx context.Context, st *dialect.Stat
 
 // noteResult updates the session from the result of a statement.
 func (m *mysqlRequest) noteResult(st *dialect.Statement, res *Result) {
-	for _, message := range res.Warnings {
-		m.note(diagnostic{code: fault.MySQLUnknownError, message: message})
-	}
+	m.noteWarnings(res, 0)
 	m.settings.RowCount = res.Affected
 	if res.Rows != nil && st.Kind.Info().Class != dialect.Write {
 		m.settings.RowCount = -1
@@ -190,7 +203,9 @@ func (m *mysqlRequest) query(
 		if columns = slices.Clone(res.Columns); res.Generated {
 			m.settings.LastInsertID = res.InsertID
 		}
+		before := len(res.Warnings)
 		rows, err = result.All(ctx, &limitedRows{Rows: res.Rows, left: uint64(most)})
+		m.noteWarnings(res, before)
 		return err
 	})
 	return columns, rows, err

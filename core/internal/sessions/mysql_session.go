@@ -44,6 +44,7 @@ type mysqlState struct {
 	// These are derived from system; see applyVariables.
 	settings         result.MySQLSession
 	syntax           dialect.MySQLSyntax
+	pipesAsConcat    bool
 	autocommit       bool
 	modes            transactionModes
 	lockWait         time.Duration

@@ -100,7 +100,7 @@ func (m *mysqlState) applyVariables() {
 	if vars.Exact {
 		s.Collation = vars.Known(sysvar.CollationConnection).Str()
 	}
-	s.ANSIQuotes = vars.HasMode("ANSI_QUOTES")
+	s.ANSIQuotes, m.pipesAsConcat = vars.HasMode("ANSI_QUOTES"), vars.HasMode("PIPES_AS_CONCAT")
 	m.syntax = dialect.MySQLSyntax{
 		DoubleQuotedStrings: !s.ANSIQuotes, NoBackslashEscapes: vars.HasMode("NO_BACKSLASH_ESCAPES"),
 	}

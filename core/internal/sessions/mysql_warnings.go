@@ -26,6 +26,13 @@ func (m *mysqlState) note(d diagnostic) {
 	}
 }
 
+// noteWarnings records the warnings of a result from an index on.
+func (m *mysqlState) noteWarnings(res *Result, from int) {
+	for _, message := range res.Warnings[from:] {
+		m.note(diagnostic{code: fault.MySQLUnknownError, message: message})
+	}
+}
+
 func (m *mysqlState) noteError(err error) {
 	e := fault.From(err)
 	m.note(diagnostic{isError: true, code: e.MySQL(), message: e.Message})

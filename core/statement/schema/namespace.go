@@ -46,13 +46,17 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.AlterNamespace) (
 	string, error,
 ) {
+	name, err := c.In(n.Name)
+	if err != nil {
+		return "", err
+	}
 	var doc ddl.Namespace
-	seq, err := s.Get(catalog.KeptNamespaces, string(n.Name), &doc)
+	seq, err := s.Get(catalog.KeptNamespaces, string(name), &doc)
 	switch {
 	case err != nil:
 		return "", err
 	case seq == 0:
-		return "", statement.NoNamespace(n.Name)
+		return "", statement.NoNamespace(name)
 	}
 	if doc.Options == nil {
 		doc.Options = make(map[string]string)
@@ -61,8 +65,8 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 	if err := s.checkCompatibility(c, doc.Options); err != nil {
 		return "", err
 	}
-	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, seq)
-	return fmt.Sprintf("namespace %s changed", n.Name), err
+	err = s.Put(ctx, catalog.KeptNamespaces, string(name), doc, seq)
+	return fmt.Sprintf("namespace %s changed", name), err
 }
 
 func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.DropNamespace) (

@@ -134,8 +134,8 @@ func (b *binder) typedAggregate(c *syntax.Call, s *scope) *rel.Call {
 		// As in MySQL, MIN and MAX of an ENUM are those of its labels. The argument is then no longer
 		// a column, which keeps the shortcuts from using the order of positions.
 		if args[0].Type.Kind == value.Enum && (call.Name == "min" || call.Name == "max") &&
-			b.followsMySQL() {
-			args[0] = b.Convert(args[0], expr.Text)
+			b.FollowsMySQL {
+			args[0] = b.Label(args[0])
 		}
 		args[0] = b.Narrow(args[0])
 		if key := b.Key(args[0]); key != args[0] {

@@ -48,34 +48,29 @@ type binder struct {
 	collationVersion uint8
 	// withoutJSONParam has the expressions that yieldsJSONParam has visited.
 	withoutJSONParam map[*expr.Expr]bool
+	// pipeOperands has the operands beside ||, before they were converted to booleans.
+	pipeOperands map[syntax.Expr]*expr.Expr
 }
 
-func newBinder(b *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open) *binder {
+func newBinder(
+	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open, from origin,
+) *binder {
 	for _, index := range st.Pinned {
-		b.Pin(index)
+		builder.Pin(index)
 	}
-	return &binder{Builder: b, text: text, open: open,
+	b := &binder{Builder: builder, text: text, open: open,
 		collationVersion: ddl.LatestCollationVersion,
 		out:              &rel.Statement{Params: make([]expr.Type, text.Params)},
 		ctes:             make(map[*syntax.CTE]*boundCTE), withoutJSONParam: make(map[*expr.Expr]bool)}
-}
-
-// followsMySQL reports whether MySQL's rule applies where release 0.3 had another: in a MySQL
-// client's own statement, and in one that uses a table with MySQL's defaults. The expressions that
-// are stored with a table never change their meaning.
-func (b *binder) followsMySQL() bool {
-	if b.open == nil || b.policyOf != nil {
-		return false
-	}
-	return b.Env != nil && b.Env.MySQL != nil && b.inView == nil && b.defining == nil ||
-		slices.ContainsFunc(b.out.Tables, func(t *rel.Table) bool { return t.Def.MySQL })
+	b.Rules = b.rulesFor(st, from)
+	return b
 }
 
 // Statement binds a statement. The result is valid only if builder.Err returns nil.
 func Statement(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open,
 ) *rel.Statement {
-	b := newBinder(builder, text, st, open)
+	b := newBinder(builder, text, st, open, origin{})
 	b.statement(st)
 	if b.locksAll {
 		markLocked(b.out.Tables)
@@ -85,7 +80,6 @@ func Statement(
 }
 
 func (b *binder) statement(st *syntax.Statement) {
-	b.Strict = st.Query == nil
 	switch {
 	case st.Insert != nil:
 		b.insert(st.Insert, st.Returning)
@@ -101,13 +95,13 @@ func (b *binder) statement(st *syntax.Statement) {
 // Condition binds the WHERE clause of a SELECT without FROM as a condition on the rows of a
 // table, such as a CHECK constraint. The table is the first of the returned statement.
 func Condition(
-	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, def *ddl.Table,
+	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, def *ddl.Table, check *ddl.Check,
 ) (*expr.Expr, *rel.Statement) {
-	b := newBinder(builder, text, st, nil)
+	b := newBinder(builder, text, st, nil, origin{table: def, check: check})
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
 		return b.fail(0, unsupported("the expression is not a valid condition")), b.out
 	}
-	b.collationVersion, b.Connection = def.ClauseCollations, expr.DefinitionCollation(def)
+	b.collationVersion = def.ClauseCollations
 	s := &scope{clause: "a CHECK constraint"}
 	s.from = b.tableRelation(b.newTable(def, string(def.Name), false), string(def.Namespace))
 	return b.condition(st.Query.Select.Where, s), b.out

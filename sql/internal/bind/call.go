@@ -20,7 +20,7 @@ var refusedFunctions = strings.Fields(`
 	benchmark compress found_rows geomcollection geometrycollection gtid_subtract icu_version
 	json_schema_valid json_schema_validation_report json_storage_free json_storage_size json_table
 	last_insert_uuid linestring load_file master_pos_wait multilinestring multipoint multipolygon
-	name_const point polygon sleep sysdate uncompress uncompressed_length uuid_short
+	name_const point polygon sleep uncompress uncompressed_length uuid_short
 	validate_password_strength values`)
 
 const spatialPrefix = "st_"
@@ -46,6 +46,8 @@ func (b *binder) call(c *syntax.Call, s *scope) *expr.Expr {
 		return b.match(c, s)
 	case strings.HasPrefix(c.Name, spatialPrefix) || slices.Contains(refusedFunctions, c.Name):
 		return b.fail(c.Pos, unsupported("function %s is not supported", name))
+	case c.Name == "sysdate" && b.Stored:
+		return b.fail(c.Pos, unsupported("function SYSDATE is not supported in stored SQL; use NOW()"))
 	case def == nil && !slices.Contains(RowFunctions(), c.Name):
 		return b.fail(c.Pos, noFunction(c.Name))
 	case c.Star && c.Name != "count":

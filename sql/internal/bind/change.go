@@ -159,10 +159,12 @@ func (b *binder) writableColumn(t *rel.Table, name syntax.Ident) int {
 func (b *binder) assignment(a syntax.Assignment, target *rel.Target, s *scope) {
 	name := a.Column.Name
 	i := b.writableColumn(target.Table, name)
-	if slices.ContainsFunc(target.Set, func(earlier rel.Assignment) bool {
+	mayRepeat := b.out.Write.InOrder && !b.Stored // the later one sees the result of the earlier
+	if !mayRepeat && slices.ContainsFunc(target.Set, func(earlier rel.Assignment) bool {
 		return earlier.Column == i
 	}) {
-		b.failAtWord(name.Name, invalid("column %s is assigned twice", name.Name))
+		b.failAtWord(name.Name, invalid("column %s is assigned twice; nest one value in the other",
+			name.Name))
 		return
 	}
 	b.Assigning = true

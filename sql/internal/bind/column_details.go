@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -41,6 +42,7 @@ func (c *column) details() result.ColumnDetails {
 	d := result.ColumnDetails{Scale: t.Scale, Zoned: t.Kind == value.Timestamp}
 	if stored := c.origin; stored != nil { // of a view
 		d.Length, d.Coarse, d.Declared = stored.Type.Length, stored.Type.Coarse, stored.Type.Declared
+		d.Alias = c.subquery
 		return d
 	}
 	if d.Computed = c.table == nil; d.Computed {
@@ -48,7 +50,8 @@ func (c *column) details() result.ColumnDetails {
 		return d
 	}
 	def := c.table.Def
-	d.Namespace, d.Table, d.Alias, d.Column = def.Namespace, def.Name, c.table.Alias, c.name
+	d.Namespace, d.Table, d.Column = def.Namespace, def.Name, c.name
+	d.Alias = cmp.Or(c.table.Label, c.table.Alias)
 	if c.position < len(def.Columns) {
 		stored := &def.Columns[c.position]
 		d.Column, d.Length, d.Coarse = stored.Shown(), stored.Type.Length, stored.Type.Coarse

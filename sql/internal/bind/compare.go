@@ -205,7 +205,7 @@ func (b *binder) anyOf(
 	left, domains := slices.Clone(left), make([]expr.Domain, len(left))
 	notNull := true
 	for i := range left {
-		left[i], columns[i], domains[i] = b.Comparable(left[i], columns[i])
+		left[i], columns[i], domains[i] = b.ComparableBy(op, left[i], columns[i])
 		notNull = notNull && left[i].NotNull && columns[i].NotNull
 		if x, y, ok := expr.ImpliedKeys(left[i], columns[i]); ok && op == expr.Eq {
 			left, columns = append(left, x), append(slices.Clip(columns), y)

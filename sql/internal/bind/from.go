@@ -83,6 +83,9 @@ func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 	t := b.newTable(def, alias, deleted || asOf != nil)
 	t.Owner, t.OwnerArg, t.Pos, t.OwnerPos = name.Owner, name.OwnerArg, name.Name.Pos, name.OwnerPos
 	t.Write, t.AsOf = write, asOf
+	if t.Label = name.Alias.Written; t.Label == "" && def.KeepCapitals {
+		t.Label = name.Name.Written
+	}
 	if b.noteSource(name, def.Namespace, def.Name); b.inView != nil {
 		t.InView, t.Pos, t.OwnerPos = true, b.inView.pos, b.inView.pos
 	}

@@ -11,12 +11,12 @@ import (
 func ColumnValue(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, def *ddl.Table, position int,
 ) (*expr.Expr, *rel.Statement) {
-	b := newBinder(builder, text, st, nil)
+	column := &def.Columns[position]
+	b := newBinder(builder, text, st, nil, origin{table: def, column: column})
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {
 		return b.fail(0, unsupported("the expression is not valid")), b.out
 	}
-	b.Strict, b.Assigning, b.collationVersion = true, true, def.ClauseCollations
-	b.Indexing, b.Connection = def.Columns[position].ForIndex, expr.DefinitionCollation(def)
+	b.Assigning, b.Indexing, b.collationVersion = true, column.ForIndex, def.ClauseCollations
 	t := b.newTable(def, string(def.Name), false)
 	s := &scope{clause: "the definition of a column", from: b.tableRelation(t, string(def.Namespace))}
 	return b.stored(b.scalar(st.Query.Select.Where, s), t, position), b.out

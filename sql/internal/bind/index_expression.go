@@ -28,7 +28,7 @@ func (b *binder) indexedExprs(s *scope) (list []indexedExpr) {
 		if !c.ForIndex || b.Err() != nil {
 			continue
 		}
-		e, column := b.storedExpr(c.Generated.Expr, t.Def, s), t.Columns[i]
+		e, column := b.storedExpr(c, t.Def, s), t.Columns[i]
 		if e != nil && !column.Type.Collation.Exact() {
 			e = b.InConnection(e)
 		}
@@ -44,8 +44,8 @@ func (b *binder) indexedExprs(s *scope) (list []indexedExpr) {
 
 // storedExpr binds an expression of a table's definition to that table in s. It returns nil if the
 // text can't be used. Like those of a view, its literals become further arguments.
-func (b *binder) storedExpr(sql string, def *ddl.Table, s *scope) *expr.Expr {
-	text, err := syntax.ScanView("SELECT 1 FROM DUAL WHERE ("+sql+")", len(b.Args))
+func (b *binder) storedExpr(c *ddl.Column, def *ddl.Table, s *scope) *expr.Expr {
+	text, err := syntax.ScanView("SELECT 1 FROM DUAL WHERE ("+c.Generated.Expr+")", len(b.Args))
 	if err != nil || !b.Grow(viewBytesPerToken*text.NumTokens()+len(text.SQL)) {
 		return nil
 	}
@@ -55,8 +55,8 @@ func (b *binder) storedExpr(sql string, def *ddl.Table, s *scope) *expr.Expr {
 	}
 	outerText, outerVersion, open := b.text, b.collationVersion, b.open
 	defer func() { b.text, b.collationVersion, b.open = outerText, outerVersion, open }()
-	defer func(c expr.Collation) { b.Connection = c }(b.Connection)
-	b.open, b.Connection = nil, expr.DefinitionCollation(def) // as in ColumnValue
+	defer func(outer expr.Rules) { b.Rules = outer }(b.Rules)
+	b.open, b.Rules = nil, b.rulesFor(tree, origin{table: def, column: c})
 	b.enterText(text)
 	b.collationVersion = def.ClauseCollations
 	return b.scalar(tree.Query.Select.Where, &scope{clause: "an index", from: s.from})

@@ -25,7 +25,7 @@ type Policy struct {
 func PolicyOf(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, def *ddl.Table, open Open,
 ) *Policy {
-	b := newBinder(builder, text, st, open)
+	b := newBinder(builder, text, st, open, origin{policy: true})
 	p := &Policy{Statement: b.out}
 	b.uses, b.policyOf = newColumnUses(), def
 	if st.Query == nil || st.Query.Select == nil || st.Query.Select.Where == nil {

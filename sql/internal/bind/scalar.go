@@ -42,11 +42,17 @@ func (b *binder) scalar(e syntax.Expr, s *scope) *expr.Expr {
 
 // condition binds an expression whose truth is tested.
 func (b *binder) condition(e syntax.Expr, s *scope) *expr.Expr {
+	var bound *expr.Expr
 	if c, ok := e.(*syntax.Call); ok && c.Name == "<=>" {
 		left := b.row(c.Args[0], s)
-		return b.compareRows(expr.NullSafeEq, left, b.ofWidth(b.row(c.Args[1], s), len(left)))
+		bound = b.compareRows(expr.NullSafeEq, left, b.ofWidth(b.row(c.Args[1], s), len(left)))
+	} else {
+		bound = b.scalar(e, s)
 	}
-	return b.Truth(b.scalar(e, s))
+	if _, watched := b.pipeOperands[e]; watched {
+		b.pipeOperands[e] = bound
+	}
+	return b.Truth(bound)
 }
 
 // isDistance reports whether x <=> y, used as a value, is the cosine distance, as in pgvector.
@@ -70,7 +76,8 @@ func (b *binder) bindScalar(e syntax.Expr, s *scope) *expr.Expr {
 	case *syntax.Column:
 		return builtin.InSessionZone(b.Builder, b.resolve(e, s).expr)
 	case *syntax.Cast:
-		return b.Cast(b.scalar(e.Expr, s), e.Type.Kind, e.Type.Length, e.Type.Scale)
+		t := e.Type
+		return b.InCharset(b.Cast(b.scalar(e.Expr, s), t.Kind, t.Length, t.Scale), t.Charset)
 	case *syntax.Case:
 		return b.caseExpr(e, s)
 	case *syntax.Call:
@@ -120,7 +127,7 @@ func (b *binder) caseExpr(e *syntax.Case, s *scope) *expr.Expr {
 // with =, JSON is compared with a string by its text, so that JSON's null matches 'null', and with
 // a number as a number.
 func (b *binder) caseMatches(x, y *expr.Expr) *expr.Expr {
-	if !b.followsMySQL() {
+	if !b.FollowsMySQL {
 		return b.compare(expr.Eq, x, y)
 	}
 	b.checkOperands(x, y)
@@ -194,9 +201,11 @@ func (b *binder) operator(c *syntax.Call, s *scope) *expr.Expr {
 
 func (b *binder) logical(c *syntax.Call, s *scope) *expr.Expr {
 	args := make([]*expr.Expr, len(c.Args))
+	b.watchPipes(c.Pipes)
 	for i, e := range c.Args {
 		args[i] = b.condition(e, s)
 	}
+	b.checkPipes(c.Pipes)
 	switch c.Name {
 	case "AND":
 		return expr.And(args...)

@@ -23,7 +23,7 @@ import (
 func TableColumns(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open, mysql bool,
 ) []ddl.Column {
-	b := newBinder(builder, text, st, open)
+	b := newBinder(builder, text, st, open, origin{})
 	if st.Query == nil {
 		b.fail(0, invalid("the query of CREATE TABLE must be a SELECT"))
 		return nil

@@ -21,7 +21,7 @@ func newColumnUses() *columnUses { return &columnUses{count: make(map[string]int
 func StatementWithUses(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, open Open,
 ) (*rel.Statement, []dependant.Column) {
-	b := newBinder(builder, text, st, open)
+	b := newBinder(builder, text, st, open, origin{})
 	b.uses = newColumnUses()
 	if b.statement(st); b.Err() != nil || b.out.Write == nil {
 		return b.out, b.uses.list

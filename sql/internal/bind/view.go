@@ -125,8 +125,6 @@ func (b *binder) viewQuery(frame *viewFrame) *query {
 	outerText, outerPinned, calls := b.text, b.literalsPinned, len(b.out.SessionCalls)
 	defer func() { b.text, b.literalsPinned, b.inView = outerText, outerPinned, frame.parent }()
 	b.inView, b.literalsPinned = frame, true // its literals never change
-	defer func(c expr.Collation) { b.Connection = c }(b.Connection)
-	b.Connection = expr.ConnectionCollation(frame.view.Collation)
 	text, err := syntax.ScanView(frame.view.Query, len(b.Args))
 	if err != nil {
 		b.fail(0, err)
@@ -143,6 +141,8 @@ func (b *binder) viewQuery(frame *viewFrame) *query {
 		b.fail(0, err)
 		return nil
 	}
+	defer func(outer expr.Rules) { b.Rules = outer }(b.Rules)
+	b.Rules = b.rulesFor(tree, origin{view: frame.view})
 	b.enterText(text)
 	q := b.query(tree.Query, nil, false)
 	if want := len(frame.view.Columns); b.Err() == nil && len(q.columns) != want {

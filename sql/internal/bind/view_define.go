@@ -36,8 +36,7 @@ type textEdit struct {
 func View(
 	builder *expr.Builder, text *syntax.Text, st *syntax.Statement, v *ddl.View, open Open,
 ) *ViewDefinition {
-	b := newBinder(builder, text, st, open)
-	b.Connection = expr.ConnectionCollation(v.Collation)
+	b := newBinder(builder, text, st, open, origin{view: v})
 	d := &ViewDefinition{view: v, text: text, edits: make(map[int]textEdit)}
 	if b.defining = d; st.Query == nil {
 		b.fail(0, invalid("the query of a view must be a SELECT"))

@@ -57,7 +57,7 @@ var dateFunctions = []Def{
 	fixed(expr.Func{Name: "to_days", Total: true, Unary: toDays}, expr.BigInt, 1, 1, expr.Date),
 	fixed(expr.Func{Name: "from_days", Unary: fromDays}, expr.Date, 1, 1, expr.BigInt),
 	fixed(expr.Func{Name: "datediff", Total: true, Binary: dateDiff}, expr.BigInt, 2, 2, expr.Date),
-	fixed(expr.Func{Name: "timediff", Binary: timeDiff}, expr.Time, 2, 2, expr.Type{}),
+	{Name: "timediff", Min: 2, Max: 2, Build: buildTimeDiff},
 	fixed(expr.Func{Name: "time_format", Binary: timeFormat}, expr.Text, 2, 2,
 		expr.Time, expr.Text),
 	fixed(expr.Func{Name: "get_format", Binary: getFormat}, expr.Text, 2, 2, expr.Text),
@@ -161,6 +161,17 @@ func dateDiff(_ *expr.Frame, x, y value.Value) value.Value {
 	return value.NewBigInt(x.Int() - y.Int())
 }
 
+func buildTimeDiff(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+	call := expr.Call(&expr.Func{Name: "timediff", Binary: timeDiff}, expr.Time, args...)
+	call = b.Checked(b.Checked(call, 0, expr.CheckTime), 1, expr.CheckTime)
+	return b.Checked(call, 0, func(_, result value.Value) string {
+		if max(result.Int(), -result.Int()) == maxTimeMicros {
+			return "is too far from the other time for TIMEDIFF (TIMESTAMPDIFF has no limit)"
+		}
+		return ""
+	})
+}
+
 // timeDiff subtracts two points in time or two TIMEs. For one of each it returns NULL.
 func timeDiff(_ *expr.Frame, x, y value.Value) value.Value {
 	read := func(v value.Value) value.Value {
@@ -232,10 +243,11 @@ func strToDateBuilder() func(*expr.Builder, []*expr.Expr) *expr.Expr {
 	return func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 		args = asStrings(b, args)
 		kind := value.DateTime
-		if format, ok := b.Constant(args[1]); ok {
+		format, isConstant := b.Constant(args[1])
+		if isConstant {
 			kind = function.StrToDateKind(format.Str())
 		}
-		return expr.Call(&expr.Func{Name: "str_to_date",
+		call := expr.Call(&expr.Func{Name: "str_to_date",
 			Call: func(f *expr.Frame, args []value.Value) value.Value {
 				v := f.Check(parse(args))
 				if v.IsNull() || v.Kind() == kind {
@@ -243,6 +255,13 @@ func strToDateBuilder() func(*expr.Builder, []*expr.Expr) *expr.Expr {
 				}
 				return function.DateTime(v, ddl.SecondDigits)
 			}}, expr.Type{Kind: kind}, args...)
+		layout := strings.Clone(format.Str())
+		return b.Checked(call, 0, func(text, result value.Value) string {
+			if result.IsNull() || isConstant && !function.FitsFormat(text.Str(), layout) {
+				return "does not fit the format of STR_TO_DATE"
+			}
+			return ""
+		})
 	}
 }
 
@@ -251,10 +270,11 @@ func buildExtract(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	if _, ok := intervalUnits[unit]; !ok && !function.Compound(unit) {
 		return b.Errorf(fault.InvalidSQL, "EXTRACT does not support the unit %s", unit)
 	}
-	return unaryCall("extract "+unit, expr.BigInt, args[1],
+	call := unaryCall("extract "+unit, expr.BigInt, args[1],
 		func(f *expr.Frame, v value.Value) value.Value {
 			return f.Check(function.Extract(unit, v))
 		})
+	return b.Checked(call, 0, expr.CheckDate)
 }
 
 // maxUnixMicros is the last point in time that MySQL converts from or to a Unix timestamp.

@@ -148,7 +148,9 @@ func buildShift(b *expr.Builder, x, n *expr.Expr, unit string, sign int64) *expr
 	default:
 		fn.Binary, t = s.ofText, expr.Text
 	}
-	return expr.Call(fn, t, x, intervalAmount(b, n, unit))
+	amount := b.Checked(intervalAmount(b, n, unit), 0, expr.IfNull("is not a valid interval"))
+	return b.Checked(expr.Call(fn, t, x, amount), 0,
+		expr.IfNull("with this interval is not a valid date or time"))
 }
 
 // isShift reports whether the call e was built by buildShift.

@@ -131,7 +131,7 @@ func formatNumber() Def {
 		if args[0].Hex {
 			args = append([]*expr.Expr{b.Number(args[0])}, args[1:]...)
 		}
-		return build(b, args)
+		return b.Checked(build(b, args), 0, expr.CheckNumber)
 	}
 	return d
 }

@@ -58,7 +58,7 @@ func adapt(fn function.Function) Def {
 			if fn.Name == "conv" && args[0].Hex { // a number, not digits in the given base
 				shown[1] = expr.Const(value.NewBigInt(10))
 			}
-			return expr.Call(impl, t, shown...)
+			return withChecks(b, expr.Call(impl, t, shown...))
 		}}
 }
 

@@ -23,7 +23,7 @@ var userIDType = expr.Type{Kind: value.Text, Collation: expr.OfUserID}
 var sessionFunctions = []Def{
 	clockFunction("now", expr.DateTime), clockFunction("current_timestamp", expr.DateTime),
 	clockFunction("localtime", expr.DateTime), clockFunction("localtimestamp", expr.DateTime),
-	clockFunction("utc_timestamp", expr.DateTime),
+	clockFunction("utc_timestamp", expr.DateTime), clockFunction("sysdate", expr.DateTime),
 	clockFunction("curtime", expr.Time), clockFunction("current_time", expr.Time),
 	clockFunction("utc_time", expr.Time),
 	clockFunction("curdate", expr.Date), clockFunction("current_date", expr.Date),

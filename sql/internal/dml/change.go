@@ -136,10 +136,16 @@ func (w *writer) changeRow(pk []byte, rec row.Record, moved *[][]value.Value) er
 	if w.movesKeys {
 		if newPK := w.def.KeyOf(next); !bytes.Equal(newPK, pk) {
 			w.noteWritten(newPK, next)
+			old.movedTo = next
+			if err := w.remove(old); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(w.policies, w.readsWrites) { // they must not miss the row
+				return w.insertNew(newPK, next)
+			}
 			*moved = append(*moved, next)
 			w.x.Grow(expr.SizeOf(next))
-			old.movedTo = next
-			return w.remove(old)
+			return w.x.Err()
 		}
 	}
 	w.noteWritten(pk, next)

@@ -2,8 +2,9 @@
 // constraints, and returns the changes as a write set, which the caller commits.
 //
 // A statement reads the state before its own writes, so its query never sees a row twice. Only
-// the checks for duplicate keys also look at what the statement has written so far. They decide
-// what an upsert does, and report most duplicates early; the commit checks again.
+// policies and the checks for duplicate keys also look at what the statement has written so far.
+// Those checks decide what an upsert does, and report most duplicates early; the commit checks
+// again.
 package dml
 
 import (
@@ -135,6 +136,7 @@ type statement struct {
 	x       *run.Execution
 	res     *result.Result
 	set     writeset.Set
+	merged  *writeset.Set // nil until earlierWrites needs it
 	culprit *syntax.Culprit
 	changed []*changedRow // for RETURNING
 	// checksUpdates is set if a policy needs the stored row of an UPDATE with one target.

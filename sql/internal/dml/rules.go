@@ -1,6 +1,7 @@
 package dml
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -11,11 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // Grants are checked once for a statement, before it reads anything, so that a refusal does not
 // depend on the rows. Policies are checked for each row, by what happens to that row: an upsert
 // meets the INSERT policies for a new key, and the UPDATE policies for an existing one.
+//
+// A policy's subqueries see the statement's earlier rows, as if each row had its own statement.
+// Otherwise one INSERT of six rows would pass a limit of three.
 
 // Policy evaluates a policy during one statement.
 type Policy interface {
@@ -24,6 +29,10 @@ type Policy interface {
 	Allows(stored, written []value.Value) (bool, error)
 	// ReadsTables reports whether the condition has a subquery on a table.
 	ReadsTables() bool
+	// Reads reports whether it has one on a certain table.
+	Reads(ident.TableID) bool
+	// See makes the subqueries run again, with pending in place of the transaction's writes.
+	See(pending *writeset.Set) error
 	Close() error
 }
 
@@ -136,11 +145,37 @@ func (w *writer) evaluate(policy int, stored, written []value.Value) (_ bool, er
 			return false, err
 		}
 	}
+	if p := w.policies[policy]; w.set.Len() > 0 && w.readsWrites(p) {
+		if err := cmp.Or(p.See(w.earlierWrites()), w.x.Err()); err != nil {
+			return false, err
+		}
+	}
 	allowed, err := w.policies[policy].Allows(stored, written)
 	if err != nil && w.policies[policy].ReadsTables() { // the caller needs no right to those
 		err = conceal.Values(err, "the tables in policy "+w.def.Policies()[policy].Name)
 	}
 	return allowed, err
+}
+
+// readsWrites reports whether a policy, which may be nil, reads a table that the statement changes.
+func (w *writer) readsWrites(p Policy) bool {
+	return p != nil && (p.Reads(w.def.ID) || slices.ContainsFunc(w.targets, func(t *target) bool {
+		return t.def.Rules != nil && p.Reads(t.def.ID)
+	}))
+}
+
+// earlierWrites returns the writes of the transaction, and those of the statement so far.
+func (s *statement) earlierWrites() *writeset.Set {
+	pending := s.x.Env.Pending
+	if pending == nil || pending.Len() == 0 {
+		return &s.set
+	}
+	if s.merged == nil {
+		s.x.Grow(pending.Len() * writeOverhead)
+		s.merged = pending.Clone()
+		s.merged.Merge(&s.set)
+	}
+	return s.merged
 }
 
 func (w *writer) closePolicies() (err error) {

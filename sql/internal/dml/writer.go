@@ -170,7 +170,10 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	if w.links != nil || w.counter >= 0 || w.cascades || w.isMove(old) {
 		write.Keys = w.noteKeys(op, vals, old)
 	}
-	w.set.Add(write)
+	if w.set.Add(write); w.merged != nil {
+		w.merged.Add(write)
+		size += writeOverhead
+	}
 	w.x.Grow(size)
 	w.x.Tick()
 	w.x.TickBytes(size)

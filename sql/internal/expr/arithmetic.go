@@ -27,7 +27,7 @@ func (b *Builder) Arithmetic(op string, x, y *Expr) *Expr {
 		if t = BigInt; x.Type.IsUnsigned() {
 			t = Unsigned
 		}
-		x, y = b.exactNumber(x, lenient), b.exactNumber(y, lenient)
+		x, y = b.exactNumber(x, asArgument), b.exactNumber(y, asArgument)
 		fn = integerOperator(op, t, x.Type, y.Type)
 	case x.Type.IsFloat() || y.Type.IsFloat():
 		x, y, t = b.Convert(x, Double), b.Convert(y, Double), Double

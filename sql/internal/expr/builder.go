@@ -14,9 +14,7 @@ type Builder struct {
 	// Frame is used for the statement's arguments, environment, error, time and memory. It
 	// has no registers.
 	*Frame
-	// Strict is set in statements that write. Text that is not a number is then an error in
-	// arithmetic and comparisons, instead of 0.
-	Strict bool
+	Rules
 	// Assigning is set while building a value that is stored. Division by zero is then an
 	// error instead of NULL.
 	Assigning bool
@@ -24,10 +22,10 @@ type Builder struct {
 	Guards Guards
 	// Without are the shortcuts that must not be taken.
 	Without Shortcuts
-	// Connection is the collation of text that comes from no column; see connection.go.
-	Connection Collation
 	// Indexing is set for the expression of an index. A cast that truncates is then an error.
 	Indexing bool
+	// Doubts lists the calls of Doubt.
+	Doubts []string
 
 	regs    int
 	hashes  map[*Expr]uint64 // the results of Hash

@@ -140,7 +140,7 @@ func (b *Builder) GroupKey(e *Expr) *Expr { return b.Key(b.Rounded(e)) }
 
 // Compare returns x op y.
 func (b *Builder) Compare(op Cmp, x, y *Expr) *Expr {
-	x, y, domain := b.Comparable(x, y)
+	x, y, domain := b.ComparableBy(op, x, y)
 	if op == Eq && domain == StringDomain {
 		return withIndexableEquality(Comparison(op, x, y, domain))
 	}
@@ -175,7 +175,33 @@ func (e *Expr) IndexOperand(op Cmp) (operand *Expr, approximate bool) {
 	return e, false
 }
 
-// Comparable converts two operands to the domain in which they are compared.
+// ComparableBy converts two operands to the domain in which op compares them.
+func (b *Builder) ComparableBy(op Cmp, x, y *Expr) (*Expr, *Expr, Domain) {
+	ordersLabels := func(enum, text Type) bool {
+		return op&Ne != 0 && op != Ne && enum.Labels != nil && !enum.Collation.Exact() &&
+			text.isPlainText()
+	}
+	switch {
+	case !ordersLabels(x.Type, y.Type) && !ordersLabels(y.Type, x.Type):
+	case b.Legacy:
+		b.Doubt("<, > and BETWEEN ignore the collation of an ENUM")
+	default:
+		x, y = b.Label(x), b.Label(y)
+	}
+	return b.Comparable(x, y)
+}
+
+// Label converts an ENUM to text of the same collation, and leaves other types alone.
+func (b *Builder) Label(e *Expr) *Expr {
+	if e.Type.Kind != value.Enum {
+		return e
+	}
+	label := b.toString(e, value.Text)
+	label.Type.Collation = e.Type.Collation
+	return label
+}
+
+// Comparable is ComparableBy for = and <>.
 func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 	if comparisonRank(x.Type) > comparisonRank(y.Type) {
 		y, x, domain := b.Comparable(y, x)
@@ -187,6 +213,8 @@ func (b *Builder) Comparable(x, y *Expr) (*Expr, *Expr, Domain) {
 		return x, y, DomainOf(u)
 	case t.Kind == value.Embedding:
 		return x, b.Convert(y, t), StringDomain
+	case t.Kind == value.JSON && u.IsInstant() && !b.Legacy:
+		return b.Key(cast(x, JSON, "iso time", withISOTime)), b.Key(jsonValue(y)), StringDomain
 	case t.Kind == value.JSON:
 		return b.Key(x), b.Key(b.ToJSON(y)), StringDomain
 	case t.HasDate() && u.HasDate() && t.IsInstant() == u.IsInstant(),
@@ -252,11 +280,13 @@ func (b *Builder) comparedString(e *Expr) *Expr {
 // comparedTime converts text that is compared with a date or time. A constant that is not
 // valid is an error, because it is most likely a mistake.
 func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
-	converted := b.Convert(e, t)
-	if !e.IsConstant() || !e.Type.IsString() {
-		return converted
+	if !e.Type.IsString() {
+		return b.Convert(e, t)
 	}
-	convert := converted.Func.Unary
+	if !e.IsConstant() {
+		return b.withZeroDate(b.Convert(e, t))
+	}
+	convert := toTemporal(e, t).Func.Unary
 	return cast(e, t, "valid time", func(f *Frame, v value.Value) value.Value {
 		if out := convert(f, v); !out.IsNull() {
 			return out
@@ -268,6 +298,26 @@ func (b *Builder) comparedTime(e *Expr, t Type) *Expr {
 		return f.Failf(fault.TypeMismatch, "%q can't be read as %s; %s",
 			fault.Excerpt(v.Str(), maxExcerpt), t.Kind.SQL(), advice)
 	})
+}
+
+// zeroDate is 0000-01-01, which comes before every date that can be stored.
+var zeroDate = value.NewInt(value.DateTime, -719_528*microsPerDay)
+
+// withZeroDate makes a cast of text return zeroDate for a zero or blank one, as in
+// sent > COALESCE(seen, 0). MySQL does so for all invalid text, which would let a typing error
+// match every row. It is a failed conversion either way.
+func (b *Builder) withZeroDate(e *Expr) *Expr {
+	if b.Legacy || b.Strict || !e.Type.IsInstant() {
+		return e
+	}
+	out := cast(e.Args[0], e.Type, "time or zero", func(f *Frame, v value.Value) value.Value {
+		if t := e.Func.Unary(f, v); !t.IsNull() || strings.Trim(v.Str(), "0-:. ") != "" {
+			return t
+		}
+		return zeroDate
+	})
+	out.NotNull = false
+	return out
 }
 
 // dateDigits converts a constant number that is compared with a column of type t to the digits of

@@ -10,10 +10,10 @@ import (
 
 // With mysql.exact, text that does not come from a column has the collation of a MySQL session's
 // connection: literals, parameters, variables, casts to CHAR, and text that a function makes from
-// other types. That collation yields to all others, even to Binary, so a comparison with a column
-// stays the same and can use the same index.
+// other types. Other protocols get MySQL's default. That collation yields to all others, even to
+// Binary, so a comparison with a column stays the same and can use the same index.
 
-// ConnectionCollation returns the value of [Builder.Connection] for the name of a collation, which
+// ConnectionCollation returns the value of [Rules.Connection] for the name of a collation, which
 // may be "".
 func ConnectionCollation(name string) Collation {
 	if name == "" {
@@ -26,7 +26,7 @@ func ConnectionCollation(name string) Collation {
 	return Collation(c.rules()) | fromConnection
 }
 
-// DefinitionCollation returns the value of [Builder.Connection] for the expressions that are stored
+// DefinitionCollation returns the value of [Rules.Connection] for the expressions that are stored
 // with a table. It does not depend on the session that uses them.
 func DefinitionCollation(t *ddl.Table) Collation {
 	if !t.KeepCapitals { // it was not created with mysql.exact

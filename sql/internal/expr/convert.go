@@ -2,23 +2,20 @@ package expr
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
 )
 
 // Convert returns e converted to the kind of t, as MySQL converts the argument of a function:
 // text is read as the number that it starts with, numbers are rounded to integers and clamped
-// to their range, and what is not a valid date or time becomes NULL. Text keeps its own
-// collation. For JSON, text is parsed; see [Builder.ToJSON] for the other meaning.
+// to their range, and what is not a valid date or time becomes NULL. Text that can't be read is a
+// failed conversion; see checked.go. Text keeps its own collation. For JSON, text is parsed; see
+// [Builder.ToJSON] for the other meaning.
 func (b *Builder) Convert(e *Expr, t Type) *Expr {
 	from := e.Type
 	switch {
@@ -37,7 +34,7 @@ func (b *Builder) Convert(e *Expr, t Type) *Expr {
 	case t.IsString():
 		return b.toString(e, t.Kind)
 	case t.IsTemporal():
-		return toTemporal(b.Rounded(e), t)
+		return b.checkedTime(toTemporal(b.Rounded(e), t))
 	case t.Kind == value.JSON && !from.IsString():
 		return b.ToJSON(e)
 	case t.Kind == value.JSON:
@@ -77,9 +74,31 @@ func (b *Builder) ToJSON(e *Expr) *Expr {
 	if e.Type.Kind == value.JSON {
 		return e
 	}
-	return cast(b.Rounded(e), JSON, "json value", func(_ *Frame, v value.Value) value.Value {
+	if b.MySQLTimesInJSON && e.Type.IsInstant() {
+		return cast(e, JSON, "json time", func(_ *Frame, v value.Value) value.Value {
+			return value.NewString(value.JSON, time.UnixMicro(v.Int()).UTC().Format(mysqlJSONTime))
+		})
+	}
+	return jsonValue(b.Rounded(e))
+}
+
+func jsonValue(e *Expr) *Expr {
+	return cast(e, JSON, "json value", func(_ *Frame, v value.Value) value.Value {
 		return jsondoc.FromValue(v)
 	})
+}
+
+// mysqlJSONTime is the layout of a DATETIME or TIMESTAMP in MySQL's JSON.
+const mysqlJSONTime = `"2006-01-02 15:04:05.000000"`
+
+// withISOTime replaces a JSON time in MySQL's form, so that it compares alike whoever stored it.
+func withISOTime(_ *Frame, v value.Value) value.Value {
+	if len(v.Str()) == len(mysqlJSONTime) {
+		if t, err := time.Parse(mysqlJSONTime, v.Str()); err == nil {
+			return jsondoc.FromValue(value.NewInt(value.DateTime, t.UnixMicro()))
+		}
+	}
+	return v
 }
 
 // ParseJSON parses text as a JSON document, under the statement's limits. ok is false if the
@@ -136,6 +155,17 @@ func (b *Builder) toString(e *Expr, kind value.Kind) *Expr {
 
 const microsPerDay = 24 * 60 * 60 * 1_000_000
 
+// checkedTime adds the check to a conversion to a date or time.
+func (b *Builder) checkedTime(e *Expr) *Expr {
+	switch from := e.Args[0].Type; {
+	case from.HasDate() || from.Kind == e.Type.Kind:
+		return e
+	case e.Type.Kind == value.Time:
+		return b.Checked(e, 0, CheckTime)
+	}
+	return b.Checked(e, 0, CheckDate)
+}
+
 func toTemporal(e *Expr, t Type) *Expr {
 	from, kind := e.Type, t.Kind
 	var convert func(v value.Value) value.Value
@@ -167,119 +197,4 @@ func toTemporal(e *Expr, t Type) *Expr {
 	out := cast(e, t, "time", func(_ *Frame, v value.Value) value.Value { return convert(v) })
 	out.NotNull = e.NotNull && from.HasDate()
 	return out
-}
-
-// Cast returns CAST(e AS kind(length, scale)). length is -1 if it was omitted.
-func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
-	t := Type{Kind: kind}
-	name := fmt.Sprintf("CAST AS %s(%d, %d)", kind.SQL(), length, scale)
-	call := func(e *Expr, fn func(*Frame, value.Value) value.Value) *Expr {
-		return Call(&Func{Name: name, Unary: fn}, t, e)
-	}
-	switch {
-	case kind == value.Decimal && (length > ddl.MaxPrecision || scale > ddl.MaxScale ||
-		length >= 0 && scale > length), t.IsTemporal() && length > ddl.SecondDigits:
-		return b.Errorf(fault.InvalidSQL, "precision or scale is out of range in CAST: "+
-			"DECIMAL(p, s) requires p <= %d, s <= %d and s <= p; TIME(n) and DATETIME(n) require "+
-			"n <= %d", ddl.MaxPrecision, ddl.MaxScale, ddl.SecondDigits)
-	case kind == value.Int64, kind == value.Uint64:
-		convert := function.Signed
-		if kind == value.Uint64 {
-			convert = function.Unsigned
-		}
-		if e.Type.Kind == value.JSON {
-			e = b.exactNumber(e, lenient)
-		} else if e.Hex || !e.Type.IsString() {
-			e = b.Number(e)
-		}
-		return call(e, func(_ *Frame, v value.Value) value.Value { return convert(v) })
-	case kind == value.Int16:
-		return b.castYear(e)
-	case kind == value.Decimal:
-		if length <= 0 {
-			length = ddl.DefaultPrecision
-		}
-		t = Decimal(scale)
-		return call(b.exactNumber(e, lenient), func(_ *Frame, v value.Value) value.Value {
-			n := decimal.Of(v).Round(scale, decimal.HalfUp)
-			if !n.Fits(length - scale) {
-				return function.Decimal(v, length, scale)
-			}
-			return n.Value()
-		})
-	case kind == value.Time, kind == value.DateTime:
-		convert := function.DateTime
-		if kind == value.Time {
-			convert = function.Time
-		}
-		return call(b.Rounded(e), func(_ *Frame, v value.Value) value.Value {
-			return convert(v, max(length, 0))
-		})
-	case kind == value.Bytes && length >= 0:
-		indexing := b.Indexing
-		return call(b.Convert(e, t), func(f *Frame, v value.Value) value.Value {
-			if indexing && len(v.Str()) > length {
-				return f.Fail(truncationError(len(v.Str()), "BINARY", length))
-			}
-			s := v.Str()[:min(length, len(v.Str()))]
-			if !f.Fits("CAST", int64(length)) {
-				return value.NullValue
-			}
-			return value.NewString(kind, s+strings.Repeat("\x00", length-len(s)))
-		})
-	case kind == value.Text:
-		return b.InConnection(b.castText(e, length, call))
-	}
-	return b.Convert(e, t)
-}
-
-func (b *Builder) castText(
-	e *Expr, length int, call func(*Expr, func(*Frame, value.Value) value.Value) *Expr,
-) *Expr {
-	if length < 0 && e.Type.Kind != value.Bytes && !e.Type.Collation.Explicit() &&
-		!b.changesInCast(e.Type) {
-		return b.Convert(e, Text)
-	}
-	indexing := b.Indexing
-	return call(b.Convert(e, Text), func(f *Frame, v value.Value) value.Value {
-		s, left := v.Str(), length
-		if !utf8.ValidString(s) {
-			return value.NullValue
-		}
-		if left < 0 || left >= len(s) {
-			return v
-		}
-		for i := range s {
-			if left--; left < 0 && indexing {
-				return f.Fail(truncationError(utf8.RuneCountInString(s), "CHAR", length))
-			} else if left < 0 {
-				return value.NewText(s[:i])
-			}
-		}
-		return v
-	})
-}
-
-func truncationError(size int, typeName string, length int) error {
-	return fault.New(fault.ValueOutOfRange, "a value of length %d is too long for %s(%d); "+
-		"shorten it, or index its start with LEFT", size, typeName, length)
-}
-
-func (b *Builder) castYear(e *Expr) *Expr {
-	if e.Type.HasDate() {
-		return Call(&Func{Name: "YEAR", Unary: func(_ *Frame, v value.Value) value.Value {
-			return value.NewInt(value.Int16, int64(time.UnixMicro(v.Int()).UTC().Year()))
-		}}, Type{Kind: value.Int16}, b.Convert(e, DateTime))
-	}
-	return Call(&Func{Name: "CAST AS YEAR", Unary: func(_ *Frame, v value.Value) value.Value {
-		switch year := v.Int(); {
-		case year == 0, year >= 1901 && year <= 2155:
-			return value.NewInt(value.Int16, year)
-		case year > 0 && year < 70:
-			return value.NewInt(value.Int16, 2000+year)
-		case year >= 70 && year < 100:
-			return value.NewInt(value.Int16, 1900+year)
-		}
-		return value.NullValue
-	}}, Type{Kind: value.Int16}, b.Convert(e, BigInt))
 }

@@ -35,12 +35,15 @@ type Frame struct {
 	MaxRowsRead int64
 	// ColdFetches counts the lookups by primary key that had to read a cold file.
 	ColdFetches int
+	// Warnings describes the first failed conversions of a query, each once.
+	Warnings []string
 
-	err     error
-	fuel    int32 // ticks until the context is checked again
-	forked  bool
-	used    int64 // bytes held
-	charged int64 // bytes charged to Env.Memory; at least used
+	err               error
+	fuel              int32 // ticks until the context is checked again
+	forked            bool
+	failedConversions uint8
+	used              int64 // bytes held
+	charged           int64 // bytes charged to Env.Memory; at least used
 }
 
 // Layout is the size of the frames that compiled code needs.

@@ -12,20 +12,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 )
 
-// strictness says what happens to text that is not a number.
-type strictness uint8
+// numberUse says why text is read as a number, which decides the advice if it isn't one.
+type numberUse uint8
 
 const (
-	lenient      strictness = iota // it is read as the number that it starts with
-	inArithmetic                   // it is an error in a statement that writes
-	inComparison                   // likewise
+	asArgument numberUse = iota
+	inArithmetic
+	inComparison
 )
 
 // Number returns e as a number of the type that it has in arithmetic: dates are integers such
 // as 20260102, an ENUM is its position, and text is a DOUBLE.
-func (b *Builder) Number(e *Expr) *Expr { return b.number(e, lenient) }
+func (b *Builder) Number(e *Expr) *Expr { return b.number(e, asArgument) }
 
-func (b *Builder) number(e *Expr, mode strictness) *Expr {
+func (b *Builder) number(e *Expr, use numberUse) *Expr {
 	switch kind := e.Type.Kind; {
 	case e.Type.IsNumber():
 		return e
@@ -54,9 +54,8 @@ func (b *Builder) number(e *Expr, mode strictness) *Expr {
 		}
 		return b.Convert(digits, Decimal(ddl.SecondDigits))
 	}
-	read := b.numberReader(e.Type, mode)
-	return cast(b.numberSource(e), Double, "number", func(f *Frame, v value.Value) value.Value {
-		return value.NewFloat(value.Float64, parseFloat(f, read(f, v.Str()), isGiven(e)))
+	return b.parsedNumber(e, Double, "number", use, func(f *Frame, text string) value.Value {
+		return value.NewFloat(value.Float64, parseFloat(f, text, isGiven(e)))
 	})
 }
 
@@ -85,19 +84,17 @@ func parseFloat(f *Frame, text string, given bool) float64 {
 
 // exactNumber is like number, but reads text as a DECIMAL, so that no digit of a large
 // integer is lost.
-func (b *Builder) exactNumber(e *Expr, mode strictness) *Expr {
+func (b *Builder) exactNumber(e *Expr, use numberUse) *Expr {
 	t := Type{Kind: value.Decimal, Unrounded: true}
 	if k := e.Type.Kind; e.Hex || !e.Type.IsString() && k != value.JSON && k != value.UUID {
-		if e = b.number(e, mode); !e.Type.IsFloat() {
+		if e = b.number(e, use); !e.Type.IsFloat() {
 			return e
 		}
 		return cast(e, t, "exact", func(_ *Frame, v value.Value) value.Value {
 			return decimal.FromFloat(v.Float()).Value()
 		})
 	}
-	read := b.numberReader(e.Type, mode)
-	return cast(b.numberSource(e), t, "exact", func(f *Frame, v value.Value) value.Value {
-		text := read(f, v.Str())
+	return b.parsedNumber(e, t, "exact", use, func(f *Frame, text string) value.Value {
 		if len(text) <= ddl.MaxPrecision && !strings.ContainsAny(text, "eE") {
 			return decimal.Parse(text).Value()
 		}
@@ -105,34 +102,36 @@ func (b *Builder) exactNumber(e *Expr, mode strictness) *Expr {
 	})
 }
 
-func (b *Builder) numberSource(e *Expr) *Expr {
+// parsedNumber returns a cast that passes the number at the start of text or JSON to parse.
+func (b *Builder) parsedNumber(
+	e *Expr, t Type, name string, use numberUse, parse func(*Frame, string) value.Value,
+) *Expr {
 	if e.Type.Kind == value.UUID {
-		return b.Convert(e, Text)
+		e = b.Convert(e, Text)
 	}
-	return e
-}
-
-// numberReader returns a function that extracts the number from text or JSON.
-func (b *Builder) numberReader(t Type, mode strictness) func(*Frame, string) string {
-	strict := b.Strict && t.Kind != value.JSON
-	return func(f *Frame, s string) string {
-		if t.Kind == value.JSON {
+	isJSON := e.Type.Kind == value.JSON
+	refuses := b.Strict && use != asArgument && !isJSON // also if the expression is Legacy
+	out := cast(e, t, name, func(f *Frame, v value.Value) value.Value {
+		s := v.Str()
+		if isJSON {
 			if s = strings.TrimPrefix(s, `"`); s == "true" {
-				return "1"
+				s = "1"
 			}
 		}
-		number, whole := leadingNumber(s)
-		switch {
-		case whole || !strict:
-		case mode == inArithmetic:
-			f.Failf(fault.TypeMismatch, "cannot use the non-numeric text %q in arithmetic; to "+
-				"join strings, use CONCAT(a, b)", fault.Excerpt(s, maxExcerpt))
-		case mode == inComparison:
-			f.Failf(fault.TypeMismatch, "cannot compare the non-numeric text %q with a number; "+
-				"put the number in quotes to compare both as text", fault.Excerpt(s, maxExcerpt))
+		switch number, whole := leadingNumber(s); {
+		case whole || !refuses:
+			return parse(f, number)
+		case use == inArithmetic:
+			return f.Fail(Mismatch("cannot use the non-numeric text %s in arithmetic; to join "+
+				"strings, use CONCAT(a, b)", quoted(v)))
 		}
-		return number
+		return f.Fail(Mismatch("cannot compare the non-numeric text %s with a number; put the "+
+			"number in quotes to compare both as text", quoted(v)))
+	})
+	if refuses {
+		return out
 	}
+	return b.Checked(out, 0, CheckNumber)
 }
 
 // leadingNumber returns the number that s starts with, or "0", and reports whether s contains
@@ -188,7 +187,7 @@ func (b *Builder) toFloat(e *Expr, t Type) *Expr {
 }
 
 func (b *Builder) toDecimal(e *Expr, t Type) *Expr {
-	if e = b.exactNumber(e, lenient); e.Type.Equal(t) {
+	if e = b.exactNumber(e, asArgument); e.Type.Equal(t) {
 		return e
 	}
 	if t.Unrounded {
@@ -208,7 +207,8 @@ func (b *Builder) toInteger(e *Expr, t Type) *Expr {
 	if e.Type.IsString() && !e.Hex { // only the digits before the point count
 		e = Call(&Func{Name: "TRUNCATE", Unary: func(_ *Frame, v value.Value) value.Value {
 			return decimal.Of(v).Round(0, decimal.Truncate).Value()
-		}}, Decimal(0), b.exactNumber(e, lenient))
+		}}, Decimal(0), b.exactNumber(e, asArgument))
+		e = b.Checked(e, 0, CheckWhole)
 	}
 	e = b.Number(e)
 	if e.Type.IsInteger() && (e.Type.Kind != value.Uint64 || kind == value.Uint64) {

@@ -80,6 +80,9 @@ func (t Type) IsNumber() bool { return t.Kind >= value.Bool && t.Kind <= value.D
 // IsString reports whether t is text or bytes.
 func (t Type) IsString() bool { return t.Kind == value.Text || t.Kind == value.Bytes }
 
+// IsParsed reports whether values of t are parsed to become numbers or times, which can fail.
+func (t Type) IsParsed() bool { return t.IsString() || t.Kind == value.JSON }
+
 // HasDate reports whether t is DATE, DATETIME or TIMESTAMP.
 func (t Type) HasDate() bool { return t.Kind == value.Date || t.IsInstant() }
 

@@ -35,6 +35,15 @@ func readText(s string) (timetext.Reading, bool) {
 	return r, ok
 }
 
+// IsTime reports whether v is a date, or a time that fits a TIME.
+func IsTime(v value.Value) bool {
+	r, ok := read(v)
+	if ok && r.Span.Abs() == maxSpan { // it may have been cut
+		r, ok = timetext.Parse(strings.Trim(Text(v), "\" \t\r\n"))
+	}
+	return ok && r.Span.Abs() <= maxSpan
+}
+
 // moment returns the day and time, that of midnight where there is no time.
 func moment(v value.Value) (time.Time, bool) {
 	r, ok := read(v)

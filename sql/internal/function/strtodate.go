@@ -60,6 +60,12 @@ func strToDate(a []value.Value) (value.Value, error) {
 	return instant(t.Add(clock))
 }
 
+// FitsFormat reports whether STR_TO_DATE reads all of a text, apart from white space.
+func FitsFormat(text, format string) bool {
+	rest, ok := new(fields).read(text, format)
+	return ok && strings.TrimSpace(rest) == ""
+}
+
 // fields are what a text has named; -1 for a part of the day that it has not.
 type fields struct {
 	year, month, day, ofYear     int

@@ -15,6 +15,7 @@ type Table struct {
 	Columns []*expr.Expr
 	Number  int // position in Statement.Tables
 	Alias   string
+	Label   string // Alias with the capitals that MySQL clients see, or ""
 
 	Owner    syntax.OwnerKind
 	OwnerArg int

@@ -28,6 +28,8 @@ type Statement struct {
 	Result Result
 	// SessionCalls lists the calls of functions whose result depends on more than the rows.
 	SessionCalls []syntax.Ident
+	// Warnings are about the text of a query, whatever rows it reads.
+	Warnings []string
 	// SetsInsertID is set if one of them is LAST_INSERT_ID(expr).
 	SetsInsertID bool
 	// SearchesFiles is set if a call of FILE_URL has to search for the owner of an id.

@@ -100,7 +100,8 @@ func (s *Spec) compileConditions(c *expr.Compiler, constraints map[int][]rel.Con
 }
 
 // ColdFilter returns the filter for segments. A scan applies it in another goroutine, so it
-// has its own frame. Rows for which it fails are kept, and fail again in the scan's own filter.
+// has its own frame. Rows for which it fails or warns are kept, and do so again in the scan's own
+// filter.
 func (s *Spec) ColdFilter(f *expr.Frame) *row.Filter {
 	if len(s.conditions) == 0 {
 		return nil
@@ -111,7 +112,8 @@ func (s *Spec) ColdFilter(f *expr.Frame) *row.Filter {
 		condition := row.Condition{Column: column.ID, Kind: column.Type.Kind,
 			Meets: func(v value.Value) bool {
 				fork.Regs[reg] = v
-				return c.test(fork) || fork.Err() != nil
+				warnings := len(fork.Warnings)
+				return c.test(fork) || fork.Err() != nil || len(fork.Warnings) > warnings
 			}}
 		for _, b := range c.bounds {
 			least, most := b.extent(fork, &column.Type)

@@ -17,7 +17,8 @@ type converter struct {
 	depth int                      // of nested queries
 	ctes  map[string][]*visibleCTE // by name, innermost last
 
-	usage *Usage // nil except for Inspect
+	tableNames []*TableName // for Statement.Tables
+	usage      *Usage       // nil except for Inspect
 }
 
 func (c *converter) fail(err error) {
@@ -97,6 +98,7 @@ func (c *converter) statement(p parts) *Statement {
 	if p.returning != nil {
 		st.Returning = c.items(p.returning)
 	}
+	st.Tables = c.tableNames
 	return st
 }
 
@@ -116,6 +118,7 @@ func (c *converter) insert(s *ast.Insert, p parts) *Insert {
 		out.OnConflict = &OnConflict{}
 	}
 	out.Table = c.tableName(s.Table)
+	c.tableNames = append(c.tableNames, out.Table)
 	for _, name := range s.Columns {
 		out.Columns = append(out.Columns, c.lastPart(name.String(), 3))
 	}

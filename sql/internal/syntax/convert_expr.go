@@ -53,9 +53,9 @@ func (c *converter) expr(e ast.Expr) Expr {
 		if joined := c.joinChain(e); joined != nil {
 			return c.expr(joined)
 		}
-		return operator("AND", c.flatten(nil, "AND", e)...)
+		return operator("AND", c.exprs(c.flatten(nil, "AND", e))...)
 	case *ast.OrExpr:
-		return operator("OR", c.flatten(nil, "OR", e)...)
+		return c.or(e)
 	case *ast.XorExpr:
 		return operator("XOR", c.expr(e.Left), c.expr(e.Right))
 	case *ast.NotExpr:
@@ -97,7 +97,7 @@ func (c *converter) expr(e ast.Expr) Expr {
 }
 
 // flatten appends the operands of a chain of AND or OR to list.
-func (c *converter) flatten(list []Expr, op string, e ast.Expr) []Expr {
+func (c *converter) flatten(list []ast.Expr, op string, e ast.Expr) []ast.Expr {
 	switch e := unparenthesize(e).(type) {
 	case *ast.AndExpr:
 		if op == "AND" && !c.isChain(e) {
@@ -108,7 +108,39 @@ func (c *converter) flatten(list []Expr, op string, e ast.Expr) []Expr {
 			return c.flatten(c.flatten(list, op, e.Left), op, e.Right)
 		}
 	}
-	return append(list, c.expr(e))
+	return append(list, e)
+}
+
+// or converts a chain of OR and ||.
+func (c *converter) or(e *ast.OrExpr) *Call {
+	out, pipes := operator("OR"), -1
+	for _, operand := range c.flatten(nil, "OR", e) {
+		if token := c.markerToken(operand); c.text(token) == "||" {
+			pipes = token
+			continue
+		}
+		right := c.expr(operand)
+		if pipes >= 0 {
+			left := outerCondition(out.Args[len(out.Args)-1], true)
+			out.Pipes = append(out.Pipes, Pipes{left, outerCondition(right, false), Pos(pipes + 1)})
+		}
+		out.Args, pipes = append(out.Args, right), -1
+	}
+	return out
+}
+
+// outerCondition returns the first or last operand of the logical operators that bind more tightly
+// than OR.
+func outerCondition(e Expr, last bool) Expr {
+	call, ok := e.(*Call)
+	switch {
+	case !ok || !call.Operator:
+	case last && (call.Name == "AND" || call.Name == "XOR" || call.Name == "NOT"):
+		return outerCondition(call.Args[len(call.Args)-1], last)
+	case call.Name == "AND" || call.Name == "XOR":
+		return outerCondition(call.Args[0], last)
+	}
+	return e
 }
 
 func unparenthesize(e ast.Expr) ast.Expr {

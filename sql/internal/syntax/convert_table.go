@@ -80,6 +80,8 @@ func (c *converter) aliasedTable(t *ast.AliasedTableExpr) Table {
 		} else {
 			cte.Refs++
 		}
+	} else {
+		c.tableNames = append(c.tableNames, out)
 	}
 	return out
 }

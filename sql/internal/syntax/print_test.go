@@ -79,6 +79,7 @@ func (p printer) fields(v reflect.Value) string {
 	for i := range v.NumField() {
 		switch name, f := v.Type().Field(i).Name, v.Field(i); {
 		case f.IsZero() || f.Type() == reflect.TypeFor[Pos]():
+		case name == "Tables": // it repeats nodes of the tree
 		case f.Kind() == reflect.Bool:
 			fields = append(fields, name)
 		default:

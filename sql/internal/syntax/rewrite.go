@@ -18,6 +18,7 @@ import (
 //	any other literal, parameter   k
 //	SELECT                         SELECT /*k*/
 //	x::type, x->path, x->>path     x COLLATE `k`
+//	x || y                         x OR :mk OR y
 //	x ILIKE y                      x LIKE :mk | y
 //	x MEMBER OF (y)                x = :mk | (y)
 //	x > ALL (query)                x > :mk | (query)
@@ -153,6 +154,9 @@ func (r *rewriter) symbol(i int) (last int, err error) {
 		}
 		r.operand(i, "COLLATE "+nameReference(i))
 		return i + 1, nil
+	case text == "||":
+		r.operator(i, "OR "+marker(i)+" OR")
+		return i, nil
 	case text == "@", text == ";", text == "." && r.text(i+1) != "*":
 		return 0, r.syntaxError(i)
 	default:

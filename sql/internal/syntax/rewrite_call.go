@@ -75,7 +75,8 @@ func (r *rewriter) argumentWord(i int, word string) (last int, ok bool, err erro
 		if err != nil {
 			return 0, true, err
 		}
-		return i + 1, true, r.endCast(i+1, CastType{Kind: kind, Length: -1})
+		return i + 1, true, r.endCast(i+1,
+			CastType{Kind: kind, Length: -1, Charset: strings.ToLower(r.content(i + 1))})
 	case "TRIM BOTH", "TRIM LEADING", "TRIM TRAILING":
 		return i, i == g.call+2 && r.kind(i+1) != dialect.RightParen, nil
 	case "TRIM FROM", "EXTRACT FROM", "SUBSTRING FROM", "SUBSTR FROM", "MID FROM", "POSITION IN":
@@ -163,6 +164,7 @@ func (r *rewriter) castTarget(i int) (last int, err error) {
 		if t.Kind, err = r.charset(last); err != nil {
 			return 0, err
 		}
+		t.Charset = strings.ToLower(r.content(last))
 	}
 	return last, r.endCast(last, t)
 }

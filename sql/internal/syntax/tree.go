@@ -24,6 +24,8 @@ type Statement struct {
 	// Pinned lists the arguments whose values were copied into the tree, such as the length
 	// in CHAR(20). The tree is valid only for statements that have the same values there.
 	Pinned []int
+	// Tables lists the tables and views that the statement reads or writes.
+	Tables []*TableName
 }
 
 // Query is a query expression. Exactly one of Select, SetOp, Values and Nested is set.
@@ -256,7 +258,15 @@ type Call struct {
 	OrderBy   []Order // of GROUP_CONCAT and JSON_ARRAYAGG
 	Separator Expr
 	Over      *Window
+	Pipes     []Pipes // of OR
 	Pos       Pos
+}
+
+// Pipes is an OR that was written as ||. Left and Right are the conditions beside it, such as b
+// and c in a AND b || c.
+type Pipes struct {
+	Left, Right Expr
+	Pos         Pos
 }
 
 // Cast is CAST, CONVERT, ::, BINARY x, a character set introducer, or a literal such as
@@ -272,8 +282,9 @@ type CastType struct {
 	Kind value.Kind
 	// Length is the first number in parentheses: the length, the precision of a DECIMAL,
 	// or the digits of fractional seconds. It is -1 if omitted.
-	Length int
-	Scale  int // the second number, or 0
+	Length  int
+	Scale   int    // the second number, or 0
+	Charset string // in lower case; "" if omitted
 }
 
 // Interval is INTERVAL Expr Unit, with Unit in upper case.

@@ -1,0 +1,57 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
+)
+
+// In PostgreSQL and SQLite, || joins text. Here it is OR, so fact LIKE '%' || $1 is true for every
+// row. MySQL notices that only when it converts text that is not a number. We go by the types of
+// the two neighbors, so that the outcome depends neither on the values nor on which are evaluated.
+
+const pipesAdvice = "|| means OR and does not join text; use CONCAT(a, b), or OR for conditions"
+
+// watchPipes makes binder.condition record the operands beside each ||.
+func (b *binder) watchPipes(pipes []syntax.Pipes) {
+	for _, p := range pipes {
+		if b.pipeOperands == nil {
+			b.pipeOperands = make(map[syntax.Expr]*expr.Expr)
+		}
+		b.pipeOperands[p.Left], b.pipeOperands[p.Right] = nil, nil
+	}
+}
+
+// checkPipes refuses a || that seems meant to join text. A client's query only gets a warning. One
+// in a procedure or a flow is refused, because nobody would see the warning.
+func (b *binder) checkPipes(pipes []syntax.Pipes) {
+	for _, p := range pipes {
+		switch x, y := b.pipeOperands[p.Left], b.pipeOperands[p.Right]; {
+		case b.Err() != nil || !joinsText(x, y) && !joinsText(y, x):
+		case b.Legacy:
+			b.Doubt(pipesAdvice)
+		case b.Strict || b.Stored && b.inView == nil && b.defining == nil:
+			b.fail(p.Pos, expr.Mismatch(pipesAdvice))
+		case !slices.Contains(b.out.Warnings, pipesAdvice):
+			b.out.Warnings = append(b.out.Warnings, pipesAdvice)
+		}
+	}
+}
+
+// joinsText reports whether an operand of || is not a condition. A number or NULL counts as one
+// unless the other operand has text, as in name = 'user-' || id.
+func joinsText(operand, other *expr.Expr) (joins bool) {
+	switch t := operand.Type; {
+	case t.Kind == value.Bool:
+		return false
+	case !t.IsNumber() && t.Kind != value.Null && !operand.Hex:
+		return true
+	}
+	other.Walk(func(e *expr.Expr) bool {
+		joins = joins || e.Type.Kind == value.Text
+		return !joins
+	})
+	return joins
+}
