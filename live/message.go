@@ -153,8 +153,8 @@ type MatchReason string
 
 // The values of Event.Reason. It is empty for an ordinary change.
 const (
-	Enter MatchReason = "enter" // an updated row that matches now and did not before
-	Leave MatchReason = "leave" // an updated row that no longer matches
+	Enter MatchReason = "enter" // an existing row that was not in the result before
+	Leave MatchReason = "leave" // a row that still exists, but is no longer in the result
 )
 
 // Event is one change to a query's result. It is immutable, and shared by all current

@@ -179,9 +179,10 @@ func (r *keptResult) next(
 	a := answer{version: r.cur, made: r.made}
 	r.shard.mu.Lock()
 	a.pos = r.pos
+	toldAt := s.kept.pos
 	r.shard.mu.Unlock()
 	var err error
-	a.events, err = r.changes(ctx, told, size)
+	a.events, err = r.changes(ctx, told, toldAt, size)
 	return a, err
 }
 
@@ -283,8 +284,10 @@ func (r *keptResult) stirLocked(wake []*Subscription) []*Subscription {
 	return wake
 }
 
-// changes returns the events from told to the present version.
-func (r *keptResult) changes(ctx context.Context, told *version, size int) ([]*Event, error) {
+// changes returns the events from told, which was the result at toldAt, to the present version.
+func (r *keptResult) changes(ctx context.Context, told *version, toldAt clock.Seq, size int) (
+	[]*Event, error,
+) {
 	switch {
 	case told == nil || told == r.cur:
 		return nil, nil
@@ -296,20 +299,11 @@ func (r *keptResult) changes(ctx context.Context, told *version, size int) ([]*E
 	if len(moves) == 0 {
 		return events, nil
 	}
-	why := func(*move) (MatchReason, error) { return "", nil }
-	if r.query.Window != nil {
-		g, err := r.open()
-		if err != nil {
-			return nil, err
-		}
-		defer g.view.Release()
-		why = func(m *move) (MatchReason, error) { return g.why(ctx, m, told.seq) }
+	reasons, err := r.reasons(ctx, moves, max(told.seq, toldAt))
+	if err != nil {
+		return nil, err
 	}
-	for i := range moves {
-		reason, err := why(&moves[i])
-		if err != nil {
-			return nil, err
-		}
+	for i, reason := range reasons {
 		// Rows may have expired from cur before the commit that tells of it.
 		events = append(events, r.diff.event(&moves[i], max(r.since, r.ownSeq), reason))
 	}
@@ -347,37 +341,6 @@ func (r *keptResult) open() (*glance, error) {
 	g.view, g.applied = source.View(r.shard.id)
 	g.expired = clock.ExpiredBelow(r.hub.opts.Now(), t.TTL)
 	return g, nil
-}
-
-// why tells whether a row that came into a window was there before, and whether
-// one that left it is there still. What history no longer tells counts as new.
-func (g *glance) why(ctx context.Context, m *move, before clock.Seq) (MatchReason, error) {
-	switch {
-	case m.now == nil:
-		rec, found, err := g.rows.Get(ctx, g.view, g.user, []byte(m.old.id))
-		if err != nil || !found || rec.Deleted || rec.Seq < g.expired {
-			return "", err
-		}
-		return Leave, nil
-	case m.old != nil:
-		return "", nil
-	case m.now.seq <= before:
-		return Enter, nil
-	}
-	floor, err := g.rows.HistoryFloor(g.view, g.user)
-	if err != nil || before < floor {
-		return "", err
-	}
-	pk := []byte(m.now.id)
-	rec, found, err := g.rows.Get(ctx, g.view, g.user, pk)
-	if err != nil || !found {
-		return "", err
-	}
-	rec, found, err = g.rows.AsOf(g.view, g.user, pk, rec, before)
-	if err != nil || !found || rec.Deleted {
-		return "", err
-	}
-	return Enter, nil
 }
 
 // covers reports whether history has every change after seq.

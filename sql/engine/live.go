@@ -143,7 +143,8 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 	}
 	if members := memberTables(st); members != nil || !x.compileSingleTable(b, st, q) {
 		q.Rerun = &predicate.Rerun{Follows: follows, Reads: reads, Ordered: st.Result.Ordered,
-			One: st.Result.OneRow, Incremental: x.incremental(b, st), Members: members}
+			One: st.Result.OneRow, Incremental: x.incremental(b, st), Members: members,
+			StoredKeys: storedKeys(st)}
 		for _, t := range reads {
 			q.Text += fmt.Sprintf(" /* %s version %d */", t.SQLName(), t.Version)
 		}

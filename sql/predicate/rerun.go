@@ -21,6 +21,9 @@ type Rerun struct {
 	One     bool // there is one row, whatever its values
 	// Incremental is nil if every change requires a run of the whole statement.
 	Incremental *Incremental
+	// StoredKeys calls visit with the encoded primary key of each of the owner's rows whose whole
+	// key is in a row of the result. It may be nil.
+	StoredKeys func(row []value.Value, visit func(t *ddl.Table, pk []byte))
 	// Run gives visit each row of the result in v, in a slice that is used
 	// again, and returns the columns. What it reads of the catalogue is the
 	// present state.

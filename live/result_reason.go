@@ -1,0 +1,168 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// Two versions of a materialized result don't show whether a missing row was deleted or only
+// stopped matching. A client that shares rows between queries needs the difference, so the stored
+// rows behind a result row are looked up by their keys. The row has left if they all still exist,
+// and has entered if they all existed before.
+//
+// A row without such keys, like that of an aggregate, has left if the history shows no deletion
+// in the query's tables.
+
+// storedRow identifies a row of the subscribed owner.
+type storedRow struct {
+	table *ddl.Table
+	pk    []byte
+}
+
+// reasons returns the reason for each of the moves that follow the version at the seq before.
+func (r *keptResult) reasons(ctx context.Context, moves []move, before clock.Seq) (
+	[]MatchReason, error,
+) {
+	reasons := make([]MatchReason, len(moves))
+	if !slices.ContainsFunc(moves, func(m move) bool { return m.old == nil || m.now == nil }) {
+		return reasons, nil
+	}
+	g, err := r.open()
+	if err != nil {
+		return nil, err
+	}
+	defer g.view.Release()
+	keyless := sync.OnceValues(func() (MatchReason, error) { return g.keylessReason(ctx, before) })
+	for i, m := range moves {
+		if m.old == nil {
+			reasons[i], err = g.insertReason(ctx, m.now, before)
+		} else if m.now != nil {
+			continue
+		} else if sources := g.storedRows(m.old); len(sources) > 0 {
+			reasons[i], err = g.deleteReason(ctx, sources)
+		} else {
+			reasons[i], err = keyless()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return reasons, nil
+}
+
+// storedRows returns the rows that an entry identifies by their primary keys.
+func (g *glance) storedRows(e *entry) (rows []storedRow) {
+	if g.query.Window != nil {
+		return []storedRow{{g.query.Table, []byte(e.id)}}
+	}
+	if r := g.query.Rerun; r != nil && r.StoredKeys != nil {
+		r.StoredKeys(e.row, func(t *ddl.Table, pk []byte) { rows = append(rows, storedRow{t, pk}) })
+	}
+	return rows
+}
+
+func (g *glance) openTable(t *ddl.Table) (table.Table, error) {
+	part, ok := g.hub.opts.Source.Partition(t, g.shard)
+	if !ok {
+		return table.Table{}, errGone
+	}
+	return table.Table{Part: part, Cold: g.hub.opts.Cold}, nil
+}
+
+func (g *glance) deleteReason(ctx context.Context, sources []storedRow) (MatchReason, error) {
+	for _, s := range sources {
+		rows, err := g.openTable(s.table)
+		if err != nil {
+			return "", err
+		}
+		rec, found, err := rows.Get(ctx, g.view, g.user, s.pk)
+		expired := clock.ExpiredBelow(g.hub.opts.Now(), s.table.TTL)
+		if err != nil || !found || rec.Deleted || rec.Seq < expired {
+			return "", err
+		}
+	}
+	return Leave, nil
+}
+
+func (g *glance) insertReason(ctx context.Context, e *entry, before clock.Seq) (
+	reason MatchReason, _ error,
+) {
+	if e.seq != 0 && e.seq <= before {
+		return Enter, nil
+	}
+	for _, s := range g.storedRows(e) {
+		if existed, err := g.existedAt(ctx, s, before); err != nil || !existed {
+			return "", err
+		}
+		reason = Enter
+	}
+	return reason, nil
+}
+
+// existedAt reports whether a row existed at seq. It returns false if the history was trimmed.
+func (g *glance) existedAt(ctx context.Context, s storedRow, seq clock.Seq) (bool, error) {
+	rows, err := g.openTable(s.table)
+	if err != nil {
+		return false, err
+	}
+	rec, found, err := rows.Get(ctx, g.view, g.user, s.pk)
+	if err == nil && found && rec.Seq > seq {
+		if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || seq < floor {
+			return false, err
+		}
+		rec, found, err = rows.AsOf(g.view, g.user, s.pk, rec, seq)
+	}
+	return found && !rec.Deleted, err
+}
+
+// keylessReason returns the reason for the removal of rows that identify no stored row.
+func (g *glance) keylessReason(ctx context.Context, before clock.Seq) (MatchReason, error) {
+	q := g.query
+	if q.Rerun != nil && len(q.Rerun.Reads) > 0 || readsMembers(q) {
+		return "", nil // some deletions are in the history of other shards
+	}
+	if len(q.Columns) == 1 && q.Columns[0].Name == system.ColOwner {
+		return "", nil // for clients, Leave would mean that the user has left that group
+	}
+	for _, t := range q.Follows() {
+		if deleted, err := g.mayHaveDeletions(ctx, t, before); err != nil || deleted {
+			return "", err
+		}
+	}
+	return Leave, nil
+}
+
+// mayHaveDeletions reports whether one of the owner's rows in t may have gone after a seq.
+func (g *glance) mayHaveDeletions(ctx context.Context, t *ddl.Table, after clock.Seq) (
+	_ bool, err error,
+) {
+	if err = g.hub.opts.Source.Covered(t, g.shard, g.user, after); fault.Is(err, fault.CursorTooOld) {
+		return true, nil
+	} else if err != nil || t.TTL > 0 {
+		return true, err
+	}
+	rows, err := g.openTable(t)
+	if err != nil {
+		return true, err
+	}
+	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || after < floor {
+		return true, err
+	}
+	changes := rows.Changes(ctx, g.view, g.user, after)
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	for n := 0; changes.Next(); n++ {
+		if n >= g.hub.opts.ScanRows || changes.Entry().Op == row.Delete {
+			return true, nil
+		}
+	}
+	return false, changes.Err()
+}
