@@ -33,6 +33,8 @@ type kept struct {
 	behind bool // there is something newer
 	size   int  // rows of a window that it is shown
 	older  int  // rows that it asked for beyond
+
+	roleChanged bool // since the last page of the snapshot
 }
 
 // step does one piece of work when there is nothing left to hand out.
@@ -118,8 +120,12 @@ func (k *kept) hand(s *Subscription, a answer, size, older int) {
 // load hands out a page of the version that was found first.
 func (k *kept) load(ctx context.Context, s *Subscription) error {
 	s.shard.mu.Lock()
-	size, pos := k.size, k.pos
+	size, pos, roleChanged := k.size, k.pos, k.roleChanged
+	k.roleChanged = false
 	s.shard.mu.Unlock()
+	if roleChanged && k.told != nil {
+		s.out, k.told = append(s.out, Resync{Reason: StateNotKept}), nil
+	}
 	if k.told == nil {
 		a, err := k.result.next(ctx, s, nil, size, size)
 		if err != nil {

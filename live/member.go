@@ -22,11 +22,33 @@ func (h *Hub) EndMember(s ident.ShardID, group, member ident.UserID, why error) 
 	}
 }
 
-// RecheckMember ends those of a member's subscriptions that a new role no longer allows. The role
-// must already be in the published view.
+// RecheckMember ends those of a member's subscriptions that a new role no longer allows, and
+// re-evaluates those whose rows may depend on the role. The role must already be in the published
+// view.
 func (h *Hub) RecheckMember(s ident.ShardID, group, member ident.UserID) {
 	for _, sub := range h.ofMember(s, group, member) {
-		sub.Settle()
+		if sub.Settle() && sub.kept != nil {
+			sub.rerunWithNewRole()
+		}
+	}
+}
+
+// rerunWithNewRole discards a result that may have deleted rows, whose contents only some roles
+// see. The subscriber receives the difference, or a new snapshot if it was still loading one.
+func (s *Subscription) rerunWithNewRole() {
+	r := s.kept.result
+	if q := r.query.Rerun; q == nil || q.Incremental != nil || s.kept.ownRerun != nil {
+		return // it reads no deleted rows, or all members share it
+	}
+	view, applied := s.hub.opts.Source.View(s.shard.id)
+	view.Release()
+	s.shard.mu.Lock()
+	r.touchLocked(applied)
+	r.resting, s.kept.roleChanged = false, true
+	wake := r.stirLocked(nil)
+	s.shard.mu.Unlock()
+	for _, other := range wake {
+		other.notify()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -129,6 +130,10 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 		r.asMember(&spec)
 		r.asReader(&spec)
 	}
+	if readsDeletedRows(spec.Query) {
+		// The rows at the cursor depend on the role that the subscriber had then.
+		spec.MayResume = func(clock.Seq) (bool, error) { return false, nil }
+	}
 	spec.Notify, spec.After, spec.Known = sub.Notify, sub.After, sub.Known
 	spec.Budget, spec.Peer, spec.Ask = sub.Budget, sub.Peer, sub.Ask
 	if spec.Payer = payerOf(r.id); sub.Untrusted {
@@ -151,6 +156,12 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	x.settleViews(s, spec.Query.Views)
 	s.Settle()
 	return s, nil
+}
+
+// readsDeletedRows reports whether a result may have deleted rows. Any other re-evaluated query
+// over stored tables has an incremental plan.
+func readsDeletedRows(q *predicate.Query) bool {
+	return q.Rerun != nil && q.Rerun.Incremental == nil && groupwatch.TableByID(q.Table.ID) == nil
 }
 
 // compileLive compiles the SELECT of a live query with the rights of who runs r, and tells
