@@ -1,6 +1,8 @@
 // The keys of unsent rows, writes that overtake uploads, and edits of deleted rows.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import * as Y from "yjs";
+import { YjsProvider } from "../dist/yjs/index.js";
 import { appServer, Device, writesOf } from "./device.mjs";
 import { until } from "./server.mjs";
 
@@ -13,6 +15,7 @@ test("keys in writes", async (t) => {
     CREATE TABLE app.u (id UUID PRIMARY KEY DEFAULT UUID_V7(), text TEXT, photo FILE); CREATE TABLE app.l (id TEXT PRIMARY KEY DEFAULT ULID(), text TEXT);
     CREATE TABLE app.given (id INT PRIMARY KEY, text TEXT); CREATE TABLE app.marks (group_id TEXT PRIMARY KEY, id BIGINT);
     CREATE TABLE app.drop_box (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT); REVOKE SELECT ON app.drop_box FROM user;
+    CREATE TABLE app.docs (doc TEXT, id TEXT, part INT, parts INT NOT NULL, data BYTES NOT NULL, PRIMARY KEY (doc, id, part));
     CREATE STREAM TABLE app.typing (id BIGINT AUTO_INCREMENT PRIMARY KEY, thread BIGINT) WITH (TTL = '60s');
     CREATE PROCEDURE app.put(k BIGINT, v TEXT) DO (UPDATE app.m SET text = CONCAT(text, v) WHERE id = k); GRANT EXECUTE ON PROCEDURE app.put TO user`);
   const texts = async (table = "m") => (await server.rows(`SELECT text FROM app.ana.${table} ORDER BY id`)).map(({ text }) => text).join();
@@ -31,7 +34,7 @@ test("keys in writes", async (t) => {
     };
     const key = await queue(add, ["a"]);
     const given = await queue("INSERT INTO given (id) VALUES (7)");
-    const prose = `see ${key}, or "${key}"`;
+    const prose = "pending: a reply";
     await queue("INSERT INTO m (text, data) VALUES ($1, $2)", [prose, { list: [[key]], [key]: { given } }], { group: "room" });
     await queue("INSERT INTO m (text, data) VALUES ('pending:1', $1)", [JSON.stringify({ key })], { group: "room" });
     await queue(`UPDATE m SET text = 'b' WHERE id IN ('${key}')`);
@@ -48,6 +51,45 @@ test("keys in writes", async (t) => {
       [{ text: prose, data: { list: [[id]], [id]: { given: "7" } } }, { text: "pending:1", data: { key: id } }]);
     const known = again.mutate("INSERT INTO given (id) VALUES (?)", [8]);
     assert.deepEqual([await again.realKey(id), await known.key, (await known).rows], [id, 8, []]);
+  });
+
+  await run("are never stored as part of a text", async (db) => {
+    const insert = db.mutate(add, ["a"]);
+    const key = await insert.key;
+    const name = `card-${key}`;
+    const refusal = { code: "INVALID_PARAMETER", message: /realKey.*deviceKeys/ };
+    for (const [sql, ...params] of [[add, name], [add, `/cards/${encodeURIComponent(key)}`], [edit, name, key], ["CALL put(1, ?)", name],
+      [`UPDATE m SET text = REPLACE(text, 'a', '${name}')`], ["UPDATE m SET data = ?", { links: [name] }], ["UPDATE m SET data = ?", { [name]: 1 }],
+      ["UPDATE m SET data = CAST(? AS JSON)", JSON.stringify(key)]]) {
+      await assert.rejects(db.mutate(sql, params), refusal);
+      await assert.rejects(db.query(sql, params), refusal);
+      await assert.rejects(db.transaction([{ sql, params }]), refusal);
+    }
+    await insert;
+    await assert.rejects(db.call("put", { k: key, v: name }), refusal);
+    const provider = new YjsProvider(db, name, new Y.Doc(), { table: "docs", group: "" });
+    provider.on("error", () => undefined);
+    provider.doc.getText().insert(0, "a note");
+    await assert.rejects(provider.destroy(), refusal);
+    assert.deepEqual([provider.saved, await server.rows("SELECT doc FROM app.ana.docs"), await texts()], [false, [], "a"]);
+
+    await server.sql(`UPDATE app.ana.m SET text = '${name}'`);
+    await db.mutate("UPDATE m SET text = CONCAT('card-', ?) WHERE text = ?", [key, name]);
+    assert.equal(await texts(), `card-${await db.realKey(key)}`);
+  });
+
+  await run("are not stored by a write that an earlier release has queued", async (db, device) => {
+    device.setOnline(false);
+    const queued = ["a", "LINK", "b"].map((text) => db.mutate(add, [text]));
+    const [key] = await Promise.all(queued.map((write) => write.key));
+    db.close();
+    await Promise.allSettled(queued);
+    for (const [name, value] of device.items) device.items.set(name, value.replace("LINK", `see ${key}`));
+    device.setOnline(true);
+    const writes = writesOf(device.client());
+    await until(async () => (await texts()).endsWith("b"), "the last write");
+    assert.equal(await texts(), "a,b");
+    assert.match(writes.unknown[0].error.message, /temporary key/);
   });
 
   await run("are awaited by requests that are not queued", async (db, device) => {

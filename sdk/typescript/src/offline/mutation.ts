@@ -5,6 +5,7 @@ import type { QueryOptions, Statement } from "../requests.js";
 import { resolveQueries, type TypedQuery } from "../typed.js";
 import { encodeExactly, type Param } from "../values.js";
 import type { Json } from "../wire.js";
+import { storedKeyError } from "./embedded-keys.js";
 import { followsUploads } from "./overtaking.js";
 import { generatedColumns, tablesOf, withDeviceKeys } from "./row-keys.js";
 import type { Session } from "./session.js";
@@ -38,10 +39,12 @@ export function recordOf(
   if ((o as QueryOptions).dryRun) throw new KalamError("INVALID_PARAMETER", "mutate can't queue a dry run; use query or transaction");
   for (const { sql } of statements) checkPastedKeys(sql);
   const copy = (value: Param): Json => JSON.parse(JSON.stringify(encodeExactly(value))) as Json;
+  const encoded = statements.map(({ sql, params = [] }) => replaceInStatement({ sql, params: params.map(copy) }, real));
+  const error = storedKeyError(encoded);
+  if (error) throw error;
   return {
     id, createdAt: new Date().toISOString(), keys: [], files: o.files && { ...o.files }, ...(o.label && { label: o.label }),
-    statements: statements.map(({ sql, params = [] }) => replaceInStatement({ sql, params: params.map(copy) }, real)),
-    namespace: o.namespace ?? settings.namespace, as: o.as ?? settings.as, group: groupFor(o, settings),
+    statements: encoded, namespace: o.namespace ?? settings.namespace, as: o.as ?? settings.as, group: groupFor(o, settings),
     preview: Object.fromEntries(Object.entries(o.preview ?? {}).map(([name, value]) => [name.toLowerCase(), replaceKeys(copy(value), real)])),
   };
 }

@@ -3,6 +3,7 @@ import { reasonOf } from "../backoff.js";
 import { KalamError } from "../errors.js";
 import type { Call } from "../http.js";
 import type { Json } from "../wire.js";
+import { embeddedKeyError, storedKeyError } from "./embedded-keys.js";
 import type { Outbox } from "./outbox.js";
 import {
   checkPastedKeys, collectKeys, replaceInStatement, replaceKeys, writeOf, type KeyLookup, type WireStatement,
@@ -56,12 +57,18 @@ export function replaceInQuery<Q extends object>(query: Q, real: KeyLookup): Q {
   const { sql, params } = query as Partial<WireStatement>;
   checkPastedKeys(sql!);
   const replaced = replaceInStatement({ sql: sql!, params: params ?? [] }, real);
+  const error = storedKeyError([replaced]);
+  if (error) throw error;
   return { ...query, sql: replaced.sql, ...(params && { params: replaced.params }) };
 }
 
 /** Replaces the temporary keys of a request with statements, or with a procedure's arguments by name. */
 export function replaceInCall(call: Call, real: KeyLookup): Call {
-  if (call.path.startsWith("/v1/api/call/")) return { ...call, json: replaceKeys(call.json as Json, real) };
+  if (call.path.startsWith("/v1/api/call/")) {
+    const error = embeddedKeyError(call.json as Json);
+    if (error) throw error;
+    return { ...call, json: replaceKeys(call.json as Json, real) };
+  }
   if (call.json === undefined) return call; // a form, whose statement `exec` has handled
   const json = call.json as { statements?: WireStatement[] };
   return { ...call, json: json.statements ? { ...json, statements: json.statements.map((one) => replaceInQuery(one, real)) } : replaceInQuery(json, real) };

@@ -3,6 +3,7 @@ import { asError, foreignErrors, KalamError } from "../errors.js";
 import type { Result } from "../requests.js";
 import type { Json } from "../wire.js";
 import { arrange, positionOf, requestIdOf } from "./batch.js";
+import { storedKeyError } from "./embedded-keys.js";
 import type { Outbox } from "./outbox.js";
 import { mustWait } from "./overtaking.js";
 import { appliedOutcome, generatedColumns, tablesOf } from "./row-keys.js";
@@ -170,6 +171,11 @@ export class Sender {
     for (const write of writes.filter((_, i) => open[i])) {
       if (write.record.undecided) await this.decideKeys(write);
       const { record } = write;
+      const unsafe = storedKeyError(record.statements); // only an earlier release queues such a write
+      if (unsafe) {
+        await this.outbox.finish(write, { error: describe(write.mayHaveBeenSent ? outcomeUnknown(unsafe.message) : unsafe) });
+        return members;
+      }
       const keys = new Map<string, Json>();
       for (const temporary of write.references) {
         const real = await this.outbox.realKey(temporary);

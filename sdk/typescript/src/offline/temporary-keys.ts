@@ -1,5 +1,5 @@
-// Finds and replaces temporary keys in statements. Only a complete value is a key: a text that
-// contains one among other words stays text.
+// Finds and replaces temporary keys in statements. Only a complete value is a key; for a text that
+// contains one among other words, see embedded-keys.ts.
 import { KalamError } from "../errors.js";
 import { literal } from "../names.js";
 import type { Json } from "../wire.js";
