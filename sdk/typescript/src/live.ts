@@ -39,8 +39,8 @@ export interface LiveState {
   /** In an offline client, true while the rows are from the device and the server has not answered. */
   stored?: boolean;
   /**
-   * In an offline client, true while a query that the server has never answered shows the matching
-   * rows that the device has. The server may have more.
+   * In an offline client, true while rows may be missing, or the rows of a subquery. For example, the
+   * server has never answered the query, or an unsent DELETE has left room under its LIMIT.
    */
   incomplete?: boolean;
 }

@@ -177,6 +177,57 @@ test("rows by table", async (t) => {
     await first(again, `${all} WHERE NOT done`, "C");
   });
 
+  for (const sql of [`${ofChat} ORDER BY text`, `${all} WHERE chat IN (SELECT id FROM chats WHERE id = $1)`,
+    "SELECT id, text, (SELECT COUNT(*) FROM chats) AS chats FROM notes WHERE chat = $1"]) {
+    await run(`stay when they leave, and go when they are deleted from ${sql}`, async (db, device) => {
+      await visit(db, device, "SELECT * FROM notes", "a,b,c");
+      const view = await open(db, sql, "a,b", { params: [1] });
+      await asAna("BEGIN; UPDATE app.notes SET chat = 2 WHERE id = 1; DELETE FROM app.notes WHERE id = 2; COMMIT");
+      await view.shows("");
+      await first(reloadOffline(db, device), "SELECT * FROM notes", "a,c");
+    });
+  }
+
+  await run("make a stored result incomplete if one may only have moved", async (db, device) => {
+    await visit(db, device, "SELECT * FROM notes", "a,b,c");
+    await asAna("UPDATE app.notes SET chat = 2 WHERE id = 1");
+    await visit(db, device, ofChat, "b", { params: [1] });
+    const view = await first(reloadOffline(db, device), "SELECT * FROM notes", "b,c");
+    assert.equal(view.state.incomplete, true);
+    device.setOnline(true);
+    await view.shows("a,b,c");
+    assert.equal(view.state.incomplete, undefined);
+  });
+
+  await run("keep the values of subqueries when they move to another screen", async (db, device) => {
+    const sql = "SELECT n.id, (SELECT c.text FROM chats c WHERE c.id = n.id) AS text FROM notes n WHERE n.chat = $1";
+    await visit(db, device, all, "a,b,c");
+    const [from, to] = [await open(db, sql, "one,two", { params: [1] }), await open(db, sql, "null", { params: [2] })];
+    device.setOnline(false);
+    await queue(db, "UPDATE notes SET chat = 2 WHERE id = 1");
+    await Promise.all([from.shows("two"), to.shows("one?,null")]);
+    assert.equal(to.state.incomplete, undefined);
+  });
+
+  for (const [write, texts, incomplete, final] of [
+    ["DELETE FROM notes WHERE id = 1", "b", true, "b,c"],
+    ["UPDATE notes SET text = 'z' WHERE id = 1", "b,z?", true, "b,c"],
+    ["UPDATE notes SET text = 'A' WHERE id = 2", "A?,a", undefined, "A,a"],
+    ["INSERT INTO notes (text) VALUES ('A')", "A?,a", undefined, "A,a"],
+  ]) {
+    await run(`say whether a LIMIT may lack one after ${write}`, async (db, device) => {
+      await visit(db, device, all, "a,b,c");
+      const view = await open(db, `${all} ORDER BY text LIMIT 2`, "a,b");
+      device.setOnline(false);
+      await queue(db, write);
+      await view.shows(texts);
+      assert.equal(view.state.incomplete, incomplete);
+      device.setOnline(true);
+      await view.shows(final);
+      await until(() => !view.state.incomplete, "a complete result");
+    });
+  }
+
   await run("are shared with a query over all groups, and go with the group", async (db, device) => {
     await inRoom("INSERT INTO app.notes (id, text) VALUES (1, 'of the room'), (2, 'gone')");
     await visit(db, device, all, "of the room,gone", room);
@@ -284,7 +335,8 @@ test("rows by table", async (t) => {
     await visit(db, device, sql, "a,b,d", { params: [1] });
     const again = reloadOffline(db, device);
     assert.equal((await first(again, sql, "c", { params: [2] })).state.incomplete, undefined);
-    assert.equal((await first(again, `${sql} AND n.id > 1`, "b,d", { params: [1] })).rows[0].replies, null);
+    const unseen = await first(again, `${sql} AND n.id > 1`, "b,d", { params: [1] });
+    assert.deepEqual([unseen.rows[0].replies, unseen.state.incomplete], ["0", true]);
   });
 
   await run("of a stream are not shown after they have expired", async (db, device, t) => {

@@ -30,7 +30,7 @@ export interface ListState {
   hasNewer: boolean;
   /** True while some rows are from the device and the server has not answered. */
   stored: boolean;
-  /** True while some rows are those that the device happens to have. The server may have more. */
+  /** True while rows may be missing, as in a live query's state. */
   incomplete?: boolean;
 }
 

@@ -81,6 +81,7 @@ export class LocalLive extends Live {
   /** When the device's rows may stand in for the server's first answer. */
   private answersLocally: "never" | "with rows" | "always" = "never";
   private shown: Row[] | undefined;
+  private shownIncomplete: boolean | undefined;
   /** The server has sent something since the last callback. */
   private hasNews = false;
   /** The query has been connected since its snapshot. */
@@ -225,6 +226,7 @@ export class LocalLive extends Live {
     this.unreachable = false;
     super.accepted(altered);
     this.findSchema();
+    if (this.shownIncomplete) this.refresh(); // the server may have no change to send
     if (this.sub.cursor === undefined) this.noteFloor();
     if (!this.resuming || !this.sub.place.groups) return; // other queries get an empty snapshot, or a resync
     this.resuming = false;
@@ -392,7 +394,7 @@ export class LocalLive extends Live {
     this.after("refresh", 0, () => {
       const overlay = this.result ? undefined : this.absorb();
       if (!overlay || overlay.options.table.loading) return; // the table notifies when it has been read
-      const rows = overlay.rows(true);
+      const { rows } = overlay.result(true, { connected: false, upToDate: false });
       if (rows.length === 0 && !this.shown && this.answersLocally !== "always") return;
       this.columns = overlay.options.projection.columns;
       this.present(rows, { columns: this.columns, version: ++this.version, cursor: undefined, warnings: [], stored: true, incomplete: true });
@@ -414,15 +416,18 @@ export class LocalLive extends Live {
     if (this.unsaved) this.after("save", this.savedCursor === undefined ? 0 : 250 + base.length / 5, () => this.save());
     if (overlay && optimistic && this.timers.has("hold") && overlay.options.tables.awaitsKey(overlay.options.table)) return;
     this.cancel("hold");
-    const rows = overlay && (optimistic || !this.isConnected) ? overlay.rows(optimistic, this.uninterrupted) : base;
+    const { rows, incomplete } = overlay && (optimistic || !this.isConnected)
+      ? overlay.result(optimistic, { connected: this.isConnected, upToDate: this.uninterrupted }) : { rows: base, incomplete: false };
     if (overlay?.diverges && optimistic && this.isConnected) this.settle(overlay);
-    this.present(rows, { ...state, stored: this.restored !== undefined });
+    this.present(rows, { ...state, stored: this.restored !== undefined, ...(incomplete && { incomplete }) });
   }
 
   private present(rows: Row[], state: LiveState): void {
-    const { shown, hasNews } = this;
+    const { shown } = this;
+    const hasNews = this.hasNews || state.incomplete !== this.shownIncomplete;
     if (!hasNews && shown?.length === rows.length && rows.every((row, i) => sameRow(row, shown[i]!))) return;
     this.shown = rows;
+    this.shownIncomplete = state.incomplete;
     this.hasNews = false;
     callSafely(() => this.onResult([...rows], state));
   }

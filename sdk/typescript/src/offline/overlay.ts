@@ -8,7 +8,7 @@ import type { Projection } from "./tables/projection.js";
 import { getOrCreate, type Table } from "./tables/table.js";
 import type { Tables } from "./tables/tables.js";
 import {
-  certainValuesOf, exists, isOwnWrite, pendingSeq, sameValue, seqOf, stampOf, valuesOf, type History, type Stamp,
+  certainValuesOf, exists, isDoubtful, isInsertedAfter, isOwnWrite, pendingSeq, sameValue, seqOf, stampOf, valuesOf, type History, type Stamp,
 } from "./tables/versions.js";
 
 /** The server's rows of a live query. */
@@ -58,6 +58,16 @@ interface Placement {
   row: Row | undefined;
   values: TableRow;
   moves: boolean;
+  /** The row is left out although it may belong to the result, or is shown without the rows of its subqueries. */
+  partial: boolean;
+}
+
+/** How far a query can rely on the server. */
+interface Contact {
+  /** The server is about to send what the result lacks of committed changes. */
+  connected: boolean;
+  /** It has been connected since its snapshot, so it needs only the device's writes, and no other queries' rows. */
+  upToDate: boolean;
 }
 
 const noRows: Base = { rows: [], stampOf: () => "" };
@@ -110,7 +120,11 @@ export class Overlay {
     for (const { row, owner, key } of added) getOrCreate(this.index, owner, () => new Map<string, Row>()).set(key, row);
     const seen = new Set(replaced?.base.rows);
     const ambiguous = fresh && tables.recognize(table, changed.filter(({ row }) => !seen.has(row)));
-    for (const { owner, key, values } of changed) table.add(owner, key, [base.stampOf(owner), values]);
+    for (const { row, owner, key, values } of changed) {
+      table.add(owner, key, [base.stampOf(owner), values]);
+      const computed = projection.computedOf(row, inputs);
+      if (computed) table.noteComputed(owner, key, computed, fresh);
+    }
     for (const [owner, key] of this.divergent) {
       const row = this.index.get(owner)?.get(key);
       if (row) table.add(owner, key, [base.stampOf(owner), projection.toTable(row)]);
@@ -127,15 +141,16 @@ export class Overlay {
     return ambiguous;
   }
 
-  /** Returns the result to show. A query that is `upToDate` needs only the device's writes, and no other queries' rows. */
-  rows(optimistic: boolean, upToDate = false): Row[] {
-    const { base, options: { query, table, tables, keyed } } = this;
-    if (!keyed && base !== noRows) return base.rows;
+  /** Returns the result to show, and whether it may lack rows. */
+  result(optimistic: boolean, { connected, upToDate }: Contact): { rows: Row[]; incomplete: boolean } {
+    const { base, options: { table, tables, keyed } } = this;
+    if (!keyed && base !== noRows) return { rows: base.rows, incomplete: false };
     this.inputs = this.options.inputs().inputs;
     const params = JSON.stringify(this.inputs.params);
     if (params !== this.placedWith) [this.placements, this.placedWith] = [new WeakMap(), params];
     const draft = optimistic ? tables.draftOf(table) : undefined;
     const placed: Placement[] = [];
+    let incomplete = false;
     this.divergent = [];
     for (const [owner, rows] of this.ownersRows()) {
       const stamp = base.stampOf(owner);
@@ -144,6 +159,7 @@ export class Overlay {
         if (history[0]![0] <= stamp || revision <= this.settledRevision || draft?.get(owner)?.has(key)) continue;
         if (upToDate && !history.some(([each]) => each > stamp && isOwnWrite(each))) continue;
         const placement = this.place(owner, key, history, optimistic);
+        incomplete ||= placement.partial && (!connected || placement.old !== undefined);
         if (placement.row === placement.old) continue;
         placed.push(placement);
         if (base !== noRows) this.divergent.push([owner, key]);
@@ -151,9 +167,26 @@ export class Overlay {
     }
     this.diverges = this.divergent.length > 0;
     for (const [owner, rows] of draft ?? []) {
-      if (this.options.reads(owner)) for (const [key, history] of rows) placed.push(this.place(owner, key, history, true));
+      for (const [key, history] of this.options.reads(owner) ? rows : []) {
+        const placement = this.place(owner, key, history, true);
+        incomplete ||= placement.partial && (!connected || seqOf(history[0]![0]) === pendingSeq);
+        if (placement.row !== placement.old) placed.push(placement);
+      }
     }
-    const rows = this.arrange(placed.filter(({ old, row }) => row !== old));
+    return { rows: this.truncate(this.arrange(placed)), incomplete: incomplete || this.opensGap(placed) };
+  }
+
+  /** Reports whether more rows leave a full window than enter it. The device can't know which ones follow it. */
+  private opensGap(placed: Placement[]): boolean {
+    const last = this.base.rows.at(-1);
+    if (!last || placed.length === 0 || this.base.rows.length < this.limit) return false;
+    const end = this.valuesOfRow(last);
+    const inside = placed.filter(({ row, values, moves }) => row && (!moves || this.compare(values, end)! <= 0));
+    return inside.length < placed.filter(({ old }) => old).length;
+  }
+
+  private truncate(rows: Row[]): Row[] {
+    const { base, options: { query } } = this;
     const limit = query.limit ? Math.max(this.limit, base.rows.length) : base === noRows && query.owner !== undefined ? this.options.lastRows : undefined;
     return limit === undefined || !(rows.length > limit) ? rows : query.limit ? rows.slice(0, limit) : rows.slice(-limit);
   }
@@ -192,13 +225,21 @@ export class Overlay {
     return rows.length < this.limit || (rows.length > 0 && this.compare(values, this.valuesOfRow(rows.at(-1)!))! < 0);
   }
 
-  /** A row that a complete answer lacks was deleted, or has changed so that the device's copy is wrong. */
-  private noteAbsence(owner: string, key: string, wasInResult: boolean): void {
+  /**
+   * A row that a complete answer lacks was deleted, or has changed so that the device's copy is wrong. Either way it is
+   * removed. If it may still exist, the deletion is doubtful, and other results that lose the row are incomplete.
+   */
+  private noteAbsence(owner: string, key: string, wasInResult: boolean, wasDeleted = false): void {
     const { table, query } = this.options;
     const history = this.holds(owner, key) ? undefined : table.get(owner, key);
     if (!exists(history) || history[0]![0] > this.base.stampOf(owner)) return;
     const values = this.certain(owner, history);
-    if ((this.matches(values) ?? (wasInResult && !query.joins)) && this.covers(owner, values)) table.add(owner, key, [this.base.stampOf(owner), null]);
+    if (!(this.matches(values) ?? (wasInResult && !query.joins)) || !this.covers(owner, values)) return;
+    const stamp = this.base.stampOf(owner);
+    const doubt = stampOf(seqOf(stamp), "doubt");
+    const keyValues = Object.fromEntries([ownerColumn, ...table.schema.primaryKey].map((name) => [name, values[name]!]));
+    const mayExist = !wasDeleted && (query.limit !== undefined || !this.matches(keyValues));
+    table.add(owner, key, [mayExist && stamp === stampOf(seqOf(stamp), "server") && doubt > history[0]![0] ? doubt : stamp, null]);
   }
 
   private noteRemoval({ row, seq, left }: Removal): void {
@@ -207,9 +248,9 @@ export class Overlay {
     const history = table.get(owner, key);
     if (this.holds(owner, key) || !exists(history)) return;
     const values = this.certain(owner, history);
-    // The server runs a query with a join or a subquery again, and then can't say why a row is gone.
+    // In a join, another table's row may have been deleted. Before release 0.5, the server gives no reason with a subquery.
     const isComputed = query.joins || this.options.projection.sources.includes(undefined);
-    if (!left) return isComputed ? this.noteAbsence(owner, key, true) : table.add(owner, key, [stampOf(seq, "server"), null]);
+    if (!left) return isComputed ? this.noteAbsence(owner, key, true, true) : table.add(owner, key, [stampOf(seq, "server"), null]);
     if (this.matches(values) === false || !this.covers(owner, values)) return;
     const doubtful: TableRow = {};
     const scope = rowScope(table.schema, values, this.inputs);
@@ -220,26 +261,32 @@ export class Overlay {
     if (Object.keys(doubtful).length > 0) table.add(owner, key, [stampOf(seq, "doubt"), doubtful]);
   }
 
-  /** Only an `optimistic` query gets placeholders for unknown values. Another one lacks the row until the server sends it. */
+  /** Only an `optimistic` query gets estimates for unknown values. Another one lacks the row until the server sends it. */
   private place(owner: string, key: string, history: History, optimistic: boolean): Placement {
     return getOrCreate(this.placements, history, () => {
       const { query, projection } = this.options;
       const old = this.index.get(owner)?.get(key);
-      const hidden = { old, row: undefined, values: {}, moves: false };
-      if (!exists(history)) return hidden;
+      const hidden = { old, row: undefined, values: {}, moves: false, partial: false };
+      const newest = history[0]![0];
+      if (!exists(history)) return { ...hidden, partial: old !== undefined && isDoubtful(newest) };
       const stamp = this.base.stampOf(owner);
       const isOwn = history.some(([each]) => each > stamp && isOwnWrite(each));
       // Without the real schema, the defaults are placeholders too.
       if (isOwn && !optimistic && this.options.table.schema.id === "") return { ...hidden, row: old };
       const certain = this.certain(owner, history);
-      if (!(this.matches(certain) ?? old !== undefined) || (!old && !isOwn && !this.covers(owner, certain))) return hidden;
+      const matching = this.matches(certain);
+      if (matching === false || (!old && !isOwn && !this.covers(owner, certain))) return hidden;
+      if (!matching && !old) return { ...hidden, partial: isOwn || history.some(([each]) => each > stamp && isDoubtful(each)) };
       const values = Object.assign(valuesOf(history), { [ownerColumn]: owner });
       const changes = valuesOf(history, stamp);
-      const guess = optimistic && (isOwn || (this.base === noRows && !query.joins && "computed"));
-      const row = projection.toResult(values, changes, old, { ...this.inputs, now: new Date().toISOString() }, guess);
-      if (row && seqOf(history[0]![0]) === pendingSeq) row["_pending"] = true;
+      const isNew = isInsertedAfter(history, stamp);
+      const mayEstimate = optimistic && (isOwn || (this.base === noRows && !query.joins));
+      const facts = { values, changes, old, isNew, mayEstimate, computed: this.options.table.computedOf(owner, key) };
+      const { row, estimated } = projection.toResult(facts, { ...this.inputs, now: new Date().toISOString() }) ?? {};
+      if (!row) return { ...hidden, row: old, partial: !old };
+      if (seqOf(newest) === pendingSeq) row["_pending"] = true;
       const moves = !old || query.order.some(({ column }) => column === "" || Object.hasOwn(changes, column));
-      return { old, row: old && row && sameRow(old, row) ? old : row, values, moves };
+      return { old, row: old && sameRow(old, row) ? old : row, values, moves, partial: estimated === true && !isNew };
     });
   }
 

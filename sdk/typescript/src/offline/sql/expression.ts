@@ -1,7 +1,7 @@
 // Evaluates expressions. Undefined means that the client can't know the value.
 import type { Value } from "../../values.js";
 import { like } from "./collation.js";
-import { arithmetic, functions } from "./functions.js";
+import { arithmetic, functions, json } from "./functions.js";
 import { dottedName, find, is, split, type Token } from "./tokens.js";
 import { collated, compareTyped, convert, familyOf, floatOf, isTemporary, typed, userId, type ColumnType, type Known, type Typed } from "./types.js";
 
@@ -146,8 +146,12 @@ function operand(tokens: Token[], table: string, part: (tokens: Token[]) => Expr
     return (scope) => withType(scope.now, { data_type: "Timestamp" });
   }
   if (isCall && text === "current_user_id") return (scope) => withType(scope.user, userId);
+  if (isCall && text === "cast" && is(second!.inner.at(-2), "as") && is(second!.inner.at(-1), "json")) {
+    const argument = part(second!.inner.slice(0, -2));
+    return (scope) => withType(convert(argument(scope), json), json);
+  }
   if (isCall) {
-    const args = split(second!.inner, ",").map(part);
+    const args = second!.inner.length === 0 ? [] : split(second!.inner, ",").map(part);
     return (scope) => {
       const values = args.map((arg) => arg(scope));
       return values.includes(undefined) ? undefined : functions.get(text)?.(values as Typed[]);

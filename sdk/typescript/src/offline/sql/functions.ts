@@ -1,9 +1,11 @@
 // The operators and functions that the client can compute.
 import { utf8Length } from "../../values.js";
+import type { Json } from "../../wire.js";
 import { digitsAt, formatDecimal } from "./decimal.js";
 import { collated, convert, exactOf, familyOf, floatOf, isTemporary, textOf, typed, type ColumnType, type Typed } from "./types.js";
 
 const integer: ColumnType = { data_type: "BigInt" };
+export const json: ColumnType = { data_type: "Json", certain: true };
 
 function result(value: Typed | undefined, type: ColumnType): Typed | undefined {
   const converted = convert(value, type);
@@ -41,8 +43,30 @@ function commonType(args: Typed[]): ColumnType | undefined {
 }
 
 function coalesce(args: Typed[]): Typed | undefined {
+  if (args.length === 2 && args[0]!.type.data_type === "Null" && /^(Decimal|Json)$/.test(args[1]!.type.data_type)) return args[1];
   const type = commonType(args);
   return type && result(args.find(({ value }) => value !== null) ?? args[0], type);
+}
+
+/** Returns arguments as they appear inside JSON, if all are texts, safe integers or JSON. */
+function jsonValues(args: Typed[]): Json[] | undefined {
+  const values = args.map(({ value, type }) => {
+    if (value === null || /^(Text|Json)$/.test(type.data_type)) return value as Json;
+    return type.data_type.endsWith("Int") && Number.isSafeInteger(Number(value)) ? Number(value) : undefined;
+  });
+  return values.includes(undefined) ? undefined : values as Json[];
+}
+
+function jsonArray(args: Typed[]): Typed | undefined {
+  const value = jsonValues(args);
+  return value && { value, type: json };
+}
+
+function jsonObject(args: Typed[]): Typed | undefined {
+  const values = jsonValues(args);
+  const names = values?.filter((_, i) => i % 2 === 0) ?? [];
+  if (values?.length !== 2 * names.length || names.some((name) => typeof name !== "string")) return undefined;
+  return { value: Object.fromEntries(names.map((name, i) => [name as string, values[2 * i + 1]!])), type: json };
 }
 
 /** Makes a function of texts. Without `type`, it returns a text. */
@@ -61,6 +85,8 @@ const specialCase = /[^\t\n\r -~\xc0-\xde\xe0-\xfe]/;
 export const functions = new Map<string, (args: Typed[]) => Typed | undefined>(Object.entries({
   coalesce,
   ifnull: coalesce,
+  json_array: jsonArray,
+  json_object: jsonObject,
   concat: ofTexts(undefined, (...texts) => texts.join("")),
   lower: ofTexts(1, (text) => (specialCase.test(text) ? undefined : text.toLowerCase())),
   upper: ofTexts(1, (text) => (specialCase.test(text) ? undefined : text.toUpperCase())),

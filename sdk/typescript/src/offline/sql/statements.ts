@@ -21,15 +21,19 @@ interface Target {
 }
 
 /** An entry of a select list. */
-interface Item {
+export interface Item {
   /** Undefined for `*`. */
   name: string | undefined;
   /** Set if it is just a column of the table. */
   column: string | undefined;
   expression: Expression;
+  /** The expression's SQL, without an alias. */
+  tokens: Token[];
 }
 
 export interface Query extends Target {
+  /** The name that qualifies the table's columns. */
+  alias: string;
   where: Expression;
   items: Item[];
   /** The table's column behind each name in the select list; undefined for a computed one. */
@@ -117,7 +121,7 @@ export function parseQuery(sql: string, context: Context): Query | undefined {
   const [first, argument, ...after] = list[0]!;
   return {
     ...target, where: where ? compile(where, alias) : always, items, sources, all: items.some(({ name }) => name === undefined), order, limit, offset,
-    joins: joins.length > 0,
+    alias, joins: joins.length > 0,
     counts: list.length === 1 && is(first, "count") && is(argument?.inner[0], "*") && after.length === Number(is(after[0], "as")) + Number(isName(after.at(-1))),
   };
 }
@@ -128,12 +132,13 @@ function isName(token: Token | undefined): boolean {
 
 function readItem(tokens: Token[], table: string, sql: string): Item {
   const [before, last] = [tokens.at(-2), tokens.at(-1)];
-  if (is(last, "*") && (!before || tokens.at(-3)?.text.toLowerCase() === table)) return { name: undefined, column: undefined, expression: unknown };
+  if (is(last, "*") && (!before || tokens.at(-3)?.text.toLowerCase() === table)) return { name: undefined, column: undefined, expression: unknown, tokens };
   const named = is(before, "as") || (isName(last) && (before?.kind === "group" || columnOf(tokens.slice(0, -1), table) !== undefined));
   const value = named ? tokens.slice(0, is(before, "as") ? -2 : -1) : tokens;
   const column = columnOf(value, table);
   const [start, end] = [(named || dottedName(tokens).length * 2 - 1 === tokens.length ? last : tokens[0])?.start, last?.end];
-  return { name: start === last?.start && last?.kind !== "word" ? last?.text ?? "" : sql.slice(start, end), column, expression: compile(value, table) };
+  const name = start === last?.start && last?.kind !== "word" ? last?.text ?? "" : sql.slice(start, end);
+  return { name, column, expression: compile(value, table), tokens: value };
 }
 
 function readValue(tokens: Token[], table: string, inserted?: string): Expression {

@@ -1,12 +1,16 @@
 // Converts between a query's rows and those of its table.
 import { ownerColumn } from "../../place.js";
-import { decoder, type BigIntMode, type Row, type Value } from "../../values.js";
-import type { Column, Json } from "../../wire.js";
+import { decoder, type BigIntMode, type Row } from "../../values.js";
+import type { Column } from "../../wire.js";
 import type { ColumnSchema, TableSchema } from "../schema.js";
-import type { Inputs } from "../sql/expression.js";
+import type { Inputs, Scope } from "../sql/expression.js";
 import { outputsOf, rowScope, type TableRow } from "../sql/rows.js";
-import type { Query } from "../sql/statements.js";
-import { coerce, convert, familyOf, isTemporary, type Known } from "../sql/types.js";
+import type { Item, Query } from "../sql/statements.js";
+import type { Token } from "../sql/tokens.js";
+import { coerce, convert, isTemporary, type Known } from "../sql/types.js";
+import { compileUnmatched, type Unmatched } from "../sql/unmatched.js";
+import { placeholder } from "./placeholder.js";
+import { getOrCreate } from "./table.js";
 import { previewPrefix } from "./write-runner.js";
 
 /** Returns the name of the table's column behind one of the result. */
@@ -23,17 +27,46 @@ export function expectedColumns(query: Query, schema: TableSchema, inputs: Input
     const outputs = outputsOf({ ...query, items: [item], joins: false }, schema, inputs);
     // Without the key it may be an aggregate. With it, the item is a subquery or another table's column.
     if (query.counts || (!outputs && !hasKey) || (query.joins && (item.name?.endsWith("*") ?? true))) return undefined;
-    columns.push(...outputs?.map(({ column }) => column) ?? [{ name: item.name!, data_type: "Text", index: 0 }]);
+    columns.push(...outputs?.map(({ column }) => column) ?? [{ name: item.name!, data_type: expectedType(item, query, schema, inputs), index: 0 }]);
   }
   return columns.map((column, index) => ({ ...column, index }));
+}
+
+/** Returns the type of a computed column, or "Null" if only the server knows it. No other value converts to that type. */
+function expectedType(item: Item, query: Query, schema: TableSchema, inputs: Inputs): string {
+  const { value, dataType } = compileUnmatched(item.tokens, query.alias);
+  const type = value({ ...rowScope(schema, {}, inputs), column: () => null })?.type.data_type ?? "";
+  return dataType ?? (/^(Text|Json|Boolean)$/.test(type) ? type : "Null");
+}
+
+/** What the device has for making a row of a result. */
+export interface RowFacts {
+  values: TableRow;
+  /** The values that are newer than the result. */
+  changes: TableRow;
+  /** The row that the result has. */
+  old: Row | undefined;
+  /** What other queries have received for computed columns, by signature. */
+  computed: TableRow;
+  /** Whether subqueries and joins may be taken to match nothing. */
+  mayEstimate: boolean;
+  /** Whether the device has inserted the row, so that it may have placeholders too. */
+  isNew: boolean;
 }
 
 export class Projection {
   /** The table's column behind each of the result's, or undefined for a computed one. */
   readonly sources: (string | undefined)[];
+  /** The select list's entry for each computed column. There is none for the `*` of a joined table. */
+  private readonly items: ((Item & { unmatched: Unmatched }) | undefined)[];
+  private readonly signatures = new WeakMap<Inputs["params"], (string | undefined)[]>();
 
   constructor(private readonly query: Query, private readonly schema: TableSchema, readonly columns: Column[], private readonly bigint: BigIntMode) {
     this.sources = columns.map(({ name }) => schema.column(sourceOf(query, name) ?? "")?.name);
+    this.items = columns.map((column, i) => {
+      const item = this.sources[i] === undefined ? query.items.find(({ name }) => name?.toLowerCase() === column.name.toLowerCase()) : undefined;
+      return item && { ...item, unmatched: compileUnmatched(item.tokens, query.alias) };
+    });
   }
 
   toTable(row: Row): TableRow {
@@ -45,38 +78,60 @@ export class Projection {
     return values;
   }
 
-  /**
-   * Returns the result's row for a table's. `changes` are the values that are newer than the row `old`, if the result has
-   * one. With `guess`, a value that only the server knows gets a placeholder; otherwise there is then no row. `"computed"` guesses
-   * only what is not a column of the table, such as a subquery.
-   */
-  toResult(values: TableRow, changes: TableRow, old: Row | undefined, inputs: Inputs, guess: boolean | "computed"): Row | undefined {
+  /** Returns a row's computed values by signature, if it has any. */
+  computedOf(row: Row, inputs: Inputs): TableRow | undefined {
+    let values: TableRow | undefined;
+    this.signaturesFor(inputs).forEach((signature, i) => {
+      if (signature !== undefined) (values ??= {})[signature] = row[this.columns[i]!.name]!;
+    });
+    return values;
+  }
+
+  /** Returns the result's row for a table's, or undefined if some column has no value that is sure to fit its type. */
+  toResult(facts: RowFacts, inputs: Inputs): { row: Row; estimated: boolean } | undefined {
+    const scope = rowScope(this.schema, facts.values, inputs);
     const row: Row = {};
+    let estimated = false;
     for (const [i, column] of this.columns.entries()) {
-      const source = this.sources[i];
-      let value: Known = source === undefined ? this.computed(column, values, changes, inputs) : (old ? changes : values)[source];
-      if (value === undefined) value = old ? old[column.name] : guess === true || (guess && source === undefined) ? placeholder(column, inputs.now!) : undefined;
-      if (value === undefined) return undefined;
+      let value = this.knownValue(i, facts, scope);
+      if (value === undefined && facts.mayEstimate) [value, estimated] = [this.estimate(i, facts.isNew, scope), true];
+      if (value === undefined || (value === null && isNotNull(column) && column.data_type !== "Json")) return undefined;
       const isInteger = typeof value === "string" && !isTemporary(value) && /^-?\d+$/.test(value);
       row[column.name] = isInteger ? decoder(column, this.bigint)?.(value as string) ?? value : value;
     }
-    return row;
+    return { row, estimated };
   }
 
-  private computed(column: Column, values: TableRow, changes: TableRow, inputs: Inputs): Known {
-    const preview = changes[previewPrefix + column.name.toLowerCase()];
+  private knownValue(i: number, { values, changes, old, computed }: RowFacts, scope: Scope): Known {
+    const [column, source] = [this.columns[i]!, this.sources[i]];
+    const preview = source === undefined ? changes[previewPrefix + column.name.toLowerCase()] : undefined;
     if (preview !== undefined) return coerce(preview, column) ?? preview;
-    const item = this.query.items.find(({ name }) => name?.toLowerCase() === column.name.toLowerCase());
-    return convert(item?.expression(rowScope(this.schema, values, inputs)), column);
+    const value = source === undefined ? convert(this.items[i]?.expression(scope), column) : (old ? changes : values)[source];
+    return value !== undefined ? value : old ? old[column.name] : computed[this.signaturesFor(scope)[i] ?? ""];
+  }
+
+  private estimate(i: number, isNew: boolean, scope: Scope): Known {
+    const [column, source, item] = [this.columns[i]!, this.sources[i], this.items[i]];
+    if (source === undefined) {
+      const isJoined = this.query.joins && (!item || item.column !== undefined);
+      const value = isJoined ? null : convert(item?.unmatched.value(scope), column);
+      // The server calls many functions nullable that an application knows to have a value.
+      if (value !== undefined || !isNotNull(column)) return value;
+    }
+    return !isNew ? undefined : isNotNull(column) ? placeholder(this.schema.column(source ?? "") ?? column, scope.now!) : null;
+  }
+
+  /** A signature is the same for equal expressions in different queries. With a join, a value depends on more than its expression. */
+  private signaturesFor({ params }: Inputs): (string | undefined)[] {
+    const describe = (tokens: Token[]): unknown[] => tokens.map(({ kind, text, inner }) =>
+      (kind === "group" ? describe(inner) : kind === "param" ? { value: params[Number(text)] } : kind === "string" ? { value: text } : text));
+    return getOrCreate(this.signatures, params, () =>
+      this.items.map((item) => (item && !this.query.joins ? JSON.stringify([this.query.alias, describe(item.tokens)]) : undefined)));
   }
 }
 
-/** Returns what is shown in a column whose value the server will choose. */
-function placeholder(column: Column, now: string): Value {
-  if (!column.flags?.includes("nn")) return null;
-  const family = familyOf(column);
-  const value: Json = family === "instant" ? now : /^(integer|float|Decimal)$/.test(family) ? 0 : family === "Json" ? {} : "";
-  return coerce(value, column) ?? value;
+function isNotNull({ flags }: Column): boolean {
+  return flags?.includes("nn") ?? false;
 }
 
 /**
@@ -91,10 +146,10 @@ export function schemaOfResult(query: Query, columns: Column[], primaryKey: stri
   for (const [name, wire] of [...columns.map((column) => [sourceOf(query, column.name), column] as const), ...unselected]) {
     if (name === undefined || byName.has(name)) continue;
     const isGenerated = primaryKey.includes(name) && name !== author && (wire.data_type !== "Text" || author !== undefined);
-    const nullable = !(wire as Column).flags?.includes("nn");
+    const nullable = !isNotNull(wire);
     byName.set(name, {
       name, wire, data_type: wire.data_type, nullable, invisible: false, onUpdate: false, computed: undefined, generator: isGenerated ? "counter" : undefined,
-      default: nullable || primaryKey.includes(name) ? undefined : ({ now }) => ({ value: placeholder(wire, now!), type: wire }),
+      default: nullable || primaryKey.includes(name) ? undefined : ({ now }) => ({ value: placeholder(wire, now!) ?? null, type: wire }),
     });
   }
   return {

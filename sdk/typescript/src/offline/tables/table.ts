@@ -1,12 +1,17 @@
 import type { TableSchema } from "../schema.js";
 import { rowKey, type TableRow } from "../sql/rows.js";
-import { agrees, isFromServer, merged, seqOf, withVersion, type History, type Version } from "./versions.js";
+import { agrees, exists, isFromServer, merged, seqOf, withVersion, type History, type Version } from "./versions.js";
+
+/** The most computed values of one row. Each set of parameters adds one. */
+const maxComputed = 16;
 
 /** A row that is known, or known to be deleted. */
 export interface Entry {
   history: History;
   /** The table's revision when it last changed. */
   revision: number;
+  /** The last values that queries have received for expressions such as subqueries, by signature. They are not stored. */
+  computed: TableRow | undefined;
 }
 
 /** A live query that uses a table. */
@@ -75,6 +80,18 @@ export class Table {
     if (!old || JSON.stringify(history) !== JSON.stringify(old)) this.set(owner, key, history);
   }
 
+  computedOf(owner: string, key: string): TableRow {
+    return this.owners.get(owner)?.get(key)?.computed ?? {};
+  }
+
+  /** Values that are not `fresh` come from a stored result, and only fill gaps. */
+  noteComputed(owner: string, key: string, values: TableRow, fresh: boolean): void {
+    const entry = this.owners.get(owner)?.get(key);
+    if (!entry || !exists(entry.history)) return;
+    const all = Object.entries(fresh ? { ...entry.computed, ...values } : { ...values, ...entry.computed });
+    entry.computed = Object.fromEntries(all.slice(-maxComputed));
+  }
+
   noteSeq(owner: string, seq: string): void {
     if (seq > (this.latest.get(owner) ?? "")) this.latest.set(owner, seq);
   }
@@ -100,7 +117,8 @@ export class Table {
   }
 
   private set(owner: string, key: string, history: History): void {
-    getOrCreate(this.owners, owner, () => new Map<string, Entry>()).set(key, { history, revision: ++this.revision });
+    const rows = getOrCreate(this.owners, owner, () => new Map<string, Entry>());
+    rows.set(key, { history, revision: ++this.revision, computed: exists(history) ? rows.get(key)?.computed : undefined });
     this.noteSeq(owner, seqOf(history[0]![0]));
   }
 

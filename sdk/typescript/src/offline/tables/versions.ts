@@ -34,6 +34,17 @@ export function isOwnWrite(stamp: Stamp): boolean {
   return stamp[seqDigits] === sources.write;
 }
 
+/** Reports whether a version only records that the row is missing from some result. */
+export function isDoubtful(stamp: Stamp): boolean {
+  return stamp[seqDigits] === sources.doubt;
+}
+
+/** Reports whether the device has inserted a row after a stamp. Another query may have received some of its columns since. */
+export function isInsertedAfter(history: History, stamp: Stamp): boolean {
+  const [first, values] = history.at(-1)!;
+  return first > stamp && isOwnWrite(first) && (!values || history.some(([each]) => isFromServer(each)));
+}
+
 export function isFromServer(stamp: Stamp): boolean {
   return stamp[seqDigits]! >= sources.server;
 }
@@ -70,7 +81,7 @@ export function valuesOf(history: History, after = ""): TableRow {
 
 /** Returns the values that conditions may rely on. A row that has left a result has doubtful ones, since one of them has changed. */
 export function certainValuesOf(history: History): TableRow {
-  return Object.assign({}, ...history.map(([stamp, values]) => stamp[seqDigits] !== sources.doubt && values)) as TableRow;
+  return Object.assign({}, ...history.map(([stamp, values]) => !isDoubtful(stamp) && values)) as TableRow;
 }
 
 /** Reports whether a history has all these values from the server, whatever their stamps. */
