@@ -23,14 +23,19 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 	}
 	var taken, locked []string
 	for _, rec := range docs {
-		var d model.Definition
+		var d, present model.Definition
 		if err := catalog.KeptModels.Decode(rec, &d); err != nil {
 			return err
 		}
-		if seq, err := r.Tables.Get(catalog.KeptModels, d.Name, new(model.Definition)); err != nil {
+		if seq, err := r.Tables.Get(catalog.KeptModels, d.Name, &present); err != nil {
 			return err
 		} else if seq != 0 {
 			taken = append(taken, d.Name)
+			if present.InheritFingerprints(&d) { // so that the backup's vectors are kept
+				if err := r.Tables.Put(ctx, catalog.KeptModels, d.Name, present, seq); err != nil {
+					return err
+				}
+			}
 			continue
 		}
 		if r.gone.at(rec.Seq)(d.By) {

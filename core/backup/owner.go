@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -236,12 +237,19 @@ func (r *rollback) compare(ctx context.Context, filesLast bool, emit func(*rowCh
 			return err
 		}
 	}
+	models, err := model.All(r.DB)
+	if err != nil {
+		return err
+	}
 	for _, files := range []bool{!filesLast, filesLast} {
 		for _, p := range pairs {
 			if p.live.ListsFiles() != files {
 				continue
 			}
 			d := &tableDiff{rollback: r, tablePair: p, cat: cat, view: view, emit: emit, keys: keys}
+			if p.source != nil {
+				d.restamped = model.Restamp(p.source.is, models...)
+			}
 			if err := d.run(ctx); err != nil {
 				return err
 			}

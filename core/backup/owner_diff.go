@@ -45,6 +45,8 @@ type tableDiff struct {
 	view *store.View
 	emit func(*rowChange) error
 	keys *keyCheck // nil except in the dry run
+	// restamped is source.is with the present fingerprints of its models.
+	restamped *ddl.Table
 
 	rows        table.Table              // the live ones
 	damaged     map[ident.SegmentID]bool // segments of the live table

@@ -91,6 +91,6 @@ func (d *tableDiff) liveImage(ctx context.Context, pk []byte, rec row.Record) (*
 				d.source.was.KeyText(pk), d.live.FullName())
 		}
 	}
-	d.live.KeepEmbeddings(d.source.is, old, vals)
+	d.live.KeepEmbeddings(d.restamped, old, vals)
 	return &rowImage{pk: d.live.KeyOf(vals), seq: rec.Seq, vals: vals}, nil
 }

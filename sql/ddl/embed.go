@@ -12,14 +12,17 @@ import (
 // Embed is the clause EMBED source USING model. The column's value is either NULL or the model's
 // vector for the current text of the source. It must not be modified.
 //
-// The column gets a new ID whenever the source, the model or the fingerprint changes, so that all
-// stored vectors become NULL at once.
+// The column gets a new ID whenever the source or the model changes, other than by its URL, so that
+// all stored vectors become NULL at once.
 type Embed struct {
 	Source string `json:"source"` // name of a text column
 	Model  string `json:"model"`
-	// Fingerprint identifies the model's options that determine its vectors. It is "" until the
-	// column is added to the catalogue.
+	// Fingerprint identifies the model's URL and the options that determine its vectors. It is ""
+	// until the column is added to the catalogue.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// VectorSpace is like Fingerprint, but leaves out the URL. It is "" if release 0.4 has written
+	// the definition.
+	VectorSpace string `json:"vector_space,omitempty"`
 }
 
 // SQL returns the clause in CREATE TABLE syntax.
@@ -103,7 +106,7 @@ func (renew *RenewEmbed) apply(a *alteration) error {
 		return err
 	}
 	embed := *a.t.Columns[i].Embed
-	embed.Fingerprint = renew.Fingerprint
+	embed.Fingerprint, embed.VectorSpace = renew.Fingerprint, ""
 	a.t.Columns[i].Embed = &embed
 	a.emptyColumn(i)
 	return nil

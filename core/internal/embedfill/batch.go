@@ -64,7 +64,7 @@ func (c *column) step(ctx context.Context) (progressed bool, err error) {
 		c.pauseModel(ctx, err, 0)
 		return false, nil
 	}
-	if h.Fingerprint() != c.definition().Embed.Fingerprint || h.CanFill(c.definition()) != nil {
+	if !h.Matches(c.definition().Embed) || h.CanFill(c.definition()) != nil {
 		return false, c.errOtherModel()
 	}
 	var batch []*batchItem

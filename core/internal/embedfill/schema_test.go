@@ -146,3 +146,37 @@ func TestDefinition_restoresAndCopies(t *testing.T) {
 	f.awaitFilled(alice, "notes")
 	f.wantSent("text", sent)
 }
+
+func TestDefinition_vectorsOutliveTheURL(t *testing.T) {
+	f := start(t, engine.Options{})
+	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
+	f.Run(root, storage+"; CREATE USER 'alice' WITH PASSWORD 'a password'")
+	f.insertTexts(alice, "notes", "text", 3)
+	f.awaitFilled(alice, "notes")
+	f.Complete("BACKUP NAMESPACE app TO STORAGE safe PATH 'b'")
+	f.stopModel()
+	const from, count = " FROM STORAGE safe PATH 'b'", "SELECT COUNT(e) FROM app.notes"
+	const replace = "CREATE OR REPLACE MODEL mini WITH (api = 'openai', url = $1, " +
+		"name = 'text-embedding-3-small', secret = $2, dimensions = 8)"
+	url := "http://" + f.provider.Host
+	if got := f.Run(root, "ALTER MODEL mini SET (url = $1)", url+"/v2").Warnings; len(got) != 1 ||
+		!strings.Contains(got[0], "keeps its vectors") {
+		t.Errorf("the warnings are %q", got)
+	}
+	f.Run(root, replace, url+"/v1/", modeltest.Secret)
+	f.Want(alice, "3", count)
+	f.Run(alice, "DELETE FROM app.notes")
+	f.Complete("RESTORE USER 'alice'" + from)
+	f.Want(alice, "3", count)
+	f.provider.OnRequest(nil)
+	f.Run(alice, "INSERT INTO app.notes (id, body) VALUES (4, 'new')")
+	f.awaitFilled(alice, "notes")
+	f.wantSent("text", 3)
+
+	f.stopModel()
+	f.Fixture = enginetest.New(t, t.TempDir(), f.Opts)
+	f.Run(root, storage)
+	f.Run(root, replace, url+"/v3", modeltest.Secret)
+	f.Complete("RESTORE NAMESPACE app" + from)
+	f.Want(alice, "3", count)
+}

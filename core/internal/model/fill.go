@@ -1,23 +1,11 @@
 package model
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
-
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
-
-// Fingerprint identifies the options that determine the model's vectors. Columns store it, so the
-// way it is computed must not change.
-func (d *Definition) Fingerprint() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s\x00%d\x00%s",
-		d.API, d.URL, d.RemoteName, d.Dimensions, d.Options))
-	return hex.EncodeToString(sum[:12])
-}
 
 // CanFill returns an error unless the model's vectors fit a column.
 func (d *Definition) CanFill(c *ddl.Column) error {

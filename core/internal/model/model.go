@@ -35,6 +35,8 @@ type Definition struct {
 	Grants     []string     `json:"grants,omitempty"`  // in the order of procedure.Grantees
 	By         ident.UserID `json:"by,omitempty"`      // "" after their erasure
 	Changed    time.Time    `json:"changed"`
+	// FormerFingerprints are those that the model had at other URLs, oldest first.
+	FormerFingerprints []string `json:"former_fingerprints,omitempty"`
 }
 
 // SealLabel binds the encrypted secret to its model and to the server that it was given for.

@@ -37,9 +37,7 @@ func (s *steps) admitEmbeds(c *statement.Call, previous, next *ddl.Table) error 
 		if err := d.CanFill(column); err != nil {
 			return err
 		}
-		embed := *column.Embed
-		embed.Fingerprint = d.Fingerprint()
-		column.Embed = &embed
+		column.Embed = d.Stamp(*column.Embed)
 		if previous != nil && previous.Column(column.Name) >= 0 {
 			warnOfRefill(c, next, column.Name)
 		}
@@ -50,6 +48,12 @@ func (s *steps) admitEmbeds(c *statement.Call, previous, next *ddl.Table) error 
 func warnOfRefill(c *statement.Call, t *ddl.Table, column string) {
 	warn(c, fmt.Sprintf("column %s of table %s is now NULL in all rows, until their texts are "+
 		"embedded again", column, t.FullName()))
+}
+
+func warnOfNewURL(c *statement.Call, t *ddl.Table, column *ddl.Column) {
+	warn(c, fmt.Sprintf("column %s of table %s keeps its vectors; if the new url serves a different "+
+		"model, change the option name too, or drop the column and add it again", column.Name,
+		t.FullName()))
 }
 
 // usesModel returns the first column of t that the named model fills, or nil. It also looks at the
@@ -87,7 +91,7 @@ func (s *Schema) DropModel(
 }
 
 // PutModel replaces the model that is stored at seq. The same command empties the columns whose
-// vectors can't be compared with those of the new definition.
+// vectors can't be compared with those of the new definition, and restamps the others.
 // REQUIRES: it is called within [Schema.Exclusively], with its tables.
 func (s *Schema) PutModel(ctx context.Context, tables *system.Tables, c *statement.Call,
 	d *model.Definition, seq clock.Seq,
@@ -110,11 +114,12 @@ func (s *Schema) PutModel(ctx context.Context, tables *system.Tables, c *stateme
 					column.Type.Length, column.Embed.Source)
 			}
 		}
-		next, err := ddl.Alter(t, renewals(outdated, d), ddl.Origin{Now: d.Changed, By: d.By})
+		actions := append(renewals(outdated, d), ddl.NewVersion{})
+		next, err := ddl.Alter(t, actions, ddl.Origin{Now: d.Changed, By: d.By})
 		if err != nil {
 			return err
 		}
-		before, after = append(before, t), append(after, next)
+		before, after = append(before, t), append(after, model.Restamp(next, *d))
 	}
 	put, err := catalog.KeptModels.Put(d.Name, d, seq)
 	if err == nil {
@@ -129,7 +134,11 @@ func (s *Schema) PutModel(ctx context.Context, tables *system.Tables, c *stateme
 	for _, t := range before {
 		s.Hub.EndTable(t.ID, live.SchemaChanged)
 		for _, column := range outdatedColumns(t, d) {
-			warnOfRefill(c, t, column.Name)
+			if d.Matches(column.Embed) {
+				warnOfNewURL(c, t, column)
+			} else {
+				warnOfRefill(c, t, column.Name)
+			}
 		}
 	}
 	for _, t := range after {
@@ -140,7 +149,7 @@ func (s *Schema) PutModel(ctx context.Context, tables *system.Tables, c *stateme
 	return nil
 }
 
-// settleOutdated ends the interrupted changes of the tables whose columns d would empty, and
+// settleOutdated ends the interrupted changes of the tables whose columns d would change, and
 // refuses while one is in progress.
 func (s *steps) settleOutdated(ctx context.Context, d *model.Definition) error {
 	for _, t := range s.tablesUsing(d.Name) {
@@ -161,7 +170,7 @@ func (s *steps) settleOutdated(ctx context.Context, d *model.Definition) error {
 	return s.Catalog.Refresh()
 }
 
-// outdatedColumns returns the columns of t that another definition of model d has filled.
+// outdatedColumns returns the columns of t that have another fingerprint of model d.
 func outdatedColumns(t *ddl.Table, d *model.Definition) (columns []*ddl.Column) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -172,9 +181,12 @@ func outdatedColumns(t *ddl.Table, d *model.Definition) (columns []*ddl.Column) 
 	return columns
 }
 
+// renewals returns the actions that empty the columns whose vectors don't match d.
 func renewals(columns []*ddl.Column, d *model.Definition) (actions []ddl.Action) {
 	for _, c := range columns {
-		actions = append(actions, &ddl.RenewEmbed{Name: c.Name, Fingerprint: d.Fingerprint()})
+		if !d.Matches(c.Embed) {
+			actions = append(actions, &ddl.RenewEmbed{Name: c.Name, Fingerprint: d.Fingerprint()})
+		}
 	}
 	return actions
 }
@@ -193,8 +205,10 @@ func (s *steps) withCurrentModels(t *ddl.Table) (*ddl.Table, error) {
 	for i := range models {
 		actions = append(actions, renewals(outdatedColumns(t, &models[i]), &models[i])...)
 	}
-	if len(actions) == 0 {
-		return t, nil
+	if len(actions) > 0 {
+		if t, err = ddl.Alter(t, actions, ddl.Origin{Now: s.Now().UTC()}); err != nil {
+			return nil, err
+		}
 	}
-	return ddl.Alter(t, actions, ddl.Origin{Now: s.Now().UTC()})
+	return model.Restamp(t, models...), nil
 }

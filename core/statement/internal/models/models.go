@@ -64,6 +64,7 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 		if err != nil {
 			return "", err
 		}
+		previous := d
 		message, changed, err := f(&d)
 		switch {
 		case err != nil || !changed:
@@ -71,6 +72,8 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 		case d.Name == "":
 			return message, p.Schema.DropModel(ctx, t, name, seq)
 		}
+		d.FormerFingerprints = nil
+		d.InheritFingerprints(&previous)
 		d.By, d.Changed = c.ID.Caller, p.Now().UTC()
 		return message, p.Schema.PutModel(ctx, t, c, &d, seq)
 	})
