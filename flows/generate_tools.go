@@ -87,6 +87,10 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 		return "", "", err
 	}
 	tool := g.Tools[at]
+	refused, err = t.Models.CheckToolArguments(toolName(r.namespace(), tool), call.Arguments)
+	if refused != "" || err != nil {
+		return "", refused, err
+	}
 	err = t.Run(ctx, asker, exec.Request{
 		SQL: "CALL " + dialect.QuoteIdent(string(cmp.Or(tool.Namespace, r.namespace()))) + "." +
 			dialect.QuoteIdent(tool.Name) + " USING ($1)",

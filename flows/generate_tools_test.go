@@ -354,3 +354,27 @@ func TestGenerate_restoreDuringACall(t *testing.T) {
 		t.Errorf("the model got %q", got)
 	}
 }
+
+func TestGenerate_longIDs(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, `CREATE PROCEDURE shop.forget(note BIGINT, fee DECIMAL(30, 9), weight DOUBLE) DO (
+		DELETE FROM notes WHERE id = note RETURNING id); GRANT EXECUTE ON PROCEDURE shop.forget TO user`)
+	a.run(root, answerFlow(theQuestion+" TOOLS (forget)"+intoAnswer))
+	a.run(alice, "INSERT INTO shop.notes (id) VALUES (2), (926698508755402753), (926698508755402800)")
+	var calls []modelapi.ToolCall
+	for _, arguments := range []string{`926698508755402800, "fee": 1`, `"9.266985087554028e17", "fee": 1`,
+		`"1.5", "fee": 1`, `2, "fee": 1234567890.1234567`, `"926698508755402753", "fee": "1234567890.1234567"`} {
+		calls = append(calls, modelapi.ToolCall{Name: "forget", Arguments: `{"weight": 1e18, "note": ` + arguments + "}"})
+	}
+	a.provider.Script(modeltest.Reply{ToolCalls: calls}, says("Done."))
+	a.run(alice, askSQL(1))
+	a.answers(alice, 1, "Done.|stop 20 10 5")
+	a.eventually(alice, "SELECT id FROM shop.notes", "2 926698508755402800")
+	if got := a.lastMessages(); strings.Count(got, "may be rounded") != 4 || !strings.HasSuffix(got, `[{"id":"926698508755402753"}]`) {
+		t.Errorf("the model got %s", got)
+	}
+	if body := a.provider.Requests()[0].Body; strings.Count(body, `"type":"string"`) != 2 {
+		t.Errorf("BIGINT and DECIMAL are not strings in %s", body)
+	}
+}

@@ -79,16 +79,20 @@ func schemaOf(p *ast.ProcedureParam) map[string]any {
 	switch kind := p.Type.Kind; {
 	case kind == value.Bool:
 		return map[string]any{"type": "boolean"}
+	case kind == value.Int64 || kind == value.Uint64: // some providers keep numbers as doubles
+		return map[string]any{"type": "string", "description": "an integer, with all of its digits"}
+	case kind == value.Decimal:
+		return map[string]any{"type": "string", "description": "a number of the SQL type " + p.TypeText}
 	case kind >= value.Int8 && kind <= value.Uint64:
 		return map[string]any{"type": "integer"}
-	case kind >= value.Float32 && kind <= value.Decimal:
+	case kind == value.Float32 || kind == value.Float64:
 		return map[string]any{"type": "number"}
 	case kind == value.Enum:
 		return map[string]any{"type": "string", "enum": p.Type.Labels}
 	case kind == value.Embedding:
 		return map[string]any{"type": "array", "items": map[string]any{"type": "number"}}
 	case kind == value.JSON:
-		return map[string]any{"description": "any JSON value"}
+		return map[string]any{"description": "any JSON value, with integers of over 15 digits as strings"}
 	case kind == value.Bytes:
 		return map[string]any{"type": "string", "description": "bytes in base64"}
 	case kind != value.Text:
