@@ -43,6 +43,8 @@ type generation struct {
 	stream *stream
 	run    *run
 	row    *textWriter
+	// overwrote is set once the attempt may have replaced the text in Original.
+	overwrote bool
 }
 
 // generate makes one attempt of a GENERATE step. ctx has no deadline.
@@ -52,6 +54,13 @@ func (t *stream) generate(ctx context.Context, r *run, id session.Identity, step
 	defer t.openStreams.Add(-1)
 	g := &generation{FlowGenerate: step, stream: t, run: r}
 	finish, err := g.converse(ctx, id)
+	if err == nil && g.Rewrites {
+		err = g.replaceOriginal(ctx, finish)
+	} else if err != nil && ctx.Err() == nil && !errors.Is(err, errRowGone) {
+		if err := g.restoreOriginal(ctx); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case errors.Is(err, errRowGone):
 		return g.output(finishCancelled, nil), nil
@@ -117,8 +126,8 @@ func (g *generation) output(finish modelapi.FinishReason, failure error) record 
 func (g *generation) converse(ctx context.Context, id session.Identity) (
 	modelapi.FinishReason, error,
 ) {
-	if err := g.begin(ctx, id); err != nil {
-		return "", err
+	if err := g.begin(ctx, id); err != nil || g.Finish != "" {
+		return g.Finish, err
 	}
 	for resumed := true; ; resumed = false {
 		if err := g.callTools(ctx, resumed); err != nil {
@@ -138,7 +147,7 @@ func (g *generation) converse(ctx context.Context, id session.Identity) (
 	}
 }
 
-// begin loads the conversation or selects its messages, and resets the row.
+// begin loads the conversation or selects its messages, and prepares the row.
 func (g *generation) begin(ctx context.Context, id session.Identity) (err error) {
 	if err := g.load(); err != nil {
 		return err
@@ -153,10 +162,16 @@ func (g *generation) begin(ctx context.Context, id session.Identity) (err error)
 		return err
 	}
 	g.row.check = g.checkAsker
-	if err := g.row.reset(ctx, g.Text); err != nil || g.History != nil {
+	if err := g.row.open(ctx); err != nil {
 		return err
 	}
-	return g.selectMessages(ctx, id) // after the reset, since the query may read the column
+	if g.History == nil {
+		err = g.start(ctx, id)
+	} else if !g.Rewrites {
+		err = g.overwrite(ctx, g.Text)
+	}
+	g.row.holdsBack = g.Rewrites
+	return err
 }
 
 // ask streams the model's next message into the row.

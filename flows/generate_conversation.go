@@ -38,6 +38,11 @@ type conversation struct {
 	ToolCalls    int64              `json:"tool_calls"`
 	InputTokens  int64              `json:"input_tokens"`
 	OutputTokens int64              `json:"output_tokens"`
+
+	// See generate_original.go.
+	Original *string               `json:"original,omitempty"`
+	Rewrites bool                  `json:"rewrites,omitempty"`
+	Finish   modelapi.FinishReason `json:"finish,omitempty"` // set once a rewrite has its answer
 }
 
 // load reads the step's stored conversation, if it has one.
@@ -51,14 +56,20 @@ func (g *generation) load() error {
 	if err == nil && json.Unmarshal([]byte(text), &g.conversation) != nil {
 		return errStuck{"the stored conversation of the step can't be read; cancel the run"}
 	}
+	if g.History == nil { // no tool has been called, so a restore makes no difference
+		g.RunID = g.run.ID
+	}
 	return err
 }
 
 // save makes the conversation durable.
-func (g *generation) save() error {
+func (g *generation) save() error { return g.store(&g.conversation, true) }
+
+// store makes c the step's stored conversation. progressed gives the step new retries.
+func (g *generation) store(c *conversation, progressed bool) error {
 	t, r := g.stream, g.run
-	g.RunID = r.ID
-	text, err := json.Marshal(&g.conversation)
+	c.RunID = r.ID
+	text, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
@@ -66,8 +77,13 @@ func (g *generation) save() error {
 		conversationColumn: textCell(value.JSON, string(text))}
 	t.mu.Lock()
 	if err = t.grow(r, stored.size()-r.Outputs[name].size()); err == nil {
+		if r.Outputs == nil {
+			r.Outputs = make(map[string]record)
+		}
 		r.Outputs[name], r.unsavedRead, r.unchanged = stored, true, false
-		r.Attempts, r.refusals = 0, 0 // each request and each call has the flow's retries
+		if progressed {
+			r.Attempts, r.refusals = 0, 0 // each request and each call has the flow's retries
+		}
 	}
 	t.mu.Unlock()
 	if err != nil {
@@ -105,11 +121,21 @@ func (c *conversation) pendingCalls() (calls []modelapi.ToolCall, answered int) 
 	return nil, 0
 }
 
+// lastTurn returns the index of the last message that is not an instruction, or -1.
+func (c *conversation) lastTurn() int {
+	for i, m := range slices.Backward(c.History) {
+		if m.Role != modelapi.RoleSystem {
+			return i
+		}
+	}
+	return -1
+}
+
 // selectMessages begins the conversation with the rows of MESSAGES.
 func (g *generation) selectMessages(ctx context.Context, id session.Identity) error {
 	ctx, cancel := g.run.withTimeout(ctx)
 	defer cancel()
-	rows, size, last := 0, 0, modelapi.Role("")
+	rows, size := 0, 0
 	var refused error // the engine would report it as an error of the statement
 	err := g.stream.eachRow(ctx, g.run, id, g.Messages, func(row record) error {
 		var m modelapi.Message
@@ -121,13 +147,12 @@ func (g *generation) selectMessages(ctx context.Context, id session.Identity) er
 			refused = fault.New(fault.PayloadTooLarge, "MESSAGES has more than %d rows or %d bytes; "+
 				"select only the latest messages", maxMessages, maxMessageBytes)
 		case strings.TrimSpace(m.Text) != "":
-			if g.History = append(g.History, m); m.Role != modelapi.RoleSystem {
-				last = m.Role
-			}
+			g.History = append(g.History, m)
 		}
 		return refused
 	})
-	if err == nil && last != modelapi.RoleUser {
+	g.classifyOriginal()
+	if last := g.lastTurn(); err == nil && (last < 0 || g.History[last].Role != modelapi.RoleUser) {
 		refused = fault.New(fault.InvalidParameter, "there is nothing to answer: the last row of "+
 			"MESSAGES that has content must have the role user; check the query's WHERE and ORDER BY")
 	}

@@ -88,6 +88,9 @@ func (t *stream) streamText(ctx context.Context, r *run, id session.Identity, st
 ) {
 	w, err := t.newTextWriter(r, id, step.HTTP.Stream)
 	if err == nil {
+		err = w.open(ctx)
+	}
+	if err == nil {
 		err = w.reset(ctx, "") // first, since the request may read the column
 	}
 	if err != nil {
@@ -190,6 +193,8 @@ type textWriter struct {
 	statements int
 
 	check func() error // ends the stream with its error; may be nil
+	// holdsBack makes copyWhile check the row without writing to it.
+	holdsBack bool
 }
 
 func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
@@ -257,13 +262,15 @@ func (w *textWriter) checkRow(ctx context.Context) error {
 	return nil
 }
 
-func (w *textWriter) reset(ctx context.Context, text string) error {
+// open selects the row of the attempt.
+func (w *textWriter) open(ctx context.Context) error {
 	if err := w.checkRow(ctx); err != nil {
 		return err
 	}
-	if err := w.pinRow(ctx); err != nil {
-		return err
-	}
+	return w.pinRow(ctx)
+}
+
+func (w *textWriter) reset(ctx context.Context, text string) error {
 	t, err := streamTable(w.stream.Catalog.Snapshot(), w.run.namespace(), w.target)
 	if err != nil {
 		return err
@@ -327,7 +334,7 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 			return in.err
 		}
 		text, began := in.textSoFar(), time.Now()
-		if len(text) == written {
+		if len(text) == written || w.holdsBack {
 			continue
 		}
 		if err := w.update(ctx, w.appendSQL, text[written:]); err != nil {
@@ -337,6 +344,9 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 			gap := max(minAppendGap, time.Duration(w.stream.openStreams.Load())*appendGapPerStream)
 			_ = retry.Sleep(ctx, gap-time.Since(began)) // the next round checks the context
 		}
+	}
+	if w.holdsBack {
+		return nil
 	}
 	return w.correct(ctx, in.textSoFar())
 }

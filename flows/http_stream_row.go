@@ -3,6 +3,7 @@ package flows
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,6 +60,36 @@ func (w *textWriter) pinRow(ctx context.Context) error {
 	}
 	w.setCondition(where, params)
 	return nil
+}
+
+// read returns the text of the column, which is "" for NULL.
+func (w *textWriter) read(ctx context.Context) (string, error) {
+	table, column := streamNames(w.target)
+	var row record
+	err := w.execute(ctx, "SELECT "+column+" AS present FROM "+table+" WHERE "+w.where, w.params,
+		func(res *exec.Result) (err error) {
+			row, err = firstOf(ctx, res, prepared{})
+			return err
+		})
+	if err != nil {
+		return "", err
+	}
+	if len(row) == 0 {
+		return "", errRowGone
+	}
+	_, text, err := row["present"].decoded()
+	return text, err
+}
+
+// replace changes the column from one text to another, and returns errRowGone if it has neither. It
+// compares hashes, because the column's collation may ignore an edit.
+func (w *textWriter) replace(ctx context.Context, from, to string) error {
+	if present, err := w.read(ctx); err != nil || present == to {
+		return err
+	}
+	_, column := streamNames(w.target)
+	return w.update(ctx, fmt.Sprintf("%s AND SHA2(%s, 256) = '%x'", w.setSQL, column,
+		sha256.Sum256([]byte(from))), to)
 }
 
 // setCondition makes the statements for a condition, which must not have an OR outside of
@@ -120,11 +151,31 @@ func warnOfStreamColumn(tables *catalog.Snapshot, ns ident.NamespaceID, step *as
 			"%s keeps a copy of the row for each piece; remove that column, or stream into another "+
 			"table", step.Name, other.Name, t.FullName())
 	}
+	if step.HTTP != nil && readsOwnTarget(step.HTTP) {
+		return fmt.Sprintf("step %s: STREAM empties column %s before the request reads it; stream "+
+			"into another column, or use GENERATE, which can rewrite a text", step.Name, s.Column)
+	}
 	if at := t.Column(s.Column); at < 0 || t.Columns[at].Type.Kind == value.Text {
 		return ""
 	}
 	return fmt.Sprintf("step %s: %s needs a TEXT column, and %s.%s is not one; stream into a "+
 		"TEXT column, and convert it in a later step", step.Name, keyword, t.FullName(), s.Column)
+}
+
+// readsOwnTarget reports whether a call's request appears to select the text that STREAM replaces:
+// it names the table and the column, and repeats the condition.
+func readsOwnTarget(c *ast.FlowCall) bool {
+	words := func(sql string) string {
+		toks, _ := dialect.Lex(sql, dialect.Limits{}) // checkQuery reports errors
+		list := make([]string, len(toks))
+		for i, tok := range toks {
+			list[i] = strings.ToLower(strings.Trim(tok.Text(sql), "`\""))
+		}
+		return " " + strings.Join(list, " ") + " "
+	}
+	request, table, column := words(requestValues(c)), string(c.Stream.Table.Name), c.Stream.Column
+	return strings.Contains(request, words(table)) && strings.Contains(request, words(column)) &&
+		strings.Contains(request, words(c.Stream.Where))
 }
 
 // changesWith returns a column that each update of another one may change too, or nil.

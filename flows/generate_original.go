@@ -1,0 +1,126 @@
+package flows
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/modelapi"
+)
+
+// The column of a GENERATE step may already have a text, the original. In every attempt MESSAGES
+// reads that text, and never a part of an earlier attempt's answer.
+//
+// If the model is sent the original, the step is a rewrite, as in proofreading. The original may be
+// the user's only copy, so it stays in the row until one write replaces it with a complete answer.
+// Streaming and putting it back was rejected, since a run that is cancelled or dropped can't.
+//
+// Any other original, such as a placeholder or an earlier answer, is stored in the run, and the
+// answer is streamed over it. A failed attempt puts it back, and so does the attempt after a crash.
+
+// start selects the messages of a new conversation, and empties the column unless it is rewritten.
+func (g *generation) start(ctx context.Context, id session.Identity) (err error) {
+	stored := g.Original != nil
+	if !stored {
+		text, err := g.row.read(ctx)
+		if err != nil {
+			return err
+		}
+		g.Original = &text
+	} else if *g.Original != "" {
+		if err := g.overwrite(ctx, *g.Original); err != nil {
+			return err
+		}
+	}
+	if *g.Original != "" {
+		if err := g.selectMessages(ctx, id); err != nil || g.Rewrites {
+			return err
+		}
+	}
+	if !stored {
+		// Without the messages, so that a retry selects them again.
+		if err := g.store(&conversation{Original: g.Original}, false); err != nil {
+			return err
+		}
+	}
+	if err := g.overwrite(ctx, ""); err != nil || *g.Original != "" {
+		return err
+	}
+	return g.selectMessages(ctx, id) // which reads '' instead of NULL
+}
+
+func (g *generation) overwrite(ctx context.Context, text string) error {
+	g.overwrote = true
+	return g.row.reset(ctx, text)
+}
+
+// classifyOriginal decides from the selected messages whether the step is a rewrite. If they end
+// with the answer that is being replaced, it removes that.
+func (g *generation) classifyOriginal() {
+	switch last := g.lastTurn(); {
+	case *g.Original == "" || last < 0:
+	case g.History[last].Role == modelapi.RoleAssistant:
+		g.History = slices.Delete(g.History, last, last+1)
+	default:
+		g.Rewrites = containsText(g.History, *g.Original)
+	}
+}
+
+// containsText reports whether a message has the beginning or the end of a text. It compares only
+// letters and digits, since a query may have shortened or reformatted the text.
+func containsText(messages []modelapi.Message, text string) bool {
+	const sampleBytes = 32
+	normalize := lettersAndDigits
+	if normalize(text) == "" {
+		normalize = strings.TrimSpace
+	}
+	text = normalize(text)
+	n := min(len(text), sampleBytes)
+	return n > 0 && slices.ContainsFunc(messages, func(m modelapi.Message) bool {
+		if m.Role == modelapi.RoleAssistant && n < sampleBytes { // the placeholder of another answer
+			return false
+		}
+		sent := normalize(m.Text)
+		return strings.Contains(sent, text[:n]) || strings.Contains(sent, text[len(text)-n:])
+	})
+}
+
+func lettersAndDigits(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, text)
+}
+
+// replaceOriginal ends a rewrite. It returns errRowGone if somebody has edited the text meanwhile.
+func (g *generation) replaceOriginal(ctx context.Context, finish modelapi.FinishReason) error {
+	if finish != modelapi.FinishStop || strings.TrimSpace(g.Text) == "" {
+		return nil
+	}
+	if g.Finish == "" { // or the attempt after a crash would rewrite the answer
+		g.Finish = finish
+		if err := g.save(); err != nil {
+			return err
+		}
+	}
+	return g.row.replace(ctx, *g.Original, g.Text)
+}
+
+// restoreOriginal puts the original back after a failed attempt.
+func (g *generation) restoreOriginal(ctx context.Context) error {
+	if !g.overwrote || g.Original == nil || *g.Original == "" {
+		return nil
+	}
+	switch err := g.row.reset(ctx, *g.Original); {
+	case errors.Is(err, errRowGone):
+		return nil
+	case err != nil || g.ToolRounds > 0:
+		return err
+	}
+	return g.store(new(conversation), false) // the text may be edited before the next attempt
+}
