@@ -97,6 +97,7 @@ type UndoResult struct {
 	Undone, Skipped int64
 	Conflicts       []UndoConflict // the first 100 skipped rows
 	Changes         []RowChange    // of a dry run
+	Warnings        []string       // about the parts of the label that were not undone
 }
 
 // UndoConflict is a row that an undo has skipped.
@@ -122,7 +123,7 @@ func (c *Client) Undo(ctx context.Context, label string, o UndoOptions) (*UndoRe
 		return nil, fault.New(fault.AlreadyApplied,
 			"the undo was applied, but the server no longer has its result; see SHOW CHANGES")
 	}
-	row, u := rs.Results[0].Rows[0], &UndoResult{Changes: rs.Changes}
+	row, u := rs.Results[0].Rows[0], &UndoResult{Changes: rs.Changes, Warnings: rs.Warnings}
 	var errs [4]error
 	u.Label, errs[0] = row.String("label")
 	u.Undone, errs[1] = row.Int64("undone")

@@ -22,6 +22,7 @@ type outcome struct {
 	Empty    bool          `json:"empty,omitempty"` // nothing was written
 	Returned *returned     `json:"returned,omitempty"`
 	InsertID *int64        `json:"insert_id,omitempty"` // see insertIDOf
+	Warnings []string      `json:"warnings,omitempty"`
 
 	Files *storedContents `json:"files,omitempty"`
 }
@@ -84,7 +85,7 @@ func record(planned *result.Result, shard ident.ShardID, writes int, from origin
 	files ...NewFile,
 ) (b []byte, err error) {
 	o := outcome{origin: from, Affected: planned.Affected, Shard: shard, Empty: writes == 0,
-		InsertID: insertID, Files: contentsOf(files)}
+		InsertID: insertID, Files: contentsOf(files), Warnings: planned.Undo.Warnings}
 	if o.Returned, err = recordRows(planned, writes, command.MaxResult); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,8 @@ func firstRow(planned *result.Result) *result.Result {
 
 // encode returns the outcome as JSON. Unlike json.Marshal, it keeps the text of JSON values.
 func (o *outcome) encode() ([]byte, error) {
-	if o.Returned == nil && o.Files == nil && o.origin == (origin{}) && !o.Empty { // most writes
+	if o.Returned == nil && o.Files == nil && o.origin == (origin{}) && !o.Empty &&
+		o.Warnings == nil { // most writes
 		b := strconv.AppendInt(append(make([]byte, 0, 32), `{"affected":`...), o.Affected, 10)
 		b = strconv.AppendUint(append(b, `,"shard":`...), uint64(o.Shard), 10)
 		if o.InsertID != nil {
@@ -166,6 +168,8 @@ type Answer struct {
 	Rows     result.Rows
 	// Dropped says that the rows were too large to be kept for a repeated request.
 	Dropped bool
+	// Warnings are about undoing the write. A repeated request gets them too.
+	Warnings []string
 
 	shard ident.ShardID
 	seq   clock.Seq
@@ -184,7 +188,7 @@ func (a *Answer) Seq() string {
 
 // answerOf returns the answer of a write that is done.
 func answerOf(planned *result.Result, shard ident.ShardID, seq clock.Seq) Answer {
-	a := Answer{Affected: planned.Affected, shard: shard, seq: seq}
+	a := Answer{Affected: planned.Affected, Warnings: planned.Undo.Warnings, shard: shard, seq: seq}
 	if planned.Returned != nil {
 		a.Columns, a.Rows = planned.Columns, planned.Returned.Open()
 	}
@@ -208,7 +212,8 @@ func (o *outcome) answer(seq clock.Seq) (Answer, error) {
 	if o.Empty {
 		seq = 0
 	}
-	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq, files: o.Files, repeats: o}
+	a := Answer{Affected: o.Affected, shard: o.Shard, seq: seq, files: o.Files, repeats: o,
+		Warnings: o.Warnings}
 	if o.Returned == nil {
 		return a, nil
 	}

@@ -50,12 +50,31 @@ func (w *Writer) authorize(ctx context.Context, st *Statement, pending *writeset
 				return nil, notAuthor(one, author, role)
 			}
 		}
+		if err := w.checkRestoredAuthor(st, one, role); err != nil {
+			return nil, err
+		}
 		if one.Op == row.Append { // which would take any row that it meets
 			checks = append(checks, command.Write{Table: one.Table.ID, Schema: one.Table.Version,
 				Op: command.Check, User: one.User, PK: one.PK, Expect: seq})
 		}
 	}
 	return checks, nil
+}
+
+// checkRestoredAuthor refuses an undo that would write a row in another member's name.
+func (w *Writer) checkRestoredAuthor(st *Statement, one *writeset.Write, role ident.MemberRole,
+) error {
+	if st.Origin == nil || st.Origin.Kind != row.ByUndo || one.Op == row.Delete {
+		return nil
+	}
+	t := one.Table
+	vals, err := w.values(t, row.Record{Schema: t.Version, Codec: t.Codec, Payload: one.Payload})
+	if err != nil || vals[t.AuthorColumn()] == value.NewText(string(st.User)) {
+		return err
+	}
+	return fault.New(fault.PermissionDenied, "the undo would restore another member's row of table "+
+		"%s, which a group's %s may not do; nothing was changed: ask an admin of the group for the "+
+		"role admin", t.FullName(), role)
 }
 
 func notAuthor(one *writeset.Write, author value.Value, role ident.MemberRole) error {

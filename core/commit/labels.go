@@ -89,10 +89,26 @@ func (w *Writer) ensureNote(
 
 // NoteIrreversible records that a label has a change which no history lists, and can't be undone.
 func (w *Writer) NoteIrreversible(ctx context.Context, o *row.Origin, n labels.Note) error {
+	_, err := w.MarkLabel(ctx, o, n)
+	return err
+}
+
+// MarkLabel commits a note about a statement that is about to run. The caller calls withdraw if the
+// statement has certainly changed nothing.
+func (w *Writer) MarkLabel(ctx context.Context, o *row.Origin, n labels.Note) (
+	withdraw func() error, err error,
+) {
 	if o == nil || o.Label == "" {
-		return nil
+		return func() error { return nil }, nil
 	}
-	return w.storeNote(ctx, nil, nil, &labelNote{n, o.Author, o.Author, o.Label})
+	name := labels.NewName(n.Series(labels.Prefix(o.Author, o.Label)), w.Clock.Now())
+	notes, tables := catalog.KeptLabels.Of(o.Author), w.tablesOn(w.shardOfNotes(o.Author))
+	put, err := notes.Put(name, n, 0)
+	if err != nil {
+		return nil, err
+	}
+	out, err := tables.Commit(ctx, nil, put)
+	return func() error { return tables.Write(ctx, notes.Delete(name, out.Seq)) }, err
 }
 
 func (w *Writer) shardOfNotes(owner ident.UserID) ident.ShardID {
@@ -134,9 +150,14 @@ func (w *Writer) storeNote(
 		c.Writes = append(c.Writes, system.Planned([]writeset.Write{put})...)
 		return w.createKept(ctx, v, shard, catalog.KeptLabels)
 	}
+	return w.tablesOn(shard).Write(ctx, put)
+}
+
+// tablesOn returns the stored system tables of a shard, which this node need not have.
+func (w *Writer) tablesOn(shard ident.ShardID) *system.Tables {
 	tables := w.On(shard)
 	if !w.Log.Holds(shard) && w.Remote.Enabled() {
 		tables = tables.Over(w.Remote.AnyLog())
 	}
-	return tables.Write(ctx, put)
+	return tables
 }

@@ -69,6 +69,7 @@ type txOutcome struct {
 	Affected  []int64           `json:"affected"`             // of its writes, in order
 	Returned  map[int]*returned `json:"returned,omitempty"`   // by position in Affected
 	InsertIDs map[int]*int64    `json:"insert_ids,omitempty"` // likewise
+	Warnings  map[int][]string  `json:"warnings,omitempty"`   // likewise, up to maxWarned
 	Seq       string            `json:"seq"`
 
 	told int // writes that were answered again
@@ -126,6 +127,7 @@ func (tx *Transaction) Again() (a Answer, repeats bool, err error) {
 	first.told++
 	o := outcome{
 		Affected: first.Affected[n], Returned: first.Returned[n], InsertID: first.InsertIDs[n],
+		Warnings: first.Warnings[n],
 	}
 	a, err = o.answer(0)
 	return a, true, err
@@ -202,6 +204,12 @@ func (tx *Transaction) checkSameRules(st *Statement) error {
 func (tx *Transaction) remember(planned *result.Result, repeatable bool) error {
 	o := &tx.outcome
 	o.Affected = append(o.Affected, planned.Affected)
+	if repeatable && planned.Undo.Warnings != nil && len(o.Warnings) < maxWarned {
+		if o.Warnings == nil {
+			o.Warnings = make(map[int][]string)
+		}
+		o.Warnings[len(o.Affected)-1] = planned.Undo.Warnings
+	}
 	if !repeatable || planned.Returned == nil {
 		return nil
 	}
@@ -221,6 +229,9 @@ func (tx *Transaction) remember(planned *result.Result, repeatable bool) error {
 // maxReturned bounds the rows of RETURNING that are recorded of a transaction,
 // in bytes, so that they fit into its outcome.
 const maxReturned = command.MaxResult / 2
+
+// maxWarned bounds the statements of a transaction whose warnings are recorded.
+const maxWarned = 8
 
 // Commit writes what the transaction has planned on v, as one command for each shard, all or
 // none. It returns "shard:seq" of each, with commas between; "" when there was nothing to write.

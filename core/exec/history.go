@@ -3,6 +3,7 @@ package exec
 import (
 	"cmp"
 	"context"
+	"math"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -70,39 +71,12 @@ func writesHistory(planned *result.Result) bool {
 	return false
 }
 
-// isIrreversible reports whether a statement adds or removes rows without the request's label.
-func isIrreversible(k dialect.Kind) bool {
-	switch k {
-	case dialect.TruncateTable, dialect.DropTable, dialect.DropNamespace, dialect.DropGroup,
-		dialect.ImportUserData, dialect.CopyUser, dialect.RestoreUserData:
-		return true
-	}
-	return false
-}
-
-// dispatchIrreversible runs such a statement. Before it reports success, it makes the label one
-// that can't be undone. A statement that is refused leaves the label as it is.
-func (r *run) dispatchIrreversible(ctx context.Context, emit Sink) error {
-	origin, err := r.origin(nil)
-	if err != nil {
-		return err
-	}
-	return r.dispatch(ctx, func(res *Result) error {
-		note := labels.Note{Use: labels.ByStatement, Name: r.st.Kind.String()}
-		if err := r.x.Commits.NoteIrreversible(ctx, origin, note); err != nil {
-			// Not wrapped, since some causes would make the statement run again.
-			return fault.New(fault.Internal, "%s has run, but its label was not recorded (%v); "+
-				"don't undo that label", r.st.Kind, err)
-		}
-		return emit(res)
-	})
-}
-
-// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards.
+// commitUndo is commit.Writer.Write for UNDO CHANGES, whose rows may be in several shards. Like
+// the statement that it takes back, it is bounded by memory and not by the limits of a transaction.
 func (r *run) commitUndo(ctx context.Context, st *commit.Statement) (
 	commit.Outcome, *Result, error,
 ) {
-	tx := commit.Begin(r.x.transactions.Limits.Size)
+	tx := commit.Begin(commit.Size{Rows: math.MaxInt, Bytes: math.MaxInt})
 	if _, err := r.x.Commits.Add(ctx, tx, st, false); err != nil {
 		return 0, nil, err
 	}

@@ -28,7 +28,7 @@ func (m notesModel) String() string {
 type modelTurn struct {
 	label         string
 	before, after notesModel
-	written       map[int]int // the number of the row's last write
+	written       map[int]bool
 }
 
 type historyModel struct {
@@ -36,22 +36,20 @@ type historyModel struct {
 	random *rand.Rand
 	rows   notesModel
 	writes int
-	last   map[int]int  // the number of each row's last write
-	undone map[int]bool // that write was an undo
 	turns  []modelTurn
 }
 
 func (m *historyModel) beginTurn(label string) *modelTurn {
-	m.turns = append(m.turns, modelTurn{label: label, before: maps.Clone(m.rows), written: map[int]int{}})
+	m.turns = append(m.turns, modelTurn{label: label, before: maps.Clone(m.rows), written: map[int]bool{}})
 	return &m.turns[len(m.turns)-1]
 }
 
-func (m *historyModel) set(turn *modelTurn, id int, text string, byUndo bool) {
+func (m *historyModel) set(turn *modelTurn, id int, text string) {
 	if m.rows[id] = text; text == "" {
 		delete(m.rows, id)
 	}
 	m.writes++
-	m.last[id], m.undone[id], turn.written[id] = m.writes, byUndo, m.writes
+	turn.written[id] = true
 	turn.after = maps.Clone(m.rows)
 }
 
@@ -72,15 +70,15 @@ func (m *historyModel) writeTurn(label string) {
 			text = old + text
 		}
 		m.write(alice, label, sql)
-		m.set(turn, id, text, false)
+		m.set(turn, id, text)
 	}
 }
 
 func (m *historyModel) undoTurn(label string) {
 	old := m.turns[m.random.IntN(len(m.turns))]
 	var free []int
-	for id, number := range old.written {
-		if m.last[id] == number || m.undone[id] && m.rows[id] == old.after[id] {
+	for id := range old.written {
+		if m.rows[id] == old.after[id] {
 			free = append(free, id)
 		}
 	}
@@ -93,7 +91,7 @@ func (m *historyModel) undoTurn(label string) {
 	turn := m.beginTurn(label)
 	for _, id := range free {
 		if m.rows[id] != old.before[id] {
-			m.set(turn, id, old.before[id], true)
+			m.set(turn, id, old.before[id])
 		}
 	}
 	if want := fmt.Sprintf(" %d %d [", len(turn.written), conflicts); !strings.Contains(got, want) {
@@ -105,7 +103,7 @@ func (m *historyModel) undoTurn(label string) {
 }
 
 func TestHistory_againstModel(t *testing.T) {
-	m := &historyModel{rows: notesModel{}, last: map[int]int{}, undone: map[int]bool{},
+	m := &historyModel{rows: notesModel{},
 		historyFixture: newHistoryFixture(t, `CREATE USER TABLE chat.notes (id INT PRIMARY KEY,
 			body TEXT, INDEX (body(8))) WITH (HISTORY = '1d')`)}
 	m.random = rand.New(rand.NewPCG(testkit.Seed(t), 0))

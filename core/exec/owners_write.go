@@ -145,6 +145,9 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	}
 	res := &Result{Message: fmt.Sprintf("job %s is %s; wait for it with WAIT FOR JOB '%[1]s'",
 		rec.ID, rec.State)}
+	if r.req.Label != "" {
+		res.Warnings = []string{labels.CannotUndo + "it includes a write for all owners"}
+	}
 	if kind == bulk.Insert && rec.State == job.Completed {
 		res.Message, res.Affected = rec.Message, rec.Rows
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/labels"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/readset"
 	"github.com/kalamdb/kalamdb-go/internal/steps"
@@ -42,6 +43,7 @@ type invocation struct {
 	params   map[string]value.Value
 	outputs  map[string]map[string]value.Value // the first row of each step, by column
 	owners   []namedOwner                      // for procedure.Owners
+	undo     labels.UndoReport                 // of all steps
 
 	readsHidden  bool  // see watchTables
 	writeRefusal error // of the current step if it writes a row; see OpenOwnerValue
@@ -91,6 +93,7 @@ func (c *invocation) runSteps(ctx context.Context, s *reading.State, args []argu
 		}
 		last = new(result.Result)
 	}
+	last.Undo = c.undo
 	return last, nil
 }
 
@@ -240,6 +243,8 @@ func (c *invocation) runStep(
 		if err != nil {
 			return nil, err
 		}
+		c.undo.Add(planned.Undo)
+		r.warnOfUndo(&c.undo, planned.Writes, origin)
 		st := commit.Statement{View: s.View, Planned: planned, User: c.id.Acting(),
 			Writer: r.writer(), Owner: r.id.Owner(), Origin: origin}
 		if _, err := r.x.Commits.Add(ctx, c.tx, &st, false); err != nil {

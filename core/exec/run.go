@@ -279,8 +279,8 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 			"%s can't run in a transaction; end the transaction with COMMIT or ROLLBACK first",
 			r.st.Kind)
 	}
-	if r.req.Label != "" && isIrreversible(r.st.Kind) {
-		return true, r.dispatchIrreversible(ctx, emit)
+	if r.req.Label != "" && class != dialect.Write { // which includes changes of temporary tables
+		return true, r.dispatchLabelled(ctx, emit)
 	}
 	return true, r.dispatchWithEmbeddings(ctx, emit)
 }

@@ -30,7 +30,7 @@ func own() map[dialect.Kind]*kind {
 		dialect.Call:    {own: (*run).callProcedure, done: "affected"},
 
 		dialect.ShowChanges: {own: (*run).read},
-		dialect.UndoChanges: {own: (*run).write, done: "restored"},
+		dialect.UndoChanges: {own: (*run).undo, done: "restored"},
 
 		dialect.Begin:    {own: (*run).begin},
 		dialect.Commit:   {own: (*run).commit},

@@ -106,6 +106,7 @@ func (r *run) writeInside(ctx context.Context, emit Sink) error {
 	if err != nil {
 		return err
 	}
+	r.warnOfUndo(&planned.Undo, planned.Writes, origin)
 	st := commit.Statement{View: s.View, Planned: planned, User: r.id.Acting(), Reads: &r.validated}
 	st.Writer, st.Owner, st.Origin = r.writer(), r.id.Owner(), origin
 	st.RecordsInsertID = r.req.RequestID != "" && r.setsInsertID()

@@ -153,6 +153,7 @@ func (r *run) tryWrite(
 	if err != nil {
 		return nil, err
 	}
+	r.warnOfUndo(&planned.Undo, planned.Writes, origin)
 	if err := r.chargeWrites(planned); err != nil {
 		return nil, err
 	}
@@ -235,7 +236,7 @@ func (r *run) reply(a commit.Answer) *Result {
 		noun = "row"
 	}
 	res := &Result{
-		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(),
+		Affected: a.Affected, Columns: a.Columns, Rows: a.Rows, Seq: a.Seq(), Warnings: a.Warnings,
 		Message: strconv.FormatInt(a.Affected, 10) + " " + noun + " " + r.x.row(r.st).done,
 	}
 	if _, sums := a.EarlierFiles(); len(sums) > 0 {

@@ -72,6 +72,14 @@ type Note struct {
 	Table ident.TableID `json:"table,omitempty"`
 	Name  string        `json:"name,omitempty"`  // of the table at that time, for messages
 	Owner ident.UserID  `json:"owner,omitempty"` // "" for SHARED tables
+	// Statement is a kind of statement whose change an undo leaves in place; see BeyondRows.
+	Statement string `json:"statement,omitempty"`
+}
+
+// BeyondRows returns the note for a statement that changes something other than rows. It has the
+// form of a pointer to the author, since release 0.4 refuses to undo a label with an unknown Use.
+func BeyondRows(author ident.UserID, statement string) Note {
+	return Note{Use: Elsewhere, Owner: author, Statement: statement}
 }
 
 // AuthorPrefix returns the start of the names of all notes about an author's labels. It is a hash,

@@ -66,7 +66,7 @@ const (
 // the caller has to fill in.
 func (x *execution) undoChanges(n *ast.UndoChanges) error {
 	x.Start(expr.Layout{})
-	all, err := history.Reversals(&x.Frame, n.Label)
+	all, beyondRows, err := history.Reversals(&x.Frame, n.Label)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,27 @@ func (x *execution) undoChanges(n *ast.UndoChanges) error {
 			{Name: "skipped", Kind: value.Int64, NotNull: true},
 			{Name: "conflicts", Kind: value.JSON, NotNull: true},
 		}}
+	x.result.Undo.Warnings = x.undoWarnings(conflicts, beyondRows, undone)
 	return nil
+}
+
+// undoWarnings returns a warning for each part of a label that an undo leaves in place.
+func (x *execution) undoWarnings(conflicts []*history.Reversal, beyondRows []string, undone int64,
+) (warnings []string) {
+	const maxKeyText = 200
+	left := slices.IndexFunc(conflicts, func(r *history.Reversal) bool { return r.UndoneAt == 0 })
+	if left >= 0 && undone > 0 {
+		r := conflicts[left]
+		warnings = append(warnings, fmt.Sprintf("only a part of the label was undone: skipped rows, "+
+			"such as that of %s with %s, may no longer agree with the rows that were changed together "+
+			"with them, as in a transfer; check the conflicts, or undo the label in this result",
+			r.TableName(&x.Frame), fault.Excerpt(r.Table.KeyText(r.PK), maxKeyText)))
+	}
+	if len(beyondRows) > 0 {
+		warnings = append(warnings, "the label also ran "+strings.Join(beyondRows, ", ")+
+			", which an undo does not reverse; revert that with ordinary statements")
+	}
+	return warnings
 }
 
 func conflictsAmong(all []*history.Reversal) []*history.Reversal {
@@ -141,7 +161,7 @@ func (x *execution) undoConflict(label string, conflicts []*history.Reversal) er
 		named = append(named, fmt.Sprintf("and %d more", more))
 	}
 	return fault.New(fault.UndoConflict, "label %s was not undone: %s; add SKIP CONFLICTS to undo "+
-		"the other rows", quote.String(label), strings.Join(named, ", "))
+		"the other rows, if they don't depend on these", quote.String(label), strings.Join(named, ", "))
 }
 
 func (x *execution) listConflicts(conflicts []*history.Reversal) (value.Value, error) {

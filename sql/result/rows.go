@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/labels"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
@@ -25,6 +26,8 @@ type Result struct {
 	Rows     Rows
 	Writes   *writeset.Set // nil for statements that only read
 	Returned *Returned     // nil without RETURNING; Rows gives its rows
+	// Undo is for the database's own use.
+	Undo labels.UndoReport
 	// Affected counts the rows that a write matched, inserted or replaced. ON
 	// DUPLICATE KEY UPDATE counts as in MySQL: 1 for a row inserted, 2 for one
 	// updated, 0 for one that stays as it was.

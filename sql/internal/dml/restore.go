@@ -46,6 +46,8 @@ type restoration struct {
 	obstacles []Obstacle
 	// cascading has the keys of deleted rows whose children a DELETE would delete too.
 	cascading map[childrenKey]bool
+	// childOf has the keys by which a deletion has reached each row of another author.
+	childOf map[*history.Reversal][]*ddl.Link
 }
 
 type childrenKey struct {
@@ -71,6 +73,7 @@ func (r Restorer) Plan(x *run.Execution, rows []*history.Reversal) (
 	for _, one := range rows {
 		s.rows[restoredKey{relatedTable{one.Table.ID, one.Owner}, string(one.PK)}] = one
 	}
+	s.findRestoredCascades(rows)
 	if err := s.writeAll(byTable(x.Env.Catalog, rows)); err != nil {
 		return nil, nil, cmp.Or(x.Err(), err)
 	}
@@ -170,10 +173,11 @@ func (s *restoration) write(w *writer, rows []*history.Reversal, deletions bool)
 		case deletions:
 			w.cascades = s.noteDeletion(w, old.vals)
 			err = w.restoreAbsence(old)
-			w.cascades = false
 		default:
+			w.cascades = s.reversesCascade(w, r, old)
 			err = w.restoreRow(r.PK, old, slices.Clone(r.Before))
 		}
+		w.cascades = false
 		if fault.Is(err, fault.DuplicateKey) {
 			s.obstacles = append(s.obstacles, Obstacle{r, err})
 		} else if err != nil {

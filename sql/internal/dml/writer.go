@@ -170,6 +170,9 @@ func (w *writer) add(op row.Op, pk []byte, vals []value.Value, old *storedRow) e
 	if w.links != nil || w.counter >= 0 || w.cascades || w.isMove(old) {
 		write.Keys = w.noteKeys(op, vals, old)
 	}
+	if w.def.History > 0 {
+		w.estimateUndo(&write, old.vals, size)
+	}
 	if w.set.Add(write); w.merged != nil {
 		w.merged.Add(write)
 		size += writeOverhead

@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -13,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // Reversal is the way back for one row that a label has changed.
@@ -21,12 +21,18 @@ type Reversal struct {
 	Table *ddl.Table
 	Owner ident.UserID
 	PK    []byte
-	// Before is the row before the label's first change, or nil if there was none.
+	// Before is the row before the label's first change that has not been undone, or nil for none.
 	Before []value.Value
 	// Conflict says why the row can't be restored, or is "".
 	Conflict string
 	// AmongMoves is set if the label has changed a primary key among the owner's rows of the table.
 	AmongMoves bool
+	// Deleted is set if the label has deleted the row, even if it has inserted it again.
+	Deleted bool
+	// UndoneAt is the seq at which an undo has already restored the row, or 0.
+	UndoneAt clock.Seq
+	// changedAt is the seq of the label's last change of the row.
+	changedAt clock.Seq
 	// missing is set if the label has deleted the row, and it has not been brought back.
 	missing bool
 	// after is the row as the label has left it, if it can have children and was not changed back.
@@ -37,22 +43,29 @@ type Reversal struct {
 func (r *Reversal) TableName(f *expr.Frame) string { return tableName(f, r.Table, r.Owner) }
 
 // Reversals returns the rows that the caller has changed with a label. Those of one table and owner
-// stand together. It fails unless the history has all of the label's changes.
-func Reversals(f *expr.Frame, label string) (list []*Reversal, err error) {
+// stand together. It fails unless the history has all of the label's changes. beyondRows has the
+// kinds of the label's statements that have changed something else.
+func Reversals(f *expr.Frame, label string) (list []*Reversal, beyondRows []string, err error) {
 	for w := range f.Env.Pending.All() {
 		if w.Origin != nil && w.Origin.Label == label {
-			return nil, refusal(fault.Unsupported, label,
+			return nil, nil, refusal(fault.Unsupported, label,
 				"the open transaction has changes with it; commit or roll back first")
 		}
 	}
 	notes, err := readNotes(f, label)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	seen, moves := make(map[part]bool), make(map[part]bool)
 	for _, n := range notes {
+		if n.Statement != "" {
+			if !slices.Contains(beyondRows, n.Statement) {
+				beyondRows = append(beyondRows, n.Statement)
+			}
+			continue
+		}
 		if err := checkNote(f, label, &n); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if n.Use == labels.MovedKeys {
 			moves[part{n.Table, n.storedWith}] = true
@@ -63,17 +76,17 @@ func Reversals(f *expr.Frame, label string) (list []*Reversal, err error) {
 		seen[part{n.Table, n.storedWith}] = true
 		more, err := reversalsIn(f, label, &n)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		list = append(list, more...)
 	}
 	if len(list) == 0 {
-		return nil, nothingToUndo(f, label)
+		return nil, nil, nothingToUndo(f, label, beyondRows)
 	}
 	for _, r := range list {
 		r.AmongMoves = moves[r.key().part]
 	}
-	return list, nil
+	return withoutEarlierTries(list), beyondRows, nil
 }
 
 func refusal(code fault.Code, label, format string, args ...any) error {
@@ -118,8 +131,12 @@ func checkNote(f *expr.Frame, label string, n *storedNote) error {
 	return nil
 }
 
-// nothingToUndo returns the error for a label with which the caller has changed nothing.
-func nothingToUndo(f *expr.Frame, label string) error {
+// nothingToUndo returns the error for a label with which the caller has changed no rows.
+func nothingToUndo(f *expr.Frame, label string, beyondRows []string) error {
+	if len(beyondRows) > 0 {
+		return refusal(fault.NotFound, label, "it changed no rows, and an undo does not reverse %s; "+
+			"revert that with ordinary statements", strings.Join(beyondRows, ", "))
+	}
 	others, err := Show(f, &ast.ShowChanges{Label: label, Limit: 1})
 	switch {
 	case err != nil:
@@ -162,72 +179,4 @@ func reversalsIn(f *expr.Frame, label string, n *storedNote) (list []*Reversal, 
 		list, changes = append(list, r), changes[n:]
 	}
 	return list, nil
-}
-
-// reversal returns the way back over the label's changes of one row, which are newest first.
-func (l *changeLog) reversal(changes []*change) (r *Reversal, err error) {
-	r = &Reversal{Table: l.def, Owner: l.Owner, PK: changes[0].pk,
-		missing: changes[0].op == row.Delete}
-	if r.Before, err = changes[len(changes)-1].before(); err != nil {
-		return nil, err
-	}
-	if links := l.frame.Env.Catalog.Links(l.def.ID); links != nil && len(links.Children) > 0 {
-		if r.after, err = changes[0].after(); err != nil {
-			return nil, err
-		}
-	}
-	if w := l.Pending(r.PK); w != nil && w.Op != 0 {
-		r.Conflict = "was changed in this transaction"
-		return r, nil
-	}
-	present, _, err := l.Store.Peek(l.frame.Env.View, l.Owner, r.PK)
-	seq, intact := present.Seq, true
-	for i := 0; i < len(changes) && intact && err == nil; i++ {
-		intact, err = l.isResultOf(changes[i], seq)
-		seq = changes[i].prev
-	}
-	if err != nil || intact {
-		return r, err
-	}
-	now, err := l.rowAt(r.PK, present.Seq)
-	switch {
-	case l.sameRow(now, r.Before):
-		r.Conflict, r.missing, r.after = "has already been changed back", false, nil
-	case now == nil:
-		r.Conflict = "was deleted since"
-	default:
-		r.Conflict = "was changed since"
-	}
-	return r, err
-}
-
-// isResultOf reports whether the version of a row at seq is what a change has left. Two kinds of
-// later changes don't count: new vectors, and edits that have been undone, so that labels can be
-// undone one after another.
-func (l *changeLog) isResultOf(c *change, seq clock.Seq) (bool, error) {
-	for seq > c.last && l.frame.Tick() {
-		e, _, err := l.Store.Change(l.frame.Env.View, l.Owner, seq)
-		switch kind := originOf(&e).Kind; {
-		case err != nil:
-			return false, err
-		case kind == row.ByUndo:
-			restored, err1 := l.rowAt(c.pk, seq)
-			left, err2 := c.after()
-			return l.sameRow(restored, left), cmp.Or(err1, err2)
-		case kind != row.ByFill:
-			return false, nil
-		}
-		seq = e.Prev
-	}
-	return seq == c.last, l.frame.Err()
-}
-
-// sameRow compares two rows, which may be nil, without their EMBED columns.
-func (l *changeLog) sameRow(a, b []value.Value) bool {
-	for i := range min(len(a), len(b)) {
-		if a[i] != b[i] && l.def.Columns[i].Embed == nil {
-			return false
-		}
-	}
-	return len(a) == len(b)
 }

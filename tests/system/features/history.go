@@ -217,6 +217,9 @@ func (h *historyTest) stream(p protocol, turn *labelledTurn, key rowKey) {
 }
 
 func (h *historyTest) undo(p protocol, old *labelledTurn) {
+	if !h.root.env.Upgraded() && h.dependsOnRelease(old) {
+		return
+	}
 	changes, conflicts := h.planUndo(old)
 	turn := &labelledTurn{label: h.newName("undo-")}
 	sql := "UNDO CHANGES LABEL '" + old.label + "'"

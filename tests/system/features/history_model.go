@@ -111,11 +111,23 @@ func (m *historyModel) planUndo(turn *labelledTurn) (changes []rowChange, confli
 	for key := range turn.lastWrite {
 		before, after := turn.span(key)
 		switch now := m.rows[key]; {
-		case m.lastWrite[key] != turn.lastWrite[key] && (!m.byUndo[key] || now != after):
+		case now != after:
 			conflicts++
 		case now != before:
 			changes = append(changes, rowChange{key, now, before})
 		}
 	}
 	return changes, conflicts
+}
+
+// dependsOnRelease reports whether later edits have left a row with the text that a turn gave it.
+// That is a conflict only for release 0.4.
+func (m *historyModel) dependsOnRelease(turn *labelledTurn) bool {
+	for key, write := range turn.lastWrite {
+		_, after := turn.span(key)
+		if m.rows[key] == after && m.lastWrite[key] != write && !m.byUndo[key] {
+			return true
+		}
+	}
+	return false
 }

@@ -1,0 +1,103 @@
+package exec
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/labels"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// dispatchLabelled runs a statement that has a label and is not a write. It marks the label first,
+// so that neither a crash nor a concurrent undo can miss the statement.
+func (r *run) dispatchLabelled(ctx context.Context, emit Sink) error {
+	effect := r.effect()
+	if effect == noEffect {
+		return r.dispatchWithEmbeddings(ctx, emit)
+	}
+	if err := r.call().MayRun(&r.x.row(r.st).Row); err != nil {
+		return err
+	}
+	origin, err := r.origin(nil)
+	if err != nil {
+		return err
+	}
+	note := labels.BeyondRows(origin.Author, r.st.Kind.String())
+	if effect == destroysData {
+		note = labels.Note{Use: labels.ByStatement, Name: r.st.Kind.String()}
+	}
+	withdraw, err := r.x.Commits.MarkLabel(ctx, origin, note)
+	if err != nil {
+		return err
+	}
+	ran := false
+	err = r.dispatchWithEmbeddings(ctx, func(res *Result) error {
+		if ran = true; effect == destroysData {
+			res.Warnings = append(res.Warnings, labels.CannotUndo+"it includes "+note.Name)
+		}
+		return emit(res)
+	})
+	if err != nil && !ran && ctx.Err() == nil && changedNothing(err) {
+		_ = withdraw() // a note that stays only makes the undo too cautious
+	}
+	return err
+}
+
+// changedNothing reports whether an error is a refusal, as opposed to an interruption.
+func changedNothing(err error) bool {
+	info := fault.CodeOf(err).Info()
+	return replica.IsElsewhere(err) || !store.IsMoved(err) && !info.Retryable &&
+		info.HTTP < http.StatusInternalServerError && info.Code != fault.Cancelled &&
+		info.Code != fault.StatementTimeout
+}
+
+func (r *run) effect() effect {
+	if n, ok := r.st.Node.(*ast.AlterTable); ok && r.discardsValues(n) {
+		return destroysData
+	}
+	if n, ok := r.st.Node.(*ast.Restore); ok && n.VerifyOnly {
+		return noEffect
+	}
+	for effect, kinds := range kindsByEffect {
+		if slices.Contains(kinds, r.st.Kind) {
+			return effect
+		}
+	}
+	return noEffect // a statement about a MySQL session
+}
+
+// discardsValues reports whether an ALTER TABLE drops a column, converts or recomputes its values,
+// or makes rows expire earlier.
+func (r *run) discardsValues(n *ast.AlterTable) bool {
+	t, err := r.call().Table(&n.TableRef)
+	if err != nil {
+		return false // the statement reports it
+	}
+	var redefinitions []ddl.Action
+	for _, action := range n.Actions {
+		switch a := action.(type) {
+		case *ddl.DropColumn:
+			if !a.IfExists || t.Column(a.Name) >= 0 {
+				return true
+			}
+		case *ddl.SetOptions:
+			if a.RetainBy != nil || a.Retain != nil && *a.Retain > 0 &&
+				(t.Retain == 0 || *a.Retain < t.Retain) {
+				return true
+			}
+		case *ddl.RenameColumn, *ddl.ModifyColumn:
+			redefinitions = append(redefinitions, a)
+		}
+	}
+	if len(redefinitions) == 0 {
+		return false
+	}
+	origin := ddl.Origin{Now: r.x.Now(), MySQL: r.req.MySQL != nil}
+	next, work, err := ddl.Plan(t, redefinitions, origin)
+	return err != nil || work == ddl.CopyRows || next.NextColumn != t.NextColumn // a column is emptied
+}
