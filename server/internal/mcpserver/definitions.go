@@ -52,8 +52,8 @@ var (
 		schema{"anyOf": []schema{
 			{"type": "string"}, {"type": "number"}, {"type": "boolean"}, {"type": "null"},
 		}},
-		"Values for the placeholders ? or $1, $2, ... Pass JSON values, vectors and integers above "+
-			"2^53 as strings, and BYTES as base64.")
+		"Values for the placeholders ? or $1, $2, ... Pass BIGINT, DECIMAL and JSON values and "+
+			"vectors as strings, and BYTES as base64.")
 	dryRunProperty = property("boolean", `Change nothing, and return in "changes" the rows that `+
 		"would be changed, including those of foreign key cascades.")
 )
@@ -112,7 +112,8 @@ func executeTool(enabled bool) *mcp.Tool {
 		`UPDATE, DELETE or CALL, and commits it at once. Returns "affected_rows", and the rows of a ` +
 		"RETURNING clause. There are no transactions, so ROLLBACK can't undo a change. A write " +
 		`returns a "label", by which the tool undo takes it back, but only if every table that it ` +
-		"changed has the option HISTORY. Changes of the schema can't be undone. Use query to read."
+		`changed has the option HISTORY; otherwise it returns "cannot_undo". Changes of the schema ` +
+		"can't be undone. Use query to read."
 	if !enabled {
 		description = disabledHelp + "When enabled, it runs a SQL statement that changes data."
 	}
@@ -148,7 +149,7 @@ func undoTool(enabled bool) *mcp.Tool {
 	description := "Takes back all your changes with a label, in one commit. It fails if the label " +
 		"also changed a table without HISTORY, and with UNDO_CONFLICT if a row was changed since. " +
 		"Returns one row: the label of the undo itself, which you can undo to redo the changes, the " +
-		"numbers of undone and skipped rows, and the conflicts."
+		`numbers of undone and skipped rows, and the conflicts. "warnings" says what was not undone.`
 	if !enabled {
 		description = disabledHelp + "When enabled, it takes back the changes with a label."
 	}

@@ -39,7 +39,13 @@ func (c *toolCall) labelFor(a *executeArguments) (string, error) {
 
 // reportLabel adds the label of a committed write to its output.
 func (c *toolCall) reportLabel(out *output, label string) {
+	warning := slices.IndexFunc(out.Warnings, func(w string) bool {
+		return strings.HasPrefix(w, labels.CannotUndo)
+	})
 	switch out.Label = label; {
+	case warning >= 0:
+		out.CannotUndo = strings.TrimPrefix(out.Warnings[warning], labels.CannotUndo)
+		out.Warnings = slices.Delete(slices.Clone(out.Warnings), warning, warning+1)
 	case label == "":
 		out.CannotUndo = "the server records no labels until a dba has run CLUSTER UPGRADE"
 	case !c.Engine.KeepsHistory():

@@ -26,6 +26,14 @@ func TestServer_labelsChangesAndUndo(t *testing.T) {
 		t.Errorf("describe_table: %s", out.text)
 	}
 
+	s.MustSQL(t, servertest.Root(), "CREATE TABLE chat.plain (id INT PRIMARY KEY)")
+	for range 2 {
+		out := write(args{"sql": "INSERT INTO chat.plain VALUES (1)", "request_id": "plain"})
+		if !strings.Contains(out.CannotUndo, "chat.plain") {
+			t.Errorf("one table without history: %s", out.text)
+		}
+	}
+
 	insert := args{"sql": "INSERT INTO chat.messages VALUES (2, 'b')", "request_id": "once"}
 	first, again := write(insert), write(insert)
 	if first.Label == "" || again.Label != first.Label || first.CannotUndo != "" {

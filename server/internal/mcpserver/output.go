@@ -131,6 +131,7 @@ func (o *output) addRow(row []value.Value) error {
 	if encoded != nil && o.reserve(len(encoded)+len(",")) {
 		o.Rows = append(o.Rows, encoded)
 		o.RowCount++
+		o.warnOfLongIntegers(row)
 	}
 	return nil
 }

@@ -35,6 +35,9 @@ func (c *toolCall) run(ctx context.Context, st statement, sink engine.Sink) (err
 			return err
 		}
 	}
+	if err := refuseRounded(st.params); err != nil {
+		return err
+	}
 	if req.Params, err = value.InferAll(st.params); err != nil {
 		return err
 	}
