@@ -211,6 +211,8 @@ var ownClusterCases = map[string]func(*testing.T){
 	"SpreadEnds":                  testClusterSpreadEnds,
 	"SpreadJobs":                  testClusterSpreadJobs,
 	"Subscribe":                   testClusterSubscribe,
+	"LabelsOfOtherStatements":     testClusterLabelsOfOtherStatements,
+	"RequestsOfAMovedShard":       testClusterRequestsOfAMovedShard,
 	"TransactionsOfAMovedShard":   testClusterTransactionsOfAMovedShard,
 	"Upkeep":                      testClusterUpkeep,
 	"Visitors":                    testClusterVisitors,

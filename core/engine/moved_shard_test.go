@@ -1,13 +1,18 @@
 package engine_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
@@ -41,14 +46,7 @@ func testClusterTransactionsOfAMovedShard(t *testing.T) {
 		byShard[shard] = append(byShard[shard], all...)
 	}
 
-	second := ns.address(2)
-	ns.must(1, root, "CLUSTER JOIN '2="+second.Raft+"/2'")
-	noError(t, ns.tryStart(2, append(ns.list, second), true))
-	var moved ident.ShardID
-	testkit.Eventually(t, "a shard leaves the first node", func() bool {
-		_, err := fmt.Sscanf(ns.must(1, root, "SELECT shard FROM system.shards WHERE NOT held"), "[%d", &moved)
-		return err == nil
-	})
+	moved := moveShardToSecondNode(t, ns)
 	if len(byShard[moved]) == 0 {
 		t.Fatalf("shard %d has no transaction", moved)
 	}
@@ -65,4 +63,75 @@ func testClusterTransactionsOfAMovedShard(t *testing.T) {
 		c.ok("", "DELETE FROM app.t")
 		c.ok("", "COMMIT")
 	}
+}
+
+func moveShardToSecondNode(t *testing.T, ns *nodes) (moved ident.ShardID) {
+	t.Helper()
+	second := ns.address(2)
+	ns.must(1, root, "CLUSTER JOIN '2="+second.Raft+"/2'")
+	noError(t, ns.tryStart(2, append(ns.list, second), true))
+	testkit.Eventually(t, "a shard leaves the first node", func() bool {
+		_, err := fmt.Sscanf(ns.must(1, root, "SELECT shard FROM system.shards WHERE NOT held"), "[%d", &moved)
+		return err == nil
+	})
+	return moved
+}
+
+// Each request has a whole transaction and no session, and waits after its first INSERT until a
+// shard has left its node.
+func testClusterRequestsOfAMovedShard(t *testing.T) {
+	ns := startNodesWith(t, 1, 1)
+	ns.untilPlaced(5)
+	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
+	requests := []engine.Request{
+		{SQL: "BEGIN; INSERT INTO app.t VALUES (1); COMMIT", RequestID: "a"},
+		{SQL: "BEGIN; INSERT INTO app.t VALUES (2); INSERT INTO app.t VALUES (3); COMMIT", RequestID: "b", Retry: true},
+		{Batch: []exec.Query{{SQL: "INSERT INTO app.t VALUES (4)"}}, Atomic: true},
+	}
+	users, results := map[ident.ShardID]engine.Identity{}, map[ident.ShardID][]error{}
+	for i := range people {
+		users[keyspace.ShardOf(person(i).Caller, ns.shards)] = person(i)
+	}
+	var running, inserting sync.WaitGroup
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	for shard, user := range users {
+		errs := make([]error, len(requests))
+		results[shard] = errs
+		for i, req := range requests {
+			inserting.Add(1)
+			running.Go(func() {
+				inserted := sync.OnceFunc(inserting.Done)
+				defer inserted()
+				errs[i] = ns.engine(1).Execute(t.Context(), user, req, func(res *engine.Result) error {
+					if res.Affected > 0 {
+						inserted()
+						<-held.Done()
+					}
+					return nil
+				})
+			})
+		}
+	}
+	inserting.Wait()
+	moved := moveShardToSecondNode(t, ns)
+	release()
+	running.Wait()
+
+	user, discard := users[moved], func(*engine.Result) error { return nil }
+	for next := 1; next <= 3; next++ { // as a node of release 0.4 hands a request over
+		rest := engine.Request{SQL: requests[1].SQL, Progress: &hosting.Progress{Next: next}}
+		results[moved] = append(results[moved], ns.engine(2).Execute(t.Context(), user, rest, discard))
+	}
+	for i, err := range results[moved] {
+		if !fault.Is(err, fault.TransactionConflict) {
+			t.Errorf("request %d: %v", i, err)
+		}
+	}
+	reader := connectMySQL(t, ns.engine(2), user)
+	reader.ok("0", "SELECT COUNT(*) FROM app.t")
+	for _, req := range requests {
+		noError(t, ns.engine(1).Execute(t.Context(), user, req, discard))
+	}
+	reader.ok("4", "SELECT COUNT(*) FROM app.t")
 }

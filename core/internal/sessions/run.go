@@ -162,8 +162,8 @@ func (c *call) runHere(ctx context.Context, i int, shard ident.ShardID) error {
 		ID: c.id, Request: c.of(i), Parsed: &c.stmts[i], Number: i + 1,
 		State: state, Shard: shard, Forwardable: c.isForwardable(i),
 	}, c.sinkOf(i))
-	if err != nil && c.Session != nil {
-		err = state.ExplainMove(tx, err)
+	if err != nil {
+		err = state.ExplainMove(tx, err, c.Session == nil)
 	}
 	if err == nil || replica.IsElsewhere(err) {
 		return err

@@ -155,7 +155,7 @@ func (l *Locks) prepareTransaction(ctx context.Context) (err error) {
 	switch kind := h.Statement.Kind; {
 	case tx == nil:
 	case kind != dialect.Rollback && m.hasLostShard(tx):
-		return errMovedAndRolledBack
+		return ErrMovedAndRolledBack
 	// A read-only caller takes no locks, so it gets a snapshot instead of those of SERIALIZABLE.
 	case h.Options.Snapshot, h.ID.ReadOnly && h.Options.TableLock != 0 && kind == dialect.Select:
 		if tx.locking.snapshot == nil {

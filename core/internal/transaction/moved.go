@@ -24,7 +24,8 @@ func (m *Manager) heldShards() (held []ident.ShardID) {
 	return held
 }
 
-var errMovedAndRolledBack = fault.New(fault.TransactionConflict, "a shard moved to another node "+
+// ErrMovedAndRolledBack is the error of a transaction that ended because a shard left its node.
+var ErrMovedAndRolledBack = fault.New(fault.TransactionConflict, "a shard moved to another node "+
 	"during the transaction, which was rolled back; run it again")
 
 // hasLostShard reports whether a shard has left this node since a transaction began. It must not
@@ -39,19 +40,22 @@ func (m *Manager) hasLostShard(tx *Transaction) bool {
 func (tx *Transaction) BeganWith(s ident.ShardID) bool { return slices.Contains(tx.heldShards, s) }
 
 // ExplainMove replaces the error of a statement if its cause is that a shard has moved. tx is the
-// transaction that was open before the statement, or nil.
-func (s *State) ExplainMove(tx *Transaction, err error) error {
+// transaction that was open before the statement, or nil. endsWithRequest is set if the client has
+// no session in which it could send ROLLBACK.
+//
+// A statement that has ended tx never returns a replica.Elsewhere, since no other node has tx.
+func (s *State) ExplainMove(tx *Transaction, err error, endsWithRequest bool) error {
 	elsewhere := replica.IsElsewhere(err)
 	if tx == nil || !elsewhere && !fault.Is(err, fault.CrossShardTransaction) {
 		return err
 	}
 	moved := s.Manager.hasLostShard(tx)
-	if moved && tx.locking != nil { // MySQL clients take the error for a rollback
+	if moved && (endsWithRequest || tx.locking != nil) { // MySQL clients take the error for a rollback
 		s.End(nil)
 	}
 	switch {
 	case s.Tx != tx && (moved || elsewhere):
-		return errMovedAndRolledBack
+		return ErrMovedAndRolledBack
 	case moved:
 		return fault.New(fault.TransactionConflict, "a shard moved to another node during the "+
 			"transaction; send ROLLBACK and run it again")
