@@ -196,7 +196,9 @@ func TestHistory_afterTheAuthorWasReplaced(t *testing.T) {
 			if all := b.Rows(roomAdmin, "SHOW CHANGES"); strings.Contains(all, leaver) {
 				t.Errorf("the changes have the id:\n%s", all)
 			}
-			b.Fails(roomAdmin, fault.UndoConflict, "UNDO CHANGES LABEL 'edit plain'")
+			b.labelled(roomAdmin, "undo", "UNDO CHANGES LABEL 'edit plain'")
+			b.Want(roomAdmin, rows("3 % a"), query+"plain WHERE id = 3")
+			b.Run(roomAdmin, "UNDO CHANGES LABEL 'undo'")
 			b.Fails(roomAdmin, fault.ValueOutOfRange, "UNDO CHANGES LABEL 'edit keyed'")
 			b.Fails(roomAdmin, fault.ValueOutOfRange, "UNDO CHANGES LABEL 'delete keyed'")
 			b.Run(roomAdmin, "UNDO CHANGES LABEL 'delete plain'")
