@@ -1,4 +1,4 @@
-import { useMutation } from "@kalamdb/client/react";
+import { useOfflineClient } from "@kalamdb/client/react";
 import { ImagePlus, SendHorizontal, X } from "lucide-react";
 import { useEffect, useRef, useState, type ReactNode } from "react";
 import { useRoom } from "../rooms/RoomContext";
@@ -23,7 +23,7 @@ export function Composer({ label, thread, onSend, children }: Props) {
   const [image, setImage] = useState<File>();
   const [error, setError] = useState<Error>();
   const picker = useRef<HTMLInputElement>(null);
-  const { mutate } = useMutation(image ? sendImage : sendText, { group });
+  const db = useOfflineClient();
   const isEmpty = !text.trim() && !image;
 
   useEffect(() => {
@@ -45,7 +45,15 @@ export function Composer({ label, thread, onSend, children }: Props) {
   function send() {
     if (isEmpty) return;
     // The message shows at once, and is sent when there is a network. <Status> reports a refusal.
-    void mutate([text.trim(), thread], image && { files: { image }, preview: { image: image.name } });
+    const upload = image && { files: { image }, preview: { image: image.name } };
+    const write = db.mutate(image ? sendImage : sendText, [text.trim(), thread], { group, ...upload });
+    write.catch(() => undefined);
+    // A message that can't even be queued, such as a link to an unsent one, returns to the editor.
+    write.key.catch((reason: Error) => {
+      setText(text);
+      setImage(image);
+      setError(reason);
+    });
     setText("");
     setImage(undefined);
     setError(undefined);

@@ -5,6 +5,7 @@ import { Avatar, Name } from "../account/Person";
 import { useRoom } from "../rooms/RoomContext";
 import { href, navigate } from "../route";
 import { IconButton } from "../ui/IconButton";
+import { Problem } from "../ui/states";
 import { Editor } from "./Editor";
 import { Markdown } from "./Markdown";
 import { Picture } from "./Picture";
@@ -83,6 +84,7 @@ export function MessageRow({ message, continued, inThread, isLast, isTarget, myR
         )}
         {assistant === "failed" && <p className="problem">The assistant did not finish. Ask again later.</p>}
         {message.edited && <p className="note">Edited</p>}
+        {edit.error?.code === "INVALID_PARAMETER" && <Problem error={edit.error} />}
         {message._pending && (
           <p className="note sending">
             <Clock /> Waiting to send

@@ -15,14 +15,17 @@ interface Props {
   target: string | undefined;
   /** The thread's first message, if the room has loaded it. */
   inRoom: Message | undefined;
+  roomIncomplete: boolean | undefined;
 }
 
-export function Thread({ id, target, inRoom }: Props) {
+export function Thread({ id, target, inRoom, roomIncomplete }: Props) {
   const { group, position } = useRoom();
   const { rows, state, loading, error } = useLive<Message>(`${selectMessages} WHERE m.id = $1`, [id], { group });
   // The query starts again when a temporary id becomes the real one. The composer must stay mounted meanwhile.
   const shown = useRef<Message>(undefined);
   const parent = (shown.current = inRoom ?? rows[0] ?? (loading ? shown.current : undefined));
+  // An incomplete result counts no replies where the device doesn't know their number.
+  const isCounted = inRoom ? !roomIncomplete : !state?.incomplete;
   const replies = useMessages(group, id, target);
   const close = () => navigate(position);
   const showLatest = () => target && navigate({ ...position, thread: id });
@@ -38,7 +41,7 @@ export function Thread({ id, target, inRoom }: Props) {
           <Timeline
             list={replies}
             parent={parent}
-            knownEmpty={parent.replies === "0" || isUnsent(parent)}
+            knownEmpty={(isCounted && parent.replies === "0") || isUnsent(parent)}
             target={target}
             onLatest={showLatest}
           >

@@ -10,7 +10,7 @@ export interface Message {
   edited: boolean;
   assistant: "writing" | "done" | "failed" | null;
   imported: { by?: string } | null;
-  replies: string | null;
+  replies: string;
   reactions: { emoji: string; who: string }[] | null;
   /** Set until the server has the user's write. */
   _pending?: boolean;

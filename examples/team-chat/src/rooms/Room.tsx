@@ -82,7 +82,13 @@ export function Room({ me, room, route, markRead }: Props) {
         </Composer>
       </section>
       {thread && (
-        <Thread key={threadKey} id={thread} target={reply} inRoom={messages.rows.find(({ id }) => id === thread)} />
+        <Thread
+          key={threadKey}
+          id={thread}
+          target={reply}
+          inRoom={messages.rows.find(({ id }) => id === thread)}
+          roomIncomplete={messages.incomplete}
+        />
       )}
       {showMembers && <MembersDialog room={room} here={here} onClose={() => setShowMembers(false)} />}
     </RoomContext>
