@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { useCatalog } from "../lib/catalog";
 import { count, formatNumber, sentence } from "../lib/format";
-import { select, useLoad } from "../lib/load";
+import { useLoad } from "../lib/load";
 import { everyone, forOwner, ownerOptions, type Owner } from "../lib/owner";
 import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
@@ -44,8 +44,8 @@ export function UndoDialog(props: UndoProps): JSX.Element {
   const undone = Number(preview.data?.undone ?? 0);
   const statement = skip && conflicts > 0 ? `${undo} SKIP CONFLICTS` : undo;
   const run = async (): Promise<JSX.Element> => {
-    const [result] = await select<UndoResult>(statement, [], options);
-    return <UndoneDialog {...props} result={result!} />;
+    const { rows: [result], warnings } = await session().db.query<UndoResult>(statement, [], options);
+    return <UndoneDialog {...props} result={result!} warnings={warnings} />;
   };
   return (
     <ActionDialog wide title={`${verb} ${subject}`} verb={verb} sql={forOwner(actor, statement)} run={run}
@@ -99,18 +99,20 @@ function Conflicts({ result: { skipped, conflicts }, text, children }: {
   );
 }
 
-function UndoneDialog({ author, verb, subject, result }: UndoProps & { result: UndoResult }): JSX.Element {
+function UndoneDialog({ author, verb, subject, result, warnings }: UndoProps & { result: UndoResult; warnings: string[] }): JSX.Element {
   const [undone, skipped] = [Number(result.undone), Number(result.skipped)];
+  const partly = skipped > 0 || warnings.length > 0;
   const opposite = verb === "Undo" ? "Redo" : "Undo";
   const reverse = (): void => openDialog(<UndoDialog label={result.label} author={author} verb={opposite} subject={subject} />);
   return (
-    <Dialog wide={skipped > 0} title={`${verb} ${subject}: ${undone === 0 ? "nothing changed" : skipped > 0 ? "partly done" : "done"}`} footer={
+    <Dialog wide={skipped > 0} title={`${verb} ${subject}: ${undone === 0 ? "nothing changed" : partly ? "partly done" : "done"}`} footer={
       <>
         {undone > 0 && <Button onClick={reverse}>{opposite}</Button>}
         <Button kind="primary" onClick={closeDialog}>Done</Button>
       </>
     }>
       <p>{count(undone, "row")} restored.{undone > 0 && <> The timeline lists this under the label <code>{result.label}</code>.</>}</p>
+      {warnings.map((warning) => <Notice key={warning} tone="warning"><p>{sentence(warning)}</p></Notice>)}
       <Conflicts result={result} text={`${skipped === 1 ? "was" : "were"} skipped`} />
     </Dialog>
   );

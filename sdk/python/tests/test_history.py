@@ -49,6 +49,7 @@ async def test_dry_run_label_and_undo(db: AsyncClient, root: Client, namespace: 
     undo = await db.undo("it's", skip_conflicts=True, new_label="back")
     assert (undo.label, undo.undone, undo.skipped) == ("back", 2, 1)
     assert undo.conflicts[0].reason == "was changed since"
+    assert len(undo.warnings) == 1
     assert (await db.query("SELECT text FROM messages")).rows == [{"text": "later"}]
 
 

@@ -46,6 +46,8 @@ export interface UndoResult {
   skipped: number;
   /** The first 100 skipped rows. */
   conflicts: { table_name: string; key: string; reason: string }[];
+  /** Names the changes of the label that were not undone. Show these to the user. */
+  warnings: string[];
   /** The position of the commit, for `minSeq`. */
   seq: string;
   /** For a dry run, what the undo would change. */
@@ -73,7 +75,8 @@ export async function undo(client: Client, label: string, options: UndoOptions =
   if ("hasPendingLabel" in client && await (client as OfflineClient).hasPendingLabel(label)) {
     throw new KalamError("IN_USE", `writes with the label "${label}" are still pending; wait for them, or cancel them`);
   }
-  const { rows: [row], seq, changes } = await client.query<UndoResult>(`UNDO CHANGES LABEL ?${skipConflicts ? " SKIP CONFLICTS" : ""}`, [label], rest);
+  const sql = `UNDO CHANGES LABEL ?${skipConflicts ? " SKIP CONFLICTS" : ""}`;
+  const { rows: [row], seq, changes, warnings } = await client.query<UndoResult>(sql, [label], rest);
   if (!row) throw new KalamError("ALREADY_APPLIED", "the undo was applied, but the server no longer has its result; see listChanges");
-  return { ...row, undone: Number(row.undone), skipped: Number(row.skipped), seq, ...(changes && { changes }) };
+  return { ...row, undone: Number(row.undone), skipped: Number(row.skipped), warnings, seq, ...(changes && { changes }) };
 }

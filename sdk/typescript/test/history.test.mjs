@@ -70,6 +70,7 @@ test("dry runs, labels and undo", async (t) => {
     assert.equal((await undo(db, label, { skipConflicts: true, dryRun: true })).changes.length, 8);
     const result = await undo(db, label, { skipConflicts: true });
     assert.deepEqual([result.undone, result.skipped, result.conflicts[0].reason], [8, 1, "was changed since"]);
+    assert.equal(result.warnings.length, 1);
     assert.equal(await ids("u1"), "2");
     assert.equal((await undo(db, result.label)).undone, 8);
   });

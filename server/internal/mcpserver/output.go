@@ -68,7 +68,8 @@ func (o *output) fill(ctx context.Context, res *engine.Result, maxRows int) erro
 	if controlsTransaction(res.Kind) {
 		return errNoTransactions
 	}
-	o.kind, o.Message, o.Warnings = res.Kind, res.Message, res.Warnings
+	o.kind, o.Message = res.Kind, res.Message
+	defer func() { o.Warnings = res.Warnings }() // reading the rows can add some
 	if res.Kind.Info().Class == dialect.Write {
 		o.AffectedRows = new(res.Affected)
 	}

@@ -1,7 +1,7 @@
 """The statements that list and undo changes, and their results."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from kalamdb._errors import new_error
 from kalamdb._values import Result, RowChange, decode_change
@@ -32,6 +32,8 @@ class UndoResult:
     seq: str | None
     changes: list[RowChange] | None
     """For a dry run, what the undo would change."""
+    warnings: list[str] = field(default_factory=list)
+    """Names the changes of the label that were not undone. Show these to the user."""
 
 
 def show_changes(
@@ -64,5 +66,11 @@ def decode_undo(result: Result) -> UndoResult:
     row = result.rows[0]
     conflicts = [UndoConflict(c["table_name"], c["key"], c["reason"]) for c in row["conflicts"]]
     return UndoResult(
-        row["label"], row["undone"], row["skipped"], conflicts, result.seq, result.changes
+        row["label"],
+        row["undone"],
+        row["skipped"],
+        conflicts,
+        result.seq,
+        result.changes,
+        result.warnings,
     )
