@@ -35,3 +35,15 @@ use_defaults() {
     unset MAKEFLAGS ONLY SOAK KALAM_TEST_URL KALAM_TEST_ENGINE PYTEST_ADDOPTS \
         $(sed -nE '/^JOBS/d; s/^([A-Z_]+) *\?=.*/\1/p' Makefile)
 }
+
+# lock_clone exits if other suites are running in this clone, since they would share their logs. The
+# processes of a run inherit the lock, so it also outlasts a script that was killed.
+lock_clone() {
+    [ "${KALAM_LOCKED_CLONE:-}" != "$PWD" ] && command -v flock > /dev/null || return 0
+    mkdir -p bin && exec 8> bin/suites.lock
+    if ! flock -w 5 8; then
+        echo "Other suites are running in this clone. Wait for them, or stop the processes that have bin/suites.lock open." >&2
+        exit 1
+    fi
+    export KALAM_LOCKED_CLONE="$PWD"
+}

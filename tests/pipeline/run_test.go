@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"fmt"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,6 +95,25 @@ func TestAll_continues_system(t *testing.T) {
 	r.write("fake/c", "echo 3 > source")
 	r.fails(".ci/all", "during the run: c d\n")
 	r.fails(".ci/all --check", "this commit: c d\n")
+}
+
+func TestAll_keepsNoPassOfAFailedSuite_system(t *testing.T) {
+	r := newRepository(t)
+	r.commit(".ci/suites.sh", read(t, ".ci/suites.sh")+"all='a b'\n")
+	r.passes(".ci/all")
+	r.commit("source", "1")
+	r.write("fake/b", "exit 1")
+	r.fails(".ci/all")
+	r.wantRan(r.fails(".ci/all --keep"), "b")
+}
+
+func TestSuite_refusesASecondRun_system(t *testing.T) {
+	if _, err := exec.LookPath("flock"); err != nil {
+		t.Skip("flock is not installed")
+	}
+	r := newRepository(t)
+	r.write("fake/a", "! KALAM_LOCKED_CLONE= .ci/suite b")
+	r.wantRan(r.passes(".ci/suite a", "Other suites are running"), "a")
 }
 
 func TestSample_sharesHaveEachTestOnce_system(t *testing.T) {
