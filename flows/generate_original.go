@@ -46,10 +46,29 @@ func (g *generation) start(ctx context.Context, id session.Identity) (err error)
 			return err
 		}
 	}
-	if err := g.overwrite(ctx, ""); err != nil || *g.Original != "" {
+	if err := g.overwrite(ctx, ""); err != nil {
 		return err
 	}
+	if *g.Original != "" {
+		return g.detectRewrite(ctx, id)
+	}
 	return g.selectMessages(ctx, id) // which reads '' instead of NULL
+}
+
+// detectRewrite selects the messages again once the column is empty. If they differ, the query has
+// read the original in a form that containsText can't recognize, such as JSON, so it is put back.
+func (g *generation) detectRewrite(ctx context.Context, id session.Identity) error {
+	messages := g.History
+	g.History = nil
+	failed := g.selectMessages(ctx, id) != nil // as when nothing is left to answer
+	sameText := func(a, b modelapi.Message) bool { return a.Text == b.Text }
+	g.Rewrites = failed || !slices.EqualFunc(messages, g.History, sameText)
+	if g.History = messages; !g.Rewrites {
+		return nil
+	}
+	err := g.restoreOriginal(ctx)
+	g.overwrote = err != nil
+	return err
 }
 
 func (g *generation) overwrite(ctx context.Context, text string) error {

@@ -62,6 +62,17 @@ func TestGenerate_rewrite(t *testing.T) {
 	a.wantPrompts(7, "Fix: my draft")
 }
 
+func TestGenerate_rewriteOfAnEncodedText(t *testing.T) {
+	t.Parallel()
+	a, alice := openAssistant(t, 0, nil), user("alice")
+	a.run(root, aboutAnswer("TO_BASE64(answer)"))
+	a.provider.Script(modeltest.Reply{Text: []string{"My"}, Finish: modelapi.FinishLength}, says("My ", "draft."))
+	for i, want := range []string{"my draft|length 10 5 0", "My draft.|stop 10 5 0"} {
+		a.run(alice, draftSQL(i))
+		a.answers(alice, i, want)
+	}
+}
+
 func TestGenerate_rewritesOnce(t *testing.T) {
 	t.Parallel()
 	var lost atomic.Bool
@@ -85,7 +96,8 @@ func TestGenerate_originalOutlivesARestartAndAFailure(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ insert, expression, meanwhile, prompt, left string }{
 		"rewritten": {draftSQL(1), "answer", "my draft", "Fix: my draft", "my draft"},
-		"replaced":  {draftSQL(1), "REVERSE(answer)", "one", "Fix: tfard ym", "my draft"},
+		"replaced":  {draftSQL(1), "id", "one", "Fix: 1", "my draft"},
+		"disguised": {draftSQL(1), "REVERSE(answer)", "my draft", "Fix: tfard ym", "my draft"},
 		"NULL":      {askSQL(1), "answer, '.'", "one", "Fix: .", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
