@@ -228,6 +228,16 @@ test("rows by table", async (t) => {
     });
   }
 
+  await run("make an inner join incomplete while they are unsent", async (db, device) => {
+    const view = await open(db, "SELECT n.id, n.text FROM notes n JOIN chats c ON c.id = n.chat WHERE c.id = 1 ORDER BY n.text", "a,b");
+    device.setOnline(false);
+    await queue(db, "INSERT INTO notes (chat, text) VALUES (1, 'd')");
+    await until(() => view.state.incomplete, "an incomplete result");
+    device.setOnline(true);
+    await view.shows("a,b,d");
+    await until(() => !view.state.incomplete, "a complete result");
+  });
+
   await run("are shared with a query over all groups, and go with the group", async (db, device) => {
     await inRoom("INSERT INTO app.notes (id, text) VALUES (1, 'of the room'), (2, 'gone')");
     await visit(db, device, all, "of the room,gone", room);

@@ -318,6 +318,7 @@ export class LocalLive extends Live {
     const stops = [
       session.tables.deletedResults.add((name) => name === this.name && this.storeAgain()),
       session.schemas.changes.add(() => this.storeAgain()), // with the table's new id and version
+      session.outbox.changes.add(() => this.waitsForServer && this.lacksWrites !== Boolean(this.shownIncomplete) && this.refresh()),
     ];
     this.stopWatching = () => stops.forEach((stop) => stop());
     if (!query || query.offset || query.counts) return;
@@ -419,7 +420,17 @@ export class LocalLive extends Live {
     const { rows, incomplete } = overlay && (optimistic || !this.isConnected)
       ? overlay.result(optimistic, { connected: this.isConnected, upToDate: this.uninterrupted }) : { rows: base, incomplete: false };
     if (overlay?.diverges && optimistic && this.isConnected) this.settle(overlay);
-    this.present(rows, { ...state, stored: this.restored !== undefined, ...(incomplete && { incomplete }) });
+    this.present(rows, { ...state, stored: this.restored !== undefined, ...((incomplete || this.lacksWrites) && { incomplete: true }) });
+  }
+
+  /** Whether only the server can apply a write to the result, as for an inner join or an aggregate. */
+  private get waitsForServer(): boolean {
+    return !this.link || this.link.overlay?.options.keyed === false;
+  }
+
+  /** Any unsent write counts, since the device doesn't know what a view reads or a procedure changes. */
+  private get lacksWrites(): boolean {
+    return this.waitsForServer && !this.isConnected && this.given.optimistic !== false && Boolean(this.session?.outbox.pending.length);
   }
 
   private present(rows: Row[], state: LiveState): void {
