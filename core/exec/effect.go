@@ -99,5 +99,6 @@ func (r *run) discardsValues(n *ast.AlterTable) bool {
 	}
 	origin := ddl.Origin{Now: r.x.Now(), MySQL: r.req.MySQL != nil}
 	next, work, err := ddl.Plan(t, redefinitions, origin)
-	return err != nil || work == ddl.CopyRows || next.NextColumn != t.NextColumn // a column is emptied
+	sameID := func(a, b ddl.Column) bool { return a.ID == b.ID } // a column with a new one is empty
+	return err != nil || work == ddl.CopyRows || !slices.EqualFunc(t.Columns, next.Columns, sameID)
 }

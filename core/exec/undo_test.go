@@ -45,6 +45,7 @@ func TestUndo_statementsBeyondRows(t *testing.T) {
 		"CREATE TABLE chat.t (id INT PRIMARY KEY, a INT, price DECIMAL(9, 2), at TIMESTAMP)")...)
 	for i, c := range []struct{ sql, warning, refusal string }{
 		{sql: "SHOW TABLES IN chat"},
+		{sql: "ALTER TABLE chat.t MODIFY price DECIMAL(12, 2)", warning: "ALTER TABLE"},
 		{sql: "CREATE INDEX i ON chat.t (at)", warning: "CREATE INDEX"},
 		{sql: "ALTER TABLE chat.t CHANGE a b BIGINT", warning: "ALTER TABLE"},
 		{sql: "ALTER GROUP 'room' DROP MEMBER 'bob'", warning: "ALTER GROUP"},
@@ -68,6 +69,15 @@ func TestUndo_statementsBeyondRows(t *testing.T) {
 		}
 	}
 	h.wantWarning(root, "", "", undoA)
+}
+
+func TestUndo_underAPolicyThatCounts(t *testing.T) {
+	h := newHistoryFixture(t, "CREATE TABLE chat.t (id INT PRIMARY KEY, pin BOOLEAN) WITH (HISTORY = '1d')",
+		"CREATE POLICY one ON chat.t CHECK (NOT NEW.pin OR (SELECT COUNT(*) FROM t WHERE pin) < 1)")
+	h.write(alice, "", "INSERT INTO chat.t VALUES (1, TRUE), (2, FALSE)")
+	h.write(alice, "a", "UPDATE chat.t SET pin = NOT pin")
+	h.wantWarning(alice, "", "", undoA)
+	h.Want(alice, "1", "SELECT id FROM chat.t WHERE pin")
 }
 
 func TestUndo_afterACrashDuringADrop(t *testing.T) {

@@ -134,6 +134,8 @@ func (s *restoration) writeAll(groups [][]*history.Reversal) error {
 			if !deletions && len(targets[i].def.Policies()) > 0 {
 				env.Pending = overlay(pending, &s.set)
 				s.x.TickBytes(env.Pending.Bytes())
+				// The table then passes through states that its policies have allowed.
+				rows = slices.SortedStableFunc(slices.Values(rows), history.NewestFirst)
 			}
 			err := s.withWriter(targets[i], func(w *writer) error { return s.write(w, rows, deletions) })
 			if env.Pending = pending; err != nil {

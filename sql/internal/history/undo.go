@@ -39,6 +39,9 @@ type Reversal struct {
 	after []value.Value
 }
 
+// NewestFirst orders reversals against the order of the label's changes.
+func NewestFirst(a, b *Reversal) int { return cmp.Compare(b.changedAt, a.changedAt) }
+
 // TableName returns the name by which the caller refers to the row's table.
 func (r *Reversal) TableName(f *expr.Frame) string { return tableName(f, r.Table, r.Owner) }
 
