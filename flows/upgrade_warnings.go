@@ -14,7 +14,13 @@ import (
 // upgradeWarnings returns the rows of system.upgrade_warnings for flows.
 func (s *Service) upgradeWarnings(ctx context.Context, flows []*Flow) (rows [][]value.Value) {
 	for _, f := range flows {
-		if effects, fails := s.changesSince02(ctx, f); len(effects) > 0 {
+		effects, fails := s.changesSince02(ctx, f)
+		if !fails && strings.Contains(f.When, "||") { // core/listing looks at the steps
+			if err := s.checkStored(ctx, f); err != nil {
+				effects, fails = []string{fault.From(err).Message}, true
+			}
+		}
+		if len(effects) > 0 {
 			rows = append(rows, []value.Value{result.Text("flow"), result.Text(f.FullName()),
 				value.NewBool(fails), result.Text(strings.Join(effects, "; ")), value.NullValue})
 		}
@@ -41,9 +47,7 @@ func (s *Service) changesSince02(ctx context.Context, f *Flow) (effects []string
 		}
 		texts = append(texts, queriesOf(step)...)
 	}
-	v := f.Version
-	v.Steps = slices.Clone(v.Steps) // check may name them
-	if err := s.check(ctx, f, &v); err != nil {
+	if err := s.checkStored(ctx, f); err != nil {
 		return []string{fault.From(err).Message}, true
 	}
 	columns := s.columnsInReach(f)
@@ -52,6 +56,13 @@ func (s *Service) changesSince02(ctx context.Context, f *Flow) (effects []string
 	}
 	slices.Sort(effects)
 	return slices.Compact(effects), false
+}
+
+// checkStored returns the error with which this release would refuse to create a flow.
+func (s *Service) checkStored(ctx context.Context, f *Flow) error {
+	v := f.Version
+	v.Steps = slices.Clone(v.Steps) // check may name them
+	return s.check(ctx, f, &v)
 }
 
 // columnsInReach returns the columns of the tables whose names occur in a flow.

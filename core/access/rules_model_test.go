@@ -30,7 +30,7 @@ var (
 type modelWrite struct {
 	old, new *modelRow
 	grantee  string
-	before   map[int]modelRow
+	before   map[int]modelRow // with the statement's earlier rows
 }
 
 var modelConditions = map[string]func(w modelWrite) bool{
@@ -128,7 +128,7 @@ func (m *rulesModel) need(privilege string, columns ...string) {
 
 func (m *rulesModel) check(event string, old, next *modelRow) {
 	for _, p := range m.policies {
-		if slices.Contains(p.events, event) && slices.Contains(p.grantees, m.grantee) && !p.holds(modelWrite{old, next, m.grantee, m.before}) {
+		if slices.Contains(p.events, event) && slices.Contains(p.grantees, m.grantee) && !p.holds(modelWrite{old, next, m.grantee, m.next}) {
 			m.refuse(fault.PermissionDenied)
 		}
 	}
@@ -169,9 +169,10 @@ func (m *rulesModel) replace(row modelRow) {
 			m.need("UPDATE", "b")
 		}
 		m.check("UPDATE", &old, &row)
-		m.remove(row.id)
+		m.check("DELETE", &old, nil)
 	}
-	m.insert(row)
+	m.check("INSERT", nil, &row)
+	m.next[row.id] = row
 }
 
 // insertStatement returns a random statement that inserts, and decides it.
@@ -238,13 +239,13 @@ func (m *rulesModel) statement() (route, sql string) {
 		}
 	case "update all":
 		m.need("UPDATE", "b")
-		for id := range m.before {
+		for _, id := range slices.Sorted(maps.Keys(m.before)) {
 			m.update(id, func(r *modelRow) { r.b = row.b })
 		}
 		return route, "UPDATE app.t SET b = '" + row.b + "'"
 	case "increment":
 		m.need("UPDATE", "a")
-		for id := range m.before {
+		for _, id := range slices.Sorted(maps.Keys(m.before)) {
 			m.update(id, func(r *modelRow) { r.a = (r.a + 1) % 4 })
 		}
 		sql = "UPDATE app.t SET a = (a + 1) % 4"
@@ -258,7 +259,7 @@ func (m *rulesModel) statement() (route, sql string) {
 		sql = "DELETE FROM app.t" + where
 	case "delete all":
 		m.need("DELETE")
-		for id := range m.before {
+		for _, id := range slices.Sorted(maps.Keys(m.before)) {
 			m.remove(id)
 		}
 		return route, "DELETE FROM app.t"

@@ -151,7 +151,7 @@ func TestMySQLExact_definitionsIgnoreTheConnection(t *testing.T) {
 	f.Close()
 	f.Open()
 	f.Want(root, f.Rows(root, "SELECT 1"), "SELECT id FROM app.v")
-	f.Want(root, f.Rows(root, "SELECT 0"), byTest)
+	f.Want(root, f.Rows(root, "SELECT 1"), byTest)
 	f.Fails(root, fault.CheckViolation, "INSERT INTO app.u (id) VALUES (1)")
 }
 

@@ -1,13 +1,16 @@
 package listing
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedsql"
 	"github.com/kalamdb/kalamdb-go/internal/dependant"
 	"github.com/kalamdb/kalamdb-go/internal/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -52,7 +55,28 @@ func (r *Rows) upgradeWarnings(ctx context.Context) (rows [][]value.Value, err e
 			add("policy", p.Name, nil, engine.BindPolicy(ctx, r.by.Catalog, t, &p).Err, "")
 		}
 	}
-	return rows, ctx.Err()
+	return r.appendPipesWarnings(ctx, engine, rows)
+}
+
+// appendPipesWarnings adds the views, procedures, flows and topics that use || on text.
+func (r *Rows) appendPipesWarnings(
+	ctx context.Context, engine definitionReviewer, rows [][]value.Value,
+) ([][]value.Value, error) {
+	tables := r.by.Catalog
+	bind := func(ns ident.NamespaceID, sql string) dependant.Binding {
+		return engine.BindStored(ctx, tables, ns, sql)
+	}
+	parts, err := storedsql.Bind(ctx, r.DB, r.by.ID, tables, r.Flows(), bind)
+	for _, p := range parts {
+		kind, name, _ := strings.Cut(p.Object, " ")
+		listed := func(row []value.Value) bool { return row[0].Str() == kind && row[1].Str() == name }
+		if p.Err != nil && strings.Contains(p.Err.Error(), sqlchanges.PipesOnText) &&
+			!slices.ContainsFunc(rows, listed) {
+			rows = append(rows, []value.Value{result.Text(kind), result.Text(name),
+				value.NewBool(kind != "view"), result.Text(sqlchanges.PipesOnText), value.NullValue})
+		}
+	}
+	return rows, cmp.Or(err, ctx.Err())
 }
 
 // definitionReviewer is the part of the query engine that finds doubtful definitions.
@@ -60,6 +84,7 @@ type definitionReviewer interface {
 	CheckDoubts(context.Context, *ddl.Table, *ddl.Check) ([]string, error)
 	ColumnDoubts(ctx context.Context, t *ddl.Table, position int) ([]string, error)
 	BindPolicy(context.Context, *catalog.Snapshot, *ddl.Table, *ddl.Policy) dependant.Binding
+	BindStored(context.Context, *catalog.Snapshot, ident.NamespaceID, string) dependant.Binding
 }
 
 // changesSince02 describes what may have changed for a CHECK of release 0.2. One of 0.3 can't be

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -12,7 +13,7 @@ var redefineAdvice = map[string]string{
 	"check":  "Review it, then define it again, which also verifies the existing rows:",
 	"column": "Review it in SHOW CREATE TABLE, then change its expression, or drop and add it.",
 	"index":  "Review it in SHOW CREATE TABLE, then drop it and create it again.",
-	"policy": "Create a corrected policy under another name, then drop this one.",
+	"topic":  "Drop that source of the topic, and add it with a corrected condition.",
 	"flow":   "Review its definition in system.flows, then send it as CREATE OR REPLACE FLOW.",
 }
 
@@ -25,7 +26,8 @@ func oldDefinitions(ctx context.Context, s *Server) (found []Finding, err error)
 	}
 	for _, r := range rows {
 		kind, name, message := r[0], r[1], r[3]
-		f := Finding{Urgency: Soon, SQL: r[4], Do: redefineAdvice[kind],
+		f := Finding{Urgency: Soon, SQL: r[4],
+			Do: cmp.Or(redefineAdvice[kind], "Correct it with CREATE OR REPLACE."),
 			What: fmt.Sprintf("The %s %s is from an earlier release and may not do what you expect: %s.",
 				kind, name, message)}
 		if r[2] == "true" {

@@ -507,9 +507,9 @@ var systemTables = []*ddl.Table{
 	systemTable(system.UpgradeWarnings, "Definitions from earlier releases that now fail, may have "+
 		"changed their meaning, or still guess where a conversion fails. Defining one again removes "+
 		"it from the list.", 2,
-		columnDef{"kind", value.Text, "check, column, index, policy or flow"},
-		columnDef{"name", value.Text, "namespace.table.name, or namespace.flow"},
-		columnDef{"fails", value.Bool, "whether the table's writes or the flow's runs now fail"},
+		columnDef{"kind", value.Text, "check, column, index, policy, view, procedure, flow or topic"},
+		columnDef{"name", value.Text, "namespace.table.name, or namespace.name"},
+		columnDef{"fails", value.Bool, "whether its writes, calls or runs now fail"},
 		columnDef{"message", value.Text, "what to review"},
 		columnDef{"statement", value.Text, "for a check, the statement that defines it again"}),
 	systemTable(system.Usage, "Space that each user or group uses in each table. Callers see their "+

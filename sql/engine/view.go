@@ -27,6 +27,9 @@ func (e *Engine) CompileView(ctx context.Context, v *ddl.View, env *result.Env) 
 	if err != nil {
 		return err
 	}
+	if len(written.Warnings) > 0 {
+		return expr.Mismatch("%s", written.Warnings[0])
+	}
 	if err := nameViewColumns(v, written.Columns); err != nil {
 		return err
 	}

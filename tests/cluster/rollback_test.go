@@ -36,14 +36,18 @@ func TestUpgrade_storedExpressions(t *testing.T) {
 	testkit.Must(t, root, `CREATE NAMESPACE app; CREATE USER 'ann';
 		CREATE TABLE app.t (id INT PRIMARY KEY, s TEXT, n INT AS (CAST(s AS SIGNED)), a TEXT AS (CONVERT(s USING ascii)), sound INT AS (id + 1),
 			INDEX by_day ((CAST(s AS DATE))), CONSTRAINT piped CHECK (s LIKE '%' || 'x'), CONSTRAINT sound CHECK (id > 0));
-		CREATE POLICY own ON app.t CHECK (s LIKE '%' || CURRENT_USER()); INSERT INTO app.t (id, s) VALUES (1, '7é')`)
+		CREATE POLICY own ON app.t CHECK (s LIKE '%' || CURRENT_USER()); INSERT INTO app.t (id, s) VALUES (1, '7é');
+		CREATE VIEW app.v AS SELECT s || 'x' AS s FROM app.t; CREATE PROCEDURE app.p() DO (SELECT s || 'x' FROM t);
+		CREATE FLOW app.f ON RUN DO (UPDATE t SET s = s || 'x'); CREATE FLOW app.g ON DELETE OF app.t WHEN OLD.s || 'x' DO (SELECT 1)`)
 	stop()
 
 	root, _ = start(current)
 	testkit.Must(t, root, "ALTER TABLE app.t MODIFY n INT AS (CAST(s AS SIGNED)) COMMENT 'same'; INSERT INTO app.t (id, s) VALUES (2, '7é')")
 	testkit.WantRows(t, root, "SELECT GROUP_CONCAT(n, ' ', a) FROM app.t WHERE CAST(s AS DATE) IS NULL", []string{"7 7é,7 7é"})
 	testkit.WantRows(t, root, "SELECT GROUP_CONCAT(kind, ' ', name, IF(fails, '!', '') ORDER BY kind, name) FROM system.upgrade_warnings",
-		[]string{"check app.t.piped,column app.t.a,column app.t.n,index app.t.by_day,policy app.t.own!"})
+		[]string{"check app.t.piped,column app.t.a,column app.t.n,flow app.f!,flow app.g!,index app.t.by_day," +
+			"policy app.t.own!,procedure app.p!,view app.v"})
+	testkit.WantCode(t, root, "DELETE FROM app.t WHERE CAST(s AS DATE) IS NULL", "TYPE_MISMATCH")
 	testkit.WantCode(t, root, "EXECUTE AS USER 'ann' (INSERT INTO app.t (id, s) VALUES (1, 'bob'))", "TYPE_MISMATCH")
 }
 

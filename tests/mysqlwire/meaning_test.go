@@ -46,7 +46,7 @@ func TestMeaning_isTheSameOverEveryProtocol(t *testing.T) {
 			from := " FROM " + table + " WHERE " + condition
 			live := exchange(t, socket, map[string]any{"type": "subscribe", "subscription": map[string]any{"id": "s", "sql": "SELECT id" + from}},
 				"initial_data_batch")
-			exchange(t, socket, map[string]any{"type": "unsubscribe", "subscription_id": "s"}, wire.TypeUnsubscribed)
+			exchange(t, socket, map[string]any{"type": "unsubscribe", "subscription_id": "s"}, "unsubscribed")
 			overHTTP, overMySQL := s.MustSQL(t, servertest.Root(), "SELECT id"+from)[0].Rows, firstRow(t, db, "SELECT COUNT(*)"+from)[0]
 			if len(overHTTP) != want || overMySQL != strconv.Itoa(want) || len(live.Rows) != want || live.Type == "error" {
 				t.Errorf("%s: want %d rows; HTTP has %d, MySQL %s, and the live query %s", from, want, len(overHTTP), overMySQL, live.Raw)

@@ -11,8 +11,8 @@ import (
 const MixedTable = `CREATE TABLE mixed (id INT PRIMARY KEY, n VARCHAR(40), d VARCHAR(40),
 	m VARCHAR(40), j JSON, at DATETIME(6), num DOUBLE, due DATETIME(6), txt VARCHAR(200))`
 
-// dirtyValues has the values for the columns n, d, m and j. The first three of each are valid. None has
-// exactly two bytes after a number, such as '1,5', which MySQL 8.4 overlooks in a VARCHAR column.
+// dirtyValues has the values for the columns n, d, m and j. The first three of each are valid.
+// None has exactly two bytes after a number, such as '1,5', which MySQL 8.4 overlooks in a VARCHAR.
 var dirtyValues = map[string][]string{
 	"n": {"'12'", "'2'", "' 7'", "'0'", "'-3'", "'1.25'", "'abc'", "'12x'", "'1,500'", "'true'"},
 	"d": {"'2026-01-31'", "'2024-02-29'", "'2026-03-01 12:30:45'", "'31/12/2026'", "'2026-02-30'",

@@ -196,6 +196,23 @@ func (t *table) column(name string) *tablescan.Column {
 	return nil
 }
 
+// noteOldDefinitions names the definitions that become stricter when the script creates them again.
+func (d *dumper) noteOldDefinitions(ctx context.Context) error {
+	found, err := d.Client.Query(ctx, "SELECT kind, name, message FROM system.upgrade_warnings "+
+		"WHERE kind NOT IN ('procedure', 'flow', 'topic') AND SUBSTRING_INDEX(name, '.', 1) = ?",
+		strings.ToLower(d.Namespace))
+	if fault.Is(err, fault.TableNotFound) { // a server before release 0.4
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, row := range found.Rows {
+		d.note("Loading may fail at the %s %s, which is from an earlier release: %s. Correct it as "+
+			"kalam doctor says, or use a backup.", row.Text(0), row.Text(1), row.Text(2))
+	}
+	return nil
+}
+
 func (d *dumper) write(ctx context.Context) error {
 	d.printf("-- KalamDB dump. It is complete only if its last line says so.\n")
 	d.note("Left out: accounts, the members of groups, files, procedures, flows, topics, " +
@@ -214,6 +231,9 @@ func (d *dumper) write(ctx context.Context) error {
 				d.note("The FILE column %s.%s becomes text, with the ids of the files.", t.name, c.Name)
 			}
 		}
+	}
+	if err := d.noteOldDefinitions(ctx); err != nil {
+		return err
 	}
 	var target dialect = &native{dumper: d}
 	if d.MySQL {

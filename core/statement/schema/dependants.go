@@ -9,8 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedsql"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/dependant"
@@ -33,12 +32,6 @@ import (
 type storedBinder interface {
 	BindStored(context.Context, *catalog.Snapshot, ident.NamespaceID, string) dependant.Binding
 	BindPolicy(context.Context, *catalog.Snapshot, *ddl.Table, *ddl.Policy) dependant.Binding
-}
-
-// flowBinder is implemented by the service that runs flows and topics.
-type flowBinder interface {
-	BindDependants(context.Context, session.Identity, *catalog.Snapshot,
-		func(ident.NamespaceID, string) dependant.Binding) []dependant.Part
 }
 
 type changeFunc = func(context.Context, *statement.Call) (string, error)
@@ -93,30 +86,12 @@ func (s *Schema) bindDependants(
 		}
 		return binder.BindStored(ctx, tables, ns, sql)
 	}
-	rights := &access.Rights{ID: id, Catalog: tables}
-	for _, n := range tables.Namespaces() {
-		for _, v := range rights.Views(n) {
-			bound.parts = append(bound.parts, dependant.Part{Object: "view " + v.FullName(),
-				Key: fmt.Sprint(v.Since), Remedy: "replace or drop the view",
-				Binding: bind(v.Namespace, v.Query)})
-		}
-	}
+	var flows any
 	if s.Rewriter != nil {
-		if flows, ok := s.Rewriter.Followers().(flowBinder); ok {
-			bound.parts = append(bound.parts, flows.BindDependants(ctx, id, tables, bind)...)
-		}
+		flows = s.Rewriter.Followers()
 	}
-	v := s.Tables.DB.View()
-	defer v.Release()
-	err := catalog.KeptProcedures.Each(s.Tables.DB, v, func(decode func(any) error) error {
-		var d procedure.Definition
-		if err := decode(&d); err != nil {
-			return err
-		}
-		bound.parts = append(bound.parts, d.Bind(tables, bind)...)
-		return ctx.Err()
-	})
-	if err != nil {
+	parts, err := storedsql.Bind(ctx, s.Tables.DB, id, tables, flows, bind)
+	if bound.parts = append(bound.parts, parts...); err != nil {
 		return bound, err
 	}
 	webhooks, err := s.bindWebhooks(bound.parts)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -69,7 +70,7 @@ func (o *output) fill(ctx context.Context, res *engine.Result, maxRows int) erro
 		return errNoTransactions
 	}
 	o.kind, o.Message = res.Kind, res.Message
-	defer func() { o.Warnings = res.Warnings }() // reading the rows can add some
+	defer func() { o.Warnings = slices.Concat(res.Warnings, o.Warnings) }() // rows can add to both
 	if res.Kind.Info().Class == dialect.Write {
 		o.AffectedRows = new(res.Affected)
 	}

@@ -47,6 +47,9 @@ func (b *binder) ofWidth(row []*expr.Expr, width int) []*expr.Expr {
 
 func (b *binder) compare(op expr.Cmp, x, y *expr.Expr) *expr.Expr {
 	b.checkOperands(x, y)
+	if b.policyOf != nil && expr.OrdersLabels(op, x.Type, y.Type) {
+		return b.labelOrderInPolicy(op, x, y)
+	}
 	return b.Compare(op, x, y)
 }
 

@@ -28,7 +28,11 @@ func (b *binder) indexedExprs(s *scope) (list []indexedExpr) {
 		if !c.ForIndex || b.Err() != nil {
 			continue
 		}
+		b.Doubts = nil
 		e, column := b.storedExpr(c, t.Def, s), t.Columns[i]
+		if b.Strict && b.Doubts != nil { // an index from release 0.4 may hold guesses
+			continue
+		}
 		if e != nil && !column.Type.Collation.Exact() {
 			e = b.InConnection(e)
 		}

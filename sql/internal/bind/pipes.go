@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
@@ -11,8 +12,6 @@ import (
 // In PostgreSQL and SQLite, || joins text. Here it is OR, so fact LIKE '%' || $1 is true for every
 // row. MySQL notices that only when it converts text that is not a number. We go by the types of
 // the two neighbors, so that the outcome depends neither on the values nor on which are evaluated.
-
-const pipesAdvice = "|| means OR and does not join text; use CONCAT(a, b), or OR for conditions"
 
 // watchPipes makes binder.condition record the operands beside each ||.
 func (b *binder) watchPipes(pipes []syntax.Pipes) {
@@ -31,23 +30,26 @@ func (b *binder) checkPipes(pipes []syntax.Pipes) {
 		switch x, y := b.pipeOperands[p.Left], b.pipeOperands[p.Right]; {
 		case b.Err() != nil || !joinsText(x, y) && !joinsText(y, x):
 		case b.Legacy:
-			b.Doubt(pipesAdvice)
+			b.Doubt(sqlchanges.PipesOnText)
 		case b.Strict || b.Stored && b.inView == nil && b.defining == nil:
-			b.fail(p.Pos, expr.Mismatch(pipesAdvice))
-		case !slices.Contains(b.out.Warnings, pipesAdvice):
-			b.out.Warnings = append(b.out.Warnings, pipesAdvice)
+			b.fail(p.Pos, expr.Mismatch(sqlchanges.PipesOnText))
+		case !slices.Contains(b.out.Warnings, sqlchanges.PipesOnText):
+			b.out.Warnings = append(b.out.Warnings, sqlchanges.PipesOnText)
 		}
 	}
 }
 
 // joinsText reports whether an operand of || is not a condition. A number or NULL counts as one
-// unless the other operand has text, as in name = 'user-' || id.
+// unless the other operand has text, as in name = 'user-' || id, or it is a plain value beside a
+// comparison, as in id = 1 || 2.
 func joinsText(operand, other *expr.Expr) (joins bool) {
 	switch t := operand.Type; {
 	case t.Kind == value.Bool:
 		return false
 	case !t.IsNumber() && t.Kind != value.Null && !operand.Hex:
 		return true
+	case other.Op == expr.OpCompare && (operand.Op == expr.OpArg || operand.Op == expr.OpColumn):
+		joins = t.IsNumber() && t.Kind != value.Int8 && t.Kind != value.Uint8 // a TINYINT may be a flag
 	}
 	other.Walk(func(e *expr.Expr) bool {
 		joins = joins || e.Type.Kind == value.Text

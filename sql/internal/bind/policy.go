@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -57,4 +58,19 @@ func (b *binder) policyRow(def *ddl.Table, name string, withSystemColumns bool) 
 			expr: expr.Column(first+i, columnType(def, i, c), name+"."+c.Name, false)})
 	}
 	return src
+}
+
+// labelOrderInPolicy fails where the corrected order of an ENUM's labels differs from that of
+// release 0.4, so that no policy admits more than it did.
+func (b *binder) labelOrderInPolicy(op expr.Cmp, x, y *expr.Expr) *expr.Expr {
+	agreed := func(f *expr.Frame, now, before value.Value) value.Value {
+		if now != before {
+			return f.Fail(expr.Mismatch("the order of the ENUM's labels depends on their case or " +
+				"accents; list them with IN, or add COLLATE"))
+		}
+		return now
+	}
+	oldX, oldY, domain := b.Comparable(x, y)
+	return expr.Call(&expr.Func{Name: "label order", Binary: agreed}, expr.Bool,
+		b.Compare(op, x, y), expr.Comparison(op, oldX, oldY, domain))
 }

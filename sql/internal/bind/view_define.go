@@ -18,6 +18,8 @@ type ViewDefinition struct {
 	// Columns have the names that the query gives them, and their current types.
 	Columns []ddl.Column
 	Sources []ddl.ViewSource
+	// Warnings are those that a query of the view would get.
+	Warnings []string
 
 	view  *ddl.View
 	text  *syntax.Text
@@ -43,7 +45,7 @@ func View(
 		return d
 	}
 	q := b.query(st.Query, nil, false)
-	if b.out.Locks {
+	if d.Warnings = b.out.Warnings; b.out.Locks {
 		b.fail(0, unsupported("a view cannot lock rows; put FOR UPDATE in the query that reads it"))
 	}
 	for i, out := range b.outputs(q.columns, false) {

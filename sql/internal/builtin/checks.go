@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"math"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -9,15 +10,27 @@ import (
 )
 
 // argumentChecks has the checks of the first arguments of adapted functions, other than those in
-// numberArgs. As in MySQL, some functions return NULL without failing, such as FROM_BASE64.
+// numberArgs. MySQL lets some of these return NULL, such as CONVERT_TZ for a misspelled zone, but
+// that would overwrite a value just as a failed cast does.
 var argumentChecks = map[string][]expr.Check{
-	"addtime": {expr.CheckTime, expr.CheckTime}, "subtime": {expr.CheckTime, expr.CheckTime},
-	"microsecond": {expr.CheckTime}, "time": {expr.CheckTime}, "time_to_sec": {expr.CheckTime},
-	"convert_tz": {checkHasDate}, "timestamp": {checkHasDate, expr.CheckTime}, "week": {checkHasDate},
-	"maketime": {checkFitsTime(microsPerHour)}, "sec_to_time": {checkFitsTime(microsPerSecond)},
-	"inet_aton": {checkAddress}, "inet_ntoa": {checkAddress},
-	"inet6_aton": {checkAddress}, "inet6_ntoa": {checkAddress},
-	"unhex": {expr.IfNull("is not hexadecimal")},
+	"addtime":     {expr.CheckTime, checkAddedTime},
+	"subtime":     {expr.CheckTime, checkAddedTime},
+	"timestamp":   {checkHasDate, checkAddedTime},
+	"microsecond": {expr.CheckTime},
+	"time":        {expr.CheckTime},
+	"time_to_sec": {expr.CheckTime},
+	"week":        {checkHasDate},
+	"convert_tz":  {checkHasDate, checkZone, checkZone},
+	"makedate":    {expr.IfNull("and this day of the year are not a valid date")},
+	"maketime":    {checkFitsTime(microsPerHour), expr.IfNull("or the seconds are not from 0 to 59")},
+	"sec_to_time": {checkFitsTime(microsPerSecond)},
+	"inet_aton":   {checkAddress},
+	"inet_ntoa":   {checkAddress},
+	"inet6_aton":  {checkAddress},
+	"inet6_ntoa":  {checkAddress},
+	"conv":        {checkHasDigits},
+	"unhex":       {expr.IfNull("is not hexadecimal")},
+	"from_base64": {expr.IfNull("is not valid base64")},
 }
 
 // withChecks adds the checks of its arguments to a call of an adapted function.
@@ -46,6 +59,37 @@ func checkHasDate(arg, result value.Value) string {
 		return ""
 	}
 	return expr.CheckDate(arg, function.Date(arg))
+}
+
+func checkAddedTime(arg, result value.Value) string {
+	if result.IsNull() && !function.Date(arg).IsNull() {
+		return "has a date, so it can't be added to a time"
+	}
+	return expr.CheckTime(arg, result)
+}
+
+func checkZone(arg, _ value.Value) string {
+	if _, known := function.Zone(function.Text(arg)); !known {
+		return "is not a time zone, such as '+02:00' or 'Europe/Paris'"
+	}
+	return ""
+}
+
+// checkHasDigits is the check of CONV, which stops at the first character that is not a digit.
+func checkHasDigits(arg, result value.Value) string {
+	if result.Str() == "0" && !strings.HasPrefix(strings.TrimLeft(function.Text(arg), " +-"), "0") {
+		return "is not a number in this base"
+	}
+	return ""
+}
+
+// checkedLogarithm makes a logarithm check that it has a result.
+func checkedLogarithm(d Def) Def {
+	build := d.Build
+	d.Build = func(b *expr.Builder, args []*expr.Expr) *expr.Expr {
+		return b.Checked(build(b, args), len(args)-1, expr.IfNull("has no logarithm in this base"))
+	}
+	return d
 }
 
 // checkFitsTime returns the check of a number of units, each of so many microseconds.

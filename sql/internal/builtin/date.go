@@ -165,6 +165,9 @@ func buildTimeDiff(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	call := expr.Call(&expr.Func{Name: "timediff", Binary: timeDiff}, expr.Time, args...)
 	call = b.Checked(b.Checked(call, 0, expr.CheckTime), 1, expr.CheckTime)
 	return b.Checked(call, 0, func(_, result value.Value) string {
+		if result.IsNull() {
+			return "can't be compared with the other argument of TIMEDIFF"
+		}
 		if max(result.Int(), -result.Int()) == maxTimeMicros {
 			return "is too far from the other time for TIMEDIFF (TIMESTAMPDIFF has no limit)"
 		}
@@ -281,7 +284,13 @@ func buildExtract(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 const maxUnixMicros = 32_536_771_200*microsPerSecond - 1
 
 func buildFromUnixTime(b *expr.Builder, args []*expr.Expr) *expr.Expr {
-	at := unaryCall("from_unixtime", expr.DateTime, intervalAmount(b, args[0], "SECOND"),
+	amount := b.Checked(intervalAmount(b, args[0], "SECOND"), 0, func(_, micros value.Value) string {
+		if micros.IsNull() || micros.Int() < 0 || micros.Int() > maxUnixMicros {
+			return "is out of range for FROM_UNIXTIME, which takes seconds since 1970"
+		}
+		return ""
+	})
+	at := unaryCall("from_unixtime", expr.DateTime, amount,
 		func(_ *expr.Frame, micros value.Value) value.Value {
 			if micros.Int() < 0 || micros.Int() > maxUnixMicros {
 				return value.NullValue

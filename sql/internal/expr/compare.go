@@ -177,18 +177,23 @@ func (e *Expr) IndexOperand(op Cmp) (operand *Expr, approximate bool) {
 
 // ComparableBy converts two operands to the domain in which op compares them.
 func (b *Builder) ComparableBy(op Cmp, x, y *Expr) (*Expr, *Expr, Domain) {
-	ordersLabels := func(enum, text Type) bool {
-		return op&Ne != 0 && op != Ne && enum.Labels != nil && !enum.Collation.Exact() &&
-			text.isPlainText()
-	}
 	switch {
-	case !ordersLabels(x.Type, y.Type) && !ordersLabels(y.Type, x.Type):
+	case !OrdersLabels(op, x.Type, y.Type):
 	case b.Legacy:
 		b.Doubt("<, > and BETWEEN ignore the collation of an ENUM")
 	default:
 		x, y = b.Label(x), b.Label(y)
 	}
 	return b.Comparable(x, y)
+}
+
+// OrdersLabels reports whether op orders text and an ENUM that has a collation. Before release 0.5,
+// that was done with the operands of Comparable, which ignores the collation's order.
+func OrdersLabels(op Cmp, x, y Type) bool {
+	if x.Labels == nil {
+		x, y = y, x
+	}
+	return op&Ne != 0 && op != Ne && x.Labels != nil && !x.Collation.Exact() && y.isPlainText()
 }
 
 // Label converts an ENUM to text of the same collation, and leaves other types alone.
