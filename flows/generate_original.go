@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/modelapi"
 )
@@ -56,13 +57,14 @@ func (g *generation) start(ctx context.Context, id session.Identity) (err error)
 }
 
 // detectRewrite selects the messages again once the column is empty. If they differ, the query has
-// read the original in a form that containsText can't recognize, such as JSON, so it is put back.
+// read the original in a form that containsText can't recognize, such as base64, so it is put back.
 func (g *generation) detectRewrite(ctx context.Context, id session.Identity) error {
 	messages := g.History
 	g.History = nil
 	failed := g.selectMessages(ctx, id) != nil // as when nothing is left to answer
-	sameText := func(a, b modelapi.Message) bool { return a.Text == b.Text }
-	g.Rewrites = failed || !slices.EqualFunc(messages, g.History, sameText)
+	// Only by length, since a message may have the current time.
+	sameSize := func(a, b modelapi.Message) bool { return len(a.Text) == len(b.Text) }
+	g.Rewrites = failed || !slices.EqualFunc(messages, g.History, sameSize)
 	if g.History = messages; !g.Rewrites {
 		return nil
 	}
@@ -84,28 +86,39 @@ func (g *generation) classifyOriginal() {
 	case g.History[last].Role == modelapi.RoleAssistant:
 		g.History = slices.Delete(g.History, last, last+1)
 	default:
-		g.Rewrites = containsText(g.History, *g.Original)
+		g.Rewrites = g.bindsOriginal() || containsText(g.History, *g.Original)
 	}
 }
 
-// containsText reports whether a message has the beginning or the end of a text. It compares only
-// letters and digits, since a query may have shortened or reformatted the text.
+// bindsOriginal reports whether MESSAGES gets the original as a value, such as NEW.body.
+func (g *generation) bindsOriginal() bool {
+	_, params, err := g.stream.bindStatement(g.run, g.Messages) // the query has reported any error
+	isOriginal := func(v value.Value) bool { return v.Str() == *g.Original }
+	return err == nil && slices.ContainsFunc(params, isOriginal)
+}
+
+// containsText reports whether a message has the beginning or the end of a text, which an earlier
+// step may have shortened or reformatted. A short text must be there with its punctuation, or a
+// placeholder such as "Thinking..." would match ordinary words.
 func containsText(messages []modelapi.Message, text string) bool {
 	const sampleBytes = 32
-	normalize := lettersAndDigits
-	if normalize(text) == "" {
-		normalize = strings.TrimSpace
+	text = jsonUnescaper.Replace(strings.TrimSpace(text))
+	normalize, letters := lettersAndDigits, len(lettersAndDigits(text))
+	if letters < sampleBytes {
+		normalize = strings.ToLower
 	}
 	text = normalize(text)
 	n := min(len(text), sampleBytes)
-	return n > 0 && slices.ContainsFunc(messages, func(m modelapi.Message) bool {
-		if m.Role == modelapi.RoleAssistant && n < sampleBytes { // the placeholder of another answer
+	return letters > 0 && slices.ContainsFunc(messages, func(m modelapi.Message) bool {
+		if m.Role == modelapi.RoleAssistant && letters < sampleBytes { // another answer's placeholder
 			return false
 		}
-		sent := normalize(m.Text)
+		sent := normalize(jsonUnescaper.Replace(m.Text))
 		return strings.Contains(sent, text[:n]) || strings.Contains(sent, text[len(text)-n:])
 	})
 }
+
+var jsonUnescaper = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`)
 
 func lettersAndDigits(text string) string {
 	return strings.Map(func(r rune) rune {

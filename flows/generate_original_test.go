@@ -62,14 +62,26 @@ func TestGenerate_rewrite(t *testing.T) {
 	a.wantPrompts(7, "Fix: my draft")
 }
 
-func TestGenerate_rewriteOfAnEncodedText(t *testing.T) {
+// An answer that is cut off replaces a placeholder, but not a text that the model was sent.
+func TestGenerate_recognizesARewrite(t *testing.T) {
 	t.Parallel()
-	a, alice := openAssistant(t, 0, nil), user("alice")
-	a.run(root, aboutAnswer("TO_BASE64(answer)"))
-	a.provider.Script(modeltest.Reply{Text: []string{"My"}, Finish: modelapi.FinishLength}, says("My ", "draft."))
-	for i, want := range []string{"my draft|length 10 5 0", "My draft.|stop 10 5 0"} {
-		a.run(alice, draftSQL(i))
-		a.answers(alice, i, want)
+	for _, c := range []struct{ original, expression, left string }{
+		{"my draft", "TO_BASE64(answer)", "my draft"},
+		{"my draft", "LEFT(NEW.answer, 4)", "my draft"},
+		{"milk\neggs", "JSON_QUOTE('Milk\neggs')", "milk\neggs"},
+		{"...", "'hmm... why'", "My"},
+		{"Thinking...", "'I was thinking of Rome', DATE_FORMAT(NOW(6), '%f')", "My"},
+	} {
+		t.Run(c.expression, func(t *testing.T) {
+			t.Parallel()
+			a, alice := openAssistant(t, 0, nil), user("alice")
+			a.run(root, aboutAnswer(c.expression))
+			a.provider.Script(modeltest.Reply{Text: []string{"My"}, Finish: modelapi.FinishLength}, says("My ", "draft."))
+			for i, want := range []string{c.left + "|length 10 5 0", "My draft.|stop 10 5 0"} {
+				a.run(alice, strings.Replace(draftSQL(i), "my draft", c.original, 1))
+				a.answers(alice, i, want)
+			}
+		})
 	}
 }
 
