@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -28,7 +29,6 @@ var argumentChecks = map[string][]expr.Check{
 	"inet_ntoa":   {checkAddress},
 	"inet6_aton":  {checkAddress},
 	"inet6_ntoa":  {checkAddress},
-	"conv":        {checkHasDigits},
 	"unhex":       {expr.IfNull("is not hexadecimal")},
 	"from_base64": {expr.IfNull("is not valid base64")},
 }
@@ -39,7 +39,9 @@ func withChecks(b *expr.Builder, call *expr.Expr) *expr.Expr {
 	for i, arg := range call.Args {
 		switch {
 		case !TakesNumber(name, i) || !arg.Type.IsParsed():
-		case name == "conv" && i == 0: // digits in any base
+		case name == "conv" && i == 0:
+			base, _ := b.Constant(call.Args[1])
+			call = b.Checked(call, i, checkDigits(function.Integer(base)))
 		case name == "sec_to_time", name == "maketime" && i == 2: // seconds can have a fraction
 			call = b.Checked(call, i, expr.CheckNumber)
 		default:
@@ -75,12 +77,17 @@ func checkZone(arg, _ value.Value) string {
 	return ""
 }
 
-// checkHasDigits is the check of CONV, which stops at the first character that is not a digit.
-func checkHasDigits(arg, result value.Value) string {
-	if result.Str() == "0" && !strings.HasPrefix(strings.TrimLeft(function.Text(arg), " +-"), "0") {
-		return "is not a number in this base"
+// checkDigits returns the check of CONV, which stops at the first character that is not a digit.
+// base is 0 if it is not constant.
+func checkDigits(base int64) expr.Check {
+	return func(arg, result value.Value) string {
+		digits := strings.TrimLeft(strings.TrimSpace(arg.Str()), "+-")
+		_, err := strconv.ParseUint(digits, int(max(base, -base)), 64)
+		if base != 0 && err != nil || result.Str() == "0" && strings.Trim(digits, "0") != "" {
+			return "is not a number of up to 64 bits in this base"
+		}
+		return ""
 	}
-	return ""
 }
 
 // checkedLogarithm makes a logarithm check that it has a result.
