@@ -152,7 +152,7 @@ func TestLive_keepsAggregatesAndJoins(t *testing.T) {
 	wantChanges(t, join, "id", "insert  3 0 true")
 	testkit.Must(t, s.Root(), "UPDATE "+ns+".topics SET title = 'Exes'") // is not followed
 	testkit.Must(t, alice, "DELETE FROM "+ns+".m WHERE id = 3")
-	wantChanges(t, join, "title", "delete  Ex 1 false", "delete  Ex 0 false", "insert  Exes 0 true")
+	wantChanges(t, join, "title", "delete leave Ex 1 false", "delete  Ex 0 false", "insert enter Exes 0 true")
 
 	send(t, join, map[string]any{"type": "load_older", "subscription_id": "join", "count": 1})
 	if m := read(t, join); m.Code != "LIVE_UNSUPPORTED_QUERY" {
