@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 const (
@@ -89,6 +90,12 @@ func (e *Env) launch(n *Node, extra ...string) (err error) {
 		"KALAMDB_SERVER_HOST=" + n.host, fmt.Sprint("KALAMDB_MYSQL_PORT=", n.mysqlPort),
 		"KALAMDB_STORAGE_ENGINE=" + cmp.Or(e.Engine, "pebble"),
 		fmt.Sprint("FAILPOINT_CLOCK=", n.ahead+time.Duration(e.ahead.Load())),
+	}
+	// Faults must meet the default timeouts, but the duration of a clean stop is not under test.
+	for _, limit := range timelimit.ServerEnv() {
+		if strings.HasPrefix(limit, "KALAMDB_SERVER_SHUTDOWN_TIMEOUT=") {
+			env = append(env, limit)
+		}
 	}
 	if e.redis != nil {
 		env = append(env, e.redis.Env()...)
