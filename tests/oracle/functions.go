@@ -163,8 +163,8 @@ var functions = map[class][]string{
 		"CAST(@text AS DECIMAL(6,1))", "COALESCE(@int, @text)", "IF(@cond, @int, @dec)",
 		"COALESCE(@date, @datetime)", "YEAR(@{'2024-02-29'|'2024-02-30'|'x'})",
 		// These depend on the time or on chance, so only their properties are compared.
-		"(@{NOW|CURRENT_TIMESTAMP|LOCALTIME|LOCALTIMESTAMP|UTC_TIMESTAMP|SYSDATE}() > " +
-			"DATE '2025-01-01')",
+		"(LEAST(NOW(), CURRENT_TIMESTAMP(), LOCALTIME(), LOCALTIMESTAMP(), UTC_TIMESTAMP(), " +
+			"SYSDATE()) > DATE '2025-01-01')",
 		"(DATEDIFF(@{CURDATE|CURRENT_DATE|UTC_DATE}(), NOW()) = 0)",
 		"(HOUR(@{CURTIME|CURRENT_TIME|UTC_TIME}()) = HOUR(NOW()))",
 		"FLOOR(RAND())", "LENGTH(UUID())", "!LENGTH(RANDOM_BYTES(@{1|16}))",
