@@ -12,7 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/limit"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/textindex"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -241,4 +243,19 @@ func TestFullText_indexingLeavesMemoryForTheOwnersRequests(t *testing.T) {
 	b.settle()
 	b.wantEntries("alice", textindex.Pending, 1)
 	b.Want(alice, "1", countNotes, "14999")
+}
+
+func TestFullText_deleteFitsBesideIndexing(t *testing.T) {
+	t.Parallel()
+	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	b.Run(alice, "INSERT INTO chat.notes VALUES ('large', 'cat'), ('small', 'cat')")
+	b.Run(alice, appendToNote, distinctWords(30_000), "large")
+	var indexing memory.Account // the most that the settler holds before it gives up on a row
+	indexing.Open(b.DB.Settler().Memory, memory.PayerOf("", ident.RoleService, "alice"))
+	defer indexing.Close()
+	if err := indexing.Grow(fulltext.MemoryShare(indexing.Limit())); err != nil {
+		t.Fatal(err)
+	}
+	b.Run(alice, "DELETE FROM chat.notes")
+	b.wantEntries("alice", "", 0)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/turns"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
@@ -51,6 +52,7 @@ type Settler struct {
 	Quotas quota.Ledgers
 
 	noteOnLeader *remote.Func[[]notedOwner, struct{}] // nil until UseNodes
+	owners       turns.ByKey                          // Run and Sweep have one MemoryShare
 
 	mu    sync.Mutex
 	noted map[ownerTable]time.Time // the time of the last append
@@ -175,6 +177,11 @@ func (s *Settler) settle(ctx context.Context, t *ddl.Table, owner ident.UserID) 
 	if !ok || !replica.Leads(s.Tables.Log, shard) {
 		return true, nil
 	}
+	leave, err := s.owners.Enter(ctx, string(owner))
+	if err != nil {
+		return false, err
+	}
+	defer leave()
 	w := settling{Settler: s, table: t, owner: owner, rows: table.Table{Part: part, Cold: s.Cold}}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -258,7 +265,11 @@ func (w *settling) collect(ctx context.Context, c *command.Command, x *ddl.Index
 	return nil, nil
 }
 
-var errTooLarge = fault.New(fault.RateLimitExceeded, "indexing needs more than half of the memory")
+// MemoryShare returns how much of an owner's memory indexing may use. The rest must be enough for
+// the owner to delete a row that is too large to index.
+func MemoryShare(limit int64) int64 { return limit / 3 }
+
+var errTooLarge = fault.New(fault.RateLimitExceeded, "indexing needs more than its share of memory")
 
 // write returns the write that indexes a pending row, unless the row changes first. It charges
 // the owner for it.
@@ -278,7 +289,7 @@ func (w *settling) write(
 	write = command.Write{Table: t.ID, Schema: t.Version, Op: command.Fill, User: w.owner, PK: pk,
 		Expect: rec.Seq}
 	var charged int64
-	most := w.memory.Limit() / 2 // the rest is for the owner's own requests
+	most := MemoryShare(w.memory.Limit())
 	var stopped error
 	meter := func(entries int) bool {
 		size := 2*len(rec.Payload) + entries*(entryBytes+x.RepeatedKeyBytes(pk))
