@@ -34,6 +34,7 @@ const (
 	AccountLocked         Code = "ACCOUNT_LOCKED"
 	AccountSuspended      Code = "ACCOUNT_SUSPENDED"
 	MFARequired           Code = "MFA_REQUIRED"
+	PasswordRequired      Code = "PASSWORD_REQUIRED"
 	IssuerUnavailable     Code = "ISSUER_UNAVAILABLE"
 	PermissionDenied      Code = "PERMISSION_DENIED"
 	UserRequired          Code = "USER_REQUIRED"
@@ -144,6 +145,9 @@ var table = []Info{
 		"A dba or service has suspended the account with ACCOUNT LOCK."},
 	{MFARequired, http.StatusUnauthorized, closePolicy, false,
 		"The account has a second factor; repeat the login with a code."},
+	{PasswordRequired, http.StatusConflict, closePolicy, false,
+		"An account has the address, but has not proven it; repeat the sign-in with its password, " +
+			"or without ask_password to get a new account."},
 	{IssuerUnavailable, http.StatusServiceUnavailable, closeLater, true,
 		"The token can't be checked because its issuer's signing keys can't be fetched."},
 	{PermissionDenied, http.StatusForbidden, closePolicy, false,

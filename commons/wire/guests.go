@@ -25,6 +25,10 @@ type CodeConfirmRequest struct {
 	Email   string `json:"email"`
 	Code    string `json:"code"`               // from the mail
 	MFACode string `json:"mfa_code,omitempty"` // of the second factor
+	// Password opens an account that has the address but has not proven it. Without it, the caller
+	// gets a new account, or with AskPassword the error PASSWORD_REQUIRED.
+	Password    string `json:"password,omitempty"`
+	AskPassword bool   `json:"ask_password,omitempty"`
 }
 
 // EmailRequest is the body of POST PathEmail.

@@ -231,6 +231,9 @@ type User struct {
 	Email string       `json:"email"`
 	// EmailVerified is true once the user has used a link that was mailed to Email.
 	EmailVerified bool `json:"email_verified,omitempty"`
+	// EmailUnproven is true if that link was used without a login to the account, so that a code or
+	// a provider does not open the account yet.
+	EmailUnproven bool `json:"email_unproven,omitempty"`
 	// Guest is true until an account that was created without credentials gets some.
 	Guest bool `json:"guest,omitempty"`
 	// TOTP is true if the account's logins need a second factor.

@@ -24,6 +24,8 @@ type ExchangeRequest struct {
 	// Link adds the identity to the caller's account, whose password is Password.
 	Link     bool   `json:"link,omitempty"`
 	Password string `json:"password,omitempty"`
+	// Without Link, AskPassword and Password are as in [CodeConfirmRequest].
+	AskPassword bool `json:"ask_password,omitempty"`
 }
 
 // UnlinkRequest is the body of POST PathUnlink.

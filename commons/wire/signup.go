@@ -32,6 +32,8 @@ type ResetConfirmRequest struct {
 	Token    string `json:"token"`
 	Password string `json:"password"`
 	Code     string `json:"code,omitempty"` // as in LoginRequest
+	// Disown sets no password, and instead removes an unproven address from the account.
+	Disown bool `json:"disown,omitempty"`
 }
 
 // PasswordRequest is the body of POST PathPassword, which responds with a [TokenResponse].

@@ -3,8 +3,10 @@ package auth
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -25,9 +27,28 @@ func (s *Service) checkLogin(ctx context.Context, name, password string) (*ddl.U
 	if err != nil {
 		return nil, err
 	}
-	from := sourceOf(ctx, cmp.Or(account, ident.UserID(canonical)))
-	if account != id {
-		from.email = canonical
+	var candidates []ident.UserID
+	if s.opts.FormerHolders != nil && account != id {
+		if candidates, err = s.opts.FormerHolders(ctx, name); err != nil {
+			return nil, err
+		}
 	}
-	return s.checkFrom(ctx, from, account, password)
+	if account != "" || len(candidates) == 0 {
+		candidates = slices.DeleteFunc(candidates, func(c ident.UserID) bool { return c == account })
+		candidates = slices.Insert(candidates, 0, account)
+	}
+	// Each account has its own count, or a former holder's logins would clear that of the owner.
+	var refusal error
+	for _, candidate := range candidates {
+		from := sourceOf(ctx, cmp.Or(candidate, ident.UserID(canonical)))
+		if candidate != id {
+			from.email = canonical
+		}
+		u, err := s.checkFrom(ctx, from, candidate, password)
+		if !fault.Is(err, fault.InvalidCredentials) && !fault.Is(err, fault.AccountLocked) {
+			return u, err
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	return nil, refusal
 }

@@ -69,6 +69,9 @@ type Options struct {
 	// spellings of the name share.
 	ResolveLogin func(ctx context.Context, name ident.UserID) (
 		account ident.UserID, canonical string, err error)
+	// FormerHolders, which may be nil, returns the accounts that have lost an address but still log
+	// in with it.
+	FormerHolders func(ctx context.Context, email string) ([]ident.UserID, error)
 }
 
 func (o Options) withDefaults() Options {
@@ -269,6 +272,14 @@ func (s *Service) check(ctx context.Context, user, password string) (*ddl.User, 
 	if err != nil {
 		return nil, errCredentials
 	}
+	return s.CheckPassword(ctx, id, password)
+}
+
+// CheckPassword returns an account if it has the password. It counts a wrong one as Login does, but
+// checks neither a second factor nor a suspension; see Admit.
+func (s *Service) CheckPassword(ctx context.Context, id ident.UserID, password string) (
+	*ddl.User, error,
+) {
 	return s.checkFrom(ctx, sourceOf(ctx, id), id, password)
 }
 

@@ -153,9 +153,10 @@ func applyEmail(u *ddl.User, e issuer.EmailClaim, order int64) {
 	case e.Address == u.Email:
 		withdrawn := last != nil && last.Address == e.Address && last.Verified
 		u.EmailVerified = e.Verified || u.EmailVerified && !withdrawn
+		u.EmailUnproven = u.EmailUnproven && u.EmailVerified && !e.Verified
 	case last == nil && u.EmailChanges > 0 && u.Email != "": // a dba has chosen the address
 	case e.Usable() != u.Email:
-		u.Email, u.EmailVerified = e.Usable(), e.Verified
+		u.Email, u.EmailVerified, u.EmailUnproven = e.Usable(), e.Verified, false
 		u.EmailChanges++
 	}
 }

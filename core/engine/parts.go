@@ -254,7 +254,7 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 		}
 	}
 	options.Issuers, options.IssuersAllowed = e.issuers, e.upgradedTo03
-	options.ResolveLogin = e.resolveLogin
+	options.ResolveLogin, options.FormerHolders = e.resolveLogin, e.formerHolders
 	e.erasures = &erasure.Register{Tables: e.tables, Secrets: e.secrets, Database: e.self.ID}
 	e.accounts.Erased, e.source.Erased = e.erasures.Account, e.erasures.UpTo
 	if err := e.secrets.Reseal(ctx); err != nil {
@@ -475,7 +475,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
 		NoWayBackTo03: e.noWayBackTo03,
 		Joining:       e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
-		Models: e.models,
+		Models: e.models, Addresses: e.Signup,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board, MySQLExact: e.opts.MySQLExact,
 		StartSplit: e.splitter.Start, SettleSplit: e.splitter.Settle, Webhooks: e.webhooks,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{

@@ -21,6 +21,8 @@ import (
 //   - Link is the page that those mails point to, with the placeholder {token}.
 //   - OAuth lists the providers with which anyone can sign in; see [OAuthProvider].
 //   - RedirectURLs lists the pages to which such a sign-in may return.
+//   - OnSignIn names a procedure that may refuse a sign-in. After a login through Engine.Auth, call
+//     ApproveLogin to run it.
 //
 // Unlike the server's setting auth.signup, it doesn't change the defaults of Options.Deny and
 // Options.UserLimits.
@@ -38,7 +40,7 @@ func (e *Engine) openSignup(ctx context.Context) error {
 		return err
 	}
 	e.signup, err = signup.New(signup.Parts{
-		OAuth: e.oauth, NoWayBack: e.noWayBackTo03,
+		OAuth: e.oauth, NoWayBack: e.noWayBackTo03, Call: e.callForEvent,
 		Tables: e.tables, Accounts: e.accounts, Catalog: e.catalog, Groups: e.groups, Nodes: e.nodes,
 		Auth: e.auth, Audit: e.audit, Secrets: append([]string{secret}, e.opts.FormerJWTSecrets...),
 		Upgraded: e.upgradedTo03, UpgradedTo04: e.upgradedTo04, Now: e.opts.Now,
@@ -61,4 +63,9 @@ func (e *Engine) resolveLogin(ctx context.Context, name ident.UserID) (
 	account ident.UserID, canonical string, err error,
 ) {
 	return e.signup.ResolveLogin(ctx, name)
+}
+
+// formerHolders is auth.Options.FormerHolders.
+func (e *Engine) formerHolders(ctx context.Context, email string) ([]ident.UserID, error) {
+	return signup.FormerHolders(ctx, e.signup, email)
 }

@@ -23,9 +23,11 @@ func (e *Engine) openWebhooks(context.Context) error {
 	e.webhooks = webhook.NewReceiver(webhook.Dependencies{
 		Tables: e.tables, Sealer: e.storages, Nodes: e.nodes, Now: e.opts.Now, Logger: e.opts.Logger,
 		CatchUp: func(ctx context.Context) error { return e.exec.Reader.CatchUpTo(ctx, 0) },
-		Run: func(ctx context.Context, call *webhook.Call, remote string) error {
-			return e.exec.CallForWebhook(ctx, call, remote)
-		},
+		Run:     e.callForEvent,
 	})
 	return nil
+}
+
+func (e *Engine) callForEvent(ctx context.Context, call *webhook.Call, remote string) error {
+	return e.exec.CallForWebhook(ctx, call, remote)
 }

@@ -62,7 +62,7 @@ func (c *invocation) checkUser(user ident.UserID) (namedOwner, error) {
 	if err != nil || target.Dropped || access.ActFor(c.id, target) != nil {
 		return namedOwner{}, err
 	}
-	if user == caller.Acting() {
+	if user == caller.Acting() || user == c.signingIn() {
 		return namedOwner{id: user}, nil
 	}
 	v := x.Env.DB.View() // a transaction's state may be older than a suspension
@@ -102,8 +102,8 @@ func (j joined) OpenOwnerValue(env *result.Env, t *ddl.Table, number int, write 
 	}
 	if write {
 		// Steps have no conditions, so INSERT ... SELECT without rows is the way to skip one, as for
-		// a webhook's event that names no user.
-		if !named.isNull || j.step.st.Kind != dialect.Insert {
+		// a webhook's event that names no user. Most sign-ins have no guest whose rows to remove.
+		if !named.isNull || j.step.st.Kind != dialect.Insert && c.signingIn() == "" {
 			return "", missing
 		}
 		c.writeRefusal = missing

@@ -26,6 +26,9 @@ var errDuplicateEvent = fault.New(fault.AlreadyApplied, "the event has already b
 func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remote string) error {
 	st := &dialect.Statement{Kind: dialect.Call, Node: call, Text: "CALL " + call.Object() + "(?)"}
 	req := sessions.Request{Remote: remote, Called: "webhook " + call.Webhook}
+	if call.SigningIn != "" {
+		req.Called = "auth.on_sign_in"
+	}
 	return x.sessions.Run(ctx, webhookCaller, req.WithParsed(st), discard)
 }
 
@@ -55,6 +58,9 @@ func (c *invocation) recordEvent(ctx context.Context, s *reading.State) error {
 	if !ok {
 		return nil
 	}
+	if call.SigningIn != "" {
+		return webhook.CheckProcedure(c.procedure.FullName(), &c.procedure.Program)
+	}
 	if err := webhook.CheckEventsTable(s.Catalog, call.Namespace); err != nil {
 		return err
 	}
@@ -76,4 +82,12 @@ func (c *invocation) recordEvent(ctx context.Context, s *reading.State) error {
 		return fault.New(fault.PreconditionFailed, "%s", fault.From(err).Message)
 	}
 	return nil
+}
+
+// signingIn returns the user for whom auth.on_sign_in is called, or "" for other calls.
+func (c *invocation) signingIn() ident.UserID {
+	if call, ok := c.caller.st.Node.(*webhook.Call); ok {
+		return call.SigningIn
+	}
+	return ""
 }

@@ -435,6 +435,7 @@ paths:
       operationId: verifyEmail
       tags: [signup]
       summary: Verify an email address with a mailed token
+      description: With the account's access token as the bearer, this also proves the address.
       security: []
       requestBody:
         required: true
@@ -1466,7 +1467,7 @@ components:
         NOT_FOUND, ALREADY_EXISTS, ALREADY_APPLIED, NOT_EMPTY, IN_USE, DUPLICATE_KEY, NOT_NULL_VIOLATION,
         CHECK_VIOLATION, FOREIGN_KEY_VIOLATION, UNDO_CONFLICT, RAISED, TYPE_MISMATCH, VALUE_OUT_OF_RANGE,
         INVALID_PARAMETER, MALFORMED_REQUEST, AUTH_REQUIRED, INVALID_CREDENTIALS, TOKEN_EXPIRED,
-        ACCOUNT_LOCKED, ACCOUNT_SUSPENDED, MFA_REQUIRED,
+        ACCOUNT_LOCKED, ACCOUNT_SUSPENDED, MFA_REQUIRED, PASSWORD_REQUIRED,
         ISSUER_UNAVAILABLE, PERMISSION_DENIED, USER_REQUIRED, USER_NOT_FOUND,
         GROUP_NOT_FOUND, LIVE_SHARED_TABLE, LIVE_UNSUPPORTED_QUERY, SUBSCRIPTION_LIMIT, SLOW_CONSUMER,
         CURSOR_TOO_OLD, CURSOR_EXPIRED, OFFSET_OUT_OF_RANGE, RATE_LIMIT_EXCEEDED, PAYLOAD_TOO_LARGE,
@@ -1626,6 +1627,7 @@ components:
         mfa_code: {$ref: "#/components/schemas/SecondFactorCode"}
         link: {type: boolean, description: Add the identity to the caller's account.}
         password: {$ref: "#/components/schemas/Password"}
+        ask_password: {type: boolean, description: Fail with `PASSWORD_REQUIRED` instead of passing over an account that has not proven the address.}
     UnlinkRequest:
       type: object
       required: [name]
@@ -1716,6 +1718,8 @@ components:
         email: {type: string, minLength: 1}
         code: {type: string, minLength: 1, description: The 6 or 12 digits from the mail.}
         mfa_code: {type: string, description: A TOTP or recovery code.}
+        password: {type: string, description: Opens an account that has the address but has not proven it.}
+        ask_password: {type: boolean, description: Fail with `PASSWORD_REQUIRED` instead of passing over an account that has not proven the address.}
     EmailRequest:
       type: object
       required: [email]
@@ -1735,8 +1739,9 @@ components:
         email: {type: string, minLength: 1}
     ResetConfirmRequest:
       type: object
-      required: [token, password]
+      required: [token]
       properties:
+        disown: {type: boolean, description: Remove an unproven address from the account instead of setting `password`.}
         token: {type: string, minLength: 1}
         password: {$ref: "#/components/schemas/Password"}
         code: {$ref: "#/components/schemas/SecondFactorCode"}
@@ -1761,6 +1766,7 @@ components:
         role: {$ref: "#/components/schemas/Role"}
         email: {type: string, description: Empty if there is none.}
         email_verified: {type: boolean, description: Absent if false.}
+        email_unproven: {type: boolean, description: The address was verified without a login to the account. Absent if false.}
         guest: {type: boolean, description: Absent if false.}
         totp: {type: boolean, description: Whether logins need a second factor. Absent if false.}
         created_at: {type: string, format: date-time}
@@ -1774,6 +1780,7 @@ components:
         role: {$ref: "#/components/schemas/Role"}
         email: {type: string}
         email_verified: {type: boolean}
+        email_unproven: {type: boolean}
         guest: {type: boolean, description: Absent if false.}
         totp: {type: boolean}
         created_at: {type: string, format: date-time}

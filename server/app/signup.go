@@ -17,7 +17,7 @@ func signupOptions(c *config.Config, dev bool, log *slog.Logger) (engine.SignupO
 	o := engine.SignupOptions{Enabled: c.Signup.Enabled, PerHour: c.Signup.Rate, Link: c.Mail.Link}
 	o.OAuth, o.RedirectURLs = c.Auth.OAuth, c.Auth.RedirectURLs
 	o.Guests, o.GuestTTL, o.MaxGuests = c.Signup.Guests, c.Signup.GuestTTL, c.Signup.MaxGuests
-	o.EmailCodes = c.Signup.EmailCodes
+	o.EmailCodes, o.OnSignIn = c.Signup.EmailCodes, c.Signup.OnSignIn
 	switch {
 	case c.Mail.URL != "":
 		smtp, err := mailer.New(c.Mail.URL, c.Mail.From)

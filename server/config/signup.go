@@ -21,6 +21,7 @@ type Signup struct {
 	GuestTTL   time.Duration
 	MaxGuests  int
 	EmailCodes bool
+	OnSignIn   string
 }
 
 // Mail configures the mails for email verification and password reset.
@@ -51,6 +52,11 @@ var signupSettings = []Setting{
 		Doc: "Whether anyone can sign in, or create an account, with a code that is sent by mail. " +
 			"It requires mail.url, except with --dev, and changes the same defaults as auth.signup.",
 		field: func(c *Config) any { return &c.Signup.EmailCodes }},
+	{Section: "auth", Key: "on_sign_in",
+		Doc: "A procedure with one JSON parameter, such as app.on_sign_in, that runs at each sign-in " +
+			"of the role user and may refuse it with RAISE. If it fails or is missing, the " +
+			"sign-in fails. Set it on all nodes.",
+		field: func(c *Config) any { return &c.Signup.OnSignIn }},
 	{Section: "auth", Key: "signup_rate", Default: "30", Min: 1,
 		Doc: "Maximum number of sign-ups per hour from one client address to one node. New " +
 			"guests, requests for mail and wrong mailed codes each have a limit of the same size.",

@@ -95,20 +95,23 @@ func (a *API) requestCode(x *exchange, s guestAccounts, client string) error {
 	return a.acknowledge(x, s.RequestCode(x.r.Context(), client, body.Email))
 }
 
-func (a *API) confirmCode(x *exchange, s guestAccounts, client string) (err error) {
+func (a *API) confirmCode(x *exchange, s guestAccounts, client string) error {
 	var body wire.CodeConfirmRequest
 	if err := decode(x, maxLoginBytes, &body); err != nil {
 		return err
 	}
-	var id session.Identity
-	if _, ok := caller.Bearer(x.r); ok { // ignoring an invalid one would lose a guest's rows
-		id, err = x.Callers.Identify(x.r)
-	}
+	id, err := x.bearerIfAny() // ignoring an invalid one would lose a guest's rows
 	if err = cmp.Or(err, x.require("email", body.Email), x.require("code", body.Code)); err != nil {
 		return err
 	}
-	tokens, warnings, err := s.ConfirmCode(x.r.Context(), client, id, body.Email, body.Code,
-		body.MFACode)
+	var tokens auth.Tokens
+	var warnings []string
+	if proofs, ok := s.(addressProofs); ok {
+		tokens, warnings, err = proofs.SignInWithCode(x.r.Context(), client, id, body)
+	} else {
+		tokens, warnings, err = s.ConfirmCode(x.r.Context(), client, id, body.Email, body.Code,
+			body.MFACode)
+	}
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
@@ -22,6 +23,14 @@ type logoutEverywhere interface {
 }
 
 var _ logoutEverywhere = (*auth.Service)(nil)
+
+// loginApprover is an optional method of Signup, which runs the procedure of auth.on_sign_in.
+type loginApprover interface {
+	ApproveLogin(ctx context.Context, client string, login *auth.Tokens,
+		identify func() (session.Identity, error)) (warning string, _ error)
+}
+
+var _ = func(e *engine.Engine) loginApprover { return e.Signup() }
 
 // done is the body of an answer that has nothing to tell.
 type done struct {
@@ -58,7 +67,14 @@ func (a *API) login(x *exchange) error {
 	if err != nil {
 		return x.lacking(x.lacking(err, "password", body.Password), "user", body.User)
 	}
-	return a.ok(x, tokenResponse(tokens, x.unknown))
+	var warning string
+	if s, ok := x.Signup.(loginApprover); ok {
+		client := caller.Address(x.Callers.Client(x.r))
+		if warning, err = s.ApproveLogin(x.r.Context(), client, &tokens, x.bearerIfAny); err != nil {
+			return err
+		}
+	}
+	return a.ok(x, tokenResponse(tokens, x.unknown, warning))
 }
 
 // refresh takes the refresh token as bearer or in the body.
@@ -161,5 +177,6 @@ func userOf(u *ddl.User) wire.User {
 	return wire.User{
 		ID: u.ID, Role: u.Role, Email: u.Email, CreatedAt: u.Created.UTC(), UpdatedAt: updated.UTC(),
 		EmailVerified: u.EmailVerified, Guest: u.Guest != nil, TOTP: u.HasSecondFactor(),
+		EmailUnproven: u.EmailUnproven,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
@@ -24,6 +25,17 @@ type Signup interface {
 	ChangePassword(ctx context.Context, client string, id session.Identity, current, password string) (
 		auth.Tokens, error)
 }
+
+// addressProofs are optional methods of Signup. They replace those that take no proof of the
+// account or return no warnings.
+type addressProofs interface {
+	VerifyAs(ctx context.Context, client string, id session.Identity, token string) ([]string, error)
+	Reset(ctx context.Context, client string, req wire.ResetConfirmRequest) ([]string, error)
+	SignInWithCode(ctx context.Context, client string, id session.Identity,
+		req wire.CodeConfirmRequest) (auth.Tokens, []string, error)
+}
+
+var _ = func(e *engine.Engine) addressProofs { return e.Signup() }
 
 func (a *API) signupRoutes() {
 	post := func(path string, serve func(x *exchange, client string) error) {
@@ -52,11 +64,11 @@ func (x *exchange) require(member, value string) error {
 }
 
 // acknowledge responds to a request that has no result.
-func (a *API) acknowledge(x *exchange, err error) error {
+func (a *API) acknowledge(x *exchange, err error, warnings ...string) error {
 	if err != nil {
 		return err
 	}
-	return a.ok(x, done{wire.Success, wire.Warnings(x.unknown)})
+	return a.ok(x, done{wire.Success, append(wire.Warnings(x.unknown), warnings...)})
 }
 
 func (a *API) signUp(x *exchange, client string) error {
@@ -86,7 +98,24 @@ func (a *API) verifyEmail(x *exchange, client string) error {
 	if err := x.require("token", body.Token); err != nil {
 		return err
 	}
-	return a.acknowledge(x, x.Signup.Verify(x.r.Context(), client, body.Token))
+	s, ok := x.Signup.(addressProofs)
+	if !ok {
+		return a.acknowledge(x, x.Signup.Verify(x.r.Context(), client, body.Token))
+	}
+	id, err := x.bearerIfAny()
+	if err != nil { // the link also works without a login, and the warning says what that means
+		id = session.Identity{}
+	}
+	warnings, err := s.VerifyAs(x.r.Context(), client, id, body.Token)
+	return a.acknowledge(x, err, warnings...)
+}
+
+// bearerIfAny returns the zero value for a request without a bearer token.
+func (x *exchange) bearerIfAny() (session.Identity, error) {
+	if _, ok := caller.Bearer(x.r); !ok {
+		return session.Identity{}, nil
+	}
+	return x.Callers.Identify(x.r)
 }
 
 func (a *API) sendVerification(x *exchange, client string) error {
@@ -116,11 +145,19 @@ func (a *API) confirmReset(x *exchange, client string) error {
 	if err := decode(x, maxLoginBytes, &body); err != nil {
 		return err
 	}
-	err := cmp.Or(x.require("token", body.Token), x.require("password", body.Password))
+	s, ok := x.Signup.(addressProofs)
+	err := x.require("token", body.Token)
+	if !ok || !body.Disown {
+		err = cmp.Or(err, x.require("password", body.Password))
+	}
 	if err != nil {
 		return err
 	}
-	return a.acknowledge(x, x.confirmResetWith(client, &body))
+	if !ok {
+		return a.acknowledge(x, x.confirmResetWith(client, &body))
+	}
+	warnings, err := s.Reset(x.r.Context(), client, body)
+	return a.acknowledge(x, err, warnings...)
 }
 
 func (a *API) changePassword(x *exchange, client string) error {

@@ -22,6 +22,8 @@ type PendingMail struct {
 	Requested time.Time `json:"requested"`
 	// To is the recipient, or "" for the account's address.
 	To string `json:"to,omitempty"`
+	// Language is the language of the mail's template, or "" for the default.
+	Language string `json:"language,omitempty"`
 	// EmailChanges and Epoch are those of the account at the time of the request.
 	EmailChanges int64 `json:"email_changes,omitempty"`
 	Epoch        int64 `json:"epoch,omitempty"`

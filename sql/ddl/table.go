@@ -361,6 +361,13 @@ type User struct {
 	// EmailVerified is true once the user has used a link that was mailed to Email, or a token has
 	// marked it as verified.
 	EmailVerified bool `json:"email_verified,omitempty"`
+	// EmailUnproven is true if Email was verified by someone who was not logged in to the account.
+	EmailUnproven bool `json:"email_unproven,omitempty"`
+	// FallbackEmail is the previous, proven address of an account that has no way in but mailed
+	// codes. It is "" once Email is proven.
+	FallbackEmail string `json:"fallback_email,omitempty"`
+	// LostEmail is an unproven address that its owner has taken, or "". It remains a login name.
+	LostEmail string `json:"lost_email,omitempty"`
 	// EmailChanges counts the changes of Email, so that each one ends the links mailed before it.
 	EmailChanges int64 `json:"email_changes,omitempty"`
 	// TokenEmail is nil until a token has reported an address.

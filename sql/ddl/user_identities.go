@@ -16,7 +16,7 @@ type Identity struct {
 	Provider string `json:"provider"` // its name in auth.oauth at the last sign-in
 	Issuer   string `json:"issuer"`
 	Subject  string `json:"subject"` // the provider's id for the user
-	// Unproven is true if the identity was linked before a mailed link verified the account's
-	// address, and nothing has shown since that it belongs to the owner of the mailbox.
+	// Unproven was set by release 0.4 if the identity was linked before the account's address was
+	// verified. A password reset removes such an identity.
 	Unproven bool `json:"unproven,omitempty"`
 }

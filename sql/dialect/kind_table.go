@@ -181,15 +181,17 @@ var kinds = [kindEnd]KindInfo{
 
 	CreateUser: {Area: areaUser, Text: "CREATE USER", Who: whoMakers, Class: Account,
 		Form: "CREATE USER [IF NOT EXISTS] 'id' [WITH] [PASSWORD [HASH] 'p' | API KEY] [READ ONLY] " +
-			"[ROLE user | service | dba | monitor] [EMAIL 'e'] [STORAGE 'id'] [ACCOUNT LOCK]",
+			"[ROLE user | service | dba | monitor] [EMAIL 'e' [VERIFIED]] [STORAGE 'id'] " +
+			"[ACCOUNT LOCK]",
 		Note: "The default role is user. A service can create only accounts with that role, " +
-			"without API KEY or STORAGE, and can't reuse the id of a dropped user. " +
+			"without API KEY, VERIFIED or STORAGE, and can't reuse the id of a dropped user. " +
+			"VERIFIED [vouches for the address](../access/addresses.md). " +
 			"HASH takes [another system's hash](../access/accounts.md#imported-passwords).",
 		Example: "CREATE USER 'alice' WITH PASSWORD 'plum-Kettle-47' ROLE user " +
 			"EMAIL 'alice@example.com'"},
 	AlterUser: {Area: areaUser, Text: "ALTER USER", Who: whoSelf, Class: Account,
 		Form: "ALTER USER 'id' SET PASSWORD [HASH] 'p' | API KEY | READ ONLY | READ WRITE | " +
-			"ROLE r | EMAIL 'e' | STORAGE 'id' | NULL; " +
+			"ROLE r | EMAIL 'e' [VERIFIED] | STORAGE 'id' | NULL; " +
 			"ALTER USER 'id' ACCOUNT LOCK | ACCOUNT UNLOCK | DROP TOTP",
 		Note: "ACCOUNT LOCK [suspends](../access/accounts.md#suspension) an account, and DROP TOTP " +
 			"removes its [second factor](../access/second-factor.md#a-lost-device). A service can use " +

@@ -21,6 +21,7 @@ type account struct {
 	isHash   bool
 	role     *ident.Role
 	email    *string
+	verified bool
 	storage  *ident.StorageID
 	key      bool
 	readOnly *bool
@@ -47,7 +48,7 @@ func (p *parser) createUser() (Kind, Node, error) {
 		n.Role = *a.role
 	}
 	if a.email != nil {
-		n.Email = *a.email
+		n.Email, n.EmailVerified = *a.email, a.verified
 	}
 	if a.storage != nil {
 		n.Storage = *a.storage
@@ -79,6 +80,7 @@ func (p *parser) alterUser() (Kind, Node, error) {
 	}
 	n.Password, n.Role, n.Email, n.Storage = a.password, a.role, a.email, a.storage
 	n.PasswordIsHash, n.APIKey, n.ReadOnly, n.Locked = a.isHash, a.key, a.readOnly, a.locked
+	n.EmailVerified = a.verified
 	return AlterUser, n, nil
 }
 
@@ -97,6 +99,7 @@ func (p *parser) accountClause(a *account) error {
 	case p.accept("EMAIL"):
 		given = a.email != nil
 		a.email, err = p.email()
+		a.verified = p.accept("VERIFIED")
 	case p.accept(wordStorage):
 		given = a.storage != nil
 		a.storage, err = p.userStorage()

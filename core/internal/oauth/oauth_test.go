@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -130,7 +131,7 @@ func (r *rig) refused(v visit, code fault.Code, part string) {
 func (r *rig) wantIdentity(u user, want oauth.Identity) {
 	r.t.Helper()
 	want.Issuer = cmp.Or(want.Issuer, r.provider.URL)
-	if got := r.identity(r.begin(u)); got != want {
+	if got := r.identity(r.begin(u)); !reflect.DeepEqual(got, want) {
 		r.t.Errorf("%v: got %+v, want %+v", u, got, want)
 	}
 }

@@ -37,6 +37,8 @@ type Identity struct {
 	// Email may be empty.
 	Email string     `json:"email,omitempty"`
 	Trust EmailTrust `json:"trust,omitempty"`
+	// Claims is a JSON object with the provider's further statements, or nil.
+	Claims json.RawMessage `json:"claims,omitempty"`
 }
 
 // EmailTrust is how sure a provider is that an address is its user's.

@@ -137,7 +137,7 @@ func (s *Service) sendCode(ctx context.Context, m codeMail) error {
 	if !s.parts.Now().Before(m.expires) {
 		return errCodeExpired
 	}
-	u, err := s.accountForCode(ctx, m.to)
+	u, _, err := s.accountForCode(ctx, m.to)
 	if errors.Is(err, errNoCodeLogin) {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (s *Service) sendCode(ctx context.Context, m codeMail) error {
 		return err
 	}
 	if u != nil { // the requested spelling may be another person's mailbox
-		m.to = u.Email
+		m.to = provenAddress(u)
 	}
 	return s.sendText(ctx, m.to, "Your sign-in code", fmt.Sprintf(
 		"Enter this code within ten minutes to sign in:\n\n%s\n\n"+

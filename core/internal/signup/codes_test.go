@@ -134,7 +134,7 @@ func TestService_GuessedCodesGetLonger(t *testing.T) {
 	}
 }
 
-func TestService_CodeClaimsAnUnverifiedAccount(t *testing.T) {
+func TestService_CodeTakesAnUnverifiedAddress(t *testing.T) {
 	t.Parallel()
 	const email = "ana@example.com"
 	w := open(t, "", withGuests)
@@ -144,13 +144,14 @@ func TestService_CodeClaimsAnUnverifiedAccount(t *testing.T) {
 	w.want("", w.changeEmail(eve, "eve@example.com", password))
 	change := w.token("verify", "eve@example.com")
 
-	if ana := w.identify(w.useCode(nobody, email, w.newCode(email))); ana.User.ID != "eve" || !ana.User.EmailVerified {
+	if ana := w.identify(w.useCode(nobody, email, w.newCode(email))); ana.User.ID == "eve" || !ana.User.EmailVerified {
 		t.Fatalf("%+v", ana.User)
 	}
-	w.want(fault.InvalidCredentials, w.login("eve", password))
+	w.want("", w.login("eve", password))
 	w.want(fault.InvalidCredentials, w.verify(change))
-	_, err := w.refresh(eve)
-	w.want(fault.InvalidCredentials, err)
+	if u := w.identify(w.refresh(eve)).User; u.Email != "" {
+		t.Fatalf("%+v", u)
+	}
 	w.want("", w.requestReset(email))
 	w.want("", w.confirm(w.token("reset", email), newPassword))
 	w.identify(w.useCode(nobody, email, w.newCode(email)))
@@ -162,7 +163,7 @@ func TestService_CodeNeedsTheSecondFactor(t *testing.T) {
 	const email = "ana@example.com"
 	w := open(t, "", withGuests)
 	ana := w.enrolled("ana")
-	w.Run(root, "ALTER USER 'ana' SET EMAIL $1", email)
+	w.Run(root, "ALTER USER 'ana' SET EMAIL $1 VERIFIED", email)
 	code := w.newCode(email)
 	confirm := func(mfaCode string) error {
 		_, _, err := w.DB.Signup().ConfirmCode(t.Context(), client, nobody, email, code, mfaCode)
@@ -203,7 +204,7 @@ func TestService_CodesAreOnlyForOrdinaryAccounts(t *testing.T) {
 	for i, account := range []string{"'a' WITH PASSWORD 'long enough' ROLE dba", "'b' WITH API KEY", "'app:1'", "'dropped'"} {
 		email := fmt.Sprint(i, "@example.com")
 		code := w.newCode(email)
-		w.Run(root, "CREATE USER "+account+" EMAIL '"+email+"'")
+		w.Run(root, "CREATE USER "+account+" EMAIL '"+email+"' VERIFIED")
 		w.Run(root, "DROP USER IF EXISTS 'dropped'")
 		_, err := w.useCode(nobody, email, code)
 		w.want(fault.PermissionDenied, err)

@@ -3,7 +3,6 @@ package signup
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
@@ -61,7 +60,7 @@ func checkEmailChange(u *ddl.User, email string) error {
 		return fault.New(fault.PermissionDenied, "user %s has no password, and can't choose its own "+
 			"address; change it at the token's issuer, or ask a dba to run ALTER USER ... SET EMAIL",
 			u.ID)
-	case email == u.Email && u.EmailVerified:
+	case email == u.Email && isProven(u):
 		return fault.New(fault.AlreadyExists, "that is already your email address")
 	}
 	return checkEmail(email)
@@ -75,26 +74,51 @@ func isSelfManaged(u *ddl.User) bool {
 }
 
 // setEmail replaces an account's address, which ends the links that were mailed so far.
-func setEmail(u *ddl.User, email string, verified bool) {
-	u.Email, u.EmailVerified = email, verified
+func setEmail(u *ddl.User, email string, proven bool) {
+	u.Email, u.EmailVerified, u.EmailUnproven, u.FallbackEmail = email, proven, false, ""
 	u.NewEmail, u.PendingEmailChange = "", nil
 	u.EmailChanges++
 }
 
+// checkNewEmailFree refuses an account's new address if another account reserves it. Without proof,
+// every account does, or a stranger could take an address from its owner's own unproven account.
+func (s *Service) checkNewEmailFree(ctx context.Context, u *ddl.User, proven bool) error {
+	holders, err := s.holdersOf(ctx, u.NewEmail, u.ID)
+	switch {
+	case len(holders.reserving) > 0:
+		return fault.New(fault.AlreadyExists,
+			"the email address is already in use; log in to its account, or use another address")
+	case len(holders.unproven) > 0 && !proven:
+		return fault.New(fault.AlreadyExists, "the email address is already in use by an account "+
+			"that has not proven it; to take it, open this link while you are logged in")
+	}
+	return err
+}
+
+// adoptNewEmail replaces an account's address with the new one, which has just been verified.
+func adoptNewEmail(u *ddl.User, proven bool) {
+	previous := provenAddress(u)
+	if setEmail(u, u.NewEmail, true); proven {
+		return
+	}
+	if u.EmailUnproven = true; u.Secret == "" && len(linkedTo(u)) == 0 {
+		u.FallbackEmail = previous // its only way in
+	}
+}
+
 // completeEmailChange gives an account the address that a token was sent to.
-func (s *Service) completeEmailChange(ctx context.Context, client string, t *token) error {
+func (s *Service) completeEmailChange(
+	ctx context.Context, client string, caller session.Identity, t *token,
+) (warnings []string, _ error) {
 	var notice *mailRef
 	var noticeLost bool
-	_, err := s.putExclusively(ctx, func() (*ddl.User, clock.Seq, error) {
-		u, seq, err := s.editableAccount(t.user)
-		if err == nil {
-			err = s.checkToken(t, u)
+	change := func(ctx context.Context, u *ddl.User) error {
+		if err := s.checkToken(t, u); err != nil {
+			return err
 		}
-		if err == nil {
-			err = s.checkEmailFreeFor(ctx, u.ID, u.NewEmail)
-		}
-		if err != nil {
-			return nil, 0, err
+		proven := isLoggedInTo(caller, u) || reaches(provenAddress(u), u.NewEmail)
+		if err := s.checkNewEmailFree(ctx, u, proven); err != nil {
+			return err
 		}
 		// An earlier notice is kept, so that a second change can't suppress it.
 		needed := checkEmail(u.Email) == nil && emailKey(u.Email) != emailKey(u.NewEmail)
@@ -103,14 +127,12 @@ func (s *Service) completeEmailChange(ctx context.Context, client string, t *tok
 			notice.To = u.Email
 			u.PendingNotice = &notice.PendingMail
 		}
-		if !u.EmailVerified || !reaches(u.Email, u.NewEmail) {
-			markUnproven(u)
-		}
-		setEmail(u, u.NewEmail, true)
-		return u, seq, nil
-	})
+		adoptNewEmail(u, proven)
+		return nil
+	}
+	u, err := s.putTakingAddress(ctx, client, s.editing(t.user, change))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if notice != nil {
 		s.queueFirstAttempt(*notice)
@@ -120,5 +142,5 @@ func (s *Service) completeEmailChange(ctx context.Context, client string, t *tok
 		s.parts.Logger.Warn("an address changed again before the notice of its previous change was "+
 			"sent; only that notice is sent", "user", t.user)
 	}
-	return s.record(ctx, auditChangeEmail, t.user, client)
+	return s.unprovenWarnings(u), s.record(ctx, auditChangeEmail, t.user, client)
 }

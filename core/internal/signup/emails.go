@@ -46,11 +46,8 @@ func (s *Service) checkEmailUnused(ctx context.Context, email string) error {
 
 // checkEmailFreeFor is checkEmailUnused, except that the account id may have the address.
 func (s *Service) checkEmailFreeFor(ctx context.Context, id ident.UserID, email string) error {
-	if email == "" {
-		return nil
-	}
-	accounts, err := s.emails.lookup(ctx, email)
-	accounts = slices.DeleteFunc(accounts, func(u *ddl.User) bool { return u.ID == id })
+	holders, err := s.holdersOf(ctx, email, id)
+	accounts := append(holders.reserving, holders.unproven...)
 	if len(accounts) == 0 {
 		return err
 	}
@@ -68,11 +65,8 @@ func (s *Service) ResolveLogin(ctx context.Context, name ident.UserID) (
 	account ident.UserID, canonical string, err error,
 ) {
 	canonical = emailKey(string(name))
-	byAddress := s.opts.AdmitsStrangers() || s.opts.SendMail != nil
-	if !byAddress {
-		if some, err := s.mayHaveGeneratedIDs(); !some || err != nil {
-			return name, canonical, err
-		}
+	if possible, err := s.hasLoginsByAddress(); !possible || err != nil {
+		return name, canonical, err
 	}
 	if ok, err := s.hasPassword(name); ok || err != nil {
 		return name, canonical, err
@@ -85,13 +79,31 @@ func (s *Service) ResolveLogin(ctx context.Context, name ident.UserID) (
 	}
 	accounts, err := s.emails.lookup(ctx, string(name))
 	accounts = preferVerified(slices.DeleteFunc(accounts, func(u *ddl.User) bool {
-		found := byAddress && u.EmailVerified || generatedid.Is(u.ID)
+		found := s.usesAddresses() && u.EmailVerified || generatedid.Is(u.ID)
 		return !found || u.Deleted != nil || u.Secret == ""
 	}))
 	if len(accounts) != 1 {
 		return "", canonical, err
 	}
 	return accounts[0].ID, canonical, nil
+}
+
+func (s *Service) usesAddresses() bool { return s.opts.AdmitsStrangers() || s.opts.SendMail != nil }
+
+// hasLoginsByAddress returns false if no account can log in with an address.
+func (s *Service) hasLoginsByAddress() (bool, error) {
+	if s.usesAddresses() {
+		return true, nil
+	}
+	return s.mayHaveGeneratedIDs()
+}
+
+// preferVerified returns the accounts that have verified their address, or all if none has.
+func preferVerified(accounts []*ddl.User) []*ddl.User {
+	if !slices.ContainsFunc(accounts, func(u *ddl.User) bool { return u.EmailVerified }) {
+		return accounts
+	}
+	return slices.DeleteFunc(accounts, func(u *ddl.User) bool { return !u.EmailVerified })
 }
 
 func (s *Service) hasPassword(id ident.UserID) (bool, error) {
@@ -134,8 +146,10 @@ func (x *emailIndex) lookup(ctx context.Context, email string) ([]*ddl.User, err
 
 // keys returns the hashes under which an account is found.
 func (x *emailIndex) keys(u *ddl.User) (hashes []uint64) {
-	if u.Email != "" {
-		hashes = append(hashes, x.hash(u.Email))
+	for _, email := range []string{u.Email, u.FallbackEmail, u.LostEmail} {
+		if email != "" {
+			hashes = append(hashes, x.hash(email))
+		}
 	}
 	for _, identity := range linkedTo(u) {
 		hashes = append(hashes, x.hashIdentity(identity))

@@ -20,11 +20,6 @@ import (
 // maxRecentSignIns bounds ddl.Identities.Used.
 const maxRecentSignIns = 100
 
-// warnOfPassword is for the owner of a mailbox who arrives at an account that a stranger may have
-// created with their address.
-const warnOfPassword = "the account with your email address has a password; if you did not set " +
-	"it, reset the password now, because whoever did can still log in"
-
 // signIn is the exchange of one ticket.
 //
 // It chooses an account, has core/auth admit it, and then stores it with the ticket's id in one
@@ -38,6 +33,9 @@ type signIn struct {
 	identity ddl.Identity
 	caller   *ddl.User // nil unless the request comes from a guest or asks to link
 	link     bool
+	claimant claimant
+	// passedOver is true if accounts that have not proven the ticket's address were not chosen.
+	passedOver bool
 }
 
 // signInChoice is the account that a ticket opens, and why.
@@ -50,20 +48,24 @@ type signInReason int
 
 const (
 	alreadyLinked signInReason = iota
-	sameAddress                // both sides have verified it
+	sameAddress                // the account has proven it, or the request also holds the account
 	byCaller                   // a user links the identity, or a guest signs up with it
 	firstVisit
 )
 
 // Exchange returns a login for the ticket of a sign-in with a provider. id is the zero value for a
 // request without credentials. The warning is for a guest who leaves their rows behind, and for
-// a link by address to an account with a password.
+// a user who is not signed in to an account that had their address.
 func (s *Service) Exchange(ctx context.Context, client string, id session.Identity,
 	req wire.ExchangeRequest,
 ) (_ auth.Tokens, warning string, _ error) {
 	x, err := s.newSignIn(ctx, id, req)
 	if err != nil {
 		return auth.Tokens{}, "", err
+	}
+	x.claimant = claimant{client: client, password: req.Password, askPassword: req.AskPassword}
+	if x.ticket.Trust == oauth.Verified { // otherwise this is a link, for which a token is not enough
+		x.claimant.caller = id
 	}
 	u, choice, admission, err := x.attempt(ctx, client, id, req)
 	if errors.Is(err, errChoiceChanged) && choice.reason == firstVisit {
@@ -84,12 +86,12 @@ func (s *Service) Exchange(ctx context.Context, client string, id session.Identi
 		return auth.Tokens{}, "", err
 	}
 	var warnings []string
-	if isGuest && u.ID != x.caller.ID {
+	if isGuest && u.ID != x.caller.ID && s.onSignIn == nil {
 		warnings = append(warnings,
 			"you already had an account, and the guest's rows were not moved to it")
 	}
-	if choice.reason == sameAddress && u.Secret != "" {
-		warnings = append(warnings, warnOfPassword)
+	if x.passedOver {
+		warnings = append(warnings, warnOfOtherAccount)
 	}
 	tokens, err := s.parts.Auth.IssueAdmitted(u, admission)
 	return tokens, strings.Join(warnings, "; "), err
@@ -103,7 +105,10 @@ func (x *signIn) attempt(ctx context.Context, client string, id session.Identity
 		admission, err = x.admit(auth.WithSource(ctx, client), client, c, id, req)
 	}
 	if err == nil {
-		u, err = x.store(ctx, c)
+		u, err = x.store(ctx, c, signInAttempt{
+			client: client, caller: id, method: methodProvider + x.identity.Provider,
+			claims: x.ticket.Claims, subject: x.identity.Issuer + " " + x.identity.Subject,
+		})
 	}
 	return u, c, admission, err
 }
@@ -166,14 +171,28 @@ func (x *signIn) choose(ctx context.Context) (signInChoice, error) {
 	case x.link:
 		return signInChoice{byCaller, x.caller.ID}, nil
 	}
-	others, err := x.accountsWithAddress(ctx)
-	switch {
+	return x.chooseByAddress(ctx)
+}
+
+// chooseByAddress is choose for an identity that no account has.
+func (x *signIn) chooseByAddress(ctx context.Context) (signInChoice, error) {
+	holders, err := x.holdersOf(ctx, x.ticket.Email, "")
+	switch all := slices.Concat(holders.reserving, holders.unproven); {
 	case err != nil:
 		return signInChoice{}, err
-	case len(others) == 1 && others[0].Deleted == nil && hasIdentity(others[0], x.identity):
-		return signInChoice{alreadyLinked, others[0].ID}, nil // by another tab, just now
-	case len(others) > 0:
-		return signInChoice{sameAddress, others[0].ID}, x.checkSameAddress(others)
+	case len(all) == 1 && all[0].Deleted == nil && hasIdentity(all[0], x.identity):
+		return signInChoice{alreadyLinked, all[0].ID}, nil // by another tab, just now
+	case len(holders.reserving) > 0:
+		return signInChoice{sameAddress, all[0].ID}, x.checkSameAddress(holders.reserving)
+	case len(all) > 0 && x.ticket.Trust == oauth.Unverified:
+		return signInChoice{}, x.errAddressInUse("the provider has not verified the address")
+	}
+	held, err := x.heldAccount(ctx, &x.claimant, holders.unproven)
+	switch x.passedOver = held == nil && len(holders.unproven) > 0; {
+	case err != nil:
+		return signInChoice{}, err
+	case held != nil:
+		return signInChoice{sameAddress, held.ID}, nil
 	case x.caller != nil:
 		return signInChoice{byCaller, x.caller.ID}, nil
 	}
@@ -185,44 +204,33 @@ func (x *signIn) errOtherIdentity() error {
 		"your account is linked to another %q user; unlink that one first", x.identity.Provider)
 }
 
-// accountsWithAddress returns the accounts that have the ticket's address, including dropped ones
-// that can be restored.
-func (x *signIn) accountsWithAddress(ctx context.Context) ([]*ddl.User, error) {
-	if x.ticket.Email == "" {
-		return nil, nil
-	}
-	found, err := x.emails.lookup(ctx, x.ticket.Email)
-	return slices.DeleteFunc(found, func(u *ddl.User) bool { return u.Erasing != nil }), err
+func (x *signIn) errAddressInUse(reason string) error {
+	return fault.New(fault.AlreadyExists, "an account with your email address already exists, and "+
+		"%s; log in the way you did before, and then link the provider %q", reason, x.identity.Provider)
 }
 
 // checkSameAddress returns nil if an equal address is enough to link the identity to an account.
 func (x *signIn) checkSameAddress(accounts []*ddl.User) error {
-	const inUse = "an account with your email address already exists, "
-	const advice = "; log in the way you did before, and then link the provider %q"
-	u, name := accounts[0], x.identity.Provider
+	u := accounts[0]
 	// A second user at the same provider has usually inherited the address of someone who left.
 	knowsProvider := isLinked(u, x.provider) ||
 		u.Identities != nil && slices.ContainsFunc(u.Identities.Unlinked, x.provider.Owns)
 	switch {
-	case !x.verifiesAddressOf(u):
-		return fault.New(fault.AlreadyExists, inUse+"and the provider has not verified the address"+
-			advice, name)
+	case x.ticket.Trust != oauth.Verified:
+		return x.errAddressInUse("the provider has not verified the address")
 	case len(accounts) == 1 && u.Deleted != nil:
 		return fault.New(fault.PermissionDenied, "the account with your email address was deleted; "+
 			"ask the operator of this service to restore or erase it")
-	case !u.EmailVerified:
-		return fault.New(fault.AlreadyExists, inUse+"but has not verified it; log in the way you did "+
-			"before or reset your password, and then link the provider %q", name)
-	case len(accounts) > 1 || knowsProvider || u.Role != ident.RoleUser || u.APIKey != "" ||
-		u.Issuer != "" || u.TokenEmail != nil:
-		return fault.New(fault.AlreadyExists, inUse+"and can't be linked automatically"+advice, name)
+	case len(accounts) > 1 || knowsProvider || !x.vouchesFor(provenAddress(u)) ||
+		u.Role != ident.RoleUser || u.APIKey != "" || u.Issuer != "" || u.TokenEmail != nil:
+		return x.errAddressInUse("can't be linked automatically")
 	}
 	return nil
 }
 
-// verifiesAddressOf reports whether the provider has verified the address that an account has.
-func (x *signIn) verifiesAddressOf(u *ddl.User) bool {
-	return x.ticket.Trust == oauth.Verified && u.Email != "" && reaches(x.ticket.Email, u.Email)
+// vouchesFor reports whether the provider has verified an address.
+func (x *signIn) vouchesFor(email string) bool {
+	return x.ticket.Trust == oauth.Verified && email != "" && reaches(x.ticket.Email, email)
 }
 
 // admit checks everything that the chosen account requires besides the ticket.
@@ -248,20 +256,27 @@ var errChoiceChanged = fault.New(fault.InUse,
 	"your account changed during the sign-in; repeat the request")
 
 // store uses up the ticket, and returns the account as it was stored.
-func (x *signIn) store(ctx context.Context, c signInChoice) (*ddl.User, error) {
-	if c.reason == alreadyLinked { // which claims nothing new, so it need not wait for sign-ups
-		return x.updateAccount(ctx, c.user, func(u *ddl.User) error { return x.apply(ctx, c, u) })
+func (x *signIn) store(ctx context.Context, c signInChoice, a signInAttempt) (*ddl.User, error) {
+	if c.reason == firstVisit {
+		empty := *x.generatedAccount()
+		return x.putApproved(ctx, a, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
+			u := empty
+			return &u, 0, x.apply(ctx, c, &u)
+		})
 	}
-	return x.putExclusively(ctx, func() (*ddl.User, clock.Seq, error) {
-		if c.reason == firstVisit {
-			u := x.generatedAccount()
-			return u, 0, x.apply(ctx, c, u)
-		}
-		u, seq, err := x.editableAccount(c.user)
-		if err != nil {
-			return nil, 0, err
-		}
-		return u, seq, x.apply(ctx, c, u)
+	plan := x.editing(c.user, func(ctx context.Context, u *ddl.User) error {
+		return x.apply(ctx, c, u)
+	})
+	before, _, err := x.editableAccount(c.user)
+	if err != nil {
+		return nil, err
+	}
+	if c.reason != alreadyLinked || !isProven(before) && x.vouchesFor(before.Email) {
+		return x.putApproved(ctx, a, plan)
+	}
+	// This sign-in claims nothing new, so it need not wait for sign-ups.
+	return x.ifApproved(ctx, a, plan, func(ctx context.Context) (*ddl.User, error) {
+		return x.updateAccount(ctx, c.user, func(u *ddl.User) error { return x.apply(ctx, c, u) })
 	})
 }
 
@@ -285,10 +300,13 @@ func (x *signIn) apply(ctx context.Context, c signInChoice, u *ddl.User) error {
 	}
 	identities.Used[x.ticket.ID] = x.ticket.ForgetAt
 	identities.Unlinked = slices.DeleteFunc(identities.Unlinked, x.provider.Owns)
+	if x.vouchesFor(u.Email) {
+		markProven(u)
+	}
 	isSame := func(i ddl.Identity) bool { return sameIdentity(i, x.identity) }
 	if i := slices.IndexFunc(identities.Linked, isSame); i >= 0 {
 		linked := x.identity // the provider may have a new name
-		linked.Unproven = identities.Linked[i].Unproven && !x.verifiesAddressOf(u)
+		linked.Unproven = identities.Linked[i].Unproven && !x.vouchesFor(u.Email)
 		identities.Linked[i] = linked
 		return nil
 	}
@@ -300,20 +318,17 @@ func (x *signIn) apply(ctx context.Context, c signInChoice, u *ddl.User) error {
 	return x.adoptAddress(ctx, u)
 }
 
-// adoptAddress gives an account the ticket's address if it has none, or marks its own as verified.
-// An unverified address is not stored, because it would keep its owner from signing up.
+// adoptAddress gives an account the ticket's address if it has none. An unverified address is not
+// stored, because it would keep its owner from signing up.
 func (x *signIn) adoptAddress(ctx context.Context, u *ddl.User) error {
 	t := x.ticket
-	if t.Email == "" || t.Trust == oauth.Unverified {
+	if u.Email != "" || t.Email == "" || t.Trust == oauth.Unverified {
 		return nil
 	}
-	if u.Email != "" {
-		u.EmailVerified = u.EmailVerified || x.verifiesAddressOf(u)
-		return nil
-	}
-	others, err := x.accountsWithAddress(ctx)
-	if err == nil && len(others) == 0 {
-		setEmail(u, t.Email, t.Trust == oauth.Verified)
+	holders, err := x.holdersOf(ctx, t.Email, u.ID)
+	proven := t.Trust == oauth.Verified
+	if err == nil && len(holders.reserving) == 0 && (proven || len(holders.unproven) == 0) {
+		setEmail(u, t.Email, proven)
 	}
 	return err
 }

@@ -185,14 +185,15 @@ func TestService_Exchange_isSingleUse(t *testing.T) {
 func TestService_Exchange_sameAddress(t *testing.T) {
 	t.Parallel()
 	w := openWithProviders(t, "", nil)
-	w.verifiedAccount("ana", "ana@example.com")
+	w.provenAccount("ana", "ana@example.com")
 	w.verifiedAccount("dba", "dba@example.com")
 	w.verifiedAccount("key", "key@example.com")
 	w.want("", w.signUp("ben", "ben@example.com"))
 	w.Run(root, "ALTER USER 'dba' SET ROLE dba")
 	w.Run(root, "ALTER USER 'key' SET API KEY")
 	w.signInWith(fault.AlreadyExists, "one", person("1", "ana@example.com", false))
-	for _, email := range []string{"ben@example.com", "dba@example.com", "key@example.com"} {
+	w.signInWith(fault.AlreadyExists, "one", person("1", "ben@example.com", false))
+	for _, email := range []string{"dba@example.com", "key@example.com"} {
 		w.signInWith(fault.AlreadyExists, "one", person("1", email, true))
 	}
 	w.Want(root, "5", "SELECT COUNT(*) FROM system.users")
@@ -302,7 +303,7 @@ func TestService_Exchange_removedAccounts(t *testing.T) {
 func TestService_Exchange_secondFactorAndSuspension(t *testing.T) {
 	t.Parallel()
 	w := openWithProviders(t, "", nil)
-	w.verifiedAccount("ana", "ana@example.com")
+	w.provenAccount("ana", "ana@example.com")
 	enrolled, ana := w.enrolled("ana"), person("1", "ana@example.com", true)
 	const linked = "SELECT providers FROM system.users WHERE id = 'ana'"
 	for i := range 2 { // by her address, and then by her identity

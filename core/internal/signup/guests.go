@@ -74,7 +74,9 @@ func (s *Service) storeGuest(ctx context.Context, client string) (*ddl.User, err
 	if err != nil {
 		return nil, err
 	}
-	return s.putExclusively(ctx, func() (*ddl.User, clock.Seq, error) {
+	u := s.generatedAccount()
+	attempt := signInAttempt{client: client, method: methodGuest}
+	return s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
 		full, err := s.emails.hasGuests(ctx, s.opts.MaxGuests, s.parts.Now())
 		if err != nil {
 			return nil, 0, err
@@ -85,7 +87,6 @@ func (s *Service) storeGuest(ctx context.Context, client string) (*ddl.User, err
 			err.RetryAfter = time.Minute
 			return nil, 0, err
 		}
-		u := s.generatedAccount()
 		u.Guest = s.parts.Auth.NewGuest()
 		return u, 0, nil
 	})
@@ -97,6 +98,23 @@ var (
 	errLoginEnded = fault.New(fault.InvalidCredentials,
 		"your login has ended meanwhile; log in again")
 )
+
+// callingGuest returns the caller's account if it is a guest's, and otherwise the zero value.
+func (s *Service) callingGuest(caller session.Identity) (*ddl.User, clock.Seq, error) {
+	if caller.Caller == "" || caller.User() != caller.Caller {
+		return new(ddl.User), 0, nil
+	}
+	u, seq, err := s.editableAccount(caller.Caller)
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case u.Guest == nil:
+		return new(ddl.User), 0, nil
+	case u.Epoch != caller.Epoch:
+		return nil, 0, errLoginEnded
+	}
+	return u, seq, nil
+}
 
 // CheckSignUpBy refuses a sign-up by a guest, whose rows it would leave behind.
 func (s *Service) CheckSignUpBy(id session.Identity) error {
@@ -117,7 +135,8 @@ func (s *Service) Upgrade(
 	if err != nil {
 		return auth.Tokens{}, "", err
 	}
-	u, err := s.putExclusively(ctx, func() (*ddl.User, clock.Seq, error) {
+	attempt := signInAttempt{client: client, method: methodPassword, subject: emailKey(email)}
+	u, err := s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
 		u, seq, err := s.editableAccount(id.Caller)
 		if err != nil {
 			return nil, 0, err

@@ -68,9 +68,9 @@ func (s *Service) compose(a action, u *ddl.User) (subject, body string) {
 			mailedID(u.ID))
 	case resetAction:
 		var note string
-		if len(linkedTo(u)) > 0 {
-			note = "This also unlinks the account's sign-in providers. If yours has another email " +
-				"address, log in with the new password and link it again.\n\n"
+		if !isProven(u) {
+			note = "This account has not proven that the address is its own, so somebody else may " +
+				"have made it. A reset keeps its data, and unlinks its sign-in providers.\n\n"
 		}
 		return "Reset your password", fmt.Sprintf(
 			"Open this link within an hour to choose a new password for the account %q:\n\n%s\n\n%s"+

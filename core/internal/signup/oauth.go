@@ -126,7 +126,7 @@ func (s *Service) unlink(u *ddl.User, name string) error {
 		return fault.New(fault.NotFound, "your account is not linked to the provider %.64q", name)
 	}
 	linked := func(p *oauth.Provider) bool { return isLinked(u, p) }
-	getsCodes := s.opts.EmailCodes && u.EmailVerified && acceptsCodes(u)
+	getsCodes := s.opts.EmailCodes && provenAddress(u) != "" && acceptsCodes(u)
 	if u.Secret == "" && !getsCodes && !slices.ContainsFunc(s.parts.OAuth.Providers(), linked) {
 		return fault.New(fault.InUse,
 			"%q is your only way to sign in; link another provider before you unlink it", name)

@@ -4,87 +4,10 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
-
-// canReset excludes accounts for which access to a mailbox must not be enough, and those that would
-// get their first password, unless they came from a code or a provider.
-func canReset(u *ddl.User) bool {
-	return u.Role == ident.RoleUser && u.Deleted == nil &&
-		(u.Secret != "" || u.EmailVerified && isSelfManaged(u))
-}
-
-// ConfirmReset is ConfirmResetWithCode for an account without a second factor.
-func (s *Service) ConfirmReset(ctx context.Context, client, text, password string) error {
-	return s.ConfirmResetWithCode(ctx, client, text, password, "")
-}
-
-// ConfirmResetWithCode sets the password of a reset token's account, and ends all of its logins
-// and links to providers. The token came by mail, so the address counts as verified. code is for
-// the second factor, which stays.
-func (s *Service) ConfirmResetWithCode(
-	ctx context.Context, client, text, password, code string,
-) error {
-	if err := s.parts.Upgraded.Require("password reset"); err != nil {
-		return err
-	}
-	t, err := parseToken(resetAction, text)
-	if err != nil {
-		return err
-	}
-	secret, err := s.admitReset(auth.WithSource(ctx, client), t, password, code)
-	if err != nil {
-		return err
-	}
-	_, err = s.updateAccount(ctx, t.user, func(u *ddl.User) error {
-		// A suspension or a new second factor raises the epoch, which ends the token.
-		if err := s.checkResetToken(t, u); err != nil {
-			return err
-		}
-		removeIdentities(u) // someone else may have signed up with the address and linked them
-		u.Secret, u.EmailVerified = secret, true
-		auth.EndLogins(u, s.parts.Now())
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return s.record(ctx, auditResetPassword, t.user, client)
-}
-
-// admitReset checks a reset and returns the hash of its password. In this order, a forged token
-// costs no hash, and a password that is too short uses up no code.
-func (s *Service) admitReset(ctx context.Context, t *token, password, code string) (string, error) {
-	if err := s.catchUp(ctx); err != nil {
-		return "", err
-	}
-	u, _, err := s.parts.Accounts.Account(t.user)
-	if err != nil {
-		return "", err
-	}
-	if u == nil || u.Deleted != nil {
-		u = new(ddl.User)
-	}
-	if err := s.checkResetToken(t, u); err != nil {
-		return "", err
-	}
-	secret, err := s.parts.Auth.HashPassword(ctx, password)
-	if err == nil {
-		_, err = s.parts.Auth.Admit(ctx, u, code)
-	}
-	return secret, err
-}
-
-func (s *Service) checkResetToken(t *token, u *ddl.User) error {
-	err := s.checkToken(t, u)
-	if err == nil && !canReset(u) {
-		err = errInvalidToken(resetAction)
-	}
-	return err
-}
 
 // ChangePassword is ChangePasswordWithCode for an account without a second factor.
 func (s *Service) ChangePassword(

@@ -224,9 +224,11 @@ func TestTOTP_aResetKeepsTheFactor(t *testing.T) {
 	w.Run(root, "CREATE USER 'ana' WITH PASSWORD $1 EMAIL 'ana@example.com'", password)
 	e := w.enrolled("ana")
 	const account = "SELECT CONCAT_WS(' ', totp + 0, providers) FROM system.users WHERE id = 'ana'"
-	for range 2 { // the first reset verifies the address
+	for _, after := range []string{"1", "1 google"} { // the first reset proves the address
 		w.editAccount("ana", func(u *ddl.User) {
-			u.Identities = &ddl.Identities{Linked: []ddl.Identity{{Provider: "google", Subject: "1"}, {Provider: "apple", Subject: "2"}}}
+			u.Identities = &ddl.Identities{Linked: []ddl.Identity{
+				{Provider: "google", Subject: "1"}, {Provider: "apple", Subject: "2", Unproven: true},
+			}}
 		})
 		w.Want(root, "1 apple,google", account)
 		w.want("", w.requestReset("ana@example.com"))
@@ -235,7 +237,7 @@ func TestTOTP_aResetKeepsTheFactor(t *testing.T) {
 		w.want(fault.InvalidCredentials, w.DB.Signup().ConfirmResetWithCode(t.Context(), client, token, newPassword, "wrong"))
 		w.want("", w.DB.Signup().ConfirmResetWithCode(t.Context(), client, token, newPassword, w.nextTOTP(e.secret)))
 		w.want(fault.MFARequired, w.login("ana", newPassword))
-		w.Want(root, "1", account)
+		w.Want(root, after, account)
 	}
 }
 

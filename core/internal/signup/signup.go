@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
 	"github.com/kalamdb/kalamdb-go/core/internal/ratelimit"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -59,6 +60,8 @@ type Options struct {
 	OAuth []oauth.Config
 	// RedirectURLs lists the pages of apps to which such a sign-in may return.
 	RedirectURLs []string
+	// OnSignIn names a procedure, as in "app.p", that runs at each sign-in and may refuse it.
+	OnSignIn string
 }
 
 // AdmitsStrangers reports whether anyone can get an account.
@@ -76,6 +79,8 @@ type Parts struct {
 	Auth     *auth.Service
 	Audit    *audit.Log
 	OAuth    *oauth.Service
+	// Call runs the procedure of Options.OnSignIn.
+	Call func(ctx context.Context, call *webhook.Call, remote string) error
 	// Secrets verify tokens. The first one also signs them.
 	Secrets  []string
 	Upgraded upgrade.Gate // to release 0.3
@@ -99,7 +104,6 @@ const (
 	auditCreateGuest        = "CREATE GUEST"
 	auditUpgradeGuest       = "UPGRADE GUEST"
 	auditCodeLogin          = "LOGIN WITH CODE"
-	auditClaimAccount       = "CLAIM ACCOUNT"
 	auditRequestEmailChange = "REQUEST EMAIL CHANGE"
 	auditChangeEmail        = "CHANGE EMAIL"
 )
@@ -107,8 +111,9 @@ const (
 // Service is safe for concurrent use. The argument client of its methods is the IP address that a
 // request comes from.
 type Service struct {
-	parts Parts
-	opts  Options
+	parts    Parts
+	opts     Options
+	onSignIn *webhook.Call // nil without Options.OnSignIn
 
 	ownerInShard *remote.Func[string, bool]
 	emails       *emailIndex
@@ -155,6 +160,10 @@ func New(p Parts, o Options) (*Service, error) {
 		newGuests:     perHour(o.PerHour), codeGuesses: perHour(o.PerHour),
 		codeRecipients: perHour(codeMailsPerRecipient),
 	}
+	var err error
+	if s.onSignIn, err = parseProcedure(o.OnSignIn); err != nil {
+		return nil, err
+	}
 	if o.EmailCodes {
 		s.codes = newCodeQueue()
 	}
@@ -162,7 +171,6 @@ func New(p Parts, o Options) (*Service, error) {
 	if o.SendMail != nil {
 		s.resetRequests = make(chan struct{}, mailQueueSize)
 		s.firstAttempts = make(chan mailRef, mailQueueSize)
-		var err error
 		if s.unrecorded, err = lru.New[mailRef, struct{}](mailQueueSize); err != nil {
 			return nil, err
 		}
@@ -178,7 +186,7 @@ func (s *Service) SignUp(ctx context.Context, client, user, password, email stri
 ) {
 	u, err := s.newAccount(ctx, client, user, password, email)
 	if err == nil {
-		err = s.create(ctx, u)
+		err = s.create(ctx, client, u)
 	}
 	if err == nil {
 		err = s.record(ctx, auditSignUp, u.ID, client)
@@ -242,8 +250,22 @@ func (s *Service) admitSignUp(ctx context.Context, client, password string) (str
 // on whichever node that ran. A lock on the leader would not survive a change of leader.
 const signUpCounter = "signups"
 
+// countSignUp catches up, and returns the write that increments signUpCounter.
+func (s *Service) countSignUp(ctx context.Context) (writeset.Write, error) {
+	if err := s.catchUp(ctx); err != nil {
+		return writeset.Write{}, err
+	}
+	counters := catalog.KeptByName("counters")
+	var count int64
+	seq, err := s.parts.Tables.Get(counters, signUpCounter, &count)
+	if err != nil {
+		return writeset.Write{}, err
+	}
+	return counters.Put(signUpCounter, count+1, seq)
+}
+
 // create stores an account unless its id or address is in use.
-func (s *Service) create(ctx context.Context, u *ddl.User) error {
+func (s *Service) create(ctx context.Context, client string, u *ddl.User) error {
 	// On the leader, this also excludes a concurrent CREATE GROUP with the id. Elsewhere both can
 	// succeed, which gives the user no access to the group.
 	release, err := s.parts.Groups.Reserve(ctx, string(u.ID))
@@ -254,46 +276,45 @@ func (s *Service) create(ctx context.Context, u *ddl.User) error {
 	if err := s.checkOwners(ctx, u.ID); err != nil {
 		return err
 	}
-	_, err = s.putExclusively(ctx, func() (*ddl.User, clock.Seq, error) {
+	attempt := signInAttempt{client: client, method: methodPassword, subject: emailKey(u.Email)}
+	_, err = s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
 		return u, 0, cmp.Or(s.checkAccounts(u.ID), s.checkEmailUnused(ctx, u.Email))
 	})
 	return err
 }
 
-// putExclusively stores the account that plan returns, on the condition that its row still has
-// that seq (0: there is none). plan sees every earlier putExclusively, so it can check that an id,
-// an address or an identity is unused. It is called again after a conflict, and so are the
-// functions in also, which return further writes for the same command.
-func (s *Service) putExclusively(ctx context.Context, plan func() (*ddl.User, clock.Seq, error),
-	also ...func() (writeset.Write, error),
-) (u *ddl.User, err error) {
+// accountPlan returns an account to store, and the seq that its row must still have (0: none).
+type accountPlan func(ctx context.Context) (*ddl.User, clock.Seq, error)
+
+// furtherWrites returns writes for the command that stores an account.
+type furtherWrites func(*ddl.User) ([]writeset.Write, error)
+
+// putExclusively stores the account that plan returns. plan sees every earlier putExclusively, so
+// it can check that an id, an address or an identity is unused. It is called again after a
+// conflict, and so are the functions in also.
+func (s *Service) putExclusively(ctx context.Context, plan accountPlan, also ...furtherWrites) (
+	u *ddl.User, err error,
+) {
 	if err := s.creating.acquire(ctx); err != nil {
 		return nil, err
 	}
 	defer s.creating.release()
-	counters := catalog.KeptByName("counters")
 	err = system.Retry(ctx, func() error {
-		if err := s.catchUp(ctx); err != nil {
-			return err
-		}
-		var count int64
-		counterSeq, err := s.parts.Tables.Get(counters, signUpCounter, &count)
+		increment, err := s.countSignUp(ctx)
 		if err != nil {
 			return err
-		}
-		writes := make([]writeset.Write, len(also))
-		for i, write := range also {
-			if writes[i], err = write(); err != nil {
-				return err
-			}
 		}
 		var seq clock.Seq
-		if u, seq, err = plan(); err != nil {
+		if u, seq, err = plan(ctx); err != nil {
 			return err
 		}
-		increment, err := counters.Put(signUpCounter, count+1, counterSeq)
-		if err != nil {
-			return err
+		var writes []writeset.Write
+		for _, further := range also {
+			more, err := further(u)
+			if err != nil {
+				return err
+			}
+			writes = append(writes, more...)
 		}
 		return s.parts.Accounts.PutWith(ctx, u, seq, append(writes, increment)...)
 	})
@@ -331,6 +352,19 @@ func (s *Service) updateAccount(ctx context.Context, id ident.UserID, edit func(
 		return s.parts.Accounts.PutAccount(ctx, next, seq)
 	})
 	return next, err
+}
+
+// editing returns the plan for a change to an account; edit is as for updateAccount.
+func (s *Service) editing(
+	id ident.UserID, edit func(context.Context, *ddl.User) error,
+) accountPlan {
+	return func(ctx context.Context) (*ddl.User, clock.Seq, error) {
+		u, seq, err := s.editableAccount(id)
+		if err == nil {
+			err = edit(ctx, u)
+		}
+		return u, seq, err
+	}
 }
 
 // editableAccount returns a copy of an account, which is the zero value if the account is missing

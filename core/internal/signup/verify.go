@@ -2,44 +2,61 @@ package signup
 
 import (
 	"context"
-	"errors"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// Verify marks the address that a verification token was sent to as verified. If that is a new
-// address from RequestEmailChange, it replaces the account's.
+// Verify is VerifyAs for a request without credentials.
 func (s *Service) Verify(ctx context.Context, client, text string) error {
+	_, err := s.VerifyAs(ctx, client, session.Identity{}, text)
+	return err
+}
+
+// VerifyAs marks the address that a verification token was sent to as verified, and as proven if
+// the caller is logged in to its account. A new address from RequestEmailChange replaces the
+// account's.
+func (s *Service) VerifyAs(
+	ctx context.Context, client string, caller session.Identity, text string,
+) (warnings []string, _ error) {
 	if err := s.parts.Upgraded.Require("email verification"); err != nil {
-		return err
+		return nil, err
 	}
 	t, err := parseToken(verifyAction, text)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	u, err := s.tokenAccount(ctx, t)
+	if err != nil {
+		return nil, err
 	}
 	change := *t
-	change.action = changeAction
-	_, err = s.updateAccount(ctx, t.user, func(u *ddl.User) error {
-		if u.NewEmail != "" && s.isSignedFor(&change, u) {
-			return errChangesEmail
-		}
+	if change.action = changeAction; u.NewEmail != "" && s.isSignedFor(&change, u) {
+		return s.completeEmailChange(ctx, client, caller, &change)
+	}
+	if err := s.checkToken(t, u); err != nil { // so that forged tokens hold up no sign-ups
+		return nil, err
+	}
+	u, err = s.putExclusively(ctx, s.editing(t.user, func(_ context.Context, u *ddl.User) error {
 		err := s.checkToken(t, u)
-		u.EmailVerified = true
-		markUnproven(u)
+		u.EmailVerified, u.EmailUnproven = true, !isLoggedInTo(caller, u)
 		return err
-	})
-	if errors.Is(err, errChangesEmail) {
-		return s.completeEmailChange(ctx, client, &change)
-	}
+	}))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.record(ctx, auditVerifyEmail, t.user, client)
+	return s.unprovenWarnings(u), s.record(ctx, auditVerifyEmail, t.user, client)
 }
 
-var errChangesEmail = errors.New("the token is for a change of address")
+// tokenAccount returns the current account that a token names, or the zero value.
+func (s *Service) tokenAccount(ctx context.Context, t *token) (*ddl.User, error) {
+	if err := s.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	u, _, err := s.editableAccount(t.user)
+	return u, err
+}
 
 // SendVerification queues a verification mail for the caller's address.
 func (s *Service) SendVerification(ctx context.Context, client string, id session.Identity) error {

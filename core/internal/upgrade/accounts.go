@@ -61,7 +61,7 @@ func isPlainAccount(text []byte, barrier command.Version) bool {
 		}
 		switch string(before[bytes.LastIndexByte(before, '"')+1:]) {
 		case "id", "role", "email", "secret", "created", "epoch", "changed", "email_changes":
-		case "email_verified", "issuer":
+		case "email_verified", "email_unproven", "issuer":
 			if barrier < command.Release03 {
 				return false
 			}

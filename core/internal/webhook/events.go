@@ -108,6 +108,10 @@ type Call struct {
 	IDHash  string      // SHA-256 of the event's id, in hex
 	Body    value.Value // the procedure's argument
 
+	// SigningIn is set instead of Webhook and IDHash for the call of auth.on_sign_in, which records
+	// no event. The procedure may write this user's rows before their account is stored.
+	SigningIn ident.UserID
+
 	// Duplicate is set by core/exec if the event was already recorded, so that nothing has run.
 	Duplicate bool
 }

@@ -93,7 +93,7 @@ func (r *Receiver) Receive(ctx context.Context, name string, read func() (Reques
 	if err != nil {
 		err = replica.NotForwarded(err)
 	}
-	cause := describe(err)
+	cause := Describe(err)
 	if outcome == Failed && eventName != "" {
 		cause += " (" + eventName + ")"
 	}
@@ -167,9 +167,9 @@ func (r *Receiver) find(ctx context.Context, name string, d *Definition) (outcom
 	return "", nil
 }
 
-// describe returns an error as the operator sees it, or "" for nil. Values from the event are left
+// Describe returns an error as the operator sees it, or "" for nil. Values from the event are left
 // out, because no erasure reaches the log.
-func describe(err error) string {
+func Describe(err error) string {
 	if err == nil {
 		return ""
 	}

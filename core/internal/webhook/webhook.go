@@ -82,8 +82,8 @@ func CheckProcedure(name string, p *procedure.Program) error {
 			"parameter; define it as %[1]s(body JSON)", name)
 	}
 	if p.Invoker {
-		return fault.New(fault.InvalidParameter, "procedure %s has SQL SECURITY INVOKER, but the "+
-			"sender of a webhook has no rights; define it without that option", name)
+		return fault.New(fault.InvalidParameter, "procedure %s has SQL SECURITY INVOKER, but its "+
+			"caller has no rights here; define it without that option", name)
 	}
 	return nil
 }

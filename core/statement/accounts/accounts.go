@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -29,6 +30,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // Schema runs f while nothing else changes the catalogue; see schema.Schema.
@@ -57,6 +59,8 @@ type Parts struct {
 	UpgradedTo04 func() bool
 	// Quotas charge groups to their creator only while that is an active account with the role user.
 	Quotas quota.Ledgers
+	// Addresses returns the service that indexes email addresses; nil refuses VERIFIED.
+	Addresses func() *signup.Service
 }
 
 // Statements returns the statements about accounts. Everybody may change their own password.
@@ -94,9 +98,9 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	string, error,
 ) {
 	service := c.ID.Role == ident.RoleService
-	if service && (n.Role != ident.RoleUser || n.APIKey || n.Storage != "") {
+	if service && (n.Role != ident.RoleUser || n.APIKey || n.Storage != "" || n.EmailVerified) {
 		return "", fault.New(fault.PermissionDenied, "role service may only create accounts with "+
-			"the role user, without API KEY or STORAGE; ask a dba")
+			"the role user, without API KEY, VERIFIED or STORAGE; ask a dba")
 	}
 	old, seq, err := a.Accounts.Account(n.ID)
 	switch {
@@ -154,8 +158,8 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	if err := a.Groups.Lacks(ctx, ident.GroupID(n.ID)); err != nil {
 		return "", err
 	}
-	err = a.put(ctx, u, seq)
-	return fmt.Sprintf("user %s created%s", n.ID, warning), err
+	released, err := a.putWithAddress(ctx, c, u, seq, n.EmailVerified)
+	return fmt.Sprintf("user %s created%s%s", n.ID, warning, released), err
 }
 
 // secretFor returns what an account stores for a password, or for another system's hash of one.
@@ -322,16 +326,39 @@ func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, s
 // isCleared reports whether nothing is left of a dropped user that a new account could claim.
 func isCleared(u *ddl.User) bool { return u.Erased != nil && (u.Erasure != "" || u.Reused != 0) }
 
+// putWithAddress is put for a statement that may have VERIFIED. It returns the end of the message.
+func (a *accounts) putWithAddress(
+	ctx context.Context, c *statement.Call, u *ddl.User, seq clock.Seq, verified bool,
+) (note string, _ error) {
+	switch {
+	case !verified:
+		return "", a.put(ctx, u, seq)
+	case a.Addresses == nil:
+		return "", fault.New(fault.Unsupported, "this database does not support VERIFIED; omit it")
+	}
+	if err := upgrade.Gate(a.UpgradedTo04).Require("VERIFIED"); err != nil {
+		return "", err
+	}
+	released, err := signup.Vouch(ctx, a.Addresses(), c.ID.Caller, u,
+		func(also ...writeset.Write) error { return a.put(ctx, u, seq, also...) })
+	for _, other := range released {
+		note += fmt.Sprintf("; user %s had not proven the same address, and has lost it", other)
+	}
+	return note, err
+}
+
 // put stores an account. One that names a storage is stored while none is dropped.
-func (a *accounts) put(ctx context.Context, u *ddl.User, seq clock.Seq) error {
+func (a *accounts) put(
+	ctx context.Context, u *ddl.User, seq clock.Seq, also ...writeset.Write,
+) error {
 	if u.Storage == "" {
-		return a.Accounts.PutAccount(ctx, u, seq)
+		return a.Accounts.PutWith(ctx, u, seq, also...)
 	}
 	_, err := a.Schema.Exclusively(ctx, func(ctx context.Context, t *tables.Tables) (string, error) {
 		if err := a.Storages.Exists(u.Storage); err != nil {
 			return "", err
 		}
-		return "", a.Accounts.Over(t).PutAccount(ctx, u, seq)
+		return "", a.Accounts.Over(t).PutWith(ctx, u, seq, also...)
 	})
 	return err
 }

@@ -69,7 +69,8 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 	if err := a.applyLock(ctx, n, u); err != nil {
 		return "", err
 	}
-	if err := a.put(ctx, u, seq); err != nil {
+	released, err := a.putWithAddress(ctx, c, u, seq, n.EmailVerified)
+	if err != nil {
 		return "", err
 	}
 	if n.Role != nil {
@@ -80,18 +81,17 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 			Actor: c.ID.Caller, Kind: kind, Object: string(n.ID), Outcome: audit.Success,
 		})
 	}
-	return fmt.Sprintf("user %s changed%s", n.ID, warning), nil
+	return fmt.Sprintf("user %s changed%s%s", n.ID, warning, released), nil
 }
 
 // alterWarning returns the end of the message for a change that may cost a user their way in.
 func (a *accounts) alterWarning(n *ast.AlterUser, u *ddl.User) string {
 	switch {
-	case n.Email != nil && *n.Email != u.Email && *n.Email != "" &&
-		u.Identities != nil && len(u.Identities.Linked) > 0:
-		// Keeping them would let an earlier holder into the account of the mailbox's owner.
-		return "; warning: a mailed code or a password reset for the new address removes the " +
-			"linked providers; the user must then link them again, or a sign-in with one creates " +
-			"a new account"
+	case n.Email != nil && *n.Email != u.Email && *n.Email != "" && !n.EmailVerified &&
+		(u.CodeLogin || u.Identities != nil):
+		return "; warning: the new address is not proven, so a mailed code for it creates a new " +
+			"account, and a password reset removes the linked providers; add VERIFIED if you know " +
+			"that it is this user's"
 	case accessClause(n) == accountUnlock && u.Guest != nil && a.Now().After(u.Guest.TokensEnd):
 		return guestLockedOut
 	}
@@ -206,7 +206,7 @@ func (a *accounts) applySettings(n *ast.AlterUser, u *ddl.User) {
 		auth.EndLogins(u, a.Now())
 	}
 	if n.Email != nil && *n.Email != u.Email {
-		u.Email, u.EmailVerified = *n.Email, false
+		u.Email, u.EmailVerified, u.EmailUnproven, u.FallbackEmail = *n.Email, false, false, ""
 		u.EmailChanges++
 	}
 	if n.Storage != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
+	"github.com/kalamdb/kalamdb-go/core/internal/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
@@ -140,6 +141,8 @@ type Parts struct {
 	Board  *activity.Board // of what runs here; nil for one of its own
 	Limits *limit.Keeper   // of users and groups; nil for none
 	Quotas quota.Ledgers   // take precedence over the quotas of Limits
+	// Addresses is as in accounts.Parts.
+	Addresses func() *signup.Service
 	// Settler indexes appended text. It may be nil.
 	Settler *fulltext.Settler
 	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
@@ -224,7 +227,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
 			Quotas: p.Quotas, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
-			Audit: p.Audit,
+			Audit: p.Audit, Addresses: p.Addresses,
 		}),
 		groups.Statements(groupParts),
 		groups.JoiningStatements(groupParts),

@@ -267,6 +267,7 @@ type CreateUser struct {
 
 	PasswordIsHash bool // PASSWORD HASH: Password is a hash from another system
 	Locked         bool // ACCOUNT LOCK
+	EmailVerified  bool // VERIFIED
 }
 
 // Object returns the name of the account.
@@ -286,6 +287,7 @@ type AlterUser struct {
 	PasswordIsHash bool  // as in CreateUser
 	Locked         *bool // ACCOUNT LOCK or ACCOUNT UNLOCK
 	DropTOTP       bool  // DROP TOTP, which excludes all other clauses
+	EmailVerified  bool  // VERIFIED
 }
 
 // Object returns the name of the account.

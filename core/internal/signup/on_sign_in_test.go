@@ -1,0 +1,128 @@
+package signup_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+)
+
+// openWithProcedure logs each sign-in among its user's rows, and refuses it while app.closed has a row.
+func openWithProcedure(t *testing.T) *providerWorld {
+	t.Helper()
+	w := openWithProviders(t, "", func(o *engine.Options) {
+		withGuests(o)
+		o.Signup.OnSignIn = "app.p"
+	})
+	w.Run(root, `CREATE NAMESPACE app; CREATE SHARED TABLE app.closed (id INT PRIMARY KEY);
+		CREATE TABLE app.log (id BIGINT PRIMARY KEY DEFAULT SNOWFLAKE_ID(), entry TEXT);
+		CREATE PROCEDURE app.p(s JSON) DO (
+			INSERT INTO @user(s->>'$.user').log (entry) VALUES (CONCAT_WS(',', s->>'$.method', s->>'$.new',
+				s->>'$.email', s->>'$.email_verified', s->>'$.guest'));
+			DELETE FROM @user(s->>'$.guest').log;
+			RAISE 'we are closed' WHEN EXISTS (SELECT 1 FROM closed))`)
+	return w
+}
+
+func (w *world) approvedLogin(name string, caller engine.Identity) error {
+	tokens, err := w.DB.Auth().Login(w.T.Context(), name, password)
+	w.want("", err)
+	_, err = w.DB.Signup().ApproveLogin(w.T.Context(), client, &tokens, func() (engine.Identity, error) { return caller, nil })
+	return err
+}
+
+const lastSignIn = "SELECT entry FROM app.log ORDER BY id DESC LIMIT 1"
+
+func TestOnSignIn_argument(t *testing.T) {
+	t.Parallel()
+	const email = "ana@example.com"
+	w := openWithProcedure(t)
+	w.want("", w.signUp("ben", ""))
+	w.Want(user("ben"), "password,true,,false", lastSignIn)
+	ana := w.newGuest()
+	w.Want(ana.id, "guest,true,,false", lastSignIn)
+	ana = w.identify(w.upgrade(ana, email))
+	w.nextMail(email)
+	w.Want(ana.id, "password,true,ana@example.com,false", lastSignIn)
+	w.identify(w.useCode(ana.id, email, w.newCode(email)))
+	w.Want(ana.id, "code,false,ana@example.com,true", lastSignIn)
+	w.want("", w.approvedLogin(email, user("ben")))
+	w.Want(ana.id, "password,false,ana@example.com,true", lastSignIn)
+
+	for method, signIn := range map[string]func(guest engine.Identity){
+		"password":  func(guest engine.Identity) { w.want("", w.approvedLogin(email, guest)) },
+		"code":      func(guest engine.Identity) { w.identify(w.useCode(guest, email, w.newCode(email))) },
+		"oauth:one": func(guest engine.Identity) { w.exchange("", guest, w.ticket("one", person("1", email, true))) },
+	} {
+		guest := w.newGuest()
+		signIn(guest.id)
+		w.Want(ana.id, method+",false,ana@example.com,true,"+string(guest.id.Caller), lastSignIn)
+		w.Want(guest.id, "0", "SELECT COUNT(*) FROM app.log")
+	}
+}
+
+func TestOnSignIn_refusalLeavesNothing(t *testing.T) {
+	t.Parallel()
+	const email, state = "ana@example.com", "SELECT id, email, guest FROM system.users ORDER BY 1"
+	for _, c := range []struct {
+		sql, message string
+		code         fault.Code
+	}{
+		{"INSERT INTO app.closed VALUES (1)", "we are closed", fault.Raised},
+		{"DROP PROCEDURE app.p", "the app could not", fault.PreconditionFailed},
+		{"CREATE OR REPLACE PROCEDURE app.p(s JSON) DO (SELECT * FROM missing)", "the app could not", fault.PreconditionFailed},
+		{"CREATE OR REPLACE PROCEDURE app.p(s JSON) SQL SECURITY INVOKER DO (SELECT 1)", "the app could not", fault.PreconditionFailed},
+	} {
+		w := openWithProcedure(t)
+		w.verifiedAccount("first", email)
+		guest, linked := w.newGuest(), person("1", "", false)
+		w.signInWith("", "one", linked)
+		w.Run(root, "CREATE USER 'admin' WITH PASSWORD $1 ROLE dba", password)
+		w.Run(root, c.sql)
+		before := w.Rows(root, state)
+		refused := func(_ any, err error) {
+			t.Helper()
+			if w.want(c.code, err); !strings.HasPrefix(fault.From(err).Message, c.message) {
+				t.Errorf("after %s: %v", c.sql, err)
+			}
+		}
+		refused(nil, w.signUp("ben", "ben@example.com"))
+		refused(nil, w.approvedLogin("first", guest.id))
+		refused(w.DB.Signup().CreateGuest(t.Context(), client))
+		refused(w.upgrade(guest, "ben@example.com"))
+		refused(w.useCode(nobody, email, w.newCode(email)))
+		refused(w.useCode(guest.id, email, w.newCode(email)))
+		w.signInWith(c.code, "one", linked)
+		w.signInWith(c.code, "one", person("2", email, true))
+		w.want("", w.approvedLogin("admin", nobody))
+		w.refreshes("", guest.RefreshToken)
+		w.Want(root, before, state)
+		w.Want(root, "3", "SELECT COUNT(*) FROM app.*.log")
+	}
+}
+
+func TestOnSignIn_runsOnlyOnceAllHasPassed(t *testing.T) {
+	t.Parallel()
+	const email = "ana@example.com"
+	w := openWithProcedure(t)
+	code, logins := w.newCode(email), make(chan string, 8)
+	var requests sync.WaitGroup
+	for range cap(logins) {
+		requests.Go(func() {
+			if tokens, err := w.useCode(nobody, email, code); err == nil {
+				logins <- tokens.AccessToken
+			}
+		})
+	}
+	if requests.Wait(); len(logins) != 1 {
+		t.Fatalf("one code gave %d logins", len(logins))
+	}
+	w.enrol(w.accepts("", <-logins), "")
+	_, err := w.useCode(nobody, email, w.newCode(email))
+	w.want(fault.MFARequired, err)
+	w.signInWith(fault.MFARequired, "one", person("1", email, true))
+	w.want(fault.AlreadyExists, w.signUp("ben", email))
+	w.Want(root, "1", "SELECT COUNT(*) FROM app.*.log")
+}
