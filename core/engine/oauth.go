@@ -25,7 +25,8 @@ func (e *Engine) openOAuth(ctx context.Context) error {
 	}
 	o := &e.opts
 	e.oauth, err = oauth.New(context.WithoutCancel(ctx), oauth.Options{
-		Providers: o.Signup.OAuth, RedirectURLs: o.Signup.RedirectURLs, Keys: keys,
+		WithClaims: e.opts.Signup.OnSignIn != "",
+		Providers:  o.Signup.OAuth, RedirectURLs: o.Signup.RedirectURLs, Keys: keys,
 		Options: issuer.Options{Leeway: o.IssuerLeeway, Now: o.Now, Logger: o.Logger},
 	})
 	return err

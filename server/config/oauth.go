@@ -17,7 +17,7 @@ type oauthProviders []engine.OAuthProvider
 // oauthKeys are the keys of one [[auth.oauth]] table, in the order in which they are printed.
 var oauthKeys = []string{
 	"name", "provider", "client_id", "client_secret", "issuer", "callback_url", "team_id", "key_id",
-	"private_key",
+	"private_key", "scopes",
 }
 
 // oauthField returns the field that a key fills, or nil for an unknown key.
@@ -25,7 +25,7 @@ func oauthField(p *engine.OAuthProvider, key string) *string {
 	return map[string]*string{
 		"name": &p.Name, "provider": &p.Provider, "client_id": &p.ClientID,
 		"client_secret": &p.ClientSecret, "issuer": &p.Issuer, "callback_url": &p.CallbackURL,
-		"team_id": &p.TeamID, "key_id": &p.KeyID, "private_key": &p.PrivateKey,
+		"team_id": &p.TeamID, "key_id": &p.KeyID, "private_key": &p.PrivateKey, "scopes": &p.Scopes,
 	}[key]
 }
 
@@ -44,7 +44,11 @@ func (list *oauthProviders) parse(text string) error {
 					strings.Join(oauthKeys, ", "))
 			}
 			var ok bool
-			if *field, ok = table[key].(string); !ok {
+			if key == "scopes" {
+				if *field, ok = joinScopes(table[key]); !ok {
+					return fmt.Errorf(`provider %d: scopes must be a list such as ["profile"]`, i+1)
+				}
+			} else if *field, ok = table[key].(string); !ok {
 				return fmt.Errorf("provider %d: %s must be text in quotes", i+1, key)
 			}
 		}
@@ -54,6 +58,21 @@ func (list *oauthProviders) parse(text string) error {
 	}
 	*list = providers
 	return nil
+}
+
+// joinScopes accepts a list of scopes, or one text with spaces between them.
+func joinScopes(value any) (joined string, ok bool) {
+	items, isList := value.([]any)
+	if !isList {
+		items = []any{value}
+	}
+	scopes := make([]string, len(items))
+	for i, item := range items {
+		if scopes[i], ok = item.(string); !ok {
+			return "", false
+		}
+	}
+	return strings.Join(scopes, " "), true
 }
 
 // String returns the list, with its secrets, as a TOML array of inline tables.

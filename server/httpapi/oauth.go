@@ -22,6 +22,7 @@ type providerSignIn interface {
 	Providers(ctx context.Context, user ident.UserID) ([]wire.OAuthProvider, error)
 	StartSignIn(ctx context.Context, name, callbackURL string, query url.Values) (
 		location string, _ *http.Cookie, _ error)
+	CallbackQuery(form url.Values) (url.Values, error)
 	FinishSignIn(ctx context.Context, client, name string, query url.Values, cookies []*http.Cookie) (
 		location string, _ *http.Cookie, _ error)
 	Exchange(ctx context.Context, client string, id session.Identity, req wire.ExchangeRequest) (
@@ -47,7 +48,7 @@ func (a *API) oauthRoutes() {
 	a.route(wire.PathExchange, map[string]endpoint{http.MethodPost: with(a.exchangeTicket)})
 	a.route(wire.PathUnlink, map[string]endpoint{http.MethodPost: with(a.unlinkProvider)})
 	signIn := a.handler(wire.PathOAuth+"/", map[string]endpoint{
-		http.MethodGet: with(a.signInStep), http.MethodPost: a.postedCallback,
+		http.MethodGet: with(a.signInStep), http.MethodPost: with(a.postedCallback),
 	})
 	a.mux.HandleFunc(wire.PathOAuth+"/", func(w http.ResponseWriter, r *http.Request) {
 		// A provider's page may post to the callback. The state and its cookie protect that route,
@@ -110,7 +111,7 @@ func (a *API) signInStep(x *exchange, s providerSignIn, client string) (err erro
 
 // postedCallback turns a provider's form_post into a GET of the callback. A browser sends the
 // state's cookie with that, but not with a POST from another site.
-func (a *API) postedCallback(x *exchange) error {
+func (a *API) postedCallback(x *exchange, s providerSignIn, _ string) error {
 	if _, isCallback := providerIn(x.r); !isCallback {
 		return fault.New(fault.Unsupported, "a sign-in starts with GET; open this URL in the browser")
 	}
@@ -128,11 +129,9 @@ func (a *API) postedCallback(x *exchange) error {
 	if err != nil {
 		return fault.New(fault.MalformedRequest, "the callback's body must be a URL-encoded form")
 	}
-	query := make(url.Values)
-	for _, name := range []string{"state", "code", "error", "iss"} { // no tokens or personal data
-		if form.Has(name) {
-			query.Set(name, form.Get(name))
-		}
+	query, err := s.CallbackQuery(form)
+	if err != nil {
+		return err
 	}
 	// A relative location also works behind a proxy that adds a prefix to the path.
 	x.redirectPrivately(http.StatusSeeOther, callbackSuffix[1:]+"?"+query.Encode())

@@ -3,6 +3,8 @@ package issuer
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -73,7 +75,7 @@ func (o *OpenID) Metadata(ctx context.Context) (*Metadata, error) {
 
 // IDToken is a verified ID token.
 type IDToken struct {
-	Claims          map[string]any
+	Claims          map[string]any // with numbers as json.Number
 	Issuer, Subject string
 	// KeyIssuer is the issuer to which Microsoft restricts the signing key, or "".
 	KeyIssuer string
@@ -101,7 +103,11 @@ func (o *OpenID) VerifyIDToken(ctx context.Context, text, nonce string) (*IDToke
 	if err != nil {
 		return nil, err
 	}
-	t := &IDToken{raw.claims, stringIn(raw.claims, "iss"), stringIn(raw.claims, "sub"), key.issuer}
+	claims, err := raw.exactClaims()
+	if err != nil {
+		return nil, err
+	}
+	t := &IDToken{claims, stringIn(raw.claims, "iss"), stringIn(raw.claims, "sub"), key.issuer}
 	switch party := raw.claims["azp"]; {
 	case raw.checkRecipient(&o.config) != nil, party != nil && party != o.config.Audience[0]:
 		return nil, errors.New("the token's aud or azp claim is not the client_id")
@@ -112,6 +118,15 @@ func (o *OpenID) VerifyIDToken(ctx context.Context, text, nonce string) (*IDToke
 		return nil, fmt.Errorf("the token's sub claim must be 1 to %d bytes of text", maxSubjectBytes)
 	}
 	return t, nil
+}
+
+// exactClaims decodes the claims again, without rounding numbers to float64.
+func (r *rawToken) exactClaims() (claims map[string]any, err error) {
+	_, payload, _ := strings.Cut(r.signed, ".")
+	decoder := json.NewDecoder(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(payload)))
+	decoder.UseNumber()
+	err = decoder.Decode(&claims)
+	return claims, err
 }
 
 const maxSubjectBytes = 255 // OpenID Connect Core 1.0, section 2

@@ -28,6 +28,9 @@ type Config struct {
 	CallbackURL string
 	// TeamID, KeyID and PrivateKey (in PEM format) replace ClientSecret for apple.
 	TeamID, KeyID, PrivateKey string
+	// Scopes are requested in addition to those that a sign-in needs, and are separated by spaces.
+	// A slice would make Config incomparable.
+	Scopes string
 }
 
 // The values of Config.Provider.
@@ -60,7 +63,8 @@ var validName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`)
 // Validate returns an INVALID_PARAMETER error for the first mistake. It never quotes a secret.
 func Validate(providers []Config, redirectURLs []string) error {
 	for i, c := range providers {
-		if err := cmp.Or(c.validate(providers[:i]), c.validateSecret(), c.validateURLs()); err != nil {
+		err := cmp.Or(c.validate(providers[:i]), c.validateSecret(), c.validateURLs(), c.validateScopes())
+		if err != nil {
 			return fault.New(fault.InvalidParameter, "provider %d (%.64q): %v", i+1, c.Name, err)
 		}
 	}
@@ -121,6 +125,21 @@ func (c *Config) validateURLs() error {
 	if c.Provider == microsoft {
 		_, err := parseTenants(c.issuerURL())
 		return err
+	}
+	return nil
+}
+
+// validScope follows RFC 6749, section 3.3, but excludes the comma, which is a common mistake.
+var validScope = regexp.MustCompile(`^[^[:^graph:]",\\]{1,256}$`)
+
+func (c *Config) validateScopes() error {
+	for scope := range strings.FieldsSeq(c.Scopes) {
+		if !validScope.MatchString(scope) {
+			return fmt.Errorf(`%.64q is not a valid scope; write scopes = ["profile", "groups"]`, scope)
+		}
+		if c.Provider == apple && scope != "name" && scope != "email" && scope != "openid" {
+			return fmt.Errorf("apple has the scopes name and email; remove %.64q from scopes", scope)
+		}
 	}
 	return nil
 }

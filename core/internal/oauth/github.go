@@ -2,8 +2,10 @@ package oauth
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -31,24 +33,28 @@ func githubAPI(site string) string {
 
 // githubIdentity returns a token's user. The subject is the numeric id, because a login name can
 // pass to someone else. The address in the profile is optional and has no flag for verification.
-func (p *Provider) githubIdentity(ctx context.Context, token *oauth2.Token) (Identity, error) {
+func (p *Provider) githubIdentity(ctx context.Context, token *oauth2.Token) (
+	Identity, claimSet, error,
+) {
 	api := githubAPI(p.issuer)
-	var user struct{ ID int64 }
-	if err := p.getJSON(ctx, api+"/user", token, &user); err != nil {
-		return Identity{}, err
+	var claims claimSet
+	if err := p.getJSON(ctx, api+"/user", token, &claims); err != nil {
+		return Identity{}, nil, err
 	}
-	if user.ID <= 0 {
-		return Identity{}, errors.New("the user has no id")
+	number, _ := claims["id"].(json.Number)
+	id, err := number.Int64()
+	if err != nil || id <= 0 {
+		return Identity{}, nil, errors.New("the user has no id")
 	}
 	var emails []struct {
 		Email             string
 		Primary, Verified bool
 	}
 	if err := p.getJSON(ctx, api+"/user/emails?per_page=100", token, &emails); err != nil {
-		return Identity{}, fmt.Errorf("%w (a GitHub App needs the permission to read email addresses)",
-			err)
+		return Identity{}, nil,
+			fmt.Errorf("%w (a GitHub App needs the permission to read email addresses)", err)
 	}
-	identity := Identity{Issuer: p.issuer, Subject: strconv.FormatInt(user.ID, 10)}
+	identity := Identity{Issuer: p.issuer, Subject: strconv.FormatInt(id, 10)}
 	for _, e := range emails {
 		if !e.Primary {
 			continue
@@ -58,5 +64,17 @@ func (p *Provider) githubIdentity(ctx context.Context, token *oauth2.Token) (Ide
 			identity.Trust = Verified
 		}
 	}
-	return identity, nil
+	return identity, githubClaims(claims), nil
+}
+
+// githubClaims adds OpenID Connect's names to a profile, and removes its links into the API.
+func githubClaims(profile claimSet) claimSet {
+	maps.DeleteFunc(profile, func(name string, _ any) bool {
+		return strings.HasSuffix(name, "url") && name != "avatar_url" && name != "html_url"
+	})
+	profile.addMissing(claimSet{
+		"name": profile["login"], "preferred_username": profile["login"],
+		"picture": profile["avatar_url"],
+	})
+	return profile
 }

@@ -42,6 +42,8 @@ const (
 type Options struct {
 	Providers    []Config
 	RedirectURLs []string
+	// WithClaims fills Identity.Claims. Without it, tickets stay small.
+	WithClaims bool
 	// Keys have 32 bytes each. The first seals states and tickets, and all of them open those.
 	Keys [][]byte
 	// Options are for checking ID tokens. Now and Logger are required.
@@ -70,7 +72,7 @@ func New(ctx context.Context, o Options) (*Service, error) {
 		return nil, err
 	}
 	for _, c := range o.Providers {
-		p, err := newProvider(ctx, c, o.Options)
+		p, err := newProvider(ctx, c, o)
 		if err != nil {
 			return nil, err
 		}
@@ -126,9 +128,10 @@ func (st *state) cookie() *http.Cookie {
 	return c
 }
 
-// Start begins a sign-in, for a query with redirect_to and optionally code_challenge. callbackURL
-// is used unless one is configured. It returns where to send the browser, and a cookie to set, if
-// any. Once redirect_to is known to be allowed, an error is reported in the location.
+// Start begins a sign-in, for a query with redirect_to and optionally code_challenge, prompt and
+// login_hint. callbackURL is used unless one is configured. It returns where to send the browser,
+// and a cookie to set, if any. A mistake in the query is returned as an error, and a provider's
+// failure is reported in the location.
 func (s *Service) Start(ctx context.Context, name, callbackURL string, query url.Values) (
 	location string, _ *http.Cookie, _ error,
 ) {
@@ -148,11 +151,15 @@ func (s *Service) Start(ctx context.Context, name, callbackURL string, query url
 	if err := checkChallenge(query, to); err != nil {
 		return "", nil, err
 	}
+	options, err := p.promptOptions(query)
+	if err != nil {
+		return "", nil, err
+	}
 	sealed, err := s.sealer.seal(statePurpose, st)
 	if err != nil {
 		return "", nil, err
 	}
-	if location, err = p.authorizationURL(ctx, st, sealed); err != nil {
+	if location, err = p.authorizationURL(ctx, st, sealed, options); err != nil {
 		return withError(st.RedirectTo, err), nil, nil
 	}
 	return location, st.cookie(), nil
@@ -240,7 +247,13 @@ type Ticket struct {
 func (s *Service) newTicket(ctx context.Context, p *Provider, st *state, response url.Values) (
 	string, error,
 ) {
-	identity, err := p.identify(ctx, st, response)
+	identity, claims, err := p.identify(ctx, st, response)
+	if err == nil && p.withClaims {
+		if p.Kind() == apple {
+			claims.addMissing(s.postedName(response))
+		}
+		identity.Claims, err = p.encodeClaims(identity, claims)
+	}
 	if err != nil {
 		return "", err
 	}

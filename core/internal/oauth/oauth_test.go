@@ -327,6 +327,7 @@ func TestGoogle(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "google", nil)
 	r.wantIdentity(ana, oauth.Identity{Subject: "ana", Email: "ana@example.com", Trust: oauth.OnceVerified})
+	r.wantIdentity(issuertest.Person("1", "a@googlemail.com", true), oauth.Identity{Subject: "1", Email: "a@googlemail.com", Trust: oauth.Verified})
 	r.wantIdentity(issuertest.Person("1", "a@Gmail.com", true), oauth.Identity{Subject: "1", Email: "a@Gmail.com", Trust: oauth.Verified})
 	r.wantIdentity(claims(object{"sub": "1", "email": "a@x.example", "email_verified": true, "hd": "x.example",
 		"iss": strings.TrimPrefix(r.provider.URL, "http://")}), oauth.Identity{Subject: "1", Email: "a@x.example", Trust: oauth.Verified})
@@ -435,6 +436,8 @@ func TestValidate(t *testing.T) {
 		"TENANT":                func(c *oauth.Config) { c.Provider, c.Issuer = "microsoft", "https://login.example/contoso.com/v2.0" },
 		"this server's route":   func(c *oauth.Config) { c.CallbackURL = "https://db.example/" },
 		"only for the provider": func(c *oauth.Config) { c.TeamID = "T" },
+		"not a valid scope":     func(c *oauth.Config) { c.Scopes = "profile,groups" },
+		"name and email":        func(c *oauth.Config) { c.Provider, c.Scopes = "apple", "profile" },
 		"set all of":            func(c *oauth.Config) { c.Provider, c.TeamID = "apple", "T" },
 		".p8": func(c *oauth.Config) {
 			c.Provider, c.ClientSecret, c.TeamID, c.KeyID, c.PrivateKey = "apple", "", "T", "K", secret

@@ -64,11 +64,13 @@ type Provider struct {
 	redeeming chan struct{} // has an item for each callback that waits for the provider
 	now       func() time.Time
 	log       *slog.Logger
+
+	withClaims bool
 }
 
-func newProvider(ctx context.Context, c Config, o issuer.Options) (p *Provider, err error) {
+func newProvider(ctx context.Context, c Config, o Options) (p *Provider, err error) {
 	p = &Provider{
-		config: c, issuer: c.issuerURL(), now: o.Now, log: o.Logger,
+		config: c, issuer: c.issuerURL(), now: o.Now, log: o.Logger, withClaims: o.WithClaims,
 		redeeming: make(chan struct{}, maxRedeeming),
 		client: &http.Client{
 			Transport: &http.Transport{
@@ -80,7 +82,7 @@ func newProvider(ctx context.Context, c Config, o issuer.Options) (p *Provider, 
 		},
 	}
 	if c.Provider != github {
-		p.openID = issuer.NewOpenID(ctx, c.Name, p.issuer, c.ClientID, p.isOwnName, o)
+		p.openID = issuer.NewOpenID(ctx, c.Name, p.issuer, c.ClientID, p.isOwnName, o.Options)
 	}
 	if c.Provider == microsoft {
 		p.tenants, err = parseTenants(p.issuer)
@@ -137,10 +139,23 @@ func (p *Provider) errUnavailable() error {
 		"correctly; try again, or see the server's log for the reason", p.Name())
 }
 
-// scopes ask for the user's id and address only. Microsoft sends the claim tid only with profile.
-var scopes = map[string][]string{
+// requiredScopes ask for the user's id and address. Microsoft sends tid only with profile.
+var requiredScopes = map[string][]string{
 	google: {"openid", "email"}, github: {"user:email"}, apple: {"email"},
 	microsoft: {"openid", "email", "profile"}, oidc: {"openid", "email"},
+}
+
+func (p *Provider) scopes() []string {
+	scopes, added := slices.Clone(requiredScopes[p.Kind()]), strings.Fields(p.config.Scopes)
+	if p.Kind() == apple && p.withClaims { // the name can't be requested after the first sign-in
+		added = append(added, "name")
+	}
+	for _, scope := range added {
+		if !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
 }
 
 // usesPKCE is false for Apple, which does not document it. The nonce protects its codes.
@@ -148,18 +163,19 @@ func (p *Provider) usesPKCE() bool { return p.Kind() != apple }
 
 func (p *Provider) oauthConfig(m *issuer.Metadata, st *state) *oauth2.Config {
 	return &oauth2.Config{
-		ClientID: p.config.ClientID, ClientSecret: p.config.ClientSecret, Scopes: scopes[p.Kind()],
+		ClientID: p.config.ClientID, ClientSecret: p.config.ClientSecret, Scopes: p.scopes(),
 		Endpoint:    oauth2.Endpoint{AuthURL: m.AuthorizationURL, TokenURL: m.TokenURL},
 		RedirectURL: st.CallbackURL,
 	}
 }
 
-func (p *Provider) authorizationURL(ctx context.Context, st *state, sealed string) (string, error) {
+func (p *Provider) authorizationURL(ctx context.Context, st *state, sealed string,
+	options []oauth2.AuthCodeOption,
+) (string, error) {
 	m, err := p.metadata(ctx)
 	if err != nil {
 		return "", err
 	}
-	var options []oauth2.AuthCodeOption
 	if p.usesPKCE() {
 		options = append(options, oauth2.S256ChallengeOption(st.Verifier))
 	}
@@ -174,34 +190,37 @@ func (p *Provider) authorizationURL(ctx context.Context, st *state, sealed strin
 
 // identify returns the user of an authorization response. Its errors are for that user, and it logs
 // the details for the operator.
-func (p *Provider) identify(ctx context.Context, st *state, response url.Values) (Identity, error) {
+func (p *Provider) identify(ctx context.Context, st *state, response url.Values) (
+	Identity, claimSet, error,
+) {
 	select {
 	case p.redeeming <- struct{}{}:
 		defer func() { <-p.redeeming }()
 	default:
-		return Identity{}, fault.New(fault.RateLimitExceeded,
+		return Identity{}, nil, fault.New(fault.RateLimitExceeded,
 			"too many sign-ins are waiting for the provider %q; try again", p.Name())
 	}
 	limited, cancel := context.WithTimeout(ctx, redeemTimeout)
 	defer cancel()
 	m, err := p.metadata(limited)
 	if err != nil {
-		return Identity{}, err
+		return Identity{}, nil, err
 	}
 	if err := p.checkResponse(m, response); err != nil {
-		return Identity{}, err
+		return Identity{}, nil, err
 	}
 	var identity Identity
+	var claims claimSet
 	token, err := p.redeem(limited, m, st, response.Get("code"))
 	if err == nil && p.openID == nil {
-		identity, err = p.githubIdentity(limited, token)
+		identity, claims, err = p.githubIdentity(limited, token)
 	} else if err == nil {
-		identity, err = p.openIDIdentity(limited, m, token, st.ID)
+		identity, claims, err = p.openIDIdentity(limited, m, token, st.ID)
 	}
 	if err != nil {
-		return Identity{}, p.explain(ctx, err)
+		return Identity{}, nil, p.explain(ctx, err)
 	}
-	return identity, nil
+	return identity, claims, nil
 }
 
 var errorCode = regexp.MustCompile(`^[a-z_]{1,64}$`)
@@ -215,6 +234,9 @@ func (p *Provider) checkResponse(m *issuer.Metadata, response url.Values) error 
 			"the response's iss parameter does not name the provider %q; sign in again", p.Name())
 	case code == "access_denied" || code == "user_cancelled_authorize": // the latter is Apple's
 		return fault.New(fault.PermissionDenied, "the sign-in with %q was cancelled or denied", p.Name())
+	case slices.Contains(interactionErrors, code):
+		return fault.New(fault.AuthRequired,
+			"the provider %q returned %s; sign in again without prompt=none", p.Name(), code)
 	case errorCode.MatchString(code):
 		return fault.New(fault.IssuerUnavailable, "the provider %q returned the error %s; try again, "+
 			"or check the app's registration there", p.Name(), code)
@@ -312,7 +334,9 @@ func (p *Provider) getJSON(ctx context.Context, address string, token *oauth2.To
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s returned status %d", address, res.StatusCode)
 	}
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes)).Decode(v); err != nil {
+	decoder := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes))
+	decoder.UseNumber()
+	if err := decoder.Decode(v); err != nil {
 		return fmt.Errorf("read %s: %w", address, err)
 	}
 	return nil

@@ -18,6 +18,7 @@ type sealer []cipher.AEAD
 const (
 	statePurpose  = "state 1"
 	ticketPurpose = "ticket 1"
+	namePurpose   = "name 1 " // followed by the sealed state
 )
 
 const maxSealedBytes = 16 << 10

@@ -60,6 +60,11 @@ func (s *Service) StartSignIn(ctx context.Context, name, callbackURL string, que
 	return s.parts.OAuth.Start(ctx, name, callbackURL, query)
 }
 
+// CallbackQuery is [oauth.Service.CallbackQuery].
+func (s *Service) CallbackQuery(form url.Values) (url.Values, error) {
+	return s.parts.OAuth.CallbackQuery(form)
+}
+
 // FinishSignIn is [oauth.Service.Callback]. It changes no account; Exchange does.
 func (s *Service) FinishSignIn(ctx context.Context, client, name string, query url.Values,
 	cookies []*http.Cookie,
