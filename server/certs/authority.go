@@ -29,19 +29,30 @@ type authority struct {
 	life      context.Context // of the server
 	transport *http.Transport
 
-	mu     sync.Mutex
-	recent []string // errors
+	mu        sync.Mutex
+	recent    []string                 // errors
+	notBefore map[requestKey]time.Time // from Retry-After
 }
 
 func newAuthority(life context.Context) *authority {
-	return &authority{life: life, transport: http.DefaultTransport.(*http.Transport).Clone()}
+	return &authority{
+		life: life, transport: http.DefaultTransport.(*http.Transport).Clone(),
+		notBefore: make(map[requestKey]time.Time),
+	}
 }
 
 // RoundTrip implements http.RoundTripper. The answer is there as a whole.
 func (a *authority) RoundTrip(r *http.Request) (*http.Response, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), answerTime)
+	ctx, stop := context.WithCancel(r.Context())
+	defer stop()
+	defer context.AfterFunc(a.life, stop)()
+	key := keyOf(r)
+	if err := a.waitUntilDue(ctx, key); err != nil {
+		a.record(err.Error())
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	defer context.AfterFunc(a.life, cancel)()
 	res, err := a.transport.RoundTrip(r.WithContext(ctx))
 	if err != nil {
 		a.record(err.Error())
@@ -54,7 +65,7 @@ func (a *authority) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	a.note(res, body)
 	res.Body = io.NopCloser(bytes.NewReader(body))
-	res.Header.Del("Retry-After") // the library would sleep that long, and a stop with it
+	a.postpone(key, res)
 	return res, nil
 }
 
