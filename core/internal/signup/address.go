@@ -4,11 +4,12 @@ import (
 	"strings"
 	"unicode"
 
+	"golang.org/x/net/idna"
 	"golang.org/x/text/unicode/norm"
 )
 
-// emailKey returns the same string for addresses that differ only in upper and lower case, or in
-// whether their accents are separate code points.
+// emailKey returns the same string for addresses that differ only in upper and lower case, in
+// whether their accents are separate code points, or in whether their domain is in Punycode.
 //
 // Unlike fold, it keeps apart the letters that merely share a capital or look alike, such as i, ı
 // and İ, or ß and ss. Domains that differ in them have different owners, and so may mailboxes.
@@ -18,7 +19,27 @@ func emailKey(email string) string {
 			return lower
 		}
 		return r
-	}, norm.NFC.String(email))
+	}, norm.NFC.String(withUnicodeDomain(email)))
+}
+
+// withUnicodeDomain turns a@xn--bcher-kva.example into a@bücher.example. It decodes only a label
+// that is the canonical encoding of its text: xn--example- decodes to example, but is another name.
+func withUnicodeDomain(email string) string {
+	start := strings.LastIndexByte(email, '@') + 1
+	if start == 0 || len(email) > maxEmail || !strings.Contains(email[start:], "--") {
+		return email
+	}
+	labels := strings.Split(email[start:], ".")
+	for i, label := range labels {
+		decoded, err := idna.Lookup.ToUnicode(label)
+		if err != nil || !isASCII(label) {
+			continue
+		}
+		if again, err := idna.Lookup.ToASCII(decoded); err == nil && strings.EqualFold(again, label) {
+			labels[i] = decoded
+		}
+	}
+	return email[:start] + strings.Join(labels, ".")
 }
 
 // reaches reports whether mail to an account's stored address reaches the owner of another one.

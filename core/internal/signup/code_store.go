@@ -103,7 +103,7 @@ func (s *Service) readSlot(email string) (current *codeSlot, err error) {
 		key = email
 	}
 	for _, secret := range s.parts.Secrets {
-		address := keyedHash(secret, "kalamdb mail code address %q %t", key, isASCII(email))
+		address := keyedHash(secret, "kalamdb mail code address %q %t", key, isASCII(key))
 		c := &codeSlot{secret: secret, address: address,
 			name: fmt.Sprint("codes.", binary.BigEndian.Uint16(address)%codeBuckets)}
 		c.seq, err = s.parts.Tables.Get(catalog.KeptByName("counters"), c.name, &c.codeBucket)

@@ -5,12 +5,14 @@ package mailer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 
@@ -23,6 +25,7 @@ import (
 type SMTP struct {
 	from, host  string
 	port        int
+	localName   string        // of this machine; may be empty
 	login       *url.Userinfo // nil for none
 	implicitTLS bool
 	startTLS    mail.TLSPolicy
@@ -44,6 +47,7 @@ func New(address, from string) (*SMTP, error) {
 		startTLS: mail.TLSMandatory,
 		tls:      &tls.Config{ServerName: u.Hostname(), MinVersion: tls.VersionTLS12},
 	}
+	s.localName, _ = os.Hostname() // publicName has fallbacks
 	port := "587"
 	switch {
 	case s.implicitTLS:
@@ -65,7 +69,7 @@ func isLoopback(host string) bool {
 
 // CheckSender validates a sender, such as "App <no-reply@example.com>".
 func CheckSender(from string) error {
-	if strings.ContainsAny(from, "\r\n") || mail.NewMsg().From(from) != nil {
+	if _, err := parseAddress(from); err != nil || strings.ContainsAny(from, "\r\n") {
 		return fmt.Errorf("%.100q is not a valid sender; use a form such as "+
 			"App <no-reply@example.com>", from)
 	}
@@ -79,20 +83,19 @@ const authenticationRequired = 530
 // Send delivers one message. If the server refuses it permanently, the error has the code
 // INVALID_PARAMETER.
 func (s *SMTP) Send(ctx context.Context, to, subject, body string) error {
+	sender, senderErr := parseAddress(s.from)
+	recipient, err := parseAddress(to)
+	if err := errors.Join(senderErr, err); err != nil {
+		return fault.Wrap(fault.InvalidParameter, err, "invalid address: %v", err)
+	}
 	// The library only observes a context while it dials, and leaves some failed connections open.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client, err := s.newClient(func(dialCtx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(dialCtx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
-		if s.implicitTLS {
-			return tls.Client(conn, s.tls), nil
-		}
-		return conn, nil
-	})
+	conn, err := s.dial(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := s.newClient(conn, publicName(conn.LocalAddr(), s.localName, domainOf(sender)))
 	if err != nil {
 		return err
 	}
@@ -103,14 +106,22 @@ func (s *SMTP) Send(ctx context.Context, to, subject, body string) error {
 	// The outcome is known before QUIT, and reporting its failure would send the message twice.
 	defer func() { _ = client.CloseWithSMTPClient(session) }()
 
+	// A message that is marked SMTPUTF8 may bounce at a later server without that extension.
+	needsUTF8 := !isASCII(sender.Address + recipient.Address)
+	if ok, _ := session.Extension("SMTPUTF8"); needsUTF8 && !ok {
+		return fault.New(fault.InvalidParameter, "an address has non-ASCII characters before the @; "+
+			"set mail.url to a server that supports SMTPUTF8")
+	}
+	session.SkipSMTPUTF8(!needsUTF8)
 	encoding := mail.EncodingQP
-	if ok, _ := session.Extension("8BITMIME"); ok {
+	if ok, _ := session.Extension("8BITMIME"); ok && !hasLongLine(body) {
 		encoding = mail.NoEncoding // keeps links on one line
 	}
 	m := mail.NewMsg(mail.WithEncoding(encoding), mail.WithNoDefaultUserAgent())
-	if err := errors.Join(m.From(s.from), m.To(to)); err != nil {
-		return fault.Wrap(fault.InvalidParameter, err, "invalid address: %v", err)
-	}
+	m.FromMailAddress(sender)
+	m.ToMailAddress(recipient)
+	m.SetMessageIDWithValue(
+		rand.Text() + "@" + publicName(conn.LocalAddr(), domainOf(sender), s.localName))
 	m.Subject(subject)
 	m.SetGenHeader("Auto-Submitted", "auto-generated")
 	m.SetBodyString(mail.TypeTextPlain, body)
@@ -122,10 +133,36 @@ func (s *SMTP) Send(ctx context.Context, to, subject, body string) error {
 	return err
 }
 
-func (s *SMTP) newClient(dial mail.DialContextFunc) (*mail.Client, error) {
+func hasLongLine(body string) bool {
+	const maxLineBytes = 998 // RFC 5322, section 2.1.1
+	for line := range strings.Lines(body) {
+		if len(line) > maxLineBytes {
+			return true
+		}
+	}
+	return false
+}
+
+// dial returns a connection that is closed when ctx ends.
+func (s *SMTP) dial(ctx context.Context) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: mail.DefaultTimeout}
+	address := net.JoinHostPort(s.host, strconv.Itoa(s.port))
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", address, err)
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // it may be closed already
+	if s.implicitTLS {
+		return tls.Client(conn, s.tls), nil
+	}
+	return conn, nil
+}
+
+func (s *SMTP) newClient(conn net.Conn, helloName string) (*mail.Client, error) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
 	options := []mail.Option{
 		mail.WithPort(s.port), mail.WithTLSPolicy(s.startTLS), mail.WithTLSConfig(s.tls),
-		mail.WithDialContextFunc(dial), mail.WithoutNoop(), mail.WithoutRset(),
+		mail.WithDialContextFunc(dial), mail.WithoutNoop(), mail.WithoutRset(), mail.WithHELO(helloName),
 	}
 	if s.login != nil {
 		password, _ := s.login.Password()
