@@ -8,8 +8,8 @@ import (
 )
 
 // OAuthProvider describes a provider with which users sign in. Its fields Name, Provider, ClientID,
-// ClientSecret, Issuer, CallbackURL, TeamID, KeyID and PrivateKey are the keys of [[auth.oauth]],
-// which docs/access/sign-in.md explains.
+// ClientSecret, Issuer, CallbackURL, TeamID, KeyID, PrivateKey and Scopes (separated by spaces) are
+// the keys of [[auth.oauth]], which docs/access/sign-in.md explains.
 type OAuthProvider = oauth.Config
 
 // ValidateOAuth returns an INVALID_PARAMETER error for the first mistake in the fields OAuth and
@@ -25,9 +25,9 @@ func (e *Engine) openOAuth(ctx context.Context) error {
 	}
 	o := &e.opts
 	e.oauth, err = oauth.New(context.WithoutCancel(ctx), oauth.Options{
-		WithClaims: e.opts.Signup.OnSignIn != "",
-		Providers:  o.Signup.OAuth, RedirectURLs: o.Signup.RedirectURLs, Keys: keys,
-		Options: issuer.Options{Leeway: o.IssuerLeeway, Now: o.Now, Logger: o.Logger},
+		Providers: o.Signup.OAuth, RedirectURLs: o.Signup.RedirectURLs, Keys: keys,
+		Options:    issuer.Options{Leeway: o.IssuerLeeway, Now: o.Now, Logger: o.Logger},
+		WithClaims: o.Signup.OnSignIn != "",
 	})
 	return err
 }

@@ -19,6 +19,7 @@ import (
 //   - PerHour limits the sign-ups, and the requests for mail, of one client address; 30 by default.
 //   - SendMail delivers verification and reset mails; nil disables them.
 //   - Link is the page that those mails point to, with the placeholder {token}.
+//   - MailTemplates is a folder with your own texts for them; see docs/access/accounts.md.
 //   - OAuth lists the providers with which anyone can sign in; see [OAuthProvider].
 //   - RedirectURLs lists the pages to which such a sign-in may return.
 //   - OnSignIn names a procedure that may refuse a sign-in. After a login through Engine.Auth, call

@@ -175,6 +175,8 @@ paths:
       parameters:
         - {name: redirect_to, in: query, required: true, description: One of `auth.redirect_urls`., schema: {type: string}}
         - {name: code_challenge, in: query, description: The verifier's SHA-256 hash in base64url., schema: {type: string}}
+        - {name: prompt, in: query, description: "`select_account`, or as the provider supports them, `login`, `consent`, `create` or `none`.", schema: {type: string}}
+        - {name: login_hint, in: query, description: The account to suggest., schema: {type: string, maxLength: 1024}}
       responses:
         "302":
           description: To the provider, or to `redirect_to` with `kalam_error` and `kalam_message` in the fragment.
@@ -195,6 +197,7 @@ paths:
         - {name: code, in: query, schema: {type: string}}
         - {name: error, in: query, schema: {type: string}}
         - {name: iss, in: query, schema: {type: string}}
+        - {name: kalam_name, in: query, description: The encrypted name from Apple's form field `user`., schema: {type: string}}
       responses:
         "302":
           description: To `redirect_to`, with `kalam_ticket`, or `kalam_error` and `kalam_message`, in the fragment.

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"log/slog"
+	"os"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -18,6 +19,9 @@ func signupOptions(c *config.Config, dev bool, log *slog.Logger) (engine.SignupO
 	o.OAuth, o.RedirectURLs = c.Auth.OAuth, c.Auth.RedirectURLs
 	o.Guests, o.GuestTTL, o.MaxGuests = c.Signup.Guests, c.Signup.GuestTTL, c.Signup.MaxGuests
 	o.EmailCodes, o.OnSignIn = c.Signup.EmailCodes, c.Signup.OnSignIn
+	if c.Mail.Templates != "" {
+		o.MailTemplates = os.DirFS(c.Mail.Templates)
+	}
 	switch {
 	case c.Mail.URL != "":
 		smtp, err := mailer.New(c.Mail.URL, c.Mail.From)

@@ -2,12 +2,14 @@ package config
 
 import (
 	"net/url"
+	"os"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/internal/mailtext"
 	"github.com/kalamdb/kalamdb-go/server/internal/mailer"
 )
 
@@ -27,6 +29,7 @@ type Signup struct {
 // Mail configures the mails for email verification and password reset.
 type Mail struct {
 	URL, From, Link string
+	Templates       string // a folder
 }
 
 const signupDeny = "CREATE FLOW, IMPORT USER DATA, COPY USER, ADD MEMBER, SET PASSWORD"
@@ -80,6 +83,10 @@ var signupSettings = []Setting{
 			"https://app.example.com/account#{token}. {token} is replaced by the token, and " +
 			"{action} by verify or reset.",
 		field: func(c *Config) any { return &c.Mail.Link }},
+	{Section: "mail", Key: "templates", Path: true,
+		Doc: "Folder with your own texts for the mails, in a file for each kind and language, such as " +
+			"verify.txt and verify.de.txt. It is read at the start. Give all nodes the same files.",
+		field: func(c *Config) any { return &c.Mail.Templates }},
 }
 
 // signupDefaults replace the defaults that are unsafe when strangers can sign in. The per-user
@@ -151,6 +158,11 @@ func (l *Loaded) validateSignup() error {
 	if m.From != "" {
 		if err := mailer.CheckSender(m.From); err != nil {
 			return invalid("mail.from", err)
+		}
+	}
+	if m.Templates != "" {
+		if _, err := mailtext.Load(os.DirFS(m.Templates)); err != nil {
+			return invalid("mail.templates", m.Templates+": "+err.Error())
 		}
 	}
 	return l.refuse([]check{

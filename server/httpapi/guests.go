@@ -32,6 +32,7 @@ func (a *API) guestRoutes() {
 			if !ok {
 				return fault.New(fault.Unsupported, "this server does not support %s", path)
 			}
+			x.setMailLanguage()
 			return serve(x, s, caller.Address(x.Callers.Client(x.r)))
 		}})
 	}

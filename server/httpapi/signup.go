@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/mailtext"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 
@@ -43,6 +45,7 @@ func (a *API) signupRoutes() {
 			if x.Signup == nil {
 				return fault.New(fault.Unsupported, "this server does not support %s", path)
 			}
+			x.setMailLanguage()
 			return serve(x, caller.Address(x.Callers.Client(x.r)))
 		}})
 	}
@@ -53,6 +56,13 @@ func (a *API) signupRoutes() {
 	post(wire.PathResetConfirm, a.confirmReset)
 	post(wire.PathPassword, a.changePassword)
 	a.secondFactorRoutes()
+}
+
+// setMailLanguage passes Accept-Language on to the mails that the request causes.
+func (x *exchange) setMailLanguage() {
+	if header := strings.Join(x.r.Header["Accept-Language"], ","); header != "" {
+		x.r = x.r.WithContext(mailtext.WithAcceptLanguage(x.r.Context(), header))
+	}
 }
 
 // require returns an error if the value of a member of the body is empty.

@@ -3,11 +3,11 @@ package signup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/mailtext"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -19,6 +19,7 @@ const codeMailsPerRecipient = int(time.Hour / codeLifetime)
 // node that took the request: a stranger has chosen the address, and a code is soon worthless.
 type codeMail struct {
 	to, code string
+	language string
 	expires  time.Time
 }
 
@@ -84,6 +85,7 @@ func (s *Service) queueCode(ctx context.Context, email string) error {
 		<-s.codes.slots
 		return err
 	}
+	m.language = s.templates.Language(ctx, mailtext.Code)
 	s.codes.waiting <- m
 	return nil
 }
@@ -147,7 +149,6 @@ func (s *Service) sendCode(ctx context.Context, m codeMail) error {
 	if u != nil { // the requested spelling may be another person's mailbox
 		m.to = provenAddress(u)
 	}
-	return s.sendText(ctx, m.to, "Your sign-in code", fmt.Sprintf(
-		"Enter this code within ten minutes to sign in:\n\n%s\n\n"+
-			"Don't give it to anyone. If you did not ask for it, ignore this message.\n", m.code))
+	subject, body := s.templates.Render(mailtext.Code, m.language, mailtext.Values{Code: m.code})
+	return s.sendText(ctx, m.to, subject, body)
 }

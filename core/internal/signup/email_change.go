@@ -37,7 +37,7 @@ func (s *Service) RequestEmailChange(
 	}
 	var m mailRef
 	_, err = s.updateReauthenticated(ctx, u, func(current *ddl.User) error {
-		m = s.newMail(changeAction, current)
+		m = s.newMail(ctx, changeAction, current)
 		m.To = email
 		current.NewEmail, current.PendingEmailChange = email, &m.PendingMail
 		return nil
@@ -123,7 +123,7 @@ func (s *Service) completeEmailChange(
 		// An earlier notice is kept, so that a second change can't suppress it.
 		needed := checkEmail(u.Email) == nil && emailKey(u.Email) != emailKey(u.NewEmail)
 		if notice, noticeLost = nil, needed && u.PendingNotice != nil; needed && !noticeLost {
-			notice = new(s.newMail(noticeAction, u))
+			notice = new(s.newMail(ctx, noticeAction, u))
 			notice.To = u.Email
 			u.PendingNotice = &notice.PendingMail
 		}

@@ -1,7 +1,6 @@
 package signup
 
 import (
-	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -9,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/ratelimit"
+	"github.com/kalamdb/kalamdb-go/internal/mailtext"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -53,33 +53,22 @@ func mailedID(id ident.UserID) string {
 	return string(masked)
 }
 
+var mailKinds = map[action]mailtext.Kind{
+	verifyAction: mailtext.Verify, resetAction: mailtext.Reset,
+	changeAction: mailtext.Change, noticeAction: mailtext.Notice,
+}
+
 // compose returns a mail with a new link, if its action has one.
-func (s *Service) compose(a action, u *ddl.User) (subject, body string) {
-	switch a {
-	case changeAction:
-		return "Confirm your new email address", fmt.Sprintf(
-			"Open this link within 24 hours to make this the email address of the account %q:"+
-				"\n\n%s\n\nIf you did not ask for it, don't open the link.\n",
-			mailedID(u.ID), s.link(a, u, verifyLifetime))
-	case noticeAction:
-		return "Your email address was changed", fmt.Sprintf(
-			"The account %q now has another email address, and no longer uses this one.\n\n"+
-				"If you did not change it, contact the operator of the service at once.\n",
-			mailedID(u.ID))
+func (s *Service) compose(m mailRef, u *ddl.User) (subject, body string) {
+	kind, values := mailKinds[m.action], mailtext.Values{User: mailedID(u.ID)}
+	switch m.action {
+	case verifyAction, changeAction:
+		values.Link = s.link(m.action, u, verifyLifetime)
 	case resetAction:
-		var note string
+		values.Link = s.link(m.action, u, resetLifetime)
 		if !isProven(u) {
-			note = "This account has not proven that the address is its own, so somebody else may " +
-				"have made it. A reset keeps its data, and unlinks its sign-in providers.\n\n"
+			kind = mailtext.ResetUnproven
 		}
-		return "Reset your password", fmt.Sprintf(
-			"Open this link within an hour to choose a new password for the account %q:\n\n%s\n\n%s"+
-				"If you did not ask for it, ignore this message. Your password stays the same.\n",
-			mailedID(u.ID), s.link(a, u, resetLifetime), note)
 	}
-	return "Verify your email address", fmt.Sprintf(
-		"Open this link within 24 hours to verify your email address for the account %q:\n\n%s\n\n"+
-			"If you did not sign up, don't open the link. It would give your address to someone "+
-			"else's account.\n",
-		mailedID(u.ID), s.link(a, u, verifyLifetime))
+	return s.templates.Render(kind, m.Language, values)
 }

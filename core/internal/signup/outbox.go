@@ -114,17 +114,18 @@ func (s *Service) MailStats() MailStats {
 	return stats
 }
 
-// newMail returns a mail for the address that u has.
-func (s *Service) newMail(a action, u *ddl.User) mailRef {
+// newMail returns a mail for the address that u has, in the language of the request.
+func (s *Service) newMail(ctx context.Context, a action, u *ddl.User) mailRef {
 	now := s.parts.Now().UTC()
 	return mailRef{u.ID, a, ddl.PendingMail{
 		Requested: now, EmailChanges: u.EmailChanges, Epoch: u.Epoch, Due: now.Add(firstAttemptTime),
+		Language: s.templates.Language(ctx, mailKinds[a]),
 	}}
 }
 
 // storeMail stores a new mail, and queues its first attempt.
 func (s *Service) storeMail(ctx context.Context, a action, u *ddl.User) error {
-	m := s.newMail(a, u)
+	m := s.newMail(ctx, a, u)
 	_, err := s.updateAccount(ctx, u.ID, func(current *ddl.User) error {
 		if current.ID == "" {
 			return fault.New(fault.UserNotFound, "user %s does not exist", u.ID)
@@ -220,7 +221,7 @@ func (s *Service) attempt(ctx context.Context, m mailRef) error {
 	// A mail that was sent but could not be removed is not sent again. Otherwise a full disk would
 	// repeat it every second.
 	if !s.unrecorded.Contains(m) {
-		subject, body := s.compose(m.action, u)
+		subject, body := s.compose(m, u)
 		err = s.sendText(ctx, cmp.Or(m.To, u.Email), subject, body)
 	}
 	switch {

@@ -82,7 +82,7 @@ func (s *Service) resetMailsFor(ctx context.Context, client, email string) (
 				"was sent", "user", u.ID, "address", client)
 			break
 		}
-		mails = append(mails, s.newMail(resetAction, u))
+		mails = append(mails, s.newMail(ctx, resetAction, u))
 	}
 	return mails, err
 }

@@ -12,6 +12,7 @@ package signup
 import (
 	"cmp"
 	"context"
+	"io/fs"
 	"log/slog"
 	"time"
 
@@ -30,6 +31,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/mailtext"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -56,6 +58,8 @@ type Options struct {
 	// Link is the address of the app's page that mails point to. {token} is replaced by the token,
 	// and {action} by verify or reset. The default is the bare token.
 	Link string
+	// MailTemplates is a folder with the app's own texts for mails, or nil. New reads it.
+	MailTemplates fs.FS
 	// OAuth lists the providers with which anyone can sign in.
 	OAuth []oauth.Config
 	// RedirectURLs lists the pages of apps to which such a sign-in may return.
@@ -128,6 +132,7 @@ type Service struct {
 	firstAttempts chan mailRef
 	unrecorded    *lru.Cache[mailRef, struct{}] // sent, but still stored
 	counters      mailCounters
+	templates     mailtext.Templates
 
 	newGuests, codeGuesses *ratelimit.Buckets // by client
 	codeRecipients         *ratelimit.Buckets
@@ -163,6 +168,11 @@ func New(p Parts, o Options) (*Service, error) {
 	var err error
 	if s.onSignIn, err = parseProcedure(o.OnSignIn); err != nil {
 		return nil, err
+	}
+	if o.MailTemplates != nil {
+		if s.templates, err = mailtext.Load(o.MailTemplates); err != nil {
+			return nil, fault.New(fault.InvalidParameter, "mail templates: %v", err)
+		}
 	}
 	if o.EmailCodes {
 		s.codes = newCodeQueue()

@@ -15,3 +15,6 @@ func NewRemote(address *url.URL, roots *x509.CertPool) (*SMTP, error) {
 	}
 	return s, err
 }
+
+// SetLocalName replaces the machine's host name.
+func (s *SMTP) SetLocalName(name string) { s.localName = name }

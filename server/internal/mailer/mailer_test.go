@@ -7,10 +7,13 @@ import (
 	"errors"
 	"io"
 	"log"
+	"mime"
 	"net"
 	"net/http"
 	"net/mail"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -38,9 +41,10 @@ func TestMain(m *testing.M) {
 var smtpLogin = url.UserPassword("app", "p@ss/word")
 
 type receivedMail struct {
-	from, to, body string
-	header         mail.Header
-	encrypted      bool
+	from, to, body  string
+	header          mail.Header
+	hello           string
+	encrypted, utf8 bool
 }
 
 // smtpServer is an SMTP server on loopback that requires smtpLogin.
@@ -50,7 +54,7 @@ type smtpServer struct {
 	busy     atomic.Int32 // number of mails to refuse temporarily
 }
 
-func startSMTP(t *testing.T, scheme string, config *tls.Config) *smtpServer {
+func startSMTP(t *testing.T, scheme string, config *tls.Config, changes ...func(*smtp.Server)) *smtpServer {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -59,9 +63,12 @@ func startSMTP(t *testing.T, scheme string, config *tls.Config) *smtpServer {
 	s := &smtpServer{url: &url.URL{Scheme: scheme, Host: listener.Addr().String(), User: smtpLogin}, received: make(chan receivedMail, 10)}
 	server := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
 		_, encrypted := c.TLSConnectionState()
-		return &session{server: s, mail: receivedMail{encrypted: encrypted}}, nil
+		return &session{server: s, mail: receivedMail{encrypted: encrypted, hello: c.Hostname()}}, nil
 	}))
 	server.AllowInsecureAuth, server.TLSConfig, server.ErrorLog = true, config, log.New(io.Discard, "", 0)
+	for _, change := range changes {
+		change(server)
+	}
 	if scheme == "smtps" {
 		listener = tls.NewListener(listener, config)
 	}
@@ -104,7 +111,8 @@ func (s *session) Auth(string) (sasl.Server, error) {
 	}), nil
 }
 
-func (s *session) Mail(from string, _ *smtp.MailOptions) error {
+func (s *session) Mail(from string, o *smtp.MailOptions) error {
+	s.mail.utf8 = o.UTF8
 	if s.mail.from = from; !s.authenticated {
 		return smtp.ErrAuthRequired
 	}
@@ -248,5 +256,79 @@ func TestServer_MailsVerificationAndReset(t *testing.T) {
 	post(200, wire.PathLogin, wire.LoginRequest{User: "ana@example.com", Password: confirm.Password})
 	if log := s.Log.String(); strings.Contains(log, confirm.Token) || strings.Contains(log, "p%40ss") {
 		t.Error("the log contains a secret")
+	}
+}
+
+func (s *smtpServer) client(t *testing.T, from string) *mailer.SMTP {
+	t.Helper()
+	client, err := mailer.New(s.url.String(), from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+func TestSMTP_HostNames(t *testing.T) {
+	t.Parallel()
+	server := startSMTP(t, "smtp", nil)
+	for _, c := range []struct{ machine, from, hello, id string }{
+		{"db.example.net", "a@example.com", "db.example.net", "example.com"},
+		{"3f2a9c", "Bücher <a@bücher.example>", "xn--bcher-kva.example", "xn--bcher-kva.example"},
+		{"laptop.local", "a@localhost", "[127.0.0.1]", "[127.0.0.1]"},
+	} {
+		s := server.client(t, c.from)
+		s.SetLocalName(c.machine)
+		if err := s.Send(t.Context(), "ana@example.com", "Hello", "text"); err != nil {
+			t.Fatal(err)
+		}
+		if m := server.next(t); m.hello != c.hello || !strings.HasSuffix(m.header.Get("Message-ID"), "@"+c.id+">") {
+			t.Errorf("%v: got %+v", c, m)
+		}
+	}
+}
+
+func TestSMTP_InternationalAddresses(t *testing.T) {
+	t.Parallel()
+	server := startSMTP(t, "smtp", nil, func(s *smtp.Server) { s.EnableSMTPUTF8 = true })
+	for to, want := range map[string]string{
+		"a@example.com": "a@example.com", "a@straße.example": "a@xn--strae-oqa.example",
+		"a@STRAẞE.example": "a@xn--strae-oqa.example", "ä@Bücher.example": "ä@xn--bcher-kva.example",
+	} {
+		if err := server.client(t, "Bücher <a@bücher.example>").Send(t.Context(), to, "Grüße", "text"); err != nil {
+			t.Fatal(err)
+		}
+		if m := server.next(t); m.to != want || m.header.Get("To") != "<"+want+">" || m.from != "a@xn--bcher-kva.example" || m.utf8 != (to[0] != 'a') {
+			t.Errorf("%s: got %+v", to, m)
+		}
+	}
+	old := startSMTP(t, "smtp", nil).client(t, "app@example.com")
+	for _, to := range []string{"ä@example.com", "a@b＠c.example"} {
+		if err := old.Send(t.Context(), to, "Hello", "text"); !fault.Is(err, fault.InvalidParameter) {
+			t.Errorf("%s: %v", to, err)
+		}
+	}
+}
+
+func TestServer_MailTemplates(t *testing.T) {
+	t.Parallel()
+	mails, folder := startSMTP(t, "smtp", nil), t.TempDir()
+	for name, text := range map[string]string{"verify.de.txt": "{link}", "code.de.txt": strings.Repeat("lang ", 500) + "{code}"} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte("Subject: Grüße\n\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := servertest.Start(t, "KALAMDB_AUTH_SIGNUP=true", "KALAMDB_AUTH_EMAIL_CODES=true", "KALAMDB_MAIL_URL="+mails.url.String(),
+		"KALAMDB_MAIL_FROM=app@example.com", "KALAMDB_MAIL_LINK=https://app.example/#{token}", "KALAMDB_MAIL_TEMPLATES="+folder)
+	for path, body := range map[string]string{
+		wire.PathSignup: `{"user": "ana", "password": "the first password", "email": "ana@example.com"}`,
+		wire.PathCode:   `{"email": "ben@example.com"}`,
+	} {
+		mails.busy.Store(1) // the retry must keep the language
+		if r, answer := s.Do(t, http.MethodPost, path, strings.NewReader(body), servertest.With("Accept-Language", "de-AT,en;q=0.5")); r.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s", path, answer)
+		}
+		if subject, err := new(mime.WordDecoder).DecodeHeader(mails.next(t).header.Get("Subject")); subject != "Grüße" {
+			t.Errorf("%s: got %q, %v", path, subject, err)
+		}
 	}
 }
