@@ -167,6 +167,9 @@ func (s *Service) argumentFor(u *ddl.User, a signInAttempt) ([]byte, error) {
 		User: u.ID, New: before.ID == "" || before.Guest != nil, Method: a.method,
 		Email: u.Email, EmailVerified: u.EmailVerified, Claims: a.claims,
 	}
+	if !hasLookalike(u.Email) { // SQL's LOWER would make the domains fİrm and firm equal
+		argument.Email = emailKey(u.Email)
+	}
 	if len(argument.Claims) == 0 {
 		argument.Claims = json.RawMessage("{}")
 	}
