@@ -81,7 +81,8 @@ func TestClaims_appleName(t *testing.T) {
 	}
 	r.wantClaims(first, object{"name": "Anabella Núñez", "given_name": "Anabella", "family_name": "Núñez"})
 	r.wantClaims(post(object{"sub": "1", "name": "Signed"}, field), object{"name": "Signed", "given_name": "Anabella", "family_name": "Núñez"})
-	for _, invalid := range []string{"", "{", `{"name": 1}`, strings.Replace(field, "ñ", `\n`, 1), strings.Replace(field, "ñ", strings.Repeat("n", 600), 1)} {
+	for _, invalid := range []string{"", "{", `{"name": 1}`,
+		strings.Replace(field, "ñ", `\n`, 1), strings.Replace(field, "ñ", strings.Repeat("n", 600), 1)} {
 		r.wantClaims(post(plain, invalid), object{})
 	}
 	other := post(plain, "")

@@ -327,7 +327,8 @@ func TestGoogle(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "google", nil)
 	r.wantIdentity(ana, oauth.Identity{Subject: "ana", Email: "ana@example.com", Trust: oauth.OnceVerified})
-	r.wantIdentity(issuertest.Person("1", "a@googlemail.com", true), oauth.Identity{Subject: "1", Email: "a@googlemail.com", Trust: oauth.Verified})
+	r.wantIdentity(issuertest.Person("1", "a@googlemail.com", true),
+		oauth.Identity{Subject: "1", Email: "a@googlemail.com", Trust: oauth.Verified})
 	r.wantIdentity(issuertest.Person("1", "a@Gmail.com", true), oauth.Identity{Subject: "1", Email: "a@Gmail.com", Trust: oauth.Verified})
 	r.wantIdentity(claims(object{"sub": "1", "email": "a@x.example", "email_verified": true, "hd": "x.example",
 		"iss": strings.TrimPrefix(r.provider.URL, "http://")}), oauth.Identity{Subject: "1", Email: "a@x.example", Trust: oauth.Verified})

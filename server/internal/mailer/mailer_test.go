@@ -297,7 +297,8 @@ func TestSMTP_InternationalAddresses(t *testing.T) {
 		if err := server.client(t, "Bücher <a@bücher.example>").Send(t.Context(), to, "Grüße", "text"); err != nil {
 			t.Fatal(err)
 		}
-		if m := server.next(t); m.to != want || m.header.Get("To") != "<"+want+">" || m.from != "a@xn--bcher-kva.example" || m.utf8 != (to[0] != 'a') {
+		if m := server.next(t); m.to != want || m.header.Get("To") != "<"+want+">" ||
+			m.from != "a@xn--bcher-kva.example" || m.utf8 != (to[0] != 'a') {
 			t.Errorf("%s: got %+v", to, m)
 		}
 	}
@@ -324,7 +325,8 @@ func TestServer_MailTemplates(t *testing.T) {
 		wire.PathCode:   `{"email": "ben@example.com"}`,
 	} {
 		mails.busy.Store(1) // the retry must keep the language
-		if r, answer := s.Do(t, http.MethodPost, path, strings.NewReader(body), servertest.With("Accept-Language", "de-AT,en;q=0.5")); r.StatusCode != http.StatusOK {
+		if r, answer := s.Do(t, http.MethodPost, path, strings.NewReader(body),
+			servertest.With("Accept-Language", "de-AT,en;q=0.5")); r.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %s", path, answer)
 		}
 		if subject, err := new(mime.WordDecoder).DecodeHeader(mails.next(t).header.Get("Subject")); subject != "Grüße" {
