@@ -24,6 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -36,7 +37,8 @@ const erasureName = "erasure"
 
 // Erase has all be removed that a user had, with or without an account. Once it returns nobody
 // reads anything of that as the user, or for them. Somebody who was erased is not erased again
-// until CREATE USER has made an account under the id.
+// until CREATE USER has made an account under the id. To erase their own account, a caller with a
+// second factor needs id.Claims that assert it.
 func (o *Owners) Erase(ctx context.Context, id session.Identity, user ident.UserID) (
 	e erasure.Erasure, err error,
 ) {
@@ -76,7 +78,7 @@ func (o *Owners) erase(ctx context.Context, id session.Identity, user ident.User
 		}
 	}
 	err = system.Retry(ctx, func() error {
-		e, err = o.beginErasing(ctx, user, withGroups)
+		e, err = o.beginErasing(ctx, id, user, withGroups)
 		return err
 	})
 	if err == nil && withGroups && !e.WithGroups {
@@ -116,9 +118,9 @@ func (o *Owners) checkNotGroup(ctx context.Context, user ident.UserID) error {
 
 // beginErasing has the account say that the user is being erased, in one write with the erasure.
 // It returns the one that is there for a user who is being erased, or was.
-func (o *Owners) beginErasing(ctx context.Context, user ident.UserID, withGroups bool) (
-	erasure.Erasure, error,
-) {
+func (o *Owners) beginErasing(
+	ctx context.Context, id session.Identity, user ident.UserID, withGroups bool,
+) (erasure.Erasure, error) {
 	u, seq, err := o.Accounts.Account(user)
 	if err != nil {
 		return erasure.Erasure{}, err
@@ -132,6 +134,12 @@ func (o *Owners) beginErasing(ctx context.Context, user ident.UserID, withGroups
 			return erasure.Erasure{}, err
 		}
 		return *last, nil
+	}
+	// The write below depends on seq, so a factor that is confirmed meanwhile is checked as well.
+	if user == id.Caller && u != nil && u.HasSecondFactor() &&
+		!tokenclaim.Set(id.Claims).AssertsSecondFactor() {
+		return erasure.Erasure{}, fault.New(fault.PermissionDenied, "your account has a second "+
+			"factor; log in with a code and run ERASE USER outside a flow, or ask a dba")
 	}
 	now := o.Now().UTC()
 	next := ddl.User{ID: user, Role: ident.RoleUser, Created: now}

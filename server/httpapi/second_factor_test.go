@@ -1,8 +1,10 @@
 package httpapi_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,4 +71,59 @@ func TestSecondFactor_onEveryNode_system(t *testing.T) {
 		wantFailure(t, s, wire.PathMe, fault.InvalidCredentials, bearer)
 		login(i, enrolled.RecoveryCodes[1+i], 200, "access_token")
 	}
+}
+
+func TestSecondFactor_guardsErasure(t *testing.T) {
+	t.Parallel()
+	testErasureNeedsSecondFactor(t, servertest.Start(t))
+}
+
+// Two of the nodes forward the statement.
+func TestSecondFactor_guardsErasure_system(t *testing.T) {
+	t.Parallel()
+	testErasureNeedsSecondFactor(t, servertest.StartNodes(t, 3, "KALAMDB_CLUSTER_REPLICAS=1")...)
+}
+
+// newUserWithSecondFactor returns the tokens of one login from before and after the confirmation.
+func newUserWithSecondFactor(t *testing.T, s *servertest.Server, name string) (spared, passed servertest.Header) {
+	t.Helper()
+	const password = "long enough"
+	s.MustSQL(t, servertest.Root(), "CREATE USER $1 WITH PASSWORD $2", name, password)
+	_, body := s.Do(t, http.MethodPost, wire.PathLogin,
+		strings.NewReader(fmt.Sprintf(`{"user": %q, "password": %q}`, name, password)))
+	var login struct {
+		Token string `json:"access_token"`
+	}
+	if err := json.Unmarshal(body, &login); err != nil {
+		t.Fatal(err)
+	}
+	client := blackbox.Client{URL: s.URL, Authorization: "Bearer " + login.Token}
+	enrolled, err := client.EnrolTOTP(t.Context(), password, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return servertest.Bearer(login.Token), servertest.Bearer(enrolled.AccessToken)
+}
+
+func testErasureNeedsSecondFactor(t *testing.T, nodes ...*servertest.Server) {
+	nodes[0].MustSQL(t, servertest.Root(), "CREATE NAMESPACE app")
+	for i, s := range nodes {
+		name := fmt.Sprint("ana", i)
+		spared, passed := newUserWithSecondFactor(t, s, name)
+		erase := "ERASE USER '" + name + "'"
+		for _, sql := range []string{erase, erase + " WITH GROUPS"} {
+			postAuth(t, s, wire.PathSQL, fmt.Sprintf(`{"sql": %q}`, sql), 403, "second factor", spared)
+		}
+		if t.Failed() {
+			return
+		}
+		postAuth(t, s, wire.PathSQL, `{"sql": "CREATE PROCEDURE app.p() DO (`+erase+`)"}`, 400, "step", servertest.Root())
+		s.MustSQL(t, spared, fmt.Sprintf("CREATE FLOW app.%s ON RUN DO (%s) WITH (retries = 0); RUN FLOW app.%[1]s", name, erase))
+		servertest.Eventually(t, "the flow to be refused", func() bool {
+			return len(s.MustSQL(t, passed, "SELECT 1 FROM system.flow_runs WHERE error LIKE '%second factor%'")[0].Rows) == 1
+		})
+		s.MustSQL(t, passed, erase)
+	}
+	newUserWithSecondFactor(t, nodes[0], "ben")
+	nodes[0].MustSQL(t, servertest.Root(), "ERASE USER 'ben'")
 }
