@@ -34,10 +34,15 @@ const (
 	lookupTimeout = 3 * time.Second
 )
 
+var errPrivateEndpoint = fault.New(fault.PermissionDenied, "the endpoint's host has no public "+
+	"address; for a private or loopback address, list the host in flows.push_hosts without a wildcard")
+
 // pushSender sends messages to single devices. It is safe for concurrent use.
 type pushSender struct {
-	allowed     outbound.Hosts
-	setting     string // that lists the hosts
+	allowed outbound.Hosts // Options.PushHosts, or else Options.Hosts
+	// pushHosts alone can allow a private address or plain HTTP. Users choose their endpoints, and
+	// Options.Hosts may list internal services that are meant only for HTTP steps and models.
+	pushHosts   outbound.Hosts
 	connections *outbound.Transport
 	client      *pushclient.Client
 
@@ -46,12 +51,11 @@ type pushSender struct {
 }
 
 func newPushSender(o *Options) *pushSender {
-	p := &pushSender{allowed: o.PushHosts, setting: "flows.push_hosts",
-		holds: make(map[string]time.Time)}
+	p := &pushSender{allowed: o.PushHosts, pushHosts: o.PushHosts, holds: make(map[string]time.Time)}
 	if len(o.PushHosts) == 0 {
-		p.allowed, p.setting = o.Hosts, "flows.push_hosts or flows.hosts"
+		p.allowed = o.Hosts
 	}
-	p.connections = outbound.NewTransport(p.allowed)
+	p.connections = outbound.NewTransport(p.pushHosts)
 	p.client = pushclient.New(p.connections, cmp.Or(o.PushContact, defaultPushContact))
 	return p
 }
@@ -61,14 +65,15 @@ func (p *pushSender) checkHost(endpoint string) (u *url.URL, named bool, err err
 	if u, err = url.Parse(endpoint); err != nil {
 		return nil, false, fault.New(fault.InvalidParameter, "the endpoint is not a valid URL")
 	}
-	ok, named := p.allowed.Allows(u)
+	ok, _ := p.allowed.Allows(u)
+	_, named = p.pushHosts.Allows(u)
 	switch {
 	case !ok:
 		err = fault.New(fault.PermissionDenied, "the server is not allowed to push to %.260s; add it "+
-			"to %s in the server's configuration", u.Host, p.setting)
+			"to flows.push_hosts in the server's configuration", u.Host)
 	case u.Scheme != "https" && !named:
-		err = fault.New(fault.PermissionDenied, "the endpoint must use https, unless %s lists its "+
-			"host without a wildcard", p.setting)
+		err = fault.New(fault.PermissionDenied, "the endpoint must use https, unless flows.push_hosts "+
+			"lists its host without a wildcard")
 	}
 	return u, named, err
 }
@@ -90,8 +95,7 @@ func (p *pushSender) checkEndpoint(ctx context.Context, endpoint string) error {
 	}
 	refused := func(ip netip.Addr) bool { return !outbound.Reachable(ip, named) }
 	if slices.ContainsFunc(addresses, refused) {
-		return fault.New(fault.PermissionDenied, "the endpoint's host has no public address; for a "+
-			"private or loopback address, list the host in %s without a wildcard", p.setting)
+		return errPrivateEndpoint
 	}
 	return nil
 }
@@ -126,7 +130,7 @@ func (p *pushSender) send(ctx context.Context, to pushTarget, m pushclient.Messa
 ) pushResult {
 	if _, _, err := p.checkHost(to.Endpoint); err != nil {
 		return pushResult{outcome: pushRefused, cause: err,
-			problem: "the endpoint is no longer allowed by " + p.setting}
+			problem: "the endpoint is no longer allowed by flows.push_hosts"}
 	}
 	if to.key.Private == "" {
 		return pushResult{outcome: pushRefused, problem: "the subscription's VAPID key was encrypted " +
@@ -145,8 +149,7 @@ func (p *pushSender) send(ctx context.Context, to pushTarget, m pushclient.Messa
 		p.hold(to.id, now(), result.retryAfter)
 		return result
 	case fault.Is(err, fault.PermissionDenied):
-		return pushResult{outcome: pushRefused, cause: err,
-			problem: "the endpoint's host has no public address"}
+		return pushResult{outcome: pushRefused, problem: errPrivateEndpoint.Message}
 	case ctx.Err() == nil && errors.Is(limited.Err(), context.DeadlineExceeded):
 		pause := silentHold * timeout
 		p.hold(to.id, now(), pause)

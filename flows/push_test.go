@@ -31,7 +31,7 @@ func openPushShop(t *testing.T, base engine.Options) *pushShop {
 	s := &pushShop{service: new(pushtest.Service)}
 	s.url, s.host = receiver(t, s.service.ServeHTTP)
 	s.shop = &shop{server: &server{t: t}, dir: t.TempDir(), began: time.Now(), base: base,
-		opts: flows.Options{Hosts: []string{s.host}, PushContact: "mailto:ops@example.com"}}
+		opts: flows.Options{PushHosts: []string{s.host}, PushContact: "mailto:ops@example.com"}}
 	s.open()
 	s.schema()
 	s.run(root, notifyFlow+"WITH (retries = 2, backoff = '10ms')")
@@ -307,7 +307,8 @@ func TestPush_checksTheEndpointsAddress(t *testing.T) {
 	secure := d.Subscription
 	secure.Endpoint = strings.Replace(d.Endpoint, "http:", "https:", 1)
 	s.register(user("alice"), d)
-	s.opts.Hosts = append(s.opts.Hosts, "localhost"+s.host[strings.LastIndex(s.host, ":"):])
+	s.opts.Hosts = []string{s.host, "localhost" + s.host[strings.LastIndex(s.host, ":"):]}
+	s.opts.PushHosts = s.opts.Hosts
 	s.restart()
 	byName := secure
 	byName.Endpoint = strings.Replace(secure.Endpoint, s.host, s.opts.Hosts[1], 1)
@@ -336,4 +337,32 @@ func TestPush_checksTheEndpointsAddress(t *testing.T) {
 	s.order("alice", 1, "a")
 	s.eventually(root, "SELECT COUNT(*) FROM system.flow_dead_letters", "3")
 	s.wantBodies(d)
+}
+
+// The endpoint is always this test's own listener.
+func TestPush_hostsOfHTTPStepsMustBePublic(t *testing.T) {
+	t.Parallel()
+	s := openPushShop(t, engine.Options{})
+	name := "localhost" + s.host[strings.LastIndex(s.host, ":"):]
+	s.opts.PushHosts = []string{s.host, name}
+	s.restart()
+	plain, secure, byName := s.newDevice(), s.newDevice(), s.newDevice()
+	secure.Endpoint = strings.Replace(secure.Endpoint, s.url, "https://"+s.host, 1)
+	byName.Endpoint = strings.Replace(byName.Endpoint, s.url, "https://"+name, 1)
+	s.register(user("alice"), plain)
+	s.register(user("bob"), byName)
+
+	s.opts.Hosts, s.opts.PushHosts = s.opts.PushHosts, nil
+	s.restart()
+	for _, d := range []*pushtest.Device{plain, secure, byName} {
+		err := s.Push().Subscribe(t.Context(), user("alice"), d.Subscription)
+		if !fault.Is(err, fault.PermissionDenied) || strings.Contains(err.Error(), "flows.hosts") {
+			t.Fatalf("subscribing with %s: %v", d.Endpoint, err)
+		}
+	}
+	s.order("alice", 1, "a")
+	s.wantDeadLetter("no longer allowed by flows.push_hosts")
+	s.order("bob", 1, "a")
+	s.wantDeadLetter("no public address%flows.push_hosts")
+	s.wantBodies(plain)
 }

@@ -31,7 +31,7 @@ type Options struct {
 	// two keys, each with the prefix, separated by a space.
 	Secret string
 	// PushHosts lists the hosts that the endpoints of push subscriptions may have, in the form of
-	// Hosts. If it is empty, Hosts applies.
+	// Hosts. If it is empty, Hosts applies, but only with HTTPS and public addresses.
 	PushHosts []string
 	// PushContact is an email address or https URL at which push services can reach the operator.
 	// The default is the URL of this project.

@@ -31,7 +31,7 @@ var flowSettings = []Setting{
 		Doc: "Comma-separated list of the push services that users may subscribe with, in the form " +
 			"of flows.hosts. For all major browsers: fcm.googleapis.com, jmt17.google.com, " +
 			"*.push.services.mozilla.com, *.push.apple.com, *.notify.windows.com. If empty, " +
-			"flows.hosts applies.",
+			"flows.hosts applies, but only with HTTPS and public addresses.",
 		field: func(c *Config) any { return &c.Flows.PushHosts }},
 	{Section: "flows", Key: "push_contact", Default: "",
 		Doc: "Email address or https URL at which push services can reach you, such as " +

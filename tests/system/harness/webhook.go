@@ -22,6 +22,7 @@ func (e *Env) allowWebhook() error {
 		*address = net.JoinHostPort(e.Host(), strconv.Itoa(port))
 		hosts = append(hosts, *address)
 	}
-	e.settings = append([]string{"KALAMDB_FLOWS_HOSTS=" + strings.Join(hosts, ",")}, e.settings...)
+	e.settings = append([]string{"KALAMDB_FLOWS_HOSTS=" + strings.Join(hosts, ","),
+		"KALAMDB_FLOWS_PUSH_HOSTS=" + e.PushService}, e.settings...)
 	return nil
 }
