@@ -234,3 +234,32 @@ func TestPush_survivesASplitAndANewTokenSecret(t *testing.T) {
 		s.wantBodies(d, "a")
 	}
 }
+
+func TestPush_endsWithASuspension(t *testing.T) {
+	t.Parallel()
+	s := openPushShop(t, engine.Options{Signup: engine.SignupOptions{Guests: true}})
+	tokens, err := s.Signup().CreateGuest(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	guest, err := s.Auth().Verify(t.Context(), tokens.AccessToken)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []engine.Identity{guest, s.login("alice")} {
+		service := engine.Identity{Caller: "worker", Role: ident.RoleService, As: id.Caller}
+		s.register(id, s.newDevice())
+		d := s.register(service, s.newDevice())
+		s.run(root, fmt.Sprintf("ALTER USER '%s' ACCOUNT LOCK", id.Caller))
+		// Nothing removes the subscriptions before the suspension ends.
+		err := s.Push().Subscribe(t.Context(), service, s.newDevice().Subscription)
+		if !fault.Is(err, fault.AccountSuspended) {
+			t.Errorf("subscribing for the suspended user %s: %v", id.Caller, err)
+		}
+		s.run(root, fmt.Sprintf("ALTER USER '%s' ACCOUNT UNLOCK", id.Caller))
+		count := fmt.Sprintf("SELECT COUNT(*) FROM system.push_subscriptions WHERE user_id = '%s'", id.Caller)
+		s.expect(root, count, "0")
+		s.register(service, d)
+		s.expect(root, count, "1")
+	}
+}

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/webpush"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -106,7 +107,7 @@ type status int
 const (
 	active status = iota
 	// inactive subscriptions get no messages, but may become active: their claim is still to be
-	// written, or their account is suspended.
+	// written.
 	inactive
 	ended
 )
@@ -131,8 +132,8 @@ func (s *Store) statusOf(r *Record) (status, error) {
 		return ended, nil
 	case r.Login != "" && u.Logins != nil && r.Renewed.Unix() < u.Logins.From:
 		return ended, nil // the record of its logout may have been evicted
-	case u.Suspended != nil:
-		return inactive, nil
+	case u.Suspended != nil, r.Renewed.Before(guestResumed(u)):
+		return ended, nil
 	}
 	var c claim
 	_, err = s.opts.Tables.Get(catalog.KeptPushEndpoints, r.ID, &c)
@@ -145,6 +146,15 @@ func (s *Store) statusOf(r *Record) (status, error) {
 		return ended, nil
 	}
 	return inactive, nil
+}
+
+// guestResumed returns when a guest's last suspension ended, or the zero time. ACCOUNT UNLOCK gives
+// a guest its previous epoch back, so only this time shows which subscriptions are older.
+func guestResumed(u *ddl.User) time.Time {
+	if u.Guest == nil || u.Changed == nil {
+		return time.Time{}
+	}
+	return *u.Changed
 }
 
 func (s *Store) catchUp(ctx context.Context) error {

@@ -110,6 +110,13 @@ func (s *Store) newRecord(ctx context.Context, id session.Identity, sub webpush.
 	if u.Deleted != nil || r.User == id.Caller && (u.Epoch > id.Epoch || u.Login(id.Login).Ended) {
 		return r, fault.New(fault.InvalidCredentials, "the login has ended; log in again")
 	}
+	if u.Suspended != nil {
+		return r, fault.New(fault.AccountSuspended,
+			"user %s is suspended; subscribe again after ALTER USER ... ACCOUNT UNLOCK", u.ID)
+	}
+	if resumed := guestResumed(u); now.Before(resumed) { // this node's clock is behind
+		r.Renewed = resumed
+	}
 	return r, nil
 }
 

@@ -245,5 +245,5 @@ func resumeGuest(u *ddl.User, now time.Time) {
 		u.Epoch--
 	}
 	u.Guest = &ddl.Guest{Seen: now, TokensEnd: u.Guest.TokensEnd}
-	auth.RevokeThrough(u, now) // the tokens of other issuers
+	auth.RevokeThrough(u, now) // the tokens of other issuers, and push subscriptions
 }
