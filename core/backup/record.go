@@ -44,6 +44,8 @@ type record struct {
 	Dropping bool      `json:"dropping,omitempty"` // DROP BACKUP has begun to delete it
 	// Nodes have packs of the backup in a folder that others don't see. The last one has the newest.
 	Nodes []ident.NodeID `json:"nodes,omitempty"`
+	// Encrypted is nil until the backup is stored, and if a release before 0.5 wrote the record.
+	Encrypted *bool `json:"encrypted,omitempty"`
 }
 
 // packRef names a pack.

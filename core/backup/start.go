@@ -161,6 +161,7 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	note += unshared
 	err = b.change(ctx, r.ID, func(r *record) {
 		r.Kind, r.Base, r.At, r.Rows, r.Bytes = t.Kind, t.Base, t.At, t.rows, size
+		r.Encrypted = new(at.key != "")
 	})
 	if err != nil {
 		return err
@@ -168,13 +169,11 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 	if err := at.pruneSaved(ctx, r.lineage(), t.At); err != nil {
 		note += fmt.Sprintf("; old files in %s could not be deleted (%v)", droppedFolder, err)
 	}
-	if b.opts.Key != "" {
-		note += "; it is encrypted"
-	}
 	if r.Continuous {
 		note += "; it is continuous: the server keeps shipping changes, and the \"reaches\" " +
 			"column of SHOW BACKUPS has the time of the last shipment"
 	}
+	note += b.encryptionNote(r.Scope)
 	w.Wrote(t.rows, size)
 	w.Say("%s backup of %s: %d rows, including system tables, in %d bytes%s", t.Kind,
 		r.Scope, t.rows, size, note)

@@ -92,6 +92,8 @@ type Health struct {
 	ShippingDelay time.Duration
 	// FailedTrials counts the newest backups of all folders and scopes that have failed their trial.
 	FailedTrials int
+	// Unencrypted counts the backups of the whole database that are not encrypted.
+	Unencrypted int
 }
 
 // Health returns the present state of the backups.
@@ -113,6 +115,7 @@ func (b *Backups) Health() (h Health, err error) {
 			h.FailedTrials++
 		}
 	}
+	h.Unencrypted = b.countUnencrypted(all)
 	return h, err
 }
 

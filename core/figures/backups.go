@@ -27,6 +27,8 @@ func backups(h backup.Health) []Figure {
 			"Seconds by which the slowest continuous backup is overdue."),
 		now("backup_trials_failed", int64(h.FailedTrials), "backups",
 			"Backups that failed their last trial restore and are the newest of their path and scope."),
+		now("backups_unencrypted", int64(h.Unencrypted), "backups",
+			"Backups of the whole database, with its accounts, that are not encrypted."),
 	}
 }
 

@@ -90,6 +90,21 @@ func stat(ctx context.Context, s *Server, name string) (int64, error) {
 	return number(rows[0][0]), nil
 }
 
+func backupEncryption(ctx context.Context, s *Server) ([]Finding, error) {
+	n, err := stat(ctx, s, "backups_unencrypted")
+	if err != nil {
+		return nil, err
+	}
+	if n == 0 {
+		return nil, errNotApplicable // there may be no backup, or the release lacks the metric
+	}
+	return []Finding{{Urgency: Soon,
+		What: fmt.Sprintf("Password hashes and second-factor keys can be read in %s.",
+			plural.Count(n, "unencrypted backup")),
+		Do: "Set backup.key, back up to a new path, and then drop the unencrypted backups. " +
+			"See docs/operate/secrets.md."}}, nil
+}
+
 func shipping(ctx context.Context, s *Server) ([]Finding, error) {
 	delay, err := stat(ctx, s, "backup_shipping_delay_seconds")
 	if err != nil || delay <= 10 {

@@ -26,6 +26,7 @@ var checks = []struct {
 	{"disk", disk},
 	{"certificate", certificate},
 	{"backups", backups},
+	{"backup encryption", backupEncryption},
 	{"shipping", shipping},
 	{"erasures", erasures},
 	{"storages", storages},

@@ -51,6 +51,8 @@ func TestKalam_restore_asksForThePath(t *testing.T) {
 	testkit.Must(t, first.Root(), storage+"; CREATE NAMESPACE chat")
 	k.want(0, "full backup", "", "", "backup", "safe", "--url", first.URL)
 	k.want(0, "full backup", "", "", "backup", "safe", "--path", "second", "--url", first.URL)
+	k.want(0, "warning: this backup is not encrypted", "", "",
+		"backup", "safe", "--incremental", "--path", "second", "--url", first.URL)
 
 	testkit.Must(t, second.Root(), storage)
 	k.want(1, "", "--path second", "", "restore", "safe", "--url", second.URL)

@@ -39,6 +39,7 @@ func TestKalam_doctor(t *testing.T) {
 	for _, want := range []string{"soon    flows: Flow chat.wrong gave up on 1 run.",
 		"\n          RETRY FLOW RUN '",
 		"hint    backups: The last backup hasn't been tested", "hint    backups: Backups go to",
+		"soon    backup encryption: Password hashes and second-factor keys can be read in 1 unencrypted backup.",
 		"hint    slow statements: A statement was slow", "sent by root from 127.0.0.1",
 		"\nfine    alarms, damage, "} {
 		if !strings.Contains(out, want) {

@@ -48,6 +48,9 @@ func (s backups) backup(ctx context.Context, c *statement.Call, n *ast.Backup) (
 	if err != nil {
 		return statement.Started{}, err
 	}
+	if warning := s.of().EncryptionWarning(r.Scope); warning != "" {
+		c.Warnings = &[]string{warning}
+	}
 	return statement.Started{ID: r.ID, Job: r.Job,
 		Message: fmt.Sprintf("backup %s started as job %s", r.ID, r.Job)}, nil
 }
