@@ -49,7 +49,9 @@ export async function startApp(t, env = {}) {
 export function payment(user, cents) {
   return JSON.stringify({
     id: `evt_${randomUUID()}`, object: "event", type: "checkout.session.completed",
-    data: { object: { object: "checkout.session", client_reference_id: user, amount_total: cents, currency: "usd", payment_status: "paid" } },
+    data: { object: {
+      id: `cs_${randomUUID()}`, object: "checkout.session", client_reference_id: user, amount_total: cents, currency: "usd", payment_status: "paid",
+    } },
   }, null, 2);
 }
 

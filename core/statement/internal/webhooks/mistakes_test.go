@@ -12,12 +12,17 @@ import (
 
 // recipe returns the guide's first SQL after a heading.
 func recipe(t *testing.T, heading string) string {
-	page, err := os.ReadFile("../../../../docs/background/webhooks.md")
+	return sqlInPage(t, "background/webhooks.md", heading)
+}
+
+func sqlInPage(t *testing.T, path, heading string) string {
+	page, err := os.ReadFile("../../../../docs/" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, text, _ := strings.Cut(string(page), heading)
-	_, text, _ = strings.Cut(text, "```sql\n")
+	_, text, _ = strings.Cut(text, "```sql")
+	_, text, _ = strings.Cut(text, "\n")
 	text, _, _ = strings.Cut(text, "```")
 	return text
 }

@@ -341,7 +341,8 @@ func TestWebhook_stripeRecipe(t *testing.T) {
 	pay := func(want, id, kind, payer string) {
 		t.Helper()
 		got, _ := f.post("payments", "whsec_...", fmt.Sprintf(`{"id": %q, "type": %q, "data": {"object": {
-			"client_reference_id": %q, "amount_total": 500, "currency": "usd", "payment_status": "paid"}}}`,
+			"client_reference_id": %q, "amount_total": 500, "currency": "usd", "payment_status": "paid",
+			"id": "cs_%[1]s"}}}`,
 			id, kind, payer))
 		if got != want {
 			t.Errorf("event %s is %s, want %s: %s", id, got, want, f.Rows(root, "SHOW WEBHOOKS"))
@@ -355,7 +356,7 @@ func TestWebhook_stripeRecipe(t *testing.T) {
 	pay("handled", "evt_3", "customer.created", "alice")
 	pay("failed", "evt_4", completed, "nobody")
 	if got, _ := f.post("payments", "whsec_...", `{"id": "evt_5", "type": "`+completed+`", "data": {"object":
-		{"amount_total": 500, "currency": "usd", "payment_status": "paid"}}}`); got != "failed" {
+		{"id": "cs_5", "amount_total": 500, "currency": "usd", "payment_status": "paid"}}}`); got != "failed" {
 		t.Errorf("a payment without a payer is %s", got)
 	}
 	f.Want(alice, "1000", "SELECT cents FROM app.wallets")
@@ -363,6 +364,7 @@ func TestWebhook_stripeRecipe(t *testing.T) {
 	f.contains(f.Complete("RESTORE USER 'alice' FROM STORAGE safe"), "app.webhook_events")
 	pay("duplicate", "evt_2", completed, "alice")
 	f.Run(root, "DELETE FROM app.webhook_events WHERE id_hash = SHA2('evt_2', 256)")
+	f.Run(root, "DELETE FROM app.checkouts WHERE session = 'cs_evt_2'")
 	pay("handled", "evt_2", completed, "alice")
 	f.Want(alice, "1000", "SELECT cents FROM app.wallets")
 	f.contains(f.Rows(root, "SELECT actor FROM system.audit_log WHERE kind = 'CALL'"), "system")
