@@ -1,5 +1,5 @@
 import { foreignErrors, KalamError, LoginChanged, notFromServer, tokenErrors } from "./errors.js";
-import { Http, type Call, type Credentials, type Epoch } from "./http.js";
+import { Http, worthRetry, type Call, type Credentials, type Epoch } from "./http.js";
 import { Listeners } from "./listeners.js";
 import type { Auth, Settings, Tokens } from "./options.js";
 import { longestMs } from "./time-limit.js";
@@ -13,6 +13,22 @@ const renewAheadMs = 30_000;
 export interface SignupResult extends User {
   /** The server's warnings, for example that no verification mail was sent, or that a guest's rows were not moved. */
   warnings: string[];
+}
+
+/** The result of using the token from a mail. */
+export interface MailResult {
+  /** Messages to show to the user, for example that somebody else may have made the account. */
+  warnings: string[];
+}
+
+/** Options for `confirmCode`. A refused call does not use up the code; repeat it with all of its options. */
+export interface CodeOptions {
+  /** A TOTP or recovery code, after `MFA_REQUIRED`. */
+  mfaCode?: string | undefined;
+  /** If an account has the address but has not proven it, fail with `PASSWORD_REQUIRED` instead of creating another. */
+  askPassword?: boolean | undefined;
+  /** The password of that account, to sign in to it. */
+  password?: string | undefined;
 }
 
 /** Who is signed in. `error` says why the server has ended the login. */
@@ -160,8 +176,24 @@ export class Login implements Credentials {
   }
 
   async login(user: string, password: string, code?: string): Promise<User> {
+    const number = ++this.lastStarted;
+    while (this.loading) await this.loading;
+    const guest = this.tokens?.user?.guest ? await this.optionalBearer() : undefined; // for auth.on_sign_in
     // It keeps only the tokens: with the password it would undo a logout everywhere. A code works only once.
-    return this.signIn(++this.lastStarted, await this.post("login", { user, password, code }, !code));
+    return this.signIn(number, await this.post("login", { user, password, code }, !code, guest));
+  }
+
+  /**
+   * Returns the credentials for a route that also works without a login. Such a route ignores an
+   * expired token, so the token is renewed first. A temporary failure rejects, because the request
+   * could not be repeated with the login later.
+   */
+  async optionalBearer(): Promise<Partial<Call> | undefined> {
+    while (this.loading) await this.loading;
+    const token = await this.token(this.tokens?.accessToken ?? this.given).catch((e) => {
+      if (e instanceof KalamError && worthRetry(e)) throw e;
+    });
+    return token ? withToken(token) : undefined;
   }
 
   /** Returns the user, unless the login has ended. It asks the server only with `check`, or if that seems so. */
@@ -320,8 +352,8 @@ export class Login implements Credentials {
     return t.accessToken;
   }
 
-  private async post(what: string, json: unknown, repeatable = true): Promise<Tokens> {
-    return this.tokensOf(await this.send(what, json, { repeatable, brief: true }));
+  private async post(what: string, json: unknown, repeatable = true, more?: Partial<Call>): Promise<Tokens> {
+    return this.tokensOf(await this.send(what, json, { repeatable, brief: true, ...more }));
   }
 
   private tokensOf(w: WireTokens): Tokens {

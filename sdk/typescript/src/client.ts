@@ -1,5 +1,5 @@
 import { Live, type LiveOptions, type OnRows, type Stop } from "./live.js";
-import { Login, type SignupResult } from "./auth.js";
+import { Login, type CodeOptions, type MailResult, type SignupResult } from "./auth.js";
 import type { BindOptions, BoundRow, Values } from "./bound.js";
 import { Connection } from "./connection.js";
 import { Consumer, type ConsumeOptions, type TopicHandler } from "./consume.js";
@@ -333,6 +333,7 @@ export class Client {
    * Logs in, and keeps only the tokens: once the login has ended, call this again. If the user
    * changes, live queries restart with the new user's rows, and the last user's bound rows and
    * retries end with `AUTH_REQUIRED`. After `MFA_REQUIRED`, call it again with a TOTP or recovery `code`.
+   * A guest is passed on to the server's `auth.on_sign_in`, and stays signed in if the login is refused.
    */
   login(user: string, password: string, code?: string): Promise<User> {
     return this.auth.login(user, password, code);
@@ -356,11 +357,15 @@ export class Client {
     await this.auth.send("code", { email });
   }
 
-  /** Signs in with the code from a mail. A guest keeps their rows, unless the address already has an account. */
-  confirmCode(email: string, code: string, mfaCode?: string): Promise<SignupResult> {
+  /**
+   * Signs in with the code from a mail. A guest keeps their rows, unless the address already has an
+   * account. A string as `options` is the `mfaCode`.
+   */
+  confirmCode(email: string, code: string, options?: CodeOptions | string): Promise<SignupResult> {
     const { auth } = this;
-    return this.connection.suspendDuring(async () =>
-      auth.start("code/confirm", { email, code, mfa_code: mfaCode }, !await auth.liveUser(true)));
+    const o = typeof options === "string" ? { mfaCode: options } : options;
+    return this.connection.suspendDuring(async () => auth.start("code/confirm",
+      { email, code, mfa_code: o?.mfaCode, password: o?.password, ask_password: o?.askPassword }, !await auth.liveUser(true)));
   }
 
   /**
@@ -435,9 +440,13 @@ export class Client {
     return auth.start("signup", { user, password, email });
   }
 
-  /** Verifies an address with the token from a verification mail. Needs no login. */
-  async verifyEmail(token: string): Promise<void> {
-    await this.auth.send("verify", { token });
+  /**
+   * Verifies an address with the token from a verification mail. Needs no login, but only a login
+   * to that account also proves the address, so that codes and providers open the account.
+   */
+  async verifyEmail(token: string): Promise<MailResult> {
+    const { warnings = [] } = await this.auth.send<Partial<MailResult>>("verify", { token }, await this.auth.optionalBearer());
+    return { warnings };
   }
 
   /** Asks for a new verification mail to the user's address. */
@@ -456,8 +465,14 @@ export class Client {
   }
 
   /** Sets a new password with the token from a reset mail, and ends all of the account's logins. `code` is the second factor. */
-  async resetPassword(token: string, password: string, code?: string): Promise<void> {
-    await this.auth.send("reset/confirm", { token, password, code });
+  async resetPassword(token: string, password: string, code?: string): Promise<MailResult> {
+    const { warnings = [] } = await this.auth.send<Partial<MailResult>>("reset/confirm", { token, password, code });
+    return { warnings };
+  }
+
+  /** Removes an unproven address from somebody else's account, with the token from a reset mail. Its owner can then sign up. */
+  async disownAccount(token: string): Promise<void> {
+    await this.auth.send("reset/confirm", { token, disown: true });
   }
 
   /**

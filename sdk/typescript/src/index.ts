@@ -2,7 +2,7 @@
 // This order of modules, and that of the imports in client.ts, compresses best, which keeps the entry under 24 KB.
 export { Inbox, type InboxOptions, type OnConversations } from "./inbox.js";
 export { Subscription } from "./subscription.js";
-export type { SignupResult } from "./auth.js";
+export type { CodeOptions, MailResult, SignupResult } from "./auth.js";
 export { Client, createClient } from "./client.js";
 export type { ConsumeOptions, TopicHandler, TopicMessage } from "./consume.js";
 export type { Conversation } from "./conversations.js";

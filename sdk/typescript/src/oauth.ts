@@ -14,14 +14,25 @@ export interface SignInOptions {
    * must allow it. Defaults to this page.
    */
   redirectTo?: string;
+  /** Passed to the provider: "select_account" lets the user choose another account, and "login" asks for credentials again. */
+  prompt?: string | undefined;
+  /** The address or name of the account that the provider should suggest. */
+  login_hint?: string | undefined;
+  /**
+   * If an account has the address but has not proven it, `finishSignIn` fails with `PASSWORD_REQUIRED`
+   * instead of creating another. It is set here because the client signs in as soon as the page returns.
+   */
+  askPassword?: boolean | undefined;
 }
 
 /** Options for `finishSignIn`. */
 export interface FinishOptions {
   /** A TOTP or recovery code, after `MFA_REQUIRED`. */
   mfaCode?: string | undefined;
-  /** The account's password, which `link` needs if the account has one. */
+  /** The account's password, after `PASSWORD_REQUIRED`. `link` also needs it if the account has one. */
   password?: string | undefined;
+  /** Turns off the `askPassword` of `signInWith`, so that a user without the password gets a new account. */
+  askPassword?: false | undefined;
 }
 
 /** A provider that the server offers for sign-in. */
@@ -38,7 +49,8 @@ interface Departure {
   /** The address to return to, with its own fragment. */
   page?: string;
   link?: boolean | undefined;
-  /** The login of a guest, or of the user to link. The application may not store it. */
+  askPassword?: boolean | undefined;
+  /** The login, which the exchange needs to keep a guest, to link or to prove an address. The application may not store it. */
   tokens?: Tokens | undefined;
 }
 
@@ -69,7 +81,7 @@ export class ProviderSignIn {
     this.key = `kalamdb-sign-in ${settings.url}`;
   }
 
-  async leave(name: string, { redirectTo = location.href }: SignInOptions, link?: boolean): Promise<void> {
+  async leave(name: string, { redirectTo = location.href, prompt, login_hint, askPassword }: SignInOptions, link?: boolean): Promise<void> {
     const page = new URL(redirectTo, location.href);
     if (!crypto.subtle || page.origin !== location.origin) {
       throw new KalamError("INVALID_PARAMETER", "the page needs https, and redirectTo the same origin");
@@ -80,10 +92,11 @@ export class ProviderSignIn {
     await this.login.loading;
     const { tokens } = this.login;
     if (link && !tokens) throw new KalamError("AUTH_REQUIRED", "there is no login; log in first");
-    this.save({ verifier, page: page.href, link, tokens: link || tokens?.user.guest ? tokens : undefined });
+    this.save({ verifier, page: page.href, link, askPassword, tokens });
     page.hash = "";
-    location.assign(`${this.settings.url}/v1/api/auth/oauth/${encodeURIComponent(name)}?redirect_to=${
-      encodeURIComponent(page.href)}&code_challenge=${challenge}`);
+    location.assign(`${this.settings.url}/v1/api/auth/oauth/${encodeURIComponent(name)}?${new URLSearchParams({
+      redirect_to: page.href, code_challenge: challenge, ...(prompt && { prompt }), ...(login_hint && { login_hint }),
+    })}`);
   }
 
   /** Continues a sign-in that this tab has started. Does nothing if there is none. */
@@ -123,7 +136,7 @@ export class ProviderSignIn {
     return answer.then((w) => w && accept(w));
   }
 
-  private arrive({ verifier, page, link, tokens }: Departure): Arrival {
+  private arrive({ verifier, page, link, askPassword, tokens }: Departure): Arrival {
     const fragment = new URLSearchParams(verifier && location.hash.slice(1));
     const ticket = fragment.get("kalam_ticket");
     const code = fragment.get("kalam_error");
@@ -134,10 +147,11 @@ export class ProviderSignIn {
     const exchange: Arrival["exchange"] = async (login, o) => {
       if (code) throw new KalamError(code, fragment.get("kalam_message") ?? code);
       if (!ticket) return undefined; // the user went back
-      const user = await login.liveUser();
+      const user = await login.liveUser(true); // the server would refuse the token of an ended login
       if (link && user?.id !== tokens?.user.id) throw new LoginChanged();
-      return login.send("exchange", { ticket, verifier, link, mfa_code: o?.mfaCode, password: o?.password },
-        { anonymous: !(link || user?.guest) });
+      return login.send("exchange",
+        { ticket, verifier, link, mfa_code: o?.mfaCode, password: o?.password, ask_password: o?.askPassword ?? askPassword },
+        { anonymous: !user });
     };
     if (ticket || code) {
       history.replaceState(history.state, "", page);

@@ -78,6 +78,8 @@ export interface User {
   email: string;
   /** Present once the user has verified the address. */
   email_verified?: boolean;
+  /** True if the address was verified without a login, so that a code or a provider alone does not open the account. */
+  email_unproven?: boolean;
   /** True for a guest, who has no way to sign in again. */
   guest?: boolean;
   /** True if the account has a second factor. */
