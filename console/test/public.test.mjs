@@ -224,6 +224,27 @@ test("the console of a public app", async (t) => {
     await aliceLogin();
   });
 
+  await t.test("a dba vouches for the address of a new user, and for a changed one", async () => {
+    const vouch = () => dialog(page).getByRole("switch", { name: "The address is verified" }).check();
+    await go(page, "#/owners");
+    await click(page, "New user");
+    await fill("User id", "vera");
+    await dialog(page).getByLabel("Email").fill("vera@example.com");
+    await fill("Password", alicePassword);
+    await vouch();
+    await checkPage(page, "verified-address");
+    await confirm(page, "Create");
+    await go(page, "#/owners/users/vera");
+    await see(page, "vera@example.com (verified)");
+    await click(page, "Change");
+    await dialog(page).getByLabel("What to change").selectOption("Email");
+    await fill("New email", "vera@example.org");
+    assert.doesNotMatch(await shownText("SQL"), /VERIFIED/);
+    await vouch();
+    await confirm(page, "Change");
+    await see(page, "vera@example.org (verified)");
+  });
+
   await t.test("creates a webhook, shows its refusals, and drops it", async () => {
     await go(page, "#/flows/webhooks");
     await click(page, "New webhook");

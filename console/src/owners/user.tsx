@@ -8,7 +8,7 @@ import { href } from "../lib/router";
 import { session } from "../lib/session";
 import { literal } from "../lib/sqltext";
 import { ActionButton, ActionDialog } from "../ui/action";
-import { Badge, Button, Code, SelectField, TextField, Time } from "../ui/controls";
+import { Badge, Button, Code, SelectField, Switch, TextField, Time } from "../ui/controls";
 import { Dialog, openDialog } from "../ui/dialog";
 import { Await, Card, Empty, Facts, PageHeader } from "../ui/layout";
 import { List, listLimit } from "../ui/list";
@@ -158,21 +158,37 @@ async function runWithSecret(sql: string, password: string | undefined, progress
   );
 }
 
+function emailClause(email: string, verified: boolean): string {
+  return `EMAIL ${literal(email.trim())}${verified && email.trim() ? " VERIFIED" : ""}`;
+}
+
+/** Lets a dba vouch for an address. */
+function VerifiedSwitch(props: { checked: boolean; onChange(checked: boolean): void }): JSX.Element | null {
+  return session().user.role !== "dba" ? null : (
+    <>
+      <Switch label="The address is verified" {...props} />
+      <p class="hint">The owner of a verified address can open this account with a mailed code or a provider.</p>
+    </>
+  );
+}
+
 export function NewUserDialog(): JSX.Element {
   const isDba = session().user.role === "dba";
   const [id, setId] = useState("");
   const [role, setRole] = useState("user");
   const [email, setEmail] = useState("");
+  const [verified, setVerified] = useState(false);
   const [login, setLogin] = useState("PASSWORD $1");
   const [password, setPassword] = useState("");
   const hasPassword = login === "PASSWORD $1";
   const sql = !id.trim() ? undefined
-    : `CREATE USER ${literal(id.trim())} WITH ${login} ROLE ${role}${email.trim() && ` EMAIL ${literal(email.trim())}`}`;
+    : `CREATE USER ${literal(id.trim())} WITH ${login} ROLE ${role}${email.trim() && ` ${emailClause(email, verified)}`}`;
   return (
     <ActionDialog title="New user" verb="Create" sql={sql} disabled={hasPassword && !password}
       run={(progress) => runWithSecret(sql!, hasPassword ? password : undefined, progress)}>
       <TextField label="User id" value={id} onChange={setId} />
       <TextField label="Email" hint="optional" value={email} onChange={setEmail} />
+      {email.trim() && <VerifiedSwitch checked={verified} onChange={setVerified} />}
       {isDba && (
         <div class="field-row">
           <SelectField label="Role" options={roles} value={role} onChange={setRole} />
@@ -189,9 +205,10 @@ function ChangeUserDialog({ account }: { account: Account }): JSX.Element {
   const [what, setWhat] = useState("Password");
   const [role, setRole] = useState(account.role);
   const [email, setEmail] = useState(account.email ?? "");
+  const [verified, setVerified] = useState(false);
   const [password, setPassword] = useState("");
   const changes: Record<string, string> = {
-    Password: "PASSWORD $1", Role: `ROLE ${role}`, Email: `EMAIL ${literal(email.trim())}`, "API key": "API KEY",
+    Password: "PASSWORD $1", Role: `ROLE ${role}`, Email: emailClause(email, verified), "API key": "API KEY",
   };
   const sql = `ALTER USER ${literal(account.id)} SET ${changes[what]}`;
   return (
@@ -203,6 +220,7 @@ function ChangeUserDialog({ account }: { account: Account }): JSX.Element {
       {what === "Role" && <SelectField label="New role" options={roles} value={role} onChange={setRole} />}
       {what === "Email" ? <TextField label="New email" value={email} onChange={setEmail} />
         : <p class="hint">This ends all logins of {account.id}.</p>}
+      {what === "Email" && email.trim() && <VerifiedSwitch checked={verified} onChange={setVerified} />}
     </ActionDialog>
   );
 }
