@@ -94,6 +94,13 @@ func (l *login) token(ctx context.Context, rejected string) (string, error) {
 	}
 }
 
+// storedToken returns the last access token, which may have expired, or "".
+func (l *login) storedToken() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tokens.AccessToken
+}
+
 // joinLocked returns the running renewal, or a new one that the caller must lead.
 func (l *login) joinLocked() (r *renewal, mine bool) {
 	if mine = l.running == nil; mine {

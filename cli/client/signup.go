@@ -26,9 +26,26 @@ func (c *Client) SignUp(ctx context.Context, user, password, email string) (
 	return response.Tokens, response.Warnings, err
 }
 
-// VerifyEmail verifies an address with the token from a verification mail. It needs no login.
+// VerifyEmail is [Client.VerifyEmailWithWarnings] without the warnings.
 func (c *Client) VerifyEmail(ctx context.Context, token string) error {
-	return c.postAnonymously(ctx, wire.PathVerify, wire.VerifyRequest{Token: token})
+	_, err := c.VerifyEmailWithWarnings(ctx, token)
+	return err
+}
+
+// VerifyEmailWithWarnings verifies an address with the token from a verification mail, and returns
+// messages to show to the user. It needs no login, but only a login to that account also proves the
+// address, so that codes and providers open the account. [Options.Basic] does not count as a login.
+func (c *Client) VerifyEmailWithWarnings(ctx context.Context, token string) ([]string, error) {
+	ca := &call{method: http.MethodPost, path: wire.PathVerify, anonymous: true,
+		body: wire.VerifyRequest{Token: token}}
+	// The route ignores an expired access token instead of refusing it, so renew it first.
+	switch access, err := c.AccessToken(ctx, c.auth.storedToken()); {
+	case err != nil && worthRetry(err):
+		return nil, err // the link works only once, so keep it for an attempt with the login
+	case err == nil && access != "":
+		ca.header = http.Header{"Authorization": {"Bearer " + access}}
+	}
+	return c.sendForWarnings(ctx, ca)
 }
 
 // SendVerification asks for a new verification mail to the address of the Client's user.
@@ -42,13 +59,33 @@ func (c *Client) RequestPasswordReset(ctx context.Context, email string) error {
 	return c.postAnonymously(ctx, wire.PathReset, wire.ResetRequest{Email: email})
 }
 
-// ResetPassword sets a new password with the token from a reset mail, and ends all of the account's
-// logins. It needs no login.
+// ResetPassword is [Client.ResetPasswordWithWarnings] without the warnings.
 func (c *Client) ResetPassword(ctx context.Context, token, password string) error {
-	return c.sendCredentials(ctx,
+	_, err := c.ResetPasswordWithWarnings(ctx, token, password)
+	return err
+}
+
+// ResetPasswordWithWarnings sets a new password with the token from a reset mail, and ends all of
+// the account's logins. It needs no login. Show the warnings to the user: they report, for example,
+// that somebody else may have made the account.
+func (c *Client) ResetPasswordWithWarnings(ctx context.Context, token, password string) (
+	warnings []string, err error,
+) {
+	err = c.sendCredentials(ctx,
 		call{method: http.MethodPost, path: wire.PathResetConfirm, anonymous: true},
 		map[string]string{"token": token, "password": password},
-		func(ca *call) error { return c.sendForStatus(ctx, ca) })
+		func(ca *call) (err error) {
+			warnings, err = c.sendForWarnings(ctx, ca)
+			return err
+		})
+	return warnings, err
+}
+
+// DisownAccount removes an unproven address from somebody else's account, with the token from a
+// reset mail. The owner of the address can then sign up with it. It needs no login.
+func (c *Client) DisownAccount(ctx context.Context, token string) error {
+	return c.postAnonymously(ctx, wire.PathResetConfirm,
+		wire.ResetConfirmRequest{Token: token, Disown: true})
 }
 
 // ChangePassword replaces the password of the Client's user, ends all of their logins, and returns
@@ -74,11 +111,18 @@ func (c *Client) postAnonymously(ctx context.Context, path string, body any) err
 
 // sendForStatus sends a call whose response has only a status.
 func (c *Client) sendForStatus(ctx context.Context, ca *call) error {
+	_, err := c.sendForWarnings(ctx, ca)
+	return err
+}
+
+// sendForWarnings sends a call whose response has only a status and warnings.
+func (c *Client) sendForWarnings(ctx context.Context, ca *call) ([]string, error) {
 	var response struct {
-		Status wire.Status `json:"status"`
+		Status   wire.Status `json:"status"`
+		Warnings []string    `json:"warnings"`
 	}
 	err := c.send(ctx, ca, &response)
-	return required(err, "status", response.Status == wire.Success)
+	return response.Warnings, required(err, "status", response.Status == wire.Success)
 }
 
 // replace switches to a new login and password. It waits for a running renewal, which would
