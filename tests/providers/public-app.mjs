@@ -15,7 +15,7 @@ const guide = (name) => block(name, "../../docs/start/public-app.md");
 
 export const secret = "plum-Kettle-47";
 
-export async function startApp(t, env = {}) {
+export async function startApp(t, env = {}, providerSettings = {}) {
   const [provider, mail, push] = [await startProvider(t), await startMail(t), await startPush(t)];
   const folder = Consumer.linked(t);
   await folder.run("sh", "-ec", guide("folder"));
@@ -26,7 +26,7 @@ export async function startApp(t, env = {}) {
   provider.register(`${url}/v1/api/auth/oauth/google/callback`);
   const server = await Server.start(t, {
     KALAMDB_SERVER_PUBLIC_DIR: join(folder.dir, "public"),
-    KALAMDB_AUTH_OAUTH: JSON.stringify([{ name: "google", provider: "oidc", issuer: provider.url, ...client }]),
+    KALAMDB_AUTH_OAUTH: JSON.stringify([{ name: "google", provider: "oidc", issuer: provider.url, ...client, ...providerSettings }]),
     KALAMDB_AUTH_REDIRECT_URLS: `${url}/`,
     KALAMDB_FLOWS_PUSH_HOSTS: push.host,
     KALAMDB_MAIL_URL: mail.url, KALAMDB_MAIL_FROM: "notes@example.com", KALAMDB_MAIL_LINK: `${url}/account#{token}`,

@@ -21,9 +21,13 @@ export async function startProvider(t) {
       clients: [{ ...client, redirect_uris: [callback] }],
       cookies: { keys: ["a key for the cookies of tests"] },
       pkce: { required: () => true },
-      claims: { email: ["email", "email_verified"], profile: ["name"] },
+      claims: { email: ["email", "email_verified"], profile: ["name", "picture"] },
       findAccount: (_, sub) => ({
-        accountId: sub, claims: () => ({ sub, email: `${sub.replace("?", "")}@example.com`, email_verified: !sub.endsWith("?") }),
+        accountId: sub,
+        claims: () => ({
+          sub, email: `${sub.replace("?", "")}@example.com`, email_verified: !sub.endsWith("?"),
+          name: `${sub} Müller`, picture: `${server.url}/${sub}.png`,
+        }),
       }),
       features: { devInteractions: { enabled: false } }, // their page loads a font from the internet
       ttl: { AccessToken: 600, IdToken: 600, Interaction: 600, Session: 600, Grant: 600 },
@@ -37,14 +41,15 @@ export async function startProvider(t) {
 
 /** Serves the provider's login form. */
 async function interact(provider, request, response) {
+  const { params } = await provider.interactionDetails(request, response);
   if (request.method === "GET") {
     response.setHeader("Content-Type", "text/html");
-    return response.end('<form method="post"><input name="login"><button>Allow</button><button name="deny">Deny</button></form>');
+    return response.end(`<form method="post"><input name="login" value="${params.login_hint ?? ""}">
+      <button>Allow</button><button name="deny">Deny</button></form>`);
   }
   const form = new URLSearchParams(await text(request));
   if (form.has("deny")) return provider.interactionFinished(request, response, { error: "access_denied" });
   const accountId = form.get("login");
-  const { params } = await provider.interactionDetails(request, response);
   const grant = new provider.Grant({ accountId, clientId: params.client_id });
   grant.addOIDCScope(params.scope);
   return provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
