@@ -75,7 +75,7 @@ export async function addSampleData(root: Client): Promise<void> {
   if ((await root.query("SELECT 1 FROM system.users WHERE role = 'user' LIMIT 1")).rows.length > 0) return;
   for (const [as, name] of Object.entries(people)) {
     await root.query("CREATE USER $1 WITH PASSWORD $2 ROLE user", [as, samplePassword]);
-    await root.query("ALTER USER $1 SET EMAIL $2", [as, `${as}@example.com`]);
+    await root.query("ALTER USER $1 SET EMAIL $2 VERIFIED", [as, `${as}@example.com`]);
     await root.query("INSERT INTO profiles (name) VALUES ($1)", [name], { as });
   }
   const direct = await root.query<{ id: string }>("OPEN DIRECT GROUP WITH 'ana'", [], { as: "ben" });

@@ -110,6 +110,28 @@ test("team chat on a phone", async (t) => {
     await signOut();
   });
 
+  await step("the owner of an address disowns a stranger's account, or is warned after a reset", async () => {
+    const openResetLink = async (user, email) => {
+      const body = JSON.stringify({ user, email, password: "a stranger's password" });
+      const headers = { "Content-Type": "application/json" };
+      assert.ok((await fetch(`${app.databaseUrl}/v1/api/auth/signup`, { method: "POST", headers, body })).ok);
+      await askForReset(email);
+      await page.goto(await app.nextLink(email, "reset"));
+    };
+    await openResetLink("stranger1", "yan@example.com");
+    await click(page, "I did not create this account");
+    await see(page, "Your address is free again");
+    await checkPage(page, "disowned");
+    await click(page, "Back to Team chat");
+
+    await openResetLink("stranger2", "xia@example.com");
+    await page.getByLabel("New password").fill("the second password");
+    await click(page, "Change password");
+    await see(page, "somebody else may have made it");
+    await checkPage(page, "reset-warning");
+    await click(page, "Continue");
+  });
+
   await step("search finds all the words in the user's own rooms, and shows them as text", async () => {
     const secret = await asBen.groups.create({ name: "secret" });
     await asBen.query("INSERT INTO messages (text) VALUES ('Thursday is a surprise')", [], { group: secret });

@@ -14,16 +14,20 @@ const leave = () => location.replace(href({}));
 export function MailLink({ token }: { token: string }) {
   const db = useClient();
   const { user } = useAuth();
-  const [step, setStep] = useState<"start" | "done" | "ask again">("start");
-  const { busy, error, submit } = useAction();
+  const [step, setStep] = useState<"start" | "done" | "disowned" | "ask again">("start");
+  const [warnings, setWarnings] = useState<string[]>([]);
+  const { busy, error, run, submit } = useAction();
   const isReset = !token.startsWith("verify_");
   const code = (error as KalamError | undefined)?.code;
 
   const confirm = submit(async (field) => {
-    await (isReset ? db.resetPassword(token, field("password")) : db.verifyEmail(token));
+    const result = await (isReset ? db.resetPassword(token, field("password")) : db.verifyEmail(token));
+    setWarnings(result.warnings);
     setStep("done");
     if (user && !isReset) await db.refresh(); // the saved login has the previous address
   });
+
+  const disown = () => run(() => db.disownAccount(token).then(() => setStep("disowned")));
 
   if (step === "ask again") return <ForgotPassword onBack={leave} />;
   if (step === "done") {
@@ -32,6 +36,9 @@ export function MailLink({ token }: { token: string }) {
         <p className="muted">
           {isReset ? "Sign in with it on each of your devices." : "You can use it to sign in and to reset your password."}
         </p>
+        {warnings.map((warning) => (
+          <Problem key={warning} error={new Error(warning)} />
+        ))}
         <Problem error={error} />
         <button type="button" className="primary" disabled={busy} onClick={leave}>
           Continue
@@ -45,6 +52,14 @@ export function MailLink({ token }: { token: string }) {
       Back to Team chat
     </button>
   );
+  if (step === "disowned") {
+    return (
+      <AccountPage title="Your address is free again">
+        <p className="muted">You can now create your own account with it.</p>
+        {back}
+      </AccountPage>
+    );
+  }
   if (code === "TOKEN_EXPIRED" || code === "INVALID_CREDENTIALS") {
     return (
       <AccountPage title="This link no longer works">
@@ -75,6 +90,11 @@ export function MailLink({ token }: { token: string }) {
       <button className="primary" disabled={busy}>
         {isReset ? "Change password" : "Confirm"}
       </button>
+      {isReset && (
+        <button type="button" className="link" disabled={busy} onClick={disown}>
+          I did not create this account
+        </button>
+      )}
       {back}
     </AccountPage>
   );
