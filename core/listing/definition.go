@@ -166,6 +166,7 @@ func (r *Rows) users() (rows [][]value.Value, err error) {
 			result.Time(u.Created), deleted, value.NewBool(u.EmailVerified), value.NewBool(u.ReadOnly),
 			value.NewBool(u.Guest != nil), value.NewBool(u.Suspended != nil),
 			value.NewBool(u.HasSecondFactor()), result.TextOrNull(providerNames(&u)),
+			value.NewBool(u.EmailUnproven),
 		})
 		return nil
 	})

@@ -536,7 +536,9 @@ var systemTables = []*ddl.Table{
 		columnDef{"suspended", value.Bool, "whether ACCOUNT LOCK has suspended the account"},
 		columnDef{"totp", value.Bool, "whether the account's logins need a second factor"},
 		columnDef{"providers", value.Text,
-			"comma-separated names of the linked sign-in providers; NULL if there are none"}),
+			"comma-separated names of the linked sign-in providers; NULL if there are none"},
+		columnDef{"email_unproven", value.Bool,
+			"whether the address was verified without a login, so that a code does not open the account"}),
 }
 
 // systemTable makes the definition of a system table whose key is the first

@@ -23,6 +23,7 @@ export interface Account {
   role: string;
   email: string | null;
   email_verified?: boolean;
+  email_unproven?: boolean;
   created_at?: string | null;
   deleted_at?: string | null;
   guest?: boolean;
@@ -87,7 +88,7 @@ export function UserPage({ id }: { id: string }): JSX.Element {
           <Await loaded={accounts}>{() => (account ? (
             <Facts facts={[
               ["Role", account.role],
-              ["Email", account.email ? `${account.email}${account.email_verified ? " (verified)" : ""}` : "none"],
+              ["Email", account.email ? `${account.email}${addressState(account)}` : "none"],
               ["Second factor", account.totp ? "on" : "off"],
               ["Providers", providersOf(account)],
               ["Created", account.created_at && <Time exact value={account.created_at} />],
@@ -156,6 +157,11 @@ async function runWithSecret(sql: string, password: string | undefined, progress
       <Code copy label="API key" text={key} />
     </Dialog>
   );
+}
+
+function addressState(account: Account): string {
+  if (account.email_unproven) return " (verified, but not proven)";
+  return account.email_verified ? " (verified)" : "";
 }
 
 function emailClause(email: string, verified: boolean): string {

@@ -87,7 +87,7 @@ func (m *mailRef) isWanted(u *ddl.User) bool {
 	case m.action == resetAction:
 		return canReset(u) && u.Epoch == m.Epoch
 	}
-	return !u.EmailVerified
+	return !isProven(u)
 }
 
 // MailStats are a node's counts of mails since its start.

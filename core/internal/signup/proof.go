@@ -129,9 +129,14 @@ func (s *Service) accountWithPassword(ctx context.Context, c *claimant, accounts
 		"this email address; try again, reset it, or continue without it to get a new account")
 }
 
+// needsProof reports whether proving an account's address would let a code or a provider open it.
+func (s *Service) needsProof(u *ddl.User) bool {
+	return !isProven(u) && acceptsCodes(u) && (s.opts.EmailCodes || len(s.opts.OAuth) > 0)
+}
+
 // unprovenWarnings is for a request that has verified an address without proving it.
 func (s *Service) unprovenWarnings(u *ddl.User) []string {
-	if isProven(u) || !acceptsCodes(u) || !s.opts.EmailCodes && len(s.opts.OAuth) == 0 {
+	if !s.needsProof(u) {
 		return nil
 	}
 	warning := "you were not logged in to the account, so its first sign-in with a code or a " +

@@ -80,6 +80,25 @@ func TestService_PasswordKeepsAnUnprovenAccount(t *testing.T) {
 	}
 }
 
+func TestService_SecondLinkProvesTheAddress(t *testing.T) {
+	t.Parallel()
+	const email, unproven = "ana@example.com", "SELECT email_unproven FROM system.users WHERE id = 'ana'"
+	w := openWithProviders(t, "", nil)
+	w.verifiedAccount("ana", email)
+	w.want("", w.DB.Signup().SendVerification(t.Context(), client, user("ana")))
+	link := w.token("verify", email)
+	for _, caller := range []ident.UserID{"", "eve", "ana"} {
+		w.Want(root, "true", unproven)
+		warnings, err := w.DB.Signup().VerifyAs(t.Context(), client, user(caller), link)
+		if err != nil || (warnings == nil) != (caller == "ana") {
+			t.Fatalf("as %q: %q, %v", caller, warnings, err)
+		}
+	}
+	w.want(fault.InvalidCredentials, w.verify(link))
+	w.Want(root, "false", unproven)
+	w.opens("ana", "one", person("1", email, true))
+}
+
 func TestService_FormerHolderCannotGuessTheOwnersPassword(t *testing.T) {
 	t.Parallel()
 	const email = "ana@example.com"

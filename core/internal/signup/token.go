@@ -72,6 +72,9 @@ func (t *token) sign(secret string, u *ddl.User) []byte {
 		fmt.Fprintf(mac, "%q %d", u.NewEmail, u.Epoch)
 	default:
 		fmt.Fprintf(mac, "%t", u.EmailVerified)
+		if u.EmailUnproven {
+			fmt.Fprint(mac, " unproven")
+		}
 	}
 	return mac.Sum(nil)
 }

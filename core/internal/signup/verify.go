@@ -40,7 +40,9 @@ func (s *Service) VerifyAs(
 	}
 	u, err = s.putExclusively(ctx, s.editing(t.user, func(_ context.Context, u *ddl.User) error {
 		err := s.checkToken(t, u)
-		u.EmailVerified, u.EmailUnproven = true, !isLoggedInTo(caller, u)
+		if u.EmailVerified, u.EmailUnproven = true, true; isLoggedInTo(caller, u) {
+			markProven(u)
+		}
 		return err
 	}))
 	if err != nil {
@@ -67,7 +69,7 @@ func (s *Service) SendVerification(ctx context.Context, client string, id sessio
 	case u.Email == "":
 		return fault.New(fault.InvalidParameter,
 			"your account has no email address; set one with /v1/api/auth/email")
-	case u.EmailVerified:
+	case u.EmailVerified && !s.needsProof(u):
 		return fault.New(fault.AlreadyExists, "your email address is already verified")
 	}
 	if err := checkEmail(u.Email); err != nil { // it may come from a token's claim

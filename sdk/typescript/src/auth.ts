@@ -15,11 +15,11 @@ export interface SignupResult extends User {
   warnings: string[];
 }
 
-/** The result of using the token from a mail. */
-export interface MailResult {
+/** The result of using the token from a mail. It includes `void`, which these calls returned before 0.5. */
+export type MailResult = void & {
   /** Messages to show to the user, for example that somebody else may have made the account. */
   warnings: string[];
-}
+};
 
 /** Options for `confirmCode`. A refused call does not use up the code; repeat it with all of its options. */
 export interface CodeOptions {

@@ -445,8 +445,8 @@ export class Client {
    * to that account also proves the address, so that codes and providers open the account.
    */
   async verifyEmail(token: string): Promise<MailResult> {
-    const { warnings = [] } = await this.auth.send<Partial<MailResult>>("verify", { token }, await this.auth.optionalBearer());
-    return { warnings };
+    const { warnings = [] } = await this.auth.send<{ warnings?: string[] }>("verify", { token }, await this.auth.optionalBearer());
+    return { warnings } as MailResult;
   }
 
   /** Asks for a new verification mail to the user's address. */
@@ -466,8 +466,8 @@ export class Client {
 
   /** Sets a new password with the token from a reset mail, and ends all of the account's logins. `code` is the second factor. */
   async resetPassword(token: string, password: string, code?: string): Promise<MailResult> {
-    const { warnings = [] } = await this.auth.send<Partial<MailResult>>("reset/confirm", { token, password, code });
-    return { warnings };
+    const { warnings = [] } = await this.auth.send<{ warnings?: string[] }>("reset/confirm", { token, password, code });
+    return { warnings } as MailResult;
   }
 
   /** Removes an unproven address from somebody else's account, with the token from a reset mail. Its owner can then sign up. */
