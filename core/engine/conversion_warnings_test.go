@@ -18,6 +18,6 @@ func testClusterConversionWarnings(t *testing.T, ns *nodes) {
 		}
 	}
 	ns.each(check)
-	ns.finish("FLUSH TABLE app.t")
+	ns.ends(2, ns.job(1, "FLUSH TABLE app.t"), "completed")
 	ns.each(check)
 }

@@ -104,7 +104,8 @@ func testClusterBackupOfRemoteShards(t *testing.T) {
 	ns := withRooms(t, folder)
 	stored := func() int { return len(storedObjects(t, ns.dirs[ns.leader(0)], ".parquet")) }
 	before := stored()
-	if got := ns.finish("BACKUP DATABASE TO STORAGE safe"); !strings.HasPrefix(got, "[completed") || strings.Contains(got, "warning") {
+	if got := ns.finish("BACKUP DATABASE TO STORAGE safe"); !strings.HasPrefix(got, "[completed") ||
+		strings.Count(got, "warning") != 1 || !strings.Contains(got, "warning: this backup is not encrypted") {
 		t.Fatal(got)
 	}
 	if after := stored(); after != before {
