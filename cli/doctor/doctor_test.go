@@ -154,6 +154,9 @@ func TestExamine(t *testing.T) {
 				"soon settings: A crash can lose up to 1s",
 				"soon settings: Passwords and data cross the network", "soon settings: Any website",
 				"hint settings: Anyone can read /metrics"}},
+		{name: "a missing procedure", rows: map[string][][]string{
+			"system.settings": {{"server.host", "127.0.0.1"}, {"auth.on_sign_in", "app.p"}}, "SHOW PROCEDURES": {{"app.other"}}},
+			want: []string{"urgent sign-in: No user can sign in"}},
 		{name: "an open file limit, and a slow disk", metrics: map[string]float64{"process_max_fds": 1024,
 			"kalamdb_sync_duration_seconds_count": 1000, "kalamdb_sync_duration_seconds_sum": 50},
 			want: []string{"soon disk speed: A disk sync takes 50 ms",
@@ -217,7 +220,7 @@ func TestExamine_rights(t *testing.T) {
 		}
 		return query(ctx, sql)
 	}
-	const want = "hint settings, strangers: Not checked, because your role doesn't have access."
+	const want = "hint settings, strangers, sign-in: Not checked, because your role doesn't have access."
 	if got := examine(t, s); len(got) != 1 || got[0] != want {
 		t.Errorf("got %q", got)
 	}

@@ -41,6 +41,7 @@ var checks = []struct {
 	{"disk speed", diskSpeed},
 	{"connections", connections},
 	{"logins", logins},
+	{"sign-in", signInProcedure},
 	{"mail", mail},
 	{"slow statements", slow},
 }

@@ -68,3 +68,20 @@ func local(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
+
+func signInProcedure(ctx context.Context, s *Server) ([]Finding, error) {
+	rows, err := s.Query(ctx, "SELECT name, value FROM system.settings")
+	i := slices.IndexFunc(rows, func(r []string) bool { return r[0] == "auth.on_sign_in" })
+	if err != nil || i < 0 || rows[i][1] == "" {
+		return nil, err
+	}
+	name := rows[i][1]
+	procedures, err := s.Query(ctx, "SHOW PROCEDURES")
+	isNamed := func(r []string) bool { return strings.EqualFold(r[0], name) }
+	if err != nil || slices.ContainsFunc(procedures, isNamed) {
+		return nil, err
+	}
+	return []Finding{{Urgency: Urgent,
+		What: "No user can sign in: auth.on_sign_in names the missing procedure " + name + ".",
+		Do:   "Create it, or remove the setting. See docs/access/on-sign-in.md."}}, nil
+}
