@@ -40,11 +40,19 @@ func normalizeTag(tag string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimSpace(tag)), "_", "-")
 }
 
+// chineseScripts has the scripts of the regional tags that browsers send.
+var chineseScripts = map[string]string{
+	"zh-cn": "zh-hans", "zh-sg": "zh-hans", "zh-tw": "zh-hant", "zh-hk": "zh-hant", "zh-mo": "zh-hant",
+}
+
 // closest returns, for de-at, the first that is available of de-at, de and another such as de-de.
 // English falls back to the default, so that "en, de" does not get a German mail.
 //
 // REQUIRES: available is sorted.
 func closest(available []string, tag string) (language string, ok bool) {
+	if script := chineseScripts[tag]; script != "" && !slices.Contains(available, tag) {
+		tag = script
+	}
 	for ; tag != ""; tag = tag[:max(0, strings.LastIndexByte(tag, '-'))] {
 		for _, language := range available {
 			if strings.HasPrefix(language+"-", tag+"-") {

@@ -17,6 +17,7 @@ var (
 	fileName = regexp.MustCompile(`^(verify|reset|reset_unproven|change|notice|code)` +
 		`(?:\.([a-z]{2,3}(?:[-_][a-z0-9]{2,8})*))?\.txt$`)
 	subjectLine = regexp.MustCompile(`^(?i:subject)[\pZ\t]*:[\pZ\t]*(\S.*)\n`)
+	otherHeader = regexp.MustCompile(`^(?i:from|to|cc|bcc|reply-to|content-type):`)
 	// placeholder also matches mistakes such as {{ .Link }}.
 	placeholder = regexp.MustCompile(`\{+[^{}\n]*\}+`)
 )
@@ -88,6 +89,9 @@ func parse(text string) (template, error) {
 	match := subjectLine.FindStringSubmatch(text)
 	if match == nil {
 		return template{}, errors.New(`write a line such as "Subject: Welcome", and the text below it`)
+	}
+	if header := otherHeader.FindString(text[len(match[0]):]); header != "" {
+		return template{}, fmt.Errorf("only the header Subject can be set; remove %q", header)
 	}
 	return template{strings.TrimSpace(match[1]), strings.TrimSpace(text[len(match[0]):]) + "\n"}, nil
 }

@@ -33,9 +33,10 @@ var builtIn = map[Kind]template{
 			"\n\n{link}\n\nIf you did not ask for it, ignore this message. Your password stays the same.\n"},
 	Change: {"Confirm your new email address",
 		"Open this link within 24 hours to make this the email address of the account \"{user}\":" +
-			"\n\n{link}\n\nIf you did not ask for it, don't open the link.\n"},
+			"\n\n{link}\n\nOpen it where you are logged in to that account. " +
+			"If you did not ask for it, don't open the link.\n"},
 	Notice: {"Your email address was changed",
-		"The account \"{user}\" now has another email address, and no longer uses this one.\n\n" +
+		"The account \"{user}\" now has another email address.\n\n" +
 			"If you did not change it, contact the operator of the service at once.\n"},
 	Code: {"Your sign-in code",
 		"Enter this code within ten minutes to sign in:\n\n{code}\n\n" +

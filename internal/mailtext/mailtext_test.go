@@ -54,6 +54,7 @@ func TestLoad_mistakes(t *testing.T) {
 		`"{{link}}"`:             {"verify.txt", greeting + "{{link}}"},
 		"use only {user}":        {"notice.txt", greeting},
 		"no {link}":              {"reset_unproven.txt", "Subject: {link}\n\nHello"},
+		`remove "From:"`:         {"code.txt", "Subject: Code\nFrom: a@example.com\n\n{code}"},
 		"no {code}":              {"code.txt", "Subject: Code\n\nHello"},
 	} {
 		if _, err := load(files...); err == nil || !strings.Contains(err.Error(), want) {
@@ -63,10 +64,11 @@ func TestLoad_mistakes(t *testing.T) {
 }
 
 func TestTemplates_Language(t *testing.T) {
-	templates := mustLoad(t, "verify.de.txt", greeting, "verify.de-CH.txt", greeting, "verify.pt_BR.txt", greeting, "reset.fr.txt", greeting)
+	templates := mustLoad(t, "verify.de.txt", greeting, "verify.de-CH.txt", greeting, "verify.pt_BR.txt", greeting, "reset.fr.txt", greeting,
+		"verify.zh-Hans.txt", greeting, "verify.zh-Hant.txt", greeting)
 	for header, want := range map[string]string{
 		"": "", "*": "", "de-AT": "de", "DE-ch": "de-ch", "pt": "pt-br", "fr, de;q=0.5": "de", "en-US,de;q=0.9": "",
-		"de;q=0.2, pt ; q=0.8": "pt-br", "de,pt": "de", "de;q=0": "", "de;q=NaN": "", "d,-,;,../de": "",
+		"de;q=0.2, pt ; q=0.8": "pt-br", "de,pt": "de", "de;q=0": "", "de;q=NaN": "", "d,-,;,../de": "", "zh-TW": "zh-hant",
 	} {
 		if got := templates.Language(mailtext.WithAcceptLanguage(t.Context(), header), mailtext.Verify); got != want {
 			t.Errorf("%q: got %q, want %q", header, got, want)
