@@ -123,6 +123,13 @@ func (w *Writer) judgeCall(st *Statement, c *command.Command, out apply.Outcome)
 	return w.judge(st, c, len(c.Writes), out)
 }
 
+// AddSystemWrites makes writes of the system shard commit with tx, if tx writes any row.
+func (tx *Transaction) AddSystemWrites(writes []writeset.Write) {
+	for _, one := range system.Planned(writes) {
+		tx.keep(ident.SystemShard, one)
+	}
+}
+
 // callSlots is the number of documents by which the calls of a shard's owners are ordered. Owners
 // share them by a hash, so that they identify nobody and take bounded space.
 const callSlots = 1 << 16

@@ -475,7 +475,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
 		NoWayBackTo03: e.noWayBackTo03,
 		Joining:       e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
-		Models: e.models, Addresses: e.Signup,
+		Models: e.models, Addresses: e.Signup, OnSignIn: e.opts.Signup.OnSignIn,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board, MySQLExact: e.opts.MySQLExact,
 		StartSplit: e.splitter.Start, SettleSplit: e.splitter.Settle, Webhooks: e.webhooks,
 		Now: e.opts.Now, PlanAll: e.opts.SQL.PlanAll, Listing: listing.New(listing.Sources{

@@ -84,6 +84,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
+	// OnSignIn is the setting auth.on_sign_in.
+	OnSignIn string
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -171,6 +172,9 @@ func (r *run) tryCall(
 		}
 	}
 	fair.Pause(ctx) // waiting for the log is not running time
+	if err := c.addJointWrites(ctx); err != nil {
+		return nil, err
+	}
 	outcome, answer, seqs, err := r.x.Commits.WriteCall(ctx, c.tx, &st)
 	switch {
 	case err != nil:
@@ -313,7 +317,7 @@ func (r *run) invoke(
 	if err != nil {
 		return nil, err
 	}
-	if err := r.checkDryRunCall(p); err != nil {
+	if err := cmp.Or(r.checkDryRunCall(p), r.checkNotSignInProcedure(p)); err != nil {
 		return nil, err
 	}
 	if p.CommitOnReturn && r.session.Tx != nil {

@@ -231,6 +231,10 @@ func (c *invocation) runStep(
 		return nil, err
 	}
 	rows, err := n.readRows(ctx, planned.Rows, isLast, &r.memory)
+	// Like a policy, a check must not pass because a conversion has failed.
+	if err == nil && planned.Warnings != nil && (step.Raises || c.signingIn() != "") {
+		err = steps.CheckArguments(*planned.Warnings)
+	}
 	if err != nil {
 		return nil, err
 	}

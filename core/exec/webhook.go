@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -11,7 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
 	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
@@ -29,7 +32,16 @@ func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remot
 	if call.SigningIn != "" {
 		req.Called = "auth.on_sign_in"
 	}
-	return x.sessions.Run(ctx, webhookCaller, req.WithParsed(st), discard)
+	// If a shard leaves this node during the call, the next attempt reaches it on another one.
+	const attempts = 10
+	backoff := retry.Backoff{Min: 10 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
+		err := x.sessions.Run(ctx, webhookCaller, req.WithParsed(st), discard)
+		if !replica.IsElsewhere(err) || attempt == attempts ||
+			retry.Sleep(ctx, backoff.Delay(attempt)) != nil {
+			return replica.NotForwarded(err)
+		}
+	}
 }
 
 // callForWebhook is callProcedure for an event. The procedure gets its definer's rights, as when a
@@ -82,12 +94,4 @@ func (c *invocation) recordEvent(ctx context.Context, s *reading.State) error {
 		return fault.New(fault.PreconditionFailed, "%s", fault.From(err).Message)
 	}
 	return nil
-}
-
-// signingIn returns the user for whom auth.on_sign_in is called, or "" for other calls.
-func (c *invocation) signingIn() ident.UserID {
-	if call, ok := c.caller.st.Node.(*webhook.Call); ok {
-		return call.SigningIn
-	}
-	return ""
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
@@ -24,7 +25,8 @@ type signInApp struct {
 func newSignInApp(t *testing.T) (_ *signInApp, env []string) {
 	a := &signInApp{t: t, provider: issuertest.StartSignIn(t, "oidc")}
 	return a, append(issuertest.SignInEnv("oidc", a.provider.URL),
-		"KALAMDB_AUTH_ON_SIGN_IN=app.on_sign_in", "KALAMDB_AUTH_GUESTS=true", "KALAMDB_AUTH_SIGNUP=true")
+		"KALAMDB_AUTH_ON_SIGN_IN=app.on_sign_in", "KALAMDB_AUTH_GUESTS=true", "KALAMDB_AUTH_SIGNUP=true",
+		"KALAMDB_AUTH_SIGNUP_RATE=1000")
 }
 
 func (a *signInApp) node() *servertest.Server {
@@ -117,15 +119,47 @@ func (a *signInApp) checkRecipes() {
 	a.admits(wire.PathLogin, oldUser)
 }
 
+// checkRaces has each new user sign in from two tabs at once. A profile must exist exactly with its
+// account, also for a flow.
+func (a *signInApp) checkRaces() {
+	const users = 15
+	a.query(`CREATE TABLE app.welcomed (id INT PRIMARY KEY, email TEXT);
+		CREATE FLOW app.welcome ON INSERT OF app.profiles DO (
+			INSERT INTO app.welcomed VALUES (1, (SELECT email FROM system.users WHERE id = EVENT.owner)))`, "success")
+	var tabs []func()
+	for i := range 2 * users {
+		name := fmt.Sprint("racer", i/2)
+		body, node := a.ticket(issuertest.Person(name, name+"@example.com", true)), a.nodes[i%len(a.nodes)]
+		tabs = append(tabs, func() {
+			if res, answer := node.Do(a.t, http.MethodPost, wire.PathExchange, strings.NewReader(body)); res.StatusCode != http.StatusOK {
+				a.t.Errorf("%s: %s", name, answer)
+			}
+		})
+	}
+	var racing sync.WaitGroup
+	for _, tab := range tabs {
+		racing.Go(tab)
+	}
+	racing.Wait()
+	a.query("SELECT CONCAT(COUNT(*), ' profiles') FROM app.*.profiles", fmt.Sprintf(`"%d profiles"`, users+2))
+	servertest.Eventually(a.t, "the flow has found each account", func() bool {
+		_, answer := a.node().Do(a.t, http.MethodPost, wire.PathSQL,
+			strings.NewReader(`{"sql": "SELECT CONCAT(COUNT(email), ' found') FROM app.*.welcomed"}`), servertest.Root())
+		return strings.Contains(string(answer), fmt.Sprintf(`"%d found"`, users))
+	})
+}
+
 func TestOnSignIn_recipes(t *testing.T) {
 	t.Parallel()
 	a, env := newSignInApp(t)
 	a.nodes = append(a.nodes, servertest.Start(t, env...))
 	a.checkRecipes()
+	a.checkRaces()
 }
 
 func TestOnSignIn_recipesOnSixNodes_system(t *testing.T) {
 	a, env := newSignInApp(t)
 	a.nodes = servertest.StartNodes(t, 6, env...)
 	a.checkRecipes()
+	a.checkRaces()
 }

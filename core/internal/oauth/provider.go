@@ -239,7 +239,8 @@ func (p *Provider) checkResponse(m *issuer.Metadata, response url.Values) error 
 			"the provider %q returned %s; sign in again without prompt=none", p.Name(), code)
 	case errorCode.MatchString(code):
 		return fault.New(fault.IssuerUnavailable, "the provider %q returned the error %s; try again, "+
-			"or check the app's registration there", p.Name(), code)
+			"or check the app's registration there, and that it supports your prompt and scopes",
+			p.Name(), code)
 	case code != "" || response.Get("code") == "":
 		return fault.New(fault.InvalidCredentials,
 			"the provider %q returned no code; sign in again", p.Name())

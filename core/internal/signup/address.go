@@ -61,3 +61,6 @@ func hasLookalike(s string) bool {
 func isASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r > unicode.MaxASCII })
 }
+
+// SameMailbox reports whether two addresses are spellings of one.
+func SameMailbox(a, b string) bool { return reaches(a, b) && reaches(b, a) }

@@ -94,7 +94,7 @@ func (s *Service) SignInWithCode(
 		return auth.Tokens{}, nil, err
 	}
 	u, err := s.putApproved(ctx,
-		signInAttempt{client: client, caller: caller, method: methodCode, subject: emailKey(l.email)},
+		signInAttempt{client: client, caller: caller, method: methodCode},
 		func(ctx context.Context) (*ddl.User, clock.Seq, error) { return l.plan(ctx, admitted) },
 		func(*ddl.User) ([]writeset.Write, error) { return []writeset.Write{l.codeRemoval}, nil })
 	if err == nil {

@@ -107,7 +107,7 @@ func (x *signIn) attempt(ctx context.Context, client string, id session.Identity
 	if err == nil {
 		u, err = x.store(ctx, c, signInAttempt{
 			client: client, caller: id, method: methodProvider + x.identity.Provider,
-			claims: x.ticket.Claims, subject: x.identity.Issuer + " " + x.identity.Subject,
+			claims: x.ticket.Claims,
 		})
 	}
 	return u, c, admission, err
@@ -221,7 +221,7 @@ func (x *signIn) checkSameAddress(accounts []*ddl.User) error {
 	case len(accounts) == 1 && u.Deleted != nil:
 		return fault.New(fault.PermissionDenied, "the account with your email address was deleted; "+
 			"ask the operator of this service to restore or erase it")
-	case len(accounts) > 1 || knowsProvider || !x.vouchesFor(provenAddress(u)) ||
+	case len(accounts) > 1 || knowsProvider || !isProven(u) || !x.vouchesFor(u.Email) ||
 		u.Role != ident.RoleUser || u.APIKey != "" || u.Issuer != "" || u.TokenEmail != nil:
 		return x.errAddressInUse("can't be linked automatically")
 	}
@@ -274,10 +274,13 @@ func (x *signIn) store(ctx context.Context, c signInChoice, a signInAttempt) (*d
 	if c.reason != alreadyLinked || !isProven(before) && x.vouchesFor(before.Email) {
 		return x.putApproved(ctx, a, plan)
 	}
+	if x.onSignIn != nil {
+		if u, err := x.approve(ctx, a, plan); u != nil || err != nil {
+			return u, err
+		}
+	}
 	// This sign-in claims nothing new, so it need not wait for sign-ups.
-	return x.ifApproved(ctx, a, plan, func(ctx context.Context) (*ddl.User, error) {
-		return x.updateAccount(ctx, c.user, func(u *ddl.User) error { return x.apply(ctx, c, u) })
-	})
+	return x.updateAccount(ctx, c.user, func(u *ddl.User) error { return x.apply(ctx, c, u) })
 }
 
 // apply changes a copy of the chosen account, which is the zero value if the account is gone.

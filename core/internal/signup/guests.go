@@ -135,7 +135,7 @@ func (s *Service) Upgrade(
 	if err != nil {
 		return auth.Tokens{}, "", err
 	}
-	attempt := signInAttempt{client: client, method: methodPassword, subject: emailKey(email)}
+	attempt := signInAttempt{client: client, method: methodPassword}
 	u, err := s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
 		u, seq, err := s.editableAccount(id.Caller)
 		if err != nil {

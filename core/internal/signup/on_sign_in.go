@@ -1,10 +1,10 @@
 package signup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -12,12 +12,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// The procedure of Options.OnSignIn commits before the account is stored. In the other order, a
-// crash would leave an account that the app has never admitted. In this one, it leaves rows without
-// an account, which nobody can read. See docs/adr/0102-sign-in-procedure.md.
+// A new account is committed in the transaction of the procedure of Options.OnSignIn. So neither a
+// crash nor a lost race leaves one without the other, and a flow on the procedure's rows finds the
+// account. See docs/adr/0102-sign-in-procedure.md.
 
 // The values of the argument's member method.
 const (
@@ -27,18 +30,12 @@ const (
 	methodProvider = "oauth:" // and the provider's name
 )
 
-// approvalTimeout bounds the procedure and the write of the account. Both outlive a cancelled
-// request, or a client that hangs up could separate them.
-const approvalTimeout = time.Minute
-
 // signInAttempt is a sign-in whose factors have passed.
 type signInAttempt struct {
 	client string
 	caller session.Identity // the zero value if the request has no token
 	method string
 	claims json.RawMessage // of a provider, or nil
-	// subject is the address or identity for which only one account can be created, or "".
-	subject string
 }
 
 // signInArgument is the parameter of the procedure. No member is JSON's null, which ->> turns into
@@ -49,6 +46,7 @@ type signInArgument struct {
 	Method        string          `json:"method"`
 	Email         string          `json:"email"`
 	EmailVerified bool            `json:"email_verified"`
+	EmailProven   bool            `json:"email_proven"`
 	Claims        json.RawMessage `json:"claims"`
 	Guest         ident.UserID    `json:"guest,omitempty"`
 }
@@ -84,7 +82,7 @@ func (s *Service) ApproveLogin(
 			fault.From(err).Message
 	}
 	return warning, s.askApp(ctx, &login.User,
-		signInAttempt{client: client, caller: caller, method: methodPassword})
+		signInAttempt{client: client, caller: caller, method: methodPassword}, nil)
 }
 
 // putApproved is putTakingAddress for a sign-in, which the app may refuse. plan must return the
@@ -92,47 +90,66 @@ func (s *Service) ApproveLogin(
 func (s *Service) putApproved(
 	ctx context.Context, a signInAttempt, plan accountPlan, also ...furtherWrites,
 ) (*ddl.User, error) {
-	return s.ifApproved(ctx, a, plan, func(ctx context.Context) (*ddl.User, error) {
-		return s.putTakingAddress(ctx, a.client, plan, also...)
-	})
+	if s.onSignIn != nil {
+		if u, err := s.approve(ctx, a, plan, also...); u != nil || err != nil {
+			return u, err
+		}
+	}
+	return s.putTakingAddress(ctx, a.client, plan, also...)
 }
 
-// ifApproved calls store if the app admits the account that preview returns.
-func (s *Service) ifApproved(ctx context.Context, a signInAttempt, preview accountPlan,
-	store func(context.Context) (*ddl.User, error),
+// approve calls the procedure for the account that plan returns. It returns that account if it was
+// committed with the procedure's writes, and nil if it is still to be stored.
+func (s *Service) approve(
+	ctx context.Context, a signInAttempt, plan accountPlan, also ...furtherWrites,
 ) (*ddl.User, error) {
-	if s.onSignIn == nil {
-		return store(ctx)
-	}
-	if a.subject != "" { // or a form that is sent twice would run the procedure for two new ids
-		leave, err := s.parts.Groups.Reserve(ctx, "\x00"+a.subject) // no id has this prefix
-		if err != nil {
-			return nil, err
-		}
-		defer leave()
-	}
 	if err := s.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	planned, _, err := preview(ctx)
+	u, _, err := plan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), approvalTimeout)
-	defer cancel()
-	if err := s.askApp(ctx, planned, a); err != nil {
+	before, _, err := s.editableAccount(u.ID)
+	if err != nil {
 		return nil, err
 	}
-	u, err := store(ctx)
-	if err != nil {
-		s.parts.Logger.Warn("a sign-in failed after auth.on_sign_in had run; the procedure's writes "+
-			"remain", "user", planned.ID, "error", err)
+	if !isSignUp(before) {
+		return nil, s.askApp(ctx, u, a, nil)
 	}
-	return u, err
+	// This does not wait for s.creating, or one slow call would hold up all sign-ups. Calls that
+	// conflict on signUpCounter take turns, as for any row.
+	var released releases
+	also = append(also, s.releasing(ctx, &released))
+	joint := &webhook.JointWrites{Plan: func(ctx context.Context) ([]writeset.Write, error) {
+		planned, seq, writes, err := s.planExclusively(ctx, plan, also)
+		if err != nil {
+			return nil, err
+		}
+		u = planned
+		account, err := catalog.KeptUsers.Put(string(u.ID), u, seq)
+		return append(writes, account), err
+	}}
+	err = s.askApp(ctx, u, a, joint)
+	if fault.Is(err, fault.Raised) { // another tab may have just used the invitation
+		_, _, outdated := plan(ctx)
+		return nil, cmp.Or(outdated, err)
+	}
+	if err != nil || !joint.Included {
+		return nil, err
+	}
+	s.parts.Accounts.Notify(ctx, before, u)
+	s.announce(ctx, released, u.ID, a.client)
+	return u, s.catchUp(ctx)
 }
 
-// askApp calls the procedure for an account as it will be after the sign-in.
-func (s *Service) askApp(ctx context.Context, u *ddl.User, a signInAttempt) error {
+// isSignUp reports whether a sign-in to an account, which may be the zero value, counts as new.
+func isSignUp(before *ddl.User) bool { return before.ID == "" || before.Guest != nil }
+
+// askApp calls the procedure for an account as it will be after the sign-in. joint may be nil.
+func (s *Service) askApp(
+	ctx context.Context, u *ddl.User, a signInAttempt, joint *webhook.JointWrites,
+) error {
 	if u.Role != ident.RoleUser {
 		return nil
 	}
@@ -141,10 +158,20 @@ func (s *Service) askApp(ctx context.Context, u *ddl.User, a signInAttempt) erro
 		return err
 	}
 	call := *s.onSignIn
-	call.SigningIn, call.Body = u.ID, value.NewText(string(argument))
-	switch err = s.parts.Call(ctx, &call, a.client); {
+	call.SigningIn, call.Joint, call.Body = u.ID, joint, value.NewText(string(argument))
+	err = system.Retry(ctx, func() error { // all nodes' sign-ups conflict on signUpCounter
+		if joint != nil {
+			joint.Err = nil
+		}
+		return s.parts.Call(ctx, &call, a.client)
+	})
+	switch {
 	case err == nil:
 		return nil
+	case joint != nil && joint.Err != nil:
+		return joint.Err
+	case ctx.Err() != nil:
+		return fault.From(ctx.Err())
 	case fault.Is(err, fault.Raised):
 		return fault.New(fault.Raised, "%s", fault.From(err).Message)
 	}
@@ -164,8 +191,8 @@ func (s *Service) argumentFor(u *ddl.User, a signInAttempt) ([]byte, error) {
 		return nil, err
 	}
 	argument := signInArgument{
-		User: u.ID, New: before.ID == "" || before.Guest != nil, Method: a.method,
-		Email: u.Email, EmailVerified: u.EmailVerified, Claims: a.claims,
+		User: u.ID, New: isSignUp(before), Method: a.method,
+		Email: u.Email, EmailVerified: u.EmailVerified, EmailProven: isProven(u), Claims: a.claims,
 	}
 	if !hasLookalike(u.Email) { // SQL's LOWER would make the domains fİrm and firm equal
 		argument.Email = emailKey(u.Email)

@@ -74,6 +74,7 @@ func TestOnSignIn_refusalLeavesNothing(t *testing.T) {
 		code         fault.Code
 	}{
 		{"INSERT INTO app.closed VALUES (1)", "we are closed", fault.Raised},
+		{"CREATE OR REPLACE PROCEDURE app.p(s JSON) DO (RAISE 'no' WHEN s->>'$.new' = TRUE)", "the app could not", fault.PreconditionFailed},
 		{"DROP PROCEDURE app.p", "the app could not", fault.PreconditionFailed},
 		{"CREATE OR REPLACE PROCEDURE app.p(s JSON) DO (SELECT * FROM missing)", "the app could not", fault.PreconditionFailed},
 		{"CREATE OR REPLACE PROCEDURE app.p(s JSON) SQL SECURITY INVOKER DO (SELECT 1)", "the app could not", fault.PreconditionFailed},
@@ -128,4 +129,16 @@ func TestOnSignIn_runsOnlyOnceAllHasPassed(t *testing.T) {
 	w.signInWith(fault.MFARequired, "one", person("1", email, true))
 	w.want(fault.AlreadyExists, w.signUp("ben", email))
 	w.Want(root, "1", "SELECT COUNT(*) FROM app.*.log")
+}
+
+func TestOnSignIn_usersCannotCallIt(t *testing.T) {
+	t.Parallel()
+	w := openWithProcedure(t)
+	w.want("", w.signUp("ben", ""))
+	w.Run(root, "GRANT EXECUTE ON PROCEDURE app.p TO user")
+	const call = `CALL app.p('{"user": "ben", "guest": "ben"}')`
+	w.Fails(user("eve"), fault.PermissionDenied, call)
+	w.Run(root, call)
+	w.Run(root, "CREATE PROCEDURE app.other(flag TEXT) DO (RAISE 'no' WHEN flag = TRUE)")
+	w.Fails(root, fault.TypeMismatch, "CALL app.other('true')")
 }

@@ -99,6 +99,23 @@ func TestService_SecondLinkProvesTheAddress(t *testing.T) {
 	w.opens("ana", "one", person("1", email, true))
 }
 
+func TestService_PreviousAddressEndsWithTheProofOfTheNewOne(t *testing.T) {
+	t.Parallel()
+	const previous, email = "job@example.com", "home@example.com"
+	w := openWithProviders(t, "", withGuests)
+	ana := w.identify(w.useCode(nobody, previous, w.newCode(previous)))
+	w.want("", w.changeEmail(ana, email, ""))
+	warnings, err := w.DB.Signup().VerifyAs(t.Context(), client, nobody, w.token("verify", email))
+	w.want("", err)
+	w.wantText(fmt.Sprint(warnings), "previous address still opens")
+	w.nextMail(previous)
+	w.signInWith(fault.AlreadyExists, "one", person("her successor", previous, true))
+	w.identify(w.useCode(ana.id, email, w.newCode(email)))
+	if w.identify(w.useCode(nobody, previous, w.newCode(previous))).User.ID == ana.User.ID {
+		t.Error("the previous address still opens the account")
+	}
+}
+
 func TestService_FormerHolderCannotGuessTheOwnersPassword(t *testing.T) {
 	t.Parallel()
 	const email = "ana@example.com"
@@ -151,9 +168,14 @@ func TestService_DBAVouchesForAnAddress(t *testing.T) {
 	w.Fails(root, fault.InvalidParameter, "CREATE USER 'ana' EMAIL '' VERIFIED")
 	w.wantText(w.Run(root, "CREATE USER 'ana' EMAIL $1 VERIFIED PASSWORD $2", email, newPassword).Message, "user eve")
 	w.Fails(root, fault.AlreadyExists, "ALTER USER 'eve' SET EMAIL $1 VERIFIED", email)
+	w.Run(root, "ALTER USER 'ana' SET EMAIL 'Ana@example.com'; ALTER USER 'ana' SET EMAIL 'ana@example.com'")
 	w.opens("ana", "one", person("1", email, true))
 	w.identify(w.useCode(nobody, email, w.newCode(email)))
 	w.want("", w.login(email, newPassword))
+	w.want("", w.requestReset(email))
+	warnings, err := w.DB.Signup().Reset(t.Context(), client, wire.ResetConfirmRequest{Token: w.token("reset", email), Password: password})
+	w.want("", err)
+	w.wantText(fmt.Sprint(warnings), "different passwords")
 	w.wantText(w.Run(root, "ALTER USER 'ana' SET EMAIL 'new@example.com'").Message, "add VERIFIED")
 	w.Run(root, "ALTER USER 'ana' SET EMAIL 'new@example.com' VERIFIED")
 	w.opens("ana", "two", person("1", "new@example.com", true))

@@ -77,19 +77,23 @@ func (s *Service) putTakingAddress(
 	ctx context.Context, client string, plan accountPlan, also ...furtherWrites,
 ) (*ddl.User, error) {
 	var r releases
-	release := func(u *ddl.User) ([]writeset.Write, error) {
-		r = releases{}
-		before, _, err := s.editableAccount(u.ID)
-		if err == nil && isProven(u) && provenAddress(before) != u.Email {
-			r, err = s.releasesFor(ctx, u)
-		}
-		return r.writes, err
-	}
-	u, err := s.putExclusively(ctx, plan, append(also, release)...)
+	u, err := s.putExclusively(ctx, plan, append(also, s.releasing(ctx, &r))...)
 	if err == nil {
 		s.announce(ctx, r, u.ID, client)
 	}
 	return u, err
+}
+
+// releasing returns the releases for an account that gets a proven address, and records them in r.
+func (s *Service) releasing(ctx context.Context, r *releases) furtherWrites {
+	return func(u *ddl.User) ([]writeset.Write, error) {
+		*r = releases{}
+		before, _, err := s.editableAccount(u.ID)
+		if err == nil && isProven(u) && provenAddress(before) != u.Email {
+			*r, err = s.releasesFor(ctx, u)
+		}
+		return r.writes, err
+	}
 }
 
 // Vouch marks the address of u as proven on a dba's word, and calls put to store u together with

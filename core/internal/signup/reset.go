@@ -52,7 +52,7 @@ func (s *Service) Reset(ctx context.Context, client string, req wire.ResetConfir
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.putExclusively(ctx, s.editing(t.user, func(_ context.Context, u *ddl.User) error {
+	u, err := s.putExclusively(ctx, s.editing(t.user, func(_ context.Context, u *ddl.User) error {
 		// A suspension or a new second factor raises the epoch, which ends the token.
 		if err := s.checkResetToken(t, u); err != nil {
 			return err
@@ -65,7 +65,15 @@ func (s *Service) Reset(ctx context.Context, client string, req wire.ResetConfir
 	if err != nil {
 		return nil, err
 	}
-	return warnings, s.record(ctx, auditResetPassword, t.user, client)
+	if err := s.record(ctx, auditResetPassword, t.user, client); err != nil {
+		return nil, err
+	}
+	former, err := FormerHolders(ctx, s, u.Email)
+	if slices.ContainsFunc(former, func(id ident.UserID) bool { return id != u.ID }) {
+		warnings = append(warnings, "an earlier account also logs in with this address; if it is "+
+			"yours, give the two different passwords, or the address opens only this one")
+	}
+	return warnings, err
 }
 
 // leaveToMailboxOwner removes the credentials of an account that may be a stranger's.

@@ -286,7 +286,7 @@ func (s *Service) create(ctx context.Context, client string, u *ddl.User) error 
 	if err := s.checkOwners(ctx, u.ID); err != nil {
 		return err
 	}
-	attempt := signInAttempt{client: client, method: methodPassword, subject: emailKey(u.Email)}
+	attempt := signInAttempt{client: client, method: methodPassword}
 	_, err = s.putApproved(ctx, attempt, func(ctx context.Context) (*ddl.User, clock.Seq, error) {
 		return u, 0, cmp.Or(s.checkAccounts(u.ID), s.checkEmailUnused(ctx, u.Email))
 	})
@@ -310,25 +310,30 @@ func (s *Service) putExclusively(ctx context.Context, plan accountPlan, also ...
 	}
 	defer s.creating.release()
 	err = system.Retry(ctx, func() error {
-		increment, err := s.countSignUp(ctx)
+		planned, seq, writes, err := s.planExclusively(ctx, plan, also)
 		if err != nil {
 			return err
 		}
-		var seq clock.Seq
-		if u, seq, err = plan(ctx); err != nil {
-			return err
-		}
-		var writes []writeset.Write
-		for _, further := range also {
-			more, err := further(u)
-			if err != nil {
-				return err
-			}
-			writes = append(writes, more...)
-		}
-		return s.parts.Accounts.PutWith(ctx, u, seq, append(writes, increment)...)
+		u = planned
+		return s.parts.Accounts.PutWith(ctx, u, seq, writes...)
 	})
 	return u, err
+}
+
+// planExclusively returns the account and the further writes for one attempt of putExclusively.
+func (s *Service) planExclusively(ctx context.Context, plan accountPlan, also []furtherWrites) (
+	u *ddl.User, seq clock.Seq, writes []writeset.Write, _ error,
+) {
+	increment, err := s.countSignUp(ctx)
+	if err == nil {
+		u, seq, err = plan(ctx)
+	}
+	for i := 0; i < len(also) && err == nil; i++ {
+		var more []writeset.Write
+		more, err = also[i](u)
+		writes = append(writes, more...)
+	}
+	return u, seq, append(writes, increment), err
 }
 
 // generatedAccount returns an account with the role user and a random id.

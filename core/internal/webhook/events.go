@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // EventsTable has a row for each event that a procedure of its namespace has handled.
@@ -111,9 +113,20 @@ type Call struct {
 	// SigningIn is set instead of Webhook and IDHash for the call of auth.on_sign_in, which records
 	// no event. The procedure may write this user's rows before their account is stored.
 	SigningIn ident.UserID
+	Joint     *JointWrites // stores a new account; may be nil
 
 	// Duplicate is set by core/exec if the event was already recorded, so that nothing has run.
 	Duplicate bool
+}
+
+// JointWrites are writes of the system tables that commit together with those of a call.
+type JointWrites struct {
+	// Plan is called after the steps of each attempt, unless they have written nothing.
+	Plan func(context.Context) ([]writeset.Write, error)
+
+	// core/exec sets these for the last attempt.
+	Included bool
+	Err      error // of Plan
 }
 
 // Recorder returns a procedure that records an event. Its arguments are Webhook and IDHash.

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/internal/signup"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -87,8 +88,8 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 // alterWarning returns the end of the message for a change that may cost a user their way in.
 func (a *accounts) alterWarning(n *ast.AlterUser, u *ddl.User) string {
 	switch {
-	case n.Email != nil && *n.Email != u.Email && *n.Email != "" && !n.EmailVerified &&
-		(u.CodeLogin || u.Identities != nil):
+	case n.Email != nil && *n.Email != "" && !signup.SameMailbox(*n.Email, u.Email) &&
+		!n.EmailVerified && (u.EmailVerified || u.Identities != nil):
 		return "; warning: the new address is not proven, so a mailed code for it creates a new " +
 			"account, and a password reset removes the linked providers; add VERIFIED if you know " +
 			"that it is this user's"
@@ -206,7 +207,10 @@ func (a *accounts) applySettings(n *ast.AlterUser, u *ddl.User) {
 		auth.EndLogins(u, a.Now())
 	}
 	if n.Email != nil && *n.Email != u.Email {
-		u.Email, u.EmailVerified, u.EmailUnproven, u.FallbackEmail = *n.Email, false, false, ""
+		if !signup.SameMailbox(*n.Email, u.Email) {
+			u.EmailVerified, u.EmailUnproven, u.FallbackEmail = false, false, ""
+		}
+		u.Email = *n.Email
 		u.EmailChanges++
 	}
 	if n.Storage != nil {

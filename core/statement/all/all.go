@@ -124,6 +124,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
+	// OnSignIn is the setting auth.on_sign_in.
+	OnSignIn string
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
 	// Owners takes owners as a whole; it is there once statements are run.
@@ -206,7 +208,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		}),
 		Accounts: p.Auth, Statements: p.guard(p.statements(reader, changes)), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
-		Deny: p.Deny, MySQLExact: p.MySQLExact,
+		Deny: p.Deny, OnSignIn: p.OnSignIn, MySQLExact: p.MySQLExact,
 		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
 		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
