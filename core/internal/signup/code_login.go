@@ -135,9 +135,7 @@ func (l *codeLogin) findAccount(ctx context.Context) (*ddl.User, clock.Seq, erro
 		return nil, 0, err
 	}
 	if l.warnings = nil; holder == nil {
-		if len(unproven) > 0 {
-			l.warnings = append(l.warnings, warnOfOtherAccount)
-		}
+		l.warnings = passedOverWarnings(unproven)
 		u, seq, err := l.callingGuest(l.caller)
 		if err == nil && u.ID != "" {
 			err = l.caller.CheckWrite("upgrading a guest")

@@ -34,8 +34,8 @@ type signIn struct {
 	caller   *ddl.User // nil unless the request comes from a guest or asks to link
 	link     bool
 	claimant claimant
-	// passedOver is true if accounts that have not proven the ticket's address were not chosen.
-	passedOver bool
+	// passedOver are the accounts that have not proven the ticket's address, if none was chosen.
+	passedOver []*ddl.User
 }
 
 // signInChoice is the account that a ticket opens, and why.
@@ -90,9 +90,7 @@ func (s *Service) Exchange(ctx context.Context, client string, id session.Identi
 		warnings = append(warnings,
 			"you already had an account, and the guest's rows were not moved to it")
 	}
-	if x.passedOver {
-		warnings = append(warnings, warnOfOtherAccount)
-	}
+	warnings = append(warnings, passedOverWarnings(x.passedOver)...)
 	tokens, err := s.parts.Auth.IssueAdmitted(u, admission)
 	return tokens, strings.Join(warnings, "; "), err
 }
@@ -154,6 +152,7 @@ func (s *Service) newSignIn(ctx context.Context, id session.Identity, req wire.E
 
 // choose finds the ticket's account. The caller has caught up.
 func (x *signIn) choose(ctx context.Context) (signInChoice, error) {
+	x.passedOver = nil
 	if err := x.emails.checkSignInUnused(ctx, x.ticket.ID); err != nil {
 		return signInChoice{}, err
 	}
@@ -188,10 +187,11 @@ func (x *signIn) chooseByAddress(ctx context.Context) (signInChoice, error) {
 		return signInChoice{}, x.errAddressInUse("the provider has not verified the address")
 	}
 	held, err := x.heldAccount(ctx, &x.claimant, holders.unproven)
-	switch x.passedOver = held == nil && len(holders.unproven) > 0; {
+	switch x.passedOver = holders.unproven; {
 	case err != nil:
 		return signInChoice{}, err
 	case held != nil:
+		x.passedOver = nil
 		return signInChoice{sameAddress, held.ID}, nil
 	case x.caller != nil:
 		return signInChoice{byCaller, x.caller.ID}, nil

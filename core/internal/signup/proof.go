@@ -82,9 +82,18 @@ type claimant struct {
 	checked *ddl.User // the account that accepted password, so that it is hashed only once
 }
 
-// warnOfOtherAccount is for a claimant who holds none of the accounts with their address.
-const warnOfOtherAccount = "another account had given this email address without proving it, so " +
-	"you were not signed in to that one; if it is yours, log in to it the way you did before"
+// passedOverWarnings is for a claimant who holds none of the accounts with their address.
+func passedOverWarnings(unproven []*ddl.User) []string {
+	if len(unproven) == 0 {
+		return nil
+	}
+	warning := "another account had given this email address without proving it, so you were not " +
+		"signed in to that one; if it is yours, log in to it the way you did before"
+	if slices.ContainsFunc(unproven, func(u *ddl.User) bool { return u.FallbackEmail != "" }) {
+		warning += ". Its previous address still opens it, so change that again while logged in to it"
+	}
+	return []string{warning}
+}
 
 // heldAccount returns the unproven account that a claimant holds, or nil if they get a new one.
 func (s *Service) heldAccount(ctx context.Context, c *claimant, unproven []*ddl.User) (

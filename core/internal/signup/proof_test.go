@@ -114,6 +114,15 @@ func TestService_PreviousAddressEndsWithTheProofOfTheNewOne(t *testing.T) {
 	if w.identify(w.useCode(nobody, previous, w.newCode(previous))).User.ID == ana.User.ID {
 		t.Error("the previous address still opens the account")
 	}
+
+	const third = "third@example.com"
+	w.want("", w.changeEmail(ana, third, ""))
+	w.want("", w.verify(w.token("verify", third)))
+	w.nextMail(email)
+	_, warnings, err = w.DB.Signup().ConfirmCode(t.Context(), client, nobody, third, w.newCode(third), "")
+	w.want("", err)
+	w.wantText(fmt.Sprint(warnings), "previous address still opens")
+	w.Want(root, email, "SELECT email FROM system.users WHERE id = '"+string(ana.User.ID)+"'")
 }
 
 func TestService_FormerHolderCannotGuessTheOwnersPassword(t *testing.T) {
