@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -30,6 +31,12 @@ type s3Bench struct {
 
 func newS3Bench(t *testing.T, root3 string) *s3Bench {
 	t.Helper()
+	return newS3BenchWithTimeout(t, root3, timelimit.Patience)
+}
+
+// newS3BenchWithTimeout is for tests that wait for a request to time out.
+func newS3BenchWithTimeout(t *testing.T, root3 string, timeout time.Duration) *s3Bench {
+	t.Helper()
 	s := &s3Bench{server: s3test.Start(t, root3)}
 	var err error
 	if s.proxy, err = blackbox.NewProxy(s.server.Endpoint); err != nil {
@@ -38,7 +45,7 @@ func newS3Bench(t *testing.T, root3 string) *s3Bench {
 	t.Cleanup(s.proxy.Close)
 	s.bench = open(t, filepath.Join(t.TempDir(), "data"), engine.Options{
 		RootPassword: "a password",
-		Objects:      object.Options{Timeout: time.Second, Attempts: 2, PartBytes: 5 << 20},
+		Objects:      object.Options{Timeout: timeout, Attempts: 2, PartBytes: 5 << 20},
 	})
 	s.Run(root, "CREATE NAMESPACE app")
 	s.Run(root, fmt.Sprintf("CREATE STORAGE s3 TYPE s3 WITH (uri = '%s', credentials = '%s')",
@@ -111,7 +118,7 @@ func (s *s3Bench) flush() {
 // done when it is tried again.
 func TestS3Storage_flushesOverABadNetwork_packages(t *testing.T) {
 	t.Parallel()
-	s := newS3Bench(t, t.TempDir())
+	s := newS3BenchWithTimeout(t, t.TempDir(), time.Second)
 	s.write(50, 1000)
 	s.flush()
 	s.check()
