@@ -65,9 +65,9 @@ RACE_SLOW_PKGS  := ./core/engine ./flows ./server/ws ./core/cold ./core/owner ./
 RACE_QUICK_PKGS := ./flows/topics ./core/replica/... ./live/... \
              ./core/apply/... ./core/audit ./core/group ./core/remote ./core/route ./core/schedule \
              ./server/front ./server/internal/mysql/... ./server/uploads ./core/job ./core/files \
-             ./core/internal/filelink ./core/internal/remoteshard ./core/internal/shardfiles \
-             ./internal/fair ./internal/memory ./core/internal/quota \
-             ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/connpool ./internal/mux ./cli/verify/...
+             ./core/internal/files/filelink ./core/internal/shards/remoteshard ./core/internal/shards/shardfiles \
+             ./internal/fair ./internal/memory ./core/internal/limits/quota \
+             ./store/memkv/... ./commons/... ./cli/client/... ./cli/internal/connpool ./internal/transport/mux ./cli/verify/...
 
 # Checks of `verify`, each with a twin of the same name under `fix`.
 CHECKS := fmt vet lint static eslint console api tidy work docs
@@ -99,7 +99,7 @@ small: ## build bin/kalamdb-server-small, for one server without clouds, Redis a
 
 # The same code, linked so that tests can make it crash at a named step.
 $(BIN)/kalamdb-server-failpoint: FORCE
-	go build -ldflags "-s -w -X github.com/kalamdb/kalamdb-go/internal/failpoint.enabled=yes" \
+	go build -ldflags "-s -w -X github.com/kalamdb/kalamdb-go/internal/testhook/failpoint.enabled=yes" \
 	    -o $@ ./server/cmd/kalamdb-server
 FORCE:
 

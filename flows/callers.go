@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 )
 
 // A dba's flow needs no grant, and its calls count against the owner of the row.

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )

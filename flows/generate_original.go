@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
 // The column of a GENERATE step may already have a text, the original. In every attempt MESSAGES

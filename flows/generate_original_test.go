@@ -10,8 +10,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 )
 
 // aboutAnswer returns a flow that sends the model an expression over the column that it writes.

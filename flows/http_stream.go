@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"

@@ -8,7 +8,7 @@ import (
 	"testing/iotest"
 	"unicode/utf8"
 
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
 )
 

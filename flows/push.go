@@ -16,8 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 

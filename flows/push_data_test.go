@@ -10,8 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/backup"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 

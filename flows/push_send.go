@@ -17,8 +17,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/retryafter"
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 )
 
 // pushShop is a shop with a push service. Its flow shop.notify pushes the state of each new order

@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"

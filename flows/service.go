@@ -15,8 +15,8 @@ import (
 	statements "github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/webhook"
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
 )
 
 // Options configures flows and topics. The zero value is valid, and allows no HTTP

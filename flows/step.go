@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/sqlchanges"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 

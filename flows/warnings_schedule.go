@@ -3,7 +3,7 @@ package flows
 import (
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 // call is one HTTP request, possibly sent several times.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 // sqlHeader is the header of a statement that sets no fields of its own, for one token.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/mention"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
 )
 
 // mentions reports whether a statement was sent by or for a user, or names the user, as in

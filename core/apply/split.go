@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 

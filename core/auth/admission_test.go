@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/argon2"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
 )
 

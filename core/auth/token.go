@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 

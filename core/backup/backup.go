@@ -25,7 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/files"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/remote"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"

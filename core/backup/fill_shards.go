@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/check"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"

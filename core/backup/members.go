@@ -3,7 +3,7 @@ package backup
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/succession"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/succession"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )

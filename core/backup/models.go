@@ -3,7 +3,7 @@ package backup
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/keys"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -90,7 +90,7 @@ type commandBuilder struct {
 	schemas       map[*ddl.Table]*row.Schema
 	documents     map[string]bool // names of those among the writes
 	atOnce        bool            // the command has all changes
-	keys          keys.Conditions
+	keys          constraints.Conditions
 }
 
 func (r *rollback) newCommand(ctx context.Context) *commandBuilder {

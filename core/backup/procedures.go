@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"

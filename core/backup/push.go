@@ -3,7 +3,7 @@ package backup
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
-	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/object"

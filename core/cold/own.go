@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/store/manifest"

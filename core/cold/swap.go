@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 

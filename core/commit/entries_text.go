@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
-	"github.com/kalamdb/kalamdb-go/internal/textindex"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"

@@ -4,14 +4,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/keys"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
 // keyWrites returns the conditions of foreign keys and the changes of counters that go with those
 // of the writes that are on a shard.
 func (w *Writer) keyWrites(writes []writeset.Write, shard ident.ShardID) []command.Write {
-	var conditions keys.Conditions
+	var conditions constraints.Conditions
 	for i := range writes {
 		one := &writes[i]
 		if one.Keys != nil && one.Table.ShardIn(w.DB.Layout(), one.User) == shard {

@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"

@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/kalamdb/kalamdb-go/core/internal/embedfill"
+import "github.com/kalamdb/kalamdb-go/core/internal/integrations/embedfill"
 
 // newFiller returns the task that fills the columns with EMBED.
 func (e *Engine) newFiller() *embedfill.Filler {

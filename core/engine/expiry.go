@@ -8,7 +8,7 @@ import (
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 )

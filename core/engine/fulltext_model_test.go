@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/textindex"
-	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 )
 
 // notesModel is one owner's rows of chat.notes: a title and a body by id.

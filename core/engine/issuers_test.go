@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 )
 
 func issuersOf(p *issuertest.Provider) []auth.Issuer {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 

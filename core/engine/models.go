@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 )
 
 // ModelOptions configures the calls of named models.

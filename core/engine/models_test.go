@@ -8,8 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 )
 
 // Each shard has one replica, so most statements are sent to a node without their rows.

@@ -3,8 +3,8 @@ package engine
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
-	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
 )
 
 // OAuthProvider describes a provider with which users sign in. Its fields Name, Provider, ClientID,

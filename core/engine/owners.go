@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/job"
 )
 

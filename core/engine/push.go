@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/kalamdb/kalamdb-go/core/internal/push"
+import "github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
 
 // Push returns the store of Web Push subscriptions, to which the flow step PUSH sends. Its methods
 // PublicKey, Subscribe and Unsubscribe are those of the route /v1/api/push.

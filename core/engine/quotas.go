@@ -7,8 +7,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/creators"
-	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/creators"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/textindex"
+	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 )
 
 // remoteOwner returns a user, the node that holds their rows, and another node.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 )
 
 // openRemoteShards lets statements use the shards that this node does not hold.

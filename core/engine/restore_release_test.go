@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 )
 
 // storeOf04 has ways to store something that release 0.3 would restore incorrectly.

@@ -86,7 +86,7 @@ func allAttempts(t *testing.T) (all []string) {
 		}
 	}
 	// These have no kind of their own, so the code that runs them is the only list.
-	source, err := os.ReadFile("../internal/sessions/mysql_request.go")
+	source, err := os.ReadFile("../internal/request/dispatch/mysql_request.go")
 	types := regexp.MustCompile(`\tcase \*ast\.(\w+):`).FindAllStringSubmatch(string(source), -1)
 	if len(types) == 0 {
 		t.Fatalf("found no statements about MySQL sessions: %v", err)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/guestcleanup"
-	"github.com/kalamdb/kalamdb-go/core/internal/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestcleanup"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/secrets"
 )

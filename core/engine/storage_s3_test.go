@@ -13,9 +13,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/ratelimit"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 )
 
 const (

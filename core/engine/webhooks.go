@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 )
 
 // WebhookRequest is what the sender of a webhook has posted. Its fields are Header, a function that

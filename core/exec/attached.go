@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -250,7 +250,7 @@ func (r *run) planFile(ctx context.Context, s *reading.State, f *NewFile, row Qu
 	}
 	one := r.nested()
 	defer one.memory.Close()
-	one.id, one.st, one.req = f.Who, &stmts[0], &sessions.Request{Params: row.Params}
+	one.id, one.st, one.req = f.Who, &stmts[0], &dispatch.Request{Params: row.Params}
 	planned, err := one.plan(ctx, s)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/keys"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -31,7 +31,7 @@ func (r *statementCounters) Observe(t *ddl.Table, owner ident.UserID, value uint
 	r.claims.Observe(r.x.counters, r.transactionClaims(), t, owner, value)
 }
 
-func (r *statementCounters) transactionClaims() *keys.Claims {
+func (r *statementCounters) transactionClaims() *constraints.Claims {
 	if tx := r.session.Tx; tx != nil {
 		return &tx.Claims
 	}

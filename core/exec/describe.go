@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -29,7 +29,7 @@ func (x *Executor) Describe(
 	ctx context.Context, id session.Identity, req Request, describe Describer,
 ) (d Description, err error) {
 	bound := false
-	params, err := x.sessions.Inspect(ctx, id, req.internal(), func(st sessions.Statement) error {
+	params, err := x.sessions.Inspect(ctx, id, req.internal(), func(st dispatch.Statement) error {
 		r := &run{x: x, id: id, req: st.Request, session: st.State, st: st.Parsed, number: 1}
 		var err error
 		if d, err = r.describe(ctx, describe); x.Reader.Doubts(err) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/replica"
-	"github.com/kalamdb/kalamdb-go/internal/labels"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/store"

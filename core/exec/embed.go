@@ -6,8 +6,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -35,7 +35,7 @@ type embeddings struct {
 	// missing is what the last execution lacked, or nil.
 	missing *missingEmbeddings
 	// users is nil until the statement waits for a model.
-	users sessions.Users
+	users dispatch.Users
 }
 
 type missingEmbeddings struct {
@@ -82,7 +82,7 @@ func (r *run) dispatchWithEmbeddings(ctx context.Context, emit Sink) (err error)
 				"their texts must not depend on the time, chance or generated ids", maxEmbedRounds)
 		}
 		if r.embeddings.users == nil {
-			if r.embeddings.users, err = sessions.NoteUsers(r.x.Accounts, r.id); err != nil {
+			if r.embeddings.users, err = dispatch.NoteUsers(r.x.Accounts, r.id); err != nil {
 				return err
 			}
 		}

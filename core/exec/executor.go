@@ -1,7 +1,7 @@
 // Package exec runs statements: it finds out who acts, checks that they may, and remembers the
 // result of a request that can be repeated. It runs queries, writes and calls itself: package sql
 // plans them, and their changes go through the log. Other statements are in the folders of
-// core/statement. Requests and sessions are in core/internal/sessions, behind the types here.
+// core/statement. Requests and sessions are in core/internal/request/dispatch, behind the types here.
 //
 // It owns no goroutine. An Executor is safe for concurrent use.
 package exec
@@ -22,14 +22,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/bound"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/filelink"
-	"github.com/kalamdb/kalamdb-go/core/internal/gather"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/keys"
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/files/filelink"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -112,9 +112,9 @@ type Executor struct {
 	gather *gather.Reader // likewise; nil without it
 
 	procedures *procedure.Cache
-	counters   *keys.Counters
+	counters   *constraints.Counters
 
-	sessions     sessions.Manager
+	sessions     dispatch.Manager
 	transactions transaction.Manager
 
 	numbers atomic.Int64 // of statements; see activity.Process
@@ -154,7 +154,7 @@ func New(parts Parts, limits Limits) *Executor {
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB),
 	}
-	x.counters = keys.NewCounters(parts.Reader.Tables, parts.Reader.Remote, parts.Reader.Alone())
+	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote, parts.Reader.Alone())
 	x.bound = bound.New(bound.Parts{
 		Tables: parts.Reader.Tables, Catalog: parts.Reader.Catalog,
 		Most: limits.BoundRows, Delete: x.delete,
@@ -166,7 +166,7 @@ func New(parts Parts, limits Limits) *Executor {
 			Size: commit.Size{Rows: limits.TransactionRows, Bytes: limits.TransactionBytes},
 		},
 	}
-	x.sessions = sessions.Manager{
+	x.sessions = dispatch.Manager{
 		RunStatement: x.runStatement, RequireUpgrade: x.requireUpgrade, Accounts: parts.Accounts,
 		RequireRelease04: x.requireRelease04,
 
@@ -191,14 +191,14 @@ func (x *Executor) delete(
 	if x.sessions.Router != nil {
 		run = x.sessions.Router.Run
 	}
-	err := run(ctx, id, sessions.Request{SQL: sql, Params: params}, discard)
+	err := run(ctx, id, dispatch.Request{SQL: sql, Params: params}, discard)
 	if ofGroup && fault.Is(err, fault.GroupNotFound) {
 		return nil // they go with the group
 	}
 	return err
 }
 
-func discard(*sessions.Result) error { return nil }
+func discard(*dispatch.Result) error { return nil }
 
 // RecoverBound removes the rows that were bound by sessions of this node before it was
 // started. What a session binds meanwhile is its own.

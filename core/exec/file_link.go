@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/filelink"
+	"github.com/kalamdb/kalamdb-go/core/internal/files/filelink"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"

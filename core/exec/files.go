@@ -9,8 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -37,7 +37,7 @@ func (x *Executor) StoreLabelledFile(ctx context.Context, id session.Identity, l
 	}
 	storing := req.internal()
 	storing.Beside = &beside
-	err = x.sessions.Run(ctx, id, storing, func(r *sessions.Result) error {
+	err = x.sessions.Run(ctx, id, storing, func(r *dispatch.Result) error {
 		if r.Kind == dialect.Commit {
 			return nil
 		}
@@ -56,7 +56,7 @@ func (x *Executor) TryWrite(ctx context.Context, id session.Identity, q Query) e
 		return err
 	}
 	r := &run{x: x, id: id, st: &stmts[0], session: new(transaction.State),
-		req: &sessions.Request{Params: q.Params}, localOnly: true}
+		req: &dispatch.Request{Params: q.Params}, localOnly: true}
 	r.memory.Open(x.Memory, payerOf(id))
 	defer r.memory.Close()
 	s, err := r.onState(ctx, func(s *reading.State) error {

@@ -10,9 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -80,7 +80,7 @@ func (x *Executor) Subscribe(ctx context.Context, id session.Identity, sub Subsc
 func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subscription) (
 	*live.Subscription, error,
 ) {
-	q := sessions.Query{SQL: sub.SQL, Params: sub.Params}
+	q := dispatch.Query{SQL: sub.SQL, Params: sub.Params}
 	stmts, err := x.sessions.ParseQuery(&q, false)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	}
 	r := &run{
 		x: x, id: id, st: &stmts[0], session: new(transaction.State), of: &sub.Of,
-		req: &sessions.Request{Namespace: sub.Namespace, Params: q.Params, JSONParams: sub.JSONParams},
+		req: &dispatch.Request{Namespace: sub.Namespace, Params: q.Params, JSONParams: sub.JSONParams},
 	}
 	query, offset, opts, err := statement.Followed(r.st, sub.Options)
 	if err != nil {
@@ -114,7 +114,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	r.st, r.req.Remote = &dialect.Statement{Kind: dialect.Subscribe}, sub.Remote
 	r.auditActs(ctx, err)
 	if err != nil {
-		return nil, sessions.Locate(err, &stmts[0], 1)
+		return nil, dispatch.Locate(err, &stmts[0], 1)
 	}
 	if sub.Whole {
 		whole := *spec.Query // which others share
@@ -190,7 +190,7 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 	}
 	s.Release()
 	if q := spec.Query; q.Rerun != nil {
-		req := sessions.Request{
+		req := dispatch.Request{
 			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
 		}
 		again := &again{x: r.x, id: r.id, req: req,
@@ -270,7 +270,7 @@ func (x *Executor) Follow() error {
 type again struct {
 	x   *Executor
 	id  session.Identity
-	req sessions.Request
+	req dispatch.Request
 	st  dialect.Statement
 
 	systemRows viewRows // nil unless the query reads a system table

@@ -8,8 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -82,7 +82,7 @@ func (r *run) supplyGroupRows(spec *live.Spec) error {
 	spec.RunOwnQuery = true
 	rerun := &again{
 		x: r.x, id: r.id, st: dialect.Statement{Kind: dialect.Select, Text: spec.SQL}, systemRows: rows,
-		req: sessions.Request{
+		req: dispatch.Request{
 			Namespace: r.req.Namespace, Params: r.req.Params, JSONParams: r.req.JSONParams,
 		},
 	}

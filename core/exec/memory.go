@@ -2,7 +2,7 @@ package exec
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"

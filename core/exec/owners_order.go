@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/gather"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"

@@ -10,12 +10,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/internal/labels"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -164,7 +164,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 // RunStep runs one step of a write for all owners. It is for the job, on the node that
 // leads the owner's shard.
 func (x *Executor) RunStep(ctx context.Context, st *bulk.Statement, step *bulk.Step) error {
-	req := sessions.Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,
+	req := dispatch.Request{SQL: st.SQL, Namespace: st.Namespace, Params: st.Params,
 		JSONParams: st.JSONParams, Depth: st.Depth, Step: step}
 	if st.TimeZone != "" || st.Collation != "" {
 		req.MySQL = &result.MySQLSession{TimeZone: st.TimeZone, Collation: st.Collation}

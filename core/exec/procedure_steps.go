@@ -11,16 +11,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/labels"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -222,7 +222,7 @@ func (c *invocation) runStep(
 	n := r.nested()
 	defer n.memory.Close()
 	n.id, n.st, n.stepOf, n.acted = c.id, &step.Statement, c, nil
-	n.req = &sessions.Request{Namespace: c.procedure.Namespace, Params: params}
+	n.req = &dispatch.Request{Namespace: c.procedure.Namespace, Params: params}
 	before, readBytes := c.tx.Size(), c.reads.Bytes()
 	c.writeRefusal = nil
 	planned, err := n.plan(ctx, s)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/trace"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -78,9 +78,9 @@ type Request struct {
 	// MySQL is the state of the MySQL session that sent the request, or nil. The engine sets it.
 	MySQL *result.MySQLSession
 	// Hosted is set by the engine if Session hosts the transaction and locks of that MySQL session.
-	Hosted *hosting.Options
+	Hosted *sessionwire.Options
 	// Progress is set by the engine if the request may run in parts on several nodes.
-	Progress *hosting.Progress
+	Progress *sessionwire.Progress
 }
 
 // Text returns the text of all statements.
@@ -142,8 +142,8 @@ func (r *Result) Whole(ctx context.Context) (t Table, err error) {
 
 // The types above are released under this package's name, so package sessions has its own.
 
-func (req *Request) internal() sessions.Request {
-	out := sessions.Request{
+func (req *Request) internal() dispatch.Request {
+	out := dispatch.Request{
 		SQL: req.SQL, Params: req.Params, Atomic: req.Atomic, JSONParams: req.JSONParams,
 		Retry: req.Retry, Namespace: req.Namespace, RequestID: req.RequestID, MinSeq: req.MinSeq,
 		Session: req.Session.internal(), Bind: req.Bind, OneRead: req.OneRead,
@@ -154,12 +154,12 @@ func (req *Request) internal() sessions.Request {
 	}
 	out.Batch = slices.Grow(out.Batch, len(req.Batch))
 	for _, q := range req.Batch {
-		out.Batch = append(out.Batch, sessions.Query(q))
+		out.Batch = append(out.Batch, dispatch.Query(q))
 	}
 	return out
 }
 
-func exported(req *sessions.Request) Request {
+func exported(req *dispatch.Request) Request {
 	out := Request{
 		SQL: req.SQL, Params: req.Params, Atomic: req.Atomic, JSONParams: req.JSONParams,
 		Retry: req.Retry, Namespace: req.Namespace, RequestID: req.RequestID, MinSeq: req.MinSeq,
@@ -175,8 +175,8 @@ func exported(req *sessions.Request) Request {
 	return out
 }
 
-func (sink Sink) internal(res *sessions.Result) error { return sink((*Result)(res)) }
+func (sink Sink) internal(res *dispatch.Result) error { return sink((*Result)(res)) }
 
-func exportedSink(sink sessions.Sink) Sink {
-	return func(res *Result) error { return sink((*sessions.Result)(res)) }
+func exportedSink(sink dispatch.Sink) Sink {
+	return func(res *Result) error { return sink((*dispatch.Result)(res)) }
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/activity"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/internal/deadline"
-	"github.com/kalamdb/kalamdb-go/core/internal/keys"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/deadline"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -24,7 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -36,13 +36,13 @@ import (
 type run struct {
 	x      *Executor
 	id     session.Identity
-	req    *sessions.Request
+	req    *dispatch.Request
 	st     *dialect.Statement
 	number int
 
 	session *transaction.State // whose mutex is held
 
-	placedFor   ident.ShardID // see sessions.Statement
+	placedFor   ident.ShardID // see dispatch.Statement
 	forwardable bool          // likewise
 
 	assumed   bool // a write assumed something that was not true, so it must verify
@@ -59,7 +59,7 @@ type run struct {
 	acted []act // for other users
 
 	counts *result.WriteCounts // of the write that was done; nil before
-	claims keys.Claims         // on AUTO_INCREMENT values; see settleClaims
+	claims constraints.Claims  // on AUTO_INCREMENT values; see settleClaims
 
 	filling ident.TableID // the hidden table that the statement inserts into; see FillTable
 	filled  *Result       // of the FillTable that the statement has called, or nil
@@ -108,8 +108,8 @@ func (r *run) nested() *run {
 	return n
 }
 
-// runStatement is sessions.Manager.RunStatement.
-func (x *Executor) runStatement(ctx context.Context, st sessions.Statement, sink sessions.Sink,
+// runStatement is dispatch.Manager.RunStatement.
+func (x *Executor) runStatement(ctx context.Context, st dispatch.Statement, sink dispatch.Sink,
 ) error {
 	both := new(struct { // one allocation
 		run        run
@@ -129,7 +129,7 @@ func (x *Executor) runStatement(ctx context.Context, st sessions.Statement, sink
 	return nil
 }
 
-func (r *run) do(ctx context.Context, sink sessions.Sink) (err error) {
+func (r *run) do(ctx context.Context, sink dispatch.Sink) (err error) {
 	began := time.Now()
 	r.deadline.Init(ctx, began.Add(r.timeout()))
 	defer r.deadline.Cancel()
@@ -182,7 +182,7 @@ func (r *run) ended(ctx context.Context, err error) error {
 var errKilled = fault.New(fault.QueryKilled, "the statement was cancelled by KILL QUERY")
 
 // doWithin runs the statement in the time that ctx gives.
-func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
+func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 	asked, told, tx := r.id, false, r.session.Tx
 	emit := func(res *Result) error {
 		res.Kind, res.AsUser = r.st.Kind, r.id.Acting()
@@ -196,7 +196,7 @@ func (r *run) doWithin(ctx context.Context, sink sessions.Sink) error {
 			warnOfTruncate(r.id, res)
 		}
 		told = true
-		return sink((*sessions.Result)(res))
+		return sink((*dispatch.Result)(res))
 	}
 	ran, err := r.once(ctx, emit)
 	endedTransaction := tx != nil && r.session.Tx != tx // a hosted statement may also begin one
@@ -256,7 +256,7 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 		return false, err
 	}
 	if r.id.ReadOnly {
-		st := sessions.Statement{ID: r.id, Request: r.req, Parsed: r.st, State: r.session}
+		st := dispatch.Statement{ID: r.id, Request: r.req, Parsed: r.st, State: r.session}
 		if err := st.CheckReadOnly(); err != nil {
 			return true, err // so that the audit log counts it like other refusals
 		}

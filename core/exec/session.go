@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
@@ -19,9 +19,9 @@ func (x *Executor) Run(ctx context.Context, id session.Identity, req Request, si
 
 // Session is what a connection keeps between its requests, such as an open transaction. Its
 // requests run one after another. The zero Session is not useful; see Executor.NewSession.
-type Session sessions.Session
+type Session dispatch.Session
 
-func (s *Session) internal() *sessions.Session { return (*sessions.Session)(s) }
+func (s *Session) internal() *dispatch.Session { return (*dispatch.Session)(s) }
 
 // NewSession returns a session, which its connection closes.
 func (x *Executor) NewSession() *Session { return (*Session)(x.sessions.NewSession()) }
@@ -65,7 +65,7 @@ type SessionStatus struct {
 
 // NewMySQLSession returns a session that follows MySQL's rules. The caller must close it.
 func (x *Executor) NewMySQLSession(opts MySQLOptions) *Session {
-	return (*Session)(x.sessions.NewMySQLSession(sessions.MySQLOptions(opts)))
+	return (*Session)(x.sessions.NewMySQLSession(dispatch.MySQLOptions(opts)))
 }
 
 // Status returns the state of a MySQL session. Call it between requests, or from the Sink of a
@@ -90,7 +90,7 @@ func (s *Session) EndsTransaction(sql string) bool { return s.internal().EndsTra
 func (s *Session) AsHost() *Session { return (*Session)(s.internal().AsHost()) }
 
 // HostState returns the state of a session that another node has opened. It is for package route.
-func (s *Session) HostState() hosting.State { return s.internal().HostState() }
+func (s *Session) HostState() sessionwire.State { return s.internal().HostState() }
 
 // SessionRouter connects sessions to the other nodes of a cluster. It is for package engine.
 type SessionRouter interface {
@@ -105,7 +105,7 @@ type SessionRouter interface {
 // RemoteSession is a session on another node.
 type RemoteSession interface {
 	// Run is like Executor.Run in that session.
-	Run(ctx context.Context, id session.Identity, req Request, sink Sink) (hosting.State, error)
+	Run(ctx context.Context, id session.Identity, req Request, sink Sink) (sessionwire.State, error)
 	// Close makes the node roll back the session's transaction and release its locks.
 	Close()
 }
@@ -114,25 +114,25 @@ type RemoteSession interface {
 // the first request.
 func (x *Executor) RouteSessions(r SessionRouter) { x.sessions.Router = router{r} }
 
-// router implements sessions.Router.
+// router implements dispatch.Router.
 type router struct{ SessionRouter }
 
 func (r router) Run(
-	ctx context.Context, id session.Identity, req sessions.Request, sink sessions.Sink,
+	ctx context.Context, id session.Identity, req dispatch.Request, sink dispatch.Sink,
 ) error {
 	return r.SessionRouter.Run(ctx, id, exported(&req), exportedSink(sink))
 }
 
-func (r router) OpenSession(ctx context.Context, n ident.NodeID) (sessions.RemoteSession, error) {
+func (r router) OpenSession(ctx context.Context, n ident.NodeID) (dispatch.RemoteSession, error) {
 	s, err := r.SessionRouter.OpenSession(ctx, n)
 	return remoteSession{s}, err
 }
 
-// remoteSession implements sessions.RemoteSession.
+// remoteSession implements dispatch.RemoteSession.
 type remoteSession struct{ RemoteSession }
 
 func (s remoteSession) Run(
-	ctx context.Context, id session.Identity, req sessions.Request, sink sessions.Sink,
-) (hosting.State, error) {
+	ctx context.Context, id session.Identity, req dispatch.Request, sink dispatch.Sink,
+) (sessionwire.State, error) {
 	return s.RemoteSession.Run(ctx, id, exported(&req), exportedSink(sink))
 }

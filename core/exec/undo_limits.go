@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/transaction"
-	"github.com/kalamdb/kalamdb-go/internal/labels"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/sessions"
-	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -28,7 +28,7 @@ var errDuplicateEvent = fault.New(fault.AlreadyApplied, "the event has already b
 // the event is already recorded. It is for core/engine.
 func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remote string) error {
 	st := &dialect.Statement{Kind: dialect.Call, Node: call, Text: "CALL " + call.Object() + "(?)"}
-	req := sessions.Request{Remote: remote, Called: "webhook " + call.Webhook}
+	req := dispatch.Request{Remote: remote, Called: "webhook " + call.Webhook}
 	if call.SigningIn != "" {
 		req.Called = "auth.on_sign_in"
 	}

@@ -1,6 +1,6 @@
 package figures
 
-import "github.com/kalamdb/kalamdb-go/core/internal/signup"
+import "github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 
 func (s *Sources) mail() []Figure {
 	if s.Signup == nil {

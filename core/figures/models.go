@@ -1,6 +1,6 @@
 package figures
 
-import "github.com/kalamdb/kalamdb-go/core/internal/model"
+import "github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 
 func (s *Sources) models() []Figure {
 	if s.Exec == nil || s.Exec.Models == nil {

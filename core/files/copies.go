@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cold"
-	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"

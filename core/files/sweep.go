@@ -18,7 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/thumbnail"
+	"github.com/kalamdb/kalamdb-go/core/internal/files/thumbnail"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 )
 

@@ -14,7 +14,7 @@ import (
 )
 
 // This file has what open groups, direct groups and invitations add to a Change and to the lists.
-// Their own statements are in core/internal/joining.
+// Their own statements are in core/internal/groups/joining.
 
 // MemberHook plans what goes with a Change that adds, changes or removes a member. wasAdmin reports
 // that the user stops being an admin. The writes join the change's command, and after, if not nil,

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/succession"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/succession"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

@@ -1,5 +1,5 @@
 // Package limit defines the limits of one user or group, and enforces the rate of requests. The
-// engine enforces the quotas through core/internal/quota.
+// engine enforces the quotas through core/internal/limits/quota.
 package limit
 
 import (
@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 )
 
 // Limits are those of one user or group; 0 is none.

@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/action"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )

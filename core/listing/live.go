@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )

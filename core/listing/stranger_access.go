@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/cascade"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

@@ -3,7 +3,7 @@ package listing
 import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 

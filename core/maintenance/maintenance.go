@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/schedule"

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
-	"github.com/kalamdb/kalamdb-go/core/internal/routing"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"

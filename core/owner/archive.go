@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 )
 
 // ArchiveVersion is that of the archives that this release writes and reads.

@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 )
 
 // removeUnfinishedJobs waits for the jobs of others whose parameters name the user, and removes

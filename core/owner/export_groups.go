@@ -12,8 +12,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
-	"github.com/kalamdb/kalamdb-go/core/internal/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 

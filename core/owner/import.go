@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/files"
-	"github.com/kalamdb/kalamdb-go/core/internal/expiry"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
 )

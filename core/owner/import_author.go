@@ -6,9 +6,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 )
 
 // Anybody can edit an archive, so its AUTHOR values prove nothing. An ordinary user's import adds

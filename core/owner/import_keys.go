@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 )

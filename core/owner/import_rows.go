@@ -12,8 +12,8 @@ import (
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
-	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/segment"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/tabledef"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
 )
 
 // recomputes reports whether an import ignores the archive's values for the table's column at a

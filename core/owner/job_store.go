@@ -9,9 +9,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
-	"github.com/kalamdb/kalamdb-go/core/internal/mention"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/phrase"

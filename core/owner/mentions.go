@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/bound"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
-	"github.com/kalamdb/kalamdb-go/core/internal/bulk"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )

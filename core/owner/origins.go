@@ -7,9 +7,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/ownerdata"
-	"github.com/kalamdb/kalamdb-go/core/internal/redact"
-	"github.com/kalamdb/kalamdb-go/internal/labels"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/redact"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"

@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 )
 

@@ -11,7 +11,7 @@ import (
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

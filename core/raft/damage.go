@@ -12,11 +12,11 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 )
 
 // The library stores the Raft log in an older Pebble, which takes any damage in its newest
-// write-ahead log for the end. The node would forget entries and votes; see internal/wal.
+// write-ahead log for the end. The node would forget entries and votes; see internal/records/wal.
 
 // newCheckedHost starts the library unless a write-ahead log in its directory is damaged.
 func newCheckedHost(c config.NodeHostConfig) (*dragonboat.NodeHost, error) {

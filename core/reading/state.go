@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	tables "github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"

@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 )
 
 // DiscardDamagedLog implements engine.DiscardDamagedLog. node is zero for a single server.

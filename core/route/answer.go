@@ -16,11 +16,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/internal/fields"
+	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -38,8 +38,8 @@ type part struct {
 	MySQL        fault.MySQLNumber `json:"mysql,omitempty"` // of the error
 	MySQLMessage string            `json:"mysql_message,omitempty"`
 
-	Progress *hosting.Progress `json:"progress,omitempty"` // in the last step
-	Session  *sessionReply     `json:"session,omitempty"`  // in the last step of funcRunInSession
+	Progress *sessionwire.Progress `json:"progress,omitempty"` // in the last step
+	Session  *sessionReply         `json:"session,omitempty"`  // in the last step of funcRunInSession
 
 	// Warnings, with Last, are those that arose after the head of the result.
 	Warnings []string `json:"warnings,omitempty"`

@@ -3,9 +3,9 @@ package route
 import (
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/fields"
+	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
 // This file has the binary forms of requests, results and the messages of live queries. Their JSON
@@ -69,7 +69,7 @@ func timeField(c *fields.Codec, t *time.Time) {
 	})
 }
 
-func progressFields(p *hosting.Progress, c *fields.Codec) {
+func progressFields(p *sessionwire.Progress, c *fields.Codec) {
 	fields.Flags(c, &p.Updated)
 	fields.Int(c, &p.Next)
 	fields.Int(c, &p.End)

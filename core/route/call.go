@@ -13,12 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
-	"github.com/kalamdb/kalamdb-go/internal/fields"
+	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
 // funcRequest is the name of the call that runs a request, or a part of one. Its data are the
@@ -31,23 +31,23 @@ const funcRun = "run"
 
 // asked are the arguments of funcRequest and funcRun.
 type asked struct {
-	Identity   session.Identity  `json:"identity"`
-	Remote     string            `json:"remote,omitempty"`
-	Namespace  ident.NamespaceID `json:"namespace,omitempty"`
-	RequestID  string            `json:"request_id,omitempty"`
-	MinSeq     string            `json:"min_seq,omitempty"`
-	Retry      bool              `json:"retry,omitempty"`
-	JSONParams bool              `json:"json_params,omitempty"`
-	Batch      bool              `json:"batch,omitempty"`
-	Atomic     bool              `json:"atomic,omitempty"`
-	OneRead    bool              `json:"one_read,omitempty"`
-	Shard      ident.ShardID     `json:"shard,omitempty"`
-	Attached   map[string]string `json:"attached,omitempty"`
-	Trace      trace.Context     `json:"trace,omitzero"`
-	Depth      int               `json:"depth,omitempty"`
-	Called     string            `json:"called,omitempty"`
-	MySQL      *mysqlSession     `json:"mysql,omitempty"`
-	Progress   *hosting.Progress `json:"progress,omitempty"`
+	Identity   session.Identity      `json:"identity"`
+	Remote     string                `json:"remote,omitempty"`
+	Namespace  ident.NamespaceID     `json:"namespace,omitempty"`
+	RequestID  string                `json:"request_id,omitempty"`
+	MinSeq     string                `json:"min_seq,omitempty"`
+	Retry      bool                  `json:"retry,omitempty"`
+	JSONParams bool                  `json:"json_params,omitempty"`
+	Batch      bool                  `json:"batch,omitempty"`
+	Atomic     bool                  `json:"atomic,omitempty"`
+	OneRead    bool                  `json:"one_read,omitempty"`
+	Shard      ident.ShardID         `json:"shard,omitempty"`
+	Attached   map[string]string     `json:"attached,omitempty"`
+	Trace      trace.Context         `json:"trace,omitzero"`
+	Depth      int                   `json:"depth,omitempty"`
+	Called     string                `json:"called,omitempty"`
+	MySQL      *mysqlSession         `json:"mysql,omitempty"`
+	Progress   *sessionwire.Progress `json:"progress,omitempty"`
 	// IDs has the indexes of the parameters that are ids, counted over all statements.
 	IDs []int `json:"ids,omitempty"`
 
@@ -308,7 +308,7 @@ func (a *answer) decode(s *remote.Step) (err error) {
 
 // updateProgress copies the progress from the last step, if both have one. It returns the place
 // where the rest of the request has to run, or nil.
-func (a *answer) updateProgress(p *hosting.Progress) (e *replica.Elsewhere) {
+func (a *answer) updateProgress(p *sessionwire.Progress) (e *replica.Elsewhere) {
 	if p != nil && a.part.Progress != nil {
 		*p = *a.part.Progress
 		e, p.Elsewhere = p.Elsewhere, nil

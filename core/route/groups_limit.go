@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/inbox"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 

@@ -27,8 +27,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
-	"github.com/kalamdb/kalamdb-go/core/internal/inbox"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/inbox"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -202,7 +202,7 @@ func (r *Router) Run(
 		err, p.Elsewhere = p.Elsewhere, nil
 	} else {
 		if p == nil && req.Session == nil { // a session forwards its own requests
-			req.Progress = new(hosting.Progress)
+			req.Progress = new(sessionwire.Progress)
 		}
 		err = r.opts.Here.Run(ctx, id, req, sink)
 	}

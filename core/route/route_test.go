@@ -18,7 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/route"
@@ -167,7 +167,7 @@ func TestRouter_SendsWhatWasAsked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, want := new(street), req
-			want.Shard, want.Progress = 4, new(hosting.Progress) // node 1 lacks shard 4
+			want.Shard, want.Progress = 4, new(sessionwire.Progress) // node 1 lacks shard 4
 			r := s.router(away, func(id session.Identity, got exec.Request, sink exec.Sink) error {
 				if id != alice || !reflect.DeepEqual(got, want) {
 					t.Errorf("node 2 was asked %+v\nby %+v", got, id)

@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/hosting"
-	"github.com/kalamdb/kalamdb-go/core/internal/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -75,15 +75,15 @@ func (s *mysqlSession) decode() (_ *result.MySQLSession, err error) {
 
 // sessionRequest are the arguments of funcRunInSession. Those of funcInterrupt are the first two.
 type sessionRequest struct {
-	Session string           `json:"session"`
-	Number  uint64           `json:"number,omitempty"` // counts the session's requests from 1
-	Options *hosting.Options `json:"options,omitempty"`
-	Request json.RawMessage  `json:"request"` // as for funcRun
+	Session string               `json:"session"`
+	Number  uint64               `json:"number,omitempty"` // counts the session's requests from 1
+	Options *sessionwire.Options `json:"options,omitempty"`
+	Request json.RawMessage      `json:"request"` // as for funcRun
 }
 
 // sessionReply is part of the last step of a response to funcRunInSession.
 type sessionReply struct {
-	hosting.State
+	sessionwire.State
 	Elsewhere *replica.Elsewhere `json:"elsewhere,omitempty"`
 }
 
@@ -240,7 +240,7 @@ func (s *remoteSession) Close() { s.cancel() }
 // Run implements exec.RemoteSession.
 func (s *remoteSession) Run(
 	ctx context.Context, id session.Identity, req exec.Request, sink exec.Sink,
-) (hosting.State, error) {
+) (sessionwire.State, error) {
 	s.sent++
 	c, err := callOf(funcRun, id, &req)
 	if err == nil {
@@ -252,7 +252,7 @@ func (s *remoteSession) Run(
 		})
 	}
 	if err != nil {
-		return hosting.State{Lost: true, NotRun: true}, err
+		return sessionwire.State{Lost: true, NotRun: true}, err
 	}
 	s.router.sent.Add(1)
 	callCtx, endCall := s.interruptible(ctx)
@@ -286,7 +286,7 @@ func (s *remoteSession) Run(
 			err = lost
 		}
 		_, untouched := errors.AsType[*remote.Untouched](err)
-		return hosting.State{Lost: true, NotRun: untouched}, whyLost(err)
+		return sessionwire.State{Lost: true, NotRun: untouched}, whyLost(err)
 	case reply.Elsewhere != nil:
 		err = reply.Elsewhere
 	case err == nil:

@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
-	"github.com/kalamdb/kalamdb-go/internal/fields"
+	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 )
 
 // Environment variables that tests honour.

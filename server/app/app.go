@@ -25,7 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"
 	"github.com/kalamdb/kalamdb-go/server/httpapi"

@@ -17,7 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"

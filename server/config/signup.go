@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/internal/mailtext"
+	"github.com/kalamdb/kalamdb-go/internal/text/mailtext"
 	"github.com/kalamdb/kalamdb-go/server/internal/mailer"
 )
 

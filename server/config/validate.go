@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/webhook"
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 

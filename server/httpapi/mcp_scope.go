@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/tokenclaim"
+	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 )
 
 // checkScope returns an error if the claims are those of an issuer's token that lacks one of the

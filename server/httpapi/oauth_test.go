@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/mailtext"
+	"github.com/kalamdb/kalamdb-go/internal/text/mailtext"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 

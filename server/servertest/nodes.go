@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/config"
 )

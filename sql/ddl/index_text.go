@@ -5,8 +5,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/textindex"
-	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 

@@ -1,6 +1,6 @@
 package dialect
 
-import "github.com/kalamdb/kalamdb-go/internal/steps"
+import "github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 
 var stepTokenKinds = [len(tokenNames)]steps.TokenKind{
 	Identifier: steps.Identifier, QuotedIdentifier: steps.QuotedIdentifier, String: steps.String,

@@ -7,7 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/internal/bind"
 	"github.com/kalamdb/kalamdb-go/sql/internal/dml"

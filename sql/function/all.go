@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -17,7 +17,7 @@ var typed = []string{"instr", "locate", "hour", "minute", "second", "round", "tr
 // All returns the functions that can be called on values.
 func All() []Function {
 	var all []Function
-	for _, fn := range function.All() {
+	for _, fn := range mysqlfunc.All() {
 		all = append(all, exported(fn))
 	}
 	for _, name := range typed {
@@ -31,7 +31,7 @@ func All() []Function {
 	return all
 }
 
-func exported(fn function.Function) Function {
+func exported(fn mysqlfunc.Function) Function {
 	out := Function{Name: fn.Name, Least: fn.Least, Most: fn.Most, Kind: fn.Kind, Call: fn.Call,
 		Nulls: fn.Nulls, Size: fn.Size}
 	if fn.Limited != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // Any is the largest number of arguments of a function that takes any number of them.
-const Any = function.Any
+const Any = mysqlfunc.Any
 
 // A Function is one of SQL's. A call has from Least to Most arguments.
 type Function struct {
@@ -48,7 +48,7 @@ type Limits interface {
 // Number reads v as a decimal: a text by the number that it begins with, or 0, and a date or time
 // as YYYYMMDDHHMMSS.
 func Number(v value.Value) *apd.Decimal {
-	d, _, err := apd.NewFromString(function.Number(v).String())
+	d, _, err := apd.NewFromString(mysqlfunc.Number(v).String())
 	if err != nil { // it has more digits than apd allows
 		return new(apd.Decimal)
 	}
@@ -58,110 +58,110 @@ func Number(v value.Value) *apd.Decimal {
 // Compound reports whether a unit of INTERVAL and EXTRACT is of several parts, such as
 // HOUR_MINUTE.
 func Compound(unit string) bool {
-	return function.Compound(unit)
+	return mysqlfunc.Compound(unit)
 }
 
 // Date is CAST AS DATE, NULL for what has no day.
 func Date(v value.Value) value.Value {
-	return function.Date(v)
+	return mysqlfunc.Date(v)
 }
 
 // DateTime is CAST AS DATETIME(digits), NULL for what has no day or something behind it. An
 // offset from UTC is taken into account.
 func DateTime(v value.Value, digits int) value.Value {
-	return function.DateTime(v, digits)
+	return mysqlfunc.DateTime(v, digits)
 }
 
 // Decimal is CAST AS DECIMAL(precision, scale). What is too large becomes the number of
 // so many nines.
 func Decimal(v value.Value, precision, scale int) value.Value {
-	return function.Decimal(v, precision, scale)
+	return mysqlfunc.Decimal(v, precision, scale)
 }
 
 // Extract is EXTRACT(unit FROM v), NULL where v has no such part.
 func Extract(unit string, v value.Value) (value.Value, error) {
-	return function.Extract(unit, v)
+	return mysqlfunc.Extract(unit, v)
 }
 
 // FormatDate formats t with the specifiers of DATE_FORMAT.
 func FormatDate(t time.Time, format string) string {
-	return function.FormatDate(t, format)
+	return mysqlfunc.FormatDate(t, format)
 }
 
 // FormatNeedsDate reports whether a format of DATE_FORMAT has a specifier for a part of the date.
 func FormatNeedsDate(format string) bool {
-	return function.FormatNeedsDate(format)
+	return mysqlfunc.FormatNeedsDate(format)
 }
 
 // FormatTime is TIME_FORMAT. ok is false if v is not a time, or if the format needs a date.
 // Numeric parts of a date are zero.
 func FormatTime(v value.Value, format string) (s string, ok bool) {
-	return function.FormatTime(v, format)
+	return mysqlfunc.FormatTime(v, format)
 }
 
 // FormattedSize returns an upper bound for the length of the result of FormatDate or FormatTime.
 func FormattedSize(format string) int64 {
-	return function.FormattedSize(format)
+	return mysqlfunc.FormattedSize(format)
 }
 
 // Integer converts v to the nearest BIGINT. As in MySQL, a floating-point number that lies halfway
 // between two integers is rounded to the even one, and any other number away from zero.
 func Integer(v value.Value) int64 {
-	return function.Integer(v)
+	return mysqlfunc.Integer(v)
 }
 
 // Interval returns how many microseconds, or months for YEAR_MONTH, an interval of a
 // compound unit has: '1:30' HOUR_MINUTE. ok is false for what does not read.
 func Interval(unit string, v value.Value) (n int64, ok bool) {
-	return function.Interval(unit, v)
+	return mysqlfunc.Interval(unit, v)
 }
 
 // Moment returns the point in time that v represents, in UTC. For a date without a time, that is
 // midnight, and hasTime is false. ok is false if v does not contain a valid date.
 func Moment(v value.Value) (t time.Time, hasTime, ok bool) {
-	return function.Moment(v)
+	return mysqlfunc.Moment(v)
 }
 
 // RoundFloat is ROUND for a floating-point number: it rounds f to a number of decimal places,
 // which may be negative, and rounds halves to even.
 func RoundFloat(f float64, places int64) float64 {
-	return function.RoundFloat(f, places)
+	return mysqlfunc.RoundFloat(f, places)
 }
 
 // Signed is CAST AS SIGNED. What is too large becomes the nearest BIGINT, but a BIGINT
 // UNSIGNED keeps its bits.
 func Signed(v value.Value) value.Value {
-	return function.Signed(v)
+	return mysqlfunc.Signed(v)
 }
 
 // StrToDateKind returns what STR_TO_DATE gives for a format: a day, a time, or both.
 func StrToDateKind(format string) value.Kind {
-	return function.StrToDateKind(format)
+	return mysqlfunc.StrToDateKind(format)
 }
 
 // Text returns v as the text that functions read: as answers show it, but points in time
 // with a space and without a zone, and booleans as 1 and 0.
 func Text(v value.Value) string {
-	return function.Text(v)
+	return mysqlfunc.Text(v)
 }
 
 // Time is CAST AS TIME(digits), NULL for what is no time.
 func Time(v value.Value, digits int) value.Value {
-	return function.Time(v, digits)
+	return mysqlfunc.Time(v, digits)
 }
 
 // Unsigned is CAST AS UNSIGNED. A negative whole number keeps its bits, another one
 // becomes 0, and what is too large the largest BIGINT UNSIGNED.
 func Unsigned(v value.Value) value.Value {
-	return function.Unsigned(v)
+	return mysqlfunc.Unsigned(v)
 }
 
 // WeekOf returns the week of a date for a mode of WEEK, and the year to which that week belongs.
 func WeekOf(at time.Time, mode int64) (year, n int) {
-	return function.WeekOf(at, mode)
+	return mysqlfunc.WeekOf(at, mode)
 }
 
 // Zone returns the time zone with a name such as Europe/Paris, or with an offset such as +02:00.
 func Zone(name string) (*time.Location, bool) {
-	return function.Zone(name)
+	return mysqlfunc.Zone(name)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

@@ -28,7 +28,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 

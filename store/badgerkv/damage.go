@@ -13,7 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
 
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 )
 
 // Badger truncates a memtable's log at the first broken entry, and then reads the next log. But it

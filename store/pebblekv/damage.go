@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 )
 
 // replayFS records which log Pebble has read last, since its errors don't name the file.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 

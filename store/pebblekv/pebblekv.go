@@ -2,7 +2,7 @@
 // engine, and the only package that imports Pebble.
 //
 // Damage in the write-ahead log is reported if the damaged part is known to have been
-// synced; see internal/wal. After a power loss, that may exclude the last seconds.
+// synced; see internal/records/wal. After a power loss, that may exclude the last seconds.
 //
 // Pebble makes a batch visible before its sync completes; [store.DB] hides this by
 // publishing views only after the sync. Close stops Pebble's goroutines.
@@ -22,7 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/kalamdb/kalamdb-go/internal/wal"
+	"github.com/kalamdb/kalamdb-go/internal/records/wal"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/mariadb"
 )
 

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // A crowd is many sockets with live queries, in a process of its own: this

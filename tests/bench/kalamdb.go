@@ -14,7 +14,7 @@ import (
 
 	kalam "github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 const content = "Two hundred bytes are what a message of a chat has, more or less, " +

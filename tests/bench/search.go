@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	kalam "github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/demo"
 )
 

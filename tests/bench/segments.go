@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Compaction would merge the small segments that these parts are about.

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 

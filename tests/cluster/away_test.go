@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )

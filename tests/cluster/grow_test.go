@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )

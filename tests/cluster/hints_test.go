@@ -14,9 +14,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 

@@ -19,8 +19,8 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 var fileOperations = flag.Int("file-operations", 600, "how many operations TestFiles does")

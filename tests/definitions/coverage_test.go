@@ -16,7 +16,7 @@ var undeclared = []string{
 	// The test sets these through the namespace, or a fixture's setup or change.
 	"Table.MySQL", "Table.KeepCapitals", "Table.Label", "Table.Rules", "Column.Fill",
 	"Check.Label",
-	// It needs a model's provider; core/internal/embedfill tests its copies and restores.
+	// It needs a model's provider; core/internal/integrations/embedfill tests its copies and restores.
 	"Column.Embed",
 	// The server's records of a table's history.
 	"Table.ID", "Table.State", "Table.Version", "Table.Created", "Table.CreatedBy", "Table.CreatedAs",
@@ -55,7 +55,7 @@ func TestFixtures_coverDefinitions(t *testing.T) {
 	}
 	for name, used := range fields {
 		if !used {
-			t.Errorf("no fixture sets ddl.%s; add one, and check how core/internal/tabledef treats the field", name)
+			t.Errorf("no fixture sets ddl.%s; add one, and check how core/internal/tables/tabledef treats the field", name)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 

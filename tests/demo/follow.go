@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Follower keeps a live query of one user's messages open, over crashes of the

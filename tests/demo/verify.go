@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Compare reads every user's messages as that user and returns how they differ

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Clients of several users share a connection that keeps breaking, to a server that is killed. Each increment must count

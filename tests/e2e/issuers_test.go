@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 )
 
 func TestIssuers_GoClientRetriesAndRenews(t *testing.T) {

@@ -3,8 +3,8 @@ package e2e_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func TestLive_tellsEachKindOfChange(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/tests/quickstart"
 )

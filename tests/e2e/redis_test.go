@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // With Redis a server needs nothing that is on its own disk: secrets are there, too.

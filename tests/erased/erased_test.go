@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/receipt"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 	"github.com/kalamdb/kalamdb-go/tests/erased"
 )

@@ -3,7 +3,7 @@ package openapi_test
 import (
 	"net/url"
 
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

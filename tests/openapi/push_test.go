@@ -1,7 +1,7 @@
 package openapi_test
 
 import (
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

@@ -25,7 +25,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func main() {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 

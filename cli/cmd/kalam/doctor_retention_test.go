@@ -3,8 +3,8 @@ package main_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func TestKalam_doctor_retention(t *testing.T) {

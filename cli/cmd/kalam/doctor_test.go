@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // TestKalam_doctor examines a real server, on which some things are not as they should be.

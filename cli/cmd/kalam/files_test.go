@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // withFiles returns the shell with a server that has the namespace chat, and a folder to work in.

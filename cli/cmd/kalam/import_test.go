@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // A process that is killed in the middle of an import leaves what the same command needs to go

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func writeFile(t *testing.T, path, text string) {

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 const (

@@ -22,8 +22,8 @@ import (
 	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 // fixture is a server that counts its connections, and a pool for it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 )
 
 // A write with a plain table name reaches only the caller's rows, but DROP and TRUNCATE reach those

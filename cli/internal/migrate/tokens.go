@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 )
 
 // tokens is a statement or a part of one. Names and keywords are in lower case. The * of ns.*.t is

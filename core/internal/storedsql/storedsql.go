@@ -8,9 +8,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )

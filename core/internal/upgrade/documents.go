@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/passwordhash"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

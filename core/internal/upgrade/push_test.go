@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 )
 
 func TestNoWayBack_usersCannotEndIt(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/internal/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"

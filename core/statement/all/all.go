@@ -19,16 +19,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/indexing"
-	"github.com/kalamdb/kalamdb-go/core/internal/fulltext"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
-	"github.com/kalamdb/kalamdb-go/core/internal/joining"
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
-	"github.com/kalamdb/kalamdb-go/core/internal/quota"
-	"github.com/kalamdb/kalamdb-go/core/internal/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/rewrite"
-	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
-	"github.com/kalamdb/kalamdb-go/core/internal/signup"
-	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -43,9 +43,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/explain"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/statement/groups"
-	"github.com/kalamdb/kalamdb-go/core/statement/internal/models"
-	"github.com/kalamdb/kalamdb-go/core/statement/internal/procedures"
-	"github.com/kalamdb/kalamdb-go/core/statement/internal/webhooks"
+	"github.com/kalamdb/kalamdb-go/core/statement/internal/modelstmt"
+	"github.com/kalamdb/kalamdb-go/core/statement/internal/procedurestmt"
+	"github.com/kalamdb/kalamdb-go/core/statement/internal/webhookstmt"
 	"github.com/kalamdb/kalamdb-go/core/statement/jobs"
 	"github.com/kalamdb/kalamdb-go/core/statement/livequeries"
 	"github.com/kalamdb/kalamdb-go/core/statement/nodes"
@@ -245,15 +245,15 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		jobs.SplitStatement(p.StartSplit),
 		livequeries.Statements(p.Hub),
 		owners.Statements(p.Owners),
-		procedures.Statements(procedures.Parts{
+		procedurestmt.Statements(procedurestmt.Parts{
 			Tables: p.Tables, Schema: changes, Accounts: p.Accounts, SQL: p.SQL,
 			UpgradedTo04: p.UpgradedTo04,
 		}),
-		webhooks.Statements(webhooks.Parts{
+		webhookstmt.Statements(webhookstmt.Parts{
 			Tables: p.Tables, Schema: changes, Accounts: p.Accounts, Receiver: p.Webhooks, Now: p.Now,
 			UpgradedTo04: p.UpgradedTo04,
 		}),
-		models.Statements(models.Parts{
+		modelstmt.Statements(modelstmt.Parts{
 			Tables: p.Tables, Schema: changes, Service: p.Models, Now: p.Now, UpgradedTo04: p.UpgradedTo04,
 		}),
 		processes.Statements(p.Board),

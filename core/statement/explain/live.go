@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/groupwatch"
+	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

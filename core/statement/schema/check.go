@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/internal/rowcheck"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/model"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/live"

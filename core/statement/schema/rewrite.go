@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/internal/rewrite"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"

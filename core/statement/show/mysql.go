@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/mysqlschema"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"

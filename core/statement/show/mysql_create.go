@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/mysqlschema"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/mysqlschema"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"

@@ -15,7 +15,7 @@ import (
 
 	library "github.com/SherClockHolmes/webpush-go"
 
-	"github.com/kalamdb/kalamdb-go/internal/webpush"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 )
 
 const (

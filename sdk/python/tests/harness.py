@@ -42,7 +42,7 @@ _port_claims: list[socket.socket] = []
 def free_port() -> int:
     """Return a TCP port that stays free while its server restarts.
 
-    The system doesn't hand out ports in this range. As in internal/blackbox, binding the UDP port
+    The system doesn't hand out ports in this range. As in internal/testkit/blackbox, binding the UDP port
     of the same number keeps other tests off it.
     """
     for _ in range(100):

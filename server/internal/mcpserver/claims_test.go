@@ -3,7 +3,7 @@ package mcpserver_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 )
 
 // refuseRounded fails for a parameter that may be an id which the client has rounded.

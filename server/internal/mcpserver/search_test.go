@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/modelapi/modeltest"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 

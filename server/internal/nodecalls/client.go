@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 const (

@@ -8,7 +8,7 @@ package nodecalls
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
-	"github.com/kalamdb/kalamdb-go/internal/fields"
+	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
 // path is where a node accepts the connection.

@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
-	"github.com/kalamdb/kalamdb-go/internal/mux"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }

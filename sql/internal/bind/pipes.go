@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/sqlchanges"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )

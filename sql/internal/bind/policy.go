@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/dependant"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // argumentChecks has the checks of the first arguments of adapted functions, other than those in
@@ -41,7 +41,7 @@ func withChecks(b *expr.Builder, call *expr.Expr) *expr.Expr {
 		case !TakesNumber(name, i) || !arg.Type.IsParsed():
 		case name == "conv" && i == 0:
 			base, _ := b.Constant(call.Args[1])
-			call = b.Checked(call, i, checkDigits(function.Integer(base)))
+			call = b.Checked(call, i, checkDigits(mysqlfunc.Integer(base)))
 		case name == "sec_to_time", name == "maketime" && i == 2: // seconds can have a fraction
 			call = b.Checked(call, i, expr.CheckNumber)
 		default:
@@ -60,18 +60,18 @@ func checkHasDate(arg, result value.Value) string {
 	if !result.IsNull() {
 		return ""
 	}
-	return expr.CheckDate(arg, function.Date(arg))
+	return expr.CheckDate(arg, mysqlfunc.Date(arg))
 }
 
 func checkAddedTime(arg, result value.Value) string {
-	if result.IsNull() && !function.Date(arg).IsNull() {
+	if result.IsNull() && !mysqlfunc.Date(arg).IsNull() {
 		return "has a date, so it can't be added to a time"
 	}
 	return expr.CheckTime(arg, result)
 }
 
 func checkZone(arg, _ value.Value) string {
-	if _, known := function.Zone(function.Text(arg)); !known {
+	if _, known := mysqlfunc.Zone(mysqlfunc.Text(arg)); !known {
 		return "is not a time zone, such as '+02:00' or 'Europe/Paris'"
 	}
 	return ""
@@ -102,7 +102,7 @@ func checkedLogarithm(d Def) Def {
 // checkFitsTime returns the check of a number of units, each of so many microseconds.
 func checkFitsTime(unit float64) expr.Check {
 	return func(arg, _ value.Value) string {
-		if math.Abs(function.Number(arg).Float())*unit > maxTimeMicros {
+		if math.Abs(mysqlfunc.Number(arg).Float())*unit > maxTimeMicros {
 			return "is out of range for TIME"
 		}
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // Lengths of time in microseconds, which is the unit of values.
@@ -145,7 +145,7 @@ func yearWeek(_ *expr.Frame, args []value.Value) value.Value {
 	if len(args) == 2 {
 		mode |= args[1].Int()
 	}
-	year, week := function.WeekOf(timeOf(args[0]), mode)
+	year, week := mysqlfunc.WeekOf(timeOf(args[0]), mode)
 	return intValue(year*100 + week)
 }
 
@@ -178,10 +178,10 @@ func buildTimeDiff(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 // timeDiff subtracts two points in time or two TIMEs. For one of each it returns NULL.
 func timeDiff(_ *expr.Frame, x, y value.Value) value.Value {
 	read := func(v value.Value) value.Value {
-		if t, _, ok := function.Moment(v); ok {
+		if t, _, ok := mysqlfunc.Moment(v); ok {
 			return value.NewInt(value.DateTime, t.UnixMicro())
 		}
-		return function.Time(v, ddl.SecondDigits)
+		return mysqlfunc.Time(v, ddl.SecondDigits)
 	}
 	if x, y = read(x), read(y); x.IsNull() || x.Kind() != y.Kind() {
 		return value.NullValue
@@ -190,8 +190,8 @@ func timeDiff(_ *expr.Frame, x, y value.Value) value.Value {
 }
 
 func timeFormat(f *expr.Frame, v, format value.Value) value.Value {
-	if f.Fits("time_format", function.FormattedSize(format.Str())) {
-		if s, ok := function.FormatTime(v, format.Str()); ok {
+	if f.Fits("time_format", mysqlfunc.FormattedSize(format.Str())) {
+		if s, ok := mysqlfunc.FormatTime(v, format.Str()); ok {
 			return value.NewText(s)
 		}
 	}
@@ -207,11 +207,11 @@ func buildDateFormat(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	}
 	fn := &expr.Func{Name: "date_format", Total: at.Type.Kind != value.Time,
 		Binary: func(f *expr.Frame, v, format value.Value) value.Value {
-			if v.Kind() == value.Time && function.FormatNeedsDate(format.Str()) ||
-				!f.Fits("date_format", function.FormattedSize(format.Str())) {
+			if v.Kind() == value.Time && mysqlfunc.FormatNeedsDate(format.Str()) ||
+				!f.Fits("date_format", mysqlfunc.FormattedSize(format.Str())) {
 				return value.NullValue
 			}
-			return value.NewText(function.FormatDate(timeOf(v), format.Str()))
+			return value.NewText(mysqlfunc.FormatDate(timeOf(v), format.Str()))
 		}}
 	return expr.Call(fn, expr.Text, at, asString(b, args[1]))
 }
@@ -248,7 +248,7 @@ func strToDateBuilder() func(*expr.Builder, []*expr.Expr) *expr.Expr {
 		kind := value.DateTime
 		format, isConstant := b.Constant(args[1])
 		if isConstant {
-			kind = function.StrToDateKind(format.Str())
+			kind = mysqlfunc.StrToDateKind(format.Str())
 		}
 		call := expr.Call(&expr.Func{Name: "str_to_date",
 			Call: func(f *expr.Frame, args []value.Value) value.Value {
@@ -256,11 +256,11 @@ func strToDateBuilder() func(*expr.Builder, []*expr.Expr) *expr.Expr {
 				if v.IsNull() || v.Kind() == kind {
 					return v
 				}
-				return function.DateTime(v, ddl.SecondDigits)
+				return mysqlfunc.DateTime(v, ddl.SecondDigits)
 			}}, expr.Type{Kind: kind}, args...)
 		layout := strings.Clone(format.Str())
 		return b.Checked(call, 0, func(text, result value.Value) string {
-			if result.IsNull() || isConstant && !function.FitsFormat(text.Str(), layout) {
+			if result.IsNull() || isConstant && !mysqlfunc.FitsFormat(text.Str(), layout) {
 				return "does not fit the format of STR_TO_DATE"
 			}
 			return ""
@@ -270,12 +270,12 @@ func strToDateBuilder() func(*expr.Builder, []*expr.Expr) *expr.Expr {
 
 func buildExtract(b *expr.Builder, args []*expr.Expr) *expr.Expr {
 	unit := args[0].Value.Str()
-	if _, ok := intervalUnits[unit]; !ok && !function.Compound(unit) {
+	if _, ok := intervalUnits[unit]; !ok && !mysqlfunc.Compound(unit) {
 		return b.Errorf(fault.InvalidSQL, "EXTRACT does not support the unit %s", unit)
 	}
 	call := unaryCall("extract "+unit, expr.BigInt, args[1],
 		func(f *expr.Frame, v value.Value) value.Value {
-			return f.Check(function.Extract(unit, v))
+			return f.Check(mysqlfunc.Extract(unit, v))
 		})
 	return b.Checked(call, 0, expr.CheckDate)
 }

@@ -19,11 +19,11 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // encodings are the functions that hash or encode their argument.
-var encodings = []function.Function{
+var encodings = []mysqlfunc.Function{
 	total("md5", 1, 1, value.Text, digestWith(md5.New)),
 	total("sha", 1, 1, value.Text, digestWith(sha1.New)),
 	total("sha1", 1, 1, value.Text, digestWith(sha1.New)),
@@ -42,11 +42,11 @@ var encodings = []function.Function{
 	total("bin", 1, 1, value.Text, inBase(2)),
 	total("oct", 1, 1, value.Text, inBase(8)),
 	total("conv", 3, 3, value.Text, func(a []value.Value) value.Value {
-		return convertBase(function.Text(a[0]), function.Integer(a[1]), function.Integer(a[2]))
+		return convertBase(mysqlfunc.Text(a[0]), mysqlfunc.Integer(a[1]), mysqlfunc.Integer(a[2]))
 	}),
 	total("bit_count", 1, 1, value.Int32, bitCount),
-	withNulls(total("char", 1, function.Any, value.Bytes, fromCodes)),
-	withNulls(total("char using utf16", 1, function.Any, value.Text, fromUTF16)),
+	withNulls(total("char", 1, mysqlfunc.Any, value.Bytes, fromCodes)),
+	withNulls(total("char using utf16", 1, mysqlfunc.Any, value.Text, fromUTF16)),
 	total("is_uuid", 1, 1, value.Bool, func(a []value.Value) value.Value {
 		_, ok := parseUUID(a[0])
 		return value.NewBool(ok)
@@ -55,12 +55,12 @@ var encodings = []function.Function{
 	{Name: "bin_to_uuid", Least: 1, Most: 2, Kind: alwaysKind(value.Text), Call: binToUUID},
 }
 
-// rawBytes is like function.Text, but returns the stored bytes of an embedding.
+// rawBytes is like mysqlfunc.Text, but returns the stored bytes of an embedding.
 func rawBytes(v value.Value) string {
 	if v.Kind() == value.Embedding {
 		return v.Str()
 	}
-	return function.Text(v)
+	return mysqlfunc.Text(v)
 }
 
 func digestWith(newHash func() hash.Hash) func([]value.Value) value.Value {
@@ -72,7 +72,7 @@ func digestWith(newHash func() hash.Hash) func([]value.Value) value.Value {
 }
 
 func sha2(a []value.Value) value.Value {
-	switch function.Integer(a[1]) {
+	switch mysqlfunc.Integer(a[1]) {
 	case 224:
 		return digestWith(sha256.New224)(a)
 	case 0, 256:
@@ -90,10 +90,10 @@ func isNumeric(k value.Kind) bool { return k >= value.Bool && k <= value.Decimal
 
 // bitsOf returns the 64 bits of a number, in two's complement.
 func bitsOf(v value.Value) uint64 {
-	if n := function.Integer(v); n < math.MaxInt64 {
+	if n := mysqlfunc.Integer(v); n < math.MaxInt64 {
 		return uint64(n)
 	}
-	return function.Unsigned(v).Uint()
+	return mysqlfunc.Unsigned(v).Uint()
 }
 
 func toHex(a []value.Value) value.Value {
@@ -112,7 +112,7 @@ func toHex(a []value.Value) value.Value {
 }
 
 func fromHex(a []value.Value) value.Value {
-	s := function.Text(a[0])
+	s := mysqlfunc.Text(a[0])
 	if len(s)%2 == 1 {
 		s = "0" + s
 	}
@@ -139,7 +139,7 @@ func toBase64(a []value.Value) value.Value {
 }
 
 func inBase(base int64) func([]value.Value) value.Value {
-	return func(a []value.Value) value.Value { return convertBase(function.Text(a[0]), 10, base) }
+	return func(a []value.Value) value.Value { return convertBase(mysqlfunc.Text(a[0]), 10, base) }
 }
 
 // convertBase is CONV. It reads as many digits as are valid. A negative base means that the
@@ -241,7 +241,7 @@ const uuidBytes = 16
 
 // parseUUID returns the bytes of a UUID that is written with or without dashes, or in braces.
 func parseUUID(v value.Value) (raw string, ok bool) {
-	s := function.Text(v)
+	s := mysqlfunc.Text(v)
 	if len(s) == len("{}")+36 && s[0] == '{' && s[len(s)-1] == '}' {
 		s = s[1 : len(s)-1]
 	}
@@ -253,9 +253,9 @@ func uuidToBin(a []value.Value) (value.Value, error) {
 	raw, ok := parseUUID(a[0])
 	if !ok {
 		return value.NullValue, fault.New(fault.InvalidSQL,
-			"UUID_TO_BIN requires a UUID, but got %q", fault.Excerpt(function.Text(a[0]), 64))
+			"UUID_TO_BIN requires a UUID, but got %q", fault.Excerpt(mysqlfunc.Text(a[0]), 64))
 	}
-	if len(a) == 2 && function.Integer(a[1]) != 0 { // the high part of the time comes first
+	if len(a) == 2 && mysqlfunc.Integer(a[1]) != 0 { // the high part of the time comes first
 		raw = raw[6:8] + raw[4:6] + raw[:4] + raw[8:]
 	}
 	return value.NewString(value.Bytes, raw), nil
@@ -264,13 +264,13 @@ func uuidToBin(a []value.Value) (value.Value, error) {
 func binToUUID(a []value.Value) (value.Value, error) {
 	raw := a[0].Str()
 	if a[0].Kind() != value.UUID {
-		raw = function.Text(a[0])
+		raw = mysqlfunc.Text(a[0])
 	}
 	if len(raw) != uuidBytes {
 		return value.NullValue, fault.New(fault.InvalidSQL,
 			"BIN_TO_UUID requires %d bytes, but got %d", uuidBytes, len(raw))
 	}
-	if len(a) == 2 && function.Integer(a[1]) != 0 {
+	if len(a) == 2 && mysqlfunc.Integer(a[1]) != 0 {
 		raw = raw[4:8] + raw[2:4] + raw[:2] + raw[8:]
 	}
 	return value.NewText(value.NewString(value.UUID, raw).Text()), nil

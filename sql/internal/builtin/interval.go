@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // intervalFunctions add intervals to dates and times, and measure the interval between two.
@@ -49,7 +49,7 @@ func intervalAmount(b *expr.Builder, n *expr.Expr, unit string) *expr.Expr {
 	case size == 0:
 		return unaryCall("INTERVAL "+unit, expr.BigInt, asString(b, n),
 			func(_ *expr.Frame, v value.Value) value.Value {
-				amount, ok := function.Interval(unit, v)
+				amount, ok := mysqlfunc.Interval(unit, v)
 				return scaledAmount(amount, 1, ok)
 			})
 	case unit == "SECOND" && !n.Type.IsInteger():
@@ -93,7 +93,7 @@ func isDateArg(b *expr.Builder, e *expr.Expr) bool {
 		return false
 	}
 	isDate := func(args []value.Value) bool {
-		_, hasTime, ok := function.Moment(args[e.Index])
+		_, hasTime, ok := mysqlfunc.Moment(args[e.Index])
 		return ok && !hasTime
 	}
 	expected := isDate(b.Args)
@@ -129,7 +129,7 @@ type shift struct {
 // if it is out of range, and text if x is not a date or time.
 func buildShift(b *expr.Builder, x, n *expr.Expr, unit string, sign int64) *expr.Expr {
 	u, simple := intervalUnits[unit]
-	if !simple && !function.Compound(unit) {
+	if !simple && !mysqlfunc.Compound(unit) {
 		return b.Errorf(fault.InvalidSQL, "%q is not a unit of time; use one such as DAY", unit)
 	}
 	s := shift{sign: sign, months: u.months || unit == "YEAR_MONTH"}
@@ -195,14 +195,14 @@ func (s shift) ofTime(_ *expr.Frame, v, amount value.Value) value.Value {
 }
 
 func (s shift) ofText(_ *expr.Frame, v, amount value.Value) value.Value {
-	t, hasTime, ok := function.Moment(v)
+	t, hasTime, ok := mysqlfunc.Moment(v)
 	if v = s.apply(t.UnixMicro(), amount.Int()); !ok || v.IsNull() {
 		return value.NullValue
 	}
 	if s.wholeDays && !hasTime {
-		v = function.Date(v)
+		v = mysqlfunc.Date(v)
 	}
-	return value.NewText(function.Text(v))
+	return value.NewText(mysqlfunc.Text(v))
 }
 
 func buildTimestampAdd(b *expr.Builder, args []*expr.Expr) *expr.Expr {

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/strsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/substr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 )
 
@@ -16,7 +16,7 @@ type indexFunc func(f *expr.Frame, s, part string) int
 func buildLocate(
 	b *expr.Builder, result expr.Type, args []*expr.Expr, extra expr.Collation,
 ) *expr.Expr {
-	index := func(_ *expr.Frame, s, part string) int { return strsearch.Index(s, part) }
+	index := func(_ *expr.Frame, s, part string) int { return substr.Index(s, part) }
 	var texts []*expr.Expr
 	if c := textType(args[:2]).Collation; c.HasWeights() && c&expr.IgnoreAccents != 0 &&
 		!hasBytes(args[:2]) {
@@ -61,7 +61,7 @@ func locate(f *expr.Frame, index indexFunc, part string, text value.Value, start
 // So é matches è and ß matches ss, but é does not match e.
 func indexByWeights(f *expr.Frame, c expr.Collation, s, part string) int {
 	if isASCII(s) && isASCII(part) {
-		return strsearch.Index(strings.ToLower(s), strings.ToLower(part))
+		return substr.Index(strings.ToLower(s), strings.ToLower(part))
 	}
 	c &^= expr.PadSpace
 	weights, wanted := c.Key(f, s), c.Key(f, part)
@@ -78,7 +78,7 @@ func indexByWeights(f *expr.Frame, c expr.Collation, s, part string) int {
 			continue
 		}
 		if candidate < start.weights {
-			skipped := strsearch.Index(weights[start.weights:], wanted)
+			skipped := substr.Index(weights[start.weights:], wanted)
 			if skipped < 0 || !f.TickBytes(len(wanted)) {
 				break
 			}

@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // addresses are the functions on IP addresses.
-var addresses = []function.Function{
+var addresses = []mysqlfunc.Function{
 	total("inet_aton", 1, 1, value.Uint32, inetAton),
 	total("inet6_aton", 1, 1, value.Bytes, func(a []value.Value) value.Value {
 		if address := parseAddress(a[0]); address.IsValid() {
@@ -37,7 +37,7 @@ var addresses = []function.Function{
 
 // parseAddress reads an address from text. It returns the zero Addr if there is none.
 func parseAddress(v value.Value) netip.Addr {
-	address, err := netip.ParseAddr(function.Text(v))
+	address, err := netip.ParseAddr(mysqlfunc.Text(v))
 	if err != nil || address.Zone() != "" {
 		return netip.Addr{}
 	}
@@ -63,7 +63,7 @@ func isCompatible(address netip.Addr) bool {
 // 127.1 is 127.0.0.1.
 func inetAton(a []value.Value) value.Value {
 	var address uint64
-	parts := strings.SplitN(function.Text(a[0]), ".", 4)
+	parts := strings.SplitN(mysqlfunc.Text(a[0]), ".", 4)
 	for i, part := range parts {
 		n, err := strconv.ParseUint(part, 10, 8)
 		if err != nil {

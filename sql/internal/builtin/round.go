@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // roundingFunctions round numbers, or format them rounded.
@@ -38,7 +38,7 @@ func toPlaces(name string, minArgs int, mode decimal.Rounding) Def {
 		case t.IsFloat():
 			t, fn.Binary = expr.Double, func(f *expr.Frame, v, places value.Value) value.Value {
 				if mode == decimal.HalfUp {
-					return floatResult(f, function.RoundFloat(v.Float(), places.Int()))
+					return floatResult(f, mysqlfunc.RoundFloat(v.Float(), places.Int()))
 				}
 				exact := decimal.FromFloat(v.Float())
 				return floatResult(f, exact.Round(clampPlaces(places), mode).Float())

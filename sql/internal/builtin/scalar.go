@@ -5,21 +5,21 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // scalarFunctions are all functions and operators except the conditionals and those on JSON.
 //
 // There are two ways to define one. Functions that queries call for every row, or that need
 // static types or the frame, are typed: they convert their arguments when the expression is
-// built. The others are a function.Function, which takes values of any kind, and are adapted,
+// built. The others are a mysqlfunc.Function, which takes values of any kind, and are adapted,
 // unless a typed one of the same name wraps them.
 var scalarFunctions = withAdapted(
 	slices.Concat(textFunctions, searchFunctions, matchOperators, mathFunctions, roundingFunctions,
 		extremes, dateFunctions, intervalFunctions, sessionFunctions, vectorFunctions),
-	slices.Concat(function.All(), encodings, addresses))
+	slices.Concat(mysqlfunc.All(), encodings, addresses))
 
-func withAdapted(defs []Def, untyped []function.Function) []Def {
+func withAdapted(defs []Def, untyped []mysqlfunc.Function) []Def {
 	for _, fn := range untyped {
 		if !slices.ContainsFunc(defs, func(d Def) bool { return d.Name == fn.Name }) {
 			defs = append(defs, adapt(fn))
@@ -29,7 +29,7 @@ func withAdapted(defs []Def, untyped []function.Function) []Def {
 }
 
 // adapt turns a function on values into a Def.
-func adapt(fn function.Function) Def {
+func adapt(fn mysqlfunc.Function) Def {
 	impl := &expr.Func{Name: fn.Name, AcceptsNull: fn.Nulls,
 		Call: func(f *expr.Frame, args []value.Value) value.Value {
 			switch {
@@ -78,9 +78,9 @@ func TakesNumber(name string, position int) bool {
 }
 
 // libraryFunction returns a function of package function, which must have one of that name.
-func libraryFunction(name string) function.Function {
-	all := function.All()
-	return all[slices.IndexFunc(all, func(fn function.Function) bool { return fn.Name == name })]
+func libraryFunction(name string) mysqlfunc.Function {
+	all := mysqlfunc.All()
+	return all[slices.IndexFunc(all, func(fn mysqlfunc.Function) bool { return fn.Name == name })]
 }
 
 // frameLimits applies the limits of an execution to the named function.
@@ -89,10 +89,10 @@ type frameLimits struct {
 	name string
 }
 
-// Fits implements function.Limits.
+// Fits implements mysqlfunc.Limits.
 func (l frameLimits) Fits(n int64) bool { return l.Frame.Fits(l.name, n) }
 
-// asShown returns e with the same kind, but so that function.Text gives the text that a
+// asShown returns e with the same kind, but so that mysqlfunc.Text gives the text that a
 // conversion would: decimals have the digits of their type, and JSON has spaces.
 func asShown(b *expr.Builder, e *expr.Expr) *expr.Expr {
 	if e.Type.Kind != value.JSON {
@@ -107,8 +107,8 @@ func asShown(b *expr.Builder, e *expr.Expr) *expr.Expr {
 // total defines a function on values that cannot fail.
 func total(
 	name string, least, most int, result value.Kind, call func([]value.Value) value.Value,
-) function.Function {
-	return function.Function{Name: name, Least: least, Most: most, Kind: alwaysKind(result),
+) mysqlfunc.Function {
+	return mysqlfunc.Function{Name: name, Least: least, Most: most, Kind: alwaysKind(result),
 		Call: func(args []value.Value) (value.Value, error) { return call(args), nil }}
 }
 
@@ -116,12 +116,12 @@ func alwaysKind(k value.Kind) func([]value.Kind) value.Kind {
 	return func([]value.Kind) value.Kind { return k }
 }
 
-func sized(fn function.Function, size func([]value.Value) int64) function.Function {
+func sized(fn mysqlfunc.Function, size func([]value.Value) int64) mysqlfunc.Function {
 	fn.Size = size
 	return fn
 }
 
-func withNulls(fn function.Function) function.Function {
+func withNulls(fn mysqlfunc.Function) mysqlfunc.Function {
 	fn.Nulls = true
 	return fn
 }

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/strsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/substr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 )
 
@@ -161,11 +161,11 @@ func replaceAll(f *expr.Frame, args []value.Value) value.Value {
 	if from == "" {
 		return value.NewText(s)
 	}
-	count := strsearch.Count(s, from)
+	count := substr.Count(s, from)
 	if !f.Fits("replace", int64(len(s))+int64(count)*int64(len(to)-len(from))) {
 		return value.NullValue
 	}
-	return value.NewText(strsearch.Replace(s, from, to, count))
+	return value.NewText(substr.Replace(s, from, to, count))
 }
 
 func elt(_ *expr.Frame, args []value.Value) value.Value {

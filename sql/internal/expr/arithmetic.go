@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 type binaryFunc = func(f *Frame, a, b value.Value) value.Value
@@ -141,7 +141,7 @@ func integerOperator(op string, t, x, y Type) binaryFunc {
 			return value.NewUint(value.Uint64, u)
 		}
 		return f.failOverflow("%s %s %s is out of range for %s; use DECIMAL",
-			function.Text(x), op, function.Text(y), t.Kind.SQL())
+			mysqlfunc.Text(x), op, mysqlfunc.Text(y), t.Kind.SQL())
 	}
 	if t.Kind != value.Int64 || DomainOf(x) != IntDomain || DomainOf(y) != IntDomain {
 		return general

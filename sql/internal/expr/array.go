@@ -6,8 +6,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // maxElements bounds the values of an array parameter of IN.
@@ -71,7 +71,7 @@ func asElement(v value.Value, kind value.Kind) value.Value {
 	case v.IsNull() || v.Kind() == kind:
 		return v
 	case kind == value.Text:
-		return value.NewText(function.Text(v))
+		return value.NewText(mysqlfunc.Text(v))
 	case kind == value.Int64:
 		return value.NewBigInt(v.Int())
 	case v.Kind() == value.Float64:

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // Cast returns CAST(e AS kind(length, scale)). length is -1 if it was omitted.
@@ -28,9 +28,9 @@ func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
 			"DECIMAL(p, s) requires p <= %d, s <= %d and s <= p; TIME(n) and DATETIME(n) require "+
 			"n <= %d", ddl.MaxPrecision, ddl.MaxScale, ddl.SecondDigits)
 	case kind == value.Int64, kind == value.Uint64:
-		convert := function.Signed
+		convert := mysqlfunc.Signed
 		if kind == value.Uint64 {
-			convert = function.Unsigned
+			convert = mysqlfunc.Unsigned
 		}
 		if e.Type.Kind == value.JSON {
 			e = b.exactNumber(e, asArgument)
@@ -52,15 +52,15 @@ func (b *Builder) Cast(e *Expr, kind value.Kind, length, scale int) *Expr {
 		out := call(b.exactNumber(e, asArgument), func(_ *Frame, v value.Value) value.Value {
 			n := decimal.Of(v).Round(scale, decimal.HalfUp)
 			if !n.Fits(length - scale) {
-				return function.Decimal(v, length, scale)
+				return mysqlfunc.Decimal(v, length, scale)
 			}
 			return n.Value()
 		})
 		return b.Checked(out, 0, checkDecimal(length, scale))
 	case kind == value.Time, kind == value.DateTime:
-		convert := function.DateTime
+		convert := mysqlfunc.DateTime
 		if kind == value.Time {
-			convert = function.Time
+			convert = mysqlfunc.Time
 		}
 		return b.checkedTime(call(b.Rounded(e), func(_ *Frame, v value.Value) value.Value {
 			return convert(v, max(length, 0))
@@ -141,7 +141,7 @@ func checkInteger(arg, result value.Value) string {
 	default:
 		return ""
 	}
-	n := function.Number(arg).Round(0, decimal.HalfUp)
+	n := mysqlfunc.Number(arg).Round(0, decimal.HalfUp)
 	_, fits := n.Int()
 	if result.Kind() == value.Uint64 && (!isText || n.Sign() > 0) { // negative text keeps its bits
 		_, fits = n.Uint()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // A conversion always computes MySQL's result, such as 0 for CAST('x' AS SIGNED). A Check then
@@ -72,7 +72,7 @@ var CheckDate = IfNull("is not a valid date, such as '2026-01-31' or '2026-01-31
 
 // CheckTime is the Check of an argument that can be a time, a date or both.
 func CheckTime(arg, _ value.Value) string {
-	if function.IsTime(arg) {
+	if mysqlfunc.IsTime(arg) {
 		return ""
 	}
 	return "is not a valid time, such as '23:59:59'"
@@ -102,7 +102,7 @@ func CheckWhole(arg, result value.Value) string {
 	if problem := CheckNumber(arg, result); problem != "" {
 		return problem
 	}
-	if arg.Kind() != value.JSON && function.Number(arg).Trim().Scale() > 0 {
+	if arg.Kind() != value.JSON && mysqlfunc.Number(arg).Trim().Scale() > 0 {
 		return "is not an integer"
 	}
 	return ""
@@ -123,7 +123,7 @@ func conversionError(functionName string, arg value.Value, problem string) error
 }
 
 func quoted(v value.Value) string {
-	text := fault.Excerpt(function.Text(v), maxExcerpt)
+	text := fault.Excerpt(mysqlfunc.Text(v), maxExcerpt)
 	if v.Kind() == value.JSON {
 		return "the JSON value " + text
 	}

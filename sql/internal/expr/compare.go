@@ -10,8 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/timetext"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // Cmp is a comparison operator, represented as the set of outcomes for which it is true.
@@ -345,7 +345,7 @@ func (b *Builder) dateDigits(e *Expr, t Type) *Expr {
 			if len(whole) == len("YYMMDD") { // which would otherwise be read as a time
 				whole = whole[:2] + "-" + whole[2:4] + "-" + whole[4:]
 			}
-			date := function.DateTime(value.NewText(whole), 0)
+			date := mysqlfunc.DateTime(value.NewText(whole), 0)
 			switch {
 			case date.IsNull() && strict:
 				return f.Failf(fault.TypeMismatch, "the number %s can't be read as %s; write it as "+
@@ -354,9 +354,9 @@ func (b *Builder) dateDigits(e *Expr, t Type) *Expr {
 			case date.IsNull():
 				return number
 			case t.Kind == value.Date:
-				date = function.Date(date)
+				date = mysqlfunc.Date(date)
 			}
-			return function.Number(date).Value()
+			return mysqlfunc.Number(date).Value()
 		})
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
 	"github.com/kalamdb/kalamdb-go/sql/internal/jsondoc"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // Convert returns e converted to the kind of t, as MySQL converts the argument of a function:
@@ -149,7 +149,7 @@ func (b *Builder) toString(e *Expr, kind value.Kind) *Expr {
 		})
 	}
 	return cast(b.Rounded(e), t, "string", func(_ *Frame, v value.Value) value.Value {
-		return value.NewString(kind, function.Text(v))
+		return value.NewString(kind, mysqlfunc.Text(v))
 	})
 }
 
@@ -183,12 +183,12 @@ func toTemporal(e *Expr, t Type) *Expr {
 			return value.NewInt(kind, days)
 		}
 	case kind == value.Date:
-		convert = function.Date
+		convert = mysqlfunc.Date
 	case kind == value.Time:
-		convert = func(v value.Value) value.Value { return function.Time(v, ddl.SecondDigits) }
+		convert = func(v value.Value) value.Value { return mysqlfunc.Time(v, ddl.SecondDigits) }
 	default:
 		convert = func(v value.Value) value.Value {
-			if v = function.DateTime(v, ddl.SecondDigits); v.IsNull() {
+			if v = mysqlfunc.DateTime(v, ddl.SecondDigits); v.IsNull() {
 				return v
 			}
 			return value.NewInt(kind, v.Int())

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/decimal"
-	"github.com/kalamdb/kalamdb-go/sql/internal/function"
+	"github.com/kalamdb/kalamdb-go/sql/internal/mysqlfunc"
 )
 
 // numberUse says why text is read as a number, which decides the advice if it isn't one.
@@ -45,7 +45,7 @@ func (b *Builder) number(e *Expr, use numberUse) *Expr {
 	case e.Type.IsTemporal():
 		digits := cast(e, Type{Kind: value.Decimal, Unrounded: true}, "digits",
 			func(_ *Frame, v value.Value) value.Value {
-				return function.Number(v).Value()
+				return mysqlfunc.Number(v).Value()
 			})
 		if kind == value.Date {
 			return b.Convert(digits, BigInt)

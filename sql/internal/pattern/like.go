@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kalamdb/kalamdb-go/internal/strsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/substr"
 )
 
 // Escape characters of LIKE.
@@ -158,7 +158,7 @@ func (l *Like) matchPlain(s string, m *meter) bool {
 	}
 	for code := l.middle; code != ""; {
 		end := strings.IndexByte(code, anyMany)
-		at := strsearch.Index(s, code[:end])
+		at := substr.Index(s, code[:end])
 		if at < 0 || !m.spend(1) {
 			return false
 		}
@@ -198,7 +198,7 @@ func (l *Like) findSegment(s, code string, m *meter) (restOfText, restOfCode str
 		literal++
 	}
 	for s != "" {
-		at := strsearch.Index(s, code[:literal])
+		at := substr.Index(s, code[:literal])
 		if at < 0 {
 			break
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/kalamdb/kalamdb-go/internal/strsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/substr"
 )
 
 // machine runs a program by Pike's algorithm: it reads the text once, and advances all possible
@@ -87,7 +87,7 @@ func (m *machine) search(s string, at int) (matched bool) {
 			if matched || m.re.anchored && at > 0 {
 				return matched
 			}
-			skip := strsearch.Index(s[at:], m.re.prefix)
+			skip := substr.Index(s[at:], m.re.prefix)
 			if skip < 0 {
 				return false
 			}

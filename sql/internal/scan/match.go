@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/table"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 )
 
 // sampleRows is the number of rows up to which a count is exact. A higher one is estimated from so

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"

@@ -2,7 +2,7 @@ package scan
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/readset"
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/internal/steps"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/store/object"
 	"github.com/kalamdb/kalamdb-go/store/object/cloud"
 	"github.com/kalamdb/kalamdb-go/store/object/objecttest"

@@ -3,8 +3,8 @@ package cloud_test
 import (
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/s3test"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/s3test"
 	"github.com/kalamdb/kalamdb-go/store/object"
 	"github.com/kalamdb/kalamdb-go/store/object/cloud"
 	"github.com/kalamdb/kalamdb-go/store/object/objecttest"

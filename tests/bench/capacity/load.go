@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 	"github.com/kalamdb/kalamdb-go/tests/bench/cputime"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/raft/rafttest"
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // userGroups is how many groups there are for users with the default settings.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/internal/pushtest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/pushtest"
 )
 
 // webPush checks that the VAPID key and the subscriptions outlast a fault, that each acknowledged

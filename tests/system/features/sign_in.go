@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/kalamdb/kalamdb-go/internal/issuertest"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 )
 
 // signIn checks that a guest keeps its rows when it signs in with a provider, and that its identity

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 const retryPause = 50 * time.Millisecond

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // Fault is something that happens to the servers. On a single server, the faults of links affect

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // network is a switch of our own between network namespaces, one for each node and the

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 )
 
 // maxShards is the number of user shards from which the faults of splits do nothing.

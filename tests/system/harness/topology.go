@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 // found starts a new database on new nodes.

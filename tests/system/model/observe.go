@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kalamdb/kalamdb-go/internal/textsearch"
+	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 )
 
 // observe reads a namespace from the server, in the form of state.facts.

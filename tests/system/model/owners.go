@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/internal/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func (s *sequence) createUser(user string) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kalamdb/kalamdb-go/internal/failpoint"
+	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 

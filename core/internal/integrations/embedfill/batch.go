@@ -1,0 +1,351 @@
+package embedfill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+)
+
+const (
+	batchSize = 64
+	// maxTextFailures is how often a text may fail while the model works, before it is refused.
+	maxTextFailures = 12
+	// probeText shows whether a model works at all.
+	probeText = "test"
+
+	shareEvents = "texts to embed for half of limits.user.model_calls"
+)
+
+// textBackoff spreads those attempts over more than five hours.
+var textBackoff = retry.Backoff{Min: 10 * time.Second, Max: 2 * time.Hour}
+
+// server is who calls the model. Whoever declared the column had the right to.
+var server = session.Identity{Caller: system.RootUser, Role: ident.RoleDBA}
+
+// batchItem is a text in a batch.
+type batchItem struct {
+	queue  *ownerQueue
+	row    *pendingRow
+	text   string
+	vector value.Value // NULL until the model has returned it
+}
+
+// step looks for rows, and fills one batch. It reports whether another step may find work at once.
+func (c *column) step(ctx context.Context) (progressed bool, err error) {
+	if !c.started {
+		if err := c.start(ctx); err != nil {
+			return false, err
+		}
+	}
+	if progressed, err = c.findOwners(ctx); err != nil {
+		return false, err
+	}
+	due, found := c.dueQueues(ctx)
+	m := c.modelState()
+	if len(due) == 0 || c.now().Before(m.until) {
+		return progressed || found, nil
+	}
+	h, err := c.openModel(ctx)
+	if err != nil {
+		c.pauseModel(ctx, err, 0)
+		return false, nil
+	}
+	if !h.Matches(c.definition().Embed) || h.CanFill(c.definition()) != nil {
+		return false, c.errOtherModel()
+	}
+	var batch []*batchItem
+	for _, q := range due {
+		items, err := c.takeDue(ctx, h, q, batchSize/len(due))
+		if err != nil {
+			c.pauseOwner(ctx, q, err)
+		}
+		batch = append(batch, items...)
+	}
+	unknown := slices.DeleteFunc(slices.Clone(batch), func(item *batchItem) bool {
+		return !item.vector.IsNull()
+	})
+	if failure := c.embed(ctx, h, unknown); failure != nil && ctx.Err() == nil {
+		c.pauseModel(ctx, h.Fault(failure), failure.RetryAfter)
+	}
+	c.storeAll(ctx, batch)
+	return true, nil
+}
+
+// dueQueues finds pending rows, and returns up to batchSize queues that have due ones. The random
+// order of the map gives each owner the same chance.
+func (c *column) dueQueues(ctx context.Context) (due []*ownerQueue, progressed bool) {
+	layout, now := c.Tables.DB.Layout(), c.now()
+	for owner, q := range c.owners {
+		if c.table.ShardIn(layout, owner) != c.key.shard { // the new shard scans its rows
+			delete(c.owners, owner)
+			continue
+		}
+		if now.Before(q.until) {
+			continue
+		}
+		found, err := c.findRows(ctx, q)
+		if progressed = progressed || found; err != nil {
+			c.pauseOwner(ctx, q, err)
+			continue
+		}
+		if len(q.pending) == 0 && !q.hasChanges && !q.scanning {
+			delete(c.owners, owner)
+		}
+		for _, p := range q.pending {
+			if !now.Before(p.due) {
+				due = append(due, q)
+				break
+			}
+		}
+		if len(due) == batchSize {
+			break
+		}
+	}
+	return due, progressed
+}
+
+func (c *column) openModel(ctx context.Context) (*model.Handle, error) {
+	name := c.definition().Embed.Model
+	var d model.Definition
+	seq, err := c.Tables.Get(catalog.KeptModels, name, &d)
+	if err != nil {
+		return nil, err
+	}
+	if c.modelState().changed = d.Changed; seq == 0 {
+		return nil, fault.New(fault.NotFound, "model %s does not exist; define it with CREATE MODEL",
+			name)
+	}
+	return c.Models.Open(ctx, model.Caller{Rights: server, Payer: server}, name)
+}
+
+// errOtherModel is the error for a model that is not the one of the column's definition.
+func (c *column) errOtherModel() error {
+	if c.Catalog.Snapshot() != c.snapshot {
+		return fault.New(fault.TransactionConflict, "the model has just changed")
+	}
+	return fault.New(fault.PreconditionFailed, "the column was declared for another definition of "+
+		"the model; drop it and add it again")
+}
+
+func (c *column) pauseModel(ctx context.Context, err error, atLeast time.Duration) {
+	c.modelState().extend(c.now(), atLeast)
+	c.reportError(ctx, err)
+}
+
+func (c *column) pauseOwner(ctx context.Context, q *ownerQueue, err error) {
+	if !fault.Is(err, fault.RateLimitExceeded) {
+		q.extend(c.now(), 0)
+		c.reportError(ctx, err)
+		return
+	}
+	q.until = c.now().Add(max(fault.From(err).RetryAfter, backoff.Min))
+	c.reportProblem("some owners' rows are waiting: " + fault.From(err).Message)
+}
+
+// takeDue returns up to limit of an owner's due texts, newest first, and charges the owner for
+// them. It may return some together with an error.
+func (c *column) takeDue(ctx context.Context, h *model.Handle, q *ownerQueue, limit int) (
+	items []*batchItem, err error,
+) {
+	if dropped, err := c.forgetDropped(q); dropped || err != nil {
+		return nil, err
+	}
+	var due []*pendingRow
+	for _, p := range q.pending {
+		if !c.now().Before(p.due) {
+			due = append(due, p)
+		}
+	}
+	slices.SortFunc(due, func(a, b *pendingRow) int { return cmp.Compare(b.seq, a.seq) })
+	keys := make([][]byte, min(len(due), limit))
+	for i := range keys {
+		keys[i] = due[i].pk
+	}
+	var unpaid []*batchItem
+	v := c.Tables.DB.View()
+	err = c.reload(ctx, v, q, keys, func(p *pendingRow, r *unfilledRow) {
+		switch item := (&batchItem{q, p, r.text, p.vector}); {
+		case len(r.text) > model.MaxTextBytes:
+			c.refuse(item, fmt.Sprintf("it is longer than %d bytes", model.MaxTextBytes))
+		case p.charged:
+			items = append(items, item)
+		default:
+			unpaid = append(unpaid, item)
+		}
+	})
+	v.Release()
+	if err != nil || len(unpaid) == 0 {
+		return items, err
+	}
+	paid, err := c.charge(ctx, h, q.owner, len(unpaid))
+	for _, item := range unpaid[:paid] {
+		item.row.charged = true
+	}
+	return append(items, unpaid[:paid]...), err
+}
+
+// forgetDropped empties the queue of a dropped or erased user, whose rows may still be stored.
+func (c *column) forgetDropped(q *ownerQueue) (dropped bool, err error) {
+	if _, isGroup := q.owner.Group(); isGroup || q.owner == "" {
+		return false, nil
+	}
+	account, err := c.Account(q.owner)
+	if err != nil || !account.Dropped {
+		return false, err
+	}
+	clear(q.pending)
+	q.scanning, q.hasChanges = false, false
+	return true, nil
+}
+
+// unchanged returns the items whose rows still have their texts. A text that was edited, deleted
+// or erased during an earlier request must not be sent any more.
+func (c *column) unchanged(ctx context.Context, items []*batchItem) []*batchItem {
+	keys := make(map[*ownerQueue][][]byte)
+	for _, item := range items {
+		keys[item.queue] = append(keys[item.queue], item.row.pk)
+	}
+	v := c.Tables.DB.View()
+	defer v.Release()
+	current := make(map[*pendingRow]bool)
+	for q := range keys {
+		dropped, err := c.forgetDropped(q)
+		if !dropped && err == nil {
+			err = c.reload(ctx, v, q, keys[q], func(p *pendingRow, _ *unfilledRow) { current[p] = true })
+		}
+		if err != nil {
+			c.pauseOwner(ctx, q, err)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(items), func(item *batchItem) bool {
+		return !current[item.row]
+	})
+}
+
+// charge counts up to n calls against an owner's limit. With an error, it has counted fewer.
+func (c *column) charge(ctx context.Context, h *model.Handle, owner ident.UserID, n int) (
+	paid int, err error,
+) {
+	if owner == "" || c.shares == nil {
+		return n, nil
+	}
+	payer := session.Identity{Caller: owner, Role: ident.RoleUser}
+	if group, ok := owner.Group(); ok {
+		payer = server
+		payer.Group = group
+	} else if account, err := c.Account(owner); err != nil {
+		return 0, err
+	} else if account.Role != ident.RoleUser {
+		return n, nil
+	}
+	taken := 0
+	for ; taken < n; taken++ {
+		if err = c.shares.Take(string(owner), shareEvents); err != nil {
+			break
+		}
+	}
+	for paid = taken; paid > 0; paid /= 2 {
+		refused := h.PaidBy(payer).Charge(ctx, paid)
+		if refused == nil {
+			break
+		}
+		if err = refused; !fault.Is(err, fault.RateLimitExceeded) {
+			paid = 0
+		}
+	}
+	for range taken - paid {
+		c.shares.Refund(string(owner))
+	}
+	return paid, err
+}
+
+// embed gets the vectors of items, or postpones or refuses single texts. It returns a failure that
+// is not due to the texts.
+//
+// A status does not show whether a text is to blame: some servers answer 500 to a long text, and
+// some 400 to everything. So a failure is followed by a probe, and only if that succeeds is the
+// batch halved to find the text.
+func (c *column) embed(ctx context.Context, h *model.Handle, items []*batchItem) *modelapi.Error {
+	if len(items) == 0 {
+		return nil
+	}
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = item.text
+	}
+	if n := modelapi.BatchSize(texts); n < len(texts) { // so that a failure loses only one request
+		return c.embedBoth(ctx, h, items[:n], items[n:])
+	}
+	vectors, failure := c.call(ctx, h, texts...)
+	if failure == nil {
+		for i, item := range items {
+			item.vector = vectors[i]
+		}
+		return nil
+	}
+	if failure.Status == http.StatusTooManyRequests || failure.RetryAfter > 0 {
+		return failure
+	}
+	if _, outage := c.call(ctx, h, probeText); outage != nil {
+		return outage
+	}
+	if half := len(items) / 2; half > 0 {
+		return c.embedBoth(ctx, h, items[:half], items[half:])
+	}
+	p, reason := items[0].row, fault.From(h.Fault(failure)).Message
+	if p.failures++; failure.BadInput || p.failures == maxTextFailures {
+		c.refuse(items[0], reason)
+	} else if p.failures > 1 { // the first failure is most likely chance
+		p.due = c.now().Add(textBackoff.Delay(p.failures - 1))
+		c.reportProblem("a text has failed, and will be tried again: " + reason)
+	}
+	return nil
+}
+
+func (c *column) embedBoth(
+	ctx context.Context, h *model.Handle, a, b []*batchItem,
+) *modelapi.Error {
+	if failure := c.embed(ctx, h, c.unchanged(ctx, a)); failure != nil {
+		return failure
+	}
+	return c.embed(ctx, h, c.unchanged(ctx, b))
+}
+
+// call makes one request. A success ends the model's outage, if it had one.
+func (c *column) call(ctx context.Context, h *model.Handle, texts ...string) (
+	[]value.Value, *modelapi.Error,
+) {
+	vectors, err := h.Embed(ctx, texts, modelapi.Document)
+	if failure, ok := errors.AsType[*modelapi.Error](err); ok {
+		return nil, failure
+	} else if err != nil {
+		return nil, &modelapi.Error{Message: err.Error()}
+	}
+	if m := c.modelState(); m.failures > 0 {
+		m.pause, m.problem = pause{}, ""
+	}
+	return vectors, nil
+}
+
+// refuse leaves a row without a vector, until it is next written.
+func (c *column) refuse(item *batchItem, reason string) {
+	delete(item.queue.pending, string(item.row.pk))
+	c.refused++
+	c.Logger.Warn("a text gets no embedding", "table", c.table.FullName(),
+		"column", c.definition().Name, "reason", reason)
+	c.reportProblem("a text gets no vector: " + reason)
+}

@@ -1,0 +1,91 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
+)
+
+const (
+	// MaxTextBytes bounds a text to embed. It is about the 8,192 tokens that large models accept.
+	MaxTextBytes = 32 << 10
+
+	embedAttempts  = 3
+	attemptTimeout = 20 * time.Second
+	// maxRetryWait is the longest Retry-After that a statement waits for. The client gets longer ones.
+	maxRetryWait = 5 * time.Second
+)
+
+var embedBackoff = retry.Backoff{Min: 200 * time.Millisecond, Max: time.Second}
+
+var errNoResponse = fmt.Errorf("no response within %s", attemptTimeout)
+
+// Embed returns the values of EMBED for texts that are not empty. Each text counts as one call,
+// whether or not it succeeds, and however many attempts it takes.
+func (s *Service) Embed(ctx context.Context, c Caller, name string, texts []string) (
+	[]value.Value, error,
+) {
+	h, err := s.Open(ctx, c, name)
+	if err != nil {
+		return nil, err
+	}
+	if h.Dimensions == 0 {
+		return nil, fault.New(fault.InvalidParameter, "model %s has no dimensions, so it can't embed; "+
+			"if it is a model for embeddings, a dba can run ALTER MODEL %[1]s SET (dimensions = n)", h.Name)
+	}
+	for _, text := range texts {
+		if len(text) > MaxTextBytes {
+			return nil, fault.New(fault.PayloadTooLarge, "the text of EMBED is longer than %d bytes; "+
+				"shorten or split it", MaxTextBytes)
+		}
+	}
+	if err := h.Charge(ctx, len(texts)); err != nil {
+		return nil, err
+	}
+	for attempt := 1; ; attempt++ {
+		vectors, err := h.Embed(ctx, texts, modelapi.Query)
+		failure, ok := errors.AsType[*modelapi.Error](err)
+		switch {
+		case !ok:
+			return vectors, err
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case !failure.Retryable || attempt == embedAttempts || failure.RetryAfter > maxRetryWait:
+			return nil, h.Fault(failure)
+		}
+		wait := max(failure.RetryAfter, retry.Jitter(embedBackoff.Delay(attempt)))
+		if err := retry.Sleep(ctx, wait); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// Embed makes one attempt to embed texts, and charges nothing. If the request fails, the error is a
+// *modelapi.Error, which [Handle.Fault] converts for the caller.
+func (h *Handle) Embed(ctx context.Context, texts []string, purpose modelapi.Purpose) (
+	[]value.Value, error,
+) {
+	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errNoResponse)
+	defer cancel()
+	s := h.service
+	s.calls.Add(1)
+	out, err := h.endpoint(h.secret).Embed(ctx, s.client, texts, purpose)
+	if err != nil {
+		s.failures.Add(1)
+		return nil, err
+	}
+	s.inputTokens.Add(out.Usage.InputTokens)
+	vectors := make([]value.Value, len(out.Vectors))
+	for i, v := range out.Vectors {
+		if vectors[i], err = value.NewEmbedding(v); err != nil {
+			return nil, err
+		}
+	}
+	return vectors, nil
+}

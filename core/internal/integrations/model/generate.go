@@ -1,0 +1,104 @@
+package model
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+)
+
+// minMaskedInAnswer keeps a placeholder such as "none" from garbling answers.
+const minMaskedInAnswer = 8
+
+// Generate makes one attempt to get the next message, and charges nothing. It calls onEvent for
+// each event of the response, with the text that it adds to the answer, which may be empty. That
+// text has neither reasoning nor the secret. If the request fails, the error is a *modelapi.Error,
+// which [Handle.Fault] converts for the caller.
+func (h *Handle) Generate(ctx context.Context, prompt modelapi.Prompt, onEvent func(string) error) (
+	modelapi.Answer, error,
+) {
+	s, secrets, held := h.service, map[string]string{"secret": h.secret}, ""
+	emit := func(text string, more bool) error {
+		text, held = outbound.Mask(held+text, secrets, minMaskedInAnswer, more)
+		return onEvent(text)
+	}
+	s.calls.Add(1)
+	answer, err := h.endpoint(h.secret).Generate(ctx, s.client, prompt,
+		func(d modelapi.Delta) error { return emit(d.Text, true) })
+	s.inputTokens.Add(answer.Usage.InputTokens)
+	s.outputTokens.Add(answer.Usage.OutputTokens)
+	if err == nil {
+		return answer, emit("", false)
+	}
+	if !errors.Is(context.Cause(ctx), context.Canceled) { // or the caller has stopped it
+		s.failures.Add(1)
+	}
+	return answer, err
+}
+
+// Tool describes the procedure with a full name to the model. granted reports whether anyone has
+// EXECUTE on it. A caller who needs grants learns only of the procedures that users may call.
+func (h *Handle) Tool(name string) (tool modelapi.Tool, granted bool, err error) {
+	var d procedure.Definition
+	seq, err := h.service.deps.Tables.Get(catalog.KeptProcedures, name, &d)
+	switch {
+	case err != nil:
+		return tool, false, err
+	case needsGrant(h.caller.Rights) && !slices.Contains(d.Grants, procedure.GranteeUser) &&
+		!d.AdmitsVisitors():
+		return tool, false, fault.New(fault.PermissionDenied, "procedure %s does not exist, or you "+
+			"have no EXECUTE on it; a dba can allow it with GRANT EXECUTE ON PROCEDURE", name)
+	case seq == 0:
+		return tool, false, procedure.NotFound(name)
+	}
+	p, err := d.Compile()
+	if err != nil {
+		return tool, false, err
+	}
+	properties, required := make(map[string]any), []string{}
+	for i := range p.Params {
+		properties[p.Params[i].Name] = schemaOf(&p.Params[i])
+		required = append(required, p.Params[i].Name)
+	}
+	tool = modelapi.Tool{Name: d.Name, Description: p.Comment}
+	tool.Parameters, err = json.Marshal(
+		map[string]any{"type": "object", "properties": properties, "required": required})
+	return tool, len(d.Grants) > 0, err
+}
+
+// schemaOf returns the JSON schema of the arguments that CALL ... USING accepts for a parameter.
+func schemaOf(p *ast.ProcedureParam) map[string]any {
+	switch kind := p.Type.Kind; {
+	case kind == value.Bool:
+		return map[string]any{"type": "boolean"}
+	case kind == value.Int64 || kind == value.Uint64: // some providers keep numbers as doubles
+		return map[string]any{"type": "string", "description": "an integer, with all of its digits"}
+	case kind == value.Decimal:
+		return map[string]any{"type": "string", "description": "a number of the SQL type " + p.TypeText}
+	case kind >= value.Int8 && kind <= value.Uint64:
+		return map[string]any{"type": "integer"}
+	case kind == value.Float32 || kind == value.Float64:
+		return map[string]any{"type": "number"}
+	case kind == value.Enum:
+		return map[string]any{"type": "string", "enum": p.Type.Labels}
+	case kind == value.Embedding:
+		return map[string]any{"type": "array", "items": map[string]any{"type": "number"}}
+	case kind == value.JSON:
+		return map[string]any{"description": "any JSON value, with integers of over 15 digits as strings"}
+	case kind == value.Bytes:
+		return map[string]any{"type": "string", "description": "bytes in base64"}
+	case kind != value.Text:
+		return map[string]any{"type": "string", "description": "a value of the SQL type " + p.TypeText}
+	case p.Type.Length > 0:
+		return map[string]any{"type": "string", "maxLength": p.Type.Length}
+	}
+	return map[string]any{"type": "string"}
+}

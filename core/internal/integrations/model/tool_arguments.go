@@ -1,0 +1,53 @@
+package model
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+)
+
+// CheckToolArguments returns a refusal for the model if an argument of a procedure may have lost
+// digits, and so could select the wrong row. It leaves all other mistakes to the CALL.
+func (s *Service) CheckToolArguments(name, arguments string) (refusal string, err error) {
+	var d procedure.Definition
+	var members map[string]json.RawMessage
+	seq, err := s.deps.Tables.Get(catalog.KeptProcedures, name, &d)
+	if seq == 0 || err != nil || json.Unmarshal([]byte(arguments), &members) != nil {
+		return "", err
+	}
+	p, err := d.Compile()
+	if err != nil {
+		return "", err
+	}
+	for _, param := range p.Params {
+		for member, raw := range members {
+			if strings.ToLower(member) == param.Name && isInexact(param.Type.Kind, raw) {
+				return fmt.Sprintf("not called: argument %s (%s) has a number that may be rounded; send "+
+					"it as a string, with exactly its original digits", param.Name, param.TypeText), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// isInexact reports whether an argument may have been rounded, or would be by the CALL.
+func isInexact(kind value.Kind, raw json.RawMessage) bool {
+	var text string
+	switch {
+	case kind == value.JSON:
+		return modelapi.FindNumber(string(raw), modelapi.MayBeRoundedID) != ""
+	case kind != value.Int64 && kind != value.Uint64 && kind != value.Decimal:
+		return false
+	case json.Unmarshal(raw, &text) != nil:
+		return modelapi.MayBeRounded(json.Number(raw))
+	case strings.ContainsAny(text, "eE") && modelapi.MayBeRounded(json.Number(text)):
+		return true
+	}
+	_, fraction, _ := strings.Cut(text, ".")
+	return kind != value.Decimal && strings.Trim(fraction, "0") != ""
+}

@@ -1,0 +1,198 @@
+package push
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+)
+
+// renewAfter is the age below which registering an unchanged subscription writes nothing. Apps
+// register at each page load.
+const renewAfter = 24 * time.Hour
+
+// Subscribe stores a subscription for the user whom id acts for, and takes its endpoint away from
+// any other user. It is idempotent.
+func (s *Store) Subscribe(
+	ctx context.Context, id session.Identity, sub webpush.Subscription,
+) error {
+	if err := s.admit(id, "subscribing to push notifications"); err != nil {
+		return err
+	}
+	if err := s.opts.NoWayBack.Require(id.Role, feature); err != nil {
+		return err
+	}
+	if err := s.validate(ctx, &sub); err != nil {
+		return err
+	}
+	r, err := s.newRecord(ctx, id, sub)
+	if err != nil {
+		return err
+	}
+	current, _, err := s.read(ctx, r.User)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(current, func(old Record) bool {
+		return old.Subscription == r.Subscription && old.Login == r.Login &&
+			r.Renewed.Sub(old.Renewed) < renewAfter
+	}) {
+		return nil
+	}
+	if _, err := onShardOf(ctx, s, r.User, s.put, r); err != nil {
+		return err
+	}
+	return system.Retry(ctx, func() error {
+		seq, err := s.opts.Tables.Get(catalog.KeptPushEndpoints, r.ID, new(claim))
+		if err != nil {
+			return err
+		}
+		return s.opts.Tables.Put(ctx, catalog.KeptPushEndpoints, r.ID, claim{r.User, r.Renewed}, seq)
+	})
+}
+
+func (s *Store) admit(id session.Identity, operation string) error {
+	if err := id.CheckWrite(operation); err != nil {
+		return err
+	}
+	if id.Role == ident.RoleMonitor {
+		return fault.New(fault.PermissionDenied, "%s is not allowed for the role monitor", operation)
+	}
+	if id.Role == ident.RoleUser && s.opts.Charge(id.Caller) > 0 {
+		return fault.New(fault.RateLimitExceeded,
+			"you have sent too many requests (limits.user.requests); try again later")
+	}
+	return s.opts.Upgraded.Require(feature)
+}
+
+func (s *Store) validate(ctx context.Context, sub *webpush.Subscription) error {
+	if err := sub.Normalize(); err != nil {
+		return err
+	}
+	if sub.Expired(s.opts.Now()) {
+		return fault.New(fault.InvalidParameter,
+			"the subscription's expirationTime has passed; subscribe again in the browser")
+	}
+	check := s.checkEndpoint.Load()
+	if check == nil {
+		return fault.New(fault.Unsupported, "Web Push needs flows; open the database with "+
+			"engine.Options{Flows: flows.Open(...)}")
+	}
+	return (*check)(ctx, sub.Endpoint)
+}
+
+func (s *Store) newRecord(ctx context.Context, id session.Identity, sub webpush.Subscription) (
+	r Record, err error,
+) {
+	now := s.opts.Now().UTC()
+	r = Record{Subscription: sub, ID: endpointID(sub.Endpoint), User: id.User(), Created: now,
+		Renewed: now}
+	if r.ServerKey, err = s.PublicKey(ctx); err != nil {
+		return r, err
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return r, err
+	}
+	u, _, err := s.opts.Accounts.Account(r.User)
+	if err != nil || u == nil {
+		return r, err
+	}
+	r.Account, r.Epoch = u.Created, u.Epoch
+	if r.User == id.Caller {
+		r.Login = id.Login
+	}
+	if u.Deleted != nil || r.User == id.Caller && (u.Epoch > id.Epoch || u.Login(id.Login).Ended) {
+		return r, fault.New(fault.InvalidCredentials, "the login has ended; log in again")
+	}
+	if u.Suspended != nil {
+		return r, fault.New(fault.AccountSuspended,
+			"user %s is suspended; subscribe again after ALTER USER ... ACCOUNT UNLOCK", u.ID)
+	}
+	if resumed := guestResumed(u); now.Before(resumed) { // this node's clock is behind
+		r.Renewed = resumed
+	}
+	return r, nil
+}
+
+// Unsubscribe removes a subscription of the user whom id acts for. It is no error if the user has
+// none with that endpoint.
+func (s *Store) Unsubscribe(ctx context.Context, id session.Identity, endpoint string) error {
+	if err := s.admit(id, "unsubscribing from push notifications"); err != nil {
+		return err
+	}
+	_, err := onShardOf(ctx, s, id.User(), s.remove,
+		removal{User: id.User(), IDs: map[string]time.Time{endpointID(endpoint): {}}})
+	return err
+}
+
+// Remove removes subscriptions of one user, unless they were registered again after they were read.
+func (s *Store) Remove(ctx context.Context, records []Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	r := removal{User: records[0].User, IDs: make(map[string]time.Time)}
+	for i := range records {
+		r.IDs[records[i].ID] = records[i].Renewed
+	}
+	_, err := onShardOf(ctx, s, r.User, s.remove, r)
+	return err
+}
+
+// Active returns a user's active subscriptions. It also removes those that have ended, and returns
+// their number.
+func (s *Store) Active(ctx context.Context, user ident.UserID) (
+	records []Record, removed int, err error,
+) {
+	records, over, err := s.read(ctx, user)
+	if err != nil {
+		return nil, 0, err
+	}
+	return records, len(over), s.Remove(ctx, over)
+}
+
+// RemoveEnded removes a user's subscriptions whose logins have ended. It is called after a logout,
+// because an account forgets an ended login once its tokens have expired.
+func (s *Store) RemoveEnded(ctx context.Context, user ident.UserID) error {
+	if used, err := s.inUse(); err != nil || !used {
+		return err
+	}
+	_, _, err := s.Active(ctx, user)
+	return err
+}
+
+// read returns a user's active subscriptions, and those that have ended.
+func (s *Store) read(ctx context.Context, user ident.UserID) (current, over []Record, err error) {
+	records, err := onShardOf(ctx, s, user, s.list, user)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.classify(ctx, records)
+}
+
+func (s *Store) classify(ctx context.Context, records []Record) (
+	current, over []Record, err error,
+) {
+	if len(records) == 0 {
+		return nil, nil, nil
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return nil, nil, err
+	}
+	for i := range records {
+		switch status, err := s.statusOf(&records[i]); {
+		case err != nil:
+			return nil, nil, err
+		case status == active:
+			current = append(current, records[i])
+		case status == ended:
+			over = append(over, records[i])
+		}
+	}
+	return current, over, nil
+}

@@ -1,0 +1,106 @@
+package dispatch
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+)
+
+// Inspect parses the only statement of a request as its session would, and returns the number of
+// its parameters. It calls bind if that is a query or a write whose plan does not depend on their
+// values.
+func (m *Manager) Inspect(
+	ctx context.Context, id session.Identity, req Request, bind func(Statement) error,
+) (params int, err error) {
+	var task fair.Task
+	task.Init(m.Hub.Scheduler(), id.Caller, id.Role)
+	defer task.Pause()
+	if len(req.SQL) > longText || task.UserIsWaiting() {
+		task.TakeTurn(ctx)
+	}
+	s := req.Session
+	if s == nil {
+		s = m.NewSession()
+		defer s.Close()
+	}
+	s.state.Lock()
+	defer s.state.Unlock()
+	limits := m.Limits
+	if req.MySQL = nil; s.mysql != nil {
+		var account memory.Account
+		defer account.Close()
+		if req.SQL, err = m.admitMySQLText(id, s.mysql.syntax, req.SQL, &account); err != nil {
+			return 0, err
+		}
+		req.MySQL, req.Namespace = new(s.mysql.settings), s.mysql.database
+		limits = m.normalizedLimits(req.SQL)
+	}
+	if params, err = countParams(req.SQL, limits); err != nil {
+		return 0, err
+	}
+	stmts, err := m.parse(&req)
+	switch {
+	case params > 0 && awaitsValues(req.SQL, err):
+		return params, nil
+	case err != nil:
+		return 0, err
+	case len(stmts) > 1:
+		return 0, errSeveralStatements
+	case len(stmts) == 0 || !isPlanned(stmts[0].Kind) || stmts[0].NeedsLiterals():
+		return params, nil
+	}
+	if s.mysql != nil {
+		mysql := &mysqlRequest{mysqlState: s.mysql}
+		if err = mysql.readVariables(&stmts[0], req.MySQL); err != nil {
+			return 0, err
+		}
+		if s.mysql.mentions(&stmts[0], s.mysql.temporary.all()) != nil {
+			return params, s.mysql.bindOnHost(Statement{ID: id, Request: &req, Parsed: &stmts[0]}, bind)
+		}
+	}
+	return params, bind(Statement{ID: id, Request: &req, Parsed: &stmts[0], State: &s.state})
+}
+
+func isPlanned(k dialect.Kind) bool {
+	return k == dialect.Select || k == dialect.Insert || k == dialect.Replace ||
+		k == dialect.Update || k == dialect.Delete
+}
+
+// countParams returns the number of parameters of a statement, written as ? or as $n.
+func countParams(sql string, limits dialect.Limits) (int, error) {
+	if !strings.ContainsAny(sql, "?$") {
+		return 0, nil
+	}
+	limits = limits.WithDefaults()
+	tokens, err := dialect.Lex(sql, limits)
+	count := 0
+	for _, t := range tokens {
+		if t.Kind != dialect.Parameter {
+			continue
+		}
+		digits, numbered := strings.CutPrefix(t.Text(sql), "$")
+		if !numbered {
+			count++
+		} else if n, bad := strconv.Atoi(digits); bad == nil && n <= limits.MaxTokens {
+			count = max(count, n)
+		}
+	}
+	return count, err
+}
+
+// awaitsValues reports whether a text may have failed to parse only because the values of its
+// parameters are not known yet.
+func awaitsValues(text string, err error) bool {
+	if err == nil {
+		return false
+	}
+	at := fault.From(err).Position - 1
+	return fault.Is(err, fault.Unsupported) ||
+		at >= 0 && at < len(text) && (text[at] == '?' || text[at] == '$')
+}
