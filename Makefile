@@ -44,10 +44,10 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 
 # Tests come in three tiers; docs/internals/contributing.md says what belongs in each. A test's name ends
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
-E2E_PKGS      := tests/releases tests/e2e cli/cmd/kalam
-PROCESS_PKGS  := tests/cluster tests/crash core/raft tests/erased tests/noisy tests/demo tests/foreign/folder
+E2E_PKGS      := tests/release/olddata tests/e2e cli/cmd/kalam
+PROCESS_PKGS  := tests/system/cluster tests/system/crash core/raft tests/e2e/erased tests/system/noisy tests/e2e/demo tests/clients/foreign/folder
 SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS)
-PACKAGES_PKGS := tests/bucket tests/emulators tests/official tests/packages tests/tagrelease
+PACKAGES_PKGS := tests/system/bucket tests/system/emulators tests/clients/official tests/release/packages tests/release/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2). With
 # -v as $(3), the name must not end so.
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
@@ -302,12 +302,12 @@ fix-work:
 	go work use $(MODULES)
 
 verify-docs:
-	go run ./tests/docgen -check
-	go run ./tests/scale -check
+	go run ./tests/tools/docgen -check
+	go run ./tests/bench/scale -check
 docs: fix-docs ## write the generated reference under docs/reference
 fix-docs:
-	go run ./tests/docgen
-	go run ./tests/scale -write
+	go run ./tests/tools/docgen
+	go run ./tests/bench/scale -write
 
 # A number of inputs and not a time: a target that is stopped by the clock may
 # fail with "context deadline exceeded" and nothing found (golang/go#75804).
@@ -337,28 +337,28 @@ emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulator
 	@.ci/cached azurite 'cat internal/tools/azurite/package-lock.json' \
 	    'cp internal/tools/azurite/*.json "$$OUT"; cd "$$OUT"; npm ci --no-fund --no-audit --ignore-scripts --loglevel=error'
 	@KALAM_TEST_AZURITE=$(CURDIR)/.cache/azurite/node_modules/.bin/azurite-blob \
-	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 $(call select,./tests/emulators)
+	KALAM_TEST_FAKE_GCS=$(CURDIR)/.cache/fake-gcs-server/fake-gcs-server $(call gotest,$@) -count=1 $(call select,./tests/system/emulators)
 
 .PHONY: short-bucket short-bench
 short-bucket: build s3-server $(GOTESTSUM) ## back up to a slow S3 server for 15 seconds
-	@$(call gotest,bucket,standard-verbose) -count=1 $(call select,./tests/bucket) -objects 300 -duration 15s
+	@$(call gotest,bucket,standard-verbose) -count=1 $(call select,./tests/system/bucket) -objects 300 -duration 15s
 
 SLOW_BUCKET ?= -objects 5000 -duration 30m
 slow-bucket: build s3-server ## measure the lag of a continuous backup to a slow S3 server with 5,000 objects, for 30 minutes
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/bucket -vet=off -count=1 -v -timeout 0 $(SLOW_BUCKET)
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/bucket -vet=off -count=1 -v -timeout 0 $(SLOW_BUCKET)
 
 NOISY ?= -duration 10m
 noisy: build ## measure quiet users while ten others send the most expensive requests, for 10 minutes
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/noisy -vet=off -count=1 -v -timeout 0 $(NOISY)
 
 .PHONY: moving
 MOVING ?= -rows 1000000 -owners 10000
 moving: build ## move a million rows of 10,000 owners in and out again, and compare them
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/moving -vet=off -count=1 -v -timeout 0 -run InAndOut $(MOVING)
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/e2e/moving -vet=off -count=1 -v -timeout 0 -run InAndOut $(MOVING)
 
 ORACLE ?= -statements 1000000
 oracle: ## compare a million random statements with MySQL 8.4 (KALAM_MYSQLD names its mysqld); KALAM_SEED=new tries new ones
-	go test ./tests/oracle -vet=off -count=1 -v -timeout 0 -run '_packages$$' $(ORACLE)
+	go test ./tests/sql/oracle -vet=off -count=1 -v -timeout 0 -run '_packages$$' $(ORACLE)
 
 bench: build ## print figures as lines of JSON
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME)
@@ -387,17 +387,17 @@ bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN
 .PHONY: bench-retrieval
 bench-retrieval: build python-tools ## measure and write only the retrieval figures of docs/reference/benchmarks.md (needs Python 3.11 with venv)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python -record-retrieval docs/reference/benchmarks-retrieval.json
-	go run ./tests/scale -write
+	go run ./tests/bench/scale -write
 
 BENCH_DOCS ?= -time 3s
 .PHONY: bench-history
 bench-history: build ## measure and write only the figures of HISTORY and undo in docs/reference/benchmarks.md; BENCH_DOCS= has flags
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-history docs/reference/benchmarks-history.json
-	go run ./tests/scale -write
+	go run ./tests/bench/scale -write
 
 bench-docs: build bench-retrieval bench-history ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 12 minutes on an idle machine (needs PostgreSQL, MariaDB, sysbench and Python)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
-	go run ./tests/scale -write
+	go run ./tests/bench/scale -write
 
 # A profile records the path of its program, so the server runs from a temporary folder.
 PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$
@@ -411,14 +411,14 @@ profile: build ## record the profile that guides the compiler, from the benchmar
 	go tool pprof -proto -output $(PROFILE) $$(find $$dir -name '*.pprof' -size +0)
 
 demo: build ## load real messages into a server of its own, with a live query running
-	@go run ./tests/demo/cmd/kalamdb-demo -bin $(BIN)/kalamdb-server
+	@go run ./tests/e2e/demo/cmd/kalamdb-demo -bin $(BIN)/kalamdb-server
 
 crash-files: build $(BIN)/kalamdb-server-failpoint ## kill the server while 10,000 files are stored and deleted, and look for what is lost or left
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFiles$$' -count=1 -v -file-operations 10000
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/crash -run 'TestFiles$$' -count=1 -v -file-operations 10000
 
 crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times while a flow has 100,000 runs of five steps, then 200 times under random flows, and look for what is lost, wrong or done twice
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
-	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/crash -run 'TestFlows$$' -count=1 -v -timeout 2h -flow-runs 100000 -flow-kills 200
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) go test ./tests/system/crash -run 'TestRandomFlows$$' -count=1 -v -timeout 2h -flow-sets 50
 
 bench-cluster: build ## measure the capacity of clusters against one server of this release and of 0.3; BENCH_CLUSTER= has flags
 	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
@@ -431,21 +431,21 @@ bench-replication: build ## measure three nodes: idle cost, inserts, failover an
 DRY_RUN ?= yes
 release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them, once test-all has passed
 	@$(if $(filter no,$(DRY_RUN)),.ci/all --check)
-	@go run ./tests/tagrelease -version "$(VERSION)" $(if $(filter no,$(DRY_RUN)),-write)
+	@go run ./tests/release/tagrelease -version "$(VERSION)" $(if $(filter no,$(DRY_RUN)),-write)
 
 test-release: $(GOTESTSUM) ## release the last commit in a clone, and use it by go get and go install
-	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m $(call select,./tests/tagrelease,,fromNothing)
+	@KALAM_RELEASE=1 $(call gotest,release) -count=1 -timeout 40m $(call select,./tests/release/tagrelease,,fromNothing)
 
 test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules ## run the end-to-end tests that neither stop nor configure their server, the team chat and the public app on six nodes behind a round-robin proxy
-	go build -o $(BIN)/six/kalamdb-server ./tests/sixnodes && cp $(BIN)/kalam $(BIN)/six/
+	go build -o $(BIN)/six/kalamdb-server ./tests/system/sixnodes && cp $(BIN)/kalam $(BIN)/six/
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) $(BIN)/six/kalamdb-server -- \
 	    $(call gotest,six-nodes) -count=1 -timeout 1h $(call select,./tests/e2e,,_packages$$)
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six npm test
-	cd tests/providers && npm ci --no-fund --no-audit --ignore-scripts && \
+	cd tests/clients/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN)/six node --test journey.test.mjs
 
 rolling: build former-server $(GOTESTSUM) ## test a rolling upgrade from the previous release, and a rollback
-	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/cluster,$(ROLLING))
+	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/system/cluster,$(ROLLING))
 
 rolling-03: ## test upgrades from release 0.3, and rollbacks to it
 	@$(MAKE) -s rolling FORMER=$(RELEASE_03) ROLLING='^Test(Rolling|Release03)'
@@ -466,14 +466,14 @@ replay: $(SYSTEM_SERVERS) ## repeat the system test's saved FAILURE=; SOAK=-shri
 	$(soak) -replay '$(or $(FAILURE),$(error set FAILURE to a folder in bin/system-failures))' $(SOAK)
 
 duckdb: build $(GOTESTSUM) ## read files of the cold tier with DuckDB, too (needs Node 20 and npm)
-	cd tests/foreign/duckdb && npm ci --no-fund --no-audit
-	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 $(call select,./tests/foreign/folder)
+	cd tests/clients/foreign/duckdb && npm ci --no-fund --no-audit
+	@KALAM_DUCKDB=1 $(call gotest,duckdb) -count=1 $(call select,./tests/clients/foreign/folder)
 
 # The official Rust client, as it is published. cargo itself locks its folder and tracks the inputs.
 OFFICIAL := $(KALAM_CACHE)/cargo
 official: build $(GOTESTSUM) ## have the official Rust client use a server (needs cargo and a C compiler)
-	cargo build -j$(JOBS) --manifest-path tests/official/client/Cargo.toml --target-dir $(OFFICIAL)
-	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 $(call select,./tests/official)
+	cargo build -j$(JOBS) --manifest-path tests/clients/official/client/Cargo.toml --target-dir $(OFFICIAL)
+	@KALAM_OFFICIAL_CLIENT=$(OFFICIAL)/debug/official $(call gotest,official) -count=1 $(call select,./tests/clients/official)
 
 sdk: build $(BIN)/kalamdb-server-failpoint ## build the TypeScript client, run its tests and pack it into bin (needs Node 20 and npm)
 	cd sdk/typescript && npm ci --no-fund --no-audit && npm pack --loglevel=error --pack-destination $(CURDIR)/$(BIN) && \
@@ -490,12 +490,12 @@ client: ## pack the TypeScript client into bin, without testing it (needs Node 2
 
 .PHONY: providers
 providers: build sdk-build ## test sign-in, webhooks, mail and push against local services (needs Node 20, npm and Chromium)
-	cd tests/providers && npm ci --no-fund --no-audit --ignore-scripts && \
+	cd tests/clients/providers && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 .PHONY: nextjs
 nextjs: build sdk-build ## test the React hooks with React 18 and 19, and in a Next.js build (needs Node 20, npm and Chromium)
-	cd tests/nextjs && npm ci --no-fund --no-audit --ignore-scripts && \
+	cd tests/clients/nextjs && npm ci --no-fund --no-audit --ignore-scripts && \
 	    KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 
 # The client is tus-js-client, as it is published.
@@ -514,7 +514,7 @@ team-chat: build sdk-build examples/team-chat/node_modules ## start the example 
 example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the template assistant, in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/assistant/assistant.test.mjs
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/assistant.test.mjs
 
 PYTHON := $(CURDIR)/.cache/python/bin
 .PHONY: python-tools
@@ -529,7 +529,7 @@ python: build lint-python ## check the Python package and test it against a serv
 
 .PHONY: lint-clients lint-python lint-site smoke-typescript smoke-python smoke-mysql smoke-browser
 lint-clients: lint-python lint-site sdk-build examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
-	@$(MAKE) -s -C tests/mysqlclients lint
+	@$(MAKE) -s -C tests/clients/mysqlclients lint
 	cd examples/team-chat && npm run -s check
 	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc
 lint-python: python-tools
@@ -542,17 +542,17 @@ smoke-typescript: build sdk-build ## run the TypeScript client's tests of querie
 smoke-python: build python-tools ## run the Python client's tests of queries and live queries
 	$(PYTEST) tests/test_query.py tests/test_live.py
 smoke-mysql: build $(GOTESTSUM) ## use a server with PyMySQL and SQLAlchemy
-	@$(MAKE) -s -C tests/mysqlclients python
+	@$(MAKE) -s -C tests/clients/mysqlclients python
 	@$(call mysqlclients,^TestKalamDB_clients/^(pymysql|sqlalchemy)$$)
 smoke-browser: build console/node_modules ## open the console's pages in Chromium
 	cd console && KALAM_TEST_BINARIES=$(abspath $(BIN)) node ../sdk/typescript/test/run.mjs test/pages.test.mjs
 
 .PHONY: real-model
 real-model: build ## search by meaning with all-MiniLM-L6-v2, which it downloads (needs Python 3.11 with venv)
-	@.ci/cached real-model 'command -v python3; python3 -VV; cat tests/realmodel/requirements.txt' \
-	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --disable-pip-version-check -r tests/realmodel/requirements.txt'
+	@.ci/cached real-model 'command -v python3; python3 -VV; cat tests/clients/realmodel/requirements.txt' \
+	    'python3 -m venv "$$OUT"; "$$OUT/bin/pip" install -q --no-compile --disable-pip-version-check -r tests/clients/realmodel/requirements.txt'
 	KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_MODEL_PYTHON=$(CURDIR)/.cache/real-model/bin/python \
-	    go test -count=1 -v ./tests/realmodel
+	    go test -count=1 -v ./tests/clients/realmodel
 
 SITE_TOOLS := .cache/site/bin
 .PHONY: site
@@ -571,10 +571,10 @@ vulncheck: ## look for known vulnerabilities that the code can reach (needs vuln
 	.cache/govulncheck/govulncheck -tags $(TAGS) $(API_MODULES:%=./%/...)
 
 mysqlclients = KALAM_MYSQL_CLIENTS=$(CURDIR)/.cache/mysqlclients $(call gotest,$@,testname) -count=1 \
-    $(call select,./tests/mysqlclients,$(1))
+    $(call select,./tests/clients/mysqlclients,$(1))
 .PHONY: mysql-clients mysql-clients-oracle mysql-clients-install
 mysql-clients-install: $(GOTESTSUM)
-	@$(MAKE) -s -j5 -C tests/mysqlclients all lint
+	@$(MAKE) -s -j5 -C tests/clients/mysqlclients all lint
 mysql-clients: build mysql-clients-install ## use a server with MySQL's drivers, ORMs and tools (needs npm, Python 3.11, Maven, micromamba and Chromium)
 	@$(call mysqlclients,^TestKalamDB)
 mysql-clients-oracle: mysql-clients-install ## run the same programs against MySQL 8.4 (KALAM_MYSQLD names its mysqld)
@@ -583,10 +583,10 @@ mysql-clients-oracle: mysql-clients-install ## run the same programs against MyS
 .PHONY: mysql-suites django-suite sqlalchemy-suite mlflow-suite
 mysql-suites: django-suite sqlalchemy-suite mlflow-suite ## run Django's and SQLAlchemy's own tests and MLflow's migrations, and compare with MySQL 8.4 (needs KALAM_MYSQLD and Python 3.11); ONLY= selects tests
 django-suite sqlalchemy-suite mlflow-suite: %-suite: build
-	@$(MAKE) -s -C tests/mysqlclients shell
-	@$(MAKE) -s -C tests/mysqlsuites $*
-	@$(MAKE) -s -C tests/mysqlsuites lint SUITE=$*
-	@go run ./tests/mysqlsuites -bin $(BIN)/kalamdb-server -cache '$(KALAM_CACHE)' $* $(ONLY)
+	@$(MAKE) -s -C tests/clients/mysqlclients shell
+	@$(MAKE) -s -C tests/sql/mysqlsuites $*
+	@$(MAKE) -s -C tests/sql/mysqlsuites lint SUITE=$*
+	@go run ./tests/sql/mysqlsuites -bin $(BIN)/kalamdb-server -cache '$(KALAM_CACHE)' $* $(ONLY)
 
 # What a release hands out. Platforms that are not among SERVERS get the shell alone.
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
@@ -603,15 +603,15 @@ native-packages: ## run dist and test-dist for this platform only
 
 test-dist: $(GOTESTSUM) ## install the packages of bin/dist elsewhere and try the README's commands (root does all of it)
 	GOWORK=off go -C packaging/dist test -v ./...
-	@KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist $(call gotest,dist,standard-verbose) -count=1 $(call select,./tests/packages)
+	@KALAM_TEST_DIST=$(CURDIR)/$(BIN)/dist $(call gotest,dist,standard-verbose) -count=1 $(call select,./tests/release/packages)
 
 # The browser is Debian's package chromium.
 minutes: test-dist ## say how long it takes from nothing to a first row and to a live query in a browser, by each package of bin/dist and by go install
-	KALAM_RELEASE=nothing go test -count=1 -vet=off -timeout 1h -v -run fromNothing ./tests/tagrelease
+	KALAM_RELEASE=nothing go test -count=1 -vet=off -timeout 1h -v -run fromNothing ./tests/release/tagrelease
 
 clean: ## remove what build made; never the data
 	rm -f $(BIN)/kalamdb-server $(BIN)/kalamdb-server-small $(BIN)/kalam \
 	    $(BIN)/kalamdb-server-failpoint
 	rm -rf $(BIN)/dist .cache sdk/typescript/dist sdk/typescript/node_modules \
-	    $(wildcard examples/*/node_modules) examples/team-chat/dist $(ESLINT_DIR)/node_modules $(RESULTS) tests/foreign/duckdb/node_modules \
-	    tests/providers/node_modules tests/nextjs/node_modules tests/nextjs/build console/node_modules
+	    $(wildcard examples/*/node_modules) examples/team-chat/dist $(ESLINT_DIR)/node_modules $(RESULTS) tests/clients/foreign/duckdb/node_modules \
+	    tests/clients/providers/node_modules tests/clients/nextjs/node_modules tests/clients/nextjs/build console/node_modules

@@ -1,4 +1,4 @@
-# This file is not generated. The tests in server/httpapi and tests/openapi compare it with the server.
+# This file is not generated. The tests in server/httpapi and tests/e2e/openapi compare it with the server.
 openapi: 3.1.0
 info:
   title: KalamDB HTTP API

@@ -49,7 +49,7 @@ func moduleDirection(f *File) []Finding {
 var owners = []struct{ library, folder string }{
 	{"github.com/cockroachdb/pebble", "store/pebblekv"},
 	{"github.com/cockroachdb/pebble/vfs", "core/raft"}, // of the library's own log
-	{"github.com/cockroachdb/pebble", "tests/erased"},
+	{"github.com/cockroachdb/pebble", "tests/e2e/erased"},
 	{"github.com/dgraph-io/badger", "store/badgerkv"},
 	{"github.com/redis/go-redis", "store/rediskv"},
 	{"github.com/apache/arrow-go/v18/arrow", "store/arrowio"},
@@ -85,12 +85,12 @@ var owners = []struct{ library, folder string }{
 	{"github.com/reeflective/readline", "cli/shell"},
 	{"github.com/ergochat/readline", "cli/shell"},
 	{"github.com/parquet-go/parquet-go", "cli/importer/parquet"},
-	{"github.com/parquet-go/parquet-go", "tests/foreign"},
+	{"github.com/parquet-go/parquet-go", "tests/clients/foreign"},
 	{"github.com/jackc/pgx", "tests"},
-	{"modernc.org/sqlite", "tests/oracle"},
-	{"github.com/go-sql-driver/mysql", "tests/mysqlwire"},
-	{"github.com/go-sql-driver/mysql", "tests/mariadb"},
-	{"github.com/go-sql-driver/mysql", "tests/system/features"},
+	{"modernc.org/sqlite", "tests/sql/oracle"},
+	{"github.com/go-sql-driver/mysql", "tests/sql/mysqlwire"},
+	{"github.com/go-sql-driver/mysql", "tests/tools/mariadb"},
+	{"github.com/go-sql-driver/mysql", "tests/system/workloads/features"},
 	{"github.com/go-sql-driver/mysql", "tests/system/harness"},
 }
 

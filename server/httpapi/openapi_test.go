@@ -21,7 +21,7 @@ const openAPIFile = "../../docs/reference/openapi.yaml"
 // are not part of the API, so the description must leave them out.
 const nodePrefix = "/v1/node/"
 
-// This test compares paths and methods; tests/openapi compares requests and responses.
+// This test compares paths and methods; tests/e2e/openapi compares requests and responses.
 func TestAPI_routesMatchOpenAPI(t *testing.T) {
 	t.Parallel()
 	served, described := servedRoutes(t), describedRoutes(t)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+	"github.com/kalamdb/kalamdb-go/tests/tools/mariadb"
 )
 
 const appUser = "app_user"

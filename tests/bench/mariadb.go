@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+	"github.com/kalamdb/kalamdb-go/tests/tools/mariadb"
 )
 
 // mariadbPeers starts a MariaDB with its default settings: InnoDB, which syncs each commit.

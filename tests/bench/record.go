@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
-	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+	"github.com/kalamdb/kalamdb-go/tests/tools/mariadb"
 )
 
 // recordedParts are the parts and loads whose figures the docs show. With -time 3s they should take

@@ -11,7 +11,7 @@ import (
 
 	kalam "github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/tests/demo"
+	"github.com/kalamdb/kalamdb-go/tests/e2e/demo"
 )
 
 // searchBench is a server with the same messages in the tables indexed and plain, for one user.

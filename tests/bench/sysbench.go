@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
-	"github.com/kalamdb/kalamdb-go/tests/mariadb"
+	"github.com/kalamdb/kalamdb-go/tests/tools/mariadb"
 )
 
 // sysbenchRows is the size of sysbench's table. It fits in the default caches of both servers.

@@ -17,7 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
-	"github.com/kalamdb/kalamdb-go/tests/quickstart"
+	"github.com/kalamdb/kalamdb-go/tests/e2e/quickstart"
 )
 
 // paidWorkspace is a server with the settings, schema and workspace of docs/start/paid-answers.md.

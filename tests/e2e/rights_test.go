@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
-	"github.com/kalamdb/kalamdb-go/tests/rights"
+	"github.com/kalamdb/kalamdb-go/tests/e2e/rights"
 )
 
 // matrixTables are the tables that rows of the matrix name, and how they are
@@ -61,7 +61,7 @@ func TestRights_everyKindIsInTheMatrix(t *testing.T) {
 	for _, k := range dialect.Kinds() {
 		sql := byKind[k.Text]
 		if sql == "" {
-			t.Errorf("%s has no row in tests/rights/matrix.txt: say there who may run it", k.Text)
+			t.Errorf("%s has no row in tests/e2e/rights/matrix.txt: say there who may run it", k.Text)
 			continue
 		}
 		for name := range matrixTables {

@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
-	"github.com/kalamdb/kalamdb-go/tests/rights"
+	"github.com/kalamdb/kalamdb-go/tests/e2e/rights"
 )
 
 const accountPassword = "a-long-password"

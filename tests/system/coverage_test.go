@@ -65,7 +65,7 @@ func (c *coverage) problem(k dialect.Kind, exempt map[string]string) string {
 	case fault != "":
 		return fmt.Sprintf("%q has not run; add the fault %s to a cluster's scenario", name, fault)
 	}
-	return fmt.Sprintf("%q has not run; use it in tests/system/features, or give a reason in "+
+	return fmt.Sprintf("%q has not run; use it in tests/system/workloads/features, or give a reason in "+
 		"exemptions_test.go", name)
 }
 
@@ -93,7 +93,7 @@ func TestCoverage_storedState(t *testing.T) {
 			t.Errorf("%q has an operation; delete it from exemptions_test.go", name)
 		case exempt:
 		case !covered:
-			t.Errorf("%q has no operation; check it in tests/system/features and list that in "+
+			t.Errorf("%q has no operation; check it in tests/system/workloads/features and list that in "+
 				"stored_test.go, or give a reason in exemptions_test.go", name)
 		case exemptions[statementName(op.writer)] != "":
 			t.Errorf("%q needs %v, which is exempt; name a statement that runs", name, op.writer)

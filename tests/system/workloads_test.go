@@ -1,12 +1,12 @@
 package system_test
 
 import (
-	"github.com/kalamdb/kalamdb-go/tests/system/coldtier"
-	"github.com/kalamdb/kalamdb-go/tests/system/consistency"
-	"github.com/kalamdb/kalamdb-go/tests/system/features"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
-	"github.com/kalamdb/kalamdb-go/tests/system/live"
-	"github.com/kalamdb/kalamdb-go/tests/system/model"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/coldtier"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/consistency"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/features"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/live"
+	"github.com/kalamdb/kalamdb-go/tests/system/workloads/model"
 )
 
 // workloads lists all workloads.

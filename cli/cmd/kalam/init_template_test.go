@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// tests/assistant runs the app itself.
+// tests/clients/assistant runs the app itself.
 func TestKalam_init_template(t *testing.T) {
 	t.Parallel()
 	k, dir := newKalam(t), filepath.Join(t.TempDir(), "my app")

@@ -15,7 +15,7 @@ import (
 // of its own in it.
 const envBucket = "KALAM_TEST_BUCKET"
 
-// TestCloud_packages runs the suite on a real bucket. tests/emulators runs it on emulators.
+// TestCloud_packages runs the suite on a real bucket. tests/system/emulators runs it on emulators.
 func TestCloud_packages(t *testing.T) {
 	given := strings.SplitN(os.Getenv(envBucket), " ", 3)
 	if len(given) != 3 {

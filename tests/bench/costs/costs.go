@@ -1,4 +1,4 @@
-// Package costs defines the results of make bench-cluster, and the file from which tests/scale
+// Package costs defines the results of make bench-cluster, and the file from which tests/bench/scale
 // computes the figures in the docs.
 package costs
 

@@ -1,6 +1,6 @@
 // Package results defines the data file that make bench-docs records, and selects the figures that
 // the docs show. It measures nothing and writes no pages: tests/bench does the first, and
-// tests/scale the second. It starts no goroutines.
+// tests/bench/scale the second. It starts no goroutines.
 package results
 
 import (
