@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 )
 
 // An id can also be a word or a number, so an erasure never edits a text in another user's run.

@@ -19,14 +19,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.LowerForTests()
+	testhook.LowerPasswordCost()
 	testkit.Main(m)
 }
 

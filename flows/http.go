@@ -18,8 +18,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/retryafter"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -193,11 +193,11 @@ func (s *Service) sign(r *http.Request, secret, id, body string) {
 	if secret == "" {
 		return
 	}
-	keys, ok := webhook.Keys(secret)
+	keys, ok := outbound.SigningKeys(secret)
 	if !ok { // stored by a release that accepted any text, and receivers may rely on it
 		keys = [][]byte{[]byte(secret)}
 	}
-	r.Header.Set("webhook-signature", webhook.Sign(keys, id, at, body))
+	r.Header.Set("webhook-signature", outbound.Sign(keys, id, at, body))
 }
 
 // send makes the request, and follows redirects.
@@ -249,7 +249,7 @@ func (c *httpCall) result(res *http.Response) (record, error) {
 	if !c.succeeded(res.StatusCode) { // the status counts, even if the body is incomplete
 		text := c.secrets.redact(res.Status+": "+string(bytes.ToValidUTF8(answer, []byte("?"))), 1)
 		return nil, &statusError{status: res.StatusCode,
-			retryAfter: retryafter.Parse(res.Header, c.service.Now()),
+			retryAfter: retry.After(res.Header, c.service.Now()),
 			error:      fault.New(fault.ForwardFailed, "%s returned %.240s", shownURL(c.FlowCall), text)}
 	}
 	if err != nil {

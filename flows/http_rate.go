@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/duration"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // A flow's calls are spaced evenly on each node. A run that is too early gives up its share of the
@@ -60,7 +60,7 @@ func parseRate(text string) (time.Duration, error) {
 		unit = "1" + unit
 	}
 	calls, err := strconv.Atoi(count)
-	period, errPeriod := duration.Parse(unit)
+	period, errPeriod := units.ParseDuration(unit)
 	if err != nil || errPeriod != nil || calls < 1 || period < time.Duration(calls) {
 		return 0, fault.New(fault.InvalidParameter, "option rate must be a number of calls per "+
 			"time, such as '10/s', '500/m' or '100/15m', not %q", fault.Excerpt(text, 60))

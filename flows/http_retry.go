@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -106,7 +106,7 @@ func (s *Service) checkCallUpgrade(v *Version, secrets map[string]string) error 
 	if v.Final != "" || v.Rate != "" {
 		return s.RequireUpgrade("the flow options final and rate")
 	}
-	if keys, _ := webhook.Keys(secrets[webhookSecret]); len(keys) > 1 {
+	if keys, _ := outbound.SigningKeys(secrets[webhookSecret]); len(keys) > 1 {
 		return s.RequireUpgrade("two secrets in secret_webhook")
 	}
 	return nil

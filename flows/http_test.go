@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
 )
 
 // mockAPI is a service that records its calls, and a shop whose flows may call it.
@@ -248,7 +248,7 @@ func TestCall_twoSigningSecrets(t *testing.T) {
 	a.runWhere("status = 'completed'")
 	h := a.callsTo("/")[0].Header
 	sign := func(key string) string {
-		return webhook.Sign([][]byte{[]byte(key)}, h.Get("webhook-id"), h.Get("webhook-timestamp"), "hello")
+		return outbound.Sign([][]byte{[]byte(key)}, h.Get("webhook-id"), h.Get("webhook-timestamp"), "hello")
 	}
 	if got := h.Get("webhook-signature"); got != sign("new")+" "+sign("old") {
 		t.Errorf("signed with %s", got)

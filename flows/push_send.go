@@ -18,7 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
-	"github.com/kalamdb/kalamdb-go/internal/retryafter"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
 const (
@@ -145,7 +145,7 @@ func (p *pushSender) send(ctx context.Context, to pushTarget, m pushclient.Messa
 	status, header, err := p.client.Send(limited, to.key, to.Subscription, m)
 	switch {
 	case err == nil:
-		result := resultOfStatus(status, retryafter.Parse(header, now()))
+		result := resultOfStatus(status, retry.After(header, now()))
 		p.hold(to.id, now(), result.retryAfter)
 		return result
 	case fault.Is(err, fault.PermissionDenied):

@@ -4,7 +4,7 @@ import (
 	"regexp"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/readonly"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 )
 
 // A read-only caller sees how far a run has come, but none of its values or errors; see package
@@ -14,15 +14,17 @@ import (
 // listed.
 func (r *run) hideValues() {
 	if r.Error != "" {
-		r.Error = readonly.Hidden
+		r.Error = privacy.HiddenFromReadOnly
 	}
 	for i := range r.Steps {
 		if len(r.Steps[i].Input) > 0 {
-			r.Steps[i].Input = []string{readonly.Hidden}
+			r.Steps[i].Input = []string{privacy.HiddenFromReadOnly}
 		}
 	}
 	for name, out := range r.Outputs {
-		r.Outputs[name] = out.mapped(func(cell) cell { return cellOf(value.NewText(readonly.Hidden)) })
+		r.Outputs[name] = out.mapped(func(cell) cell {
+			return cellOf(value.NewText(privacy.HiddenFromReadOnly))
+		})
 	}
 }
 
@@ -31,5 +33,5 @@ var explainedError = regexp.MustCompile(`( \(attempts: [^)]*\)|; it will retry).
 
 // withoutError returns an explanation up to its error, if it has one.
 func withoutError(explanation string) string {
-	return explainedError.ReplaceAllString(explanation, "$1; the error is "+readonly.Hidden)
+	return explainedError.ReplaceAllString(explanation, "$1; the error is "+privacy.HiddenFromReadOnly)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
 )
 
 // webhookSecret is the name of the secret that signs the calls of a flow, in place of
@@ -30,9 +29,9 @@ func (s *Service) seal(f *Flow, secrets map[string]string) error {
 			delete(kept, name)
 			continue
 		}
-		if _, ok := webhook.Keys(text); name == webhookSecret && !ok {
+		if _, ok := outbound.SigningKeys(text); name == webhookSecret && !ok {
 			return fault.New(fault.InvalidParameter, "secret_webhook is not valid base64; %s",
-				webhook.Advice)
+				outbound.SigningSecretAdvice)
 		}
 		sealed, err := s.Seal(text, f.labelOf(name))
 		if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
 )
 
 // Options configures flows and topics. The zero value is valid, and allows no HTTP
@@ -86,9 +85,9 @@ var _ flows.Flows = (*Service)(nil)
 // Open returns the value for engine.Options.Flows that enables flows and topics.
 func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 	return func(ctx context.Context, h engine.Host) (flows.Flows, error) {
-		if _, ok := webhook.Keys(o.Secret); o.Secret != "" && !ok {
+		if _, ok := outbound.SigningKeys(o.Secret); o.Secret != "" && !ok {
 			return nil, fault.New(fault.InvalidParameter,
-				"flows.Options.Secret is not valid base64; %s", webhook.Advice)
+				"flows.Options.Secret is not valid base64; %s", outbound.SigningSecretAdvice)
 		}
 		if o.PushContact != "" && !webpush.ValidContact(o.PushContact) {
 			return nil, fault.New(fault.InvalidParameter,

@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/nodeurl"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 const (
@@ -49,7 +49,7 @@ type hintCache struct {
 
 func parseNodeURLs(texts []string, server *url.URL) (urls []*url.URL, err error) {
 	for _, text := range texts {
-		u, ok := nodeurl.Parse(text)
+		u, ok := mux.ParseNodeURL(text)
 		switch {
 		case !ok:
 			return nil, fault.New(fault.InvalidParameter, "NodeURLs has an invalid URL; use ones "+
@@ -114,8 +114,8 @@ func (h *hintCache) learn(ca *call, header http.Header) {
 		return
 	}
 	_, err := strconv.ParseUint(next.node, 10, 16)
-	valid := err == nil && len(next.node) <= 5 && len(next.url) <= nodeurl.MaxLength
-	if u, ok := nodeurl.Parse(next.url); ok {
+	valid := err == nil && len(next.node) <= 5 && len(next.url) <= mux.MaxNodeURLLength
+	if u, ok := mux.ParseNodeURL(next.url); ok {
 		next.direct = h.allowed[u.String()]
 	}
 	h.mu.Lock()

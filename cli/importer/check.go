@@ -13,7 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // maxTold is how many rows that do not fit are told one by one.
@@ -88,7 +88,7 @@ func (j *job) check(ctx context.Context) error {
 	if misfits > 0 && j.SkipErrors == "" {
 		return fault.New(fault.TypeMismatch, "nothing was imported into %s because of errors "+
 			"in %d of %s; fix the errors, or skip invalid rows with --skip-errors FILE",
-			j.Table, min(misfits, j.total), plural.Count(j.total, "row"))
+			j.Table, min(misfits, j.total), units.Count(j.total, "row"))
 	}
 	j.noteSkipped()
 	return j.settle()
@@ -121,11 +121,11 @@ func (j *job) noteSkipped() {
 	}
 	if s.titles.n > 0 {
 		j.note("skipped %s above the header, starting at line %d",
-			plural.Count(s.titles.n, "line"), s.titles.first)
+			units.Count(s.titles.n, "line"), s.titles.first)
 	}
 	if s.emptyRows.n > 0 {
 		j.note("skipped %s, starting at line %d; use --keep-empty-rows to import empty rows",
-			plural.Count(s.emptyRows.n, "empty row"), s.emptyRows.first)
+			units.Count(s.emptyRows.n, "empty row"), s.emptyRows.first)
 	}
 }
 
@@ -182,7 +182,7 @@ func (j *job) shape(rec *record) error {
 	if len(rec.cells) != len(fields) {
 		return &misfit{unit: j.source.unit(), line: rec.line, why: fault.New(fault.TypeMismatch,
 			"has %s, but the header has %d; put quotes around values that contain a separator or "+
-				"a line break", plural.Count(len(rec.cells), "value"), len(fields))}
+				"a line break", units.Count(len(rec.cells), "value"), len(fields))}
 	}
 	if s, ok := j.source.(*sheet); ok && s.isHeader(rec) {
 		return &misfit{unit: j.source.unit(), line: rec.line,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // useDefault is the value of a column that the server fills.
@@ -167,7 +167,7 @@ func (c *column) fit(text string) (any, error) {
 	case value.Text:
 		if c.length > 0 && len(text) > c.length && utf8.RuneCountInString(text) > c.length {
 			return nil, fault.New(fault.ValueOutOfRange, "is longer than %s",
-				plural.Count(c.length, "character"))
+				units.Count(c.length, "character"))
 		}
 		return text, c.checkMembers(text)
 	case value.Enum:

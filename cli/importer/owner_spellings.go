@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // In MySQL, the user_id 'Carol' usually refers to the user 'carol'. Here they are two owners, so
@@ -135,7 +135,7 @@ func (j *job) errSimilarOwners(count int) error {
 		"spelled almost like another id, and each spelling would be a separate owner; copy the "+
 		"accounts' spelling in the source, as in UPDATE %s t JOIN users u ON t.%s = u.id SET "+
 		"t.%[5]s = u.id, or pass --distinct-owners if they really are different owners",
-		j.Table, j.name, plural.Count(count, "owner"), cmp.Or(j.FromTable, "source_table"),
+		j.Table, j.name, units.Count(count, "owner"), cmp.Or(j.FromTable, "source_table"),
 		sqltext.IdentIfNeeded(j.OwnerColumn))
 }
 

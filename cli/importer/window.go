@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // A request has one INSERT for each owner, and an INSERT costs the server several times as much as
@@ -105,5 +105,5 @@ func (s rowSet) count() (n int64) {
 func (j *job) errArrivedChanged(missing rowSet) error {
 	return fault.New(fault.InvalidParameter, "%s no longer has %s that an earlier run imported; "+
 		"undo that change, or keep those rows as they are with --from %d --skip-existing",
-		j.name, plural.Count(missing.count(), "row"), j.state.Rows+1)
+		j.name, units.Count(missing.count(), "row"), j.state.Rows+1)
 }

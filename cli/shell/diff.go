@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // maxUnchangedBytes limits what a diff shows of a value that did not change.
@@ -46,7 +46,7 @@ func renderDiff(changes []client.RowChange) []byte {
 			}
 		}
 	}
-	fmt.Fprintf(&b, "(%s)\n", plural.Count(len(changes), "change"))
+	fmt.Fprintf(&b, "(%s)\n", units.Count(len(changes), "change"))
 	return b.Bytes()
 }
 

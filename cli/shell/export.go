@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // ExportName returns a name for an export of what an owner has today.
@@ -61,7 +61,7 @@ func (s *Shell) metaExport(ctx context.Context, to string) error {
 	return s.work(ctx, func(ctx context.Context) error {
 		size, err := SaveExport(ctx, s.client, client.ExportOptions{Group: s.group}, to)
 		if err == nil {
-			s.say("exported %s to %s", plural.Count(size, "byte"), Printable(to))
+			s.say("exported %s to %s", units.Count(size, "byte"), Printable(to))
 		}
 		return err
 	})

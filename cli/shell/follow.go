@@ -14,7 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // follows are the queries that \subscribe follows. Each has a goroutine that
@@ -134,7 +134,7 @@ func (f *follow) text(e client.Event) []byte {
 	}
 	switch e.Kind {
 	case client.Snapshot:
-		fmt.Fprintf(&b, "%s, %s\n", head, plural.Count(len(e.Rows), "row"))
+		fmt.Fprintf(&b, "%s, %s\n", head, units.Count(len(e.Rows), "row"))
 		if len(e.Rows) > 0 {
 			layout{width: f.s.width()}.write(&b, e.Rows[0].Schema(), e.Rows)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // Format is how rows are printed.
@@ -61,9 +61,9 @@ func render(r *client.Result, f Format, l layout) []byte {
 	case CSV, SafeCSV:
 		writeCSV(&b, r, f == SafeCSV)
 	default:
-		footer := plural.Count(len(r.Rows), "row")
+		footer := units.Count(len(r.Rows), "row")
 		if omitted := l.write(&b, r.Schema, r.Rows); omitted > 0 {
-			footer += "; " + plural.Count(omitted, "column") + ` hidden, use \x or --format json to see all`
+			footer += "; " + units.Count(omitted, "column") + ` hidden, use \x or --format json to see all`
 		}
 		fmt.Fprintf(&b, "(%s)\n", footer)
 	}
@@ -74,7 +74,7 @@ func outcome(r *client.Result) string {
 	if r.Message != "" {
 		return r.Message
 	}
-	return "OK, " + plural.Count(r.RowCount, "row") + " affected"
+	return "OK, " + units.Count(r.RowCount, "row") + " affected"
 }
 
 func writeJSON(b *bytes.Buffer, r *client.Result) {

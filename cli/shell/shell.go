@@ -20,7 +20,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // Target is a server and for whom to act there.
@@ -150,7 +150,7 @@ func (s *Shell) connect(ctx context.Context, t Target) error {
 		return nil
 	}
 	if n := s.follows.stop(); n > 0 {
-		s.say("%s ended", plural.Count(n, "subscription"))
+		s.say("%s ended", units.Count(n, "subscription"))
 	}
 	return old.Close()
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // message is what a checker reads of a message of the server.
@@ -140,7 +140,7 @@ func (c *checker) takeBatch(m message, at, steady time.Time) (ready bool) {
 	if resumed {
 		if n := len(a.snapshot); n > 0 {
 			c.tally.fault(&c.tally.faults.Duplicated, int64(n), "%s: resuming delivered %s again",
-				c.name, plural.Count(n, "row"))
+				c.name, units.Count(n, "row"))
 		}
 		return true
 	}

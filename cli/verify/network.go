@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/verifyhook"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 )
 
 // errCut is what a connection says that was broken on purpose.
@@ -26,7 +26,7 @@ type network struct {
 	left  time.Time // since when nothing was done to the connections
 }
 
-func newNetwork(hooks verifyhook.Hooks) *network {
+func newNetwork(hooks testhook.Verify) *network {
 	n := &network{conns: map[*conn]struct{}{}}
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
 	n.client = &http.Client{Transport: &http.Transport{

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // Report is the outcome.
@@ -52,21 +52,21 @@ func (r *Report) WriteTo(w io.Writer) (int64, error) {
 		fmt.Fprintf(&b, "%-16s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	rate := float64(r.Changes) / max(r.Took.Seconds(), 1e-9)
-	line("written", "%s by %s in %s (%.0f changes/s)", plural.Count(r.Changes, "change"),
-		plural.Count(r.Statements, "statement"), r.Took.Round(time.Millisecond), rate)
+	line("written", "%s by %s in %s (%.0f changes/s)", units.Count(r.Changes, "change"),
+		units.Count(r.Statements, "statement"), r.Took.Round(time.Millisecond), rate)
 	line("received", "%s (%d with appended text) on %s for %s, %s, %s; %s of %s",
-		plural.Count(r.Events, "event"), r.Appends, plural.Count(r.Sockets, "socket"),
-		plural.Count(r.Users, "user"), plural.Count(r.Snapshots, "snapshot"),
-		plural.Count(r.Resyncs, "resync"), plural.Count(r.States, "state"),
-		plural.Count(r.Users, "view"))
-	line("disruption", "%s broken, %s (seed %d)", plural.Count(r.Kills, "connection"),
-		plural.Count(r.Restarts, "restart"), r.Seed)
+		units.Count(r.Events, "event"), r.Appends, units.Count(r.Sockets, "socket"),
+		units.Count(r.Users, "user"), units.Count(r.Snapshots, "snapshot"),
+		units.Count(r.Resyncs, "resync"), units.Count(r.States, "state"),
+		units.Count(r.Users, "view"))
+	line("disruption", "%s broken, %s (seed %d)", units.Count(r.Kills, "connection"),
+		units.Count(r.Restarts, "restart"), r.Seed)
 	for _, l := range []struct {
 		name string
 		Latency
 	}{{"latency", r.Steady}, {"with disruption", r.All}} {
 		line(l.name, "p50 %s, p95 %s, p99 %s, max %s over %s", round(l.P50), round(l.P95),
-			round(l.P99), round(l.Max), plural.Count(l.Events, "event"))
+			round(l.P99), round(l.Max), units.Count(l.Events, "event"))
 	}
 	f := r.Faults
 	for _, c := range []struct {

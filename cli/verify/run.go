@@ -13,15 +13,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/verifyhook"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // run is one verification.
 type run struct {
 	o         Options
-	hooks     verifyhook.Hooks
+	hooks     testhook.Verify
 	namespace string
 	table     string
 	tally     tally
@@ -43,7 +43,7 @@ func Run(ctx context.Context, opts Options) (*Report, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
-	r := &run{o: opts, hooks: verifyhook.From(ctx),
+	r := &run{o: opts, hooks: testhook.VerifyFrom(ctx),
 		namespace: fmt.Sprintf("verify_%x", rand.Uint32())}
 	r.table = r.namespace + ".rows"
 	if _, err := opts.Client.Exec(ctx, "CREATE NAMESPACE "+r.namespace); err != nil {
@@ -318,7 +318,7 @@ func (r *run) compare(ctx context.Context) error {
 				n, first := difference(got, want)
 				t.fault(&t.faults.WrongRows, int64(n),
 					"the table of %s, query %s, differs in %s; first difference: %s",
-					u.name, queries[q].name, plural.Count(n, "row"), first)
+					u.name, queries[q].name, units.Count(n, "row"), first)
 			}
 		}
 	}

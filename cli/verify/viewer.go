@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // viewer follows the states of a client.View: each has to be the result of its
@@ -97,7 +97,7 @@ func (w *viewer) compare(s client.State) {
 		n, first := difference(got, want)
 		t.fault(&t.faults.WrongRows, int64(n),
 			"the view of %s, query %s, at %s differs in %s; first difference: %s",
-			w.user.name, w.query.name, s.Cursor, plural.Count(n, "row"), first)
+			w.user.name, w.query.name, s.Cursor, units.Count(n, "row"), first)
 	}
 }
 

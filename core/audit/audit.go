@@ -24,7 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -75,7 +75,7 @@ type Parts struct {
 // Log is the audit log.
 type Log struct {
 	Parts
-	ledgers pershard.Values[ledger]
+	ledgers routing.PerShard[ledger]
 	put     *remote.Func[Entry, struct{}]
 	newest  *remote.Func[ask, Entry]
 	erases  *remote.Func[ident.UserID, int64]

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 )
 
 // Costs of argon2id, as OWASP recommends: two passes, one thread, and the 19 MiB of passwordcost.
@@ -65,7 +65,7 @@ func (h *hasher) hashAnyLength(ctx context.Context, password string) (string, er
 	if _, err := rand.Read(salt); err != nil {
 		return "", fmt.Errorf("generate a salt: %w", err)
 	}
-	memory := passwordcost.MemoryKiB()
+	memory := testhook.PasswordMemoryKiB()
 	key := argon2.IDKey([]byte(password), salt, argonPasses, memory, argonThreads, argonKeyBytes)
 	b64 := base64.RawStdEncoding
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version,
@@ -103,7 +103,7 @@ type hashParams struct {
 // dummyHash returns parameters that take as long to check as those of a real hash.
 func dummyHash() hashParams {
 	return hashParams{
-		memory: passwordcost.MemoryKiB(), passes: argonPasses, threads: argonThreads,
+		memory: testhook.PasswordMemoryKiB(), passes: argonPasses, threads: argonThreads,
 		salt: make([]byte, saltBytes), key: make([]byte, argonKeyBytes),
 	}
 }

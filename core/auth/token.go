@@ -12,8 +12,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -175,7 +175,7 @@ func (s *Service) Verify(ctx context.Context, token string) (session.Identity, e
 }
 
 func (s *Service) firstLogin(ctx context.Context, id ident.UserID, c *claims) (*ddl.User, error) {
-	if c.Login != "" && generatedid.Is(id) {
+	if c.Login != "" && principal.IsGenerated(id) {
 		return s.awaitAccount(ctx, id)
 	}
 	u := &ddl.User{ID: id, Role: ident.RoleUser, Email: c.Email, Created: s.opts.Now().UTC()}

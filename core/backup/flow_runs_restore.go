@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
-	"github.com/kalamdb/kalamdb-go/internal/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store/row"

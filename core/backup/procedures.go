@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
@@ -44,7 +44,8 @@ func (p *procedureSet) prepare() error {
 			continue
 		}
 		if target != d.Namespace && d.AdmitsVisitors() { // the copy has links that were revoked since
-			d.Grants = slices.DeleteFunc(d.Grants, func(g string) bool { return g == visitor.Grantee })
+			d.Grants = slices.DeleteFunc(d.Grants,
+				func(g string) bool { return g == principal.VisitorGrantee })
 			closed = append(closed, d.FullName())
 		}
 		if d.Namespace = target; p.gone.at(rec.Seq)(d.By) {

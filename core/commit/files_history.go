@@ -7,8 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/filehistory"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -24,8 +24,8 @@ func (w *Writer) keepInHistory(one *writeset.Write, old []value.Value) ([]comman
 		return nil, nil
 	}
 	put, err := catalog.KeptUploads.Of(one.User).Put(
-		filehistory.Name(sum.Str(), old[t.Column(ddl.FileID)].Str(), w.Clock.Now()),
-		filehistory.Note{Sum: sum.Str(), Size: old[t.Column(ddl.FileSize)].Int(), Table: t.ID}, 0)
+		labels.FileNoteName(sum.Str(), old[t.Column(ddl.FileID)].Str(), w.Clock.Now()),
+		labels.FileNote{Sum: sum.Str(), Size: old[t.Column(ddl.FileSize)].Int(), Table: t.ID}, 0)
 	return system.Planned([]writeset.Write{put}), err
 }
 

@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -32,7 +32,7 @@ import (
 // *fault.Error has the number of the failed statement. In a cluster, statements are
 // forwarded to a node that can run them.
 func (e *Engine) Execute(ctx context.Context, id Identity, req Request, sink Sink) error {
-	if id.Caller == visitor.ID {
+	if id.Caller == principal.Visitor {
 		return e.executeForVisitor(ctx, id, req, sink)
 	}
 	if req.Attached == nil { // a form was counted as an upload

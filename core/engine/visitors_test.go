@@ -7,7 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 )
 
 // In a MySQL session, @user is also a variable.
@@ -32,7 +32,7 @@ func testClusterVisitors(t *testing.T) {
 		GRANT EXECUTE ON PROCEDURE app.vote TO visitor; GRANT EXECUTE ON PROCEDURE app.votes_of TO visitor`)
 	call := func(node ident.NodeID, procedure string, who ident.UserID, requestID string) (rows string, err error) {
 		req := engine.Request{SQL: fmt.Sprintf(`CALL app.%s USING ('{"who": "%s"}')`, procedure, who), RequestID: requestID}
-		id := engine.Identity{Caller: visitor.ID, Role: ident.RoleUser}
+		id := engine.Identity{Caller: principal.Visitor, Role: ident.RoleUser}
 		err = ns.engine(node).Execute(t.Context(), id, req, func(r *engine.Result) error {
 			table, err := r.Whole(t.Context())
 			rows = fmt.Sprint(rowsOf(engine.Table{Rows: table.Rows}))

@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/files/filelink"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -24,7 +24,7 @@ func (s *linkSigner) SignLink(env *result.Env, l result.FileLink) (string, error
 	}
 	if c := s.stepOf; c != nil && !c.procedure.Invoker {
 		link.Definer = c.procedure.By
-		if s.id.Caller == visitor.ID { // who can't run the query of a download
+		if s.id.Caller == principal.Visitor { // who can't run the query of a download
 			link.Creator.Caller = c.procedure.By
 		}
 		if g := c.caller.id.Group; string(l.Owner) == string(g) { // the column _owner of ns.*.t

@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -37,7 +37,7 @@ func (r *run) origin(planned *result.Result) (*row.Origin, error) {
 	}
 	o := &row.Origin{Author: r.id.User(), Label: r.req.Label}
 	switch {
-	case r.id.Role == ident.RoleSystem, r.id.Caller == visitor.ID:
+	case r.id.Role == ident.RoleSystem, r.id.Caller == principal.Visitor:
 		o.Author, o.Label = "", ""
 	case r.id.ExemptFromRules:
 		o.Author, o.Kind = r.id.Caller, row.ByDefiner

@@ -13,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -104,7 +104,7 @@ func (r *run) callAlone(ctx context.Context, key string, args []argument) (*Resu
 // callsInOrder reports whether the caller's writing calls run one at a time. Those for a user or
 // a group do, but a back end's own calls must not wait for each other, nor those of visitors.
 func (r *run) callsInOrder() bool {
-	return r.id.Caller != visitor.ID && (r.id.Acting() != "" || r.id.Group != "")
+	return r.id.Caller != principal.Visitor && (r.id.Acting() != "" || r.id.Group != "")
 }
 
 // queueCall makes the writing calls for one owner take turns on this node, where they would
@@ -201,7 +201,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 	if !r.x.Reader.Alone() && r.namesOwners(key) {
 		st.Text = "" // or each call would wait for the shards of all earlier calls' owners
 	}
-	needsOwn := r.id.Caller != visitor.ID || r.req.RequestID != "" // which is recorded there
+	needsOwn := r.id.Caller != principal.Visitor || r.req.RequestID != "" // which is recorded there
 	acted := len(r.acted)
 	return r.x.Reader.Read(ctx, &st, func(s *reading.State) error {
 		r.acted = r.acted[:acted]
@@ -340,7 +340,7 @@ func (r *run) invoke(
 		}
 	}
 	return &invocation{caller: r, procedure: p, id: id, member: member.Role, tx: tx,
-		own: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == visitor.ID}, nil
+		own: r.resetOwnReads(new(readset.Own)), readsHidden: r.id.Caller == principal.Visitor}, nil
 }
 
 // callerInGroup returns the acting user's membership in the request's group. It is the zero value

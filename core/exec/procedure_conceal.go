@@ -3,7 +3,7 @@ package exec
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/internal/conceal"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
@@ -34,5 +34,5 @@ func (c *invocation) concealValues(err error) error {
 	if !c.readsHidden {
 		return err
 	}
-	return conceal.Values(err, "the procedure's tables")
+	return privacy.ConcealValues(err, "the procedure's tables")
 }

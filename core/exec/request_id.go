@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -40,7 +40,7 @@ func (r *run) request() (*commit.Request, error) {
 // writer returns the user who has sent the statement, or for whom a back end has. It is "" for a
 // visitor, and for a step that has the rights of a back end's flow.
 func (r *run) writer() ident.UserID {
-	if r.id.ExemptFromRules || r.id.Caller == visitor.ID {
+	if r.id.ExemptFromRules || r.id.Caller == principal.Visitor {
 		return ""
 	}
 	return r.id.Acting()

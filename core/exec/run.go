@@ -23,9 +23,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -267,7 +267,7 @@ func (r *run) once(ctx context.Context, emit Sink) (ran bool, err error) {
 	if r.id.Role == ident.RoleMonitor && r.st.Kind != dialect.Select {
 		return false, fault.New(fault.PermissionDenied, "role %s may not run %s", r.id.Role, r.st.Kind)
 	}
-	if r.id.Caller == visitor.ID && r.st.Kind != dialect.Call {
+	if r.id.Caller == principal.Visitor && r.st.Kind != dialect.Call {
 		return false, fault.New(fault.PermissionDenied, "a visitor may not run %s; log in", r.st.Kind)
 	}
 	if err := r.x.Deny.Check(r.id.Role, r.st.Kind, r.st.Node); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -48,7 +48,7 @@ func (x *Executor) CallForWebhook(ctx context.Context, call *webhook.Call, remot
 // dba calls it. Like a visitor, the sender has no rows that a plain table name could mean.
 func (r *run) callForWebhook(ctx context.Context, emit Sink, call *webhook.Call) error {
 	defer func(id session.Identity) { r.id = id }(r.id)
-	r.id = session.Identity{Caller: visitor.ID, Role: ident.RoleDBA}
+	r.id = session.Identity{Caller: principal.Visitor, Role: ident.RoleDBA}
 	r.forwardable = false // it uses the shards of other nodes instead
 	args := []argument{{Value: call.Body}}
 	res, err := r.callAlone(ctx, procedure.Key(call.Namespace, call.Name), args)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/filehistory"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -17,7 +17,7 @@ func (f *Files) CachedThumbnailBytes() int { return f.thumbnails.CachedBytes() }
 func (f *Files) DropHistoryNotes(ctx context.Context, owner ident.UserID) error {
 	s, notes := f.shard(owner), catalog.KeptUploads.Of(owner)
 	return f.eachOf(s, notes, func(doc *catalog.Document) error {
-		if !strings.HasPrefix(doc.Name, filehistory.Prefix) {
+		if !strings.HasPrefix(doc.Name, labels.FileNotePrefix) {
 			return nil
 		}
 		return f.On(s).Write(ctx, notes.Delete(doc.Name, doc.Seq))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/filehistory"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -15,7 +15,7 @@ import (
 
 // historyOf returns the table whose history still has the version that a note is about, or nil.
 // It depends on the table's present HISTORY, so a shorter one frees contents at the next sweep.
-func (f *Files) historyOf(v *store.View, owner ident.UserID, n *filehistory.Note, seq clock.Seq) (
+func (f *Files) historyOf(v *store.View, owner ident.UserID, n *labels.FileNote, seq clock.Seq) (
 	*ddl.Table, error,
 ) {
 	t, ok := f.Catalog.Snapshot().TableByID(n.Table)
@@ -36,15 +36,15 @@ func (f *Files) historyOf(v *store.View, owner ident.UserID, n *filehistory.Note
 // eachInHistory calls visit with the unexpired notes about an owner's content, or about all of them
 // if sum is "". It stops when visit returns false.
 func (f *Files) eachInHistory(ctx context.Context, v *store.View, owner ident.UserID, sum string,
-	visit func(*ddl.Table, *filehistory.Note) bool,
+	visit func(*ddl.Table, *labels.FileNote) bool,
 ) error {
-	lo, hi := filehistory.Prefix, filehistory.Prefix+"~"
+	lo, hi := labels.FileNotePrefix, labels.FileNotePrefix+"~"
 	if sum != "" {
-		lo, hi = filehistory.Names(sum)
+		lo, hi = labels.FileNoteNames(sum)
 	}
 	err := catalog.KeptUploads.On(v.Layout().Of(owner)).Of(owner).Between(f.DB, v, lo, hi, false,
 		func(_ string, seq clock.Seq, decode func(any) error) error {
-			var n filehistory.Note
+			var n labels.FileNote
 			if err := decode(&n); err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func (f *Files) usedInHistory(ctx context.Context, owner ident.UserID, sum strin
 ) {
 	v := f.DB.View()
 	defer v.Release()
-	err = f.eachInHistory(ctx, v, owner, sum, func(t *ddl.Table, _ *filehistory.Note) bool {
+	err = f.eachInHistory(ctx, v, owner, sum, func(t *ddl.Table, _ *labels.FileNote) bool {
 		found = t.FullName()
 		return false
 	})

@@ -11,8 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
-	"github.com/kalamdb/kalamdb-go/core/internal/filehistory"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -85,7 +85,7 @@ func (f *Files) usageHere(
 			return err
 		}
 	}
-	err = f.eachInHistory(ctx, v, owner, "", func(t *ddl.Table, n *filehistory.Note) bool {
+	err = f.eachInHistory(ctx, v, owner, "", func(t *ddl.Table, n *labels.FileNote) bool {
 		if !counted[n.Sum] {
 			counted[n.Sum] = true
 			usage.Tables[t.ID] += n.Size

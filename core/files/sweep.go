@@ -13,11 +13,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/exec"
-	"github.com/kalamdb/kalamdb-go/core/internal/filehistory"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -65,7 +65,7 @@ func (f *Files) Sweep(ctx context.Context) error {
 	return failed
 }
 
-// note is an entry of catalog.KeptUploads: a draft, a commit.Loose or an expired filehistory.Note.
+// note is an entry of catalog.KeptUploads: a draft, a commit.Loose or an expired labels.FileNote.
 type note struct {
 	owner ident.UserID
 	name  string
@@ -107,8 +107,8 @@ func (f *Files) due(s ident.ShardID) (list []note, err error) {
 			n := note{owner: owner, name: name, seq: seq}
 			var err error
 			switch {
-			case strings.HasPrefix(name, filehistory.Prefix):
-				var past filehistory.Note
+			case strings.HasPrefix(name, labels.FileNotePrefix):
+				var past labels.FileNote
 				if err := decode(&past); err != nil {
 					return err
 				}
@@ -141,7 +141,7 @@ func (f *Files) sweep(ctx context.Context, s ident.ShardID, n *note) error {
 	switch {
 	case n.Sum != "":
 		err := f.loosen(ctx, s, n.owner, n.Sum)
-		if err == nil && strings.HasPrefix(n.name, filehistory.Prefix) {
+		if err == nil && strings.HasPrefix(n.name, labels.FileNotePrefix) {
 			err = f.freed(n.owner)
 		}
 		if err != nil {

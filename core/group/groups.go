@@ -5,10 +5,10 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/internal/turns"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -40,8 +40,8 @@ type Groups struct {
 	// successions promote members in groups whose admins were dropped.
 	successions *remote.Func[[]ident.GroupID, struct{}]
 
-	turns turns.ByKey // of groups, where they are changed
-	ids   turns.ByKey // that accounts and groups are about to take
+	turns fair.KeyedMutex // of groups, where they are changed
+	ids   fair.KeyedMutex // that accounts and groups are about to take
 }
 
 // New returns Groups, which other nodes may ask, too.

@@ -9,8 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/cascade"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -214,8 +214,8 @@ func (o ownerScope) bypass(t *ddl.Table) string {
 // cascade returns a warning if a foreign key's action makes a write that the grantees lack.
 func (o ownerScope) cascade(c *catalog.Snapshot, t *ddl.Table) (way string) {
 	for _, g := range o.grantees {
-		way = cmp.Or(way, cascade.Bypass(c, t, g, ddl.DeletePrivilege),
-			cascade.Bypass(c, t, g, ddl.UpdatePrivilege))
+		way = cmp.Or(way, schemacheck.CascadeBypass(c, t, g, ddl.DeletePrivilege),
+			schemacheck.CascadeBypass(c, t, g, ddl.UpdatePrivilege))
 	}
 	return way
 }

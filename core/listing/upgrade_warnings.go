@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/storedsql"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -66,7 +66,7 @@ func (r *Rows) appendPipesWarnings(
 	bind := func(ns ident.NamespaceID, sql string) dependant.Binding {
 		return engine.BindStored(ctx, tables, ns, sql)
 	}
-	parts, err := storedsql.Bind(ctx, r.DB, r.by.ID, tables, r.Flows(), bind)
+	parts, err := schemacheck.BindStoredSQL(ctx, r.DB, r.by.ID, tables, r.Flows(), bind)
 	for _, p := range parts {
 		kind, name, _ := strings.Cut(p.Object, " ")
 		listed := func(row []value.Value) bool { return row[0].Str() == kind && row[1].Str() == name }

@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 

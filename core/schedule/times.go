@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/duration"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // Times are the times at which something is due: a cron expression in a time zone, or an
@@ -53,7 +53,7 @@ var leapYear = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 func Parse(text string) (Times, error) {
 	fields := strings.Fields(text)
 	if len(fields) == 2 && fields[0] == "@every" {
-		d, err := duration.Parse(fields[1])
+		d, err := units.ParseDuration(fields[1])
 		if err != nil || d < time.Second {
 			return Times{}, fault.New(fault.InvalidParameter,
 				"%q is not an interval of at least one second; use an interval such as @every 10m",

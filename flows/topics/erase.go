@@ -12,9 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// Redactor is how ERASE USER reaches topics; see core/internal/owners/ownerdata. The function it returns
-// removes the messages and dead letters about the user's rows, and replaces the user as the author
-// in those about rows of groups. A removed message keeps its offset.
+// Redactor is how ERASE USER reaches topics; see core/internal/owners/ownerdata. The function it
+// returns removes the messages and dead letters about the user's rows, and replaces the user as the
+// author in those about rows of groups. A removed message keeps its offset.
 func (s *Service) Redactor(_ context.Context, _ ident.ShardID, user ident.UserID, alias string) (
 	func(*catalog.Kept, *catalog.Document) (bool, error), error,
 ) {

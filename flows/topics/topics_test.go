@@ -11,13 +11,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/flows"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.LowerForTests()
+	testhook.LowerPasswordCost()
 	testkit.Main(m)
 }
 

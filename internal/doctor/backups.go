@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 func backups(ctx context.Context, s *Server) (found []Finding, err error) {
@@ -41,7 +41,7 @@ func backups(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if failed > 0 && (last == nil || last[2] == "" || isTrue(last[2])) {
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("%s failed the trial restore.", plural.Count(failed, "backup")),
+			What: fmt.Sprintf("%s failed the trial restore.", units.Count(failed, "backup")),
 			Do:   "See docs/operate/monitoring.md#kalamdbbackupdamaged.",
 			SQL:  "SELECT id, storage, path, trial FROM system.backups WHERE NOT restorable"})
 	}
@@ -100,7 +100,7 @@ func backupEncryption(ctx context.Context, s *Server) ([]Finding, error) {
 	}
 	return []Finding{{Urgency: Soon,
 		What: fmt.Sprintf("Password hashes and second-factor keys can be read in %s.",
-			plural.Count(n, "unencrypted backup")),
+			units.Count(n, "unencrypted backup")),
 		Do: "Set backup.key, back up to a new path, and then drop the unencrypted backups. " +
 			"See docs/operate/secrets.md."}}, nil
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // checks are done in this order. Of two findings that are as urgent the earlier one comes first.
@@ -61,7 +61,7 @@ func damage(ctx context.Context, s *Server) (found []Finding, err error) {
 		_, code, _ := strings.Cut(r[0], ".")
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("%s failed with %s since the server started.",
-				plural.Count(number(r[1]), "statement"), code),
+				units.Count(number(r[1]), "statement"), code),
 			Do: "The server's log has the details. See docs/operate/monitoring.md#kalamdbfaults."})
 	}
 	return found, err
@@ -117,12 +117,12 @@ func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	if n := number(rows[0][0]); n > 0 {
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("Statements fail on %s without a leader.", plural.Count(n, "shard")),
+			What: fmt.Sprintf("Statements fail on %s without a leader.", units.Count(n, "shard")),
 			Do:   "See docs/operate/monitoring.md#kalamdbnoleader."})
 	}
 	if n := number(rows[0][1]); n > 0 {
 		found = append(found, Finding{Urgency: Hint,
-			What: fmt.Sprintf("The cluster is moving %s between nodes.", plural.Count(n, "shard")),
+			What: fmt.Sprintf("The cluster is moving %s between nodes.", units.Count(n, "shard")),
 			Do:   "Don't stop a node until every shard is ready:",
 			SQL:  "SELECT shard, state FROM system.shards WHERE state <> 'ready'"})
 	}
@@ -199,7 +199,7 @@ func jobs(ctx context.Context, s *Server) (found []Finding, err error) {
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("%s failed in the last 24 hours, for example with %s",
-				plural.Count(number(r[1]), r[0]+" job"), r[2]),
+				units.Count(number(r[1]), r[0]+" job"), r[2]),
 			Do: "See docs/operate/monitoring.md#kalamdbjobsfail."})
 	}
 	return found, err
@@ -295,7 +295,7 @@ func mail(ctx context.Context, s *Server) ([]Finding, error) {
 		return nil, err
 	}
 	return []Finding{{Urgency: Soon,
-		What: fmt.Sprintf("The server has given up on %s since it started.", plural.Count(lost, "mail")),
+		What: fmt.Sprintf("The server has given up on %s since it started.", units.Count(lost, "mail")),
 		Do:   "The server's log has the reasons. See docs/operate/monitoring.md#kalamdbmaillost."}}, nil
 }
 
@@ -315,7 +315,7 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 		f := Finding{Urgency: Hint, Do: "See docs/operate/monitoring.md#a-slow-statement."}
 		timeouts := ""
 		if n := number(r[6]); n > 0 {
-			f.Urgency, timeouts = Soon, " and timed out "+plural.Count(n, "time")
+			f.Urgency, timeouts = Soon, " and timed out "+units.Count(n, "time")
 		}
 		sender := r[8]
 		for _, part := range [][2]string{{" from ", r[9]}, {" for ", r[3]}, {" in ", r[4]}} {
@@ -324,7 +324,7 @@ func slow(ctx context.Context, s *Server) (found []Finding, err error) {
 			}
 		}
 		f.What = fmt.Sprintf("A statement was slow %s%s in the last 24 hours "+
-			"(up to %s ms, last at %s UTC, sent by %s): %s", plural.Count(number(r[1]), "time"), timeouts,
+			"(up to %s ms, last at %s UTC, sent by %s): %s", units.Count(number(r[1]), "time"), timeouts,
 			r[2], r[5], sender, string(text))
 		if r[7] == "SELECT" { // nothing else can be explained
 			command, err := explainCommand(ctx, s, r[8], r[3], r[4])

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // storedFiles reports missing copies of segments, uploads and exports.
@@ -28,13 +28,13 @@ func storedFiles(ctx context.Context, s *Server) (found []Finding, err error) {
 		}
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Shard %s has no intact copy of %s of %s.",
-				r[0], plural.Count(number(r[2]), "file"), r[3]),
+				r[0], units.Count(number(r[2]), "file"), r[3]),
 			Do:  "See docs/operate/monitoring.md#kalamdbfileslost. To look for them in the backups:",
 			SQL: runScrub})
 	}
 	if missing > 0 {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("The replicas lack %s.", plural.Count(missing, "file")),
+			What: fmt.Sprintf("The replicas lack %s.", units.Count(missing, "file")),
 			Do: "Keep all nodes and their disks until the files are copied. " +
 				"See docs/operate/monitoring.md#kalamdbfilesmissing.",
 			SQL: "SELECT node, missing_files FROM system.nodes"})

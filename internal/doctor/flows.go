@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 func flows(ctx context.Context, s *Server) (found []Finding, err error) {
@@ -27,7 +27,7 @@ func flows(ctx context.Context, s *Server) (found []Finding, err error) {
 	}
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
-			What: fmt.Sprintf("Flow %s gave up on %s.", r[0], plural.Count(number(r[1]), "run")),
+			What: fmt.Sprintf("Flow %s gave up on %s.", r[0], units.Count(number(r[1]), "run")),
 			Do: "system.flow_dead_letters has the errors. Fix the cause, then retry each run, " +
 				"or all at once as in docs/background/runs.md:",
 			SQL: "RETRY FLOW RUN " + literal(r[2])})
@@ -37,7 +37,7 @@ func flows(ctx context.Context, s *Server) (found []Finding, err error) {
 	for _, r := range rows {
 		found = append(found, Finding{Urgency: Soon,
 			What: fmt.Sprintf("Consumer group %s gave up on %s from topic %s.", r[1],
-				plural.Count(number(r[2]), "message"), r[0]),
+				units.Count(number(r[2]), "message"), r[0]),
 			Do:  "See system.topic_dead_letters. Fix the consumer, then retry:",
 			SQL: "RETRY TOPIC " + r[0] + " GROUP " + literal(r[1])})
 	}

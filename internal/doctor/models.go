@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // models reports the models that can't be called, and the embedding columns that are not filled.
@@ -35,7 +35,7 @@ func models(ctx context.Context, s *Server) (found []Finding, err error) {
 	if refused > 0 {
 		found = append(found, Finding{Urgency: Hint,
 			What: fmt.Sprintf("%s got no vector since the server started, so searches by meaning "+
-				"miss those rows.", plural.Count(refused, "text")),
+				"miss those rows.", units.Count(refused, "text")),
 			Do: "The server's log has the reasons. Embed only the start of long texts, as in " +
 				"docs/data/embedding-columns.md."})
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // zones checks that the cluster and each of its shards would survive the loss of a zone.
@@ -31,7 +31,7 @@ func zones(ctx context.Context, s *Server) (found []Finding, err error) {
 		return nil, errNotApplicable
 	case without > 0:
 		return []Finding{{Urgency: Soon,
-			What: fmt.Sprintf("The zone of %s is not set.", plural.Count(without, "node")),
+			What: fmt.Sprintf("The zone of %s is not set.", units.Count(without, "node")),
 			Do:   "Set cluster.zone on every node. See docs/operate/cluster.md#zones."}}, nil
 	}
 	for _, zone := range slices.Sorted(maps.Keys(sizes)) {
@@ -57,7 +57,7 @@ func zones(ctx context.Context, s *Server) (found []Finding, err error) {
 	if crowded > 0 {
 		found = append(found, Finding{Urgency: Soon, SQL: "CLUSTER REBALANCE",
 			What: fmt.Sprintf("Replicas of %s share a zone, although another zone has none.",
-				plural.Count(crowded, "shard")),
+				units.Count(crowded, "shard")),
 			Do: "Start the nodes that are down, finish any rolling upgrade, then move the replicas:"})
 	}
 	return found, err

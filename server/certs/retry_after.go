@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/internal/retryafter"
 )
 
 // The authority's Retry-After header (RFC 8555, sections 6.6 and 7.5.1) is applied in the
@@ -38,7 +37,7 @@ func keyOf(r *http.Request) requestKey {
 // postpone records a response's Retry-After header, and hides it from the library.
 func (a *authority) postpone(key requestKey, res *http.Response) {
 	now := time.Now()
-	delay := retryafter.Parse(res.Header, now)
+	delay := retry.After(res.Header, now)
 	res.Header.Del("Retry-After")
 	if res.StatusCode < http.StatusBadRequest {
 		delay = min(delay, maxRequestDelay)

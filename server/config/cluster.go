@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
-	"github.com/kalamdb/kalamdb-go/internal/nodeurl"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 // Cluster is the place of this server among several.
@@ -139,7 +139,7 @@ func (l *Loaded) validateCluster() error {
 			files++
 		}
 	}
-	_, validURL := nodeurl.Parse(c.AdvertiseURL)
+	_, validURL := mux.ParseNodeURL(c.AdvertiseURL)
 	err := l.refuse([]check{
 		{c.AdvertiseURL != "" && !validURL,
 			"cluster.advertise_url is not valid; use a URL such as https://db1.example.com, of at " +

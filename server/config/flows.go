@@ -1,6 +1,6 @@
 package config
 
-import "github.com/kalamdb/kalamdb-go/internal/webhook"
+import "github.com/kalamdb/kalamdb-go/internal/outbound"
 
 // Flows is about the calls that flows make.
 type Flows struct {
@@ -12,7 +12,7 @@ type Flows struct {
 }
 
 func (f *Flows) secretDecodes() bool {
-	_, ok := webhook.Keys(f.Secret)
+	_, ok := outbound.SigningKeys(f.Secret)
 	return ok
 }
 

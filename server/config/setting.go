@@ -9,7 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
-	"github.com/kalamdb/kalamdb-go/internal/duration"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // Setting is one row of the table: everything that is known of a key before a
@@ -135,7 +135,7 @@ func (s Setting) set(c *Config, text string) error {
 		*p = n
 		return s.checkRange(int64(n), func(n int64) string { return strconv.FormatInt(n, 10) })
 	case *time.Duration:
-		d, err := duration.Parse(text)
+		d, err := units.ParseDuration(text)
 		if err != nil {
 			return fmt.Errorf("%q is not a duration such as 5s or 10m", text)
 		}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
-	"github.com/kalamdb/kalamdb-go/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 )
 
@@ -81,7 +81,8 @@ func (l *Loaded) validate(in Input) error {
 			"flows.secret is shorter than 16 bytes; use whsec_ followed by 32 random bytes in " +
 				"base64, or leave it empty"},
 		{c.Flows.Secret != "" && !c.Flows.secretDecodes(),
-			"flows.secret is not valid base64; " + webhook.Advice + ", or keep the present key " +
+			"flows.secret is not valid base64; " + outbound.SigningSecretAdvice +
+				", or keep the present key " +
 				"by encoding its text in base64"},
 		{c.Flows.PushContact != "" && !webpush.ValidContact(c.Flows.PushContact),
 			"flows.push_contact is not valid; " + webpush.ContactAdvice},

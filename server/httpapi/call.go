@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
@@ -39,18 +39,18 @@ func (a *API) call(x *exchange) error {
 	}
 	enc.Charge(x.Memory, payerOf(id))
 	ctx, execute := x.r.Context(), x.execute
-	if id.Caller == visitor.ID { // who has no shard, and isn't told the addresses of nodes
+	if id.Caller == principal.Visitor { // who has no shard, and isn't told the addresses of nodes
 		execute = x.Engine.Execute
 	}
 	err = execute(ctx, id, req, func(res *engine.Result) error { return enc.Add(ctx, res) })
 	status, took := http.StatusOK, a.took(x.start)
-	if id.Caller == visitor.ID { // it would show whether a procedure or a user exists
+	if id.Caller == principal.Visitor { // it would show whether a procedure or a user exists
 		took = reply.NoTook
 	}
 	if err != nil {
 		a.logFailure(x.w, x.r, err)
-		if id.Caller == visitor.ID {
-			err = visitor.Conceal(err, strings.TrimPrefix(x.r.URL.Path, pathCall))
+		if id.Caller == principal.Visitor {
+			err = principal.ConcealFromVisitor(err, strings.TrimPrefix(x.r.URL.Path, pathCall))
 		}
 		status = statusOf(x.w, err)
 	}
@@ -64,7 +64,7 @@ func (a *API) call(x *exchange) error {
 func (a *API) readCall(x *exchange) (id session.Identity, req engine.Request, err error) {
 	limit := a.opts.MaxBodyBytes
 	if x.isFromVisitor() {
-		id, limit = session.Identity{Caller: visitor.ID, Role: ident.RoleUser}, maxVisitorBytes
+		id, limit = session.Identity{Caller: principal.Visitor, Role: ident.RoleUser}, maxVisitorBytes
 		x.claim = fair.Claim{User: id.Caller, Role: id.Role} // the connection counts for its address
 	} else {
 		if id, err = x.Callers.Identify(x.r); err != nil {
@@ -93,7 +93,8 @@ func (a *API) readCall(x *exchange) (id session.Identity, req engine.Request, er
 		req.Params = []value.Value{value.NewText(string(body))}
 		return wire.CheckText(body)
 	})
-	if id.Caller == visitor.ID && limit < a.opts.MaxBodyBytes && fault.Is(err, fault.PayloadTooLarge) {
+	if id.Caller == principal.Visitor && limit < a.opts.MaxBodyBytes &&
+		fault.Is(err, fault.PayloadTooLarge) {
 		err = fault.New(fault.PayloadTooLarge, "the arguments are larger than %d bytes, the limit "+
 			"for visitors; send less, or log in", limit)
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.LowerForTests()
+	testhook.LowerPasswordCost()
 	testkit.Main(m)
 }
 

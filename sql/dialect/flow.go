@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/duration"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
@@ -231,7 +231,7 @@ func (p *parser) duration() (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	d, err := duration.Parse(s)
+	d, err := units.ParseDuration(s)
 	if err != nil || d <= 0 {
 		return 0, p.at(at, fault.New(fault.InvalidParameter,
 			"%q is not a valid duration; use a positive value such as '30s', '10m', '24h' or '7d'",
@@ -268,7 +268,7 @@ func (p *parser) flowOptions(o *ast.FlowOptions) (cron *string, err error) {
 			return &n, nil
 		}
 		length := func() (*time.Duration, error) {
-			d, err := duration.Parse(value)
+			d, err := units.ParseDuration(value)
 			if err != nil || d < 0 {
 				return nil, fault.New(fault.InvalidParameter,
 					"option %s must be a duration, such as '30s'", g.name)

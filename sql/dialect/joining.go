@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/invitetoken"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -94,7 +94,7 @@ func (p *parser) dropInvite() (Kind, Node, error) {
 		return 0, nil, err
 	}
 	return p.complete(DropInvite,
-		&ast.DropInvite{Token: token, Group: invitetoken.Group(token), IfExists: ifExists})
+		&ast.DropInvite{Token: token, Group: principal.InvitationGroup(token), IfExists: ifExists})
 }
 
 // joinGroup reads JOIN GROUP 'id' and JOIN GROUP BY INVITE 'token'.
@@ -108,7 +108,7 @@ func (p *parser) joinGroup() (Kind, Node, error) {
 			return 0, nil, err
 		}
 		return p.complete(JoinByInvite,
-			&ast.JoinByInvite{Token: token, Group: invitetoken.Group(token)})
+			&ast.JoinByInvite{Token: token, Group: principal.InvitationGroup(token)})
 	}
 	id, err := p.groupID()
 	if err != nil {

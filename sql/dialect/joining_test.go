@@ -8,13 +8,13 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/invitetoken"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
 func TestParse_joining(t *testing.T) {
-	token := invitetoken.New("g")
+	token := principal.NewInvitationToken("g")
 	for sql, want := range map[string]dialect.Node{
 		"create invite for group g": &ast.CreateInvite{Group: "g", Role: ident.Writer},
 		"CREATE INVITE FOR GROUP 'g' ROLE reader WITH (expires = '2d', uses = '1', user = 'ben')": &ast.CreateInvite{

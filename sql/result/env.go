@@ -11,9 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
@@ -145,8 +145,8 @@ type SystemRows interface {
 // ActingUser returns whom `.user.` means in a name, or USER_REQUIRED.
 func (env *Env) ActingUser() (ident.UserID, error) {
 	switch {
-	case env.Caller == visitor.ID:
-		return "", visitor.ErrNoRows
+	case env.Caller == principal.Visitor:
+		return "", principal.ErrVisitorHasNoRows
 	case env.User != "":
 		return env.User, nil
 	case env.Role == ident.RoleUser && env.Caller != "":
@@ -159,7 +159,7 @@ func (env *Env) ActingUser() (ident.UserID, error) {
 
 // CurrentUser returns who is acted for, else the caller.
 func (env *Env) CurrentUser() (ident.UserID, error) {
-	if env.User == "" && env.Caller != "" && env.Caller != visitor.ID {
+	if env.User == "" && env.Caller != "" && env.Caller != principal.Visitor {
 		return env.Caller, nil
 	}
 	return env.ActingUser()
@@ -272,7 +272,7 @@ func (env *Env) Generate(f ddl.Func) (value.Value, error) {
 	case ddl.FuncNow:
 		return value.NewTimestamp(env.Now), nil
 	case ddl.FuncCurrentUserID:
-		if env.Caller == visitor.ID {
+		if env.Caller == principal.Visitor {
 			return value.NullValue, nil
 		}
 		u, err := env.CurrentUser()

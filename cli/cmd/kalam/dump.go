@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/dump"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // dumpCommand returns the command that writes a namespace as SQL. started is set once its command
@@ -41,8 +41,8 @@ func dumpCommand(started *bool) *cobra.Command {
 			o.Namespace = args[0]
 			report, err := dumpTo(ctx, out, o)
 			if err == nil {
-				fmt.Fprintf(os.Stderr, "dumped %s of %s\n", plural.Count(report.Rows, "row"),
-					plural.Count(report.Tables, "table"))
+				fmt.Fprintf(os.Stderr, "dumped %s of %s\n", units.Count(report.Rows, "row"),
+					units.Count(report.Tables, "table"))
 			}
 			return err
 		},

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // exportCommand returns the command that takes all that a user has out of a server. started is set
@@ -141,7 +141,7 @@ func (f *flags) export(ctx context.Context, of, to string, force bool) (err erro
 	}
 	size, err := shell.SaveExport(ctx, c, o, to)
 	if err == nil {
-		fmt.Fprintf(os.Stderr, "exported %s to %s\n", plural.Count(size, "byte"), to)
+		fmt.Fprintf(os.Stderr, "exported %s to %s\n", units.Count(size, "byte"), to)
 	}
 	return err
 }

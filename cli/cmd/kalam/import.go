@@ -18,7 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/importer"
 	"github.com/kalamdb/kalamdb-go/cli/importer/chats"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // importsFolder is the folder of the home in which unfinished imports are noted.
@@ -278,14 +278,14 @@ func (i *importFlags) tell(out io.Writer, r importer.Report, err error) {
 	if r.Earlier > 0 {
 		fmt.Fprintf(out, "resumed after row %d, where an earlier run stopped\n", r.Earlier)
 	}
-	fmt.Fprintf(out, "%s imported into %s in %.1f s\n", plural.Count(r.Rows, "row"), i.o.Table,
+	fmt.Fprintf(out, "%s imported into %s in %.1f s\n", units.Count(r.Rows, "row"), i.o.Table,
 		r.Took.Seconds())
 	if r.Existing > 0 {
 		fmt.Fprintf(out, "%s skipped because the key is already in the table\n",
-			plural.Count(r.Existing, "row"))
+			units.Count(r.Existing, "row"))
 	}
 	if r.Left > 0 {
-		fmt.Fprintf(out, "%s skipped and written to %s\n", plural.Count(r.Left, "row"), i.o.SkipErrors)
+		fmt.Fprintf(out, "%s skipped and written to %s\n", units.Count(r.Left, "row"), i.o.SkipErrors)
 	}
 	if err != nil && i.o.State != "" {
 		fmt.Fprintln(out, "run the same command again to resume the import")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // migrationsDir is the folder of a project that holds its migrations.
@@ -122,7 +122,7 @@ func (f *migrateFlags) apply(
 	if f.dryRun {
 		n, err := m.DryRun(ctx, files)
 		if err == nil {
-			_, err = fmt.Printf("nothing was changed; %s pending\n", plural.Count(n, "migration"))
+			_, err = fmt.Printf("nothing was changed; %s pending\n", units.Count(n, "migration"))
 		}
 		return err
 	}
@@ -134,7 +134,7 @@ func (f *migrateFlags) apply(
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Printf("the database is up to date; %s applied\n", plural.Count(n, "migration"))
+	_, err = fmt.Printf("the database is up to date; %s applied\n", units.Count(n, "migration"))
 	return err
 }
 

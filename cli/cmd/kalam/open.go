@@ -27,7 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // openCommand returns the command that looks into an export. started is set once its command line
@@ -156,7 +156,7 @@ func (f *flags) open(ctx context.Context, name, folder string) (err error) {
 	}
 	if len(f.commands) == 0 {
 		fmt.Fprintf(os.Stderr, "%s has %s exported for %s; run SHOW TABLES for a list\n", name,
-			plural.Count(len(e.allTables()), "table"), e.Owner)
+			units.Count(len(e.allTables()), "table"), e.Owner)
 	}
 	return f.start(ctx)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/importer"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // progressBar is a line of a terminal that says how far an import is.
@@ -26,7 +26,7 @@ func (p *progressBar) show(s importer.Stage) {
 	}
 	p.last = now
 	if !s.Sending {
-		fmt.Fprintf(p.out, "\r\x1b[Kchecked %s", plural.Count(s.Rows, "row"))
+		fmt.Fprintf(p.out, "\r\x1b[Kchecked %s", units.Count(s.Rows, "row"))
 		return
 	}
 	part := float64(s.Rows) / float64(max(1, s.Total))
@@ -37,7 +37,7 @@ func (p *progressBar) show(s importer.Stage) {
 		size = fmt.Sprintf(", %.1f of %.1f MB", part*float64(s.Bytes)/1e6, float64(s.Bytes)/1e6)
 	}
 	fmt.Fprintf(p.out, "\r\x1b[K%d of %s%s, %.0f rows/s, %v left",
-		s.Rows, plural.Count(s.Total, "row"), size, rate, left.Round(time.Second))
+		s.Rows, units.Count(s.Total, "row"), size, rate, left.Round(time.Second))
 }
 
 // clear removes the line.

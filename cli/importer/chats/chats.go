@@ -21,7 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/importer"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // The services whose exports are read.
@@ -162,14 +162,14 @@ const liveGroups = 1000
 
 // Tell writes what an import did in a few lines.
 func (r *Report) Tell(out io.Writer, table string) {
-	fmt.Fprintf(out, "%s of %s imported into %s in %.1f s\n", plural.Count(r.Messages, "message"),
-		plural.Count(r.Rooms, "conversation"), table, r.Took.Seconds())
+	fmt.Fprintf(out, "%s of %s imported into %s in %.1f s\n", units.Count(r.Messages, "message"),
+		units.Count(r.Rooms, "conversation"), table, r.Took.Seconds())
 	if r.There > 0 {
-		fmt.Fprintf(out, "skipped %s that the table already has\n", plural.Count(r.There, "message"))
+		fmt.Fprintf(out, "skipped %s that the table already has\n", units.Count(r.There, "message"))
 	}
 	if r.Differ > 0 {
 		fmt.Fprintf(out, "not updated: %s with a different text in this export; importing again "+
-			"only adds new messages\n", plural.Count(r.Differ, "message"))
+			"only adds new messages\n", units.Count(r.Differ, "message"))
 	}
 	if r.Rooms > liveGroups {
 		fmt.Fprintf(out, "a live query over all groups covers at most %d of them, unless the "+

@@ -7,7 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -110,7 +110,7 @@ type storedProcedure struct {
 }
 
 func procedureNeeds(p *storedProcedure) command.Version {
-	if p.CommitOnReturn || slices.Contains(p.Grants, visitor.Grantee) ||
+	if p.CommitOnReturn || slices.Contains(p.Grants, principal.VisitorGrantee) ||
 		procedureSQLOf04(p.Text) != "" {
 		return command.Release04
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
-	"github.com/kalamdb/kalamdb-go/core/internal/storedsql"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
@@ -90,7 +90,7 @@ func (s *Schema) bindDependants(
 	if s.Rewriter != nil {
 		flows = s.Rewriter.Followers()
 	}
-	parts, err := storedsql.Bind(ctx, s.Tables.DB, id, tables, flows, bind)
+	parts, err := schemacheck.BindStoredSQL(ctx, s.Tables.DB, id, tables, flows, bind)
 	if bound.parts = append(bound.parts, parts...); err != nil {
 		return bound, err
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/core/internal/cascade"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
@@ -148,7 +148,7 @@ func otherPrivilegeWarnings(t *ddl.Table, revoke *ddl.SetGrants) (warnings []str
 func cascadeWarnings(c *catalog.Snapshot, t *ddl.Table, revoke *ddl.SetGrants) (warnings []string) {
 	for _, g := range revoke.Grantees {
 		for _, p := range revoke.Privileges {
-			if way := cascade.Bypass(c, t, g, p.Privilege); way != "" {
+			if way := schemacheck.CascadeBypass(c, t, g, p.Privilege); way != "" {
 				warnings = append(warnings, cascadeWarning(t, way))
 			}
 		}
@@ -161,7 +161,8 @@ func cascadeWarnings(c *catalog.Snapshot, t *ddl.Table, revoke *ddl.SetGrants) (
 func newCascadeWarnings(c *catalog.Snapshot, t, next *ddl.Table) (warnings []string) {
 	for _, g := range ddl.Grantees() {
 		for _, p := range []ddl.Privilege{ddl.UpdatePrivilege, ddl.DeletePrivilege} {
-			if way := cascade.Bypass(c, next, g, p); way != "" && cascade.Bypass(c, t, g, p) == "" {
+			way := schemacheck.CascadeBypass(c, next, g, p)
+			if way != "" && schemacheck.CascadeBypass(c, t, g, p) == "" {
 				warnings = append(warnings, cascadeWarning(next, way))
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/internal/retryafter"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
 const (
@@ -94,7 +94,7 @@ func parseErrorDetail(data []byte) (d errorDetail) {
 func responseError(res *http.Response, body []byte) *Error {
 	e := parseErrorDetail(body).classify(res.StatusCode)
 	e.Status, e.Message = res.StatusCode, cmp.Or(e.Message, http.StatusText(res.StatusCode))
-	e.RetryAfter = cmp.Or(retryafter.Parse(res.Header, time.Now()), e.RetryAfter)
+	e.RetryAfter = cmp.Or(retry.After(res.Header, time.Now()), e.RetryAfter)
 	if advice := res.Header.Get("X-Should-Retry"); advice == "true" || advice == "false" {
 		e.Retryable = advice == "true"
 	}
@@ -133,7 +133,7 @@ func (d errorDetail) classify(status int) *Error {
 	_ = json.Unmarshal(d.Details, &details)
 	for _, detail := range details {
 		seconds := strings.TrimSuffix(detail.RetryDelay, "s")
-		e.RetryAfter = max(e.RetryAfter, retryafter.Number(seconds, time.Second))
+		e.RetryAfter = max(e.RetryAfter, retry.ParseAfter(seconds, time.Second))
 		e.BadInput = e.BadInput && !strings.HasPrefix(detail.Reason, "API_KEY_")
 		for _, v := range detail.Violations {
 			e.Retryable = e.Retryable && !strings.Contains(v.QuotaID, "PerDay")

@@ -1,6 +1,6 @@
 // Package webpush defines a browser's Web Push subscription and the server's VAPID key, and
-// validates them. It does no I/O and has no goroutines; core/internal/integrations/push stores subscriptions,
-// and the module flows sends to them.
+// validates them. It does no I/O and has no goroutines; core/internal/integrations/push stores
+// subscriptions, and the module flows sends to them.
 package webpush
 
 import (

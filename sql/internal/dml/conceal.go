@@ -2,7 +2,7 @@ package dml
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/conceal"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 )
@@ -11,7 +11,7 @@ import (
 // not: those that it changes, or those that a foreign key cascades to. The errors of a plain INSERT
 // quote only the new rows.
 func (s *statement) concealValues(err error) error {
-	if !conceal.QuotesValues(err) {
+	if !privacy.QuotesValues(err) {
 		return err
 	}
 	var hidden *ddl.Table
@@ -37,7 +37,7 @@ func (s *statement) concealValues(err error) error {
 	case hidden == nil:
 		return err
 	case !hidden.PerUser(): // whose name is hidden too
-		return conceal.Values(err, "another table")
+		return privacy.ConcealValues(err, "another table")
 	}
-	return conceal.Values(err, "table "+hidden.FullName())
+	return privacy.ConcealValues(err, "table "+hidden.FullName())
 }

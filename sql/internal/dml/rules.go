@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/internal/conceal"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
@@ -152,7 +152,7 @@ func (w *writer) evaluate(policy int, stored, written []value.Value) (_ bool, er
 	}
 	allowed, err := w.policies[policy].Allows(stored, written)
 	if err != nil && w.policies[policy].ReadsTables() { // the caller needs no right to those
-		err = conceal.Values(err, "the tables in policy "+w.def.Policies()[policy].Name)
+		err = privacy.ConcealValues(err, "the tables in policy "+w.def.Policies()[policy].Name)
 	}
 	return allowed, err
 }

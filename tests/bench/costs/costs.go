@@ -1,5 +1,5 @@
-// Package costs defines the results of make bench-cluster, and the file from which tests/bench/scale
-// computes the figures in the docs.
+// Package costs defines the results of make bench-cluster, and the file from which
+// tests/bench/scale computes the figures in the docs.
 package costs
 
 import (

@@ -24,13 +24,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -166,7 +166,7 @@ func (r *Remover) removeGuest(ctx context.Context, batch *job.Work, id ident.Use
 // abandonedGroups returns up to batchSize groups without members whose creator is a removed guest.
 func (r *Remover) abandonedGroups(ctx context.Context) (groups []group.Group, err error) {
 	err = r.Groups.EachEmpty(ctx, func(g group.Group) error {
-		if len(groups) == batchSize || !generatedid.Is(g.CreatedBy) {
+		if len(groups) == batchSize || !principal.IsGenerated(g.CreatedBy) {
 			return nil
 		}
 		creator, _, err := r.Cleaner.Accounts.Account(g.CreatedBy)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -70,7 +70,7 @@ func checkEmailChange(u *ddl.User, email string) error {
 // provider of auth.oauth, and not with what a dba or an outside issuer controls.
 func isSelfManaged(u *ddl.User) bool {
 	return u.Guest == nil && u.Issuer == "" && u.APIKey == "" &&
-		(u.CodeLogin || u.Identities != nil || generatedid.Is(u.ID))
+		(u.CodeLogin || u.Identities != nil || principal.IsGenerated(u.ID))
 }
 
 // setEmail replaces an account's address, which ends the links that were mailed so far.

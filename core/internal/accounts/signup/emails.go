@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -79,7 +79,7 @@ func (s *Service) ResolveLogin(ctx context.Context, name ident.UserID) (
 	}
 	accounts, err := s.emails.lookup(ctx, string(name))
 	accounts = preferVerified(slices.DeleteFunc(accounts, func(u *ddl.User) bool {
-		found := s.usesAddresses() && u.EmailVerified || generatedid.Is(u.ID)
+		found := s.usesAddresses() && u.EmailVerified || principal.IsGenerated(u.ID)
 		return !found || u.Deleted != nil || u.Secret == ""
 	}))
 	if len(accounts) != 1 {

@@ -10,9 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -191,9 +191,10 @@ func (s *Service) mayHaveGeneratedIDs() (bool, error) {
 	db, others := s.parts.Tables.DB, 0
 	v := db.View()
 	defer v.Release()
-	err := catalog.KeptUsers.Between(db, v, generatedid.Prefix+"2", generatedid.Prefix+"{", false,
+	const prefix = principal.GeneratedPrefix
+	err := catalog.KeptUsers.Between(db, v, prefix+"2", prefix+"{", false,
 		func(name string, _ clock.Seq, _ func(any) error) error {
-			if others++; others > maxOthers || generatedid.Is(ident.UserID(name)) {
+			if others++; others > maxOthers || principal.IsGenerated(ident.UserID(name)) {
 				return errFound
 			}
 			return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -37,7 +37,7 @@ func parseNewID(text string) (ident.UserID, error) {
 		problem = "must not end with an accent that has no letter"
 	case strings.HasPrefix(folded, "dropped-") || strings.HasPrefix(folded, "erased-"):
 		problem = "is reserved" // for the AUTHOR of rows whose user is gone
-	case generatedid.Is(ident.UserID(folded)):
+	case principal.IsGenerated(ident.UserID(folded)):
 		problem = "is reserved" // an expired guest may have had it
 	case folded == "*":
 		problem = "is reserved" // for all owners, in ns.*.t and in the audit log

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -19,7 +19,7 @@ const maxPasswordChecks = 8
 
 // releaseAddress takes an unproven address from an account, and leaves it every way in.
 func releaseAddress(u *ddl.User) {
-	if u.Secret != "" && (u.EmailVerified || generatedid.Is(u.ID)) { // see ResolveLogin
+	if u.Secret != "" && (u.EmailVerified || principal.IsGenerated(u.ID)) { // see ResolveLogin
 		u.LostEmail = u.Email
 	}
 	setEmail(u, u.FallbackEmail, u.FallbackEmail != "")

@@ -25,12 +25,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
-	"github.com/kalamdb/kalamdb-go/core/internal/generatedid"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/text/mailtext"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -338,7 +338,7 @@ func (s *Service) planExclusively(ctx context.Context, plan accountPlan, also []
 
 // generatedAccount returns an account with the role user and a random id.
 func (s *Service) generatedAccount() *ddl.User {
-	return &ddl.User{ID: generatedid.New(), Role: ident.RoleUser, Created: s.parts.Now().UTC()}
+	return &ddl.User{ID: principal.GenerateID(), Role: ident.RoleUser, Created: s.parts.Now().UTC()}
 }
 
 // catchUp waits until this node has all changes of accounts that any node has acknowledged.

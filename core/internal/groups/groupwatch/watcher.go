@@ -26,7 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
@@ -54,7 +54,7 @@ type Options struct {
 type Watcher struct {
 	db    *store.DB
 	opts  Options
-	feeds pershard.Values[feed]
+	feeds routing.PerShard[feed]
 	polls *remote.Func[cursor, page]
 
 	ctx     context.Context // of the pollers

@@ -7,12 +7,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.LowerForTests()
+	testhook.LowerPasswordCost()
 	testkit.Main(m)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
-	"github.com/kalamdb/kalamdb-go/internal/invitetoken"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -118,7 +118,8 @@ func (s *Service) CreateInvite(ctx context.Context, r Request, n *ast.CreateInvi
 	token string, err error,
 ) {
 	in := invite{
-		Token: invitetoken.New(n.Group), Group: n.Group, Role: n.Role, User: n.User, Uses: n.Uses,
+		Token: principal.NewInvitationToken(n.Group),
+		Group: n.Group, Role: n.Role, User: n.User, Uses: n.Uses,
 		By: r.By.User, ByService: r.By.All, Created: r.At,
 		Expires: r.At.Add(cmp.Or(n.Expires, DefaultExpiry)),
 	}

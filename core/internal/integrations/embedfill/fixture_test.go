@@ -13,12 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
-	"github.com/kalamdb/kalamdb-go/internal/passwordcost"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
-	passwordcost.LowerForTests()
+	testhook.LowerPasswordCost()
 	testkit.Main(m)
 }
 

@@ -9,11 +9,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/turns"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -70,7 +70,7 @@ type budgets struct {
 	now    func() time.Time
 
 	onLeader *remote.Func[charge, time.Duration] // runs chargeHere
-	turns    turns.ByKey                         // keeps the charges of one owner from conflicting
+	turns    fair.KeyedMutex                     // keeps the charges of one owner from conflicting
 }
 
 func newBudgets(deps Dependencies) *budgets {

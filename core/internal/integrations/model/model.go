@@ -16,8 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 )
@@ -107,9 +107,9 @@ func (d *Definition) Admits(c Caller) bool {
 		return true
 	case c.Rights.Role == ident.RoleMonitor:
 		return false
-	case slices.Contains(d.Grants, visitor.Grantee):
+	case slices.Contains(d.Grants, principal.VisitorGrantee):
 		return true
 	}
-	return c.Rights.Caller != visitor.ID && (slices.Contains(d.Grants, procedure.GranteeUser) ||
+	return c.Rights.Caller != principal.Visitor && (slices.Contains(d.Grants, procedure.GranteeUser) ||
 		slices.Contains(d.Grants, string(c.GroupRole)))
 }

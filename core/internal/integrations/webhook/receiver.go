@@ -15,7 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/conceal"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -175,9 +175,9 @@ func Describe(err error) string {
 	}
 	e := fault.From(err)
 	message := e.Message
-	if conceal.QuotesValues(err) {
+	if privacy.QuotesValues(err) {
 		place, _, _ := strings.Cut(message, ": ")
-		message, _, _ = strings.Cut(fault.From(conceal.Values(err, "the event")).Message, "; ")
+		message, _, _ = strings.Cut(fault.From(privacy.ConcealValues(err, "the event")).Message, "; ")
 		if strings.HasPrefix(place, "procedure ") {
 			message = place + ": " + message
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/readonly"
+	"github.com/kalamdb/kalamdb-go/internal/privacy"
 )
 
 // ShownTo returns a job of any kind as a caller may see it. A statement's parameters may be values
@@ -18,11 +18,11 @@ func ShownTo(id session.Identity, rec job.Record) job.Record {
 	rec.Params = maps.Clone(rec.Params)
 	for name := range rec.Params {
 		if strings.HasPrefix(name, "$") {
-			rec.Params[name] = readonly.Hidden
+			rec.Params[name] = privacy.HiddenFromReadOnly
 		}
 	}
 	if rec.Error != "" {
-		rec.Error = readonly.Hidden
+		rec.Error = privacy.HiddenFromReadOnly
 	}
 	return rec
 }

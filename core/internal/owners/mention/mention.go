@@ -7,7 +7,7 @@ package mention
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 )
 
 // InMessage reports whether a message or an error of the server names a user.

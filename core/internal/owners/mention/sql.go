@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 

@@ -18,8 +18,8 @@ import (
 )
 
 // In a cluster, each statement runs where its rows are. A node runs a request's statements for as
-// long as it is the right place, and then hands the request back with a sessionwire.Progress, so that
-// the usual request costs one call however many statements it has.
+// long as it is the right place, and then hands the request back with a sessionwire.Progress, so
+// that the usual request costs one call however many statements it has.
 //
 // Invariants:
 //

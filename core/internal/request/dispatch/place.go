@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -96,7 +96,7 @@ func (m *Manager) place(id session.Identity, stmts []dialect.Statement, missing 
 		}
 		id.Group = cmp.Or(stmts[0].Group, id.Group)
 	}
-	if id.Group == "" && id.Acting() == "" || id.Caller == visitor.ID {
+	if id.Group == "" && id.Acting() == "" || id.Caller == principal.Visitor {
 		return 0, nil
 	}
 	shard := m.Reader.DB.Layout().Of(id.Owner())

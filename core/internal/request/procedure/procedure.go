@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
@@ -38,7 +38,8 @@ const GranteeUser = "user"
 
 // Grantees lists all grantees, in the order of [Definition.Grants].
 var Grantees = []string{
-	GranteeUser, string(ident.Reader), string(ident.Writer), string(ident.Admin), visitor.Grantee,
+	GranteeUser, string(ident.Reader), string(ident.Writer), string(ident.Admin),
+	principal.VisitorGrantee,
 }
 
 // ChangeGrants returns grants with the changed grantees added or, with revoke, removed.
@@ -171,15 +172,15 @@ func (d *Definition) checkGrant(caller session.Identity, member ident.MemberRole
 	inGroup := caller.Group != ""
 	if caller.Role != ident.RoleUser && (caller.As == "" || caller.ExemptFromRules) {
 		return slices.ContainsFunc(d.Grants, func(g string) bool {
-			return inGroup == (g != GranteeUser && g != visitor.Grantee)
+			return inGroup == (g != GranteeUser && g != principal.VisitorGrantee)
 		}), nil
 	}
 	grantee := GranteeUser
 	if inGroup {
 		grantee = string(member)
 	}
-	if caller.Caller == visitor.ID {
-		grantee = visitor.Grantee
+	if caller.Caller == principal.Visitor {
+		grantee = principal.VisitorGrantee
 	}
 	// What anyone may call also works after a login.
 	if slices.Contains(d.Grants, grantee) || !inGroup && d.AdmitsVisitors() {

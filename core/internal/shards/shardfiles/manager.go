@@ -11,7 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/pershard"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -56,7 +56,7 @@ type Manager struct {
 	lists    *remote.Func[struct{}, Content]
 	verifies *remote.Func[[]Content, bool]
 	statuses *remote.Poll[struct{}, report]
-	shards   pershard.Values[shardState]
+	shards   routing.PerShard[shardState]
 
 	mu     sync.Mutex
 	local  map[ident.ShardID]report // of the last check, or the one in progress

@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // ScrubJob is the kind of job that verifies and repairs every copy of every file.
@@ -37,7 +37,7 @@ func (m *Manager) scrub(ctx context.Context, w *job.Work) (failed error) {
 		}
 		all = append(all, reports...)
 		w.Say("%s checked, %d repaired from other nodes, %d from backups, %d lost",
-			plural.Count(checked, "file"), fromNodes, fromBackups, all.Lost())
+			units.Count(checked, "file"), fromNodes, fromBackups, all.Lost())
 	}
 	m.poll(ctx)
 	lost := all.LossError()

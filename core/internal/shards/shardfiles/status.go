@@ -8,7 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
 // report is the result of checking one shard on one node; see docs/format/cluster.md.
@@ -31,7 +31,7 @@ func (r *report) incomplete() error {
 		return nil
 	}
 	return fault.New(fault.StorageUnavailable, "node %d lacks %s of shard %d, such as one of %s",
-		r.Node, plural.Count(r.Missing-r.Lost, "file"), r.Shard, r.Error)
+		r.Node, units.Count(r.Missing-r.Lost, "file"), r.Shard, r.Error)
 }
 
 func describe(table string, owner ident.UserID) string {
@@ -166,5 +166,5 @@ func (st Status) LossError() error {
 		advice = "a repair from a backup failed (" + failed[0].BackupError + "); " + advice
 	}
 	return fault.New(fault.Corruption, "there is no intact copy of %s of %s; %s",
-		plural.Count(st.Lost(), "file"), st.LostFrom(), advice)
+		units.Count(st.Lost(), "file"), st.LostFrom(), advice)
 }

@@ -1,7 +1,7 @@
-// Package constraints connects foreign keys and AUTO_INCREMENT counters to the commit path. It turns what
-// planned writes say about them into writes of a command, and gives out the values of counters.
-// The query engine enforces the keys in a statement's snapshot, and core/apply checks them again.
-// The package starts no goroutines.
+// Package constraints connects foreign keys and AUTO_INCREMENT counters to the commit path. It
+// turns what planned writes say about them into writes of a command, and gives out the values of
+// counters. The query engine enforces the keys in a statement's snapshot, and core/apply checks
+// them again. The package starts no goroutines.
 package constraints
 
 import (

@@ -20,7 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
-	"github.com/kalamdb/kalamdb-go/internal/plural"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -155,7 +155,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 			func(_ ident.ShardID, p progress) error {
 				total.add(p)
 				w.Wrote(p.Rows, 0)
-				w.Say("%s deleted", plural.Count(total.Rows, "row"))
+				w.Say("%s deleted", units.Count(total.Rows, "row"))
 				return nil
 			})
 	}
@@ -166,6 +166,6 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 		return err
 	}
 	return fault.New(total.Code, "some expired rows of %s remain, and the next job will try again; "+
-		"all others were deleted. The first error is for %s", plural.Count(total.Failed, "owner"),
+		"all others were deleted. The first error is for %s", units.Count(total.Failed, "owner"),
 		total.Error)
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
-	"github.com/kalamdb/kalamdb-go/core/internal/turns"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -52,7 +52,7 @@ type Settler struct {
 	Quotas quota.Ledgers
 
 	noteOnLeader *remote.Func[[]notedOwner, struct{}] // nil until UseNodes
-	owners       turns.ByKey                          // Run and Sweep have one MemoryShare
+	owners       fair.KeyedMutex                      // Run and Sweep have one MemoryShare
 
 	mu    sync.Mutex
 	noted map[ownerTable]time.Time // the time of the last append

@@ -15,8 +15,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -86,7 +86,7 @@ func TestBudget_randomCharges(t *testing.T) {
 	t.Parallel()
 	const limit = 60
 	f, r := openWithLimit(t, limit), rand.New(rand.NewPCG(testkit.Seed(t), 0))
-	payers := []engine.Identity{alice, bob, userNamed(visitor.ID), {Caller: "app", Role: ident.RoleService, Group: "g"}}
+	payers := []engine.Identity{alice, bob, userNamed(principal.Visitor), {Caller: "app", Role: ident.RoleService, Group: "g"}}
 	used := make([]int, len(payers))
 	for step := range 300 {
 		if step%100 == 50 {
@@ -176,7 +176,7 @@ func TestBudget_ofVisitors(t *testing.T) {
 	f := openWithLimit(t, 2)
 	f.Run(root, "CREATE PROCEDURE app.definer() DO (SELECT EMBED('mini', 'a') IS NOT NULL)")
 	f.Run(root, "GRANT EXECUTE ON PROCEDURE app.definer TO visitor")
-	anyone := userNamed(visitor.ID)
+	anyone := userNamed(principal.Visitor)
 	f.Want(anyone, "true", "CALL app.definer()")
 	f.restart(2)
 	f.Run(anyone, "CALL app.definer()")
@@ -221,7 +221,7 @@ func TestBudget_isNotBackedUp(t *testing.T) {
 		GRANT EXECUTE ON PROCEDURE app.p TO visitor`)
 	f.Run(alice, usesModel)
 	f.Complete("BACKUP DATABASE TO STORAGE safe")
-	f.Run(userNamed(visitor.ID), "CALL app.p()")
+	f.Run(userNamed(principal.Visitor), "CALL app.p()")
 	f.Complete("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
 	next := enginetest.New(t, t.TempDir(), f.Opts)
 	next.Run(root, storage)

@@ -17,7 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -192,7 +192,7 @@ func warnOfOtherGrantees(c *statement.Call, d *procedure.Definition, revoked []s
 		return
 	}
 	if len(d.Grants) == 0 || slices.Equal(revoked, []string{string(ident.Reader)}) ||
-		slices.Equal(revoked, []string{visitor.Grantee}) {
+		slices.Equal(revoked, []string{principal.VisitorGrantee}) {
 		return
 	}
 	warn(c, fmt.Sprintf("procedure %s can still be called by %s, and a "+

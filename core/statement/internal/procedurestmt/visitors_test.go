@@ -7,11 +7,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/visitor"
 )
 
-var anonymous = engine.Identity{Caller: visitor.ID, Role: ident.RoleUser}
+var anonymous = engine.Identity{Caller: principal.Visitor, Role: ident.RoleUser}
 
 // publish creates a procedure as root, grants it to visitors, and returns the warnings of the grant.
 func (s shop) publish(name, rest string) string {
@@ -22,7 +22,7 @@ func (s shop) publish(name, rest string) string {
 
 func TestVisitor_rights(t *testing.T) {
 	s := openBank(t)
-	if _, err := ident.ParseUserID(string(visitor.ID)); err == nil {
+	if _, err := ident.ParseUserID(string(principal.Visitor)); err == nil {
 		t.Error("an account can have the id of visitors")
 	}
 	s.publish("me", "() DO (SELECT CURRENT_USER() IS NULL, COALESCE(CURRENT_USER(), 'nobody'), EMAIL_VERIFIED())")

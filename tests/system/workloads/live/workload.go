@@ -20,8 +20,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/verify"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/internal/verifyhook"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
@@ -93,7 +93,7 @@ func (r *run) verify(ctx context.Context) (*verify.Report, error) {
 		return nil, err
 	}
 	defer c.Close() // it has no subscriptions
-	steered := verifyhook.With(ctx, verifyhook.Hooks{Address: r.anyAddress,
+	steered := testhook.WithVerify(ctx, testhook.Verify{Address: r.anyAddress,
 		Enough: func(statements int64) bool {
 			if statements == minStatements {
 				close(r.writing)
