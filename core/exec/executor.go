@@ -155,7 +155,8 @@ func New(parts Parts, limits Limits) *Executor {
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB),
 	}
-	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote, parts.Reader.Alone())
+	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote,
+		parts.Reader.Alone())
 	x.bound = bound.New(bound.Parts{
 		Tables: parts.Reader.Tables, Catalog: parts.Reader.Catalog,
 		Most: limits.BoundRows, Delete: x.delete,

@@ -87,7 +87,8 @@ func update(root string, all map[string][]table, write bool) error {
 		}
 	}
 	if !write && len(outdated) > 0 {
-		return fmt.Errorf("the figures in %s differ from the data files; run go run ./tests/bench/scale -write",
+		return fmt.Errorf("the figures in %s differ from the data files; run go run "+
+			"./tests/bench/scale -write",
 			strings.Join(slices.Sorted(maps.Keys(outdated)), ", "))
 	}
 	for name, page := range outdated {

@@ -51,7 +51,10 @@ func main() {
 // A suite is the name of a subfolder. Its paths are relative to the repository's root.
 type suite string
 
-func (s suite) folder() string       { return filepath.Join("tests", "sql", "mysqlsuites", string(s)) }
+func (s suite) folder() string {
+	return filepath.Join("tests", "sql", "mysqlsuites", string(s))
+}
+
 func (s suite) installation() string { return filepath.Join(".cache", "mysqlsuites", string(s)) }
 
 // output is the path of a file that is kept for whoever looks into a failure.

@@ -158,7 +158,9 @@ func (m *mysqlRequest) runPlain(ctx context.Context, out outgoing) error {
 
 // runHosted runs a statement where its transaction is, or else on the leader of its owner's shard.
 // All sessions that act for one owner thus meet in one lock table.
-func (m *mysqlRequest) runHosted(ctx context.Context, out outgoing, opts sessionwire.Options) error {
+func (m *mysqlRequest) runHosted(
+	ctx context.Context, out outgoing, opts sessionwire.Options,
+) error {
 	opts.Temporary = out.temporary
 	if (opts.Transaction || opts.Temporary) && m.tx != nil && m.tx.host != nil {
 		_, err := m.runOn(ctx, m.tx.host, out, opts)

@@ -102,7 +102,9 @@ func acceptsTemporary(st *dialect.Statement) bool {
 
 // mentions returns one of the names that a statement may refer to, or nil. It never misses one in a
 // statement that acceptsTemporary, but may take a column or an alias for a table.
-func (m *mysqlState) mentions(st *dialect.Statement, names []sessionwire.TableName) *sessionwire.TableName {
+func (m *mysqlState) mentions(
+	st *dialect.Statement, names []sessionwire.TableName,
+) *sessionwire.TableName {
 	if len(names) == 0 || !st.MySQL.UsesTables || st.Kind.Info().Class == dialect.Transaction {
 		return nil
 	}

@@ -179,8 +179,9 @@ func (s *State) HostState() sessionwire.State {
 		return sessionwire.State{InTransaction: s.Tx != nil || s.lost != nil}
 	}
 	_, held := s.locks.holder.Counts()
-	return sessionwire.State{InTransaction: s.Tx != nil || s.locks.renewTransaction, HoldsLocks: held > 0,
-		Temporary: s.Temporary().Names()}
+	return sessionwire.State{InTransaction: s.Tx != nil || s.locks.renewTransaction,
+		HoldsLocks: held > 0,
+		Temporary:  s.Temporary().Names()}
 }
 
 // Save puts the state that travels with a request into p.
