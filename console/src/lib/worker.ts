@@ -1,6 +1,7 @@
 // Calls the worker, which handles everything that can be large enough to block the page.
 import { KalamError } from "@kalamdb/client";
-import type { FromWorker, Task, TaskContext, Tasks, ToWorker } from "../worker/protocol";
+import type { TaskContext } from "../worker/context";
+import type { FromWorker, Task, Tasks, ToWorker } from "../worker/protocol";
 import { accessToken, serverUrl, session, sessionState } from "./session";
 
 interface PendingCall {

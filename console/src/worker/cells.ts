@@ -4,7 +4,7 @@ import { base64ToHex, hexToBytes } from "../lib/bytes";
 import type { OwnerOptions } from "../lib/owner";
 import type { TypeClass } from "../lib/table";
 import { compactJson, indentJson } from "./json";
-import type { TaskContext } from "./protocol";
+import type { TaskContext } from "./context";
 
 export interface LoadedCell {
   /** The value as text, or null for NULL. */

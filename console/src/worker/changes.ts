@@ -6,7 +6,7 @@ import { excerpt } from "../lib/format";
 import type { OwnerOptions } from "../lib/owner";
 import { typeClass, type Table, type TableColumn } from "../lib/table";
 import { diffTexts, shortenDiff, type DiffPart } from "./diff";
-import type { TaskContext } from "./protocol";
+import type { TaskContext } from "./context";
 
 interface Origin {
   label: string | null;

@@ -1,7 +1,7 @@
 import { KalamError, type Row } from "@kalamdb/client";
 import type { OwnerOptions } from "../lib/owner";
 import { byteOrderMark, csvLine, valueText } from "./csv";
-import type { TaskContext } from "./protocol";
+import type { TaskContext } from "./context";
 
 export interface ExportInput {
   sql: string;

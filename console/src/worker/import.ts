@@ -5,7 +5,7 @@ import { count, excerpt, formatNumber } from "../lib/format";
 import { ownerOptions } from "../lib/owner";
 import { literal, quoted } from "../lib/sqltext";
 import { convertText, tableSql, typeClass, valueSql, type Scope, type TableColumn } from "../lib/table";
-import type { TaskContext } from "./protocol";
+import type { TaskContext } from "./context";
 import { readRecords, type Field, type Records } from "./records";
 
 // These keep a request within the server's default limits.

@@ -1,7 +1,8 @@
 // The worker has its own client, which gets its tokens from the page.
 import { createClient, type Client } from "@kalamdb/client";
 import { asError } from "../lib/errors";
-import type { FromWorker, TaskContext, ToWorker } from "./protocol";
+import type { TaskContext } from "./context";
+import type { FromWorker, ToWorker } from "./protocol";
 import { tasks } from "./tasks";
 
 const running = new Map<number, AbortController>();

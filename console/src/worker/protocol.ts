@@ -1,16 +1,8 @@
 // The messages between the page and the worker.
-import type { Client } from "@kalamdb/client";
 import type { tasks } from "./tasks";
 
 export type Tasks = typeof tasks;
 export type Task = keyof Tasks;
-
-export interface TaskContext<Event = never> {
-  db: Client;
-  signal: AbortSignal;
-  /** Sends a progress report or an update to the page. */
-  emit(event: Event): void;
-}
 
 export type ToWorker =
   | { type: "connect"; url: string; development: boolean }

@@ -6,7 +6,7 @@ import { excerpt } from "../lib/format";
 import type { OwnerOptions } from "../lib/owner";
 import { byteOrderMark, csvLine, valueText } from "./csv";
 import { indentJson } from "./json";
-import type { TaskContext } from "./protocol";
+import type { TaskContext } from "./context";
 
 export interface SqlInput {
   sql: string;
