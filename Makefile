@@ -303,11 +303,9 @@ fix-work:
 
 verify-docs:
 	go run ./tests/tools/docgen -check
-	go run ./tests/bench/scale -check
 docs: fix-docs ## write the generated reference under docs/reference
 fix-docs:
 	go run ./tests/tools/docgen
-	go run ./tests/bench/scale -write
 
 # A number of inputs and not a time: a target that is stopped by the clock may
 # fail with "context deadline exceeded" and nothing found (golang/go#75804).
@@ -387,17 +385,17 @@ bench-vectors: build ## search VECTORS= embeddings beside pgvector; POSTGRES_BIN
 .PHONY: bench-retrieval
 bench-retrieval: build python-tools ## measure and write only the retrieval figures of docs/reference/benchmarks.md (needs Python 3.11 with venv)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python -record-retrieval docs/reference/benchmarks-retrieval.json
-	go run ./tests/bench/scale -write
+	go run ./tests/tools/docgen
 
 BENCH_DOCS ?= -time 3s
 .PHONY: bench-history
 bench-history: build ## measure and write only the figures of HISTORY and undo in docs/reference/benchmarks.md; BENCH_DOCS= has flags
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-history docs/reference/benchmarks-history.json
-	go run ./tests/bench/scale -write
+	go run ./tests/tools/docgen
 
 bench-docs: build bench-retrieval bench-history ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 12 minutes on an idle machine (needs PostgreSQL, MariaDB, sysbench and Python)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
-	go run ./tests/bench/scale -write
+	go run ./tests/tools/docgen
 
 # A profile records the path of its program, so the server runs from a temporary folder.
 PROFILED := ^(requests|notify|fanout|groups|users|cold|flows|sql|search|sysbench)$$

@@ -6,7 +6,7 @@
 // load generator is kept cheap, because it shares the machine with the server:
 // its own HTTP over kept connections, one goroutine for each client.
 //
-// With -record it also saves the figures from which tests/bench/scale writes the docs.
+// With -record it also saves the figures from which tests/tools/docgen writes the docs.
 package main
 
 import (

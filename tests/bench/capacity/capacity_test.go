@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 func TestSummarize(t *testing.T) {
@@ -18,7 +18,7 @@ func TestSummarize(t *testing.T) {
 		{{90, 80}, {240}, {200}},
 		{{40, 110}, {165}, {440}},
 	})
-	want := costs.Measurement{Single: 200, All: 150, Busiest: 100, Ratio: 2, Low: 1.5, High: 3, FormerRatio: 3}
+	want := results.Capacity{Single: 200, All: 150, Busiest: 100, Ratio: 2, Low: 1.5, High: 3, FormerRatio: 3}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -37,7 +37,7 @@ func TestRun_allMixes_system(t *testing.T) {
 		t.Skip("only Linux has a clock for each process")
 	}
 	binary, file := testkit.Binary(t, "kalamdb-server"), filepath.Join(t.TempDir(), "costs.json")
-	if err := costs.Record(file, costs.Measurement{Mix: "chat", Route: costs.Hint, Nodes: 3, Shards: 2}); err != nil {
+	if err := results.RecordCapacity(file, results.Capacity{Mix: "chat", Route: results.Hint, Nodes: 3, Shards: 2}); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
@@ -48,7 +48,7 @@ func TestRun_allMixes_system(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, err := costs.Read(file)
+	list, err := results.ReadCapacity(file)
 	if err != nil || len(list) != 2*len(mixes) || strings.Count(out.String(), "\n") != 1+len(list) {
 		t.Fatalf("recorded %v, %v, and printed\n%s", list, err, &out)
 	}

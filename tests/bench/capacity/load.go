@@ -13,8 +13,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 	"github.com/kalamdb/kalamdb-go/tests/bench/cputime"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
@@ -102,7 +102,7 @@ func (s *site) send(ctx context.Context, op operation, u user) error {
 	} else {
 		err = w.Ask(body, blackbox.RowCount(op.rows))
 	}
-	if err == nil && w.Node == 0 && s.route == costs.Hint && len(s.nodes) > 1 && op.posts {
+	if err == nil && w.Node == 0 && s.route == results.Hint && len(s.nodes) > 1 && op.posts {
 		err = errors.New("the answer has no hint; use -route random with a release before 0.4")
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 type options struct {
@@ -84,7 +84,7 @@ func parseOptions(args []string) (*options, error) {
 		o.nodes = append(o.nodes, n)
 	}
 	o.mixes, o.routes = strings.Split(*mix, ","), strings.Split(*route, ",")
-	unknownRoute := func(r string) bool { return r != costs.Random && r != costs.Hint }
+	unknownRoute := func(r string) bool { return r != results.Random && r != results.Hint }
 	switch {
 	case slices.ContainsFunc(o.mixes, func(m string) bool { return mixes[m] == nil }):
 		return nil, fmt.Errorf("-mix is %q; use any of %s", *mix, names)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
 const heading = "nodes shards route  mix       one server  all nodes  busiest  ratio (range)" +
@@ -25,7 +25,7 @@ func measure(ctx context.Context, o *options, out io.Writer) (err error) {
 		}
 	}()
 	for _, binary := range slices.DeleteFunc([]string{o.binary, o.former}, isEmpty) {
-		s, err := startSite(ctx, o, binary, 1, costs.Random)
+		s, err := startSite(ctx, o, binary, 1, results.Random)
 		if singles = append(singles, s); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func compare(ctx context.Context, o *options, sites []*site, out io.Writer) erro
 			m.Single, m.All, m.Busiest, m.Ratio, m.Low, m.High, former, rate,
 			100*idle[1][0], 100*slices.Max(idle[0]))
 		if err == nil && o.record != "" {
-			err = costs.Record(o.record, m)
+			err = results.RecordCapacity(o.record, m)
 		}
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func (u usage) costs(idle []float64, count int) (list []float64) {
 
 // summarize takes costs by round, site and node. The sites are those of compare. The busiest node
 // is the same for all rounds, or else noise would count as load.
-func summarize(rounds [][][]float64) (m costs.Measurement) {
+func summarize(rounds [][][]float64) (m results.Capacity) {
 	totals := make([]float64, len(rounds[0][0]))
 	for _, r := range rounds {
 		for n, cost := range r[0] {

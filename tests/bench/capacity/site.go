@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
@@ -165,7 +165,7 @@ func (s *site) listen(socket *blackbox.Socket) {
 func (s *site) nodeFor(owner string) *harness.Node {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if id := s.hints[owner]; id > 0 && s.route == costs.Hint {
+	if id := s.hints[owner]; id > 0 && s.route == results.Hint {
 		return s.nodes[id-1]
 	}
 	return s.nodes[rand.IntN(len(s.nodes))]

@@ -1,6 +1,6 @@
-// Package results defines the data file that make bench-docs records, and selects the figures that
+// Package results defines the data files that the benchmarks record, and selects the figures that
 // the docs show. It measures nothing and writes no pages: tests/bench does the first, and
-// tests/bench/scale the second. It starts no goroutines.
+// tests/tools/docgen the second. It starts no goroutines.
 package results
 
 import (

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,27 +20,50 @@ func allPages(t *testing.T) []page {
 }
 
 func TestReference_isWhatTheCodeSays(t *testing.T) {
-	if err := compare("../../../docs/reference"); err != nil {
+	if err := run(true); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestCompare_noticesAChangedPage(t *testing.T) {
-	dir := t.TempDir()
-	for _, p := range allPages(t) {
-		if err := os.WriteFile(filepath.Join(dir, p.file), p.text(), 0o600); err != nil {
-			t.Fatal(err)
+func TestFill_RefusesAPageWithoutMarks(t *testing.T) {
+	list := []block{{"a", "| new |\n"}}
+	for name, page := range map[string]string{
+		"no mark": "text\n", "no end": "<!-- a -->\n| old |\n",
+	} {
+		if got, err := fill(page, list); err == nil {
+			t.Errorf("%s: filled to %q", name, got)
 		}
 	}
-	if err := compare(dir); err != nil {
+	got, err := fill("x\n<!-- a -->\n| old |\n<!-- end -->\ny\n", list)
+	if want := "x\n<!-- a -->\n| new |\n<!-- end -->\ny\n"; err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestUpdate(t *testing.T) {
+	const old = "<!-- a -->\nold\n<!-- end -->\n"
+	root := t.TempDir()
+	page := filepath.Join(root, "page.md")
+	if err := os.WriteFile(page, []byte(old), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	name := filepath.Join(dir, allPages(t)[0].file)
-	if err := os.WriteFile(name, []byte("# Other\n"), 0o600); err != nil {
-		t.Fatal(err)
+	all := map[string][]block{"page.md": {{"a", "new\n"}}, "chart.svg": {{wholeFile, "<svg/>"}}}
+	if err := update(root, all, false); err == nil || !strings.Contains(err.Error(), "chart.svg, page.md; run make docs") {
+		t.Errorf("checking outdated files returned %v", err)
 	}
-	if err := compare(dir); err == nil || !strings.Contains(err.Error(), "make docs") {
-		t.Errorf("got %v", err)
+	all["unmarked.md"] = []block{{"a", "new\n"}}
+	if err := update(root, all, true); err == nil {
+		t.Error("a page without marks was accepted")
+	}
+	if got, err := os.ReadFile(page); err != nil || string(got) != old {
+		t.Errorf("a failed update left %q, %v", got, err)
+	}
+	delete(all, "unmarked.md")
+	if err := errors.Join(update(root, all, true), update(root, all, false)); err != nil {
+		t.Error(err)
+	}
+	if update(root, map[string][]block{"chart.svg": {{wholeFile, "other"}}}, false) == nil {
+		t.Error("a changed file was accepted")
 	}
 }
 

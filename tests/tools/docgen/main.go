@@ -1,14 +1,19 @@
-// Command docgen writes the reference under docs/reference from the tables
-// that the code itself runs by, so that the two can't drift apart. With -check
-// it writes nothing and fails when a page is not as it should be.
+// Command docgen writes the generated parts of the docs: the reference from tables in the code, and
+// the benchmark and capacity figures from the files that tests/bench records.
+//
+// With -check it writes nothing, and fails if a page is out of date.
 package main
 
 import (
-	"bytes"
+	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 )
@@ -27,40 +32,71 @@ func run(check bool) error {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(root, "docs", "reference")
-	if check {
-		return compare(dir)
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	all, err := pages()
+	all, err := figureBlocks(root)
 	if err != nil {
 		return err
 	}
-	for _, p := range all {
-		if err := os.WriteFile(filepath.Join(dir, p.file), p.text(), 0o644); err != nil {
+	reference, err := pages()
+	if err != nil {
+		return err
+	}
+	for _, p := range reference {
+		all["docs/reference/"+p.file] = []block{{wholeFile, string(p.text())}}
+	}
+	return update(root, all, !check)
+}
+
+// update writes the outdated pages, or else returns an error that names them. If a page lacks a
+// mark, it writes none.
+func update(root string, all map[string][]block, write bool) error {
+	outdated := map[string]string{}
+	for name, list := range all {
+		page, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		want, err := fill(string(page), list)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if want != string(page) {
+			outdated[name] = want
+		}
+	}
+	if !write && len(outdated) > 0 {
+		return fmt.Errorf("out of date: %s; run make docs",
+			strings.Join(slices.Sorted(maps.Keys(outdated)), ", "))
+	}
+	for name, page := range outdated {
+		if err := os.WriteFile(filepath.Join(root, name), []byte(page), 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compare fails on the first page that differs from what would be written.
-func compare(dir string) error {
-	all, err := pages()
-	if err != nil {
-		return err
-	}
-	for _, p := range all {
-		path := filepath.Join(dir, p.file)
-		got, err := os.ReadFile(path)
-		if err != nil {
-			return err
+// block is generated text, and the name of its mark in a page.
+type block struct{ name, text string }
+
+// wholeFile is the name of a block that replaces its file.
+const wholeFile = ""
+
+// fill puts each block between its marks in the page.
+func fill(page string, list []block) (string, error) {
+	for _, t := range list {
+		if t.name == wholeFile {
+			return t.text, nil
 		}
-		if !bytes.Equal(got, p.text()) {
-			return fmt.Errorf("docs/reference/%s is out of date; run make docs", p.file)
+		begin, end := "<!-- "+t.name+" -->\n", "<!-- end -->"
+		before, rest, ok := strings.Cut(page, begin)
+		if !ok {
+			return "", fmt.Errorf("the page has no mark %q", strings.TrimSpace(begin))
 		}
+		_, after, ok := strings.Cut(rest, end)
+		if !ok {
+			return "", fmt.Errorf("the page has no %q after %q", end, strings.TrimSpace(begin))
+		}
+		page = before + begin + t.text + end + after
 	}
-	return nil
+	return page, nil
 }

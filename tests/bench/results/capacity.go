@@ -1,6 +1,4 @@
-// Package costs defines the results of make bench-cluster, and the file from which
-// tests/bench/scale computes the figures in the docs.
-package costs
+package results
 
 import (
 	"cmp"
@@ -11,15 +9,18 @@ import (
 	"slices"
 )
 
+// CapacityFile is the path of the data file with the results of make bench-cluster.
+const CapacityFile = "docs/reference/benchmarks-capacity.json"
+
 // The ways in which clients choose a node.
 const (
 	Random = "random"
 	Hint   = "hint"
 )
 
-// Measurement is the cost of one mix on one cluster. Costs are microseconds of processor time for
+// Capacity is the cost of one mix on one cluster. Costs are microseconds of processor time for
 // each operation of the whole cluster, and the medians of the rounds.
-type Measurement struct {
+type Capacity struct {
 	Mix    string `json:"mix"`
 	Route  string `json:"route"`
 	Nodes  int    `json:"nodes"`
@@ -36,13 +37,13 @@ type Measurement struct {
 	FormerRatio float64 `json:"former_ratio,omitempty"`
 }
 
-func compare(a, b Measurement) int {
+func compareCapacity(a, b Capacity) int {
 	return cmp.Or(cmp.Compare(a.Mix, b.Mix), cmp.Compare(b.Route, a.Route),
 		cmp.Compare(a.Shards, b.Shards), cmp.Compare(a.Nodes, b.Nodes))
 }
 
-// Read returns the measurements in a file.
-func Read(path string) (list []Measurement, err error) {
+// ReadCapacity returns the measurements in a file.
+func ReadCapacity(path string) (list []Capacity, err error) {
 	data, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(data, &list)
@@ -50,15 +51,15 @@ func Read(path string) (list []Measurement, err error) {
 	return list, err
 }
 
-// Record adds a measurement to a file, in place of an earlier one of the same mix and cluster.
-func Record(path string, m Measurement) error {
-	list, err := Read(path)
+// RecordCapacity adds a measurement to a file, replacing one of the same mix and cluster.
+func RecordCapacity(path string, m Capacity) error {
+	list, err := ReadCapacity(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	list = slices.DeleteFunc(list, func(old Measurement) bool { return compare(old, m) == 0 })
+	list = slices.DeleteFunc(list, func(old Capacity) bool { return compareCapacity(old, m) == 0 })
 	list = append(list, m)
-	slices.SortFunc(list, compare)
+	slices.SortFunc(list, compareCapacity)
 	data := []byte("[")
 	for _, m := range list { // one on each line
 		line, err := json.Marshal(m)

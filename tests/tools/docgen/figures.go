@@ -2,18 +2,36 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
-// pages returns the generated parts of each page, by its path in the repository.
-func pages(
-	measured []costs.Measurement, run results.Run, bench results.Summary, retrieval, history string,
-) map[string][]table {
-	return map[string][]table{
+// figureBlocks returns the measured and computed figures of each page, by its path under root.
+func figureBlocks(root string) (map[string][]block, error) {
+	measured, err := results.ReadCapacity(filepath.Join(root, results.CapacityFile))
+	if err != nil {
+		return nil, err
+	}
+	run, err := results.Read(filepath.Join(root, results.File))
+	if err != nil {
+		return nil, err
+	}
+	bench, err := run.Summarize()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.File, err)
+	}
+	retrieval, err := retrievalTable(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.RetrievalFile, err)
+	}
+	history, err := historyTable(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.HistoryFile, err)
+	}
+	return map[string][]block{
 		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
 			{"shards", shardTable()}, {"together", togetherTable()}, {"resumes", resumeTable(bench)},
@@ -28,7 +46,7 @@ func pages(
 		"README.md": {
 			{"figures", bullets(bench.Headlines)}, {"capacity", capacitySummary(measured)},
 		},
-	}
+	}, nil
 }
 
 // rows writes a table whose columns behind the first `left` are numbers.
@@ -84,7 +102,7 @@ func costTable(bench results.Summary) string {
 	return rows(2, "source|costs", lines...)
 }
 
-func capacityTable(measured []costs.Measurement) string {
+func capacityTable(measured []results.Capacity) string {
 	var lines []string
 	for _, m := range measured {
 		former := ""
@@ -99,7 +117,7 @@ func capacityTable(measured []costs.Measurement) string {
 }
 
 // capacitySummary returns a table of the chat mix's ratios, or "" if there are none.
-func capacitySummary(measured []costs.Measurement) string {
+func capacitySummary(measured []results.Capacity) string {
 	var sizes []int
 	for _, m := range measured {
 		if m.Mix == "chat" && !slices.Contains(sizes, m.Nodes) {
@@ -115,7 +133,7 @@ func capacitySummary(measured []costs.Measurement) string {
 	}
 	for _, nodes := range sizes {
 		head += fmt.Sprintf("|%d nodes", nodes)
-		for i, route := range []string{costs.Random, costs.Hint} {
+		for i, route := range []string{results.Random, results.Hint} {
 			lines[i] += "|"
 			for _, m := range chatsByNodes(measured, route) {
 				if m.Nodes == nodes {
@@ -127,7 +145,7 @@ func capacitySummary(measured []costs.Measurement) string {
 	return rows(1, head, lines...)
 }
 
-func needTable(measured []costs.Measurement, bench results.Summary) string {
+func needTable(measured []results.Capacity, bench results.Summary) string {
 	var lines []string
 	for _, n := range base().needs(measured, bench) {
 		lines = append(lines, fmt.Sprintf("%s|%s|%s|%s", n.what,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
 
@@ -59,7 +58,7 @@ func (l load) rows() float64 { return l.writes * l.average * 365 * 86400 * l.yea
 
 // needs returns the needs of the busiest node, the scarcest first. They include its processor if
 // the chat mix, which has this load's ratio of writes to reads, has been measured with hints.
-func (l load) needs(measured []costs.Measurement, bench results.Summary) []need {
+func (l load) needs(measured []results.Capacity, bench results.Summary) []need {
 	hot := min(l.rows(), l.users*l.minRows/2)
 	disk := l.perNode((l.rows()*keyDisk.value + hot*rowDisk.value) * l.replicas)
 	acts := l.perNode((l.writes + l.reads) * l.average * l.acts * l.replicas)
@@ -77,7 +76,7 @@ func (l load) needs(measured []costs.Measurement, bench results.Summary) []need 
 			l.shared * writeBytes.value / 2 * (l.nodes - 1) / 1e6, node.network / 1e6, "MB/s"},
 		{"memory", ram / 1e9, node.memory / 1e9, "GB"},
 	}
-	if chats := chatsByNodes(measured, costs.Hint); len(chats) > 0 {
+	if chats := chatsByNodes(measured, results.Hint); len(chats) > 0 {
 		largest := chats[len(chats)-1]
 		µs := largest.Busiest * float64(largest.Nodes) // as if all nodes were as busy
 		list = append(list, need{processor, l.perNode(l.writes+l.reads) * µs / 1e6, node.cores, "cores"})
@@ -88,12 +87,12 @@ func (l load) needs(measured []costs.Measurement, bench results.Summary) []need 
 
 // chatsByNodes returns a route's measurements of the chat mix by the number of nodes, each with
 // the most shards that were measured.
-func chatsByNodes(measured []costs.Measurement, route string) []costs.Measurement {
-	list := slices.DeleteFunc(slices.Clone(measured), func(m costs.Measurement) bool {
+func chatsByNodes(measured []results.Capacity, route string) []results.Capacity {
+	list := slices.DeleteFunc(slices.Clone(measured), func(m results.Capacity) bool {
 		return m.Mix != "chat" || m.Route != route
 	})
-	slices.SortFunc(list, func(a, b costs.Measurement) int {
+	slices.SortFunc(list, func(a, b results.Capacity) int {
 		return cmp.Or(cmp.Compare(a.Nodes, b.Nodes), cmp.Compare(b.Shards, a.Shards))
 	})
-	return slices.CompactFunc(list, func(a, b costs.Measurement) bool { return a.Nodes == b.Nodes })
+	return slices.CompactFunc(list, func(a, b results.Capacity) bool { return a.Nodes == b.Nodes })
 }

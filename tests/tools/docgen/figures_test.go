@@ -2,63 +2,14 @@ package main
 
 import (
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/tests/bench/costs"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
-
-func TestPage_HasTheTablesOfTheProgram(t *testing.T) {
-	if err := run(true, false); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestFill_RefusesAPageWithoutMarks(t *testing.T) {
-	list := []table{{"a", "| new |\n"}}
-	for name, page := range map[string]string{
-		"no mark": "text\n", "no end": "<!-- a -->\n| old |\n",
-	} {
-		if got, err := fill(page, list); err == nil {
-			t.Errorf("%s: filled to %q", name, got)
-		}
-	}
-	got, err := fill("x\n<!-- a -->\n| old |\n<!-- end -->\ny\n", list)
-	if want := "x\n<!-- a -->\n| new |\n<!-- end -->\ny\n"; err != nil || got != want {
-		t.Errorf("got %q, %v; want %q", got, err, want)
-	}
-}
-
-func TestUpdate(t *testing.T) {
-	const old = "<!-- a -->\nold\n<!-- end -->\n"
-	root := t.TempDir()
-	page := filepath.Join(root, "page.md")
-	if err := os.WriteFile(page, []byte(old), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	all := map[string][]table{"page.md": {{"a", "new\n"}}, "chart.svg": {{wholeFile, "<svg/>"}}}
-	if err := update(root, all, false); err == nil || !strings.Contains(err.Error(), "chart.svg, page.md") {
-		t.Errorf("checking outdated files returned %v", err)
-	}
-	all["unmarked.md"] = []table{{"a", "new\n"}}
-	if err := update(root, all, true); err == nil {
-		t.Error("a page without marks was accepted")
-	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != old {
-		t.Errorf("a failed update left %q, %v", got, err)
-	}
-	delete(all, "unmarked.md")
-	if err := errors.Join(update(root, all, true), update(root, all, false)); err != nil {
-		t.Error(err)
-	}
-}
 
 func TestChart_IsWellFormedAndToScale(t *testing.T) {
 	svg := chart([]results.Comparison{{Group: "a & b", Label: "<c>", PostgreSQL: 1, MariaDB: 3}})
@@ -122,12 +73,12 @@ func TestNeeds_AreSortedAndFollowTheLoad(t *testing.T) {
 	}
 }
 
-var sample = []costs.Measurement{
-	{Mix: "chat", Route: costs.Random, Nodes: 9, Shards: 10, Busiest: 300, Ratio: 1},
-	{Mix: "chat", Route: costs.Hint, Nodes: 9, Shards: 10, Busiest: 150, Ratio: 2},
-	{Mix: "chat", Route: costs.Hint, Nodes: 9, Shards: 36, Busiest: 100, Ratio: 3},
-	{Mix: "chat", Route: costs.Hint, Nodes: 3, Shards: 10, Busiest: 200, Ratio: 1.5},
-	{Mix: "read", Route: costs.Hint, Nodes: 12, Shards: 10, Busiest: 50, Ratio: 6},
+var sample = []results.Capacity{
+	{Mix: "chat", Route: results.Random, Nodes: 9, Shards: 10, Busiest: 300, Ratio: 1},
+	{Mix: "chat", Route: results.Hint, Nodes: 9, Shards: 10, Busiest: 150, Ratio: 2},
+	{Mix: "chat", Route: results.Hint, Nodes: 9, Shards: 36, Busiest: 100, Ratio: 3},
+	{Mix: "chat", Route: results.Hint, Nodes: 3, Shards: 10, Busiest: 200, Ratio: 1.5},
+	{Mix: "read", Route: results.Hint, Nodes: 12, Shards: 10, Busiest: 50, Ratio: 6},
 }
 
 func TestCapacitySummary(t *testing.T) {

@@ -28,7 +28,7 @@ var (
 
 const threeNodes = "three nodes on one machine, before release 0.2"
 
-// allCosts returns the costs other than processor time for requests, which measured.json has.
+// allCosts returns the costs other than processor time for requests.
 func allCosts(bench results.Summary) []cost {
 	const source = "[benchmarks](../reference/benchmarks.md)"
 	return []cost{
