@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
@@ -195,11 +196,10 @@ func (e *eraser) pass(ctx context.Context) (more bool, err error) {
 	tables := slices.DeleteFunc(e.Catalog.Snapshot().All(), func(t *ddl.Table) bool {
 		return !t.PerUser() || t.State == ddl.Dropping
 	})
-	tables = append(tables, catalog.KeptGroups.Table(), catalog.KeptMembers.Table(),
-		catalog.KeptInvites.Table(), catalog.KeptOpenGroups.Table(), catalog.KeptBlocks.Table(),
-		catalog.KeptReceivedInvites.Table(), catalog.KeptDirectGroups.Table(),
-		catalog.KeptPushSubscriptions.Table(), catalog.KeptModelBudgets.Table(),
-		catalog.KeptLabels.Table(), catalog.KeptJoined.Table())
+	owned := func(k *storedstate.Kind) bool { return k.Drop == storedstate.DropWithOwner }
+	for _, k := range slices.Backward(storedstate.Tables(owned)) {
+		tables = append(tables, k.Table())
+	}
 	out, err := e.propose(ctx, &command.Command{Shard: e.part.Shard})
 	if err != nil {
 		return false, err

@@ -14,6 +14,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -41,18 +43,32 @@ type groupChunk struct {
 
 const chunkBytes = 256 << 10
 
+// exportDocuments adds the owner's documents in stored system tables to an export.
+func (o *Owners) exportDocuments(to *ownerdata.Export) (err error) {
+	for _, table := range storedstate.Tables(func(k *storedstate.Kind) bool {
+		return k.Export == storedstate.ExportedAlways ||
+			k.Export == storedstate.ExportedWithGroups && to.WithGroups
+	}) {
+		switch table {
+		case catalog.KeptUsers:
+			err = o.exportIdentities(to)
+		case catalog.KeptBlocks:
+			err = o.exportBlocks(to)
+		case catalog.KeptPushSubscriptions:
+			err = push.Export(to, o.shard(to.Owner))
+		default:
+			err = fault.New(fault.Internal, "exports have no format for %s", table.Table().FullName())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Export implements ownerdata.Store.
 func (s authorStore) Export(ctx context.Context, to *ownerdata.Export) error {
-	if err := push.Export(to, s.shard(to.Owner)); err != nil {
-		return err
-	}
-	if !to.WithGroups {
-		return nil
-	}
-	if err := s.exportBlocks(to); err != nil {
-		return err
-	}
-	if err := s.exportIdentities(to); err != nil {
+	if err := s.exportDocuments(to); err != nil || !to.WithGroups {
 		return err
 	}
 	groups, err := s.Groups.List(ctx, group.Asker{User: to.Owner})

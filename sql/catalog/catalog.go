@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -41,7 +42,10 @@ type Kept struct {
 	owner  ident.UserID  // of the rows that are read and written
 }
 
-// The stored system tables.
+// allKept is filled by newKept while the package is initialized.
+var allKept []*Kept
+
+// The stored system tables. Each needs a descriptor in core/internal/storedstate.
 var (
 	KeptNamespaces = newKept(1, system.Namespaces)
 	KeptTables     = newKept(2, system.Tables)
@@ -128,22 +132,14 @@ func newKept(id ident.TableID, name system.Table) *Kept {
 			{ID: 2, Name: "doc", Type: ddl.Type{Kind: value.JSON}, NotNull: true},
 		},
 	}
-	return &Kept{def: def, schema: def.Schema()}
+	k := &Kept{def: def, schema: def.Schema()}
+	allKept = append(allKept, k)
+	return k
 }
 
 // AllKept returns the stored system tables, whose partitions must exist before
 // a catalogue is opened.
-func AllKept() []*Kept {
-	return []*Kept{KeptNamespaces, KeptTables, KeptUsers, keptCounters, KeptAudit, KeptBound,
-		KeptStorages, KeptJobs, KeptSecrets, KeptNodes, KeptShards, KeptGroups, KeptMembers,
-		KeptInvites, KeptReceivedInvites, KeptBlocks, KeptDirectGroups, KeptOpenGroups,
-		KeptPushSubscriptions, KeptPushEndpoints, KeptPushKeys,
-		KeptCheckpoints, KeptEmbeddingCursors, KeptLabels,
-		KeptJoined, KeptContents, KeptUploads, KeptExports, KeptErasures, KeptBackups,
-		KeptProcedures, KeptCalls, KeptWebhooks, KeptModels, KeptModelBudgets,
-		KeptFlows, KeptCursors, KeptOpenRuns, KeptRuns, KeptSchedules, KeptActions, KeptConditions,
-		KeptTopics, KeptTopicEnds, KeptTopicMessages, KeptTopicGroups, KeptTopicLetters}
-}
+func AllKept() []*Kept { return slices.Clone(allKept) }
 
 // KeptByName returns the stored system table of a name, nil for none.
 func KeptByName(name ident.TableName) *Kept {
@@ -156,7 +152,7 @@ func KeptByID(id ident.TableID) *Kept {
 }
 
 func keptWhere(is func(*ddl.Table) bool) *Kept {
-	for _, k := range AllKept() {
+	for _, k := range allKept {
 		if is(k.def) {
 			return k
 		}

@@ -2,24 +2,21 @@ package split
 
 import (
 	"context"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// Names of documents in catalog.KeptCursors and catalog.KeptOpenRuns; see docs/format/flows.md.
+// Names of documents in catalog.KeptCursors; see docs/format/flows.md.
 const (
-	flowPositions = "positions"
-	flowLease     = "lease"
-	flowBirths    = "births"
-
-	roundCursorSuffix = "/page/owners"
+	flowLease  = "lease"
+	flowBirths = "births"
 )
 
 // keyOwners finds the owner of each key in one table's partition, as of a view.
@@ -34,14 +31,14 @@ type keyOwners struct {
 // Some documents are about an owner who is not in their keys. Their history goes with them.
 func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	owner, n := row.OwnerOf(key)
-	if owner != "" || n == 0 || !k.hasDocumentsOfOwners() {
+	if owner != "" || n == 0 || !storedstate.MovesByContent(k.table) {
 		return owner, nil
 	}
 	name, err := documentName(key, val)
-	switch {
-	case err != nil || name == "":
+	switch kind := storedstate.OfDocument(k.table, "", name); {
+	case err != nil || name == "" || kind == nil || kind.Split != storedstate.Moves:
 		return "", err
-	case k.table == catalog.KeptGroups.Table().ID: // of a dropped group
+	case kind.Owner == storedstate.NamedGroup:
 		return ident.GroupID(name).Owner(), nil
 	}
 	stored, found, err := k.view.Get(k.part, row.Key("", value.AppendKey(nil, value.NewText(name))))
@@ -59,11 +56,6 @@ func (k keyOwners) of(key, val []byte) (ident.UserID, error) {
 	}
 	err = catalog.KeptRuns.Decode(rec, &run)
 	return run.Event.Owner, err
-}
-
-func (k keyOwners) hasDocumentsOfOwners() bool {
-	return k.table == catalog.KeptGroups.Table().ID || k.table == catalog.KeptOpenRuns.Table().ID ||
-		k.table == catalog.KeptRuns.Table().ID
 }
 
 // documentName returns the name of the document that a key of a stored system table is about, or ""
@@ -92,18 +84,17 @@ func documentName(key, val []byte) (string, error) {
 // isShared reports whether both shards need a key: what the partition says about its history and
 // indexes, and how far flows and their rounds have come.
 func (k keyOwners) isShared(key []byte) bool {
-	_, pk, err := row.SplitKey(key)
+	owner, pk, err := row.SplitKey(key)
 	if err != nil {
 		_, n := row.OwnerOf(key)
 		return n == 0 && !table.IsRowCount(key)
 	}
-	cursors := k.table == catalog.KeptCursors.Table().ID
-	if !cursors && k.table != catalog.KeptOpenRuns.Table().ID {
+	if storedstate.InTable(k.table) == nil {
 		return false
 	}
 	name, _, err := value.CutKey(pk, value.Text)
-	return err == nil && (cursors && (name.Str() == flowPositions || name.Str() == flowBirths) ||
-		strings.HasSuffix(name.Str(), roundCursorSuffix))
+	kind := storedstate.OfDocument(k.table, owner, name.Str())
+	return err == nil && kind != nil && kind.Split == storedstate.InBothShards
 }
 
 // recordBirth adds the parent's own birth to those of its ancestors, for the child to inherit. The

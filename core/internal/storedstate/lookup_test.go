@@ -1,0 +1,27 @@
+package storedstate
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+)
+
+func TestMustIndex_refusesGaps(t *testing.T) {
+	refused := func(kinds []*Kind) (panicked bool) {
+		defer func() { panicked = recover() != nil }()
+		mustIndex(kinds)
+		return false
+	}
+	if !refused(slices.DeleteFunc(slices.Clone(kinds), func(k *Kind) bool { return k.Table == catalog.KeptJobs })) {
+		t.Error("a table without a kind is accepted")
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Kind]()) {
+		k := *kinds[0]
+		reflect.ValueOf(&k).Elem().FieldByIndex(field.Index).SetZero()
+		if got := refused(append(slices.Clone(kinds), &k)); got != (field.Name != "Table") {
+			t.Errorf("without %s: refused is %v", field.Name, got)
+		}
+	}
+}
