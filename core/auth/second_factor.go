@@ -20,6 +20,7 @@ func (s *Service) attemptCode(
 ) (*ddl.User, error) {
 	var next ddl.User
 	var outcome totp.Outcome
+	var before *ddl.TOTP
 	err := system.Retry(ctx, func() error {
 		if err := s.catchUp(ctx); err != nil {
 			return err
@@ -33,7 +34,7 @@ func (s *Service) attemptCode(
 		case u.Suspended != nil:
 			return errSuspended
 		}
-		next = *u
+		next, before = *u, u.TOTP
 		if outcome = attempt(&next); outcome.Next == nil {
 			return nil
 		}
@@ -42,6 +43,9 @@ func (s *Service) attemptCode(
 	})
 	if err != nil {
 		return nil, err
+	}
+	if outcome.UsedRecovery {
+		totp.Record(ctx, totp.Spent{User: id, Before: before.Recovery, After: next.TOTP.Recovery})
 	}
 	s.reportAttempt(ctx, id, outcome)
 	return &next, outcome.Refusal

@@ -298,7 +298,6 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 	e.tables.Log = replica.Roomy(e.log, e.room.Admit)
 	if e.InCluster() {
 		e.tables.Log = remote.Fencing(e.nodes, e.tables.Log, e.log)
-		e.awaitRevocations()
 	} else if e.tables.Log, err = upgrade.Protect(ctx, e.tables, e.machine); err != nil {
 		return err
 	}

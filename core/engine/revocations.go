@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 )
@@ -13,13 +12,25 @@ import (
 // revocationWait limits how long one slow node can delay a logout or a change of an account.
 const revocationWait = 5 * time.Second
 
-// awaitRevocations makes a change that takes access away from an account wait until the nodes that
-// respond have applied it. Each node checks credentials against its own copy of the accounts.
-func (e *Engine) awaitRevocations() {
+// openRevocations makes a change that takes access away from an account wait until the nodes that
+// respond have applied it. Each node checks credentials against its own copy of the accounts. It
+// returns signup.Parts.EndLiveQueries.
+func (e *Engine) openRevocations() func(context.Context, ident.UserID) {
+	if !e.InCluster() {
+		return func(_ context.Context, u ident.UserID) { e.endLogins(u, true) }
+	}
+	type request struct {
+		EndQueriesOf ident.UserID `json:"end_queries_of,omitempty"`
+	}
 	// A node catches up with the system tables before it runs any function.
 	catchUp := remote.New(e.nodes, "catch up",
-		func(context.Context, ident.ShardID, struct{}, func(struct{}) error) error { return nil })
-	e.accounts.Revoked = func(ctx context.Context) {
+		func(_ context.Context, _ ident.ShardID, r request, _ func(struct{}) error) error {
+			if r.EndQueriesOf != "" {
+				e.endLogins(r.EndQueriesOf, true)
+			}
+			return nil
+		})
+	askOthers := func(ctx context.Context, r request) {
 		ctx, cancel := context.WithTimeout(ctx, revocationWait)
 		defer cancel()
 		var wg sync.WaitGroup
@@ -28,13 +39,17 @@ func (e *Engine) awaitRevocations() {
 				continue
 			}
 			wg.Go(func() {
-				_, err := catchUp.On(ctx, n.ID, struct{}{})
-				if err != nil && !fault.Is(err, fault.Unsupported) { // release 0.3 lacks the function
+				if _, err := catchUp.On(ctx, n.ID, r); err != nil {
 					e.opts.Logger.Warn("a node may accept revoked credentials until it has caught up",
 						"node", n.ID, "error", err)
 				}
 			})
 		}
 		wg.Wait()
+	}
+	e.accounts.Revoked = func(ctx context.Context) { askOthers(ctx, request{}) }
+	return func(ctx context.Context, u ident.UserID) {
+		e.endLogins(u, true)
+		askOthers(ctx, request{u})
 	}
 }

@@ -22,7 +22,7 @@ import (
 //   - MailTemplates is a folder with your own texts for them; see docs/access/accounts.md.
 //   - OAuth lists the providers with which anyone can sign in; see [OAuthProvider].
 //   - RedirectURLs lists the pages to which such a sign-in may return.
-//   - OnSignIn names a procedure that may refuse a sign-in. After a login through Engine.Auth, call
+//   - OnSignIn names a procedure that may refuse a sign-in. Wrap a login through Engine.Auth in
 //     ApproveLogin to run it.
 //
 // Unlike the server's setting auth.signup, it doesn't change the defaults of Options.Deny and
@@ -41,6 +41,8 @@ func (e *Engine) openSignup(ctx context.Context) error {
 		return err
 	}
 	e.signup, err = signup.New(signup.Parts{
+		EndLiveQueries: e.openRevocations(),
+
 		OAuth: e.oauth, NoWayBack: e.noWayBackTo03, Call: e.callForEvent,
 		Tables: e.tables, Accounts: e.accounts, Catalog: e.catalog, Groups: e.groups, Nodes: e.nodes,
 		Auth: e.auth, Audit: e.audit, Secrets: append([]string{secret}, e.opts.FormerJWTSecrets...),

@@ -117,12 +117,6 @@ func (a *Accounts) PutWith(
 	if old == nil { // somebody may act for a user without an account
 		old = &ddl.User{}
 	}
-	a.Notify(ctx, old, u)
-	return nil
-}
-
-// Notify calls Ended and Revoked for a stored change. old is empty if there was no account.
-func (a *Accounts) Notify(ctx context.Context, old, u *ddl.User) {
 	all, some := u.EndsLogins(old)
 	if a.Ended != nil && (all || some) {
 		a.Ended(u.ID, all)
@@ -131,6 +125,7 @@ func (a *Accounts) Notify(ctx context.Context, old, u *ddl.User) {
 		u.EmailVerified != old.EmailVerified || old.Guest != nil && u.Guest == nil) {
 		a.Revoked(ctx)
 	}
+	return nil
 }
 
 // revokesAccess reports whether next may reject credentials or requests that old accepts. old is

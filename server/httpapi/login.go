@@ -26,8 +26,8 @@ var _ logoutEverywhere = (*auth.Service)(nil)
 
 // loginApprover is an optional method of Signup, which runs the procedure of auth.on_sign_in.
 type loginApprover interface {
-	ApproveLogin(ctx context.Context, client string, login *auth.Tokens,
-		identify func() (session.Identity, error)) (warning string, _ error)
+	ApproveLogin(ctx context.Context, client string, login func(context.Context) (auth.Tokens, error),
+		identify func() (session.Identity, error)) (_ auth.Tokens, warning string, _ error)
 }
 
 var _ = func(e *engine.Engine) loginApprover { return e.Signup() }
@@ -63,18 +63,21 @@ func (a *API) login(x *exchange) error {
 	if err := decode(x, maxLoginBytes, &body); err != nil {
 		return err
 	}
-	tokens, err := x.loginWith(&body)
+	tokens, warning, err := x.approvedLogin(&body)
 	if err != nil {
 		return x.lacking(x.lacking(err, "password", body.Password), "user", body.User)
 	}
-	var warning string
-	if s, ok := x.Signup.(loginApprover); ok {
-		client := caller.Address(x.Callers.Client(x.r))
-		if warning, err = s.ApproveLogin(x.r.Context(), client, &tokens, x.bearerIfAny); err != nil {
-			return err
-		}
-	}
 	return a.ok(x, tokenResponse(tokens, x.unknown, warning))
+}
+
+func (x *exchange) approvedLogin(body *wire.LoginRequest) (_ auth.Tokens, warning string, _ error) {
+	ctx := x.Callers.Context(x.r)
+	login := func(ctx context.Context) (auth.Tokens, error) { return x.loginWith(ctx, body) }
+	if s, ok := x.Signup.(loginApprover); ok {
+		return s.ApproveLogin(ctx, caller.Address(x.Callers.Client(x.r)), login, x.bearerIfAny)
+	}
+	tokens, err := login(ctx)
+	return tokens, "", err
 }
 
 // refresh takes the refresh token as bearer or in the body.

@@ -124,8 +124,7 @@ func (a *API) replaceRecoveryCodes(x *exchange, r *totpRequest) error {
 	}{codes, wire.Warnings(x.unknown)})
 }
 
-func (x *exchange) loginWith(body *wire.LoginRequest) (auth.Tokens, error) {
-	ctx := x.Callers.Context(x.r)
+func (x *exchange) loginWith(ctx context.Context, body *wire.LoginRequest) (auth.Tokens, error) {
 	if accounts, ok := x.Accounts.(codeLogin); ok && body.Code != "" {
 		return accounts.LoginWithCode(ctx, body.User, body.Password, body.Code)
 	}

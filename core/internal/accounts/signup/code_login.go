@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/totp"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -75,7 +76,9 @@ func (s *Service) ConfirmCode(
 // account. caller is the zero value for a request without credentials.
 func (s *Service) SignInWithCode(
 	ctx context.Context, client string, caller session.Identity, req wire.CodeConfirmRequest,
-) (_ auth.Tokens, warnings []string, _ error) {
+) (_ auth.Tokens, warnings []string, err error) {
+	ctx, spent := totp.WithSpent(ctx)
+	defer s.refundOnFailure(ctx, spent, &err)
 	l := &codeLogin{
 		Service: s, email: req.Email, code: withoutSpaces(req.Code), newAccount: *s.generatedAccount(),
 		claimant: claimant{

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/totp"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -58,7 +59,9 @@ const (
 // a user who is not signed in to an account that had their address.
 func (s *Service) Exchange(ctx context.Context, client string, id session.Identity,
 	req wire.ExchangeRequest,
-) (_ auth.Tokens, warning string, _ error) {
+) (_ auth.Tokens, warning string, err error) {
+	ctx, spent := totp.WithSpent(ctx)
+	defer s.refundOnFailure(ctx, spent, &err)
 	x, err := s.newSignIn(ctx, id, req)
 	if err != nil {
 		return auth.Tokens{}, "", err

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/totp"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -66,14 +67,18 @@ func parseProcedure(name string) (*webhook.Call, error) {
 	return call, nil
 }
 
-// ApproveLogin calls the procedure of Options.OnSignIn for a login with a password. The tokens must
-// be discarded if it returns an error. identify returns the sender of the request's bearer token,
-// or the zero value; it is called only if there is a procedure.
+// ApproveLogin runs a login with a password, and then the procedure of Options.OnSignIn. identify
+// returns the sender of the request's bearer token, or the zero value; it is called only if there
+// is a procedure.
 func (s *Service) ApproveLogin(
-	ctx context.Context, client string, login *auth.Tokens, identify func() (session.Identity, error),
-) (warning string, _ error) {
-	if s.onSignIn == nil || login.User.Role != ident.RoleUser {
-		return "", nil
+	ctx context.Context, client string, login func(context.Context) (auth.Tokens, error),
+	identify func() (session.Identity, error),
+) (_ auth.Tokens, warning string, err error) {
+	ctx, spent := totp.WithSpent(ctx)
+	defer s.refundOnFailure(ctx, spent, &err)
+	tokens, err := login(ctx)
+	if err != nil || s.onSignIn == nil || tokens.User.Role != ident.RoleUser {
+		return tokens, "", err
 	}
 	caller, err := identify()
 	if err != nil { // apps send outdated tokens with a login, which needs none
@@ -81,8 +86,11 @@ func (s *Service) ApproveLogin(
 		warning = "the request's token was ignored, so no guest was passed on to the app: " +
 			fault.From(err).Message
 	}
-	return warning, s.askApp(ctx, &login.User,
-		signInAttempt{client: client, caller: caller, method: methodPassword}, nil)
+	attempt := signInAttempt{client: client, caller: caller, method: methodPassword}
+	if err := s.askApp(ctx, &tokens.User, attempt, nil); err != nil {
+		return auth.Tokens{}, "", err
+	}
+	return tokens, warning, nil
 }
 
 // putApproved is putTakingAddress for a sign-in, which the app may refuse. plan must return the
@@ -120,6 +128,7 @@ func (s *Service) approve(
 	// This does not wait for s.creating, or one slow call would hold up all sign-ups. Calls that
 	// conflict on signUpCounter take turns, as for any row.
 	var released releases
+	var endsLogins bool
 	also = append(also, s.releasing(ctx, &released))
 	joint := &webhook.JointWrites{Plan: func(ctx context.Context) ([]writeset.Write, error) {
 		planned, seq, writes, err := s.planExclusively(ctx, plan, also)
@@ -127,6 +136,10 @@ func (s *Service) approve(
 			return nil, err
 		}
 		u = planned
+		if endsLogins, _ = u.EndsLogins(before); endsLogins {
+			// The commit delivers the procedure's rows before it ends any login.
+			s.parts.EndLiveQueries(ctx, u.ID)
+		}
 		account, err := catalog.KeptUsers.Put(string(u.ID), u, seq)
 		return append(writes, account), err
 	}}
@@ -138,7 +151,12 @@ func (s *Service) approve(
 	if err != nil || !joint.Included {
 		return nil, err
 	}
-	s.parts.Accounts.Notify(ctx, before, u)
+	if endsLogins {
+		s.parts.Accounts.Ended(u.ID, true)
+	}
+	if s.parts.Accounts.Revoked != nil && (before.Guest != nil || u.EmailVerified) {
+		s.parts.Accounts.Revoked(ctx)
+	}
 	s.announce(ctx, released, u.ID, a.client)
 	return u, s.catchUp(ctx)
 }

@@ -1,12 +1,18 @@
 package signup_test
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/live"
 )
 
 // openWithProcedure logs each sign-in among its user's rows, and refuses it while app.closed has a row.
@@ -27,9 +33,14 @@ func openWithProcedure(t *testing.T) *providerWorld {
 }
 
 func (w *world) approvedLogin(name string, caller engine.Identity) error {
-	tokens, err := w.DB.Auth().Login(w.T.Context(), name, password)
-	w.want("", err)
-	_, err = w.DB.Signup().ApproveLogin(w.T.Context(), client, &tokens, func() (engine.Identity, error) { return caller, nil })
+	return w.approvedLoginWithCode(name, "", caller)
+}
+
+func (w *world) approvedLoginWithCode(name, code string, caller engine.Identity) error {
+	login := func(ctx context.Context) (auth.Tokens, error) {
+		return w.DB.Auth().LoginWithCode(ctx, name, password, code)
+	}
+	_, _, err := w.DB.Signup().ApproveLogin(w.T.Context(), client, login, func() (engine.Identity, error) { return caller, nil })
 	return err
 }
 
@@ -141,4 +152,40 @@ func TestOnSignIn_usersCannotCallIt(t *testing.T) {
 	w.Run(root, call)
 	w.Run(root, "CREATE PROCEDURE app.other(flag TEXT) DO (RAISE 'no' WHEN flag = TRUE)")
 	w.Fails(root, fault.TypeMismatch, "CALL app.other('true')")
+}
+
+func TestOnSignIn_refusalKeepsTheRecoveryCode(t *testing.T) {
+	t.Parallel()
+	const email = "ana@example.com"
+	w := openWithProcedure(t)
+	w.verifiedAccount("ana", email)
+	_, ana := w.loggedIn("ana", "")
+	code := w.enrol(ana, "").recovery[0]
+	w.Run(root, "INSERT INTO app.closed VALUES (1)")
+	w.want(fault.Raised, w.approvedLoginWithCode("ana", code, nobody))
+	_, _, err := w.DB.Signup().ConfirmCode(t.Context(), client, nobody, email, w.newCode(email), code)
+	w.want(fault.Raised, err)
+	ticket := w.ticket("one", person("1", email, true))
+	ticket.MFACode = code
+	w.exchange(fault.Raised, nobody, ticket)
+	w.Run(root, "DELETE FROM app.closed")
+	w.want("", w.approvedLoginWithCode("ana", code, nobody))
+	w.want(fault.InvalidCredentials, w.approvedLoginWithCode("ana", code, nobody))
+}
+
+func TestOnSignIn_guestsQueriesEndBeforeTheRowsAreWritten(t *testing.T) {
+	t.Parallel()
+	w := openWithProcedure(t)
+	guest := w.newGuest()
+	var atEnd []string
+	w.DB.OnRevoked(func(ident.UserID) {
+		atEnd = append(atEnd, fmt.Sprint(len(w.DB.LiveQueries("")), " ", w.Rows(root, "SELECT COUNT(*) FROM app.*.log")))
+	})
+	sub, err := w.DB.Subscribe(t.Context(), guest.id, engine.Subscription{SQL: "SELECT * FROM app.log", Notify: func() {}})
+	w.want("", err)
+	defer sub.Close(live.Revoked)
+	w.identify(w.upgrade(guest, "ana@example.com"))
+	if want := []string{"1 1", "0 2"}; !slices.Equal(atEnd, want) {
+		t.Errorf("live queries and rows at each revocation: %q, want %q", atEnd, want)
+	}
 }

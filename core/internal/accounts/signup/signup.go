@@ -85,6 +85,8 @@ type Parts struct {
 	OAuth    *oauth.Service
 	// Call runs the procedure of Options.OnSignIn.
 	Call func(ctx context.Context, call *webhook.Call, remote string) error
+	// EndLiveQueries ends a user's live queries on all nodes.
+	EndLiveQueries func(context.Context, ident.UserID)
 	// Secrets verify tokens. The first one also signs them.
 	Secrets  []string
 	Upgraded upgrade.Gate // to release 0.3
