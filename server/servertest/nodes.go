@@ -2,14 +2,12 @@ package servertest
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
-	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 	"github.com/kalamdb/kalamdb-go/server/app"
 	"github.com/kalamdb/kalamdb-go/server/config"
 )
@@ -19,18 +17,16 @@ import (
 // settled, because a request with several statements can fail while a leader moves.
 func StartNodes(t testing.TB, n int, env ...string) []*Server {
 	t.Helper()
-	var list []string
-	for i := range n {
-		address, secondPort := testkit.FreeAddress(t), testkit.FreePort(t)
-		list = append(list, fmt.Sprintf("%d=%s/%d", i+1, address, secondPort))
+	members, err := blackbox.NewCluster(n, "127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
 	}
 	nodes := make([]*Server, n)
 	errs := make([]error, n)
 	configs := make([]*config.Loaded, n)
 	for i := range nodes {
-		configs[i] = Config(t, slices.Concat([]string{
-			"KALAMDB_STORAGE_ENGINE=pebble", fmt.Sprintf("KALAMDB_CLUSTER_NODE=%d", i+1),
-			"KALAMDB_CLUSTER_NODES=" + strings.Join(list, ","), "KALAMDB_CLUSTER_SECRET=" + Secret,
+		configs[i] = Config(t, slices.Concat(members.Settings(i+1), []string{
+			"KALAMDB_STORAGE_ENGINE=pebble", "KALAMDB_CLUSTER_SECRET=" + Secret,
 		}, env)...)
 	}
 	// Cleanups run in reverse order, so the nodes stop before their directories are removed.
@@ -39,15 +35,13 @@ func StartNodes(t testing.TB, n int, env ...string) []*Server {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
-	Eventually(t, "the cluster has settled", func() bool {
-		for i, s := range nodes {
-			root := blackbox.Client{URL: s.URL, Authorization: blackbox.Basic("root", RootPassword)}
-			if root.CheckSettled(t.Context(), i+1) != nil {
-				return false
-			}
-		}
-		return true
+	root := blackbox.Basic("root", RootPassword)
+	err = members.Settle(t.Context(), timelimit.Patience, func(id int) *blackbox.Client {
+		return &blackbox.Client{URL: nodes[id-1].URL, Authorization: root}
 	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	return nodes
 }
 

@@ -1,6 +1,5 @@
-// Package cluster starts real servers that form a cluster, from a config file of five
-// lines each, and kills, pauses and restarts them. Suites over clusters are built on
-// it.
+// Package cluster tests clusters of real servers. It wraps a blackbox.Cluster for a test, and gives
+// each node a config file of five lines, as an operator would.
 //
 // Its functions fail the test themselves and clean up through it.
 package cluster
@@ -10,8 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -20,18 +19,16 @@ import (
 )
 
 // Secret is the secret of the clusters that New makes.
-const Secret = "a-secret-of-the-nodes-of-a-test"
+const Secret = blackbox.ClusterSecret
 
 // shortTick speeds up the timers of the test build. The released build ignores it.
 var shortTick = "FAILPOINT_TICK=" + timelimit.Tick.String()
 
 // Node is a server of a cluster: a process, and what it is configured with.
 type Node struct {
-	*blackbox.Process     // nil until it is started
-	ID                int // from 1
-	Dir               string
-	Port, Raft, API   int
-	config            string
+	*blackbox.Node
+	Dir    string
+	config string
 }
 
 // Cluster is some nodes. Its methods are for the test's goroutine.
@@ -41,37 +38,34 @@ type Cluster struct {
 	// five times as fast. "kalamdb-server" is the released build, with the default timers.
 	Program string
 
-	t    testing.TB
-	root string // Authorization of root
+	t       testing.TB
+	members blackbox.Cluster
+	root    string // Authorization of root
 }
 
 // New writes the config of n nodes and starts none. more are further lines of each
 // config.
 func New(t testing.TB, n int, more ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{Program: "kalamdb-server-failpoint", t: t}
-	dir := t.TempDir()
-	ports := make([]int, 3*n)
-	for i := range ports {
-		ports[i] = testkit.FreePort(t)
+	members, err := blackbox.NewCluster(n, "localhost")
+	if err != nil {
+		t.Fatal(err)
 	}
+	c := &Cluster{Program: "kalamdb-server-failpoint", t: t, members: members}
+	dir := t.TempDir()
 	var list []string
-	for i := range n {
-		node := &Node{
-			ID: i + 1, Dir: filepath.Join(dir, fmt.Sprintf("node%d", i+1)),
-			Port: ports[3*i], Raft: ports[3*i+1], API: ports[3*i+2],
-		}
-		list = append(list, fmt.Sprintf("%q", node.address()))
-		c.Nodes = append(c.Nodes, node)
+	for _, m := range members {
+		list = append(list, strconv.Quote(m.Address()))
+		c.Nodes = append(c.Nodes, &Node{Node: m, Dir: filepath.Join(dir, fmt.Sprint("node", m.ID))})
 	}
 	for _, node := range c.Nodes {
-		node.write(t, append([]string{
+		node.Configure(t, append([]string{
 			fmt.Sprintf("server.port = %d", node.Port),
 			"storage.data_dir = \"data\"",
 			fmt.Sprintf("cluster.node = %d", node.ID),
 			"cluster.nodes = [" + strings.Join(list, ", ") + "]",
 			fmt.Sprintf("cluster.secret = %q", Secret),
-		}, more...))
+		}, more...)...)
 	}
 	t.Cleanup(c.stop)
 	return c
@@ -86,17 +80,8 @@ func Start(t testing.TB, n int, more ...string) *Cluster {
 	return c
 }
 
-func (n *Node) address() string {
-	return fmt.Sprintf("%d=localhost:%d/%d", n.ID, n.Raft, n.API)
-}
-
 // Configure replaces the config of the node's next start by these lines.
 func (n *Node) Configure(t testing.TB, lines ...string) {
-	t.Helper()
-	n.write(t, lines)
-}
-
-func (n *Node) write(t testing.TB, lines []string) {
 	t.Helper()
 	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -123,37 +108,40 @@ func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
 
 // Launch starts the node and waits until it serves statements. It may be called from
 // several goroutines for several nodes.
-func (n *Node) Launch(t testing.TB, binary string) error {
+func (n *Node) Launch(t testing.TB, binary string) (err error) {
 	if n.Process != nil {
 		return n.Process.Restart(t.Context())
 	}
-	p, err := blackbox.Start(t.Context(), blackbox.Options{
-		Binary: binary, DataDir: n.DataDir(), Config: n.config, Port: n.Port,
-		Env: []string{shortTick},
-	})
-	if err == nil {
-		n.Process = p
-	}
+	n.Process, err = blackbox.Start(t.Context(), n.options(binary))
 	return err
 }
 
-// Begin starts all nodes that do not run, at once, and fails the test when one does not
-// start.
+func (n *Node) options(binary string) blackbox.Options {
+	return blackbox.Options{
+		Binary: binary, DataDir: n.DataDir(), Config: n.config, Port: n.Port, Env: []string{shortTick},
+	}
+}
+
+// Begin starts Program on all nodes that are not running, and waits until all serve statements.
 func (c *Cluster) Begin() {
 	c.t.Helper()
-	binary := testkit.Binary(c.t, c.Program)
-	errs := make([]error, len(c.Nodes))
-	var wg sync.WaitGroup
-	for i, n := range c.Nodes {
-		if n.Process == nil || !n.Alive() {
-			wg.Go(func() { errs[i] = n.Launch(c.t, binary) })
+	for _, n := range c.Nodes {
+		if n.Process != nil && !n.Alive() {
+			n.Process = nil
 		}
 	}
-	wg.Wait()
-	for i, err := range errs {
-		if err != nil {
-			c.t.Fatalf("start node %d: %v", i+1, err)
-		}
+	binary := testkit.Binary(c.t, c.Program)
+	options := func(id int) blackbox.Options { return c.Node(id).options(binary) }
+	if err := c.members.Start(c.t.Context(), options); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// Settle waits until each shard has its replicas and its wanted leader. All nodes must be running.
+func (c *Cluster) Settle() {
+	c.t.Helper()
+	if err := c.members.Settle(c.t.Context(), timelimit.Workload, c.Root); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
@@ -201,24 +189,9 @@ func (c *Cluster) password() string {
 
 // stop ends all nodes and tells their last lines when the test has failed.
 func (c *Cluster) stop() {
-	for _, n := range c.Nodes {
-		if n.Process == nil || !n.Alive() {
-			continue
-		}
-		_ = n.Resume() // it may be paused; an error means that it has ended
+	if err := c.members.Stop(); err != nil {
+		c.t.Error(err)
 	}
-	var wg sync.WaitGroup
-	for _, n := range c.Nodes {
-		if n.Process == nil {
-			continue
-		}
-		wg.Go(func() {
-			if err := n.Stop(); err != nil {
-				c.t.Errorf("stop node %d: %v", n.ID, err)
-			}
-		})
-	}
-	wg.Wait()
 	for _, n := range c.Nodes {
 		if c.t.Failed() && n.Process != nil {
 			c.t.Logf("the last lines of node %d:\n%s", n.ID, n.Told(30))

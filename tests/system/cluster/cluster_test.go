@@ -252,19 +252,16 @@ func TestMove(t *testing.T) {
 	if err := one.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	address := func(n *cluster.Node) string {
-		return fmt.Sprintf("%d=localhost:%d/%d", n.ID, n.Raft, n.API)
-	}
 	alone := slices.Clone(lines)
-	alone[3] = fmt.Sprintf("cluster.nodes = [%q]", address(one))
+	alone[3] = fmt.Sprintf("cluster.nodes = [%q]", one.Address())
 	one.Configure(t, alone...)
 	c.Restart(1)
 	testkit.WantRows(t, c.User(1, "alice"), "SELECT COUNT(*) FROM moved.t", []string{"2"})
 	for _, n := range c.Nodes[1:] {
 		joins := n.Config(t)
-		joins[3] = fmt.Sprintf("cluster.nodes = [%q, %q]", address(one), address(n))
+		joins[3] = fmt.Sprintf("cluster.nodes = [%q, %q]", one.Address(), n.Address())
 		n.Configure(t, append(joins, "cluster.join = true")...)
-		testkit.Must(t, c.Root(1), "CLUSTER JOIN '"+address(n)+"'")
+		testkit.Must(t, c.Root(1), "CLUSTER JOIN '"+n.Address()+"'")
 	}
 	c.Begin()
 	c.Settle()

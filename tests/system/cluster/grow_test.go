@@ -81,17 +81,13 @@ func growAndShrink(t *testing.T, s3 *s3test.Server) {
 	g.await("SELECT SUM(missing_files) FROM system.shards", "0")
 }
 
-func (g *growth) address(id int) string {
-	return fmt.Sprintf("%d=localhost:%d/%d", id, g.Node(id).Raft, g.Node(id).API)
-}
-
 // configure writes a node's configuration. Without peers it is that of a single server.
 func (g *growth) configure(id int, peers ...int) {
 	lines := []string{fmt.Sprint("server.port = ", g.Node(id).Port), `storage.data_dir = "data"`, "storage.shards = 3"}
 	if len(peers) > 0 {
 		var list []string
 		for _, peer := range peers {
-			list = append(list, fmt.Sprintf("%q", g.address(peer)))
+			list = append(list, fmt.Sprintf("%q", g.Node(peer).Address()))
 		}
 		lines = append(lines, fmt.Sprint("cluster.node = ", id), fmt.Sprint("cluster.join = ", id != 1),
 			"cluster.nodes = ["+strings.Join(list, ", ")+"]", fmt.Sprintf("cluster.secret = %q", cluster.Secret))
@@ -132,7 +128,7 @@ func (g *growth) await(sql, want string) {
 func (g *growth) join(ids ...int) {
 	binary, started := testkit.Binary(g.t, g.Program), make(chan error, len(ids))
 	for _, id := range ids {
-		g.await("CLUSTER JOIN '"+g.address(id)+"'", "")
+		g.await("CLUSTER JOIN '"+g.Node(id).Address()+"'", "")
 		g.configure(id, 1, id)
 	}
 	for _, id := range ids {

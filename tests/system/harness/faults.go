@@ -167,9 +167,9 @@ func (s strike) run(ctx context.Context) error {
 	case Restart:
 		return n.Stop()
 	case Pause:
-		err := n.process.Pause()
+		err := n.Pause()
 		s.last(ctx)
-		return errors.Join(err, n.process.Resume())
+		return errors.Join(err, n.Resume())
 	case PauseLeader:
 		return errors.Join(s.pauseLeader(ctx, "system tables"), s.pauseLeader(ctx, "shared tables"))
 	case Clock:
@@ -217,11 +217,11 @@ func (s strike) pauseLeader(ctx context.Context, holds string) error {
 		}
 	}
 	s.Logf("-- pausing node %d, the leader of the %s", n.ID, holds)
-	if err = n.process.Pause(); n.cluster != nil {
+	if err = n.Pause(); n.cluster != nil {
 		_ = retry.Sleep(ctx, longestElection)
 	}
 	s.last(ctx)
-	return errors.Join(err, n.process.Resume())
+	return errors.Join(err, n.Resume())
 }
 
 // heal waits until all nodes serve again. Only a node with a full disk may have exited by itself.
@@ -242,7 +242,7 @@ func (s strike) heal(ctx context.Context) error {
 func (e *Env) checkRunning() error {
 	for _, n := range e.Members() {
 		if n.exited() {
-			return fmt.Errorf("node %d has exited:\n%s", n.ID, n.process.Tail(60))
+			return fmt.Errorf("node %d has exited:\n%s", n.ID, n.Tail(60))
 		}
 	}
 	return nil

@@ -19,44 +19,41 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
-const (
-	clusterSecret = "a-secret-of-the-nodes-of-a-test!"
-	diskBytes     = 1 << 30 // of a node in a scenario with FullDisk
-)
+const diskBytes = 1 << 30 // of a node in a scenario with FullDisk
 
-// Node is one server. Its exported fields never change; its methods are for the goroutine that
-// causes the faults.
+// Node is one server. Its methods and its Process, which is nil after Kill and Stop, are for the
+// goroutine that causes the faults. The other exported fields never change.
 type Node struct {
-	ID      int
+*blackbox.Node
 	URL     string
 	MySQL   string // host and port
 	DataDir string
 
-	host                        string
-	port, mysqlPort, raft, peer int
+mysqlPort int
 	disk                        string // the folder that holds DataDir
 	mounted                     bool
 	cluster                     []string // settings; nil for a single server
 	binary                      string
 	ahead                       time.Duration
-	process                     *blackbox.Process // nil after Kill and Stop
 }
 
 func (e *Env) newNode() (n *Node, err error) {
-	n = &Node{ID: len(e.created) + 1, host: "127.0.0.1", binary: e.config.Binary}
+	n = &Node{binary: e.config.Binary}
 	if !e.Upgraded() {
 		n.binary = e.config.Former
 	}
-	if e.network != nil {
-		n.host = e.network.host(n.ID)
-	}
-	for _, port := range []*int{&n.port, &n.mysqlPort, &n.raft, &n.peer} {
-		if *port, err = blackbox.FreePort(); err != nil {
-			return nil, err
-		}
-	}
-	n.URL = "http://" + net.JoinHostPort(n.host, strconv.Itoa(n.port))
-	n.MySQL = net.JoinHostPort(n.host, strconv.Itoa(n.mysqlPort))
+id, host := len(e.created)+1, "127.0.0.1"
+if e.network != nil {
+host = e.network.host(id)
+}
+if n.Node, err = blackbox.NewNode(id, host); err != nil {
+return nil, err
+}
+if n.mysqlPort, err = blackbox.FreePort(); err != nil {
+return nil, err
+}
+	n.URL = "http://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
+	n.MySQL = net.JoinHostPort(n.Host, strconv.Itoa(n.mysqlPort))
 	n.disk = filepath.Join(e.Dir, fmt.Sprint("node", n.ID))
 	n.DataDir = filepath.Join(n.disk, "data")
 	e.created = append(e.created, n)
@@ -67,27 +64,29 @@ func (e *Env) newNode() (n *Node, err error) {
 	return n, err
 }
 
-func (n *Node) address() string { return fmt.Sprintf("%d=%s:%d/%d", n.ID, n.host, n.raft, n.peer) }
+func clusterOf(nodes []*Node) (c blackbox.Cluster) {
+for _, n := range nodes {
+c = append(c, n.Node)
+}
+return c
+}
 
 func (n *Node) logFile() string { return n.disk + ".log" }
 
 // configure makes the node a member of a cluster from its next start. nodes includes n.
 func (n *Node) configure(nodes []*Node, join bool) {
-	var addresses []string
-	for _, other := range nodes {
-		addresses = append(addresses, other.address())
-	}
-	n.cluster = []string{
-		fmt.Sprint("KALAMDB_CLUSTER_NODE=", n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join),
-		"KALAMDB_CLUSTER_NODES=" + strings.Join(addresses, ","),
-		"KALAMDB_CLUSTER_SECRET=" + clusterSecret,
-	}
+n.cluster = append(clusterOf(nodes).Settings(n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join))
 }
 
 // launch starts a node's process, and does not wait until it serves.
 func (e *Env) launch(n *Node, extra ...string) (err error) {
+n.Process, err = blackbox.Launch(e.options(n, extra...))
+return err
+}
+
+func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 	env := []string{
-		"KALAMDB_SERVER_HOST=" + n.host, fmt.Sprint("KALAMDB_MYSQL_PORT=", n.mysqlPort),
+		"KALAMDB_SERVER_HOST=" + n.Host, fmt.Sprint("KALAMDB_MYSQL_PORT=", n.mysqlPort),
 		"KALAMDB_STORAGE_ENGINE=" + cmp.Or(e.Engine, "pebble"),
 		fmt.Sprint("FAILPOINT_CLOCK=", n.ahead+time.Duration(e.ahead.Load())),
 	}
@@ -104,43 +103,39 @@ func (e *Env) launch(n *Node, extra ...string) (err error) {
 	if e.network != nil {
 		command = append(e.network.inside(n.ID), n.binary)
 	}
-	n.process, err = blackbox.Launch(blackbox.Options{
-		Binary: command[0], Args: command[1:], Host: n.host, Port: n.port, DataDir: n.DataDir,
+	return blackbox.Options{
+		Binary: command[0], Args: command[1:], Host: n.Host, Port: n.Port, DataDir: n.DataDir,
 		LogFile: n.logFile(), Env: slices.Concat(env, n.cluster, e.settings, extra),
 		DefaultTimeouts: true,
-	})
-	return err
 }
-
-// PID returns the process id of a running node.
-func (n *Node) PID() int { return n.process.PID() }
+}
 
 // Kill ends the process with SIGKILL, if it runs.
 func (n *Node) Kill() {
-	if n.process != nil {
-		n.process.Kill()
-		n.process = nil
+	if n.Process != nil {
+		n.Process.Kill()
+		n.Process = nil
 	}
 }
 
 // Stop shuts a running node down cleanly.
 func (n *Node) Stop() error {
 	defer n.Kill()
-	if err := n.process.Stop(); err != nil {
-		return fmt.Errorf("stop node %d: %w\n%s", n.ID, err, n.process.Tail(25))
+	if err := n.Process.Stop(); err != nil {
+		return fmt.Errorf("stop node %d: %w\n%s", n.ID, err, n.Tail(25))
 	}
 	return nil
 }
 
 // exited reports whether the process has ended without Kill or Stop.
-func (n *Node) exited() bool { return n.process != nil && !n.process.Alive() }
+func (n *Node) exited() bool { return n.Process != nil && !n.Alive() }
 
 // wasKilled reports whether the process has ended by SIGKILL, as it does at a failpoint.
 func (n *Node) wasKilled(ctx context.Context) bool {
 	if !n.exited() {
 		return false
 	}
-	exit, ok := errors.AsType[*exec.ExitError](n.process.Wait(ctx))
+	exit, ok := errors.AsType[*exec.ExitError](n.Wait(ctx))
 	if !ok {
 		return false
 	}

@@ -45,20 +45,13 @@ func (e *Env) ReplaceServers(ctx context.Context) error {
 func (e *Env) StartAll(ctx context.Context) error { return e.startNodes(ctx, e.Members()...) }
 
 func (e *Env) startNodes(ctx context.Context, nodes ...*Node) error {
-	for _, n := range nodes {
-		if n.process == nil {
-			if err := e.launch(n); err != nil {
-				return err
-			}
+	options := func(id int) blackbox.Options { return e.options(e.created[id-1]) }
+	if err := clusterOf(nodes).Start(ctx, options); err != nil {
+		i := slices.IndexFunc(nodes, (*Node).exited)
+		if i >= 0 && nodes[i].wasKilled(context.WithoutCancel(ctx)) { // by Start, which gave up
+			nodes[i].Kill()
 		}
-	}
-	for _, n := range nodes {
-		if err := n.process.AwaitStart(ctx); err != nil {
-			if n.wasKilled(context.WithoutCancel(ctx)) { // by AwaitStart, which gave up
-				n.Kill()
-			}
-			return fmt.Errorf("node %d: %w", n.ID, err)
-		}
+		return err
 	}
 	e.HTTP.CloseIdleConnections()
 	return nil
@@ -66,17 +59,9 @@ func (e *Env) startNodes(ctx context.Context, nodes ...*Node) error {
 
 // settle waits until all shards are on their nodes and have their wanted leaders.
 func (e *Env) settle(ctx context.Context) error {
-	return Eventually(ctx, func() error {
-		for _, n := range e.Members() {
-			if n.cluster == nil {
-				continue
-			}
-			if err := e.Root(n).CheckSettled(ctx, n.ID); err != nil {
-				return fmt.Errorf("node %d has not settled: %w", n.ID, err)
-			}
-		}
-		return nil
-	})
+	nodes := slices.DeleteFunc(e.Members(), func(n *Node) bool { return n.cluster == nil })
+	root := func(id int) *blackbox.Client { return e.Root(e.created[id-1]) }
+	return clusterOf(nodes).Settle(ctx, Patience, root)
 }
 
 // operate runs a statement of an operator.
@@ -117,7 +102,7 @@ func (e *Env) addNode(ctx context.Context, statement string) error {
 	}
 	members := append(e.Members(), n)
 	n.configure(members, true)
-	if err := e.operate(ctx, "%s '%s'", statement, n.address()); err != nil {
+	if err := e.operate(ctx, "%s '%s'", statement, n.Address()); err != nil {
 		return err
 	}
 	if err := e.startNodes(ctx, n); err != nil {

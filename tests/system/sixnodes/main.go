@@ -56,16 +56,19 @@ func run(ctx context.Context, args []string) (err error) {
 	if dir == "" {
 		return errors.New("set KALAMDB_STORAGE_DATA_DIR, or give a command after --")
 	}
-	c, err := startCluster(ctx, dir, args)
-	defer func() { err = errors.Join(err, c.stop()) }()
-	if err != nil {
+c, err := prepare(dir)
+if err != nil {
+return err
+}
+defer func() { err = errors.Join(err, c.Stop()) }()
+if err := startNodes(ctx, c, dir, args); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:"+cmp.Or(os.Getenv("KALAMDB_SERVER_PORT"), "0"))
 	if err != nil {
 		return err
 	}
-	proxy := &http.Server{Handler: roundRobin(c.urls)}
+	proxy := &http.Server{Handler: roundRobin(c)}
 	served := make(chan error, 1)
 	go func() { served <- proxy.Serve(listener) }()
 	defer proxy.Close()
@@ -84,13 +87,14 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 }
 
-func roundRobin(nodes []*url.URL) http.Handler {
+func roundRobin(nodes blackbox.Cluster) http.Handler {
 	var requests atomic.Uint64
 	return &httputil.ReverseProxy{
 		FlushInterval: -1,
 		Transport:     &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64},
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.SetURL(nodes[requests.Add(1)%uint64(len(nodes))])
+			n := nodes[requests.Add(1)%uint64(len(nodes))]
+r.SetURL(&url.URL{Scheme: "http", Host: fmt.Sprint(n.Host, ":", n.Port)})
 			r.Out.Host = r.In.Host
 		},
 	}
