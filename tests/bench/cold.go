@@ -158,7 +158,7 @@ func (b *bench) scan(ctx context.Context, s *server, tier string) error {
 		}
 	}
 	user := s.root().WithUser(coldUser)
-	took, err := median(func() error {
+	took, err := medianTime(func() error {
 		r, err := user.SQL(ctx, fmt.Sprintf("SELECT COUNT(*), SUM(LENGTH(content)) FROM %s "+
 			"WHERE likes < %d", coldTable, scanBelow))
 		if err != nil {
@@ -183,7 +183,7 @@ func (b *bench) scan(ctx context.Context, s *server, tier string) error {
 	if err != nil {
 		return err
 	}
-	bare, err := median(func() error { return sumFiles(ctx, files, want) })
+	bare, err := medianTime(func() error { return sumFiles(ctx, files, want) })
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (b *bench) flushBeside(ctx context.Context, s *server) error {
 		m := messageOf(1, n)
 		rows[n] = m.values()
 	}
-	bare, err := median(func() error { return writeBare(filepath.Join(s.dir, "bare"), rows) })
+	bare, err := medianTime(func() error { return writeBare(filepath.Join(s.dir, "bare"), rows) })
 	if err != nil {
 		return err
 	}
@@ -300,8 +300,8 @@ func (s *server) job(ctx context.Context, sql string) (time.Duration, error) {
 	return time.Since(from), nil
 }
 
-// median runs something several times and returns the time in the middle.
-func median(run func() error) (time.Duration, error) {
+// medianTime runs something several times and returns the time in the middle.
+func medianTime(run func() error) (time.Duration, error) {
 	var took []time.Duration
 	for range rounds {
 		from := time.Now()

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/tests/bench/cputime"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // usage is processor time that was used. On a machine that others use too it
@@ -45,13 +45,37 @@ func cpuOf(pid int) (usage, error) {
 		if err != nil {
 			return usage{}, err
 		}
-		took, err := cpuOfStat(string(text), pid, cputime.Of)
+		took, err := cpuOfStat(string(text), pid, processTime)
 		if err != nil {
 			return usage{}, fmt.Errorf("%s: %w", path, err)
 		}
 		u.server += took
 	}
 	return u, nil
+}
+
+// nodeUsage is the processor time that each node has used during some time.
+type nodeUsage struct {
+	nodes   []time.Duration
+	elapsed time.Duration
+}
+
+// observe returns the usage while f runs.
+func observe(nodes []*harness.Node, f func() error) (nodeUsage, error) {
+	u, began := nodeUsage{nodes: make([]time.Duration, len(nodes))}, time.Now()
+	add := func(sign time.Duration) error {
+		for i, n := range nodes {
+			used, ok := processTime(n.PID())
+			if !ok {
+				return fmt.Errorf("node %d has ended, or this system is not Linux", n.ID)
+			}
+			u.nodes[i] += sign * used
+		}
+		return nil
+	}
+	err := errors.Join(add(-1), f(), add(1))
+	u.elapsed = time.Since(began)
+	return u, err
 }
 
 // Fields of /proc/<pid>/stat behind the name in parentheses, from 0.

@@ -184,27 +184,7 @@ func (m *members) open() error {
 			m.all = append(m.all, &member{cursors: make([]string, m.spec.Each)})
 		}
 	}
-	next := make(chan int)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var failed error
-	for range dialsAtOnce {
-		wg.Go(func() {
-			for i := range next {
-				if err := m.join(i); err != nil {
-					mu.Lock()
-					failed = err
-					mu.Unlock()
-				}
-			}
-		})
-	}
-	for i := range m.all {
-		next <- i
-	}
-	close(next)
-	wg.Wait()
-	return failed
+return inParallel(dialsAtOnce, len(m.all), m.join)
 }
 
 func (m *members) join(i int) error {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -110,20 +109,15 @@ func (b *bench) besideFailing(ctx context.Context, s *server) error {
 	}
 	var sent [2]atomic.Int64
 	for round := range 2 * rounds {
-		var wg sync.WaitGroup
-		errs := make([]error, writers)
-		for w := range writers {
-			wg.Go(func() {
-				var n int
-				n, errs[w] = s.pace(ctx, b.duration, unpaced, func(n int) []byte {
+err := together(writers, func(w int) error {
+n, err := s.pace(ctx, b.duration, unpaced, func(n int) []byte {
 					return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.%s (n) VALUES (1)"}`,
 						(n*writers+w)%flowOwners, tables[round%2])
 				})
 				sent[round%2].Add(int64(n))
-			})
-		}
-		wg.Wait()
-		if err := errors.Join(errs...); err != nil {
+return err
+})
+if err != nil {
 			return err
 		}
 	}
@@ -139,19 +133,16 @@ func (b *bench) besideFailing(ctx context.Context, s *server) error {
 // that flows can take.
 func (b *bench) firstStep(ctx context.Context, s *server) error {
 	const writers, perSecond = 16, 50
-	var wg sync.WaitGroup
-	sent, errs := make([]int, writers), make([]error, writers)
-	for w := range writers {
-		wg.Go(func() {
-			sent[w], errs[w] = s.pace(ctx, b.duration, perSecond, func(n int) []byte {
+sent := make([]int, writers)
+err := together(writers, func(w int) (err error) {
+sent[w], err = s.pace(ctx, b.duration, perSecond, func(n int) []byte {
 				n = n*writers + w
 				return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.orders VALUES (%d)"}`, n%flowOwners,
 					flowOrders+n)
 			})
-		})
-	}
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
+return err
+})
+if err != nil {
 		return err
 	}
 	n := 0

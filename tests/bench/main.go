@@ -1,6 +1,5 @@
-// Command bench measures a server from outside and prints one line of JSON for
-// each figure, with the durability that was in force. Where PostgreSQL is
-// installed the same work is done on it in the same run.
+// Command bench measures servers and clusters from outside, beside PostgreSQL and MariaDB if they
+// are installed. It prints one line of JSON for each figure, with the durability that was in force.
 //
 // The part requests uses the clients that programs use. In the other parts the
 // load generator is kept cheap, because it shares the machine with the server:
@@ -22,6 +21,9 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
+	"strings"
+	"syscall"
 	"time"
 )
 
@@ -49,62 +51,112 @@ type bench struct {
 
 	vectorRows []int  // the sizes of the part vectors
 	python     string // the interpreter for the part retrieval
+	nodes      []int  // the cluster sizes of the parts capacity and replication
+
+	capacityOptions                        capacityOptions
+	recordFile, retrievalFile, historyFile string // at most one is set
 }
 
 func main() {
-	if len(os.Args) == 3 && os.Args[1] == crowdArg {
-		if err := serveCrowd(os.Args[2], os.Stdin, os.Stdout); err != nil {
-			fmt.Fprintln(os.Stderr, "crowd:", err)
-			os.Exit(1)
-		}
-		return
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	bin := flag.String("bin", "bin/kalamdb-server", "the server to measure")
-	only := flag.String("only", "", "run only the parts that match this expression")
-	loads := flag.String("load", "", "of them, run only the loads that match this expression")
-	duration := flag.Duration("time", 5*time.Second, "how long each load runs")
-	million := flag.Int("million", 1_000_000, "how many users, or rows, the large parts have")
-	messages := flag.Int("messages", 10_000, "how many messages the part sql has")
-	vectors := flag.String("vectors", "20000,200000", "how many rows the part vectors has, in turn")
-	record := flag.String("record", "",
-		"run the parts that the docs show, and save their figures in this file")
-	recordRetrieval := flag.String("record-retrieval", "",
-		"run the part retrieval, and save its figures in this file")
-	recordHistory := flag.String("record-history", "",
-		"run the part history, and save its figures in this file")
-	python := flag.String("python", "python3", "a Python with the packages that sdk/python needs")
-	flag.Parse()
-	parts, err := regexp.Compile(*only)
-	wanted, loadsErr := regexp.Compile(*loads)
-	vectorRows, sizesErr := parseSizes(*vectors)
-	if err := errors.Join(err, loadsErr, sizesErr); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(2)
-	}
-	b := &bench{binary: *bin, duration: *duration, only: parts, loads: wanted, million: *million,
-		messages: *messages, notes: os.Stderr, vectorRows: vectorRows, python: *python}
-	b.print = func(f Figure) error { return json.NewEncoder(os.Stdout).Encode(f) }
-	files := slices.DeleteFunc([]string{*record, *recordRetrieval, *recordHistory},
-		func(path string) bool { return path == "" })
-	switch {
-	case len(files) == 0:
-		err = b.run(ctx)
-	case *only != "" || *loads != "":
-		err = errors.New("-record chooses the parts and loads itself; remove -only and -load")
-	case len(files) > 1:
-		err = errors.New("use -record, -record-retrieval and -record-history in separate runs")
-	case *recordRetrieval != "":
-		err = b.recordRetrieval(ctx, *recordRetrieval)
-	case *recordHistory != "":
-		err = b.recordHistory(ctx, *recordHistory)
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 2 && args[0] == crowdArg:
+		err = serveCrowd(args[1], os.Stdin, os.Stdout)
+	case len(args) == 2 && args[0] == bareArg:
+		err = runBareNode(args[1], os.Stdin, os.Stdout)
 	default:
-		err = b.record(ctx, *record)
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		err = run(ctx, args, os.Stdout)
+		stop()
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string, out io.Writer) error {
+	b, err := parseFlags(args, out, os.Stderr)
+	switch {
+	case err != nil:
+		return err
+	case b.recordFile != "":
+		return b.record(ctx, b.recordFile)
+	case b.retrievalFile != "":
+		return b.recordRetrieval(ctx, b.retrievalFile)
+	case b.historyFile != "":
+		return b.recordHistory(ctx, b.historyFile)
+	}
+	return b.run(ctx)
+}
+
+func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
+	b := &bench{notes: notes, only: new(regexp.Regexp), loads: new(regexp.Regexp),
+		vectorRows: []int{20_000, 200_000}, nodes: []int{3}}
+	b.print = func(f Figure) error { return json.NewEncoder(out).Encode(f) }
+	flags, all := flag.NewFlagSet("bench", flag.ContinueOnError), regexp.MustCompile("")
+	flags.SetOutput(notes)
+	flags.StringVar(&b.binary, "bin", "bin/kalamdb-server", "the server to measure")
+	flags.TextVar(b.only, "only", all, "run only the parts that match this expression")
+	flags.TextVar(b.loads, "load", all, "of them, run only the loads that match this expression")
+	flags.DurationVar(&b.duration, "time", 5*time.Second, "how long each load runs")
+	flags.IntVar(&b.million, "million", 1_000_000, "how many users, or rows, the large parts have")
+	flags.IntVar(&b.messages, "messages", 10_000, "how many messages the part sql has")
+	flags.Func("vectors", "how many rows the part vectors has, in turn (default 20000,200000)",
+		sizesFlag(&b.vectorRows, 10))
+	flags.Func("nodes", "cluster sizes for the parts capacity and replication, in turn (default 3)",
+		sizesFlag(&b.nodes, 2))
+	flags.StringVar(&b.recordFile, "record", "",
+		"run the parts that the docs show, and save their figures in this file")
+	flags.StringVar(&b.retrievalFile, "record-retrieval", "",
+		"run the part retrieval, and save its figures in this file")
+	flags.StringVar(&b.historyFile, "record-history", "",
+		"run the part history, and save its figures in this file")
+	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
+	o := &b.capacityOptions
+	o.register(flags)
+	if err := flags.Parse(args); err != nil {
+		return nil, err
+	}
+	files := slices.DeleteFunc([]string{b.recordFile, b.retrievalFile, b.historyFile}, isEmpty)
+	switch {
+	case len(files) > 0 && b.only.String()+b.loads.String() != "":
+		return nil, errors.New("-record chooses the parts and loads itself; remove -only and -load")
+	case len(files) > 1:
+		return nil, errors.New("use -record, -record-retrieval and -record-history in separate runs")
+	case o.record != "" && (b.only.String() == "" || !b.only.MatchString("capacity")):
+		return nil, errors.New("-record-capacity needs -only capacity")
+	case min(o.shards, o.users/roomSize, o.rate, o.burst, o.rounds) < 1 || b.duration <= 0:
+		return nil, fmt.Errorf("all numbers must be positive, and -users at least %d", roomSize)
+	}
+	return b, nil
+}
+
+// sizesFlag parses a list such as "3,6,9".
+func sizesFlag(sizes *[]int, least int) func(string) error {
+	return func(list string) error {
+		*sizes = nil
+		for text := range strings.SplitSeq(list, ",") {
+			n, err := strconv.Atoi(text)
+			if err != nil || n < least {
+				return fmt.Errorf("use numbers from %d, separated by commas", least)
+			}
+			*sizes = append(*sizes, n)
+		}
+		return nil
+	}
+}
+
+// choicesFlag parses a list of known names, such as "random,hint".
+func choicesFlag(chosen *[]string, known []string) func(string) error {
+	return func(list string) error {
+		*chosen = strings.Split(list, ",")
+		for _, name := range *chosen {
+			if !slices.Contains(known, name) {
+				return fmt.Errorf("use any of %s", strings.Join(known, ","))
+			}
+		}
+		return nil
 	}
 }
 
@@ -141,6 +193,8 @@ func (b *bench) run(ctx context.Context) error {
 		{"vectors", b.vectors, true},
 		{"retrieval", b.retrieval, true},
 		{"history", b.history, true},
+		{"capacity", b.capacity, true},
+		{"replication", b.replication, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {

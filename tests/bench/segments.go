@@ -72,7 +72,7 @@ func (b *bench) shapes(ctx context.Context) (err error) {
 		{"group", "SELECT conversation, COUNT(*), SUM(likes) FROM " + coldTable + " GROUP BY conversation"},
 		{"text", "SELECT COUNT(*) FROM " + coldTable + " WHERE content LIKE '%said 42%'"},
 	} {
-		took, err := median(func() error {
+		took, err := medianTime(func() error {
 			r, err := user.SQL(ctx, q.sql)
 			if err == nil && len(r.Rows) == 0 {
 				err = errors.New("no rows")

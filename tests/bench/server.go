@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
 // server is a server process in a folder of its own.
@@ -34,6 +35,25 @@ func (b *bench) launch(ctx context.Context, env ...string) (*server, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return &server{p, dir}, nil
+}
+
+// launchNodes starts a cluster, or one server, and creates a schema. The caller must close the
+// result, also after an error.
+func launchNodes(
+	ctx context.Context, binary string, nodes int, schema []string, settings ...string,
+) (*harness.Env, error) {
+	config, scenario := harness.Config{Binary: binary}, harness.Scenario{Nodes: nodes}
+	env, err := harness.Start(ctx, config, scenario, settings)
+	if err != nil {
+		return env, err
+	}
+	root := env.Client("schema", "")
+	for _, sql := range schema {
+		if _, err := root.Ask(ctx, sql); err != nil {
+			return env, err
+		}
+	}
+	return env, nil
 }
 
 func (s *server) close() error { return errors.Join(s.Stop(), os.RemoveAll(s.dir)) }

@@ -14,7 +14,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
@@ -58,15 +57,12 @@ func (b *bench) uploaded(ctx context.Context, name, url, as string, pid int) err
 	if err != nil {
 		return err
 	}
-	var wg sync.WaitGroup
-	errs := make([]error, manyUploads)
 	from = time.Now()
-	for i := range errs {
-		wg.Go(func() { errs[i] = upload(ctx, url, as, "small"+strconv.Itoa(i), smallUpload) })
-	}
-	wg.Wait()
+	err = together(manyUploads, func(i int) error {
+		return upload(ctx, url, as, "small"+strconv.Itoa(i), smallUpload)
+	})
 	took := time.Since(from)
-	if err := errors.Join(errs...); err != nil {
+	if err != nil {
 		return err
 	}
 	after, err := memory(pid, keyPeak)

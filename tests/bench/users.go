@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -119,25 +118,12 @@ func (s *server) userWriter(users, conversation int, own bool) (client, error) {
 func (b *bench) fillUsers(
 	ctx context.Context, s *server, name string, from, to int, own bool,
 ) error {
-	var (
-		wg   sync.WaitGroup
-		mu   sync.Mutex
-		all  error
-		next atomic.Int64
-	)
+	var next atomic.Int64
 	next.Store(int64(from))
 	start := time.Now()
-	for range userWriters {
-		wg.Go(func() {
-			err := s.fillSome(ctx, &next, to, own)
-			mu.Lock()
-			defer mu.Unlock()
-			all = errors.Join(all, err)
-		})
-	}
-	wg.Wait()
-	if all != nil {
-		return all
+	err := together(userWriters, func(int) error { return s.fillSome(ctx, &next, to, own) })
+	if err != nil {
+		return err
 	}
 	return b.report(Figure{Name: name, Value: float64(to-from) / time.Since(start).Seconds(),
 		Unit: "per second", Durability: "sync", Clients: userWriters,

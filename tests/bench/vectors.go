@@ -73,18 +73,6 @@ func (b *bench) vectors(ctx context.Context) error {
 	return nil
 }
 
-// parseSizes parses a list such as "20000,200000".
-func parseSizes(list string) (sizes []int, err error) {
-	for text := range strings.SplitSeq(list, ",") {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 10 {
-			return nil, fmt.Errorf("%q is not a number of rows of at least 10", text)
-		}
-		sizes = append(sizes, n)
-	}
-	return sizes, nil
-}
-
 type vectorBench struct {
 	*bench
 	rows     int

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"maps"
 	"path/filepath"
 	"runtime"
@@ -24,9 +25,9 @@ func TestSummarize(t *testing.T) {
 	}
 }
 
-func TestParseOptions_refusesUnknownValues(t *testing.T) {
+func TestParseFlags_refusesUnknownValues(t *testing.T) {
 	for _, arg := range []string{"-nodes=1", "-nodes=3,", "-mix=chat,x", "-route=leader", "-users=3", "-rate=0"} {
-		if _, err := parseOptions([]string{arg}); err == nil {
+		if _, err := parseFlags([]string{arg}, io.Discard, io.Discard); err == nil {
 			t.Errorf("%s was accepted", arg)
 		}
 	}
@@ -42,14 +43,15 @@ func TestRun_allMixes_system(t *testing.T) {
 	}
 	var out strings.Builder
 	err := run(t.Context(), []string{
-		"-bin", binary, "-former", binary, "-record", file, "-nodes=3", "-shards=2", "-users=8", "-burst=6", "-rounds=1",
-		"-duration=50ms", "-mix", strings.Join(slices.Collect(maps.Keys(mixes)), ","),
+		"-bin", binary, "-former", binary, "-only=capacity", "-record-capacity", file,
+		"-nodes=3", "-shards=2", "-users=8", "-burst=6", "-rounds=1",
+		"-time=50ms", "-mix", strings.Join(slices.Collect(maps.Keys(mixes)), ","),
 	}, &out)
 	if err != nil {
 		t.Fatal(err)
 	}
 	list, err := results.ReadCapacity(file)
-	if err != nil || len(list) != 2*len(mixes) || strings.Count(out.String(), "\n") != 1+len(list) {
+	if err != nil || len(list) != 2*len(mixes) || strings.Count(out.String(), `_former"`) != len(list) {
 		t.Fatalf("recorded %v, %v, and printed\n%s", list, err, &out)
 	}
 	for _, m := range list {

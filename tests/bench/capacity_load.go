@@ -8,59 +8,33 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
-	"github.com/kalamdb/kalamdb-go/tests/bench/cputime"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 	"github.com/kalamdb/kalamdb-go/tests/system/harness"
 )
 
-// usage is the processor time that each node has used during some time.
-type usage struct {
-	nodes   []time.Duration
-	elapsed time.Duration
-}
-
-// observe returns the usage while f runs.
-func (s *site) observe(f func() error) (usage, error) {
-	u, began := usage{nodes: make([]time.Duration, len(s.nodes))}, time.Now()
-	add := func(sign time.Duration) error {
-		for i, n := range s.nodes {
-			used, ok := cputime.Of(n.PID())
-			if !ok {
-				return fmt.Errorf("node %d has ended, or this system is not Linux", n.ID)
-			}
-			u.nodes[i] += sign * used
-		}
-		return nil
-	}
-	err := errors.Join(add(-1), f(), add(1))
-	u.elapsed = time.Since(began)
-	return u, err
-}
-
 // load sends a mix for some time, and waits for its deliveries.
 func (s *site) load(ctx context.Context, mix []operation, d time.Duration) (
-	u usage, count int, err error,
+	u nodeUsage, count int, err error,
 ) {
 	due := s.delivered.Load()
-	u, err = s.observe(func() error {
+	u, err = observe(s.nodes, func() error {
 		for began := time.Now(); time.Since(began) < d; {
-			errs := make([]error, s.opts.burst)
-			var wg sync.WaitGroup
-			for i := range errs {
-				op := mix[count%len(mix)]
-				if count++; op.posts {
+			ops := make([]operation, s.opts.burst)
+			for i := range ops {
+				ops[i] = mix[count%len(mix)]
+				if count++; ops[i].posts {
 					due += roomSize
 				}
-				wg.Go(func() { errs[i] = s.send(ctx, op, s.users[rand.IntN(len(s.users))]) })
 			}
-			wg.Wait()
+			err := together(len(ops), func(i int) error {
+				return s.send(ctx, ops[i], s.users[rand.IntN(len(s.users))])
+			})
 			next := began.Add(time.Duration(count) * time.Second / time.Duration(s.opts.rate))
-			if err := cmp.Or(cmp.Or(errs...), retry.Sleep(ctx, time.Until(next))); err != nil {
+			if err := cmp.Or(err, retry.Sleep(ctx, time.Until(next))); err != nil {
 				return err
 			}
 		}
@@ -75,7 +49,7 @@ func (s *site) load(ctx context.Context, mix []operation, d time.Duration) (
 }
 
 // send runs one operation, and checks its answer.
-func (s *site) send(ctx context.Context, op operation, u user) error {
+func (s *site) send(ctx context.Context, op operation, u chatUser) error {
 	if op.stranger {
 		u = newUser(fmt.Sprint("stranger", s.lastID.Add(1)), "")
 	}

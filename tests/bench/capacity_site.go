@@ -20,11 +20,11 @@ import (
 // site is one server or a cluster, with its users connected. Each user has a live query on their
 // room.
 type site struct {
-	opts  *options
+	opts  *capacityOptions
 	route string
 	env   *harness.Env
 	nodes []*harness.Node
-	users []user
+	users []chatUser
 
 	lastID    atomic.Int64 // of requests and strangers
 	delivered atomic.Int64 // rows, to all users
@@ -36,62 +36,43 @@ type site struct {
 	sockets []*blackbox.Socket
 }
 
-type user struct{ name, room, authorization string }
+type chatUser struct{ name, room, authorization string }
 
-func newUser(name, room string) user {
+func newUser(name, room string) chatUser {
 	claims := blackbox.AccessClaims(name, time.Now())
 	claims.ExpiresAt += 24 * 3600
-	return user{name, room, "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)}
+	return chatUser{name, room, "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)}
 }
 
 // startSite returns a site that has been warmed up. The caller must close it, also after an error.
-func startSite(ctx context.Context, o *options, binary string, nodes int, route string) (
+func (b *bench) startSite(ctx context.Context, binary string, nodes int, route string) (
 	s *site, err error,
 ) {
+o := &b.capacityOptions
 	s = &site{opts: o, route: route, hints: map[string]int{}, idle: map[int][]*blackbox.Wire{}}
-	s.env, err = harness.Start(ctx, harness.Config{Binary: binary}, harness.Scenario{Nodes: nodes},
-		[]string{fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)})
+shards := fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)
+s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
 	if err != nil {
 		return s, err
 	}
 	s.nodes = s.env.Members()
-	root := s.env.Client("schema", "")
-	for _, sql := range schema {
-		if _, err := root.Ask(ctx, sql); err != nil {
-			return s, err
-		}
-	}
 	for i := range o.users / roomSize * roomSize {
 		s.users = append(s.users, newUser(fmt.Sprint("user", i), fmt.Sprint("room", i/roomSize)))
 	}
-	err = inParallel(len(s.users)/roomSize, func(i int) error {
+const workers = 16
+	err = inParallel(workers, len(s.users)/roomSize, func(i int) error {
 		return s.fillRoom(ctx, s.users[i*roomSize:][:roomSize])
 	})
 	if err == nil {
-		err = inParallel(len(s.users), func(i int) error { return s.connect(ctx, s.users[i]) })
+		err = inParallel(workers, len(s.users), func(i int) error { return s.connect(ctx, s.users[i]) })
 	}
 	if err == nil {
-		_, _, err = s.load(ctx, mixes["chat"], min(o.duration, 2*time.Second))
+		_, _, err = s.load(ctx, mixes["chat"], min(b.duration, 2*time.Second))
 	}
 	return s, err
 }
 
-// inParallel calls f for 0 to n-1, and returns the first error of each goroutine.
-func inParallel(n int, f func(int) error) error {
-	errs := make([]error, 16)
-	var wg sync.WaitGroup
-	for w := range errs {
-		wg.Go(func() {
-			for i := w; i < n && errs[w] == nil; i += len(errs) {
-				errs[w] = f(i)
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-func (s *site) fillRoom(ctx context.Context, members []user) error {
+func (s *site) fillRoom(ctx context.Context, members []chatUser) error {
 	room := members[0].room
 	root, member := s.env.Client(room, ""), s.env.Client(room+" members", "")
 	if _, err := root.Ask(ctx, "CREATE GROUP '"+room+"'"); err != nil {
@@ -113,7 +94,7 @@ func (s *site) fillRoom(ctx context.Context, members []user) error {
 }
 
 // connect gets a user's hints, and opens their live query.
-func (s *site) connect(ctx context.Context, u user) error {
+func (s *site) connect(ctx context.Context, u chatUser) error {
 	personal := ping
 	personal.personal = true
 	if err := errors.Join(s.send(ctx, ping, u), s.send(ctx, personal, u)); err != nil {

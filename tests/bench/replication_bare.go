@@ -21,14 +21,15 @@ import (
 // userGroups is how many groups there are for users with the default settings.
 const userGroups = 10
 
-// entryBytes is what an insert of figures takes in the Raft log.
+// entryBytes is what one insert takes in the Raft log.
 const entryBytes = 300
 
-const clusterSecret = "a-secret-of-the-nodes-of-a-test!"
+// bareArg is the first argument of a child process that runs one node of the load bare.
+const bareArg = "bare-node"
 
-// bare tells how many proposals a second the library alone answers, in as many processes,
-// groups and clients as inserts has.
-func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
+// bare measures the proposals of the Raft library alone, with as many processes, groups and
+// clients as the load inserts has.
+func (r *replicationBench) bare(ctx context.Context) (err error) {
 	dir, err := os.MkdirTemp("", "kalamdb-bare-")
 	if err != nil {
 		return err
@@ -50,9 +51,9 @@ func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
 	}()
 	for i := range r.size {
 		n := rafttest.Bare{Node: ident.NodeID(i + 1), Members: members, For: r.duration,
-			Dir: filepath.Join(dir, fmt.Sprintf("bare%d", i+1)), Secret: clusterSecret,
+			Dir: filepath.Join(dir, fmt.Sprintf("bare%d", i+1)), Secret: blackbox.ClusterSecret,
 			Groups: userGroups + 2, Bytes: entryBytes}
-		for c := i; c < figureClients; c += r.size {
+		for c := i; c < clusterWriters; c += r.size {
 			n.Clients = append(n.Clients, ident.ShardID(1+c%userGroups))
 		}
 		p, err := startBare(ctx, n)
@@ -81,12 +82,11 @@ func (r *run) bare(ctx context.Context, w io.Writer) (err error) {
 			}
 		}
 	}
-	_, err = fmt.Fprintf(w, "bare: %d clients: %.0f proposals of %d bytes a second\n",
-		figureClients, float64(total)/r.duration.Seconds(), entryBytes)
-	return err
+return r.reportVariants(r.figure("bare", "Raft proposals of %d bytes", entryBytes),
+[]variant{{"", "per second", float64(total)/r.duration.Seconds()}})
 }
 
-// bareProcess is this program with the flag -bare.
+// bareProcess is this program with bareArg.
 type bareProcess struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -102,7 +102,7 @@ func startBare(ctx context.Context, n rafttest.Bare) (*bareProcess, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &bareProcess{cmd: exec.CommandContext(ctx, self, "-bare", string(spec))}
+	p := &bareProcess{cmd: exec.CommandContext(ctx, self, bareArg, string(spec))}
 	log, err := os.Create(n.Dir + ".log")
 	if err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import "strings"
 
 const roomSize = 4
 
-var schema = []string{
+var chatSchema = []string{
 	"CREATE NAMESPACE chat",
 	"CREATE USER TABLE chat.messages (id BIGINT AUTO_INCREMENT PRIMARY KEY, sender TEXT, " +
 		"text TEXT) WITH (AUTHOR = 'sender')",
@@ -29,16 +29,16 @@ type operation struct {
 const lastMessages = "SELECT id, sender, text FROM chat.messages ORDER BY id DESC LIMIT 50"
 
 var (
-	insert = operation{sql: "INSERT INTO chat.messages (text) VALUES ($1)", posts: true}
-	read   = operation{sql: lastMessages, rows: 50}
+	postMessage = operation{sql: "INSERT INTO chat.messages (text) VALUES ($1)", posts: true}
+	readMessages   = operation{sql: lastMessages, rows: 50}
 	ping   = operation{sql: "SELECT 1", rows: 1}
 )
 
 // mixes are cycles of operations.
 var mixes = map[string][]operation{
-	"chat":     {insert, read, read},
-	"insert":   {insert},
-	"read":     {read},
+	"chat":     {postMessage, readMessages, readMessages},
+	"insert":   {postMessage},
+	"read":     {readMessages},
 	"stale":    {{sql: "SET READ STALENESS '30s'; " + lastMessages, rows: 50}},
 	"call":     {{sql: "CALL chat.say($1)", posts: true}},
 	"profiles": {{sql: "SELECT _owner, name FROM chat.@members.profiles", rows: roomSize}},

@@ -1,2 +1,0 @@
-// Package cputime reads the exact processor time of another process.
-package cputime
