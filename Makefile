@@ -420,11 +420,12 @@ crash-flows: build $(BIN)/kalamdb-server-failpoint ## kill the server 200 times 
 
 bench-cluster: build ## measure the capacity of clusters against one server of this release and of 0.3; BENCH_CLUSTER= has flags
 	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
-	@go run ./tests/bench/capacity -bin $(BIN)/kalamdb-server -former "$$(ls $(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server)" $(BENCH_CLUSTER)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^capacity$$' -nodes 3,6,9 \
+	    -former "$$(ls $(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server)" $(BENCH_CLUSTER)
 
 .PHONY: bench-replication
 bench-replication: build ## measure three nodes: idle cost, inserts, failover and catching up; BENCH_REPLICATION= has flags
-	@go run ./tests/bench/cluster -bin $(BIN)/kalamdb-server $(BENCH_REPLICATION)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 10s -only '^replication$$' $(BENCH_REPLICATION)
 
 DRY_RUN ?= yes
 release: ## make release VERSION=v0.2.0 prints the commit and tags of a release; DRY_RUN=no makes them, once test-all has passed
