@@ -8,7 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // A value may name a user who has been dropped or erased since it was read. In a loop the rest of
@@ -21,29 +21,6 @@ const skippedColumn = "skipped"
 // errSkipRound ends the current round of the innermost loop.
 var errSkipRound = errStuck{"skipped with the rest of its round: the user was dropped or erased"}
 
-// userParameters returns the indexes of the parameters that name a user to act for, add or invite.
-func userParameters(sql string) (indexes []int, err error) {
-	toks, err := dialect.Lex(sql, dialect.Limits{})
-	if err != nil {
-		return nil, err
-	}
-	n := 0
-	for i, t := range toks {
-		if t.Kind != dialect.Parameter {
-			continue
-		}
-		if i >= 2 {
-			a, b := toks[i-2], toks[i-1]
-			if a.Is(sql, "AS") && b.Is(sql, "USER") || a.Is(sql, "ADD") && b.Is(sql, "MEMBER") ||
-				a.Is(sql, "USER") && b.Text(sql) == "=" && toks[1].Is(sql, "INVITE") {
-				indexes = append(indexes, n)
-			}
-		}
-		n++
-	}
-	return indexes, nil
-}
-
 // checkNamedUsers fails if a value in a statement names a user who is gone.
 func (s *Service) checkNamedUsers(r *run, text string) error {
 	if !beginsWith(text, "EXECUTE") && !beginsWith(text, "ALTER") && !beginsWith(text, "CREATE") {
@@ -53,13 +30,10 @@ func (s *Service) checkNamedUsers(r *run, text string) error {
 	if err != nil {
 		return err
 	}
-	indexes, err := userParameters(p.SQL)
-	if err != nil {
-		return err
-	}
-	for _, i := range indexes {
-		if i >= len(params) || params[i].IsNull() || params[i].Text() == "" {
-			continue // the statement reports it
+	for param := range plan.Summarize(p.SQL).Params() {
+		i := param.Number - 1
+		if !param.NamesUser || i < 0 || i >= len(params) || params[i].IsNull() || params[i].Text() == "" {
+			continue // the statement reports a missing user
 		}
 		ref := p.References[i]
 		ofEvent := ref.Of != eachRow && ref.Of != stepRow

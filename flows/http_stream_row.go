@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // streamTable returns the table that a stream writes to.
@@ -28,7 +29,7 @@ func streamTable(tables *catalog.Snapshot, ns ident.NamespaceID, s *ast.FlowStre
 // row later. A condition on just the key stays as it is, so that subscribers get only appends.
 func (w *textWriter) pinRow(ctx context.Context) error {
 	t, err := streamTable(w.stream.Catalog.Snapshot(), w.run.namespace(), w.target)
-	if err != nil || isKeyCondition(w.where, t) {
+	if err != nil || selectsByKey(w.countSQL, t) {
 		return err
 	}
 	keys, list := make([]string, len(t.PrimaryKey)), make([]string, len(t.PrimaryKey))
@@ -105,24 +106,17 @@ func (w *textWriter) setCondition(condition string, params []value.Value) {
 	w.correctSQL = update + text + where + " AND NOT (" + column + " <=> " + text + ")"
 }
 
-// isKeyCondition reports whether a condition only equates all columns of t's key with constants.
-func isKeyCondition(condition string, t *ddl.Table) bool {
-	toks, err := dialect.Lex(condition, dialect.Limits{})
+// selectsByKey reports whether a query only equates all columns of t's key with constants.
+func selectsByKey(query string, t *ddl.Table) bool {
 	named := make(map[int]bool)
-	for i, tok := range toks {
-		switch text := tok.Text(condition); {
-		case tok.Kind == dialect.Parameter, tok.Kind == dialect.String, tok.Is(condition, "AND"),
-			strings.Trim(text, "0123456789().=") == "",
-			i+1 < len(toks) && toks[i+1].Kind == dialect.Dot:
-		default:
-			at := t.Column(strings.ToLower(tok.Name(condition)))
-			if at < 0 || !t.IsKey(at) {
-				return false
-			}
-			named[at] = true
+	for _, column := range plan.Summarize(query).Uses().Equated {
+		at := t.Column(column)
+		if at < 0 || !t.IsKey(at) {
+			return false
 		}
+		named[at] = true
 	}
-	return err == nil && len(named) == len(t.PrimaryKey)
+	return len(named) == len(t.PrimaryKey)
 }
 
 // streamOf returns the column that a step streams into, or nil, and the keyword for that.
@@ -165,17 +159,11 @@ func warnOfStreamColumn(tables *catalog.Snapshot, ns ident.NamespaceID, step *as
 // readsOwnTarget reports whether a call's request appears to select the text that STREAM replaces:
 // it names the table and the column, and repeats the condition.
 func readsOwnTarget(c *ast.FlowCall) bool {
-	words := func(sql string) string {
-		toks, _ := dialect.Lex(sql, dialect.Limits{}) // checkQuery reports errors
-		list := make([]string, len(toks))
-		for i, tok := range toks {
-			list[i] = strings.ToLower(strings.Trim(tok.Text(sql), "`\""))
-		}
-		return " " + strings.Join(list, " ") + " "
-	}
-	request, table, column := words(requestValues(c)), string(c.Stream.Table.Name), c.Stream.Column
-	return strings.Contains(request, words(table)) && strings.Contains(request, words(column)) &&
-		strings.Contains(request, words(c.Stream.Where))
+	request := plan.Summarize("SELECT " + requestValues(c))
+	condition := strings.TrimPrefix(plan.Summarize(streamQuery(c.Stream)).Uses().Filter, "where")
+	return request.Mentions("", string(c.Stream.Table.Name)) &&
+		request.Mentions("", c.Stream.Column) &&
+		strings.Contains(request.Uses().Filter+" ", condition+" ")
 }
 
 // changesWith returns a column that each update of another one may change too, or nil.

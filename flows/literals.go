@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // The values of a run are the parameters of its steps. Those that the parser needs become literals
@@ -42,28 +43,18 @@ func withLiterals(p prepared, params []value.Value) (prepared, []value.Value, er
 
 // checkExecuteHead refuses an EXECUTE whose user or group is an expression, or NULL.
 func checkExecuteHead(p prepared, params []value.Value) error {
-	toks, err := dialect.Lex(p.SQL, dialect.Limits{})
-	if err != nil {
-		return err
-	}
-	if opensTwice(toks) {
+	text := plan.Summarize(p.SQL)
+	if text.ExecutesAsExpression() {
 		return fault.New(fault.InvalidSQL, "EXECUTE needs a string or a value such as NEW.peer as "+
 			"its user or group, not an expression; compute it in an earlier step, and use "+
 			"STEP.name.column")
 	}
-	n := 0
-	for _, t := range toks {
-		if t.Kind == dialect.LeftParen || n == len(params) {
-			break
-		}
-		if t.Kind != dialect.Parameter {
-			continue
-		}
-		if ref := p.References[n]; params[n].IsNull() {
+	for param := range text.Params() {
+		if n := param.Number - 1; param.InExecute && n >= 0 && n < len(params) && params[n].IsNull() {
+			ref := p.References[n]
 			return errStuck{strings.ToUpper(ref.Of) + "." + strings.Join(ref.Path, ".") +
 				" is NULL, so it names no user or group; skip the step with WHEN ... IS NOT NULL"}
 		}
-		n++
 	}
 	return nil
 }
@@ -126,25 +117,5 @@ func (s *Service) bindStatement(r *run, text string) (prepared, []value.Value, e
 
 // altersGroup reports whether a statement is ALTER GROUP.
 func altersGroup(sql string) bool {
-	if !beginsWith(sql, "ALTER") {
-		return false
-	}
-	toks, err := dialect.Lex(sql, dialect.Limits{})
-	return err == nil && len(toks) > 1 && toks[1].Is(sql, "GROUP")
-}
-
-// opensTwice reports whether there is more than one pair of parentheses at the outermost level.
-func opensTwice(toks []dialect.Token) bool {
-	depth, pairs := 0, 0
-	for _, t := range toks {
-		switch t.Kind {
-		case dialect.LeftParen:
-			if depth++; depth == 1 {
-				pairs++
-			}
-		case dialect.RightParen:
-			depth--
-		}
-	}
-	return pairs > 1
+	return beginsWith(sql, "ALTER") && plan.Summarize(sql).Is("ALTER", "GROUP")
 }

@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // stepMatch pairs the steps of a run's version with those of a newer one. Two steps are the same if
@@ -78,27 +77,10 @@ func comparableText(step ast.FlowStep, renamed map[string]string) string {
 		texts = append(texts, &step.Run.Args)
 	}
 	for _, text := range texts {
-		*text = normalizeSQL(*text, renamed)
+		*text = plan.Summarize(*text).Normalized(renamed)
 	}
 	text, _ := json.Marshal(step) // the flow was stored in the same encoding
 	return string(text)
-}
-
-func normalizeSQL(sql string, renamed map[string]string) string {
-	toks, err := dialect.Lex(sql, dialect.Limits{})
-	if err != nil {
-		return sql
-	}
-	words := make([]string, len(toks))
-	for i, t := range toks {
-		if words[i] = t.Text(sql); t.Kind != dialect.Identifier {
-			continue
-		}
-		if words[i] = strings.ToLower(words[i]); renamed[words[i]] != "" {
-			words[i] = renamed[words[i]]
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 // loopOf returns the index of the innermost loop around a step, or -1.

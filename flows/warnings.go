@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -144,13 +145,9 @@ func (n *nameResolver) warnOfGroupRows(tables *catalog.Snapshot, source *ddl.Tab
 	if err != nil || len(parsed) != 1 || parsed[0].As == "" || parsed[0].Group != "" {
 		return ""
 	}
-	scanned, err := dialect.ScanStep(parsed[0].Text)
-	if err != nil {
-		return ""
-	}
-	for _, parts := range scanned.Tables {
-		ns, name := steps.TableName(parts, n.namespace)
-		if t, err := tables.Table(ns, name); err == nil && len(parts) < 3 && hasOwners(t) {
+	for _, named := range plan.Summarize(parsed[0].Text).Uses().Tables {
+		ns, name := named.In(n.namespace)
+		if t, err := tables.Table(ns, name); err == nil && named.Owner == "" && hasOwners(t) {
 			return fmt.Sprintf("step %s: in a run for a group, %s.%s means the group's rows even "+
 				"under EXECUTE AS USER, and all members can read them; write %[2]s.user.%[3]s for "+
 				"that user's own rows", step.Name, ns, name)

@@ -3,9 +3,9 @@ package flows
 import (
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // warnOfCreatorRows returns a warning for a scheduled write that looks as if it applied to all
@@ -29,12 +29,9 @@ func (n *nameResolver) warnOfCreatorRows(tables *catalog.Snapshot) string {
 	default:
 		return ""
 	}
-	scanned, err := dialect.ScanStep(parsed[0].Text)
-	if err != nil || len(scanned.Tables) == 0 || len(scanned.Tables[0]) > 2 {
-		return ""
-	}
-	t, err := tables.Table(steps.TableName(scanned.Tables[0], n.namespace))
-	if err != nil || !t.PerUser() {
+	target := plan.Summarize(parsed[0].Text).Uses().Target
+	t, err := tables.Table(target.In(n.namespace))
+	if err != nil || target.Owner != "" || !t.PerUser() {
 		return ""
 	}
 	return fmt.Sprintf("step %s writes only the rows that %s has in %s; to run it for every user and "+

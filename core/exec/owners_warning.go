@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -37,22 +37,12 @@ func (r *run) warnOfOwnRows(
 		rows.read(ctx)
 	}
 	found := !errors.Is(rows.err, io.EOF) || len(rows.ahead) > 0 && rowsRead() > 0
-	if t := r.notedOwners().ownTable; !found && !namesOwner(r.st.Text) && !r.isOnlyOwner(s, t) {
+	t := r.notedOwners().ownTable
+	if !found && !r.isOnlyOwner(s, t) && !plan.Summarize(r.st.Text).NamesOwner() {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%s is a USER table, so this read only the "+
 			"rows of %s; read those of all users and groups from %s.*.%s, or one owner's from "+
 			`%[3]s."id".%[4]s`, t.FullName(), r.id.Caller, t.Namespace, t.Name))
 	}
-}
-
-// namesOwner reports whether a text has a name with three parts.
-func namesOwner(sql string) bool {
-	tokens, err := dialect.Lex(sql, dialect.Limits{})
-	for i := 2; err == nil && i < len(tokens); i++ {
-		if tokens[i].Kind == dialect.Dot && tokens[i-2].Kind == dialect.Dot {
-			return true
-		}
-	}
-	return false
 }
 
 // isOnlyOwner reports whether the caller, and nobody else, is known to have rows in a table.

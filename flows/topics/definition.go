@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -14,8 +13,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // Topic is a definition, as catalog.KeptTopics has it.
@@ -57,19 +56,7 @@ func (t *Topic) has(source int) bool {
 // signature is equal for sources that make the same message from a change that both select. It
 // ignores spacing, comments and the case of unquoted words in the condition.
 func (s *Source) signature() string {
-	parts := []string{s.table(), s.Payload}
-	toks, err := dialect.Lex(s.Where, dialect.Limits{})
-	if err != nil { // longer than the default limit
-		return strings.Join(append(parts, s.Where), " ")
-	}
-	for _, t := range toks {
-		text := t.Text(s.Where)
-		if t.Kind == dialect.Identifier {
-			text = strings.ToLower(text)
-		}
-		parts = append(parts, text)
-	}
-	return strings.Join(parts, " ")
+	return s.table() + " " + s.Payload + " " + plan.Summarize(s.Where).Normalized(nil)
 }
 
 // covers reports whether the topic's sources already make every message that src would.

@@ -2,13 +2,15 @@ package schema
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlsummary"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // generateFinder is implemented by the service that runs flows.
@@ -34,12 +36,7 @@ func modelIsGone(name string) *fault.Error {
 
 // embedsWith reports whether a statement has an EMBED that names a model in a literal.
 func embedsWith(sql, model string) bool {
-	tokens, err := dialect.Lex(sql, dialect.Limits{})
-	for i := 2; err == nil && i < len(tokens); i++ {
-		if tokens[i-2].Is(sql, "EMBED") && tokens[i-1].Kind == dialect.LeftParen &&
-			strings.EqualFold(tokens[i].Text(sql), "'"+model+"'") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(plan.Summarize(sql).Uses().Calls, func(c sqlsummary.Call) bool {
+		return c.Name == "embed" && strings.EqualFold(c.Literal, model)
+	})
 }

@@ -3,16 +3,17 @@ package schema
 import (
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlsummary"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -69,28 +70,15 @@ func (s *Schema) compilePolicy(
 // withoutNamespace removes the policy's own namespace from the table names in its condition. A
 // namespace that is restored under another name then reads its own tables, not the original's.
 func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Snapshot) string {
-	tokens, err := dialect.Lex(condition, dialect.Limits{}.WithDefaults())
-	if err != nil {
-		return condition // compiling it reports the error
+	uses := plan.Summarize(condition).Uses()
+	names := uses.Tables
+	for _, c := range uses.Columns {
+		names = append(names, c.Table)
 	}
-	name := func(i int) string {
-		if k := tokens[i].Kind; k != dialect.Identifier && k != dialect.QuotedIdentifier {
-			return ""
-		}
-		return strings.ToLower(tokens[i].Name(condition))
-	}
-	for i := len(tokens) - 3; i > 0; i-- {
-		isTable := tokens[i-1].Is(condition, "FROM") || tokens[i-1].Is(condition, "JOIN") ||
-			tokens[i-1].Kind == dialect.Comma
-		qualifies := i+3 < len(tokens) && tokens[i+3].Kind == dialect.Dot
-		if !isTable && !qualifies || isTable && qualifies && tokens[i-1].Kind != dialect.Comma ||
-			name(i) != string(ns) || tokens[i+1].Kind != dialect.Dot {
-			continue
-		}
-		if _, err := tables.Table(ns, name(i+2)); err == nil {
-			condition = condition[:tokens[i].Start] + condition[tokens[i+2].Start:]
-			tokens = tokens[:i+1] // later positions have moved
-			i -= 2
+	slices.SortFunc(names, func(a, b sqlsummary.Table) int { return b.Start - a.Start })
+	for _, t := range names {
+		if _, err := tables.Table(ns, t.Name); err == nil && t.Namespace == ns && t.Owner == "" {
+			condition = condition[:t.Start] + condition[t.NameStart:]
 		}
 	}
 	return condition

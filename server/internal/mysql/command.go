@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // dispatch runs a command and writes its response. It returns only errors that end the connection.
@@ -140,10 +140,7 @@ func isAlterUser(sql string) bool {
 		!strings.EqualFold(sql[:len(keyword)], keyword) {
 		return false
 	}
-	tokens, err := dialect.Lex(sql, dialect.Limits{}.WithDefaults())
-	return err == nil && len(tokens) > 2 && tokens[1].Is(sql, "USER") &&
-		!slices.ContainsFunc(tokens[:len(tokens)-1],
-			func(t dialect.Token) bool { return t.Kind == dialect.Semicolon })
+	return plan.Summarize(sql).Is("ALTER", "USER")
 }
 
 func (c *conn) useDatabase(name string) error {

@@ -18,7 +18,8 @@ type converter struct {
 	ctes  map[string][]*visibleCTE // by name, innermost last
 
 	tableNames []*TableName // for Statement.Tables
-	usage      *Usage       // nil except for Inspect
+	usage      *Usage       // nil for Parse
+	role       columnRole   // of the expression that is being converted
 }
 
 func (c *converter) fail(err error) {
@@ -162,8 +163,13 @@ func (c *converter) assigned(e ast.Expr) Expr {
 func (c *converter) assignments(list ast.AssignmentExprs) []Assignment {
 	var out []Assignment
 	for _, a := range list {
-		out = append(out, Assignment{Column: c.column(a.Name), Value: c.assigned(a.Expr)})
+		column := c.column(a.Name)
+		if c.role.into = column.Name.Name; c.usage != nil {
+			c.usage.assigned = append(c.usage.assigned, column.Name.Name)
+		}
+		out = append(out, Assignment{Column: column, Value: c.assigned(a.Expr)})
 	}
+	c.role.into = ""
 	return out
 }
 

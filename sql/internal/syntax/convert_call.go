@@ -132,6 +132,10 @@ func (c *converter) wordArgument(i int, call *Call, valid bool) bool {
 		c.fail(c.syntaxError(i + 2))
 		return false
 	}
+	if c.usage != nil {
+		c.usage.columns = slices.DeleteFunc(c.usage.columns,
+			func(use columnUse) bool { return use.Column == call.Args[0] })
+	}
 	call.Args[0] = &Const{Value: value.NewText(c.word(i + 2))}
 	return true
 }

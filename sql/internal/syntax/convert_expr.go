@@ -46,7 +46,7 @@ func (c *converter) expr(e ast.Expr) Expr {
 	case *ast.SQLVal:
 		return c.value(e)
 	case *ast.ColName:
-		return c.column(e)
+		return c.read(c.column(e))
 	case ast.ValTuple:
 		return &Row{Items: c.exprs(e)}
 	case *ast.AndExpr:

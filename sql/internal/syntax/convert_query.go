@@ -19,6 +19,9 @@ func (c *converter) query(s ast.SelectStatement) *Query {
 			maxDepth))
 		return &Query{}
 	}
+	if c.usage != nil {
+		c.usage.hasQuery = true
+	}
 	c.depth++
 	q := c.queryBody(s)
 	c.depth--
@@ -151,6 +154,7 @@ func (c *converter) selectBody(s *ast.Select, q *Query) {
 
 func (c *converter) items(s *ast.Select) []Item {
 	if len(s.Comments) == 0 { // TABLE t
+		c.readAll()
 		return []Item{{}}
 	}
 	spans := c.itemSpans(c.resolve(strings.Trim(string(s.Comments[0]), "/* ")))
@@ -162,6 +166,7 @@ func (c *converter) items(s *ast.Select) []Item {
 	for i, e := range s.SelectExprs {
 		switch e := e.(type) {
 		case *ast.StarExpr:
+			c.readAll()
 			out[i].Star, out[i].Span = c.lastPart(e.TableName.Name.String(), 2), spans[i]
 		case *ast.AliasedExpr:
 			span := spans[i]
@@ -205,7 +210,19 @@ func (c *converter) where(w *ast.Where) Expr {
 	if w == nil {
 		return nil
 	}
-	return c.expr(w.Expr)
+	return c.condition(w.Expr, nil)
+}
+
+// condition converts a condition, and notes its columns and those of USING as tested.
+func (c *converter) condition(e ast.Expr, using []Ident) Expr {
+	outer := c.role
+	c.role.tested = true
+	for _, name := range using {
+		c.read(&Column{Name: name})
+	}
+	out := c.expr(e)
+	c.role = outer
+	return out
 }
 
 func (c *converter) orderBy(list ast.OrderBy) []Order {

@@ -41,9 +41,9 @@ func (c *converter) table(t ast.TableExpr) Table {
 
 func (c *converter) join(t *ast.JoinTableExpr) *Join {
 	out := &Join{
-		Left: c.table(t.LeftExpr), Right: c.table(t.RightExpr),
-		On: c.expr(t.Condition.On), Using: c.idents(t.Condition.Using),
+		Left: c.table(t.LeftExpr), Right: c.table(t.RightExpr), Using: c.idents(t.Condition.Using),
 	}
+	out.On = c.condition(t.Condition.On, out.Using)
 	kind, natural := strings.CutPrefix(t.Join, "natural ")
 	out.Natural = natural
 	switch word, _, _ := strings.Cut(kind, " "); word {

@@ -1,11 +1,37 @@
 package syntax
 
-// Usage describes the parts of a statement that depend on the release.
+// Usage is what the parser notes for a [Summary], and the parts that depend on the release.
 type Usage struct {
 	// SyntaxOf04 describes a construct that release 0.3 refuses, or is "".
 	SyntaxOf04 string
 	Calls      []*Call // of functions, but not of operators
+
+	columns  []columnUse // that are read
+	assigned []string
+	hasQuery bool
 }
+
+type columnUse struct {
+	*Column
+	columnRole
+}
+
+// columnRole is the place of a column in its statement; see sqlsummary.Column.
+type columnRole struct {
+	tested bool
+	into   string
+}
+
+// read notes that the statement reads a column, and returns it.
+func (c *converter) read(column *Column) *Column {
+	if c.usage != nil {
+		c.usage.columns = append(c.usage.columns, columnUse{column, c.role})
+	}
+	return column
+}
+
+// readAll notes a * in a select list.
+func (c *converter) readAll() { c.read(&Column{Name: Ident{Name: "*"}}) }
 
 // Inspect parses a statement like [Parse], and reports whether that succeeded.
 func Inspect(sql string) (u Usage, ok bool) {

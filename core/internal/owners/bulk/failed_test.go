@@ -30,6 +30,10 @@ func TestJobs_failureProtectsSources(t *testing.T) {
 		}
 	}
 
+	afterCondition := fail("INSERT INTO app.*.b SELECT _owner, (SELECT 1 FROM DUAL WHERE TRUE), n FROM app.*.a")
+	refused("UPDATE app.*.a SET n = 0")
+	f.Run(root, "KILL JOB '"+afterCondition+"'")
+
 	const insert = "INSERT INTO app.*.b SELECT _owner, id, n FROM app.*.a"
 	fail(insert)
 	refused(`DROP TABLE app.a; TRUNCATE app.a; ALTER TABLE app.a DROP n; DELETE FROM app.*.a;

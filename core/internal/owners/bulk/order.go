@@ -3,14 +3,13 @@ package bulk
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // A script continues as soon as a job has started. Its next statement often removes what the job
@@ -31,17 +30,10 @@ func (j *Jobs) useOf(r *job.Request) (Use, error) {
 	if err != nil {
 		return Use{}, err
 	}
-	text, err := dialect.ScanStep(r.Params[paramSQL])
-	if err != nil {
-		return Use{}, err
-	}
 	tables, reads := j.opts.Catalog.Snapshot(), []ident.TableID{source.Table}
 	hasView := false
-	for _, path := range text.Tables {
-		ns, name := ident.NamespaceID(r.Params[paramNamespace]), strings.ToLower(path[len(path)-1])
-		if len(path) > 1 {
-			ns = ident.NamespaceID(strings.ToLower(path[0]))
-		}
+	for _, named := range plan.Summarize(r.Params[paramSQL]).Uses().Tables {
+		ns, name := named.In(ident.NamespaceID(r.Params[paramNamespace]))
 		if v := tables.View(ns, ident.TableName(name)); v != nil {
 			hasView = true
 			inView, _ := tables.ViewTables(v)

@@ -10,13 +10,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlsummary"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // transfer describes which values a job moves. It is stored with the job, because the names in the
-// statement may change later. Any word of the statement counts as a column of each of its tables.
+// statement may change later. A column counts for each of its tables that has one of that name.
 type transfer struct {
 	Target  tableRef   `json:"target"`
 	Sources []tableRef `json:"sources,omitempty"` // the other tables
@@ -72,29 +73,42 @@ func (j *Jobs) describeTransfer(r *job.Request, target *ddl.Table) error {
 	if err != nil {
 		return err
 	}
-	c, err := splitClauses(r.Params[paramSQL])
-	if err != nil {
-		return err
+	u := plan.Summarize(r.Params[paramSQL]).Uses()
+	if u.Err != nil {
+		return u.Err
+	}
+	var copied, tested []string // of the sources
+	var moved, kept []string    // the same for the target, which n = n + 1 does not move
+	for _, c := range u.Columns {
+		if c.Tested && c.Into == "" {
+			tested = append(tested, c.Name)
+		} else {
+			copied = append(copied, c.Name)
+		}
+		if c.Into == "" && !slices.Contains(u.Assigned, c.Name) {
+			kept = append(kept, c.Name)
+		} else if c.Into != "" && c.Into != c.Name && c.Name != sqlsummary.All {
+			moved = append(moved, c.Name)
+		}
 	}
 	ref := func(t *ddl.Table, copied, tested []string) tableRef {
 		return tableRef{t.ID, t.FullName(), t.Created, columnIDs(t, copied), columnIDs(t, tested)}
 	}
-	t := transfer{Target: ref(target, nil, nil), Assigned: columnIDs(target, c.assigned),
-		Deletes: c.verb == "delete" || c.verb == "replace"}
+	t := transfer{Target: ref(target, nil, nil), Assigned: columnIDs(target, u.Assigned),
+		Deletes: u.Deletes}
 	if r.Kind == Update {
-		t.Target = ref(target, c.moved, slices.DeleteFunc(slices.Clone(c.filter),
-			func(word string) bool { return slices.Contains(c.assigned, word) }))
+		t.Target = ref(target, moved, kept)
 	}
 	if use.hasView {
-		c.values = append(c.values, allColumns)
+		copied = append(copied, sqlsummary.All)
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(use.Reads))) {
 		if source, ok := j.opts.Catalog.Snapshot().TableByID(id); ok && r.Kind != Delete {
-			t.Sources = append(t.Sources, ref(source, c.values, c.filter))
+			t.Sources = append(t.Sources, ref(source, copied, tested))
 		}
 	}
-	filter := strings.Join(c.filter, " ")
-	if filter != "" && filter != "where "+strings.Join(c.assigned, ",")+" is null" {
+	filter := u.Filter
+	if filter != "" && filter != "where "+strings.Join(u.Assigned, ",")+" is null" {
 		for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 			if name[0] == '$' {
 				filter += "\x00" + r.Params[name]
@@ -107,77 +121,11 @@ func (j *Jobs) describeTransfer(r *job.Request, target *ddl.Table) error {
 	return err
 }
 
-// allColumns stands for the * of a select list.
-const allColumns = "(*)"
-
-func columnIDs(t *ddl.Table, words []string) (ids []ident.ColumnID) {
+func columnIDs(t *ddl.Table, names []string) (ids []ident.ColumnID) {
 	for i := range t.Columns {
-		if slices.Contains(words, t.Columns[i].Name) || slices.Contains(words, allColumns) {
+		if slices.Contains(names, t.Columns[i].Name) || slices.Contains(names, sqlsummary.All) {
 			ids = append(ids, t.Columns[i].ID)
 		}
 	}
 	return ids
-}
-
-// clauses has the words of a write, by their role.
-type clauses struct {
-	verb                     string
-	assigned, values, filter []string
-	moved                    []string // the values that go to another column, unlike n = n + 1
-}
-
-func splitClauses(sql string) (c clauses, _ error) {
-	words, err := wordsOf(sql)
-	is := func(i int, list ...string) bool {
-		return i >= 0 && i < len(words) && slices.Contains(list, words[i])
-	}
-	var assigning, beforeEquals, filtering bool
-	depth, column := 0, ""
-	for i, word := range words {
-		switch {
-		case word == "(":
-			depth++
-		case word == ")":
-			depth--
-		case word == "table",
-			word == "*" && is(i-1, "select", "distinct", "all", ",", ".") && !is(i+1, "."):
-			word = allColumns
-		case is(i, "where", "join", "having", "limit") && (depth == 0 || !assigning):
-			assigning, filtering = false, true
-		case depth > 0:
-		case c.verb == "" && is(i, "insert", "replace", "update", "delete"):
-			c.verb = word
-		case word == "set" && c.verb == "update", word == "update", word == "," && assigning:
-			assigning, beforeEquals, filtering = true, true, false
-		case word == "=" && beforeEquals:
-			column, beforeEquals = words[i-1], false
-			c.assigned = append(c.assigned, column)
-		}
-		if filtering {
-			c.filter = append(c.filter, word)
-		} else if !beforeEquals {
-			if c.values = append(c.values, word); assigning && word != column && word != allColumns {
-				c.moved = append(c.moved, word)
-			}
-		}
-	}
-	return c, err
-}
-
-// wordsOf returns the tokens of a statement, with names and keywords in lower case.
-func wordsOf(sql string) (words []string, _ error) {
-	tokens, err := dialect.Lex(sql, dialect.Limits{})
-	for _, t := range tokens {
-		word := t.Text(sql)
-		if t.Kind == dialect.QuotedIdentifier {
-			word = dialect.UnquoteIdent(word)
-		}
-		if t.Kind != dialect.String {
-			word = strings.ToLower(word)
-		}
-		if word != "" {
-			words = append(words, word)
-		}
-	}
-	return words, err
 }

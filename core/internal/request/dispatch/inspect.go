@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"context"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -10,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // Inspect parses the only statement of a request as its session would, and returns the number of
@@ -41,8 +41,10 @@ func (m *Manager) Inspect(
 		req.MySQL, req.Namespace = new(s.mysql.settings), s.mysql.database
 		limits = m.normalizedLimits(req.SQL)
 	}
-	if params, err = countParams(req.SQL, limits); err != nil {
-		return 0, err
+	if strings.ContainsAny(req.SQL, "?$") && len(req.SQL) <= limits.WithDefaults().MaxBytes {
+		for p := range plan.Summarize(req.SQL).Params() {
+			params = max(params, p.Number)
+		}
 	}
 	stmts, err := m.parse(&req)
 	switch {
@@ -70,28 +72,6 @@ func (m *Manager) Inspect(
 func isPlanned(k dialect.Kind) bool {
 	return k == dialect.Select || k == dialect.Insert || k == dialect.Replace ||
 		k == dialect.Update || k == dialect.Delete
-}
-
-// countParams returns the number of parameters of a statement, written as ? or as $n.
-func countParams(sql string, limits dialect.Limits) (int, error) {
-	if !strings.ContainsAny(sql, "?$") {
-		return 0, nil
-	}
-	limits = limits.WithDefaults()
-	tokens, err := dialect.Lex(sql, limits)
-	count := 0
-	for _, t := range tokens {
-		if t.Kind != dialect.Parameter {
-			continue
-		}
-		digits, numbered := strings.CutPrefix(t.Text(sql), "$")
-		if !numbered {
-			count++
-		} else if n, bad := strconv.Atoi(digits); bad == nil && n <= limits.MaxTokens {
-			count = max(count, n)
-		}
-	}
-	return count, err
 }
 
 // awaitsValues reports whether a text may have failed to parse only because the values of its

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -71,7 +72,7 @@ func (c *call) parseMySQL() ([]dialect.Statement, error) {
 func (m *mysqlRequest) runStatement(ctx context.Context, st *dialect.Statement) error {
 	class := st.Kind.Info().Class
 	switch {
-	case m.pipesAsConcat && hasPipes(st.MySQL.Source):
+	case m.pipesAsConcat && strings.Contains(st.Text, "||") && plan.Summarize(st.Text).HasPipes():
 		return fault.New(fault.Unsupported, "|| is not supported while sql_mode has PIPES_AS_CONCAT; "+
 			"use CONCAT(a, b) to join text, and OR for conditions")
 	case st.Kind == dialect.MySQLControl || class == dialect.Transaction:
@@ -96,16 +97,6 @@ func (m *mysqlRequest) runStatement(ctx context.Context, st *dialect.Statement) 
 		}
 		return m.sink(res)
 	})
-}
-
-// hasPipes reports whether a parsed statement has the operator ||.
-func hasPipes(sql string) bool {
-	if !strings.Contains(sql, "||") {
-		return false
-	}
-	tokens, err := dialect.Lex(sql, dialect.Limits{MaxBytes: len(sql)})
-	isPipes := func(t dialect.Token) bool { return t.Text(sql) == "||" }
-	return err != nil || slices.ContainsFunc(tokens, isPipes)
 }
 
 // runSessionStatement runs a statement about the session or its transaction.

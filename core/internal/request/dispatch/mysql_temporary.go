@@ -2,9 +2,7 @@ package dispatch
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -12,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // One host has all temporary tables of a MySQL session, and the session knows their names. It sends
@@ -116,10 +115,7 @@ func (m *mysqlState) mentions(
 		}
 		return nil
 	}
-	text := st.Text
 	switch n := st.Node.(type) {
-	case *ast.Subscribe:
-		text = n.Query
 	case *ast.ShowCatalog:
 		return find(ast.TableRef{Namespace: n.Namespace, Name: n.Name})
 	case *ast.DropTables:
@@ -133,66 +129,63 @@ func (m *mysqlState) mentions(
 			return name
 		}
 	}
-	// The text has passed the session's limits already.
-	tokens, err := dialect.Lex(text, dialect.Limits{MaxBytes: len(text), MaxTokens: math.MaxInt})
-	if err != nil {
-		return &names[0]
-	}
-	var found *sessionwire.TableName
-	eachTableName(text, tokens, acceptsTemporary(st), func(ref ast.TableRef) bool {
-		found = find(ref)
-		return found == nil
+	text := plan.Summarize(st.Text)
+	i := slices.IndexFunc(names, func(n sessionwire.TableName) bool {
+		return n.Namespace == m.database && text.Mentions("", string(n.Name)) ||
+			text.Mentions(string(n.Namespace), string(n.Name))
 	})
-	return found
+	switch {
+	case i < 0:
+		return nil
+	case acceptsTemporary(st): // a wrong guess costs less than parsing every query twice
+		return &names[i]
+	}
+	return find(referencedTables(st)...)
 }
 
 func (m *mysqlState) nameOf(ref ast.TableRef) sessionwire.TableName {
 	return sessionwire.TableName{Namespace: cmp.Or(ref.Namespace, m.database), Name: ref.Name}
 }
 
-// Words that a table's name follows, and those that end a list of tables.
-var (
-	beforeTables = []string{"from", "join", "straight_join", "into", "update", "references", "like",
-		"on", "table"}
-	afterTables = []string{"select", "where", "set", "values", "group", "order", "having", "limit"}
-)
-
-// eachTableName calls yield with the names in a text, until it returns false: with all of them, or
-// with those that stand where a table's does.
-func eachTableName(text string, tokens []dialect.Token, all bool, yield func(ast.TableRef) bool) {
-	isName := func(i int) bool {
-		return i < len(tokens) &&
-			(tokens[i].Kind == dialect.Identifier || tokens[i].Kind == dialect.QuotedIdentifier)
-	}
-	name := func(i int) string { return strings.ToLower(tokens[i].Name(text)) }
-	var outer []bool // inList, for each open parenthesis
-	expectsTable, inList := false, false
-	for i := 0; i < len(tokens); i++ {
-		switch t := tokens[i]; {
-		case t.Kind == dialect.LeftParen:
-			outer, inList = append(outer, inList), expectsTable
-		case t.Kind == dialect.RightParen && len(outer) > 0:
-			outer, inList, expectsTable = outer[:len(outer)-1], outer[len(outer)-1], false
-		case !isName(i):
-			expectsTable = inList && t.Kind == dialect.Comma
-		default:
-			word := name(i)
-			ref := ast.TableRef{Name: ident.TableName(word)}
-			if isName(i+2) && tokens[i+1].Kind == dialect.Dot {
-				if all && !yield(ref) { // as in DELETE t.* or t.column
-					return
-				}
-				ref = ast.TableRef{Namespace: ident.NamespaceID(word), Name: ident.TableName(name(i + 2))}
+// referencedTables returns the tables that one of KalamDB's own statements uses, beside its target.
+func referencedTables(st *dialect.Statement) (refs []ast.TableRef) {
+	texts := []string{st.Text}
+	switch n := st.Node.(type) {
+	case *ast.Subscribe:
+		texts[0] = n.Query
+	case *ast.CreateView:
+		texts[0] = n.Query
+	case *ast.CreateTable:
+		if texts = nil; n.Query != nil {
+			texts = []string{n.Query.Text}
+		} else if n.Like != nil {
+			refs = append(refs, *n.Like)
+		}
+		for _, key := range n.ForeignKeys {
+			refs = append(refs, ast.TableRef{Namespace: key.ParentNamespace, Name: key.Parent})
+		}
+	case *ast.CreateProcedure:
+		for _, step := range n.Steps {
+			texts = append(texts, step.SQL)
+		}
+	case *ast.CreateFlow:
+		refs = append(refs, n.Table)
+		for _, step := range n.Steps {
+			if texts = append(texts, step.SQL); step.Generate != nil {
+				refs = append(refs, step.Generate.Into.Table)
+			} else if step.HTTP != nil && step.HTTP.Stream != nil {
+				refs = append(refs, step.HTTP.Stream.Table)
 			}
-			if (all || expectsTable) && !yield(ref) {
-				return
-			}
-			isWord := t.Kind == dialect.Identifier
-			// The name after CREATE TABLE or CREATE TEMPORARY TABLE is a new one.
-			expectsTable = isWord && slices.Contains(beforeTables, word) && (word != "table" || i > 2)
-			inList = isWord && word == "from" || inList && !(isWord && slices.Contains(afterTables, word))
 		}
 	}
+	for _, text := range texts {
+		for _, t := range plan.Summarize(text).Uses().Tables {
+			if t.Owner == "" {
+				refs = append(refs, ast.TableRef{Namespace: t.Namespace, Name: ident.TableName(t.Name)})
+			}
+		}
+	}
+	return refs
 }
 
 // forgetLostTables reports whether st is a DROP of only lost tables, and then frees their names.

@@ -8,11 +8,13 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlsummary"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/steps"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // Limits of one procedure.
@@ -49,30 +51,9 @@ type Step struct {
 
 // WritesAllOwners reports whether the step's target is ns.*.t.
 func (s *Step) WritesAllOwners() bool {
-	tokens, err := dialect.Lex(s.SQL, dialect.Limits{})
-	if err != nil || s.Statement.Kind == dialect.Select {
-		return false
-	}
-	depth, inTarget := 0, false
-	for i, t := range tokens {
-		switch word := strings.ToUpper(t.Text(s.SQL)); {
-		case word == "(":
-			depth++
-		case word == ")":
-			depth--
-		case depth > 0: // a common table expression
-		case !inTarget:
-			inTarget = slices.Contains([]string{"INSERT", "REPLACE", "UPDATE", "DELETE"}, word)
-		case !slices.Contains(beforeTarget, word):
-			return i+3 < len(tokens) && tokens[i+1].Kind == dialect.Dot &&
-				tokens[i+2].Text(s.SQL) == "*" && tokens[i+3].Kind == dialect.Dot
-		}
-	}
-	return false
+	return s.Statement.Kind != dialect.Select &&
+		plan.Summarize(s.SQL).Uses().Target.Owner == sqlsummary.All
 }
-
-// beforeTarget has the keywords between the verb of a write and its table.
-var beforeTarget = strings.Fields("LOW_PRIORITY HIGH_PRIORITY DELAYED QUICK IGNORE INTO FROM")
 
 // Compile compiles a stored definition.
 func (d *Definition) Compile() (Program, error) {

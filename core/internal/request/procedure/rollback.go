@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
-// Words that make the outcome of a step worth seeing before deciding whether to commit.
+// Functions that make the outcome of a step worth seeing before deciding whether to commit.
 var (
-	readingWords = strings.Fields("SELECT JOIN")
-	randomWords  = strings.Fields("RAND RANDOM RANDOM_BYTES")
-	timeWords    = strings.Fields("NOW SYSDATE CURRENT_TIMESTAMP LOCALTIMESTAMP UTC_TIMESTAMP " +
-		"UNIX_TIMESTAMP CURDATE CURRENT_DATE CURTIME CURRENT_TIME")
+	randomFunctions = strings.Fields("rand random random_bytes")
+	timeFunctions   = strings.Fields("now sysdate current_timestamp localtimestamp utc_timestamp " +
+		"unix_timestamp curdate current_date curtime current_time")
 )
 
 // RewardsRollback reports whether a caller could gain from running the program in a transaction
@@ -20,21 +20,15 @@ var (
 // it reads, draws a random value or checks a deadline. It judges by the text alone.
 func (p *Program) RewardsRollback() bool {
 	return p.Writes && !p.Invoker && slices.ContainsFunc(p.Steps, func(s Step) bool {
+		u := plan.Summarize(s.SQL).Uses()
 		switch {
-		case s.Owner != nil:
-			return s.hasWord("FROM") || s.hasWord(randomWords...)
-		case s.Raises:
-			return s.hasWord(randomWords...) || s.hasWord(timeWords...)
-		case s.Statement.Kind != dialect.Insert && s.hasWord("RETURNING"):
+		case u.Err != nil, u.CallsAny(randomFunctions...):
 			return true
+		case s.Owner != nil:
+			return len(u.Tables) > 0
+		case s.Raises:
+			return u.CallsAny(timeFunctions...)
 		}
-		return s.hasWord(readingWords...) || s.hasWord(randomWords...)
-	})
-}
-
-func (s *Step) hasWord(words ...string) bool {
-	tokens, err := dialect.Lex(s.SQL, dialect.Limits{})
-	return err != nil || slices.ContainsFunc(tokens, func(t dialect.Token) bool {
-		return slices.Contains(words, strings.ToUpper(t.Text(s.SQL)))
+		return u.Reads || u.Returns && s.Statement.Kind != dialect.Insert
 	})
 }

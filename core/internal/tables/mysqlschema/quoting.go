@@ -1,11 +1,11 @@
 package mysqlschema
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/plan"
 )
 
 // Quoting is the character that names are quoted with.
@@ -53,7 +53,11 @@ func (q Quoting) expression(t *ddl.Table, expr string) string {
 	if err != nil || len(tokens) == 0 {
 		return expr // it was lexed before it was stored
 	}
-	text := q.join(expr, tokens, func(i int) bool { return isColumn(t, expr, tokens, i) })
+	isColumn := make(map[int]bool)
+	for _, c := range plan.Summarize(expr).Uses().Columns {
+		isColumn[c.Table.Start] = c.Table.Name == "" && t.Column(c.Name) >= 0
+	}
+	text := q.join(expr, tokens, isColumn)
 	if isOperand(tokens) {
 		return text
 	}
@@ -67,17 +71,18 @@ func (q Quoting) statement(sql string) string {
 	if err != nil {
 		return sql // it was lexed before it was stored
 	}
-	return q.join(sql, tokens, func(int) bool { return false })
+	return q.join(sql, tokens, nil)
 }
 
-func (q Quoting) join(sql string, tokens []dialect.Token, isName func(i int) bool) string {
+// join also quotes the words at the byte offsets in isName.
+func (q Quoting) join(sql string, tokens []dialect.Token, isName map[int]bool) string {
 	var b strings.Builder
 	for i, token := range tokens {
 		if i > 0 && tokens[i-1].End < token.Start {
 			b.WriteByte(' ')
 		}
 		switch text := token.Text(sql); {
-		case token.Kind == dialect.QuotedIdentifier || isName(i):
+		case token.Kind == dialect.QuotedIdentifier || isName[int(token.Start)]:
 			b.WriteString(q.name(token.Name(sql)))
 		case token.Kind == dialect.String && strings.ContainsAny(text, "\r\n"):
 			b.WriteString(stringLiteral(dialect.UnquoteString(text)))
@@ -106,38 +111,4 @@ func isOperand(tokens []dialect.Token) bool {
 		}
 	}
 	return false
-}
-
-var (
-	// beforeOperand are the words after which a name is a value.
-	beforeOperand = strings.Fields("AND OR XOR NOT CASE WHEN THEN ELSE BETWEEN LIKE REGEXP DIV MOD")
-	// takesKeyword are the functions with an argument that may be spelled like a column, such as DAY.
-	takesKeyword = strings.Fields("CONVERT EXTRACT GET_FORMAT TIMESTAMPADD TIMESTAMPDIFF TRIM")
-)
-
-// isColumn reports whether token i is certain to be an unquoted name of a column of t.
-func isColumn(t *ddl.Table, sql string, tokens []dialect.Token, i int) bool {
-	word := strings.ToUpper(tokens[i].Text(sql))
-	if tokens[i].Kind != dialect.Identifier || t.Column(strings.ToLower(word)) < 0 ||
-		slices.Contains(reservedWords, word) ||
-		slices.ContainsFunc(tokens[:i], func(before dialect.Token) bool {
-			return slices.Contains(takesKeyword, strings.ToUpper(before.Text(sql)))
-		}) {
-		return false
-	}
-	if i+1 < len(tokens) &&
-		(tokens[i+1].Kind == dialect.LeftParen || tokens[i+1].Kind == dialect.String) {
-		return false
-	}
-	if i == 0 {
-		return true
-	}
-	switch before := tokens[i-1]; before.Kind {
-	case dialect.LeftParen, dialect.Comma:
-		return true
-	case dialect.Operator:
-		return before.Text(sql) != "::"
-	default:
-		return slices.Contains(beforeOperand, strings.ToUpper(before.Text(sql)))
-	}
 }
