@@ -68,7 +68,7 @@ func (r run) involves(e erasedUser) (found bool) {
 			}
 		}
 	}
-	return found || phrase.Replace(r.Error, e.id, "") != r.Error
+	return found || r.ErrorMarks.Names(r.Error, e.id)
 }
 
 // knownIDs returns the ids of a run's owner and of its row's author. They may contain another id,
@@ -141,7 +141,7 @@ func (r *run) removeTexts() {
 		return
 	}
 	if r.namesErased(r.Error) {
-		r.Error = phrase.Removed
+		r.Error, r.ErrorMarks = phrase.Removed, ""
 	}
 	r.mapInputs(func(text string, kind inputKind) string {
 		if kind != otherInput && kind != userInput && r.namesErased(text) {

@@ -48,6 +48,19 @@ func TestErase_leavesRunsOfOthers(t *testing.T) {
 	s.expect(root, steps, want)
 }
 
+func TestErase_keepsTheWordingOfErrors(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, flows.Options{})
+	s.run(root, "CREATE FLOW shop.f ON RUN DO (UPDATE shop.*.orders SET state = (SELECT text FROM shop.mails)) WITH (retries = 0)")
+	s.run(root, "RUN FLOW shop.f")
+	s.runWhere("status = 'failed'")
+	s.restart()
+	s.erase("table")
+	if got := s.text(root, "SELECT error FROM system.flow_runs"); !strings.Contains(got, "user table ") {
+		t.Errorf("the error is %q", got)
+	}
+}
+
 func TestErase_removesTextsAsAWhole(t *testing.T) {
 	t.Parallel()
 	s := start(t, t.TempDir(), flows.Options{})

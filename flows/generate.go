@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -66,7 +66,7 @@ func (t *stream) generate(ctx context.Context, r *run, id session.Identity, step
 		return g.output(finishCancelled, nil), nil
 	case err == nil:
 		return g.output(finish, nil), nil
-	case isOverCallLimit(err): // the user would wait for minutes
+	case detail.ReasonOf(err) == detail.ModelCallLimit: // the user would wait for minutes
 		err = permanent(err)
 	}
 	if step.ContinueOnError && ctx.Err() == nil && t.failsForGood(r, err) {
@@ -74,13 +74,6 @@ func (t *stream) generate(ctx context.Context, r *run, id session.Identity, step
 		return g.output(finishError, err), nil
 	}
 	return nil, err
-}
-
-// isOverCallLimit reports whether a user has no model calls left. The error of an EMBED may come
-// from another node, so only its message distinguishes it from that of a busy server.
-func isOverCallLimit(err error) bool {
-	return fault.Is(err, fault.RateLimitExceeded) &&
-		strings.Contains(err.Error(), "limits.user.model_calls")
 }
 
 // failsForGood reports whether an error of a step would make its run a dead letter now.

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -111,7 +112,7 @@ func (g *generation) callTool(ctx context.Context, call modelapi.ToolCall, n int
 // isRefusal reports whether an error of a CALL is its outcome, and not a failure of the server.
 func isRefusal(err error) bool {
 	code := fault.CodeOf(err)
-	return isOverCallLimit(err) ||
+	return detail.ReasonOf(err) == detail.ModelCallLimit ||
 		!code.Info().Retryable && code != fault.Internal && code != fault.Corruption
 }
 

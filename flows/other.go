@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -90,9 +91,9 @@ func (t *stream) other(ctx context.Context, r *run, id session.Identity, n *ast.
 	case child.State == Cancelled:
 		err = errStuck{fmt.Sprintf("run %s of %s was cancelled; cancel this run too", child.ID, name)}
 	case child.State == Failed:
-		err = errStuck{fmt.Sprintf(
+		err = permanent(detail.Sprintf(
 			"run %s of %s failed: %s; use RETRY FLOW RUN '%[1]s', then retry this run",
-			child.ID, name, child.Error)}
+			child.ID, name, detail.Text{Message: child.Error, Marks: child.ErrorMarks}))
 	}
 	if err != nil {
 		return nil, err

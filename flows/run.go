@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // State is the status of a run.
@@ -58,6 +58,8 @@ type run struct {
 	Move     *versionMove `json:"move,omitempty"`     // set by RETRY ... CURRENT VERSION
 	Restored *restoredRun `json:"restored,omitempty"` // set by a restore
 
+	ErrorMarks detail.Marks `json:"error_marks,omitempty"` // locates the ids in Error
+
 	// Erased are the erased users whose ids may be in values that a step can still use. Such values
 	// are not shown, no step acts for these users, and removeTexts removes them when the run ends.
 	Erased []ident.UserID `json:"erased,omitempty"`
@@ -103,7 +105,7 @@ type run struct {
 // fail ends a run until somebody retries it.
 func (r *run) fail(now time.Time, why error) {
 	r.State, r.Ended, r.Next = Failed, now.UTC(), time.Time{}
-	r.Error = fault.Excerpt(why.Error(), maxErrorBytes)
+	r.Error, r.ErrorMarks = detail.Excerpt(why, maxErrorBytes)
 }
 
 // runOverhead is about what a run takes in memory, without its values.

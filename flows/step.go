@@ -237,7 +237,8 @@ func (t *stream) done(r *run, name string, out record, input stepInput, from tim
 	}
 	now := t.Now()
 	r.Steps = append(r.Steps, done{name, input, now.UTC(), now.Sub(from).Milliseconds()})
-	r.Attempts, r.refusals, r.Error, r.Since, r.unchanged = 0, 0, "", time.Time{}, false
+	r.Attempts, r.refusals, r.Since, r.unchanged = 0, 0, time.Time{}, false
+	r.Error, r.ErrorMarks = "", ""
 	r.Passed, r.Until, r.Push = false, time.Time{}, nil
 	return nil
 }

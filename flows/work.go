@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -216,7 +217,7 @@ func (t *stream) judge(r *run, err error) (again time.Duration) {
 		r.State, r.Ended, r.Next = Completed, t.Now().UTC(), time.Time{}
 		return 0
 	case errors.As(err, &wait):
-		r.State, r.Next, r.Attempts, r.Error = Waiting, wait.until.UTC(), 0, ""
+		r.State, r.Next, r.Attempts, r.Error, r.ErrorMarks = Waiting, wait.until.UTC(), 0, "", ""
 		r.countWait(wait.until)
 		return 0
 	}
@@ -269,7 +270,7 @@ var busyBackoff = retry.Backoff{Min: 100 * time.Millisecond, Max: 15 * time.Seco
 func (t *stream) retryAfter(r *run, delay time.Duration, err error) time.Duration {
 	delay = withJitter(delay)
 	r.State, r.Next = Retrying, t.Now().Add(delay).UTC()
-	r.Error = fault.Excerpt(err.Error(), maxErrorBytes)
+	r.Error, r.ErrorMarks = detail.Excerpt(err, maxErrorBytes)
 	return delay
 }
 

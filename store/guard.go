@@ -2,11 +2,11 @@ package store
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -16,13 +16,11 @@ import (
 // owners unless the shard has exactly those that the view's layout gives it. See ADR 0073.
 
 // ErrMoved is the error of a read or write that went to the wrong shard because of a split.
-var ErrMoved = fault.New(fault.TransactionConflict,
-	"the rows moved to another shard, which CLUSTER SPLIT has added; run it again")
+var ErrMoved = detail.WithReason(fault.New(fault.TransactionConflict,
+	"the rows moved to another shard, which CLUSTER SPLIT has added; run it again"), detail.Moved)
 
 // IsMoved reports whether err is ErrMoved, which may have come from another node.
-func IsMoved(err error) bool {
-	return fault.Is(err, ErrMoved.Code) && strings.Contains(err.Error(), ErrMoved.Message)
-}
+func IsMoved(err error) bool { return detail.ReasonOf(err) == detail.Moved }
 
 // Unguarded returns a handle that reads whatever p stores, even the keys of other shards' owners.
 // It is for the engine; programs don't need it.

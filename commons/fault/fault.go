@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -34,25 +35,41 @@ type Error struct {
 
 	mysql        MySQLNumber // see WithMySQL; 0 for the code's default
 	mysqlMessage string      // see WithMySQLMessage
+	template     *template   // see Template; a pointer keeps Error comparable
+}
+
+type template struct {
+	format string
+	args   []any
 }
 
 // New returns an Error with a formatted message.
 func New(code Code, format string, args ...any) *Error {
-	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
+	return &Error{
+		Code: code, Message: fmt.Sprintf(format, args...),
+		template: &template{format, slices.Clone(args)},
+	}
 }
 
 // Wrap returns an Error with a formatted message and err as its cause. If err is or
 // wraps an *Error, the result has that error's code instead of code, and that error's
 // message is appended to the new one.
 func Wrap(code Code, err error, format string, args ...any) *Error {
-	msg := fmt.Sprintf(format, args...)
-	var inner *Error
-	if errors.As(err, &inner) {
-		return &Error{
-			Code: inner.Code, Message: msg + ": " + inner.Message, Err: err, mysql: inner.mysql,
-		}
+	e := New(code, format, args...)
+	e.Err = err
+	if inner, ok := errors.AsType[*Error](err); ok {
+		e.Code, e.Message, e.mysql = inner.Code, e.Message+": "+inner.Message, inner.mysql
 	}
-	return &Error{Code: code, Message: msg, Err: err}
+	return e
+}
+
+// Template returns the format and the arguments that were passed to [New] or [Wrap]. Their types
+// show which parts of the message are ids. The caller must not modify the arguments.
+func (e *Error) Template() (format string, args []any) {
+	if e.template == nil {
+		return "", nil
+	}
+	return e.template.format, e.template.args
 }
 
 // Error returns the code, message and cause on one line.

@@ -164,6 +164,9 @@ type Error struct {
 	Statement int        `json:"statement,omitempty"` // 1-based
 	Position  int        `json:"position,omitempty"`  // 1-based byte offset in the whole SQL text
 	Retryable bool       `json:"retryable"`
+
+	// Details is only set between the nodes of a cluster. Clients never receive it.
+	Details string `json:"details,omitempty"`
 }
 
 // ErrorOf converts err to the form that is sent to clients, which never includes the

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -69,12 +70,12 @@ func (r *restoring) ofOwner(ctx context.Context) error {
 	}
 	if r.gone.erased.Since(r.Owner, r.as) {
 		return fault.New(fault.UserNotFound, "%s was erased after the backup and can't be restored",
-			r.Owner.Shown())
+			detail.Owner(r.Owner))
 	}
 	if r.gone.reusedSince(r.Owner, r.as) {
 		return fault.New(fault.UserNotFound, "as of %s, the id %s belonged to a user who has been "+
 			"dropped; restore to a later time, or add WITH DROPPED USERS to give that user's data to "+
-			"the present account", formatTime(r.as), r.Owner.Shown())
+			"the present account", formatTime(r.as), detail.Owner(r.Owner))
 	}
 	rb := r.newRollback()
 	was, err := r.tables(r.Scope)

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -150,7 +151,7 @@ func (r *rollback) pairTables(cat *catalog.Snapshot, v *store.View) (
 	case !anyRows:
 		return nil, fault.New(fault.NotFound, "the backups have no data for user %s as of %s; if "+
 			"this is a dropped group, run CREATE GROUP and then restore again",
-			r.Owner.Shown(), formatTime(r.as))
+			detail.Owner(r.Owner), formatTime(r.as))
 	case len(dropped) > 0:
 		r.remarkf(
 			"the rows in these tables were not restored, because the tables were dropped: %s (%s)",

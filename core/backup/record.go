@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -34,6 +35,7 @@ type Record struct {
 // record is a Record with the bookkeeping that only this package needs.
 type record struct {
 	Record
+	TrialMarks detail.Marks `json:"trial_marks,omitempty"`
 	// Tip is the newest pack that a continuous backup has begun to write, and Stored the newest one
 	// that it had finished by then. See resume.
 	Tip       packRef `json:"tip,omitzero"`

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -329,7 +330,7 @@ func (t *taking) content(ctx context.Context, def *ddl.Table, k kept) error {
 			}
 		}
 		return fault.Wrap(fault.CodeOf(err), err, "can't back up the file of %s with sha256 = '%s' in "+
-			"table %s; delete the file, or recover it with RESTORE USER", k.owner.Shown(), k.sum,
+			"table %s; delete the file, or recover it with RESTORE USER", detail.Owner(k.owner), k.sum,
 			def.FullName())
 	}
 	return err

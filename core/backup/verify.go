@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -64,6 +65,7 @@ func (b *Backups) recordTrial(ctx context.Context, id string, err error) error {
 	}
 	return errors.Join(err, b.change(ctx, id, func(r *record) {
 		r.Tried, r.Trial, r.Failed = b.Now().UTC(), verdict, err != nil
+		r.TrialMarks = detail.MarksOf(verdict, err)
 	}))
 }
 
@@ -213,7 +215,7 @@ func (r *restoring) verify(ctx context.Context) error {
 		if s.rows > 0 && wanted && f.wants(k.owner) {
 			return fault.New(fault.Corruption,
 				"the restored data is missing %d rows of %s in table %d",
-				s.rows, k.owner.Shown(), k.table)
+				s.rows, detail.Owner(k.owner), k.table)
 		}
 	}
 	how := "every row was read, and each part matches its digest"
@@ -242,7 +244,7 @@ func (f *filling) compare(t *target, sums map[sumKey]sumOf) (owners int, err err
 			if !was.unknown && (!ok || was.rows != d.rows || !sameKeys) {
 				return fault.New(fault.Corruption, "the restored table %s has %d rows of %s, "+
 					"which do not match the %d rows that were backed up",
-					t.was.FullName(), d.rows, u.Shown(), was.rows)
+					t.was.FullName(), d.rows, detail.Owner(u), was.rows)
 			}
 			delete(sums, k)
 			return nil

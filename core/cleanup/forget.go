@@ -12,10 +12,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -286,8 +286,8 @@ func unnamedBackup(text json.RawMessage, user ident.UserID) (
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return text, false, err
 	}
-	var owner, trial string
-	for name, to := range map[string]*string{"owner": &owner, "trial": &trial} {
+	var owner, trial, marks string
+	for name, to := range map[string]*string{"owner": &owner, "trial": &trial, "trial_marks": &marks} {
 		if len(doc[name]) > 0 {
 			if err := json.Unmarshal(doc[name], to); err != nil {
 				return text, false, err
@@ -298,8 +298,9 @@ func unnamedBackup(text json.RawMessage, user ident.UserID) (
 		doc["owner"], changed = json.RawMessage(`"`+nobody+`"`), true
 		delete(doc, "continuous") // there is nothing to go on with
 	}
-	if mention.InMessage(trial, user) {
+	if detail.Marks(marks).Names(trial, user) {
 		delete(doc, "trial")
+		delete(doc, "trial_marks")
 		changed = true
 	}
 	if !changed {

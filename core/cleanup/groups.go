@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Groups keeps groups and their members; see group.Groups.
@@ -30,7 +31,7 @@ func (c *Cleaner) group(ctx context.Context, w *job.Work, owner ident.UserID) er
 	tables, err := c.rows(ctx, w, owner)
 	if err == nil {
 		w.Say("%d rows of group %s removed from %d tables; later sweeps will delete their files%s",
-			w.Rows(), owner.Shown(), tables, warning)
+			w.Rows(), detail.Owner(owner), tables, warning)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -160,7 +161,7 @@ func (w *Writer) hold(
 	// The errors in this file quote no id, because the caller may lack SELECT on its source.
 	missing := fault.New(fault.FileNotFound, "column %s must hold a file id, but its value is not "+
 		"the id of a file owned by %s; upload the file first, and use its id from %s.%s",
-		c.Name, one.User.Shown(),
+		c.Name, detail.Owner(one.User),
 		one.Table.Namespace, ddl.FilesTable)
 	t, err := w.Catalog.Snapshot().Table(one.Table.Namespace, string(ddl.FilesTable))
 	if fault.Is(err, fault.TableNotFound) || err == nil && !t.ListsFiles() {

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -62,9 +63,10 @@ func earlier(shard ident.ShardID, out apply.Outcome) *Earlier {
 
 // final is the error that a request ended with, as it is recorded.
 type final struct {
-	Code     fault.Code `json:"code"`
-	Message  string     `json:"message"`
-	Position int        `json:"position,omitempty"`
+	Code     fault.Code   `json:"code"`
+	Message  string       `json:"message"`
+	Position int          `json:"position,omitempty"`
+	Marks    detail.Marks `json:"marks,omitempty"` // of Message
 }
 
 // ended is what an outcome and a txOutcome have in common.
@@ -124,7 +126,8 @@ func (w *Writer) Conclude(
 	ctx context.Context, request *Request, owner ident.UserID, told error,
 ) (*Earlier, error) {
 	f := fault.From(told)
-	recorded, err := json.Marshal(ended{&final{f.Code, f.Message, f.Position}})
+	marks := detail.MarksOf(f.Message, f)
+	recorded, err := json.Marshal(ended{&final{f.Code, f.Message, f.Position, marks}})
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "record the error of a request")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -287,7 +288,7 @@ func (f *Files) ContentAt(
 	seq, err := catalog.KeptContents.On(v.Layout().Of(owner)).Of(owner).Get(f.DB, v, sum, &r.c)
 	if err == nil && seq == 0 {
 		err = fault.New(fault.NotFound, "the content of a file of %s no longer exists",
-			owner.Shown())
+			detail.Owner(owner))
 	}
 	return r, err
 }
@@ -362,7 +363,7 @@ func (f *Files) adopt(ctx context.Context, t *ddl.Table, owner ident.UserID, sum
 		return err
 	}
 	if b.hex() != sum {
-		return fault.New(fault.Corruption, "a file of %s is damaged in the backup", owner.Shown())
+		return fault.New(fault.Corruption, "a file of %s is damaged in the backup", detail.Owner(owner))
 	}
 	put, err := contents.Put(sum, Content{Sum: sum, Size: b.size, objects: d.objects}, seq)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -72,7 +73,7 @@ func (a *actor) Serve(ctx context.Context) error {
 		select {
 		case <-a.granted:
 		case k := <-a.mail:
-			return a.end(ctx, Cancelled, k.reason, nil)
+			return a.end(ctx, Cancelled, detail.Text{Message: k.reason}, nil)
 		case <-ctx.Done():
 			return ctx.Err() // what is stored says that it waits
 		}
@@ -84,7 +85,7 @@ func (a *actor) Serve(ctx context.Context) error {
 		a.m.release(a)
 		switch {
 		case killed != "" && err != nil:
-			return a.end(ctx, Cancelled, killed, nil)
+			return a.end(ctx, Cancelled, detail.Text{Message: killed}, nil)
 		case ctx.Err() != nil && err != nil:
 			return a.cut(ctx)
 		case last:
@@ -94,7 +95,7 @@ func (a *actor) Serve(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return a.end(ctx, Cancelled, reason, nil)
+			return a.end(ctx, Cancelled, detail.Text{Message: reason}, nil)
 		}
 	}
 }
@@ -162,7 +163,8 @@ func (a *actor) run(ctx context.Context, w *Work) (err error) {
 func (a *actor) begin() *Work {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.rec.State, a.rec.Message, a.rec.Progress = Running, "", 0
+	a.rec.State, a.rec.Progress = Running, 0
+	a.rec.setMessage(detail.Text{})
 	a.rec.Attempts++
 	if a.rec.Started.IsZero() {
 		a.rec.Started = a.m.opts.Now().UTC()
@@ -184,26 +186,23 @@ func (a *actor) judge(ctx context.Context, err error) error {
 	var s *skip
 	switch {
 	case err == nil:
-		return a.end(ctx, Completed, "", nil)
+		return a.end(ctx, Completed, detail.Text{}, nil)
 	case errors.As(err, &s):
 		return a.end(ctx, Skipped, s.reason, nil)
 	}
-	return a.end(ctx, Failed, "", err)
+	return a.end(ctx, Failed, detail.Text{}, err)
 }
 
 // end gives the record its last state and stores it.
-func (a *actor) end(ctx context.Context, s State, message string, err error) error {
+func (a *actor) end(ctx context.Context, s State, message detail.Text, err error) error {
 	a.m.retire(a)
 	a.mu.Lock()
 	a.rec.State, a.rec.Finished = s, a.m.opts.Now().UTC()
-	if message != "" {
-		a.rec.Message = message
+	if message.Message != "" {
+		a.rec.setMessage(message)
 	}
-	a.rec.Error = ""
-	switch {
-	case err != nil:
-		a.rec.Error = describe(err)
-	case s == Completed:
+	a.rec.setError(err)
+	if s == Completed {
 		a.rec.Progress = 100
 	}
 	r := a.rec
@@ -221,7 +220,7 @@ func (a *actor) cut(ctx context.Context) error {
 	if a.kind.Resume {
 		return ctx.Err()
 	}
-	return a.end(ctx, Failed, "", errStopped)
+	return a.end(ctx, Failed, detail.Text{}, errStopped)
 }
 
 var errStopped = fault.New(fault.ShuttingDown,
@@ -232,8 +231,9 @@ var errStopped = fault.New(fault.ShuttingDown,
 func (a *actor) pause(ctx context.Context, err error) (reason string, ok bool) {
 	wait := a.m.opts.backoff(a.attempts())
 	a.mu.Lock()
-	a.rec.State, a.rec.Error = Retrying, describe(err)
-	a.rec.Message = "retrying in " + wait.Round(time.Millisecond).String()
+	a.rec.State = Retrying
+	a.rec.setError(err)
+	a.rec.setMessage(detail.Sprintf("retrying in %s", wait.Round(time.Millisecond)))
 	a.mu.Unlock()
 	a.m.retries.Add(1)
 	a.m.opts.Logger.Warn("a job attempt failed; will retry",
@@ -270,12 +270,6 @@ func (a *actor) save(ctx context.Context) {
 		a.m.opts.Logger.Error("could not save the state of a job; the job continues",
 			"job", r.Name(), "error", err)
 	}
-}
-
-// describe returns an error as system.jobs shows it.
-func describe(err error) string {
-	e := fault.From(err)
-	return string(e.Code) + ": " + e.Message
 }
 
 // key is what one job at a time may work on.

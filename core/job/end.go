@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // finish stores the last state of a job and tells those who wait for it. When
@@ -91,7 +92,8 @@ var (
 
 // giveUp stores that a job of an earlier process has failed.
 func (m *Manager) giveUp(ctx context.Context, r Record, why error) error {
-	r.State, r.Finished, r.Error = Failed, m.opts.Now().UTC(), describe(why)
+	r.State, r.Finished = Failed, m.opts.Now().UTC()
+	r.setError(why)
 	m.count(Failed).Add(1)
 	m.opts.Logger.Warn("a job was interrupted", "job", r.Name(), "error", why)
 	return m.store.Put(ctx, r)
@@ -100,7 +102,8 @@ func (m *Manager) giveUp(ctx context.Context, r Record, why error) error {
 // goOn puts a job of an earlier process into the queue.
 func (m *Manager) goOn(ctx context.Context, kind Kind, r Record) error {
 	if r.State != Queued {
-		r.State, r.Message = Queued, "resumed after a restart"
+		r.State = Queued
+		r.setMessage(detail.Sprintf("resumed after a restart"))
 		if err := m.store.Put(ctx, r); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // State is where a job is in its life.
@@ -69,6 +70,25 @@ type Record struct {
 	Created  time.Time `json:"created"`
 	Started  time.Time `json:"started,omitzero"` // the first attempt
 	Finished time.Time `json:"finished,omitzero"`
+
+	Marks recordMarks `json:"marks,omitzero"` // for erasures
+}
+
+// recordMarks locates the ids in the texts of a Record.
+type recordMarks struct {
+	Message detail.Marks `json:"message,omitempty"`
+	Error   detail.Marks `json:"error,omitempty"`
+}
+
+func (r *Record) setMessage(t detail.Text) { r.Message, r.Marks.Message = t.Message, t.Marks }
+
+// setError stores an error, which may be nil, as system.jobs shows it.
+func (r *Record) setError(err error) {
+	r.Error = ""
+	if e := fault.From(err); e != nil {
+		r.Error = string(e.Code) + ": " + e.Message
+	}
+	r.Marks.Error = detail.MarksOf(r.Error, err)
 }
 
 // Name returns what the job is in a few words, such as "flush of chat.messages

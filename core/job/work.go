@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Names of kinds that statements start, and of their parameters.
@@ -56,13 +57,13 @@ type Kind struct {
 }
 
 // skip ends a job as skipped.
-type skip struct{ reason string }
+type skip struct{ reason detail.Text }
 
-func (s *skip) Error() string { return s.reason }
+func (s *skip) Error() string { return s.reason.Message }
 
 // Skip returns the error with which a Kind's Run says that there is nothing to
 // do, and why.
-func Skip(format string, args ...any) error { return &skip{fmt.Sprintf(format, args...)} }
+func Skip(format string, args ...any) error { return &skip{detail.Sprintf(format, args...)} }
 
 // finalError ends a job although its code is retryable.
 type finalError struct{ error }
@@ -93,7 +94,7 @@ type Work struct {
 	Attempt int
 
 	done, total, rows, bytes atomic.Int64
-	message                  atomic.Pointer[string]
+	message                  atomic.Pointer[detail.Text]
 }
 
 // NewWork returns an attempt outside of a Manager, for tests of kinds.
@@ -116,7 +117,7 @@ func (w *Work) Rows() int64 { return w.rows.Load() }
 
 // Say sets the message of the job.
 func (w *Work) Say(format string, args ...any) {
-	m := fmt.Sprintf(format, args...)
+	m := detail.Sprintf(format, args...)
 	w.message.Store(&m)
 }
 
@@ -133,7 +134,7 @@ func (w *Work) percent() int {
 func (w *Work) fill(r *Record) {
 	r.Progress, r.Rows, r.Bytes = w.percent(), w.rows.Load(), w.bytes.Load()
 	if m := w.message.Load(); m != nil {
-		r.Message = *m
+		r.setMessage(*m)
 	}
 }
 

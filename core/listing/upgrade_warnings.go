@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/schemacheck"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -70,8 +71,7 @@ func (r *Rows) appendPipesWarnings(
 	for _, p := range parts {
 		kind, name, _ := strings.Cut(p.Object, " ")
 		listed := func(row []value.Value) bool { return row[0].Str() == kind && row[1].Str() == name }
-		if p.Err != nil && strings.Contains(p.Err.Error(), sqlchanges.PipesOnText) &&
-			!slices.ContainsFunc(rows, listed) {
+		if detail.ReasonOf(p.Err) == detail.PipesOnText && !slices.ContainsFunc(rows, listed) {
 			rows = append(rows, []value.Value{result.Text(kind), result.Text(name),
 				value.NewBool(kind != "view"), result.Text(sqlchanges.PipesOnText), value.NullValue})
 		}

@@ -420,7 +420,7 @@ func (o *Owners) failure(e *Export) error {
 		return nil //nolint:nilerr // the job may not be recorded yet
 	}
 	code := fault.NotFound
-	if strings.Contains(rec.Error, string(fault.QuotaExceeded)) {
+	if stored, _, _ := strings.Cut(rec.Error, ": "); fault.Code(stored) == fault.QuotaExceeded {
 		code = fault.QuotaExceeded
 	}
 	return fault.New(code, "the export has no archive, because job %s ended as %s: %s",

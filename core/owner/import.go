@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Import has the rows and files of an archive be an owner's.
@@ -113,7 +114,7 @@ func (o *Owners) Copy(ctx context.Context, id session.Identity, from, to ident.U
 ) {
 	if from == to {
 		return Export{}, fault.New(fault.InvalidParameter,
-			"can't copy %s to itself; specify a different owner after TO", to.Shown())
+			"can't copy %s to itself; specify a different owner after TO", detail.Owner(to))
 	}
 	params := map[string]string{copyTo: string(to)}
 	if author := requiredAuthor(id, to); author != "" {

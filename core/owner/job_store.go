@@ -10,11 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
-	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/system"
-	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -122,8 +120,12 @@ func redactJob(r *job.Record, of ownerdata.Subject) (changed bool) {
 	}
 	before := *r
 	r.Params = redactParams(r.Params, of)
-	r.Message = phrase.Replace(r.Message, of.User, of.Alias)
-	if r.Error = bulk.RedactError(r.Error, of.User, of.Alias); mention.InMessage(r.Error, of.User) {
+	r.Message, r.Marks.Message = r.Marks.Message.Replace(r.Message, of.User, of.Alias)
+	if r.Error = bulk.RedactError(r.Error, of.User, of.Alias); r.Error != before.Error {
+		r.Marks.Error = ""
+	}
+	if r.Marks.Error.Names(r.Error, of.User) {
+		r.Marks.Error = ""
 		code, _, ok := strings.Cut(r.Error, ": ") // the rest may quote the user's rows
 		if r.Error = "the error was erased"; ok && code == strings.ToUpper(code) {
 			r.Error = code + ": " + r.Error

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -323,7 +324,7 @@ func (f *Func[A, R]) call(ctx context.Context, node ident.NodeID, shards []ident
 	c.Repeatable = func() bool { return len(shards) > 0 }
 	err = f.nodes.opts.Wire.Call(ctx, to, c, func(s *Step) error {
 		if s.Error != nil {
-			failed = s.Error.Fault()
+			failed = detail.Decode(s.Error)
 			return failed
 		}
 		e := event[R]{shard: s.Shard, done: s.Done}

@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Call asks a node for a function.
@@ -193,7 +194,7 @@ func (n *Nodes) Answer(ctx context.Context, c *Call, send func(*Step) error) err
 	}
 	run, ok := n.funcs[c.Func]
 	if !ok {
-		return send(&Step{Error: wire.ErrorOf(fault.New(fault.Unsupported,
+		return send(&Step{Error: detail.Encode(fault.New(fault.Unsupported,
 			"node %d does not support the function %.100q; upgrade it",
 			n.opts.Log.Node(), c.Func))})
 	}
@@ -227,7 +228,7 @@ func (n *Nodes) Answer(ctx context.Context, c *Call, send func(*Step) error) err
 		case fault.CodeOf(failed) == fault.Internal: // the caller does not get its cause
 			n.opts.Logger.Error("a shard task failed", "function", c.Func, "shard", s, "error", failed)
 		}
-		err := send(&Step{Shard: s, Done: failed == nil, Error: wire.ErrorOf(failed)})
+		err := send(&Step{Shard: s, Done: failed == nil, Error: detail.Encode(failed)})
 		if err != nil || failed != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Poll asks all nodes what each has to tell of itself. A is what they are told and R what they
@@ -64,7 +65,7 @@ func (p *Poll[A, R]) All(ctx context.Context, args A) []R {
 			var list []R
 			err := o.Wire.Call(ctx, n, &Call{Func: p.name, Args: raw}, func(s *Step) error {
 				if s.Error != nil {
-					return s.Error.Fault()
+					return detail.Decode(s.Error)
 				}
 				return json.Unmarshal(s.Value, &list)
 			})

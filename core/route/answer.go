@@ -14,11 +14,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/serde"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -247,7 +247,7 @@ func (r *Router) answer(
 			err = fault.New(fault.NotLeader, "%v; send the request again", e)
 		}
 		s.part, s.data, s.kept = part{Untouched: true, Elsewhere: e}, s.data[:0], true
-		return s.flush(&remote.Step{Error: wire.ErrorOf(err)})
+		return s.flush(&remote.Step{Error: detail.Encode(err)})
 	}
 	id, req, err := read(c)
 	if err != nil {
@@ -278,7 +278,7 @@ func (r *Router) answer(
 	if s.noteMySQLNumber(err); req.Progress != nil {
 		s.lastPart().Progress = req.Progress
 	}
-	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
+	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
 // guarded runs f. A panic is an error like another.

@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/trace"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
@@ -285,9 +286,9 @@ func (a *answer) step() error {
 	switch {
 	case s.Error == nil:
 	case a.part.Untouched:
-		a.last = &remote.Untouched{Err: s.Error.Fault()}
+		a.last = &remote.Untouched{Err: detail.Decode(s.Error)}
 	default:
-		a.last = s.Error.Fault().WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
+		a.last = detail.Decode(s.Error).WithMySQL(a.part.MySQL).WithMySQLMessage(a.part.MySQLMessage)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -116,7 +117,7 @@ func (r *Router) call(
 		case s.Error != nil && s.Value == nil: // not of that function
 			said = errUnknown
 		case s.Error != nil:
-			said = s.Error.Fault()
+			said = detail.Decode(s.Error)
 		default:
 			return h.tell(s, l, func(id ident.LiveID) More { return &more{r, at, id} })
 		}
@@ -191,7 +192,7 @@ func (m *more) ask(older *int) error {
 	err = m.r.opts.Wire.Call(ctx, m.at, &remote.Call{Func: funcMore, Args: args},
 		func(s *remote.Step) error {
 			if done = true; s.Error != nil {
-				said = s.Error.Fault()
+				said = detail.Decode(s.Error)
 			}
 			return nil
 		})

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/live"
 )
 
@@ -26,7 +26,7 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 		if e := elsewhere(err); e != nil {
 			err = fault.New(fault.NotLeader, "%v; subscribe again", e)
 		}
-		return send(&remote.Step{Value: json.RawMessage("[]"), Error: wire.ErrorOf(err)})
+		return send(&remote.Step{Value: json.RawMessage("[]"), Error: detail.Encode(err)})
 	}
 	id, sub, err := readSubscription(c)
 	if err != nil {
@@ -136,5 +136,5 @@ func (r *Router) giveMore(_ context.Context, c *remote.Call, send func(*remote.S
 	default:
 		source.(*live.Subscription).NextBatch()
 	}
-	return send(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
+	return send(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }

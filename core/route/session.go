@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/serde"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
@@ -20,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 )
 
@@ -103,7 +103,7 @@ func (r *Router) hostSession(ctx context.Context, _ *remote.Call, send func(*rem
 	defer r.hostedCount.Add(-1)
 	opener, ok := r.opts.Here.(sessionOpener)
 	if !ok || count > maxHostedSessions {
-		return send(&remote.Step{Error: wire.ErrorOf(fault.New(fault.RateLimitExceeded,
+		return send(&remote.Step{Error: detail.Encode(fault.New(fault.RateLimitExceeded,
 			"the node cannot host more sessions; close some connections"))})
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -151,7 +151,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	}
 	if !ok || hosted.life.Err() != nil {
 		s.kept, s.part.Untouched = true, true
-		return s.flush(&remote.Step{Error: wire.ErrorOf(fault.New(fault.NotFound,
+		return s.flush(&remote.Step{Error: detail.Encode(fault.New(fault.NotFound,
 			"the session is no longer open"))})
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -175,7 +175,7 @@ func (r *Router) runInSession(ctx context.Context, c *remote.Call, send func(*re
 	}
 	s.kept, s.part.Session, s.part.Progress = true, reply, req.Progress
 	s.noteMySQLNumber(err)
-	return s.flush(&remote.Step{Done: err == nil, Error: wire.ErrorOf(err)})
+	return s.flush(&remote.Step{Done: err == nil, Error: detail.Encode(err)})
 }
 
 // Replicas implements exec.SessionRouter.
@@ -207,7 +207,7 @@ func (r *Router) OpenSession(ctx context.Context, node ident.NodeID) (exec.Remot
 		call := &remote.Call{Func: funcSession, Lasting: true}
 		ended <- whyLost(r.opts.Wire.Call(life, nodes[0], call, func(s *remote.Step) error {
 			if s.Error != nil {
-				return s.Error.Fault()
+				return detail.Decode(s.Error)
 			}
 			var id string
 			err := json.Unmarshal(s.Value, &id)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // A request in a hosted session is cancelled by a second call, and not by dropping its own. Its
@@ -96,7 +97,7 @@ func (s *remoteSession) interrupt(ctx context.Context, number uint64) error {
 	call := &remote.Call{Func: funcInterrupt, Args: args}
 	return s.router.opts.Wire.Call(ctx, s.node, call, func(step *remote.Step) error {
 		if step.Error != nil {
-			return step.Error.Fault()
+			return detail.Decode(step.Error)
 		}
 		return nil
 	})

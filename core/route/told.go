@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -183,7 +184,7 @@ func (t *teller) add(m live.Message, columns []result.Column) {
 		s = told{Kind: kindResync, Reason: string(m.Reason)}
 	case live.Ended:
 		s = told{Kind: kindEnded, Reason: string(m.Reason), Seq: m.Cursor, Groups: m.Groups,
-			Error: wire.ErrorOf(m.Err)}
+			Error: detail.Encode(m.Err)}
 	}
 	s.Rows = len(rows)
 	t.push(&s, rows, old)
@@ -310,7 +311,7 @@ func (h *hearer) message(s *told) (live.Message, error) {
 	case kindEnded:
 		e := live.Ended{Reason: live.EndReason(s.Reason), Cursor: s.Seq, Groups: s.Groups}
 		if s.Error != nil {
-			e.Err = s.Error.Fault()
+			e.Err = detail.Decode(s.Error)
 		}
 		return e, nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Owners is the table option OWNERS: the kinds of owner whose rows can be written.
@@ -39,7 +40,7 @@ func (t *Table) RequireOwner(owner ident.UserID) error {
 	switch _, isGroup := owner.Group(); {
 	case t.Owners == UserOwners && isGroup:
 		return fault.New(fault.PermissionDenied, "table %s has OWNERS = 'users', so it can't be "+
-			"written for group %s; write a user's rows, as in %s.user.%s", t.FullName(), owner.Shown(),
+			"written for group %s; write a user's rows, as in %s.user.%s", t.FullName(), detail.Owner(owner),
 			t.Namespace, t.Name)
 	case t.Owners == GroupOwners && !isGroup:
 		return fault.New(fault.PermissionDenied, "table %s has OWNERS = 'groups', so it can't be "+

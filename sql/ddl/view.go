@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // Limits on views.
@@ -62,8 +63,12 @@ func (v *View) FullName() string { return string(v.Namespace) + "." + string(v.N
 // has the code of cause.
 func (v *View) Invalid(cause error) *fault.Error {
 	e := fault.From(cause)
-	return fault.New(e.Code, "view %s is invalid (%s); restore its tables and columns, or use "+
+	e = fault.New(e.Code, "view %s is invalid (%s); restore its tables and columns, or use "+
 		"CREATE OR REPLACE VIEW", v.FullName(), e.Message).WithMySQL(fault.MySQLInvalidView)
+	if detail.ReasonOf(cause) == detail.PipesOnText {
+		return detail.WithReason(e, detail.PipesOnText)
+	}
+	return e
 }
 
 // NamespaceOf returns the namespace of one of the view's sources.

@@ -28,7 +28,8 @@ type parser struct {
 	// queryColumns is nil except in [Statement.WithQueryColumns].
 	queryColumns []ddl.Column
 
-	mysql bool // the session is in MySQL mode
+	mysql  bool // the session is in MySQL mode
+	secret bool // see secretly
 }
 
 // warn has the statement's result say something, once.
@@ -160,6 +161,9 @@ func (p *parser) failExpected(what string) error {
 	case Parameter:
 		return p.unsupported("parameters are not supported here; expected %s", what)
 	default:
+		if p.secret {
+			return p.fail(fault.InvalidSQL, "expected %s, found something else", what)
+		}
 		return p.fail(fault.InvalidSQL, "expected %s, found %q", what,
 			fault.Excerpt(t.Text(p.src), maxExcerpt))
 	}

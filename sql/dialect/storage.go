@@ -13,18 +13,12 @@ var storageOptions = []string{
 	"uri", "shared_tables_template", "user_tables_template", "credentials",
 }
 
-// secretly runs f, and takes what the caller wrote out of its error: it may be a
+// secretly runs f, and keeps the unexpected token out of its error: it may be a
 // part of their credentials.
 func (p *parser) secretly(f func() error) error {
-	err := f()
-	if err == nil {
-		return nil
-	}
-	e := *fault.From(err)
-	if before, _, found := strings.Cut(e.Message, ", found "); found {
-		e.Message = before + ", found something else"
-	}
-	return &e
+	p.secret = true
+	defer func() { p.secret = false }()
+	return f()
 }
 
 // storageID consumes the id of a storage, as 'text' or an identifier.

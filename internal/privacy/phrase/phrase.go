@@ -1,6 +1,7 @@
-// Package phrase finds a user's id in the server's messages by the words around it, because the id
-// itself can be any word. Its test fails for a message that names a user in another way. It has no
-// state and starts no goroutines.
+// Package phrase finds a user's id by the words around it, because the id itself can be any word.
+// It is for the texts that detail.Marks does not describe: messages that earlier releases stored or
+// sent, and untyped text such as quoted values. Its test fails for a message whose ids would be
+// missed after release 0.4 has dropped the marks. It has no state and starts no goroutines.
 package phrase
 
 import (
@@ -24,52 +25,40 @@ var phrases = [][2]string{
 var otherNames = []string{"group ", "table ", "column ", "namespace ", "storage ", "index ",
 	"constraint ", "role ", "option ", "job ", "flow ", "topic ", "path ", "file "}
 
-// Replace returns a message with alias in each place where it names a user. The user may
-// be a group's owner id.
-func Replace(text string, user ident.UserID, alias string) string {
-	id := user.Shown()
-	if id == "" {
-		return text
+// Find returns the places where a text names a user, as a map from start to end. The user may be a
+// group's owner id.
+func Find(text string, user ident.UserID) map[int]int {
+	ends := make(map[int]int)
+	find := func(before, id, after string) {
+		for at := 0; id != ""; at++ {
+			i := strings.Index(text[at:], before+id+after)
+			if i < 0 {
+				return
+			}
+			at += i
+			end := at + len(before) + len(id)
+			if (after != "" || endsWord(text[end:])) && (len(before) > 1 || !namesOther(text[:at])) {
+				ends[at+len(before)] = end
+			}
+		}
 	}
+	id := user.Shown()
 	if _, ok := user.Group(); ok {
-		text = replace(text, "group ", id, "", alias)
-		text = replace(text, ": ", id, " is a group", alias)
-		return replace(text, "Group ", id, "", alias)
+		find("group ", id, "")
+		find("Group ", id, "")
+		find(": ", id, " is a group")
+		return ends
 	}
 	for _, p := range phrases {
-		text = replace(text, p[0], id, p[1], alias)
+		find(p[0], id, p[1])
 	}
 	if quoted := strconv.Quote(id); quoted[1:len(quoted)-1] != id {
-		text = replace(text, `"`, quoted[1:len(quoted)-1], `"`, alias)
+		find(`"`, quoted[1:len(quoted)-1], `"`)
 	}
 	if strings.Trim(id, "0123456789.-") != "" { // a number in a key is rarely an id
-		text = replace(text, " = ", id, "", alias)
+		find(" = ", id, "")
 	}
-	return text
-}
-
-// replace replaces id where it stands between before and after.
-func replace(text, before, id, after, alias string) string {
-	var b strings.Builder
-	done := 0
-	for at := 0; ; {
-		i := strings.Index(text[at:], before+id+after)
-		if i < 0 {
-			break
-		}
-		start := at + i + len(before)
-		end := start + len(id)
-		if after == "" && !endsWord(text[end:]) || len(before) == 1 && namesOther(text[:at+i]) {
-			at += i + 1
-			continue
-		}
-		b.WriteString(text[done:start] + alias)
-		done, at = end, end
-	}
-	if done == 0 {
-		return text
-	}
-	return b.String() + text[done:]
+	return ends
 }
 
 func endsWord(rest string) bool {
@@ -88,3 +77,18 @@ func namesOther(before string) bool {
 
 // Removed replaces a whole text that may contain the id of an erased user.
 const Removed = "(removed by an erasure)"
+
+// Replace returns a text with alias in each place that Find returns.
+func Replace(text string, user ident.UserID, alias string) string {
+	var b strings.Builder
+	ends := Find(text, user)
+	for i := 0; i < len(text); i++ {
+		if end, ok := ends[i]; ok {
+			b.WriteString(alias)
+			i = end - 1
+		} else {
+			b.WriteByte(text[i])
+		}
+	}
+	return b.String()
+}

@@ -13,22 +13,22 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 var (
 	// formatters are the functions whose texts can be stored as the message or error of a job, a
 	// request or a flow's run.
-	formatters = regexp.MustCompile(`^(fault\.(New|Wrap)|fmt\.Errorf|(.*\.)?(Say|Said|said|notef|Failf))$`)
+	formatters = regexp.MustCompile(`^(fault\.(New|Wrap)|fmt\.Errorf|detail\.Sprintf|(.*\.)?(Say|Said|said|notef|Failf))$`)
 	// userArgument matches the names that the code gives to the ids of users. n.By is a duration.
 	userArgument = regexp.MustCompile(`(?i)^((.*\.)?(user|owner|caller|author|bounduser|actor|` +
-		`user\(\)|owner\(\)|acting\(\)|shown\(\))|(.{2,}|[^n])\.(by|as)|(u|by|account|target)\.ID)$`)
+		`user\(\)|owner\(\)|acting\(\)|shown\(\))|detail\.Owner\(.*|(.{2,}|[^n])\.(by|as)|(u|by|account|target)\.ID)$`)
 	verb = regexp.MustCompile(`%[-+#.\d]*(?:\[(\d+)\])?([a-zA-Z%])`)
 )
 
-// TestReplace_knowsEveryMessage fills in each message of the source code that has a user as an
+// TestFind_knowsEveryMessage fills in each message of the source code that has a user as an
 // argument, and checks that the id is found.
-func TestReplace_knowsEveryMessage(t *testing.T) {
+func TestFind_knowsEveryMessage(t *testing.T) {
 	files, checked := token.NewFileSet(), 0
 	visit := func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
@@ -37,8 +37,8 @@ func TestReplace_knowsEveryMessage(t *testing.T) {
 		}
 		if message := render(call.Args); strings.Contains(message, "zed") {
 			checked++
-			left := phrase.Replace("CODE: "+message, "zed", "alias")
-			if left = phrase.Replace(left, ident.GroupID("zed").Owner(), "alias"); strings.Contains(left, "zed") {
+			left, _ := detail.Marks("").Replace("CODE: "+message, "zed", "alias")
+			if left, _ = detail.Marks("").Replace(left, ident.GroupID("zed").Owner(), "alias"); strings.Contains(left, "zed") {
 				t.Errorf("%s: an erasure would leave %q; write \"user %%s\", or add a phrase",
 					files.Position(call.Pos()), left)
 			}

@@ -44,8 +44,8 @@ func (b *binder) checkAllOwnersWrite(ch *syntax.Change, w *rel.Write, returning 
 		return false
 	}
 	target := w.Targets[at]
-	refuse := func(pos syntax.Pos, problem string) {
-		b.fail(pos, unsupported("an UPDATE or DELETE for all owners runs as a job, so %s", problem))
+	refuse := func(pos syntax.Pos, format string, args ...any) {
+		b.fail(pos, unsupported("an UPDATE or DELETE for all owners runs as a job, so "+format, args...))
 	}
 	def, pos := target.Table.Def, target.Table.Pos
 	switch {

@@ -35,8 +35,8 @@ func (b *binder) ownersInsertColumns(t *rel.Table, names []syntax.Ident) []int {
 func (b *binder) finishOwnersInsert(w *rel.Write) {
 	target, at := w.Targets[0].Table, slices.Index(w.Columns, ownerPosition)
 	w.Columns, w.Owners = slices.Delete(w.Columns, at, at+1), &rel.OwnersInsert{Position: at}
-	refuse := func(pos syntax.Pos, problem string) {
-		b.fail(pos, unsupported("an INSERT for all owners runs as a job, so %s", problem))
+	refuse := func(pos syntax.Pos, format string, args ...any) {
+		b.fail(pos, unsupported("an INSERT for all owners runs as a job, so "+format, args...))
 	}
 	if w.Returning != nil {
 		refuse(target.Pos, "it cannot have RETURNING; query the rows with SELECT")

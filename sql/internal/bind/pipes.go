@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/sqlchanges"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
@@ -32,7 +33,7 @@ func (b *binder) checkPipes(pipes []syntax.Pipes) {
 		case b.Legacy:
 			b.Doubt(sqlchanges.PipesOnText)
 		case b.Strict || b.Stored && b.inView == nil && b.defining == nil:
-			b.fail(p.Pos, expr.Mismatch(sqlchanges.PipesOnText))
+			b.fail(p.Pos, detail.WithReason(expr.Mismatch(sqlchanges.PipesOnText), detail.PipesOnText))
 		case !slices.Contains(b.out.Warnings, sqlchanges.PipesOnText):
 			b.out.Warnings = append(b.out.Warnings, sqlchanges.PipesOnText)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
@@ -53,7 +54,7 @@ func (s *statement) insertForOwners(cells []syntax.Cell) error {
 			if s.Owners.ByOwner { // the job names the owner
 				return err
 			}
-			return fault.New(fault.CodeOf(err), "owner %s: %s", id, fault.From(err).Message)
+			return fault.New(fault.CodeOf(err), "owner %s: %s", id, detail.MessageOf(err))
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/privacy"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -68,7 +69,7 @@ func (s *statement) requirePrivileges(t *target, grantee ddl.Grantee) error {
 			return
 		}
 		if err = t.def.Require(grantee, p, columns...); err != nil && because != "" {
-			err = fault.New(fault.PermissionDenied, "%s, and %s", because, fault.From(err).Message)
+			err = fault.New(fault.PermissionDenied, "%s, and %s", because, detail.MessageOf(err))
 		}
 	}
 	assigned, reads := make([]int, len(t.Set)), s.Filtered
@@ -202,7 +203,7 @@ func (in *inserter) checkReplace(conflicts []*storedRow) error {
 		}
 		if err := in.def.Require(in.grantee, ddl.UpdatePrivilege, changed...); err != nil {
 			return fault.New(fault.PermissionDenied, "REPLACE changes an existing row, and %s",
-				fault.From(err).Message)
+				detail.MessageOf(err))
 		}
 		if err := in.checkPolicies(ddl.UpdatePrivilege, old.vals, in.vals); err != nil {
 			return err

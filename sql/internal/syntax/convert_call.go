@@ -6,7 +6,9 @@ import (
 
 	ast "github.com/dolthub/vitess/go/vt/sqlparser"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 func (c *converter) function(f *ast.FuncExpr) Expr {
@@ -17,7 +19,8 @@ func (c *converter) function(f *ast.FuncExpr) Expr {
 	}
 	i := c.resolve(f.Name.String())
 	if i < 0 {
-		c.invalid("syntax error near '%s'", f.Name.String())
+		err := fault.New(fault.InvalidSQL, "syntax error near '%s'", f.Name.String())
+		c.fail(detail.WithReason(err, detail.Syntax))
 		return &Const{}
 	}
 	call := c.call(i, f.Exprs)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -124,7 +125,11 @@ func (l *tokenList) errorNear(i int, problem string) error {
 	case dialect.QuotedIdentifier:
 		near = dialect.UnquoteIdent(near)
 	}
-	return l.errorAt(i, fault.InvalidSQL, "%s near '%.80s'", problem, near)
+	err := l.errorAt(i, fault.InvalidSQL, "%s near '%.80s'", problem, near)
+	if strings.HasPrefix(problem, "syntax error") { // Vitess reports its problems only as text
+		return detail.WithReason(fault.From(err), detail.Syntax)
+	}
+	return err
 }
 
 func (l *tokenList) syntaxError(i int) error { return l.errorNear(i, "syntax error") }

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -120,7 +121,7 @@ func (b *budgets) charge(ctx context.Context, c charge) error {
 	err := fault.New(fault.RateLimitExceeded, "too many model calls (limits.user.model_calls); "+
 		"try again in %s", max(wait.Round(time.Second), time.Second))
 	err.RetryAfter = wait
-	return err
+	return detail.WithReason(err, detail.ModelCallLimit)
 }
 
 // chargeHere runs on the leader of the owner's shard, whose limit and clock count. It emits 0 if it

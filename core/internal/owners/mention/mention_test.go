@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/mention"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // example is a text with users whom it names, and with others whose ids only look like its words.
@@ -41,9 +42,9 @@ func TestInSQL(t *testing.T) {
 	})
 }
 
-func TestInMessage(t *testing.T) {
+func TestMessageWithoutMarks(t *testing.T) {
 	room := ident.GroupID("room").Owner()
-	check(t, mention.InMessage, []example{
+	check(t, detail.Marks("").Names, []example{
 		{"user ann now has role admin in group room", ids("ann", room), ids("an", "admin", "room")},
 		{"3 rows of 2 owners inserted", nil, ids("3", "2", "rows", "owners")},
 		{"3 rows of ann removed", ids("ann"), nil},

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 // InResult reports whether the saved result of a request, which is JSON or a message, names a user.
@@ -13,7 +14,7 @@ func InResult(result []byte, user ident.UserID) bool {
 	}
 	var doc any
 	if json.Unmarshal(result, &doc) != nil {
-		return InMessage(string(result), user)
+		return detail.Marks("").Names(string(result), user)
 	}
 	return inJSON(doc, user, false)
 }
@@ -34,6 +35,10 @@ func inJSON(doc any, user ident.UserID, inColumn bool) bool {
 			}
 		}
 	case map[string]any:
+		if marks, ok := doc["marks"].(string); ok && !inColumn { // the error of a failed request
+			message, _ := doc["message"].(string)
+			return message == string(user) || detail.Marks(marks).Names(message, user)
+		}
 		for name, v := range doc {
 			if inColumn && name == string(user) ||
 				(inColumn || !notUsers[name]) && inJSON(v, user, inColumn || name == "v") {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -42,10 +41,10 @@ func ReplaceInSQL(text string, user ident.UserID, alias string) string {
 			}
 		}
 		// Comments are between the tokens.
-		b.WriteString(phrase.Replace(text[done:t.Start], user, alias) + replaced)
+		b.WriteString(replaceInText(text[done:t.Start], user, alias) + replaced)
 		done = int(t.End)
 	}
-	return b.String() + phrase.Replace(text[done:], user, alias)
+	return b.String() + replaceInText(text[done:], user, alias)
 }
 
 type statement struct {

@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -160,7 +161,7 @@ func (j *Jobs) run(ctx context.Context, w *job.Work) error {
 			})
 	}
 	if _, changed := j.table(&w.Request); err != nil && changed != nil {
-		return job.Skip("stopped after %d rows, because %s", total.Rows, fault.From(changed).Message)
+		return job.Skip("stopped after %d rows, because %s", total.Rows, detail.MessageOf(changed))
 	}
 	if err != nil || total.Failed == 0 {
 		return err

@@ -1,0 +1,78 @@
+// Package detail gives errors and messages typed details, so that code need not read their English.
+// A [Reason] distinguishes errors that share a code, and [Marks] locate the ids in a message. Both
+// travel between nodes, and clients see neither; see docs/format/error-details.md. The package has
+// no state and starts no goroutines.
+package detail
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/wire"
+)
+
+// Reason is the cause of an error that some caller treats specially.
+type Reason string
+
+// The reasons. Nodes exchange these values, so they never change.
+const (
+	Moved          Reason = "moved"         // a split has given the rows to another shard
+	ModelCallLimit Reason = "model_calls"   // the user has no model calls left
+	Syntax         Reason = "syntax"        // the grammar rejects the statement
+	PipesOnText    Reason = "pipes_on_text" // a || seems meant to join text
+)
+
+// messagesOf04 identifies the errors of release 0.4, which sends no details and drops those of the
+// errors that it passes on.
+var messagesOf04 = map[fault.Code]struct {
+	text   string
+	reason Reason
+}{
+	fault.TransactionConflict: {"the rows moved to another shard, which CLUSTER SPLIT", Moved},
+	fault.RateLimitExceeded:   {"limits.user.model_calls", ModelCallLimit},
+}
+
+// carrier holds details as the cause of a fault.Error. It adds nothing to the error's text.
+type carrier struct {
+	reason  Reason
+	message Text // set if the error is from another node
+}
+
+func (carrier) Error() string { return "" }
+
+// WithReason returns a copy of e, which must have no cause, with a reason. Wrapping keeps it.
+func WithReason(e *fault.Error, reason Reason) *fault.Error {
+	c := *e
+	c.Err = carrier{reason: reason}
+	return &c
+}
+
+// ReasonOf returns the reason of an error, or "".
+func ReasonOf(err error) Reason {
+	if c, _ := errors.AsType[carrier](err); c.reason != "" {
+		return c.reason
+	}
+	if old, ok := messagesOf04[fault.CodeOf(err)]; ok && strings.Contains(err.Error(), old.text) {
+		return old.reason
+	}
+	return ""
+}
+
+// Encode is wire.ErrorOf for another node: it includes the details.
+func Encode(err error) *wire.Error {
+	e := wire.ErrorOf(err)
+	if e != nil {
+		e.Details = string(ReasonOf(err)) + ";" + string(MarksOf(e.Message, err))
+	}
+	return e
+}
+
+// Decode returns the error that another node has sent.
+func Decode(sent *wire.Error) *fault.Error {
+	e := sent.Fault()
+	if fields := strings.Split(sent.Details, ";"); len(fields) >= 2 {
+		e.Err = carrier{Reason(fields[0]), Text{sent.Message, Marks(fields[1])}}
+	}
+	return e
+}
