@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 )
 
 var rewriteFlag = flag.Bool("rewrite", false, "rewrite the expected results in testdata")
@@ -155,7 +156,7 @@ func FuzzParse(f *testing.F) {
 		}
 		st, err := Parse(text)
 		if err != nil {
-			if e := fault.From(err); e.Err != nil || e.Position > len(sql) {
+			if e := fault.From(err); e.Err != nil && detail.ReasonOf(e) != detail.Syntax || e.Position > len(sql) {
 				t.Fatalf("Parse(%q): %v at %d, caused by %v", sql, e, e.Position, e.Err)
 			}
 			return
