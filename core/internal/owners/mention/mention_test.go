@@ -58,5 +58,6 @@ func TestInResult(t *testing.T) {
 		{`{"affected":1,"returned":{"columns":[{"name":"id"}],"rows":[[{"k":1,"v":"r\u0026d"}]]}}`,
 			ids("r&d"), ids("affected", "1", "id", "v")},
 		{"user ann created", ids("ann"), ids("created")},
+		{`{"error":{"message":"ann has no user table","marks":"u3w18"}}`, ids("ann"), ids("table")},
 	})
 }
