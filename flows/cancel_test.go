@@ -126,18 +126,6 @@ func TestCancel_stepInGo(t *testing.T) {
 	s.expect(root, runStates, "cancelled|1")
 }
 
-func TestRepair_needsAnUpgradedCluster(t *testing.T) {
-	t.Parallel()
-	s := openShopOn(t, engine.Options{}, func(h *engine.Host) {
-		h.RequireUpgrade = func(feature string) error { return fault.New(fault.Unsupported, "%s", feature) }
-	})
-	s.run(root, "CREATE FLOW shop.f ON RUN DO (DELETE FROM shop.none) WITH (retries = 0)")
-	s.run(root, "RUN FLOW shop.f")
-	retry := "RETRY FLOW RUN '" + s.runWhere("status = 'failed'") + "'"
-	s.refuses(root, retry+" CURRENT VERSION", fault.Unsupported)
-	s.run(root, retry)
-}
-
 // awaitOrdersRead waits until the flows have read the changes of shop.orders in every shard.
 func (s *shop) awaitOrdersRead() {
 	service := s.Flows().(*flows.Service)

@@ -137,7 +137,7 @@ func (s *Service) check(ctx context.Context, f *Flow, v *Version) error {
 		}
 		names[step.Name] = true
 	}
-	return s.checkUpgrade(v)
+	return nil
 }
 
 // checkStep refuses a step that can't be run: one that does not parse, or names what there is not.
@@ -178,12 +178,12 @@ func (s *Service) checkStatement(names *nameResolver, text string, mustQuery boo
 	if err != nil {
 		return err
 	}
-	all, hasLiterals, err := parseWithStandIns(p)
+	all, _, err := parseWithStandIns(p)
 	switch {
 	case err != nil:
 		return err
 	case len(all) == 0 && !mustQuery:
-		return s.RequireUpgrade("values as users and groups in flows")
+		return nil
 	case len(all) != 1 || all[0].Kind.Info().Class == dialect.Transaction:
 		return fault.New(fault.Unsupported,
 			"a step must be a single statement, and can't begin or end a transaction")
@@ -193,8 +193,6 @@ func (s *Service) checkStatement(names *nameResolver, text string, mustQuery boo
 			clause = "MESSAGES"
 		}
 		return fault.New(fault.InvalidSQL, "%s needs a SELECT, not %s", clause, all[0].Kind)
-	case hasLiterals:
-		return s.RequireUpgrade("values as users and groups in flows")
 	}
 	return nil
 }

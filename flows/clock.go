@@ -183,20 +183,11 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 
 // checkSchedule refuses an ON SCHEDULE source that can't be run.
 func (s *Service) checkSchedule(v *Version) error {
-	if err := s.checkTimes(v); err != nil || v.Each == nil {
+	if _, err := v.times(); err != nil || v.Each == nil {
 		return err
 	}
 	_, err := s.ownerTables(v.Each)
 	return err
-}
-
-// checkTimes refuses a schedule that is invalid, or that another node might not be able to read.
-func (s *Service) checkTimes(v *Version) error {
-	times, err := v.times()
-	if err != nil || times.NewSyntax() == "" {
-		return err
-	}
-	return s.RequireUpgrade(times.NewSyntax())
 }
 
 // nextTime returns the first time of a flow's schedule after now, or zero if it has no schedule.

@@ -23,8 +23,7 @@ func tooDeep(depth int) bool {
 
 // countCall notes that a run has made an HTTP call. REQUIRES: t.mu is held.
 func (t *stream) countCall(r *run) {
-	// Release 0.2 would take the result for a runaway loop.
-	if depth := &r.Event.Depth; *depth%callDepth > 0 && t.RequireUpgrade("") == nil {
+	if depth := &r.Event.Depth; *depth%callDepth > 0 {
 		*depth += callDepth - *depth%callDepth
 	}
 }

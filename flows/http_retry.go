@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/outbound"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
@@ -96,18 +95,6 @@ func (v *Version) setCallOptions(o *ast.FlowOptions) error {
 			return err
 		}
 		v.Rate = *o.Rate
-	}
-	return nil
-}
-
-// checkCallUpgrade refuses options and new secrets that a node of release 0.2 would ignore or
-// misread, while the cluster may have one.
-func (s *Service) checkCallUpgrade(v *Version, secrets map[string]string) error {
-	if v.Final != "" || v.Rate != "" {
-		return s.RequireUpgrade("the flow options final and rate")
-	}
-	if keys, _ := outbound.SigningKeys(secrets[webhookSecret]); len(keys) > 1 {
-		return s.RequireUpgrade("two secrets in secret_webhook")
 	}
 	return nil
 }

@@ -25,11 +25,6 @@ import (
 func (s *Service) retry(ctx context.Context, c *statement.Call, n *ast.RetryFlowRun) (
 	*statement.Answer, error,
 ) {
-	if n.CurrentVersion {
-		if err := s.RequireUpgrade("RETRY FLOW RUN with CURRENT VERSION"); err != nil {
-			return nil, err
-		}
-	}
 	line, err := s.askAbout(ctx, c.ID, n.ID, question{Retry: n.ID, Current: n.CurrentVersion})
 	return said("%s", line), err
 }

@@ -256,19 +256,6 @@ func TestSchedule_nextTime(t *testing.T) {
 	s.refuses(root, "CREATE FLOW shop.e ON SCHEDULE 'CRON_TZ=UTC @daily' TIME ZONE 'UTC' DO (SELECT 1)", fault.InvalidParameter)
 }
 
-func TestSchedule_needsUpgrade(t *testing.T) {
-	t.Parallel()
-	s := openShopOn(t, engine.Options{}, func(h *engine.Host) {
-		h.RequireUpgrade = func(feature string) error { return fault.New(fault.Unsupported, "%s", feature) }
-	})
-	for _, source := range []string{"SCHEDULE '0 9 * * 7'", "SCHEDULE '0 9 L * *'", "SCHEDULE 'CRON_TZ=UTC @daily'", "SCHEDULE '@every 1d'",
-		"SCHEDULE '@daily' FOR EACH USER", "ACTION 'user created'", "ACTION 'member joined'", "ACTION 'member left'"} {
-		s.refuses(root, "CREATE FLOW shop.f ON "+source+" DO (SELECT 1)", fault.Unsupported)
-	}
-	s.run(root, "CREATE FLOW shop.f ON SCHEDULE '0 9 7 JUL 0-6' DO (SELECT 1)")
-	s.refuses(root, "ALTER FLOW shop.f SET (schedule = '0 9 * * 1-7')", fault.Unsupported)
-}
-
 func TestSchedule_warnsOfCreatorRows(t *testing.T) {
 	t.Parallel()
 	s := openShop(t, flows.Options{})

@@ -113,14 +113,11 @@ func (s *Service) alter(f *Flow, n *ast.AlterFlow) error {
 		if _, err := f.times(); err != nil { // it may bring its own time zone, or take none
 			f.Zone = ""
 		}
-		if err := s.checkTimes(&f.Version); err != nil {
+		if _, err := f.times(); err != nil {
 			return err
 		}
 	}
 	if err := f.set(&n.Set); err != nil {
-		return err
-	}
-	if err := s.checkCallUpgrade(&f.Version, n.Set.Secrets); err != nil {
 		return err
 	}
 	return s.seal(f, n.Set.Secrets)

@@ -64,8 +64,7 @@ type Entry struct {
 type Parts struct {
 	Tables *system.Tables
 	Nodes  *remote.Nodes // to reach the shards that are not here
-	// Spread reports whether acts for users may be kept in their shards, where releases up
-	// to 0.1 don't look for them; nil for always.
+	// Deprecated: Spread is ignored, since every node runs release 0.4 or later.
 	Spread func() bool
 	Gen    *clock.Generator
 	Now    func() time.Time
@@ -98,7 +97,7 @@ func (l *Log) Act(ctx context.Context, e Entry) {
 	now := l.Now()
 	a := act{now.Unix() / 60, e.Actor, e.ActingFor, e.Kind, e.Object, e.Outcome, e.Remote}
 	g := l.ledgers.Of(ident.SystemShard)
-	if e.ActingFor != "" && l.spread() {
+	if e.ActingFor != "" {
 		g = l.ledgers.Of(l.Tables.DB.Layout().Of(e.ActingFor))
 	}
 	if g.add(a, count{first: now, requestID: e.RequestID, n: 1}) {
@@ -112,8 +111,6 @@ func (l *Log) Act(ctx context.Context, e Entry) {
 func (l *Log) shards() []ident.ShardID {
 	return slices.Insert(l.Tables.DB.Layout().Users(), 0, ident.SystemShard)
 }
-
-func (l *Log) spread() bool { return l.Spread == nil || l.Spread() }
 
 // Record writes one entry and returns when it is kept.
 func (l *Log) Record(ctx context.Context, e Entry) error {

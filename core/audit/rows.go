@@ -46,7 +46,7 @@ func (l *Log) Rows(ctx context.Context) ([][]value.Value, error) {
 		all.add(&e)
 		return nil
 	})
-	if err == nil && l.spread() {
+	if err == nil {
 		err = l.askShards(ctx, &all)
 	}
 	if err != nil {

@@ -264,10 +264,9 @@ func (s *Service) rotate(u *ddl.User, c *claims) (next int64, changed bool, refu
 
 // Logout ends the login whose token the caller has shown: its access tokens, its refresh
 // tokens and what is connected with them. An identity without a login, which is that of a
-// password, ends all logins of the account. So does any logout while the cluster may have nodes of
-// release 0.1, which can't end a single login.
+// password, ends all logins of the account.
 func (s *Service) Logout(ctx context.Context, id session.Identity) error {
-	if id.Login == "" || s.opts.Upgraded != nil && !s.opts.Upgraded() {
+	if id.Login == "" {
 		return s.LogoutEverywhere(ctx, id)
 	}
 	return s.change(ctx, id.Caller, func(u *ddl.User, _ clock.Seq) bool {
@@ -299,7 +298,7 @@ func (s *Service) LogoutEverywhere(ctx context.Context, id session.Identity) err
 		now := s.opts.Now()
 		EndLogins(u, now)
 		RevokeThrough(u, now)
-		if id.Login != "" && (s.opts.Upgraded == nil || s.opts.Upgraded()) {
+		if id.Login != "" {
 			s.endLogin(u, id)
 		}
 		ended = *u

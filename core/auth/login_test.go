@@ -119,20 +119,6 @@ func TestService_LogoutEverywhereCoversItsSecond(t *testing.T) {
 	}
 }
 
-func TestService_LogoutBeforeUpgradeEndsAllLogins(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t).with(t, auth.Options{Upgraded: func() bool { return false }})
-	other, err := w.Login(t.Context(), "root", "root-password")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Logout(t.Context(), session.Identity{Caller: "root", Login: "one"}); err != nil {
-		t.Fatal(err)
-	}
-	_, err = w.Verify(t.Context(), other.AccessToken)
-	wantCode(t, "another login", err, fault.InvalidCredentials)
-}
-
 func TestService_LogoutEndsOneLogin(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

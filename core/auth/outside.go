@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -55,10 +54,6 @@ func (s *Service) verifyOutside(ctx context.Context, token string) (
 
 // createOutsideAccount creates a token's account, or returns the one that appeared meanwhile.
 func (s *Service) createOutsideAccount(ctx context.Context, t *issuer.Token) (*ddl.User, error) {
-	// A node of release 0.2 would drop the field Issuer whenever it changed the account.
-	if err := upgrade.Gate(s.opts.IssuersAllowed).Require("tokens of outside providers"); err != nil {
-		return nil, err
-	}
 	u := &ddl.User{
 		ID: t.User, Role: ident.RoleUser, Email: t.Email, Issuer: t.Issuer.Issuer,
 		Created: s.opts.Now().UTC(),
@@ -140,8 +135,7 @@ func (s *Service) explainRefusal(token string, err error) error {
 // lets a provider's user return. It is "" unless u is an ordinary user without credentials whose id
 // starts with a provider's name.
 func (s *Service) IssuerOfReusedID(u *ddl.User) string {
-	if s.opts.Issuers == nil || u.Role != ident.RoleUser || u.Secret != "" || u.APIKey != "" ||
-		s.opts.IssuersAllowed != nil && !s.opts.IssuersAllowed() {
+	if s.opts.Issuers == nil || u.Role != ident.RoleUser || u.Secret != "" || u.APIKey != "" {
 		return ""
 	}
 	return s.opts.Issuers.IssuerOf(u.ID)

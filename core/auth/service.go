@@ -58,11 +58,11 @@ type Options struct {
 	CatchUp func(context.Context) error
 	// UsedRecoveryCode, which may be nil, is called after a client has used up a recovery code.
 	UsedRecoveryCode func(ctx context.Context, user ident.UserID, from string)
-	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
+	// Deprecated: Upgraded is ignored, since every node runs release 0.4 or later.
 	Upgraded func() bool
 	// Issuers checks the tokens of outside providers; nil refuses them. The caller closes it.
 	Issuers *issuer.Verifier
-	// IssuersAllowed reports whether every node supports outside providers; nil means yes.
+	// Deprecated: IssuersAllowed is ignored, since every node runs release 0.4 or later.
 	IssuersAllowed func() bool
 	// ResolveLogin lets Login accept email addresses; nil accepts only ids. For a name that contains
 	// @, it returns the account to log in to, or "" for none, and a canonical form that all

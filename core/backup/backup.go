@@ -79,7 +79,7 @@ type Parts struct {
 	// ComputeGenerated sets the generated columns of a row. If it is nil, RESTORE USER refuses a
 	// backup in which they were defined differently.
 	ComputeGenerated func(context.Context, *ddl.Table, []value.Value) error
-	// UpgradedTo03 reports whether all nodes have release 0.3. Nil means that they do.
+	// Deprecated: UpgradedTo03 is ignored, since every node runs release 0.4 or later.
 	UpgradedTo03 func() bool
 	// Remote reads and writes the shards of other nodes. It is nil for a single server.
 	Remote *remoteshard.Shards

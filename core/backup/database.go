@@ -18,9 +18,6 @@ import (
 
 // whole restores the database or a namespace. Its message names everything that does not come back.
 func (r *restoring) whole(ctx context.Context) error {
-	if err := r.checkRelease(r.chain, &r.Restore); err != nil {
-		return err
-	}
 	if err := r.findGoneUsers(ctx); err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -85,9 +84,6 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) e
 		return err
 	}
 	if len(s.runs) > 0 {
-		if err := upgrade.Gate(f.UpgradedTo03).Require("restoring the runs of flows"); err != nil {
-			return err
-		}
 		if err := s.readProgress(); err != nil {
 			return err
 		}

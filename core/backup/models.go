@@ -59,12 +59,3 @@ func (r *restoring) restoreModels(ctx context.Context) error {
 		"storage.credentials_key, so set them again with ALTER MODEL", locked)
 	return nil
 }
-
-// hasModels reports whether the backup has a model, which release 0.3 would not restore.
-func (t *taking) hasModels() bool {
-	if t.Scope != (Scope{}) {
-		return false
-	}
-	all, err := model.All(t.DB)
-	return err != nil || len(all) > 0
-}

@@ -32,7 +32,8 @@ const (
 	frameMost  = 1 << 30   // what a reader takes
 )
 
-// The versions that are written have the same layout; see taking.formatVersion.
+// The versions that are written have the same layout. Packs of rows have the higher one, because
+// release 0.3 would restore them incorrectly.
 const (
 	packVersion   = 2
 	packVersion04 = 3

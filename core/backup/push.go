@@ -7,18 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
-// hasPushSubscriptions reports whether the backup has subscriptions, which a restore by release 0.3
-// would silently leave out. An active one has a claim in the system shard.
-func (t *taking) hasPushSubscriptions() bool {
-	if t.Scope != (Scope{}) {
-		return false
-	}
-	v := t.DB.View()
-	defer v.Release()
-	first, err := catalog.KeptPushEndpoints.Below(t.DB, v, "g", 1) // the names are hexadecimal
-	return len(first) > 0 || err != nil
-}
-
 // restorePushKeys restores the VAPID keys of a database. It comes before the subscriptions, which
 // need them.
 func (r *restoring) restorePushKeys(ctx context.Context) error {

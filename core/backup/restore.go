@@ -89,7 +89,7 @@ func (b *Backups) checkRestore(ctx context.Context, r *Restore) error {
 			return schema.Taken(name)
 		}
 	}
-	return b.checkRelease(c, r)
+	return nil
 }
 
 func notThere(s Scope, at time.Time) error {

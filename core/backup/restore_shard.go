@@ -27,8 +27,7 @@ func (b *Backups) checkShard(r *Restore) error {
 		return fault.New(fault.InvalidParameter, "a single shard can't be verified or combined with "+
 			"another scope; use RESTORE DATABASE ... VERIFY ONLY")
 	}
-	// A leader of release 0.3 would take the job for a restore of the database.
-	return b.requireRelease04("RESTORE SHARD")
+	return nil
 }
 
 // checkShardMoment refuses the end of a continuous backup, which has shipped the loss as well.

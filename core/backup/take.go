@@ -9,10 +9,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -51,8 +49,7 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 	_ *taking, err error,
 ) {
 	about.Release, about.Database = b.Release, b.Database
-	// A leader of release 0.2 would continue the backup without the changes of runs.
-	about.FlowRuns = about.Owner == "" && (b.UpgradedTo03 == nil || b.UpgradedTo03())
+	about.FlowRuns = about.Owner == ""
 	if base != nil {
 		about.Base, about.From = base.ID, base.To
 	}
@@ -245,38 +242,9 @@ func (t *taking) store() (int64, error) {
 	})
 }
 
-// formatVersion returns a version that release 0.3 refuses if it would restore the backup
-// incorrectly: it lacks the newer features of tables and accounts, leaves erased authors in primary
-// keys, and takes the last shard for that of the shared tables.
-func (t *taking) formatVersion() byte {
-	if t.InitialShards != 0 {
-		return packVersion04
-	}
-	if !t.Alone && t.Machine.CommandVersion() < command.Release04 {
-		return packVersion // a node of 0.3 may have to continue the backup
-	}
-	for _, def := range t.defs {
-		if t.has(def) && (def.IsKey(def.AuthorColumn()) ||
-			slices.ContainsFunc(upgrade.TableFeatures(def), needsRelease04)) {
-			return packVersion04
-		}
-	}
-	for _, n := range t.Catalog.Snapshot().Namespaces() {
-		if (t.Namespace == "" || t.Namespace == n.Name) && len(upgrade.NamespaceFeatures(n)) > 0 {
-			return packVersion04
-		}
-	}
-	if t.hasDefinitionsOf04() || t.hasPushSubscriptions() || t.hasAccountsOf04() {
-		return packVersion04
-	}
-	return packVersion
-}
-
-func needsRelease04(f upgrade.Feature) bool { return f.Since >= command.Release04 }
-
 // writePack writes a pack with the frames that fill writes to t.w.
 func (t *taking) writePack(name string, fill func() error) (int64, error) {
-	size, err := t.to.writePack(t.ctx, name, &t.About, t.formatVersion(), func(w *packWriter) error {
+	size, err := t.to.writePack(t.ctx, name, &t.About, packVersion04, func(w *packWriter) error {
 		t.w = w
 		if err := fill(); err != nil {
 			return err

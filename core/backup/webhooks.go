@@ -101,11 +101,3 @@ func (r *restoring) noteWebhookEvents() {
 		"changes to the restored rows are undone; to apply one again, delete its row and have it "+
 		"sent again", tables)
 }
-
-// hasWebhooks reports whether the backup has a webhook, which release 0.3 would not restore.
-func (t *taking) hasWebhooks() bool {
-	all, err := webhook.All(t.DB)
-	return err != nil || slices.ContainsFunc(all, func(d webhook.Definition) bool {
-		return t.Namespace == "" || d.Namespace == t.Namespace
-	})
-}

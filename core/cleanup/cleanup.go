@@ -43,7 +43,7 @@ type Cleaner struct {
 	EraseDocuments func(context.Context, ident.ShardID, ident.UserID) error
 	// Disown removes what a dropped user had besides rows, before the id is reused; see ForReuse.
 	Disown func(ctx context.Context, user ident.UserID, alias string) error
-	// CanDisown returns an error if the cluster does not support Disown. It changes nothing.
+	// CanDisown returns an error if Disown would fail now. It changes nothing.
 	CanDisown func(context.Context) error
 	// RemoveExports removes the exports of a dropped group. Nil removes nothing.
 	RemoveExports func(context.Context, ident.GroupID) error

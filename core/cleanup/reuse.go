@@ -3,7 +3,6 @@ package cleanup
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -12,7 +11,9 @@ import (
 // reuseParam marks a cleanup job that prepares a dropped user's id for a new account.
 const reuseParam = "reuse"
 
-// OnlyRowsRemoved is the message of a ForReuse job in a cluster with nodes of an older release.
+// OnlyRowsRemoved was the message of a ForReuse job in a cluster with nodes of release 0.2.
+//
+// Deprecated: no job has this message any more.
 const OnlyRowsRemoved = "warning: the cluster is not fully upgraded, so the dropped user's " +
 	"exports, jobs, flows and authorship in groups were not removed; to remove them, drop and " +
 	"create the user again after the upgrade"
@@ -29,12 +30,8 @@ func ForReuse(user ident.UserID) job.Request {
 // reuse runs the job of ForReuse. Every step can be repeated, and the account is marked last, so an
 // interrupted job leaves the id unusable and starts over.
 func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error {
-	disown := c.Disown
 	if c.CanDisown != nil { // first, so that the user can still be restored after a failure
-		if err := c.CanDisown(ctx); fault.Is(err, fault.Unsupported) {
-			disown = nil // older releases allow the reuse, so a rolling upgrade must too
-			defer w.Say("%s", OnlyRowsRemoved)
-		} else if err != nil {
+		if err := c.CanDisown(ctx); err != nil {
 			return err
 		}
 	}
@@ -63,8 +60,8 @@ func (c *Cleaner) reuse(ctx context.Context, w *job.Work, id ident.UserID) error
 	}
 	cleared := *u
 	cleared.Reused = c.Clock.Now()
-	if disown != nil {
-		if err := disown(ctx, id, ownerdata.DroppedAlias(cleared.Reused)); err != nil {
+	if c.Disown != nil {
+		if err := c.Disown(ctx, id, ownerdata.DroppedAlias(cleared.Reused)); err != nil {
 			return err
 		}
 	}

@@ -231,7 +231,7 @@ func newStreet(t *testing.T, count int) *street {
 func (s *street) setup(id ident.NodeID) cluster.Setup {
 	return cluster.Setup{
 		Dir: s.dirs[id], Directory: "directory in " + s.dirs[id], Node: id, Nodes: s.nodes,
-		Shards: 10, Release: "test", Commands: 2, Barrier: func() int { return 2 },
+		Shards: 10, Release: "test", Commands: 12, Barrier: func() int { return 12 },
 		MaxClockOffset: time.Second, Now: time.Now,
 		NewID:  func() string { return fmt.Sprintf("made by %d", id) },
 		Logger: slog.New(slog.DiscardHandler),
@@ -308,7 +308,7 @@ func TestMember_RefusesWhoDoesNotBelong(t *testing.T) {
 		{"a clock that is off", func(_ *street, c *cluster.Setup) {
 			c.Now = func() time.Time { return time.Now().Add(-time.Minute) }
 		}, fault.InvalidParameter, "differs by 1m0s"},
-		{"an old release", func(_ *street, c *cluster.Setup) { c.Commands = 1 },
+		{"an old release", func(_ *street, c *cluster.Setup) { c.Commands = 11 },
 			fault.InvalidParameter, "upgrade it"},
 		{"another's number", func(_ *street, c *cluster.Setup) { c.Directory = "lost" },
 			fault.InUse, "another data directory"},

@@ -12,6 +12,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
 
@@ -311,6 +313,9 @@ func (m *Member) take(n Node, theirs *Greeting, clocks time.Duration) error {
 		return fault.New(fault.InvalidParameter,
 			"the node at %s is node %d, not node %d; correct cluster.nodes",
 			n.API, theirs.Node, n.ID)
+	}
+	if err := upgrade.CheckNode(n.ID, theirs.Release, command.Version(theirs.Commands)); err != nil {
+		return err
 	}
 	if err := mine.fits(theirs, clocks, m.setup.MaxClockOffset); err != nil {
 		return err

@@ -45,8 +45,6 @@ func (u *Upkeep) purgeHot(ctx context.Context, p *job.Part, t *ddl.Table, part s
 	if err := rules.loadLimits(); err != nil {
 		return err
 	}
-	// Release 0.3 would replace a record that a flush has just made cold.
-	upgraded := u.UpgradedTo04 == nil || u.UpgradedTo04()
 	out := redact.Writer{Log: p.Log, Clock: u.Tier.Clock, Shard: p.Shard, Table: t.ID}
 	var done job.Done
 	purge := func(key, val []byte) error {
@@ -57,7 +55,7 @@ func (u *Upkeep) purgeHot(ctx context.Context, p *job.Part, t *ddl.Table, part s
 		if changed, err := clearDropped(t, &rec); err != nil || !changed {
 			return err
 		}
-		if !upgraded || rec.Seq >= rules.unsaved || !rules.movable(&rec) {
+		if rec.Seq >= rules.unsaved || !rules.movable(&rec) {
 			done.Waiting++
 			return nil
 		}

@@ -22,7 +22,7 @@ type Upkeep struct {
 	Parts *job.Parts
 	// Purge removes what a shard keeps of a table's deleted rows beyond their retention.
 	Purge func(context.Context, *ddl.Table, ident.ShardID) error
-	// UpgradedTo04 reports whether all nodes run release 0.4 or later. nil means that they do.
+	// Deprecated: UpgradedTo04 is ignored, since every node runs release 0.4 or later.
 	UpgradedTo04 func() bool
 	// Orphans deletes files that no manifest names; see storage.Registry.
 	Orphans func(ctx context.Context, id ident.StorageID, before time.Time,

@@ -25,6 +25,10 @@ const (
 	unentered Version = 7 // nothing of journals
 	unplaced  Version = 8 // no places, forgets no keys
 
+	// release05 is the barrier from which every node runs release 0.5 or later. A command that
+	// 0.4 can't apply needs a line in Command.Version that returns it.
+	release05 Version = 12
+
 	// Newest is the newest layout of commands in release 0.2. See MaxVersion.
 	Newest Version = 9
 	// Supported is the newest format that release 0.3 reads.
@@ -50,7 +54,7 @@ const (
 )
 
 // MaxVersion returns the newest format that this build reads, and the highest barrier it accepts.
-func MaxVersion() Version { return Release04 }
+func MaxVersion() Version { return release05 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {

@@ -28,9 +28,8 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 	}
 	t := one.Table
 	// All appends to an embedded text come this way, and a history needs them to count a stream as
-	// one change. Only release 0.4 has such tables.
-	if !t.HasEmbed() && t.History == 0 && (len(one.Payload) < leastShortenedBytes ||
-		w.ChecksAppends == nil || !w.ChecksAppends()) {
+	// one change.
+	if !t.HasEmbed() && t.History == 0 && len(one.Payload) < leastShortenedBytes {
 		return nil
 	}
 	part, ok := v.Partition(t.Partition(t.ShardIn(w.DB.Layout(), one.User)))

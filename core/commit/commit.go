@@ -48,8 +48,7 @@ type Parts struct {
 	Quotas quota.Ledgers
 	// Settler is told of rows whose appended text is not indexed yet. It may be nil.
 	Settler *fulltext.Settler
-	// ChecksAppends reports whether all nodes observe the expected seq of an append, as releases
-	// from 0.4 on do. nil means that they don't.
+	// Deprecated: ChecksAppends is ignored, since every node runs release 0.4 or later.
 	ChecksAppends func() bool
 	// Remote reaches the shards of other nodes. It may be nil.
 	Remote *remoteshard.Shards

@@ -197,14 +197,9 @@ func tablesOf(writes []writeset.Write) (keys []locktable.Key) {
 	return keys
 }
 
-// usesReadMarks reports whether there are other nodes, and all of them know command.MarkRead.
-func (w *Writer) usesReadMarks() bool {
-	return w.InCluster && w.Machine.CommandVersion() >= command.Release04
-}
-
 // markReads adds a command.MarkRead for the reads on the shards that cs write.
 func (w *Writer) markReads(cs []*command.Command, reads []*readset.Read) {
-	if !w.usesReadMarks() {
+	if !w.InCluster {
 		return
 	}
 	for _, r := range reads {
@@ -220,7 +215,7 @@ func (w *Writer) markReads(cs []*command.Command, reads []*readset.Read) {
 func (w *Writer) requireUnread(
 	cs []*command.Command, v *store.View, reads []*readset.Read, writes []writeset.Write,
 ) error {
-	if !w.usesReadMarks() {
+	if !w.InCluster {
 		return nil
 	}
 	for _, key := range tablesOf(writes) {

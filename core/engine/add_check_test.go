@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cold"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -156,22 +155,4 @@ func testClusterAddCheck(t *testing.T, ns *nodes) {
 	for i := range people {
 		ns.must(ident.NodeID(1+i%3), person(i), negative)
 	}
-}
-
-func testClusterAddCheckWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
-	const add = "ALTER TABLE app.t ADD CHECK (id > 0)"
-	if _, err := ns.ask(1, root, add); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-		t.Errorf("before the upgrade: %v", err)
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	ns.must(1, root, add)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
@@ -213,30 +212,5 @@ func testClusterCallerFacts(t *testing.T) {
 				t.Errorf("node %d: %s: %v", at+1, sql, err)
 			}
 		}
-	}
-}
-
-func testClusterCallerFactsWaitForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE NAMESPACE app")
-	ns.must(1, root, "CREATE TABLE app.t (id INT PRIMARY KEY, email_verified BOOLEAN)")
-	const create = "CREATE OR REPLACE POLICY p ON app.t CHECK "
-	ns.must(1, root, create+"(email_verified)")
-	conditions := []string{"(Email_Verified /**/ ())", "(TOKEN_CLAIM('a') = 'b')"}
-	for _, condition := range conditions {
-		if _, err := ns.ask(1, root, create+condition); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("%s before the upgrade: %v", condition, err)
-		}
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	for _, condition := range conditions {
-		ns.must(1, root, create+condition)
 	}
 }

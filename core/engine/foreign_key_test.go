@@ -2,12 +2,10 @@ package engine_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 )
 
@@ -53,22 +51,4 @@ func testClusterForeignKeys(t *testing.T, ns *nodes) {
 		}
 	}
 	ns.until(1, alice, "SELECT DISTINCT room FROM app.messages", "[2 ]")
-}
-
-func testClusterForeignKeysWaitForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = command.Release03 - 1 }
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	ns.until(1, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[1 ]")
-	ns.must(1, root, "CREATE NAMESPACE app")
-	ns.must(1, root, "CREATE TABLE app.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, n BIGINT REFERENCES t (id))")
-	for _, sql := range []string{
-		"CREATE NAMESPACE other WITH (compatibility = 'mysql')",
-		"CREATE TABLE app.u (id INT AUTO_INCREMENT PRIMARY KEY)",
-		"ALTER TABLE app.t ADD FOREIGN KEY (n) REFERENCES t (id) ENFORCED",
-	} {
-		if _, err := ns.ask(1, root, sql); err == nil || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("%s before the upgrade: %v", sql, err)
-		}
-	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
@@ -17,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -54,26 +54,16 @@ func (b *searchBench) indexBytes(owner ident.UserID) (size int) {
 	return size
 }
 
-// A cluster creates indexes in the form of release 0.3 until it is upgraded. They store the primary
-// key with every word, so a small row can need a huge write.
+// Indexes of release 0.3 store the primary key with every word, so a small row can need a huge write.
 func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	t.Parallel()
-	ns, reads, b := newNodes(t, 1), command.Release03, &searchBench{}
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads, o.MemoryLimits.User = reads, 32<<20 }
-	start := func() {
-		ns.start(1, ns.list, false)
-		ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-		b.bench = &bench{&enginetest.Fixture{T: t, DB: ns.engine(1)}}
-	}
-	start()
+	var o engine.Options
+	o.MemoryLimits.User = 32 << 20
+	b := &searchBench{bench: &bench{enginetest.New(t, t.TempDir(), o)}}
 	b.Run(root, notesWithTextKey)
 	const drop, create = "DROP INDEX words ON chat.notes", "CREATE FULLTEXT INDEX words ON chat.notes (body)"
 	longest := strings.Repeat("k", 1024)
-	b.Run(root, drop)
-	b.Run(alice, insertNote, longest+"k", "first")
-	b.Fails(root, fault.ValueOutOfRange, create)
-	b.Run(alice, "DELETE FROM chat.notes")
-	b.Run(root, create)
+	b.Redefine("chat.notes", func(t *ddl.Table) { t.Indexes[0].KeyDigests, t.Indexes[0].Tokenizer = false, 0 })
 	b.Fails(alice, fault.ValueOutOfRange, insertNote, longest+"k", "first")
 
 	b.Run(alice, insertNote, longest, "first sec")
@@ -86,10 +76,7 @@ func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	}
 	b.Fails(alice, fault.RateLimitExceeded, "DELETE FROM chat.notes")
 
-	ns.stop(1)
-	reads = command.MaxVersion()
-	start()
-	b.Run(root, "CLUSTER UPGRADE; ALTER TABLE chat.notes COMMENT = 'keeps the form of its index'")
+	b.Run(root, "ALTER TABLE chat.notes COMMENT = 'keeps the form of its index'")
 	b.Run(alice, "DELETE FROM chat.notes WHERE id = ?", longest[1:])
 	check := func(digests int) {
 		t.Helper()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
@@ -298,25 +297,6 @@ func testClusterFullText(t *testing.T, ns *nodes) {
 		check(inRoom(person(0)), "@members.notes", all)
 		for i := range people {
 			check(person(0), fmt.Sprintf(`"u%d".notes`, i), one)
-		}
-	}
-}
-
-func testClusterFullTextWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = command.Release03 - 1 }
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	ns.until(1, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[1 ]")
-	ns.must(1, root, "CREATE NAMESPACE app")
-	ns.must(1, root, "CREATE TABLE app.t (id INT PRIMARY KEY, body TEXT, e EMBEDDING(2))")
-	for _, sql := range []string{
-		"CREATE FULLTEXT INDEX i ON app.t (body)",
-		"CREATE VECTOR INDEX i ON app.t (e)",
-		"ALTER TABLE app.t ADD COLUMN title TEXT, ADD FULLTEXT (title)",
-		"CREATE TABLE app.u (id INT PRIMARY KEY, body TEXT, FULLTEXT (body))",
-	} {
-		if _, err := ns.ask(1, root, sql); err == nil || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("%s before the upgrade: %v", sql, err)
 		}
 	}
 }

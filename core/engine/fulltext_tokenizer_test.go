@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -78,30 +76,6 @@ func TestFullText_indexKeepsItsTokenizer(t *testing.T) {
 	b.Complete("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
 	b.Complete("RESTORE NAMESPACE app AS after_move FROM STORAGE safe")
 	b.wantTokenizer("after_move.notes", 2)
-}
-
-func TestFullText_clusterUsesTheOldTokenizerUntilItIsUpgraded_system(t *testing.T) {
-	t.Parallel()
-	ns, reads, b := newNodes(t, 1), command.Release03, &searchBench{}
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	start := func() {
-		ns.start(1, ns.list, false)
-		ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-		b.bench = &bench{&enginetest.Fixture{T: t, DB: ns.engine(1)}}
-	}
-	start()
-	b.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.notes (id INT PRIMARY KEY, title TEXT, body TEXT, FULLTEXT w (title, body))")
-	b.Run(alice, "INSERT INTO app.notes VALUES (1, NULL, 'getUserName 🎉')")
-	b.wantTokenizer("app.notes", 1)
-	b.Fails(root, fault.Unsupported, "CREATE FULLTEXT INDEX x ON app.notes (body) WITH (tokenizer = 2)")
-
-	ns.stop(1)
-	reads = command.MaxVersion()
-	start()
-	b.Run(root, "CLUSTER UPGRADE")
-	b.wantTokenizer("app.notes", 1)
-	b.Run(root, "ALTER TABLE app.notes DROP INDEX w, ADD FULLTEXT w (title, body)")
-	b.wantTokenizer("app.notes", 2)
 }
 
 // MySQL must be able to load the dump of a table from release 0.3.

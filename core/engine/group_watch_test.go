@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -294,30 +293,4 @@ func testClusterGroupListSurvivesFailover(t *testing.T) {
 	ns.stop(leader)
 	ns.until(other, root, "ALTER GROUP 'g' SET (name = 'after'); SELECT 1", "[1 ]")
 	list.eventually("after")
-}
-
-func testClusterJoiningWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE GROUP 'g'; ALTER GROUP 'g' ADD MEMBER 'alice' ROLE admin")
-	ns.must(1, alice, "ALTER GROUP 'g' ADD MEMBER 'bob'; SHOW INVITES; SHOW OPEN GROUPS; SHOW BLOCKED USERS")
-	features := []string{
-		"CREATE INVITE FOR GROUP 'g'", "ALTER GROUP 'g' SET (join = 'open')", "CREATE GROUP 'h' WITH (join = 'open')",
-		"JOIN GROUP 'g'", "OPEN DIRECT GROUP WITH 'bob'", "BLOCK USER 'bob'",
-	}
-	for _, sql := range features {
-		if _, err := ns.ask(1, root, sql); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("%s: %v", sql, err)
-		}
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	for _, sql := range features {
-		ns.must(1, root, sql)
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
@@ -61,8 +60,7 @@ type Host struct {
 	PushStore *push.Store
 	// Models calls named models, with the rights and the limit of a caller.
 	Models *model.Service
-	// RequireUpgrade returns an error that names a feature of release 0.3, unless all nodes of the
-	// cluster have that release.
+	// Deprecated: RequireUpgrade returns nil, since every node runs release 0.4 or later.
 	RequireUpgrade func(feature string) error
 	// Leads reports whether this node leads a shard.
 	Leads  func(ident.ShardID) bool
@@ -97,7 +95,7 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		return nil
 	}
 	f, err := e.opts.Flows(ctx, Host{
-		RequireUpgrade: upgrade.Gate(e.upgradedTo03).Require,
+		RequireUpgrade: func(string) error { return nil },
 		Tables:         e.tables, Catalog: e.catalog, Accounts: e.accounts, Gen: e.gen, Checks: e.sql,
 		Feed: &feed.Reader{DB: e.db, Machine: e.machine, Catalog: e.catalog, Cold: e.cold},
 		Run:  e.route.Run, Leads: e.Leads, Charge: e.limits.Charge, Scheduler: e.hub.Scheduler(),

@@ -6,9 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
@@ -70,25 +68,5 @@ func TestIssuers_OpenRefusesAMistake(t *testing.T) {
 	_, err := enginetest.Open("", engine.Options{Storage: engine.Memory, Issuers: []auth.Issuer{{Name: "idp"}}})
 	if !fault.Is(err, fault.InvalidParameter) {
 		t.Errorf("err = %v", err)
-	}
-}
-
-func testClusterIssuersWaitForUpgrade(t *testing.T) {
-	p := issuertest.Start(t, "EdDSA")
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads, o.Issuers = reads, issuersOf(p) }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	_, err := ns.engine(1).Auth().Verify(t.Context(), p.Token("ana", nil))
-	if !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-		t.Errorf("before the upgrade: %v", err)
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	if _, err := ns.engine(1).Auth().Verify(t.Context(), p.Token("ana", nil)); err != nil {
-		t.Errorf("after the upgrade: %v", err)
 	}
 }

@@ -13,11 +13,11 @@ import (
 // openJoining opens invitations, open and direct groups, and the live queries on groups.
 func (e *Engine) openJoining(starting context.Context) {
 	e.joining = joining.New(joining.Options{
-		Groups: e.groups, Accounts: e.accounts, Upgraded: e.upgradedTo03, Now: e.opts.Now,
+		Groups: e.groups, Accounts: e.accounts, Now: e.opts.Now,
 		Logger: e.opts.Logger,
 	})
 	e.groupWatch.Start(context.WithoutCancel(starting), groupwatch.Options{
-		Groups: e.groups, Hub: e.hub, Memory: e.memory, Upgraded: e.upgradedTo03,
+		Groups: e.groups, Hub: e.hub, Memory: e.memory,
 		Logger: e.opts.Logger,
 	})
 }

@@ -8,8 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
 
@@ -79,20 +77,4 @@ func testClusterMySQLNewTable(t *testing.T, ns *nodes) {
 		ns.must(leader, root, fmt.Sprintf("CREATE TABLE app.t%d (id INT PRIMARY KEY)", i))
 		c.ok("", fmt.Sprintf("BEGIN; SET kalam_user = 'u%d'; INSERT INTO app.t%[1]d VALUES (1); COMMIT", i))
 	}
-}
-
-func testClusterMySQLWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE NAMESPACE app")
-	c := connectMySQL(t, ns.engine(1), root)
-	c.fails(fault.MySQLNotSupported, "SELECT 1")
-	c.ok("", "SET NAMES utf8mb4; CLUSTER UPGRADE")
-	c.ok("1", "SELECT 1")
 }

@@ -1,14 +1,16 @@
 package engine_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 )
 
 // connectDump returns a connection like that of mysqldump.
@@ -92,16 +94,23 @@ func TestMySQLSession_warnsOfOtherOwners(t *testing.T) {
 	}
 }
 
-// Before CLUSTER UPGRADE, a node can't ask the others for owners.
+// failingOwnerSearch fails the search for owners on other nodes.
+type failingOwnerSearch struct{ remote.Wire }
+
+func (w failingOwnerSearch) Call(ctx context.Context, to cluster.Node, c *remote.Call, take func(*remote.Step) error) error {
+	if c.Func == "search owners" {
+		renamed := *c
+		renamed.Func = "unknown"
+		c = &renamed
+	}
+	return w.Wire.Call(ctx, to, c, take)
+}
+
 func TestMySQLSession_warnsIfTheSearchForOwnersFails_system(t *testing.T) {
-	ns := newNodes(t, 1)
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = command.Release03 }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.must(1, root, "CREATE NAMESPACE app")
-	ns.must(1, root, "CREATE TABLE app.t (id INT PRIMARY KEY)")
+	ns := withPeople(t, 1, func(_ ident.NodeID, o *engine.Options) { o.Cluster.Calls = failingOwnerSearch{o.Cluster.Calls} })
+	ns.must(1, root, "CREATE TABLE app.u (id INT PRIMARY KEY)")
 	dump := connectDump(t, ns.engine(1), root)
-	for _, sql := range []string{"SHOW CREATE TABLE app.t", "DROP TABLE app.t; SHOW WARNINGS"} {
+	for _, sql := range []string{"SHOW CREATE TABLE app.u", "DROP TABLE app.u; SHOW WARNINGS"} {
 		if got, err := dump.send(sql); err != nil || !strings.Contains(got, "the search for them failed") {
 			t.Errorf("%s: %q, %v", sql, got, err)
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -211,20 +210,4 @@ func testClusterMySQLTemporaryTables(t *testing.T) {
 	idle.ok("", "DROP TABLE w") // which is its first statement since the loss
 	c.failsWith("was lost", "DELETE FROM t")
 	c.ok("1,0", "DROP TABLE t; SELECT n FROM t; "+temporaryTable+"; SELECT COUNT(*) FROM w")
-}
-
-// Nothing is stored, so temporary tables need no CLUSTER UPGRADE.
-func testClusterMySQLTemporaryWaits(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.must(1, root, "CREATE NAMESPACE app")
-	connectMySQL(t, ns.engine(1), root).failsWith("release 0.4 on every node", "CREATE TEMPORARY TABLE w (n INT)")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	connectMySQL(t, ns.engine(1), root).ok("", "CREATE TEMPORARY TABLE w (n INT)")
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -95,26 +93,4 @@ func TestNumbered_forgottenWithTheUser(t *testing.T) {
 			sendNumbered(t, f.DB, enginetest.Alice, "device", 1, insert, "")
 		})
 	}
-}
-
-func testClusterNumberedWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY); INSERT INTO app.t VALUES (0)")
-	send := func(number int, want fault.Code) {
-		t.Helper()
-		sendNumbered(t, ns.engine(1), root, "device", number, fmt.Sprintf("INSERT INTO app.t VALUES (%d)", number), want)
-	}
-	send(5, "")
-	send(4, "")
-	ns.must(1, root, "CLUSTER UPGRADE")
-	send(5, "") // recognized by its record
-	send(7, "")
-	send(6, fault.InvalidParameter)
 }

@@ -236,7 +236,7 @@ type Cluster struct {
 	Failed func(error)
 
 	// Reads is the newest command format that this node accepts. The default is the newest that
-	// this build supports. Tests use it to simulate a node of an older release.
+	// this build supports. Tests use it to simulate a node of the previous release.
 	Reads command.Version
 	// Files replicates cold-tier files in storages that are local to each node. If it is nil and
 	// there are other nodes, rows that would be flushed to such a storage stay hot.

@@ -29,7 +29,6 @@ func (e *Engine) serveOwners() {
 	}
 	e.members.Connect(e.catalog, e.nodes, holds, e.opts.Logger)
 	e.exec.ServeOwners(exec.OwnerServices{
-		Nodes: e.nodes, Members: e.members, Jobs: e.bulk, Upgraded: e.upgradedTo03,
-		UpgradedTo04: e.upgradedTo04, NoWayBackTo03: e.noWayBackTo03,
+		Nodes: e.nodes, Members: e.members, Jobs: e.bulk,
 	})
 }

@@ -43,7 +43,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/split"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -211,6 +210,9 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 // openTables opens the catalogue, the accounts and whatever else is in system tables.
 func (e *Engine) openTables(ctx context.Context) (err error) {
 	e.tables = &system.Tables{DB: e.db, Log: e.log, Clock: e.clock}
+	if err := e.raiseBarrier(ctx); err != nil {
+		return err
+	}
 	if err := e.tables.Make(ctx); err != nil {
 		return err
 	}
@@ -237,7 +239,7 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 	}
 	options := auth.Options{
 		Audience: o.Audience, AccessTTL: o.AccessTTL, RefreshTTL: o.RefreshTTL,
-		RotateRefresh: o.RotateRefreshTokens, Logger: o.Logger, Now: o.Now, Upgraded: e.upgraded,
+		RotateRefresh: o.RotateRefreshTokens, Logger: o.Logger, Now: o.Now,
 		Slowed: func(ctx context.Context, u ident.UserID, from string, wait time.Duration) {
 			e.audit.Slowed(ctx, u, from, wait)
 		},
@@ -253,7 +255,7 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 			return e.log.Barrier(ctx, ident.SystemShard)
 		}
 	}
-	options.Issuers, options.IssuersAllowed = e.issuers, e.upgradedTo03
+	options.Issuers = e.issuers
 	options.ResolveLogin, options.FormerHolders = e.resolveLogin, e.formerHolders
 	e.erasures = &erasure.Register{Tables: e.tables, Secrets: e.secrets, Database: e.self.ID}
 	e.accounts.Erased, e.source.Erased = e.erasures.Account, e.erasures.UpTo
@@ -283,7 +285,7 @@ func (e *Engine) endLogins(u ident.UserID, all bool) {
 
 // openNodes makes what has work on a shard done by the node that leads it, and what writes to
 // all of them.
-func (e *Engine) openNodes(ctx context.Context) (err error) {
+func (e *Engine) openNodes(context.Context) error {
 	o := remote.Options{Log: e.log, Logger: e.opts.Logger}
 	if c := e.opts.Cluster; c != nil {
 		routes := e.self.Watch.Routes
@@ -298,13 +300,10 @@ func (e *Engine) openNodes(ctx context.Context) (err error) {
 	e.tables.Log = replica.Roomy(e.log, e.room.Admit)
 	if e.InCluster() {
 		e.tables.Log = remote.Fencing(e.nodes, e.tables.Log, e.log)
-	} else if e.tables.Log, err = upgrade.Protect(ctx, e.tables, e.machine); err != nil {
-		return err
 	}
 	e.gen = clock.NewGenerator(e.idTime(), uint16(e.self.Node), e.clock.Now())
 	e.audit = audit.New(audit.Parts{
 		Tables: e.tables, Nodes: e.nodes, Gen: e.gen, Now: e.opts.Now, Logger: e.opts.Logger,
-		Spread: e.spread,
 	})
 	return nil
 }
@@ -357,7 +356,7 @@ func (e *Engine) openCold(context.Context) error {
 // openJobs opens the jobs, which begin later, and what asks for them.
 func (e *Engine) openJobs(ctx context.Context) (err error) {
 	e.groups = group.New(group.Parts{
-		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, Nodes: e.nodes, Spread: e.upgraded,
+		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, Nodes: e.nodes,
 	})
 	e.openJoining(ctx)
 	policy := e.opts.Flush
@@ -375,7 +374,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 	}
 	upkeep := &cold.Upkeep{
 		Tier: e.cold, Wear: policy.Wear(), Now: e.opts.Now, Parts: parts, Purge: e.retention.Purge,
-		Orphans: e.storages.SweepOrphans, UpgradedTo04: e.upgradedTo04,
+		Orphans: e.storages.SweepOrphans,
 	}
 	e.copies.Upkeep = upkeep
 	e.cleaner = &cleanup.Cleaner{
@@ -401,9 +400,6 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
 	o.Held = e.splitter.HoldsJobs
 	kept := job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}
-	if !e.InCluster() {
-		kept.Tables.Log = upgrade.ProtectWrites(kept.Tables, e.machine)
-	}
 	e.jobs, err = job.Open(context.Background(), kept, append(kinds, e.opts.JobKinds...), o)
 	if err != nil {
 		return err
@@ -433,8 +429,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		Leads: func() bool { return e.Leads(ident.SystemShard) }, Members: e.self.Book,
 		Watch: e.self.Watch, Now: e.opts.Now,
 	}
-	e.upkeep = &flows.System{Tables: e.tables, Schedule: e.schedule, Now: e.opts.Now,
-		UpgradedTo03: e.upgradedTo03}
+	e.upkeep = &flows.System{Tables: e.tables, Schedule: e.schedule, Now: e.opts.Now}
 	return nil
 }
 
@@ -470,10 +465,9 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		UserGroups: e.groups, UsersCreate: e.opts.UserGroups, MakeFiles: e.makeFiles,
 		Signup:      e.opts.Signup.AdmitsStrangers(),
 		ResendFiles: e.resendFiles,
-		Attached:    e.attached, Upgraded: e.upgraded, UpgradedTo03: e.upgradedTo03, Memory: e.memory,
-		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows, UpgradedTo04: e.upgradedTo04,
-		NoWayBackTo03: e.noWayBackTo03,
-		Joining:       e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
+		Attached:    e.attached, Memory: e.memory,
+		Owners: e.allOwners, Backups: e.allBackups, Flows: e.Flows,
+		Joining: e.joining, GroupWatch: e.groupWatch, Settler: e.settler, Remote: e.remote.Load(),
 		Models: e.models, Addresses: e.Signup, OnSignIn: e.opts.Signup.OnSignIn,
 		Upkeep: e.upkeep, Quotas: quotas, Board: board, MySQLExact: e.opts.MySQLExact,
 		StartSplit: e.splitter.Start, SettleSplit: e.splitter.Settle, Webhooks: e.webhooks,
@@ -500,7 +494,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.exec = all.New(parts, e.opts.Limits)
 	e.exec.Models = e.models
 	e.exec.Links, err = filelink.NewSigner(filelink.Options{
-		Auth: e.auth, Account: e.accounts.Account, Upgraded: e.upgradedTo03, Now: e.opts.Now,
+		Auth: e.auth, Account: e.accounts.Account, Now: e.opts.Now,
 	})
 	if err != nil {
 		return err
@@ -511,8 +505,8 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.openRoute()
 	e.files = files.New(files.Parts{
 		Tables: e.tables, Catalog: e.catalog, Exec: e.exec.Executor, Storages: e.storages,
-		Nodes: e.nodes, Run: e.route.Run, Gen: e.gen, Tier: e.cold, Spread: e.spread,
-		Now: e.opts.Now, Quota: quotas.Files, Upgraded: e.upgradedTo03, Logger: e.opts.Logger,
+		Nodes: e.nodes, Run: e.route.Run, Gen: e.gen, Tier: e.cold,
+		Now: e.opts.Now, Quota: quotas.Files, Logger: e.opts.Logger,
 		Remote: e.remote.Load(),
 	}, e.opts.Files)
 	owners := owner.Parts{
@@ -527,7 +521,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictExpired,
 	}
 	if e.InCluster() {
-		owners.Renew, owners.Barrier = e.self.Log, e.machine.CommandVersion
+		owners.Renew = e.self.Log
 	}
 	e.owners = owner.New(owners)
 	e.cleaner.EraseDocuments = e.owners.EraseDocuments
@@ -538,7 +532,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Files: e.files, Owners: e.owners, Jobs: e.jobs, Gen: e.gen, Adopt: e.exec.Adopt,
 		Follow: e.follow, Run: e.route.Run, Erasures: e.erasures, Violates: e.sql.Violates,
 		Alone: !e.InCluster(), Database: e.storages.Database(), Release: e.opts.Release,
-		Now: e.opts.Now, UpgradedTo03: e.upgradedTo03, ComputeGenerated: e.sql.ComputeGenerated,
+		Now: e.opts.Now, ComputeGenerated: e.sql.ComputeGenerated,
 		Remote: e.remote.Load(),
 	}, e.opts.Backups)
 	*e.figures = figures.Sources{

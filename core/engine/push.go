@@ -9,6 +9,6 @@ func (e *Engine) Push() *push.Store { return e.push }
 func (e *Engine) openPush() {
 	e.push = push.New(push.Options{
 		Tables: e.tables, Accounts: e.accounts, Nodes: e.nodes, Storages: e.storages,
-		Upgraded: e.upgradedTo04, Charge: e.limits.Charge, Now: e.opts.Now, NoWayBack: e.noWayBackTo03,
+		Charge: e.limits.Charge, Now: e.opts.Now,
 	})
 }

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -149,27 +147,4 @@ func TestReadOnly_account(t *testing.T) {
 	if f.DB.Auth().Current(writer) == nil {
 		t.Error("a connection that may write outlives READ ONLY")
 	}
-}
-
-func testClusterReadOnlyWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	const create = "CREATE USER 'bot' WITH API KEY READ ONLY ROLE user"
-	for sql, id := range map[string]engine.Identity{create: root, "SELECT 1": asReadOnly(root)} {
-		if _, err := ns.ask(1, id, sql); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("%s: %v", sql, err)
-		}
-	}
-	if _, err := ns.ask(1, asReadOnly(root), "CLUSTER UPGRADE"); !refusedAsReadOnly(err) {
-		t.Errorf("a read-only CLUSTER UPGRADE: %v", err)
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	ns.must(1, root, create)
-	ns.must(1, asReadOnly(root), "SELECT 1")
 }

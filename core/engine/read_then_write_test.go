@@ -12,7 +12,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -289,10 +288,10 @@ func TestMySQLSession_forUpdateOf(t *testing.T) {
 	socket.fails(fault.MySQLDeadlock, "COMMIT")
 }
 
-// testClusterReadThenWrite races statements through all nodes, before and after CLUSTER UPGRADE.
+// testClusterReadThenWrite races statements through all nodes.
 func testClusterReadThenWrite(t *testing.T) {
-	ns, reads := newNodes(t, 3), command.Release03
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads, o.MySQLExact = reads, true }
+	ns := newNodes(t, 3)
+	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.MySQLExact = true }
 	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
 	ns.until(1, root, "SELECT COUNT(*) FROM system.nodes WHERE state = 'member'", "[3 ]")
 	ns.must(1, root, "CREATE NAMESPACE app; "+sessionTable+"; "+readThenWriteTables)
@@ -302,25 +301,9 @@ func testClusterReadThenWrite(t *testing.T) {
 		}
 		return clients
 	}
-	// Before the upgrade they run as in release 0.3, whose nodes would stop at a newer command.
-	var wg sync.WaitGroup
-	for _, c := range connect() {
-		wg.Go(func() { c.ok("", nextNumber("indexed", 0)) })
-	}
-	wg.Wait()
-
-	reads = command.MaxVersion()
-	for id := range ident.NodeID(3) {
-		ns.stop(id + 1)
-	}
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	testkit.Eventually(t, "the cluster is upgraded", func() bool {
-		_, err := ns.ask(1, root, "CLUSTER UPGRADE")
-		return err == nil
-	})
 	raceReadThenWrite(t, connect(), 6)
 
-	// After the restart, leaders move back to their nodes, and the wait is seen only at the leader.
+	// Leaders move to their nodes, and the wait is seen only at the leader.
 	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready' AND leader = wanted_leader", "[5 ]")
 	leader := ns.leader(keyspace.ShardOf("alice", ns.shards))
 	backEnd, browser := connectMySQL(t, ns.engine(leader), enginetest.Alice), connectSocket(t, ns.engine(leader%3+1))

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -298,14 +297,6 @@ func testClusterBackupInOneNodesFolder(t *testing.T) {
 	if matches("*.backup") != 0 {
 		t.Errorf("node %d still has the dropped backup", first)
 	}
-}
-
-func testClusterBackupWaitsForRelease04(t *testing.T) {
-	ns := withPeople(t, 1, func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = command.Release03 })
-	ns.must(1, root, createSafe(t.TempDir()))
-	ns.refuses("BACKUP DATABASE TO STORAGE safe", "only when all nodes run release 0.4")
-	ns.refuses("RESTORE DATABASE FROM STORAGE safe", "only when all nodes run release 0.4")
-	ns.refuses("RESTORE SHARD 1 FROM STORAGE safe", "CLUSTER UPGRADE")
 }
 
 func testClusterGrowingKeepsTheBackupChain(t *testing.T) {

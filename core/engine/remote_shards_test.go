@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/limit"
@@ -53,23 +52,6 @@ func (c *sessionClient) refused(code fault.Code, sql string) {
 // A procedure that counts the rows of all owners must not give out more seats than there are.
 func testClusterLastSeat(t *testing.T, ns *nodes) {
 	ns.addPeople()
-	bookSeats(t, ns)
-}
-
-// That holds as soon as all nodes run release 0.4.
-func testClusterLastSeatBeforeUpgrade(t *testing.T) {
-	reads := command.Release03
-	ns := withPeople(t, 1, func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads })
-	reads = command.MaxVersion()
-	ns.each(ns.stop)
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	if _, err := ns.ask(1, root, "CREATE TABLE app.o (id INT) WITH (OWNERS = 'users')"); !fault.Is(err, fault.Unsupported) {
-		t.Fatalf("the cluster is upgraded: %v", err)
-	}
-	bookSeats(t, ns)
-}
-
-func bookSeats(t *testing.T, ns *nodes) {
 	ns.must(1, root, "CREATE TABLE app.seats (id BIGINT AUTO_INCREMENT PRIMARY KEY, event INT)")
 	ns.must(1, root, `CREATE PROCEDURE app.book(n INT) DO (
 		RAISE 'sold out' WHEN (SELECT COUNT(*) FROM app.*.seats WHERE event = n) >= 2;

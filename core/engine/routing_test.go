@@ -10,7 +10,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -117,20 +116,4 @@ func testClusterZonesAndRebuilds(t *testing.T) {
 	for _, u := range users {
 		ns.until(3, u, "SELECT n FROM app.t", "[1 ]")
 	}
-}
-
-func testClusterZonesWaitForUpgrade(t *testing.T) {
-	reads := command.Release03
-	ns, _ := startPlaced(t, 4, 2, func(_ *nodes, id ident.NodeID, c *engine.Cluster) {
-		c.Zone, c.Reads = zoneOfNode(id), reads
-	})
-	ns.untilRefused(1, "CLUSTER RECOVER SHARD 1", "CLUSTER UPGRADE")
-	ns.must(1, root, "CLUSTER REBALANCE")
-	ns.until(1, root, shardReplicas, "[1, 2  3, 4 ]")
-	reads = command.MaxVersion()
-	ns.each(ns.stop)
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	ns.must(1, root, "CLUSTER UPGRADE")
-	ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE holds = 'users' AND state = 'ready' "+
-		"AND replicas NOT IN ('1, 2', '3, 4')", "[2 ]")
 }

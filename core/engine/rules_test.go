@@ -5,9 +5,6 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/engine"
 )
 
 // testClusterRules checks that a change of rules holds on every node as soon as it is answered.
@@ -29,28 +26,6 @@ func testClusterRules(t *testing.T, ns *nodes) {
 				t.Errorf("node %d ignores the policy: %v", node, err)
 			}
 		}
-	}
-}
-
-func testClusterRulesWaitForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Newest // as in release 0.2
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Cluster.Reads = reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	ns.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY)")
-	rules := []string{"REVOKE ALL ON app.t FROM user", "GRANT ALL ON app.t TO reader", "CREATE POLICY p ON app.t CHECK (id > 0)"}
-	for _, sql := range rules {
-		if _, err := ns.ask(1, root, sql); !fault.Is(err, fault.Unsupported) {
-			t.Errorf("%s before the upgrade: %v", sql, err)
-		}
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	for _, sql := range rules {
-		ns.must(1, root, sql)
 	}
 }
 

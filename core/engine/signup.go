@@ -41,12 +41,9 @@ func (e *Engine) openSignup(ctx context.Context) error {
 		return err
 	}
 	e.signup, err = signup.New(signup.Parts{
-		EndLiveQueries: e.openRevocations(),
-
-		OAuth: e.oauth, NoWayBack: e.noWayBackTo03, Call: e.callForEvent,
+		EndLiveQueries: e.openRevocations(), OAuth: e.oauth, Call: e.callForEvent, Now: e.opts.Now,
 		Tables: e.tables, Accounts: e.accounts, Catalog: e.catalog, Groups: e.groups, Nodes: e.nodes,
 		Auth: e.auth, Audit: e.audit, Secrets: append([]string{secret}, e.opts.FormerJWTSecrets...),
-		Upgraded: e.upgradedTo03, UpgradedTo04: e.upgradedTo04, Now: e.opts.Now,
 		Logger: e.opts.Logger, Leads: func() bool { return e.Leads(ident.SystemShard) },
 	}, e.opts.Signup)
 	return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 )
@@ -99,28 +98,5 @@ func testClusterSignUp(t *testing.T) {
 				t.Fatalf("%d conflicting sign-ups succeeded", created.Load())
 			}
 		}
-	}
-}
-
-func testClusterSignUpWaitsForUpgrade(t *testing.T) {
-	ns := newNodes(t, 1)
-	reads := command.Release03 - 1
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.Signup.Enabled, o.Cluster.Reads = true, reads }
-	ns.start(1, ns.list, false)
-	ns.until(1, root, "SELECT value FROM system.stats WHERE name = 'cluster_command_version'", fmt.Sprintf("[%d ]", reads))
-	ns.until(1, root, "SELECT state FROM system.nodes", "[member ]")
-	ns.stop(1)
-	reads = command.MaxVersion()
-	ns.start(1, ns.list, false)
-	signUp := func() error {
-		_, _, err := ns.engine(1).Signup().SignUp(t.Context(), "", "ana", "long enough", "")
-		return err
-	}
-	if err := signUp(); !fault.Is(err, fault.Unsupported) {
-		t.Fatalf("before the upgrade: %v", err)
-	}
-	ns.must(1, root, "CLUSTER UPGRADE")
-	if err := signUp(); err != nil {
-		t.Fatalf("after the upgrade: %v", err)
 	}
 }

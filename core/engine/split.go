@@ -14,7 +14,7 @@ import (
 func (e *Engine) openSplits(context.Context) error {
 	o := split.Options{
 		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, Nodes: e.nodes, Logger: e.opts.Logger,
-		Jobs: func() *job.Manager { return e.jobs }, Upgraded: e.upgradedTo04, Term: e.self.Duty.Term,
+		Jobs: func() *job.Manager { return e.jobs }, Term: e.self.Duty.Term,
 		BetweenChanges: func(ctx context.Context, f func() error) error {
 			return e.exec.BetweenChanges(ctx, f)
 		},

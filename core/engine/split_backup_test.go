@@ -144,8 +144,8 @@ func checkChainsThroughSplit(ns *nodes, l *splitLoad) {
 	ns.until(1, root, "SELECT COUNT(*) FROM system.jobs WHERE status IN ('queued', 'running')", "[0 ]")
 	ns.complete("BACKUP DATABASE TO STORAGE safe INCREMENTAL", "incremental backup")
 	ship(ns)
-	wantPackVersions(t, filepath.Join(folder, "backups"), 2, 3)
-	wantPackVersions(t, filepath.Join(folder, "series"), 2, 3)
+	wantPackVersions(t, filepath.Join(folder, "backups"))
+	wantPackVersions(t, filepath.Join(folder, "series"))
 
 	const rows = "SELECT _owner, n, _seq FROM %s.*.log %s ORDER BY _owner, n"
 	exact := !ns.engine(1).InCluster()
@@ -204,7 +204,7 @@ func ship(ns *nodes) {
 
 // wantPackVersions checks that a folder has one full backup, and the format versions of that and of
 // the newest pack. Release 0.3 reads up to version 2.
-func wantPackVersions(t *testing.T, folder string, full, newest byte) {
+func wantPackVersions(t *testing.T, folder string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(folder, "*.backup"))
 	requireOK(t, err)
@@ -218,7 +218,7 @@ func wantPackVersions(t *testing.T, folder string, full, newest byte) {
 			versions = append(versions, pack[len("KALAMPAK")])
 		}
 	}
-	if versions[0] != full || versions[len(versions)-1] != newest {
+	if versions[0] != 3 || versions[len(versions)-1] != 3 {
 		t.Errorf("the packs in %s have the versions %v", folder, versions)
 	}
 }

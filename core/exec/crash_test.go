@@ -125,8 +125,7 @@ func startPlanning(t *testing.T, db *store.DB, planAll bool) *process {
 		Audit: audit.New(audit.Parts{Tables: &system.Tables{DB: db, Log: unheard{local}, Clock: ck},
 			Nodes: nodes, Gen: gen, Now: time.Now, Logger: slog.New(slog.DiscardHandler)}),
 		Hub: hub, Now: time.Now,
-		UserGroups: group.New(group.Parts{Tables: tables, Machine: m, Catalog: p.cat, Nodes: nodes,
-			Spread: func() bool { return true }}),
+		UserGroups: group.New(group.Parts{Tables: tables, Machine: m, Catalog: p.cat, Nodes: nodes}),
 	}
 	accounts, err := system.NewAccounts(tables)
 	must(err)

@@ -98,7 +98,7 @@ type Parts struct {
 	Models *model.Service
 	// GroupWatch serves live queries on system.groups and system.group_members; nil refuses them.
 	GroupWatch *groupwatch.Watcher
-	// UpgradedTo03 reports whether all nodes have release 0.3. Nil means that they do.
+	// Deprecated: UpgradedTo03 is ignored, since every node runs release 0.4 or later.
 	UpgradedTo03 func() bool
 }
 
@@ -169,9 +169,7 @@ func New(parts Parts, limits Limits) *Executor {
 		},
 	}
 	x.sessions = dispatch.Manager{
-		RunStatement: x.runStatement, RequireUpgrade: x.requireUpgrade, Accounts: parts.Accounts,
-		RequireRelease04: x.requireRelease04,
-
+		RunStatement: x.runStatement, Accounts: parts.Accounts,
 		Row: func(k dialect.Kind) *statement.Row { return &x.kind(k).Row },
 		Hub: parts.Hub, Transactions: &x.transactions, Reader: parts.Reader,
 		Bound: x.bound, Board: parts.Board, Deny: parts.Deny, Limits: limits.SQL,

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"context"
 	"math"
 
@@ -27,13 +26,6 @@ import (
 func (r *run) origin(planned *result.Result) (*row.Origin, error) {
 	if r.req.Label == "" && !writesHistory(planned) {
 		return nil, nil
-	}
-	if gates := &r.x.owners; r.req.Label != "" && !r.req.DryRun {
-		err := cmp.Or(gates.UpgradedTo04.Require("labels"),
-			gates.NoWayBackTo03.Require(r.id.Role, "labels"))
-		if err != nil {
-			return nil, err
-		}
 	}
 	o := &row.Origin{Author: r.id.User(), Label: r.req.Label}
 	switch {

@@ -24,17 +24,8 @@ func (r *run) resetOwnReads(own *readset.Own) *readset.Own {
 	if r.filling != 0 { // nobody else writes that table
 		return nil
 	}
-	if r.awaitsUpgrade() { // the coordinator would validate, and rivals would keep failing each other
-		return nil
-	}
 	own.Ranges, own.Router = ranges, (*leaderRouter)(r)
 	return own
-}
-
-// awaitsUpgrade reports whether the cluster may have nodes of release 0.3.
-func (r *run) awaitsUpgrade() bool {
-	upgraded := r.x.owners.UpgradedTo04
-	return !r.x.Reader.Alone() && upgraded != nil && !upgraded()
 }
 
 // leaderRouter sends a statement to the leader of an owner's shard, where it meets its rivals.
@@ -43,7 +34,7 @@ type leaderRouter run
 // Route implements readset.Router.
 func (l *leaderRouter) Route(owner ident.UserID) error {
 	r := (*run)(l)
-	if r.x.Reader.Alone() || r.awaitsUpgrade() { // a leader with release 0.3 does not validate
+	if r.x.Reader.Alone() {
 		return nil
 	}
 	log, shard := r.x.Reader.Log, r.x.Env.DB.Layout().Of(owner)

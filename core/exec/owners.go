@@ -23,12 +23,13 @@ import (
 // OwnerServices are what an Executor needs for the rows of other owners: profiles, ns.@members.t
 // and ns.*.t. The engine provides them.
 type OwnerServices struct {
-	Nodes    *remote.Nodes
-	Members  *memberwatch.Watcher
-	Jobs     *bulk.Jobs
-	Upgraded upgrade.Gate // to release 0.3
+	Nodes   *remote.Nodes
+	Members *memberwatch.Watcher
+	Jobs    *bulk.Jobs
 
-	UpgradedTo04  upgrade.Gate
+	// Deprecated: these are ignored, since every node runs release 0.4 or later.
+	Upgraded, UpgradedTo04 upgrade.Gate
+	// Deprecated: NoWayBackTo03 is ignored too.
 	NoWayBackTo03 upgrade.NoWayBack
 }
 
@@ -70,12 +71,12 @@ func (x *Executor) rightsIn(id session.Identity, v *store.View) *access.Rights {
 		Groups: groups{x.groups, v}}
 }
 
-// requireOwners returns an error unless every node can serve the rows of other owners.
+// requireOwners returns an error unless ServeOwners has been called.
 func (x *Executor) requireOwners() error {
 	if x.gather == nil {
 		return fault.New(fault.Unsupported, "the rows of other owners cannot be used here")
 	}
-	return x.owners.Upgraded.Require("ns.*.t, ns.@members.t and READERS")
+	return nil
 }
 
 var _ result.Owners = joined{}
@@ -117,8 +118,7 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 	return x.gather.Members(st, env.Group)
 }
 
-// isRemote reports whether ns.groups.t reads a group from another node. Until the cluster is
-// upgraded, the statement is forwarded to a node that has the group instead.
+// isRemote reports whether ns.groups.t reads a group from another node.
 func (j joined) isRemote(g ident.GroupID) bool {
 	x := j.run.x
 	return !j.state.InView(j.state.View.Layout().Of(g.Owner())) && x.requireOwners() == nil

@@ -74,7 +74,7 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 			"connection; name one owner")
 	}
 	r.noteOwners().jobSource = tables.AsSource()
-	return 0, nil, r.x.owners.UpgradedTo04.Require("INSERT INTO ns.*.t")
+	return 0, nil, nil
 }
 
 func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
@@ -112,15 +112,8 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 		kind = bulk.Delete
 	}
 	var zone, collation string
-	if s := r.req.MySQL; s != nil && (s.TimeZone != "" || s.Collation != "") {
+	if s := r.req.MySQL; s != nil {
 		zone, collation = s.TimeZone, s.Collation
-		const feature = "a write to ns.*.t with a time_zone or with mysql.exact"
-		if err := r.x.owners.UpgradedTo04.Require(feature); err != nil {
-			return nil, err
-		}
-	}
-	if err := r.x.owners.UpgradedTo04.RequireFunctions(r.st.Text); err != nil {
-		return nil, err
 	}
 	noted := r.notedOwners()
 	origin, err := r.origin(nil)

@@ -55,9 +55,6 @@ func (r *run) callProcedure(ctx context.Context, emit Sink) error {
 		return err
 	}
 	if n.ByName {
-		if err := r.x.owners.UpgradedTo04.Require("arguments by name"); err != nil {
-			return err
-		}
 		args[0].isObject = true
 	}
 	call := r.callAlone

@@ -46,11 +46,8 @@ func (r *run) writer() ident.UserID {
 	return r.id.Acting()
 }
 
-// numbered reports whether the request is to be remembered as the last one of its client. Nodes of
-// release 0.2 can't do that.
-func (r *run) numbered() bool {
-	return command.IsNumbered(r.req.RequestID) && (r.x.UpgradedTo03 == nil || r.x.UpgradedTo03())
-}
+// numbered reports whether the request is to be remembered as the last one of its client.
+func (r *run) numbered() bool { return command.IsNumbered(r.req.RequestID) }
 
 // recordID returns the id under which a statement of the request is recorded. User ids contain no
 // zero byte, so the parts never run together.

@@ -45,7 +45,7 @@ type Limits struct {
 	Quota int64 // of all files of an owner; 0 for none
 }
 
-// Parts are what Files work with. All but Quota and Upgraded are required.
+// Parts are what Files work with. All but Quota and the deprecated ones are required.
 type Parts struct {
 	*system.Tables
 	Catalog  *catalog.Catalog
@@ -53,15 +53,16 @@ type Parts struct {
 	Storages *storage.Registry
 	Nodes    *remote.Nodes
 	// Run runs statements where the rows are.
-	Run    func(context.Context, session.Identity, exec.Request, exec.Sink) error
-	Gen    *clock.Generator
-	Tier   *cold.Tier  // sends objects to other nodes, and knows whether there is room
-	Spread func() bool // whether all nodes know of files
+	Run  func(context.Context, session.Identity, exec.Request, exec.Sink) error
+	Gen  *clock.Generator
+	Tier *cold.Tier // sends objects to other nodes, and knows whether there is room
+	// Deprecated: Spread is ignored, since every node runs release 0.4 or later.
+	Spread func() bool
 	Now    func() time.Time
 	Logger *slog.Logger
 	// Quota enforces Limits.Quota. If it is nil, New makes a ledger that charges each owner.
 	Quota *quota.Ledger
-	// Upgraded reports whether every node finds files by id; nil means yes.
+	// Deprecated: Upgraded is ignored, since every node runs release 0.4 or later.
 	Upgraded upgrade.Gate
 	// Remote lets a restore store contents for the shards of other nodes; nil for a single server.
 	Remote *remoteshard.Shards
@@ -178,10 +179,6 @@ func (f *Files) table(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, er
 		return nil, fault.New(fault.Unsupported, "namespace %s can't store files, because it has "+
 			"its own table named %s; rename the table, or use another namespace",
 			ns, ddl.FilesTable)
-	case !f.Spread():
-		return nil, fault.New(fault.Unsupported, "the cluster may have nodes whose release does "+
-			"not support files; upgrade all nodes, run CLUSTER UPGRADE, then send the request "+
-			"again")
 	}
 	return t, nil
 }

@@ -27,9 +27,6 @@ func (f *Files) OpenByID(
 		return File{}, nil, fault.New(fault.InvalidParameter, "%q is not a valid file id; take one "+
 			"from a FILE column or from %s.%s", fault.Excerpt(file, maxExcerpt), ns, ddl.FilesTable)
 	}
-	if err := f.Upgraded.Require("downloads by id"); err != nil {
-		return File{}, nil, err
-	}
 	return f.open(ctx, id, Ref{Namespace: ns}, file)
 }
 

@@ -227,11 +227,6 @@ func done(writes []writeset.Write, format string, args ...any) plan {
 // create plans a new group. Who makes it is its first admin, unless it is somebody who may change
 // all groups.
 func (g *Groups) create(v *store.View, c *Change) (plan, error) {
-	if !g.Spread() {
-		return plan{}, fault.New(fault.Unsupported, "the cluster may have nodes whose release "+
-			"does not support groups; upgrade all nodes, run CLUSTER UPGRADE, then send the "+
-			"statement again")
-	}
 	kept := g.kept(catalog.KeptGroups, c.Group.Owner())
 	var old Group
 	seq, err := kept.Get(g.DB, v, about, &old)

@@ -79,7 +79,7 @@ func open(t *testing.T) *world {
 	t.Cleanup(nodes.Close)
 	return &world{t: t, log: log, Groups: group.New(group.Parts{
 		Tables:  &system.Tables{DB: db, Log: log, Clock: ck},
-		Machine: m, Catalog: cat, Nodes: nodes, Spread: func() bool { return true },
+		Machine: m, Catalog: cat, Nodes: nodes,
 	})}
 }
 

@@ -21,7 +21,7 @@ type Parts struct {
 	Machine *apply.Machine // for the shards' own partitions only
 	Catalog *catalog.Catalog
 	Nodes   *remote.Nodes
-	// Spread reports whether all nodes look for rows of system tables in the shards of users.
+	// Deprecated: Spread is ignored, since every node runs release 0.4 or later.
 	Spread func() bool
 }
 

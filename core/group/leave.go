@@ -61,9 +61,6 @@ func (g *Groups) Disband(ctx context.Context, id ident.GroupID) (
 
 // Dropped returns groups that were dropped and of which not all is removed.
 func (g *Groups) Dropped(ctx context.Context) (all []ident.GroupID, err error) {
-	if !g.Spread() {
-		return nil, nil // as in list
-	}
 	shards := g.DB.Layout().Users()
 	err = g.leaving.Each(ctx, shards, struct{}{}, func(_ ident.ShardID, id ident.GroupID) error {
 		all = append(all, id)

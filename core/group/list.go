@@ -124,9 +124,6 @@ func enough(n int) error {
 
 // list asks the shards that may have what is listed.
 func (g *Groups) list(ctx context.Context, l listing, take func(Listed) error) error {
-	if !g.Spread() {
-		return nil // no group can exist yet, and nodes of release 0.1 can't be asked
-	}
 	shards := g.DB.Layout().Users()
 	if l.Groups == nil && !l.By.All {
 		var err error
@@ -151,9 +148,6 @@ func (g *Groups) list(ctx context.Context, l listing, take func(Listed) error) e
 // groupsOf returns the groups that a user may belong to, the first MaxListed; never nil.
 func (g *Groups) groupsOf(ctx context.Context, u ident.UserID) ([]ident.GroupID, error) {
 	all := []ident.GroupID{}
-	if !g.Spread() {
-		return all, nil // as in list
-	}
 	err := g.joined.Each(ctx, []ident.ShardID{g.shard(u)}, u,
 		func(_ ident.ShardID, some []ident.GroupID) error {
 			all = append(all, some...)

@@ -34,7 +34,7 @@ type Groups interface {
 }
 
 // Agent has the groups of its node come to be as the documents say. Its fields are
-// required, but for Founders and Begin where the cluster has been founded.
+// required, but for Begin, and for Founders where the cluster has been founded.
 type Agent struct {
 	*Book
 	Groups   Groups
@@ -48,7 +48,6 @@ type Agent struct {
 
 	// Self.Begin sets these. Without them, the Agent ignores zones, dead nodes and recoveries.
 	routes       *routing.Table
-	upgraded     func() bool // whether CLUSTER UPGRADE to 0.4 has run
 	replaceAfter time.Duration
 	recoverShard func(context.Context, ident.ShardID) error
 	repairShard  func(context.Context, ident.ShardID) (skipped []ident.ShardID, err error)
@@ -107,8 +106,10 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 		if !a.leads(ident.SystemShard) || len(a.Founders) == 0 {
 			return nil
 		}
-		if err := a.Begin(ctx); err != nil {
-			return err
+		if a.Begin != nil {
+			if err := a.Begin(ctx); err != nil {
+				return err
+			}
 		}
 		founders := slices.Clone(a.Founders)
 		a.updateZones(founders)

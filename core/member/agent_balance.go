@@ -45,8 +45,7 @@ func (a *Agent) balanceLeaders(ctx context.Context, nodes []Node, shards []Shard
 	if b.looks++; a.routes == nil || b.looks%balanceLooks != 0 {
 		return nil
 	}
-	// Nodes of release 0.3 report no requests, and would drop the pins.
-	if !a.leads(ident.SystemShard) || !a.upgraded() || !a.isSettled(nodes, shards) {
+	if !a.leads(ident.SystemShard) || !a.isSettled(nodes, shards) {
 		b.samples = nil
 		return nil
 	}

@@ -36,8 +36,7 @@ func (a *Agent) rebuild(ctx context.Context, nodes []Node) error {
 		return nil
 	}
 	h := a.health(a.replaceAfter)
-	// A leader of release 0.3 would move a shard without its files.
-	if !slices.ContainsFunc(nodes, func(n Node) bool { return h.dead(n.ID) }) || !a.upgraded() {
+	if !slices.ContainsFunc(nodes, func(n Node) bool { return h.dead(n.ID) }) {
 		return nil
 	}
 	var begun []rebuild

@@ -30,10 +30,9 @@ func (s *Shard) isFollower(n ident.NodeID) bool { return slices.Contains(s.Follo
 
 func (a *Agent) answers(n ident.NodeID) bool { return a.routes == nil || a.routes.Answers(n) }
 
-// storeFollowers decides which nodes have no vote. It waits for CLUSTER UPGRADE, because a leader
-// of release 0.3 would give each of them one.
+// storeFollowers decides which nodes have no vote.
 func (a *Agent) storeFollowers(ctx context.Context, nodes []Node, shards []Shard) error {
-	if a.routes == nil || len(nodes) <= maxVoters || !a.upgraded() {
+	if a.routes == nil || len(nodes) <= maxVoters {
 		return nil
 	}
 	h := a.health(deadVoterLooks * a.interval())

@@ -18,10 +18,9 @@ func (a *Agent) storeZones(ctx context.Context, nodes []Node) error {
 	})
 }
 
-// updateZones gives members the zones that they report, and returns whether any has changed. It
-// waits for CLUSTER UPGRADE, because release 0.3 would drop the zones and plan without them.
+// updateZones gives members the zones that they report, and returns whether any has changed.
 func (a *Agent) updateZones(nodes []Node) (changed bool) {
-	if a.routes == nil || !a.upgraded() {
+	if a.routes == nil {
 		return false
 	}
 	for i, n := range nodes {

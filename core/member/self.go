@@ -145,7 +145,10 @@ func (s *Self) Meet(ctx context.Context) (err error) {
 	if err := s.member.Meet(ctx, s.Greet); err != nil || !restarted {
 		return err
 	}
-	return s.greetStoredMembers(ctx)
+	if err := s.greetStoredMembers(ctx); err != nil {
+		return err
+	}
+	return s.awaitReleases(ctx)
 }
 
 // storedBarrier returns the newest format of commands that may be in the log, 0 when it
@@ -198,7 +201,10 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 			return err
 		}
 	}
-	return s.awaitSystemShard(ctx)
+	if err := s.awaitSystemShard(ctx); err != nil {
+		return err
+	}
+	return s.awaitReleases(ctx)
 }
 
 // connectRoutes lets the log consult the routing table, and invalidate it.
@@ -243,9 +249,6 @@ func (s *Self) Begin(jobs Jobs, recover func(context.Context) error) []func(cont
 		Book: s.Book, Groups: s.Log, Logger: s.Logger, Every: s.ticks(10), Files: s.Files,
 		routes: s.routes, replaceAfter: s.ReplaceAfter, recoverShard: s.recoverShard,
 		askForSystemShard: s.AskForSystemShard, repairShard: s.RepairShard, drain: s.Drain,
-		upgraded: func() bool { return s.storedBarrier() >= int(command.Release04) },
-		// A new cluster has no older release to wait for.
-		Begin: func(ctx context.Context) error { return s.Book.Raise(ctx, s.Reads) },
 	}
 	if !s.Join {
 		for _, n := range s.Nodes {

@@ -123,6 +123,8 @@ func (w *Watch) Apart() (most time.Duration) {
 
 // KnowsOlder reports whether another member, when it last answered, could not read a format of
 // commands. It does not ask.
+//
+// Deprecated: use [Watch.Reads].
 func (w *Watch) KnowsOlder(v command.Version) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

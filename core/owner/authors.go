@@ -7,7 +7,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/exec"
@@ -77,12 +76,6 @@ func (s authorStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, er
 	found, _, err := s.inAllGroups(ctx, authoring{User: of.User})
 	if err != nil || len(found) == 0 {
 		return 0, err
-	}
-	if slices.ContainsFunc(s.tables(), hasAuthorKey) && s.Barrier != nil &&
-		s.Barrier() < command.Release04 {
-		return 0, fault.New(fault.Unsupported, "the cluster may have nodes whose release can't erase "+
-			"an AUTHOR from a primary key; upgrade all nodes and run CLUSTER UPGRADE, and the erasure "+
-			"will continue")
 	}
 	e, err := s.Erasures.Change(ctx, of.Erasure, func(e *erasure.Erasure) error {
 		e.Authors = slices.Compact(slices.Sorted(slices.Values(append(e.Authors, s.authorTags()...))))

@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -61,16 +60,6 @@ func (o *Owners) erase(ctx context.Context, id session.Identity, user ident.User
 			"you may only erase yourself; ask a dba to erase another user")
 	case user == names.RootUser:
 		return e, fault.New(fault.PermissionDenied, "root can't be erased")
-	}
-	if o.Barrier != nil && o.Barrier() < command.Forgets {
-		return e, fault.New(fault.Unsupported, "the cluster may have nodes whose release does "+
-			"not support ERASE USER; upgrade all nodes, run CLUSTER UPGRADE, then send the "+
-			"statement again")
-	}
-	if withGroups && o.Barrier != nil && o.Barrier() < command.Release04 {
-		return e, fault.New(fault.Unsupported, "the cluster may have nodes whose release does not "+
-			"support ERASE USER ... WITH GROUPS; upgrade all nodes, run CLUSTER UPGRADE, then send "+
-			"the statement again")
 	}
 	if user != id.Caller {
 		if err := o.checkNotGroup(ctx, user); err != nil {

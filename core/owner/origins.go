@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/redact"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
@@ -24,34 +23,12 @@ func (o *Owners) originStores() []ownerdata.Store {
 		return o.replaceOrigins(ctx, s, ownerdata.Subject{User: of.User})
 	}
 	return []ownerdata.Store{
-		since04{o: o, Store: originStore{o: o,
+		originStore{o: o,
 			erases: ownerdata.PerShard(o.Nodes, "erase origins", o.replaceOrigins),
-			counts: ownerdata.PerShard(o.Nodes, "count origins", count)}},
-		since04{o: o, Store: o.newDocuments("labels", "records of where labels were used",
-			ownerdata.RedactorFunc(redactLabelNote), catalog.KeptLabels)},
+			counts: ownerdata.PerShard(o.Nodes, "count origins", count)},
+		o.newDocuments("labels", "records of where labels were used",
+			ownerdata.RedactorFunc(redactLabelNote), catalog.KeptLabels),
 	}
-}
-
-// since04 is a store that is empty until CLUSTER UPGRADE, and unknown to nodes of release 0.3.
-type since04 struct {
-	ownerdata.Store
-	o *Owners
-}
-
-func (s since04) isEmpty() bool { return s.o.Barrier != nil && s.o.Barrier() < command.Release04 }
-
-func (s since04) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
-	if s.isEmpty() {
-		return 0, nil
-	}
-	return s.Store.Erase(ctx, of)
-}
-
-func (s since04) Count(ctx context.Context, of ownerdata.Subject) (int64, error) {
-	if s.isEmpty() {
-		return 0, nil
-	}
-	return s.Store.Count(ctx, of)
 }
 
 // redactLabelNote deletes the notes about the user's labels, and those that point to the user's

@@ -60,8 +60,9 @@ type Parts struct {
 	Audit    *audit.Log
 	Erasures *erasure.Register
 	Copies   *cold.Copies
-	Renew    Renewer                // nil for a server alone
-	Barrier  func() command.Version // newest format of commands that all nodes take
+	Renew    Renewer // nil for a server alone
+	// Deprecated: Barrier is ignored, since every node runs release 0.4 or later.
+	Barrier func() command.Version
 	// ForgetCached, if set, drops what this node has in memory of erased owners' rows.
 	ForgetCached func([]ident.UserID)
 	// EvictExpired, if set, removes the expired rows of streams from the shards that this node leads.
@@ -108,7 +109,6 @@ func New(p Parts) *Owners {
 	o.imports = remote.New(p.Nodes, "import", o.importHere)
 	o.importUndos = remote.New(p.Nodes, "undo import", o.undoImportHere)
 	o.groupExports = remote.New(p.Nodes, "export from group", o.exportGroupHere)
-	remote.New(p.Nodes, "left of owner", o.leftHere)
 	o.rewrites = remote.New(p.Nodes, "rewrite", o.rewriteHere)
 	o.compacts = remote.New(p.Nodes, "group segments", o.groupSegmentsHere)
 	o.written = remote.New(p.Nodes, "authors", o.writtenHere)

@@ -45,22 +45,10 @@ func (o *Owners) newIDReuse(files fileStore, activity activityStore) *idReuse {
 	}
 }
 
-// CanDisown returns an error if a shard's leader runs a release that can't take part in Disown. It
-// is for cleanup.Cleaner.
+// CanDisown returns an error if a shard's leader can't be reached for Disown. It is for
+// cleanup.Cleaner.
 func (o *Owners) CanDisown(ctx context.Context) error {
-	if o.Barrier == nil { // not a cluster
-		return nil
-	}
-	if o.Barrier() < command.Forgets {
-		return fault.New(fault.Unsupported, "the cluster may have nodes whose release can't reuse "+
-			"the id of a dropped user; upgrade all nodes and run CLUSTER UPGRADE")
-	}
-	// Release 0.2 has the same barrier, so ask the leaders.
-	_, err := ownerdata.Sum(ctx, o.stores.reuse.probes, ownerdata.Subject{},
-		o.DB.Layout().All()...)
-	if fault.Is(err, fault.Unsupported) {
-		return fault.Wrap(fault.Unsupported, err, "upgrade all nodes to reuse the id of a dropped user")
-	}
+	_, err := ownerdata.Sum(ctx, o.stores.reuse.probes, ownerdata.Subject{}, o.DB.Layout().All()...)
 	return err
 }
 

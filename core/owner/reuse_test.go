@@ -8,7 +8,6 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
@@ -119,23 +118,4 @@ func TestReuse_restoredUserKeepsEverything(t *testing.T) {
 	b.insertOnce(t)
 	b.Want(alice, had.job, "SELECT job_id FROM system.jobs")
 	b.Want(alice, "alice", "SELECT who FROM chat.room.posts")
-}
-
-func TestReuse_warnsDuringARollingUpgrade(t *testing.T) {
-	t.Parallel()
-	b := open(t, t.TempDir(), engine.Options{})
-	b.Chat()
-	b.Run(root, createAlice)
-	b.Run(alice, "INSERT INTO chat.messages VALUES (1, 1, 'keep')")
-	b.Run(root, "DROP USER 'alice'")
-	b.DB.Owners().Barrier = func() command.Version { return command.Forgets - 1 }
-	var message string
-	err := b.DB.Execute(t.Context(), root, engine.Request{SQL: createAlice}, func(r *engine.Result) error {
-		message = r.Message
-		return nil
-	})
-	if err != nil || !strings.Contains(message, "not fully upgraded") {
-		t.Fatalf("in a cluster that is not upgraded: %q, %v", message, err)
-	}
-	b.Want(alice, "0", "SELECT COUNT(*) FROM chat.messages")
 }

@@ -241,23 +241,6 @@ func (o *Owners) countDocuments(
 	return n, nil
 }
 
-// leftHere answers an erasure that a node of release 0.2 runs: it emits a text if anything of the
-// user is left in the shard.
-func (o *Owners) leftHere(
-	ctx context.Context, s ident.ShardID, user ident.UserID, emit func(string) error,
-) error {
-	for _, count := range []func(context.Context, ident.ShardID, ownerdata.Subject) (int64, error){
-		o.countRows, o.countSegments, o.countFiles,
-	} {
-		if n, err := count(ctx, s, ownerdata.Subject{User: user}); err != nil {
-			return err
-		} else if n > 0 {
-			return emit("rows, segments or files that are in use")
-		}
-	}
-	return nil
-}
-
 // exportStore is the exports that the user requested or that hold the user's data, and the files
 // that the user sent with statements.
 type exportStore struct {

@@ -82,8 +82,8 @@ func (p pendingBarrier) wait(ctx context.Context, began time.Time) error {
 	}
 }
 
-// usesLeases waits for CLUSTER UPGRADE, because a node that went back to release 0.3 would not keep
-// its promise.
+// usesLeases waits for the barrier, because the log is open before a start has raised it, and until
+// then a node could go back to a release that does not keep its promise.
 func (r *Log) usesLeases() bool {
 	return !r.opts.NoReadLeases && r.machine.CommandVersion() >= command.Release04
 }

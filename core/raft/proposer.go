@@ -70,9 +70,7 @@ func (r *Log) propose(ctx context.Context, c *command.Command) (apply.Outcome, e
 
 // ProposeAll implements replica.Log by two phases.
 func (r *Log) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
-	// Nodes of release 0.3 can't apply conditions on reads, but the coordinator can check them.
-	if len(cs) == 1 && (cs[0].FirstUnchanged() == len(cs[0].Writes) ||
-		r.machine.CommandVersion() >= command.Release04) {
+	if len(cs) == 1 {
 		out, err := r.Propose(ctx, cs[0])
 		if err != nil {
 			return nil, err

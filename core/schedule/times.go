@@ -110,6 +110,8 @@ func moveZoneLast(fields []string) (moved []string, found bool) {
 
 // NewSyntax names the forms that release 0.2 can't read, if the expression was written with one of
 // them. It returns "" otherwise.
+//
+// Deprecated: every node reads all forms.
 func (t Times) NewSyntax() string {
 	if !t.extended {
 		return ""

@@ -44,8 +44,7 @@ type Row struct {
 	Serves func(dialect.Node) ident.NodeID
 	// Timeout returns the time that it may take, 0 for that of others.
 	Timeout func(dialect.Node) time.Duration
-	// NewSyntax names what release 0.2 can't read in a statement, or returns "". Such a statement is
-	// not forwarded before CLUSTER UPGRADE. It may be nil.
+	// Deprecated: NewSyntax is ignored, since every node runs release 0.4 or later.
 	NewSyntax func(dialect.Node) string
 
 	Local  bool // tells of this node alone, so that nothing has to be waited for

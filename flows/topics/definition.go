@@ -117,11 +117,6 @@ func (s *Service) create(ctx context.Context, c *statement.Call, n *ast.CreateTo
 			return "", statement.NoNamespace(ns)
 		}
 	}
-	if n.ByOwner {
-		if err := s.RequireUpgrade("topics with order = 'owner'"); err != nil {
-			return "", err
-		}
-	}
 	seq, err := s.Get(catalog.KeptTopics, n.Topic, new(Topic))
 	switch {
 	case err != nil:

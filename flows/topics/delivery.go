@@ -40,10 +40,7 @@ func (s *Service) checkVisibility(n *ast.Consume) error {
 		return fault.New(fault.InvalidParameter,
 			"a visibility timeout needs a consumer group; without one, no message is hidden")
 	}
-	if err := checkHidden("the visibility timeout", n.Visibility); err != nil {
-		return err
-	}
-	return s.RequireUpgrade("VISIBILITY")
+	return checkHidden("the visibility timeout", n.Visibility)
 }
 
 // Extend implements topics.Deliveries.
@@ -73,9 +70,6 @@ func (s *Service) Nack(ctx context.Context, n *ast.Nack, o topics.NackOptions) (
 
 // askAbout sends a request to the leader of a delivered message's partition.
 func (s *Service) askAbout(ctx context.Context, d *ast.Delivery, r *request) (response, error) {
-	if err := s.RequireUpgrade("EXTEND and NACK"); err != nil {
-		return response{}, err
-	}
 	t, err := s.find(ctx, d.Topic, d.Partition)
 	if err != nil {
 		return response{}, err

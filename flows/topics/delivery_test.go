@@ -1,7 +1,6 @@
 package topics_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -12,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/statement"
-	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	statements "github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -237,24 +235,6 @@ func TestStats(t *testing.T) {
 	}
 	if all := b.own.Stats(); len(all) != 101 || all[0].Topic != "chat.news" || all[100].Topic != "_other" {
 		t.Errorf("%d topics have metrics", len(all))
-	}
-}
-
-func TestDeliveries_needUpgrade(t *testing.T) {
-	t.Parallel()
-	b := newBench(t, topics.Options{}, func(o *engine.Options) {
-		open := o.Flows
-		o.Flows = func(ctx context.Context, h engine.Host) (flows.Flows, error) {
-			h.RequireUpgrade = func(feature string) error { return fault.New(fault.Unsupported, "%s", feature) }
-			return open(ctx, h)
-		}
-	})
-	b.run(root, take)
-	for _, sql := range []string{
-		take + "VISIBILITY '1m'", "NACK chat.news GROUP 'w' OFFSET 0", "EXTEND chat.news GROUP 'w' OFFSET 0 BY '1m'",
-		"CREATE TOPIC t WITH (order = 'owner')", "RESET CONSUMER GROUP 'w' ON chat.news TO 0", "DROP CONSUMER GROUP 'w' ON chat.news",
-	} {
-		b.fails(root, fault.Unsupported, sql)
 	}
 }
 

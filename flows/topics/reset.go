@@ -21,9 +21,6 @@ type groupReset struct {
 }
 
 func (s *Service) resetGroup(ctx context.Context, n *ast.ResetConsumerGroup) (string, error) {
-	if err := s.RequireUpgrade("RESET CONSUMER GROUP"); err != nil {
-		return "", err
-	}
 	t, err := s.find(ctx, n.Topic, n.Partition)
 	if err != nil {
 		return "", err
@@ -44,9 +41,6 @@ func (s *Service) resetGroup(ctx context.Context, n *ast.ResetConsumerGroup) (st
 }
 
 func (s *Service) dropGroup(ctx context.Context, n *ast.DropConsumerGroup) (string, error) {
-	if err := s.RequireUpgrade("DROP CONSUMER GROUP"); err != nil {
-		return "", err
-	}
 	t, err := s.find(ctx, n.Topic, -1)
 	if err != nil {
 		return "", err

@@ -4,17 +4,26 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // In version 0 of the default collation, ı equals i and ² differs from 2. In MySQL it is the reverse.
 func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
 	t.Parallel()
-	f, root := newServer(t), enginetest.Root
-	makeOlder(t, f)
+	f, root := enginetest.New(t, t.TempDir(), engine.Options{Shards: 2}), enginetest.Root
+	asRelease03 := func(t *ddl.Table) {
+		t.ClauseCollations = 0
+		for i := range t.Columns {
+			t.Columns[i].Type.SetCollationVersion(0)
+		}
+	}
 	create := func(name, more string) {
 		f.Run(root, "CREATE TABLE "+name+" (s VARCHAR(9) PRIMARY KEY, n INT"+more+")")
+		if name == "old.parent" {
+			f.Redefine(name, asRelease03)
+		}
 		f.Run(root, "INSERT INTO "+name+" VALUES ('sık', 0), ('m²', 1)")
 	}
 	wantVersion := func(name, version string) {
@@ -28,19 +37,14 @@ func TestCollations_keepTheirVersionUntilConverted(t *testing.T) {
 	const convert = " CONVERT TO CHARACTER SET utf8mb4"
 	f.Run(root, "CREATE NAMESPACE old WITH (compatibility = 'mysql')")
 	create("old.parent", "")
-	if out := f.Run(root, "ALTER TABLE old.parent"+convert); len(out.Warnings) != 1 {
-		t.Errorf("a conversion that has to wait gives the warnings %q", out.Warnings)
-	}
 	const checked = " (id INT PRIMARY KEY, s TEXT, CHECK (s <> 'm2' COLLATE utf8mb4_0900_ai_ci), " +
 		"same INT AS (s = 'm2' COLLATE utf8mb4_0900_ai_ci))"
-	f.Run(root, "CREATE TABLE app.before"+checked+"; INSERT INTO app.before (id, s) VALUES (1, 'm²')")
+	f.Run(root, "CREATE NAMESPACE app; CREATE TABLE app.before"+checked)
+	f.Redefine("app.before", asRelease03)
+	f.Run(root, "INSERT INTO app.before (id, s) VALUES (1, 'm²')")
 	wantVersion("old.parent", "0")
-	if got := takeBarrier(t, f); got != command.Release03 {
-		t.Errorf("before CLUSTER UPGRADE, the barrier is %d", got)
-	}
 
-	f.Open()
-	f.Run(root, "CLUSTER UPGRADE; CREATE NAMESPACE fresh WITH (compatibility = 'mysql')")
+	f.Run(root, "CREATE NAMESPACE fresh WITH (compatibility = 'mysql')")
 	f.Run(root, "ALTER TABLE app.before ADD n INT; UPDATE app.before SET n = 1; CREATE TABLE app.after"+checked)
 	f.Want(root, "0", "SELECT same FROM app.before")
 	f.Fails(root, fault.CheckViolation, "INSERT INTO app.after (id, s) VALUES (1, 'm²')")

@@ -1,37 +1,68 @@
-// Package upgrade keeps the features of a release away from earlier releases, which would ignore
-// them or fail on them. A cluster refuses such features until CLUSTER UPGRADE; see Gate. A single
-// server allows them, and first marks its data so that earlier releases refuse it; see Protect.
-// The package has no goroutines.
+// Package upgrade holds back the features that the previous release would misread, until CLUSTER
+// UPGRADE. It has no goroutines.
+//
+// A release runs beside, and rolls back to, only the one before it. A start raises the barrier (see
+// command.Version) to Minimum before it serves anything, so the features of earlier releases need
+// no gate. A feature of this release needs one line, on a single server and in a cluster alike:
+//
+//	err := upgrade.Release05.Require(ctx, tables, "tokenizer = 3")
+//
+// The next release moves Minimum up, deletes Release05 with its uses, and adds its own constant.
+// See docs/adr/0104-one-release-gate.md.
 package upgrade
 
 import (
+	"context"
+
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/system"
 )
 
-// Gate reports whether every node runs a certain release or a later one, as CLUSTER UPGRADE
-// records. A nil Gate allows everything.
-type Gate func() bool
+// The previous release, which is the oldest one that may share data with this one.
+const (
+	Minimum     = command.Release04
+	MinimumName = "0.4"
+)
 
-// Require returns an UNSUPPORTED error that names the feature, unless the cluster is upgraded.
-func (g Gate) Require(feature string) error {
-	if g == nil || g() {
-		return nil
+// Release is the barrier from which no earlier release can use the data.
+type Release command.Version
+
+// Release05 guards the features of release 0.5.
+const Release05 = Release(command.Release04 + 1)
+
+// Active reports whether the release's features may be used. Once true, it stays true. Until then,
+// it waits for the system shard, so that it sees a CLUSTER UPGRADE that another node has answered.
+func (r Release) Active(ctx context.Context, t *system.Tables) (bool, error) {
+	if barrier, err := apply.StoredBarrier(t.DB); err != nil || Release(barrier) >= r {
+		return err == nil, err
 	}
-	return fault.New(fault.Unsupported, "the cluster may have nodes whose release does not support "+
-		"%s; upgrade all nodes, run CLUSTER UPGRADE, then send the statement again", feature)
+	if err := t.Log.Barrier(ctx, ident.SystemShard); err != nil {
+		return false, err
+	}
+	barrier, err := apply.StoredBarrier(t.DB)
+	return Release(barrier) >= r, err
 }
 
-// NoWayBack reports whether the data was upgraded to release 0.4, or never had an earlier release.
-// A nil NoWayBack allows everything.
-type NoWayBack func() bool
+// Require returns an UNSUPPORTED error that names the feature, unless the release is Active.
+func (r Release) Require(ctx context.Context, t *system.Tables, feature string) error {
+	if active, err := r.Active(ctx, t); active || err != nil {
+		return err
+	}
+	return fault.New(fault.Unsupported, "this database can still be rolled back to release %s, "+
+		"which does not support %s; upgrade all nodes, run CLUSTER UPGRADE, then try again",
+		MinimumName, feature)
+}
 
-// Require returns an UNSUPPORTED error if an ordinary user would end the way back to
-// release 0.3 by storing a feature. It does not replace the Gate of a cluster.
-func (n NoWayBack) Require(role ident.Role, feature string) error {
-	if role == ident.RoleDBA || role == ident.RoleService || n == nil || n() {
+// CheckNode returns an error if another node, which reads commands up to a version, is too old to
+// share a cluster with this one.
+func CheckNode(node ident.NodeID, release string, reads command.Version) error {
+	if reads >= Minimum {
 		return nil
 	}
-	return fault.New(fault.Unsupported, "this server can still be rolled back to a release that "+
-		"does not support %s; ask its operator to run CLUSTER UPGRADE, then try again", feature)
+	return fault.New(fault.Unsupported, "node %d runs release %s, but this release runs only beside "+
+		"%[3]s or later; stop all nodes and upgrade them together, or upgrade each to %[3]s first",
+		node, release, MinimumName)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -51,12 +50,8 @@ type Parts struct {
 	Now      func() time.Time
 	// Audit gets an entry for a suspension, its end, and a removed second factor. It may be nil.
 	Audit *audit.Log
-	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
-	Upgraded func() bool
-	// UpgradedTo03 is Upgraded for release 0.3.
-	UpgradedTo03 func() bool
-	// UpgradedTo04 is Upgraded for release 0.4.
-	UpgradedTo04 func() bool
+	// Deprecated: these are ignored, since every node runs release 0.4 or later.
+	Upgraded, UpgradedTo03, UpgradedTo04 func() bool
 	// Quotas charge groups to their creator only while that is an active account with the role user.
 	Quotas quota.Ledgers
 	// Addresses returns the service that indexes email addresses; nil refuses VERIFIED.
@@ -67,9 +62,8 @@ type Parts struct {
 func Statements(p Parts) statement.Table {
 	a := &accounts{p}
 	return statement.Table{
-		dialect.CreateUser: {Change: retried(a.create), Who: access.Makers, Secret: true,
-			NewSyntax: newSyntax},
-		dialect.AlterUser:   {Change: retried(a.alter), Secret: true, NewSyntax: newSyntax},
+		dialect.CreateUser:  {Change: retried(a.create), Who: access.Makers, Secret: true},
+		dialect.AlterUser:   {Change: retried(a.alter), Secret: true},
 		dialect.DropUser:    {Change: retried(a.drop), Who: access.DBA},
 		dialect.RestoreUser: {Change: retried(a.restore), Who: access.DBA},
 		dialect.ShowUsers:   {Run: statement.RowsOf(system.Users), Who: access.DBA},
@@ -114,12 +108,8 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 	case old != nil && old.Deleted == nil:
 		return "", fault.New(fault.AlreadyExists, "user %s already exists", n.ID)
 	}
-	if err := a.supported(n, n.APIKey, &n.Role); err != nil {
-		return "", err
-	}
-	var warning string
 	if old != nil {
-		if old, seq, warning, err = a.erased(ctx, c, old, seq); err != nil {
+		if old, seq, err = a.erased(ctx, c, old, seq); err != nil {
 			return "", err
 		}
 	}
@@ -159,7 +149,7 @@ func (a *accounts) create(ctx context.Context, c *statement.Call, n *ast.CreateU
 		return "", err
 	}
 	released, err := a.putWithAddress(ctx, c, u, seq, n.EmailVerified)
-	return fmt.Sprintf("user %s created%s%s", n.ID, warning, released), err
+	return fmt.Sprintf("user %s created%s", n.ID, released), err
 }
 
 // secretFor returns what an account stores for a password, or for another system's hash of one.
@@ -167,36 +157,7 @@ func (a *accounts) secretFor(ctx context.Context, password string, isHash bool) 
 	if !isHash {
 		return a.Auth.HashPassword(ctx, password)
 	}
-	if err := upgrade.Gate(a.UpgradedTo04).Require("PASSWORD HASH"); err != nil {
-		return "", err
-	}
 	return passwordhash.Import(password)
-}
-
-// newSyntax names the clause that release 0.2 can't read, or returns "". Such a node would let a
-// read-only account write.
-func newSyntax(node dialect.Node) string {
-	create, _ := node.(*ast.CreateUser)
-	alter, _ := node.(*ast.AlterUser)
-	if create != nil && create.ReadOnly || alter != nil && alter.ReadOnly != nil {
-		return "read-only accounts"
-	}
-	return ""
-}
-
-// supported refuses the clauses of n that not every node knows yet. role may be nil.
-func (a *accounts) supported(n dialect.Node, apiKey bool, role *ident.Role) error {
-	switch feature := newSyntax(n); {
-	case accessClause(n) != "":
-		return upgrade.Gate(a.UpgradedTo04).Require(accessClause(n))
-	case feature != "":
-		return upgrade.Gate(a.UpgradedTo03).Require(feature)
-	case apiKey:
-		return upgrade.Gate(a.Upgraded).Require("API keys")
-	case role != nil && *role == ident.RoleMonitor:
-		return upgrade.Gate(a.Upgraded).Require("the role monitor")
-	}
-	return nil
 }
 
 // giveKey gives an account an API key, which is told once.
@@ -291,23 +252,23 @@ func (a *accounts) restore(ctx context.Context, c *statement.Call, n *ast.Restor
 // removed, so that who is created under the id finds none of it. Where that is not
 // so it has it done and waits.
 func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, seq clock.Seq) (
-	_ *ddl.User, _ clock.Seq, warning string, _ error,
+	_ *ddl.User, _ clock.Seq, _ error,
 ) {
 	if isCleared(u) {
-		return u, seq, "", nil
+		return u, seq, nil
 	}
 	if u.Erasure != "" {
-		return nil, 0, "", fault.New(fault.InUse, "user %s is being erased; create the user once "+
+		return nil, 0, fault.New(fault.InUse, "user %s is being erased; create the user once "+
 			"system.erasures shows that %s has completed", u.ID, u.Erasure)
 	}
 	request := cleanup.ForReuse(u.ID)
 	request.Owner = c.ID.Caller
 	rec, err := a.Jobs.Start(ctx, request)
 	if err != nil {
-		return nil, 0, "", err
+		return nil, 0, err
 	}
 	if rec, err = a.Jobs.Wait(ctx, rec.ID); err != nil {
-		return nil, 0, "", fault.Wrap(fault.CodeOf(err), err,
+		return nil, 0, fault.Wrap(fault.CodeOf(err), err,
 			"the data of the dropped user %s is being removed by job %s; create the user when "+
 				"the job has finished", u.ID, rec.ID)
 	}
@@ -317,10 +278,7 @@ func (a *accounts) erased(ctx context.Context, c *statement.Call, u *ddl.User, s
 			"job %s is %s (%s); see SHOW JOBS and run the statement again", rec.ID, rec.State,
 			cmp.Or(rec.Error, rec.Message))
 	}
-	if rec.Message == cleanup.OnlyRowsRemoved {
-		warning = "; " + rec.Message
-	}
-	return u, seq, warning, err
+	return u, seq, err
 }
 
 // isCleared reports whether nothing is left of a dropped user that a new account could claim.
@@ -335,9 +293,6 @@ func (a *accounts) putWithAddress(
 		return "", a.put(ctx, u, seq)
 	case a.Addresses == nil:
 		return "", fault.New(fault.Unsupported, "this database does not support VERIFIED; omit it")
-	}
-	if err := upgrade.Gate(a.UpgradedTo04).Require("VERIFIED"); err != nil {
-		return "", err
 	}
 	released, err := signup.Vouch(ctx, a.Addresses(), c.ID.Caller, u,
 		func(also ...writeset.Write) error { return a.put(ctx, u, seq, also...) })

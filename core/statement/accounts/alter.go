@@ -56,9 +56,6 @@ func (a *accounts) alter(ctx context.Context, c *statement.Call, n *ast.AlterUse
 	if err := checkAlterTarget(c, n, u); err != nil {
 		return "", err
 	}
-	if err := a.supported(n, n.APIKey, n.Role); err != nil {
-		return "", err
-	}
 	if n.DropTOTP && u.TOTP == nil {
 		return fmt.Sprintf("user %s has no second factor", n.ID), nil
 	}

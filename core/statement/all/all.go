@@ -147,14 +147,8 @@ type Parts struct {
 	Addresses func() *signup.Service
 	// Settler indexes appended text. It may be nil.
 	Settler *fulltext.Settler
-	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
-	Upgraded func() bool
-	// UpgradedTo03 is Upgraded for release 0.3.
-	UpgradedTo03 func() bool
-	// UpgradedTo04 is Upgraded for release 0.4.
-	UpgradedTo04 func() bool
-	// NoWayBackTo03 is described at [schema.Parts].
-	NoWayBackTo03 func() bool
+	// Deprecated: these are ignored, since every node runs release 0.4 or later.
+	Upgraded, UpgradedTo03, UpgradedTo04, NoWayBackTo03 func() bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.
 	PlanAll bool
 	Memory  *memory.Budget // nil for none
@@ -185,8 +179,6 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Jobs: p.Jobs, Hub: p.Hub, Gen: p.Gen, Now: p.Now, FollowFlows: p.followFlows,
 		SettleSplit: p.SettleSplit,
 		BackedUp:    p.backedUp,
-		Upgraded:    p.Upgraded, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
-		NoWayBackTo03: p.NoWayBackTo03,
 		Indexing: indexing.New(indexing.Parts{
 			Tables: p.Tables, Catalog: p.Catalog, Nodes: p.Nodes, Cold: p.Cold,
 		}),
@@ -203,15 +195,15 @@ func New(p Parts, limits exec.Limits) *Executor {
 		Reader: reader, Commits: commit.New(commit.Parts{
 			Tables: p.Tables, Machine: p.Machine, Catalog: p.Catalog, Cold: p.Cold,
 			MemberRole: group.Reader{DB: p.DB}.Role, Limits: p.Limits, Quotas: p.Quotas,
-			Settler: p.Settler, Remote: p.Remote, ChecksAppends: p.NoWayBackTo03,
+			Settler: p.Settler, Remote: p.Remote,
 			InCluster: !reader.Alone(), NeedsWriter: p.needsWriter,
 		}),
-		Accounts: p.Auth, Statements: p.guard(p.statements(reader, changes)), SQL: p.SQL,
+		Accounts: p.Auth, Statements: p.statements(reader, changes), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
 		Deny: p.Deny, OnSignIn: p.OnSignIn, MySQLExact: p.MySQLExact,
 		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
-		GroupWatch: p.GroupWatch, UpgradedTo03: p.UpgradedTo03,
+		GroupWatch: p.GroupWatch,
 	}, limits)
 	return x
 }
@@ -227,9 +219,9 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		changes.WithTemporary(changes.WithViews(changes.Statements())),
 		accounts.Statements(accounts.Parts{
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
-			Storages: p.Storages, Schema: changes, Now: p.Now, Upgraded: p.Upgraded,
-			Quotas: p.Quotas, UpgradedTo03: p.UpgradedTo03, UpgradedTo04: p.UpgradedTo04,
-			Audit: p.Audit, Addresses: p.Addresses,
+			Storages: p.Storages, Schema: changes, Now: p.Now,
+			Quotas: p.Quotas,
+			Audit:  p.Audit, Addresses: p.Addresses,
 		}),
 		groups.Statements(groupParts),
 		groups.JoiningStatements(groupParts),
@@ -247,14 +239,12 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 		owners.Statements(p.Owners),
 		procedurestmt.Statements(procedurestmt.Parts{
 			Tables: p.Tables, Schema: changes, Accounts: p.Accounts, SQL: p.SQL,
-			UpgradedTo04: p.UpgradedTo04,
 		}),
 		webhookstmt.Statements(webhookstmt.Parts{
 			Tables: p.Tables, Schema: changes, Accounts: p.Accounts, Receiver: p.Webhooks, Now: p.Now,
-			UpgradedTo04: p.UpgradedTo04,
 		}),
 		modelstmt.Statements(modelstmt.Parts{
-			Tables: p.Tables, Schema: changes, Service: p.Models, Now: p.Now, UpgradedTo04: p.UpgradedTo04,
+			Tables: p.Tables, Schema: changes, Service: p.Models, Now: p.Now,
 		}),
 		processes.Statements(p.Board),
 		nodes.Statements(nodes.Parts{

@@ -12,9 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/check"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -120,13 +118,7 @@ func (k *checker) table(ctx context.Context, c *statement.Call, n *ast.CheckTabl
 func (k *checker) findings(ctx context.Context, t *ddl.Table) (all []check.Finding, err error) {
 	shards := t.ShardsIn(k.DB.Layout())
 	if t.Kind == ddl.SystemTable {
-		barrier, err := apply.StoredBarrier(k.DB)
-		if err != nil {
-			return nil, err
-		}
-		if barrier >= command.Spread {
-			shards = append(shards, k.DB.Layout().Users()...) // which may have rows of it
-		}
+		shards = append(shards, k.DB.Layout().Users()...) // which may have rows of it
 	}
 	here := make(map[ident.ShardID][]check.Finding)
 	var away []ident.ShardID

@@ -61,7 +61,7 @@ func Statements(of func() Flows, own *System) statement.Table {
 		}
 		return a.Message, nil
 	}
-	table := statement.Table{
+	return statement.Table{
 		dialect.CreateFlow: {Change: change}, dialect.AlterFlow: {Change: change},
 		dialect.DropFlow: {Change: change}, dialect.ReplayFlow: {Change: change},
 		dialect.RunFlow:        {Run: run, Place: statement.Anywhere},
@@ -72,8 +72,4 @@ func Statements(of func() Flows, own *System) statement.Table {
 		dialect.RetryFlow:      {Change: change},
 		dialect.CancelFlowRun:  {Change: change},
 	}
-	for _, row := range table {
-		row.NewSyntax = newSyntax
-	}
-	return table
 }

@@ -13,7 +13,6 @@ import (
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -30,7 +29,7 @@ type System struct {
 	*system.Tables
 	Schedule *schedule.Scheduler
 	Now      func() time.Time
-	// UpgradedTo03 reports whether all nodes have release 0.3 or later. Nil means that they do.
+	// Deprecated: UpgradedTo03 is ignored, since every node runs release 0.4 or later.
 	UpgradedTo03 func() bool
 }
 
@@ -156,9 +155,6 @@ func (s *System) alter(ctx context.Context, e *schedule.State, n *ast.AlterFlow)
 	set := ""
 	if n.Cron != nil && *n.Cron != usual {
 		times, err := schedule.Parse(*n.Cron)
-		if err == nil && times.NewSyntax() != "" {
-			err = upgrade.Gate(s.UpgradedTo03).Require(times.NewSyntax())
-		}
 		if err != nil {
 			return err
 		}

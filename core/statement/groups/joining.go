@@ -179,10 +179,7 @@ func (g *groups) checkJoinOptions(c *group.Change) error {
 		return fault.New(fault.InvalidParameter, "ids like %s are reserved for direct groups; use "+
 			"OPEN DIRECT GROUP, or choose another id", c.Group)
 	}
-	if c.Open == nil || g.Joining == nil {
-		return nil
-	}
-	return g.Joining.Upgraded.Require("open groups")
+	return nil
 }
 
 // changeUnlessBlocked is Groups.Change, except that a user can't add a member who has blocked them.

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -123,24 +122,16 @@ func (p *nodes) checkAddressReuse(ctx context.Context, next member.Node) error {
 	if err != nil {
 		return err
 	}
-	reused, outdated := false, ident.NodeID(0)
 	for _, n := range list {
-		switch heard := p.Watch.Heard(n.ID); {
+		switch {
 		case n.State == member.Gone || n.ID == next.ID:
 		case strings.EqualFold(n.Raft, next.Raft) || strings.EqualFold(n.API, next.API):
-			if reused = true; p.Watch.Answers(ctx, n.ID) == nil {
+			if p.Watch.Answers(ctx, n.ID) == nil {
 				return fault.New(fault.AlreadyExists, "node %d already uses that address and is "+
 					"running; give the replacement another address, or stop the node that it replaces",
 					n.ID)
 			}
-		case heard.Err == nil && heard.Reads != 0 && heard.Reads < command.Release04:
-			outdated = n.ID
 		}
-	}
-	// This can't wait for CLUSTER UPGRADE, which is refused while a node is down.
-	if reused && outdated != 0 {
-		return fault.New(fault.Unsupported, "a replacement can keep the address only if the other "+
-			"nodes run release 0.4 or later; upgrade node %d, or use another address", outdated)
 	}
 	return nil
 }

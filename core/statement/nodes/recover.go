@@ -10,7 +10,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -55,10 +54,6 @@ func nodeList(nodes []ident.NodeID) string {
 
 // recover starts the recovery of a shard, provided that the statement names exactly what is lost.
 func (p *nodes) recover(ctx context.Context, n *ast.ClusterRecover) (string, error) {
-	if p.Machine.CommandVersion() < command.Release04 {
-		return "", fault.New(fault.Unsupported, "CLUSTER RECOVER needs a cluster on which CLUSTER "+
-			"UPGRADE to release 0.4 has run; start the missing nodes, or restore a backup")
-	}
 	plan, err := p.planRecovery(ctx, n.Shard)
 	if err != nil {
 		return "", err

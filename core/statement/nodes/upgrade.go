@@ -6,14 +6,22 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 )
 
 // upgradeAll uses what is new in this release and takes away the way back to an earlier one:
 // formats of commands, which the nodes of a cluster agree on, and those of the store's
-// files. A start does neither.
-func (p *nodes) upgradeAll(ctx context.Context, _ *statement.Call) (string, error) {
+// files.
+func (p *nodes) upgradeAll(ctx context.Context, c *statement.Call) (string, error) {
+	before := p.Machine.CommandVersion()
+	defer func() {
+		if p.Machine.CommandVersion() > before {
+			c.Warnings = &[]string{"this database can no longer be rolled back to release " +
+				upgrade.MinimumName + "; to go back, restore a backup from before the upgrade"}
+		}
+	}()
 	if p.Members == nil {
 		return p.upgradeStandalone(ctx)
 	}

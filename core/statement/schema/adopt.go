@@ -7,7 +7,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -92,14 +91,6 @@ func (s *steps) free(a *Adoption) error {
 		if _, ok := cat.Namespace(n.Name); ok {
 			return Taken(n.Name)
 		}
-		if err := s.requireReleaseOf(n); err != nil {
-			return err
-		}
-		if len(n.Views) > 0 {
-			if err := upgrade.Gate(s.UpgradedTo03).Require("views"); err != nil {
-				return err
-			}
-		}
 	}
 	for _, t := range a.Tables {
 		_, ok := cat.Namespace(t.Namespace)
@@ -110,9 +101,6 @@ func (s *steps) free(a *Adoption) error {
 		}
 		if _, err := cat.Table(t.Namespace, string(t.Name)); err == nil {
 			return fault.New(fault.AlreadyExists, "table %s already exists", t.FullName())
-		}
-		if err := s.requireRelease(nil, t); err != nil {
-			return err
 		}
 	}
 	return nil

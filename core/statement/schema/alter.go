@@ -79,9 +79,6 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	}
 	warnOfAuthorPrefixes(c, t, next)
 	s.chooseIndexFormats(t, next, work)
-	if err := s.requireRelease(t, next); err != nil {
-		return "", nil, err
-	}
 	if err := s.admitChecks(ctx, next); err != nil {
 		return "", nil, err
 	}
@@ -140,7 +137,6 @@ func (s *steps) planAlter(ctx context.Context, c *statement.Call, t *ddl.Table, 
 	}
 	warnOfKeys(c, next, n.Actions)
 	warnOfLanguages(c, t, next)
-	s.warnOfUnconvertedColumns(c, next, n.Actions)
 	s.chooseClauseCollations(t, next)
 	if retyped, err := s.typeIndexExpressions(ctx, t, next); err != nil {
 		return nil, 0, err

@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -40,9 +39,6 @@ func (s *steps) admitChecks(ctx context.Context, next *ddl.Table) error {
 	if s.Verifier == nil || s.Verifier.Checks == nil {
 		return fault.New(fault.Unsupported, "this query engine can't verify existing rows against "+
 			"a CHECK constraint; declare the constraint in CREATE TABLE")
-	}
-	if err := upgrade.Gate(s.UpgradedTo03).Require("ALTER TABLE ... ADD CHECK"); err != nil {
-		return err
 	}
 	recordDialect(next)
 	// An existing constraint that this release can't evaluate must not prevent its replacement.

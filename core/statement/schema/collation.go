@@ -13,9 +13,6 @@ import (
 // for those that a statement converts. New columns follow the outdated ones of their namespace, so
 // that foreign keys and joins between them work.
 func (s *steps) collationVersions(ns ident.NamespaceID) (added, converted uint8) {
-	if s.mayRollBack() {
-		return 0, 0
-	}
 	if s.Catalog.Snapshot().HasOutdatedCollation(ns) {
 		return 0, ddl.LatestCollationVersion
 	}
@@ -65,7 +62,7 @@ func (s *steps) referencedType(t *ddl.Table, column ident.ColumnID) *ddl.Type {
 // chooseClauseCollations selects the version for COLLATE in a table's expressions, when it gets the
 // first such expression. previous is nil for a new table.
 func (s *steps) chooseClauseCollations(previous, next *ddl.Table) {
-	if hasCollateClause(next) && (previous == nil || !hasCollateClause(previous)) && !s.mayRollBack() {
+	if hasCollateClause(next) && (previous == nil || !hasCollateClause(previous)) {
 		next.ClauseCollations = ddl.LatestCollationVersion
 	}
 }
@@ -77,24 +74,6 @@ func hasCollateClause(t *ddl.Table) bool {
 			return c.Generated != nil && has(c.Generated.Expr) ||
 				c.Default != nil && c.Default.Func == ddl.FuncExpression && has(c.Default.Text)
 		})
-}
-
-// warnOfUnconvertedColumns tells the caller if a conversion had to wait for CLUSTER UPGRADE.
-func (s *steps) warnOfUnconvertedColumns(c *statement.Call, t *ddl.Table, actions []ddl.Action) {
-	namesCollation := func(action ddl.Action) bool {
-		switch action := action.(type) {
-		case *ddl.SetCollation:
-			return action.Convert && slices.ContainsFunc(t.Columns, hasOutdatedCollation)
-		case *ddl.ModifyColumn:
-			at := t.Column(action.Column.Name)
-			return action.Column.Type.Collation != "" && at >= 0 && hasOutdatedCollation(t.Columns[at])
-		}
-		return false
-	}
-	if s.mayRollBack() && slices.ContainsFunc(actions, namesCollation) {
-		warn(c, "the collation keeps the rules of release 0.3, so that a rollback remains possible; "+
-			"for MySQL's exact rules, run CLUSTER UPGRADE and then this statement again")
-	}
 }
 
 // warnOfLanguages warns of each collation for a language that next enforces and old, which may be

@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -279,15 +278,13 @@ func orphanError(c *statement.Call, t *ddl.Table, v *rowcheck.Violation) error {
 		v.ForeignKey, t.FullName(), row)
 }
 
-// checkCompatibility normalizes and checks the option compatibility of a namespace.
-func (s *steps) checkCompatibility(c *statement.Call, options map[string]string) error {
+// normalizeCompatibility normalizes and checks the option compatibility of a namespace.
+func normalizeCompatibility(c *statement.Call, options map[string]string) {
 	given, ok := options[ddl.OptionCompatibility]
 	switch {
 	case strings.EqualFold(given, ddl.CompatibilityMySQL):
 		options[ddl.OptionCompatibility] = ddl.CompatibilityMySQL
-		return upgrade.Gate(s.UpgradedTo03).Require("compatibility = 'mysql'")
 	case ok && given != "":
 		warn(c, fmt.Sprintf("compatibility = %.64q has no effect; the only value is 'mysql'", given))
 	}
-	return nil
 }

@@ -33,12 +33,7 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 	doc := ddl.Namespace{
 		Name: n.Name, Options: maps.Clone(n.Options), Created: s.Now().UTC(), CreatedBy: c.ID.Caller,
 	}
-	if err := s.checkCompatibility(c, doc.Options); err != nil {
-		return "", err
-	}
-	if err := s.requireReleaseOf(&doc); err != nil {
-		return "", err
-	}
+	normalizeCompatibility(c, doc.Options)
 	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, 0)
 	return fmt.Sprintf("namespace %s created", n.Name), err
 }
@@ -62,9 +57,7 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 		doc.Options = make(map[string]string)
 	}
 	maps.Copy(doc.Options, n.Set)
-	if err := s.checkCompatibility(c, doc.Options); err != nil {
-		return "", err
-	}
+	normalizeCompatibility(c, doc.Options)
 	err = s.Put(ctx, catalog.KeptNamespaces, string(name), doc, seq)
 	return fmt.Sprintf("namespace %s changed", name), err
 }

@@ -25,8 +25,8 @@ func (s *Schema) hasRowsOfOthers(ctx context.Context, c *statement.Call, t *ddl.
 	switch {
 	case !t.PerUser():
 		return false, nil
-	case s.Verifier == nil || s.UpgradedTo04 != nil && !s.UpgradedTo04():
-		return false, fault.New(fault.Unsupported, "the search needs CLUSTER UPGRADE")
+	case s.Verifier == nil:
+		return false, fault.New(fault.Unsupported, "this database can't search for other owners")
 	}
 	return s.Verifier.HasRowsOfOthers(ctx, t, c.ID.Owner())
 }

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -188,7 +186,7 @@ func (s *steps) admitRename(t, next *ddl.Table) error {
 		}
 	}
 	s.markCrossNamespaceKey(next)
-	return cmp.Or(upgrade.Gate(s.UpgradedTo03).Require("renaming tables"), s.requireRelease(t, next))
+	return nil
 }
 
 // replace stores definitions in place of others, whose names they may change or exchange. The

@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -49,9 +48,6 @@ func (s *steps) beginRewrite(ctx context.Context, t, next *ddl.Table, work ddl.R
 		return nil, fault.New(fault.Unsupported, "this change would copy the rows of %s, which is "+
 			"not supported for STREAM tables and %s; add an index in a separate statement, or "+
 			"create a new table", t.FullName(), ddl.FilesTable)
-	}
-	if err := upgrade.Gate(s.UpgradedTo03).Require("schema changes that rewrite rows"); err != nil {
-		return nil, err
 	}
 	v := s.DB.View()
 	id, taken, err := catalog.NextTableID(s.DB, v)

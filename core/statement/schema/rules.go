@@ -47,9 +47,6 @@ func (s *steps) changeRules(ctx context.Context, c *statement.Call, n *ast.Chang
 	if err != nil {
 		return "", err
 	}
-	if err := s.requireRelease(t, next); err != nil {
-		return "", err
-	}
 	warn(c, ruleWarnings(s.Catalog.Snapshot(), next, action)...)
 	if next == t {
 		return fmt.Sprintf("the rules of table %s are unchanged", t.FullName()), nil

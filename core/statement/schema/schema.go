@@ -55,15 +55,8 @@ type Parts struct {
 	// SettleSplit is called before each change. It ends an interrupted hand-over of owners to a new
 	// shard, so that it is known which shards there are. It may be nil.
 	SettleSplit func(context.Context) error
-	// Upgraded reports whether every node runs release 0.2 or later; nil means yes.
-	Upgraded func() bool
-	// UpgradedTo03 is Upgraded for release 0.3.
-	UpgradedTo03 func() bool
-	// UpgradedTo04 is Upgraded for release 0.4.
-	UpgradedTo04 func() bool
-	// NoWayBackTo03 reports whether statements that release 0.3 knows may store what it can't read.
-	// Unlike UpgradedTo04, it is false on a single server that might be rolled back. It may be nil.
-	NoWayBackTo03 func() bool
+	// Deprecated: these are ignored, since every node runs release 0.4 or later.
+	Upgraded, UpgradedTo03, UpgradedTo04, NoWayBackTo03 func() bool
 }
 
 // Schema changes the catalogue. It is safe for concurrent use.

@@ -86,9 +86,6 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
 		return nil, "", err
 	}
-	if err := s.requireRelease(nil, t); err != nil {
-		return nil, "", err
-	}
 	if err := s.admitEmbeds(c, nil, t); err != nil {
 		return nil, "", err
 	}

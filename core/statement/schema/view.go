@@ -10,7 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -83,13 +82,7 @@ func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.Create
 	if err := s.Checks.(viewCompiler).CompileView(ctx, v, env); err != nil {
 		return "", err
 	}
-	if err := upgrade.Gate(s.UpgradedTo04).RequireFunctions(v.Query); err != nil {
-		return "", err
-	}
 	if err := doc.SetView(v); err != nil {
-		return "", err
-	}
-	if err := s.requireReleaseOf(&doc); err != nil {
 		return "", err
 	}
 	if err := s.Put(ctx, catalog.KeptNamespaces, string(ns), doc, seq); err != nil {

@@ -21,11 +21,10 @@ import (
 
 const defaultChangesLimit = 20
 
-// labelFor returns the label of a call of execute. It generates none while that would be refused,
-// or would prevent a rollback.
+// labelFor returns the label of a call of execute.
 func (c *toolCall) labelFor(a *executeArguments) (string, error) {
 	switch {
-	case a.Label != "" || a.DryRun || !c.Engine.AcceptsLabels():
+	case a.Label != "" || a.DryRun:
 		return a.Label, nil
 	case a.RequestID == "":
 		return labels.Generate("mcp"), nil

@@ -50,7 +50,7 @@ func (s *Service) RequestCode(ctx context.Context, client, email string) error {
 	if err := s.checkCodeRequest(email); err != nil {
 		return err
 	}
-	if err := s.admitMailRequest(client, "codes by mail"); err != nil {
+	if err := s.admitMailRequest(client); err != nil {
 		return err
 	}
 	if err := s.codeRecipients.Take(emailKey(email), "codes for this address"); err != nil {
@@ -67,9 +67,6 @@ func (s *Service) checkCodeRequest(email string) error {
 	if !s.opts.EmailCodes {
 		return fault.New(fault.PermissionDenied,
 			"codes by mail are disabled on this server; set auth.email_codes to allow them")
-	}
-	if err := s.parts.UpgradedTo04.Require("codes by mail"); err != nil {
-		return err
 	}
 	return checkEmail(email)
 }

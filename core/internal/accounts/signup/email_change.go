@@ -16,15 +16,12 @@ import (
 func (s *Service) RequestEmailChange(
 	ctx context.Context, client string, id session.Identity, email, password, code string,
 ) error {
-	if err := s.parts.UpgradedTo04.Require("a change of address"); err != nil {
-		return err
-	}
 	u, err := s.ownAccount(ctx, id)
 	if err == nil {
 		err = checkEmailChange(u, email)
 	}
 	if err == nil {
-		err = s.admitMailRequest(client, "a change of address")
+		err = s.admitMailRequest(client)
 	}
 	if err == nil {
 		u, _, err = s.parts.Auth.Reauthenticate(auth.WithSource(ctx, client), id, password, code)

@@ -117,9 +117,6 @@ func (x *signIn) attempt(ctx context.Context, client string, id session.Identity
 func (s *Service) newSignIn(ctx context.Context, id session.Identity, req wire.ExchangeRequest) (
 	x *signIn, err error,
 ) {
-	if err := s.parts.UpgradedTo04.Require(providersFeature); err != nil {
-		return nil, err
-	}
 	x = &signIn{Service: s, link: req.Link}
 	if x.ticket, x.provider, err = s.parts.OAuth.OpenTicket(req.Ticket, req.Verifier); err != nil {
 		return nil, err

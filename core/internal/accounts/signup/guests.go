@@ -51,9 +51,6 @@ func (s *Service) CreateGuest(ctx context.Context, client string) (auth.Tokens, 
 		return auth.Tokens{}, fault.New(fault.PermissionDenied,
 			"guests are disabled on this server; set auth.guests to allow them")
 	}
-	if err := s.parts.UpgradedTo04.Require("guests"); err != nil {
-		return auth.Tokens{}, err
-	}
 	u, err := s.storeGuest(ctx, client)
 	if fault.Is(err, fault.RateLimitExceeded) {
 		s.guestCounters.refused.Add(1)

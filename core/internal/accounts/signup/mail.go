@@ -19,12 +19,9 @@ var errNoMail = fault.New(fault.Unsupported,
 	"this server can't send mail; set mail.url, mail.from and mail.link")
 
 // admitMailRequest checks that mail can be sent, and counts a client's request for it.
-func (s *Service) admitMailRequest(client, feature string) error {
+func (s *Service) admitMailRequest(client string) error {
 	if s.opts.SendMail == nil {
 		return errNoMail
-	}
-	if err := s.parts.Upgraded.Require(feature); err != nil {
-		return err
 	}
 	return s.mailRequests.Take(ratelimit.NetworkOf(client),
 		"requests for mail from your address (auth.signup_rate)")

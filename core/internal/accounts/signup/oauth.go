@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	providersFeature = "sign-in with a provider"
 	// callbacksPerSignUp sets the limit of a client's callbacks, each of which causes requests to a
 	// provider. Most sign-ins are by users who already have an account.
 	callbacksPerSignUp = 20
@@ -54,9 +53,6 @@ func (s *Service) Providers(ctx context.Context, user ident.UserID) ([]wire.OAut
 func (s *Service) StartSignIn(ctx context.Context, name, callbackURL string, query url.Values) (
 	location string, _ *http.Cookie, _ error,
 ) {
-	if err := s.parts.UpgradedTo04.Require(providersFeature); err != nil {
-		return "", nil, err
-	}
 	return s.parts.OAuth.Start(ctx, name, callbackURL, query)
 }
 

@@ -38,9 +38,6 @@ func (s *Service) ConfirmResetWithCode(
 func (s *Service) Reset(ctx context.Context, client string, req wire.ResetConfirmRequest) (
 	warnings []string, _ error,
 ) {
-	if err := s.parts.Upgraded.Require("password reset"); err != nil {
-		return nil, err
-	}
 	t, err := parseToken(resetAction, req.Token)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ func (s *Service) RequestReset(ctx context.Context, client, email string) error 
 	if err := checkEmail(email); err != nil {
 		return err
 	}
-	if err := s.admitMailRequest(client, "password reset"); err != nil {
+	if err := s.admitMailRequest(client); err != nil {
 		return err
 	}
 	select {

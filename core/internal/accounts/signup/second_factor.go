@@ -23,9 +23,6 @@ const (
 func (s *Service) BeginTOTP(
 	ctx context.Context, client string, id session.Identity, password, code, service string,
 ) (secret, uri string, err error) {
-	if err := s.requireRelease(id); err != nil {
-		return "", "", err
-	}
 	u, err := s.changeTOTP(ctx, client, id, password, code, checkMayEnrol,
 		func(u *ddl.User) (err error) {
 			u.TOTP, uri, err = totp.Begin(u.TOTP, service, cmp.Or(u.Email, string(u.ID)), s.parts.Now())
@@ -35,11 +32,6 @@ func (s *Service) BeginTOTP(
 		return "", "", err
 	}
 	return u.TOTP.Pending, uri, nil
-}
-
-func (s *Service) requireRelease(id session.Identity) error {
-	const feature = "a second factor"
-	return cmp.Or(s.parts.UpgradedTo04.Require(feature), s.parts.NoWayBack.Require(id.Role, feature))
 }
 
 func checkMayEnrol(u *ddl.User) error {
@@ -58,9 +50,6 @@ func checkMayEnrol(u *ddl.User) error {
 func (s *Service) ConfirmTOTP(
 	ctx context.Context, client string, id session.Identity, code string,
 ) (_ auth.Tokens, recoveryCodes []string, _ error) {
-	if err := s.requireRelease(id); err != nil {
-		return auth.Tokens{}, nil, err
-	}
 	tokens, codes, err := s.parts.Auth.ConfirmSecondFactor(auth.WithSource(ctx, client), id, code)
 	if err == nil {
 		err = s.record(ctx, auditEnableTOTP, id.Caller, client)

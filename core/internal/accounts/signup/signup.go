@@ -27,7 +27,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
@@ -88,11 +87,7 @@ type Parts struct {
 	// EndLiveQueries ends a user's live queries on all nodes.
 	EndLiveQueries func(context.Context, ident.UserID)
 	// Secrets verify tokens. The first one also signs them.
-	Secrets  []string
-	Upgraded upgrade.Gate // to release 0.3
-	// UpgradedTo04 guards the members of an account that release 0.3 would drop.
-	UpgradedTo04 upgrade.Gate
-	NoWayBack    upgrade.NoWayBack
+	Secrets []string
 	// Leads reports whether this node leads the system tables.
 	Leads  func() bool
 	Now    func() time.Time
@@ -222,9 +217,6 @@ func (s *Service) newAccount(ctx context.Context, client, user, password, email 
 	if !s.opts.Enabled {
 		return nil, fault.New(fault.PermissionDenied,
 			"sign-up is disabled on this server; set auth.signup to allow it")
-	}
-	if err := s.parts.Upgraded.Require("sign-up"); err != nil {
-		return nil, err
 	}
 	id, err := parseNewID(user)
 	if err == nil && email != "" {

@@ -20,9 +20,6 @@ func (s *Service) Verify(ctx context.Context, client, text string) error {
 func (s *Service) VerifyAs(
 	ctx context.Context, client string, caller session.Identity, text string,
 ) (warnings []string, _ error) {
-	if err := s.parts.Upgraded.Require("email verification"); err != nil {
-		return nil, err
-	}
 	t, err := parseToken(verifyAction, text)
 	if err != nil {
 		return nil, err
@@ -75,7 +72,7 @@ func (s *Service) SendVerification(ctx context.Context, client string, id sessio
 	if err := checkEmail(u.Email); err != nil { // it may come from a token's claim
 		return err
 	}
-	if err := s.admitMailRequest(client, "email verification"); err != nil {
+	if err := s.admitMailRequest(client); err != nil {
 		return err
 	}
 	return s.queueVerification(ctx, u)

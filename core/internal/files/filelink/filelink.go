@@ -19,7 +19,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -68,13 +67,12 @@ type Auth interface {
 	Current(session.Identity) error
 }
 
-// Options are the dependencies of a Signer. All but Upgraded are required.
+// Options are the dependencies of a Signer. All are required.
 type Options struct {
 	Auth Auth
 	// Account returns an account, or nil if there is none.
-	Account  func(ident.UserID) (*ddl.User, clock.Seq, error)
-	Upgraded upgrade.Gate // whether every node serves links
-	Now      func() time.Time
+	Account func(ident.UserID) (*ddl.User, clock.Seq, error)
+	Now     func() time.Time
 }
 
 // Signer signs and verifies links. It is safe for concurrent use.
@@ -94,9 +92,6 @@ func NewSigner(o Options) (*Signer, error) {
 
 // Sign returns the path and query of a link.
 func (s *Signer) Sign(l Link) (string, error) {
-	if err := s.opts.Upgraded.Require("file links"); err != nil {
-		return "", err
-	}
 	// The epoch comes from the account, because the identity of a flow or a job has none.
 	account, _, err := s.opts.Account(l.Creator.Caller)
 	if err != nil {

@@ -27,7 +27,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -43,11 +42,10 @@ const groupBytes = 500
 
 // Options holds the dependencies of a Watcher. All but Memory are required.
 type Options struct {
-	Groups   *group.Groups
-	Hub      *live.Hub
-	Memory   *memory.Budget
-	Upgraded upgrade.Gate // to release 0.3
-	Logger   *slog.Logger
+	Groups *group.Groups
+	Hub    *live.Hub
+	Memory *memory.Budget
+	Logger *slog.Logger
 }
 
 // Watcher maintains the lists of groups for this node's subscribers. It is safe for concurrent use.
@@ -116,9 +114,6 @@ type List struct {
 
 // Watch returns a user's list. Call release, once or more, when the subscription has ended.
 func (w *Watcher) Watch(u ident.UserID, payer memory.Payer) (l *List, release func(), err error) {
-	if err := w.opts.Upgraded.Require("live queries on system.groups"); err != nil {
-		return nil, nil, err
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ctx.Err() != nil {

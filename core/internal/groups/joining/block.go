@@ -166,9 +166,6 @@ func (s *Service) blocksIn(ctx context.Context, p pair) (blocked [2]bool, err er
 func (s *Service) UnlessBlocked(
 	ctx context.Context, user, member ident.UserID, add func() error,
 ) error {
-	if !s.Upgraded() { // there are no blocks yet, and nodes of release 0.2 can't be asked
-		return add()
-	}
 	unlock, err := s.pairs.lock(ctx, pairOf(user, member))
 	if err != nil {
 		return err
@@ -186,9 +183,6 @@ func (s *Service) UnlessBlocked(
 
 // BlockRows returns the rows of system.blocked_users for a user.
 func (s *Service) BlockRows(ctx context.Context, u ident.UserID) (rows [][]value.Value, err error) {
-	if !s.Upgraded() {
-		return nil, nil
-	}
 	all, err := list(ctx, s.listBlocks, s.shardOf(u), blockFilter{By: u})
 	for _, b := range all {
 		rows = append(rows, []value.Value{result.Text(b.User), result.Time(b.Since)})

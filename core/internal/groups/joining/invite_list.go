@@ -50,9 +50,6 @@ type listedInvite struct {
 func (s *Service) InviteRows(ctx context.Context, by group.Asker, readOnly bool) (
 	rows [][]value.Value, err error,
 ) {
-	if !s.Upgraded() {
-		return nil, nil
-	}
 	filter := inviteFilter{By: by, At: s.Now()}
 	if !by.All {
 		if filter.Groups, err = s.Groups.Candidates(ctx, by.User); err != nil {

@@ -46,7 +46,8 @@ const batchSize = 500
 type Options struct {
 	Groups   *group.Groups
 	Accounts auth.Accounts
-	Upgraded upgrade.Gate // to release 0.3
+	// Deprecated: Upgraded is ignored, since every node runs release 0.4 or later.
+	Upgraded upgrade.Gate
 	Now      func() time.Time
 	Logger   *slog.Logger
 }

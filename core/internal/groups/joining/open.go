@@ -43,9 +43,6 @@ func (s *Service) joinOpenHere(ctx context.Context, r joinRequest) (message stri
 func (s *Service) OpenGroupRows(ctx context.Context, u ident.UserID) (
 	rows [][]value.Value, err error,
 ) {
-	if !s.Upgraded() {
-		return nil, nil
-	}
 	found := make(map[ident.GroupID]group.Listed) // a shard may be listed twice
 	err = s.listOpen.Each(ctx, s.db.Layout().Users(), u, func(_ ident.ShardID, l group.Listed) error {
 		if found[l.ID] = l; len(found) >= MaxListed {

@@ -156,9 +156,6 @@ const creationTime = 10 * time.Minute
 
 // Sweep deletes expired invitations, and references to invitations that no longer exist.
 func (s *Service) Sweep(ctx context.Context) error {
-	if !s.Upgraded() {
-		return nil
-	}
 	return s.sweep.Each(ctx, s.db.Layout().Users(), struct{}{},
 		func(ident.ShardID, struct{}) error { return nil })
 }

@@ -15,9 +15,6 @@ import (
 // decrypts that one, or if a backup of another database is restored into it. A push service accepts
 // only the key that an endpoint was created with, so no key is ever deleted.
 
-// feature is the name by which a cluster refuses Web Push before CLUSTER UPGRADE.
-const feature = "Web Push"
-
 // keyringName is the name of the only document of catalog.KeptPushKeys.
 const keyringName = "vapid"
 
@@ -74,9 +71,6 @@ func (s *Store) PublicKey(ctx context.Context) (public string, err error) {
 // addKey generates a key, unless another node has just done so, and returns Keys.
 func (s *Store) addKey(ctx context.Context) ([]webpush.Key, error) {
 	if err := s.catchUp(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.opts.Upgraded.Require(feature); err != nil {
 		return nil, err
 	}
 	keys, ring, seq, err := s.readKeys()

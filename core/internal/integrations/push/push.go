@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -40,9 +39,6 @@ type Options struct {
 	Accounts *system.Accounts
 	Nodes    *remote.Nodes
 	Storages *storage.Registry // encrypts the keys
-	Upgraded upgrade.Gate      // to release 0.4
-	// NoWayBack guards subscriptions, which make release 0.3 refuse the data.
-	NoWayBack upgrade.NoWayBack
 	// Charge counts a request of a user, and returns a positive time if the user is over the limit.
 	Charge func(ident.UserID) time.Duration
 	Now    func() time.Time

@@ -25,9 +25,6 @@ func (s *Store) Subscribe(
 	if err := s.admit(id, "subscribing to push notifications"); err != nil {
 		return err
 	}
-	if err := s.opts.NoWayBack.Require(id.Role, feature); err != nil {
-		return err
-	}
 	if err := s.validate(ctx, &sub); err != nil {
 		return err
 	}
@@ -68,7 +65,7 @@ func (s *Store) admit(id session.Identity, operation string) error {
 		return fault.New(fault.RateLimitExceeded,
 			"you have sent too many requests (limits.user.requests); try again later")
 	}
-	return s.opts.Upgraded.Require(feature)
+	return nil
 }
 
 func (s *Store) validate(ctx context.Context, sub *webpush.Subscription) error {

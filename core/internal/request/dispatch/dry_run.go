@@ -1,25 +1,14 @@
 package dispatch
 
 import (
-	"context"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
 // A dry run is a transaction that ends with ROLLBACK, whose result lists the writes. It therefore
 // checks what the real request would, and has no path to a commit.
-
-// admitLabel checks the request's label, and whether all nodes know labels and dry runs. One of
-// release 0.3 would drop the label, and commit the dry run.
-func (c *call) admitLabel(ctx context.Context) error {
-	if err := labels.Check(c.Label); err != nil || c.Label == "" && !c.DryRun {
-		return err
-	}
-	return c.m.RequireRelease04(ctx, "labels and dry runs")
-}
 
 // admitDryRun refuses what a dry run can't preview, and puts the statements in a transaction.
 func (c *call) admitDryRun() error {

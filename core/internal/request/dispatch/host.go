@@ -125,9 +125,6 @@ func leavesTransactionOpen(stmts []dialect.Statement) bool {
 // beginOnHost runs the statements from index i, which begin a transaction, on a node that has the
 // shard. The session keeps that host until the transaction ends.
 func (c *call) beginOnHost(ctx context.Context, i int, shard ident.ShardID) (next int, err error) {
-	if err := c.m.RequireUpgrade(ctx, "a transaction for rows on another node"); err != nil {
-		return i, err
-	}
 	err = c.m.tryReplicas(ctx, shard, func(node ident.NodeID) (accepted bool, err error) {
 		h, err := c.m.openHost(ctx, node)
 		if err != nil {

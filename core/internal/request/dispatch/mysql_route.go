@@ -60,10 +60,7 @@ func (m *mysqlRequest) prepare(ctx context.Context, st *dialect.Statement, sink 
 	if out.temporary, err = m.usesTemporary(st); err != nil {
 		return outgoing{}, err
 	}
-	if !m.manager.Reader.Alone() && st.Kind != dialect.ClusterUpgrade {
-		err = m.manager.RequireUpgrade(ctx, "MySQL sessions")
-	}
-	return out, err
+	return out, nil
 }
 
 // execute runs a statement that is not about the session itself.

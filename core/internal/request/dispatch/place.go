@@ -40,9 +40,6 @@ func (c *call) place(ctx context.Context, i int) (ident.ShardID, error) {
 			return 0, nil
 		}
 	}
-	if !c.cluster.splits {
-		err = cmp.Or(c.m.checkForwarding(ctx, stmts), err)
-	}
 	if !replica.IsElsewhere(err) {
 		c.m.Board.Refuse(fault.CodeOf(err))
 	}
@@ -159,24 +156,3 @@ func (c *call) keepHere(i int, elsewhere error) error {
 
 // needsReplica reports whether any node that has e's shard will do.
 func needsReplica(e *replica.Elsewhere) bool { return !e.Leader && e.Node == 0 }
-
-// checkForwarding refuses statements that a node of release 0.2 would misread, while the cluster
-// may have one. The node that runs a statement checks this too, but only if it has this release.
-func (m *Manager) checkForwarding(ctx context.Context, stmts []dialect.Statement) error {
-	for i := range stmts {
-		st := &stmts[i]
-		if st.Kind == dialect.ClusterUpgrade {
-			return nil
-		}
-		newSyntax := m.Row(st.Kind).NewSyntax
-		if newSyntax == nil {
-			continue
-		}
-		if feature := newSyntax(st.Node); feature != "" {
-			if err := m.RequireUpgrade(ctx, feature); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}

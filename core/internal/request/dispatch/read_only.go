@@ -1,8 +1,6 @@
 package dispatch
 
 import (
-	"cmp"
-	"context"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
@@ -23,23 +21,6 @@ func isReadOnly(k dialect.Kind) bool {
 	info := k.Info()
 	return info.Class == dialect.Transaction ||
 		info.Class == dialect.Session && strings.HasPrefix(info.Text, "SHOW ")
-}
-
-// admitReadOnly prepares the request of a read-only identity. It refuses the request while the
-// cluster may have a node of release 0.2, which would ignore Identity.ReadOnly.
-func (c *call) admitReadOnly(ctx context.Context) error {
-	// The outcome of a request with an id would be stored, and reads are safe to repeat anyway.
-	c.Called, c.RequestID = cmp.Or(c.Called, c.RequestID), ""
-	if c.m.Reader.Alone() {
-		return nil
-	}
-	err := c.m.RequireUpgrade(ctx, "read-only requests")
-	for i := 0; err != nil && i < len(c.stmts); i++ {
-		if kind := c.stmts[i].Kind; !isReadOnly(kind) { // an upgrade would not help
-			return Locate(c.id.CheckWrite(kind.String()), &c.stmts[i], c.number(i))
-		}
-	}
-	return err
 }
 
 // CheckReadOnly returns an error unless a read-only identity may run the statement. The query

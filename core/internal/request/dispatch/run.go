@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -8,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
 
@@ -110,7 +112,7 @@ func (c *call) admit(ctx context.Context) (err error) {
 	if c.stmts, err = c.m.parse(&c.Request); err != nil {
 		return err
 	}
-	if err := c.admitLabel(ctx); err != nil {
+	if err := labels.Check(c.Label); err != nil {
 		return err
 	}
 	c.As, c.Group = c.id.As, c.id.Group
@@ -135,7 +137,8 @@ func (c *call) admit(ctx context.Context) (err error) {
 	case c.Progress != nil && !c.Progress.IsWithin(len(c.stmts)):
 		return fault.New(fault.MalformedRequest, "the forwarded request lacks the statement to run")
 	case c.id.ReadOnly:
-		return c.admitReadOnly(ctx)
+		// The outcome of a request with an id would be stored, and reads are safe to repeat anyway.
+		c.Called, c.RequestID = cmp.Or(c.Called, c.RequestID), ""
 	}
 	return nil
 }

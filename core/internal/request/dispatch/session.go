@@ -35,10 +35,6 @@ type Manager struct {
 	RunStatement func(context.Context, Statement, Sink) error
 	// Row describes a kind of statement. It never returns nil.
 	Row func(dialect.Kind) *statement.Row
-	// RequireUpgrade refuses a feature while the cluster may have nodes of release 0.2.
-	RequireUpgrade func(ctx context.Context, feature string) error
-	// RequireRelease04 is RequireUpgrade for a feature that release 0.3 lacks.
-	RequireRelease04 func(ctx context.Context, feature string) error
 
 	Accounts     Accounts
 	Hub          *live.Hub // for its scheduler

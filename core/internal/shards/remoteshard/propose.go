@@ -54,9 +54,7 @@ func (l *viewLog) Propose(ctx context.Context, c *command.Command) (apply.Outcom
 
 // ProposeAll implements replica.Log.
 func (l *viewLog) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.Outcome, error) {
-	// Before CLUSTER UPGRADE, only the coordinator can validate reads.
-	if c := cs[0]; len(cs) == 1 && (c.FirstUnchanged() == len(c.Writes) ||
-		l.shards.opts.Machine.CommandVersion() >= command.Release04) {
+	if len(cs) == 1 {
 		out, err := l.Propose(ctx, cs[0])
 		return []apply.Outcome{out}, err
 	}

@@ -61,8 +61,6 @@ type Options struct {
 	Candidates func(ident.ShardID) []cluster.Node
 	// HasMajority reports whether most voters of a shard respond.
 	HasMajority func(ident.ShardID) bool
-	// Upgraded reports whether all nodes answer the calls of this package.
-	Upgraded func() bool
 	// Patience is how long a shard is waited for when none of its nodes accepts a call. The
 	// default is 10 seconds.
 	Patience time.Duration
@@ -97,7 +95,7 @@ func New(ctx context.Context, o Options) *Shards {
 }
 
 // Enabled reports whether the shards of other nodes can be used.
-func (s *Shards) Enabled() bool { return s != nil && s.opts.Upgraded() }
+func (s *Shards) Enabled() bool { return s != nil }
 
 // Close ends all snapshots that this node has opened.
 func (s *Shards) Close() {

@@ -70,7 +70,6 @@ func newLoop(t *testing.T) *loop {
 		DB: db, Machine: m, Clock: ck, Log: log, Coordinator: replica.NewCoordinator(db, m, ck, log),
 		Nodes: l.nodes, Wire: l, Admit: func(bool) error { return nil },
 		Candidates: func(ident.ShardID) []cluster.Node { return []cluster.Node{{ID: 2}, {ID: 3}} },
-		Upgraded:   func() bool { return true },
 	})
 	t.Cleanup(l.Close)
 	return l

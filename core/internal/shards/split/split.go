@@ -21,7 +21,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -49,7 +48,6 @@ type Options struct {
 	Nodes     *remote.Nodes
 	Placement Placement // nil on a single server
 	Jobs      func() *job.Manager
-	Upgraded  upgrade.Gate // to release 0.4
 	Logger    *slog.Logger
 	// Term returns the term in which this node runs the jobs, or 0 on a single server.
 	Term func() uint64
@@ -87,9 +85,6 @@ func (s *Splitter) Kind() job.Kind { return job.Kind{Name: job.Split, Resume: tr
 // Start starts the job that doubles the number of user shards, or finishes a doubling. It returns
 // an earlier job instead if that has not ended, or was started by the same request.
 func (s *Splitter) Start(ctx context.Context, r job.Request) (job.Record, error) {
-	if err := s.Upgraded.Require("CLUSTER SPLIT"); err != nil {
-		return job.Record{}, err
-	}
 	layout := s.db.Layout()
 	target := layout.Doubled().Count
 	if target > store.MaxShards {
@@ -182,8 +177,6 @@ func (s *Splitter) splitNext(ctx context.Context, w *job.Work, target int) error
 	reserved := next.count
 	if s.Placement != nil {
 		reserved = min(target, next.count+reservedAhead)
-	} else if err := s.Tables.Raise(ctx, command.Release04); err != nil {
-		return err
 	}
 	attempt, err := s.plan(ctx, store.SplitState{Reserved: reserved, Phase: store.SplitCopying})
 	if err == nil {

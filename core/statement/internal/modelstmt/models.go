@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -22,13 +21,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// Parts are the dependencies of the statements. All but UpgradedTo04 are required.
+// Parts are the dependencies of the statements. All are required.
 type Parts struct {
-	Tables       *system.Tables
-	Schema       *schema.Schema
-	Service      *model.Service
-	Now          func() time.Time
-	UpgradedTo04 upgrade.Gate
+	Tables  *system.Tables
+	Schema  *schema.Schema
+	Service *model.Service
+	Now     func() time.Time
 }
 
 // Statements returns the statements about models, or none without a Service.
@@ -80,9 +78,6 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string, f ed
 }
 
 func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateModel) (string, error) {
-	if err := p.UpgradedTo04.Require("models"); err != nil {
-		return "", err
-	}
 	return p.change(ctx, c, n.Name, func(d *model.Definition) (string, bool, error) {
 		verb := "created"
 		switch {

@@ -130,9 +130,6 @@ func (p *Parts) checkForVisitors(c *statement.Call, d *procedure.Definition) err
 	if !d.AdmitsVisitors() {
 		return nil
 	}
-	if err := p.UpgradedTo04.Require("grants to visitor"); err != nil {
-		return err
-	}
 	program, err := d.Compile()
 	if err != nil {
 		return err

@@ -13,7 +13,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -30,8 +29,6 @@ type Parts struct {
 	Schema   *schema.Schema
 	Accounts *system.Accounts
 	SQL      plan.Engine
-	// UpgradedTo04 may be nil.
-	UpgradedTo04 upgrade.Gate
 }
 
 // Statements returns the statements about procedures, except CALL.
@@ -103,14 +100,6 @@ func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateProc
 	return p.change(ctx, c, n.ProcedureRef, func(ctx context.Context, t *system.Tables, d *stored) (
 		string, error,
 	) {
-		if err := p.UpgradedTo04.RequireDefinition(n); err != nil {
-			return "", err
-		}
-		if n.CommitOnReturn {
-			if err := p.UpgradedTo04.Require("COMMIT ON RETURN"); err != nil {
-				return "", err
-			}
-		}
 		verb := "created"
 		if d.seq != 0 && !n.Replace {
 			return "", fault.New(fault.AlreadyExists,

@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
-	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -20,14 +19,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 )
 
-// Parts are the dependencies of the statements. All but UpgradedTo04 are required.
+// Parts are the dependencies of the statements. All are required.
 type Parts struct {
-	Tables       *system.Tables
-	Schema       *schema.Schema
-	Accounts     *system.Accounts
-	Receiver     *webhook.Receiver
-	Now          func() time.Time
-	UpgradedTo04 upgrade.Gate
+	Tables   *system.Tables
+	Schema   *schema.Schema
+	Accounts *system.Accounts
+	Receiver *webhook.Receiver
+	Now      func() time.Time
 }
 
 // Statements returns the statements about webhooks, or none without a Receiver.
@@ -64,9 +62,6 @@ func (p *Parts) change(ctx context.Context, c *statement.Call, name string,
 func (p *Parts) create(ctx context.Context, c *statement.Call, n *ast.CreateWebhook) (
 	string, error,
 ) {
-	if err := p.UpgradedTo04.Require("webhooks"); err != nil {
-		return "", err
-	}
 	ns, err := c.In(n.Procedure.Namespace)
 	if err != nil {
 		return "", err

@@ -1,0 +1,58 @@
+package upgrade_test
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+)
+
+func TestRelease_singleServer(t *testing.T) {
+	t.Parallel()
+	if command.Version(upgrade.Release05) != command.MaxVersion() {
+		t.Fatal("CLUSTER UPGRADE does not raise the barrier to the newest release")
+	}
+	logs := t.TempDir()
+	log, err := os.Create(filepath.Join(logs, "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	f := enginetest.New(t, t.TempDir(), engine.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	require := func() error { return upgrade.Release05.Require(t.Context(), f.DB.Owners().Tables, "novelties") }
+	if err := require(); err != nil {
+		t.Errorf("a new database: %v", err)
+	}
+	for _, old := range []command.Version{command.Release04, command.Release03, command.First} {
+		f.Close()
+		if err := enginetest.SetBarrier(f.Dir, old); err != nil {
+			t.Fatal(err)
+		}
+		f.Open()
+		if got, err := apply.StoredBarrier(f.DB.Owners().DB); err != nil || got != upgrade.Minimum {
+			t.Errorf("a start raises the barrier from %d to %d: %v", old, got, err)
+		}
+		if warned := len(enginetest.FilesContaining(t, logs, "can no longer open")) > 0; warned != (old < upgrade.Minimum) {
+			t.Errorf("from barrier %d: warned is %t", old, warned)
+		}
+		if err := require(); !fault.Is(err, fault.Unsupported) || !strings.Contains(err.Error(), "novelties") {
+			t.Errorf("before CLUSTER UPGRADE: %v", err)
+		}
+		for _, want := range []int{1, 0} {
+			if got := f.Run(enginetest.Root, "CLUSTER UPGRADE").Warnings; len(got) != want {
+				t.Errorf("got the warnings %q, want %d", got, want)
+			}
+		}
+		if err := require(); err != nil {
+			t.Errorf("after CLUSTER UPGRADE: %v", err)
+		}
+	}
+}
