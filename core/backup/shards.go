@@ -37,15 +37,14 @@ func retryIfMoved(err error) error {
 	return err
 }
 
-// checkReach refuses shards of other nodes while these may not serve them.
+// checkReach refuses shards of other nodes if the engine has no way to call them.
 func (b *Backups) checkReach(shards ...ident.ShardID) error {
 	i := slices.IndexFunc(shards, b.isRemote)
 	if i < 0 || b.Remote.Enabled() {
 		return nil
 	}
-	return fault.New(fault.Unsupported, "shard %d is not on this node, and backups and restores can "+
-		"use other nodes' shards only when all nodes run release 0.4; upgrade them, or run CLUSTER "+
-		"TRANSFER LEADER OF 0 TO a node that has the shards", shards[i])
+	return fault.New(fault.Unsupported, "shard %d is not on this node, which can't call others; "+
+		"run CLUSTER TRANSFER LEADER OF 0 TO a node that has the shards", shards[i])
 }
 
 // openView returns a view with all acknowledged writes of some shards. The caller releases it.
@@ -223,9 +222,6 @@ func (b *Backups) startJournal(ctx context.Context, v *store.View, s ident.Shard
 		return err
 	}
 	c := &command.Command{Shard: s, Clock: b.Clock.Now(), Journal: due}
-	if !b.Alone && b.Machine.CommandVersion().Allow(c) != nil {
-		return nil
-	}
 	out, err := b.propose(ctx, c)
 	return errors.Join(err, out.Err)
 }

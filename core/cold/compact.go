@@ -21,7 +21,7 @@ func (u *Upkeep) compact(ctx context.Context, w *job.Work) error {
 				all.Old, all.Users, all.Files, all.Rows)
 			if all.Waiting > 0 {
 				message += fmt.Sprintf("; warning: %d row versions still have the values of dropped "+
-					"columns, because a backup or the history needs them, or CLUSTER UPGRADE has not run; "+
+					"columns, because a backup or the history needs them; "+
 					"run COMPACT TABLE again after live.history_retention", all.Waiting)
 			}
 			return message

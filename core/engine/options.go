@@ -244,8 +244,8 @@ type Cluster struct {
 	// Calls forwards requests to the nodes that have the rows, and work on a shard to its leader.
 	// If it is nil, this node handles only the work that it can do locally.
 	Calls remote.Wire
-	// Former forwards requests to nodes that run the previous release. It may be nil if there are
-	// none.
+	// Former forwards requests to nodes of release 0.1, which can no longer be in the cluster.
+	// Leave it nil.
 	Former route.Former
 	// ForwardTimeout is how long a request is retried while no node accepts it. The default is 10
 	// seconds.

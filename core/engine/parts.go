@@ -368,7 +368,7 @@ func (e *Engine) openJobs(ctx context.Context) (err error) {
 		Now: e.opts.Now,
 	}
 	e.retention = &retention.Keeper{
-		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log, Alone: !e.InCluster(),
+		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,
 		Clock: e.clock, Now: e.opts.Now, Audit: e.audit, History: e.opts.HistoryRetention,
 		Deleted: e.opts.DeletedRetention, AuditLog: e.opts.AuditRetention,
 	}

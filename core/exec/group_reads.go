@@ -33,7 +33,7 @@ func (j joined) recordMemberships(env *result.Env, set result.OwnerSet) error {
 // recordDocuments records a read of an owner's document with a name, or of all of them for "".
 func (j joined) recordDocuments(env *result.Env, k *catalog.Kept, owner ident.UserID, name string) {
 	t, shard := k.Table(), env.Layout().Of(owner)
-	if !j.state.InView(shard) { // while nodes run release 0.3
+	if !j.state.InView(shard) {
 		return
 	}
 	var spans []readset.Span

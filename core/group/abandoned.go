@@ -20,7 +20,7 @@ func (g *Groups) EachEmpty(ctx context.Context, f func(Group) error) error {
 }
 
 // DropEmpty drops a group if it has no members and was created by creator, and reports whether it
-// did. REQUIRES: all nodes run release 0.4 or later.
+// did.
 func (g *Groups) DropEmpty(ctx context.Context, id ident.GroupID, creator ident.UserID) (
 	dropped bool, err error,
 ) {

@@ -39,7 +39,7 @@ func (g *Groups) Unshared(ctx context.Context, u ident.UserID) (
 }
 
 // DropUnshared drops a group unless it has had another member, and reports whether the group is
-// gone, now or from before. REQUIRES: all nodes run release 0.4 or later.
+// gone, now or from before.
 func (g *Groups) DropUnshared(ctx context.Context, id ident.GroupID) (gone bool, err error) {
 	out, err := g.Change(ctx, Change{Kind: Drop, Group: id, By: Asker{All: true}, IfUnshared: true,
 		At: g.Clock.Now().Time().UTC(), ID: rand.Text()})

@@ -50,7 +50,6 @@ func (r *Rows) scheduled(ctx context.Context) (list []scheduled, err error) {
 		if s.Place == schedule.SystemLeader {
 			node = leader
 			if there, ok := leaders[s.Name]; ok {
-				there.Flow = s.Flow // an older release tells none
 				s = there
 			}
 		}

@@ -286,7 +286,7 @@ func (a *Agent) remove(
 // removeReplica removes a replica that may be in use, once its node has finished its writes.
 func (a *Agent) removeReplica(ctx context.Context, s ident.ShardID, n ident.NodeID) error {
 	if a.drain != nil && a.routes.Answers(n) {
-		// A node that is slow or runs release 0.3 must not hold up the move.
+		// A node that is slow must not hold up the move.
 		if err := a.drain(ctx, s, n); err != nil {
 			a.Logger.Debug("failed to drain a replica", "shard", s, "node", n, "error", err)
 		}
@@ -310,7 +310,7 @@ func (a *Agent) lead(ctx context.Context, s *Shard) error {
 		a.moved = make(map[ident.ShardID]time.Time)
 	}
 	a.moved[s.ID] = now
-	// If the leader is busy for too long, or runs release 0.3, the move takes place anyway.
+	// If the leader is busy for too long, the move takes place anyway.
 	if s.ID == ident.SystemShard && a.askForSystemShard != nil && a.askForSystemShard(ctx) == nil {
 		return nil
 	}

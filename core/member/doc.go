@@ -40,7 +40,7 @@ type Node struct {
 	State    State        `json:"state"`
 	Replaces ident.NodeID `json:"replaces,omitempty"`
 	Since    time.Time    `json:"since"` // of the state
-	// Zone is the cluster.zone that the node last reported. It is stored after CLUSTER UPGRADE to 0.4.
+	// Zone is the cluster.zone that the node last reported.
 	Zone string `json:"zone,omitempty"`
 	// Lost is set by CLUSTER RECOVER. The node's data directory can never return.
 	Lost bool `json:"lost,omitempty"`

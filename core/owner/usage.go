@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -86,7 +85,7 @@ func (o *Owners) Charged(ctx context.Context, owner ident.UserID) (all []Usage, 
 			continue
 		}
 		files, err := o.Files.Usage(ctx, of)
-		if err != nil && !fault.Is(err, fault.Unsupported) { // release 0.2 charges no temporary files
+		if err != nil {
 			return nil, err
 		}
 		if files.Temporary > 0 {

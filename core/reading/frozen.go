@@ -231,5 +231,5 @@ func (r *Reader) absent(f *Frozen, s ident.ShardID) error {
 	}
 	return fault.New(fault.CrossShardTransaction, "shard %d is not stored on the node that runs "+
 		"this transaction; begin the transaction for the user or group that owns the rows, with "+
-		"X-USER-ID or X-Group-ID, or upgrade all nodes to release 0.4", s)
+		"X-USER-ID or X-Group-ID", s)
 }

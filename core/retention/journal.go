@@ -40,9 +40,6 @@ func (k *Keeper) keepJournal(ctx context.Context, s ident.ShardID, below clock.S
 		return err
 	}
 	c := &command.Command{Shard: s, Clock: k.Clock.Now(), Journal: due}
-	if !k.Alone && k.Machine.CommandVersion().Allow(c) != nil {
-		return nil // until CLUSTER UPGRADE
-	}
 	out, err := k.Log.Propose(ctx, c)
 	if err == nil {
 		err = out.Err

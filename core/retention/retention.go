@@ -27,7 +27,7 @@ type Keeper struct {
 	Catalog *catalog.Catalog
 	Machine *apply.Machine
 	Log     replica.Log
-	Alone   bool // no other node writes to the log
+	Alone   bool // Deprecated: it is ignored.
 	Clock   *clock.Clock
 	Now     func() time.Time
 	Audit   *audit.Log

@@ -8,8 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/transport/fields"
 )
 
-// This file has the binary forms of requests, results and the messages of live queries. Their JSON
-// forms are for nodes of release 0.3, and for hosted sessions. The order of fields is part of the
+// This file has the binary forms of requests, results and the messages of live queries. Hosted
+// sessions use JSON for the first two. The order of fields is part of the
 // format: add a new one at the end of its group, and to docs/format/route.md.
 
 func (a *asked) fields(c *fields.Codec) {

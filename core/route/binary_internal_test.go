@@ -90,7 +90,7 @@ func TestBinary_hasEveryField(t *testing.T) {
 
 // toldSteps returns the binary steps that send each of msgs.
 func toldSteps(t testing.TB, msgs ...live.Message) (steps []*remote.Step) {
-	teller := &teller{binary: true, send: func(s *remote.Step) error {
+	teller := &teller{send: func(s *remote.Step) error {
 		steps = append(steps, &remote.Step{Data: append([]byte(nil), s.Data...)})
 		return nil
 	}}
@@ -110,7 +110,7 @@ func insertion(column, text string) live.Changed {
 func TestHearer_sharesOnlyEqualChanges(t *testing.T) {
 	shared := new(sharedChanges)
 	last := func(whole bool, msgs ...live.Message) *live.Event {
-		l, h := new(heard), &hearer{binary: true, shared: shared, state: decodingState{whole: whole}}
+		l, h := new(heard), &hearer{shared: shared, state: decodingState{whole: whole}}
 		for _, s := range toldSteps(t, msgs...) {
 			if err := h.tell(s, l, nil); err != nil {
 				t.Fatal(err)
@@ -153,7 +153,7 @@ func FuzzBinary(f *testing.F) {
 		}
 		a := &answer{binary: true, kept: []*remote.Step{{Data: data, Done: true}}}
 		_ = a.tell(func(*exec.Result) error { return nil })
-		h := &hearer{binary: true, shared: new(sharedChanges)}
+		h := &hearer{shared: new(sharedChanges)}
 		_ = h.tell(&remote.Step{Data: data}, new(heard), func(ident.LiveID) More { return nil })
 	})
 }

@@ -26,8 +26,7 @@ import (
 // binary arguments, and then for each statement its text, its number of parameters and those.
 const funcRequest = "request"
 
-// funcRun is funcRequest with arguments and results in JSON. Release 0.3 knows only this, and would
-// run the whole request even if it is sent a part.
+// funcRun is funcRequest with arguments and results in JSON. Hosted sessions use this form.
 const funcRun = "run"
 
 // asked are the arguments of funcRequest and funcRun.
@@ -191,10 +190,9 @@ func readQuery(data *serde.Values) (q exec.Query, err error) {
 // goes away before the end of a short one leaves nothing behind, and another is asked.
 const keptAnswer = 1 << 20
 
-// call has a node run the request with funcRequest or funcRun. It returns errUnknown if the node
-// lacks that function.
-func (t *trip) call(ctx context.Context, n cluster.Node, name string) (answered bool, err error) {
-	c, err := callOf(name, t.id, &t.req)
+// call has a node run the request. It returns errUnknown if the node lacks funcRequest.
+func (t *trip) call(ctx context.Context, n cluster.Node) (answered bool, err error) {
+	c, err := callOf(funcRequest, t.id, &t.req)
 	if err != nil {
 		return true, err
 	}
@@ -210,7 +208,7 @@ func (t *trip) call(ctx context.Context, n cluster.Node, name string) (answered 
 		})
 	})
 	defer stop()
-	a := &answer{next: next, binary: name == funcRequest}
+	a := &answer{next: next, binary: true}
 	for size := 0; size < keptAnswer; {
 		s, ok := next()
 		switch {
@@ -218,7 +216,7 @@ func (t *trip) call(ctx context.Context, n cluster.Node, name string) (answered 
 			return false, errUnknown
 		case !ok:
 			return false, whyLost(lost)
-		case a.binary && len(s.Data) == 0 && len(a.kept) == 0 && s.Error != nil &&
+		case len(s.Data) == 0 && len(a.kept) == 0 && s.Error != nil &&
 			s.Error.Code == fault.Unsupported: // each step of funcRequest has data
 			next()
 			return false, errUnknown

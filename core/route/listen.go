@@ -20,11 +20,10 @@ import (
 // funcMore asks for more of one. The data of funcSubscribe are those of funcRun, for one statement.
 const (
 	funcSubscribe = "subscribe"
-	funcFollow    = "follow" // funcSubscribe with messages in JSON, for release 0.3
 	funcMore      = "more"
 )
 
-// following are the arguments of funcSubscribe and funcFollow.
+// following are the arguments of funcSubscribe.
 type following struct {
 	asked
 	Peer    string                `json:"peer,omitempty"` // the client's address and port
@@ -42,7 +41,7 @@ type wanted struct {
 	Older *int         `json:"older,omitempty"`
 }
 
-func callOfSubscription(name string, id session.Identity, sub *exec.Subscription) (
+func callOfSubscription(id session.Identity, sub *exec.Subscription) (
 	*remote.Call, error,
 ) {
 	args, err := json.Marshal(following{
@@ -56,7 +55,7 @@ func callOfSubscription(name string, id session.Identity, sub *exec.Subscription
 		return nil, fault.Wrap(fault.Internal, err, "open a live query on another node")
 	}
 	return &remote.Call{
-		Func: name, Args: args, Data: appendQuery(nil, sub.SQL, sub.Params), Lasting: true,
+		Func: funcSubscribe, Args: args, Data: appendQuery(nil, sub.SQL, sub.Params), Lasting: true,
 	}, nil
 }
 
@@ -82,17 +81,8 @@ func readSubscription(c *remote.Call) (id session.Identity, sub exec.Subscriptio
 func (r *Router) listen(
 	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription, l Listener,
 ) error {
-	for _, name := range []string{funcSubscribe, funcFollow} {
-		if r.isFormer(at.ID, name) {
-			continue
-		}
-		if err := r.call(ctx, at, name, id, sub, l); !errors.Is(err, errUnknown) {
-			return err
-		}
-		r.noteFormer(at.ID, name)
-	}
-	if r.opts.Former == nil {
-		return errUnknown
+	if err := r.call(ctx, at, id, sub, l); r.opts.Former == nil || !errors.Is(err, errUnknown) {
+		return err
 	}
 	return r.opts.Former.Follow(ctx, at, id, *sub, l)
 }
@@ -101,17 +91,15 @@ func (r *Router) listen(
 var errUnknown = fault.New(fault.Unsupported, "the node runs a different release; upgrade it")
 
 func (r *Router) call(
-	ctx context.Context, at cluster.Node, name string, id session.Identity, sub *exec.Subscription,
+	ctx context.Context, at cluster.Node, id session.Identity, sub *exec.Subscription,
 	l Listener,
 ) error {
-	c, err := callOfSubscription(name, id, sub)
+	c, err := callOfSubscription(id, sub)
 	if err != nil {
 		return err
 	}
 	var said error
-	h := &hearer{
-		binary: name == funcSubscribe, shared: &r.changes, state: decodingState{whole: sub.Whole},
-	}
+	h := &hearer{shared: &r.changes, state: decodingState{whole: sub.Whole}}
 	err = r.opts.Wire.Call(ctx, at, c, func(s *remote.Step) error {
 		switch {
 		case s.Error != nil && s.Value == nil: // not of that function

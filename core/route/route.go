@@ -62,8 +62,7 @@ type Places interface {
 	Holders(s ident.ShardID) []cluster.Node
 }
 
-// Former has nodes of the release before this one, which know no calls of this package, run
-// requests.
+// Former runs requests on nodes of release 0.1, which know no calls of this package.
 type Former interface {
 	// Run has a node run a request. answered says that it has, at least as far as sink was told,
 	// and err is the outcome then; else err is why there is none, a *remote.Untouched where
@@ -81,7 +80,7 @@ type Options struct {
 	Places Places
 	Nodes  *remote.Nodes // have this node run requests of others; nil for none
 	Wire   remote.Wire   // nil when no other node can be asked
-	Former Former        // nil when all nodes are of this release
+	Former Former        // for nodes of release 0.1; the server leaves it nil
 	Shards int           // of users, if DB is nil
 	Groups int           // most that a live query over ns.groups.t follows; 1000
 	// DB has the current mapping of owners to shards. store.DB does.
@@ -98,9 +97,8 @@ type Options struct {
 
 // Router runs requests where their rows are. It is safe for concurrent use.
 type Router struct {
-	opts    Options
-	slots   *fair.Slots // for the requests of other nodes
-	formers sync.Map    // of lacking: until when a node is taken for one of the former release
+	opts  Options
+	slots *fair.Slots // for the requests of other nodes
 
 	sent, failed atomic.Int64
 	changes      sharedChanges // of live queries that other nodes serve
@@ -119,12 +117,6 @@ type Router struct {
 	closed bool // nothing is added to wg any more
 }
 
-// lacking is a call that a node does not know.
-type lacking struct {
-	node ident.NodeID
-	call string
-}
-
 // New returns a Router, which is closed after use. Live queries end with ctx.
 func New(ctx context.Context, o Options) *Router {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
@@ -138,10 +130,8 @@ func New(ctx context.Context, o Options) *Router {
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.serving, r.leave = context.WithCancel(ctx)
 	if o.Nodes != nil {
-		o.Nodes.Handle(funcRun, r.answer)
 		o.Nodes.Handle(funcRequest, r.answer)
 		o.Nodes.Handle(funcSubscribe, r.serve)
-		o.Nodes.Handle(funcFollow, r.serve)
 		o.Nodes.Handle(funcMore, r.giveMore)
 		o.Nodes.Handle(funcSession, r.hostSession)
 		o.Nodes.Handle(funcRunInSession, r.runInSession)
@@ -396,18 +386,11 @@ func (t *trip) ask(ctx context.Context, n cluster.Node) (answered bool, err erro
 			r.failed.Add(1)
 		}
 	}()
-	if t.req.Progress.IsPart() {
-		answered, err = t.call(ctx, n, funcRequest)
-		return answered || errors.Is(err, errUnknown), err
+	if answered, err = t.call(ctx, n); answered || !errors.Is(err, errUnknown) {
+		return answered, err
 	}
-	for _, name := range []string{funcRequest, funcRun} {
-		if r.isFormer(n.ID, name) {
-			continue
-		}
-		if answered, err = t.call(ctx, n, name); answered || !errors.Is(err, errUnknown) {
-			return answered, err
-		}
-		r.noteFormer(n.ID, name)
+	if t.req.Progress.IsPart() {
+		return true, err
 	}
 	if r.opts.Former == nil {
 		return false, &remote.Untouched{Err: errUnknown}
@@ -420,19 +403,6 @@ func refusal(err error) bool {
 	var untouched *remote.Untouched
 	var why *fault.Error
 	return errors.As(err, &untouched) && errors.As(untouched.Err, &why)
-}
-
-// formerTime is how long a node is taken for one of the former release that has shown to be:
-// it may be upgraded at any time, and knows the old way then, too.
-const formerTime = 10 * time.Second
-
-func (r *Router) noteFormer(n ident.NodeID, call string) {
-	r.formers.Store(lacking{n, call}, time.Now().Add(formerTime))
-}
-
-func (r *Router) isFormer(n ident.NodeID, call string) bool {
-	until, ok := r.formers.Load(lacking{n, call})
-	return ok && time.Now().Before(until.(time.Time))
 }
 
 // unknown reports whether a node did not understand a call: one of the former release reads

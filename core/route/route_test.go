@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sessionwire"
@@ -52,13 +51,12 @@ func (here) Joined(ident.UserID) (map[ident.GroupID]time.Time, error) { return n
 
 // street has nodes 1, which asks, 2, which answers, and 3, where nobody is. All have shard 4.
 type street struct {
-	leader   ident.NodeID
-	second   *remote.Nodes // of node 2
-	former   bool          // node 2 is of the former release
-	onlyJSON bool          // node 2 is of release 0.3
-	dies     int           // node 2 goes away after so many steps, where that is not 0
-	calls    int
-	whole    int // calls whose answer was read to the end
+	leader ident.NodeID
+	second *remote.Nodes // of node 2
+	former bool          // node 2 is of the former release
+	dies   int           // node 2 goes away after so many steps, where that is not 0
+	calls  int
+	whole  int // calls whose answer was read to the end
 }
 
 func (s *street) NodeID() ident.NodeID                        { return 1 }
@@ -78,9 +76,6 @@ func (s *street) Call(
 		return &remote.Untouched{Err: errors.New("connection refused")}
 	case s.former:
 		return &remote.Untouched{Err: fault.New(fault.MalformedRequest, "the call does not read")}
-	case s.onlyJSON && c.Func == "request":
-		s.calls++
-		return take(&remote.Step{Error: &wire.Error{Code: fault.Unsupported}})
 	}
 	s.calls++
 	steps := 0
@@ -442,38 +437,4 @@ func TestRouter_CountsWhatNoNodeHasRun(t *testing.T) {
 			t.Errorf("%s: counted %v, want %v; error %v", name, first.codes, tt.want, err)
 		}
 	}
-}
-
-func TestRouter_SendsJSONToRelease03(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, runs := &street{onlyJSON: true}, 0
-		r := s.router(away, func(_ session.Identity, req exec.Request, sink exec.Sink) error {
-			if runs++; req.SQL == "unsupported" {
-				return fault.New(fault.Unsupported, "not this statement")
-			}
-			return sink(&exec.Result{Kind: dialect.Insert, Affected: 2})
-		}, nil)
-		run := func(sql string, wantCalls int) error {
-			t.Helper()
-			s.calls, runs = 0, 0
-			err := r.Run(t.Context(), session.Identity{}, exec.Request{SQL: sql}, func(res *exec.Result) error {
-				if res.Affected != 2 {
-					t.Errorf("got %+v", res)
-				}
-				return nil
-			})
-			if s.calls != wantCalls || runs != 1 {
-				t.Errorf("%d calls ran it %d times, want %d calls", s.calls, runs, wantCalls)
-			}
-			return err
-		}
-		if err := errors.Join(run("first", 2), run("second", 1)); err != nil {
-			t.Error(err)
-		}
-		s.onlyJSON = false // it is upgraded
-		<-time.After(time.Minute)
-		if err := run("unsupported", 1); !fault.Is(err, fault.Unsupported) {
-			t.Errorf("got %v", err)
-		}
-	})
 }

@@ -61,7 +61,7 @@ func (r *Router) serve(ctx context.Context, c *remote.Call, send func(*remote.St
 	info := source.Info()
 	r.opened.Store(info.ID, source)
 	defer r.opened.Delete(info.ID)
-	t := &teller{send: send, binary: c.Func == funcSubscribe}
+	t := &teller{send: send}
 	t.push(&told{Kind: kindOpened, Shard: source.Shard(), ID: info.ID, User: info.User,
 		Table: info.Table, Created: info.Created})
 	return r.guarded(func() error { return t.follow(ctx, source, wake, ask) })

@@ -1,8 +1,6 @@
 package route
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,64 +35,62 @@ const (
 	kindEnded    kind = "ended"
 )
 
-// told is a live.Message without the values of its rows, which follow the list: first those of
+// told is a live.Message without the values of its rows, which follow it: first those of
 // Rows, then those of Old.
 type told struct {
-	Kind kind `json:"kind"`
+	Kind kind
 	// Columns are those of Rows. Where they are missing they are those of the message before.
-	Columns []column `json:"columns,omitempty"`
-	Rows    int      `json:"rows,omitempty"`
+	Columns []column
+	Rows    int
 
 	// Of the beginning.
-	Shard     ident.ShardID       `json:"shard,omitempty"`
-	ID        ident.LiveID        `json:"id,omitempty"`
-	User      ident.UserID        `json:"user,omitempty"`
-	Table     ident.TableID       `json:"table,omitempty"`
-	Created   time.Time           `json:"created,omitzero"`
-	Key       []string            `json:"key,omitempty"`
-	Warnings  []string            `json:"warnings,omitempty"`
-	Version   ident.SchemaVersion `json:"schema_version,omitempty"`
-	BatchSize int                 `json:"batch_size,omitempty"`
+	Shard     ident.ShardID
+	ID        ident.LiveID
+	User      ident.UserID
+	Table     ident.TableID
+	Created   time.Time
+	Key       []string
+	Warnings  []string
+	Version   ident.SchemaVersion
+	BatchSize int
 
 	// Of a batch.
-	Num    int         `json:"num,omitempty"`
-	More   bool        `json:"more,omitempty"`
-	Status live.Status `json:"status,omitempty"`
+	Num    int
+	More   bool
+	Status live.Status
 
 	// Of a change.
-	Type       live.ChangeType `json:"type,omitempty"`
-	OldColumns []column        `json:"old_columns,omitempty"`
-	Old        int             `json:"old,omitempty"` // rows
-	Ordered    bool            `json:"ordered,omitempty"`
-	Position   int             `json:"position,omitempty"`
-	Append     *appended       `json:"append,omitempty"`
-	Commit     bool            `json:"commit,omitempty"`
-	Step       bool            `json:"step,omitempty"`
+	Type       live.ChangeType
+	OldColumns []column
+	Old        int // rows
+	Ordered    bool
+	Position   int
+	Append     *appended
+	Commit     bool
+	Step       bool
 
-	Seq    clock.Seq `json:"seq,omitempty"`    // the cursor, of a change its own
-	Groups string    `json:"groups,omitempty"` // the cursor where all groups are followed
+	Seq    clock.Seq // the cursor, of a change its own
+	Groups string    // the cursor where all groups are followed
 	// Omitted is OmittedGroups of live.Ack and live.Progress.
-	Omitted int `json:"omitted_groups,omitempty"`
+	Omitted int
 	// Regrouped is as in live.Progress.
-	Regrouped bool        `json:"regrouped,omitempty"`
-	Reason    string      `json:"reason,omitempty"` // of a change, a resync or the end
-	Error     *wire.Error `json:"error,omitempty"`  // of the end
+	Regrouped bool
+	Reason    string      // of a change, a resync or the end
+	Error     *wire.Error // of the end
 }
 
 // appended is a live.Append.
 type appended struct {
-	Column string `json:"column"`
-	Offset int    `json:"offset"`
-	Text   string `json:"text"`
+	Column string
+	Offset int
+	Text   string
 }
 
 // teller sends messages of a live query.
 type teller struct {
 	send    func(*remote.Step) error
-	binary  bool            // the call is of funcSubscribe
 	columns []result.Column // of the last rows
-	list    []told          // unless binary
-	data    []byte          // the values of list or, if binary, the encoded messages
+	data    []byte          // the encoded messages
 	err     error           // of encoding
 }
 
@@ -104,18 +100,13 @@ const maxIdleBuffer = 4 << 10
 // flush sends what was added.
 func (t *teller) flush() error {
 	data := t.data
-	if len(t.list) > 0 {
-		// The list goes as data, too: the value of a step is read twice on its way.
-		data, t.err = json.Marshal(t.list)
-		data = append(append(data, '\n'), t.data...)
-	}
 	if t.err != nil {
 		return fault.Wrap(fault.Internal, t.err, "encode a live query message for another node")
 	}
 	if len(data) == 0 {
 		return nil
 	}
-	if t.list, t.data = t.list[:0], t.data[:0]; cap(t.data) > maxIdleBuffer {
+	if t.data = t.data[:0]; cap(t.data) > maxIdleBuffer {
 		t.data = nil
 	}
 	return t.send(&remote.Step{Data: data})
@@ -123,17 +114,13 @@ func (t *teller) flush() error {
 
 // push adds a message with the values of its rows.
 func (t *teller) push(s *told, rows ...[][]value.Value) {
-	if t.binary {
-		w := fields.Writer(t.data)
-		fields.Group(w, func(w *fields.Codec) {
-			s.fields(w)
-			w.Append(func(dst []byte) []byte { return appendRows(dst, rows) })
-		})
-		data, err := w.Result()
-		t.data, t.err = data, errors.Join(t.err, err)
-		return
-	}
-	t.list, t.data = append(t.list, *s), appendRows(t.data, rows)
+	w := fields.Writer(t.data)
+	fields.Group(w, func(w *fields.Codec) {
+		s.fields(w)
+		w.Append(func(dst []byte) []byte { return appendRows(dst, rows) })
+	})
+	data, err := w.Result()
+	t.data, t.err = data, errors.Join(t.err, err)
 }
 
 func appendRows(dst []byte, lists [][][]value.Value) []byte {
@@ -201,7 +188,6 @@ func (t *teller) describe(s *told, columns []result.Column) {
 
 // hearer reads what a teller sends.
 type hearer struct {
-	binary  bool
 	shared  *sharedChanges // may be nil
 	state   decodingState
 	columns []result.Column
@@ -211,30 +197,16 @@ type hearer struct {
 // read passes on the messages of a step, in order: those that it has decoded in full to change, and
 // the rest to other, which must call h.message for any that may have rows.
 func (h *hearer) read(s *remote.Step, change func(live.Message), other func(*told) error) error {
-	if h.binary {
-		for rest := s.Data; len(rest) > 0; {
-			var message []byte
-			var err error
-			r := fields.Reader(rest)
-			fields.Bytes(r, &message)
-			if rest, err = r.Result(); err == nil {
-				err = h.readBinary(message, change, other)
-			}
-			if err != nil {
-				return fmt.Errorf("decode a live query message: %w", err)
-			}
+	for rest := s.Data; len(rest) > 0; {
+		var message []byte
+		var err error
+		r := fields.Reader(rest)
+		fields.Bytes(r, &message)
+		if rest, err = r.Result(); err == nil {
+			err = h.readBinary(message, change, other)
 		}
-		return nil
-	}
-	var list []told
-	line, data, _ := bytes.Cut(s.Data, []byte{'\n'})
-	if err := json.Unmarshal(line, &list); err != nil {
-		return fmt.Errorf("decode a live query message: %w", err)
-	}
-	h.data = serde.NewValues(data)
-	for i := range list {
-		if err := other(&list[i]); err != nil {
-			return err
+		if err != nil {
+			return fmt.Errorf("decode a live query message: %w", err)
 		}
 	}
 	return nil
@@ -285,9 +257,6 @@ var errNoMessage = errors.New("unknown kind of live query message")
 
 // message returns a message that read has returned; it is called for each, in order.
 func (h *hearer) message(s *told) (live.Message, error) {
-	if len(s.Columns) > 0 {
-		h.columns = resultColumns(s.Columns)
-	}
 	rows, err := h.rows(s.Rows, len(h.columns))
 	if err != nil {
 		return nil, err

@@ -46,11 +46,6 @@ func text(m live.Message) string {
 
 // TestTold sends messages of all kinds, and compares what comes with what went.
 func TestTold(t *testing.T) {
-	t.Run("binary", func(t *testing.T) { testTold(t, true) })
-	t.Run("JSON", func(t *testing.T) { testTold(t, false) })
-}
-
-func testTold(t *testing.T, binary bool) {
 	columns := []result.Column{
 		{Name: "id", Kind: value.Int64, Key: true, NotNull: true},
 		{Name: "price", Kind: value.Decimal, Precision: 9, Scale: 2},
@@ -81,7 +76,7 @@ func testTold(t *testing.T, binary bool) {
 		live.Ended{Reason: live.Killed},
 	}
 	var steps []*remote.Step
-	teller := &teller{binary: binary, send: func(s *remote.Step) error {
+	teller := &teller{send: func(s *remote.Step) error {
 		steps = append(steps, &remote.Step{Data: slices.Clone(s.Data)})
 		return nil
 	}}
@@ -99,7 +94,7 @@ func testTold(t *testing.T, binary bool) {
 	if err := errors.Join(teller.flush(), teller.flush()); err != nil {
 		t.Fatal(err)
 	}
-	l, h := new(heard), &hearer{binary: binary, shared: new(sharedChanges)}
+	l, h := new(heard), &hearer{shared: new(sharedChanges)}
 	for _, s := range steps {
 		if err := h.tell(s, l, func(ident.LiveID) More { return nil }); err != nil {
 			t.Fatal(err)

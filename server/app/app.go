@@ -98,7 +98,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 		return errors.Join(err, listener.Close())
 	}
 	s := newServer(life, opts, log, listener, mysqlPort, secure, site)
-	if s.node, err = openNode(ctx, s.config, s.requests, s.api, log); err != nil {
+	if s.node, err = openNode(ctx, s.config, s.requests, log); err != nil {
 		return errors.Join(err, listener.Close(), secure.stop())
 	}
 	served := make(chan error, 1)

@@ -20,7 +20,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/server/config"
-	"github.com/kalamdb/kalamdb-go/server/former"
 	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 	"github.com/kalamdb/kalamdb-go/server/peer"
 )
@@ -39,16 +38,14 @@ type node struct {
 	calls       *nodecalls.Server
 	member      atomic.Pointer[cluster.Member] // nil until the data directory is open
 	db          atomic.Pointer[engine.Engine]  // nil until it is open
-	formers     *former.Sockets
 	served      chan error
 	failed      chan error // gets why this node can't go on
 }
 
 // openNode takes the address for other nodes and serves them; nil for a server alone.
-// Requests wait for nothing: until api serves they are told that it starts.
+// Requests wait for nothing: until the engine is open, they are told that it starts.
 func openNode(
-	ctx context.Context, c *config.Config, requests context.Context, api http.Handler,
-	log *slog.Logger,
+	ctx context.Context, c *config.Config, requests context.Context, log *slog.Logger,
 ) (*node, error) {
 	if !c.Cluster.On() {
 		return nil, nil
@@ -71,11 +68,10 @@ func openNode(
 	secure := n.credentials.Server()
 	secure.NextProtos = []string{"h2", "http/1.1"} // the first for calls that last
 	n.listener = tls.NewListener(l, secure)
-	n.formers = &former.Sockets{Engine: n.db.Load, PingInterval: c.Live.PingInterval, Logger: log}
 	n.clients = peer.NewClients(n.credentials)
 	n.calls = nodecalls.NewServer(requests, n.answer, log)
 	n.http = &http.Server{
-		Handler:           n.handler(api),
+		Handler:           n.handler(),
 		ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout:       2 * time.Minute,
 		BaseContext:       func(net.Listener) context.Context { return requests },
@@ -111,8 +107,8 @@ func (n *node) identify(c *config.Cluster) (err error) {
 
 // handler serves what other nodes send: greetings at any time, all else once the data
 // directory is open.
-func (n *node) handler(api http.Handler) http.Handler {
-	live := peer.WithLive(n.lister, peer.WithGreetings(n.answerer, former.Handler(api, n.formers)))
+func (n *node) handler() http.Handler {
+	live := peer.WithLive(n.lister, peer.WithGreetings(n.answerer, http.NotFoundHandler()))
 	return n.calls.Handler(peer.WithCalls(n.answers, peer.WithFiles(n.holder, live)))
 }
 
@@ -172,7 +168,7 @@ func (n *node) engine(c *config.Cluster, release string, stop <-chan struct{}) *
 		MaxClockOffset: c.MaxClockOffset, QuorumTimeout: c.QuorumTimeout,
 		StartTimeout: c.StartTimeout, Stop: stop, AdvertiseURL: c.AdvertiseURL,
 		Files: n.clients, LiveQueries: n.clients.LiveQueries, Calls: n.clients,
-		Former: former.Nodes{Clients: n.clients}, ForwardTimeout: c.ForwardTimeout,
+		ForwardTimeout: c.ForwardTimeout,
 		RequestsAtOnce: n.atOnce,
 		Greet:          n.clients.Greet, Met: func(m *cluster.Member) { n.member.Store(m) },
 		Failed: func(err error) { n.failed <- err }, // once
@@ -205,7 +201,6 @@ func (n *node) stop(ctx context.Context) error {
 	if db := n.db.Load(); db != nil {
 		db.Leave()
 	}
-	n.formers.Close()
 	var calls sync.WaitGroup
 	calls.Go(func() { n.calls.Shutdown(ctx) })
 	err := n.http.Shutdown(ctx)
@@ -225,7 +220,7 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 	leads := make(map[ident.NodeID]int)
 	for s := ident.SystemShard; s <= db.LastShard(); s++ {
 		leader, term := db.Leader(s)
-		if leader == 0 && (db.Holds(s) || term > 0) { // nodes of release 0.3 report neither
+		if leader == 0 && (db.Holds(s) || term > 0) { // else no replica has reported yet
 			h.Status = wire.Degraded
 		}
 		leads[leader]++

@@ -37,8 +37,7 @@ const signupDeny = "CREATE FLOW, IMPORT USER DATA, COPY USER, ADD MEMBER, SET PA
 var signupSettings = []Setting{
 	{Section: "auth", Key: "signup", Default: "false",
 		Doc: "Whether anyone can create an account with the role user. It also changes the " +
-			"defaults of auth.deny, files.quota and the unlimited settings in limits.user. In a " +
-			"cluster, set it only after CLUSTER UPGRADE.",
+			"defaults of auth.deny, files.quota and the unlimited settings in limits.user.",
 		field: func(c *Config) any { return &c.Signup.Enabled }},
 	{Section: "auth", Key: "guests", Default: "false",
 		Doc: "Whether anyone can get an account without credentials, and later keep it by adding " +

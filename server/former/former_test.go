@@ -1,9 +1,12 @@
 package former_test
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -15,7 +18,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/internal/testhook"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/former"
+	"github.com/kalamdb/kalamdb-go/server/httpapi"
 	"github.com/kalamdb/kalamdb-go/server/peer"
 	"github.com/kalamdb/kalamdb-go/server/servertest"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
@@ -27,27 +32,38 @@ func TestMain(m *testing.M) {
 }
 
 // TestNodes_Run_system has a node asked as those of the former release ask and answer each other, and
-// compares what comes back with what its clients are told.
+// compares what comes back with what a server tells its clients.
 func TestNodes_Run_system(t *testing.T) {
-	nodes := servertest.StartNodes(t, 2)
-	root := servertest.Root()
-	second := cluster.Node{ID: 2}
-	servertest.Eventually(t, "node 1 lists node 2", func() bool {
-		for _, row := range nodes[0].MustSQL(t, root, "SELECT api_address FROM system.nodes WHERE node = 2")[0].Rows {
-			second.API = fmt.Sprint(row[0])
-		}
-		return second.API != ""
+	db, err := engine.Open("", engine.Options{Storage: engine.Memory})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	api := httpapi.New(httpapi.Options{
+		Logger: slog.New(slog.DiscardHandler), MaxBodyBytes: 1 << 20, MaxResultBytes: 1 << 20, RequestsInFlight: 8,
 	})
+	api.Ready(httpapi.Parts{Engine: db, Accounts: db.Auth(), Callers: new(caller.Resolver), Scheduler: db.Hub().Scheduler()})
+	own, err := cluster.FromSecret(servertest.Secret, 2, "127.0.0.1", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := httptest.NewUnstartedServer(former.Handler(api, nil))
+	node.Listener = tls.NewListener(node.Listener, own.Server())
+	node.Start()
+	defer node.Close()
+	second := cluster.Node{ID: 2, API: node.Listener.Addr().String()}
+	direct, root := servertest.Start(t), servertest.Root()
 	secret, err := cluster.FromSecret(servertest.Secret, 1, "127.0.0.1", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	clients := peer.NewClients(secret)
 	defer clients.Close()
-	nodes[1].MustSQL(t, root, `CREATE NAMESPACE app; CREATE SHARED TABLE app.t (id BIGINT PRIMARY KEY,
+	const create = `CREATE NAMESPACE app; CREATE SHARED TABLE app.t (id BIGINT PRIMARY KEY,
 		price DECIMAL(10, 2), at TIMESTAMP, day DATE, raw BYTES, doc JSON, kind ENUM('a', 'b'),
-		code UUID, v EMBEDDING(2), f DOUBLE, ok BOOLEAN, small SMALLINT)`)
+		code UUID, v EMBEDDING(2), f DOUBLE, ok BOOLEAN, small SMALLINT)`
 	for _, req := range []engine.Request{
+		{SQL: create},
 		{SQL: `INSERT INTO app.t VALUES ($1, $2, '2026-01-02 03:04:05.6', '2026-01-02', 'AAE=', $3, 'b',
 			'00112233-4455-6677-8899-aabbccddeeff', '[1, 0.5]', 0.1, true, -3)`,
 			JSONParams: true, RequestID: "once", Params: []value.Value{
@@ -78,7 +94,10 @@ func TestNodes_Run_system(t *testing.T) {
 			}
 			again.Params = append(again.Params, json.RawMessage(text))
 		}
-		_, want := nodes[1].SQL(t, root, again)
+		_, want := direct.SQL(t, root, again)
+		for i := range min(len(have.Results), len(want.Results)) { // each database has its own
+			have.Results[i].Seq = want.Results[i].Seq
+		}
 		got := fmt.Sprintf("%+v %+v", have.Results, have.Error)
 		if want := fmt.Sprintf("%+v %+v", want.Results, want.Error); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", req.SQL, got, want)

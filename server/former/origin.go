@@ -9,13 +9,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/server/internal/forwarded"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
 // Headers between nodes.
 const (
 	headerOrigin = "X-Kalamdb-Origin" // Origin as JSON in base64
-	headerUnrun  = "X-Kalamdb-Unrun"  // of an answer: nothing was done, ask another node
+	headerUnrun  = forwarded.HeaderUnrun
 )
 
 // Origin is who sent a request to the first node, and from where.
@@ -34,29 +35,27 @@ func (o Origin) Set(h http.Header) error {
 	return nil
 }
 
-type originKey struct{}
-
 // OriginOf returns where a request comes from that another node has sent on; ok is
 // false for one of a client. Headers alone can't make it true.
 func OriginOf(ctx context.Context) (o Origin, ok bool) {
-	o, ok = ctx.Value(originKey{}).(Origin)
-	return o, ok
+	origin, ok := forwarded.OriginOf(ctx)
+	return Origin(origin), ok
 }
 
 // Handler has api serve the requests that nodes send on, and sockets their live queries. Its
 // listener lets in nodes only.
 func Handler(api http.Handler, sockets *Sockets) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		forwarded, err := fromNode(r)
+		r, err := fromNode(r)
 		if err != nil {
 			_ = reply.Error(w, err, reply.NoTook) // the other node has gone away
 			return
 		}
 		if r.URL.Path == wire.PathWS {
-			sockets.ServeHTTP(w, forwarded)
+			sockets.ServeHTTP(w, r)
 			return
 		}
-		api.ServeHTTP(w, forwarded)
+		api.ServeHTTP(w, r)
 	})
 }
 
@@ -72,15 +71,11 @@ func fromNode(r *http.Request) (*http.Request, error) {
 	if err := json.Unmarshal(raw, &o); err != nil || o.Identity.Caller == "" {
 		return nil, bad
 	}
-	r = r.WithContext(context.WithValue(r.Context(), originKey{}, o))
+	r = r.WithContext(forwarded.WithOrigin(r.Context(), forwarded.Origin(o)))
 	r.Header.Del(headerOrigin)
 	return r, nil
 }
 
 // Unrun has the answer to a request of another node say that nothing was done, so
 // that it asks elsewhere. For a request of a client it does nothing.
-func Unrun(w http.ResponseWriter, r *http.Request) {
-	if _, ok := OriginOf(r.Context()); ok {
-		w.Header().Set(headerUnrun, "true")
-	}
-}
+func Unrun(w http.ResponseWriter, r *http.Request) { forwarded.Unrun(w, r) }

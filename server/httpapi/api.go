@@ -34,8 +34,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/server/caller"
-	"github.com/kalamdb/kalamdb-go/server/former"
 	"github.com/kalamdb/kalamdb-go/server/internal/connlimit"
+	"github.com/kalamdb/kalamdb-go/server/internal/forwarded"
 	"github.com/kalamdb/kalamdb-go/server/internal/hosting"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/uploads"
@@ -331,7 +331,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, f endpoint, allow st
 		return
 	}
 	if err != nil {
-		former.Unrun(w, r)
+		forwarded.Unrun(w, r)
 		a.fail(w, r, status, err, a.took(start))
 		return
 	}
@@ -339,7 +339,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, f endpoint, allow st
 	case a.open <- struct{}{}:
 		defer func() { <-a.open }()
 	default: // the API is drained
-		former.Unrun(w, r)
+		forwarded.Unrun(w, r)
 		a.fail(w, r, 0, fault.New(fault.ShuttingDown,
 			"the server is shutting down; reconnect"), a.took(start))
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
-	"github.com/kalamdb/kalamdb-go/server/former"
+	"github.com/kalamdb/kalamdb-go/server/internal/forwarded"
 )
 
 const (
@@ -75,7 +75,7 @@ func (x *exchange) begin() (err error) {
 		return nil
 	}
 	if x.slot, err = x.requests.Acquire(x.r.Context(), x.payer()); err != nil {
-		former.Unrun(x.w, x.r)
+		forwarded.Unrun(x.w, x.r)
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/server/caller"
-	"github.com/kalamdb/kalamdb-go/server/former"
+	"github.com/kalamdb/kalamdb-go/server/internal/forwarded"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 	"github.com/kalamdb/kalamdb-go/server/rowform"
 	"github.com/kalamdb/kalamdb-go/server/sqljson"
@@ -102,7 +102,7 @@ func (a *API) forPublic(r *http.Request) bool {
 func (a *API) readSQL(x *exchange) (
 	id session.Identity, req engine.Request, warnings []string, err error,
 ) {
-	if origin, forwarded := former.OriginOf(x.r.Context()); forwarded {
+	if origin, ok := forwarded.OriginOf(x.r.Context()); ok {
 		id, req.Remote = origin.Identity, origin.Remote
 	} else if id, err = x.Callers.Identify(x.r); err != nil {
 		return id, req, nil, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/check"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -22,16 +21,12 @@ func Comparison(parts *job.Parts, shards int) job.Kind {
 func ComparisonOf(parts *job.Parts, layout func() keyspace.Layout) job.Kind {
 	run := func(ctx context.Context, w *job.Work) error {
 		all := layout().All()
-		err := parts.Run(ctx, w, all, func(d *job.Done) string {
+		return parts.Run(ctx, w, all, func(d *job.Done) string {
 			if d.Away > 0 {
 				return fmt.Sprintf("%d keys match; %d replicas did not respond", d.Walked, d.Away)
 			}
 			return fmt.Sprintf("%d keys match on all nodes", d.Walked)
 		})
-		if fault.Is(err, fault.Unsupported) {
-			return job.Skip("a node runs an older release")
-		}
-		return err
 	}
 	return job.Kind{Name: job.Compare, Resume: true, Run: run}
 }

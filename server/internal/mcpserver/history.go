@@ -45,8 +45,6 @@ func (c *toolCall) reportLabel(out *output, label string) {
 	case warning >= 0:
 		out.CannotUndo = strings.TrimPrefix(out.Warnings[warning], labels.CannotUndo)
 		out.Warnings = slices.Delete(slices.Clone(out.Warnings), warning, warning+1)
-	case label == "":
-		out.CannotUndo = "the server records no labels until a dba has run CLUSTER UPGRADE"
 	case !c.Engine.KeepsHistory():
 		out.CannotUndo = "no table has HISTORY; to make later changes undoable, its creator or a " +
 			"dba can run ALTER TABLE t SET (HISTORY = '30d')"

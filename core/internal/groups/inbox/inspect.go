@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -61,11 +60,7 @@ func (in *Inspector) Inspect(
 			var found []Group
 			err := in.inspect.Each(ctx, []ident.ShardID{s}, request{user, t, some},
 				func(_ ident.ShardID, groups []Group) error { found = groups; return nil })
-			if fault.Is(err, fault.Unsupported) { // release 0.2 leads it: the oldest memberships win
-				for _, id := range some {
-					found = append(found, Group{ID: id, Joined: joined[id], Inviter: id.Owner()})
-				}
-			} else if err != nil {
+			if err != nil {
 				return nil, err
 			}
 			all = append(all, found...)

@@ -28,7 +28,6 @@ import (
 //     a retry finds their records however it is split.
 //  3. A transaction stays on the node where it began. Only a statement that takes no part in it,
 //     such as one that starts a job, is sent to another node meanwhile.
-//  4. A part is only sent while all nodes run release 0.4. An older one would run all statements.
 
 // Router connects sessions to the other nodes of a cluster; see exec.SessionRouter.
 type Router interface {

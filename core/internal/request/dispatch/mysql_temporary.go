@@ -63,10 +63,6 @@ func (m *mysqlRequest) usesTemporary(st *dialect.Statement) (bool, error) {
 			"node that had it stopped responding; create it again, or drop it", name.Namespace, name.Name)
 	}
 	if saysTemporary(st) {
-		if reader := m.manager.Reader; !reader.Alone() && !reader.Remote.Enabled() {
-			return false, fault.New(fault.Unsupported,
-				"temporary tables need release 0.4 on every node; upgrade the other nodes first")
-		}
 		return true, nil
 	}
 	name := m.mentions(st, m.temporary.names)

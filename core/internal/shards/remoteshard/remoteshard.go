@@ -14,8 +14,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,9 +168,7 @@ func call[R any](ctx context.Context, w remote.Wire, to cluster.Node, c remote.C
 	err = w.Call(ctx, to, &c, func(step *remote.Step) error {
 		var r response[R]
 		if step.Error != nil {
-			if failure = step.Error.Fault(); isUnknownCall(failure, c.Func) {
-				failure = &remote.Untouched{Err: failure}
-			}
+			failure = step.Error.Fault()
 		} else if err := json.Unmarshal(step.Value, &r); err != nil {
 			return err
 		} else if r.NotHere {
@@ -193,11 +189,6 @@ func call[R any](ctx context.Context, w remote.Wire, to cluster.Node, c remote.C
 		err = errors.New("its response was truncated")
 	}
 	return noResponse{err}
-}
-
-// isUnknownCall reports whether an error is that of a node which was just rolled back to 0.3.
-func isUnknownCall(err error, name string) bool {
-	return fault.Is(err, fault.Unsupported) && strings.Contains(err.Error(), strconv.Quote(name))
 }
 
 // retryPause is the pause before all nodes of a shard are tried again.

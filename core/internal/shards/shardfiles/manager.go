@@ -152,7 +152,7 @@ func (m *Manager) Fetch(ctx context.Context, s ident.ShardID) error {
 }
 
 // Confirm has the given replicas fetch the files of a shard, and returns nil if they then have all
-// that are not lost. A minority is excused if it is down or runs an earlier release.
+// that are not lost. A minority is excused if it is down.
 func (m *Manager) Confirm(ctx context.Context, s ident.ShardID, nodes []ident.NodeID) error {
 	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
@@ -169,7 +169,7 @@ func (m *Manager) Confirm(ctx context.Context, s ident.ShardID, nodes []ident.No
 		switch {
 		case err == nil:
 			confirmed++
-		case m.Cluster.Answers(nodes[i]) && !fault.Is(err, fault.Unsupported):
+		case m.Cluster.Answers(nodes[i]):
 			return err
 		}
 	}

@@ -69,7 +69,7 @@ func (m *Manager) fillMissed(ctx context.Context) (first error) {
 			_, err = m.checkOn(ctx, r.node, checkRequest{Shard: r.shard})
 		}
 		switch {
-		case err == nil, fault.Is(err, fault.Unsupported): // an older node has no such check
+		case err == nil:
 			m.Store.Misses.forget(r, committed)
 		case !fault.CodeOf(err).Info().Retryable: // as opposed to a node that is still starting
 			first = cmp.Or(first, err)

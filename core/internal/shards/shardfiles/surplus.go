@@ -23,9 +23,7 @@ const surplusBatch = 256
 // replica has an intact one. Moves, uploads and downloads leave such copies.
 func (m *Manager) DeleteSurplus(ctx context.Context) (first error) {
 	for s := range m.dataShards {
-		if err := m.deleteSurplusOf(ctx, s); !fault.Is(err, fault.Unsupported) { // an older node
-			first = cmp.Or(first, err)
-		}
+		first = cmp.Or(first, m.deleteSurplusOf(ctx, s))
 	}
 	return first
 }

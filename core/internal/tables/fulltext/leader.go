@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 )
@@ -46,9 +45,7 @@ func (s *Settler) passOn(ctx context.Context, notes map[ident.ShardID][]notedOwn
 			if err == nil {
 				continue
 			}
-			if !fault.Is(err, fault.Unsupported) { // release 0.3 lacks the call
-				failed = cmp.Or(failed, fmt.Errorf("report appended text in shard %d: %w", shard, err))
-			}
+			failed = cmp.Or(failed, fmt.Errorf("report appended text in shard %d: %w", shard, err))
 			break
 		}
 	}
