@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
@@ -13,9 +12,17 @@ import (
 func TestRollback(t *testing.T) {
 	t.Parallel()
 	former, current := releases(t)
-	run := upgradeAndRollBack(t, filepath.Join(t.TempDir(), "data"))
+	dir := filepath.Join(t.TempDir(), "data")
+	run := upgradeAndRollBack(t, dir)
 	run(current, "ALTER TABLE app.t SET (RETAIN = '90d', RETAIN_BY = 'at'); ALTER TABLE app.t SET (HISTORY = '1d')", "2")
 	run(former, "INSERT INTO app.t VALUES (3, 3, NOW())", "3")
+	run(current, "CHECK TABLE app.t; CLUSTER UPGRADE", "3")
+
+	p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: former, DataDir: dir})
+	if err == nil {
+		p.Kill()
+	}
+	wantRefusal(t, err, "command format")
 	run(current, "CHECK TABLE app.t", "3")
 }
 
@@ -70,64 +77,4 @@ func upgradeAndRollBack(t *testing.T, dir string) func(binary, sql, wantRows str
 	run(current, "CREATE UNIQUE INDEX x ON app.t (n); INSERT INTO app.t VALUES (1, 1, NOW())", "1")
 	run(former, "INSERT INTO app.t VALUES (2, 2, NOW())", "2")
 	return run
-}
-
-// The tests named TestRelease03 need 0.3 as the former release; make rolling-03 runs them.
-func TestRelease03_rollback(t *testing.T) {
-	t.Parallel()
-	former, current := releases(t)
-	dir := filepath.Join(t.TempDir(), "data")
-	run := upgradeAndRollBack(t, dir)
-	run(current, "ALTER TABLE app.t SET (RETAIN = '90d', RETAIN_BY = 'at')", "2")
-
-	p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: former, DataDir: dir})
-	if err == nil {
-		p.Kill()
-		t.Fatal("the former release opens a directory with RETAIN")
-	}
-	if !strings.Contains(err.Error(), "command format") {
-		t.Errorf("the former release fails for another reason: %v", err)
-	}
-	run(current, "CHECK TABLE app.t", "2")
-}
-
-// TestRelease03_appendedText checks that an upgraded directory returns to the former release with
-// its appended text. A new one stores pieces, so it is refused, but its backup can be restored.
-func TestRelease03_appendedText(t *testing.T) {
-	t.Parallel()
-	former, current := releases(t)
-	run := func(binary, dir string, statements ...string) {
-		t.Helper()
-		p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: binary, DataDir: dir})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer p.Kill()
-		root := &blackbox.Client{URL: p.URL, Authorization: blackbox.Basic(blackbox.RootUser, blackbox.RootPassword)}
-		for _, sql := range statements {
-			testkit.Must(t, root, sql)
-			for _, job := range testkit.Must(t, root, "SELECT job_id FROM system.jobs").Strings() {
-				testkit.Must(t, root, "WAIT FOR JOB '"+job[0]+"'")
-			}
-		}
-		testkit.WantRows(t, root, "SELECT LENGTH(body), RIGHT(body, 3) FROM app.t", []string{"2003", "abc"})
-	}
-	const create = "CREATE NAMESPACE app; CREATE TABLE app.t (id INT PRIMARY KEY, body TEXT); " +
-		"INSERT INTO app.t VALUES (1, CONCAT(REPEAT('x', 2000), 'abc'))"
-	stream := "UPDATE app.t SET body = REPEAT('x', 2000)"
-	for _, piece := range []string{"a", "b", "c"} {
-		stream += "; UPDATE app.t SET body = CONCAT(body, '" + piece + "') WHERE id = 1"
-	}
-	upgraded, fresh := t.TempDir(), t.TempDir()
-	run(former, upgraded, create)
-	run(current, upgraded, stream)
-	run(former, upgraded)
-
-	storage := "CREATE STORAGE safe TYPE filesystem WITH (uri = '" + t.TempDir() + "')"
-	run(current, fresh, create, stream, storage, "BACKUP NAMESPACE app TO STORAGE safe")
-	if p, err := blackbox.Start(t.Context(), blackbox.Options{Binary: former, DataDir: fresh}); err == nil {
-		p.Kill()
-		t.Error("the former release opens a directory with pieces")
-	}
-	run(former, t.TempDir(), storage, "RESTORE NAMESPACE app FROM STORAGE safe")
 }

@@ -21,6 +21,44 @@ func releases(t *testing.T) (former, current string) {
 	return former, testkit.Binary(t, "kalamdb-server")
 }
 
+// stopNodes stops nodes, so that they can be launched with another binary.
+func stopNodes(t *testing.T, nodes ...*cluster.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		if n.Process == nil {
+			continue
+		}
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		n.Process = nil
+	}
+}
+
+// switchTo stops all of the nodes, and then starts them together with a binary.
+func switchTo(t *testing.T, binary string, nodes ...*cluster.Node) {
+	t.Helper()
+	stopNodes(t, nodes...)
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() {
+			if err := n.Launch(t, binary); err != nil {
+				t.Errorf("start node %d: %v", n.ID, err)
+			}
+		})
+	}
+	if wg.Wait(); t.Failed() {
+		t.FailNow()
+	}
+}
+
+func wantRefusal(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Fatalf("want a start that fails with %q, got %v", text, err)
+	}
+}
+
 // TestRolling has a cluster in the middle of an upgrade: it was founded by nodes of the former
 // release, and one is left of them. Each node takes requests and live queries about rows that it
 // lacks.
@@ -28,18 +66,7 @@ func TestRolling(t *testing.T) {
 	t.Parallel()
 	former, current := releases(t)
 	c := cluster.New(t, 3, "storage.shards = 6", "cluster.replicas = 1")
-	var wg sync.WaitGroup
-	for _, n := range c.Nodes {
-		wg.Go(func() {
-			if err := n.Launch(t, former); err != nil {
-				t.Errorf("node %d: %v", n.ID, err)
-			}
-		})
-	}
-	wg.Wait()
-	if t.Failed() {
-		t.FailNow()
-	}
+	switchTo(t, former, c.Nodes...)
 	placed := func() {
 		c.Settle()
 		testkit.WantRows(t, c.Root(2), "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'",
@@ -47,14 +74,7 @@ func TestRolling(t *testing.T) {
 	}
 	placed()
 	for _, id := range []int{1, 3} {
-		n := c.Node(id)
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		n.Process = nil
-		if err := n.Launch(t, current); err != nil {
-			t.Fatalf("upgrade node %d: %v", id, err)
-		}
+		switchTo(t, current, c.Node(id))
 		placed()
 	}
 	testkit.Must(t, c.Root(1), "CREATE NAMESPACE app")
@@ -95,7 +115,7 @@ func TestRolling(t *testing.T) {
 	c.Settle()
 	testkit.WantRows(t, c.Root(1), "SELECT leader FROM system.shards WHERE shard = 0", []string{"1"})
 	manageUsers(t, c)
-	authorHoldsOrIsRefused(t, c)
+	authorHolds(t, c)
 }
 
 // manageUsers creates, drops and creates again users of several shards, through each node.
@@ -112,16 +132,9 @@ func manageUsers(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-func authorHoldsOrIsRefused(t *testing.T, c *cluster.Cluster) {
+func authorHolds(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	_, err := c.Root(1).SQL(t.Context(),
-		"CREATE USER TABLE app.posts (id INT PRIMARY KEY, who TEXT) WITH (AUTHOR = 'who')")
-	if err != nil {
-		if !strings.Contains(err.Error(), "CLUSTER UPGRADE") {
-			t.Errorf("a table with AUTHOR: %v", err)
-		}
-		return
-	}
+	testkit.Must(t, c.Root(1), "CREATE USER TABLE app.posts (id INT PRIMARY KEY, who TEXT) WITH (AUTHOR = 'who')")
 	for user := range 12 {
 		testkit.WantCode(t, c.User(2, fmt.Sprint("user", user)),
 			"INSERT INTO app.posts VALUES (1, 'somebody else')", "PERMISSION_DENIED")
