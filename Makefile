@@ -75,7 +75,7 @@ CHECKS := fmt vet lint static eslint console api tidy work docs
 .PHONY: help help-all run build small test test-all test-system test-packages test-programs test-repeat slowest \
         e2e go-processes go-cluster go-long go-packages race-quick race-slow race-raft race-cluster \
         race lint verify fix fuzz random s3 slow-bucket oracle bench bench-sql bench-docs crash-files crash-flows bench-cluster duckdb demo docs official sdk example python verify-uploads \
-        release test-release test-six-nodes rolling rolling-03 dist native-packages test-dist noisy minutes clean FORCE \
+        release test-release test-six-nodes rolling upgrade-03 dist native-packages test-dist noisy minutes clean FORCE \
         $(CHECKS:%=verify-%) $(CHECKS:%=fix-%)
 
 MAIN_TARGETS := run build demo team-chat test verify fix docs test-all dist clean help-all
@@ -446,8 +446,9 @@ test-six-nodes: build $(GOTESTSUM) sdk-build examples/team-chat/node_modules ## 
 rolling: build former-server $(GOTESTSUM) ## test a rolling upgrade from the previous release, and a rollback
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,rolling) -count=1 $(call select,./tests/system/cluster,$(ROLLING))
 
-rolling-03: ## test upgrades from release 0.3, and rollbacks to it
-	@$(MAKE) -s rolling FORMER=$(RELEASE_03) ROLLING='^Test(Rolling|Release03)'
+upgrade-03: ## test that a stopped cluster of release 0.3 opens, and that a node refuses to run beside it
+	@$(MAKE) -s former-server FORMER=$(RELEASE_03)
+	@KALAM_RELEASE_03_SERVER=$(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server $(MAKE) -s rolling ROLLING='^TestRelease03'
 
 # The system test; see tests/system/README.md.
 SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server

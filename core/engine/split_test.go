@@ -22,7 +22,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
-// splitSchema needs only release 0.3, so that the split is what raises the version of backups.
 const splitSchema = `CREATE NAMESPACE app;
 	CREATE TABLE app.log (id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT, words TEXT, UNIQUE (n),
 		FULLTEXT (words) WITH (tokenizer = 1));
