@@ -86,6 +86,7 @@ func TestTemporaryTable_belongsToItsConnection(t *testing.T) {
 		"CREATE TABLE x AS SELECT * FROM w", "FLUSH TABLE w", "CREATE PROCEDURE p() DO (DELETE FROM w)"} {
 		a.failsWith("cannot use the temporary table app.w", sql)
 	}
+	a.ok("", "CREATE VIEW y AS WITH w AS (SELECT 1 AS n) SELECT n FROM w")
 	for _, rest := range []string{"(id INT REFERENCES t (id))", "(s TEXT, FULLTEXT (s))", "(f FILE)",
 		"(at TIMESTAMP) WITH (RETAIN = '1d', RETAIN_BY = 'at')"} {
 		a.failsWith("a temporary table cannot have", "CREATE TEMPORARY TABLE x "+rest)

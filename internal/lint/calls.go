@@ -50,6 +50,30 @@ func contextComesIn(f *File) []Finding {
 	return found
 }
 
+// tokenReaders are the files outside of sql that may read SQL tokens, each with its reason.
+var tokenReaders = map[string]string{
+	"core/internal/owners/mention/sql.go":         "replaces ids in text that may not parse",
+	"core/internal/request/procedure/owners.go":   "replaces @user(value) before parsing",
+	"core/internal/request/procedure/program.go":  "replaces a step's values before parsing",
+	"core/internal/tables/mysqlschema/quoting.go": "changes quotes and spacing",
+	"flows/literals.go":                           "finds the literal at a syntax error",
+	"flows/names.go":                              "replaces a step's values before parsing",
+	"server/internal/mysql/command.go":            "parses KILL 42, which the dialect lacks",
+}
+
+func noTokenScans(f *File) []Finding {
+	if forTests(f) || f.Module == "sql" || tokenReaders[f.Path] != "" {
+		return nil
+	}
+	var found []Finding
+	f.uses(Root+"/sql/dialect", func(name string, line int) {
+		if name == "Lex" || name == "ScanStep" {
+			found = append(found, f.at(line, "dialect."+name+" here; use or extend plan.Summarize"))
+		}
+	})
+	return found
+}
+
 func noPrint(f *File) []Finding {
 	if forTests(f) || f.Module == "cli" || isCommand(f) {
 		return nil

@@ -14,6 +14,7 @@ func Rules() []Rule {
 		{"one-importer", "a heavy library is met through one package of ours", perFile(oneImporter)},
 		{"adapter-handed-in", "who runs statements does not choose the engine",
 			perFile(adapterHandedIn)},
+		{"no-token-scans", "only module sql knows the grammar", perFile(noTokenScans)},
 		{"telling-names", "the name of a package says what is in it", telling},
 		{"no-sleep-in-tests", "a test waits for a state, not for time", perFile(noSleep)},
 		{"context-comes-in", "only main and tests make a root context", perFile(contextComesIn)},
