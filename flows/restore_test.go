@@ -31,6 +31,9 @@ func (s *server) completes(sql string, mentions ...string) string {
 	id := row[len(row)-1].Str()
 	s.run(root, "WAIT FOR JOB '"+id+"'")
 	end := s.text(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+id+"'")
+	if strings.Contains(end, "unknown kind") {
+		s.t.Fatalf("declare the kind in core/internal/storedstate: %s", end)
+	}
 	for _, text := range append(mentions, "completed|") {
 		if !strings.Contains(end, text) {
 			s.t.Fatalf("%s does not mention %q: %s", sql, text, end)

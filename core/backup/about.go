@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
@@ -33,8 +34,9 @@ type Scope struct {
 
 // has reports whether rows of a table belong to the scope.
 func (s Scope) has(t *ddl.Table) bool {
-	return t.State == ddl.Ready && t.Kind != ddl.SystemTable && t.Kind != ddl.StreamTable &&
-		(s.Namespace == "" || s.Namespace == t.Namespace) && (s.Owner == "" || t.PerUser())
+	rows := storedstate.OfRows(t)
+	return t.State == ddl.Ready && rows != nil && s.hasKind(rows) &&
+		(s.Namespace == "" || s.Namespace == t.Namespace)
 }
 
 // String returns the scope as people read it.

@@ -60,7 +60,7 @@ func (s *server) job(sql string) (id, message string) {
 	job := row[len(row)-1].Str()
 	s.run(root, "WAIT FOR JOB '"+job+"'")
 	got := s.run(root, "SELECT status, message, error FROM system.jobs WHERE job_id = '"+job+"'").Rows[0]
-	if got[0].Str() != "completed" {
+	if got[0].Str() != "completed" || strings.Contains(got[1].Text(), "unknown kind") {
 		s.t.Fatalf("%s: job %s: %s, %s", sql, got[0].Str(), got[1].Text(), got[2].Text())
 	}
 	return row[0].Str(), got[1].Text()

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -80,13 +81,37 @@ func (f *changeFrame) change(c *table.Changes) error {
 	if err != nil {
 		return err
 	}
+	if f.leftNamespace(c, after) {
+		f.add(0, e.Seq, e.PK,
+			row.Record{Seq: e.Seq, Schema: after.Schema, Codec: after.Codec, Deleted: true}, nil)
+		return f.err
+	}
 	return f.version(e.PK, after)
+}
+
+// leftNamespace reports whether a change may have moved a document, such as a webhook, from the
+// backup's namespace to another. For the backup, that is a deletion.
+func (f *changeFrame) leftNamespace(c *table.Changes, after *row.Record) bool {
+	e := c.Entry()
+	if f.Namespace == "" || f.def.Kind != ddl.SystemTable || e.Op != row.Update {
+		return false
+	}
+	k := storedstate.OfDocument(f.table, f.owner, nameOf(string(e.PK)))
+	if k == nil || k.Owner != storedstate.NamespaceField {
+		return false
+	}
+	mayBelong := func(rec *row.Record) bool {
+		ok, err := f.filter(f.def, f.owner, e.PK, rec)
+		return ok || err != nil
+	}
+	before, _, err := c.Images() // an erasure may have removed the earlier version
+	return !mayBelong(after) && (err != nil || mayBelong(before))
 }
 
 // version adds a version of a row, and for a file's row its content.
 func (f *changeFrame) version(pk []byte, rec *row.Record) error {
-	if !f.includes(f.table, pk, rec) {
-		return nil
+	if ok, err := f.filter(f.def, f.owner, pk, rec); !ok || err != nil {
+		return err
 	}
 	if f.def.ListsFiles() && !rec.Deleted {
 		if f.vals == nil {

@@ -18,6 +18,9 @@ import (
 
 // whole restores the database or a namespace. Its message names everything that does not come back.
 func (r *restoring) whole(ctx context.Context) error {
+	if err := r.requireReleases(ctx); err != nil {
+		return err
+	}
 	if err := r.findGoneUsers(ctx); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -16,9 +15,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
-	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -26,34 +26,29 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// systemTables are those that a backup of a scope has, beside rows of users. Storages are there
-// only so that a restore can name them.
-func (s Scope) systemTables() []*catalog.Kept {
-	list := []*catalog.Kept{catalog.KeptNamespaces, catalog.KeptTables}
-	if s.Owner == "" {
-		list = append(list, catalog.KeptStorages, catalog.KeptFlows, catalog.KeptTopics,
-			catalog.KeptTopicEnds, catalog.KeptTopicGroups, catalog.KeptProcedures, catalog.KeptWebhooks)
-	}
-	if s != (Scope{}) { // a restore leaves out the rows of groups that were dropped
-		list = append(list, catalog.KeptGroups)
-	}
-	if s == (Scope{}) {
-		list = append(list, catalog.KeptPushKeys, catalog.KeptModels)
-	}
-	return append(list, s.copiedTables()...)
+// kind returns the kind of a document of the backup, or nil if this release does not know it.
+func (key docKey) kind(k *catalog.Kept) *storedstate.Kind {
+	return storedstate.OfDocument(k.Table().ID, key.owner, nameOf(key.pk))
 }
 
-// copiedTables are the system tables whose documents a restore copies. Groups follow their members,
-// so a group that exists is complete even if a restore was interrupted.
-func (s Scope) copiedTables() []*catalog.Kept {
-	if s != (Scope{}) {
-		return []*catalog.Kept{catalog.KeptUploads}
+// requireReleases refuses a backup with a kind of document that the previous release lacks, while
+// the database can still be rolled back.
+func (r *restoring) requireReleases(ctx context.Context) error {
+	isNew := func(k *storedstate.Kind) bool {
+		return k != nil && r.hasKind(k) && k.Since > upgrade.Release(upgrade.Minimum)
 	}
-	return []*catalog.Kept{catalog.KeptUploads, catalog.KeptUsers, catalog.KeptJoined,
-		catalog.KeptBlocks, catalog.KeptDirectGroups, catalog.KeptReceivedInvites,
-		catalog.KeptPushSubscriptions, catalog.KeptPushEndpoints,
-		catalog.KeptInvites, catalog.KeptOpenGroups,
-		catalog.KeptMembers, catalog.KeptGroups, catalog.KeptAudit}
+	for _, k := range storedstate.Tables(isNew) {
+		docs, err := r.docs(k)
+		if err != nil {
+			return err
+		}
+		for key := range docs {
+			if kind := key.kind(k); isNew(kind) { // all new kinds are of the same release
+				return kind.Since.Require(ctx, r.Tables, "the backup's "+k.Table().FullName())
+			}
+		}
+	}
+	return nil
 }
 
 // documents restores erasures, accounts, groups, the audit log, and the notes on files that rows
@@ -86,7 +81,7 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 			r.noteNames("these groups"+text, slices.Collect(maps.Values(groups)))
 		}
 	}
-	for _, k := range r.copiedTables() {
+	for _, k := range storedstate.Tables(r.copies) {
 		docs, err := r.docs(k)
 		if err != nil {
 			return err
@@ -126,18 +121,17 @@ func (r *restoring) documents(ctx context.Context) (err error) {
 
 // shardOfDocument returns the shard of a document, and the group that it defines, if any.
 func (r *restoring) shardOfDocument(k *catalog.Kept, key docKey) (ident.ShardID, ident.UserID) {
-	owner := key.owner
-	if k == catalog.KeptGroups && owner == "" { // a dropped group whose rows are not removed yet
-		owner = ident.GroupID(nameOf(key.pk)).Owner()
+	switch kind := key.kind(k); {
+	case kind == nil:
+	case kind.Owner == storedstate.NamedGroup: // a dropped group whose rows are not removed yet
+		group := ident.GroupID(nameOf(key.pk)).Owner()
+		return r.DB.Layout().Of(group), group
+	case kind.Owner == storedstate.Group:
+		return r.DB.Layout().Of(key.owner), key.owner
+	case key.owner != "":
+		return r.DB.Layout().Of(key.owner), ""
 	}
-	switch {
-	case owner == "":
-		return ident.SystemShard, ""
-	case k == catalog.KeptGroups || k == catalog.KeptMembers,
-		k == catalog.KeptInvites || k == catalog.KeptOpenGroups:
-		return r.DB.Layout().Of(owner), owner
-	}
-	return r.DB.Layout().Of(owner), ""
+	return ident.SystemShard, ""
 }
 
 // existing returns the owners of the backup's accounts or groups that this server has as well, and
@@ -188,6 +182,9 @@ func (r *restoring) existing(ctx context.Context, k *catalog.Kept) (
 
 // restores reports whether a document is restored.
 func (r *restoring) restores(k *catalog.Kept, key docKey, seq clock.Seq) bool {
+	if kind := key.kind(k); kind == nil || !r.copies(kind) {
+		return false
+	}
 	gone := r.gone.at(seq)
 	switch k {
 	case catalog.KeptUsers:
@@ -195,8 +192,6 @@ func (r *restoring) restores(k *catalog.Kept, key docKey, seq clock.Seq) bool {
 		return id != system.RootUser && !gone(id) // root keeps the password it has here
 	case catalog.KeptMembers:
 		return !gone(ident.UserID(nameOf(key.pk)))
-	case catalog.KeptUploads:
-		return strings.HasPrefix(nameOf(key.pk), commit.HeldPrefix) && !gone(key.owner)
 	}
 	return !gone(key.owner)
 }
@@ -205,12 +200,11 @@ func (r *restoring) restores(k *catalog.Kept, key docKey, seq clock.Seq) bool {
 // is about them only.
 func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte, error) {
 	take, users := cleanup.Unsign, r.gone
-	switch k {
-	case catalog.KeptAudit:
+	switch key.kind(k).Erasure {
+	case storedstate.EraseAudit:
 		take, users.reused = audit.Without, nil // the audit log keeps the ids of dropped users
-	case catalog.KeptGroups, catalog.KeptMembers:
-	case catalog.KeptInvites, catalog.KeptReceivedInvites, catalog.KeptBlocks,
-		catalog.KeptDirectGroups, catalog.KeptPushSubscriptions, catalog.KeptPushEndpoints:
+	case storedstate.EraseCreator:
+	case storedstate.EraseIfNamed:
 		take = func(doc json.RawMessage, gone func(ident.UserID) bool) (json.RawMessage, bool, error) {
 			mentioned, err := joining.Mentions(doc, gone)
 			return nil, mentioned, err

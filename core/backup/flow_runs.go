@@ -30,39 +30,28 @@ import (
 // document is the id of the caller, since a client can send any request id.
 const markPrefix = "write/"
 
-// systemTables adds the tables of runs to those of the scope.
-func (a *About) systemTables() []*catalog.Kept {
-	list := a.Scope.systemTables()
-	if a.FlowRuns {
-		list = append(list, catalog.KeptOpenRuns, catalog.KeptRuns)
-	}
-	return list
-}
-
 // runNamePrefix returns how the name of a flow of a namespace starts in the JSON of a run.
 func runNamePrefix(ns ident.NamespaceID) []byte {
 	quoted, _ := json.Marshal(ns + ".") // a string always has an encoding
 	return append([]byte(`"name":`), quoted[:len(quoted)-1]...)
 }
 
-// includes reports whether a version of a row belongs in the backup, which is true of all but some
-// runs. It also notes the unfinished runs that the backup has.
-func (t *taking) includes(table ident.TableID, pk []byte, rec *row.Record) bool {
-	open := table == catalog.KeptOpenRuns.Table().ID
+// includesRun reports whether a version of a run belongs in the backup. It also notes the
+// unfinished runs that the backup has.
+func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) bool {
+	open := table == catalog.KeptOpenRuns
 	switch {
-	case !open && table != catalog.KeptRuns.Table().ID:
-		return true
+	case t.Namespace != "" && !bytes.Contains(rec.Payload, runNamePrefix(t.Namespace)):
+		return false // also a tombstone, which keeps the document
 	case rec.Deleted:
 		return open
 	case !open && !bytes.Contains(rec.Payload, []byte(`"parent":"`)):
-		return false
-	case t.Namespace != "" && !bytes.Contains(rec.Payload, runNamePrefix(t.Namespace)):
 		return false
 	case open:
 		if t.storedRuns == nil {
 			t.storedRuns = make(map[string]bool)
 		}
-		t.storedRuns[strings.Clone(nameOf(string(pk)))] = true
+		t.storedRuns[strings.Clone(name)] = true
 	}
 	return true
 }

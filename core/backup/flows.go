@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -287,7 +288,10 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 	if len(f.topicIDs) == 0 {
 		return nil
 	}
-	for _, k := range []*catalog.Kept{catalog.KeptTopicEnds, catalog.KeptTopicGroups} {
+	isPosition := func(k *storedstate.Kind) bool {
+		return k != nil && k.Owner == storedstate.Topic && k.Restore == storedstate.Adapted
+	}
+	for _, k := range storedstate.Tables(isPosition) {
 		docs, err := f.docs(k)
 		if err != nil {
 			return err
@@ -296,7 +300,7 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 		for key, rec := range docs {
 			old, partition, rest, ok := topics.PlaceOf(nameOf(key.pk))
 			id, restored := f.topicIDs[old]
-			if !ok || !restored || k == catalog.KeptTopicEnds && rest != "" { // a cursor into old changes
+			if !ok || !restored || !isPosition(key.kind(k)) {
 				continue
 			}
 			var doc map[string]json.RawMessage

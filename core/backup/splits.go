@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -97,7 +98,7 @@ func (a *About) sharedShard() ident.ShardID {
 // isStaleCopy reports whether a document without an owner has moved from partition p to the newest
 // shard, which has its history and may have changed it since. Runs and dropped groups do that.
 func (t *taking) isStaleCopy(table ident.TableID, p store.Partition, pk []byte) (bool, error) {
-	if table != catalog.KeptOpenRuns.Table().ID && table != catalog.KeptGroups.Table().ID {
+	if !storedstate.MovesByContent(table) {
 		return false, nil
 	}
 	def, layout := catalog.KeptByID(table).Table(), t.view.Layout()

@@ -173,7 +173,7 @@ func (b *Backups) runBackup(ctx context.Context, w *job.Work) error {
 		note += "; it is continuous: the server keeps shipping changes, and the \"reaches\" " +
 			"column of SHOW BACKUPS has the time of the last shipment"
 	}
-	note += b.encryptionNote(r.Scope)
+	note += b.undeclaredNote() + b.encryptionNote(r.Scope)
 	w.Wrote(t.rows, size)
 	w.Say("%s backup of %s: %d rows, including system tables, in %d bytes%s", t.Kind,
 		r.Scope, t.rows, size, note)

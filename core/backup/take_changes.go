@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -169,8 +170,8 @@ func (t *taking) definition(id ident.TableID) *ddl.Table {
 	if d, ok := t.delta.dropped[id]; ok {
 		return d.def
 	}
-	if k := catalog.KeptByID(id); k != nil && slices.Contains(t.systemTables(), k) {
-		return k.Table()
+	if slices.ContainsFunc(storedstate.InTable(id), t.backsUp) {
+		return catalog.KeptByID(id).Table()
 	}
 	return nil
 }
@@ -201,7 +202,7 @@ func (t *taking) surveyShard(s ident.ShardID) error {
 	}
 	for p, state := range named {
 		def := t.definition(p.Table)
-		if def == nil || t.Owner != "" && def.Kind != ddl.SystemTable && p.Owner != t.Owner {
+		if def == nil || t.excludes(p.Owner) {
 			continue
 		}
 		t.delta.parts[shardPart{p, s}] = state

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -26,7 +27,7 @@ func (t *taking) writeFull() error {
 	ids := slices.Sorted(maps.Keys(t.defs))
 	for i := range t.To {
 		s := ident.ShardID(i)
-		for _, k := range t.systemTables() {
+		for _, k := range storedstate.Tables(t.backsUp) {
 			if p, ok := t.view.Partition(k.Table().Partition(s)); ok {
 				if err := t.pairs(k.Table(), p, nil); err != nil {
 					return err
@@ -128,13 +129,18 @@ func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) e
 			}
 			if u, pk, err := row.SplitKey(key); err == nil {
 				rec, err := row.ParseRecord(val)
-				if err != nil || rec.Deleted || !t.includes(def.ID, pk, &rec) {
+				ok := err == nil && !rec.Deleted
+				if ok {
+					ok, err = t.filter(def, u, pk, &rec)
+				}
+				if !ok || err != nil {
 					f.err = err
 					continue
 				}
 				t.rows++
 				sums.add(u, pk, rec.Seq)
-				if rec.Run != 0 { // it may be stored in pieces, which release 0.3 can't restore
+				// A run may be stored in pieces, and filter may have changed a document.
+				if rec.Run != 0 || def.Kind == ddl.SystemTable {
 					val = row.AppendRecord(nil, rec)
 				}
 			}

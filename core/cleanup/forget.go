@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -12,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -103,9 +103,13 @@ func (c *Cleaner) traces(s ident.ShardID, user ident.UserID) (keys []command.For
 			}
 		}
 	}
-	for _, k := range catalog.AllKept() {
+	withHistory := catalog.AllKept()
+	if user == "" {
+		withHistory = storedstate.EraseLast.Tables()
+	}
+	for _, k := range withHistory {
 		part, ok := c.DB.Partition(k.Table().Partition(s))
-		if !ok || user == "" && k != catalog.KeptUsers && k != catalog.KeptErasures {
+		if !ok {
 			continue
 		}
 		h := &history{kept: k, view: v, part: part, user: user, gone: make(map[string]bool)}
@@ -223,21 +227,16 @@ func (h *history) each(lo, hi []byte, f func(key, value []byte) error) error {
 	return it.Err()
 }
 
-// signed are the system tables whose documents say who has made something, and the members that do.
-var (
-	signed = []*catalog.Kept{catalog.KeptNamespaces, catalog.KeptTables, catalog.KeptStorages,
-		catalog.KeptGroups, catalog.KeptMembers, catalog.KeptBackups, catalog.KeptTopics,
-		catalog.KeptProcedures, catalog.KeptWebhooks, catalog.KeptModels}
-	signers = map[string]bool{"created_by": true, "changed_by": true, "by": true}
-)
+// signers are the fields that name who made or changed something.
+var signers = map[string]bool{"created_by": true, "changed_by": true, "by": true}
 
 // Signed returns the system tables from whose documents Forget removes the user as the creator.
-func Signed() []*catalog.Kept { return slices.Clone(signed) }
+func Signed() []*catalog.Kept { return storedstate.EraseCreator.Tables() }
 
 // anonymise takes the user out of what others have, and says who has made or changed it.
 func (c *Cleaner) anonymise(ctx context.Context, p *job.Part, user ident.UserID) error {
 	tables := (&system.Tables{DB: c.DB, Log: p.Log, Clock: c.Clock}).On(p.Shard)
-	for _, k := range signed {
+	for _, k := range Signed() {
 		if _, ok := c.DB.Partition(k.Table().Partition(p.Shard)); !ok {
 			continue
 		}

@@ -44,8 +44,8 @@ type authored struct {
 // authorStore is the rows that a user wrote in groups.
 type authorStore struct{ *Owners }
 
-func (authorStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "rows in groups, whose author was replaced by an alias"}
+func (authorStore) Name() string {
+	return "rows in groups, whose author was replaced by an alias"
 }
 
 // Import leaves the rows out: they are the group's, and the importer may have no right to add them.

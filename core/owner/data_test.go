@@ -102,7 +102,7 @@ func (b *bench) room() {
 	b.Run(root, "ALTER GROUP 'room' ADD MEMBER 'bob'")
 }
 
-// A new kind of partition or stored system table fails this test until an ownerdata.Store claims it.
+// A new kind of partition or stored system table fails this test until package storedstate declares it.
 func TestOwners_everyPartitionIsClaimed(t *testing.T) {
 	t.Parallel()
 	var host engine.Host

@@ -330,10 +330,10 @@ func (x *erasing) remove(ctx context.Context, stores ...ownerdata.Store) error {
 		of := ownerdata.Subject{User: x.user, Alias: x.alias, Erasure: x.name, Before: x.Clock.Now()}
 		for _, s := range stores {
 			if first {
-				x.w.Say("erasing: %s", s.List().Name)
+				x.w.Say("erasing: %s", s.Name())
 			}
 			n, err := s.Erase(ctx, of)
-			if err := errors.Join(err, x.note(ctx, s.List().Name, n)); err != nil {
+			if err := errors.Join(err, x.note(ctx, s.Name(), n)); err != nil {
 				return err
 			}
 		}
@@ -345,7 +345,7 @@ func (x *erasing) remove(ctx context.Context, stores ...ownerdata.Store) error {
 		if _, ok := left.(fileStore); ok {
 			reason = ": the sender of an unfinished upload may store parts for up to two more minutes"
 		}
-		x.w.Say("waiting for %s%s", left.List().Name, reason)
+		x.w.Say("waiting for %s%s", left.Name(), reason)
 		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return err
 		}

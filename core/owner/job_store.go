@@ -23,9 +23,7 @@ type jobStore struct {
 	o *Owners
 }
 
-func (jobStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "jobs", Tables: []*catalog.Kept{catalog.KeptJobs}}
-}
+func (jobStore) Name() string { return "jobs" }
 
 func (s jobStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
 	n, _, err := s.o.Jobs.Erase(ctx, func(r *job.Record) bool { return s.isOwn(r, of.User) })

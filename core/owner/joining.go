@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -24,8 +25,7 @@ func (o *Owners) newJoiningStore() *ownerdata.Documents {
 					return false, nil
 				}
 				return joining.Mentions(text, func(u ident.UserID) bool { return u == user })
-			}),
-		append(joining.UserTables(), catalog.KeptPushSubscriptions, catalog.KeptPushEndpoints)...)
+			}), storedstate.EraseIfNamed)
 }
 
 // exportBlocks adds the users whom the owner has blocked to an export, if there are any.

@@ -13,25 +13,25 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
 // This file has the stores of records that belong to the server but mention users.
 
-func (o *Owners) newDocuments(id, name string, r ownerdata.Redactor, tables ...*catalog.Kept,
+func (o *Owners) newDocuments(id, name string, r ownerdata.Redactor, step storedstate.Erasure,
 ) *ownerdata.Documents {
-	return ownerdata.NewDocuments(o.Nodes, o.Tables, id,
-		ownerdata.Inventory{Name: name, Tables: tables}, r)
+	return ownerdata.NewDocuments(o.Nodes, o.Tables, id, name, r, step.Tables())
 }
 
 func (o *Owners) documentStores() []*ownerdata.Documents {
 	flows, topics := moduleRedactor{o.Flows}, moduleRedactor{o.Topics}
 	return []*ownerdata.Documents{
-		o.newDocuments("flows", "flows", flows, catalog.KeptFlows),
-		o.newDocuments("flow runs", "flow runs", flows, catalog.KeptOpenRuns, catalog.KeptRuns),
+		o.newDocuments("flows", "flows", flows, storedstate.EraseFlows),
+		o.newDocuments("flow runs", "flow runs", flows, storedstate.EraseRuns),
 		o.newDocuments("topics", "batches of topic messages, and dead letters", topics,
-			catalog.KeptTopicMessages, catalog.KeptTopicLetters),
+			storedstate.EraseMessages),
 		// Checkpoints share this store because a node of release 0.2 would refuse a new one's id.
 		o.newDocuments("bound rows", "records of bound rows, and checkpoints", ownerdata.RedactorFunc(
 			func(user ident.UserID, k *catalog.Kept, d *catalog.Document) (bool, error) {
@@ -44,7 +44,7 @@ func (o *Owners) documentStores() []*ownerdata.Documents {
 				author, failed := bound.AuthorOf(d.Text)
 				d.Text = nil
 				return owner == user || author == user, cmp.Or(err, failed)
-			}), catalog.KeptBound, catalog.KeptCheckpoints),
+			}), storedstate.EraseBoundRows),
 		o.newJoiningStore(),
 	}
 }
@@ -121,7 +121,7 @@ func (o *Owners) newAuditStore() auditStore {
 			func(user ident.UserID, _ *catalog.Kept, d *catalog.Document) (found bool, err error) {
 				d.Text, found, err = audit.Without(d.Text, func(u ident.UserID) bool { return u == user })
 				return found, err
-			}), catalog.KeptAudit)}
+			}), storedstate.EraseAudit)}
 }
 
 // Erase goes through the log, which first writes the entries that it has in memory.
@@ -130,8 +130,7 @@ func (s auditStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, err
 }
 
 // historyStore is the creators recorded in definitions, the old versions of all documents, and each
-// shard's own state. It also claims the account and the erasure's document, which the erasure
-// changes itself in its last step.
+// shard's own state.
 type historyStore struct {
 	*ownerdata.Documents
 	owners *Owners
@@ -140,20 +139,14 @@ type historyStore struct {
 func (o *Owners) newHistoryStore() historyStore {
 	return historyStore{owners: o, Documents: o.newDocuments("definitions",
 		"old versions of system records, saved request results and journal entries",
-		ownerdata.RedactorFunc(
-			func(user ident.UserID, _ *catalog.Kept, d *catalog.Document) (found bool, err error) {
-				if user.NamedInJSON(d.Text) {
-					d.Text, found, err = cleanup.Unsign(d.Text, func(u ident.UserID) bool { return u == user })
-				}
-				return found, err
-			}), cleanup.Signed()...)}
+		ownerdata.RedactorFunc(redactCreator), storedstate.EraseCreator)}
 }
 
-func (s historyStore) List() ownerdata.Inventory {
-	in := s.Documents.List()
-	in.Prefixes = []string{"shard."}
-	in.Tables = append([]*catalog.Kept{catalog.KeptUsers, catalog.KeptErasures}, in.Tables...)
-	return in
+func redactCreator(user ident.UserID, _ *catalog.Kept, d *catalog.Document) (ok bool, err error) {
+	if user.NamedInJSON(d.Text) {
+		d.Text, ok, err = cleanup.Unsign(d.Text, func(u ident.UserID) bool { return u == user })
+	}
+	return ok, err
 }
 
 func (s historyStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
@@ -191,9 +184,7 @@ func (o *Owners) newActivityStore() activityStore {
 	}
 }
 
-func (activityStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "slow queries and sessions"}
-}
+func (activityStore) Name() string { return "slow queries and sessions" }
 
 func (s activityStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
 	return s.onAllNodes(ctx, s.erases, of)

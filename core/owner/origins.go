@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/redact"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -27,7 +28,7 @@ func (o *Owners) originStores() []ownerdata.Store {
 			erases: ownerdata.PerShard(o.Nodes, "erase origins", o.replaceOrigins),
 			counts: ownerdata.PerShard(o.Nodes, "count origins", count)},
 		o.newDocuments("labels", "records of where labels were used",
-			ownerdata.RedactorFunc(redactLabelNote), catalog.KeptLabels),
+			ownerdata.RedactorFunc(redactLabelNote), storedstate.EraseLabels),
 	}
 }
 
@@ -47,9 +48,8 @@ type originStore struct {
 	erases, counts shardCounter
 }
 
-func (originStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "changes in the history of others, whose author was replaced " +
-		"by an alias"}
+func (originStore) Name() string {
+	return "changes in the history of others, whose author was replaced by an alias"
 }
 
 func (s originStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {

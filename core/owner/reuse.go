@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
-	"github.com/kalamdb/kalamdb-go/core/cleanup"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
 	"github.com/kalamdb/kalamdb-go/core/job"
@@ -29,16 +28,10 @@ type idReuse struct {
 }
 
 func (o *Owners) newIDReuse(files fileStore, activity activityStore) *idReuse {
-	unsign := func(user ident.UserID, _ *catalog.Kept, d *catalog.Document) (found bool, err error) {
-		if user.NamedInJSON(d.Text) {
-			d.Text, found, err = cleanup.Unsign(d.Text, func(u ident.UserID) bool { return u == user })
-		}
-		return found, err
-	}
 	return &idReuse{
 		Owners: o, files: files, activity: activity,
-		creators: o.newDocuments("creators of groups", "creators of groups",
-			ownerdata.RedactorFunc(unsign), catalog.KeptGroups),
+		creators: ownerdata.NewDocuments(o.Nodes, o.Tables, "creators of groups", "creators of groups",
+			ownerdata.RedactorFunc(redactCreator), []*catalog.Kept{catalog.KeptGroups}),
 		requests: ownerdata.PerShard(o.Nodes, "forget requests", o.forgetRequests),
 		probes: ownerdata.PerShard(o.Nodes, "reuse ids",
 			func(context.Context, ident.ShardID, ownerdata.Subject) (int64, error) { return 0, nil }),
@@ -70,7 +63,7 @@ func (o *Owners) Disown(ctx context.Context, user ident.UserID, alias string) er
 	}
 	for _, s := range append(stores, o.stores.origins...) {
 		if _, err := s.Erase(ctx, of); err != nil {
-			return fault.Wrap(fault.CodeOf(err), err, "remove %s", s.List().Name)
+			return fault.Wrap(fault.CodeOf(err), err, "remove %s", s.Name())
 		}
 	}
 	_, err := ownerdata.Sum(ctx, r.requests, of, o.DB.Layout().All()...)

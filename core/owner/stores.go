@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/ownerdata"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -19,8 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// stores lists everything that holds data of owners. To add a kind of data, implement
-// ownerdata.Store and add it in newStores.
+// stores are the steps of exports and erasures. Package storedstate assigns the tables to them.
 type stores struct {
 	// owned hold the user's own data. An erasure removes it first, in this order.
 	owned []ownerdata.Store
@@ -69,46 +69,24 @@ func (s *stores) all() []ownerdata.Store {
 	return slices.Concat(s.owned, []ownerdata.Store{s.authors}, s.mentions())
 }
 
-// impersonal are the partitions that hold nothing by owner. Think twice before adding one.
-var impersonal = ownerdata.Inventory{
-	Prefixes: []string{
-		string(keyspace.Node),
-		"shared.", // rows of shared tables have no owner
-	},
-	Tables: []*catalog.Kept{
-		catalog.KeptByName("counters"), catalog.KeptSecrets, catalog.KeptNodes, catalog.KeptShards,
-		catalog.KeptPushKeys,
-		catalog.KeptSchedules, catalog.KeptCalls, catalog.KeptEmbeddingCursors,
-		catalog.KeptActions, catalog.KeptConditions, // events of storages and nodes
-		catalog.KeptCursors, catalog.KeptTopicEnds, catalog.KeptTopicGroups, // positions
-		catalog.KeptOpenGroups, // empty documents, which go with their groups
-	},
-}
-
-// Unclaimed returns the partitions that exports and erasures would miss: no store is responsible
-// for them, and they are not known to be free of owners' data. Tests expect none.
+// Unclaimed returns the partitions that exports and erasures would miss, because they hold no
+// declared kind of state. Tests expect none.
 func (o *Owners) Unclaimed(partitions ...keyspace.Name) []keyspace.Name {
 	return slices.DeleteFunc(slices.Clone(partitions), func(p keyspace.Name) bool {
-		return impersonal.Covers(p) ||
-			slices.ContainsFunc(o.stores.all(), func(s ownerdata.Store) bool { return s.List().Covers(p) })
+		return storedstate.InPartition(p) != nil
 	})
 }
 
 type shardCounter = *remote.Func[ownerdata.Subject, int64]
 
-// rowStore is the rows of user and stream tables, memberships in groups, and model budgets.
+// rowStore is the rows of user and stream tables, and the documents that are dropped with a user.
 type rowStore struct {
 	*Owners
 	counts shardCounter
 }
 
-var rowStoreTables = []*catalog.Kept{
-	catalog.KeptJoined, catalog.KeptModelBudgets, catalog.KeptLabels,
-}
-
-func (rowStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "rows, with their old versions, history and index entries",
-		Prefixes: []string{"user.", "stream."}, Tables: rowStoreTables}
+func (rowStore) Name() string {
+	return "rows, with their old versions, history and index entries"
 }
 
 func (s rowStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
@@ -134,7 +112,10 @@ func (o *Owners) countRows(_ context.Context, s ident.ShardID, of ownerdata.Subj
 			n++
 		}
 	}
-	documents, err := o.countDocuments(v, s, of.User, rowStoreTables)
+	tables := storedstate.Tables(func(k *storedstate.Kind) bool {
+		return k.Drop == storedstate.DropWithOwner && k.Owner != storedstate.Group
+	})
+	documents, err := o.countDocuments(v, s, of.User, tables)
 	return n + documents, err
 }
 
@@ -155,9 +136,7 @@ type segmentStore struct {
 	counts shardCounter
 }
 
-func (segmentStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "segments with the user's cold rows"}
-}
+func (segmentStore) Name() string { return "segments with the user's cold rows" }
 
 // Erase sweeps the segments that no row points to any more.
 func (s segmentStore) Erase(ctx context.Context, of ownerdata.Subject) (n int64, err error) {
@@ -204,11 +183,7 @@ type fileStore struct {
 	counts shardCounter
 }
 
-var fileTables = []*catalog.Kept{catalog.KeptContents, catalog.KeptUploads}
-
-func (fileStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "contents of files", Tables: fileTables}
-}
+func (fileStore) Name() string { return "contents of files" }
 
 func (s fileStore) Erase(ctx context.Context, of ownerdata.Subject) (int64, error) {
 	erased, err := s.Files.Erase(ctx, of.User, "")
@@ -224,7 +199,7 @@ func (o *Owners) countFiles(_ context.Context, s ident.ShardID, of ownerdata.Sub
 ) {
 	v := o.DB.View()
 	defer v.Release()
-	return o.countDocuments(v, s, of.User, fileTables)
+	return o.countDocuments(v, s, of.User, storedstate.EraseFiles.Tables())
 }
 
 // countDocuments returns the number of documents that are stored under an owner in some tables.
@@ -248,9 +223,7 @@ type exportStore struct {
 	o *Owners
 }
 
-func (exportStore) List() ownerdata.Inventory {
-	return ownerdata.Inventory{Name: "exports", Tables: []*catalog.Kept{catalog.KeptExports}}
-}
+func (exportStore) Name() string { return "exports" }
 
 func (s exportStore) of(user ident.UserID) ([]catalog.Document, error) {
 	v := s.o.DB.View()

@@ -6,6 +6,8 @@ package storedstate
 import (
 	"regexp"
 
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
@@ -16,7 +18,7 @@ type Kind struct {
 	// Names matches the names of the documents or partitions.
 	Names   *regexp.Regexp
 	Owner   Owner
-	Since   Release
+	Since   upgrade.Release // the first release that stored it
 	Backup  Backup
 	Restore Restore
 	Export  Export
@@ -50,15 +52,13 @@ const (
 // InKey reports whether the owner is part of the stored key.
 func (o Owner) InKey() bool { return o == User || o == Group || o == UserOrGroup }
 
-// Release is the first release that stored a kind.
-type Release int
-
-// The releases.
+// The earlier releases, by their barriers. A new kind has the present release's constant from
+// package upgrade, and is not restored until that release is active.
 const (
-	Since01 Release = iota + 1
-	Since02
-	Since03
-	Since04
+	Since01 = upgrade.Release(1)
+	Since02 = upgrade.Release(command.Forgets)
+	Since03 = upgrade.Release(command.Release03)
+	Since04 = upgrade.Release(command.Release04)
 )
 
 // Backup is the narrowest backup that has a kind. The wider ones have it too.

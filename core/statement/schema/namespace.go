@@ -2,6 +2,7 @@ package schema
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -124,9 +126,17 @@ func (s *steps) dropNamespace(ctx context.Context, c *statement.Call, n *ast.Dro
 func (s *steps) followers(of ident.NamespaceID) (drops []writeset.Write, err error) {
 	v := s.DB.View()
 	defer v.Release()
-	for _, k := range []*catalog.Kept{catalog.KeptFlows, catalog.KeptTopics, catalog.KeptProcedures} {
+	dropped := func(k *storedstate.Kind) bool {
+		return k != nil && k.Drop == storedstate.DropWithNamespace
+	}
+	for _, k := range storedstate.Tables(dropped) {
 		all, err := k.Documents(s.DB, v, func(d *catalog.Document) (bool, error) {
-			return strings.HasPrefix(d.Name, string(of)+"."), nil
+			kind := storedstate.OfDocument(k.Table().ID, "", d.Name)
+			if !dropped(kind) {
+				return false, nil
+			}
+			in, err := kind.NamespaceOf(d.Name, func(doc any) error { return json.Unmarshal(d.Text, doc) })
+			return in == of, err
 		})
 		if err != nil {
 			return nil, err
@@ -135,6 +145,5 @@ func (s *steps) followers(of ident.NamespaceID) (drops []writeset.Write, err err
 			drops = append(drops, k.Delete(d.Name, d.Seq))
 		}
 	}
-	webhooks, err := s.webhookDrops(of)
-	return append(drops, webhooks...), err
+	return drops, nil
 }

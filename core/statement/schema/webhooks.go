@@ -2,24 +2,10 @@ package schema
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
 	"github.com/kalamdb/kalamdb-go/internal/storedsql/dependant"
-	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
-
-// webhookDrops returns the writes that drop the webhooks whose procedures are in a namespace.
-func (s *steps) webhookDrops(of ident.NamespaceID) (drops []writeset.Write, err error) {
-	all, err := webhook.All(s.DB)
-	for _, d := range all {
-		if d.Namespace == of {
-			drops = append(drops, catalog.KeptWebhooks.Delete(d.Name, d.Seq))
-		}
-	}
-	return drops, err
-}
 
 // bindWebhooks returns a part for each webhook, with the first error of its procedure in bound.
 func (s *Schema) bindWebhooks(bound []dependant.Part) (parts []dependant.Part, err error) {

@@ -116,13 +116,7 @@ type Request struct {
 
 func (r *Request) command() *command.Request { return &command.Request{ID: r.ID, Hash: r.Hash} }
 
-// UserTables are the stored system tables whose documents name users; see Mentions.
-func UserTables() []*catalog.Kept {
-	return []*catalog.Kept{catalog.KeptInvites, catalog.KeptReceivedInvites, catalog.KeptBlocks,
-		catalog.KeptDirectGroups}
-}
-
-// Mentions reports whether a document of UserTables is about a user for whom gone returns true.
+// Mentions reports whether a document is about a user for whom gone returns true.
 // Such a document has no meaning without the user, so an erasure deletes it.
 func Mentions(doc json.RawMessage, gone func(ident.UserID) bool) (bool, error) {
 	var names struct{ By, User, Peer ident.UserID }

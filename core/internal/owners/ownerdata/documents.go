@@ -37,17 +37,19 @@ func (f RedactorFunc) Redactor(_ context.Context, _ ident.ShardID, user ident.Us
 // Documents is the Store for documents in stored system tables.
 type Documents struct {
 	NotExported
-	inventory      Inventory
+	name           string
+	covered        []*catalog.Kept
 	tables         *system.Tables
 	redactor       Redactor
 	erases, counts *remote.Func[Subject, int64]
 }
 
-// NewDocuments returns the Store for the tables of an inventory. Nodes call each other by id, which
+// NewDocuments returns the Store for the covered tables. Nodes call each other by id, which
 // must not change between releases.
-func NewDocuments(n *remote.Nodes, t *system.Tables, id string, in Inventory, r Redactor,
+func NewDocuments(n *remote.Nodes, t *system.Tables, id, name string, r Redactor,
+	covered []*catalog.Kept,
 ) *Documents {
-	d := &Documents{inventory: in, tables: t, redactor: r}
+	d := &Documents{name: name, covered: covered, tables: t, redactor: r}
 	d.erases = PerShard(n, "erase from "+id, d.EraseShard)
 	d.counts = PerShard(n, "count in "+id, d.countShard)
 	return d
@@ -79,8 +81,8 @@ func Sum(ctx context.Context, f *remote.Func[Subject, int64], s Subject, shards 
 	return sum, err
 }
 
-// List implements Store.
-func (d *Documents) List() Inventory { return d.inventory }
+// Name implements Store.
+func (d *Documents) Name() string { return d.name }
 
 // Erase implements Store.
 func (d *Documents) Erase(ctx context.Context, s Subject) (int64, error) {
@@ -102,7 +104,7 @@ const (
 func (d *Documents) EraseShard(ctx context.Context, shard ident.ShardID, s Subject) (
 	erased int64, err error,
 ) {
-	for _, k := range d.inventory.Tables {
+	for _, k := range d.covered {
 		err := system.Retry(ctx, func() error {
 			var batch []writeset.Write
 			size := 0
@@ -139,7 +141,7 @@ func (d *Documents) EraseShard(ctx context.Context, shard ident.ShardID, s Subje
 func (d *Documents) countShard(ctx context.Context, shard ident.ShardID, s Subject) (
 	n int64, err error,
 ) {
-	for _, k := range d.inventory.Tables {
+	for _, k := range d.covered {
 		err := d.eachChange(ctx, shard, k, s, func(w writeset.Write) error {
 			if w.Expect < s.Before {
 				n++

@@ -1,6 +1,6 @@
 // Package ownerdata defines the interface of everything that stores data by owner, that is by user
-// or group. Exports, imports and erasures go through a list of Stores, and a test checks that the
-// list covers every partition, so a new kind of data can't be left out by accident.
+// or group. Exports, imports and erasures go through a list of Stores. Package storedstate assigns
+// each kind of stored state to one of them.
 //
 // The package does not decide who may run these operations, or in which order the stores are
 // called; core/owner does. It starts no goroutine.
@@ -9,13 +9,10 @@ package ownerdata
 import (
 	"context"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -25,8 +22,8 @@ import (
 // Store is one kind of data that belongs to owners or mentions them. Count and Erase cover the
 // whole cluster. Export and Import run on the leader of the owner's shard.
 type Store interface {
-	// List returns the partitions that the store is responsible for.
-	List() Inventory
+	// Name describes the store's items, for receipts: "contents of files".
+	Name() string
 	// Export adds the owner's data to an archive.
 	Export(ctx context.Context, to *Export) error
 	// Import returns the steps that load the store's part of an archive. It writes nothing.
@@ -36,24 +33,6 @@ type Store interface {
 	Erase(ctx context.Context, s Subject) (int64, error)
 	// Count returns the number of items that Erase has yet to remove.
 	Count(ctx context.Context, s Subject) (int64, error)
-}
-
-// Inventory describes a Store.
-type Inventory struct {
-	Name     string          // of its items, for receipts: "contents of files"
-	Prefixes []string        // of partition names: "user."
-	Tables   []*catalog.Kept // stored system tables, in all shards
-}
-
-// Covers reports whether a partition is part of the inventory.
-func (in Inventory) Covers(partition keyspace.Name) bool {
-	name := string(partition)
-	return slices.ContainsFunc(in.Prefixes, func(p string) bool {
-		return strings.HasPrefix(name, p)
-	}) || slices.ContainsFunc(in.Tables, func(k *catalog.Kept) bool {
-		table := string(k.Table().Partition(ident.SystemShard))
-		return name == table || strings.HasPrefix(name, table+".")
-	})
 }
 
 // Subject is the user to erase.

@@ -1,0 +1,150 @@
+package backup
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
+
+// hasKind reports whether a backup of the scope has a kind of state.
+func (s Scope) hasKind(k *storedstate.Kind) bool {
+	switch {
+	case s.Owner != "":
+		return k.Backup >= storedstate.OwnerBackup
+	case s.Namespace != "":
+		return k.Backup >= storedstate.NamespaceBackup
+	}
+	return k.Backup >= storedstate.DatabaseBackup
+}
+
+// backsUp is hasKind for one backup, which may lack the runs of flows.
+func (a *About) backsUp(k *storedstate.Kind) bool {
+	return a.hasKind(k) && (a.FlowRuns || k.Owner != storedstate.EventOwner)
+}
+
+// copies reports whether a restore of the scope copies the documents of a kind.
+func (s Scope) copies(k *storedstate.Kind) bool {
+	return k.Restore == storedstate.Copied ||
+		k.Restore == storedstate.CopiedWithDatabase && s == Scope{}
+}
+
+// excludes reports whether an owner's keys are outside the scope.
+func (s Scope) excludes(owner ident.UserID) bool {
+	return s.Owner != "" && owner != "" && owner != s.Owner
+}
+
+// undeclaredNote returns a warning for the message of a backup's job if the store has state that
+// this release does not know. An error would leave a server without backups after a rollback.
+func (b *Backups) undeclaredNote() string {
+	switch names, err := storedstate.Undeclared(b.DB); {
+	case err != nil:
+		return "; warning: failed to check for data of an unknown kind: " + err.Error()
+	case len(names) > 0:
+		return "; warning: these partitions have data of an unknown kind, which can't be restored, so " +
+			"back up with the release that wrote it: " + listNames(names)
+	}
+	return ""
+}
+
+// filter reports whether a version of a row belongs in the backup. It may replace the payload of
+// a document by the part that belongs there.
+func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.Record) (
+	bool, error,
+) {
+	if def.Kind != ddl.SystemTable {
+		return true, nil
+	}
+	name := nameOf(string(pk))
+	k := storedstate.OfDocument(def.ID, owner, name)
+	switch {
+	case k == nil: // see undeclaredNote
+		return t.Scope == Scope{}, nil
+	case !t.backsUp(k) || t.excludes(owner):
+		return false, nil
+	case k.Owner == storedstate.EventOwner:
+		return t.includesRun(k.Table, name, rec), nil
+	case k.Sealed != storedstate.NoSecrets && k.Restore == storedstate.NotRestored:
+		return true, removeFields(k.Table, name, rec, func(f string) bool { return f == k.Sealed })
+	case t.Namespace == "" || k.Owner == storedstate.Server || k.Owner.InKey():
+		return true, nil
+	case k.Owner == storedstate.Topic:
+		id, _, _, _ := topics.PlaceOf(name)
+		own, err := t.topicIDs()
+		return own[id], err
+	case k.Table == catalog.KeptTables && t.sharedParents()[name]: // for restoring.isOneWay
+		return true, removeFields(k.Table, name, rec, func(f string) bool {
+			return !slices.Contains([]string{"id", "namespace", "name", "kind", "state"}, f)
+		})
+	}
+	namespace, err := k.NamespaceOf(name, func(doc any) error { return k.Table.Decode(*rec, doc) })
+	return namespace == t.Namespace, err
+}
+
+func removeFields(k *catalog.Kept, name string, rec *row.Record, remove func(string) bool) error {
+	var doc map[string]json.RawMessage
+	if err := k.Decode(*rec, &doc); err != nil {
+		return err
+	}
+	maps.DeleteFunc(doc, func(field string, _ json.RawMessage) bool { return remove(field) })
+	w, err := k.Put(name, doc, 0)
+	rec.Payload = w.Payload
+	return err
+}
+
+// findSharedParents returns the names of the SHARED tables in other namespaces that the foreign
+// keys of the scope refer to.
+func (t *taking) findSharedParents() map[string]bool {
+	parents, shared := make(map[string]bool), make(map[string]bool)
+	for _, def := range t.defs {
+		for i := range def.ForeignKeys {
+			if t.has(def) {
+				parents[catalog.TableKey(def.ParentOf(&def.ForeignKeys[i]))] = true
+			}
+		}
+	}
+	for _, def := range t.defs {
+		if name := catalog.TableKey(def.Namespace, def.Name); parents[name] {
+			shared[name] = def.Kind == ddl.SharedTable && !t.has(def)
+		}
+	}
+	return shared
+}
+
+// findTopicIDs returns the numbers of the namespace's topics. It includes those that are only in
+// the history, because a restore can stop before a topic was dropped.
+func (t *taking) findTopicIDs() (map[int]bool, error) {
+	ids := make(map[int]bool)
+	p, _ := t.view.Partition(catalog.KeptTopics.Table().Partition(ident.SystemShard))
+	for _, space := range []func() (lo, hi []byte){row.RowSpace, row.VersionSpace} {
+		lo, hi := space()
+		it := t.view.Scan(p, store.Range{Lo: lo, Hi: hi})
+		for it.Next() {
+			var topic struct {
+				ID   int
+				Name string
+			}
+			rec, err := row.ParseRecord(it.Value())
+			if err == nil {
+				err = catalog.KeptTopics.Decode(rec, &topic)
+			}
+			if err != nil {
+				return nil, errors.Join(err, it.Close())
+			}
+			ids[topic.ID] = strings.HasPrefix(topic.Name, string(t.Namespace)+".")
+		}
+		if err := it.Close(); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
