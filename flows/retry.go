@@ -73,7 +73,7 @@ func (s *Service) requeue(r *run, f *Flow, current bool) (refused error) {
 	case r.of == nil:
 		return fmt.Errorf("%w; add CURRENT VERSION", errForgotten)
 	}
-	r.State, r.Attempts, r.Error, r.Ended = Queued, 0, "", time.Time{}
+	r.State, r.Attempts, r.Error, r.ErrorMarks, r.Ended = Queued, 0, "", "", time.Time{}
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/privacy/phrase"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -363,14 +364,17 @@ func (s *runSet) redactRun(doc jsonObject, r *storedRun) {
 		}
 	}
 	if text, ok := doc["error"].(string); ok {
-		doc["error"] = redactText(text, alias, held)
+		marks, _ := doc["error_marks"].(string)
+		if doc["error"] = redactText(text, detail.Marks(marks), alias, held); doc["error"] != text {
+			delete(doc, "error_marks")
+		}
 	}
 	for _, step := range doc.objects("steps") {
 		input, _ := step["input"].([]any)
 		kinds, _ := step["kinds"].([]any)
 		for i := range input {
 			if text, ok := input[i].(string); ok && (i >= len(kinds) || kinds[i] != "other") {
-				input[i] = redactText(text, alias, held)
+				input[i] = redactText(text, "", alias, held)
 			}
 		}
 	}
@@ -381,7 +385,9 @@ const textKind = int(value.Text)
 
 // redactText returns the alias of a text that is an erased id. It removes a text that has one as a
 // word that is held, or where the server's messages name a user.
-func redactText(text string, alias func(string) string, held map[string]bool) string {
+func redactText(
+	text string, marks detail.Marks, alias func(string) string, held map[string]bool,
+) string {
 	if name := alias(text); name != text {
 		return name
 	}
@@ -389,7 +395,7 @@ func redactText(text string, alias func(string) string, held map[string]bool) st
 		return strings.ContainsRune(" \t\n\"'`,;()[]{}=", c)
 	}) {
 		for _, id := range []string{word, strings.TrimRight(word, ".:!?")} {
-			if alias(id) != id && (held[id] || phrase.Replace(text, ident.UserID(id), "") != text) {
+			if alias(id) != id && (held[id] || marks.Names(text, ident.UserID(id))) {
 				return phrase.Removed
 			}
 		}

@@ -77,18 +77,3 @@ func namesOther(before string) bool {
 
 // Removed replaces a whole text that may contain the id of an erased user.
 const Removed = "(removed by an erasure)"
-
-// Replace returns a text with alias in each place that Find returns.
-func Replace(text string, user ident.UserID, alias string) string {
-	var b strings.Builder
-	ends := Find(text, user)
-	for i := 0; i < len(text); i++ {
-		if end, ok := ends[i]; ok {
-			b.WriteString(alias)
-			i = end - 1
-		} else {
-			b.WriteByte(text[i])
-		}
-	}
-	return b.String()
-}

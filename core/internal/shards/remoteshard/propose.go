@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -80,7 +81,7 @@ type outcome struct {
 }
 
 func outcomeOf(o apply.Outcome) outcome {
-	return outcome{wire.ErrorOf(o.Err), o.Stale, o.Reread, o.Locked, o.Repeat, o.Refused, o.Seq,
+	return outcome{detail.Encode(o.Err), o.Stale, o.Reread, o.Locked, o.Repeat, o.Refused, o.Seq,
 		o.Result, o.Violated}
 }
 
@@ -88,7 +89,7 @@ func (o outcome) applied() apply.Outcome {
 	out := apply.Outcome{Stale: o.Stale, Reread: o.Reread, Locked: o.Locked, Repeat: o.Repeat,
 		Refused: o.Refused, Seq: o.Seq, Result: o.Result, Violated: o.Violated}
 	if o.Error != nil {
-		out.Err = o.Error.Fault()
+		out.Err = detail.Decode(o.Error)
 	}
 	return out
 }

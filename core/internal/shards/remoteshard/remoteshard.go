@@ -21,11 +21,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -146,7 +146,7 @@ func handle[A, R any](
 		case replica.IsElsewhere(err):
 			return sendResponse(response[R]{NotHere: true}, nil)
 		}
-		return send(&remote.Step{Error: wire.ErrorOf(err)})
+		return send(&remote.Step{Error: detail.Encode(err)})
 	}
 }
 
@@ -168,7 +168,7 @@ func call[R any](ctx context.Context, w remote.Wire, to cluster.Node, c remote.C
 	err = w.Call(ctx, to, &c, func(step *remote.Step) error {
 		var r response[R]
 		if step.Error != nil {
-			failure = step.Error.Fault()
+			failure = detail.Decode(step.Error)
 		} else if err := json.Unmarshal(step.Value, &r); err != nil {
 			return err
 		} else if r.NotHere {

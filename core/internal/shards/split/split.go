@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -149,7 +150,7 @@ func (s *Splitter) run(ctx context.Context, w *job.Work) error {
 			return err
 		}
 		failures++
-		w.Say("%d user shards so far; trying again after: %s", count, fault.From(err).Message)
+		w.Say("%d user shards so far; trying again after: %s", count, detail.MessageOf(err))
 		s.Logger.Warn("failed to split a shard; will retry", "shards", count, "error", err)
 		if s.cleanUp(ctx) != nil { // so that jobs need not wait; the next round reports the error
 			failures++

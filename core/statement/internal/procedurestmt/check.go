@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/statement"
+	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -86,7 +86,7 @@ func checkSteps(ctx context.Context, checker nameChecker, env *result.Env, all [
 			return nil, ctx.Err()
 		case err == nil:
 			returned[step.Name] = step.ColumnNames(labels)
-		case e.Code == fault.InvalidSQL && strings.HasPrefix(e.Message, "syntax error"):
+		case detail.ReasonOf(err) == detail.Syntax:
 			return nil, fault.New(e.Code, "step %s: %s", step.Name, e.Message).At(0, position)
 		case isAboutText(e):
 			warnings = append(warnings, fmt.Sprintf("step %s would fail now: %s", step.Name, e.Message))
