@@ -2,6 +2,8 @@ package lint
 
 import (
 	"go/ast"
+	"go/types"
+	"regexp"
 	"strings"
 )
 
@@ -92,6 +94,34 @@ func noPrint(f *File) []Finding {
 		}
 		if id, ok := call.Fun.(*ast.Ident); ok && (id.Name == "println" || id.Name == "print") {
 			found = append(found, f.at(f.Line(id.Pos()), "built-in "+id.Name+"; log instead"))
+		}
+		return true
+	})
+	return found
+}
+
+// errorTextSearch matches a call that searches the message of an error. By convention, a
+// *fault.Error is named e or f.
+var errorTextSearch = regexp.MustCompile(
+	`^(strings\.(Contains|Has|Index|EqualFold)|\w+\.(Match|Find)String)\w*` +
+		`\(([\w.]+\.Error\(\)|([ef]|fault\.From\([\w.]+\))\.Message)`)
+
+// errorTextReaders are the folders that may search such messages, each with the errors' source.
+var errorTextReaders = map[string]string{
+	"internal/detail":      "release 0.4",
+	"internal/records/wal": "Pebble",
+	"sql/internal/syntax":  "Vitess",
+	"store/pebblekv":       "Pebble",
+}
+
+func errorText(f *File) (found []Finding) {
+	if forTests(f) || errorTextReaders[f.Dir()] != "" {
+		return nil
+	}
+	ast.Inspect(f.Syntax, func(n ast.Node) bool {
+		if call, ok := n.(*ast.CallExpr); ok && errorTextSearch.MatchString(types.ExprString(call)) {
+			found = append(found, f.at(f.Line(call.Pos()),
+				"a search in the text of an error; use its code, errors.Is or a detail.Reason"))
 		}
 		return true
 	})

@@ -25,6 +25,7 @@ func Rules() []Rule {
 		{"file-length", "a file holds one idea", perFile(fileLength)},
 		{"line-length", "a line fits beside another on a screen", perFile(lineLength)},
 		{"goroutine-wait", "who starts a goroutine waits for it", perFile(goroutineWait)},
+		{"error-text", "a message can be reworded without changing behavior", perFile(errorText)},
 		{"code-literals", "a fault code is written once", perFile(codeLiterals)},
 		{"column-literals", "a system column's name is written once", perFile(columnLiterals)},
 	}

@@ -54,6 +54,8 @@ func TestRules_seeWhatBreaksThem(t *testing.T) {
 		{"line-length", "core/a/a.go", "// " + long + " y", "var _ = []string{\n\t\"" + long + "\",\n}"},
 		{"goroutine-wait", "core/a/a.go",
 			"func f() { go f() }", "import \"sync\"\nfunc f() { var w sync.WaitGroup; w.Go(f); w.Wait() }"},
+		{"error-text", "core/a/a.go", `var x = strings.Contains(err.Error(), "a")`, `var x = strings.Contains(s, "a")`},
+		{"error-text", "core/a/a.go", `var x = strings.HasPrefix(e.Message, "a")`, `var x = e.Message`},
 		{"code-literals", "core/a/a.go", `var x = "TABLE_NOT_FOUND"`, `var x = "TABLE_NOT"`},
 		{"column-literals", "core/a/a.go", `var x = "_seq"`, `var x = "seq"`},
 	}
