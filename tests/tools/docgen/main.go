@@ -43,6 +43,13 @@ func run(check bool) error {
 	for _, p := range reference {
 		all["docs/reference/"+p.file] = []block{{wholeFile, string(p.text())}}
 	}
+	for module := range subjects {
+		tables, err := packageTables(root, module)
+		if err != nil {
+			return err
+		}
+		all[module+"/README.md"] = []block{{"packages", tables}}
+	}
 	return update(root, all, !check)
 }
 
