@@ -28,8 +28,8 @@ func (s *Service) checkLogin(ctx context.Context, name, password string) (*ddl.U
 		return nil, err
 	}
 	var candidates []ident.UserID
-	if s.opts.FormerHolders != nil && account != id {
-		if candidates, err = s.opts.FormerHolders(ctx, name); err != nil {
+	if history, ok := s.accounts.(addressHistory); ok && account != id {
+		if candidates, err = history.FormerHolders(ctx, name); err != nil {
 			return nil, err
 		}
 	}
@@ -51,4 +51,10 @@ func (s *Service) checkLogin(ctx context.Context, name, password string) (*ddl.U
 		refusal = cmp.Or(refusal, err)
 	}
 	return nil, refusal
+}
+
+// addressHistory is an optional method of Accounts. It returns the accounts that have lost an
+// address but still log in with it.
+type addressHistory interface {
+	FormerHolders(ctx context.Context, email string) ([]ident.UserID, error)
 }

@@ -69,9 +69,6 @@ type Options struct {
 	// spellings of the name share.
 	ResolveLogin func(ctx context.Context, name ident.UserID) (
 		account ident.UserID, canonical string, err error)
-	// FormerHolders, which may be nil, returns the accounts that have lost an address but still log
-	// in with it.
-	FormerHolders func(ctx context.Context, email string) ([]ident.UserID, error)
 }
 
 func (o Options) withDefaults() Options {

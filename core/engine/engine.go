@@ -27,6 +27,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/core/backend"
@@ -34,6 +35,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/figures"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/recovery"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
@@ -76,6 +78,29 @@ type Label = figures.Label
 // Spread is a histogram of durations, such as those of commits.
 type Spread = figures.Spread
 
+// Engine is an open database. Create one with [Open]. It is safe for concurrent use.
+type Engine struct {
+	opts   Options
+	wiring wiring.Services
+
+	// Each subject declares and opens its services in its own file.
+	storeServices
+	clusterServices
+	accountServices
+	groupServices
+	fileServices
+	ownerServices
+	limitServices
+	integrationServices
+	requestServices
+	flowServices
+	monitoringServices
+	backgroundServices
+
+	once sync.Once
+	err  error // of Close
+}
+
 // Open opens the database in dir, creating it if dir is missing or empty. For Memory
 // and Redis, dir must be "". Open returns when the engine is ready to run statements.
 // If the directory is incompatible with the options, Open returns a *fault.Error and
@@ -97,7 +122,8 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{opts: opts, db: s.DB, disk: s.Disk, room: s.Room, flowsOpen: make(chan struct{})}
+	e := &Engine{opts: opts}
+	e.db, e.disk, e.room, e.flowsOpen = s.DB, s.Disk, s.Room, make(chan struct{})
 	e.memory = memory.NewBudget(opts.MemoryLimits)
 	e.issuers = issuers
 	if err := e.start(); err != nil {
@@ -106,7 +132,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return e, nil
 }
 
-// start makes the parts and hands them to each other: those below first.
+// start opens the services, each after those that it uses.
 func (e *Engine) start() error {
 	ctx := context.Background()
 	if c := e.opts.Cluster; c != nil {
@@ -116,8 +142,9 @@ func (e *Engine) start() error {
 	}
 	for _, open := range []func(context.Context) error{
 		e.openSelf, e.openLog, e.openTables, e.openAuth, e.openNodes, e.openStorages, e.openCold,
-		e.openWebhooks, e.openModels,
-		e.openRemoteShards, e.openSplits, e.openJobs, e.openSignup, e.openStatements, e.begin,
+		e.openRemoteShards, e.openSplits, e.openGroups, e.openSignup, e.openFlushes, e.openOwnerJobs,
+		e.openJobs, e.openLimits, e.openWebhooks, e.openModels, e.openPush,
+		e.openStatements, e.openFiles, e.openOwners, e.openMetrics, e.begin,
 	} {
 		if err := open(ctx); err != nil {
 			return err
@@ -126,7 +153,7 @@ func (e *Engine) start() error {
 	return nil
 }
 
-// begin begins what runs beside the statements.
+// begin recovers interrupted work, and starts the jobs, flows, loops and periodic tasks.
 func (e *Engine) begin(starting context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	e.stop = stop
@@ -148,7 +175,7 @@ func (e *Engine) begin(starting context.Context) error {
 		}
 		e.jobs.Begin()
 	}
-	serve = append(serve, e.signup.Serve, e.followSplits)
+	serve = append(serve, e.loops...)
 	if e.disk != nil {
 		o := e.opts.backend()
 		serve = append(serve, func(ctx context.Context) { o.Watch(ctx, e.disk, e.InCluster()) })
@@ -163,11 +190,7 @@ func (e *Engine) begin(starting context.Context) error {
 	if err := e.upkeep.Follow(); err != nil {
 		return err
 	}
-	e.schedule.Add(e.newFiller().Entry())
-	e.schedule.Add(slices.Concat(
-		e.maintenance.Entries(), e.files.Entries(), e.owners.Entries(), e.backups.Entries(),
-		e.actions.Entries(), e.settler.Schedule(), e.signup.Entries(), e.abandonedRowsEntries())...)
-	e.schedule.Add(e.splitter.Entry(), e.guests.Entry(), e.models.SweepEntry())
+	e.schedule.Add(e.tasks...)
 	return nil
 }
 
@@ -201,24 +224,11 @@ func (e *Engine) Close() error {
 		e.wg.Wait()
 		if e.hub != nil {
 			e.hub.Close()
-		}
-		if e.groupWatch != nil {
 			e.groupWatch.Close()
-		}
-		if e.members != nil {
 			e.members.Close()
 		}
-		if e.route != nil {
-			e.route.Close()
-		}
-		if e.models != nil {
-			e.models.Close()
-		}
-		if shards := e.remote.Load(); shards != nil {
-			shards.Close()
-		}
-		if e.nodes != nil {
-			e.nodes.Close()
+		for _, closeService := range slices.Backward(e.closers) {
+			closeService()
 		}
 		if _, err := e.StopJobs(ended); err != nil {
 			e.err = err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/live"
 )
 
 // revocationWait limits how long one slow node can delay a logout or a change of an account.
@@ -51,5 +52,38 @@ func (e *Engine) openRevocations() func(context.Context, ident.UserID) {
 	return func(ctx context.Context, u ident.UserID) {
 		e.endLogins(u, true)
 		askOthers(ctx, request{u})
+	}
+}
+
+// OnRevoked registers a function that is called when some or all of a user's
+// credentials are revoked: the account was dropped, its role or password changed, or
+// the user logged out. The user's live queries end, unless other logins remain valid. f
+// must not block. Use Auth().Current to check whether an identity is still valid. If several
+// functions are registered, all are called, in that order.
+func (e *Engine) OnRevoked(f func(ident.UserID)) {
+	for {
+		var callbacks []func(ident.UserID)
+		old := e.revoked.Load()
+		if old != nil {
+			callbacks = append(callbacks, *old...)
+		}
+		if callbacks = append(callbacks, f); e.revoked.CompareAndSwap(old, &callbacks) {
+			return
+		}
+	}
+}
+
+// endLogins ends what goes on with logins that are void, all of a user or some. Who connected
+// with some is known to whoever has the connections.
+func (e *Engine) endLogins(u ident.UserID, all bool) {
+	if callbacks := e.revoked.Load(); callbacks != nil {
+		for _, f := range *callbacks {
+			f(u)
+		}
+	}
+	if all {
+		e.hub.EndUser(u, live.Revoked, func(other ident.UserID) bool {
+			return e.auth.MayActFor(other, u)
+		})
 	}
 }

@@ -23,6 +23,9 @@ func (e *Engine) openSplits(context.Context) error {
 		o.Placement = e.self.Book
 	}
 	e.splitter = split.New(o)
+	e.addJobKinds(e.splitter.Kind())
+	e.addTasks(e.splitter.Entry())
+	e.loops = append(e.loops, e.followSplits)
 	return nil
 }
 

@@ -2,13 +2,11 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
 )
 
@@ -22,28 +20,22 @@ func newVisitorRate(o *Options) *ratelimit.Buckets {
 	return ratelimit.New(cmp.Or(max(o.VisitorRate, 0), defaultVisitorRate), time.Minute, o.Now)
 }
 
-// executeForVisitor is Execute for a caller without an account. All of those have one identity, so
-// the limit on requests and the scope of a request id go by the client's address instead.
-func (e *Engine) executeForVisitor(ctx context.Context, id Identity, req Request, sink Sink) error {
-	network := ratelimit.NetworkOf(req.Remote)
-	err := e.visitorRate.Take(network, "calls from your address (limits.visitor_rate)")
-	if err != nil {
-		e.exec.Refuse(fault.RateLimitExceeded)
-		return err
-	}
+// adaptForVisitor prepares the request of a caller without an account, and returns its sink. All
+// visitors have one identity, so a request id is scoped by the client's address instead.
+func adaptForVisitor(req *Request, sink Sink) Sink {
 	var warnings []string
 	if n := len(req.RequestID); n >= minVisitorRequestID {
-		req.RequestID = visitorRequestID(network, &req)
+		req.RequestID = visitorRequestID(ratelimit.NetworkOf(req.Remote), req)
 	} else if n > 0 {
 		req.RequestID, warnings = "", []string{fmt.Sprintf("the request id was ignored, so a repeated "+
 			"call would run again; a visitor's must be random and have at least %d characters",
 			minVisitorRequestID)}
 	}
 	req.Retry = false // which would store the error of any call, even one that is not granted
-	return e.route.Run(ctx, id, req, func(res *Result) error {
+	return func(res *Result) error {
 		res.AsUser, res.Warnings = "", append(res.Warnings, warnings...)
 		return sink(res)
-	})
+	}
 }
 
 // visitorRequestID returns an id that only the same call from the same network has, so that nobody

@@ -31,6 +31,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/request/procedure"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/transaction"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/constraints"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/reading"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -85,8 +86,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
-	// OnSignIn is the setting auth.on_sign_in.
-	OnSignIn string
+	// Wiring has the services of newer features. Only package engine can set it.
+	Wiring wiring.Services
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
 	// PlanAll makes every write look up its keys instead of assuming them; for comparing.

@@ -37,7 +37,8 @@ func (c *invocation) addJointWrites(ctx context.Context) error {
 
 // checkNotSignInProcedure keeps users from calling auth.on_sign_in with somebody else's ids.
 func (r *run) checkNotSignInProcedure(p *procedure.Procedure) error {
-	if !strings.EqualFold(p.FullName(), r.x.OnSignIn) || r.id.Role != ident.RoleUser && r.id.As == "" {
+	if !strings.EqualFold(p.FullName(), r.x.Wiring.Accounts.OnSignIn) ||
+		r.id.Role != ident.RoleUser && r.id.As == "" {
 		return nil
 	}
 	return fault.New(fault.PermissionDenied, "procedure %s is auth.on_sign_in, which users can't "+

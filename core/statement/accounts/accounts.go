@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/core/storage"
@@ -54,8 +55,8 @@ type Parts struct {
 	Upgraded, UpgradedTo03, UpgradedTo04 func() bool
 	// Quotas charge groups to their creator only while that is an active account with the role user.
 	Quotas quota.Ledgers
-	// Addresses returns the service that indexes email addresses; nil refuses VERIFIED.
-	Addresses func() *signup.Service
+	// Wiring has the services of newer features. Only package engine can set it.
+	Wiring wiring.Services
 }
 
 // Statements returns the statements about accounts. Everybody may change their own password.
@@ -291,10 +292,10 @@ func (a *accounts) putWithAddress(
 	switch {
 	case !verified:
 		return "", a.put(ctx, u, seq)
-	case a.Addresses == nil:
+	case a.Wiring.Accounts.Signup == nil:
 		return "", fault.New(fault.Unsupported, "this database does not support VERIFIED; omit it")
 	}
-	released, err := signup.Vouch(ctx, a.Addresses(), c.ID.Caller, u,
+	released, err := signup.Vouch(ctx, a.Wiring.Accounts.Signup, c.ID.Caller, u,
 		func(also ...writeset.Write) error { return a.put(ctx, u, seq, also...) })
 	for _, other := range released {
 		note += fmt.Sprintf("; user %s had not proven the same address, and has lost it", other)

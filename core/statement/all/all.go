@@ -19,7 +19,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/indexing"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/groupwatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/joining"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
@@ -29,6 +28,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rowcheck"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/listing"
@@ -124,8 +124,8 @@ type Parts struct {
 	ResendFiles func(context.Context, ident.UserID, []string) error
 	// Deny lists the statements that the role user may not run; nil for none.
 	Deny access.DenyList
-	// OnSignIn is the setting auth.on_sign_in.
-	OnSignIn string
+	// Wiring has the services of newer features. Only package engine can set it.
+	Wiring wiring.Services
 	// MySQLExact is the setting mysql.exact.
 	MySQLExact bool
 	// Owners takes owners as a whole; it is there once statements are run.
@@ -143,8 +143,6 @@ type Parts struct {
 	Board  *activity.Board // of what runs here; nil for one of its own
 	Limits *limit.Keeper   // of users and groups; nil for none
 	Quotas quota.Ledgers   // take precedence over the quotas of Limits
-	// Addresses is as in accounts.Parts.
-	Addresses func() *signup.Service
 	// Settler indexes appended text. It may be nil.
 	Settler *fulltext.Settler
 	// Deprecated: these are ignored, since every node runs release 0.4 or later.
@@ -200,7 +198,7 @@ func New(p Parts, limits exec.Limits) *Executor {
 		}),
 		Accounts: p.Auth, Statements: p.statements(reader, changes), SQL: p.SQL,
 		Env: result.Env{DB: p.DB, Cold: p.Cold, Gen: p.Gen}, System: x.system,
-		Deny: p.Deny, OnSignIn: p.OnSignIn, MySQLExact: p.MySQLExact,
+		Deny: p.Deny, Wiring: p.Wiring, MySQLExact: p.MySQLExact,
 		Hub: p.Hub, Audit: p.Audit, Now: p.Now, PlanAll: p.PlanAll, MakeFiles: p.MakeFiles,
 		Attached: p.Attached, ResendFiles: p.ResendFiles, Board: p.Board, Memory: p.Memory,
 		GroupWatch: p.GroupWatch,
@@ -221,7 +219,7 @@ func (p *Parts) statements(reader *reading.Reader, changes *schema.Schema) []sta
 			Accounts: p.Accounts, Groups: p.UserGroups, Auth: p.Auth, Jobs: p.Jobs,
 			Storages: p.Storages, Schema: changes, Now: p.Now,
 			Quotas: p.Quotas,
-			Audit:  p.Audit, Addresses: p.Addresses,
+			Audit:  p.Audit, Wiring: p.Wiring,
 		}),
 		groups.Statements(groupParts),
 		groups.JoiningStatements(groupParts),

@@ -134,7 +134,7 @@ func Vouch(ctx context.Context, s *Service, dba ident.UserID, u *ddl.User,
 	return r.users, nil
 }
 
-// FormerHolders is auth.Options.FormerHolders. It returns the newest accounts first.
+// FormerHolders returns the accounts that still log in with an address they lost, newest first.
 func FormerHolders(ctx context.Context, s *Service, email string) (ids []ident.UserID, _ error) {
 	if possible, err := s.hasLoginsByAddress(); !possible || err != nil {
 		return nil, err

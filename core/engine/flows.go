@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/statement/flows"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
@@ -21,6 +23,22 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
+
+// flowServices connect the engine to flows and topics.
+type flowServices struct {
+	flows     atomic.Pointer[flows.Flows] // nil for none
+	flowsOpen chan struct{}               // closed once flows is set for good
+	askFlows  *remote.Func[json.RawMessage, json.RawMessage]
+	askTopics *remote.Func[json.RawMessage, json.RawMessage]
+}
+
+// Flows returns the service that runs flows, or nil if Options.Flows is not set.
+func (e *Engine) Flows() flows.Flows {
+	if f := e.flows.Load(); f != nil {
+		return *f
+	}
+	return nil
+}
 
 // Host is the set of services that the engine provides to flows and topics. The engine
 // passes it to Options.Flows.

@@ -9,12 +9,48 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/groups/creators"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
+	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
+
+// limitServices bound the costs that one caller can cause.
+type limitServices struct {
+	memory      *memory.Budget
+	limits      *limit.Keeper // nil for none
+	visitorRate *ratelimit.Buckets
+	quotas      quotaState
+}
+
+// openLimits opens the limits on requests and the quotas.
+func (e *Engine) openLimits(context.Context) (err error) {
+	e.visitorRate = newVisitorRate(&e.opts)
+	e.limits, err = limit.New(e.opts.UserLimits, func(ctx context.Context, id ident.UserID) (
+		limit.Has, error,
+	) {
+		return e.owners.Has(ctx, id)
+	}, e.opts.Now)
+	e.openQuotas()
+	return err
+}
+
+// CountRequest counts one request against UserLimits.Requests, or refuses it with
+// RATE_LIMIT_EXCEEDED. Only the role user is limited. Execute and Subscribe call it; call it
+// yourself before accepting an upload.
+func (e *Engine) CountRequest(id Identity) error {
+	if id.Role != ident.RoleUser {
+		return nil
+	}
+	return e.limits.Ask(id.Caller)
+}
+
+// MemoryBudget returns the budget that the server's protocols charge for their buffers.
+func (e *Engine) MemoryBudget() *memory.Budget { return e.memory }
 
 // quotaState is what the engine holds for quotas.
 type quotaState struct {
@@ -95,8 +131,8 @@ func (e *Engine) keepsOldVersion(c *live.Change) bool {
 	return ok && t.History > 0 && c.Op != row.Append
 }
 
-// openQuotas returns the ledgers of the quotas that are set.
-func (e *Engine) openQuotas() quota.Ledgers {
+// openQuotas creates the ledgers of the quotas that are set.
+func (e *Engine) openQuotas() {
 	limits := e.opts.UserLimits
 	created := creators.New(creators.Parts{
 		Tables: e.tables, Accounts: e.accounts, Nodes: e.nodes, Index: &e.quotas.index,
@@ -133,7 +169,6 @@ func (e *Engine) openQuotas() quota.Ledgers {
 	l.Groups = quota.New(o)
 
 	e.quotas.ledgers.Store(&l)
-	return l
 }
 
 // chargeRowsOnLeader returns quota.Options.ChargeOnLeader for the ledger of rows.
