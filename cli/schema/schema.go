@@ -1,5 +1,5 @@
-// Package schema reads what tables a server has, and writes it as types of a programming
-// language. It changes nothing on the server, and starts no goroutines.
+// Package schema generates types for a programming language from a server's tables. It changes
+// nothing on the server, and starts no goroutines.
 package schema
 
 import (

@@ -1,6 +1,5 @@
-// Package access decides who may do what: the role table of the contract in
-// one place. It keeps no state and reads no storage; whoever asks brings the
-// facts.
+// Package access has the table of roles, and checks a caller's rights. It keeps no state and reads
+// no storage; whoever asks brings the facts.
 package access
 
 import (

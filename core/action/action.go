@@ -1,7 +1,6 @@
-// Package action says what the server has done and what has befallen it, as flows listen to it and
-// system.actions lists it. Most of that is stored elsewhere: jobs, the audit log, runs of flows.
-// The alarms of storages and the changes of nodes are stored here, by a Watcher, once for a
-// cluster.
+// Package action records server events, which trigger flows and appear in system.actions. Most of
+// that is stored elsewhere: jobs, the audit log, runs of flows. The alarms of storages and the
+// changes of nodes are stored here, by a Watcher, once for a cluster.
 //
 // It imports what it tells of, and starts no goroutine.
 package action

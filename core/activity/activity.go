@@ -1,5 +1,5 @@
-// Package activity knows which statements run on this node and which took long, and ends one when
-// somebody wants it to. What it tells has no values in it, which are users' data.
+// Package activity tracks this node's running and slow statements, and implements KILL QUERY. What
+// it tells has no values in it, which are users' data.
 //
 // It owns no goroutine. A Board is safe for concurrent use.
 package activity

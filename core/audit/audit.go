@@ -1,6 +1,6 @@
-// Package audit keeps system.audit_log: who acted for another user, who changed the
-// schema or an account, and from where too many wrong passwords came. Passwords,
-// literals and the text of statements never enter it.
+// Package audit writes system.audit_log: actions on behalf of other users, changes of the schema
+// and accounts, and repeated wrong passwords. Passwords, literals and the text of statements never
+// enter it.
 //
 // Changes of the schema and of accounts are written one by one, before they
 // are answered, in the system group. Acts for others are what application servers do all

@@ -1,5 +1,5 @@
-// Package auth checks who is asking: passwords, tokens and the right to act
-// for somebody else. It knows nothing of HTTP headers or sockets.
+// Package auth checks passwords, tokens and the right to act for another user. It knows nothing of
+// HTTP headers or sockets.
 //
 // Accounts are read from and written through the engine that owns it; the
 // package keeps only short-lived caches and counters of failed logins.

@@ -1,5 +1,5 @@
-// Package backend opens what a database stands on: its store, in a data directory or elsewhere,
-// the log of a cluster, and the clouds that storages are in.
+// Package backend opens the store, the cluster's log and cloud storages, in the full or the lean
+// build.
 //
 // What brings large libraries with it is opened in whole.go, in the place of which lean.go stands
 // with the build tag kalamdb_lean.

@@ -1,4 +1,4 @@
-// Package backup makes backups of a database, a namespace or what one owner has, and restores them.
+// Package backup backs up and restores a database, a namespace or one owner's data.
 //
 // A backup is one object in a storage, which is there as a whole or not at all, with files beside
 // it that the backups of a place share. An increment has the changes since its base. A restore

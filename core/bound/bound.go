@@ -1,5 +1,5 @@
-// Package bound removes rows of streams with the session that has bound them, such as who is
-// online. It owns no goroutine: who has the session says when it ends.
+// Package bound deletes stream rows when their connection closes, for example to show presence. It
+// owns no goroutine: who has the session says when it ends.
 package bound
 
 import (

@@ -1,9 +1,6 @@
-// Package check compares what a table's partitions hold with itself, with the files of
-// its cold rows and, in a cluster, with what other nodes hold: every record is read, every
-// index has the entries of the rows and no others, every segment is there, is as it was
-// written, and has the rows that point to it, every folder's listing names its segments. It
-// finds damage; it mends nothing, but that in a cluster a file which another node has comes
-// from there.
+// Package check verifies a table's records, indexes, segments and listings against each other, and
+// against other replicas. It finds damage; it mends nothing, but that in a cluster a file which
+// another node has comes from there.
 //
 // It holds a view while it checks a shard, and little memory whatever there is
 // to check: at most the entries of one user's segments. It keeps no state and

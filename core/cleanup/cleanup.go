@@ -1,6 +1,6 @@
-// Package cleanup removes what is left of dropped tables and users: the files and partitions
-// of tables, and the rows of users who can't be restored any more. Both are jobs of one kind,
-// which other packages ask for by OfTable and OfOwner. It starts no goroutine.
+// Package cleanup removes the data of dropped tables, and of dropped users who can no longer be
+// restored. Both are jobs of one kind, which other packages ask for by OfTable and OfOwner. It
+// starts no goroutine.
 package cleanup
 
 import (

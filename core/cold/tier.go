@@ -1,6 +1,4 @@
-// Package cold moves rows to the cold tier and about in it: it writes segments, tells
-// the log what became of them, keeps copies of them on the nodes of a cluster, merges those
-// that are small or worn, and takes away the files that nothing points to. What reads rows
+// Package cold writes, replicates, compacts and sweeps the files of cold rows. What reads rows
 // there is store/cold, which a Tier has in it; package flush decides when rows go cold.
 //
 // A Tier knows no statement, no policy and no job. It is safe for concurrent use and runs no

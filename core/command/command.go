@@ -1,7 +1,6 @@
-// Package command is the unit of change: what the commit path proposes, a log
-// carries and a shard applies. A Command is self-contained: apply needs nothing
-// but the command and the shard's own hot tier, so that every replica makes the
-// same of it.
+// Package command defines and encodes the unit of change, which the log carries and a shard
+// applies. A Command is self-contained: apply needs nothing but the command and the shard's own hot
+// tier, so that every replica makes the same of it.
 //
 // The byte layout is in docs/format/command.md. The package holds no state.
 package command

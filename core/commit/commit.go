@@ -1,6 +1,6 @@
-// Package commit takes planned writes through the log, and tells what became of them: they are
-// written, others were faster, or an earlier copy of the request was. For that it records what
-// requests are answered with that their senders may repeat.
+// Package commit takes planned writes through the log, and handles conflicts, transactions and
+// retried requests. For that it records what requests are answered with that their senders may
+// repeat.
 //
 // It plans nothing: core/exec has a statement planned again where that is called for.
 package commit

@@ -1,6 +1,6 @@
-// Package erasure keeps who was erased without telling who that is: of an owner's id a keyed hash
-// stays, so that whoever knows the id, and has the key, can ask for it. What comes back from an
-// older state of the database, as from a backup, is erased again by it.
+// Package erasure records erased owners as keyed hashes, which can be looked up only with the id
+// and the key. What comes back from an older state of the database, as from a backup, is erased
+// again by it.
 //
 // It owns no goroutine.
 package erasure

@@ -1,8 +1,7 @@
-// Package exec runs statements: it finds out who acts, checks that they may, and remembers the
-// result of a request that can be repeated. It runs queries, writes and calls itself: package sql
-// plans them, and their changes go through the log. Other statements are in the folders of
-// core/statement. Requests and sessions are in core/internal/request/dispatch, behind the types
-// here.
+// Package exec runs one statement: it checks the caller's rights, and stores the result of a
+// request that can be retried. It runs queries, writes and calls itself: package sql plans them,
+// and their changes go through the log. Other statements are in the folders of core/statement.
+// Requests and sessions are in core/internal/request/dispatch, behind the types here.
 //
 // It owns no goroutine. An Executor is safe for concurrent use.
 package exec

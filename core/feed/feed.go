@@ -1,5 +1,5 @@
-// Package feed reads what has changed in a shard, one change after another, for those who do
-// something about it: flows and topics. It remembers nothing; its reader keeps a cursor.
+// Package feed reads a shard's changes in order, for flows and topics. It remembers nothing; its
+// reader keeps a cursor.
 package feed
 
 import (

@@ -1,6 +1,5 @@
-// Package figures counts what a running database does: the rows of system.stats, which
-// are the server's metrics, too. The numbers are those of the parts; here they get their
-// names, units and descriptions. It owns no goroutine.
+// Package figures collects the metrics, which are also the rows of system.stats. The numbers are
+// those of the parts; here they get their names, units and descriptions. It owns no goroutine.
 package figures
 
 import (

@@ -1,4 +1,4 @@
-// Package group keeps groups and who belongs to them.
+// Package group stores groups and their members.
 //
 // All of a group is on its own shard, beside its rows: a document about it, and one for each
 // member. So one view of the store says who a member is and what the rows are, and a removal

@@ -1,5 +1,5 @@
-// Package indexing fills in a new index: what the rows lack that were there before it. Writes of
-// rows keep their entries themselves, and core/statement/schema says from when on.
+// Package indexing backfills a new index with the existing rows. Writes of rows keep their entries
+// themselves, and core/statement/schema says from when on.
 package indexing
 
 import (

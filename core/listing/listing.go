@@ -1,6 +1,6 @@
-// Package listing makes the rows of the system tables: what SELECT reads from
-// them, and what SHOW answers. Some are made of stored documents, some of what
-// goes on in this process, and some are asked of the nodes that lead a shard.
+// Package listing computes the rows of the system tables, for SELECT and SHOW. Some are made of
+// stored documents, some of what goes on in this process, and some are asked of the nodes that lead
+// a shard.
 //
 // It changes nothing, and is safe for concurrent use.
 package listing

@@ -1,6 +1,5 @@
-// Package maintenance lists what a database does from time to time without being asked, with its
-// times and the node that does it. The work itself is that of other packages; core/schedule runs
-// the list. The package starts no goroutine.
+// Package maintenance lists the periodic tasks, each with its schedule and node. The work itself is
+// that of other packages; core/schedule runs the list. The package starts no goroutine.
 package maintenance
 
 import (

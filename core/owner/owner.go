@@ -1,5 +1,4 @@
-// Package owner takes what belongs to one owner, a user or a group, as a whole: it tells how much
-// that is, writes it into an archive, takes it in from one, and removes it with a receipt.
+// Package owner measures, exports, imports and erases all data of a user or group.
 //
 // What is read of an owner is read on the node that leads the owner's shard, in one state of the
 // store. Each kind of data takes part as an ownerdata.Store; stores.go lists them.

@@ -1,5 +1,4 @@
-// Package raft is the log of a node of a cluster: each shard is a group of replicas
-// that agree on its commands, by a library that no other package knows.
+// Package raft is the replicated log of a cluster, with a Raft group for each shard.
 package raft
 
 import (

@@ -1,6 +1,6 @@
-// Package reading gives statements what they read: a view of the store, and the catalogue that
-// belongs to it. On a server alone that is the present state. A node of a cluster may be behind
-// what other nodes have answered, so it waits for barriers of the shards that a statement reads.
+// Package reading gives each statement a view of the store and the matching catalogue. On a server
+// alone that is the present state. A node of a cluster may be behind what other nodes have
+// answered, so it waits for barriers of the shards that a statement reads.
 //
 // It adds the shards of other nodes to a view, and knows which statements should rather run on one
 // of those. It reads no rows itself, and changes nothing.

@@ -1,5 +1,5 @@
-// Package recovery makes the data directory of a node whose cluster has lost its majority for
-// good that of a server alone, and makes one with a damaged write-ahead log usable again.
+// Package recovery makes a node's data directory usable after its cluster has lost its majority for
+// good, or after damage to a write-ahead log.
 package recovery
 
 import (

@@ -1,6 +1,6 @@
-// Package retention removes what is older than it is to be kept: history, deleted rows,
-// expired rows of streams, journals, and entries of the audit log. Each node does so for the
-// shards that it leads. The package starts no goroutine; core/engine says how often it is called.
+// Package retention removes old history, deleted rows, expired stream rows, journals and audit
+// entries. Each node does so for the shards that it leads. The package starts no goroutine;
+// core/engine says how often it is called.
 package retention
 
 import (

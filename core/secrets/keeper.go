@@ -1,6 +1,5 @@
-// Package secrets keeps what a database makes for itself and must not lose: the key that
-// signs tokens, the one that encrypts the credentials of storages, and the first password
-// of root.
+// Package secrets stores the generated secrets: the key that signs tokens, the key that encrypts
+// credentials, and root's initial password.
 //
 // A server alone has them in files of its data directory, readable by its owner only, or
 // with its data where these are elsewhere. The nodes of a cluster share them: sealed with

@@ -1,5 +1,5 @@
-// Package session says who is asking: the caller, their role, the user they act for and the
-// group whose rows they mean.
+// Package session defines the caller's identity: their id and role, and the user or group that they
+// act for.
 package session
 
 import (

@@ -1,6 +1,6 @@
-// Package statement says what there is to know of the kinds of statements: who may run one,
-// where, for how long, and by which function. The folders below it have these functions, a
-// folder for each subject, and core/exec calls them. Rows and transactions are core/exec's own.
+// Package statement defines the table of statement kinds: the rights, node, time limit and handler
+// of each. The folders below it have these functions, a folder for each subject, and core/exec
+// calls them. Rows and transactions are core/exec's own.
 //
 // A new statement is a function in the folder of its subject, and a row in its Table.
 package statement

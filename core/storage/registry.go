@@ -1,5 +1,4 @@
-// Package storage knows the storages of the cold tier: where each is, what lets
-// the server in, whose rows go where, and how they do.
+// Package storage is the registry of storages: their locations, credentials, users and health.
 //
 // Storages are rows of system.storages, written through the log like any other.
 // `local` is there from the start and has no row: a folder of the data directory,

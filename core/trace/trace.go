@@ -1,5 +1,5 @@
-// Package trace names requests, so that what nodes log of one can be found together: by the header
-// traceparent of https://www.w3.org/TR/trace-context. It records nothing.
+// Package trace identifies a request in the logs of all nodes, by the header traceparent of
+// https://www.w3.org/TR/trace-context. It records nothing.
 package trace
 
 import (

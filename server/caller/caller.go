@@ -1,6 +1,5 @@
-// Package caller finds out who sends a request: from its credentials, or,
-// where the configuration says so, from its peer being on this host. It also
-// keeps web pages of strangers from using a browser's place on this host.
+// Package caller identifies the sender of a request, by its credentials or, if configured, by its
+// local address. It also keeps web pages of strangers from using a browser's place on this host.
 //
 // It checks no passwords and tokens itself, knows no answers and keeps no
 // state.

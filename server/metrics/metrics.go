@@ -1,6 +1,5 @@
-// Package metrics tells the figures of the engine in the form that Prometheus
-// reads. It keeps no numbers of its own: each answer is made from what the engine
-// says then.
+// Package metrics serves the engine's metrics in Prometheus format. It keeps no numbers of its own:
+// each answer is made from what the engine says then.
 package metrics
 
 import (

@@ -1,5 +1,5 @@
-// Package cold reads rows that are in segments, for whoever reads a table: some rows
-// by their places, long runs by a scan. What writes segments is core/cold.
+// Package cold reads rows from segments, by their positions or in a scan. What writes segments is
+// core/cold.
 //
 // A Reader is safe for concurrent use. What it holds in memory is bounded, whatever
 // the number of rows, users and segments. Its only goroutines read ahead, and end with

@@ -1,7 +1,6 @@
-// Package manifest is what a table's partition knows of its segments: one entry
-// each, below the id of the user whose rows are in it. It is read through a
-// store.View and changed in a store.Batch, beside the records that point to the
-// segments, so that the two never disagree.
+// Package manifest lists a table's segments in its partition, with an entry for each under its
+// owner's id. It is read through a store.View and changed in a store.Batch, beside the records that
+// point to the segments, so that the two never disagree.
 //
 // The byte layout is in docs/format/manifest.md. The package holds no state.
 package manifest

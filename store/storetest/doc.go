@@ -1,6 +1,6 @@
-// Package storetest is what every store engine must pass: Run and RunDB for
-// all, RunDurable, Crash and RunDamage for those that keep data on disk. It
-// also has Spy, an engine that counts and fails, to test what is above one.
+// Package storetest has the conformance suites for engines: Run and RunDB for all, and RunDurable,
+// Crash and RunDamage for those that keep data on disk. It also has Spy, an engine that counts and
+// fails, to test what is above one.
 //
 // It is imported by tests only, and starts processes in Crash alone.
 package storetest

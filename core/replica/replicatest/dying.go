@@ -1,4 +1,4 @@
-// Package replicatest has logs for tests of who proposes to one.
+// Package replicatest has logs for tests of code that proposes commands.
 package replicatest
 
 import (

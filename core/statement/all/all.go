@@ -1,5 +1,4 @@
-// Package all puts the statements together: what runs them, and the packages beside this one,
-// each with those about a subject. It does nothing else.
+// Package all assembles the executor and the statements of all subjects. It does nothing else.
 package all
 
 import (

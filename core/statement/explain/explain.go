@@ -1,4 +1,4 @@
-// Package explain has EXPLAIN, which tells how a SELECT is run, or how it would be kept live.
+// Package explain has EXPLAIN, for statements and live queries.
 package explain
 
 import (

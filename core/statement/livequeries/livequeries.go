@@ -1,5 +1,5 @@
-// Package livequeries has the statements about live queries: how to open one, what it was told,
-// and its end. The live queries themselves are in the module live.
+// Package livequeries has the statements that open, trace and end live queries. The live queries
+// themselves are in the module live.
 package livequeries
 
 import (

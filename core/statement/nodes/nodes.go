@@ -1,5 +1,5 @@
-// Package nodes has the statements about the nodes of a cluster, and CLUSTER UPGRADE, which a
-// server alone knows too.
+// Package nodes has the statements about the nodes of a cluster, and CLUSTER UPGRADE, which also
+// works on a single server.
 package nodes
 
 import (

@@ -1,5 +1,4 @@
-// Package sessions has the statements that change what holds in a session: USE and SET READ
-// STALENESS.
+// Package sessions has the statements that change a session: USE and SET READ STALENESS.
 package sessions
 
 import (

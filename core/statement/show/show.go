@@ -1,5 +1,5 @@
-// Package show has the statements that tell of namespaces and tables, and of the server. Other
-// packages beside it have the SHOW of their own subjects.
+// Package show has the SHOW statements about namespaces, tables and the server. Other packages
+// beside it have the SHOW of their own subjects.
 package show
 
 import (

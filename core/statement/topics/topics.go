@@ -1,5 +1,5 @@
-// Package topics has the statements about topics, and what servers ask who runs them. That is the
-// module flows, which a program may do without.
+// Package topics has the statements about topics, and the interface of the service that runs them.
+// That is the module flows, which a program may do without.
 package topics
 
 import (

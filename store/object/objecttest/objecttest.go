@@ -1,5 +1,4 @@
-// Package objecttest is what every bucket must pass, whatever holds its files.
-// It is imported by tests only.
+// Package objecttest is the conformance suite for buckets. It is imported by tests only.
 package objecttest
 
 import (

@@ -1,6 +1,5 @@
-// Package segmenttest is what the figures of package segment are held against:
-// the library of the file format as its own documentation uses it. No program
-// imports it.
+// Package segmenttest is the baseline for the benchmarks of package segment: the format's library,
+// used as its documentation shows. No program imports it.
 package segmenttest
 
 import (

@@ -1,3 +1,2 @@
-// Package foreign opens KalamDB's files with programs that are not KalamDB's: what
-// others read is what was written. It holds tests only.
+// Package foreign checks that other programs can read KalamDB's files. It holds tests only.
 package foreign

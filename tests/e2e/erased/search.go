@@ -1,6 +1,5 @@
-// Package erased looks for a text in all that stopped servers have on their disks: in each file
-// as it is, and in what the files hold once they are decoded, old versions among it. It shows
-// that ERASE USER leaves nothing.
+// Package erased searches the disks of stopped servers for a text, both raw and decoded, including
+// old versions. It shows that ERASE USER leaves nothing.
 package erased
 
 import (

@@ -1,5 +1,5 @@
-// Package quickstart types what the README tells a newcomer to type, and reads what is
-// answered. Tests say where the programs stand: in the repository, or in a package.
+// Package quickstart runs the README's first steps, and checks their output. Tests say where the
+// programs stand: in the repository, or in a package.
 package quickstart
 
 import (

@@ -1,5 +1,5 @@
-// Package rights holds the matrix of rights: for each kind of statement, what
-// every caller hears. A test tries it on a server, and the reference prints it.
+// Package rights holds the matrix of rights: the result of each kind of statement for every caller.
+// A test tries it on a server, and the reference prints it.
 //
 // It is data and its reader; it runs nothing.
 package rights

@@ -1,5 +1,6 @@
-// Sixnodes stands in for kalamdb-server, so that tests which were written for one server run
-// unchanged on a cluster. It starts six nodes, and a proxy that sends each request to the next one.
+// Command sixnodes stands in for kalamdb-server, so that tests which were written for one server
+// run unchanged on a cluster. It starts six nodes, and a proxy that sends each request to the next
+// one.
 //
 // It reads KALAMDB_SERVER_PORT and KALAMDB_STORAGE_DATA_DIR, and passes its arguments and all other
 // settings to the nodes. Their program is kalamdb-server in the folder above its own.
