@@ -7,12 +7,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
 
-// NewInRelease lets package core protect rollbacks; programs don't need it. It parses a query, a
-// write or a list of expressions. syntaxOf04 describes something in it that release 0.3 refuses,
-// and resultOf04 something for which that release computes another value. Each is "" if there is
-// none, or if the text does not parse.
+// NewInRelease parses a query, a write or a list of expressions, which must have passed the
+// dialect's limit on depth. syntaxOf04 describes something in it that release 0.3 refuses, and
+// resultOf04 something for which that release computes another value. Each is "" if there is none,
+// or if the text does not parse.
 //
-// The text must have passed the dialect's limit on depth.
+// Deprecated: a database can no longer be rolled back to release 0.3.
 func NewInRelease(sql string) (syntaxOf04, resultOf04 string) {
 	usage, ok := syntax.Inspect(sql)
 	if !ok {

@@ -81,7 +81,7 @@ func (c *call) route(ctx context.Context, i int) (next int, err error) {
 	if s.host != nil {
 		return c.continueOnHost(ctx, i)
 	}
-	shard, err := c.place(ctx, i)
+	shard, err := c.place(i)
 	if err == nil {
 		err = c.runHere(ctx, i, shard)
 	}

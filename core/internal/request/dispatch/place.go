@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
@@ -18,7 +17,7 @@ import (
 
 // place returns a replica.Elsewhere unless the statement at index i should run on this node.
 // Otherwise it returns the shard that the statement is here for, or 0.
-func (c *call) place(ctx context.Context, i int) (ident.ShardID, error) {
+func (c *call) place(i int) (ident.ShardID, error) {
 	stmts := c.stmts[i : i+1]
 	switch splits := c.cluster.splits; {
 	case c.Hosted != nil:

@@ -61,7 +61,7 @@ func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sin
 	}
 	s.state.Lock()
 	defer s.state.Unlock()
-	if err := c.admit(ctx); err != nil {
+	if err := c.admit(); err != nil {
 		m.Board.Refuse(fault.CodeOf(err))
 		return err
 	}
@@ -98,7 +98,7 @@ func (m *Manager) Run(ctx context.Context, id session.Identity, req Request, sin
 }
 
 // admit parses the request, and checks it as a whole.
-func (c *call) admit(ctx context.Context) (err error) {
+func (c *call) admit() (err error) {
 	if mysql := c.session.mysql; mysql != nil {
 		if c.stmts, err = c.parseMySQL(); err != nil {
 			mysql.diagnostics = nil
