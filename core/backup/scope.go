@@ -81,12 +81,11 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		id, _, _, _ := topics.PlaceOf(name)
 		own, err := t.topicIDs()
 		return own[id], err
-	case k.Table == catalog.KeptTables && t.sharedParents()[name]: // for restoring.isOneWay
-		return true, removeFields(k.Table, name, rec, func(f string) bool {
-			return !slices.Contains([]string{"id", "namespace", "name", "kind", "state"}, f)
-		})
 	}
 	namespace, err := k.NamespaceOf(name, func(doc any) error { return k.Table.Decode(*rec, doc) })
+	if err == nil && namespace != t.Namespace && k.Table == catalog.KeptTables {
+		return stubIfShared(name, rec)
+	}
 	return namespace == t.Namespace, err
 }
 
@@ -101,23 +100,16 @@ func removeFields(k *catalog.Kept, name string, rec *row.Record, remove func(str
 	return err
 }
 
-// findSharedParents returns the names of the SHARED tables in other namespaces that the foreign
-// keys of the scope refer to.
-func (t *taking) findSharedParents() map[string]bool {
-	parents, shared := make(map[string]bool), make(map[string]bool)
-	for _, def := range t.defs {
-		for i := range def.ForeignKeys {
-			if t.has(def) {
-				parents[catalog.TableKey(def.ParentOf(&def.ForeignKeys[i]))] = true
-			}
-		}
+// stubIfShared keeps only the name of another namespace's SHARED table, for restoring.isOneWay. A
+// foreign key to it may first appear in an increment, which has no unchanged definitions.
+func stubIfShared(name string, rec *row.Record) (bool, error) {
+	var def ddl.Table
+	if err := catalog.KeptTables.Decode(*rec, &def); err != nil || def.Kind != ddl.SharedTable {
+		return false, err
 	}
-	for _, def := range t.defs {
-		if name := catalog.TableKey(def.Namespace, def.Name); parents[name] {
-			shared[name] = def.Kind == ddl.SharedTable && !t.has(def)
-		}
-	}
-	return shared
+	return true, removeFields(catalog.KeptTables, name, rec, func(f string) bool {
+		return !slices.Contains([]string{"id", "namespace", "name", "kind", "state"}, f)
+	})
 }
 
 // findTopicIDs returns the numbers of the namespace's topics. It includes those that are only in

@@ -131,3 +131,17 @@ func TestBackup_warnsOfUndeclaredState(t *testing.T) {
 	s.run(root, "WAIT FOR JOB '"+started[len(started)-1].Str()+"'")
 	s.expect(root, "SELECT status FROM system.jobs WHERE message LIKE '%unknown kind%sys.bookmarks, sys.flow_cursors%'", "completed")
 }
+
+func TestRestore_copyKeepsALaterKeyToASharedTable(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := start(t, place, engine.Options{})
+	s.run(root, "CREATE NAMESPACE mine; CREATE NAMESPACE theirs; CREATE SHARED TABLE theirs.p (id INT PRIMARY KEY, hidden TEXT)")
+	s.job("BACKUP NAMESPACE mine TO STORAGE safe")
+	s.run(root, "CREATE TABLE mine.c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES theirs.p (id))")
+	s.job("BACKUP NAMESPACE mine TO STORAGE safe INCREMENTAL")
+	_, message := start(t, place, engine.Options{}).job("RESTORE NAMESPACE mine AS copy FROM STORAGE safe")
+	if strings.Contains(message, "left out") || strings.Contains(unpacked(t, place), "hidden") {
+		t.Errorf("the key is lost, or the backup has the parent's columns: %s", message)
+	}
+}

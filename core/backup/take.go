@@ -36,8 +36,7 @@ type taking struct {
 	storedRuns map[string]bool   // ids of the unfinished runs in the pack
 	runShards  [][]ident.ShardID // where a run may be, by the shard in its id
 
-	sharedParents func() map[string]bool       // caches findSharedParents
-	topicIDs      func() (map[int]bool, error) // caches findTopicIDs
+	topicIDs func() (map[int]bool, error) // caches findTopicIDs
 
 	releaseFiles func()
 	endReading   func() // nil for a full backup
@@ -135,7 +134,7 @@ func (t *taking) survey() (err error) {
 	if t.defs, err = t.definitions(t.view); err != nil {
 		return err
 	}
-	t.sharedParents, t.topicIDs = sync.OnceValue(t.findSharedParents), sync.OnceValues(t.findTopicIDs)
+	t.topicIDs = sync.OnceValues(t.findTopicIDs)
 	t.TableSum = 1
 	for id, def := range t.defs {
 		if t.has(def) {
