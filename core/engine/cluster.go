@@ -53,7 +53,8 @@ func (e *Engine) openNodes(context.Context) error {
 	if e.InCluster() {
 		e.tables.Log = remote.Fencing(e.nodes, e.tables.Log, e.log)
 	}
-	e.gen = clock.NewGenerator(e.idTime(), uint16(e.self.Node), e.clock.Now())
+	floor := e.clock.Now()
+	e.gen = clock.NewGenerator(e.idTime(floor), uint16(e.self.Node), floor)
 	e.audit = audit.New(audit.Parts{
 		Tables: e.tables, Nodes: e.nodes, Gen: e.gen, Now: e.opts.Now, Logger: e.opts.Logger,
 	})

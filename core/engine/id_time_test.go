@@ -1,0 +1,28 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+)
+
+// After a crash, too, the seqs are some seconds ahead of the wall clock.
+func TestIDs_uniqueAcrossRestartsWhileTheClockIsBehind(t *testing.T) {
+	t.Parallel()
+	now, move := enginetest.Clock(time.Now())
+	f := enginetest.New(t, t.TempDir(), engine.Options{Now: now})
+	f.Run(root, "CREATE NAMESPACE a; CREATE TABLE a.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, x INT)")
+	move(-2 * time.Second)
+	total := 0
+	for _, rows := range []int{1, 1, 5000, 1} {
+		f.Close()
+		f.Open()
+		f.Run(root, "REPLACE INTO a.t (x) VALUES (1)"+strings.Repeat(", (1)", rows-1))
+		total += rows
+		f.Want(root, fmt.Sprint(total), "SELECT COUNT(*) FROM a.t")
+	}
+}
