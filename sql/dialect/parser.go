@@ -155,15 +155,15 @@ func (p *parser) at(i int, err error) error {
 
 // failExpected says what should come next and what comes instead.
 func (p *parser) failExpected(what string) error {
+	if p.secret && p.peek().Kind != Parameter {
+		return p.fail(fault.InvalidSQL, "expected %s, found something else", what)
+	}
 	switch t := p.peek(); t.Kind {
 	case 0:
 		return p.fail(fault.InvalidSQL, "expected %s, found the end of the statement", what)
 	case Parameter:
 		return p.unsupported("parameters are not supported here; expected %s", what)
 	default:
-		if p.secret {
-			return p.fail(fault.InvalidSQL, "expected %s, found something else", what)
-		}
 		return p.fail(fault.InvalidSQL, "expected %s, found %q", what,
 			fault.Excerpt(t.Text(p.src), maxExcerpt))
 	}

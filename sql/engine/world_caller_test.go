@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -65,7 +66,8 @@ func (w *world) outcome(sql string, params ...any) (string, []writeset.Write) {
 		w.t.Errorf("%s with %v: %v", sql, params, err)
 	}
 	if err != nil {
-		return fmt.Sprintf("error %v %+v", err, *fault.From(err)), nil
+		format, _ := fault.From(err).Template()
+		return templateAddress.ReplaceAllLiteralString(fmt.Sprintf("error %v %+v", err, *fault.From(err)), format), nil
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "columns %+v, affected %d\n", res.Columns, res.Affected)
@@ -87,3 +89,5 @@ func anyOf(vals []value.Value) (params []any) {
 	}
 	return params
 }
+
+var templateAddress = regexp.MustCompile(`template:0x\w+`)
