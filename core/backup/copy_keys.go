@@ -1,11 +1,13 @@
 package backup
 
 import (
-	"slices"
+	"encoding/json"
 	"strings"
 
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
+	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
 // detachCopies removes the foreign keys that would tie tables restored under another name to other
@@ -14,7 +16,7 @@ func (r *restoring) detachCopies(tables []*ddl.Table) error {
 	if r.As == "" || r.As == r.Scope.Namespace {
 		return nil
 	}
-	backedUp, err := r.tables(Scope{})
+	shared, err := r.sharedTables()
 	if err != nil {
 		return err
 	}
@@ -22,7 +24,7 @@ func (r *restoring) detachCopies(tables []*ddl.Table) error {
 	for _, t := range tables {
 		var kept []ddl.ForeignKey
 		for _, k := range t.VerifiedForeignKeys() {
-			if k.ParentNamespace == "" || r.isOneWay(t, &k, backedUp) {
+			if k.ParentNamespace == "" || r.isOneWay(t, &k, shared) {
 				kept = append(kept, k)
 			} else {
 				statements = append(statements, addKeyStatement(t, &k))
@@ -36,19 +38,58 @@ func (r *restoring) detachCopies(tables []*ddl.Table) error {
 }
 
 // isOneWay reports whether a key leads from a USER to a SHARED table, whose writes ignore it. A
-// parent that this server lacks may be restored later, so its definition in the backup decides.
-func (r *restoring) isOneWay(child *ddl.Table, k *ddl.ForeignKey, backedUp []*ddl.Table) bool {
-	parent, err := r.Catalog.Snapshot().Table(k.ParentNamespace, string(k.Parent))
-	if err != nil {
-		at := slices.IndexFunc(backedUp, func(t *ddl.Table) bool {
-			return t.Namespace == k.ParentNamespace && t.Name == k.Parent
-		})
-		if at < 0 {
-			return false
-		}
-		parent = backedUp[at]
+// parent that this server lacks may be restored later, so the backup decides.
+func (r *restoring) isOneWay(child *ddl.Table, k *ddl.ForeignKey, shared map[string]bool) bool {
+	isShared := shared[catalog.TableKey(k.ParentNamespace, k.Parent)]
+	if parent, err := r.Catalog.Snapshot().Table(k.ParentNamespace, string(k.Parent)); err == nil {
+		isShared = parent.Kind == ddl.SharedTable
 	}
-	return child.Kind == ddl.UserTable && parent.Kind == ddl.SharedTable
+	return child.Kind == ddl.UserTable && isShared
+}
+
+// addSharedParents adds to a table's definition the SHARED tables of other namespaces that it
+// refers to, because a namespace's backup lacks their definitions.
+func (t *taking) addSharedParents(name string, rec *row.Record) error {
+	var child ddl.Table
+	if err := catalog.KeptTables.Decode(*rec, &child); err != nil {
+		return err
+	}
+	var parents []string
+	for _, k := range child.ForeignKeys {
+		p, err := t.Catalog.Snapshot().Table(k.ParentNamespace, string(k.Parent))
+		if err == nil && p.Kind == ddl.SharedTable {
+			parents = append(parents, catalog.TableKey(p.Namespace, p.Name))
+		}
+	}
+	list, err := json.Marshal(parents)
+	if err != nil || parents == nil {
+		return err
+	}
+	return editDocument(catalog.KeptTables, name, rec,
+		func(doc jsonFields) { doc["shared_parents"] = list })
+}
+
+// sharedTables returns the names of the SHARED tables that the backup defines or refers to.
+func (r *restoring) sharedTables() (map[string]bool, error) {
+	docs, err := r.docs(catalog.KeptTables)
+	if err != nil {
+		return nil, err
+	}
+	shared := make(map[string]bool)
+	for key, rec := range docs {
+		var def struct {
+			Kind    ddl.TableKind `json:"kind"`
+			Parents []string      `json:"shared_parents"`
+		}
+		if err := catalog.KeptTables.Decode(rec, &def); err != nil {
+			return nil, err
+		}
+		shared[nameOf(key.pk)] = def.Kind == ddl.SharedTable
+		for _, parent := range def.Parents {
+			shared[parent] = true
+		}
+	}
+	return shared, nil
 }
 
 // addKeyStatement returns the ALTER TABLE that gives t a key to another namespace.

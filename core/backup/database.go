@@ -32,7 +32,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(spaces) == 0 {
+	if len(spaces) == 0 && r.Scope != (Scope{}) {
 		return notThere(r.Scope, r.as)
 	}
 	is, err := r.redefine(spaces, was)
@@ -91,6 +91,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	r.noteNames("warning: these foreign keys link a restored table with one outside the restore, and "+
 		"are enforced, but the existing rows were not checked",
 		keysToOtherTables(r.Catalog.Snapshot(), adoption.Tables))
+	r.noteMissingNamespaces(spaces, is)
 	// The data is visible now. An error would make the job try again, and fail on its own tables.
 	if err := errors.Join(flows.writePositions(ctx), r.Follow()); err != nil {
 		r.notef("the server may need a restart to load the restored flows and topics (%v)", err)
@@ -115,6 +116,9 @@ func (r *restoring) redefine(spaces []*ddl.Namespace, was []*ddl.Table) ([]*ddl.
 	var moved, streams, expiring []string
 	for _, t := range is {
 		if err := unsign(t, r.erased); err != nil {
+			return nil, err
+		}
+		if err := movePolicies(t, cmp.Or(r.As, t.Namespace)); err != nil {
 			return nil, err
 		}
 		t.Namespace = cmp.Or(r.As, t.Namespace)

@@ -80,7 +80,7 @@ func (b *Backups) checkRestore(ctx context.Context, r *Restore) error {
 	if err != nil {
 		return err
 	}
-	if len(spaces) == 0 {
+	if len(spaces) == 0 && r.Scope != (Scope{}) {
 		return notThere(r.Scope, c.as)
 	}
 	for _, n := range spaces {

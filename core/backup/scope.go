@@ -3,8 +3,6 @@ package backup
 import (
 	"encoding/json"
 	"errors"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -74,7 +72,7 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 	case k.Owner == storedstate.EventOwner:
 		return t.includesRun(k.Table, name, rec), nil
 	case k.Sealed != storedstate.NoSecrets && k.Restore == storedstate.NotRestored:
-		return true, removeFields(k.Table, name, rec, func(f string) bool { return f == k.Sealed })
+		return true, editDocument(k.Table, name, rec, func(doc jsonFields) { delete(doc, k.Sealed) })
 	case t.Namespace == "" || k.Owner == storedstate.Server || k.Owner.InKey():
 		return true, nil
 	case k.Owner == storedstate.Topic:
@@ -83,33 +81,23 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return own[id], err
 	}
 	namespace, err := k.NamespaceOf(name, func(doc any) error { return k.Table.Decode(*rec, doc) })
-	if err == nil && namespace != t.Namespace && k.Table == catalog.KeptTables {
-		return stubIfShared(name, rec)
+	if err == nil && namespace == t.Namespace && k.Table == catalog.KeptTables {
+		return true, t.addSharedParents(name, rec)
 	}
 	return namespace == t.Namespace, err
 }
 
-func removeFields(k *catalog.Kept, name string, rec *row.Record, remove func(string) bool) error {
-	var doc map[string]json.RawMessage
+type jsonFields map[string]json.RawMessage
+
+func editDocument(k *catalog.Kept, name string, rec *row.Record, edit func(jsonFields)) error {
+	var doc jsonFields
 	if err := k.Decode(*rec, &doc); err != nil {
 		return err
 	}
-	maps.DeleteFunc(doc, func(field string, _ json.RawMessage) bool { return remove(field) })
+	edit(doc)
 	w, err := k.Put(name, doc, 0)
 	rec.Payload = w.Payload
 	return err
-}
-
-// stubIfShared keeps only the name of another namespace's SHARED table, for restoring.isOneWay. A
-// foreign key to it may first appear in an increment, which has no unchanged definitions.
-func stubIfShared(name string, rec *row.Record) (bool, error) {
-	var def ddl.Table
-	if err := catalog.KeptTables.Decode(*rec, &def); err != nil || def.Kind != ddl.SharedTable {
-		return false, err
-	}
-	return true, removeFields(catalog.KeptTables, name, rec, func(f string) bool {
-		return !slices.Contains([]string{"id", "namespace", "name", "kind", "state"}, f)
-	})
 }
 
 // findTopicIDs returns the numbers of the namespace's topics. It includes those that are only in

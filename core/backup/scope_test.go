@@ -145,3 +145,45 @@ func TestRestore_copyKeepsALaterKeyToASharedTable(t *testing.T) {
 		t.Errorf("the key is lost, or the backup has the parent's columns: %s", message)
 	}
 }
+
+func TestRestore_copiedViewsAndPoliciesKeepTheirMeaning(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := start(t, place, engine.Options{})
+	s.run(root, `CREATE NAMESPACE a; CREATE NAMESPACE o; CREATE TABLE a.t (id INT PRIMARY KEY); CREATE TABLE o.t (id INT PRIMARY KEY)`)
+	alice := engine.Identity{Caller: "alice", Role: "user"}
+	s.run(alice, "INSERT INTO a.t VALUES (1), (2); INSERT INTO o.t VALUES (9)")
+	counts := []string{
+		"WITH t AS (SELECT 1 id) SELECT COUNT(*) n FROM t x, a.t y",
+		"SELECT COUNT(TRIM(LEADING '0' FROM a.id)) n FROM a.t a",
+		"SELECT COUNT(*) n FROM a.t WHERE NOT EXISTS (SELECT 1 FROM o.t WHERE o.t.id = a.t.id)",
+		"SELECT COUNT(*) n FROM (SELECT a.t.* FROM a.t) x",
+	}
+	for i, q := range counts {
+		s.run(root, fmt.Sprintf(`CREATE VIEW a.v%d AS %s; CREATE TABLE a.g%[1]d (id INT PRIMARY KEY);
+			CREATE POLICY p ON a.g%[1]d CHECK (NEW.id = (%[2]s))`, i, q))
+	}
+	s.job("BACKUP NAMESPACE a TO STORAGE safe")
+	s.job("RESTORE NAMESPACE a AS b FROM STORAGE safe")
+	s.run(alice, "INSERT INTO b.t VALUES (3)")
+	for i := range counts {
+		for ns, want := range map[string]string{"a": "2", "b": "3"} {
+			s.expect(alice, fmt.Sprintf("SELECT * FROM %s.v%d", ns, i), want)
+			s.run(alice, fmt.Sprintf("INSERT INTO %s.g%d VALUES (%s)", ns, i, want))
+		}
+	}
+	if _, message := start(t, place, engine.Options{}).job("RESTORE NAMESPACE a FROM STORAGE safe"); !strings.Contains(message, "a.v2 (o)") {
+		t.Errorf("no warning of the missing namespace: %s", message)
+	}
+}
+
+func TestRestore_databaseWithOnlyAccounts(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	s := start(t, place, engine.Options{})
+	s.run(root, "CREATE USER 'ana' WITH PASSWORD 'ana-password'")
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	other := start(t, place, engine.Options{})
+	other.job("RESTORE DATABASE FROM STORAGE safe")
+	other.expect(root, "SELECT id FROM system.users WHERE role = 'user'", "ana")
+}

@@ -64,21 +64,22 @@ func (s *Schema) compilePolicy(
 	return compiler.CompilePolicy(ctx, t, p, env)
 }
 
-// withoutNamespace removes the policy's own namespace from the table names in its condition. A
-// namespace that is restored under another name then reads its own tables, not the original's.
+// withoutNamespace removes the policy's own namespace from the table names in its condition, unless
+// a common table expression would then hide a table. Columns keep it, because another table
+// or an alias may have the same name.
 func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Snapshot) string {
-	uses := plan.Summarize(condition).Uses()
-	names := uses.Tables
-	for _, c := range uses.Columns {
-		names = append(names, c.Table)
-	}
+	names := plan.Summarize(condition).Uses().Tables
+	short := condition
 	slices.SortFunc(names, func(a, b sqlsummary.Table) int { return b.Start - a.Start })
 	for _, t := range names {
 		if _, err := tables.Table(ns, t.Name); err == nil && t.Namespace == ns && t.Owner == "" {
-			condition = condition[:t.Start] + condition[t.NameStart:]
+			short = short[:t.Start] + short[t.NameStart:]
 		}
 	}
-	return condition
+	if len(plan.Summarize(short).Uses().Tables) != len(names) {
+		return condition
+	}
+	return short
 }
 
 // mayTruncate refuses TRUNCATE on behalf of a user where a table has rules, since it would remove
