@@ -32,7 +32,7 @@ func (w *Writer) shortenToAppend(v *store.View, one *writeset.Write, c *command.
 	if !t.HasEmbed() && t.History == 0 && len(one.Payload) < leastShortenedBytes {
 		return nil
 	}
-	part, ok := v.Partition(t.Partition(t.ShardIn(w.DB.Layout(), one.User)))
+	part, ok := v.Partition(t.Partition(t.ShardIn(v.Layout(), one.User)))
 	at := slices.IndexFunc(t.Columns, func(c ddl.Column) bool { return c.ID == one.Tail.Column })
 	if !ok || at < 0 {
 		return nil

@@ -112,7 +112,7 @@ func (w *Writer) before(
 	if one.Expect == 0 && one.Op != row.Append {
 		return 0, nil, nil
 	}
-	part, ok := st.View.Partition(t.Partition(t.ShardIn(w.DB.Layout(), one.User)))
+	part, ok := st.View.Partition(t.Partition(t.ShardIn(st.View.Layout(), one.User)))
 	if !ok {
 		return 0, nil, nil // the write will be refused
 	}

@@ -68,7 +68,7 @@ func (w *Writer) storedEntries(v *store.View, one *writeset.Write) ([]row.Entry,
 func (w *Writer) storedValues(v *store.View, one *writeset.Write) (
 	store.Partition, []value.Value, error,
 ) {
-	part, ok := v.Partition(one.Table.Partition(one.Table.ShardIn(w.DB.Layout(), one.User)))
+	part, ok := v.Partition(one.Table.Partition(one.Table.ShardIn(v.Layout(), one.User)))
 	if !ok {
 		return part, nil, nil
 	}

@@ -170,7 +170,7 @@ func (w *Writer) hold(
 	if err != nil {
 		return nil, err
 	}
-	part, ok := v.Partition(t.Partition(t.ShardIn(w.DB.Layout(), one.User)))
+	part, ok := v.Partition(t.Partition(t.ShardIn(v.Layout(), one.User)))
 	if !ok {
 		return nil, missing
 	}

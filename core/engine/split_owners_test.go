@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/files"
+	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 )
@@ -280,4 +281,22 @@ func testClusterSplitAndRecovery(t *testing.T) {
 	write(1, 5)
 	ns.split()
 	ns.expect(root, "SELECT COUNT(*) FROM app.*.t", fmt.Sprintf("[%d ]", 20-4*len(elsewhere)))
+}
+
+func TestSplit_earlierViewKeepsItsMembers(t *testing.T) {
+	t.Parallel()
+	const groups = 8
+	f := enginetest.New(t, t.TempDir(), engine.Options{Shards: 1})
+	for i := range groups {
+		f.Run(root, fmt.Sprintf("CREATE GROUP 'g%d'; ALTER GROUP 'g%[1]d' ADD MEMBER 'alice'", i))
+	}
+	members := group.Reader{DB: f.DB.Owners().DB}
+	v := members.DB.View()
+	defer v.Release()
+	f.Complete("CLUSTER SPLIT")
+	for i := range groups {
+		if role, err := members.Role(v, ident.GroupID(fmt.Sprint("g", i)), "alice"); role == "" {
+			t.Errorf("alice has no role in group %d: %v", i, err)
+		}
+	}
 }

@@ -11,6 +11,6 @@ import (
 // group has members until they are removed.
 func (r Reader) EachMember(v *store.View, g ident.GroupID, f func(ident.UserID) error) error {
 	const afterAllIDs = "\xff" // ids are valid UTF-8
-	return r.kept(catalog.KeptMembers, g.Owner()).Between(r.DB, v, "", afterAllIDs, false,
+	return inView(v, catalog.KeptMembers, g.Owner()).Between(r.DB, v, "", afterAllIDs, false,
 		func(name string, _ clock.Seq, _ func(any) error) error { return f(ident.UserID(name)) })
 }

@@ -83,6 +83,12 @@ func (r Reader) kept(k *catalog.Kept, owner ident.UserID) *catalog.Kept {
 	return k.On(r.shard(owner)).Of(owner)
 }
 
+// inView is kept for reading a view. After a split, the owner's current shard may not be in the
+// view, and its documents would seem to be missing.
+func inView(v *store.View, k *catalog.Kept, owner ident.UserID) *catalog.Kept {
+	return k.On(v.Layout().Of(owner)).Of(owner)
+}
+
 // Find returns a group; nil for one that is not there, or that was dropped.
 func (r Reader) Find(v *store.View, g ident.GroupID) (*Group, error) {
 	found, _, err := r.find(v, g)
@@ -91,7 +97,7 @@ func (r Reader) Find(v *store.View, g ident.GroupID) (*Group, error) {
 
 func (r Reader) find(v *store.View, g ident.GroupID) (*Group, clock.Seq, error) {
 	var found Group
-	seq, err := r.kept(catalog.KeptGroups, g.Owner()).Get(r.DB, v, about, &found)
+	seq, err := inView(v, catalog.KeptGroups, g.Owner()).Get(r.DB, v, about, &found)
 	if err != nil || seq == 0 || found.Dropped != nil {
 		return nil, 0, err
 	}
@@ -100,7 +106,7 @@ func (r Reader) find(v *store.View, g ident.GroupID) (*Group, clock.Seq, error) 
 
 // dropped returns the seq of what a shard keeps of a dropped group, 0 for others.
 func (r Reader) dropped(v *store.View, g ident.GroupID) (clock.Seq, error) {
-	return catalog.KeptGroups.On(r.shard(g.Owner())).Seq(r.DB, v, string(g))
+	return catalog.KeptGroups.On(v.Layout().Of(g.Owner())).Seq(r.DB, v, string(g))
 }
 
 // Role returns what a user may do in a group: "" for who is no member, and where there is no
@@ -113,7 +119,7 @@ func (r Reader) Role(v *store.View, g ident.GroupID, u ident.UserID) (ident.Memb
 // Member returns a user as a member of a group; the zero value for who is none, and where there
 // is no such group.
 func (r Reader) Member(v *store.View, g ident.GroupID, u ident.UserID) (m Member, err error) {
-	m.Seq, err = r.kept(catalog.KeptMembers, g.Owner()).Get(r.DB, v, string(u), &m)
+	m.Seq, err = inView(v, catalog.KeptMembers, g.Owner()).Get(r.DB, v, string(u), &m)
 	if err != nil || m.Seq == 0 {
 		return Member{}, err
 	}
@@ -128,7 +134,7 @@ func (r Reader) Member(v *store.View, g ident.GroupID, u ident.UserID) (m Member
 func (r Reader) Joined(
 	v *store.View, u ident.UserID, f func(ident.GroupID, time.Time) error,
 ) error {
-	return r.kept(catalog.KeptJoined, u).Each(r.DB, v, func(decode func(any) error) error {
+	return inView(v, catalog.KeptJoined, u).Each(r.DB, v, func(decode func(any) error) error {
 		var h hint
 		if err := decode(&h); err != nil {
 			return err

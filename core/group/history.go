@@ -24,7 +24,7 @@ func (r Reader) MemberSince(
 	if err != nil || m.Role == "" {
 		return false, err
 	}
-	part, ok := v.Partition(catalog.KeptMembers.Table().Partition(r.shard(g.Owner())))
+	part, ok := v.Partition(catalog.KeptMembers.Table().Partition(v.Layout().Of(g.Owner())))
 	if !ok {
 		return false, nil
 	}

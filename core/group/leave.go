@@ -39,7 +39,7 @@ func (g *Groups) Disband(ctx context.Context, id ident.GroupID) (
 		return nil, err
 	}
 	gone := hinting{Group: id, Gone: true}
-	err = g.kept(catalog.KeptMembers, id.Owner()).Each(g.DB, v, func(decode func(any) error) error {
+	err = inView(v, catalog.KeptMembers, id.Owner()).Each(g.DB, v, func(decode func(any) error) error {
 		var m Member
 		if err := decode(&m); err != nil {
 			return err

@@ -228,7 +228,7 @@ func (g *Groups) listHere(
 func (g *Groups) membersHere(
 	ctx context.Context, v *store.View, of Listed, emit func(Listed) error,
 ) error {
-	kept := g.kept(catalog.KeptMembers, of.ID.Owner())
+	kept := inView(v, catalog.KeptMembers, of.ID.Owner())
 	err := kept.Each(g.DB, v, func(decode func(any) error) error {
 		var m Member
 		if err := decode(&m); err != nil {

@@ -66,7 +66,7 @@ func MemberRows(ctx context.Context, db *store.DB, v *store.View, g ident.GroupI
 	[][]value.Value, error,
 ) {
 	var all []group.Belongs
-	members := catalog.KeptMembers.On(Members.ShardIn(db.Layout(), g.Owner())).Of(g.Owner())
+	members := catalog.KeptMembers.On(Members.ShardIn(v.Layout(), g.Owner())).Of(g.Owner())
 	err := members.Each(db, v, func(decode func(any) error) error {
 		if len(all) == group.MaxListed {
 			return fault.New(fault.ResultTooLarge, "group %s has more than %d members, too many for "+
