@@ -29,9 +29,9 @@ type operation struct {
 const lastMessages = "SELECT id, sender, text FROM chat.messages ORDER BY id DESC LIMIT 50"
 
 var (
-	postMessage = operation{sql: "INSERT INTO chat.messages (text) VALUES ($1)", posts: true}
-	readMessages   = operation{sql: lastMessages, rows: 50}
-	ping   = operation{sql: "SELECT 1", rows: 1}
+	postMessage  = operation{sql: "INSERT INTO chat.messages (text) VALUES ($1)", posts: true}
+	readMessages = operation{sql: lastMessages, rows: 50}
+	ping         = operation{sql: "SELECT 1", rows: 1}
 )
 
 // mixes are cycles of operations.

@@ -48,10 +48,10 @@ func newUser(name, room string) chatUser {
 func (b *bench) startSite(ctx context.Context, binary string, nodes int, route string) (
 	s *site, err error,
 ) {
-o := &b.capacityOptions
+	o := &b.capacityOptions
 	s = &site{opts: o, route: route, hints: map[string]int{}, idle: map[int][]*blackbox.Wire{}}
-shards := fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)
-s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
+	shards := fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)
+	s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
 	if err != nil {
 		return s, err
 	}
@@ -59,7 +59,7 @@ s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
 	for i := range o.users / roomSize * roomSize {
 		s.users = append(s.users, newUser(fmt.Sprint("user", i), fmt.Sprint("room", i/roomSize)))
 	}
-const workers = 16
+	const workers = 16
 	err = inParallel(workers, len(s.users)/roomSize, func(i int) error {
 		return s.fillRoom(ctx, s.users[i*roomSize:][:roomSize])
 	})

@@ -184,7 +184,7 @@ func (m *members) open() error {
 			m.all = append(m.all, &member{cursors: make([]string, m.spec.Each)})
 		}
 	}
-return inParallel(dialsAtOnce, len(m.all), m.join)
+	return inParallel(dialsAtOnce, len(m.all), m.join)
 }
 
 func (m *members) join(i int) error {

@@ -109,15 +109,15 @@ func (b *bench) besideFailing(ctx context.Context, s *server) error {
 	}
 	var sent [2]atomic.Int64
 	for round := range 2 * rounds {
-err := together(writers, func(w int) error {
-n, err := s.pace(ctx, b.duration, unpaced, func(n int) []byte {
-					return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.%s (n) VALUES (1)"}`,
-						(n*writers+w)%flowOwners, tables[round%2])
-				})
-				sent[round%2].Add(int64(n))
-return err
-})
-if err != nil {
+		err := together(writers, func(w int) error {
+			n, err := s.pace(ctx, b.duration, unpaced, func(n int) []byte {
+				return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.%s (n) VALUES (1)"}`,
+					(n*writers+w)%flowOwners, tables[round%2])
+			})
+			sent[round%2].Add(int64(n))
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -133,16 +133,16 @@ if err != nil {
 // that flows can take.
 func (b *bench) firstStep(ctx context.Context, s *server) error {
 	const writers, perSecond = 16, 50
-sent := make([]int, writers)
-err := together(writers, func(w int) (err error) {
-sent[w], err = s.pace(ctx, b.duration, perSecond, func(n int) []byte {
-				n = n*writers + w
-				return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.orders VALUES (%d)"}`, n%flowOwners,
-					flowOrders+n)
-			})
-return err
-})
-if err != nil {
+	sent := make([]int, writers)
+	err := together(writers, func(w int) (err error) {
+		sent[w], err = s.pace(ctx, b.duration, perSecond, func(n int) []byte {
+			n = n*writers + w
+			return fmt.Appendf(nil, `{"sql":"INSERT INTO bench.u%d.orders VALUES (%d)"}`, n%flowOwners,
+				flowOrders+n)
+		})
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	n := 0

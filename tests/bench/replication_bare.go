@@ -82,8 +82,8 @@ func (r *replicationBench) bare(ctx context.Context) (err error) {
 			}
 		}
 	}
-return r.reportVariants(r.figure("bare", "Raft proposals of %d bytes", entryBytes),
-[]variant{{"", "per second", float64(total)/r.duration.Seconds()}})
+	return r.reportVariants(r.figure("bare", "Raft proposals of %d bytes", entryBytes),
+		[]variant{{"", "per second", float64(total) / r.duration.Seconds()}})
 }
 
 // bareProcess is this program with bareArg.

@@ -24,17 +24,17 @@ const diskBytes = 1 << 30 // of a node in a scenario with FullDisk
 // Node is one server. Its methods and its Process, which is nil after Kill and Stop, are for the
 // goroutine that causes the faults. The other exported fields never change.
 type Node struct {
-*blackbox.Node
+	*blackbox.Node
 	URL     string
 	MySQL   string // host and port
 	DataDir string
 
-mysqlPort int
-	disk                        string // the folder that holds DataDir
-	mounted                     bool
-	cluster                     []string // settings; nil for a single server
-	binary                      string
-	ahead                       time.Duration
+	mysqlPort int
+	disk      string // the folder that holds DataDir
+	mounted   bool
+	cluster   []string // settings; nil for a single server
+	binary    string
+	ahead     time.Duration
 }
 
 func (e *Env) newNode() (n *Node, err error) {
@@ -42,16 +42,16 @@ func (e *Env) newNode() (n *Node, err error) {
 	if !e.Upgraded() {
 		n.binary = e.config.Former
 	}
-id, host := len(e.created)+1, "127.0.0.1"
-if e.network != nil {
-host = e.network.host(id)
-}
-if n.Node, err = blackbox.NewNode(id, host); err != nil {
-return nil, err
-}
-if n.mysqlPort, err = blackbox.FreePort(); err != nil {
-return nil, err
-}
+	id, host := len(e.created)+1, "127.0.0.1"
+	if e.network != nil {
+		host = e.network.host(id)
+	}
+	if n.Node, err = blackbox.NewNode(id, host); err != nil {
+		return nil, err
+	}
+	if n.mysqlPort, err = blackbox.FreePort(); err != nil {
+		return nil, err
+	}
 	n.URL = "http://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
 	n.MySQL = net.JoinHostPort(n.Host, strconv.Itoa(n.mysqlPort))
 	n.disk = filepath.Join(e.Dir, fmt.Sprint("node", n.ID))
@@ -65,23 +65,23 @@ return nil, err
 }
 
 func clusterOf(nodes []*Node) (c blackbox.Cluster) {
-for _, n := range nodes {
-c = append(c, n.Node)
-}
-return c
+	for _, n := range nodes {
+		c = append(c, n.Node)
+	}
+	return c
 }
 
 func (n *Node) logFile() string { return n.disk + ".log" }
 
 // configure makes the node a member of a cluster from its next start. nodes includes n.
 func (n *Node) configure(nodes []*Node, join bool) {
-n.cluster = append(clusterOf(nodes).Settings(n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join))
+	n.cluster = append(clusterOf(nodes).Settings(n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join))
 }
 
 // launch starts a node's process, and does not wait until it serves.
 func (e *Env) launch(n *Node, extra ...string) (err error) {
-n.Process, err = blackbox.Launch(e.options(n, extra...))
-return err
+	n.Process, err = blackbox.Launch(e.options(n, extra...))
+	return err
 }
 
 func (e *Env) options(n *Node, extra ...string) blackbox.Options {
@@ -107,7 +107,7 @@ func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 		Binary: command[0], Args: command[1:], Host: n.Host, Port: n.Port, DataDir: n.DataDir,
 		LogFile: n.logFile(), Env: slices.Concat(env, n.cluster, e.settings, extra),
 		DefaultTimeouts: true,
-}
+	}
 }
 
 // Kill ends the process with SIGKILL, if it runs.

@@ -57,12 +57,12 @@ func run(ctx context.Context, args []string) (err error) {
 	if dir == "" {
 		return errors.New("set KALAMDB_STORAGE_DATA_DIR, or give a command after --")
 	}
-c, err := prepare(dir)
-if err != nil {
-return err
-}
-defer func() { err = errors.Join(err, c.Stop()) }()
-if err := startNodes(ctx, c, dir, args); err != nil {
+	c, err := prepare(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Stop()) }()
+	if err := startNodes(ctx, c, dir, args); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:"+cmp.Or(os.Getenv("KALAMDB_SERVER_PORT"), "0"))
@@ -95,7 +95,7 @@ func roundRobin(nodes blackbox.Cluster) http.Handler {
 		Transport:     &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 64},
 		Rewrite: func(r *httputil.ProxyRequest) {
 			n := nodes[requests.Add(1)%uint64(len(nodes))]
-r.SetURL(&url.URL{Scheme: "http", Host: fmt.Sprint(n.Host, ":", n.Port)})
+			r.SetURL(&url.URL{Scheme: "http", Host: fmt.Sprint(n.Host, ":", n.Port)})
 			r.Out.Host = r.In.Host
 		},
 	}
