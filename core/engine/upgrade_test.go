@@ -77,6 +77,7 @@ func testClusterRollingUpgrade(t *testing.T) {
 		got := compared()
 		return strings.Contains(got, "replicas") && strings.Count(got, " ok ") == strings.Count(got, "shared.app.t")
 	})
+	asAlice.Caller = "other" // the same caller's acts may be counted in one entry
 	ns.must(2, asAlice, "SELECT 1")
 	acts("[2 ]")
 	own := string(catalog.KeptAudit.Table().Partition(keyspace.ShardOf("alice", ns.shards)))
