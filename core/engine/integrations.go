@@ -6,7 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/embedfill"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
-	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 )
 
 // integrationServices talk to outside services.

@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/histogram"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
-	"github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
+	"github.com/kalamdb/kalamdb-go/core/internal/webhook"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/replica"

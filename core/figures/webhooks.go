@@ -1,6 +1,6 @@
 package figures
 
-import "github.com/kalamdb/kalamdb-go/core/internal/integrations/webhook"
+import "github.com/kalamdb/kalamdb-go/core/internal/webhook"
 
 func (s *Sources) webhooks() []Figure {
 	if s.Webhooks == nil {

@@ -61,7 +61,7 @@ var owners = []struct{ library, folder string }{
 	{"github.com/robfig/cron", "core/schedule"},
 	{"github.com/pquerna/otp", "core/internal/accounts/totp"},
 	{"golang.org/x/image", "core/internal/files/thumbnail"},
-	{"golang.org/x/oauth2", "core/internal/accounts/oauth"},
+	{"golang.org/x/oauth2", "core/internal/oauth"},
 	{"golang.org/x/oauth2", "store/object/cloud"},
 	{"gocloud.dev", "store/object/cloud"},
 	{"github.com/aws", "store/object/cloud"},

@@ -10,8 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/core/auth"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/ratelimit"
+	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )

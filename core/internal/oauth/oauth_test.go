@@ -20,8 +20,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
+	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
+	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 )
 

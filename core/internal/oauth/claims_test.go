@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/oauth"
+	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/issuertest"
 )
 

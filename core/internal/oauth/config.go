@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/core/internal/accounts/issuer"
+	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 )
 
 // Config describes this server's registration at one provider.
