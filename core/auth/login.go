@@ -95,6 +95,8 @@ func newLogin() (string, error) {
 // token that the first releases gave out have that in common.
 func (c *claims) login() string {
 	switch {
+	case c.cachedLogin != "":
+		return c.cachedLogin
 	case c.Login != "":
 		return c.Login
 	case c.ID != "":

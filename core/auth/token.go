@@ -47,6 +47,8 @@ type claims struct {
 	// These are set once the token is checked.
 	all          tokenclaim.Set
 	secondFactor bool
+
+	cachedLogin string // the result of login, once the token is cached
 }
 
 // role is a role as a token claims it. Other issuers have names of their own, such as
@@ -99,6 +101,7 @@ func (s *Service) parse(text, typ string) (*claims, ident.UserID, error) {
 		return nil, "", errToken
 	}
 	if !known && len(text) <= maxCachedToken {
+		c.cachedLogin = c.login()
 		s.tokens.Add(strings.Clone(text), c)
 	}
 	return c, id, nil

@@ -112,6 +112,8 @@ type Executor struct {
 	owners OwnerServices  // see ServeOwners
 	gather *gather.Reader // likewise; nil without it
 
+	lookupTarget func(ident.UserID) (access.Target, error) // Accounts.Target, which would allocate
+
 	procedures *procedure.Cache
 	counters   *constraints.Counters
 
@@ -155,6 +157,7 @@ func New(parts Parts, limits Limits) *Executor {
 		groups: group.Reader{DB: parts.Reader.DB}, kinds: kinds(parts.Statements),
 		procedures: procedure.NewCache(parts.Reader.DB),
 	}
+	x.lookupTarget = func(u ident.UserID) (access.Target, error) { return x.Accounts.Target(u) }
 	x.counters = constraints.NewCounters(parts.Reader.Tables, parts.Reader.Remote,
 		parts.Reader.Alone())
 	x.bound = bound.New(bound.Parts{

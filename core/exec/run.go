@@ -350,7 +350,13 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 
 // env is what package sql sees of the run, on a state that the caller keeps.
 func (r *run) env(s *reading.State) *result.Env {
-	env, rights := r.x.Env, r.rights(s)
+	all := &struct { // one allocation
+		env    result.Env
+		rights access.Rights
+		groups joined
+	}{env: r.x.Env, groups: r.joined(s)}
+	all.rights = r.rightsWith(s, &all.groups.groups)
+	env, rights := &all.env, &all.rights
 	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
 	if r.filling != 0 {
 		env.Catalog = s.Catalog.WithUnfinished(r.filling)
@@ -360,11 +366,11 @@ func (r *run) env(s *reading.State) *result.Env {
 	env.Rights, env.System = rights, r.x.System(rights, s)
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
 	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0
-	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, r.joined(s)
+	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups
 	env.Namespace, env.Params, env.JSONParams = r.req.Namespace, r.req.Params, r.req.JSONParams
 	env.Verify = r.assumed || r.x.PlanAll
 	env.Memory = &r.memory
-	r.session.ShowInsertID(&env)
+	r.session.ShowInsertID(env)
 	env.Part, env.Binds, env.Validated = r.part, r.req.Bind, &r.validated
 	env.MySQL, env.ReadOnly, env.Counters = r.req.MySQL, r.id.ReadOnly, r.counters()
 	// A procedure's steps may have more rights than its caller.
@@ -387,19 +393,21 @@ func (r *run) env(s *reading.State) *result.Env {
 	}
 	env.OwnReads = r.resetOwnReads(&r.own)
 	if r.locks != nil {
-		r.locks.Adjust(&env, rights)
+		r.locks.Adjust(env, rights)
 	}
 	if r.stepOf != nil {
-		r.stepOf.adjust(&env, s, r)
+		r.stepOf.adjust(env, s, r)
 		r.stepOf.watchTables(rights)
 	}
-	return &env
+	return env
 }
 
 func (r *run) rights(s *reading.State) *access.Rights {
-	rights := &access.Rights{
-		ID: r.id, Catalog: s.Catalog, Lookup: r.x.Accounts.Target, Groups: groups{r.x.groups, s.View},
-	}
+	return new(r.rightsWith(s, groups{r.x.groups, s.View}))
+}
+
+func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {
+	rights := access.Rights{ID: r.id, Catalog: s.Catalog, Lookup: r.x.lookupTarget, Groups: g}
 	if r.seesTemporary() {
 		rights.Catalog = r.session.Temporary().Over(s.Catalog)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"net/textproto"
+	"slices"
 	"strings"
 )
 
@@ -22,9 +23,17 @@ type head struct {
 	before, after []byte // what stands around the digits of Content-Length
 	host          string
 	header        http.Header
+	lines         []headerLine // by position; a back end or proxy changes only a few for each request
 
 	length int // of the body
 	size   int // of the head itself
+}
+
+// headerLine is a valid line of a head.
+type headerLine struct {
+	text, name string
+	values     []string // has one element
+	from       int      // where the value begins in text
 }
 
 // verdict is what becomes of the bytes at the begin of a request.
@@ -92,7 +101,11 @@ func number(b []byte) (n, digits int) {
 // parse reads a whole head whose request line takes first bytes. It returns
 // false unless each line is one that has one meaning only.
 func (h *head) parse(b []byte, first int) bool {
-	fields := make(http.Header)
+	if h.header == nil {
+		h.header = make(http.Header)
+	}
+	fields := h.header
+	clear(fields)
 	host, lengthAt, digits, length := "", 0, 0, 0
 	for at, lines := first, 0; ; lines++ {
 		end := at + bytes.IndexByte(b[at:], '\r')
@@ -101,10 +114,18 @@ func (h *head) parse(b []byte, first int) bool {
 		}
 		line := b[at:end]
 		if len(line) == 0 {
+			h.lines = slices.Delete(h.lines, lines, len(h.lines))
 			break
 		}
-		name, value, from, ok := field(line)
-		if !ok || len(fields[name]) > 0 || special(name, value) {
+		if lines == len(h.lines) {
+			h.lines = append(h.lines, headerLine{})
+		}
+		l := &h.lines[lines]
+		if l.text != string(line) && !l.parse(line) {
+			return false
+		}
+		name, value := l.name, l.values[0]
+		if len(fields[name]) > 0 || special(name, value) {
 			return false
 		}
 		switch name {
@@ -116,12 +137,12 @@ func (h *head) parse(b []byte, first int) bool {
 			at = end + 2
 			continue
 		case "Content-Length":
-			lengthAt = at + from
+			lengthAt = at + l.from
 			if length, digits = number([]byte(value)); digits != len(value) || digits == 0 {
 				return false
 			}
 		}
-		fields[name] = []string{value}
+		fields[name] = l.values
 		at = end + 2
 	}
 	if host == "" || digits == 0 {
@@ -129,33 +150,36 @@ func (h *head) parse(b []byte, first int) bool {
 	}
 	h.before = append(h.before[:0], b[:lengthAt]...)
 	h.after = append(h.after[:0], b[lengthAt+digits:]...)
-	h.host, h.header, h.length, h.size = host, fields, length, len(b)
+	h.host, h.length, h.size = host, length, len(b)
 	return true
 }
 
-// field takes a header line apart; from is where its value begins. What is not
-// plain printable ASCII is not ok.
-func field(line []byte) (name, value string, from int, ok bool) {
+// parse replaces l by a line. It returns false unless that is plain printable ASCII.
+func (l *headerLine) parse(line []byte) bool {
 	colon := bytes.IndexByte(line, ':')
 	if colon <= 0 {
-		return "", "", 0, false
+		return false
 	}
 	for _, c := range line[:colon] {
 		if !letterOrDigit(c) && c != '-' && c != '_' {
-			return "", "", 0, false
+			return false
 		}
 	}
 	for _, c := range line[colon:] {
 		if c < ' ' || c > '~' {
-			return "", "", 0, false
+			return false
 		}
 	}
-	from = colon + 1
+	from := colon + 1
 	for from < len(line) && line[from] == ' ' {
 		from++
 	}
-	name = textproto.CanonicalMIMEHeaderKey(string(line[:colon]))
-	return name, string(bytes.TrimRight(line[from:], " ")), from, true
+	l.text, l.from = string(line), from
+	if !strings.EqualFold(l.text[:colon], l.name) {
+		l.name = textproto.CanonicalMIMEHeaderKey(string(line[:colon]))
+	}
+	l.values = []string{strings.TrimRight(l.text[from:], " ")}
+	return true
 }
 
 func letterOrDigit(c byte) bool {

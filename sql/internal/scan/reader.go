@@ -42,7 +42,7 @@ const (
 )
 
 func (r *reader) close() error {
-	var errs []error
+	errs := make([]error, 0, 4)
 	if r.rows != nil {
 		errs = append(errs, r.rows.Close())
 	}
