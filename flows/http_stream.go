@@ -16,7 +16,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi"
-	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
 	"github.com/kalamdb/kalamdb-go/sql/jsonpath"
@@ -34,9 +33,9 @@ import (
 const (
 	stoppedColumn = "stopped"
 
-	// Writes of one stream are at least minAppendGap apart. With many streams the gap grows, so
-	// that together they make at most 5,000 writes a second.
-	minAppendGap       = 25 * time.Millisecond
+	// A stream writes once in minAppendGap, which gives readers 12.5 updates a second. With many
+	// streams the gap grows, so that together they make at most 5,000 writes a second.
+	minAppendGap       = 80 * time.Millisecond
 	appendGapPerStream = 200 * time.Microsecond
 
 	rowCheckInterval = time.Second            // for the row and the creator's rights
@@ -311,6 +310,7 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 	check := time.NewTicker(rowCheckInterval)
 	defer check.Stop()
 	checked := written // at the last check
+	var due time.Time  // of the next write
 	for ended := false; !ended; {
 		select {
 		case <-in.arrived:
@@ -340,13 +340,25 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 		if err := w.update(ctx, w.appendSQL, text[written:]); err != nil {
 			return err
 		}
-		if written = len(text); !ended {
-			gap := max(minAppendGap, time.Duration(w.stream.openStreams.Load())*appendGapPerStream)
-			_ = retry.Sleep(ctx, gap-time.Since(began)) // the next round checks the context
+		written, due = len(text), nextAppend(due, began, w.stream.openStreams.Load())
+		select {
+		case <-time.After(time.Until(due)):
+		case <-in.ended:
+		case <-ctx.Done():
 		}
 	}
 	if w.holdsBack {
 		return nil
 	}
 	return w.correct(ctx, in.textSoFar())
+}
+
+// nextAppend returns when a stream may write again, given when its last write was due and when it
+// began. A write that was slightly late does not delay the next, which would lower the rate.
+func nextAppend(due, began time.Time, openStreams int64) time.Time {
+	gap := max(minAppendGap, time.Duration(openStreams)*appendGapPerStream)
+	if began.Sub(due) < gap {
+		return due.Add(gap)
+	}
+	return began.Add(gap)
 }
