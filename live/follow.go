@@ -129,6 +129,7 @@ func (s *Subscription) goOn(k *Known, q *predicate.Query) bool {
 	case changed && (k.Cursor != 0 || k.Part):
 		s.beginAgain(RowsChanged)
 	case k.Part, s.opts.LastRows != nil && k.Cursor != 0, // which rows are shown is not known
+		k.Last > k.Cursor && s.kept != nil,                                  // a part of a difference
 		k.Last > k.Cursor && (s.opts.Policy == Conflate || q.Table.TTL > 0): // what went is gone
 		s.beginAgain(StateNotKept)
 	case k.Cursor != 0:

@@ -20,6 +20,8 @@ type kept struct {
 	// ownRerun is nil unless Spec.RunOwnQuery is set.
 	ownRerun *predicate.Rerun
 
+	runOverlaid overlaidRun // see Spec
+
 	// Of the goroutine that polls.
 	told *version // what the subscriber has, or is being given
 	at   int      // rows of told that it was given, while it is loading
@@ -173,8 +175,8 @@ func (k *kept) settle(s *Subscription, next state, pos clock.Seq, again bool) {
 	}
 }
 
-// resume goes on behind a cursor when nothing has changed since. Otherwise the
-// subscriber begins again: what the result was at the cursor is not kept.
+// resume continues after a cursor. If the result has changed since and the version at the cursor
+// can't be rebuilt, the subscriber starts again with a snapshot.
 func (k *kept) resume(ctx context.Context, s *Subscription) error {
 	a, err := k.result.next(ctx, s, nil, k.size, k.size)
 	if err != nil {
@@ -190,6 +192,15 @@ func (k *kept) resume(ctx context.Context, s *Subscription) error {
 	} else if !ok {
 		why = CursorUnknown
 	}
+	// A result that pauses after a whole run may be older than the cursor.
+	missed := why == StateNotKept && 0 < from && from < a.pos && k.canRebuild()
+	if missed {
+		if a.version, err = k.versionAt(ctx, s, from); err != nil {
+			return err
+		} else if a.version != nil {
+			a.pos, why = from, ""
+		}
+	}
 	if why != "" {
 		s.out = append(s.out, Resync{Reason: why})
 		k.told, s.opts.From = nil, nil
@@ -202,7 +213,7 @@ func (k *kept) resume(ctx context.Context, s *Subscription) error {
 	if !s.quiet {
 		s.out = append(s.out, Batch{Status: Ready, LastSeq: pos})
 	}
-	k.settle(s, following, pos, false)
+	k.settle(s, following, pos, missed)
 	return nil
 }
 
@@ -222,22 +233,10 @@ func (r *keptResult) unchanged(ctx context.Context, cursor, pos clock.Seq) (Resy
 	}
 	defer g.view.Release()
 	for _, t := range r.query.Follows() {
-		part, ok := r.hub.opts.Source.Partition(t, r.shard.id)
-		if !ok {
-			return "", errGone
+		rows, why, err := g.historySince(t, cursor)
+		if why == "" && err == nil {
+			why, err = g.unchanged(ctx, t, rows, min(cursor, pos), max(cursor, pos))
 		}
-		err := r.hub.opts.Source.Covered(t, r.shard.id, g.user, cursor)
-		if cursor > g.applied || fault.Is(err, fault.CursorTooOld) {
-			return CursorUnknown, nil
-		}
-		if err != nil {
-			return "", err
-		}
-		if cursor < clock.SeqAt(t.Changed.Add(alterTime)) {
-			return RowsChanged, nil
-		}
-		rows := table.Table{Part: part, Cold: r.hub.opts.Cold}
-		why, err := g.unchanged(ctx, t, rows, min(cursor, pos), max(cursor, pos))
 		if why != "" || err != nil {
 			return why, err
 		}
@@ -279,6 +278,9 @@ func (g *glance) concerns(changes *table.Changes, t *ddl.Table, im *images) (boo
 	}
 	if err := im.loadChange(changes, t); err != nil {
 		return false, err
+	}
+	if im.mayBeRedacted() {
+		return true, nil
 	}
 	if plan := incrementalPlan(g.query); plan != nil {
 		_, affects := relevance(plan, t, im)

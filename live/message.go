@@ -86,7 +86,7 @@ const (
 	// already delivered.
 	RowsChanged ResyncReason = "schema_changed"
 	// StateNotKept means that the hub can't reconstruct what the subscriber has. Either
-	// the result of a window or re-evaluated query has changed since the cursor; or the
+	// a materialized result has changed since the cursor and can't be rebuilt; or the
 	// subscriber has a partial result whose state was on another node; or a row of a
 	// STREAM table has expired, and it is unknown whether the subscriber ever received
 	// it.
@@ -177,8 +177,8 @@ type Event struct {
 	Ordered  bool
 	Position int
 	// Append is set if an Update only appended text to a projected column, apart from
-	// changing _seq. Columns and Rows then hold only the primary key and _seq, and Old
-	// is empty.
+	// changing _seq. Columns and Rows then hold only the primary key and _seq or, for an
+	// aggregate or re-evaluated query, all other columns. Old is empty.
 	Append *Append
 	// Seq is the seq of the row's version. For the last event of a conflated round, it
 	// is the seq that the round reached.

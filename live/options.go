@@ -1,14 +1,17 @@
 package live
 
 import (
+	"context"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -256,7 +259,13 @@ type Spec struct {
 	// RunOwnQuery makes this subscriber's Query.Rerun.Run compute a shared result whenever
 	// the subscriber updates it. Otherwise that of the result's first subscriber does.
 	RunOwnQuery bool
+	// RunOverlaid is like Query.Rerun.Incremental.Run, but reads the rows of overlay in place of
+	// the stored ones. If it is nil, a re-evaluated query resumes only if nothing has changed.
+	RunOverlaid overlaidRun
 }
+
+type overlaidRun = func(ctx context.Context, v *store.View, overlay *writeset.Set,
+	part predicate.Part, visit func([]value.Value) error) ([]predicate.Column, error)
 
 func (h *Hub) checkSpec(spec *Spec) error {
 	if !compiled(spec.Query) {

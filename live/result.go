@@ -36,6 +36,7 @@ type version struct {
 	seq     clock.Seq
 	entries []*entry
 	more    bool // rows stand behind the last entry of a window
+	rebuilt bool // from history; see result_resume.go
 }
 
 // entry is a row of a result. It is immutable, and shared by versions.
@@ -100,6 +101,8 @@ type keptResult struct {
 	made   time.Time // when cur was found to be the result at pos
 	step   []*Event  // from prev to cur, nil until somebody asks
 	sweep  uint64    // number of calls of retainedSize
+
+	hasAppends bool // see result_append.go; guarded by turn
 
 	// For a query over ns.@members.t; see members.go. shard.mu guards members, turn the others.
 	members       memberChanges
@@ -298,6 +301,9 @@ func (r *keptResult) changes(ctx context.Context, told *version, toldAt clock.Se
 	events := make([]*Event, 0, len(moves))
 	if len(moves) == 0 {
 		return events, nil
+	}
+	if err := r.markAppends(ctx, moves, told, toldAt); err != nil {
+		return nil, err
 	}
 	reasons, err := r.reasons(ctx, moves, max(told.seq, toldAt))
 	if err != nil {

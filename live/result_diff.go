@@ -70,6 +70,8 @@ type move struct {
 	// goes; the steps before have been taken. Of an order only.
 	at    int
 	moved bool // a row that changes stands elsewhere now
+	// appends is set if a computed row only gets more text; see result_append.go.
+	appends bool
 }
 
 // moves returns the steps from old to now: first what goes, then what comes.
@@ -188,7 +190,7 @@ func (d *differ) middleMoves(old, now []*entry, head int) []move {
 			}
 			list = slices.Insert(list, at, i)
 			if d.found {
-				out = append(out, move{was[i], e, head + at, true})
+				out = append(out, move{old: was[i], now: e, at: head + at, moved: true})
 			} else {
 				out = append(out, move{old: was[i], at: head + from}, move{now: e, at: head + at})
 			}
@@ -267,6 +269,8 @@ func (d *differ) event(m *move, seq clock.Seq, why MatchReason) *Event {
 	case m.now == nil:
 		e.Type, e.id = Delete, m.old.id
 		d.setOld(e, m.old, nil)
+	case m.appends:
+		d.setComputedAppend(e, m)
 	case !d.setAppend(e, m):
 		d.setOld(e, m.old, m.now)
 	}

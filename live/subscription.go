@@ -121,7 +121,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		s.state = resuming
 	}
 	if spec.Query.Kind() != predicate.Rows {
-		s.snap, s.kept = nil, &kept{}
+		s.snap, s.kept = nil, &kept{runOverlaid: spec.RunOverlaid}
 	}
 	if s.onEnd = spec.OnEnd; spec.RunOwnQuery && s.kept != nil {
 		s.kept.ownRerun = spec.Query.Rerun
@@ -135,7 +135,7 @@ func newSubscription(h *Hub, spec Spec) *Subscription {
 		Columns: spec.Query.Columns, Key: spec.Query.Key, SchemaVersion: spec.Query.Table.Version,
 		BatchSize: spec.Options.BatchSize, Warnings: warnings(spec.Query),
 	}}
-	if s.kept == nil && predatesViews(spec.Options.From, spec.Query) {
+	if predatesViews(spec.Options.From, spec.Query) {
 		s.beginAgain(RowsChanged)
 	}
 	return s

@@ -28,7 +28,11 @@ func randomQuery(r *rand.Rand) (sql string, ordered bool) {
 		}
 		return "SELECT " + list + " FROM chat.notes" + where + order + limit, true
 	}
-	switch r.IntN(13) {
+	switch r.IntN(18) {
+	case 13, 14, 15, 16, 17:
+		order := pick("", " ORDER BY topic, conv, id", " ORDER BY tags DESC, conv, id LIMIT 4", " ORDER BY conv, id LIMIT 3 OFFSET 2")
+		return "SELECT conv, id, topic, " + pick("", "_seq, ") + "(SELECT COUNT(*) FROM chat.tags t WHERE t.id = a.id) AS tags, " +
+			"(SELECT MAX(d) FROM chat.notes r WHERE r.n = a.id) AS top FROM chat.notes a" + where + order, order != ""
 	case 0:
 		return "SELECT DISTINCT topic FROM chat.notes" + where, false
 	case 1:
@@ -76,7 +80,9 @@ func randomWrite(r *rand.Rand) string {
 			r.IntN(3), r.IntN(100))
 	}
 	columns := "(conv, id, n, topic, d)"
-	switch r.IntN(10) {
+	switch r.IntN(13) {
+	case 10, 11, 12:
+		return fmt.Sprintf("UPDATE chat.notes SET topic = CONCAT(topic, 'é') WHERE conv = %d AND id = %d", 1+r.IntN(2), r.IntN(9))
 	case 0, 1, 2:
 		return "REPLACE INTO chat.notes " + columns + " VALUES " + row()
 	case 3:
@@ -165,7 +171,7 @@ func keptModel(t *testing.T, r *rand.Rand) {
 			case 3, 4:
 				v.check()
 			case 5:
-				if r.IntN(4) == 0 {
+				if r.IntN(2) == 0 {
 					v.reconnect()
 				}
 			}

@@ -26,14 +26,15 @@ type viewer struct {
 	columns []result.Column
 	keyed   bool
 
-	rows    [][]value.Value
-	ready   bool
-	waiting bool // for the next batch of the snapshot
-	cursor  clock.Seq
-	part    bool // of a commit was told
-	events  []*live.Event
-	resyncs []live.ResyncReason
-	ended   *live.Ended
+	rows      [][]value.Value
+	ready     bool
+	waiting   bool // for the next batch of the snapshot
+	cursor    clock.Seq
+	part      bool            // of a commit was told
+	committed [][]value.Value // the rows before that commit
+	events    []*live.Event
+	resyncs   []live.ResyncReason
+	ended     *live.Ended
 }
 
 func (b *bench) view(who engine.Identity, sql string, ordered bool) *viewer {
@@ -60,6 +61,9 @@ func (v *viewer) open(o live.SubscribeOptions, after *live.Subscription) {
 func (v *viewer) reconnect() {
 	v.T.Helper()
 	v.sub.Close(live.Unsubscribed)
+	if v.part { // clients discard an incomplete commit
+		v.rows, v.part = v.committed, false
+	}
 	o := live.SubscribeOptions{BatchSize: v.batch, Policy: v.options.Policy}
 	if v.cursor != 0 {
 		from := v.cursor
@@ -120,6 +124,9 @@ func (v *viewer) take(m live.Message) error {
 		}
 		if m.Seq <= v.cursor {
 			return fmt.Errorf("a change at %d, which clients pass over behind cursor %d", m.Seq, v.cursor)
+		}
+		if !v.part && !m.Commit {
+			v.committed = slices.Clone(v.rows)
 		}
 		v.part = !m.Commit
 		v.events = append(v.events, m.Event)
@@ -210,6 +217,11 @@ func (v *viewer) extend(e *live.Event) error {
 		return fmt.Errorf("%q is appended at %d to %s, row %d", e.Append.Text, e.Append.Offset, texts(e.Rows), at)
 	}
 	v.rows[at] = slices.Clone(v.rows[at])
+	for j, k := range e.Columns {
+		if n := slices.IndexFunc(v.columns, func(c result.Column) bool { return c.Name == k.Name }); n >= 0 {
+			v.rows[at][n] = e.Rows[0][j]
+		}
+	}
 	v.rows[at][i] = value.NewText(v.rows[at][i].Str() + e.Append.Text)
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -198,6 +199,7 @@ func (r *run) compileLive(ctx context.Context, text string) (live.Spec, error) {
 		q.Rerun.Run = again.runWhole
 		if q.Rerun.Incremental != nil {
 			q.Rerun.Incremental.Run = again.runPart
+			spec.RunOverlaid = again.runOverlaid
 		}
 	}
 	return spec, nil
@@ -274,6 +276,8 @@ type again struct {
 	st  dialect.Statement
 
 	systemRows viewRows // nil unless the query reads a system table
+
+	overlay *writeset.Set // see runOverlaid
 }
 
 // runWhole implements predicate.Rerun.Run.
@@ -296,6 +300,7 @@ func (a *again) run(
 ) (_ []result.Column, err error) {
 	req := a.req
 	r := &run{x: a.x, id: a.id, req: &req, session: new(transaction.State), st: &a.st, part: part}
+	r.overlay = a.overlay
 	if a.systemRows != nil {
 		r.system = &suppliedRows{a.systemRows, v}
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/sql/result"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -77,6 +78,8 @@ type run struct {
 	of *ident.GroupID
 
 	part *predicate.Part // of a live query's result to compute; nil elsewhere
+	// overlay has the past rows that a resuming live query reads in place of the stored ones.
+	overlay *writeset.Set
 
 	stepOf *invocation   // the CALL that the run is a step of; nil elsewhere
 	system *suppliedRows // replaces the system tables in a live query on one; nil elsewhere
@@ -385,6 +388,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	if r.system != nil {
 		env.System = r.system
 	}
+	env.Pending = r.overlay
 	if tx := r.session.Tx; tx != nil {
 		env.Pending, env.Lock, env.ReadAt = tx.Pending(), tx.Lock, tx.Reads.At
 	}

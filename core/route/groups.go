@@ -64,7 +64,8 @@ type groupsOf struct {
 	amid      *followed   // is in the middle of a commit, which is told first
 	regrouped bool        // the cursor is to be told, of other groups than before
 
-	reportedOmitted int // the last value of omitted that the subscriber was sent
+	reportedOmitted int  // the last value of omitted that the subscriber was sent
+	cursorDue       bool // see needsCursor
 }
 
 var _ live.Follower = (*groupsOf)(nil)

@@ -70,18 +70,26 @@ func (g *groupsOf) Poll(ctx context.Context, most int) (msgs []live.Message, mor
 	read, omitted := g.unread == 0, g.omitted
 	g.mu.Unlock()
 	g.regrouped = g.regrouped || omitted != g.reportedOmitted
+	g.cursorDue = g.cursorDue || slices.ContainsFunc(msgs[before:], needsCursor)
 	more = g.more()
 	switch {
 	case waiting:
 		return msgs, false, nil
 	case g.snapshot && (read || g.full()):
 		return append(msgs, g.nextBatch(read)), !g.snapshot, nil
-	case !g.snapshot && !more && g.amid == nil && (len(msgs) > before || g.regrouped):
+	case !g.snapshot && !more && g.amid == nil && (g.cursorDue || g.regrouped):
 		msgs = append(msgs, live.Progress{Groups: g.tell(), Regrouped: g.regrouped,
 			OmittedGroups: omitted})
-		g.regrouped, g.reportedOmitted = false, omitted
+		g.cursorDue, g.regrouped, g.reportedOmitted = false, false, omitted
 	}
 	return msgs, more, nil
+}
+
+// needsCursor reports whether a new cursor follows a message at once. A cursor is larger than a
+// piece of streamed text, so that waits for the next periodic one.
+func needsCursor(m live.Message) bool {
+	c, ok := m.(live.Changed)
+	return !ok || c.Append == nil
 }
 
 // full reports whether the next batch of the snapshot has its size.

@@ -1,0 +1,251 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+	"github.com/kalamdb/kalamdb-go/sql/writeset"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+// A subscriber that resumes has the result as of its cursor. That version is rebuilt from history,
+// and the subscriber then receives the difference to the current one, like any slow subscriber.
+//
+// The first change to a row after the cursor has the row as it was at the cursor. These rows are
+// laid over the current view like the writes of an open transaction, and the query runs once on
+// that, with its usual plan and indexes. AS OF would scan whole tables, and versions stored for
+// absent subscribers would take memory and be lost in a restart. See ADR 0106.
+//
+// The rebuilt version must have the subscriber's rows in the subscriber's order. If that is not
+// certain, the subscriber gets a new snapshot.
+
+// errNotRebuilt means that the version at a cursor can't be rebuilt exactly, or not cheaply.
+var errNotRebuilt = errors.New("live: the result at the cursor can't be rebuilt")
+
+// canRebuild reports whether history alone determines what the subscriber had at a cursor.
+func (k *kept) canRebuild() bool {
+	q := k.result.query
+	// The clients that need whole rows apply a part of a commit, which no cursor describes.
+	if q.Whole || slices.ContainsFunc(q.Follows(), hasTTL) {
+		return false
+	}
+	if q.Window != nil {
+		return true
+	}
+	plan := incrementalPlan(q)
+	return plan != nil && k.runOverlaid != nil && k.result.diff.found && plan.Total == nil &&
+		(plan.Routes > 0 || plan.Windowed) && len(q.Rerun.Reads) == 0 && !readsMembers(q)
+}
+
+// versionAt returns the result as of a cursor, or nil if it can't be rebuilt.
+func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq) (*version, error) {
+	slot, err := s.hub.computing.Acquire(ctx, fair.Claim{User: s.owner, Role: ident.RoleUser})
+	if err != nil {
+		return nil, err
+	}
+	defer slot.Release()
+	ctx, task := s.hub.scheduler.Start(ctx, s.owner)
+	defer task.Pause()
+	g, err := k.result.open()
+	if err != nil {
+		return nil, err
+	}
+	defer g.view.Release()
+	g.memory = new(memory.Account)
+	g.memory.OpenLive(s.hub.opts.Memory, s.payer)
+	defer g.memory.Close()
+
+	rebuild := k.rerunAt
+	if g.query.Window != nil {
+		rebuild = k.windowAt
+	}
+	entries, err := rebuild(ctx, g, cursor)
+	if err != nil {
+		// The past rows may exceed a limit or fail in an expression, where the current ones don't.
+		return nil, ctx.Err()
+	}
+	return &version{seq: cursor, entries: entries, rebuilt: true}, nil
+}
+
+// windowAt returns the entries of a window as of a cursor.
+func (k *kept) windowAt(ctx context.Context, g *glance, cursor clock.Seq) ([]*entry, error) {
+	past, err := g.rowsAt(ctx, g.query.Table, cursor)
+	if err != nil {
+		return nil, err
+	}
+	most := k.result.bound(k.size)
+	w := window{full: most + len(past) + 1} // enough even if all changed rows are among them
+	if err := w.fill(ctx, g); err != nil {
+		return nil, err
+	}
+	w.rows = slices.DeleteFunc(w.rows, func(e *entry) bool {
+		_, changed := past[e.id]
+		return changed
+	})
+	for pk, rec := range past {
+		if rec == nil {
+			continue
+		}
+		if _, err := w.offer(g, []byte(pk), *rec, nil); err != nil {
+			return nil, err
+		}
+	}
+	return slices.Clone(w.rows[:min(most, len(w.rows))]), nil
+}
+
+// rerunAt returns the entries of a re-evaluated query as of a cursor.
+func (k *kept) rerunAt(ctx context.Context, g *glance, cursor clock.Seq) ([]*entry, error) {
+	overlay, err := g.overlayAt(ctx, cursor)
+	if err != nil {
+		return nil, err
+	}
+	past := newIncremental(g.query, &g.hub.opts)
+	past.plan = new(*past.plan)
+	past.plan.Run = func(
+		ctx context.Context, v *store.View, part predicate.Part, visit func([]value.Value) error,
+	) ([]predicate.Column, error) {
+		return k.runOverlaid(ctx, v, overlay, part, visit)
+	}
+	entries, _, err := past.keepRows(ctx, g, 0, k.result.bound(k.size))
+	for i := 1; g.query.Rerun.Ordered && i < len(past.rows); i++ {
+		if past.rows[i-1].sort == past.rows[i].sort { // their order depends on earlier updates
+			return nil, errNotRebuilt
+		}
+	}
+	return entries, err
+}
+
+// overlayAt returns the writes that would take the followed tables back to a cursor.
+func (g *glance) overlayAt(ctx context.Context, cursor clock.Seq) (*writeset.Set, error) {
+	overlay := new(writeset.Set)
+	for _, t := range g.query.Follows() {
+		past, err := g.rowsAt(ctx, t, cursor)
+		if err != nil {
+			return nil, err
+		}
+		for pk, rec := range past {
+			w := writeset.Write{Table: t, User: g.user, PK: []byte(pk), Op: row.Delete}
+			if rec != nil {
+				if err := g.setPastRow(&w, *rec); err != nil {
+					return nil, err
+				}
+			}
+			overlay.Add(w)
+		}
+	}
+	return overlay, g.memory.Grow(int64(overlay.Bytes()))
+}
+
+// setPastRow makes w an update to rec, in the current schema. Queries read Expect as its _seq.
+func (g *glance) setPastRow(w *writeset.Write, rec row.Record) error {
+	t := w.Table
+	decoded, err := decodeRow(nil, g.hub.opts.Source, t, g.user, rec)
+	if err != nil {
+		return err
+	}
+	values := asRead(t, decoded)[:len(t.Columns)]
+	w.Op, w.Expect = row.Update, rec.Seq
+	if w.Payload, err = t.Schema().Encode(values); err != nil {
+		return err
+	}
+	w.Entries, err = t.OrdinaryEntries(values)
+	return err
+}
+
+// rowsAt returns the rows of t that have changed after a cursor, as they were then, by primary key.
+// A row that did not exist is nil.
+func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
+	past map[string]*row.Record, err error,
+) {
+	rows, why, err := g.historySince(t, cursor)
+	if err != nil || why != "" {
+		return nil, errors.Join(errNotRebuilt, err)
+	}
+	changes := rows.Changes(ctx, g.view, g.user, cursor)
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	past = make(map[string]*row.Record)
+	im := images{source: g.hub.opts.Source, owner: g.user}
+	for n, bytes := 1, 0; changes.Next(); n++ {
+		if n > g.hub.opts.ScanRows || bytes > g.hub.opts.ResultBytes || fair.Yield(ctx) != nil {
+			return nil, errNotRebuilt
+		}
+		pk := string(changes.Entry().PK)
+		if _, seen := past[pk]; seen {
+			continue
+		}
+		if err := im.loadChange(changes, t); err != nil {
+			return nil, err
+		}
+		if past[pk] = im.old; im.old == nil {
+			continue
+		}
+		if im.mayBeRedacted() {
+			return nil, errNotRebuilt
+		}
+		bytes += len(im.old.Payload)
+		if err := g.memory.Grow(int64(len(im.old.Payload))); err != nil {
+			return nil, err
+		}
+	}
+	return past, changes.Err()
+}
+
+// mayBeRedacted reports whether the old row has the alias of an erased or dropped user. The alias
+// also replaces the id in history, so a subscriber may have received the row with the id.
+func (im *images) mayBeRedacted() bool {
+	return im.old != nil && slices.ContainsFunc(im.before, func(v value.Value) bool {
+		return v.Kind() == value.Text &&
+			(strings.HasPrefix(v.Str(), "erased-") || strings.HasPrefix(v.Str(), "dropped-"))
+	})
+}
+
+// predatesSchema reports whether a cursor may describe the rows of an earlier definition of t.
+// Subscriptions to that one may continue for alterTime, which is harmless if it had the same name
+// and columns, as after CREATE INDEX or GRANT.
+func predatesSchema(cursor clock.Seq, t *ddl.Table) bool {
+	versions := t.Versions()
+	for i, v := range versions[1:] {
+		if cursor < clock.SeqAt(v.Changed.Add(alterTime)) &&
+			(t.CreatedAs != nil || !reflect.DeepEqual(versions[i].Columns, v.Columns)) {
+			return true
+		}
+	}
+	if len(t.Past) == 0 { // the earlier definition, if any, is unknown
+		return cursor < clock.SeqAt(t.Changed.Add(alterTime))
+	}
+	return cursor < clock.SeqAt(t.Changed)
+}
+
+// historySince opens a followed table, or returns why its history doesn't lead from a cursor to the
+// current rows.
+func (g *glance) historySince(t *ddl.Table, cursor clock.Seq) (table.Table, ResyncReason, error) {
+	rows, err := g.openTable(t)
+	if err != nil {
+		return rows, "", err
+	}
+	switch err := g.hub.opts.Source.Covered(t, g.shard, g.user, cursor); {
+	case cursor > g.applied || fault.Is(err, fault.CursorTooOld):
+		return rows, CursorUnknown, nil
+	case err != nil:
+		return rows, "", err
+	case predatesSchema(cursor, t):
+		return rows, RowsChanged, nil
+	}
+	if floor, err := rows.HistoryFloor(g.view, g.user); err != nil || cursor < floor {
+		return rows, HistoryTrimmed, err
+	}
+	return rows, "", nil
+}
