@@ -152,4 +152,9 @@ type frame struct {
 	Append         *Append                      `json:"append"`
 	Code           fault.Code                   `json:"code"`
 	Message        string                       `json:"message"`
+
+	// The fields of typeAppend.
+	Offset int       `json:"offset"`
+	Text   string    `json:"text"`
+	RowSeq *wire.Seq `json:"row_seq"`
 }

@@ -205,7 +205,7 @@ func (l *live) reconnects(err error) bool {
 // serve opens a connection and reads it until it ends.
 func (l *live) serve(ctx context.Context) (opened bool, err error) {
 	epoch := l.c.auth.epoch.Load()
-	conn, token, err := l.c.dial(ctx)
+	conn, token, err := l.c.dial(ctx, wire.PathWS+"?feature=append")
 	if err != nil {
 		return false, err
 	}

@@ -25,7 +25,7 @@ type Socket struct {
 
 // Socket opens a WebSocket as the Client's user. The caller must close it.
 func (c *Client) Socket(ctx context.Context) (*Socket, error) {
-	conn, _, err := c.dial(ctx)
+	conn, _, err := c.dial(ctx, wire.PathWS)
 	if err != nil {
 		return nil, err
 	}
@@ -100,14 +100,14 @@ func (c *Client) broken(ctx context.Context, err error) error {
 
 // dial opens a connection as the Client's user, renewing the token once when
 // the server refuses it. It returns the token that it went by.
-func (c *Client) dial(ctx context.Context) (*websocket.Conn, string, error) {
+func (c *Client) dial(ctx context.Context, path string) (*websocket.Conn, string, error) {
 	rejected := ""
 	for {
 		token, err := c.credentials(ctx, &call{}, rejected)
 		if err != nil {
 			return nil, "", err
 		}
-		conn, err := c.dialWith(ctx, token)
+		conn, err := c.dialWith(ctx, path, token)
 		if c.auth.replaces(err) && rejected == "" {
 			rejected = token
 			continue
@@ -116,7 +116,7 @@ func (c *Client) dial(ctx context.Context) (*websocket.Conn, string, error) {
 	}
 }
 
-func (c *Client) dialWith(ctx context.Context, token string) (*websocket.Conn, error) {
+func (c *Client) dialWith(ctx context.Context, path, token string) (*websocket.Conn, error) {
 	opening, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	header := http.Header{}
@@ -124,7 +124,7 @@ func (c *Client) dialWith(ctx context.Context, token string) (*websocket.Conn, e
 	if node := c.hints.get(c.ownerOf(new(Request))).node; node != "" {
 		header.Set(wire.HeaderNode, node) // most subscriptions are for the client's own user or group
 	}
-	conn, resp, err := websocket.Dial(opening, c.opts.URL+wire.PathWS,
+	conn, resp, err := websocket.Dial(opening, c.opts.URL+path,
 		&websocket.DialOptions{HTTPClient: c.http, HTTPHeader: header})
 	if err == nil {
 		conn.SetReadLimit(c.opts.MaxResponseBytes)

@@ -92,6 +92,8 @@ type Subscription struct {
 	version uint32 // of the schema
 	queue   []Event
 	pending []Event   // the commit that is arriving
+	last    *frame    // the previous change, if it appended text
+	widened bool      // the window has more rows than its LIMIT
 	cursor  clock.Seq // of the last commit that was queued; 0 none
 	place   place     // in its place where the query is over all groups
 	ready   bool      // the snapshot is whole, so the cursor counts

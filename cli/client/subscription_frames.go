@@ -2,11 +2,14 @@ package client
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
 )
 
@@ -21,7 +24,7 @@ func (s *Subscription) openLocked(id string) any {
 	if s.opts.BatchSize > 0 {
 		o.BatchSize = &s.opts.BatchSize
 	}
-	if s.grown > 0 {
+	if s.grown > 0 || s.widened {
 		s.cursor = 0 // a grown window is no base of one that begins small again
 	}
 	s.ready = s.resumesLocked()
@@ -73,7 +76,14 @@ func (s *Subscription) handleLocked(f *frame) {
 	case wire.TypeInitialData:
 		s.batchLocked(f)
 	case wire.TypeChange:
+		if s.last = nil; f.Append != nil && len(f.Rows) == 1 {
+			s.last = f
+		}
 		s.changeLocked(f)
+	case typeAppend:
+		if s.last != nil {
+			s.changeLocked(expandAppend(f, *s.last))
+		}
 	case wire.TypeProgress:
 		s.omitted = f.OmittedGroups
 		s.progressLocked(f)
@@ -86,6 +96,20 @@ func (s *Subscription) handleLocked(f *frame) {
 	case wire.TypeError:
 		s.refusedLocked(f.Code, f.Message)
 	}
+}
+
+// typeAppend is the short form of a change that appends more text to the row of the previous one.
+const typeAppend wire.Type = "append"
+
+// expandAppend returns the change that a message of typeAppend stands for.
+func expandAppend(short *frame, last frame) *frame {
+	row := maps.Clone(last.Rows[0])
+	if _, ok := row[system.ColSeq]; ok {
+		row[system.ColSeq] = cmp.Or(short.RowSeq, &short.Seq).AppendJSON(nil)
+	}
+	last.Seq, last.Rows = short.Seq, []map[string]json.RawMessage{row}
+	last.Append = &Append{Column: last.Append.Column, Offset: short.Offset, Text: short.Text}
+	return &last
 }
 
 func (s *Subscription) schemaLocked(f *frame) {
@@ -109,7 +133,7 @@ func (s *Subscription) batchLocked(f *frame) {
 	}
 	done := f.BatchControl.Status == wire.Ready
 	if s.told && s.asked {
-		s.asked = false
+		s.asked, s.widened = false, true
 		s.pushLocked(Event{Kind: Older, Rows: s.layout.rows(f.Rows), Schema: s.layout.schema,
 			More: f.BatchControl.HasMore})
 		return

@@ -200,8 +200,10 @@ func TestView_appends_text(t *testing.T) {
 	}
 	s.Raw(appended(201, 9, " grüße"), appended(202, 17, "\n<&>"))
 	w.want("1=message 1 grüße\n<&>")
+	s.Raw(`{"type":"append","subscription_id":"$id","offset":21,"text":"!","seq":"203"}`)
+	w.want("1=message 1 grüße\n<&>!")
 	// An offset that does not fit means that something is missing.
-	s.Raw(appended(203, 99, "lost"))
+	s.Raw(appended(204, 99, "lost"))
 	w.want("1=message 1")
 }
 

@@ -71,6 +71,7 @@ type conn struct {
 	revoked  bool        // id is void
 	closeAt  time.Time   // when a revoked connection is closed, even if it has live queries
 	dialect  liveDialect // of the live queries to come, and of errors
+	appends  bool        // the client has announced featureAppend
 	warnAt   time.Time   // when to send auth_expiring, zero for never
 	lastPing time.Time
 	asked    time.Time // when it was to give a sign of life; see ask
@@ -99,6 +100,7 @@ type conn struct {
 type sub struct {
 	id      string
 	dialect liveDialect // as its client is told of it
+	appends shortAppends
 	// Guarded by conn.mu.
 	live *live.Subscription // nil while it is being opened
 	// warnings are told with the next message that answers its client.

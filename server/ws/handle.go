@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -150,6 +151,7 @@ func (c *conn) authenticate(msg []byte) error {
 		}
 		c.mu.Lock()
 		c.dialect = announced(&m, c.dialect)
+		c.appends = c.appends || slices.Contains(m.Features, featureAppend)
 		c.mu.Unlock()
 	}
 	c.welcome(id, err)

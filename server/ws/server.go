@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -201,6 +202,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.limited = s.opts.Connections.Begin(r.RemoteAddr) // in use until it is closed
 	c.slots = fair.SlotsFrom(r.Context())
 	c.peer = s.opts.Callers.Client(r)
+	c.appends = slices.Contains(r.URL.Query()["feature"], featureAppend)
 	c.called = w.Header().Get(wire.HeaderRequestID)
 	if given, ok := trace.Parse(r.Header.Get(wire.HeaderTraceparent)); ok {
 		c.trace = given

@@ -127,6 +127,7 @@ func (c *conn) reserve(s *sub) error {
 	if c.subs == nil {
 		c.subs = make(map[string]*sub)
 	}
+	s.appends.enabled = c.appends && s.dialect == own
 	c.subs[s.id] = s
 	return nil
 }

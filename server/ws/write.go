@@ -360,6 +360,9 @@ func (c *conn) poll(buf []byte, s *sub, source *live.Subscription) ([]byte, erro
 func (c *conn) tell(
 	buf []byte, s *sub, source *live.Subscription, m live.Message,
 ) ([]byte, error) {
+	if buf, ok := s.appends.shorten(buf, s.id, m); ok {
+		return buf, nil
+	}
 	if e, ok := m.(live.Changed); ok {
 		if body := e.Encoded(s.dialect.encode()); len(body) >= sharedBody {
 			buf = appendChangeHead(buf, s.id, len(body))

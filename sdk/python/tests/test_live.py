@@ -87,6 +87,11 @@ async def test_appended_text(db: AsyncClient) -> None:
         assert event.changes[0].append == kalamdb.Append("text", 1000, "ü")
         assert await live.next(PATIENCE) == [{"id": 1, "text": "é" * 500 + "ü"}]
         assert first == [{"id": 1, "text": "é" * 500}]
+        await db.query("UPDATE messages SET text = CONCAT(text, '!') WHERE id = 1")  # a short one
+        event = await events.next(PATIENCE)
+        assert isinstance(event, Commit)
+        assert event.changes[0].append == kalamdb.Append("text", 1002, "!")
+        assert await live.next(PATIENCE) == [{"id": 1, "text": "é" * 500 + "ü!"}]
 
 
 async def test_cuts_within_a_snapshot_and_a_commit(

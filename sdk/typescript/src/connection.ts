@@ -226,7 +226,7 @@ export class Connection implements Link {
     socket.onopen = mine(() => {
       if (token === undefined) this.admit();
       else {
-        this.send({ type: "authenticate", method: "jwt", token, on_disconnect: this.settings.onDisconnect });
+        this.send({ type: "authenticate", method: "jwt", token, features: ["append"], on_disconnect: this.settings.onDisconnect });
       }
     });
     // Messages wait until getToken has told who is signed in. Pongs do too, so a long wait ends the connection.

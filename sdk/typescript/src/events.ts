@@ -40,7 +40,7 @@ export interface Change {
   commit: boolean;
   /** The row's zero-based index in the window of a query with ORDER BY and LIMIT. */
   position?: number;
-  /** Text that was appended to a column. If set, `rows` holds only the key. */
+  /** Text that was appended to a column. If set, `rows` has the key, but not that column. */
   append?: Append;
   /**
    * In a query over all groups, a group that the user has left or that is being reloaded. Remove

@@ -43,12 +43,14 @@ export class Subscription implements Tenant {
   version = -1;
   private decoders = new Map<string, (v: Json) => Value>();
   private pending: Change[] = [];
+  private lastChange: Frame | undefined;
   /** @internal */
   place: Place;
   private ready = false; // the snapshot is whole, so the cursor counts
   private told = false; // a ready snapshot was told
   private begun = false; // a part of one was told, or a change
   private grown = 0; // rows that were asked for behind a window
+  private widened = false; // the window has more rows than its LIMIT
   private asked = false; // load_older was sent and not answered
 
   /** @internal */
@@ -136,7 +138,7 @@ export class Subscription implements Tenant {
 
   /** @internal Returns the message that subscribes under an id. */
   open(id: string): object {
-    if (this.grown > 0) this.place.clear(); // no base of a window that begins small again
+    if (this.grown > 0 || this.widened) this.place.clear(); // no base of a window that begins small again
     const { namespace, as, policy, batchSize, lastRows } = this.options;
     const o = { ...this.place.options, policy, batch_size: batchSize, last_rows: lastRows };
     this.ready = this.place.cursor !== undefined;
@@ -191,7 +193,11 @@ export class Subscription implements Tenant {
         this.batch(f);
         break;
       case "change":
+        this.lastChange = f;
         this.change(f);
+        break;
+      case "append":
+        this.change(expandAppend(f, this.lastChange!));
         break;
       case "progress":
         if (this.ready && this.pending.length === 0) this.place.reach(f.cursor, f.seq);
@@ -279,6 +285,7 @@ export class Subscription implements Tenant {
     const rows = this.rows(f.rows);
     if (this.told && (this.asked || rows.length > 0)) { // each request may get its own response
       this.asked = false;
+      this.widened = true;
       const more = f.batch_control?.has_more === true;
       this.tell({ type: "older", rows, more, schema: this.schema });
       return;
@@ -348,6 +355,12 @@ export class Subscription implements Tenant {
     }
     this.connection.look();
   }
+}
+
+/** Returns the change that the message `append` stands for: the previous one, with more text. */
+function expandAppend({ seq, row_seq = seq, offset, text }: Frame, last: Frame): Frame {
+  const rows = last.rows!.map((row) => "_seq" in row ? { ...row, _seq: row_seq! } : row);
+  return { ...last, seq: seq!, rows, append: { ...last.append!, offset: offset!, text: text! } };
 }
 
 /** A place becomes free when another query of the user ends, on whichever device. */

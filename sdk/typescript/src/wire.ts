@@ -112,6 +112,10 @@ export interface Frame {
   commit?: boolean;
   position?: number;
   append?: Append;
+  /** The fields of the message `append`. */
+  offset?: number;
+  text?: string;
+  row_seq?: string;
   code?: string;
   message?: string;
 }

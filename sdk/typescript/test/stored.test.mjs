@@ -29,11 +29,33 @@ test("stored rows", async (t) => {
   const snapshotRows = (device) => device.received.flatMap((message) => (message.type === "initial_data_batch" && message.rows) || []);
   const room = { group: "room" };
 
+  for (const [sql, options] of [
+    ["SELECT *, _seq FROM app.groups.m", {}],
+    ["SELECT *, _seq FROM m ORDER BY id LIMIT 3", room],
+    ["SELECT id, id + 1 AS own, text, _seq, (SELECT COUNT(*) FROM m r WHERE r.id = m.id) AS n FROM m", { ...room, key: ["own"] }],
+  ]) {
+    await run(`appended text arrives in short messages: ${sql}`, async (device) => {
+      const client = await device.login("ana");
+      const view = watch(client, sql, options);
+      const texts = ["a", "b", "c"];
+      await view.shows(texts.join());
+      for (const id of [1, 1, 2, 2, 2]) {
+        await inRoom(`UPDATE app.m SET text = CONCAT(text, 'é') WHERE id = ${id}`);
+        texts[id - 1] += "é";
+        await view.shows(texts.join());
+      }
+      assert.deepEqual(device.received.map((m) => m.type).filter((type) => ["change", "append"].includes(type)),
+        ["change", "append", "change", "append", "append"]);
+      assert.deepEqual(view.rows.map((r) => r._seq), (await client.query(sql, [], room)).rows.map((r) => r._seq));
+    });
+  }
+
   for (const [sql, options, before, after, resumes] of [
     ["SELECT * FROM m", room, "a,b,c", "a,B,d", true],
     ["SELECT * FROM m", { ...room, lastRows: 2 }, "b,c", "B,d", true],
     ["SELECT * FROM app.groups.m", {}, "a,b,c", "a,B,d", true],
-    ["SELECT * FROM m ORDER BY id DESC LIMIT 2", room, "c,b", "d,B", false],
+    ["SELECT * FROM m ORDER BY id DESC LIMIT 2", room, "c,b", "d,B", true],
+    ["SELECT id, text, (SELECT COUNT(*) FROM m r WHERE r.id = m.id) AS n FROM m", room, "a,b,c", "a,B,d", true],
     ["SELECT MAX(text) AS text FROM m", room, "c", "d", false],
   ]) {
     await run(`show offline, and then catch up: ${sql} ${JSON.stringify(options)}`, async (device) => {

@@ -24,7 +24,7 @@ class Change:
 
     kind: Literal["insert", "update", "delete"]
     row: Row
-    """The new row, or the deleted one. With `append` it has only the key."""
+    """The new row, or the deleted one. With `append` it has the key, but not that column."""
     old: Row | None = None
     """For an update, the key and the previous values of the columns that changed."""
     position: int | None = None
@@ -50,6 +50,15 @@ class Commit:
     changes: list[Change]
 
 
+def _expand_append(short: dict[str, Any], last: dict[str, Any]) -> dict[str, Any]:
+    """Return the change that the message `append` stands for: the last one, with more text."""
+    row = last["rows"][0]
+    if "_seq" in row:
+        row = row | {"_seq": short.get("row_seq", short["seq"])}
+    append = last["append"] | {"offset": short["offset"], "text": short["text"]}
+    return last | {"seq": short["seq"], "rows": [row], "append": append}
+
+
 class EventAssembler:
     """Collects messages into complete snapshots and commits, and tracks the cursor.
 
@@ -66,6 +75,7 @@ class EventAssembler:
         self._has_snapshot = cursor is not None
         self._rows: list[Row] = []
         self._changes: list[Change] = []
+        self._last_change: dict[str, Any] = {}
 
     def reset(self) -> None:
         """Forget the cursor, so that a snapshot comes next."""
@@ -92,7 +102,10 @@ class EventAssembler:
             case "initial_data_batch":
                 return self._add_batch(message)
             case "change":
+                self._last_change = message
                 return self._add_change(message)
+            case "append":
+                return self._add_change(_expand_append(message, self._last_change))
             case "progress" if self._has_snapshot and not self._changes:
                 self._advance(message.get("cursor"), message.get("seq"))
         return None

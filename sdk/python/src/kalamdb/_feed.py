@@ -190,7 +190,12 @@ class Feed:
         self._token_expiring = False
         if self._token is not None:
             self._outbox.append(
-                {"type": "authenticate", "method": "jwt", "token": self._token, "features": []}
+                {
+                    "type": "authenticate",
+                    "method": "jwt",
+                    "token": self._token,
+                    "features": ["append"],
+                }
             )
 
     def _handle(self, message: dict[str, Any]) -> Snapshot | Commit | None:
