@@ -56,8 +56,13 @@
 // the current one, as a sequence of events to apply in order. The events have
 // positions if the result is ordered. After the last one, which is marked
 // Commit, the subscriber's result equals that of a SELECT at its Seq.
-// Intermediate states are not delivered. Resuming from a cursor results in a
-// Resync, unless nothing relevant to the query has changed since.
+// Intermediate states are not delivered. Appended text is an [Append] if the
+// result has a key and the row keeps its position; see result_append.go.
+//
+// A subscriber that resumes a window or a re-evaluated query receives the
+// difference since its cursor, if the result at the cursor can be rebuilt from
+// history; see result_resume.go. Otherwise it receives a Resync, unless nothing
+// relevant to the query has changed.
 //
 // # Incremental updates
 //
