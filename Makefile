@@ -107,8 +107,8 @@ FORCE:
 export KALAM_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kalamdb-dev
 .PHONY: mysqld s3-server former-server
 
-# gotool builds the program $(2) of the module in folder $(1), as .cache/$(2)/$(2).
-gotool = .ci/cached $(2) 'go version; cat $(1)/go.mod $(1)/go.sum' \
+# gotool builds the program $(2) of the module in folder $(1), as .cache/$(2)/$(2) or .cache/$(3)/$(2).
+gotool = .ci/cached $(or $(3),$(2)) 'go version; cat $(1)/go.mod $(1)/go.sum' \
     'cd $(1); export GOWORK=off; go build -ldflags "-s -w" -o "$$OUT/" $$(go list tool | grep "/$(2)$$")'
 GOTESTSUM   := .cache/gotestsum/gotestsum
 STATICCHECK := .cache/staticcheck/staticcheck
@@ -393,7 +393,15 @@ bench-history: build ## measure and write only the figures of HISTORY and undo i
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-history docs/reference/benchmarks-history.json
 	go run ./tests/tools/docgen
 
-bench-docs: build bench-retrieval bench-history ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 12 minutes on an idle machine (needs PostgreSQL, MariaDB, sysbench and Python)
+.PHONY: bench-apps pocketbase
+pocketbase:
+	@$(call gotool,internal/tools/pocketbase,base,pocketbase)
+bench-apps: build former-server pocketbase ## measure and write only the example apps' figures in docs/reference/benchmarks.md; BENCH_DOCS= has flags
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -former '$(FORMER_SERVER)' -pocketbase .cache/pocketbase/base \
+	    -six-nodes $(BENCH_DOCS) -record-apps docs/reference/benchmarks-apps.json
+	go run ./tests/tools/docgen
+
+bench-docs: build bench-retrieval bench-history bench-apps ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 17 minutes on an idle machine (needs PostgreSQL, MariaDB, sysbench and Python)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
 	go run ./tests/tools/docgen
 

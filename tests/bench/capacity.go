@@ -17,7 +17,7 @@ import (
 
 // capacityOptions are the flags that only the part capacity uses.
 type capacityOptions struct {
-	former, record      string
+	record              string
 	mixes, routes       []string
 	shards, users       int
 	rate, burst, rounds int
@@ -31,7 +31,6 @@ func (o *capacityOptions) register(flags *flag.FlagSet) {
 	flags.Func("route", "capacity: random sends requests and live queries to any node, and hint "+
 		"to the one that their owner's last response named (default random,hint)",
 		choicesFlag(&o.routes, o.routes))
-	flags.StringVar(&o.former, "former", "", "capacity: another release's server to compare with")
 	flags.StringVar(&o.record, "record-capacity", "", "capacity: file to add the results to")
 	flags.IntVar(&o.shards, "shards", 10, "capacity: number of user shards")
 	flags.IntVar(&o.users, "users", 400, "capacity: number of users, in rooms of four")
@@ -60,7 +59,7 @@ func (b *bench) capacity(ctx context.Context) (err error) {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	for _, binary := range slices.DeleteFunc([]string{b.binary, o.former}, isEmpty) {
+	for _, binary := range slices.DeleteFunc([]string{b.binary, b.former}, isEmpty) {
 		s, err := b.startSite(ctx, binary, 1, results.Random)
 		if singles = append(singles, s); err != nil {
 			return err
@@ -115,7 +114,7 @@ func (b *bench) compareSites(ctx context.Context, sites []*site) error {
 			{"_idle_single", "% of a core", 100 * idle[1][0]},
 			{"_idle_node", "% of a core", 100 * slices.Max(idle[0])},
 		}
-		if o.former != "" {
+		if b.former != "" {
 			variants = append(variants, variant{"_former", "times the former server", m.FormerRatio})
 		}
 		err := b.reportVariants(Figure{Name: "capacity_" + mix, Durability: "sync", Clients: o.burst,

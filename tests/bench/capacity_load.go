@@ -65,23 +65,31 @@ func (s *site) send(ctx context.Context, op operation, u chatUser) error {
 	if err != nil {
 		return err
 	}
+	return s.withConnection(ctx, op.sql, owner, func(w *blackbox.Wire) error {
+		if w.As(u.authorization, ""); !op.posts {
+			return w.Ask(body, blackbox.RowCount(op.rows))
+		}
+		_, err := w.Do(body) // its deliveries are checked
+		if err == nil && w.Node == 0 && s.route == results.Hint && len(s.nodes) > 1 {
+			err = errors.New("the answer has no hint; use -route random with a release before 0.4")
+		}
+		return err
+	})
+}
+
+// withConnection calls send with a connection for an owner's next request. Errors quote sql.
+func (s *site) withConnection(
+	ctx context.Context, sql, owner string, send func(*blackbox.Wire) error,
+) error {
 	node := s.nodeFor(owner)
 	w, err := s.takeConnection(node)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, w.Close)()
-	if w.As(u.authorization, ""); op.posts {
-		_, err = w.Do(body) // its deliveries are checked
-	} else {
-		err = w.Ask(body, blackbox.RowCount(op.rows))
-	}
-	if err == nil && w.Node == 0 && s.route == results.Hint && len(s.nodes) > 1 && op.posts {
-		err = errors.New("the answer has no hint; use -route random with a release before 0.4")
-	}
-	if err != nil {
+	if err := send(w); err != nil {
 		w.Close()
-		return fmt.Errorf("%s, on node %d: %w", op.sql, node.ID, err)
+		return fmt.Errorf("%.200s, on node %d: %w", sql, node.ID, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -36,6 +36,10 @@ type site struct {
 	sockets []*blackbox.Socket
 }
 
+func newSite(route string) *site {
+	return &site{route: route, hints: map[string]int{}, idle: map[int][]*blackbox.Wire{}}
+}
+
 type chatUser struct{ name, room, authorization string }
 
 func newUser(name, room string) chatUser {
@@ -49,7 +53,8 @@ func (b *bench) startSite(ctx context.Context, binary string, nodes int, route s
 	s *site, err error,
 ) {
 	o := &b.capacityOptions
-	s = &site{opts: o, route: route, hints: map[string]int{}, idle: map[int][]*blackbox.Wire{}}
+	s = newSite(route)
+	s.opts = o
 	shards := fmt.Sprint("KALAMDB_STORAGE_SHARDS=", o.shards)
 	s.env, err = launchNodes(ctx, binary, nodes, chatSchema, shards)
 	if err != nil {

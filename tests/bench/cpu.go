@@ -62,12 +62,23 @@ type nodeUsage struct {
 
 // observe returns the usage while f runs.
 func observe(nodes []*harness.Node, f func() error) (nodeUsage, error) {
-	u, began := nodeUsage{nodes: make([]time.Duration, len(nodes))}, time.Now()
+	return observeProcesses(pidsOf(nodes), f)
+}
+
+func pidsOf(nodes []*harness.Node) (pids []int) {
+	for _, n := range nodes {
+		pids = append(pids, n.PID())
+	}
+	return pids
+}
+
+func observeProcesses(pids []int, f func() error) (nodeUsage, error) {
+	u, began := nodeUsage{nodes: make([]time.Duration, len(pids))}, time.Now()
 	add := func(sign time.Duration) error {
-		for i, n := range nodes {
-			used, ok := processTime(n.PID())
+		for i, pid := range pids {
+			used, ok := processTime(pid)
 			if !ok {
-				return fmt.Errorf("node %d has ended, or this system is not Linux", n.ID)
+				return fmt.Errorf("process %d has ended, or this system is not Linux", pid)
 			}
 			u.nodes[i] += sign * used
 		}

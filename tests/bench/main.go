@@ -53,8 +53,12 @@ type bench struct {
 	python     string // the interpreter for the part retrieval
 	nodes      []int  // the cluster sizes of the parts capacity and replication
 
-	capacityOptions                        capacityOptions
-	recordFile, retrievalFile, historyFile string // at most one is set
+	former string // another release's server, for the parts capacity and apps
+
+	capacityOptions capacityOptions
+	appsOptions     appsOptions
+
+	recordFile, retrievalFile, historyFile, appsFile string // at most one is set
 }
 
 func main() {
@@ -86,6 +90,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return b.recordRetrieval(ctx, b.retrievalFile)
 	case b.historyFile != "":
 		return b.recordHistory(ctx, b.historyFile)
+	case b.appsFile != "":
+		return b.recordApps(ctx, b.appsFile)
 	}
 	return b.run(ctx)
 }
@@ -112,18 +118,25 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 		"run the part retrieval, and save its figures in this file")
 	flags.StringVar(&b.historyFile, "record-history", "",
 		"run the part history, and save its figures in this file")
+	flags.StringVar(&b.appsFile, "record-apps", "",
+		"run the part apps, and save its figures in this file")
+	flags.StringVar(&b.former, "former", "", "capacity, apps: another release's server to compare")
 	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
+	b.appsOptions.register(flags)
 	o := &b.capacityOptions
 	o.register(flags)
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	files := slices.DeleteFunc([]string{b.recordFile, b.retrievalFile, b.historyFile}, isEmpty)
+	files := slices.DeleteFunc(
+		[]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile}, isEmpty)
 	switch {
 	case len(files) > 0 && b.only.String()+b.loads.String() != "":
 		return nil, errors.New("-record chooses the parts and loads itself; remove -only and -load")
 	case len(files) > 1:
-		return nil, errors.New("use -record, -record-retrieval and -record-history in separate runs")
+		return nil, errors.New("use each of the -record flags in a separate run")
+	case b.appsOptions.members < 2:
+		return nil, errors.New("-members must be at least 2")
 	case o.record != "" && (b.only.String() == "" || !b.only.MatchString("capacity")):
 		return nil, errors.New("-record-capacity needs -only capacity")
 	case min(o.shards, o.users/roomSize, o.rate, o.burst, o.rounds) < 1 || b.duration <= 0:
@@ -193,6 +206,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"vectors", b.vectors, true},
 		{"retrieval", b.retrieval, true},
 		{"history", b.history, true},
+		{"apps", b.apps, true},
 		{"capacity", b.capacity, true},
 		{"replication", b.replication, true},
 	}

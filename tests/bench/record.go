@@ -87,6 +87,29 @@ func (b *bench) recordHistory(ctx context.Context, path string) error {
 	return run.WriteHistory(path)
 }
 
+// recordApps measures the part apps, and saves its figures.
+func (b *bench) recordApps(ctx context.Context, path string) error {
+	o := b.appsOptions
+	if b.former == "" || o.pocketBase == "" || !o.sixNodes {
+		return errors.New("-record-apps needs -former, -pocketbase and -six-nodes; run make bench-apps")
+	}
+	pocketBase, err := buildinfo.ReadFile(o.pocketBase)
+	if err != nil {
+		return err
+	}
+	former, err := programVersion(ctx, b.former, 1)
+	if err != nil {
+		return err
+	}
+	run, err := b.runPart(ctx, (*bench).apps)
+	if err != nil {
+		return err
+	}
+	run.Former, run.PocketBase = former, strings.TrimPrefix(pocketBase.Main.Version, "v")
+	run.Seconds, run.Members = b.duration.Seconds(), o.members
+	return run.WriteApps(path)
+}
+
 // runPart returns the figures of a part that has a data file of its own.
 func (b *bench) runPart(ctx context.Context, measure func(*bench, context.Context) error) (
 	results.Run, error,

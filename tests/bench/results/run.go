@@ -26,11 +26,14 @@ type Run struct {
 	PostgreSQL string `json:"postgresql,omitempty"`
 	MariaDB    string `json:"mariadb,omitempty"`
 	Sysbench   string `json:"sysbench,omitempty"`
+	PocketBase string `json:"pocketbase,omitempty"`
+	Former     string `json:"former,omitempty"` // the previous release
 
-	// The flags -time, -million and -messages of tests/bench.
+	// The flags -time, -million, -messages and -members of tests/bench.
 	Seconds  float64 `json:"seconds,omitempty"`
 	Million  int     `json:"million,omitempty"`
 	Messages int     `json:"messages,omitempty"`
+	Members  int     `json:"members,omitempty"`
 
 	// Figures has the values by [Key], in the units that tests/bench prints.
 	Figures map[string]float64 `json:"figures"`

@@ -25,7 +25,7 @@ func runDescription(r results.Run) string {
 }
 
 func trialWarning(r results.Run) string {
-	if r.Seconds < 3 || r.Million < 1_000_000 {
+	if r.Seconds < 3 || r.Million < 1_000_000 && r.Members < 100 { // a run has one of the sizes
 		return "**This was a shortened trial run. Don't rely on its figures.**\n"
 	}
 	return ""
@@ -95,6 +95,21 @@ func historyTable(root string) (string, error) {
 	}
 	return rows(2, "load|compared with|× response time|× server's CPU time", lines...) +
 		"\n" + measuredOn(run) + ".\n" + trialWarning(run), err
+}
+
+func appsTable(root string) (string, error) {
+	run, err := results.Read(filepath.Join(root, results.AppsFile))
+	if err != nil {
+		return "", err
+	}
+	list, err := run.AppCosts()
+	var lines []string
+	for _, c := range list {
+		lines = append(lines, strings.Join([]string{c.Label, c.Unit, c.Own, c.Former, c.PocketBase}, "|"))
+	}
+	return rows(2, "measurement|unit|this release|previous release|PocketBase", lines...) +
+		fmt.Sprintf("\n%s,\nwith the previous release `%s` and PocketBase %s.\n", measuredOn(run),
+			run.Former, run.PocketBase) + trialWarning(run), err
 }
 
 func bullets(list []string) string { return "* " + strings.Join(list, "\n* ") + "\n" }

@@ -31,6 +31,10 @@ func figureBlocks(root string) (map[string][]block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.HistoryFile, err)
 	}
+	apps, err := appsTable(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.AppsFile, err)
+	}
 	return map[string][]block{
 		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
@@ -40,7 +44,7 @@ func figureBlocks(root string) (map[string][]block, error) {
 		"docs/reference/benchmarks.md": {
 			{"run", runDescription(run)}, {"comparisons", comparisonTable(bench.Comparisons)},
 			{"measurements", measurementTable(bench.Measurements)}, {"retrieval", retrieval},
-			{"history", history},
+			{"history", history}, {"apps", apps},
 		},
 		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
 		"README.md": {

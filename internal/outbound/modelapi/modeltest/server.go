@@ -62,14 +62,20 @@ type object = map[string]any
 // Start starts a server whose vectors have 384 dimensions, unless a request asks for others.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{dimensions: 384}
+	s, stop := Listen()
+	t.Cleanup(stop)
+	return s
+}
+
+// Listen is Start for a program that is not a test. The caller must call stop.
+func Listen() (s *Server, stop func()) {
+	s = &Server{dimensions: 384}
 	server := httptest.NewServer(http.HandlerFunc(s.serve))
-	t.Cleanup(func() {
+	s.Host = server.Listener.Addr().String()
+	return s, func() {
 		server.CloseClientConnections()
 		server.Close()
-	})
-	s.Host = server.Listener.Addr().String()
-	return s
+	}
 }
 
 // URL returns the base URL of an API.

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/tests/bench/results"
+)
+
+// exampleApp is an app in this repository.
+type exampleApp struct {
+	dir, namespace string
+	settings       []string // those of its kalamdb.toml that affect a statement
+}
+
+var (
+	teamChat = exampleApp{"examples/team-chat", "chat",
+		[]string{"KALAMDB_AUTH_SIGNUP=true", "KALAMDB_AUTH_USER_GROUPS=true"}}
+	assistantApp = exampleApp{"cli/cmd/kalam/project/assistant", "app",
+		[]string{"KALAMDB_AUTH_GUESTS=true", "KALAMDB_MYSQL_EXACT=true"}}
+)
+
+const plainColumns = " (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT)"
+
+// appSite is a server or cluster that runs an app. Requests and sockets go to random nodes.
+type appSite struct {
+	*site
+	*appRelease
+	cpuMeter
+	app      exampleApp
+	prefix   string       // of its figures' names
+	received atomic.Int64 // bytes of WebSocket messages, on all screens
+	screens  []*screen    // guarded by site.mu
+}
+
+// startApp applies an app's migrations, with the mock as every model. The caller must close the
+// result, also after an error.
+func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
+	s *appSite, err error,
+) {
+	s = &appSite{site: newSite(results.Random), appRelease: r, app: app}
+	s.env, err = launchNodes(ctx, r.binary, nodes,
+		[]string{"CREATE NAMESPACE plain", "CREATE USER TABLE plain.t" + plainColumns},
+		append([]string{"KALAMDB_FLOWS_HOSTS=" + r.model.Host}, app.settings...)...)
+	if err != nil {
+		return s, err
+	}
+	s.nodes = s.env.Members()
+	s.pids = pidsOf(s.nodes)
+	files, err := filepath.Glob(filepath.Join(app.dir, "migrations", "*.sql"))
+	for _, file := range files {
+		sql, err := os.ReadFile(file)
+		if err != nil {
+			return s, err
+		}
+		mocked := origin.ReplaceAllString(string(sql), "http://"+r.model.Host)
+		if err := s.asRoot(ctx, mocked); err != nil {
+			return s, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return s, err
+}
+
+var origin = regexp.MustCompile(`https?://[^/']+`)
+
+func (s *appSite) asRoot(ctx context.Context, statements ...string) error {
+	_, err := s.env.Client("root", "").Ask(ctx, strings.Join(statements, ";\n"))
+	return err
+}
+
+// appRequest is a statement over HTTP or a WebSocket.
+type appRequest struct {
+	SQL       string `json:"sql"`
+	Params    []any  `json:"params,omitempty"`
+	Namespace string `json:"namespace_id"`
+	Group     string `json:"group,omitempty"`
+	RequestID string `json:"request_id,omitempty"`
+}
+
+// in returns a statement for a group's rows, or for the user's own if group is empty.
+func (s *appSite) in(group, sql string, params ...any) appRequest {
+	return appRequest{SQL: sql, Params: params, Namespace: s.app.namespace, Group: group}
+}
+
+// post sends a request over HTTP, and returns the result of its last statement.
+func (s *appSite) post(ctx context.Context, u chatUser, r appRequest) (*blackbox.Result, error) {
+	body, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	var answer blackbox.Answer
+	err = s.withConnection(ctx, r.SQL, cmp.Or(r.Group, u.name), func(w *blackbox.Wire) error {
+		w.As(u.authorization, "")
+		response, err := w.Do(body)
+		if err != nil {
+			return err
+		}
+		if json.Unmarshal(response, &answer) != nil || answer.Error != nil || len(answer.Results) == 0 {
+			return fmt.Errorf("unexpected response: %.300s", response)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &answer.Results[len(answer.Results)-1], nil
+}
+
+func (s *appSite) exec(ctx context.Context, u chatUser, r appRequest) error {
+	_, err := s.post(ctx, u, r)
+	return err
+}
+
+// queued gives a write the id that the offline client's queue would. A user's writes to one group
+// must not overlap.
+func (s *appSite) queued(u chatUser, r appRequest) appRequest {
+	r.RequestID = fmt.Sprintf("kalam-seq:%s.%s:%d", u.name, cmp.Or(r.Group, "own"), s.lastID.Add(1))
+	return r
+}
+
+func (s *appSite) newUsers(count int) (users []chatUser) {
+	for range count {
+		users = append(users, newUser(fmt.Sprint("user", s.lastID.Add(1)), ""))
+	}
+	return users
+}
+
+// insertCost returns the microseconds for an INSERT over HTTP, 16 at a time.
+func (s *appSite) insertCost(ctx context.Context, table string) (float64, error) {
+	users := s.newUsers(16)
+	return s.medianCost(ctx, s.scaled(30), len(users), func(i int) error {
+		return s.exec(ctx, users[i], s.in("", "INSERT INTO "+table+" (text) VALUES ($1)", s.nextText()))
+	})
+}
+
+// idleFlows measures an INSERT into a table with ten flows whose conditions it does not meet.
+func (s *appSite) idleFlows(ctx context.Context) error {
+	statements := []string{"CREATE USER TABLE plain.watched" + plainColumns}
+	for i := range 10 {
+		statements = append(statements, fmt.Sprintf(
+			"CREATE FLOW plain.flow%d ON INSERT OF plain.watched "+
+				"WHEN NEW.text = 'start %[1]d' DO (INSERT INTO plain.t (text) VALUES (NEW.text))", i))
+	}
+	if err := s.asRoot(ctx, statements...); err != nil {
+		return err
+	}
+	cost, err := s.insertCost(ctx, "plain.watched")
+	if err != nil {
+		return err
+	}
+	// A row that meets a condition shows that the flows were active.
+	u, runs := s.newUsers(1)[0], s.in("", "SELECT * FROM plain.t")
+	c, err := s.openScreen(ctx, u, liveQuery{mainQuery, "text", runs, nil})
+	if err != nil {
+		return err
+	}
+	err = s.exec(ctx, u, s.in("", "INSERT INTO plain.watched (text) VALUES ('start 9')"))
+	if err != nil {
+		return err
+	}
+	if err := c.awaitRow(ctx, mainQuery, "start 9", "text", "start 9"); err != nil {
+		return err
+	}
+	// This ratio should be close to 1, so it uses the sample that was taken just before.
+	return s.figure("flows", cost/s.inserts[len(s.inserts)-1], "inserts")
+}
+
+func (s *appSite) figure(name string, value float64, unit string) error {
+	return s.report(Figure{Name: s.prefix + name, Value: value, Unit: unit, Durability: "sync",
+		Conditions: s.app.dir})
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+)
+
+const (
+	repository   = "../../"
+	clientSource = "sdk/typescript/src/"
+)
+
+var chatSource, assistantSource = teamChat.dir + "/src/", assistantApp.dir + "/src/"
+
+func withoutSpace(s string) string { return strings.Join(strings.Fields(s), "") }
+
+// mustReadSource returns the files that match a pattern, without white space.
+func mustReadSource(t *testing.T, pattern string) (source string) {
+	t.Helper()
+	files, err := filepath.Glob(repository + pattern)
+	if len(files) == 0 {
+		t.Fatalf("no file matches %s (%v)", pattern, err)
+	}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source += withoutSpace(string(data))
+	}
+	return source
+}
+
+// with turns a statement into the code that builds it, by pairs of old and new text.
+func with(sql string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(sql) }
+
+// kysely returns the calls that build a simple SELECT.
+func kysely(sql string) string {
+	calls := regexp.MustCompile(`^select (.*) from (\S+)`).ReplaceAllString(sql, "q.selectFrom($2).select([$1])")
+	return with(calls, "`", `"`, "select([*])", "selectAll()", "order by", ".orderBy(", " desc", `, "desc")`, "limit ?", ".limit(100)")
+}
+
+func TestApps_sendTheBenchmarksStatements(t *testing.T) {
+	const marks = "`chat`.`read_marks`"
+	for file, fragments := range map[string][]string{
+		chatSource + "App.tsx":               {`useInbox<Message>("messages", { marks: "read_marks"`},
+		chatSource + "account/Person.tsx":    {`useProfile<Profile>("profiles", user)`},
+		chatSource + "messages/sql.ts":       {"`" + selectMessagesSQL + "`;", `"` + with(sendSQL, "RETURNING `id`", `";`)},
+		chatSource + "messages/Timeline.tsx": {`"` + reactionsSQL + `",`},
+		chatSource + "messages/useMessages.ts": {
+			with(timelineSQL, selectMessagesSQL, "`${selectMessages}", "(", "", "IS NULL) AND", `${thread ? "= $1" : "IS NULL"}`) + "`;",
+			`useList<Message>(sql, params, { group, key: "m.id" })`,
+		},
+		chatSource + "rooms/*.ts*": {`"` + receiptsSQL + `",`, "`" + receiptSQL + "`", `("presence", { typing },`},
+
+		assistantSource + "App.tsx":      {kysely(walletSQL) + ")", with(openWalletSQL, "CALL", `call("`, "()", `", [])`)},
+		assistantSource + "Chat.tsx":     {kysely(turnsSQL) + ";"},
+		assistantSource + "Composer.tsx": {with(askSQL, "CALL", `call("`, "USING (?)", `", { prompt:`)},
+		assistantSource + "Notes.tsx":    {kysely(notesSQL) + ")"},
+
+		clientSource + "connection.ts": {`features: ["` + strings.Join(socketFeatures, `", "`) + `"]`},
+		clientSource + "inbox.ts": {
+			with(inboxSQL, "`chat`", "${quoted(namespace)}", "`messages`", "${quoted(name)}`"), "last = 20",
+			with(marksSQL, marks, "${this.marks}`"), with(markSQL, marks, "${this.marks}", " ON ", "` + \"ON") + `"`,
+		},
+		clientSource + "bound.ts": {
+			with(enterSQL, "presence", "${this.table}", "`typing`", "${names.map(quoted)}", "?", `${names.map(() => "?")}`) + "`",
+			with(typingSQL, "presence", "${this.table}", "`typing` = ?", "${set}", "`id` = ?", "${where(key)}`"),
+		},
+		clientSource + "react/*.ts": {
+			with(presenceSQL, "presence", "${table}`"),
+			with(profileSQL, "`chat`", "${namespace}", "`%s`", "${owner}", "`profiles`", "${name}`"),
+		},
+		clientSource + "offline/ranges.ts": {"(${sql.slice(where.end, end)}) AND`", "`${this.key} >= ${from}`"},
+		clientSource + "offline/write.ts":  {"RETURNING ${quoted(column)}`"},
+	} {
+		source := mustReadSource(t, file)
+		for _, fragment := range fragments {
+			if !strings.Contains(source, withoutSpace(fragment)) {
+				t.Errorf("%s no longer has this code; update apps_statements.go:\n%s", file, fragment)
+			}
+		}
+	}
+}
+
+func TestApps_haveNoNewLiveQueries(t *testing.T) {
+	hook := regexp.MustCompile(`use(Live|List|Presence|Inbox|Profiles?)[<(]`)
+	for files, want := range map[string]int{chatSource + "*.ts*": 1, chatSource + "*/*.ts*": 10, assistantSource + "*.ts*": 3} {
+		if got := len(hook.FindAllString(mustReadSource(t, files), -1)); got != want {
+			t.Errorf("%s has %d live queries, want %d; update openChat or openAssistant if the main screen has changed", files, got, want)
+		}
+	}
+}
+
+func TestReadersAfter(t *testing.T) {
+	for _, c := range []struct{ seconds, members, want int }{{1, 100, 3}, {12, 100, 25}, {48, 100, 100}, {3, 10, 10}, {3, 2, 6}} {
+		if got := readersAfter(c.seconds, c.members); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+func TestLiveResult_detectsWrongDeliveries(t *testing.T) {
+	const piece = `"change_type": "update", "rows": [{"id": "1"}], "append": {"column": "text", `
+	var want blackbox.Result
+	if err := json.Unmarshal([]byte(`{"schema": [{"name": "id"}, {"name": "text"}], "rows": [["1", "ab"]]}`), &want); err != nil {
+		t.Fatal(err)
+	}
+	for change, right := range map[string]bool{
+		piece + `"offset": 1, "text": "b"}`:                            true,
+		piece + `"offset": 1, "text": "c"}`:                            false,
+		piece + `"offset": 2, "text": "b"}`:                            false,
+		`"change_type": "update", "rows": [{"id": "1", "text": "ab"}]`: true,
+		`"change_type": "insert", "rows": [{"id": "1", "text": "ab"}]`: false,
+		`"change_type": "delete", "old_values": [{"id": "1"}]`:         false,
+	} {
+		r := liveResult{liveQuery: liveQuery{key: "id"}, rows: map[string]map[string]any{"1": {"id": "1", "text": "a"}}}
+		m := blackbox.Message{Type: "change"}
+		if err := json.Unmarshal([]byte("{"+change+"}"), &m); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.apply(&m) && r.equals(&want); got != right {
+			t.Errorf("%s: accepted is %v", change, got)
+		}
+	}
+}
+
+func TestRun_apps_system(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has a clock for each process")
+	}
+	binary := testkit.Binary(t, "kalamdb-server")
+	t.Chdir(repository)
+	var out strings.Builder
+	err := run(t.Context(), []string{"-bin", binary, "-only=^apps$", "-members=3", "-time=50ms"}, &out)
+	if err != nil || strings.Count(out.String(), `"apps_`) != 12 {
+		t.Fatalf("%v, after\n%s", err, &out)
+	}
+}

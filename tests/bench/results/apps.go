@@ -1,0 +1,52 @@
+package results
+
+import "fmt"
+
+// AppsFile is the path of the data file that make bench-apps records.
+const AppsFile = "docs/reference/benchmarks-apps.json"
+
+// AppCost is one measurement of the example apps, with formatted figures.
+type AppCost struct {
+	Label, Unit             string
+	Own, Former, PocketBase string // PocketBase is empty except for plain delivery
+}
+
+// AppCosts returns the figures of the part apps, or an error that lists the missing ones.
+func (r Run) AppCosts() ([]AppCost, error) {
+	l := newLookup(r)
+	var list []AppCost
+	message := fmt.Sprintf("a message to %d members", r.Members)
+	const activity = "the same with typing and receipts, at a message a second"
+	for _, c := range []struct{ name, label, unit string }{
+		{"insert", "a plain INSERT", "µs"},
+		{"plain", message + " with one plain subscription each", "inserts"},
+		{"delivery", message + "' screens", "inserts"},
+		{"activity", activity, "inserts"},
+		{"silence", "the same after a silence, when all send their receipts at once", "inserts"},
+		{"six_delivery", "six nodes: " + message + "' screens", "inserts"},
+		{"six_activity", "six nodes: " + activity, "inserts"},
+		{"stream", "sent to each member for a streamed answer of 1.5 KB", "KB"},
+		{"resume", "resuming a timeline of 400 rows after one missed message", "KB"},
+		{"flows", "an INSERT beside ten flows that it does not start", "inserts"},
+		{"assistant", "the assistant's answer of 300 tokens", "inserts"},
+		{"users_2", "active users in rooms of 2", "per core"},
+		{"users_10", "active users in rooms of 10", "per core"},
+		{"activity_users", fmt.Sprint("active users in rooms of ", r.Members), "per core"},
+	} {
+		cost := AppCost{Label: c.label, Unit: c.unit,
+			Own: Number(l.get("apps_" + c.name)), Former: Number(l.get("apps_former_" + c.name))}
+		if c.name == "plain" {
+			cost.PocketBase = Number(l.get("apps_pocketbase"))
+		}
+		list = append(list, cost)
+	}
+	return list, l.missing
+}
+
+// WriteApps is Write for the part apps.
+func (r Run) WriteApps(path string) error {
+	if _, err := r.AppCosts(); err != nil {
+		return err
+	}
+	return r.save(path)
+}
