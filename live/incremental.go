@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 )
 
@@ -32,7 +34,7 @@ import (
 //     is used up, unless that row causes an error.
 //  4. Rows with equal identities are numbered in order, as a whole run would number them.
 //
-// An update makes a few passes over the pointers to the rows. An index from keys to rows would
+// An update makes a few passes over the digests of the rows. An index from keys to rows would
 // avoid that, but each version of a result needs its own list anyway, and the index would take
 // memory for every user and query. Stored join state, as in DBSP, was rejected for that reason too.
 type incremental struct {
@@ -46,12 +48,15 @@ type incremental struct {
 	skip, limit int
 	capacity    int // maximum number of stored rows
 
-	rows      []*entry // shared with versions, so never modified
+	rows      []*entry   // shared with versions, so never modified
+	digests   rowDigests // of rows; empty from a whole run until the next update
 	truncated bool
 	boundary  string
 
 	shared   sharedTables
 	ranWhole bool // the last update ran the whole query
+
+	publishedBytes int // of the sharedUpdate that the last update computed, if any
 
 	total total // if the rows are partial aggregates
 }
@@ -97,9 +102,12 @@ func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, 
 		most = min(most, max(opts.WindowRows, addSaturating(k.skip+1, opts.ResultRows)))
 		k.capacity = addSaturating(most, reserveFor(most))
 	}
+	var shared *sharedUpdate
 	updated := false
 	if since > 0 {
-		if updated, err = k.update(ctx, g, since); err != nil {
+		k.publishedBytes = 0
+		shared = k.familyUpdate(ctx, g, since)
+		if updated, err = k.update(ctx, g, since, shared); err != nil {
 			return nil, false, err
 		}
 	}
@@ -107,6 +115,8 @@ func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, 
 		if err := k.runWhole(ctx, g, most); err != nil {
 			return nil, false, err
 		}
+	} else if shared != nil {
+		g.applied = shared.to
 	}
 	if len(k.rows) <= most {
 		return k.rows, k.truncated, nil // as after an error in the row just beyond the window
@@ -117,6 +127,7 @@ func (k *incremental) keepRows(ctx context.Context, g *glance, since clock.Seq, 
 // runWhole replaces all rows. Subscribers see the first most of them.
 func (k *incremental) runWhole(ctx context.Context, g *glance, most int) error {
 	c := newRowCollector(g, k.query, k.rows)
+	k.digests = rowDigests{}
 	discard, size := k.discard, resultSize{}
 	limited, cancel := g.hub.withRerunTimeout(ctx)
 	defer cancel()
@@ -152,39 +163,57 @@ func (k *incremental) mayBeBeyondWindow(err error) bool {
 		fault.Is(err, fault.ValueOutOfRange) || fault.Is(err, fault.TypeMismatch))
 }
 
-// update applies the changes after since. It returns false if that takes a whole run.
-func (k *incremental) update(ctx context.Context, g *glance, since clock.Seq) (bool, error) {
-	dirty, ok, err := k.findDirtyKeys(ctx, g, since)
-	if err != nil || !ok || len(dirty.parts) == 0 {
-		return ok, err
+// update applies the changes after since, which are those of shared unless that is nil. It returns
+// false if that takes a whole run.
+func (k *incremental) update(
+	ctx context.Context, g *glance, since clock.Seq, shared *sharedUpdate,
+) (ok bool, err error) {
+	var dirty *dirtyKeys
+	if shared != nil {
+		dirty = shared.dirty
+	} else if dirty, ok, err = k.findDirtyKeys(ctx, g, since); err != nil || !ok {
+		return false, err
 	}
-	var stale []*entry
-	for _, e := range k.rows {
-		if dirty.covers(e) {
-			stale = append(stale, e)
-		}
+	if len(dirty.parts) == 0 {
+		return true, nil
 	}
+	if len(k.digests.rows) == 0 {
+		k.digests.replace(0, 0, k.rows, k.plan.Routes)
+	}
+	stale, from, to := k.staleRows(dirty)
 	c := newRowCollector(g, k.query, stale)
-	if ok, err := k.recompute(ctx, g, dirty, c); err != nil || !ok {
+	if ok, err := k.recompute(ctx, g, dirty, shared, c); err != nil || !ok {
 		return false, err
 	}
 	if len(stale) == 0 && len(c.entries) == 0 {
 		return true, nil
 	}
-	slices.SortStableFunc(c.entries, func(a, b *entry) int {
-		return strings.Compare(a.sort, b.sort)
-	})
-	k.rows = k.truncate(mergeRows(k.rows, stale, c.entries))
-	renumber(k.rows, stale, c.entries)
-
-	var size resultSize
-	for _, e := range (&version{entries: k.rows}).shown(k.skip, k.limit) {
-		size.add(e.row)
-	}
-	if size.exceeds(&g.hub.opts) {
+	k.replaceRows(from, to, stale, c.entries)
+	if size := k.digests.shownSize(k.skip, k.limit); size.exceeds(&g.hub.opts) {
 		return false, resultTooLarge(&g.hub.opts)
 	}
 	return true, nil
+}
+
+// replaceRows removes the stale rows, which lie in k.rows[from:to], and adds the fresh ones.
+func (k *incremental) replaceRows(from, to int, stale, fresh []*entry) {
+	slices.SortStableFunc(fresh, func(a, b *entry) int { return strings.Compare(a.sort, b.sort) })
+	rows := k.rows
+	after := func(e *entry) int {
+		if n := len(rows); n > 0 && rows[n-1].sort <= e.sort { // most new rows are the last
+			return n
+		}
+		return sort.Search(len(rows), func(i int) bool { return rows[i].sort > e.sort })
+	}
+	if len(fresh) > 0 {
+		from, to = min(from, after(fresh[0])), max(to, after(fresh[len(fresh)-1]))
+	}
+	from, to = k.digests.withDuplicates(from, to, slices.Concat(stale, fresh))
+	merged := mergeRows(rows[from:to], stale, fresh)
+	renumber(merged, stale, fresh)
+	k.rows = k.truncate(slices.Concat(rows[:from], merged, rows[to:]))
+	k.digests.replace(from, to, merged, k.plan.Routes)
+	k.digests.replace(len(k.rows), len(k.digests.rows), nil, k.plan.Routes)
 }
 
 // errTooManyRows stops the runs for dirty keys when they return more than a result may hold.
@@ -193,13 +222,17 @@ var errTooManyRows = errors.New("live: too many rows were recomputed")
 // recompute collects the rows of the dirty keys. It returns false if they exceed the limits on size
 // or time. A whole run may still be within them, so that is not an error.
 func (k *incremental) recompute(
-	ctx context.Context, g *glance, dirty *dirtyKeys, c *rowCollector,
+	ctx context.Context, g *glance, dirty *dirtyKeys, shared *sharedUpdate, c *rowCollector,
 ) (bool, error) {
-	limited, cancel := g.hub.withRerunTimeout(ctx)
-	defer cancel()
+	limited, locations := ctx, g.locate(dirty)
+	if shared == nil || slices.Contains(locations, liveshare.Unknown) { // otherwise nothing runs
+		var cancel context.CancelFunc
+		limited, cancel = g.hub.withRerunTimeout(ctx)
+		defer cancel()
+	}
 	var size resultSize
-	for _, part := range dirty.parts {
-		err := k.run(limited, g, part, func(row computedRow) error {
+	for i, part := range dirty.parts {
+		collect := func(row computedRow) error {
 			// A row with dirty keys for several routes is returned once for each of them.
 			if dirty.firstRoute(row.keys) < part.Route || k.truncated && row.sort > k.boundary {
 				return nil
@@ -208,7 +241,13 @@ func (k *incremental) recompute(
 				return errTooManyRows
 			}
 			return c.add(row)
-		})
+		}
+		var err error
+		if at := locations[i]; at == liveshare.Inside && shared != nil {
+			err = shared.visitRows(i, collect)
+		} else if at != liveshare.Outside {
+			err = k.run(limited, g, part, collect)
+		}
 		switch {
 		case err == nil:
 		case size.exceeds(&g.hub.opts), timedOut(ctx, limited), k.mayBeBeyondWindow(err):

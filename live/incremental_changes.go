@@ -24,6 +24,7 @@ const (
 type dirtyKeys struct {
 	parts   []predicate.Part  // one for each key
 	encoded []map[string]bool // the same keys, by route
+	filter  hashFilter        // of the encoded keys
 	bytes   int
 	buffer  []byte
 }
@@ -42,6 +43,7 @@ func (d *dirtyKeys) add(s *predicate.Source, row []value.Value) {
 		d.encoded[s.Route] = make(map[string]bool)
 	}
 	d.encoded[s.Route][string(d.buffer)] = true
+	d.filter.add(digestHash(string(d.buffer)))
 	d.bytes += len(d.buffer) + rowSize(key)
 	// The key may alias the row, which is reused, and a nil key would select all rows.
 	d.parts = append(d.parts, predicate.Part{Route: s.Route, Key: append([]value.Value{}, key...)})

@@ -90,6 +90,23 @@ func (s *Subscription) Settle() bool {
 	return false
 }
 
+// sharesGroupResult reports whether other members of a group may update the subscription's
+// incremental result.
+func (s *Subscription) sharesGroupResult() bool {
+	return s.kept != nil && s.kept.ownRerun != nil && s.kept.ownRerun.Incremental != nil
+}
+
+// withinPublished reports whether a member has read nothing newer than the published commits.
+// EndMember and RecheckMember have been called for those, so there is no need to call Settle.
+func (s *Subscription) withinPublished() bool {
+	if !s.sharesGroupResult() {
+		return false
+	}
+	s.shard.mu.Lock()
+	defer s.shard.mu.Unlock()
+	return s.state == following && s.base < s.kept.pos && s.kept.pos <= s.shard.published
+}
+
 // allowsCursor reports whether the subscriber may resume after a cursor; see Spec.MayResume.
 func (s *Subscription) allowsCursor(cursor clock.Seq) (bool, error) {
 	if s.mayResume == nil {

@@ -1,6 +1,10 @@
 package live
 
-import "github.com/kalamdb/kalamdb-go/internal/memory"
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/internal/memory"
+)
 
 // A materialized result has one account. While the result is computed, the keeper charges each
 // new entry, so that a refusal comes before the memory is taken. Afterwards the account is set to
@@ -20,16 +24,22 @@ func (e *entry) size() int64 {
 //
 // REQUIRES: the caller holds r.turn.
 func (r *keptResult) retainedSize() int64 {
+	older := r.olderVersions()
+	var head, tail int // entries that all lists have in common, which are counted in total
+	var total int64
+	if k, ok := r.keeper.(*incremental); ok && r.prev != nil {
+		head, tail, total = k.commonEnds(append([]*version{r.prev, r.cur}, older...))
+	}
 	r.sweep++
 	count := func(entries []*entry) (n int64) {
-		for _, e := range entries {
+		for _, e := range entries[head : len(entries)-tail] {
 			if e.sweep != r.sweep {
 				e.sweep, n = r.sweep, n+e.size()
 			}
 		}
 		return n
 	}
-	total := int64(resultOverhead)
+	total += resultOverhead
 	if r.prev != nil {
 		// The events from prev to cur hold an encoded copy of each changed row.
 		total += count(r.prev.entries)
@@ -37,14 +47,14 @@ func (r *keptResult) retainedSize() int64 {
 	} else if r.cur != nil {
 		total += count(r.cur.entries)
 	}
-	for v := range r.olderVersions() {
+	for _, v := range older {
 		total += count(v.entries) + 8*int64(len(v.entries))
 	}
 	switch k := r.keeper.(type) {
 	case *window:
 		total += count(k.rows)
 	case *incremental:
-		total += count(k.rows)
+		total += count(k.rows) + int64(k.publishedBytes)
 	case *groups:
 		total += int64(k.bytes)
 	}
@@ -52,15 +62,12 @@ func (r *keptResult) retainedSize() int64 {
 }
 
 // olderVersions returns the versions before prev that subscribers still have.
-func (r *keptResult) olderVersions() (older map[*version]bool) {
+func (r *keptResult) olderVersions() (older []*version) {
 	r.shard.mu.Lock()
 	defer r.shard.mu.Unlock()
 	for _, s := range r.group.subs {
-		if v := s.kept.seen; v != nil && v != r.cur && v != r.prev {
-			if older == nil {
-				older = make(map[*version]bool)
-			}
-			older[v] = true
+		if v := s.kept.seen; v != nil && v != r.cur && v != r.prev && !slices.Contains(older, v) {
+			older = append(older, v)
 		}
 	}
 	return older

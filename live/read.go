@@ -64,6 +64,8 @@ func (s *Subscription) failed(ctx context.Context, err error) error {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return ctx.Err()
+	case err == nil && s.withinPublished():
+		return nil
 	case !s.Settle(): // which may be why it has failed
 	case err == nil:
 		return nil

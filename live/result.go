@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -21,7 +22,7 @@ import (
 // comes. In all other queries it may change what is shown of other rows, so
 // what the subscriber has must be known: their results are kept.
 //
-// A result is shared by the subscriptions of one query and user. Its versions
+// A result is shared by the subscriptions of one query and owner. Its versions
 // are immutable, and each subscription holds the one that it was told. When a
 // change touches a table that the query follows, Publish only notes that and
 // wakes the subscriptions. The first that is polled brings the result to the
@@ -77,7 +78,7 @@ type keeper interface {
 		entries []*entry, more bool, err error)
 }
 
-// keptResult is the result of one query for one user.
+// keptResult is the result of one query over the rows of one user or group.
 type keptResult struct {
 	hub   *Hub
 	shard *shard
@@ -87,6 +88,8 @@ type keptResult struct {
 	diff  differ
 	skip  int // entries before those that are shown
 	size  int // entries that are shown to those who did not ask for more
+
+	family *family // nil unless the query has bounds; set once
 
 	memory memory.Account // see memory.go; closed when the last subscription ends
 
@@ -169,10 +172,17 @@ func (r *keptResult) next(
 		return answer{}, ctx.Err()
 	}
 	defer func() { <-r.turn }()
-	if most = max(r.bound(most), r.most); most > r.most || !r.rests() {
+	// A member's first version must not have rows that were deleted before they joined.
+	first := told == nil && s.sharesGroupResult()
+	if most = r.bound(most); most > r.most || first || !r.rests() {
 		r.memory.Transfer(s.payer)
 		r.rerun = cmp.Or(s.kept.ownRerun, r.query.Rerun)
-		if err := r.refresh(ctx, s.owner, most); err != nil {
+		err := r.refresh(ctx, s.owner, max(most, r.most), first)
+		if err != nil && most < r.most && ctx.Err() == nil {
+			// The cause may lie in the rows that another subscriber has added to the window.
+			err = r.refresh(ctx, s.owner, most, first)
+		}
+		if err != nil {
 			return answer{}, err
 		}
 		if err := r.memory.CheckUntrusted(s.payer); err != nil {
@@ -198,8 +208,8 @@ func (r *keptResult) rests() bool {
 }
 
 // refresh makes the version of the present view, with up to most entries. The subscriber owner is
-// charged for the time.
-func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int) error {
+// charged for the time. Unless first is set, another view that has all published changes will do.
+func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int, first bool) error {
 	slot, err := r.hub.computing.Acquire(ctx, fair.Claim{User: owner, Role: ident.RoleUser})
 	if err != nil {
 		return err
@@ -208,9 +218,13 @@ func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int) 
 	ctx, task := r.hub.scheduler.Start(ctx, owner)
 	defer task.Pause()
 	if k, ok := r.keeper.(*incremental); ok {
+		k.plan = r.rerun.Incremental
 		k.shared.advance(r.hub.opts.Source, r.query.Rerun.Reads)
 	}
 	members := r.takeMemberChanges()
+	r.shard.mu.Lock()
+	needed, endsRest := r.touched, r.resting && r.touched > r.pos
+	r.shard.mu.Unlock()
 	g, err := r.open()
 	if err != nil {
 		return err
@@ -218,16 +232,35 @@ func (r *keptResult) refresh(ctx context.Context, owner ident.UserID, most int) 
 	defer g.view.Release()
 	g.rerun = r.rerun
 	g.members = members
+	if !first {
+		g.family, g.needed = r.family, needed
+	}
 	entries, more, err := r.keeper.keep(ctx, g, r.since, most)
 	if err != nil {
 		r.keeper, r.since = r.newKeeper(), 0
+		if k, ok := r.keeper.(*incremental); ok && r.cur != nil && k.plan.Total == nil {
+			k.rows = r.cur.entries // for reuse, so that the next subscriber is not charged twice
+		}
 		r.memory.Set(r.retainedSize())
 		return err
 	}
 	r.since, r.most, r.made = g.applied, most, r.hub.opts.Now()
 	r.become(r.nextSeq(g), entries, more)
 	r.memory.Set(r.retainedSize())
+	if endsRest { // wakeUp will find nothing left to do
+		r.notifyAll()
+	}
 	return nil
+}
+
+// notifyAll makes all subscriptions poll for a new version.
+func (r *keptResult) notifyAll() {
+	r.shard.mu.Lock()
+	wake := r.stirLocked(nil)
+	r.shard.mu.Unlock()
+	for _, s := range wake {
+		s.notify()
+	}
 }
 
 func (r *keptResult) become(seq clock.Seq, entries []*entry, more bool) {
@@ -265,13 +298,10 @@ func (r *keptResult) wakeUp() {
 	defer r.hub.reads.Done()
 	r.shard.mu.Lock()
 	r.resting = false
-	var wake []*Subscription
-	if r.touched > r.pos {
-		wake = r.stirLocked(nil)
-	}
+	outdated := r.touched > r.pos
 	r.shard.mu.Unlock()
-	for _, s := range wake {
-		s.notify()
+	if outdated {
+		r.notifyAll()
 	}
 }
 
@@ -297,6 +327,16 @@ func (r *keptResult) changes(ctx context.Context, told *version, toldAt clock.Se
 	case told == r.prev && size == r.size && r.step != nil:
 		return r.step, nil
 	}
+	events, err := r.makeEvents(ctx, told, toldAt, size)
+	if told == r.prev && size == r.size {
+		r.step = events
+	}
+	return events, err
+}
+
+func (r *keptResult) makeEvents(ctx context.Context, told *version, toldAt clock.Seq, size int) (
+	[]*Event, error,
+) {
 	moves := r.diff.moves(told.shown(r.skip, size), r.cur.shown(r.skip, size))
 	events := make([]*Event, 0, len(moves))
 	if len(moves) == 0 {
@@ -305,18 +345,20 @@ func (r *keptResult) changes(ctx context.Context, told *version, toldAt clock.Se
 	if err := r.markAppends(ctx, moves, told, toldAt); err != nil {
 		return nil, err
 	}
-	reasons, err := r.reasons(ctx, moves, max(told.seq, toldAt))
+	before := max(told.seq, toldAt)
+	if shared := r.sharedEvents(moves, before); shared != nil {
+		return shared, nil
+	}
+	reasons, err := r.reasons(ctx, moves, before)
 	if err != nil {
 		return nil, err
 	}
 	for i, reason := range reasons {
 		// Rows may have expired from cur before the commit that tells of it.
-		events = append(events, r.diff.event(&moves[i], max(r.since, r.ownSeq), reason))
+		events = append(events, r.diff.event(&moves[i], r.pos, reason))
 	}
 	events[len(events)-1].Commit = true
-	if told == r.prev && size == r.size {
-		r.step = events
-	}
+	r.shareEvents(moves, before, events)
 	return events, nil
 }
 
@@ -334,6 +376,14 @@ type glance struct {
 
 	rerun   *predicate.Rerun // that computes a whole re-evaluated result
 	members memberChanges    // since the previous update
+
+	// The keeper may use an update of family that reaches needed. It then sets applied to its seq.
+	family *family
+	needed clock.Seq
+
+	// The last argument and result of locate.
+	located   *dirtyKeys
+	locations []liveshare.Location
 }
 
 func (r *keptResult) open() (*glance, error) {

@@ -19,6 +19,7 @@ func (sh *shard) watch(h *Hub, g *group) {
 		return
 	}
 	g.kept = newResult(h, sh, g)
+	g.kept.family = sh.joinFamilyLocked(g)
 	for _, t := range g.query.Follows() {
 		k := feedKey{t.ID, g.key.feed.user}
 		sh.watched[k] = append(sh.watched[k], g.kept)
@@ -32,6 +33,7 @@ func (sh *shard) unwatch(g *group) {
 		return
 	}
 	g.kept.memory.Close()
+	sh.leaveFamilyLocked(g)
 	if g.kept.rest != nil {
 		g.kept.rest.Stop()
 	}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
@@ -33,6 +34,31 @@ func (g groups) Exists(id ident.GroupID) (bool, error) {
 // Role implements access.Groups.
 func (g groups) Role(id ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
 	return g.Reader.Role(g.view, id, u)
+}
+
+// cachedGroups remembers the last role that it has read, because a statement asks for the same
+// one several times for each of its tables. The view is immutable, so the role can't be outdated.
+type cachedGroups struct {
+	groups
+	last atomic.Pointer[memberRole]
+}
+
+type memberRole struct {
+	group ident.GroupID
+	user  ident.UserID
+	role  ident.MemberRole
+}
+
+// Role implements access.Groups.
+func (c *cachedGroups) Role(g ident.GroupID, u ident.UserID) (ident.MemberRole, error) {
+	if last := c.last.Load(); last != nil && last.group == g && last.user == u {
+		return last.role, nil
+	}
+	role, err := c.groups.Role(g, u)
+	if err == nil {
+		c.last.Store(&memberRole{g, u, role})
+	}
+	return role, err
 }
 
 // joined are the groups whose rows ns.groups.t means: those that the user of a run belongs to,
@@ -99,6 +125,8 @@ func (r *run) asMember(spec *live.Spec) {
 	if !ok {
 		return
 	}
+	// Members share results, so each run has the rights and limits of the one who causes it.
+	spec.RunOwnQuery = spec.Query.Sharing.Private == ""
 	x, id, table, inbox := r.x, r.id, spec.Query.Table, spec.Query.Table.Bare != nil
 	if spec.Member = id.Acting(); inbox {
 		spec.Member = id.User()
@@ -118,7 +146,7 @@ func (r *run) asMember(spec *live.Spec) {
 		if inbox {
 			return inInbox(id, is, g, table)
 		}
-		rights := access.Rights{ID: id, Groups: is}
+		rights := access.Rights{ID: id, Groups: &cachedGroups{groups: is}}
 		for _, t := range follows {
 			if err := rights.CheckTable(t, owner, false); err != nil {
 				return err

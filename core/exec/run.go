@@ -357,8 +357,10 @@ func (r *run) env(s *reading.State) *result.Env {
 		env    result.Env
 		rights access.Rights
 		groups joined
+		roles  cachedGroups
 	}{env: r.x.Env, groups: r.joined(s)}
-	all.rights = r.rightsWith(s, &all.groups.groups)
+	all.roles.groups = all.groups.groups
+	all.rights = r.rightsWith(s, &all.roles)
 	env, rights := &all.env, &all.rights
 	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
 	if r.filling != 0 {
@@ -407,7 +409,7 @@ func (r *run) env(s *reading.State) *result.Env {
 }
 
 func (r *run) rights(s *reading.State) *access.Rights {
-	return new(r.rightsWith(s, groups{r.x.groups, s.View}))
+	return new(r.rightsWith(s, &cachedGroups{groups: groups{r.x.groups, s.View}}))
 }
 
 func (r *run) rightsWith(s *reading.State, g access.Groups) access.Rights {

@@ -148,13 +148,33 @@ func (x *execution) compileLive(b *expr.Builder, st *rel.Statement) (*predicate.
 		for _, t := range reads {
 			q.Text += fmt.Sprintf(" /* %s version %d */", t.SQLName(), t.Version)
 		}
+		x.planFamily(b, st, q)
 	}
+	q.Sharing.Private = privateReason(st, q.Rerun)
 	for i := range q.Columns {
 		if q.Rerun != nil || q.Groups != nil {
 			q.Columns[i].Key = slices.Contains(st.Result.Key, i)
 		}
 	}
 	return q, cmp.Or(x.Err(), checkAllGroups(st, q))
+}
+
+// privateReason returns why the members of a group can't share a query's result, or "". Grants
+// only decide whether a member may read a table at all, which each subscription checks for itself.
+func privateReason(st *rel.Statement, r *predicate.Rerun) string {
+	switch {
+	case len(st.SessionCalls) > 0:
+		return fmt.Sprintf("it calls %s()", strings.ToUpper(st.SessionCalls[0].Name))
+	case r == nil:
+		return ""
+	case r.Incremental == nil:
+		return "it reads deleted rows, whose contents depend on the member"
+	case len(r.Members) > 0:
+		return "it reads the members' own rows of " + r.Members[0].FullName()
+	case len(r.Reads) > 0: // a new subscriber would get the rows as of the last update
+		return "it does not follow the changes to the SHARED table " + r.Reads[0].FullName()
+	}
+	return ""
 }
 
 // liveTables returns the tables whose changes a query follows, and the shared tables that it
@@ -273,9 +293,10 @@ func (x *execution) forSubscriber(shared *predicate.Query, owner ident.UserID) *
 		}
 		if x.Sources[i].CurrentOnly {
 			q.Text += " /* as a reader */" + x.userComment()
+			q.Sharing.Private, q.Sharing.Family = "it reads another user's rows through READERS", ""
 		}
 	}
-	if _, ok := owner.Group(); ok { // each member runs it with their own rights
+	if _, ok := owner.Group(); ok && q.Sharing.Private != "" {
 		q.Text += x.userComment()
 	}
 	return &q

@@ -63,6 +63,7 @@ func (x *execution) compileGroupTable(b *expr.Builder, st *rel.Statement) (
 		Follows: []*ddl.Table{t.Def}, Ordered: st.Result.Ordered, One: st.Result.OneRow,
 		Incremental: &predicate.Incremental{Sources: []predicate.Source{{Reads: columnsRead(st)}}},
 	}
+	q.Sharing.Private = privateReason(st, q.Rerun)
 	return q, x.Err()
 }
 

@@ -5,6 +5,7 @@ package predicate
 
 import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -76,6 +77,8 @@ type Query struct {
 	Project func(dst, row []value.Value) ([]value.Value, error)
 	// Whole has updates told by the whole row, also where text was only appended.
 	Whole bool
+	// Sharing describes the work that subscribers can share. Programs leave it unset.
+	Sharing liveshare.Plan
 	// Views are the views that the statement reads.
 	Views []*ddl.View
 	// Warnings are for the subscriber.

@@ -51,7 +51,25 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 		add("resumes", liveResume(q))
 	}
 	add("slow subscriber", livePolicy(q))
+	add("shared", liveSharing(&spec))
 	return &statement.Answer{Columns: liveColumns, Rows: result.Given(rows)}, nil
+}
+
+// liveSharing describes which subscribers share the work for a query.
+func liveSharing(spec *live.Spec) string {
+	q := spec.Query
+	if q.Sharing.Private != "" {
+		return "no, only by one user's devices, because " + q.Sharing.Private
+	}
+	text := "yes, by all subscribers to these rows"
+	if _, ok := spec.User.Group(); ok || q.Table.Bare != nil {
+		text = "yes, by all members of a group"
+	}
+	text += " who use the same query and parameters"
+	if q.Sharing.Family != "" {
+		text += ", even with different bounds on " + strings.Join(q.Sharing.Bounded, ", ")
+	}
+	return text
 }
 
 func tableNames(tables []*ddl.Table) string {

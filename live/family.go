@@ -1,0 +1,252 @@
+package live
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/liveshare"
+)
+
+// family links the incremental results whose queries differ only in their bounds, such as the
+// timelines of a room's members, which start at different messages; see liveshare.Plan.
+//
+// The first result to be updated after a commit reads the history, recomputes the dirty keys
+// within its own bounds, and publishes both as a sharedUpdate. The others apply that without
+// reading any rows. This is correct because:
+//
+//  1. The dirty keys are found without the bounds, so they are complete for every result.
+//  2. A key has the same rows in all queries whose bounds include it.
+//  3. Seeing a change twice is harmless, so the update may start before the result's own position.
+//  4. A result takes the rows of all its keys from one view: the update's, or else its own.
+//
+// An update is only a cache. Errors are not shared, and a result that can't use it does the work
+// itself, with its own subscriber's rights and limits. One result with the widest bounds would save
+// memory, but one member could then push everybody's query over the limits on size and time.
+type family struct {
+	results atomic.Int32  // changed under shard.mu
+	turn    chan struct{} // held while an update is computed
+	latest  atomic.Pointer[sharedUpdate]
+}
+
+// maxSharedBytes bounds the keys and rows of a sharedUpdate, and separately its events.
+const maxSharedBytes = 256 << 10
+
+// sharedUpdate has the effects of the changes in (from, to]. Only diff changes after publication.
+type sharedUpdate struct {
+	from, to clock.Seq
+	dirty    *dirtyKeys // nil if the work could not be shared
+	// rows has the rows at the seq to for each of dirty.parts, or nil if they were not computed.
+	rows  [][]computedRow
+	bytes int
+	diff  atomic.Pointer[sharedDiff]
+}
+
+func familyKey(g *group) groupKey {
+	key := g.key
+	key.text = g.query.Sharing.Family
+	return key
+}
+
+// joinFamilyLocked returns the family of a new group's result, or nil if it has none.
+func (sh *shard) joinFamilyLocked(g *group) *family {
+	key := familyKey(g)
+	if key.text == "" {
+		return nil
+	}
+	f := sh.families[key]
+	if f == nil {
+		f = &family{turn: make(chan struct{}, 1)}
+		sh.families[key] = f
+	}
+	f.results.Add(1)
+	return f
+}
+
+func (sh *shard) leaveFamilyLocked(g *group) {
+	if f := g.kept.family; f != nil {
+		f.latest.Store(nil) // this result may have paid for it
+		if f.results.Add(-1) == 0 {
+			delete(sh.families, familyKey(g))
+		}
+	}
+}
+
+// familyUpdate returns an update that brings the result from since to at least g.needed, or nil.
+func (k *incremental) familyUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
+	f := g.family
+	if f == nil || f.results.Load() < 2 || g.needed <= since {
+		return nil
+	}
+	u := f.latest.Load()
+	if !g.canUse(u, since) {
+		u = k.publishUpdate(ctx, g, since)
+	}
+	if u == nil || u.dirty == nil {
+		return nil
+	}
+	return u
+}
+
+// publishUpdate computes an update, unless another result has just done so.
+func (k *incremental) publishUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
+	f := g.family
+	select {
+	case f.turn <- struct{}{}:
+	default:
+		fair.Pause(ctx) // the holder may need this task's processor
+		defer func() { _ = fair.Yield(ctx) }()
+		select {
+		case f.turn <- struct{}{}:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	defer func() { <-f.turn }()
+	u := f.latest.Load()
+	if g.canUse(u, since) {
+		return u
+	}
+	// A failure is published too, so that the others don't wait in line to repeat it.
+	if u = k.computeUpdate(ctx, g, since); u == nil {
+		u = &sharedUpdate{from: since, to: g.applied}
+	}
+	f.latest.Store(u)
+	k.publishedBytes = u.bytes
+	return u
+}
+
+// canUse reports whether there is no need to compute another update than u.
+func (g *glance) canUse(u *sharedUpdate, since clock.Seq) bool {
+	if u == nil || u.from > since || u.to < g.needed {
+		return false
+	}
+	if u.dirty == nil {
+		return true
+	}
+	for i, at := range g.locate(u.dirty) {
+		if at == liveshare.Inside && u.rows[i] == nil || at == liveshare.Unknown && u.to != g.applied {
+			return false
+		}
+	}
+	return true
+}
+
+// locate compares each of dirty.parts with the query's bounds.
+func (g *glance) locate(dirty *dirtyKeys) []liveshare.Location {
+	if g.located == dirty {
+		return g.locations
+	}
+	g.located, g.locations = dirty, make([]liveshare.Location, len(dirty.parts))
+	if locate := g.query.Sharing.Locate; locate != nil {
+		for i, part := range dirty.parts {
+			g.locations[i] = locate(part.Route, part.Key)
+		}
+	}
+	return g.locations
+}
+
+// computeUpdate returns nil if the update is too large or fails. The caller then updates its result
+// alone, which reports any error.
+func (k *incremental) computeUpdate(ctx context.Context, g *glance, since clock.Seq) *sharedUpdate {
+	unbounded := *k
+	unbounded.plan = new(*k.plan)
+	unbounded.plan.Sources = slices.Clone(k.plan.Sources)
+	for i, match := range k.query.Sharing.Match {
+		unbounded.plan.Sources[i].Match = match
+	}
+	dirty, ok, err := unbounded.findDirtyKeys(ctx, g, since)
+	if err != nil || !ok || dirty.bytes > maxSharedBytes {
+		return nil
+	}
+	u := &sharedUpdate{from: since, to: g.applied, dirty: dirty, bytes: dirty.bytes,
+		rows: make([][]computedRow, len(dirty.parts))}
+	limited, cancel := g.hub.withRerunTimeout(ctx)
+	defer cancel()
+	for i, part := range dirty.parts {
+		if g.locate(dirty)[i] != liveshare.Inside {
+			continue
+		}
+		u.rows[i] = []computedRow{}
+		err := k.run(limited, g, part, func(row computedRow) error {
+			row.values, row.keys = slices.Clone(row.values), slices.Clone(row.keys)
+			u.rows[i] = append(u.rows[i], row)
+			u.bytes += rowSize(row.values) + rowSize(row.keys) + len(row.sort)
+			// A run stops just beyond the capacity, and another window may be larger.
+			if u.bytes > maxSharedBytes || len(u.rows[i]) > k.capacity {
+				return errTooManyRows
+			}
+			return nil
+		})
+		if err != nil {
+			return nil
+		}
+	}
+	return u
+}
+
+// visitRows calls visit for the rows of the part with index i.
+func (u *sharedUpdate) visitRows(i int, visit func(computedRow) error) error {
+	for _, row := range u.rows[i] {
+		if err := visit(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sharedDiff has the events that one result made of an update, for others with the same moves.
+type sharedDiff struct {
+	before clock.Seq // of the earlier version
+	moves  []move
+	events []*Event
+}
+
+// updateAt returns the family's update that ends at the result's position, or nil.
+func (r *keptResult) updateAt() *sharedUpdate {
+	if r.family != nil {
+		if u := r.family.latest.Load(); u != nil && u.to == r.since {
+			return u
+		}
+	}
+	return nil
+}
+
+// sharedEvents returns the events for moves if another result of the family has made them, or nil.
+// They are the very same events, and so are encoded once, unless their positions differ.
+func (r *keptResult) sharedEvents(moves []move, before clock.Seq) []*Event {
+	u := r.updateAt()
+	if u == nil {
+		return nil
+	}
+	same := func(a, b *entry) bool { return a == b || a != nil && b != nil && a.same(b) }
+	d := u.diff.Load()
+	if d == nil || d.before != before || !slices.EqualFunc(d.moves, moves, func(a, b move) bool {
+		return same(a.old, b.old) && same(a.now, b.now) && a.moved == b.moved &&
+			a.appends == b.appends
+	}) {
+		return nil
+	}
+	events := slices.Clone(d.events)
+	for i, e := range d.events {
+		if m := d.moves[i]; m.at != moves[i].at {
+			m.at = moves[i].at
+			events[i] = r.diff.event(&m, e.Seq, e.Reason)
+			events[i].Commit = e.Commit
+		}
+	}
+	return events
+}
+
+// shareEvents offers events to the other results of the family.
+func (r *keptResult) shareEvents(moves []move, before clock.Seq, events []*Event) {
+	bytes := 0
+	for _, e := range events {
+		bytes += e.size
+	}
+	if u := r.updateAt(); u != nil && bytes <= maxSharedBytes {
+		u.diff.Store(&sharedDiff{before, moves, events})
+	}
+}

@@ -1,0 +1,117 @@
+package live
+
+import (
+	"hash/maphash"
+	"slices"
+)
+
+// rowDigests summarizes the rows of an incremental result in contiguous memory, in their order. An
+// update searches it instead of the entries, each of which would cost several cache misses.
+type rowDigests struct {
+	rows []rowDigest
+	keys []uint32 // for each row, the hash of its key for each route
+}
+
+type rowDigest struct {
+	identity uint32 // a hash
+	// The row's size for Options.ResultBytes, and the memory of its entry.
+	resultBytes, entryBytes uint32
+}
+
+var digestSeed = maphash.MakeSeed()
+
+func digestHash(s string) uint32 { return uint32(maphash.String(digestSeed, s)) }
+
+// replace puts the digests of entries in place of those of the rows in [from, to).
+func (d *rowDigests) replace(from, to int, entries []*entry, routes int) {
+	rows, keys := make([]rowDigest, len(entries)), make([]uint32, 0, len(entries)*routes)
+	for i, e := range entries {
+		var size resultSize
+		size.add(e.row)
+		rows[i] = rowDigest{digestHash(e.identity()), uint32(size.bytes), uint32(e.size())}
+		for _, key := range e.routeKeys {
+			keys = append(keys, digestHash(key.Str()))
+		}
+	}
+	d.rows = slices.Replace(d.rows, from, to, rows...)
+	d.keys = slices.Replace(d.keys, from*routes, to*routes, keys...)
+}
+
+// hashFilter is a Bloom filter for a few hashes. With many, it lets most others pass too.
+type hashFilter [32]uint64
+
+func filterBits(hash uint32) uint64 { return 1<<(hash>>8%64) | 1<<(hash>>16%64) }
+
+func (f *hashFilter) add(hash uint32) { f[hash%uint32(len(f))] |= filterBits(hash) }
+
+func (f *hashFilter) mayHave(hash uint32) bool {
+	return filterBits(hash)&^f[hash%uint32(len(f))] == 0
+}
+
+// staleRows returns the rows that have a dirty key, and the range of k.rows that they span. If
+// there are none, from is the number of rows and to is 0.
+func (k *incremental) staleRows(dirty *dirtyKeys) (stale []*entry, from, to int) {
+	from = len(k.rows)
+	for i, hash := range k.digests.keys {
+		if !dirty.filter.mayHave(hash) {
+			continue
+		}
+		if at := i / k.plan.Routes; at >= to && dirty.covers(k.rows[at]) {
+			stale, from, to = append(stale, k.rows[at]), min(from, at), at+1
+		}
+	}
+	return stale, from, to
+}
+
+// withDuplicates extends the range [from, to) to all rows that may have the identity of a changed
+// entry.
+func (d *rowDigests) withDuplicates(from, to int, changed []*entry) (int, int) {
+	var filter hashFilter
+	for _, e := range changed {
+		filter.add(digestHash(e.identity()))
+	}
+	for at, row := range d.rows {
+		if filter.mayHave(row.identity) {
+			from, to = min(from, at), max(to, at+1)
+		}
+	}
+	return from, to
+}
+
+// shownSize measures up to limit rows after the first skip.
+func (d *rowDigests) shownSize(skip, limit int) resultSize {
+	rows := d.rows[min(skip, len(d.rows)):]
+	size := resultSize{rows: min(limit, len(rows))}
+	for _, row := range rows[:size.rows] {
+		size.bytes += int(row.resultBytes)
+	}
+	return size
+}
+
+// commonEnds returns how many entries at the start and at the end k.rows has in common with all
+// of the versions, and the memory of these entries.
+func (k *incremental) commonEnds(versions []*version) (head, tail int, bytes int64) {
+	rows := k.rows
+	if len(rows) != len(k.digests.rows) {
+		return 0, 0, 0
+	}
+	head, tail = len(rows), len(rows)
+	for _, v := range versions {
+		other := v.entries
+		n, h, t := min(len(rows), len(other)), 0, 0
+		for h < n && rows[h] == other[h] {
+			h++
+		}
+		for t < n && rows[len(rows)-1-t] == other[len(other)-1-t] {
+			t++
+		}
+		head, tail = min(head, h), min(tail, t)
+	}
+	tail = min(tail, len(rows)-head) // the ends overlap only if all lists are equal
+	for at, row := range k.digests.rows {
+		if at < head || at >= len(rows)-tail {
+			bytes += int64(row.entryBytes)
+		}
+	}
+	return head, tail, bytes
+}
