@@ -75,11 +75,15 @@ type images struct {
 	decoded  [2][]value.Value // before and after, by decodeRow
 	before   []value.Value
 	after    []value.Value
+
+	projected [2][]value.Value // buffers for one query's projection of before and after
+	shared    sharedEvents
 }
 
 func (im *images) set(seq clock.Seq, old, new *row.Record) {
 	im.seq, im.old, im.new, im.table = seq, old, new, nil
 	im.pk, im.expired = nil, false
+	im.shared = sharedEvents{events: im.shared.events[:0]}
 }
 
 func (im *images) load(t *ddl.Table) (err error) {
@@ -142,7 +146,7 @@ func (c *composer) add(out []*Event, im *images, last bool) ([]*Event, error) {
 
 // hold holds e back, and appends the event that was held before.
 func (c *composer) hold(out []*Event, im *images, e *Event) []*Event {
-	if c.keyed {
+	if c.keyed && e.id == "" {
 		e.id = string(im.pk)
 	}
 	if c.held != nil {
@@ -177,20 +181,30 @@ func judge(q *predicate.Query, im *images) (*Event, error) {
 	if err != nil || !was && !is {
 		return nil, err
 	}
-	e := &Event{Seq: im.seq, row: im.seq, Columns: q.Columns}
-	if q.Table.TTL > 0 && im.old != nil {
-		e.old = im.old.Seq
-	}
-	var old, now []value.Value
+	old, now := im.projected[0][:0], im.projected[1][:0]
 	if was {
-		if old, err = project(q, im.before); err != nil {
+		if old, err = q.Project(old, im.before); err != nil {
 			return nil, err
 		}
 	}
 	if is {
-		if now, err = project(q, im.after); err != nil {
+		if now, err = q.Project(now, im.after); err != nil {
 			return nil, err
 		}
+	}
+	im.projected = [2][]value.Value{old, now}
+	return im.shared.eventFor(projectedChange{q, was, is, old, now}, im), nil
+}
+
+// newEvent builds the event of a change, or returns nil if nothing visible has changed. It retains
+// p.now.
+func newEvent(p projectedChange, im *images) *Event {
+	q, was, is, old, now := p.query, p.was, p.is, p.old, p.now
+	e := &Event{Seq: im.seq, row: im.seq, Columns: q.Columns}
+	if q.Table.TTL > 0 && im.old != nil {
+		e.old = im.old.Seq
+	}
+	if is {
 		e.Rows = [][]value.Value{now}
 	}
 	switch {
@@ -207,7 +221,7 @@ func judge(q *predicate.Query, im *images) (*Event, error) {
 		e.setOld(q, im.before, old, nil)
 	default:
 		if e.same = equal(old, now); e.same && !im.ages(q.Table.TTL) {
-			return nil, nil
+			return nil
 		}
 		e.Type = Update
 		if q.Whole || !e.setAppend(q, im, old, now) {
@@ -215,7 +229,7 @@ func judge(q *predicate.Query, im *images) (*Event, error) {
 		}
 	}
 	e.measure()
-	return e, nil
+	return e
 }
 
 // ages reports whether the old row of a stream has expired, or is so close to it that who

@@ -127,6 +127,7 @@ func (j *job) compose(im *images) bool {
 		im.owner = c.User
 		im.set(c.Seq, c.Old, c.New)
 		im.pk, im.expired = c.PK, c.Expired
+		im.shared.enabled = c.Last && len(j.groups) > 1
 		for _, g := range scans {
 			if timer.expired() {
 				return false

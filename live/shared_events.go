@@ -1,0 +1,62 @@
+package live
+
+import (
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
+)
+
+// maxSharedEvents bounds the search when each query projects a change differently.
+const maxSharedEvents = 8
+
+// sharedEvents holds the events of one change, so that queries that differ only in their filter,
+// such as "who <> $1", share one event and its encoding.
+//
+// Each query still evaluates its own filter and projection, and gets another's event only if it
+// would have built an equal one. Comparing the queries' text instead would have to account for
+// parameters, policies and CURRENT_USER() in the select list.
+type sharedEvents struct {
+	// enabled is set for the last change of a commit. For an earlier one, Event.Commit depends
+	// on which of the later changes a query matches.
+	enabled bool
+	events  []sharedEvent
+}
+
+type sharedEvent struct {
+	from  projectedChange
+	event *Event // nil if nothing visible has changed
+}
+
+// projectedChange is a change as one query sees it.
+type projectedChange struct {
+	query    *predicate.Query
+	was, is  bool          // whether the row matches before and after the change
+	old, now []value.Value // the projected rows, or empty where the row does not match
+}
+
+// eventFor returns the event of p, which projects the current change of im. It does not retain
+// p's rows.
+func (s *sharedEvents) eventFor(p projectedChange, im *images) *Event {
+	for i := range s.events {
+		if s.events[i].from.equal(&p) {
+			return s.events[i].event
+		}
+	}
+	p.now = slices.Clone(p.now)
+	e := newEvent(p, im)
+	if s.enabled && len(s.events) < maxSharedEvents {
+		p.old = slices.Clone(p.old)
+		s.events = append(s.events, sharedEvent{p, e})
+	}
+	return e
+}
+
+// equal compares everything that newEvent reads. Whole also selects the encoding.
+func (p *projectedChange) equal(other *projectedChange) bool {
+	a, b := p.query, other.query
+	return p.was == other.was && p.is == other.is && a.Whole == b.Whole &&
+		a.Table.Version == b.Table.Version && (a.Table.Bare == nil) == (b.Table.Bare == nil) &&
+		slices.Equal(p.now, other.now) && slices.Equal(p.old, other.old) &&
+		slices.Equal(a.Columns, b.Columns) && slices.Equal(a.Shadowed, b.Shadowed)
+}
