@@ -1,9 +1,10 @@
 import { Live, type LiveOptions, type OnRows, type Stop } from "./live.js";
 import { Login, type CodeOptions, type MailResult, type SignupResult } from "./auth.js";
 import type { BindOptions, BoundRow, Values } from "./bound.js";
+import { Coalescer } from "./coalesce.js";
 import { Connection } from "./connection.js";
 import { Consumer, type ConsumeOptions, type TopicHandler } from "./consume.js";
-import { KalamError, notFromServer } from "./errors.js";
+import { KalamError, LoginChanged, notFromServer } from "./errors.js";
 import type { LiveEvent, SubscribeOptions } from "./events.js";
 import { exportData, type ExportOptions } from "./exports.js";
 import { filesOf, type ClientFiles } from "./files.js";
@@ -56,6 +57,7 @@ export class Client {
   /** @internal */
   protected readonly connection: Connection;
   private readonly providerSignIn: ProviderSignIn;
+  private readonly coalescer = new Coalescer();
   private readonly consumers = new Set<{ stop(): void }>();
   private connectionListener: ((connected: boolean, error?: KalamError) => void) | undefined;
 
@@ -84,6 +86,7 @@ export class Client {
       epoch = this.auth.epoch;
       if (!changed) return;
       this.generation++;
+      this.flushCoalesced(); // rejects the previous user's writes
       if (!state || state.user) this.connection.restart("user_changed", hadUser);
       else this.connection.close(state.error ?? new KalamError("AUTH_REQUIRED", "logged out"));
     });
@@ -170,6 +173,35 @@ export class Client {
       json: encodeNamed(args),
       anonymous: this.auth.signedOut, isWrite: true,
     }, o))[0]!;
+  }
+
+  /**
+   * Limits writes of which only the latest matters, such as read receipts, to one per `key` and
+   * interval. The first runs at once. A later one waits for the interval and for the previous write,
+   * and replaces one that is already waiting. A replaced write gets the result or error of its replacement.
+   *
+   * @example
+   * await db.coalesce("draft", 5000, () => db.query("REPLACE INTO chat.drafts VALUES (1, $1)", ["hel"]));
+   */
+  coalesce<T>(key: string, intervalMs: number, write: () => T | Promise<T>): Promise<T> {
+    const { generation, auth: { epoch } } = this;
+    return this.coalescer.add(`${generation} ${key}`, intervalMs, () => {
+      if (generation !== this.generation || epoch !== this.auth.epoch) throw new LoginChanged();
+      return write();
+    }) as Promise<T>;
+  }
+
+  /** @internal */
+  coalesceQuery(key: string, intervalMs: number, sql: string, params: Param[], o: QueryOptions): Promise<unknown> {
+    return this.coalesce(key, intervalMs, () => this.query(sql, params, o));
+  }
+
+  /**
+   * Ends the intervals of {@link coalesce}, so that the waiting writes run. The client does this itself
+   * when it is closed, when the page is hidden or left, and when the device goes offline.
+   */
+  flushCoalesced(): void {
+    this.coalescer.flush();
   }
 
   /**
@@ -536,6 +568,7 @@ export class Client {
 
   /** Closes all live queries, bound rows and the WebSocket, and stops all consumers. */
   close(): void {
+    this.flushCoalesced();
     for (const consumer of this.consumers) consumer.stop();
     this.connection.close();
   }

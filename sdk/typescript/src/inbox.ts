@@ -3,12 +3,13 @@ import { Conversations, type Conversation } from "./conversations.js";
 import { asError, KalamError, LoginChanged } from "./errors.js";
 import type { SubscribeOptions } from "./events.js";
 import { groupsOf } from "./groups.js";
+import { newID } from "./ids.js";
 import { callSafely } from "./listeners.js";
 import type { Live, LiveOptions, OnRows } from "./live.js";
 import { literal, quoted, tableName } from "./names.js";
-import type { Requester } from "./requests.js";
+import type { QueryOptions, Requester } from "./requests.js";
 import type { Link } from "./tenant.js";
-import type { Row } from "./values.js";
+import type { Param, Row } from "./values.js";
 
 /** Options for `inbox`. */
 export interface InboxOptions extends Pick<SubscribeOptions, "namespace" | "as" | "onWait" | "onError"> {
@@ -29,6 +30,11 @@ export interface InboxOptions extends Pick<SubscribeOptions, "namespace" | "as" 
 /** Receives the user's conversations, newest first, whenever they change. */
 export type OnConversations<T> = (conversations: Conversation<T>[]) => void;
 
+/** @internal The client's methods that an inbox uses. */
+export interface InboxRequester extends Requester {
+  coalesceQuery(key: string, intervalMs: number, sql: string, params: Param[], o: QueryOptions): Promise<unknown>;
+}
+
 /**
  * Keeps a user's conversations up to date, using one live query for the messages of all groups and
  * one for the read marks. The list of groups is reloaded whenever the user joins or leaves
@@ -36,6 +42,8 @@ export type OnConversations<T> = (conversations: Conversation<T>[]) => void;
  */
 export class Inbox<T = Row> {
   private readonly conversations: Conversations<T>;
+  /** Keeps the coalesced marks of inboxes apart, since marks only increase within one. */
+  private readonly id = newID();
   private readonly marks: string;
   private readonly messages: Live;
   private readonly marked: Live;
@@ -46,7 +54,7 @@ export class Inbox<T = Row> {
 
   /** @internal */
   constructor(
-    private readonly client: Requester,
+    private readonly client: InboxRequester,
     private readonly connection: Link,
     live: (sql: string, onRows: OnRows<Row>, options: LiveOptions) => Live,
     table: string,
@@ -89,15 +97,18 @@ export class Inbox<T = Row> {
 
   /**
    * Marks a group's messages as read up to `id`, or up to the newest message by default. The mark
-   * never moves backward, and no request is sent if the message is already read.
+   * never moves backward, and no request is sent if the message is already read. With `intervalMs`,
+   * the unread count changes at once, but the writes are limited as by the client's `coalesce`.
    */
-  async markRead(group: string, id?: string | number | bigint): Promise<void> {
+  async markRead(group: string, id?: string | number | bigint, options?: { intervalMs?: number }): Promise<void> {
     const upTo = this.conversations.begin(group, id);
     if (upTo === undefined) return;
     this.tell();
+    const sql = `INSERT INTO ${this.marks} (group_id, id) VALUES (?, ?) ` +
+      "ON DUPLICATE KEY UPDATE id = GREATEST(id, VALUES(id))";
     try {
-      await this.client.query(`INSERT INTO ${this.marks} (group_id, id) VALUES (?, ?) ` +
-        "ON DUPLICATE KEY UPDATE id = GREATEST(id, VALUES(id))", [group, upTo], this.own);
+      if (options?.intervalMs) await this.client.coalesceQuery(this.id + group, options.intervalMs, sql, [group, upTo], this.own);
+      else await this.client.query(sql, [group, upTo], this.own);
     } catch (thrown) {
       this.conversations.giveUp(group, upTo);
       this.tell();

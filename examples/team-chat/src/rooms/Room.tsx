@@ -13,6 +13,7 @@ import { navigate, type Route } from "../route";
 import { IconButton } from "../ui/IconButton";
 import { Empty, Problem } from "../ui/states";
 import { MembersDialog } from "./MembersDialog";
+import { readingInterval, typingInterval } from "./pacing";
 import { RoomContext } from "./RoomContext";
 import { RoomName } from "./RoomName";
 import { useReading } from "./useReading";
@@ -29,6 +30,7 @@ export function Room({ me, room, route, markRead }: Props) {
   const { message, thread, reply } = route;
   const threadKey = useThreadKey(route);
   const [typing, setTyping] = useState(false);
+  const [people, setPeople] = useState(0);
   const [atEnd, setAtEnd] = useState(false);
   const [showMembers, setShowMembers] = useState(false);
 
@@ -38,11 +40,16 @@ export function Room({ me, room, route, markRead }: Props) {
     group,
     optimistic: false,
   });
-  const presence = usePresence<{ who: string; typing: boolean }>("presence", { typing }, { group });
-  const reading = useReading(room, atEnd, markRead);
+  const presence = usePresence<{ who: string; typing: boolean }>(
+    "presence",
+    { typing },
+    { group, intervalMs: typingInterval(people) },
+  );
+  const reading = useReading(room, atEnd, markRead, readingInterval(people));
 
   const present = useConnection().connected ? presence.rows : [];
   const here = new Set(present.map(({ who }) => who));
+  if (here.size !== people) setPeople(here.size);
   const typists = [...new Set(present.filter((row) => row.typing && row.who !== me).map(({ who }) => who))];
   const position = { room: group, message };
   const showLatest = () => message && navigate({ ...route, message: undefined });

@@ -1,7 +1,9 @@
 import { useConnection, useWrites } from "@kalamdb/client/react";
 import { CircleAlert, CloudOff, TriangleAlert } from "lucide-react";
+import { useEffect } from "react";
 import { textOf } from "../messages/sql";
 import { explain } from "../ui/states";
+import { saveReceipt } from "./useReading";
 
 /** Shows a lost connection, a failing store, and the writes that did not get through, so that no text is lost. */
 export function Status() {
@@ -9,6 +11,13 @@ export function Status() {
   const { pending, refused, unknown, dismiss, retry, cancel } = useWrites();
   const waiting = pending.filter((write) => textOf(write) !== undefined).length;
   const stuck = connected ? pending.filter((write) => write.error) : [];
+
+  // A delayed receipt may be sent after the user has left its room, and then does not matter.
+  useEffect(() => {
+    for (const { id, statements, error } of refused) {
+      if (error.code === "GROUP_NOT_FOUND" && statements[0]?.sql === saveReceipt) void dismiss(id);
+    }
+  }, [refused]);
 
   return (
     <aside className="status" aria-label="Status">

@@ -1,8 +1,11 @@
 import type { Conversation } from "@kalamdb/client";
-import { useConnection, useMutation, type InboxResult } from "@kalamdb/client/react";
+import { useConnection, useOfflineClient, type InboxResult } from "@kalamdb/client/react";
 import { useEffect, useSyncExternalStore } from "react";
 import type { Message } from "../messages/sql";
 import { useAction } from "../ui/useAction";
+
+export const saveReceipt = `INSERT INTO receipts (message) VALUES ($1)
+    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`;
 
 function onVisibilityChange(listener: () => void): () => void {
   document.addEventListener("visibilitychange", listener);
@@ -10,21 +13,25 @@ function onVisibilityChange(listener: () => void): () => void {
 }
 
 /** While the user looks at the end of a room, clears its unread count and tells the other members. */
-export function useReading(room: Conversation<Message>, atEnd: boolean, markRead: InboxResult["markRead"]) {
+export function useReading(
+  room: Conversation<Message>,
+  atEnd: boolean,
+  markRead: InboxResult["markRead"],
+  intervalMs: number,
+) {
   const visible = useSyncExternalStore(onVisibilityChange, () => !document.hidden);
   const { connected } = useConnection();
   const { error, run } = useAction();
-  const receipt = useMutation(
-    `INSERT INTO receipts (message) VALUES ($1)
-    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`,
-    { group: room.group },
-  );
+  const db = useOfflineClient();
   const newest = room.unread > 0 && !room.last?._pending ? room.last?.id : undefined;
 
   useEffect(() => {
     if (!newest || !atEnd || !visible || !connected) return;
-    run(() => markRead(room.group, newest));
-    void receipt.mutate([newest]);
+    run(() => markRead(room.group, newest, { intervalMs }));
+    const { group } = room;
+    // <Status> reports a refusal.
+    db.mutateLatest(`receipt ${group}`, intervalMs, saveReceipt, [newest], { group }).catch(() => undefined);
   }, [newest, atEnd, visible, connected]);
+  useEffect(() => () => db.flushCoalesced(), [db]);
   return { error };
 }

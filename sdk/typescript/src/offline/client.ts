@@ -5,11 +5,11 @@ import { asError, KalamError, LoginChanged } from "../errors.js";
 import type { LiveEvent, SubscribeOptions } from "../events.js";
 import type { Call } from "../http.js";
 import { newID } from "../ids.js";
-import { Inbox, type InboxOptions, type OnConversations } from "../inbox.js";
+import { Inbox, type InboxOptions, type InboxRequester, type OnConversations } from "../inbox.js";
 import { callSafely, Listeners } from "../listeners.js";
 import type { Live, LiveOptions, OnRows } from "../live.js";
 import { groupFor, type ClientOptions } from "../options.js";
-import type { DownloadOptions, QueryOptions, Requester, Result, Statement, StatementOptions } from "../requests.js";
+import type { DownloadOptions, QueryOptions, Result, Statement, StatementOptions } from "../requests.js";
 import type { Subscription } from "../subscription.js";
 import { resolveQuery, type Returned, type TypedEvent, type TypedQuery } from "../typed.js";
 import { encodeExactly, type Param, type Row } from "../values.js";
@@ -188,6 +188,34 @@ export class OfflineClient extends Client {
   }
 
   /**
+   * Like `mutate`, but limited as by `coalesce`: only the latest write of a `key` is queued, once per
+   * interval. It is stored on the device while it waits, so it survives the page. After a reload it
+   * may be applied twice, so it must set a value rather than add to one.
+   *
+   * @example
+   * await db.mutateLatest("draft", 5000, "REPLACE INTO chat.drafts VALUES (1, $1)", ["hel"]);
+   */
+  async mutateLatest<T = Row>(key: string, intervalMs: number, sql: string, params?: Param[], options?: MutateOptions): Promise<Result<T>> {
+    const record = recordOf(newID(), [sql, params, options], this.settings, (temporary) => this.session?.outbox.realKeys.get(temporary));
+    const { epoch, loading } = this.auth;
+    if (loading) await loading;
+    if (epoch !== this.auth.epoch) throw new LoginChanged();
+    if (this.authors.checksAuthors) record.unconfirmed = true;
+    const { session } = this;
+    if (!session) throw new KalamError("AUTH_REQUIRED", "nobody is signed in; log in before you call mutateLatest");
+    if (this.authors.otherUser) throw this.authors.otherUser;
+    const saved = session.waiting.save(key, record);
+    const ended = this.coalesce(key, intervalMs, () => {
+      if (this.closed) throw clientClosed();
+      const write = this.mutate<T>(record.statements, options);
+      // The copy is removed once the outbox has the write. The caller gets the error if that fails.
+      write.key.then(() => session.waiting.remove(key, record)).catch(() => undefined);
+      return write;
+    });
+    return (await Promise.all([ended, saved]))[0];
+  }
+
+  /**
    * Returns the real key for a temporary one, once its row is inserted. Any other value is returned as it is.
    * Rejects with `NOT_FOUND` if the insert is refused, or if the device no longer has its key.
    *
@@ -257,7 +285,8 @@ export class OfflineClient extends Client {
   }
 
   override inbox<T = Row>(table: string, onChange: OnConversations<T>, options: InboxOptions): Inbox<T> {
-    const requests: Requester = {
+    const requests: InboxRequester = {
+      coalesceQuery: (...args) => this.mutateLatest(...args),
       query: (sql, params, o) => this.mutate(sql, params, o),
       exec: (sql, params, o) => this.execOrRecall(sql, params, o),
     };
@@ -277,7 +306,7 @@ export class OfflineClient extends Client {
     };
     this.host.lists.add(inbox);
     const markRead = inbox.markRead.bind(inbox);
-    inbox.markRead = (group, id) => (isTemporary(id) ? this.realKey(id).then((real) => markRead(group, real)) : markRead(group, id));
+    inbox.markRead = (group, id, o) => (isTemporary(id) ? this.realKey(id).then((real) => markRead(group, real, o)) : markRead(group, id, o));
     return inbox;
   }
 
@@ -322,7 +351,7 @@ export class OfflineClient extends Client {
     for (const live of this.host.lives) live.stop();
     this.closed = true;
     this.closing.abort();
-    this.session?.close(new KalamError("CANCELLED", "the client was closed; if the write is stored, the next client sends it"));
+    this.session?.close(clientClosed());
     this.session = undefined;
     for (const store of this.stores.values()) store.close();
     this.savedLogin?.close();
@@ -456,6 +485,9 @@ export class OfflineClient extends Client {
     // A write may be waiting behind an upload only because its schema was not known.
     session.schemas.changes.add(() => session.sender.wake());
     void session.schemas.loaded.then(() => session.sender.wake());
+    session.waiting.recover(async (record) =>
+      session === this.session && session.outbox.add(planWrite({ ...record, id: newID() }, session, this.options)))
+      .catch((thrown) => warn(asError(thrown).message));
     this.stopListening ??= this.listenToPage();
     return session;
   }
@@ -520,6 +552,10 @@ export class OfflineClient extends Client {
  */
 export function createOfflineClient(options: OfflineOptions): OfflineClient {
   return new OfflineClient(options);
+}
+
+function clientClosed(): KalamError {
+  return new KalamError("CANCELLED", "the client was closed; if the write is stored, the next client sends it");
 }
 
 function defaultStorage(): KeyValueStorage | false {

@@ -8,6 +8,7 @@ import { Schemas, type Ask } from "./schemas.js";
 import { Sender } from "./sender.js";
 import { StoredTables, type TablesMessage } from "./tables/stored-tables.js";
 import type { Transport } from "./transport.js";
+import { WaitingWrites } from "./waiting-writes.js";
 
 /** An id can be given to a new account, which gets a store of its own. */
 export type Account = Pick<User, "id" | "created_at">;
@@ -31,6 +32,7 @@ export class Session {
   readonly cache: Cache;
   readonly schemas: Schemas;
   readonly outbox: Outbox;
+  readonly waiting: WaitingWrites;
   readonly sender: Sender;
   readonly tables: StoredTables;
   readonly store: FallbackStore;
@@ -50,6 +52,7 @@ export class Session {
     this.cache = new Cache(o.store.primary, o.maxQueries);
     this.schemas = new Schemas(o.store.primary, o.ask);
     this.outbox = new Outbox(o.store, o.account.id, (message) => this.channel?.postMessage(message));
+    this.waiting = new WaitingWrites(o.store);
     this.tables = new StoredTables({
       user: o.account.id, store: o.store.primary, cache: this.cache, outbox: this.outbox, schemas: this.schemas,
       tell: (message) => this.channel?.postMessage(message),

@@ -37,5 +37,5 @@ export function observeInbox<T>(client: Client, table: string, given: InboxQuery
     empty: { conversations: [], error: undefined, loading: true, omittedGroups: 0 },
     start: ({ show, update, onWait, onError }) => client.inbox<T>(table, (conversations) => show({ conversations }),
       { ...options, onWait, onError, onOmittedGroups: (omittedGroups) => update({ omittedGroups }) }),
-  }, (current) => ({ markRead: (group, id) => current()?.running?.markRead(group, id) ?? notRunning() }), options.skip === true);
+  }, (current) => ({ markRead: (...args) => current()?.running?.markRead(...args) ?? notRunning() }), options.skip === true);
 }

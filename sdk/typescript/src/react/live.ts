@@ -3,6 +3,7 @@ import { useContext, useEffect, useMemo, useRef, useState } from "react";
 import type { BindOptions, BoundRow, Values } from "../bound.js";
 import type { Client } from "../client.js";
 import { asError, type KalamError } from "../errors.js";
+import { newID } from "../ids.js";
 import { observeInbox, type InboxQueryOptions, type InboxResult } from "../queries/inbox.js";
 import { observeLive, type LiveQueryOptions, type LiveResult } from "../queries/live.js";
 import type { TypedQuery } from "../typed.js";
@@ -74,7 +75,10 @@ export function useInbox<T>(...args: unknown[]): InboxResult<T> {
 }
 
 /** Options for {@link usePresence}. */
-export type UsePresenceOptions = Pick<BindOptions, "namespace" | "as" | "group"> & Pick<UseLiveOptions, "skip">;
+export type UsePresenceOptions = Pick<BindOptions, "namespace" | "as" | "group"> & Pick<UseLiveOptions, "skip"> & {
+  /** Limits changes of the row to one per interval, like the client's `coalesce`. */
+  intervalMs?: number;
+};
 
 /**
  * Like `usePresence(table, row, options)`, but uses the given client instead of a `KalamProvider`.
@@ -92,10 +96,11 @@ export function usePresence<T = Row>(
 export function usePresence<T = Row>(
   table: string, row?: Values, options?: UsePresenceOptions): LiveResult<T>;
 export function usePresence<T>(...args: unknown[]): LiveResult<T> {
-  const [client, [table, row, options = {}]] = useClientArgument<[string, Values?, UsePresenceOptions?]>(args);
+  const [client, [table, row, { intervalMs, ...options } = {}]] = useClientArgument<[string, Values?, UsePresenceOptions?]>(args);
   const live = useLive<T>(client, `SELECT * FROM ${table}`, [], { ...options, store: false });
   const generation = useGeneration(client);
   const own = useRef<BoundRow>(undefined);
+  const changes = useRef<Values>({});
   const [error, setError] = useState<KalamError>();
   const present = row !== undefined && !options.skip;
   useEffect(() => {
@@ -109,10 +114,16 @@ export function usePresence<T>(...args: unknown[]): LiveResult<T> {
     return () => {
       own.current?.close();
       own.current = undefined;
+      changes.current = {};
     };
   }, [client, generation, table, present, JSON.stringify(options)]);
+  const [writeKey] = useState(newID);
   useEffect(() => {
-    if (row) own.current?.set(row);
+    const bound = own.current;
+    // A change may omit columns, so it includes the changes that it replaces.
+    const values = changes.current = { ...changes.current, ...row };
+    client.coalesce(writeKey, intervalMs ?? 0, () => bound?.set(values))
+      .catch(() => undefined); // the user has changed, and gets a new row
   }, [row && JSON.stringify(Object.entries(row).map(([name, v]) => [name, encodeParam(v)]))]);
   const loaded = useRef(false);
   useEffect(() => {
