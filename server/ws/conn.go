@@ -359,7 +359,7 @@ func (c *conn) startWriterLocked() {
 }
 
 // goWrite starts a writer that begins with the given messages. finish waits for it.
-func (c *conn) goWrite(told []byte) { go c.write(told) }
+func (c *conn) goWrite(told []byte) { c.srv.writers.add(func() { c.write(told) }) }
 
 // identity returns who the client is; an AUTH_REQUIRED error until it said so.
 func (c *conn) identity() (session.Identity, error) {

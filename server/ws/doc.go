@@ -14,7 +14,8 @@
 //     that have something to tell; it ends when there is nothing left. A
 //     notifier only puts the subscription into a list and starts the writer,
 //     so publishing never waits for a socket. A writer whose poll takes long is
-//     replaced by another; see slow_poll.go.
+//     replaced by another; see slow_poll.go. Writers of different connections
+//     share goroutines; see write_queue.go.
 //
 // Every queue is bounded. A full inbox stops the reader, a full outbox stops
 // the worker, and subscriptions are polled only after what was polled before

@@ -28,6 +28,9 @@ func answers(m live.Message) bool {
 func (d liveDialect) appendLive(
 	dst []byte, id string, columns []result.Column, m live.Message, warnings ...string,
 ) []byte {
+	if m, ok := m.(live.Changed); ok {
+		return d.appendChange(dst, id, m.Event)
+	}
 	body := getBuffer()
 	switch m := m.(type) {
 	case live.Ack:
@@ -38,8 +41,6 @@ func (d liveDialect) appendLive(
 	case live.Batch:
 		body = appendTexts(begin(body, wire.TypeInitialData, id), "warnings", warnings)
 		body = d.appendBatch(body, columns, m)
-	case live.Changed:
-		return d.appendChange(dst, id, m.Event)
 	case live.Progress:
 		body = append(begin(body, wire.TypeProgress, id), `,"seq":`...)
 		body = appendCursor(wire.Seq(m.Seq).AppendJSON(body), m.Groups)

@@ -100,9 +100,9 @@ func TestLive_TotalIsBounded(t *testing.T) {
 	s := withMessages(t, "KALAMDB_LIVE_TOTAL_SIZE=1MiB", "KALAMDB_LIVE_SOCKET_SIZE=1MiB",
 		"KALAMDB_LIVE_WRITE_TIMEOUT=1h")
 	var all []*client
-	for i := range 6 { // what is told is counted for each query
+	for i := range 6 { // different columns, so that each query holds its own copy of a change
 		c := login(t, s, "alice")
-		c.subscribe("a", fmt.Sprintf("SELECT * FROM chat.messages WHERE id >= %d", -i))
+		c.subscribe("a", fmt.Sprintf("SELECT id, body AS body%d FROM chat.messages", i))
 		c.ready("a")
 		all = append(all, c)
 	}

@@ -100,6 +100,7 @@ type Server struct {
 	numbers atomic.Int64
 	stopped chan struct{}  // closed by shut: ends the keeper
 	wg      sync.WaitGroup // the keeper and the readers
+	writers writeQueue
 
 	mu     sync.Mutex
 	conns  map[*conn]struct{}
@@ -127,6 +128,7 @@ func (s *Server) Close(ctx context.Context) (cut int) {
 	go func() { // ends with the readers, which are waited for below
 		defer close(drained)
 		s.wg.Wait()
+		s.writers.wait()
 	}()
 	select {
 	case <-drained:

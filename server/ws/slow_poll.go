@@ -17,11 +17,11 @@ const pollPatience = 10 * time.Millisecond
 
 // slowPolls is the state for that. conn.mu guards it.
 type slowPolls struct {
-	current  *sub   // that the writer is polling, or nil
-	told     []byte // the writer's unwritten messages
-	number   uint64 // of the last poll
-	watching bool   // checkPoll will be called
-	detached int    // polls whose writers were replaced
+	current  *sub        // that the writer is polling, or nil
+	told     []byte      // the writer's unwritten messages
+	number   uint64      // of the last poll
+	timer    *time.Timer // set while checkPoll is still to be called
+	detached int         // polls whose writers were replaced
 }
 
 // errDetached ends a writer that was replaced.
@@ -75,13 +75,19 @@ func (c *conn) takePolledLocked(s *sub) []live.Message {
 // watchPollLocked starts the timer for the current poll, if anything waits for it.
 func (c *conn) watchPollLocked() {
 	p := &c.polls
-	if p.current == nil || p.watching ||
+	if p.current == nil || p.timer != nil ||
 		len(p.told)+len(c.ready)+len(c.outbox) == 0 && c.farewell == nil {
 		return
 	}
-	p.watching = true
 	number := p.number
-	time.AfterFunc(pollPatience, func() { c.checkPoll(number) })
+	p.timer = time.AfterFunc(pollPatience, func() { c.checkPoll(number) })
+}
+
+// stopTimer is called when the writer ends, so that the timer does not wake the process in vain.
+func (p *slowPolls) stopTimer() {
+	if p.timer != nil && p.timer.Stop() {
+		p.timer = nil
+	}
 }
 
 // checkPoll replaces the writer if it is still at the poll with the given number.
@@ -89,7 +95,7 @@ func (c *conn) checkPoll(number uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := &c.polls
-	if p.watching = false; p.current == nil || p.number != number {
+	if p.timer = nil; p.current == nil || p.number != number {
 		c.watchPollLocked()
 		return
 	}

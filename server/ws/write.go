@@ -22,7 +22,7 @@ const (
 	pollMost   = 32       // messages of one subscription before the next one's turn
 	tellPiece  = 8 << 10  // of what subscriptions tell that is written together
 	tellTime   = time.Millisecond
-	sharedBody = 2 << 10 // of a change that is written from where all have it
+	sharedBody = tellPiece // of a change that is written from where all have it
 )
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -31,7 +31,8 @@ func getBuffer() []byte { return (*buffers.Get().(*[]byte))[:0] }
 
 func putBuffer(b []byte) {
 	if cap(b) > 0 && cap(b) <= maxPooled {
-		buffers.Put(&b)
+		pooled := b // allocated only here, unlike a parameter whose address is taken
+		buffers.Put(&pooled)
 	}
 }
 
@@ -98,6 +99,12 @@ func (c *conn) write(told []byte) {
 		if !ok && len(told) == 0 {
 			putBuffer(told)
 			return
+		}
+		if len(told) > 0 && j.frames != nil && !j.last && len(j.frames) < tellPiece {
+			told = append(told, j.frames...)
+			c.releaseOutbox(j)
+			putBuffer(j.frames)
+			ok = false // writing told completes the job
 		}
 		var err error
 		if j.poll == nil || len(told) >= tellPiece || len(told) > 0 && time.Since(began) > tellTime {
@@ -168,6 +175,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 	}
 	if done {
 		c.writing = false
+		c.polls.stopTimer()
 		c.changed.Broadcast()
 	}
 	return job{}, false
@@ -177,8 +185,7 @@ func (c *conn) nextJob(done bool) (job, bool) {
 // appended to told.
 func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
 	if j.frames != nil && !j.last {
-		defer c.srv.opts.Total.Add(-len(j.frames))
-		defer closeAccounts(j.memory)
+		defer c.releaseOutbox(j)
 	}
 	switch {
 	case failed != nil:
@@ -195,6 +202,12 @@ func (c *conn) do(told []byte, j job, failed error) ([]byte, error) {
 		return c.poll(told, j.poll, j.source)
 	}
 	return nil, c.tellProgress(j.progress)
+}
+
+// releaseOutbox stops counting the memory of a job's frames, which came from the outbox.
+func (c *conn) releaseOutbox(j job) {
+	closeAccounts(j.memory)
+	c.srv.opts.Total.Add(-len(j.frames))
 }
 
 // endWriting ends the writer after the farewell or an error. After a farewell
