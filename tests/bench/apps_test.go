@@ -2,12 +2,14 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
@@ -143,5 +145,26 @@ func TestRun_apps_system(t *testing.T) {
 	err := run(t.Context(), []string{"-bin", binary, "-only=^apps$", "-members=3", "-time=50ms"}, &out)
 	if err != nil || strings.Count(out.String(), `"apps_`) != 12 {
 		t.Fatalf("%v, after\n%s", err, &out)
+	}
+}
+
+func TestReadingInterval_isTeamChats(t *testing.T) {
+	policy := regexp.MustCompile(`smallRoom=(\d+);.*readingInterval=\(people:number\)=>Math.max\(0,people-smallRoom\)\*(\d+);`)
+	match := policy.FindStringSubmatch(mustReadSource(t, chatSource+"rooms/pacing.ts"))
+	var smallRoom, step int
+	if match == nil {
+		t.Fatal("pacing.ts has another formula; update readingInterval")
+	}
+	if _, err := fmt.Sscan(match[1]+" "+match[2], &smallRoom, &step); err != nil {
+		t.Fatal(err)
+	}
+	for _, people := range []int{2, 10, 100} {
+		got, want := readingInterval(people), time.Duration(max(0, people-smallRoom)*step)*time.Millisecond
+		if got != want {
+			t.Errorf("%d people: got %v, but pacing.ts has %v", people, got, want)
+		}
+		if people <= 10 && got > time.Minute/time.Duration(people) {
+			t.Errorf("%d active users coalesce their receipts; update smallRooms", people)
+		}
 	}
 }
