@@ -186,6 +186,9 @@ func (c *conflation) judge(
 	im.set(seq, old, new)
 	im.expired = expired
 	e, err := judge(c.query, im)
+	if err == nil && im.hasRedactedAuthor(c.query.Table) {
+		return errTrimmed
+	}
 	if err != nil || e == nil {
 		return err
 	}

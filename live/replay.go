@@ -92,6 +92,9 @@ func (r *reading) follow(ctx context.Context, p *progress, most int) (err error)
 		if err := p.take(changes, &im); err != nil {
 			return err
 		}
+		if im.hasRedactedAuthor(r.query.Table) {
+			return errTrimmed
+		}
 		for _, e := range p.events[told:] {
 			bytes += e.size
 		}

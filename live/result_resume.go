@@ -5,7 +5,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -201,15 +200,6 @@ func (g *glance) rowsAt(ctx context.Context, t *ddl.Table, cursor clock.Seq) (
 		}
 	}
 	return past, changes.Err()
-}
-
-// mayBeRedacted reports whether the old row has the alias of an erased or dropped user. The alias
-// also replaces the id in history, so a subscriber may have received the row with the id.
-func (im *images) mayBeRedacted() bool {
-	return im.old != nil && slices.ContainsFunc(im.before, func(v value.Value) bool {
-		return v.Kind() == value.Text &&
-			(strings.HasPrefix(v.Str(), "erased-") || strings.HasPrefix(v.Str(), "dropped-"))
-	})
 }
 
 // predatesSchema reports whether a cursor may describe the rows of an earlier definition of t.

@@ -197,7 +197,7 @@ func TestHints_goWithTheSocket(t *testing.T) {
 	if _, err := c.Query(t.Context(), "SELECT 1"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.dialWith(t.Context(), "token"); !fault.Is(err, fault.PermissionDenied) {
+	if _, err := c.dialWith(t.Context(), wire.PathWS, "token"); !fault.Is(err, fault.PermissionDenied) {
 		t.Fatal(err)
 	}
 	if got := <-hints; got != "2" {

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/core/engine"
@@ -77,9 +78,14 @@ func TestEngine_resumesWithTheDifference(t *testing.T) {
 func TestEngine_resyncsIfThePastIsUncertain(t *testing.T) {
 	t.Parallel()
 	const insert = `INSERT INTO chat."room".posts (id) VALUES (3)`
-	for name, c := range map[string]struct{ query, change, job string }{
+	for name, c := range map[string]struct {
+		query, change, job string
+		policy             live.Policy
+	}{
+		"conflated erasure":   {query: `SELECT id, who FROM chat."room".posts`, job: "ERASE USER 'bob'", policy: live.Conflate},
 		"erasure":             {query: postsTimeline, job: "ERASE USER 'bob'"},
 		"erasure in a window": {query: postsWindow, job: "ERASE USER 'bob'"},
+		"erasure in rows":     {query: `SELECT id, who FROM chat."room".posts`, job: "ERASE USER 'bob'"},
 		"reused id":           {query: postsTimeline, change: "DROP USER 'bob'; CREATE USER 'bob' WITH PASSWORD 'plum-Kettle-47'"},
 		"later join": {query: postsTimeline,
 			change: "ALTER GROUP 'room' DROP MEMBER 'alice'; " + insert + "; ALTER GROUP 'room' ADD MEMBER 'alice'"},
@@ -91,7 +97,7 @@ func TestEngine_resyncsIfThePastIsUncertain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := postsBench(t, "")
-			v := b.view(alice, c.query, true)
+			v := b.view(alice, c.query, strings.Contains(c.query, "ORDER BY"))
 			v.check()
 			v.sub.Close(live.Unsubscribed)
 			if c.job != "" {
@@ -99,6 +105,7 @@ func TestEngine_resyncsIfThePastIsUncertain(t *testing.T) {
 			} else {
 				b.Run(root, c.change)
 			}
+			v.options.Policy = c.policy
 			v.reconnect()
 			if v.check(); len(v.resyncs) != 1 {
 				t.Errorf("got the resyncs %v, want one", v.resyncs)
