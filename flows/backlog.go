@@ -62,7 +62,7 @@ func (t *stream) refill(f *Flow, s *share, limit int) (more bool, err error) {
 	t.mu.Lock()
 	from, upTo := s.cursor, t.read
 	t.mu.Unlock()
-	page, err := t.readPage(f, from, limit, func(key ownerKey) bool { return key == s.key })
+	page, err := t.readPage(f, nil, from, limit, func(key ownerKey) bool { return key == s.key })
 	if fault.Is(err, fault.CursorTooOld) {
 		page.Next, err = t.afterOwnerGap(f, s)
 	}
@@ -173,6 +173,7 @@ func (t *stream) position(seen clock.Seq) (b backlog, behind bool) {
 
 // resume continues from a stored position.
 func (t *stream) resume(b backlog, seen clock.Seq) {
+	t.delayed = true
 	t.rewind(b.Read, seen)
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,7 +18,8 @@
 //
 // # Implementation
 //
-// The leader of a shard takes its lease (lead.go) and reads its journal (shard.go).
+// The leader of a shard takes its lease (lead.go) and follows its changes (shard.go),
+// ruling out in memory those that start no run (shard_recent.go).
 // Each flow with work in that shard has a stream (stream.go), which turns changes into
 // runs (event.go), hands them to workers (work.go, step.go) and stores the outcomes
 // (keep.go). A stream divides its memory among the owners of the rows (share.go,

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/action"
 	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -87,7 +88,7 @@ func (p *events) runOf(c *feed.Change) (*run, error) {
 	} else if kept := catalog.KeptByID(c.Table.ID); kept != nil {
 		e, ok = t.actionOf(kept, c)
 		ok = ok && v.hears(e.Action)
-	} else if ok = v.listensTo(c); ok {
+	} else if ok = v.listensTo(c.Op); ok {
 		of = c.Table
 		e, rows, err = p.eventOf(c)
 	}
@@ -132,29 +133,18 @@ func errCondition(err error) error {
 		"without checking it): %w", err)
 }
 
-// actionOn returns INSERT, UPDATE or DELETE.
-func actionOn(op row.Op) string {
-	switch op {
-	case row.Insert:
-		return "INSERT"
-	case row.Delete:
-		return "DELETE"
-	}
-	return "UPDATE"
-}
-
 // listensTo reports whether a change of a version's table is of a kind that triggers it.
-func (v *Version) listensTo(c *feed.Change) bool {
+func (v *Version) listensTo(op row.Op) bool {
 	if v.Stream {
-		return c.Op != row.Delete
+		return op != row.Delete
 	}
-	return slices.Contains(v.Ops, actionOn(c.Op))
+	return slices.Contains(v.Ops, recent.Action(op))
 }
 
 // eventOf returns the event of a row's change, and the values of the new row and then the old one.
 func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error) {
 	t := p.stream
-	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: actionOn(c.Op),
+	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: recent.Action(c.Op),
 		Time: c.Seq.Time().UTC()}
 	e.setOrigin(c.Origin)
 	part, err := t.Feed.Machine.Partition(t.id)
@@ -183,15 +173,21 @@ func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error
 func (s *Service) holds(ctx context.Context, condition *ddl.Table, e *event, rows []value.Value) (
 	bool, error,
 ) {
-	vals := make([]value.Value, 0, len(condition.Columns))
-	about := e.columns()
-	for _, col := range eventColumns {
-		val, err := about[col.name].value()
-		if err != nil {
-			return false, err
-		}
-		vals = append(vals, val)
+	vals := make([]value.Value, len(eventColumns), len(condition.Columns))
+	if err := e.putValues(vals); err != nil {
+		return false, err
 	}
 	broken, err := s.Checks.Violates(ctx, condition, append(vals, rows...))
 	return broken == nil, err
+}
+
+// putValues sets the first values to those of eventColumns.
+func (e *event) putValues(vals []value.Value) (err error) {
+	about := e.columns()
+	for i, col := range eventColumns {
+		if vals[i], err = about[col.name].value(); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -44,6 +44,7 @@ func (s *Service) LaggingFollower(t *ddl.Table, id ident.ShardID, upTo clock.Seq
 	case topic != "":
 		return topic
 	case seen < upTo:
+		sh.queue.RequireJournal(upTo) // the commit at upTo may have changed no row
 		return followers[0]
 	}
 	for _, f := range s.flowsOf(t) {

@@ -2,6 +2,7 @@ package flows
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -42,15 +43,19 @@ func (s *Service) NeedsWriter(t *ddl.Table, owner ident.UserID) bool {
 		(defs.generatesFor(t, "") || owner != "" && defs.generatesFor(t, owner))
 }
 
-// announceTimeout bounds the wait for a shard that has no leader.
+// announceTimeout bounds the wait for a slow node.
 const announceTimeout = 10 * time.Second
 
-// announce has the leaders of all shards load a new flow, so that NeedsWriter knows of it before
-// CREATE FLOW returns. The flow exists either way, so a failure is a warning.
+// announce has all nodes load a new flow, so that NeedsWriter knows of it before CREATE FLOW
+// returns. The flow exists either way, so a failure is a warning.
 func (s *Service) announce(ctx context.Context, c *statement.Call) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	if _, err := ask[struct{}](ctx, s, s.allShards(), question{Load: true}); err != nil {
+	args, err := json.Marshal(question{Load: true})
+	if err == nil && s.AskAllFlows != nil {
+		err = s.AskAllFlows(ctx, args)
+	}
+	if err != nil {
 		if c.Warnings == nil {
 			c.Warnings = new([]string)
 		}

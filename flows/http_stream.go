@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -34,9 +35,11 @@ const (
 	stoppedColumn = "stopped"
 
 	// A stream writes once in minAppendGap, which gives readers 12.5 updates a second. With many
-	// streams the gap grows, so that together they make at most 5,000 writes a second.
+	// streams the gap grows, so that together they make about 5,000 writes a second.
 	minAppendGap       = 80 * time.Millisecond
 	appendGapPerStream = 200 * time.Microsecond
+	appendGapStep      = 20 * time.Millisecond // keeps the times fixed while streams come and go
+	streamsPerGroup    = 16                    // larger bursts would delay other requests
 
 	rowCheckInterval = time.Second            // for the row and the creator's rights
 	maxStreamTime    = time.Hour              // unless the flow's timeout is longer
@@ -190,6 +193,7 @@ type textWriter struct {
 
 	attempt    string // the beginning of its request ids
 	statements int
+	checkedAt  uint64 // Log.Changes of the system shard, when the owner was last found not erased
 
 	check func() error // ends the stream with its error; may be nil
 	// holdsBack makes copyWhile check the row without writing to it.
@@ -214,7 +218,7 @@ func (t *stream) newTextWriter(r *run, id session.Identity, s *ast.FlowStream) (
 func (w *textWriter) execute(ctx context.Context, sql string, params []value.Value,
 	sink exec.Sink,
 ) error {
-	if err := w.stream.checkErased(w.run); err != nil { // the id may have a new owner by now
+	if err := w.checkErased(); err != nil { // the id may have a new owner by now
 		return err
 	}
 	ctx, cancel := w.run.withTimeout(ctx)
@@ -223,6 +227,20 @@ func (w *textWriter) execute(ctx context.Context, sql string, params []value.Val
 	return w.stream.Run(ctx, w.id, exec.Request{SQL: sql, Params: params,
 		Namespace: w.run.namespace(), Depth: w.run.Event.Depth + 1,
 		RequestID: fmt.Sprintf("%s/%d", w.attempt, w.statements)}, sink)
+}
+
+// checkErased is Service.checkErased, but looks a user up only after the system tables change.
+func (w *textWriter) checkErased() error {
+	changes := w.stream.Log.Changes(ident.SystemShard)
+	_, ofGroup := w.run.Event.Owner.Group()
+	if w.statements > 0 && changes == w.checkedAt && !ofGroup && !w.run.removed {
+		return nil
+	}
+	err := w.stream.checkErased(w.run)
+	if err == nil {
+		w.checkedAt = changes
+	}
+	return err
 }
 
 // update runs one of the UPDATE statements, and returns errRowGone if it matches no row.
@@ -310,7 +328,7 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 	check := time.NewTicker(rowCheckInterval)
 	defer check.Stop()
 	checked := written // at the last check
-	var due time.Time  // of the next write
+	number := w.stream.streamNumbers.Add(1)
 	for ended := false; !ended; {
 		select {
 		case <-in.arrived:
@@ -340,9 +358,10 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 		if err := w.update(ctx, w.appendSQL, text[written:]); err != nil {
 			return err
 		}
-		written, due = len(text), nextAppend(due, began, w.stream.openStreams.Load())
+		written = len(text)
+		pause := untilNextAppend(began, number, w.stream.openStreams.Load())
 		select {
-		case <-time.After(time.Until(due)):
+		case <-time.After(pause - time.Since(began)):
 		case <-in.ended:
 		case <-ctx.Done():
 		}
@@ -353,12 +372,12 @@ func (w *textWriter) copyFrom(ctx context.Context, in *textBuffer, written int) 
 	return w.correct(ctx, in.textSoFar())
 }
 
-// nextAppend returns when a stream may write again, given when its last write was due and when it
-// began. A write that was slightly late does not delay the next, which would lower the rate.
-func nextAppend(due, began time.Time, openStreams int64) time.Time {
-	gap := max(minAppendGap, time.Duration(openStreams)*appendGapPerStream)
-	if began.Sub(due) < gap {
-		return due.Add(gap)
-	}
-	return began.Add(gap)
+// untilNextAppend returns the time from a moment to a stream's next write. Streams write at fixed
+// times, so that a late write does not lower their rate, and in groups, which share a sync of the
+// log. The stream's number selects its group.
+func untilNextAppend(from time.Time, number, openStreams int64) time.Duration {
+	gap := max(minAppendGap, time.Duration(openStreams)*appendGapPerStream).Truncate(appendGapStep)
+	groups := 1 + openStreams/streamsPerGroup
+	from = from.Add(gap * time.Duration(number%groups) / time.Duration(groups))
+	return gap - from.Sub(from.Truncate(gap))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -89,7 +90,8 @@ func (s *Service) lead(ctx context.Context, id ident.ShardID) error {
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	sh := &shard{Service: s, id: id, ctx: ctx, abort: abort, streams: make(map[int]*stream),
-		writingLarge: make(chan struct{}, 1)}
+		writingLarge: make(chan struct{}, 1), queue: recent.NewQueue(),
+		conditions: make(map[int]cachedCondition)}
 	defer sh.workers.Wait()
 	defer abort(nil)
 	if err := sh.claim(); err != nil || !sh.leads() {
@@ -107,6 +109,8 @@ func (s *Service) lead(ctx context.Context, id ident.ShardID) error {
 		delete(s.shards, id)
 		s.mu.Unlock()
 	}()
+	s.queues.Store(id, sh.queue)
+	defer s.queues.Delete(id)
 	if err := sh.begin(); err != nil {
 		return err
 	}

@@ -195,7 +195,7 @@ func (t *stream) versionFor(f *Flow, c *feed.Change) (*Version, error) {
 		return nil, err
 	case reason != "":
 		return nil, errSuspended
-	case v.Action != "" || !v.listensTo(c):
+	case v.Action != "" || !v.listensTo(c.Op):
 		return v, nil
 	}
 	// A dropped owner's change gets a run, which can be retried after RESTORE USER.

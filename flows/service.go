@@ -55,13 +55,16 @@ type Service struct {
 	stop   context.CancelFunc
 	wg     sync.WaitGroup
 
-	connections *outbound.Transport // of HTTP steps
-	pusher      *pushSender
-	openStreams atomic.Int64 // HTTP steps with STREAM that are under way
+	connections   *outbound.Transport // of HTTP steps
+	pusher        *pushSender
+	openStreams   atomic.Int64 // HTTP steps with STREAM that are under way
+	streamNumbers atomic.Int64 // see untilNextAppend
 
 	// needed is closed by need, at the first flow or topic. Until then nobody reads the journals.
 	needed chan struct{}
 	need   func()
+
+	queues sync.Map // the *recent.Queue of each shard that this node leads, by ident.ShardID
 
 	defs       atomic.Pointer[definitions]
 	loading    sync.Mutex    // held to replace defs: of two readers, the later one counts
@@ -112,6 +115,9 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 		if err != nil {
 			stop()
 			return nil, err
+		}
+		if h.ObserveCommits != nil { // otherwise the journals are polled
+			h.ObserveCommits(s.committed)
 		}
 		s.wg.Go(func() { s.watchAll(ctx) })
 		s.wg.Go(func() { s.clock(ctx) })

@@ -14,14 +14,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/flows/topics"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
-	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 )
 
-// shard is the work on the flows of one shard under one lease. Its goroutine reads the journal
+// shard is the work on the flows of one shard under one lease. Its goroutine follows the changes
 // once for all flows, and wakes those that have something to do.
 type shard struct {
 	*Service
@@ -33,19 +33,25 @@ type shard struct {
 	workers sync.WaitGroup
 	feed    *topics.Feed
 	split   splitView
+	queue   *recent.Queue
+	begun   clock.Seq // the applied seq when the lease began
 
 	writingLarge chan struct{} // has a token during a large write; see admitWrite
 	loaded       atomic.Bool   // the streams know of all stored runs
+	warned       sync.Once     // see warnOfDowntime
 
 	// These belong to the shard's goroutine.
-	known    *definitions // that the streams have been told of
-	seen     clock.Seq    // up to here it is known which flows have something to do
-	adopted  clock.Seq    // up to here the runs that others have queued are known
-	awaited  time.Time    // when a page last had changes that somebody was waiting for
-	replays  map[int]int  // the last replay of each flow that has begun here
-	stored   positions
-	storedAt clock.Seq // of the row that has stored
-	woken    bool      // a stream was woken since then
+	known      *definitions // that the streams have been told of
+	seen       clock.Seq    // up to here it is known which flows have something to do
+	seenAtTick clock.Seq    // seen, at the last call of tick
+	adopted    clock.Seq    // up to here the runs that others have queued are known
+	busy       bool         // the last changes have made somebody read the store
+	replays    map[int]int  // the last replay of each flow that has begun here
+	stored     positions
+	storedAt   clock.Seq // of the row that has stored
+	woken      bool      // a stream was woken, or a condition evaluated, since then
+
+	conditions map[int]cachedCondition // by flow; also belongs to the shard's goroutine
 
 	mu          sync.Mutex // only the shard's goroutine changes streams
 	streams     map[int]*stream
@@ -65,11 +71,9 @@ type positions struct {
 
 const (
 	positionsName = "positions"
-	// The pause after a page of the journal: a short one if somebody was waiting for a page of the
-	// last second. A busy shard would otherwise be read once for each commit, which takes processor
-	// time from writes.
-	lookSoon   = 2 * time.Millisecond
-	lookLater  = 10 * time.Millisecond
+	// readPause follows changes that made somebody read the store. A busy shard would otherwise be
+	// read once for each commit, which takes processor time from writes.
+	readPause  = 2 * time.Millisecond
 	storeEvery = time.Second
 	storeIdle  = time.Minute // how far Seen may lag while no flow has anything to do
 	// lateFlow is how long an earlier leader may have gone on without knowing of a definition.
@@ -87,6 +91,8 @@ func (sh *shard) begin() error {
 	if sh.adopted, err = apply.AppliedSeq(v, part); err != nil {
 		return err
 	}
+	sh.begun = sh.adopted
+	sh.queue.RequireJournal(sh.begun)
 	sh.storedAt, err = catalog.KeptCursors.On(sh.id).Get(sh.DB, v, positionsName, &sh.stored)
 	if err != nil {
 		return err
@@ -143,38 +149,65 @@ func (sh *shard) begin() error {
 	return nil
 }
 
-// follow reads the journal as it grows, until the lease ends.
+// follow handles the shard's changes as they come, until the lease ends.
 func (sh *shard) follow() error {
-	for stored := time.Now(); sh.leads(); {
-		waiting, cancel := context.WithTimeout(sh.ctx, storeEvery)
-		forget := context.AfterFunc(sh.known.current, cancel)
-		err := sh.Log.Await(waiting, sh.id, sh.seen+1)
-		quiet := err != nil && waiting.Err() != nil
-		forget()
-		cancel()
-		if sh.ctx.Err() != nil {
+	tick := time.NewTicker(storeEvery)
+	defer tick.Stop()
+	for ticked := false; ; {
+		changes, complete := sh.queue.Take(sh.seen)
+		if sh.ctx.Err() != nil || !sh.leads() {
 			return context.Cause(sh.ctx)
 		}
 		if defs := sh.defs.Load(); defs != sh.known {
 			sh.renew(defs)
 		}
-		if err == nil {
-			var pause time.Duration
-			if pause, err = sh.look(); sh.Now().Sub(sh.seen.Time()) < storeEvery { // not catching up
-				_ = retry.Sleep(sh.ctx, pause) // the next round checks the context
-			}
+		var err error
+		before := sh.seen
+		if sh.busy = !complete; len(changes) > 0 {
+			err = sh.dispatch(changes)
+		} else if !complete {
+			err = sh.look()
 		}
-		if err != nil && !quiet {
+		if err == nil && ticked {
+			err = sh.tick()
+		}
+		if err != nil {
 			return err
 		}
-		if time.Since(stored) >= storeEvery {
-			stored = time.Now()
-			if err := sh.store(); err != nil {
-				return err
-			}
+		if sh.busy && sh.Now().Sub(sh.seen.Time()) < storeEvery { // not catching up
+			_ = retry.Sleep(sh.ctx, readPause) // the next round checks the context
 		}
+		if !complete && sh.seen > before {
+			sh.queue.RequireJournal(sh.seen) // for another round
+		}
+		select {
+		case _, ticked = <-tick.C:
+			continue
+		case <-sh.queue.Ready():
+		case <-sh.known.current.Done():
+		case <-sh.ctx.Done():
+		}
+		ticked = false
 	}
-	return nil
+}
+
+// tick stores the positions. It also makes a quiet shard pass the commits that have changed no row,
+// which the queue does not get.
+func (sh *shard) tick() error {
+	if sh.seen == sh.seenAtTick {
+		part, err := sh.Feed.Machine.Partition(sh.id)
+		if err != nil {
+			return err
+		}
+		v := sh.DB.View()
+		applied, err := apply.AppliedSeq(v, part)
+		if v.Release(); err != nil {
+			return err
+		}
+		sh.queue.RequireJournal(applied)
+	}
+	sh.seenAtTick = sh.seen
+	return sh.store()
 }
 
 // stream returns a flow's part in the shard. It rests until it is woken.
@@ -191,16 +224,15 @@ func (sh *shard) stream(id int) *stream {
 
 // wake has a stream look at what there is to do.
 func (sh *shard) wake(t *stream) {
-	if sh.woken = true; !t.served {
+	if sh.woken, sh.busy = true, true; !t.served {
 		t.served = true
 		sh.workers.Go(t.serve)
 	}
 	t.kick()
 }
 
-// look reads the next page of the journal, and wakes the flows and topics that it concerns. It
-// returns how long the next page may wait.
-func (sh *shard) look() (pause time.Duration, err error) {
+// look reads the next page of the journal, and wakes the flows and topics that it concerns.
+func (sh *shard) look() error {
 	cat, forTopics := sh.Catalog.Snapshot(), !sh.topics.None()
 	tables := make(map[ident.TableID]string) // the names of those that were met
 	// The journal names more than has changed. To find out takes a seek, which is saved where all
@@ -231,13 +263,7 @@ func (sh *shard) look() (pause time.Duration, err error) {
 			forTopics && catalog.KeptByID(p.Table) == nil
 	})
 	if err != nil {
-		return 0, err
-	}
-	if len(page.Changed) > 0 {
-		sh.awaited = time.Now()
-	}
-	if pause = lookLater; time.Since(sh.awaited) < time.Second {
-		pause = lookSoon
+		return err
 	}
 	changed := make(map[string]bool)
 	for _, p := range page.Changed {
@@ -255,11 +281,17 @@ func (sh *shard) look() (pause time.Duration, err error) {
 		}
 	}
 	sh.feed.Changed(changed, page.Next)
-	sh.adopted, sh.seen = max(sh.adopted, sh.seen), page.Next
-	if changed[openRuns.FullName()] {
-		err = sh.adopt()
+	return sh.advance(page.Next, changed[openRuns.FullName()])
+}
+
+// advance moves the shard's cursor past changes whose flows and topics have been woken.
+func (sh *shard) advance(to clock.Seq, runsChanged bool) error {
+	sh.adopted, sh.seen = max(sh.adopted, sh.seen), to
+	if !runsChanged {
+		return nil
 	}
-	return pause, err
+	sh.busy = true
+	return sh.adopt()
 }
 
 var openRuns = catalog.KeptOpenRuns.Table()
@@ -283,19 +315,24 @@ func (sh *shard) page(wanted func(apply.Part) bool) (page apply.JournalPage, err
 	page, err = j.ReadOf(sh.ctx, v, from, 1, wanted)
 	if fault.Is(err, fault.CursorTooOld) { // there were no flows for so long, or no server ran
 		page.Next, err = j.Earliest(v)
+		sh.warnOfDowntime()
+	}
+	return page, err
+}
+
+func (sh *shard) warnOfDowntime() {
+	sh.warned.Do(func() {
 		sh.Logger.Warn("flows and topics are resuming from the oldest change in the history; if "+
 			"the server crashed and then stayed down for long, they have missed the last second "+
 			"before the crash", "shard", sh.id)
-	}
-	return page, err
+	})
 }
 
 // adopt finds the runs that were queued by writing their documents: by schedules, RUN FLOW and
 // RETRY FLOW RUN.
 func (sh *shard) adopt() error {
 	for sh.adopted < sh.seen {
-		page, err := sh.Feed.Read(sh.ctx, sh.id, sh.adopted, pageRuns,
-			func(t *ddl.Table) bool { return t.ID == openRuns.ID })
+		page, err := sh.readTable(openRuns.ID, sh.adopted)
 		if err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ func (sh *shard) renew(defs *definitions) {
 // renewFlow acts on the difference between a flow in sh.known and f, which is nil if the flow was
 // dropped.
 func (sh *shard) renewFlow(id int, f *Flow) {
+	delete(sh.conditions, id)
 	if f == nil {
 		delete(sh.replays, id)
 		if t := sh.streams[id]; t != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/feed"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -33,6 +34,11 @@ type stream struct {
 	wake   chan struct{} // has a token when there is something to do
 	served bool          // it has its goroutine; belongs to the shard's
 	unpaid atomic.Int64  // requests that the flow's next step has to pay for
+	// batch has woken the stream last. Only the next turn uses it, since its rows may be erased.
+	batch atomic.Pointer[recent.Batch]
+	// delayed is set once the flow is known to have left changes unread; see afterGap. It belongs
+	// to the stream's goroutine.
+	delayed bool
 
 	mu       sync.Mutex
 	read     clock.Seq // up to here changes have become runs
@@ -137,6 +143,7 @@ func (t *stream) serve() {
 		if t.ctx.Err() != nil {
 			return
 		}
+		t.delayed = t.delayed || trouble != nil
 		t.mu.Lock()
 		first := t.trouble == nil
 		t.trouble = trouble
@@ -182,9 +189,10 @@ func (t *stream) nextTurn() (d time.Duration, ok bool) {
 // turn starts the runs that are due, and then those of new changes: what had begun before a crash
 // goes first. more says that another turn would start further ones.
 func (t *stream) turn() (more bool, err error) {
-	defs := t.defs.Load()
+	defs, batch := t.defs.Load(), t.batch.Swap(nil)
 	f, budget := defs.flow(t.flowID), defs.budgetOf(t.flowID)
 	if t.useBudget(budget); f == nil || f.Paused {
+		t.delayed = true
 		return false, nil
 	}
 	if err := t.checkSuspended(f); err != nil {
@@ -208,8 +216,8 @@ func (t *stream) turn() (more bool, err error) {
 	fills := f.Stopped == "" && !t.overloaded()
 	t.mu.Unlock()
 	more, err = t.serveLagging(f)
-	if fills {
-		filled, failed := t.fill(f)
+	if t.delayed = t.delayed || !fills; fills {
+		filled, failed := t.fill(f, batch)
 		more, err = more || filled, cmp.Or(err, failed)
 	}
 	if errors.Is(err, errRedefined) {
@@ -270,7 +278,7 @@ func (t *stream) loadRun(f *Flow, a *alarm) (err error) {
 }
 
 // fill turns the next page of changes into runs, except those of lagging owners.
-func (t *stream) fill(f *Flow) (more bool, err error) {
+func (t *stream) fill(f *Flow, batch *recent.Batch) (more bool, err error) {
 	t.mu.Lock()
 	from := t.read
 	if from >= t.target {
@@ -279,7 +287,8 @@ func (t *stream) fill(f *Flow) (more bool, err error) {
 	}
 	unread := t.unreadOwners()
 	t.mu.Unlock()
-	page, err := t.readPage(f, from, pageRuns, func(key ownerKey) bool { return !unread[key] })
+	page, err := t.readPage(f, batch, from, pageRuns,
+		func(key ownerKey) bool { return !unread[key] })
 	if fault.Is(err, fault.CursorTooOld) {
 		if page.Next, err = t.afterGap(f, from); page.Next == 0 {
 			return false, err
@@ -302,14 +311,16 @@ func (t *stream) fill(f *Flow) (more bool, err error) {
 // errRedefined ends a turn that has read changes with an outdated definition.
 var errRedefined = errors.New("the flow was changed meanwhile")
 
-// readPage returns the flow's next changes of some owners.
-func (t *stream) readPage(f *Flow, from clock.Seq, limit int, wanted func(ownerKey) bool) (
-	feed.Page, error,
-) {
+// readPage returns the flow's next changes of some owners. batch may be nil.
+func (t *stream) readPage(f *Flow, batch *recent.Batch, from clock.Seq, limit int,
+	owners func(ownerKey) bool,
+) (page feed.Page, err error) {
 	follows := f.follows(from)
-	page, err := t.Feed.ReadOf(t.ctx, t.id, from, limit, func(of *ddl.Table, u ident.UserID) bool {
-		return follows(of, u) && wanted(keyOf(u))
-	})
+	wanted := func(of *ddl.Table, u ident.UserID) bool { return follows(of, u) && owners(keyOf(u)) }
+	page, shared := batch.Page(from, wanted)
+	if !shared {
+		page, err = t.Feed.ReadOf(t.ctx, t.id, from, limit, wanted)
+	}
 	if err != nil && !fault.Is(err, fault.CursorTooOld) {
 		return page, err
 	}
@@ -321,6 +332,10 @@ func (t *stream) readPage(f *Flow, from clock.Seq, limit int, wanted func(ownerK
 
 // afterGap returns where a flow goes on whose cursor is older than the history. A replay begins
 // with what there is. Any other flow would lose changes, so it is stopped, and the answer is 0.
+//
+// The exception is a flow that had kept up before a long downtime. A new lease reads its last
+// changes again as a precaution, while the first trim removes them. It continues as the shard
+// does; see page.
 func (t *stream) afterGap(f *Flow, from clock.Seq) (clock.Seq, error) {
 	earliest, err := t.earliest(t.id)
 	if err != nil {
@@ -328,6 +343,10 @@ func (t *stream) afterGap(f *Flow, from clock.Seq) (clock.Seq, error) {
 	}
 	if next := max(earliest, f.Replayed); f.Replay > 0 && from <= f.Replayed && next > from {
 		return next, nil
+	}
+	if !t.delayed && from < earliest && earliest <= t.begun {
+		t.warnOfDowntime()
+		return earliest, nil
 	}
 	return 0, t.halt(t.ctx, f, "the flow was paused or too slow for longer than "+
 		"live.history_retention; use REPLAY "+

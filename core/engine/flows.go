@@ -1,13 +1,16 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/feed"
@@ -20,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -28,6 +32,7 @@ import (
 type flowServices struct {
 	flows     atomic.Pointer[flows.Flows] // nil for none
 	flowsOpen chan struct{}               // closed once flows is set for good
+	observer  atomic.Pointer[publisher]   // see Host.ObserveCommits
 	askFlows  *remote.Func[json.RawMessage, json.RawMessage]
 	askTopics *remote.Func[json.RawMessage, json.RawMessage]
 }
@@ -60,6 +65,9 @@ type Host struct {
 	// BeginJournal starts the journal of a shard that this node leads, unless it
 	// already has one.
 	BeginJournal func(context.Context, ident.ShardID) error
+	// ObserveCommits sets the function that gets the changes of each later batch of a shard, in
+	// order and once they are visible. It must not block, nor retain the changes.
+	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
 	// Seal encrypts a secret and binds it to the object named by of. Unseal decrypts
 	// it, given the same name.
 	Seal   func(text, of string) ([]byte, error)
@@ -70,6 +78,8 @@ type Host struct {
 	// AskFlows calls Flows.Serve on the leader of each shard and returns the responses.
 	AskFlows func(ctx context.Context, shards []ident.ShardID, args json.RawMessage) (
 		map[ident.ShardID][]json.RawMessage, error)
+	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
+	AskAllFlows func(ctx context.Context, args json.RawMessage) error
 	// AskTopics calls Topics.Serve on the leader of a shard and passes the response to
 	// take.
 	AskTopics func(ctx context.Context, s ident.ShardID, args json.RawMessage,
@@ -107,6 +117,16 @@ func (e *Engine) follow() error {
 	return err
 }
 
+// observeForFlows also passes changes to the function of Host.ObserveCommits.
+func (e *Engine) observeForFlows(next publisher) publisher {
+	return func(s ident.ShardID, applied clock.Seq, changes []live.Change) {
+		next(s, applied, changes)
+		if observe := e.observer.Load(); observe != nil {
+			(*observe)(s, applied, changes)
+		}
+	}
+}
+
 // openFlows begins what runs flows.
 func (e *Engine) openFlows(ctx context.Context) (err error) {
 	if e.opts.Flows == nil {
@@ -120,6 +140,8 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List, PushStore: e.push, Models: e.models,
+		AskAllFlows:    e.askAllFlows,
+		ObserveCommits: func(p publisher) { e.observer.Store(&p) },
 		AskTopics: func(ctx context.Context, s ident.ShardID, args json.RawMessage,
 			take func(json.RawMessage) error,
 		) error {
@@ -165,6 +187,26 @@ func (e *Engine) Topics() topics.Topics {
 		return f.Topics()
 	}
 	return nil
+}
+
+// askAllFlows is Host.AskAllFlows. It does not wait for a node that is known to be unreachable.
+func (e *Engine) askAllFlows(ctx context.Context, args json.RawMessage) error {
+	if !e.InCluster() {
+		_, err := e.askFlows.On(ctx, e.log.Node(), args)
+		return err
+	}
+	nodes := e.Holders(ident.SystemShard)
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		if n.ID != e.log.Node() && !e.Answers(n.ID) {
+			errs[i] = fault.New(fault.ForwardFailed, "node %d is not responding", n.ID)
+			continue
+		}
+		wg.Go(func() { _, errs[i] = e.askFlows.On(ctx, n.ID, args) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
 }
 
 // serveFlows answers other nodes about the runs of flows.

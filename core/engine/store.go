@@ -55,7 +55,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 	e.hub = live.New(o)
 	e.members = memberwatch.New(context.Background(), e.db)
 	publish := e.members.Publisher(e.watchGroups(e.indexCreators(group.Publisher(e.hub))))
-	publish = e.observeCuts(e.observeGrowth(publish))
+	publish = e.observeCuts(e.observeForFlows(e.observeGrowth(publish)))
 	if !e.InCluster() {
 		log, err := replica.NewLocal(e.db, e.machine, e.clock, replica.Options{
 			SyncInterval: e.opts.SyncInterval, Publish: publish, Logger: e.opts.Logger,

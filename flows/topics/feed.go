@@ -10,7 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
 // Feed sends messages about the rows of a shard that this node leads. Its owner follows the journal
@@ -43,6 +45,8 @@ type tail struct {
 	rewinds      int   // a page that was read before a rewind does not move the cursor
 	owes         bool  // read is where the topic really stopped, not just a safe place to begin
 	failure      error // of the last try
+	// batch has set the target. Only the next try uses it, since its rows may be erased.
+	batch *recent.Batch
 }
 
 // Open returns the feed of a shard, which is closed after use. seen is the last seq that Changed
@@ -114,17 +118,39 @@ func (f *Feed) rewindLocked(id int, to clock.Seq) {
 func (f *Feed) Changed(tables map[string]bool, upTo clock.Seq) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.wakeLocked(upTo, nil, func(s Source) bool { return tables[s.table()] })
+}
+
+// Committed is Changed for the shard's next changes, which the service of flows has in memory. It
+// reports whether they concern any topic.
+func (f *Feed) Committed(b *recent.Batch) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.seen = b.From
+	return f.wakeLocked(b.UpTo, b, func(s Source) bool {
+		for _, t := range b.Tables {
+			if slices.ContainsFunc(s.Ops, t.Has) && t.Name == s.table() {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// wakeLocked makes the topics with a changed source read up to a seq. b may be nil.
+func (f *Feed) wakeLocked(upTo clock.Seq, b *recent.Batch, changed func(Source) bool) (woken bool) {
 	for id, t := range f.defs {
-		if !slices.ContainsFunc(t.Sources, func(s Source) bool { return tables[s.table()] }) {
+		if !slices.ContainsFunc(t.Sources, changed) {
 			continue
 		}
 		if f.tails[id] == nil {
 			f.tails[id] = &tail{read: f.seen}
 		}
-		f.tails[id].target = upTo
+		f.tails[id].target, f.tails[id].batch, woken = upTo, b, true
 		f.serveLocked(id)
 	}
 	f.seen = upTo
+	return woken
 }
 
 // Cursors returns how far the topics have come that still have something to send. The others are
@@ -194,6 +220,7 @@ func (f *Feed) follow(id int, t *tail) {
 func (f *Feed) step(id int, t *tail) (done bool, err error) {
 	f.mu.Lock()
 	was, topic := *t, f.defs[id]
+	t.batch = nil
 	done = was.read >= was.target || topic != nil && len(topic.Sources) == 0
 	if done {
 		delete(f.tails, id)
@@ -209,7 +236,7 @@ func (f *Feed) step(id int, t *tail) (done bool, err error) {
 		if err == nil && f.topic(id) == nil {
 			next = was.target
 		}
-	} else if next, err = f.page(topic, was.read); fault.Is(err, fault.CursorTooOld) {
+	} else if next, err = f.page(topic, was.batch, was.read); fault.Is(err, fault.CursorTooOld) {
 		next, err = f.skip(topic, was.owes)
 	} else {
 		was.owes = true
@@ -230,10 +257,12 @@ func (f *Feed) step(id int, t *tail) (done bool, err error) {
 const pageChanges = 256
 
 // page sends the messages of some changes after a cursor, and returns the next cursor.
-func (f *Feed) page(t *Topic, from clock.Seq) (next clock.Seq, err error) {
-	page, err := f.Feed.Read(f.ctx, f.shard, from, pageChanges, t.follows)
-	if err != nil {
-		return 0, err
+func (f *Feed) page(t *Topic, b *recent.Batch, from clock.Seq) (next clock.Seq, err error) {
+	page, shared := b.Page(from, func(of *ddl.Table, _ ident.UserID) bool { return t.follows(of) })
+	if !shared {
+		if page, err = f.Feed.Read(f.ctx, f.shard, from, pageChanges, t.follows); err != nil {
+			return 0, err
+		}
 	}
 	signatures := make([]string, len(t.Sources))
 	for i := range t.Sources {

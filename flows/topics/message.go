@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
+	"github.com/kalamdb/kalamdb-go/flows/internal/recent"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -40,10 +41,7 @@ const (
 // Of sources with the same signature, only the oldest that selects the change makes a message. It
 // must be the same one each time the change is read, since partitions detect repeats per source.
 func (f *Feed) messages(t *Topic, signatures []string, c *feed.Change) (list []sent, err error) {
-	op := map[row.Op]string{row.Insert: "INSERT", row.Delete: "DELETE"}[c.Op]
-	if op == "" {
-		op = "UPDATE"
-	}
+	op := recent.Action(c.Op)
 	var now, before []value.Value
 	var seen []string
 	for i := range t.Sources {

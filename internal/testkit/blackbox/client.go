@@ -41,6 +41,8 @@ type Result struct {
 	Message  string  `json:"message"`
 	AsUser   string  `json:"as_user"`
 	Seq      string  `json:"seq"`
+
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Error is the error object of an answer; it is returned as an error.
