@@ -168,6 +168,36 @@ func (c *crashPlan) revive(p *blackbox.Process, env ...string) {
 	}
 }
 
+// reviveAll is revive for a cluster. A start waits for a majority, so the nodes that crash meanwhile
+// are started beside it.
+func (c *crashPlan) reviveAll(nodes []*cluster.Node, env ...string) {
+	starting, started := map[*cluster.Node]bool{}, make(chan *cluster.Node)
+	for {
+		for _, n := range nodes {
+			if starting[n] || n.Alive() || c.crashes >= 20 {
+				continue
+			}
+			c.crashes++
+			c.arm(n.Process, env...)
+			starting[n] = true
+			go func() {
+				if err := n.Process.Restart(c.t.Context()); err != nil {
+					c.t.Log(err)
+				}
+				started <- n
+			}()
+		}
+		if len(starting) == 0 {
+			return
+		}
+		select {
+		case n := <-started:
+			delete(starting, n)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
 func TestSplit_flowsOnOneServer(t *testing.T) {
 	t.Parallel()
 	const shards = "KALAMDB_STORAGE_SHARDS=2"
@@ -198,11 +228,7 @@ func TestSplit_flowsInACluster(t *testing.T) {
 		c.Restart(n.ID)
 	}
 	c.Settle()
-	l := &followedLoad{t: t, root: c.Root(1), revive: func() {
-		for _, n := range c.Nodes {
-			plan.revive(n.Process, tick)
-		}
-	}}
+	l := &followedLoad{t: t, root: c.Root(1), revive: func() { plan.reviveAll(c.Nodes, tick) }}
 	l.run()
 	if t.Logf("%d crashes", plan.crashes); plan.crashes == 0 {
 		t.Error("no node has crashed")
