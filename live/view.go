@@ -2,6 +2,7 @@ package live
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -40,8 +41,13 @@ func sameViews(a, b *predicate.Query) bool {
 // predatesViews reports whether a cursor may describe the rows of an earlier definition of one of
 // the query's views.
 func predatesViews(cursor *clock.Seq, q *predicate.Query) bool {
+	// Each shard counts its own seqs, so they can't be compared with Since within a millisecond.
+	margin := time.Millisecond
+	if q.Kind() != predicate.Rows {
+		margin = alterTime // as for its tables
+	}
 	return cursor != nil && slices.ContainsFunc(q.Views, func(v *ddl.View) bool {
-		return *cursor < v.Since
+		return *cursor < clock.SeqAt(v.Since.Time().Add(margin))
 	})
 }
 

@@ -103,6 +103,10 @@ func liveResume(q *predicate.Query) string {
 	if q.Kind() == predicate.Rows {
 		return "from a cursor, with exactly the missed changes"
 	}
+	if q.Window != nil || q.Rerun != nil && len(q.Key) > 0 && len(q.Rerun.Reads) == 0 {
+		return "from a cursor, with the rows that differ if history can rebuild the earlier " +
+			"result; otherwise with a resync and a new snapshot"
+	}
 	return "from a cursor if its tables have not changed; otherwise with a resync and a new " +
 		"snapshot"
 }
