@@ -83,7 +83,7 @@ func (k *extremes) update(ctx context.Context, g *glance, since clock.Seq) (ok b
 			return false, ctx.Err()
 		}
 		was, is, err := g.matchChange(changes, &im)
-		if err != nil {
+		if err != nil || im.hasRedactedAuthor(g.query.Table) {
 			return false, err
 		}
 		for i, cell := range g.query.Groups.Cells {

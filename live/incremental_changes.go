@@ -112,7 +112,7 @@ func (k *incremental) scanHistory(
 		if n > opts.ScanRows {
 			return false, nil
 		}
-		if err := im.loadChange(changes, t); err != nil {
+		if err := im.loadChange(changes, t); err != nil || im.hasRedactedAuthor(t) {
 			return false, err
 		}
 		routed := k.addKeys(dirty, t, &im)

@@ -10,7 +10,8 @@ import (
 
 // When a user is erased, or a dropped user's id is reused, an alias replaces the id in history too.
 // An old row with an alias may therefore differ from the one that a subscriber received, and the
-// update that set the alias appears to change nothing. Such a subscriber needs a new snapshot.
+// update that set the alias appears to change nothing. Such a subscriber needs a new snapshot, and
+// a materialized result must be computed again.
 
 func isAlias(v value.Value) bool {
 	return v.Kind() == value.Text &&

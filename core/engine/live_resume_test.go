@@ -134,3 +134,21 @@ func TestEngine_appendsInComputedResults(t *testing.T) {
 		}
 	}
 }
+
+func TestEngine_openResultsLoseAnErasedAuthor(t *testing.T) {
+	t.Parallel()
+	b := postsBench(t, "")
+	viewers := []*viewer{
+		b.view(alice, postsTimeline, true),
+		b.view(alice, postsWindow, true),
+		b.view(alice, `SELECT who, COUNT(*) FROM chat."room".posts GROUP BY who`, false),
+		b.view(alice, `SELECT MAX(id) FROM chat."room".posts WHERE who = 'bob'`, false),
+	}
+	for _, v := range viewers {
+		v.check()
+	}
+	b.Complete("ERASE USER 'bob'") // nobody polls until the history has been rewritten
+	for _, v := range viewers {
+		v.check()
+	}
+}
