@@ -112,6 +112,9 @@ func (l *Local) add(f *flight, p *proposal) {
 	if f.err == nil {
 		p.outs, f.err = l.machine.Apply(f.batch, f.view, p.cs)
 	}
+	for i := range p.outs { // so that the clock is after every acknowledged change, as in a cluster
+		l.clock.Observe(p.outs[i].Seq)
+	}
 	l.stats.commands.Add(1)
 }
 
