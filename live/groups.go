@@ -254,7 +254,7 @@ func (k *groups) update(ctx context.Context, g *glance, since clock.Seq) (ok boo
 		if n > most {
 			return false, nil
 		}
-		if err := k.take(g, changes, &im); err != nil {
+		if err := k.take(g, changes, &im); err != nil || im.hasRedactedAuthor(g.query.Table) {
 			return false, err
 		}
 	}
