@@ -42,8 +42,8 @@ _port_claims: list[socket.socket] = []
 def free_port() -> int:
     """Return a TCP port that stays free while its server restarts.
 
-    The system doesn't hand out ports in this range. As in internal/testkit/blackbox, binding the UDP port
-    of the same number keeps other tests off it.
+    The system doesn't hand out ports in this range. As in internal/testkit/blackbox, binding the
+    UDP port of the same number keeps other tests off it.
     """
     for _ in range(100):
         port = 20000 + secrets.randbelow(12768)
