@@ -52,8 +52,8 @@ func (s *Service) announce(ctx context.Context, c *statement.Call) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	args, err := json.Marshal(question{Load: true})
-	if err == nil && s.AskAllFlows != nil {
-		err = s.AskAllFlows(ctx, args)
+	if err == nil && s.Wiring.AskAllFlows != nil {
+		err = s.Wiring.AskAllFlows(ctx, args)
 	}
 	if err != nil {
 		if c.Warnings == nil {

@@ -116,8 +116,8 @@ func Open(o Options) func(context.Context, engine.Host) (flows.Flows, error) {
 			stop()
 			return nil, err
 		}
-		if h.ObserveCommits != nil { // otherwise the journals are polled
-			h.ObserveCommits(s.committed)
+		if h.Wiring.ObserveCommits != nil { // otherwise the journals are polled
+			h.Wiring.ObserveCommits(s.committed)
 		}
 		s.wg.Go(func() { s.watchAll(ctx) })
 		s.wg.Go(func() { s.clock(ctx) })

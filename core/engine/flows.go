@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/model"
 	"github.com/kalamdb/kalamdb-go/core/internal/integrations/push"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -32,7 +33,7 @@ import (
 type flowServices struct {
 	flows     atomic.Pointer[flows.Flows] // nil for none
 	flowsOpen chan struct{}               // closed once flows is set for good
-	observer  atomic.Pointer[publisher]   // see Host.ObserveCommits
+	observer  atomic.Pointer[publisher]   // see Host.Wiring.ObserveCommits
 	askFlows  *remote.Func[json.RawMessage, json.RawMessage]
 	askTopics *remote.Func[json.RawMessage, json.RawMessage]
 }
@@ -65,9 +66,6 @@ type Host struct {
 	// BeginJournal starts the journal of a shard that this node leads, unless it
 	// already has one.
 	BeginJournal func(context.Context, ident.ShardID) error
-	// ObserveCommits sets the function that gets the changes of each later batch of a shard, in
-	// order and once they are visible. It must not block, nor retain the changes.
-	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
 	// Seal encrypts a secret and binds it to the object named by of. Unseal decrypts
 	// it, given the same name.
 	Seal   func(text, of string) ([]byte, error)
@@ -78,8 +76,6 @@ type Host struct {
 	// AskFlows calls Flows.Serve on the leader of each shard and returns the responses.
 	AskFlows func(ctx context.Context, shards []ident.ShardID, args json.RawMessage) (
 		map[ident.ShardID][]json.RawMessage, error)
-	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
-	AskAllFlows func(ctx context.Context, args json.RawMessage) error
 	// AskTopics calls Topics.Serve on the leader of a shard and passes the response to
 	// take.
 	AskTopics func(ctx context.Context, s ident.ShardID, args json.RawMessage,
@@ -90,6 +86,8 @@ type Host struct {
 	Models *model.Service
 	// Deprecated: RequireUpgrade returns nil, since every node runs release 0.4 or later.
 	RequireUpgrade func(feature string) error
+	// Wiring has the services of newer features. It is only for package flows.
+	Wiring wiring.Flows
 	// Leads reports whether this node leads a shard.
 	Leads  func(ident.ShardID) bool
 	Now    func() time.Time // the engine's clock
@@ -117,7 +115,7 @@ func (e *Engine) follow() error {
 	return err
 }
 
-// observeForFlows also passes changes to the function of Host.ObserveCommits.
+// observeForFlows also passes changes to the function of Host.Wiring.ObserveCommits.
 func (e *Engine) observeForFlows(next publisher) publisher {
 	return func(s ident.ShardID, applied clock.Seq, changes []live.Change) {
 		next(s, applied, changes)
@@ -140,8 +138,10 @@ func (e *Engine) openFlows(ctx context.Context) (err error) {
 		Seal: e.storages.Seal, Unseal: e.storages.Unseal,
 		BeginJournal: e.retention.BeginJournal, ErasedUpTo: e.erasures.UpTo, Now: e.opts.Now,
 		Logger: e.opts.Logger, AskFlows: e.askFlows.List, PushStore: e.push, Models: e.models,
-		AskAllFlows:    e.askAllFlows,
-		ObserveCommits: func(p publisher) { e.observer.Store(&p) },
+		Wiring: wiring.Flows{
+			AskAllFlows:    e.askAllFlows,
+			ObserveCommits: func(p publisher) { e.observer.Store(&p) },
+		},
 		AskTopics: func(ctx context.Context, s ident.ShardID, args json.RawMessage,
 			take func(json.RawMessage) error,
 		) error {
@@ -189,7 +189,8 @@ func (e *Engine) Topics() topics.Topics {
 	return nil
 }
 
-// askAllFlows is Host.AskAllFlows. It does not wait for a node that is known to be unreachable.
+// askAllFlows is Host.Wiring.AskAllFlows. It does not wait for a node that is known to be
+// unreachable.
 func (e *Engine) askAllFlows(ctx context.Context, args json.RawMessage) error {
 	if !e.InCluster() {
 		_, err := e.askFlows.On(ctx, e.log.Node(), args)

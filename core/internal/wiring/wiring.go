@@ -1,12 +1,20 @@
-// Package wiring carries services from the engine to the code that runs statements. It has no
-// behaviour and no goroutines.
+// Package wiring carries services from the engine to the code that runs statements and flows. It
+// has no behaviour and no goroutines.
 //
 // A field of an exported Parts struct must be kept forever, so a feature adds its services here
 // instead. The engine sets them in the file of their subject, before it opens the statements. A
 // program that assembles the parts itself leaves them zero, which must turn the feature off.
 package wiring
 
-import "github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
+	"github.com/kalamdb/kalamdb-go/live"
+)
 
 // Services has a field for each subject.
 type Services struct {
@@ -19,4 +27,13 @@ type Accounts struct {
 	Signup *signup.Service
 	// OnSignIn is the setting auth.on_sign_in.
 	OnSignIn string
+}
+
+// Flows has the services that flows and topics get in engine.Host.
+type Flows struct {
+	// ObserveCommits sets the function that gets the changes of each later batch of a shard, in
+	// order and once they are visible. It must not block, nor retain the changes.
+	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
+	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
+	AskAllFlows func(ctx context.Context, args json.RawMessage) error
 }
