@@ -354,14 +354,13 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 // env is what package sql sees of the run, on a state that the caller keeps.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
-		env    result.Env
 		rights access.Rights
 		groups joined
 		roles  cachedGroups
-	}{env: r.x.Env, groups: r.joined(s)}
+	}{groups: r.joined(s)}
 	all.roles.groups = all.groups.groups
 	all.rights = r.rightsWith(s, &all.roles)
-	env, rights := &all.env, &all.rights
+	env, rights := new(r.x.Env), &all.rights
 	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
 	if r.filling != 0 {
 		env.Catalog = s.Catalog.WithUnfinished(r.filling)

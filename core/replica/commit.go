@@ -197,7 +197,9 @@ func (l *Local) finish(f *flight) {
 		if err != nil {
 			p.outs, p.err = nil, err
 		}
-		close(p.done)
+		if p.done != nil { // nobody waits for a direct commit
+			close(p.done)
+		}
 	}
 }
 

@@ -214,7 +214,7 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 	if l.apart != nil && len(cs) > 1 {
 		return l.apart.Commit(ctx, cs)
 	}
-	p := &proposal{cs: cs, done: make(chan struct{})}
+	p := &proposal{cs: cs}
 	if cost, err := l.admitLarge(ctx, p); err != nil {
 		return nil, err
 	} else if cost > 0 {
@@ -225,6 +225,7 @@ func (l *Local) ProposeAll(ctx context.Context, cs []*command.Command) ([]apply.
 	if ctx.Err() == nil && l.commitDirectly(p) {
 		return p.outs, p.err
 	}
+	p.done = make(chan struct{})
 	if err := l.enqueue(ctx, p); err != nil {
 		return nil, err
 	}

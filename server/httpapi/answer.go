@@ -25,8 +25,6 @@ type answer struct {
 	trace  trace.Context
 	id     string          // of the request
 	conn   *connlimit.Conn // nil for a request that another node has forwarded
-
-	idHeader [1]string // saves an allocation
 }
 
 // maxRequestID bounds the ids that clients give their requests, in bytes.
@@ -51,8 +49,7 @@ func newAnswer(w http.ResponseWriter, r *http.Request) *answer {
 	} else {
 		a.id = a.trace.ID()
 	}
-	a.idHeader[0] = a.id
-	h[headerRequestID] = a.idHeader[:]
+	h[headerRequestID] = []string{a.id}
 	return a
 }
 
