@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -65,10 +66,11 @@ func (s *Schema) compilePolicy(
 }
 
 // withoutNamespace removes the policy's own namespace from the table names in its condition, unless
-// a common table expression would then hide a table. Columns keep it, because another table
-// or an alias may have the same name.
+// a common table expression would then hide a table. A column keeps it if another table or an
+// alias may have the same name.
 func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Snapshot) string {
-	names := plan.Summarize(condition).Uses().Tables
+	uses := plan.Summarize(condition).Uses()
+	names := slices.Concat(uses.Tables, unambiguousQualifiers(condition, uses, ns))
 	short := condition
 	slices.SortFunc(names, func(a, b sqlsummary.Table) int { return b.Start - a.Start })
 	for _, t := range names {
@@ -76,10 +78,33 @@ func withoutNamespace(condition string, ns ident.NamespaceID, tables *catalog.Sn
 			short = short[:t.Start] + short[t.NameStart:]
 		}
 	}
-	if len(plan.Summarize(short).Uses().Tables) != len(names) {
+	if len(plan.Summarize(short).Uses().Tables) != len(uses.Tables) {
 		return condition
 	}
 	return short
+}
+
+// unambiguousQualifiers returns the qualifiers of columns whose name occurs in the condition only
+// as a qualifier or as a table of ns.
+func unambiguousQualifiers(condition string, uses *sqlsummary.Uses, ns ident.NamespaceID) (
+	list []sqlsummary.Table,
+) {
+	known := make(map[string]int)
+	for _, t := range uses.Tables {
+		if in, _ := t.In(ns); in == ns && t.Owner == "" {
+			known[t.Name]++
+		}
+	}
+	for _, c := range uses.Columns {
+		known[c.Table.Name]++
+	}
+	condition = strings.ToLower(condition)
+	for _, c := range uses.Columns {
+		if t := c.Table; t.Namespace == ns && strings.Count(condition, t.Name) == known[t.Name] {
+			list = append(list, t)
+		}
+	}
+	return list
 }
 
 // mayTruncate refuses TRUNCATE on behalf of a user where a table has rules, since it would remove
