@@ -59,7 +59,7 @@
 // Intermediate states are not delivered. Appended text is an [Append] if the
 // result has a key and the row keeps its position; see result_append.go.
 //
-// A subscriber that resumes a window or a re-evaluated query receives the
+// A subscriber that resumes a re-evaluated query without LIMIT receives the
 // difference since its cursor, if the result at the cursor can be rebuilt from
 // history; see result_resume.go. Otherwise it receives a Resync, unless nothing
 // relevant to the query has changed.

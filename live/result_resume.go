@@ -41,12 +41,10 @@ func (k *kept) canRebuild() bool {
 	if q.Whole || slices.ContainsFunc(q.Follows(), hasTTL) {
 		return false
 	}
-	if q.Window != nil {
-		return true
-	}
+	// A cursor does not say how far LoadOlder had extended a window.
 	plan := incrementalPlan(q)
 	return plan != nil && k.runOverlaid != nil && k.result.diff.found && plan.Total == nil &&
-		(plan.Routes > 0 || plan.Windowed) && len(q.Rerun.Reads) == 0 && !readsMembers(q)
+		plan.Routes > 0 && !plan.Windowed && len(q.Rerun.Reads) == 0 && !readsMembers(q)
 }
 
 // versionAt returns the result as of a cursor, or nil if it can't be rebuilt.
@@ -67,42 +65,12 @@ func (k *kept) versionAt(ctx context.Context, s *Subscription, cursor clock.Seq)
 	g.memory.OpenLive(s.hub.opts.Memory, s.payer)
 	defer g.memory.Close()
 
-	rebuild := k.rerunAt
-	if g.query.Window != nil {
-		rebuild = k.windowAt
-	}
-	entries, err := rebuild(ctx, g, cursor)
+	entries, err := k.rerunAt(ctx, g, cursor)
 	if err != nil {
 		// The past rows may exceed a limit or fail in an expression, where the current ones don't.
 		return nil, ctx.Err()
 	}
 	return &version{seq: cursor, entries: entries, rebuilt: true}, nil
-}
-
-// windowAt returns the entries of a window as of a cursor.
-func (k *kept) windowAt(ctx context.Context, g *glance, cursor clock.Seq) ([]*entry, error) {
-	past, err := g.rowsAt(ctx, g.query.Table, cursor)
-	if err != nil {
-		return nil, err
-	}
-	most := k.result.bound(k.size)
-	w := window{full: most + len(past) + 1} // enough even if all changed rows are among them
-	if err := w.fill(ctx, g); err != nil {
-		return nil, err
-	}
-	w.rows = slices.DeleteFunc(w.rows, func(e *entry) bool {
-		_, changed := past[e.id]
-		return changed
-	})
-	for pk, rec := range past {
-		if rec == nil {
-			continue
-		}
-		if _, err := w.offer(g, []byte(pk), *rec, nil); err != nil {
-			return nil, err
-		}
-	}
-	return slices.Clone(w.rows[:min(most, len(w.rows))]), nil
 }
 
 // rerunAt returns the entries of a re-evaluated query as of a cursor.

@@ -230,9 +230,8 @@ func TestEngine_LiveKeptResume(t *testing.T) {
 		b.Run(alice, "UPDATE chat.notes SET n = n + 1 WHERE id = 6")
 		v.reconnect()
 		v.check()
-		want := []string{"[]update 6|61 @0.", "[state_not_kept]"}[i]
-		if got := fmt.Sprint(v.resyncs) + v.told(); got != want {
-			t.Errorf("%s: got %s, want %s", v.sql, got, want)
+		if fmt.Sprint(v.resyncs) != "[state_not_kept]" || v.told() != "" {
+			t.Errorf("%s: %v", v.sql, v.resyncs)
 		}
 		v.after("UPDATE chat.notes SET n = n + 1 WHERE id = 6", v.lastRow())
 		v.resyncs, v.cursor = nil, 1<<62

@@ -41,7 +41,7 @@ func TestEngine_resumesWithTheDifference(t *testing.T) {
 	dir, r := t.TempDir(), rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	b := postsBench(t, dir)
 	var viewers []*viewer
-	for _, sql := range []string{postsTimeline, postsTimeline + " DESC LIMIT 3 OFFSET 1", postsWindow, postsWindow + " OFFSET 2"} {
+	for _, sql := range []string{postsTimeline, postsTimeline + " DESC"} {
 		v := b.view(alice, sql, true)
 		v.check()
 		viewers = append(viewers, v)

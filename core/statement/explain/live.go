@@ -103,7 +103,8 @@ func liveResume(q *predicate.Query) string {
 	if q.Kind() == predicate.Rows {
 		return "from a cursor, with exactly the missed changes"
 	}
-	if q.Window != nil || q.Rerun != nil && len(q.Key) > 0 && len(q.Rerun.Reads) == 0 {
+	if r := q.Rerun; r != nil && r.Incremental != nil && !r.Incremental.Windowed &&
+		len(q.Key) > 0 && len(r.Reads) == 0 {
 		return "from a cursor, with the rows that differ if history can rebuild the earlier " +
 			"result; otherwise with a resync and a new snapshot"
 	}
