@@ -165,8 +165,8 @@ func (w *Writer) Write(ctx context.Context, st *Statement) (Outcome, Answer, err
 	if err != nil {
 		return 0, Answer{}, err
 	}
-	c.Writes = slices.Concat(c.Writes, checks, notes, stored, st.Beside,
-		w.keyWrites(writes, c.Shard))
+	c.Writes = append(c.Writes, slices.Concat(checks, notes, stored, st.Beside,
+		w.keyWrites(writes, c.Shard))...)
 	if err := w.noteLabels(ctx, st.View, append(slices.Clip(writes), files...), c); err != nil {
 		return 0, Answer{}, err
 	}
