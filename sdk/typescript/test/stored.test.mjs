@@ -54,7 +54,7 @@ test("stored rows", async (t) => {
     ["SELECT * FROM m", room, "a,b,c", "a,B,d", true],
     ["SELECT * FROM m", { ...room, lastRows: 2 }, "b,c", "B,d", true],
     ["SELECT * FROM app.groups.m", {}, "a,b,c", "a,B,d", true],
-    ["SELECT * FROM m ORDER BY id DESC LIMIT 2", room, "c,b", "d,B", true],
+    ["SELECT * FROM m ORDER BY id DESC LIMIT 2", room, "c,b", "d,B", false],
     ["SELECT id, text, (SELECT COUNT(*) FROM m r WHERE r.id = m.id) AS n FROM m", room, "a,b,c", "a,B,d", true],
     ["SELECT MAX(text) AS text FROM m", room, "c", "d", false],
   ]) {
