@@ -133,9 +133,13 @@ func (c *chain) checkFiles(ctx context.Context, mark bool) error {
 	if err != nil {
 		return err
 	}
-	found := make(chan error, 1)
-	err = spread(ctx, giveAll(slices.Sorted(maps.Keys(needed))), func(ctx context.Context, name string,
-	) error {
+	return c.checkSomeFiles(ctx, needed, mark)
+}
+
+// checkSomeFiles is checkFiles for a subset of listFiles.
+func (c *chain) checkSomeFiles(ctx context.Context, needed map[string]bool, mark bool) error {
+	found, names := make(chan error, 1), slices.Sorted(maps.Keys(needed))
+	err := spread(ctx, giveAll(names), func(ctx context.Context, name string) error {
 		damage := c.checkFile(ctx, name)
 		switch {
 		case fault.Is(damage, fault.NotFound) && !needed[name]:

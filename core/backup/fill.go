@@ -45,7 +45,8 @@ type filling struct {
 	authors   erasedAuthors
 	groupRows groupRows
 
-	filesChecked bool // a trial has read all shared files already
+	filesChecked bool    // a trial has checked the shared files already
+	sample       *sample // of a scheduled trial
 
 	// backedUp has for each table the indexes whose entries come from the full backup.
 	backedUp map[*target]map[ident.IndexID]bool
@@ -210,7 +211,9 @@ func (w *placer) pair(t *target, key, val []byte) error {
 	return w.put(t, u, command.Pair{Key: key, Value: val}, 0, 0)
 }
 
-func (f *filling) wants(u ident.UserID) bool { return f.of(u) && !f.erased(u) }
+func (f *filling) wants(u ident.UserID) bool {
+	return f.of(u) && !f.erased(u) && f.sample.hasOwner(u)
+}
 
 func (f *filling) of(u ident.UserID) bool {
 	return (f.owner == "" || f.owner == u) && !f.dropped[u] &&

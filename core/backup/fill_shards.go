@@ -109,12 +109,16 @@ func (b *Backups) writeListings(ctx context.Context, s ident.ShardID, t *ddl.Tab
 	if err != nil {
 		return err
 	}
-	return manifest.All(v, p, "", func(u ident.UserID, e *manifest.Entry) error {
-		if u == last {
-			return nil
-		}
-		last = u
-		return b.Tier.Relist(ctx, t, p, u, e)
+	return inParallel(ctx, requestsAtOnce, func(give func(ownedSegment) error) error {
+		return manifest.All(v, p, "", func(u ident.UserID, e *manifest.Entry) error {
+			if u == last {
+				return nil
+			}
+			last = u
+			return give(ownedSegment{Entry: *e, owner: u})
+		})
+	}, func(ctx context.Context, first ownedSegment) error {
+		return b.Tier.Relist(ctx, t, p, first.owner, &first.Entry)
 	})
 }
 

@@ -35,7 +35,8 @@ const (
 // increments takes the changes since the full backup.
 func (f *filling) increments() error {
 	wanted := func(s *spot) bool {
-		return s.kind == frameChanges && f.tables[s.table] != nil && f.of(ident.UserID(s.key))
+		u := ident.UserID(s.key)
+		return s.kind == frameChanges && f.tables[s.table] != nil && f.of(u) && f.sample.hasOwner(u)
 	}
 	return f.eachFrame(1, wanted, func(b *backup, s *spot, body []byte) error {
 		t, u := f.tables[s.table], ident.UserID(s.key)

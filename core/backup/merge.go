@@ -102,7 +102,7 @@ func (b *Backups) startMerge(s *series, t *taking) bool {
 		err := s.merge(t, list)
 		switch {
 		case fault.Is(err, fault.Corruption): // the series has a gap, and must start anew
-			err = b.recordTrial(ctx, s.id, err)
+			err = b.recordTrial(ctx, s.id, nil, err)
 		case fault.Is(err, fault.TransactionConflict): // lost, or merged by the last leader
 			s.relist.Store(true)
 			return

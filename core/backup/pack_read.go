@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -50,11 +51,11 @@ func isKeyError(err error) bool { return errors.Is(err, errKey) || errors.Is(err
 
 // openPack opens a pack, which is read under ctx. One that was cut off is CORRUPTION.
 func openPack(ctx context.Context, b object.Bucket, name, key string) (*pack, error) {
-	r, err := b.Open(ctx, name)
+	r, start, err := readahead.Open(ctx, b, name, 0, startBytes)
 	if err != nil {
 		return nil, err
 	}
-	p := &pack{name: name, from: r.At(ctx), size: r.Size()}
+	p := &pack{name: name, from: r.At(ctx), size: r.Size(), start: start}
 	if err := p.preload(startBytes); err != nil {
 		return nil, err
 	}

@@ -48,6 +48,8 @@ type record struct {
 	Nodes []ident.NodeID `json:"nodes,omitempty"`
 	// Encrypted is nil until the backup is stored, and if a release before 0.5 wrote the record.
 	Encrypted *bool `json:"encrypted,omitempty"`
+	// Progress is set by a scheduled trial that has passed.
+	Progress *trialProgress `json:"trial_progress,omitempty"`
 }
 
 // packRef names a pack.

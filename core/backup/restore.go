@@ -173,7 +173,7 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	}
 	switch {
 	case r.VerifyOnly:
-		err = run.verify(ctx)
+		err = run.verify(ctx, nil)
 	case r.Owner != "":
 		err = run.ofOwner(ctx)
 	case r.Shard != 0:

@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -370,11 +371,7 @@ func (t *taking) segment(ctx context.Context, s ownedSegment) error {
 		if err != nil {
 			return nil, err
 		}
-		r, err := bucket.Open(ctx, s.Path)
-		if err != nil {
-			return nil, err
-		}
-		return io.NewSectionReader(r.At(ctx), 0, r.Size()), nil
+		return readahead.Whole(ctx, bucket, s.Path, s.Bytes)
 	}
 	err := t.pool.add(ctx, s.Checksum, open)
 	if isLost(err) { // another node may have an intact copy

@@ -45,33 +45,53 @@ func (b *Backups) runTrial(ctx context.Context, w *job.Work) error {
 		return err
 	}
 	c, err := b.findChain(ctx, at, chainWanted{Scope: rec.Scope, backup: rec.ID})
+	if err != nil {
+		return b.recordTrial(ctx, rec.ID, nil, err)
+	}
+	s, err := b.newSample(rec, c)
+	if err != nil {
+		return err
+	}
+	run, err := b.newRestoring(ctx, c, Restore{Scope: rec.Scope}, w)
 	if err == nil {
-		var run *restoring
-		if run, err = b.newRestoring(ctx, c, Restore{Scope: rec.Scope}, w); err == nil {
-			err = run.verify(ctx)
+		err = run.verify(ctx, s)
+		if s.isPartial() && run.own && fault.Is(err, fault.Corruption) {
+			err = c.markAllDamage(ctx, err)
 		}
 	}
-	return b.recordTrial(ctx, rec.ID, err)
+	return b.recordTrial(ctx, rec.ID, s, err)
+}
+
+// markAllDamage runs checkFiles after some damage was found, so that one backup repairs all of it.
+// It returns that damage, and any error that has cut the search short.
+func (c *chain) markAllDamage(ctx context.Context, damage error) error {
+	if err := c.checkFiles(ctx, true); !fault.Is(err, fault.Corruption) {
+		return errors.Join(damage, err)
+	}
+	return damage
 }
 
 // recordTrial stores the outcome of a trial restore, which is err, and returns it.
-func (b *Backups) recordTrial(ctx context.Context, id string, err error) error {
+func (b *Backups) recordTrial(ctx context.Context, id string, s *sample, err error) error {
 	if err != nil && (ctx.Err() != nil || fault.CodeOf(retryIfMoved(err)).Info().Retryable) {
 		return err // which says nothing of the backup
 	}
-	verdict := "restored and compared"
+	verdict := s.verdict()
 	if err != nil {
 		verdict = err.Error()
 	}
 	return errors.Join(err, b.change(ctx, id, func(r *record) {
 		r.Tried, r.Trial, r.Failed = b.Now().UTC(), verdict, err != nil
 		r.TrialMarks = detail.MarksOf(verdict, err)
+		if s != nil && err == nil {
+			r.Progress = &s.next
+		}
 	}))
 }
 
 // recordRestore records what a restore has shown about this database's backup in its place, and
 // returns the outcome. Damage always counts as a failed trial. Success counts only for a VERIFY
-// ONLY that checks as much as runTrial would. c is nil if no chain was found.
+// ONLY of the whole backup. c is nil if no chain was found.
 func (b *Backups) recordRestore(ctx context.Context, r *Restore, c *chain, outcome error) error {
 	damaged := fault.Is(outcome, fault.Corruption)
 	if !damaged && (!r.VerifyOnly || c == nil || outcome != nil) {
@@ -100,11 +120,9 @@ func (b *Backups) recordRestore(ctx context.Context, r *Restore, c *chain, outco
 		return outcome
 	}
 	if damaged && !r.VerifyOnly && c != nil {
-		if err := c.checkFiles(ctx, true); !fault.Is(err, fault.Corruption) {
-			outcome = errors.Join(outcome, err)
-		}
+		outcome = c.markAllDamage(ctx, outcome)
 	}
-	return b.recordTrial(ctx, tried.ID, outcome)
+	return b.recordTrial(ctx, tried.ID, nil, outcome)
 }
 
 // sumKey is what an owner has in a table, as the backup knows it.
@@ -155,22 +173,27 @@ func (c *chain) sums() (map[sumKey]sumOf, error) {
 	})
 }
 
-// checkObjects reads all packs and shared files of the chain, also the parts that the moment does
-// not need. The verification of a part of a backup reads only what it restores.
-func (r *restoring) checkObjects(ctx context.Context) error {
+// checkObjects reads all packs of the chain and the sample's shared files, even if the moment does
+// not need them. The verification of a part of a backup reads only what it restores.
+func (r *restoring) checkObjects(ctx context.Context, s *sample) error {
 	if r.links[0].Scope != r.Scope {
 		return nil
 	}
 	everything := func(*spot) bool { return true }
-	err := r.eachFrame(0, everything, func(*backup, *spot, []byte) error { return ctx.Err() })
-	files := r.checkFiles(ctx, r.own)
-	return cmp.Or(err, files)
+	packs := r.eachFrame(0, everything, func(b *backup, at *spot, body []byte) error {
+		return cmp.Or(ctx.Err(), s.noteChanges(b, at, body))
+	})
+	files, err := s.chooseFiles(ctx, r.chain)
+	if err == nil {
+		err = r.checkSomeFiles(ctx, files, r.own)
+	}
+	return cmp.Or(packs, err)
 }
 
 // verify restores into tables that nobody sees, reads each row there, compares each owner's digest,
 // and checks the keys and indexes.
-func (r *restoring) verify(ctx context.Context) error {
-	if err := r.checkObjects(ctx); err != nil {
+func (r *restoring) verify(ctx context.Context, sampled *sample) error {
+	if err := r.checkObjects(ctx, sampled); err != nil {
 		return err
 	}
 	was, err := r.tables(r.Scope)
@@ -181,6 +204,7 @@ func (r *restoring) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	sampled.countParts(sums)
 	known := true
 	for k, s := range sums {
 		known = known && !(s.unknown && catalog.KeptByID(k.table) == nil)
@@ -191,6 +215,7 @@ func (r *restoring) verify(ctx context.Context) error {
 	err = r.Adopt(ctx, &schema.Adoption{Tables: is, Hidden: true,
 		Fill: func(ctx context.Context) error {
 			f = r.filling(ctx, was, is)
+			f.sample = sampled
 			f.pace, f.filesChecked = r.Tier.Pace(restTimes), r.links[0].Scope == r.Scope
 			if err := f.fill(); err != nil {
 				return err
@@ -222,6 +247,11 @@ func (r *restoring) verify(ctx context.Context) error {
 	if !known {
 		how = "every row was read, and each part matches its digest, except for recently changed " +
 			"parts that have no digest yet"
+	}
+	if sampled.isPartial() {
+		r.w.Say("%s as of %s passed a partial trial, which %s%s", r.Scope, formatTime(r.as),
+			sampled.verdict(), r.warnings())
+		return nil
 	}
 	r.w.Say("%s as of %s can be restored: %d tables with %d row versions, in %d parts by owner; "+
 		"keys and indexes match the rows; %s%s",
@@ -284,14 +314,14 @@ func (f *filling) read(t *target, in filledShard, d *digest) (err error) {
 // readFile reads the content of a file that a restored row names.
 func (f *filling) readFile(text string) error {
 	sum, err := parseSum(text)
-	if err != nil {
+	if err != nil || f.filesChecked {
 		return err
 	}
 	from, err := f.file(f.ctx, sum)
 	if fault.Is(err, fault.NotFound) { // it was replaced before a backup had it
 		return nil
 	}
-	if err != nil || f.filesChecked {
+	if err != nil {
 		return err
 	}
 	got := sha256.New()

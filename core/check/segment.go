@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store/cold"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -48,7 +49,7 @@ func (c *shard) segment(ctx context.Context, u ident.UserID, e *manifest.Entry, 
 	if err != nil {
 		return err
 	}
-	r, err := bucket.Open(ctx, e.Path)
+	r, err := readahead.Whole(ctx, bucket, e.Path, e.Bytes)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		f.wrong("the file %s is missing; restore it from a backup", e.Path)
@@ -56,7 +57,7 @@ func (c *shard) segment(ctx context.Context, u ident.UserID, e *manifest.Entry, 
 	case err != nil:
 		return err
 	}
-	file, err := segment.Open(ctx, r.At(ctx), r.Size(), e.Path)
+	file, err := segment.Open(ctx, r, r.Size(), e.Path)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
 )
@@ -63,6 +64,8 @@ type groupsOf struct {
 	held      []*followed // that are due behind the snapshot
 	amid      *followed   // is in the middle of a commit, which is told first
 	regrouped bool        // the cursor is to be told, of other groups than before
+
+	window *readahead.Window // see withReadAhead
 
 	reportedOmitted int  // the last value of omitted that the subscriber was sent
 	cursorDue       bool // see needsCursor

@@ -137,7 +137,7 @@ func (g *groupsOf) pollPart(ctx context.Context, p *followed, msgs []live.Messag
 	}
 	before, more := len(msgs), len(p.msgs) > 0
 	if !more {
-		if p.msgs, more, err = p.source.Poll(ctx, most); err != nil {
+		if p.msgs, more, err = p.source.Poll(g.withReadAhead(ctx, p), most); err != nil {
 			return msgs, nil, err
 		}
 	}

@@ -30,6 +30,10 @@ func (r *Registry) Check(ctx context.Context, id ident.StorageID) ([]object.Step
 	if err != nil {
 		return nil, err
 	}
+	// A longer ping than usual, so that a bucket which has only become slow is used again.
+	if err := o.bucket.pingIfSilent(ctx, max(slowFailure, r.Objects.Timeout/8)); err != nil {
+		return nil, err
+	}
 	return object.Check(ctx, o.bucket, rand.Text())
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -139,7 +140,10 @@ type tracked struct {
 	m       *meter
 	claim   func(context.Context) error // nil when it needs none
 	claimed atomic.Bool
+	outage  atomic.Pointer[outage] // nil unless the bucket is silent
 }
+
+var _ readahead.RangeOpener[object.Reader] = (*tracked)(nil)
 
 func (r *Registry) track(id ident.StorageID, b object.Bucket,
 	claim func(context.Context) error,
@@ -147,22 +151,22 @@ func (r *Registry) track(id ident.StorageID, b object.Bucket,
 	return &tracked{Bucket: b, m: r.meter(id), claim: claim}
 }
 
-// ready claims the storage, once.
-func (t *tracked) ready(ctx context.Context) error {
-	if t.claim == nil || t.claimed.Load() {
-		return nil
+// beginWrite is begin for a change. It claims the storage, once.
+func (t *tracked) beginWrite(ctx context.Context) (time.Time, error) {
+	began, err := t.begin(ctx)
+	if err != nil || t.claim == nil || t.claimed.Load() {
+		return began, err
 	}
-	if err := t.claim(ctx); err != nil {
-		return err
+	if err = t.claim(ctx); err == nil {
+		t.claimed.Store(true)
 	}
-	t.claimed.Store(true)
-	return nil
+	return began, err
 }
 
 // Put implements object.Bucket.
 func (t *tracked) Put(ctx context.Context, path string, write func(io.Writer) error) error {
 	var own error // of write, which says nothing of the storage
-	err := t.ready(ctx)
+	began, err := t.beginWrite(ctx)
 	if err == nil {
 		err = t.Bucket.Put(ctx, path, func(w io.Writer) error {
 			counting := &countingWriter{w, &t.m.bytesWritten, nil}
@@ -173,7 +177,7 @@ func (t *tracked) Put(ctx context.Context, path string, write func(io.Writer) er
 		})
 	}
 	if own == nil || err == nil {
-		t.m.done(writing, err)
+		t.end(writing, began, err)
 	}
 	return err
 }
@@ -194,12 +198,24 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 // Open implements object.Bucket.
 func (t *tracked) Open(ctx context.Context, path string) (object.Reader, error) {
-	r, err := t.Bucket.Open(ctx, path)
-	t.m.done(reading, err)
-	if err != nil {
-		return nil, err
+	r, _, err := t.OpenRange(ctx, path, 0, 0)
+	return r, err
+}
+
+// OpenRange implements readahead.RangeOpener.
+func (t *tracked) OpenRange(ctx context.Context, path string, off, n int64) (
+	r object.Reader, data []byte, err error,
+) {
+	began, err := t.begin(ctx)
+	if err == nil {
+		r, data, err = readahead.Open(ctx, t.Bucket, path, off, n)
 	}
-	return &trackedReader{r, r, t.m}, nil
+	t.end(reading, began, err)
+	if err != nil {
+		return nil, nil, err
+	}
+	t.m.bytesRead.Add(int64(len(data)))
+	return &trackedReader{r, context.WithoutCancel(ctx), r, t}, data, nil
 }
 
 // SignedURL implements object.Signer.
@@ -216,56 +232,66 @@ func (t *tracked) SignedURL(
 // List implements object.Bucket.
 func (t *tracked) List(ctx context.Context, prefix string) iter.Seq2[object.Info, error] {
 	return func(yield func(object.Info, error) bool) {
-		var failed error
+		began, failed := t.begin(ctx)
+		if failed != nil {
+			t.end(reading, began, failed)
+			yield(object.Info{}, failed)
+			return
+		}
 		for info, err := range t.Bucket.List(ctx, prefix) {
 			failed = err
 			if !yield(info, err) {
 				break
 			}
 		}
-		t.m.done(reading, failed)
+		t.end(reading, began, failed)
 	}
 }
 
 // Delete implements object.Bucket.
 func (t *tracked) Delete(ctx context.Context, path string) error {
-	err := t.ready(ctx)
+	began, err := t.beginWrite(ctx)
 	if err == nil {
 		err = t.Bucket.Delete(ctx, path)
 	}
-	t.m.done(writing, err)
+	t.end(writing, began, err)
 	return err
 }
 
 // Sweep implements object.Bucket.
 func (t *tracked) Sweep(ctx context.Context, before time.Time) (n int, err error) {
-	if err = t.ready(ctx); err == nil {
+	began, err := t.beginWrite(ctx)
+	if err == nil {
 		n, err = t.Bucket.Sweep(ctx, before)
 	}
-	t.m.done(writing, err)
+	t.end(writing, began, err)
 	return n, err
 }
 
 // trackedReader counts what is read.
 type trackedReader struct {
 	object.Reader
-	at io.ReaderAt
-	m  *meter
+	ctx    context.Context // under which at reads
+	at     io.ReaderAt
+	bucket *tracked
 }
 
 // At implements object.Reader.
 func (r *trackedReader) At(ctx context.Context) io.ReaderAt {
-	return &trackedReader{r.Reader, r.Reader.At(ctx), r.m}
+	return &trackedReader{r.Reader, ctx, r.Reader.At(ctx), r.bucket}
 }
 
 // ReadAt implements io.ReaderAt.
-func (r *trackedReader) ReadAt(p []byte, off int64) (int, error) {
-	n, err := r.at.ReadAt(p, off)
-	r.m.bytesRead.Add(int64(n))
+func (r *trackedReader) ReadAt(p []byte, off int64) (n int, err error) {
+	began, err := r.bucket.begin(r.ctx)
+	if err == nil {
+		n, err = r.at.ReadAt(p, off)
+	}
+	r.bucket.m.bytesRead.Add(int64(n))
 	if errors.Is(err, io.EOF) {
-		r.m.done(reading, nil)
+		r.bucket.end(reading, began, nil)
 	} else {
-		r.m.done(reading, err)
+		r.bucket.end(reading, began, err)
 	}
 	return n, err
 }

@@ -3,12 +3,15 @@ package cold
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"io"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -25,6 +28,9 @@ type wanted struct {
 func (r *Reader) Fetch(ctx context.Context, v *store.View, p store.Partition, u ident.UserID,
 	columns []ident.ColumnID, recs []*row.Record,
 ) error {
+	if w := readahead.WindowOf(ctx); w != nil && r.misses(p, recs) {
+		r.preload(ctx, v, w.Advance(readahead.Owner{Partition: p.Name, User: u}), w.LastRows)
+	}
 	list := make([]wanted, len(recs))
 	for i, rec := range recs {
 		list[i] = wanted{rec.Place(), rec}
@@ -79,11 +85,12 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 		}
 	}
 	r.meter.hits.Add(int64(len(list) - len(rest)))
-	switch {
-	case len(rest) == 0:
+	if len(rest) == 0 {
 		return nil
-	case columns != nil,
-		len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered:
+	}
+	f.pauseIfDistant(ctx)
+	if columns != nil ||
+		len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered {
 		return r.fetchSparingly(ctx, f, key, rest, columns)
 	}
 	return r.fetchBlocks(ctx, f, key, rest, missing)
@@ -318,10 +325,11 @@ func (r *Reader) open(ctx context.Context, v *store.View, p store.Partition, u i
 ) (*file, error) {
 	for {
 		f, ok, wait := r.files.claim(key)
-		switch {
-		case ok:
+		if ok {
 			return f, nil
-		case wait == nil:
+		}
+		fair.Pause(ctx) // waiting for a storage is not running time
+		if wait == nil {
 			defer r.files.release(key)
 			return r.openFirst(ctx, v, p, u, key)
 		}
@@ -352,18 +360,26 @@ func (r *Reader) openFirst(ctx context.Context, v *store.View, p store.Partition
 		return nil, fault.New(fault.Corruption, "segment file %s has a different owner or row "+
 			"count than the manifest records; restore it from a backup", f.name)
 	}
-	r.files.put(key, f, int64(f.Memory()))
+	r.files.put(key, f, f.memory)
 	return f, nil
 }
 
-// openEntry opens the file of a segment.
+// footerBytes is the size of the first read of segment.Open.
+const footerBytes = 64 << 10
+
+// openEntry opens the file of a segment. In a bucket that takes one request, which gets all of a
+// small file, or else the footer.
 func (r *Reader) openEntry(ctx context.Context, e *manifest.Entry) (*file, error) {
 	name := string(e.Storage) + ":" + e.Path
 	bucket, err := r.opts.Bucket(ctx, e.Storage)
 	if err != nil {
 		return nil, err
 	}
-	at, err := bucket.Open(ctx, e.Path)
+	var offset int64
+	if e.Bytes > min(readahead.SmallBytes, max(r.opts.FileBytes/(2*maxWindow), footerBytes)) {
+		offset = e.Bytes - footerBytes
+	}
+	at, data, err := readahead.Open(ctx, bucket, e.Path, offset, e.Bytes-offset)
 	if fault.Is(err, fault.NotFound) {
 		return nil, fault.New(fault.Corruption,
 			"segment file %s is missing; restore it from a backup", name)
@@ -371,12 +387,19 @@ func (r *Reader) openEntry(ctx context.Context, e *manifest.Entry) (*file, error
 	if err != nil {
 		return nil, err
 	}
-	s, err := segment.Open(ctx, &counted{at, &r.meter}, at.Size(), name)
+	r.meter.bytes.Add(int64(len(data)))
+	from := &readahead.Buffered{From: &counted{at, &r.meter}, Offset: offset, Data: data}
+	s, err := segment.Open(ctx, from, at.Size(), name)
 	if err != nil {
 		return nil, err
 	}
 	r.meter.opened.Add(1)
 	f := &file{File: s, name: name, rows: blockRows(e), serial: r.serial.Add(1)}
+	// A damaged copy must not stay in memory, since the file may be repaired.
+	if data != nil && (offset > 0 || sha256.Sum256(data) != e.Checksum) {
+		from.Data, from.Distant, f.distant = nil, true, true
+	}
+	f.memory = int64(s.Memory() + len(from.Data))
 	for f.rows > 1 && f.blockSize() > maxDecodedBytes {
 		f.rows /= 2
 	}

@@ -86,6 +86,16 @@ type file struct {
 	name   string
 	rows   uint32 // of a block
 	serial uint64 // differs each time that a file is opened, and is not 0
+
+	memory  int64 // in bytes
+	distant bool  // reads go to a bucket
+}
+
+// pauseIfDistant gives up the caller's processor before a read that may wait for a bucket.
+func (f *file) pauseIfDistant(ctx context.Context) {
+	if f.distant {
+		fair.Pause(ctx)
+	}
 }
 
 // Forget lets go of a segment whose file is another now, or none.

@@ -233,6 +233,7 @@ func (s *scan) open(id ident.SegmentID) (*part, error) {
 
 // move gives a part the window of a row, and has the next one read.
 func (s *scan) move(p *part, ordinal uint32) error {
+	p.file.pauseIfDistant(s.ctx)
 	s.ahead.wait() // conditions are of one goroutine at a time
 	p.current = &p.window
 	if p.spare.Has(ordinal) {

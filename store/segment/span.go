@@ -6,6 +6,10 @@ import (
 	"io"
 	"slices"
 	"sort"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 )
 
 // maxPage bounds what the library takes into memory for a page: a value has at
@@ -44,14 +48,31 @@ func (s *span) load(all []extent) error {
 		}
 		data := scratch{}.Allocate(int(e.hi - e.lo))
 		s.parts = append(s.parts, part{extent: e, data: data})
-		if err := s.file.read(data, e.lo); err != nil {
-			return err
+	}
+	if from, ok := s.file.from.(*readahead.Buffered); ok && from.Distant {
+		var reads errgroup.Group
+		reads.SetLimit(maxDistantReads)
+		for _, p := range s.parts {
+			reads.Go(func() error { return s.fill(p) })
 		}
-		if err := s.verify(data, e.lo); err != nil {
+		return reads.Wait()
+	}
+	for _, p := range s.parts {
+		if err := s.fill(p); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// maxDistantReads bounds the concurrent requests of one load.
+const maxDistantReads = 4
+
+func (s *span) fill(p part) error {
+	if err := s.file.read(p.data, p.lo); err != nil {
+		return err
+	}
+	return s.file.guard(func() error { return s.verify(p.data, p.lo) })
 }
 
 // release gives back the memory of s, of which nothing may be used any more.

@@ -168,6 +168,12 @@ func (c *Cursor) startOthers() {
 	}
 }
 
+// readsAhead is implemented by a result.OwnerSource that loads several owners' cold rows at once.
+type readsAhead interface {
+	// Cold returns the reader for the owner that was yielded last.
+	Cold() table.Cold
+}
+
 // nextOther moves to the next of the other owners, and reports whether there is one.
 func (c *Cursor) nextOther() bool {
 	f, o := c.frame, c.others
@@ -185,6 +191,9 @@ func (c *Cursor) nextOther() bool {
 	c.owner, o.records = &o.current, rows.Records
 	if rows.Records == nil {
 		f.Fail(o.current.openStore())
+		if ahead, ok := c.source.others.(readsAhead); ok {
+			o.current.Store.Cold = ahead.Cold()
+		}
 		c.left = c.spans
 	}
 	o.current.setExpired()

@@ -1,6 +1,7 @@
 package cloud
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"gocloud.dev/gcerrors"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -43,6 +45,8 @@ const contentType = "application/octet-stream"
 var (
 	_ object.Bucket = (*cloud)(nil)
 	_ object.Signer = (*cloud)(nil)
+
+	_ readahead.RangeOpener[object.Reader] = (*cloud)(nil)
 )
 
 // SignedURL implements object.Signer.
@@ -182,7 +186,7 @@ func (c *cloud) Open(ctx context.Context, path string) (object.Reader, error) {
 		return nil, fault.From(err)
 	}
 	var size int64
-	err := within(ctx, c.opts.Limit(0), func(ctx context.Context) error {
+	err := within(ctx, c.readSilence(), func(ctx context.Context) error {
 		a, err := c.bucket.Attributes(ctx, c.prefix+path)
 		if err == nil {
 			size = a.Size
@@ -192,56 +196,106 @@ func (c *cloud) Open(ctx context.Context, path string) (object.Reader, error) {
 	if err != nil {
 		return nil, c.missing(ctx, err, path)
 	}
+	return c.newReader(ctx, path, size), nil
+}
+
+// OpenRange implements readahead.RangeOpener.
+func (c *cloud) OpenRange(ctx context.Context, path string, off, length int64) (
+	object.Reader, []byte, error,
+) {
+	if err := object.CheckPath(path, false); err != nil {
+		return nil, nil, err
+	}
+	data := make([]byte, length)
+	n, size, err := c.readAt(ctx, path, data, off)
+	switch {
+	case err == nil:
+	case !errors.Is(err, errShort):
+		return nil, nil, err
+	case n == 0: // the response had no size
+		r, err := c.Open(ctx, path)
+		return r, nil, err
+	default:
+		data = bytes.Clone(data[:n])
+	}
+	return c.newReader(ctx, path, size), data, nil
+}
+
+func (c *cloud) newReader(ctx context.Context, path string, size int64) object.Reader {
 	return object.NewReader(ctx, path, size,
 		func(ctx context.Context, p []byte, off int64) (int, error) {
-			return c.readAt(ctx, path, p, off)
-		}), nil
+			n, _, err := c.readAt(ctx, path, p, off)
+			return n, err
+		})
 }
+
+// readSilence returns how long a read may receive nothing. A statement may be waiting for it, and
+// should fail with the storage's error long before its own timeout. Writes get the whole timeout,
+// because their progress is hidden while the socket's buffer drains.
+func (c *cloud) readSilence() time.Duration {
+	return min(c.opts.Timeout, max(5*time.Second, c.opts.Timeout/6))
+}
+
+// errShort means that an object ends before the end of the requested range.
+var errShort = fmt.Errorf("the object is too short: %w", io.ErrUnexpectedEOF)
 
 // errBroken is an answer that broke off: the object has more than came.
 var errBroken = errors.New("the connection was lost while reading the object")
 
-func (c *cloud) readAt(ctx context.Context, path string, p []byte, off int64) (n int, err error) {
+// readAt fills p, and returns the object's size too.
+func (c *cloud) readAt(ctx context.Context, path string, p []byte, off int64) (
+	n int, size int64, err error,
+) {
 	if err := object.Ended(ctx); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	for try := 1; ; try++ {
-		n, err = c.readOnce(ctx, path, p, off)
+		n, size, err = c.readOnce(ctx, path, p, off)
 		lost := errors.Is(err, errBroken) && (n > 0 || !errors.Is(err, errSlow)) && ctx.Err() == nil
 		if !lost || try >= c.opts.Attempts {
 			break
 		}
 		c.opts.Retried() // the library sends requests again, but not what breaks off in a body
 	}
-	if err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
-		return n, err
+	if err == nil || errors.Is(err, errShort) {
+		return n, size, err
 	}
-	return n, c.missing(ctx, err, path)
+	return n, size, c.missing(ctx, err, path)
 }
 
-// readOnce fills p. Where the object has fewer bytes it returns io.ErrUnexpectedEOF, which
-// says of a connection only that it was closed: the size that came with the answer tells
-// which it was.
-func (c *cloud) readOnce(ctx context.Context, path string, p []byte, off int64) (n int, err error) {
+// readOnce is one attempt of readAt. The size in the response distinguishes a short object from a
+// lost connection.
+func (c *cloud) readOnce(ctx context.Context, path string, p []byte, off int64) (
+	n int, size int64, err error,
+) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(c.readSilence(), func() { cancel(errSlow) })
+	defer silence.Stop()
 	err = within(ctx, c.opts.Limit(int64(len(p))), func(ctx context.Context) error {
 		r, err := c.bucket.NewRangeReader(ctx, c.prefix+path, off, int64(len(p)), nil)
 		if statusOf(err) == http.StatusRequestedRangeNotSatisfiable {
-			return io.ErrUnexpectedEOF // it ends before off
+			return errShort
 		}
 		if err != nil {
 			return err
 		}
-		n, err = io.ReadFull(r, p)
-		size := r.Size()
-		if closing := r.Close(); err == nil {
+		for n < len(p) && err == nil {
+			silence.Reset(c.readSilence())
+			var more int
+			more, err = r.Read(p[n:])
+			n += more
+		}
+		size = r.Size()
+		if closing := r.Close(); n == len(p) {
 			return closing
 		}
-		if size < off+int64(len(p)) {
-			return io.ErrUnexpectedEOF
+		if size <= off+int64(n) {
+			return errShort
 		}
 		return fmt.Errorf("%w: %s", errBroken, err.Error())
 	})
-	return n, err
+	return n, size, err
 }
 
 // missing tells an object that is not there from a storage that is not.

@@ -271,3 +271,12 @@ func TestS3_wrongBucketAndCredentials_packages(t *testing.T) {
 		}
 	}
 }
+
+// Only silence counts against the timeout, not the length of a transfer.
+func TestS3_readsSlowly_packages(t *testing.T) {
+	n := newNetwork(t, object.Options{Timeout: 2 * time.Second, Attempts: 1})
+	content := make([]byte, 1<<20)
+	objecttest.Put(t, n.bucket, "x", content)
+	n.proxy.Slow(256 << 10)
+	objecttest.Want(t, n.bucket, "x", content)
+}

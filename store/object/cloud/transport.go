@@ -23,7 +23,7 @@ func newClient(opts object.Options) (*http.Client, func()) {
 			}
 			return &impatient{Conn: c, limit: opts.Timeout}, nil
 		},
-		ForceAttemptHTTP2: true, MaxIdleConns: 64, MaxIdleConnsPerHost: 16,
+		ForceAttemptHTTP2: true, MaxIdleConns: 64, MaxIdleConnsPerHost: 64,
 		IdleConnTimeout: 90 * time.Second, TLSHandshakeTimeout: min(opts.Timeout, 10*time.Second),
 		ResponseHeaderTimeout: opts.Timeout, ExpectContinueTimeout: time.Second,
 	}

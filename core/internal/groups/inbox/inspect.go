@@ -45,6 +45,11 @@ func NewInspector(db *store.DB, c *catalog.Catalog, nodes *remote.Nodes) *Inspec
 	return in
 }
 
+// Table returns the current definition of an inbox's table.
+func (in *Inspector) Table(id ident.TableID) (*ddl.Table, bool) {
+	return in.catalog.Snapshot().TableByID(id)
+}
+
 // Inspect describes those of the joined groups that have the user as a member, with their activity
 // in a table.
 func (in *Inspector) Inspect(

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -88,7 +89,7 @@ func (r *Reader) servePage(
 	var err error = store.ErrMoved
 	l := b.view.Layout()
 	if req.Owners != nil || l.SameOwners(l.WithCount(max(req.Shards, l.Initial)), s) {
-		err = b.build(ctx)
+		err = b.build(readahead.WithWindow(ctx, &readahead.Window{Following: b.following}))
 	}
 	b.view.Release()
 	if err != nil {

@@ -34,6 +34,8 @@ type source struct {
 
 	cache      map[string]*page // of lookups, which a join repeats
 	cacheBytes int
+
+	current *walk // that has yielded the last owner
 }
 
 var _ result.OwnerSource = (*source)(nil)

@@ -23,6 +23,7 @@ type walk struct {
 	*source
 	query   *result.OwnerScan
 	started bool
+	cold    *walkCold // nil until it is needed
 
 	owners  []ident.UserID  // listed owners in the view that are still to come
 	scanned []ident.ShardID // shards in the view whose owners are still to be enumerated
@@ -84,6 +85,7 @@ func (w *walk) writtenOwners() []ident.UserID {
 }
 
 func (w *walk) next(ctx context.Context) (rows result.OwnerRows, ok bool, err error) {
+	w.current = w
 	if !w.started {
 		err = w.start()
 	}

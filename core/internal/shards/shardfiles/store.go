@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/store/object"
 )
 
@@ -86,20 +87,25 @@ func (s *Store) Put(ctx context.Context, o Object, r io.Reader) error {
 	})
 }
 
-// open opens this node's copy of an object. It returns errDamaged if the size is wrong.
-func (s *Store) open(ctx context.Context, o Object) (io.Reader, error) {
+// open opens this node's copy of an object. It returns errDamaged if the size is wrong. read
+// is false if the caller needs only that check.
+func (s *Store) open(ctx context.Context, o Object, read bool) (io.Reader, error) {
 	bucket, err := s.Bucket(ctx, o.Storage)
 	if err != nil {
 		return nil, err
 	}
-	r, err := bucket.Open(ctx, o.Path)
+	var expected int64
+	if read {
+		expected = o.Bytes
+	}
+	r, err := readahead.Whole(ctx, bucket, o.Path, expected)
 	if err != nil {
 		return nil, err
 	}
 	if r.Size() != o.Bytes {
 		return nil, errDamaged
 	}
-	return io.NewSectionReader(r.At(ctx), 0, o.Bytes), nil
+	return r, nil
 }
 
 // readBytes returns the size of one read, which in a cloud is one request. Reads from a folder are
@@ -118,7 +124,7 @@ func (s *Store) readBytes(id ident.StorageID) int64 {
 func (s *Store) Has(ctx context.Context, c Content, verify bool) (bool, error) {
 	hash := sha256.New()
 	for _, o := range c.Parts {
-		r, err := s.open(ctx, o)
+		r, err := s.open(ctx, o, verify)
 		if err == nil && verify {
 			_, err = io.CopyBuffer(hash, r, make([]byte, min(o.Bytes+1, s.readBytes(o.Storage))))
 		}
@@ -195,7 +201,7 @@ func (s *Store) Restore(ctx context.Context, c Content) (ok bool, err error) {
 			if !fault.Is(err, fault.NotFound) {
 				return r, err
 			}
-			local, err := s.open(ctx, o)
+			local, err := s.open(ctx, o, true)
 			return io.NopCloser(local), err
 		})
 		return err

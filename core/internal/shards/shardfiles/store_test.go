@@ -46,7 +46,7 @@ func newStore(t *testing.T, peers ...peerFiles) *Store {
 func wantStored(t *testing.T, s *Store, want bool) {
 	t.Helper()
 	intact, err := s.Has(t.Context(), withoutPartChecksums, true)
-	_, absent := s.open(t.Context(), withoutPartChecksums.Parts[0])
+	_, absent := s.open(t.Context(), withoutPartChecksums.Parts[0], false)
 	if err != nil || intact != want || (absent == nil) != want {
 		t.Errorf("intact: %t, %v; first part: %v", intact, err, absent)
 	}

@@ -49,7 +49,7 @@ func (m *Manager) deleteSurplusOf(ctx context.Context, s ident.ShardID) error {
 	}
 	err := m.lists.Each(ctx, []ident.ShardID{s}, struct{}{}, func(_ ident.ShardID, c Content) error {
 		if !slices.ContainsFunc(c.Parts, func(o Object) bool {
-			_, err := m.Store.open(ctx, o)
+			_, err := m.Store.open(ctx, o, false)
 			return !fault.Is(err, fault.NotFound)
 		}) {
 			return nil
