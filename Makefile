@@ -327,7 +327,7 @@ random: ## run the random tests COUNT= times (default 20) from new seeds
 	KALAM_SEED=new go test -vet=off -timeout 2h -count $(COUNT) ./store/... ./core/apply
 
 s3: short-bucket ## run only the tests on a real S3 server (built on first use: 1.5 minutes)
-	@$(call gotest,s3) -count=1 -run TestS3 ./store/object/... ./core/engine
+	@$(call gotest,s3) -count=1 -run TestS3 ./store/object/... ./core/engine ./core/storage
 
 .PHONY: emulators
 emulators: build $(GOTESTSUM) ## test Azure and Google storages against emulators (needs Node 20 and npm)

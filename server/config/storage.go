@@ -96,7 +96,8 @@ var storageSettings = []Setting{
 		field: func(c *Config) any { return &c.Storage.CredentialsKey }},
 	{Section: "storage", Key: "object_timeout", Default: "30s", Min: second / 10,
 		Doc: "How long a request to a cold-tier storage may go without a response, or without " +
-			"transferring any data, before it fails.",
+			"transferring any data, before it fails. Above 5s, reads of files get a sixth of it, " +
+			"but at least 5s.",
 		field: func(c *Config) any { return &c.Storage.ObjectTimeout }},
 	{Section: "storage", Key: "cold_cache_size", Default: "32MiB", Min: int64(MiB),
 		Doc:   "Size of the memory cache for rows read from the cold tier.",
