@@ -19,6 +19,12 @@ const (
 	presenceSQL  = "SELECT * FROM presence"
 	profileSQL   = "SELECT * FROM `chat`.`%s`.`profiles`"
 
+	findMessagesSQL = `
+  SELECT _owner AS room, id, thread, sender, sent_at, assistant, imported,
+    SNIPPET(text, $1, 140) AS passage
+  FROM chat.groups.messages WHERE MATCH (text) AGAINST ($1 IN BOOLEAN MODE)
+  ORDER BY sent_at DESC, id DESC LIMIT 51`
+
 	sendSQL   = "INSERT INTO messages (text, thread) VALUES ($1, $2) RETURNING `id`"
 	enterSQL  = "REPLACE INTO presence (`typing`) VALUES (?) RETURNING *"
 	typingSQL = "UPDATE presence SET `typing` = ? WHERE `id` = ?"

@@ -56,6 +56,7 @@ func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 		chatSource + "App.tsx":               {`useInbox<Message>("messages", { marks: "read_marks"`},
 		chatSource + "account/Person.tsx":    {`useProfile<Profile>("profiles", user)`},
 		chatSource + "messages/sql.ts":       {"`" + selectMessagesSQL + "`;", `"` + with(sendSQL, "RETURNING `id`", `";`)},
+		chatSource + "search/query.ts":       {with(findMessagesSQL, "51", "${maxHits + 1}`"), "maxHits = 50"},
 		chatSource + "messages/Timeline.tsx": {`"` + reactionsSQL + `",`},
 		chatSource + "messages/useMessages.ts": {
 			with(timelineSQL, selectMessagesSQL, "`${selectMessages}", "(", "", "IS NULL) AND", `${thread ? "= $1" : "IS NULL"}`) + "`;",

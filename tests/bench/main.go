@@ -46,7 +46,7 @@ type bench struct {
 	loads    *regexp.Regexp // of a part
 	print    func(Figure) error
 	million  int       // size of what is large
-	messages int       // rows of the part sql
+	messages int       // rows of the parts sql and ageing
 	notes    io.Writer // what was skipped, for people
 
 	vectorRows []int  // the sizes of the part vectors
@@ -57,6 +57,7 @@ type bench struct {
 
 	capacityOptions capacityOptions
 	appsOptions     appsOptions
+	ageingOptions   ageingOptions
 
 	recordFile, retrievalFile, historyFile, appsFile string // at most one is set
 }
@@ -107,7 +108,7 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 	flags.TextVar(b.loads, "load", all, "of them, run only the loads that match this expression")
 	flags.DurationVar(&b.duration, "time", 5*time.Second, "how long each load runs")
 	flags.IntVar(&b.million, "million", 1_000_000, "how many users, or rows, the large parts have")
-	flags.IntVar(&b.messages, "messages", 10_000, "how many messages the part sql has")
+	flags.IntVar(&b.messages, "messages", 10_000, "how many messages the parts sql and ageing have")
 	flags.Func("vectors", "how many rows the part vectors has, in turn (default 20000,200000)",
 		sizesFlag(&b.vectorRows, 10))
 	flags.Func("nodes", "cluster sizes for the parts capacity and replication, in turn (default 3)",
@@ -123,6 +124,7 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 	flags.StringVar(&b.former, "former", "", "capacity, apps: another release's server to compare")
 	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
 	b.appsOptions.register(flags)
+	b.ageingOptions.register(flags)
 	o := &b.capacityOptions
 	o.register(flags)
 	if err := flags.Parse(args); err != nil {
@@ -207,6 +209,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"retrieval", b.retrieval, true},
 		{"history", b.history, true},
 		{"apps", b.apps, true},
+		{"ageing", b.ageing, true},
 		{"capacity", b.capacity, true},
 		{"replication", b.replication, true},
 	}

@@ -16,6 +16,7 @@ import (
 // distant bucket that bills for them. It stops with its test, and is safe for concurrent use.
 type Proxy struct {
 	Endpoint string // "http://127.0.0.1:port"
+	Close    func() // stops the proxy
 
 	forward http.Handler
 	delay   atomic.Int64
@@ -26,10 +27,14 @@ type Proxy struct {
 // Proxy starts a proxy without a delay.
 func (s *Server) Proxy(t testing.TB) *Proxy {
 	t.Helper()
-	target, err := url.Parse(s.Endpoint)
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := s.NewProxy()
+	t.Cleanup(p.Close)
+	return p
+}
+
+// NewProxy is Proxy outside a test. The caller must call Close.
+func (s *Server) NewProxy() *Proxy {
+	target := &url.URL{Scheme: "http", Host: s.address}
 	transport := &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}
 	forward := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(target)
@@ -37,10 +42,10 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	}}
 	p := &Proxy{forward: forward, counts: map[string]int{}}
 	server := httptest.NewServer(p)
-	t.Cleanup(func() {
+	p.Close = func() {
 		server.Close()
 		transport.CloseIdleConnections()
-	})
+	}
 	p.Endpoint = server.URL
 	return p
 }

@@ -5,8 +5,8 @@ package s3test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/timelimit"
 )
 
 // envBinary names the server's binary, instead of the one in .cache.
@@ -55,20 +57,32 @@ func Binary(t testing.TB) string {
 // Start starts a server whose files lie below root, which is made.
 func Start(t testing.TB, root string) *Server {
 	t.Helper()
+	s, err := Launch(Binary(t), root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Stop(t) })
+	return s
+}
+
+// Launch is Start outside a test. The caller must call Kill.
+func Launch(binary, root string) (*Server, error) {
 	s := &Server{
 		Bucket: "bucket", AccessKey: "test-access-key", Secret: "test-secret-key-0123456789",
-		binary: Binary(t), root: root, Folder: filepath.Join(root, "files", "bucket"),
+		binary: binary, root: root, Folder: filepath.Join(root, "files", "bucket"),
 	}
 	for _, dir := range []string{s.Folder, filepath.Join(root, "meta")} {
 		if err := os.MkdirAll(dir, 0o750); err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
 	}
-	s.address = testkit.FreeAddress(t)
+	port, err := blackbox.FreePort()
+	if err != nil {
+		return nil, err
+	}
+	s.address = fmt.Sprint("127.0.0.1:", port)
 	s.Endpoint = "http://" + s.address
-	s.Resume(t)
-	t.Cleanup(func() { s.Stop(t) })
-	return s
+	return s, s.run()
 }
 
 // URI returns the uri of the server's bucket, reached at endpoint, "" for the
@@ -88,22 +102,36 @@ func (s *Server) Credentials() string {
 // Resume starts the server, also again after Stop, at the same address.
 func (s *Server) Resume(t testing.TB) {
 	t.Helper()
+	if err := s.run(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run starts the process and waits until it answers.
+func (s *Server) run() error {
 	s.cmd = exec.Command(s.binary, "--port", s.address, "--access", s.AccessKey,
 		"--secret", s.Secret, "--quiet", "--keep-alive", "posix",
 		"--sidecar", filepath.Join(s.root, "meta"), filepath.Join(s.root, "files"))
 	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.out
 	if err := s.cmd.Start(); err != nil {
-		t.Fatal(err)
+		return err
 	}
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	testkit.Eventually(t, "the S3 server answers: "+s.out.String(), func() bool {
-		answer, err := client.Get(s.Endpoint)
-		if err != nil {
-			return false
+	for began := time.Now(); time.Since(began) < timelimit.Patience; {
+		if answer, err := client.Get(s.Endpoint); err == nil {
+			return answer.Body.Close()
 		}
-		_, err = io.Copy(io.Discard, answer.Body)
-		return err == nil && answer.Body.Close() == nil
-	})
+		time.Sleep(10 * time.Millisecond)
+	}
+	return errors.Join(fmt.Errorf("the S3 server does not answer: %s", s.out.String()), s.Kill())
+}
+
+// Kill is Stop outside a test. The server must be running.
+func (s *Server) Kill() error {
+	err := s.cmd.Process.Kill()
+	_ = s.cmd.Wait() // it reports the kill
+	s.cmd = nil
+	return err
 }
 
 // Stop kills the server. What it has stored stays.
@@ -112,11 +140,9 @@ func (s *Server) Stop(t testing.TB) {
 	if s.cmd == nil {
 		return
 	}
-	if err := s.cmd.Process.Kill(); err != nil {
+	if err := s.Kill(); err != nil {
 		t.Error(err)
 	}
-	_ = s.cmd.Wait() // it was killed, and says so
-	s.cmd = nil
 	if t.Failed() {
 		t.Logf("the S3 server said: %s", s.out.String())
 	}
