@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -47,6 +48,8 @@ type Cleaner struct {
 	CanDisown func(context.Context) error
 	// RemoveExports removes the exports of a dropped group. Nil removes nothing.
 	RemoveExports func(context.Context, ident.GroupID) error
+
+	droppedUsers accountindex.Dropped
 }
 
 // Accounts keeps the accounts of users; see system.Accounts.

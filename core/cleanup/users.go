@@ -15,7 +15,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
-	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -30,20 +29,13 @@ func (c *Cleaner) Leaving(ctx context.Context) (ids []ident.UserID, err error) {
 	for _, g := range groups {
 		ids = append(ids, g.Owner())
 	}
-	v := c.DB.View()
-	defer v.Release()
 	before := c.Now().Add(-c.Retention)
-	err = catalog.KeptUsers.Each(c.DB, v, func(decode func(any) error) error {
-		var u ddl.User
-		if err := decode(&u); err != nil {
-			return err
-		}
-		leaves := u.Deleted != nil && u.Erased == nil && u.Erasure == ""
-		if leaves && (u.Erasing != nil || u.Deleted.Before(before)) {
+	users, err := c.droppedUsers.List(ctx, c.DB)
+	for _, u := range users {
+		if u.Erasure == "" && (u.Erasing != nil || u.Deleted.Before(before)) {
 			ids = append(ids, u.ID)
 		}
-		return nil
-	})
+	}
 	return ids, err
 }
 

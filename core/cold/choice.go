@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -21,6 +22,8 @@ type choice struct {
 	asked   bool      // somebody asked for it
 	// stale are the schema versions whose segments are rewritten to remove dropped columns.
 	stale map[ident.SchemaVersion]bool
+
+	entries int // of manifests, that find has read
 }
 
 func (u *Upkeep) choice(t *ddl.Table, kind string, asked bool) choice {
@@ -84,6 +87,7 @@ func (c *choice) find(ctx context.Context, v *store.View, part store.Partition,
 			}
 		}
 		id = u
+		c.entries++
 		if e.State == manifest.There && e.Live > 0 {
 			kept := *e
 			kept.MinKey, kept.MaxKey, kept.Path = nil, nil, ""
@@ -129,19 +133,44 @@ func (u *Upkeep) dueOn(
 	}
 	v := u.Tier.DB.View()
 	defer v.Release()
-	for _, kind := range []string{job.Compact, job.Retain} {
-		c := u.choice(t, kind, false)
-		users, _, _, err := c.find(ctx, v, part, "", 1)
-		if err == nil && len(users) > 0 {
-			err = emit(kind)
-		}
-		if err != nil {
-			return err
-		}
+	if err := u.dueRewrites(ctx, v, t, part, emit); err != nil {
+		return err
 	}
 	err := manifest.Unsettled(v, part, func(ident.UserID, *manifest.Entry) error { return errEnough })
 	if errors.Is(err, errEnough) {
 		return emit(job.Sweep)
 	}
 	return err
+}
+
+// Compactions are not urgent, and checking for them reads a partition's whole manifest. So a check
+// that finds nothing pauses for a minute per entriesPerMinute that it has read.
+const (
+	entriesPerMinute = 1000
+	maxCheckPause    = time.Hour
+)
+
+// dueRewrites emits job.Compact and job.Retain if segments of a partition need them.
+func (u *Upkeep) dueRewrites(ctx context.Context, v *store.View, t *ddl.Table,
+	part store.Partition, emit func(string) error,
+) error {
+	if next, ok := u.nextCheck.Load(part.ID); ok && u.Now().Before(next.(time.Time)) {
+		return nil
+	}
+	entries, due := 0, false
+	for _, kind := range []string{job.Compact, job.Retain} {
+		c := u.choice(t, kind, false)
+		users, _, _, err := c.find(ctx, v, part, "", 1)
+		if err == nil && len(users) > 0 {
+			due, err = true, emit(kind)
+		}
+		if err != nil {
+			return err
+		}
+		entries += c.entries
+	}
+	if pause := time.Duration(entries/entriesPerMinute) * time.Minute; pause > 0 && !due {
+		u.nextCheck.Store(part.ID, u.Now().Add(min(pause, maxCheckPause)))
+	}
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -30,6 +31,8 @@ type Upkeep struct {
 
 	due   *remote.Func[ident.TableID, string]
 	named *remote.Func[[]ident.SegmentID, ident.SegmentID]
+	// nextCheck has a time.Time for each store.PartitionID with many segments; see dueRewrites.
+	nextCheck sync.Map
 }
 
 // Wear says when a user's segments are rewritten.

@@ -59,6 +59,14 @@ type quotaState struct {
 	tables  atomic.Pointer[tableSet]
 }
 
+// shardReplaced is called when a shard's data has changed without published changes.
+func (q *quotaState) shardReplaced() {
+	q.index.Invalidate()
+	if l := q.ledgers.Load(); l != nil {
+		l.Rows.InvalidateAll()
+	}
+}
+
 // tableSet identifies the tables of a catalogue snapshot.
 type tableSet struct {
 	snapshot *catalog.Snapshot
@@ -144,6 +152,9 @@ func (e *Engine) openQuotas() {
 	}
 	if e.InCluster() && (limits.ChargeGroups || limits.ChargeIndexes) {
 		o.MaxAge = sharedCountAge
+	} else {
+		// With HISTORY, a change of a cold row adds its uncompressed size without a reservation.
+		o.SeesGrowth = func() bool { return !e.KeepsHistory() }
 	}
 
 	o.Limits = quota.Amount{Rows: limits.Rows, Bytes: limits.Bytes, Files: limits.Files}
@@ -153,6 +164,10 @@ func (e *Engine) openQuotas() {
 	}
 	o.ChargeOnLeader = e.chargeRowsOnLeader()
 	l.Rows = quota.New(o)
+
+	if e.InCluster() { // observeGrowth follows only the rows
+		o.SeesGrowth = nil
+	}
 
 	o.Limits = quota.Amount{FileBytes: e.opts.Files.Quota}
 	o.Count = func(ctx context.Context, owner ident.UserID) (quota.Amount, error) {

@@ -77,10 +77,12 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 		},
 		OnInstalled: func(s ident.ShardID) {
 			e.follower.Installed(s)
+			e.quotas.shardReplaced()
 			e.members.ShardReplaced(s)
 		},
 		OnLost: func(s ident.ShardID) {
 			e.hub.EndShard(s) // live queries go on where it is
+			e.quotas.shardReplaced()
 			if shards := e.remote.Load(); shards != nil {
 				shards.ShardLost(s)
 			}

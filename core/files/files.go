@@ -88,7 +88,8 @@ type Files struct {
 	removed *lru.Cache[[sha256.Size]byte, time.Time] // by the hash of objects.Base
 	damaged *lru.Cache[[sha256.Size]byte, struct{}]  // likewise; see verifiedReader
 
-	thumbnails thumbnails
+	thumbnails  thumbnails
+	sweptOwners sync.Map // *sweptOwners by ident.ShardID
 }
 
 // defaultSize is what a file may have where nothing is configured.

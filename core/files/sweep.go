@@ -78,7 +78,7 @@ var errEnough = errors.New("enough")
 
 func (f *Files) sweepShard(ctx context.Context, s ident.ShardID) error {
 	for {
-		due, err := f.due(s)
+		due, err := f.due(ctx, s)
 		if err != nil || len(due) == 0 {
 			return err
 		}
@@ -95,15 +95,12 @@ func (f *Files) sweepShard(ctx context.Context, s ident.ShardID) error {
 }
 
 // due returns notes of a shard that something is to be done about now.
-func (f *Files) due(s ident.ShardID) (list []note, err error) {
+func (f *Files) due(ctx context.Context, s ident.ShardID) (list []note, err error) {
 	v := f.DB.View()
 	defer v.Release()
 	now := f.Now()
-	err = catalog.KeptUploads.On(s).EachNamed(f.DB, v,
+	err = f.eachSweptNote(ctx, v, s,
 		func(owner ident.UserID, name string, seq clock.Seq, decode func(any) error) error {
-			if strings.HasPrefix(name, commit.HeldPrefix) {
-				return nil
-			}
 			n := note{owner: owner, name: name, seq: seq}
 			var err error
 			switch {

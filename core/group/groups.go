@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/core/system"
@@ -39,6 +40,8 @@ type Groups struct {
 	leaving *remote.Func[struct{}, ident.GroupID]
 	// successions promote members in groups whose admins were dropped.
 	successions *remote.Func[[]ident.GroupID, struct{}]
+
+	droppedUsers accountindex.Dropped
 
 	turns fair.KeyedMutex // of groups, where they are changed
 	ids   fair.KeyedMutex // that accounts and groups are about to take

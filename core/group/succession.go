@@ -42,20 +42,10 @@ func (g *Groups) KeepAdmins(ctx context.Context, u ident.UserID) error {
 
 // ReplaceDroppedAdmins calls KeepAdmins for every dropped user who may still belong to groups.
 func (g *Groups) ReplaceDroppedAdmins(ctx context.Context) error {
-	var dropped []ident.UserID
-	v := g.DB.View()
-	err := catalog.KeptUsers.Each(g.DB, v, func(decode func(any) error) error {
-		var u ddl.User
-		err := decode(&u)
-		if u.Deleted != nil && u.Erased == nil {
-			dropped = append(dropped, u.ID)
-		}
-		return err
-	})
-	v.Release()
+	dropped, err := g.droppedUsers.List(ctx, g.DB)
 	for _, u := range dropped {
 		if err == nil {
-			err = g.KeepAdmins(ctx, u)
+			err = g.KeepAdmins(ctx, u.ID)
 		}
 	}
 	return err

@@ -147,30 +147,38 @@ func (r *Rows) schemas() (rows [][]value.Value, err error) {
 }
 
 func (r *Rows) users() (rows [][]value.Value, err error) {
-	all := access.Manages(r.by.ID.Role)
+	if !access.Manages(r.by.ID.Role) {
+		var u ddl.User
+		seq, err := catalog.KeptUsers.Get(r.DB, r.by.View, string(r.by.ID.Caller), &u)
+		if err != nil || seq == 0 {
+			return nil, err
+		}
+		return [][]value.Value{userRow(&u)}, nil
+	}
 	err = catalog.KeptUsers.Each(r.DB, r.by.View, func(decode func(any) error) error {
 		var u ddl.User
 		if err := decode(&u); err != nil {
 			return err
 		}
-		if !all && u.ID != r.by.ID.Caller {
-			return nil
-		}
-		deleted := value.NullValue
-		if u.Deleted != nil {
-			deleted = result.Time(*u.Deleted)
-		}
-		rows = append(rows, []value.Value{
-			result.Text(u.ID), result.Text(u.Role), result.TextOrNull(u.Email),
-			result.TextOrNull(u.Storage),
-			result.Time(u.Created), deleted, value.NewBool(u.EmailVerified), value.NewBool(u.ReadOnly),
-			value.NewBool(u.Guest != nil), value.NewBool(u.Suspended != nil),
-			value.NewBool(u.HasSecondFactor()), result.TextOrNull(providerNames(&u)),
-			value.NewBool(u.EmailUnproven),
-		})
+		rows = append(rows, userRow(&u))
 		return nil
 	})
 	return rows, err
+}
+
+func userRow(u *ddl.User) []value.Value {
+	deleted := value.NullValue
+	if u.Deleted != nil {
+		deleted = result.Time(*u.Deleted)
+	}
+	return []value.Value{
+		result.Text(u.ID), result.Text(u.Role), result.TextOrNull(u.Email),
+		result.TextOrNull(u.Storage),
+		result.Time(u.Created), deleted, value.NewBool(u.EmailVerified), value.NewBool(u.ReadOnly),
+		value.NewBool(u.Guest != nil), value.NewBool(u.Suspended != nil),
+		value.NewBool(u.HasSecondFactor()), result.TextOrNull(providerNames(u)),
+		value.NewBool(u.EmailUnproven),
+	}
 }
 
 // providerNames returns the sorted names of an account's linked providers, separated by commas.

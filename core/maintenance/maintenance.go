@@ -12,11 +12,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/storage"
+	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // Work is what there is to do, by those who do it.
@@ -84,8 +87,12 @@ func (w *Work) Entries() []schedule.Entry {
 			Run: func(ctx context.Context) error { w.Storages.SweepUploads(ctx); return nil }},
 	}
 	if w.Groups != nil {
+		first := schedule.AtOnce
+		if hasManyAccounts(w.Groups.DB) { // the first run reads them all, which would slow the start
+			first = soon
+		}
 		all = append(all, schedule.Entry{Name: "replace dropped admins of groups",
-			Times: schedule.Every(soon), First: schedule.AtOnce, Place: schedule.SystemLeader,
+			Times: schedule.Every(soon), First: first, Place: schedule.SystemLeader,
 			Run: w.Groups.ReplaceDroppedAdmins})
 	}
 	if w.OldRows != nil {
@@ -108,6 +115,18 @@ func (w *Work) Entries() []schedule.Entry {
 			}})
 	}
 	return append(all, w.Copies.Entries()...)
+}
+
+// hasManyAccounts returns false after an error, which the task that reads the accounts will report.
+func hasManyAccounts(db *store.DB) bool {
+	part, err := accountindex.Partition(db)
+	if err != nil {
+		return false
+	}
+	v := db.View()
+	defer v.Release()
+	count, err := table.Table{Part: part}.Count(v)
+	return err == nil && count > 20_000
 }
 
 // weekly is the night to Sunday, which reads.

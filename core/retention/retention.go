@@ -14,11 +14,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/audit"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
-	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // Keeper removes what is old. It is safe for concurrent use.
@@ -35,6 +33,8 @@ type Keeper struct {
 	// How long changes, deleted rows and the audit log are kept. Tables may say more of
 	// deleted rows.
 	History, Deleted, AuditLog time.Duration
+
+	queues trimQueues
 }
 
 // trimChunk is how much one command removes, so that writes wait for a chunk at most.
@@ -64,6 +64,7 @@ func (k *Keeper) TrimAudit(ctx context.Context) error {
 // retention, in all tables, deleted rows that are older than theirs, and what journals
 // have of that time. Cursors from before are answered by a resync afterwards.
 func (k *Keeper) TrimHistory(ctx context.Context) error {
+	k.queues.expire(k.Clock.Time())
 	below := k.historyBelow()
 	for _, t := range k.Catalog.Snapshot().All() {
 		if t.State != ddl.Ready || t.Kind == ddl.StreamTable {
@@ -91,8 +92,7 @@ func (k *Keeper) historyBelow() clock.Seq {
 }
 
 // EvictExpired removes the rows of stream tables that have expired, and their
-// history: nobody sees them any more. It walks what was written in the order
-// of time, so it costs what has expired and a look at each user who has rows.
+// history: nobody sees them any more.
 // Cursors from before are answered by a resync afterwards. Live queries are told of the rows.
 func (k *Keeper) EvictExpired(ctx context.Context) error {
 	now := k.Clock.Time()
@@ -142,50 +142,4 @@ func (k *Keeper) keepDeleted(t *ddl.Table) clock.Seq {
 		retention = k.Deleted
 	}
 	return clock.SeqAt(k.Clock.Time().Add(-retention))
-}
-
-// trim removes a table's old history on one shard, chunk by chunk. Each chunk
-// is first tried on a batch that is thrown away, so that nothing is proposed
-// where nothing is old.
-func (k *Keeper) trim(
-	ctx context.Context, t *ddl.Table, s ident.ShardID, what command.Trim,
-) error {
-	part, ok := k.DB.Partition(t.Partition(s))
-	if !ok {
-		return nil
-	}
-	var cursor table.Cursor
-	for {
-		next, done, removed, err := k.tryTrim(part, cursor, what)
-		if err != nil {
-			return err
-		}
-		if removed > 0 {
-			piece := what
-			piece.Cursor = cursor
-			out, err := k.Log.Propose(ctx, &command.Command{
-				Shard: s, Clock: k.Clock.Now(), Trim: &piece,
-			})
-			if err == nil {
-				err = out.Err
-			}
-			if err != nil {
-				return err
-			}
-			failpoint.Here(failpoint.RetainPurged)
-			next, done = out.Trim.Cursor, out.Trim.Done
-		}
-		if done || ctx.Err() != nil {
-			return ctx.Err()
-		}
-		cursor = next
-	}
-}
-
-func (k *Keeper) tryTrim(p store.Partition, from table.Cursor, what command.Trim) (
-	next table.Cursor, done bool, removed int, err error,
-) {
-	v := k.DB.View()
-	defer v.Release()
-	return table.Table{Part: p}.Trim(v, new(store.Batch), from, what.Below, what.Keep, what.Limit)
 }

@@ -2,6 +2,7 @@ package signup
 
 import (
 	"context"
+	"encoding/json"
 	"hash/maphash"
 	"net/mail"
 	"slices"
@@ -9,16 +10,13 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
-	"github.com/kalamdb/kalamdb-go/store/row"
-	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // maxEmail is the longest address that SMTP can carry, in bytes.
@@ -124,7 +122,7 @@ type emailIndex struct {
 	access     semaphore                  // guards the fields below
 	candidates map[uint64][]ident.UserID  // by each of their keys; nil until built
 	mails      map[ident.UserID][]mailRef // only accounts that have some
-	indexed    clock.Seq                  // the last change that candidates includes
+	cursor     accountindex.Cursor
 	signIns    usedSignIns
 
 	guests        map[ident.UserID]indexedGuest
@@ -226,68 +224,24 @@ func (x *emailIndex) setMails(user ident.UserID, mails []mailRef) {
 
 // update adds the accounts that have changed since the last call.
 func (x *emailIndex) update(ctx context.Context, v *store.View) error {
-	part, err := accountsPartition(x.db)
-	if err != nil {
-		return err
-	}
-	accounts := table.Table{Part: part}
-	trimmed, err := accounts.Trimmed(v)
-	if err != nil {
-		return err
-	}
-	if x.candidates == nil || trimmed > x.indexed {
-		return x.rebuild(v, part, trimmed)
-	}
-	changes := accounts.Changes(ctx, v, "", x.indexed)
-	defer changes.Close()
-	for changes.Next() {
-		rec, found, err := accounts.Peek(v, "", changes.Entry().PK)
-		if err == nil && found && !rec.Deleted {
-			err = x.add(func(doc any) error { return catalog.KeptUsers.Decode(rec, doc) })
-		}
-		if err == nil && (!found || rec.Deleted) {
-			var id value.Value
-			if id, _, err = value.CutKey(changes.Entry().PK, value.Text); err == nil {
-				x.setGuest(ident.UserID(id.Str()), nil)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		x.indexed = changes.Entry().Seq
-	}
-	return changes.Err()
+	return x.cursor.Advance(ctx, x.db, v, x.reset, x.set)
 }
 
-// rebuild reads all accounts. It can't be cancelled: with many accounts and impatient clients, it
-// would start over forever.
-func (x *emailIndex) rebuild(v *store.View, part store.Partition, trimmed clock.Seq) (err error) {
-	x.candidates, x.indexed = make(map[uint64][]ident.UserID), trimmed
+func (x *emailIndex) reset() {
+	x.candidates = make(map[uint64][]ident.UserID)
 	x.mails = make(map[ident.UserID][]mailRef)
 	x.guests = make(map[ident.UserID]indexedGuest)
 	x.removedGuests = make(map[ident.UserID]removedGuest)
-	defer func() {
-		if err != nil {
-			x.candidates = nil
-		}
-	}()
-	if err := catalog.KeptUsers.Each(x.db, v, x.add); err != nil {
-		return err
-	}
-	newest := v.Scan(part, store.Range{Lo: row.ChangeKey("", 0), Hi: row.ChangeEnd(""), Reverse: true})
-	defer newest.Close()
-	if !newest.Next() {
-		return newest.Err()
-	}
-	_, seq, err := row.SplitChangeKey(newest.Key())
-	x.indexed = max(x.indexed, seq)
-	return err
 }
 
-func (x *emailIndex) add(decode func(doc any) error) error {
+func (x *emailIndex) set(id ident.UserID, doc []byte) error {
+	if doc == nil {
+		x.setGuest(id, nil)
+		return nil
+	}
 	var u ddl.User
-	if err := decode(&u); err != nil {
-		return err
+	if err := json.Unmarshal(doc, &u); err != nil {
+		return fault.Wrap(fault.Corruption, err, "read %s in system table users", id)
 	}
 	x.setGuest(u.ID, &u)
 	x.setMails(u.ID, pendingMails(&u))

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/accountindex"
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -75,7 +76,7 @@ func (s *Service) checkAccounts(id ident.UserID) error {
 		return errTaken(id)
 	}
 	db := s.parts.Tables.DB
-	part, err := accountsPartition(db)
+	part, err := accountindex.Partition(db)
 	if err != nil {
 		return err
 	}
@@ -87,15 +88,6 @@ func (s *Service) checkAccounts(id ident.UserID) error {
 		return errTaken(id)
 	}
 	return err
-}
-
-func accountsPartition(db *store.DB) (store.Partition, error) {
-	part, ok := db.Partition(catalog.KeptUsers.Table().Partition(ident.SystemShard))
-	if !ok {
-		return part, fault.New(fault.Corruption,
-			"the partition of the accounts is missing; restore the data directory from a backup")
-	}
-	return part, nil
 }
 
 // checkOwners refuses an id if anything is stored for a user or group with any spelling of it. The

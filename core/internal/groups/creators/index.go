@@ -4,17 +4,19 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
-// maxIndexAge is how soon an index picks up groups that arrived without a published change, as in a
-// snapshot from another node.
-const maxIndexAge = 5 * time.Minute
+// maxIndexAge is how soon an index drops the entries that it does not need, such as the groups that
+// services have created since the last scan.
+const maxIndexAge = 24 * time.Hour
 
 // Index maps creators to groups, with one entry for each group that a user has created in the
 // shards that were asked about. It is safe for concurrent use.
@@ -25,6 +27,8 @@ type Index struct {
 	// Dropped is called with the creator of a group that was dropped, or is no longer theirs. It must
 	// not block.
 	Dropped func(creator ident.UserID)
+
+	epoch atomic.Uint64 // see Invalidate
 
 	mu       sync.Mutex
 	shards   map[ident.ShardID]*shardIndex
@@ -53,10 +57,27 @@ func (x *shardIndex) note(g *group.Group) {
 	set[g.ID] = struct{}{}
 }
 
+// Invalidate makes the next lookup in each shard scan its groups. It does not block.
+func (x *Index) Invalidate() { x.epoch.Add(1) }
+
+// becomesUser reports whether a change gives an account the role user instead of another one. The
+// last scan has skipped that account's groups.
+func becomesUser(c *live.Change) bool {
+	if c.Table != catalog.KeptUsers.Table().ID || c.Old == nil || c.New == nil {
+		return false
+	}
+	var before, after ddl.User
+	return catalog.KeptUsers.Decode(*c.Old, &before) == nil && before.Role != ident.RoleUser &&
+		catalog.KeptUsers.Decode(*c.New, &after) == nil && after.Role == ident.RoleUser
+}
+
 // Publish follows the changes that were applied to a shard. It does not block.
 func (x *Index) Publish(s ident.ShardID, changes []live.Change) {
 	for i := range changes {
 		c := &changes[i]
+		if becomesUser(c) {
+			x.Invalidate()
+		}
 		if c.Table != catalog.KeptGroups.Table().ID || c.New == nil {
 			continue
 		}
@@ -94,7 +115,7 @@ func (x *Index) note(s ident.ShardID, g *group.Group) {
 // missing or outdated, it first builds one with scan, without holding the lock.
 func (x *Index) lookup(s ident.ShardID, user ident.UserID, scan func(add func(*group.Group)) error,
 ) (groups []ident.GroupID, err error) {
-	now, version := x.Now(), x.Version()
+	now, version := x.Now(), x.Version()+x.epoch.Load()
 	x.mu.Lock()
 	if current := x.shards[s]; current != nil && current.version == version {
 		rebuilding := slices.ContainsFunc(x.building, func(b *shardIndex) bool { return b.shard == s })

@@ -10,6 +10,7 @@
 // counts again every few minutes, and before it refuses a write, but then only if space may have
 // been freed or the last count is some seconds old. Where it is unsure, it errs on the high side.
 // In a cluster, it also counts again once the writes of all nodes may have used up the free space.
+// A payer who uses less than half of each limit may be counted only daily; see Options.SeesGrowth.
 //
 // Counters that apply maintains in the store would be exact, but every write would pay for them,
 // with or without quotas, and all nodes of a cluster would have to agree on their format.
@@ -34,6 +35,7 @@ import (
 const (
 	maxAccounts   = 100_000
 	defaultMaxAge = 5 * time.Minute
+	lowUsageAge   = 24 * time.Hour
 	// A payer whose writes are refused is counted again after retryAge, or after retryFactor times
 	// the duration of the last count if that is longer.
 	retryAge    = 2 * time.Second
@@ -76,6 +78,10 @@ type Options struct {
 	Version func() uint64
 	// MaxAge is how long a count is relied on, unless it was slow; 0 means 5 minutes.
 	MaxAge time.Duration
+	// SeesGrowth reports whether nearly all growth is reserved or observed, unless Version changes.
+	// Then MaxAge applies only to payers who have used half of a limit. Nil means false. It must not
+	// block.
+	SeesGrowth func() bool
 	// ChargeOnLeader calls Charge on the node that leads an owner's shard; see ChargeRemote.
 	ChargeOnLeader func(ctx context.Context, owner ident.UserID, change Amount) error
 }
@@ -197,7 +203,7 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 			if paused, err = true, retry.Sleep(ctx, pause); err != nil {
 				return Reservation{}, fault.From(err)
 			}
-		case checked && !counted && (mayBeOver || a.needsCount(now, l.opts.MaxAge, over, version)):
+		case checked && !counted && (mayBeOver || a.needsCount(now, &l.opts, over, version)):
 			if counted, err = l.countAndUnlock(ctx, payer, a); err != nil {
 				return Reservation{}, err
 			}
@@ -214,7 +220,7 @@ func (l *Ledger) Reserve(ctx context.Context, owner ident.UserID, change Amount)
 }
 
 // needsCount reports whether a write has to wait for a count. over says that it would be refused.
-func (a *account) needsCount(now time.Time, maxAge time.Duration, over bool, version uint64) bool {
+func (a *account) needsCount(now time.Time, o *Options, over bool, version uint64) bool {
 	age := now.Sub(a.countedAt)
 	switch {
 	case a.counts == 0:
@@ -222,8 +228,17 @@ func (a *account) needsCount(now time.Time, maxAge time.Duration, over bool, ver
 	case over:
 		return a.running != nil || a.inflated || version != a.version ||
 			age > max(retryAge, retryFactor*a.took)
+	case a.running != nil || age <= max(o.MaxAge, retryFactor*a.took):
+		return false
 	}
-	return a.running == nil && age > max(maxAge, retryFactor*a.took)
+	return age > lowUsageAge || version != a.version || o.SeesGrowth == nil ||
+		usesHalf(o.Limits, a.used) || usesHalf(o.Limits, a.counted.Plus(a.observed)) || !o.SeesGrowth()
+}
+
+// usesHalf reports whether used is more than half of any limit.
+func usesHalf(limits, used Amount) bool {
+	_, over := exceeded(limits, used, used)
+	return over
 }
 
 // mayBeOver reports whether the observed writes may have left no room for growth.

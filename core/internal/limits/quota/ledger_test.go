@@ -16,18 +16,20 @@ import (
 // fixture is a ledger with a limit of 10 rows, over a store that the test controls.
 type fixture struct {
 	*quota.Ledger
-	t       *testing.T
-	now     time.Time
-	stored  int64
-	counts  int
-	version uint64
-	during  func(ident.UserID) error // runs in a count, after it has read stored
+	t          *testing.T
+	now        time.Time
+	stored     int64
+	counts     int
+	version    uint64
+	seesGrowth bool
+	during     func(ident.UserID) error // runs in a count, after it has read stored
 }
 
 func newFixture(t *testing.T, stored int64) *fixture {
 	f := &fixture{t: t, now: time.Unix(1e9, 0), stored: stored, during: func(ident.UserID) error { return nil }}
 	f.Ledger = quota.New(quota.Options{
 		Limits: quota.Amount{Rows: 10}, Now: func() time.Time { return f.now }, Version: func() uint64 { return f.version },
+		SeesGrowth: func() bool { return f.seesGrowth },
 		Count: func(_ context.Context, owner ident.UserID) (quota.Amount, error) {
 			f.counts++
 			used := quota.Amount{Rows: f.stored}
@@ -97,6 +99,30 @@ func TestLedger_countsAgainWhenSpaceMayBeFree(t *testing.T) {
 				event(f)
 				f.wantRoom(5, 2)
 			})
+		})
+	}
+}
+
+func TestLedger_countsLowUsageRarely(t *testing.T) {
+	for name, event := range map[string]func(*fixture){
+		"above half":                func(f *fixture) { f.reserve(2).Commit() },
+		"above half on other nodes": func(f *fixture) { f.Observe("a", quota.Amount{Rows: 2}) },
+		"after a new version":       func(f *fixture) { f.version++ },
+		"with unseen growth":        func(f *fixture) { f.seesGrowth = false },
+		"after a day":               func(f *fixture) { f.now = f.now.Add(24 * time.Hour) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, 4)
+			f.seesGrowth = true
+			for range 10 {
+				f.now = f.now.Add(time.Hour)
+				f.reserve(1).Cancel()
+			}
+			before := f.counts
+			event(f)
+			if f.reserve(1).Cancel(); before != 1 || f.counts != 2 {
+				t.Errorf("counted %d times before and %d in all, want 1 and 2", before, f.counts)
+			}
 		})
 	}
 }
