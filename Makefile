@@ -369,6 +369,10 @@ MESSAGES ?= 10000
 bench-sql: build ## measure an app's statements beside MariaDB, and inserts under its live queries, with MESSAGES= rows
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^sql$$' -messages $(MESSAGES)
 
+.PHONY: bench-ageing
+bench-ageing: build s3-server ## measure team chat with MESSAGES= old messages in a distant bucket; BENCH_AGEING= has flags, such as -data
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^ageing$$' -messages $(MESSAGES) $(BENCH_AGEING)
+
 .PHONY: bench-search
 bench-search: build ## measure word search over 100,000 messages beside PostgreSQL, and inserts with a full-text index
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^search$$'
