@@ -28,6 +28,8 @@ type Which struct {
 	Segments []ident.SegmentID // those in these segments, which are not needed then
 	// Urgent also moves the rows that a backup still needs in an earlier schema version.
 	Urgent bool
+	// Keep, if not nil, reports whether a hot row stays hot.
+	Keep func(pk []byte, seq clock.Seq) bool
 }
 
 // Report is what a Rewrite has done.
@@ -138,7 +140,7 @@ type rewrite struct {
 }
 
 // chosen reports whether a row is to be moved.
-func (r *rewrite) chosen(rec *row.Record) bool {
+func (r *rewrite) chosen(pk []byte, rec *row.Record) bool {
 	switch {
 	case rec.Deleted:
 		return false
@@ -147,6 +149,8 @@ func (r *rewrite) chosen(rec *row.Record) bool {
 	case rec.Cold:
 		return slices.Contains(r.which.Segments, rec.Place().Segment) &&
 			(r.which.Urgent || r.movable(rec))
+	case r.which.Keep != nil && r.which.Keep(pk, rec.Seq):
+		return false
 	}
 	return r.which.Hot && r.movable(rec)
 }
@@ -167,7 +171,7 @@ func (r *rewrite) movable(rec *row.Record) bool {
 func (r *rewrite) seek() (found bool, err error) {
 	rows := r.table.Headers(r.view, r.user, table.Span{Lo: r.next})
 	for rows.Next() {
-		if r.chosen(rows.Present()) {
+		if r.chosen(rows.PK(), rows.Present()) {
 			r.next, found = bytes.Clone(rows.PK()), true
 			break
 		}
@@ -285,7 +289,7 @@ func (r *rewrite) write(ctx context.Context, to io.Writer) (err error) {
 	r.trail.reset()
 	p := &pieces{rewrite: r, to: w}
 	for r.end = nil; r.end == nil && rows.Next(); {
-		if rec := rows.Present(); r.chosen(rec) {
+		if rec := rows.Present(); r.chosen(rows.PK(), rec) {
 			if err := p.add(ctx, rows.PK(), rec); err != nil {
 				return err
 			}

@@ -49,7 +49,7 @@ func (e *Engine) openJobs(context.Context) (err error) {
 	o.NewID = func() ident.JobID { return ident.JobID(e.gen.ULID()) }
 	o.Now, o.Logger, o.Resting = e.opts.Now, e.opts.Logger, e.InCluster()
 	o.Leads = func() bool { return e.Leads(ident.SystemShard) }
-	o.Held = e.splitter.HoldsJobs
+	o.Held, o.StorageOf = e.splitter.HoldsJobs, e.storageOfJob
 	kept := job.Kept{Tables: e.tables.Over(e.log), Term: e.self.Duty.Term}
 	e.jobs, err = job.Open(context.Background(), kept, append(e.jobKinds, e.opts.JobKinds...), o)
 	if err != nil {

@@ -78,12 +78,15 @@ func (e *Engine) openCold(context.Context) error {
 }
 
 // openFlushes opens the jobs that move rows to the cold tier, compact them and remove old ones.
-func (e *Engine) openFlushes(context.Context) error {
+func (e *Engine) openFlushes(ctx context.Context) error {
+	if err := e.resolveKeepRows(ctx); err != nil {
+		return err
+	}
 	policy := e.flushPolicy()
 	e.shardWork = job.NewParts(e.nodes, e.log, e.catalog)
 	flusher := &flush.Flusher{
 		DB: e.db, Catalog: e.catalog, Tier: e.cold, Held: e.held, Parts: e.shardWork,
-		Policy: policy, Now: e.opts.Now,
+		Machine: e.machine, Policy: policy, Now: e.opts.Now,
 	}
 	e.retention = &retention.Keeper{
 		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,

@@ -3,7 +3,7 @@
 // and looks after the files then, is package cold.
 //
 // A Scheduler looks at all tables from time to time and asks for jobs; it waits for
-// none. The package starts no goroutine.
+// none. A flush works on several owners at once, and waits for its goroutines.
 package flush
 
 import (
@@ -29,6 +29,10 @@ type Policy struct {
 	// days. A flush that is asked for takes all.
 	MinRows int
 	MaxAge  time.Duration
+
+	// KeepRows is the number of each owner's newest rows that an automatic flush leaves hot. The
+	// engine replaces a negative number by the database's default.
+	KeepRows int
 
 	// A user's segments are compacted when so many of them are small, or when
 	// the share of their rows that nothing points to is so great; 8 and 50.
@@ -76,7 +80,10 @@ func (p Policy) Wear() cold.Wear {
 
 // of returns what holds for a table.
 func (p Policy) of(t *ddl.Table) Policy {
-	if t.Flush != (ddl.FlushPolicy{}) {
+	if t.Flush != (ddl.FlushPolicy{}) || t.UserStorage {
+		p.KeepRows = t.Flush.Keep
+	}
+	if t.Flush.Rows > 0 || t.Flush.Interval > 0 || t.Flush.Never {
 		p.Rows, p.Interval, p.Times = t.Flush.Rows, t.Flush.Interval, schedule.Times{}
 	}
 	if p.NoLocal && !t.UserStorage && (t.Storage == "" || t.Storage == ident.LocalStorage) {

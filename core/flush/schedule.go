@@ -160,14 +160,18 @@ func (s *Scheduler) maintain(ctx context.Context, t *ddl.Table, at *looked) erro
 	return nil
 }
 
+// maxIdleWait is well below the default history retention, so that the journal still has the
+// changes since the last flush.
+const maxIdleWait = 4 * time.Hour
+
 // waited reports whether the interval is over. One that moved nothing, because all
-// users have few rows, makes the next wait longer: walking them for nothing
-// costs as much.
+// users have few rows, makes the next wait longer.
 func (at *looked) waited(p Policy, now time.Time) bool {
 	if p.Interval == 0 {
 		return false
 	}
-	wait := retry.Backoff{Min: p.Interval, Max: max(p.Interval, p.MaxAge/8)}.Delay(at.idle + 1)
+	longest := max(p.Interval, min(p.MaxAge/8, maxIdleWait))
+	wait := retry.Backoff{Min: p.Interval, Max: longest}.Delay(at.idle + 1)
 	return now.Sub(at.at) >= wait
 }
 

@@ -2,81 +2,59 @@ package flush
 
 import (
 	"bytes"
+	"cmp"
 
-	"github.com/kalamdb/kalamdb-go/commons/clock"
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
-// Bounds of a look at the rows of a shard: it holds a view, and what it returns
-// is in memory.
+// Bounds of a page of owners, which is read from one view and held in memory.
 const (
-	lookRows  = 1_000_000
-	lookUsers = 1_000
-	lookAhead = 100 // rows that are walked rather than passed over, which costs as much
+	pageRows   = 1_000_000
+	pageOwners = 1_000
 )
 
-// hotUser is a user with hot rows.
-type hotUser struct {
-	id     ident.UserID
-	rows   int       // live ones beside their keys, as far as they were looked at
-	oldest clock.Seq // of these
-}
-
-// look walks the rows of a partition from a key on, user after user, and returns
-// those with hot rows that due accepts. next is the key to go on from, nil at
-// the end; read is how many records were looked at. The others of a user who has
-// enough hot rows are not: due accepts who has so many.
-func look(db *store.DB, part store.Partition, from []byte, enough int,
-	due func(hotUser) bool,
-) (users []hotUser, next []byte, read int, err error) {
-	enough = max(enough, lookAhead)
-	v := db.View()
-	defer v.Release()
-	_, hi := row.RowSpace()
-	it := v.Scan(part, store.Range{Lo: from, Hi: hi})
-	defer func() {
-		if closed := it.Close(); err == nil {
-			err = closed
-		}
-	}()
-	var u hotUser
-	var prefix []byte // of the keys of u
-	var rec row.Record
-	end := func() {
-		if u.rows > 0 && due(u) {
-			users = append(users, u)
-		}
-	}
-	for ; it.Next(); read++ {
-		if key := it.Key(); prefix == nil || !bytes.HasPrefix(key, prefix) {
-			end()
-			if read >= lookRows || len(users) >= lookUsers {
-				return users, bytes.Clone(key), read, nil
+// scanOwners returns a page of the owners with rows in [lo, hi), last first, and the hi of the next
+// page, or nil. If no rows are kept, it stops counting once an owner is both due and large.
+func scanOwners(v *store.View, part store.Partition, lo, hi []byte, r rule) (
+	owners []*hotOwner, next []byte, err error,
+) {
+	it := v.Scan(part, store.Range{Lo: lo, Hi: hi, Reverse: true})
+	defer func() { err = cmp.Or(err, it.Close()) }()
+	var (
+		counter surplusCounter
+		prefix  []byte // of the current owner's keys
+		rec     row.Record
+	)
+	for read := 0; ; read++ {
+		more := it.Next()
+		if prefix != nil && (!more || !bytes.HasPrefix(it.Key(), prefix)) {
+			owners = append(owners, new(counter.hotOwner))
+			if more && (read >= pageRows || len(owners) >= pageOwners) {
+				return owners, prefix, nil
 			}
-			id, _, err := row.SplitKey(key)
+			prefix = nil
+		}
+		if !more {
+			return owners, nil, it.Err()
+		}
+		if prefix == nil {
+			id, _, err := row.SplitKey(it.Key())
 			if err != nil {
-				return nil, nil, read, err
+				return nil, nil, err
 			}
-			u, prefix = hotUser{id: id}, row.UserPrefix(id, 0)
+			prefix = row.UserPrefix(id, 0)
+			counter = surplusCounter{hotOwner: hotOwner{id: id}, rule: r, recent: counter.recent[:0]}
 		}
 		if err := rec.Parse(it.Value()); err != nil {
-			return nil, nil, read, err
+			return nil, nil, err
 		}
-		if rec.Deleted || rec.Cold {
-			continue
-		}
-		if u.rows++; u.rows == 1 || rec.Seq < u.oldest {
-			u.oldest = rec.Seq
-		}
-		if u.rows == enough {
+		counter.add(it.Key()[len(prefix):], &rec)
+		if r.KeepRows == 0 && counter.rows >= r.MinRows && counter.large() {
 			if err := it.Close(); err != nil {
-				return nil, nil, read, err
+				return nil, nil, err
 			}
-			it = v.Scan(part, store.Range{Lo: row.PrefixEnd(prefix), Hi: hi})
+			it = v.Scan(part, store.Range{Lo: lo, Hi: prefix, Reverse: true})
 		}
 	}
-	end()
-	return users, nil, read, it.Err()
 }

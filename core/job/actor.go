@@ -26,6 +26,8 @@ type actor struct {
 	key  key
 	role ident.Role // of the statement that started it; "" if unknown
 
+	storage ident.StorageID // see Options.StorageOf
+
 	mail    chan kill     // one is enough: the second has nothing to add
 	granted chan struct{} // the manager says that it is the job's turn
 	ended   chan struct{} // closed when the record is final

@@ -42,6 +42,9 @@ type Options struct {
 	// Held reports whether a split keeps jobs of a kind from beginning; nil means never. It must not
 	// block. Call Manager.Wake when it changes.
 	Held func(kind string) bool
+	// StorageOf returns the remote storage that a job depends on, or "". The jobs of one storage
+	// leave a turn to the others, since it may stop responding. It may be nil, and must not block.
+	StorageOf func(kind string, table ident.TableID) ident.StorageID
 
 	NewID  func() ident.JobID // ids sort by time; required
 	Now    func() time.Time   // nil means time.Now
@@ -230,8 +233,13 @@ func newActor(m *Manager, kind Kind, r Record) *actor {
 	if group == "" {
 		group = kind.Name
 	}
+	var storage ident.StorageID
+	if m.opts.StorageOf != nil {
+		storage = m.opts.StorageOf(r.Kind, r.TableID)
+	}
 	return &actor{
-		m: m, kind: kind, key: key{group, r.TableID}, rec: r, begun: r.Attempts > 0,
+		storage: storage,
+		m:       m, kind: kind, key: key{group, r.TableID}, rec: r, begun: r.Attempts > 0,
 		mail: make(chan kill, 1), granted: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 }

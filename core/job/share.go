@@ -59,8 +59,9 @@ func (m *Manager) checkRoomLocked(a *actor) error {
 	return nil
 }
 
-// mayRunLocked reports whether there is a turn for a job. A user leaves one turn to the others,
-// and an operator's backup or restore does not wait for ordinary jobs. A split takes no turn.
+// mayRunLocked reports whether there is a turn for a job. A user or a storage leaves one turn to
+// the others, and an operator's backup or restore does not wait for ordinary jobs.
+// A split takes no turn.
 func (m *Manager) mayRunLocked(a *actor) bool {
 	running := m.running
 	if split := m.owners[key{Split, 0}]; split != nil && split.holding {
@@ -73,7 +74,7 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 		running >= m.opts.Running && !a.reserved():
 		return false
 	}
-	var own, ordinary int
+	var own, ordinary, sameStorage int
 	for _, other := range m.owners {
 		if other.holding && other.rec.Owner == a.rec.Owner {
 			own++
@@ -81,11 +82,15 @@ func (m *Manager) mayRunLocked(a *actor) bool {
 		if other.holding && other.ordinary() {
 			ordinary++
 		}
+		if other.holding && a.storage != "" && other.storage == a.storage {
+			sameStorage++
+		}
 	}
 	if running >= m.opts.Running {
 		return running == m.opts.Running && ordinary > 0
 	}
-	return a.role != ident.RoleUser || own < max(1, m.opts.Running-1)
+	share := max(1, m.opts.Running-1)
+	return sameStorage < share && (a.role != ident.RoleUser || own < share)
 }
 
 // rotateLocked moves an owner's waiting jobs to the end of the queue, in their order.

@@ -30,6 +30,7 @@ var checks = []struct {
 	{"shipping", shipping},
 	{"erasures", erasures},
 	{"storages", storages},
+	{"newest rows", newestRows},
 	{"jobs", jobs},
 	{"schedule", schedule},
 	{"flows", flows},

@@ -51,7 +51,7 @@ func engineOptions(c *config.Loaded, log *slog.Logger) engine.Options {
 		DeletedRetention: c.Retention.DeletedRows, UserRetention: c.Retention.DroppedUsers,
 		Flush: flush.Policy{
 			Rows: int64(c.Flush.Rows), Interval: c.Flush.Interval, Times: c.Flush.Schedule,
-			MinRows: c.Flush.MinRows, MaxAge: c.Flush.MaxAge,
+			MinRows: c.Flush.MinRows, MaxAge: c.Flush.MaxAge, KeepRows: c.Flush.KeepRows,
 			CompactSegments: c.Flush.CompactSegments, DeadPercent: c.Flush.DeadPercent,
 		},
 		FlushCheck: c.Flush.CheckInterval,

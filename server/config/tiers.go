@@ -16,6 +16,7 @@ type Flush struct {
 	MaxAge          time.Duration
 	CompactSegments int
 	DeadPercent     int
+	KeepRows        int
 }
 
 // Retention is how long what nobody deletes is kept.
@@ -56,13 +57,19 @@ var tiersSettings = []Setting{
 	{Section: "flush", Key: "check_interval", Default: "5s", Min: second / 100,
 		Doc:   "How often the server checks for tables that are due for a flush.",
 		field: func(c *Config) any { return &c.Flush.CheckInterval }},
+	{Section: "flush", Key: "keep_rows", Default: "-1", Min: -1, Max: 100_000,
+		Doc: "Number of each owner's newest rows that an automatic flush leaves hot. -1 means 200 " +
+			"in a database created by release 0.5 or later, and 0 in an older one. It does not apply " +
+			"to a table with a FLUSH_POLICY or USE_USER_STORAGE; use keep:n in its FLUSH_POLICY.",
+		field: func(c *Config) any { return &c.Flush.KeepRows }},
 	{Section: "flush", Key: "min_rows", Default: "1000", Min: 1,
 		Doc: "Minimum number of hot rows that a user must have to be flushed, which avoids many " +
-			"small files. Users with fewer rows wait for max_age. FLUSH TABLE ignores this minimum.",
+			"small files. Users with fewer rows wait for max_age. FLUSH TABLE ignores this minimum. " +
+			"Rows that keep_rows leaves hot are not counted.",
 		field: func(c *Config) any { return &c.Flush.MinRows }},
 	{Section: "flush", Key: "max_age", Default: "720h", Min: second,
-		Doc: "A user with fewer than min_rows hot rows is flushed anyway once the oldest of them " +
-			"reaches this age.",
+		Doc: "A user with fewer than min_rows hot rows is flushed anyway by the time the " +
+			"oldest of them reaches this age.",
 		field: func(c *Config) any { return &c.Flush.MaxAge }},
 	{Section: "flush", Key: "compact_segments", Default: "8", Min: 2,
 		Doc:   "Number of small segments that a user must have before they are merged.",

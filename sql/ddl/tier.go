@@ -14,7 +14,14 @@ type FlushPolicy struct {
 	Rows     int64         `json:"rows,omitempty"`     // flush at this many hot rows; 0 disables
 	Interval time.Duration `json:"interval,omitempty"` // flush this often; 0 disables
 	Never    bool          `json:"never,omitempty"`    // flush only on request
+
+	// Keep is the number of each owner's newest rows that an automatic flush leaves hot. HasKeep
+	// distinguishes "keep:0" from a policy without that part.
+	Keep    int  `json:"keep,omitempty"`
+	HasKeep bool `json:"has_keep,omitempty"`
 }
+
+const maxKeepRows = 100_000
 
 // MaxFlushRows is the maximum value of FlushPolicy.Rows.
 const MaxFlushRows = 1_000_000_000
@@ -25,7 +32,7 @@ const (
 	flushNone    = "none"
 )
 
-// ParseFlushPolicy parses "rows:n,interval:s", either part by itself, "none" or
+// ParseFlushPolicy parses "rows:n,interval:s,keep:n", any of those parts, "none" or
 // "default". The interval has the format of [ParseSpan]. Any other input fails with
 // fault.InvalidParameter.
 func ParseFlushPolicy(s string) (p FlushPolicy, err error) {
@@ -49,10 +56,17 @@ func ParseFlushPolicy(s string) (p FlushPolicy, err error) {
 			if p.Interval, err = ParseSpan("the interval of a flush policy", text); err != nil {
 				return FlushPolicy{}, err
 			}
+		case name == "keep" && !p.HasKeep:
+			p.HasKeep = true
+			p.Keep, err = strconv.Atoi(text)
+			if err != nil || p.Keep < 0 || p.Keep > maxKeepRows {
+				return FlushPolicy{}, fault.New(fault.InvalidParameter,
+					"keep in a flush policy must be an integer from 0 to %d", maxKeepRows)
+			}
 		default:
 			return FlushPolicy{}, fault.New(fault.InvalidParameter,
-				"invalid flush policy; use 'rows:1000', 'interval:5m', 'rows:1000,interval:5m', "+
-					"'none' or 'default'")
+				"invalid flush policy; use 'rows:1000', 'interval:5m', 'keep:200', "+
+					"several of them separated by commas, 'none' or 'default'")
 		}
 	}
 	return p, nil
@@ -67,6 +81,9 @@ func (p FlushPolicy) String() string {
 	if p.Interval > 0 {
 		parts = append(parts, "interval:"+FormatTTL(p.Interval))
 	}
+	if p.HasKeep {
+		parts = append(parts, "keep:"+strconv.Itoa(p.Keep))
+	}
 	switch {
 	case p.Never:
 		return flushNone
@@ -77,7 +94,8 @@ func (p FlushPolicy) String() string {
 }
 
 func (p FlushPolicy) validate() error {
-	if p.Rows < 0 || p.Rows > MaxFlushRows || p.Never && (p.Rows > 0 || p.Interval > 0) {
+	if p.Rows < 0 || p.Rows > MaxFlushRows || p.Keep < 0 || p.Keep > maxKeepRows ||
+		p.Never && (p.Rows > 0 || p.Interval > 0 || p.HasKeep) {
 		return fault.New(fault.InvalidParameter, "the flush policy is out of range")
 	}
 	if p.Interval == 0 {

@@ -14,6 +14,8 @@ func TestParseFlushPolicy(t *testing.T) {
 		" Interval: 2H , ROWS: 5 ": {Rows: 5, Interval: 2 * time.Hour},
 		"rows:1":                   {Rows: 1},
 		"interval:1500ms":          {Interval: 1500 * time.Millisecond},
+		"keep:0":                   {HasKeep: true},
+		"keep:7,rows:1":            {Rows: 1, Keep: 7, HasKeep: true},
 		"none":                     {Never: true},
 		"DEFAULT":                  {},
 	} {
@@ -27,7 +29,7 @@ func TestParseFlushPolicy(t *testing.T) {
 	}
 	for _, text := range []string{"", "rows", "rows:", "rows:0", "rows:-1", "rows:1000000001",
 		"rows:1,rows:2", "interval:0", "interval:1s,interval:1s", "rows:1,", "rows:1;interval:1",
-		"none,rows:1", "interval:3651d"} {
+		"none,rows:1", "interval:3651d", "keep:", "keep:-1", "keep:100001", "keep:0,keep:1", "none,keep:1"} {
 		if got, err := ddl.ParseFlushPolicy(text); !fault.Is(err, fault.InvalidParameter) {
 			t.Errorf("%q: %+v %v", text, got, err)
 		}

@@ -37,7 +37,8 @@ const (
 
 // The options of the cold tier; FLUSH ROWS n INTERVAL 's' and STORAGE 'id' may
 // also stand outside of WITH.
-const tierOptions = "STORAGE = 'id', FLUSH_POLICY = 'rows:n,interval:s' | 'none' | 'default', " +
+const tierOptions = "STORAGE = 'id', " +
+	"FLUSH_POLICY = 'rows:n,interval:s,keep:n' | 'none' | 'default', " +
 	"DELETED_RETENTION = 's', RETAIN = 's' | 'none', RETAIN_BY = 'column', "
 
 // The options of USER and STREAM tables.

@@ -118,7 +118,7 @@ func TestRedis_isFull_packages(t *testing.T) {
 func TestRedis_flushesToStoragesOnly_packages(t *testing.T) {
 	t.Parallel()
 	s := testkit.Start(t, append(testkit.Redis(t).Env(), "KALAMDB_FLUSH_ROWS=1",
-		"KALAMDB_FLUSH_MIN_ROWS=1", "KALAMDB_FLUSH_CHECK_INTERVAL=20ms")...)
+		"KALAMDB_FLUSH_MIN_ROWS=1", "KALAMDB_FLUSH_KEEP_ROWS=0", "KALAMDB_FLUSH_CHECK_INTERVAL=20ms")...)
 	ns := s.Namespace(t)
 	const jobs = "SELECT COUNT(*) FROM system.jobs WHERE table_name = "
 	archive := t.TempDir()

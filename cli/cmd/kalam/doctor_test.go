@@ -27,6 +27,8 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(0, "soon    backups: There is no backup", "", "", "doctor", "--url", s.URL)
 
 	testkit.Must(t, root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	testkit.Must(t, root, "CREATE TABLE chat.log (id INT PRIMARY KEY) WITH (STORAGE = 'safe', FLUSH_POLICY = 'rows:9')")
+	testkit.Must(t, root, "CREATE TABLE chat.kept (id INT PRIMARY KEY) WITH (STORAGE = 'safe')")
 	testkit.Must(t, root, "CREATE FLOW chat.wrong ON INSERT OF chat.rooms DO "+
 		"(INSERT INTO chat.rooms VALUES (NEW.id)) WITH (retries = 0)")
 	testkit.Must(t, root, "INSERT INTO chat.rooms VALUES (1)")
@@ -40,6 +42,7 @@ func TestKalam_doctor(t *testing.T) {
 		"\n          RETRY FLOW RUN '",
 		"hint    backups: The last backup hasn't been tested", "hint    backups: Backups go to",
 		"soon    backup encryption: Password hashes and second-factor keys can be read in 1 unencrypted backup.",
+		"hint    newest rows: After a flush", "chat.log.", "keep:200",
 		"hint    slow statements: A statement was slow", "sent by root from 127.0.0.1",
 		"\nfine    alarms, damage, "} {
 		if !strings.Contains(out, want) {
@@ -52,7 +55,7 @@ func TestKalam_doctor(t *testing.T) {
 	k.want(0, "ms,user_id,kind,statement,id", "", "", "-c", `\top`, "--format", "csv", "--url", s.URL)
 	testkit.Must(t, root, "CREATE USER 'm' WITH PASSWORD 'a-good-password' ROLE monitor")
 	k = newKalam(t, "KALAM_PASSWORD=a-good-password")
-	k.want(0, "hint    files, backups, storages, jobs, flows, models, old definitions, settings, strangers, "+
+	k.want(0, "hint    files, backups, storages, newest rows, jobs, flows, models, old definitions, settings, strangers, "+
 		"sign-in, slow statements: Not checked",
 		"", "", "doctor", "--url", s.URL, "-u", "m")
 	testkit.Must(t, root, "CREATE USER 'u' WITH PASSWORD 'a-good-password'")

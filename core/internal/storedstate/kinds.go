@@ -1,6 +1,7 @@
 package storedstate
 
 import (
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -148,6 +149,8 @@ var kinds = []*Kind{
 
 	// The server's own state.
 	{counters, named(`next_table_id`), Server, Since01, NoBackup,
+		NotRestored, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
+	{counters, named(`keep_rows`), Server, upgrade.Release05, NoBackup,
 		NotRestored, NotExported, NoUserData, NotDropped, Stays, NoSecrets},
 	{counters, named(`signups`), Server, Since03, NoBackup,
 		NotRestored, NotExported, NoUserData, NotDropped, Stays, NoSecrets},

@@ -108,6 +108,9 @@ func (s *steps) free(a *Adoption) error {
 
 // prepare makes a table that nobody sees.
 func (s *steps) prepare(ctx context.Context, t *ddl.Table) error {
+	if err := s.admitFlushPolicy(ctx, t); err != nil {
+		return err
+	}
 	key := catalog.TableKey(t.Namespace, t.Name)
 	if err := s.clearUnfinished(ctx, key); err != nil {
 		return err

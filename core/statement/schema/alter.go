@@ -88,6 +88,9 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 	if err := s.admitColumns(ctx, t, next); err != nil {
 		return "", nil, err
 	}
+	if err := s.admitFlushPolicy(ctx, next); err != nil {
+		return "", nil, err
+	}
 	if err := s.admitEmbeds(c, t, next); err != nil {
 		return "", nil, err
 	}

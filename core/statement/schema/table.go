@@ -86,6 +86,9 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
 		return nil, "", err
 	}
+	if err := s.admitFlushPolicy(ctx, t); err != nil {
+		return nil, "", err
+	}
 	if err := s.admitEmbeds(c, nil, t); err != nil {
 		return nil, "", err
 	}

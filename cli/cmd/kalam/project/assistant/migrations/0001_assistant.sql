@@ -31,7 +31,7 @@ GRANT EXECUTE ON PROCEDURE app.open_wallet TO user;
 
 -- The only way to ask. One transaction takes the deposit and stores the question.
 CREATE PROCEDURE app.ask(prompt TEXT) COMMIT ON RETURN DO (
-  RAISE 'Please wait for the answer.' WHEN EXISTS (SELECT 1 FROM turns WHERE state = 'pending');
+  RAISE 'Please wait for the answer.' WHEN (SELECT state FROM turns ORDER BY id DESC LIMIT 1) = 'pending';
   RAISE 'Please shorten the question to 2,000 characters.' WHEN CHAR_LENGTH(prompt) > 2000;
   RAISE 'A question needs 5 credits.' WHEN COALESCE((SELECT credits FROM wallet), 0) < 5;
   UPDATE wallet SET credits = credits - 5;
@@ -48,7 +48,7 @@ CREATE PROCEDURE app.settle(turn BIGINT, outcome TEXT, price INT) DO (
 
 -- A tool is a procedure. With HISTORY and INVOKER, the user who asked can undo its writes.
 CREATE USER TABLE app.notes (id BIGINT AUTO_INCREMENT PRIMARY KEY, title VARCHAR(200) NOT NULL,
-  done BOOLEAN NOT NULL DEFAULT FALSE) WITH (OWNERS = 'users', HISTORY = '30d');
+  done BOOLEAN NOT NULL DEFAULT FALSE) WITH (OWNERS = 'users', HISTORY = '30d', FLUSH_POLICY = 'none');
 CREATE PROCEDURE app.add_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Adds a note or task to the list.'
   DO (INSERT INTO notes (title) VALUES (note) RETURNING title);
 GRANT EXECUTE ON PROCEDURE app.add_note TO user;

@@ -1,0 +1,158 @@
+package cold_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/cold"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/flush"
+	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/store/object"
+)
+
+// autoFlush runs the job that the scheduler would start for chat.messages, and checks its message.
+func (b *bench) autoFlush(rows, owners, waiting int) {
+	b.T.Helper()
+	id := b.Run(root, "SELECT table_id FROM system.tables WHERE namespace = 'chat' AND name = 'messages'").Rows[0][0].Int()
+	jobs := b.DB.Owners().Jobs
+	r, err := jobs.Start(b.T.Context(), job.Request{Kind: job.Flush, Namespace: "chat", Table: "messages",
+		TableID: ident.TableID(id), Params: map[string]string{job.ByPolicy: "true"}})
+	if err == nil {
+		r, err = jobs.Wait(b.T.Context(), r.ID)
+	}
+	want := fmt.Sprintf("%d rows of %d users in %[2]d segments", rows, owners)
+	if waiting > 0 {
+		want += fmt.Sprintf("; %d users were skipped until they have more rows", waiting)
+	}
+	if err != nil || r.Message != want {
+		b.T.Fatalf("got %+v, %v; want %q", r, err, want)
+	}
+}
+
+func TestFlush_KeepsNewestRows(t *testing.T) {
+	t.Parallel()
+	var down atomic.Bool
+	now, move := enginetest.Clock(time.Now())
+	b := open(t, t.TempDir(), engine.Options{Now: now, Flush: flush.Policy{KeepRows: -1, MaxAge: time.Hour},
+		WrapStorages: func(s cold.Storages) cold.Storages { return enginetest.FailWhile(&down, s) }})
+	b.Chat()
+	b.Fill(alice, 0, 2200)
+	b.Fill(bob, 0, 350)
+	move(time.Minute)
+	b.Fill(bob, 350, 1)
+	b.autoFlush(2000, 1, 1)
+
+	b.Close()
+	down.Store(true)
+	b.Open()
+	b.Want(alice, "row 2000", "SELECT content FROM chat.messages ORDER BY conversation DESC, id DESC LIMIT 1 OFFSET 199")
+	b.Fails(alice, fault.StorageUnavailable, "SELECT content FROM chat.messages WHERE conversation = 1 AND id = 1999")
+	b.Fill(alice, 2200, 99)
+	down.Store(false)
+	b.autoFlush(0, 0, 0) // bob has not written, and is not examined
+
+	move(2 * time.Hour)
+	b.autoFlush(151, 1, 0) // alice's 99 old rows would make a tiny file
+	b.autoFlush(0, 0, 0)
+	b.Fill(alice, 2299, 1)
+	b.autoFlush(100, 1, 0)
+
+	b.Run(root, "ALTER TABLE chat.messages SET (FLUSH_POLICY = 'keep:50')")
+	b.autoFlush(300, 2, 0)
+	b.RunJob("FLUSH TABLE chat.messages", "completed")
+	b.Want(root, "2651", "SELECT SUM(live_rows) FROM system.manifest")
+
+	b.Fill(alice, 3000, 1049)
+	b.autoFlush(0, 0, 1)
+	b.Fill(alice, 5000, 1)
+	b.autoFlush(1000, 1, 0)
+	b.Run(root, "TRUNCATE TABLE chat.messages")
+	b.Fill(alice, 0, 1050)
+	b.autoFlush(1000, 1, 0)
+}
+
+func TestFlush_KeepsNothingByDefaultWithOwnOptions(t *testing.T) {
+	t.Parallel()
+	for _, option := range []string{"FLUSH_POLICY = 'rows:5000'", "FLUSH_POLICY = 'keep:0'", "USE_USER_STORAGE = TRUE"} {
+		b := open(t, "", engine.Options{Storage: engine.Memory, Flush: flush.Policy{KeepRows: -1, MinRows: 1}})
+		b.Chat()
+		b.Run(root, "ALTER TABLE chat.messages SET ("+option+")")
+		b.Fill(alice, 0, 5)
+		b.autoFlush(5, 1, 0)
+	}
+}
+
+func TestFlush_KeepsNothingByDefaultInOldDatabases(t *testing.T) {
+	t.Parallel()
+	b := open(t, t.TempDir(), engine.Options{})
+	b.Chat()
+	b.Close()
+	if err := enginetest.SetBarrier(b.Dir, command.Release04); err != nil {
+		t.Fatal(err)
+	}
+	b = open(t, b.Dir, engine.Options{Flush: flush.Policy{KeepRows: -1, MinRows: 1}})
+	b.Fails(root, fault.Unsupported, "ALTER TABLE chat.messages SET (FLUSH_POLICY = 'keep:2')")
+	b.Fails(root, fault.Unsupported, "CREATE TABLE chat.t (id INT PRIMARY KEY) WITH (FLUSH_POLICY = 'keep:2')")
+	b.Run(root, "CLUSTER UPGRADE")
+	b.Close()
+	b.Open()
+	b.Fill(alice, 0, 5)
+	b.autoFlush(5, 1, 0)
+}
+
+// silentStorages blocks the callers of the storage "silent" until release is closed, and then fails them.
+type silentStorages struct {
+	cold.Storages
+	callers atomic.Int32
+	release chan struct{}
+}
+
+func (s *silentStorages) Bucket(ctx context.Context, id ident.StorageID) (object.Bucket, error) {
+	if id != "silent" {
+		return s.Storages.Bucket(ctx, id)
+	}
+	s.callers.Add(1)
+	select {
+	case <-s.release:
+	case <-ctx.Done():
+	}
+	return nil, fault.New(fault.StorageUnavailable, "the storage does not answer")
+}
+
+func TestFlush_BesideASilentStorage(t *testing.T) {
+	t.Parallel()
+	silent := &silentStorages{release: make(chan struct{})}
+	b := open(t, t.TempDir(), engine.Options{Shards: 2, Jobs: job.Options{Attempts: 1},
+		WrapStorages: func(s cold.Storages) cold.Storages {
+			silent.Storages = s
+			return silent
+		}})
+	b.Chat()
+	b.Run(root, "CREATE STORAGE silent TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
+	b.Run(root, "CREATE TABLE chat.a (id INT PRIMARY KEY) WITH (STORAGE = 'silent'); CREATE TABLE chat.b LIKE chat.a")
+	b.Run(root, "CREATE TABLE chat.own (id INT PRIMARY KEY) WITH (USE_USER_STORAGE = TRUE)")
+	for i := range 60 {
+		user := alice
+		user.Caller = ident.UserID(fmt.Sprint("user", i))
+		b.Run(root, fmt.Sprintf("CREATE USER '%s'%s", user.Caller, strings.Repeat(" STORAGE 'silent'", i/50)))
+		b.Run(user, "INSERT INTO chat.a VALUES (1); INSERT INTO chat.b VALUES (1); INSERT INTO chat.own VALUES (1)")
+	}
+	b.Run(root, "FLUSH TABLE chat.a; FLUSH TABLE chat.b")
+	testkit.Eventually(t, "16 owners at once", func() bool { return silent.callers.Load() == 16 })
+	b.Fill(alice, 0, 5)
+	b.RunJob("FLUSH TABLE chat.messages", "completed")
+
+	close(silent.release)
+	b.RunJob("FLUSH TABLE chat.own", "failed")
+	b.Want(root, "50", "SELECT SUM(live_rows) FROM system.manifest WHERE table_name = 'own'")
+}

@@ -1,0 +1,46 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
+)
+
+// newestRows reports the tables whose newest rows are flushed to a remote storage. A policy with
+// keep:0 is deliberate.
+func newestRows(ctx context.Context, s *Server) (found []Finding, err error) {
+	setting, err := s.Query(ctx, "SELECT value FROM system.settings WHERE name = 'flush.keep_rows'")
+	if err != nil {
+		return nil, err
+	}
+	if len(setting) == 0 { // a server before release 0.5
+		return nil, errNotApplicable
+	}
+	tables, err := s.Query(ctx, "SELECT namespace, name, flush_policy, use_user_storage "+
+		"FROM system.tables WHERE storage <> 'local' OR use_user_storage ORDER BY namespace, name")
+	var bySetting, byPolicy []string
+	for _, t := range tables {
+		name, policy := t[0]+"."+t[1], t[2]
+		switch {
+		case policy == "none" || strings.Contains(policy, "keep:"):
+		case policy != "default" || isTrue(t[3]):
+			byPolicy = append(byPolicy, name)
+		case setting[0][0] == "0":
+			bySetting = append(bySetting, name)
+		}
+	}
+	suggest := func(names []string, advice string) {
+		if len(names) == 0 {
+			return
+		}
+		found = append(found, Finding{Urgency: Hint,
+			What: "After a flush, even the newest rows need the storage in " +
+				units.Count(len(names), "table") + ", such as " + names[0] + ".",
+			Do: "Unless a program expects all rows in the files, " + advice +
+				". See docs/operate/storage.md#flushes."})
+	}
+	suggest(bySetting, "set flush.keep_rows to 200")
+	suggest(byPolicy, "add keep:200 to the FLUSH_POLICY")
+	return found, err
+}
