@@ -38,7 +38,7 @@ func newestRows(ctx context.Context, s *Server) (found []Finding, err error) {
 			What: "After a flush, even the newest rows need the storage in " +
 				units.Count(len(names), "table") + ", such as " + names[0] + ".",
 			Do: "Unless a program expects all rows in the files, " + advice +
-				". See docs/operate/storage.md#flushes."})
+				". See docs/operate/storage.md#newest-rows."})
 	}
 	suggest(bySetting, "set flush.keep_rows to 200")
 	suggest(byPolicy, "add keep:200 to the FLUSH_POLICY")
