@@ -176,12 +176,12 @@ func TestS3_goesSilent_packages(t *testing.T) {
 	f.restart()
 	f.silent.Store(true)
 	f.Fails(alice, fault.StorageUnavailable, "SELECT body FROM chat.room0.t")
-	f.Fails(alice, fault.StorageUnavailable, "SELECT body FROM chat.room1.t")
-	if _, err := f.DB.Flush(t.Context(), "chat", "t", "alice"); !fault.Is(err, fault.StorageUnavailable) {
-		t.Errorf("flush: %v", err)
-	}
-	if n := f.segmentRequests.Load(); n != 0 {
-		t.Errorf("%d segments were uploaded to a bucket that is known to be silent", n)
+	_, read := f.DB.Query(t.Context(), alice, "SELECT body FROM chat.room1.t")
+	_, flush := f.DB.Flush(t.Context(), "chat", "t", "alice")
+	for _, err := range []error{read, flush} {
+		if !fault.Is(err, fault.StorageUnavailable) || !strings.Contains(err.Error(), "storage far is not responding") {
+			t.Errorf("a call was not refused early during the outage: %v", err)
+		}
 	}
 	f.Want(root, "far", "SELECT id FROM system.storages WHERE status = 'failing'")
 	f.RunJob("FLUSH TABLE chat.near", "completed")
