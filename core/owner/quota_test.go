@@ -379,3 +379,13 @@ func TestQuota_adminsFreeTheExportsOfAGroup(t *testing.T) {
 	b.must(o.DeleteExport(ctx, alice, ofAlice))
 	b.must(b.tryPut(alice, "all", noise(1, 100_000)))
 }
+
+func TestQuota_groupsOfAFormerService(t *testing.T) {
+	t.Parallel()
+	b, _ := withQuotas(t, limit.Limits{Groups: 1, ChargeGroups: true}, 0)
+	b.Run(root, "CREATE USER 'alice' WITH PASSWORD 'long enough' ROLE service")
+	b.Run(engine.Identity{Caller: alice.Caller, Role: ident.RoleService}, "CREATE GROUP")
+	b.Run(bob, "CREATE GROUP") // builds the index of creators, without the service's group
+	b.Run(root, "ALTER USER 'alice' SET ROLE user")
+	b.refused("limits.user.groups", b.Fails(alice, fault.QuotaExceeded, "CREATE GROUP"))
+}
