@@ -113,13 +113,14 @@ type upload struct {
 	at     string // its address
 	offset int64  // bytes that have come
 	size   int64  // of the whole content, as the server knows it
+	most   int    // bytes in one request
 }
 
 // upload sends a first piece and those behind it.
 func (f *Files) upload(ctx context.Context, path string, in *bufio.Reader, piece []byte, last bool,
 	o PutOptions,
 ) error {
-	u := &upload{f: f, at: o.Upload, size: unknown}
+	u := &upload{f: f, at: o.Upload, size: unknown, most: mostPiece}
 	var err error
 	if u.at != "" {
 		err = u.look(ctx)
@@ -216,8 +217,8 @@ func (u *upload) send(ctx context.Context, piece []byte, from, end int64) error 
 			return fault.New(fault.Corruption,
 				"the server lost part of the upload; upload the file again")
 		}
-		before := u.offset
-		err := u.patch(ctx, piece[u.offset-from:], end)
+		before, rest := u.offset, piece[u.offset-from:]
+		err := u.patch(ctx, rest[:min(len(rest), u.most)], end)
 		if err == nil {
 			continue
 		}
@@ -229,6 +230,9 @@ func (u *upload) send(ctx context.Context, piece []byte, from, end int64) error 
 		}
 		if failures++; u.offset > before {
 			failures = 0
+		} else if sent := min(len(rest), u.most); sent > leastPiece {
+			// A proxy may discard an interrupted request, so only a shorter one can get through.
+			failures, u.most = 0, max(sent/2, leastPiece)
 		} else if failures >= attempts {
 			return err
 		}
@@ -239,7 +243,7 @@ func (u *upload) send(ctx context.Context, piece []byte, from, end int64) error 
 	return nil
 }
 
-// patch sends more bytes, behind which the content ends unless end is unknown.
+// patch sends more bytes, and the size of the whole content unless end is unknown.
 func (u *upload) patch(ctx context.Context, more []byte, end int64) error {
 	h := u.header()
 	h.Set("Content-Type", "application/offset+octet-stream")
