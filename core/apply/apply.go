@@ -168,6 +168,8 @@ func (m *Machine) change(
 		return m.keepJournal(b, s, c), nil
 	case c.Place != nil:
 		return s.place(b, v, c)
+	case len(c.Packs) > 0:
+		return s.pack(b, v, c)
 	case c.Forget != nil:
 		return s.forget(b, v, c)
 	case c.Gap:

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -191,6 +192,10 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 			remove = append(carried[i].had, remove...)
 		}
 		for _, e := range remove {
+			if textblock.IsRecent(e.Index) { // a segment may have the row
+				s.tables[w.Table].putEntry(b, w, row.Entry{Index: e.Index, Columns: []byte(textblock.Deleted)})
+				continue
+			}
 			if err := s.tables[w.Table].table.RemoveEntry(v, b, w.User, w.PK, e); err != nil {
 				return err
 			}
@@ -204,7 +209,7 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 		}
 		for j, e := range w.Add {
 			if e.Unique || len(w.Add) < manyEntries || len(writes) == 1 {
-				s.tables[w.Table].table.PutEntry(b, w.User, w.PK, e)
+				s.tables[w.Table].putEntry(b, w, e)
 				continue
 			}
 			var start [8]byte
@@ -221,7 +226,7 @@ func (s *shard) moveEntries(b *store.Batch, v *store.View, writes []command.Writ
 	})
 	for _, p := range postings {
 		w := &writes[p.write]
-		s.tables[w.Table].table.PutEntry(b, w.User, w.PK, w.Add[p.entry])
+		s.tables[w.Table].putEntry(b, w, w.Add[p.entry])
 	}
 	return nil
 }

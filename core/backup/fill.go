@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cold"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -138,8 +139,8 @@ func (f *filling) wanted(b *backup) (list []int) {
 	}
 	for id, t := range f.tables {
 		spans := []span{prefixed(row.UserPrefix(f.owner, 0)), prefixed(row.SegmentPrefix(f.owner))}
-		for i := range t.was.Indexes {
-			spans = append(spans, prefixed(row.IndexPrefix(f.owner, t.was.Indexes[i].ID, 0)))
+		for _, index := range fulltext.Spaces(t.was.Indexes...) {
+			spans = append(spans, prefixed(row.IndexPrefix(f.owner, index, 0)))
 		}
 		for _, s := range spans {
 			list = append(list, b.among(id, s.lo, s.hi)...)

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/tabledef"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -59,7 +60,8 @@ func (f *filling) postponeIndexes() error {
 // keepsEntry reports whether the key of an owner's index entry in the full backup is restored.
 func (f *filling) keepsEntry(t *target, u ident.UserID, key []byte) bool {
 	for id := range f.backedUp[t] {
-		if bytes.HasPrefix(key, row.IndexPrefix(u, id, 0)) {
+		if bytes.HasPrefix(key, row.IndexPrefix(u, id, 0)) ||
+			bytes.HasPrefix(key, row.IndexPrefix(u, textblock.RecentIndex(id), 0)) {
 			return true
 		}
 	}
@@ -99,7 +101,7 @@ func (f *filling) buildShardIndexes(t *target, in filledShard) error {
 			}
 			pk := bytes.Clone(rows.PK())
 			for _, e := range entries {
-				if !f.backedUp[t][e.Index] {
+				if !f.backedUp[t][textblock.MainIndex(e.Index)] {
 					b.put(command.Pair{Key: e.Key(u, pk), Value: e.Value(pk)})
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -259,6 +260,10 @@ func (r *revision) removeEntries(b *batch, u ident.UserID, pk []byte) error {
 		return err
 	}
 	for _, e := range entries {
+		if textblock.IsRecent(e.Index) { // a segment may have the row
+			b.put(command.Pair{Key: e.Key(u, pk), Value: e.Value(pk)})
+			continue
+		}
 		if e.Unique {
 			holder, found, err := r.from.Owner(r.view, new(store.Batch), u, e)
 			if err != nil {

@@ -164,6 +164,11 @@ func (d *tableDiff) nextLive(ctx context.Context, rows *table.Rows) (_ *rowImage
 		image := &rowImage{pk: bytes.Clone(rows.PK()), seq: rec.Seq}
 		if rec.Cold && d.damaged[rec.Place().Segment] {
 			image.lost, image.entries = true, d.liveEntries[string(image.pk)]
+			for _, x := range d.live.Indexes {
+				if x.Packed {
+					image.entries = append(image.entries, fulltext.PackedRemoval(&x))
+				}
+			}
 			return image, nil
 		}
 		if rec.Cold {
@@ -259,6 +264,9 @@ func (d *tableDiff) findDamage(ctx context.Context) error {
 	// The index entries of a lost row can't be computed from its values.
 	d.liveEntries = make(map[string][]row.Entry)
 	for _, x := range d.live.Indexes {
+		if x.Packed {
+			continue
+		}
 		it := d.rows.ScanIndex(d.view, d.Owner, x.ID, table.Span{})
 		for it.Next() {
 			d.liveEntries[string(it.PK())] = append(d.liveEntries[string(it.PK())], row.Entry{

@@ -32,11 +32,12 @@ const (
 	frameMost  = 1 << 30   // what a reader takes
 )
 
-// The versions that are written have the same layout. Packs of rows have the higher one, because
-// release 0.3 would restore them incorrectly.
+// The versions that are written have the same layout. Packs of rows have a higher one, because
+// release 0.3 would restore them incorrectly, and so would 0.4 after CLUSTER UPGRADE.
 const (
 	packVersion   = 2
 	packVersion04 = 3
+	packVersion05 = 4
 )
 
 // frameKind is what a frame holds.

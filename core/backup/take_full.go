@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -95,13 +96,13 @@ func prefixed(prefix []byte) span { return span{prefix, row.PrefixEnd(prefix)} }
 
 // spans returns where the scope has keys in the partition of a table.
 func (t *taking) spans(def *ddl.Table, indexes []ddl.Index) (list []span) {
-	for i := range indexes {
-		switch x := &indexes[i]; {
-		case x.Building:
+	for _, id := range fulltext.Spaces(indexes...) {
+		switch {
+		case def.IndexByID(id).Building:
 		case t.Owner != "":
-			list = append(list, prefixed(row.IndexPrefix(t.Owner, x.ID, 0)))
+			list = append(list, prefixed(row.IndexPrefix(t.Owner, id, 0)))
 		default:
-			lo, hi := row.IndexSpace(x.ID)
+			lo, hi := row.IndexSpace(id)
 			list = append(list, span{lo, hi})
 		}
 	}

@@ -166,6 +166,9 @@ func (c *shard) index(ctx context.Context, x *ddl.Index, f *Finding) (err error)
 		f.Message = "the index is being built"
 		return nil
 	}
+	if x.Packed {
+		return c.packedIndex(ctx, x, f)
+	}
 	if x.Kind == ddl.FullTextIndex {
 		return c.fullTextIndex(ctx, x, f)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/testhook/failpoint"
@@ -235,11 +236,8 @@ func (e *eraser) table(ctx context.Context, t *ddl.Table) (found bool, err error
 	}
 	what.Entries = true // which ends the erasure, also for tables of the system, without indexes
 	if ok {
-		for i := range now.Indexes {
-			what.Indexes = append(what.Indexes, now.Indexes[i].ID)
-		}
+		what.Indexes = fulltext.Spaces(now.Indexes...)
 	}
-	slices.Sort(what.Indexes)
 	return true, e.pieces(ctx, t, what)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/serde"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -52,6 +53,8 @@ type Command struct {
 	Place   *Place
 	Forget  *Forget
 	Split   *Split
+	// Packs are independent of each other, and at most one for each owner of an index.
+	Packs []textblock.Edit
 	// Gap records that the seqs between the shard's last one and this command's may have been
 	// assigned by replicas that are lost.
 	Gap bool
@@ -214,6 +217,9 @@ func (c *Command) Size() int {
 		for _, m := range c.Swaps[i].Rows {
 			n += 48 + len(c.Swaps[i].User) + len(m.PK)
 		}
+	}
+	for i := range c.Packs {
+		n += c.Packs[i].Size()
 	}
 	if c.Request != nil {
 		n += len(c.Request.ID) + len(c.Request.Result)

@@ -78,6 +78,7 @@ const (
 	stepForget  // since format 9
 	stepGap     // since format 11
 	stepSplit   // since format 11
+	stepPacks   // since format 12
 )
 
 func (c *Command) appendCluster(dst []byte) []byte {
@@ -106,6 +107,8 @@ func (c *Command) appendCluster(dst []byte) []byte {
 		dst = c.Forget.append(append(dst, stepForget))
 	case c.Split != nil:
 		dst = c.Split.append(append(dst, stepSplit))
+	case len(c.Packs) > 0:
+		dst = appendPacks(append(dst, stepPacks), c.Packs)
 	case c.Gap:
 		dst = append(dst, stepGap)
 	default:
@@ -157,6 +160,8 @@ func (r *reader) cluster(c *Command) {
 		c.Gap = true
 	case step == stepSplit && r.format > Release03:
 		c.Split = r.split()
+	case step == stepPacks && r.format > Release04:
+		c.Packs = r.packs()
 	default:
 		r.fail()
 	}

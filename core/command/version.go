@@ -58,6 +58,9 @@ func MaxVersion() Version { return release05 }
 
 // Version returns the oldest format that can hold c.
 func (c *Command) Version() Version {
+	if len(c.Packs) > 0 {
+		return release05
+	}
 	if c.FirstUnchanged() < len(c.Writes) || c.hasReadMarks() || c.hasDigestEntries() || c.Gap ||
 		c.Split != nil || c.hasOrigins() {
 		return Release04

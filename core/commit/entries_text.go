@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -54,11 +55,11 @@ func (w *Writer) indexWithText(v *store.View, one *writeset.Write, c *command.Wr
 
 // entriesIn returns the entries of one index, which are adjacent.
 func entriesIn(x *ddl.Index, all []row.Entry) []row.Entry {
-	for len(all) > 0 && all[0].Index != x.ID {
+	for len(all) > 0 && textblock.MainIndex(all[0].Index) != x.ID {
 		all = all[1:]
 	}
 	n := 0
-	for n < len(all) && all[n].Index == x.ID {
+	for n < len(all) && textblock.MainIndex(all[n].Index) == x.ID {
 		n++
 	}
 	return all[:n:n]

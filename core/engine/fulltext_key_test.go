@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -27,13 +26,8 @@ const (
 	countNotes       = "SELECT COUNT(*) FROM chat.notes WHERE MATCH (body) AGAINST (?)"
 )
 
-func openNotesWithTextKey(t *testing.T, o engine.Options) *searchBench {
-	t.Helper()
-	now, move := enginetest.Clock(time.Now())
-	o.Now = now
-	b := &searchBench{open(t, t.TempDir(), o), move}
-	b.Run(root, notesWithTextKey)
-	return b
+func openLooseNotes(t *testing.T, o engine.Options) *searchBench {
+	return openSearch(t, notesWithTextKey, o, loose)
 }
 
 // distinctWords returns a text of the numbers below n.
@@ -59,7 +53,9 @@ func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 	t.Parallel()
 	var o engine.Options
 	o.MemoryLimits.User = 32 << 20
-	b := &searchBench{bench: &bench{enginetest.New(t, t.TempDir(), o)}}
+	dir := t.TempDir()
+	b := &searchBench{bench: &bench{enginetest.New(t, dir, o)}}
+	b.beforeUpgrade(dir)
 	b.Run(root, notesWithTextKey)
 	const drop, create = "DROP INDEX words ON chat.notes", "CREATE FULLTEXT INDEX words ON chat.notes (body)"
 	longest := strings.Repeat("k", 1024)
@@ -97,21 +93,23 @@ func TestFullText_indexThatRepeatsLongKeys_system(t *testing.T) {
 
 // Scores don't depend on which rows are indexed, so a transaction that has written all rows, and
 // therefore analyzes them, must find the same as the index.
-func TestFullText_longKeys(t *testing.T) { testFullTextLongKeys(t, true) }
+func TestFullText_longKeys(t *testing.T) {
+	inEachFormat(t, func(t *testing.T, format string) { testFullTextLongKeys(t, true, format) })
+}
 
 func TestFullText_longKeys_system(t *testing.T) {
 	testkit.SkipIfShort(t)
-	testFullTextLongKeys(t, false)
+	inEachFormat(t, func(t *testing.T, format string) { testFullTextLongKeys(t, false, format) })
 }
 
-func testFullTextLongKeys(t *testing.T, small bool) {
+func testFullTextLongKeys(t *testing.T, small bool, format string) {
 	t.Parallel()
 	// Under the race detector, Pebble checks every lookup of a digest, and one search can take minutes.
 	count := 4000
 	if small {
 		count = 500
 	}
-	b := openNotesWithTextKey(t, engine.Options{})
+	b := openSearch(t, notesWithTextKey, engine.Options{}, format)
 	r := &searchRun{rand: rand.New(rand.NewPCG(3, 1)), skewed: true}
 	var rows []string
 	for i := range count { // the keys are on both sides of the length from which digests are used
@@ -119,6 +117,7 @@ func testFullTextLongKeys(t *testing.T, small bool) {
 	}
 	b.Run(alice, "INSERT INTO chat.notes VALUES "+strings.Join(rows, ", "))
 	b.Run(bob, "INSERT INTO chat.notes VALUES "+strings.Join(rows[:50], ", "))
+	b.pack()
 	check := func(table string) {
 		t.Helper()
 		c := b.Client(alice)
@@ -159,12 +158,13 @@ func testFullTextLongKeys(t *testing.T, small bool) {
 	b.Complete("ERASE USER 'alice'")
 	b.wantEntries("alice", "", 0)
 	b.Run(bob, "DELETE FROM chat.notes")
+	b.pack()
 	b.wantEntries("bob", "", 0)
 }
 
 func TestFullText_newPrimaryKeyGetsDigests(t *testing.T) {
 	t.Parallel()
-	b := openNotes(t)
+	b := openSearch(t, notesWithTitle, engine.Options{}, loose)
 	b.Run(alice, "INSERT INTO chat.notes (id, title, body) VALUES (1, REPEAT('k', 100), 'cat')")
 	b.Run(root, "ALTER TABLE chat.notes DROP PRIMARY KEY, ADD PRIMARY KEY (title)")
 	b.wantEntries("alice", row.DigestPrefix, 1)
@@ -179,7 +179,7 @@ func TestFullText_appendedTextWaitsForItsOwnersLimits(t *testing.T) {
 		"quota":  {UserLimits: limit.Limits{Bytes: 400_000, ChargeIndexes: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := openNotesWithTextKey(t, o)
+			b := openLooseNotes(t, o)
 			b.Run(alice, "INSERT INTO chat.notes VALUES ('large', 'cat'), ('small', 'cat')")
 			b.Run(alice, appendToNote, distinctWords(30_000), "large")
 			b.Run(alice, appendToNote, " dog", "small")
@@ -196,7 +196,7 @@ func TestFullText_appendedTextWaitsForItsOwnersLimits(t *testing.T) {
 
 func TestFullText_chargesTheWordsThatAreRemoved_system(t *testing.T) {
 	t.Parallel()
-	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	b := openLooseNotes(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
 	const rows = 20
 	words := distinctWords(4000)
 	for i := range rows {
@@ -224,7 +224,7 @@ func TestFullText_chargesTheWordsThatAreRemoved_system(t *testing.T) {
 
 func TestFullText_indexingLeavesMemoryForTheOwnersRequests(t *testing.T) {
 	t.Parallel()
-	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	b := openLooseNotes(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
 	b.Run(alice, "INSERT INTO chat.notes VALUES ('large', 'cat')")
 	b.Run(alice, appendToNote, distinctWords(15_000), "large") // its entries need 3 MB
 	b.settle()
@@ -234,7 +234,7 @@ func TestFullText_indexingLeavesMemoryForTheOwnersRequests(t *testing.T) {
 
 func TestFullText_deleteFitsBesideIndexing(t *testing.T) {
 	t.Parallel()
-	b := openNotesWithTextKey(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
+	b := openLooseNotes(t, engine.Options{MemoryLimits: engine.MemoryLimits{User: 4 << 20}})
 	b.Run(alice, "INSERT INTO chat.notes VALUES ('large', 'cat'), ('small', 'cat')")
 	b.Run(alice, appendToNote, distinctWords(30_000), "large")
 	var indexing memory.Account // the most that the settler holds before it gives up on a row

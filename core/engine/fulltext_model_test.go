@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 )
 
@@ -29,7 +30,7 @@ const sampleRows = 1024
 func statistics(q *textsearch.Query, docs map[int]*textsearch.Document, limit int) textsearch.Stats {
 	hashes := map[int]uint64{}
 	for id := range docs {
-		hashes[id] = textindex.Hash(value.AppendKey(nil, value.NewInt(value.Int32, int64(id))))
+		hashes[id] = textblock.Hash(value.AppendKey(nil, value.NewInt(value.Int32, int64(id))))
 	}
 	ids := slices.SortedFunc(maps.Keys(docs), func(a, b int) int { return cmp.Compare(hashes[a], hashes[b]) })
 	stats := textsearch.Stats{Docs: int64(len(ids))}
@@ -204,6 +205,8 @@ func (r *searchRun) maintain() {
 	switch r.rand.IntN(10) {
 	case 0, 1, 2:
 		r.settle()
+	case 8, 9:
+		r.pack()
 	case 3, 4:
 		r.MoveRows("notes", "alice", false)
 	case 5:
@@ -225,13 +228,16 @@ func (r *searchRun) maintain() {
 
 func TestFullText_agreesWithModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(3) {
+	for seed := range uint64(6) { // two each with a loose, a packed and a converted index
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(seed, 1)), models: [2]notesModel{{}, {}}}
+			b := openSearch(t, notesWithTitle, engine.Options{}, []string{loose, packed, loose}[seed%3])
+			r := &searchRun{searchBench: b, rand: rand.New(rand.NewPCG(seed, 1)), models: [2]notesModel{{}, {}}}
 			r.connect()
 			for step := 0; step < 400 && !t.Failed(); step++ {
 				switch user, op := r.rand.IntN(4)/3, r.rand.IntN(20); {
+				case step == 200 && seed%3 == 2:
+					r.upgrade()
 				case op < 11:
 					r.write(user)
 				case op < 13:
@@ -253,17 +259,18 @@ func TestFullText_agreesWithModel(t *testing.T) {
 
 // A large owner has words whose postings a search for the best rows does not read.
 func TestFullText_agreesWithModelForCommonWords(t *testing.T) {
-	testFullTextAgreesWithModelForCommonWords(t, true)
+	inEachFormat(t, func(t *testing.T, format string) { testFullTextAgreesWithModelForCommonWords(t, true, format) })
 }
 
 func TestFullText_agreesWithModelForCommonWords_system(t *testing.T) {
 	testkit.SkipIfShort(t)
-	testFullTextAgreesWithModelForCommonWords(t, false)
+	inEachFormat(t, func(t *testing.T, format string) { testFullTextAgreesWithModelForCommonWords(t, false, format) })
 }
 
-func testFullTextAgreesWithModelForCommonWords(t *testing.T, small bool) {
+func testFullTextAgreesWithModelForCommonWords(t *testing.T, small bool, format string) {
 	t.Parallel()
-	r := &searchRun{searchBench: openNotes(t), rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}, skewed: true}
+	b := openSearch(t, notesWithTitle, engine.Options{}, format)
+	r := &searchRun{searchBench: b, rand: rand.New(rand.NewPCG(2, 1)), models: [2]notesModel{{}, {}}, skewed: true}
 	r.connect()
 	var rows []string
 	count, steps := 5000, 40
@@ -274,8 +281,23 @@ func testFullTextAgreesWithModelForCommonWords(t *testing.T, small bool) {
 		r.models[0][id] = [2]string{"", r.text()}
 		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, r.models[0][id][1]))
 	}
-	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
+	for ; len(rows) > 0; rows = rows[(len(rows)*2+2)/3:] { // makes segments of several sizes
+		r.pack()
+		r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows[:(len(rows)*2+2)/3], ", "))
+	}
 	for step := range steps {
+		if step == steps/4 { // gives most rows recent entries
+			r.Run(alice, "UPDATE chat.notes SET title = 'w1' WHERE id % 3 > 0")
+			for id, texts := range r.models[0] {
+				if id%3 > 0 {
+					r.models[0][id] = [2]string{"w1", texts[1]}
+				}
+			}
+		} else if step == steps/2 {
+			r.pack()
+		} else if step == steps*4/5 && format == loose {
+			r.upgrade()
+		}
 		switch r.write(0); {
 		case step == steps*3/4:
 			r.MoveRows("notes", "alice", false)
@@ -298,6 +320,7 @@ func TestFullText_estimatesStatistics(t *testing.T) {
 		rows = append(rows, fmt.Sprintf("(%d, '%s')", id, m[id][1]))
 	}
 	r.Run(alice, "INSERT INTO chat.notes (id, body) VALUES "+strings.Join(rows, ", "))
+	r.pack()
 	const (
 		extend = "UPDATE chat.notes SET body = CONCAT(body, ' zebra dog') WHERE id < 300"
 		search = "SELECT id, MATCH (title, body) AGAINST ('zebra dog x') s FROM chat.notes ORDER BY s DESC LIMIT 20"

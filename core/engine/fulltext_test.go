@@ -10,6 +10,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -21,15 +23,31 @@ type searchBench struct {
 	move func(time.Duration)
 }
 
-func openNotes(t *testing.T) *searchBench {
+const notesWithTitle = "CREATE NAMESPACE chat; CREATE TABLE chat.notes (id INT PRIMARY KEY, title TEXT, body TEXT, n INT DEFAULT 0, " +
+	"FULLTEXT KEY words (title, body), INDEX (n))"
+
+// The formats of an index. It has loose entries until CLUSTER UPGRADE.
+const loose, packed = "loose", "packed"
+
+func inEachFormat(t *testing.T, test func(t *testing.T, format string)) {
+	t.Parallel()
+	for _, format := range []string{loose, packed} {
+		t.Run(format, func(t *testing.T) { test(t, format) })
+	}
+}
+
+func openSearch(t *testing.T, schema string, o engine.Options, format string) *searchBench {
 	t.Helper()
-	now, move := enginetest.Clock(time.Now())
-	b := &searchBench{open(t, t.TempDir(), engine.Options{Now: now}), move}
-	b.Run(root, "CREATE NAMESPACE chat")
-	b.Run(root, "CREATE TABLE chat.notes (id INT PRIMARY KEY, title TEXT, body TEXT, n INT DEFAULT 0, "+
-		"FULLTEXT KEY words (title, body), INDEX (n))")
+	dir, b := t.TempDir(), new(searchBench)
+	o.Now, b.move = enginetest.Clock(time.Now())
+	if b.bench = open(t, dir, o); format == loose {
+		b.beforeUpgrade(dir)
+	}
+	b.Run(root, schema)
 	return b
 }
+
+func openNotes(t *testing.T) *searchBench { return openSearch(t, notesWithTitle, engine.Options{}, packed) }
 
 // settle indexes all appended text.
 func (b *searchBench) settle() {
@@ -91,7 +109,7 @@ const findNotes = "SELECT id FROM chat.notes WHERE MATCH (title, body) AGAINST (
 
 func TestFullText_indexesStreamedTextOnce(t *testing.T) {
 	t.Parallel()
-	b := openNotes(t)
+	b := openSearch(t, notesWithTitle, engine.Options{}, loose)
 	run := func() {
 		t.Helper()
 		if err := b.DB.Settler().Run(t.Context()); err != nil {
@@ -119,10 +137,12 @@ func TestFullText_indexesStreamedTextOnce(t *testing.T) {
 
 func TestFullText_checkTableFindsDamage(t *testing.T) {
 	t.Parallel()
-	for _, prefix := range []string{"cat", textindex.Documents} {
-		b := openNotes(t)
+	for prefix, format := range map[string]string{"cat": loose, textindex.Documents: loose,
+		textblock.DirectoryKey: packed, "\x00b\x00\x00\x00\x00r": packed, "\x00b\x00\x00\x00\x00w": packed} {
+		b := openSearch(t, notesWithTitle, engine.Options{}, format)
 		b.Run(alice, "INSERT INTO chat.notes (id, body) VALUES (1, 'cat dog')")
 		b.MoveRows("notes", "alice", false)
+		b.pack()
 		part, keys := b.entries("alice", prefix)
 		var batch store.Batch
 		batch.Delete(part, keys[0])
@@ -135,9 +155,10 @@ func TestFullText_checkTableFindsDamage(t *testing.T) {
 	}
 }
 
-func TestFullText_restoreCopyAndErase(t *testing.T) {
-	t.Parallel()
-	b := openNotes(t)
+func TestFullText_restoreCopyAndErase(t *testing.T) { inEachFormat(t, testFullTextRestoreCopyAndErase) }
+
+func testFullTextRestoreCopyAndErase(t *testing.T, format string) {
+	b := openSearch(t, notesWithTitle, engine.Options{}, format)
 	job := func(sql string) {
 		t.Helper()
 		b.move(time.Second)
@@ -158,6 +179,7 @@ func TestFullText_restoreCopyAndErase(t *testing.T) {
 	b.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")
 	b.Run(bob, "INSERT INTO chat.notes (id, body) VALUES (1, 'cat')")
 	b.Run(alice, "INSERT INTO chat.notes (id, body) VALUES (1, 'cat'), (2, 'cat'), (3, 'cat'), (4, 'dog'), (5, 'dog')")
+	b.pack()
 	b.Run(alice, "UPDATE chat.notes SET body = CONCAT(body, 'fish') WHERE id <= 3")
 	b.MoveRows("notes", "alice", false)
 	job("BACKUP DATABASE TO STORAGE safe") // with three pending rows
@@ -188,6 +210,7 @@ func TestFullText_restoreCopyAndErase(t *testing.T) {
 	same(engine.Identity{Caller: "carol", Role: ident.RoleUser}, "chat")
 
 	job("ERASE USER 'alice'")
+	b.wantRecent("alice", 0, 0)
 	b.wantEntries("alice", "", 0)
 	b.Want(bob, "1", findNotes, "cat")
 	b.wantSound("chat.notes")
@@ -272,6 +295,11 @@ func testClusterFullText(t *testing.T, ns *nodes) {
 		ns.must(1, person(i), insert)
 	}
 	ns.must(2, root, "CREATE FULLTEXT INDEX words ON app.notes (body)")
+	for _, e := range ns.open {
+		if err := e.Settler().Pack(t.Context(), fulltext.PackAll); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for i := range people {
 		const extend = "UPDATE app.notes SET body = CONCAT(body, 'fish') WHERE id = 4"
 		ns.must(1, root, fmt.Sprintf("EXECUTE IN GROUP 'g%d' (%s)", i, extend))

@@ -10,13 +10,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/limit"
 )
 
-func TestQuota_chargeIndexes(t *testing.T) {
-	t.Parallel()
+func TestQuota_chargeIndexes(t *testing.T) { inEachFormat(t, testQuotaChargeIndexes) }
+
+func testQuotaChargeIndexes(t *testing.T, format string) {
 	const most = 50_000
-	free := openNotesWithTextKey(t, engine.Options{UserLimits: limit.Limits{Bytes: most}})
+	free := openSearch(t, notesWithTextKey, engine.Options{UserLimits: limit.Limits{Bytes: most}}, format)
 	free.Run(alice, insertNote, "a", distinctWords(5000))
 
-	b := openNotesWithTextKey(t, engine.Options{UserLimits: limit.Limits{Bytes: most, ChargeIndexes: true}})
+	b := openSearch(t, notesWithTextKey, engine.Options{UserLimits: limit.Limits{Bytes: most, ChargeIndexes: true}}, format)
 	b.Run(root, "ALTER TABLE chat.notes ADD n INT; CREATE UNIQUE INDEX by_n ON chat.notes (n)")
 	const insert = "INSERT INTO chat.notes VALUES (?, ?, ?)"
 	b.Fails(alice, fault.QuotaExceeded, insert, "a", distinctWords(5000), 1)

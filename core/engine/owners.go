@@ -61,6 +61,7 @@ func (e *Engine) openOwners(context.Context) error {
 		Quotas: *e.quotas.ledgers.Load(), Board: e.exec.Board, Sessions: e.sessions,
 		Logger: e.opts.Logger, Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
 		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictExpired,
+		PurgeWords: e.settler.PurgeOwner,
 	}
 	if e.InCluster() {
 		owners.Renew = e.self.Log

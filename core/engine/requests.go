@@ -167,7 +167,6 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.settler = &fulltext.Settler{Tables: e.tables, Catalog: e.catalog, Cold: e.cold,
 		Memory: e.memory, Quotas: quotas}
 	e.settler.UseNodes(e.nodes)
-	e.addTasks(e.settler.Schedule()...)
 	parts := all.Parts{
 		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, SQL: e.sql, Gen: e.gen, Hub: e.hub,
 		Settler: e.settler, Memory: e.memory, Quotas: quotas, Wiring: e.wiring, Now: e.opts.Now,
@@ -198,6 +197,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 	e.self.Drain = e.replicaDrain()
 	e.serveOwners()
 	e.openRoute()
+	e.addTasks(e.settler.Schedule(e.exec.PackTextIndexes)...)
 	e.addTasks(e.newFiller().Entry())
 	e.addTasks(e.abandonedRowsEntries()...)
 	return nil

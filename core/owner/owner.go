@@ -66,6 +66,8 @@ type Parts struct {
 	ForgetCached func([]ident.UserID)
 	// EvictExpired, if set, removes the expired rows of streams from the shards that this node leads.
 	EvictExpired func(context.Context) error
+	// PurgeWords, if set, removes what full-text indexes still have of an owner's earlier rows.
+	PurgeWords func(context.Context, ident.UserID) error
 	// Tell has all backups know who was erased, as a restore elsewhere asks them.
 	Tell func(context.Context) error
 

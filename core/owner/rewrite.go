@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/commons/receipt"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -44,6 +45,11 @@ type rewritten struct {
 func (o *Owners) rewrite(ctx context.Context, w *job.Work, owners ...ident.UserID) (
 	places []receipt.Place, err error,
 ) {
+	for i := 0; o.PurgeWords != nil && i < len(owners); i++ {
+		if err := o.PurgeWords(ctx, owners[i]); err != nil {
+			return nil, err
+		}
+	}
 	reached, err := o.catchUp(ctx, w)
 	if err != nil {
 		return nil, err
@@ -213,8 +219,8 @@ func (o *Owners) stretchesOf(owner ident.UserID, s ident.ShardID) (list []store.
 		prefixes := [][]byte{row.ChangeKey(owner, 0)[:len(row.ChangeKey(owner, 0))-8],
 			row.UserPrefix(owner, 0), row.VersionPrefix(owner), row.SegmentPrefix(owner),
 			table.ErasedKey(owner)}
-		for i := range t.Indexes {
-			prefixes = append(prefixes, row.IndexPrefix(owner, t.Indexes[i].ID, 0))
+		for _, index := range fulltext.Spaces(t.Indexes...) {
+			prefixes = append(prefixes, row.IndexPrefix(owner, index, 0))
 		}
 		for _, p := range prefixes {
 			list = append(list, store.Stretch{Partition: part,

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -182,13 +183,17 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 	it := v.Scan(part, rowsOf(owner)) // includes deleted rows for as long as they have versions
 	defer func() { err = errors.Join(err, it.Close()) }()
 	u := Usage{Namespace: t.Namespace, Table: t.Name}
+	var charged []ident.IndexID
+	if o.Quotas.Indexes {
+		charged = fulltext.Spaces(t.Indexes...)
+	}
 	tell := func() error {
 		u.Cold, u.Hot = cold[u.Owner], u.Hot+history[u.Owner]
 		if u.Rows == 0 && u.Hot == 0 {
 			return nil
 		}
-		for i := 0; o.Quotas.Indexes && i < len(t.Indexes); i++ {
-			size, err := quota.IndexBytes(v, part, u.Owner, t.Indexes[i].ID, ctx.Err)
+		for _, index := range charged {
+			size, err := quota.IndexBytes(v, part, u.Owner, index, ctx.Err)
 			if err != nil {
 				return err
 			}

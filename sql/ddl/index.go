@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -49,6 +50,10 @@ type Index struct {
 	// KeyDigests says that a full-text index stores a digest of a long primary key with each word,
 	// instead of the key. It can't change while the index has entries.
 	KeyDigests bool `json:"key_digests,omitempty"`
+	// Packed says that a full-text index keeps its words in compressed blocks, which needs release
+	// 0.5. Converted says that it was not always packed, so it may have entries of the older format.
+	Packed    bool `json:"packed,omitempty"`
+	Converted bool `json:"converted,omitempty"`
 }
 
 // IndexPart holds the options of one column of an index.
@@ -83,7 +88,7 @@ func (t *Table) Index(name string) *Index {
 // IndexByID returns the secondary index with the given ID, or nil.
 func (t *Table) IndexByID(id ident.IndexID) *Index {
 	for i := range t.Indexes {
-		if t.Indexes[i].ID == id {
+		if t.Indexes[i].ID == textblock.MainIndex(id) {
 			return &t.Indexes[i]
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -40,7 +41,7 @@ const shortKey = 64
 // RepeatedKeyBytes returns by how much a primary key makes each word's entry in a full-text index
 // larger than a short key would. It is 0 for other indexes.
 func (x *Index) RepeatedKeyBytes(pk []byte) int {
-	if x.Kind != FullTextIndex || x.KeyDigests {
+	if x.Kind != FullTextIndex || x.KeyDigests || x.Packed {
 		return 0
 	}
 	return max(len(pk)-shortKey, 0)
@@ -55,6 +56,10 @@ func (x *Index) AppendMeteredEntries(
 	analyzer, err := textsearch.ForVersion(x.Language, x.Tokenizer)
 	if err != nil {
 		return nil, err
+	}
+	if x.Packed {
+		return append(dst, row.Entry{Index: textblock.RecentIndex(x.ID),
+			Columns: textindex.RecentEntry(analyzer.Metered(meter), texts)}), nil
 	}
 	entries := textindex.Entries(analyzer.Metered(meter), pk, texts)
 	dst = slices.Grow(dst, len(entries)+1)
@@ -75,6 +80,9 @@ func (x *Index) AppendMeteredEntries(
 
 // PendingEntry returns the entry that marks a row whose appended text a full-text index lacks.
 func (x *Index) PendingEntry() row.Entry {
+	if x.Packed {
+		return row.Entry{Index: textblock.RecentIndex(x.ID), Columns: []byte(textblock.Pending)}
+	}
 	return row.Entry{Index: x.ID, Columns: []byte(textindex.Pending)}
 }
 

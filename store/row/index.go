@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 )
 
 // Entry is what a secondary index holds of a row: the order-preserving encoding
@@ -26,9 +27,15 @@ type Entry struct {
 // The value begins with the length of the primary key that ends the key, a
 // uvarint. It is 0 in a unique entry, whose primary key follows in the value,
 // and in an entry by digest, which has none.
+//
+// The recent entry of a packed full-text index has just the primary key in its key, and Columns as
+// its value.
 
 // Key returns the key of the entry of the row pk.
 func (e Entry) Key(u ident.UserID, pk []byte) []byte {
+	if textblock.IsRecent(e.Index) {
+		e.Columns = nil
+	}
 	if e.Unique || e.ByDigest {
 		pk = nil
 	}
@@ -38,6 +45,9 @@ func (e Entry) Key(u ident.UserID, pk []byte) []byte {
 
 // Value returns the value of the entry of the row pk.
 func (e Entry) Value(pk []byte) []byte {
+	if textblock.IsRecent(e.Index) {
+		return e.Columns
+	}
 	if e.ByDigest {
 		return []byte{0}
 	}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -133,6 +135,9 @@ func (s *erasing) spaces() (list []erasable) {
 				return s.entry(x, key, key[len(prefix):], value)
 			})
 		}
+		if slices.ContainsFunc(s.Indexes, textblock.IsRecent) {
+			add(row.UserPrefix(s.User, 0), s.indexAgain)
+		}
 		return list
 	}
 	list = append(list, erasable{
@@ -194,6 +199,10 @@ func (s *erasing) remove(key []byte) {
 
 // entry removes an index entry, unless its row is there. rest is key without the index's prefix.
 func (s *erasing) entry(x ident.IndexID, key, rest, value []byte) error {
+	if textblock.IsRecent(x) || textblock.IsPackedKey(rest) {
+		s.remove(key)
+		return nil
+	}
 	columns, pk, err := row.SplitEntry(rest, value)
 	if _, digest := row.CutDigest(columns, pk); digest != nil {
 		pk, err = s.table.KeyOfDigest(s.view, s.User, x, digest)
@@ -206,6 +215,17 @@ func (s *erasing) entry(x ident.IndexID, key, rest, value []byte) error {
 		return nil
 	}
 	return s.unlessRow(pk, key)
+}
+
+// indexAgain makes a row that stays pending in the packed full-text indexes, which were emptied.
+func (s *erasing) indexAgain(key, _ []byte) error {
+	pk := key[len(row.UserPrefix(s.User, 0)):]
+	for _, x := range s.Indexes {
+		if textblock.IsRecent(x) {
+			s.table.PutEntry(s.batch, s.User, pk, row.Entry{Index: x, Columns: []byte(textblock.Pending)})
+		}
+	}
+	return nil
 }
 
 // unlessRow removes what belongs to a row, unless that is there.

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -126,9 +127,11 @@ func (t Table) IndexComplete(v *store.View, x ident.IndexID) (bool, error) {
 // DropIndex stages the removal of all entries of an index. Nothing may put
 // entries of it in b afterwards.
 func (t Table) DropIndex(b *store.Batch, x ident.IndexID) {
-	lo, hi := row.IndexSpace(x)
-	b.DeleteRange(t.Part, lo, hi)
-	b.Delete(t.Part, completeKey(x))
+	for _, space := range []ident.IndexID{x, textblock.RecentIndex(x)} {
+		lo, hi := row.IndexSpace(space)
+		b.DeleteRange(t.Part, lo, hi)
+		b.Delete(t.Part, completeKey(space))
+	}
 }
 
 // Entries walks the entries of a user in an index. It is used by one goroutine
@@ -160,6 +163,15 @@ func (e *Entries) Next() bool {
 	e.key = e.it.Key()
 	e.columns, e.pk, e.err = row.SplitEntry(e.key, e.it.Value())
 	return e.err == nil
+}
+
+// Walk calls visit with the stored keys in [lo, hi) and their values, until it returns false. A nil
+// hi is the end. It serves packed full-text indexes, whose keys Next can't parse.
+func (e *Entries) Walk(lo, hi []byte, visit func(key, value []byte) bool) error {
+	e.Seek(Span{Lo: lo, Hi: hi})
+	for e.it.Next() && visit(e.it.Key(), e.it.Value()) {
+	}
+	return e.Err()
 }
 
 // Key returns where the entry stands in the index: its columns, with the

@@ -23,6 +23,8 @@ const (
 	sampledUsers    = 5 // for the first screen, and as many others for a search
 	loadWorkers     = 32
 	loadBatch       = 500
+	// packInterval is how often the server packs the new entries of full-text indexes.
+	packInterval = 5 * time.Second
 )
 
 // ageingOptions are the flags that only the part ageing uses.
@@ -100,7 +102,16 @@ func (s *appSite) indexCost(ctx context.Context) error {
 			return 0, err
 		}
 		s.lastText.Store(0)
-		return s.cost(ctx, s.scaled(100), 1, func(int) error { return s.addMessages(ctx, users[0], 100) })
+		inserts := s.scaled(300)
+		total, err := s.cost(ctx, 1, 1, func(int) error {
+			for range inserts {
+				if err := s.addMessages(ctx, users[0], 100); err != nil {
+					return err
+				}
+			}
+			return retry.Sleep(ctx, packInterval)
+		})
+		return total / float64(inserts), err
 	}
 	indexed, err := measure()
 	if err != nil {

@@ -295,6 +295,11 @@ func (p *Parts) topics() topics.Topics {
 	return p.Flows().Topics()
 }
 
+// PackTextIndexes starts converting full-text indexes; see schema.Schema.PackTextIndexes.
+func (x *Executor) PackTextIndexes(ctx context.Context) error {
+	return x.schema.PackTextIndexes(ctx)
+}
+
 // Adopt makes tables that come with their rows; see schema.Schema.
 func (x *Executor) Adopt(ctx context.Context, a *schema.Adoption) error {
 	return x.schema.Adopt(ctx, a)

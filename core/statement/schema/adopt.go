@@ -7,6 +7,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/tables/fulltext"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/statement"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -32,6 +34,12 @@ type Adoption struct {
 // Adopt makes tables and has them filled. They are there for others all at once, or, when something
 // fails, not at all.
 func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
+	if slices.ContainsFunc(a.Tables, fulltext.HasPacked) {
+		err := upgrade.Release05.Require(ctx, s.Tables, "the backup's FULLTEXT indexes")
+		if err != nil {
+			return err
+		}
+	}
 	made := 0
 	_, err := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
 		if err := in.free(a); err != nil {

@@ -31,8 +31,7 @@ func (s *steps) ownTable(ctx context.Context, c *statement.Call, ref *ast.TableR
 	case kind != "" && kind != t.Kind:
 		return nil, fault.New(fault.TableNotFound, "%s is a %s table, not a %s table",
 			t.FullName(), t.Kind, kind)
-	case !t.Unfenced && t.Successor == 0 && t.Former == 0 && !t.Building() && !t.Verifying() &&
-		t.Rewrite == nil:
+	case isSettled(t):
 		return t, nil
 	}
 	if err := s.notBuilding(t); err != nil {
@@ -45,6 +44,12 @@ func (s *steps) ownTable(ctx context.Context, c *statement.Call, ref *ast.TableR
 		return nil, err
 	}
 	return c.Table(ref)
+}
+
+// isSettled reports whether no change of t is running or was interrupted.
+func isSettled(t *ddl.Table) bool {
+	return !t.Unfenced && t.Successor == 0 && t.Former == 0 && !t.Building() && !t.Verifying() &&
+		t.Rewrite == nil
 }
 
 // alterTable runs an ALTER TABLE whose actions never need a rewrite.
@@ -78,7 +83,11 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 		return "", nil, err
 	}
 	warnOfAuthorPrefixes(c, t, next)
-	s.chooseIndexFormats(t, next, work)
+	packed, err := s.packsIndexes(ctx, next)
+	if err != nil {
+		return "", nil, err
+	}
+	s.chooseIndexFormats(t, next, work, packed)
 	if err := s.admitChecks(ctx, next); err != nil {
 		return "", nil, err
 	}

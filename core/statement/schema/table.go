@@ -77,7 +77,11 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	if _, err := s.typeIndexExpressions(ctx, nil, t); err != nil {
 		return nil, "", err
 	}
-	s.chooseIndexFormats(nil, t, ddl.NoRowWork)
+	packed, err := s.packsIndexes(ctx, t)
+	if err != nil {
+		return nil, "", err
+	}
+	s.chooseIndexFormats(nil, t, ddl.NoRowWork, packed)
 	if err := s.Storages.Exists(t.Storage); err != nil {
 		return nil, "", err
 	}

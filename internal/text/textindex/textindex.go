@@ -1,18 +1,18 @@
-// Package textindex encodes the entries of full-text indexes, as described in docs/format/keys.md.
+// Package textindex encodes the entries of full-text indexes; see docs/format/text-index.md.
 //
 // They are entries like those of any secondary index, so this package produces only the part that
 // holds an ordinary entry's columns. A row has one posting for each distinct word and one document
-// entry. If text was appended to it since those were written, it also has a pending entry.
+// entry. If text was appended to it since those were written, it also has a pending entry. These
+// are loose entries. A packed index gets one recent entry instead; see package textblock.
 package textindex
 
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/fnv"
 	"math"
 	"strings"
 
-	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 )
 
@@ -38,7 +38,7 @@ func Entries(a *textsearch.Analyzer, pk []byte, texts []string) [][]byte {
 	for _, k := range keys {
 		size += len(k.Key)
 	}
-	hash := Hash(pk)
+	hash := textblock.Hash(pk)
 	buf := append(appendDocumentPrefix(make([]byte, 0, size), hash), byte(a.Version()))
 	buf = binary.AppendUvarint(buf, uint64(length))
 	for _, text := range texts {
@@ -55,16 +55,19 @@ func Entries(a *textsearch.Analyzer, pk []byte, texts []string) [][]byte {
 	return entries
 }
 
-// Hash returns the number by which a row's document entry is ordered. Hashes are spread evenly, so
-// the first document entries of an index are a sample of its rows.
-func Hash(pk []byte) uint64 {
-	f := fnv.New64a()
-	_, _ = f.Write(pk) // it never fails
-	// FNV alone keeps consecutive keys close together. This is the last step of SplitMix64.
-	h := f.Sum64()
-	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
-	h = (h ^ h>>27) * 0x94d049bb133111eb
-	return h ^ h>>31
+// RecentEntry returns the entry of a row in a packed index. texts are its indexed columns.
+func RecentEntry(a *textsearch.Analyzer, texts []string) []byte {
+	var room [64]textsearch.KeyCount
+	keys, length := a.Count(room[:0], texts...)
+	size := 8
+	for _, k := range keys {
+		size += len(k.Key) + 2
+	}
+	entry := textblock.StartRecent(make([]byte, 0, size), length)
+	for _, k := range keys {
+		entry = textblock.AppendRecent(entry, k.Key, int(k.Count))
+	}
+	return entry
 }
 
 // ShortHash returns the part of a row's hash by which the postings of a word are ordered. So the
@@ -77,7 +80,7 @@ func AppendPostingPrefix(dst []byte, key string, shortHash uint16) []byte {
 }
 
 // DocumentPrefix returns the start of a row's document entry. Other rows may share it.
-func DocumentPrefix(pk []byte) []byte { return appendDocumentPrefix(nil, Hash(pk)) }
+func DocumentPrefix(pk []byte) []byte { return appendDocumentPrefix(nil, textblock.Hash(pk)) }
 
 func appendDocumentPrefix(dst []byte, hash uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, Documents...), hash)
@@ -90,19 +93,16 @@ type Document struct {
 	sizes  []byte
 }
 
-var errEntry = fault.New(fault.Corruption, "an entry of a FULLTEXT index is damaged or has a "+
-	"newer format; drop the index and create it again")
-
 // ParseDocument parses a document entry. The result aliases it.
 func ParseDocument(entry []byte) (Document, error) {
 	rest, ok := bytes.CutPrefix(entry, []byte(Documents))
 	if !ok || len(rest) <= hashBytes || rest[hashBytes] == 0 ||
 		rest[hashBytes] > textsearch.LatestVersion {
-		return Document{}, errEntry
+		return Document{}, textblock.ErrDamaged
 	}
 	length, sizes, ok := cutNumber(rest[hashBytes+1:])
 	if !ok {
-		return Document{}, errEntry
+		return Document{}, textblock.ErrDamaged
 	}
 	return Document{Hash: binary.BigEndian.Uint64(rest), Length: length, sizes: sizes}, nil
 }
@@ -113,7 +113,7 @@ func (d Document) Indexed(texts []string) ([]string, error) {
 	for i, text := range texts {
 		size, rest, ok := cutNumber(sizes)
 		if !ok || size > len(text) {
-			return nil, errEntry
+			return nil, textblock.ErrDamaged
 		}
 		indexed[i], sizes = text[:size], rest
 	}
@@ -132,12 +132,12 @@ type Posting struct {
 func ParsePosting(entry []byte) (Posting, error) {
 	end := bytes.IndexByte(entry, 0)
 	if end <= 0 || len(entry) <= end+shortHashBytes {
-		return Posting{}, errEntry
+		return Posting{}, textblock.ErrDamaged
 	}
 	count, rest, hasCount := cutNumber(entry[end+1+shortHashBytes:])
 	length, rest, hasLength := cutNumber(rest)
 	if !hasCount || !hasLength || len(rest) > 0 {
-		return Posting{}, errEntry
+		return Posting{}, textblock.ErrDamaged
 	}
 	return Posting{Key: entry[:end], ShortHash: binary.BigEndian.Uint16(entry[end+1:]),
 		Count: count, Length: length}, nil

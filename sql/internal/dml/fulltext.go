@@ -54,7 +54,7 @@ func indexesAtOnce(def *ddl.Table, pk []byte) bool {
 func (w *writer) measureText(write *writeset.Write, old []value.Value) (memory int, _ error) {
 	for i := range w.def.Indexes {
 		x := &w.def.Indexes[i]
-		if x.Kind != ddl.FullTextIndex {
+		if x.Kind != ddl.FullTextIndex || x.Packed { // which removes nothing
 			continue
 		}
 		each := x.RepeatedKeyBytes(write.PK)

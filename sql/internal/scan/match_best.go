@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -66,6 +67,7 @@ func (m *matches) scoreMore(all bool) {
 		return
 	}
 	entries := c.source.Store.ScanIndex(c.frame.Env.View, c.source.Owner, c.index.ID, table.Span{})
+	c.packed.Scan = entries.Walk
 	if c.wanted *= wantedGrowth; all {
 		c.frame.Fail(c.scoreAll(entries))
 	} else {
@@ -141,7 +143,7 @@ func (c *collector) complete(entries *table.Entries, rows []candidate, ceiling f
 	}
 	defer c.frame.Shrink(candidateBytes * len(rows))
 	for i := range rows {
-		rows[i].shortHash = textindex.ShortHash(textindex.Hash(c.key(rows[i].row)))
+		rows[i].shortHash = textindex.ShortHash(textblock.Hash(c.key(rows[i].row)))
 	}
 	slices.SortFunc(rows, func(a, b candidate) int { return cmp.Compare(a.shortHash, b.shortHash) })
 	for i, list := range c.unread {
@@ -162,10 +164,14 @@ func (c *collector) complete(entries *table.Entries, rows []candidate, ceiling f
 
 // lookUp collects the postings that the rows have in a list, and adds them to the rows' scores.
 func (c *collector) lookUp(entries *table.Entries, list unreadList, rows []candidate) error {
+	if !c.packed.Loose {
+		c.lookUpPacked(list, rows)
+		return cmp.Or(c.packed.Err(), c.lookUpRecent(list.term, rows))
+	}
 	var span table.Span
 	for i := 0; i < len(rows) && c.frame.Poll(); i++ {
 		r := &rows[i]
-		if r.shortHash < list.from {
+		if r.shortHash < list.from || c.rows[r.row].place == recent {
 			continue
 		}
 		span.Lo = textindex.AppendPostingPrefix(span.Lo[:0], c.query.Terms[list.term].Text, r.shortHash)
@@ -178,8 +184,7 @@ func (c *collector) lookUp(entries *table.Entries, list unreadList, rows []candi
 			if err != nil {
 				return err
 			}
-			c.link(&c.rows[r.row], list.term, p)
-			r.score += c.scorer.TermScore(list.term, uint32(p.Count), p.Length)
+			c.addFound(r, list.term, p.Count)
 			break
 		}
 		if err := entries.Err(); err != nil {
@@ -187,4 +192,11 @@ func (c *collector) lookUp(entries *table.Entries, list unreadList, rows []candi
 		}
 	}
 	return nil
+}
+
+// addFound adds a posting that was looked up.
+func (c *collector) addFound(to *candidate, term, count int) {
+	r := &c.rows[to.row]
+	c.link(r, term, textindex.Posting{Count: count, Length: int(r.length)})
+	to.score += c.scorer.TermScore(term, uint32(count), int(r.length))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/internal/text/textsearch"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -22,7 +23,7 @@ type analyzedRow struct {
 
 // Estimates of memory, including the spare capacity of slices.
 const (
-	matchBytes    = 80
+	matchBytes    = 96
 	postingBytes  = 24
 	analyzedBytes = 256
 )
@@ -43,9 +44,14 @@ type collector struct {
 	sample   sample
 	scorer   *textsearch.Scorer // nil until the sample is complete
 
+	// unreadRecent has, for common terms, the primary key from which recent entries were only counted.
+	unreadRecent map[int][]byte
+
 	// wanted is the number of best rows to score at least, or 0 if all rows are scored at once.
-	wanted int
-	source *Source // of the index, or nil if it is not used
+	wanted    int
+	source    *Source // of the index, or nil if it is not used
+	packed    *textblock.Index
+	overrides bool // some row is overridden
 
 	reader    *row.Reader
 	values    []value.Value // of the row that was decoded last
@@ -92,13 +98,21 @@ func (c *collector) add(pk []byte) int32 {
 func (c *collector) ignore(pk []byte) bool {
 	i := c.add(pk)
 	isNew := c.rows[i].last != ignored
-	c.rows[i].last = ignored
+	c.rows[i].last, c.overrides = ignored, true
 	return isNew
 }
 
 func (c *collector) isIgnored(pk []byte) bool {
 	r := c.find(pk)
 	return r != nil && r.last == ignored
+}
+
+func (c *collector) isOverridden(pk []byte) bool {
+	if !c.overrides {
+		return false
+	}
+	r := c.find(pk)
+	return r != nil && r.isOverridden()
 }
 
 // search scores the rows of an owner on this node.
@@ -120,18 +134,15 @@ func (c *collector) search(s *Source) (err error) {
 		return cmp.Or(c.readAllRows(s), c.score(nil))
 	}
 	c.source = s
-	entries := s.Store.ScanIndex(f.Env.View, s.Owner, c.index.ID, prefixSpan(textindex.Pending))
+	entries := s.Store.ScanIndex(f.Env.View, s.Owner, c.index.ID, table.Span{Hi: []byte{}})
 	defer closeWith(&err, entries)
-	var pending [][]byte
-	for entries.Next() && f.Tick() {
-		if c.ignore(entries.PK()) {
-			pending = append(pending, bytes.Clone(entries.PK()))
-		}
-	}
-	if err := cmp.Or(entries.Err(), c.readRows(s, pending, c.addUnindexed)); err != nil {
+	if c.packed, err = textblock.Open(entries.Walk); err != nil {
 		return err
 	}
-	indexedOnly := len(c.rows) == 0
+	c.packed.Charge = func(n int) { c.growTemporarily(n) }
+	if err := c.readChanged(s, entries); err != nil {
+		return err
+	}
 	for term := range c.query.Terms {
 		if err := c.readTerm(entries, term); err != nil {
 			return err
@@ -140,10 +151,33 @@ func (c *collector) search(s *Source) (err error) {
 	if len(c.postings) == 1 && len(c.analyzed) == 0 {
 		return nil
 	}
-	if err := c.readSample(entries, indexedOnly); err != nil {
+	if err := c.readSample(entries); err != nil {
 		return err
 	}
 	return c.score(entries)
+}
+
+// readChanged collects the rows that are pending or have recent entries.
+func (c *collector) readChanged(s *Source, entries *table.Entries) error {
+	var pending [][]byte
+	if c.packed.Loose {
+		for entries.Seek(prefixSpan(textindex.Pending)); entries.Next() && c.frame.Tick(); {
+			if c.ignore(entries.PK()) {
+				pending = append(pending, bytes.Clone(entries.PK()))
+			}
+		}
+	}
+	more, err := c.readRecent()
+	pending = slices.DeleteFunc(append(pending, more...), func(pk []byte) bool {
+		rec, found, failed := s.Store.Peek(c.frame.Env.View, s.Owner, pk)
+		err = cmp.Or(err, failed)
+		return !found || rec.Deleted
+	})
+	if err = cmp.Or(err, entries.Err()); err != nil {
+		return err
+	}
+	slices.SortFunc(pending, bytes.Compare)
+	return c.readRows(s, pending, c.addUnindexed)
 }
 
 func prefixSpan(prefix string) table.Span {
@@ -196,9 +230,8 @@ func (c *collector) readAllRows(s *Source) error {
 // addUnindexed analyzes the row that was decoded last.
 func (c *collector) addUnindexed(pk []byte) {
 	c.query.Read(&c.document, c.def.Texts(c.index, c.values)...)
-	hash := textindex.Hash(pk)
-	c.sample.rows = append(c.sample.rows, sampledRow{hash, c.document.Length})
-	c.growTemporarily(postingBytes)
+	hash := textblock.Hash(pk)
+	c.sample.addRow(hash, c.document.Length)
 	hasTerm := false
 	for term, count := range c.document.Freqs {
 		if count > 0 {
@@ -213,7 +246,11 @@ func (c *collector) addUnindexed(pk []byte) {
 }
 
 // readSample adds the indexed rows with the lowest hashes to the sample.
-func (c *collector) readSample(entries *table.Entries, indexedOnly bool) error {
+func (c *collector) readSample(entries *table.Entries) error {
+	if !c.packed.Loose {
+		c.readPackedSample()
+		return c.packed.Err()
+	}
 	entries.Seek(prefixSpan(textindex.Documents))
 	c.sample.rows = slices.Grow(c.sample.rows, min(len(c.rows), sampleRows+1))
 	for n := 0; n <= sampleRows && entries.Next() && c.frame.Tick(); {
@@ -221,8 +258,8 @@ func (c *collector) readSample(entries *table.Entries, indexedOnly bool) error {
 		if err != nil {
 			return err
 		}
-		if indexedOnly || !c.isIgnored(entries.PK()) {
-			c.sample.rows = append(c.sample.rows, sampledRow{doc.Hash, doc.Length})
+		if !c.isOverridden(entries.PK()) {
+			c.sample.addRow(doc.Hash, doc.Length)
 			n++
 		}
 	}

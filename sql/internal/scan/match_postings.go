@@ -2,9 +2,11 @@ package scan
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
@@ -15,9 +17,10 @@ type posting struct{ term, count, previous int32 }
 
 // unreadList is the rest of the postings of a common term, after those in the sample.
 type unreadList struct {
-	term int
-	from uint16 // the first short hash
-	rows int    // an estimate; it is set only for a search for the best rows
+	term   int
+	from   uint16           // the first short hash
+	packed []textblock.List // instead of from, for segments
+	rows   int              // an estimate; it is set only for a search for the best rows
 }
 
 func parsePosting(entries *table.Entries) (textindex.Posting, error) {
@@ -62,6 +65,10 @@ func (c *collector) rowOf(entries *table.Entries) (int32, error) {
 // readTerm collects the postings of one of the query's terms. If a whole term has more than the
 // sample needs, it adds the rest to c.unread.
 func (c *collector) readTerm(entries *table.Entries, term int) error {
+	if !c.packed.Loose {
+		c.readPackedTerm(term)
+		return c.packed.Err()
+	}
 	t := c.query.Terms[term]
 	if t.Prefix {
 		for _, prefix := range t.KeyPrefixes() {
@@ -86,9 +93,8 @@ func (c *collector) readTerm(entries *table.Entries, term int) error {
 		if err != nil {
 			return err
 		}
-		if c.rows[i].last != ignored {
-			c.link(&c.rows[i], term, p)
-			c.sample.terms[term].add(t, p.ShortHash)
+		if r := &c.rows[i]; !r.isOverridden() {
+			c.collect(r, term, p, &c.sample.terms[term])
 			n, previous = n+1, p.ShortHash
 		}
 	}
@@ -114,13 +120,8 @@ func (c *collector) readPrefix(entries *table.Entries, term int, prefix string) 
 		if err != nil {
 			return err
 		}
-		switch r := &c.rows[i]; {
-		case r.last == ignored:
-		case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
-			c.postings[r.last].count += int32(p.Count)
-		default:
-			c.link(r, term, p)
-			c.sample.terms[term].add(c.query.Terms[term], p.ShortHash)
+		if r := &c.rows[i]; !r.isOverridden() {
+			c.collect(r, term, p, &c.sample.terms[term])
 		}
 	}
 	return entries.Err()
@@ -131,6 +132,12 @@ func (c *collector) readPrefix(entries *table.Entries, term int, prefix string) 
 func (c *collector) readNextList(entries *table.Entries) error {
 	list := c.unread[0]
 	c.unread = c.unread[1:]
+	if !c.packed.Loose {
+		for _, l := range list.packed {
+			c.readList(&l, list.term, nil, 0)
+		}
+		return cmp.Or(c.packed.Err(), c.readRecentList(list.term))
+	}
 	word := c.query.Terms[list.term].Text
 	entries.Seek(table.Span{Lo: textindex.AppendPostingPrefix(nil, word, list.from),
 		Hi: []byte(word + "\x01")})
@@ -143,13 +150,26 @@ func (c *collector) readNextList(entries *table.Entries) error {
 		if err != nil {
 			return err
 		}
-		if c.rows[i].last != ignored {
-			if c.link(&c.rows[i], list.term, p); c.wanted > 0 {
-				c.rows[i].score += c.scorer.TermScore(list.term, uint32(p.Count), p.Length)
-			}
+		if r := &c.rows[i]; !r.isOverridden() {
+			c.collect(r, list.term, p, nil)
 		}
 	}
 	return entries.Err()
+}
+
+// collect adds a posting to an indexed row, and to the term's sample unless that is complete (nil).
+func (c *collector) collect(r *match, term int, p textindex.Posting, sample *termSample) {
+	switch {
+	case sample == nil:
+		if c.link(r, term, p); c.wanted > 0 {
+			r.score += c.scorer.TermScore(term, uint32(p.Count), p.Length)
+		}
+	case r.last > 0 && c.postings[r.last].term == int32(term): // another word with the prefix
+		c.postings[r.last].count += int32(p.Count)
+	default:
+		c.link(r, term, p)
+		sample.add(c.query.Terms[term], p.ShortHash)
+	}
 }
 
 // link adds a posting to an indexed row.

@@ -16,13 +16,32 @@ const sampleRows = 1024
 // the rows with each term must each include the sampleRows+1 with the lowest hashes. Others make no
 // difference, so the statistics don't depend on which rows are indexed.
 type sample struct {
-	rows  []sampledRow
-	terms []termSample
+	rows    []sampledRow
+	highest uint64 // the hash above which rows are dropped, or 0
+	terms   []termSample
 }
 
 type sampledRow struct {
 	hash   uint64
 	length int
+}
+
+// addRow adds a row, and now and then drops those that make no difference.
+func (s *sample) addRow(hash uint64, length int) {
+	if s.highest > 0 && hash > s.highest {
+		return
+	}
+	if s.rows = append(s.rows, sampledRow{hash, length}); len(s.rows) == 4*sampleRows {
+		s.sortRows()
+		s.rows, s.highest = s.rows[:sampleRows+1], s.rows[sampleRows].hash
+	}
+}
+
+// sortRows sorts the rows by hash, unless all of them count.
+func (s *sample) sortRows() {
+	if len(s.rows) > sampleRows {
+		slices.SortFunc(s.rows, func(a, b sampledRow) int { return cmp.Compare(a.hash, b.hash) })
+	}
 }
 
 // termSample holds rows with one term.
@@ -54,7 +73,7 @@ func estimateRows(fraction float64) float64 {
 
 // statistics returns those of the owner's rows. They depend only on the rows' keys and texts.
 func (s *sample) statistics() textsearch.Stats {
-	slices.SortFunc(s.rows, func(a, b sampledRow) int { return cmp.Compare(a.hash, b.hash) })
+	s.sortRows()
 	first := s.rows[:min(len(s.rows), sampleRows)]
 	stats := textsearch.Stats{Docs: int64(len(first)), DocFreqs: make([]int64, len(s.terms))}
 	for _, r := range first {

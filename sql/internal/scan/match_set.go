@@ -27,7 +27,15 @@ type match struct {
 	length int32 // in words
 	// last is the row's latest element of collector.postings, 0 for none, or ignored.
 	last int32
+	// place is the row's number among those of all segments, or recent.
+	place int32
 }
+
+// recent marks a row whose postings are those of its recent entry.
+const recent = -1
+
+// isOverridden reports whether the row's postings in segments and loose entries don't count.
+func (r *match) isOverridden() bool { return r.last == ignored || r.place == recent }
 
 // ignored marks a row whose index entries are not needed: they may be out of date, so its text is
 // analyzed instead, or its score is final already.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -41,15 +42,17 @@ func IndexGrowth(v *store.View, part store.Partition, w *command.Write) (growth 
 		}
 	}
 	for _, e := range w.Add {
-		key, exists := e.Key(w.User, w.PK), false
+		key := e.Key(w.User, w.PK)
+		growth += int64(len(key) + len(e.Value(w.PK)))
 		// A unique entry that exists belongs to another row, which is credited for it.
-		if w.Op != row.Insert && !e.Unique && !removed[string(key)] {
-			if _, exists, err = v.Get(part, key); err != nil {
+		if (w.Op != row.Insert || textblock.IsRecent(e.Index)) && !e.Unique && !removed[string(key)] {
+			value, exists, err := v.Get(part, key)
+			if err != nil {
 				return 0, err
 			}
-		}
-		if !exists {
-			growth += int64(len(key) + len(e.Value(w.PK)))
+			if exists {
+				growth -= int64(len(key) + len(value))
+			}
 		}
 	}
 	return growth, nil

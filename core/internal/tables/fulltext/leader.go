@@ -32,6 +32,7 @@ func (s *Settler) UseNodes(nodes *remote.Nodes) {
 		}
 		return nil
 	}).Within(quietTime)
+	s.purgeOnLeader = remote.New(nodes, "purge full-text indexes", s.purgeHere)
 }
 
 // passOn sends notes to the leaders of their shards. The sweep makes up for notes that are lost.

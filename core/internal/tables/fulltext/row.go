@@ -1,8 +1,9 @@
-// Package fulltext keeps full-text indexes in step with rows that are appended to.
+// Package fulltext keeps full-text indexes in step with their rows, and packs them.
 //
 // An append does not analyze its text. It only adds a pending entry, and the row's other entries
 // continue to describe the beginning of the text. Searches read pending rows instead of trusting
 // their entries, and a [Settler] indexes them once they have stopped changing. See ADR 0054.
+// It also moves the recent entries of packed indexes into segments. See ADR 0108.
 package fulltext
 
 import (
@@ -12,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -30,7 +32,15 @@ type Row struct {
 }
 
 // IsPending reports whether e is the pending entry, given that it is in a full-text index.
-func IsPending(e row.Entry) bool { return string(e.Columns) == textindex.Pending }
+func IsPending(e row.Entry) bool {
+	return string(e.Columns) == textindex.Pending || string(e.Columns) == textblock.Pending
+}
+
+// PackedRemoval returns the entry that removes any row from a packed index. A command may remove
+// or add it, with the same effect.
+func PackedRemoval(x *ddl.Index) row.Entry {
+	return row.Entry{Index: textblock.RecentIndex(x.ID), Columns: []byte(textblock.Deleted)}
+}
 
 // pendingEntries returns all that an index holds for the row if it is pending, and otherwise nil.
 func (r *Row) pendingEntries(x *ddl.Index) (entries []row.Entry, err error) {
@@ -60,6 +70,7 @@ func (r *Row) pendingEntries(x *ddl.Index) (entries []row.Entry, err error) {
 }
 
 // Entries returns the entries that all indexes of the table should hold for the row in the view.
+// It leaves out packed indexes.
 func (r *Row) Entries() ([]row.Entry, error) { return r.entries(false) }
 
 // Removal returns the entries to remove with the row. They include those that a [Settler] may add
@@ -70,7 +81,10 @@ func (r *Row) entries(withSettled bool) ([]row.Entry, error) {
 	all, err := r.Table.OrdinaryEntries(r.Values)
 	for i := 0; err == nil && i < len(r.Table.Indexes); i++ {
 		x := &r.Table.Indexes[i]
-		if x.Kind != ddl.FullTextIndex {
+		if x.Packed && withSettled {
+			all = append(all, PackedRemoval(x))
+		}
+		if x.Kind != ddl.FullTextIndex || x.Packed {
 			continue
 		}
 		var pending []row.Entry
@@ -85,6 +99,12 @@ func (r *Row) entries(withSettled bool) ([]row.Entry, error) {
 // Replace returns the entries to remove from a full-text index and to add to it, so that it has
 // exactly the given ones for the row.
 func (r *Row) Replace(x *ddl.Index, entries []row.Entry) (remove, add []row.Entry, err error) {
+	if x.Packed {
+		if len(entries) == 0 {
+			entries = []row.Entry{PackedRemoval(x)}
+		}
+		return nil, entries, nil
+	}
 	pending, err := r.pendingEntries(x)
 	if err != nil {
 		return nil, nil, err

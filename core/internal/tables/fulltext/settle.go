@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,11 +17,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
-	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/core/system"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/memory"
-	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -34,15 +33,14 @@ const (
 	quietTime = 5 * time.Second
 	// maxNoted bounds the owners that wait for the next run. The sweep finds the others.
 	maxNoted = 1 << 16
-	// The limits of one command.
-	commandRows    = 256
-	commandEntries = 8192
+	// commandRows bounds the rows of one command.
+	commandRows = 256
 	// entryBytes estimates the memory of an index entry until its command is applied.
 	entryBytes = 200
 )
 
-// Settler indexes pending rows on the shards that this node leads. It affects only the speed of
-// searches, never their results. It is safe for concurrent use.
+// Settler indexes pending rows and packs indexes on the shards that this node leads. It affects
+// only the speed of searches, never their results. It is safe for concurrent use.
 type Settler struct {
 	Tables  *system.Tables
 	Catalog *catalog.Catalog
@@ -51,8 +49,10 @@ type Settler struct {
 	Memory *memory.Budget
 	Quotas quota.Ledgers
 
-	noteOnLeader *remote.Func[[]notedOwner, struct{}] // nil until UseNodes
-	owners       fair.KeyedMutex                      // Run and Sweep have one MemoryShare
+	noteOnLeader  *remote.Func[[]notedOwner, struct{}] // nil until UseNodes
+	purgeOnLeader *remote.Func[ident.UserID, struct{}]
+	packing       fair.KeyedMutex // by partition
+	owners        fair.KeyedMutex // Run and Sweep have one MemoryShare
 
 	mu    sync.Mutex
 	noted map[ownerTable]time.Time // the time of the last append
@@ -61,16 +61,6 @@ type Settler struct {
 type ownerTable struct {
 	table ident.TableID
 	owner ident.UserID
-}
-
-// Schedule returns the settler's periodic tasks.
-func (s *Settler) Schedule() []schedule.Entry {
-	return []schedule.Entry{
-		{Name: "index appended text", Times: schedule.Every(quietTime),
-			Place: schedule.EveryNode, Run: s.Run},
-		{Name: "find appended text to index", Times: schedule.Every(time.Hour), First: time.Minute,
-			Place: schedule.ShardLeaders, Run: s.Sweep},
-	}
 }
 
 // Note records that one of an owner's rows is about to become pending. s may be nil.
@@ -123,51 +113,6 @@ func (s *Settler) Run(ctx context.Context) (failed error) {
 	return cmp.Or(failed, s.passOn(ctx, elsewhere))
 }
 
-// Sweep is like Run for all owners. It finds the rows that became pending before a restart, a
-// restore or a change of leader.
-func (s *Settler) Sweep(ctx context.Context) (failed error) {
-	db := s.Tables.DB
-	for _, t := range s.Catalog.Snapshot().All() {
-		if !t.HasFullText() {
-			continue
-		}
-		for _, shard := range t.ShardsIn(db.Layout()) {
-			part, ok := db.Partition(t.Partition(shard))
-			if ok && replica.Leads(s.Tables.Log, shard) {
-				failed = cmp.Or(failed, s.sweepPartition(ctx, t, part))
-			}
-		}
-	}
-	return failed
-}
-
-func (s *Settler) sweepPartition(ctx context.Context, t *ddl.Table, part store.Partition) error {
-	var failed error
-	for lo, hi := row.RowSpace(); ctx.Err() == nil; {
-		owner, found, err := s.firstOwner(part, lo, hi)
-		if err != nil || !found {
-			return cmp.Or(failed, err)
-		}
-		done, err := s.settle(ctx, t, owner)
-		if failed = cmp.Or(failed, err); !done {
-			s.Note(t.ID, owner)
-		}
-		lo = row.PrefixEnd(row.UserPrefix(owner, 0))
-	}
-	return ctx.Err()
-}
-
-func (s *Settler) firstOwner(part store.Partition, lo, hi []byte) (ident.UserID, bool, error) {
-	v := s.Tables.DB.View()
-	defer v.Release()
-	it := v.Scan(part, store.Range{Lo: lo, Hi: hi})
-	if !it.Next() {
-		return "", false, it.Close()
-	}
-	owner, _, err := row.SplitKey(it.Key())
-	return owner, true, errors.Join(err, it.Close())
-}
-
 // settle indexes an owner's quiet pending rows. done is false if others are still changing.
 func (s *Settler) settle(ctx context.Context, t *ddl.Table, owner ident.UserID) (
 	done bool, err error,
@@ -185,7 +130,7 @@ func (s *Settler) settle(ctx context.Context, t *ddl.Table, owner ident.UserID) 
 	w := settling{Settler: s, table: t, owner: owner, rows: table.Table{Part: part, Cold: s.Cold}}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		for from := []byte(textindex.Pending); x.Kind == ddl.FullTextIndex && from != nil; {
+		for from := []byte{}; x.Kind == ddl.FullTextIndex && from != nil; {
 			if from, err = w.settleSome(ctx, shard, x, from); err != nil {
 				return true, fmt.Errorf("index appended text in table %s: %w", t.FullName(), err)
 			}
@@ -234,19 +179,20 @@ func (w *settling) collect(ctx context.Context, c *command.Command, x *ddl.Index
 ) {
 	v := w.Tables.DB.View()
 	defer v.Release()
-	it := w.rows.ScanIndex(v, w.owner, x.ID,
-		table.Span{Lo: from, Hi: row.PrefixEnd([]byte(textindex.Pending))})
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for rows, entries := 0, 0; it.Next(); rows++ {
-		if rows == commandRows || entries >= commandEntries {
-			return bytes.Clone(it.Key()), ctx.Err()
+	keys, err := w.pendingKeys(v, x, from)
+	if err != nil {
+		return nil, err
+	}
+	size := 0
+	for i, pk := range keys {
+		if i == commandRows || size >= commandBytes {
+			return pk, ctx.Err()
 		}
-		pk := bytes.Clone(it.PK())
 		rec, found, err := w.rows.Get(ctx, v, w.owner, pk)
 		switch {
 		case err != nil:
 			return nil, err
-		case !found || rec.Deleted: // the owner is being erased
+		case !found || rec.Deleted: // an erasure or the next edit removes the entry
 		case !w.isQuiet(rec.Seq.Time()) || rec.Schema > w.table.Version:
 			w.incomplete = true
 		default:
@@ -259,10 +205,27 @@ func (w *settling) collect(ctx context.Context, c *command.Command, x *ddl.Index
 			if err != nil {
 				return nil, err
 			}
-			c.Writes, entries = append(c.Writes, write), entries+len(write.Remove)+len(write.Add)
+			c.Writes = append(c.Writes, write)
+			size += (&command.Command{Writes: []command.Write{write}}).Size()
 		}
 	}
 	return nil, nil
+}
+
+// pendingKeys returns the primary keys of pending rows from one on, at most commandRows+1.
+func (w *settling) pendingKeys(v *store.View, x *ddl.Index, from []byte) (keys [][]byte, _ error) {
+	span := loosePending
+	if x.Packed {
+		span = table.Span{}
+	}
+	it := w.rows.ScanIndex(v, w.owner, x.PendingEntry().Index, span)
+	err := it.Walk(slices.Concat(span.Lo, from), span.Hi, func(key, value []byte) bool {
+		if !x.Packed || string(value) == textblock.Pending {
+			keys = append(keys, bytes.Clone(key[len(span.Lo):]))
+		}
+		return len(keys) <= commandRows
+	})
+	return keys, cmp.Or(err, it.Close())
 }
 
 // MemoryShare returns how much of an owner's memory indexing may use. The rest must be enough for
@@ -302,7 +265,7 @@ func (w *settling) write(
 		return stopped == nil
 	}
 	write.Add, err = x.AppendMeteredEntries(nil, pk, t.Texts(x, r.Values), meter)
-	if err == nil && meter(len(write.Add)) {
+	if err == nil && meter(len(write.Add)) && !x.Packed {
 		write.Remove, err = r.pendingEntries(x)
 	}
 	if err != nil || !meter(len(write.Add)+len(write.Remove)) {
