@@ -79,14 +79,16 @@ func (r *bitReader) fail() { r.at = 8*len(r.buf) + 1 }
 // peekBits is how many bits of peek's result are valid.
 const peekBits = 56
 
-func (r *bitReader) peek() uint64 {
+func (r *bitReader) peek() (v uint64) {
 	i := r.at >> 3
 	if i+8 <= len(r.buf) {
-		return binary.LittleEndian.Uint64(r.buf[i:]) >> (r.at & 7)
+		v = binary.LittleEndian.Uint64(r.buf[i:])
+	} else {
+		for n := len(r.buf) - 1; n >= i; n-- {
+			v = v<<8 | uint64(r.buf[n])
+		}
 	}
-	var last [8]byte
-	copy(last[:], r.buf[min(i, len(r.buf)):])
-	return binary.LittleEndian.Uint64(last[:]) >> (r.at & 7)
+	return v >> (r.at & 7)
 }
 
 func (r *bitReader) bits(n int) int {
@@ -105,14 +107,30 @@ func (r *bitReader) unary() (n int) {
 	return 0
 }
 
-func (r *bitReader) rice(k int) int { return r.unary()<<k | r.bits(k) }
+// cutRice returns the Rice code at the start of some bits, and its size. Both are valid only if
+// there are that many bits.
+func cutRice(v uint64, k int) (value, size int) {
+	zeros := bits.TrailingZeros64(v)
+	return zeros<<(k&63) | int(v>>((zeros+1)&63))&(1<<(k&63)-1), zeros + 1 + k
+}
+
+func (r *bitReader) rice(k int) int {
+	if value, size := cutRice(r.peek(), k); size <= peekBits {
+		r.at += size
+		return value
+	}
+	return r.unary()<<k | r.bits(k)
+}
 
 func (r *bitReader) gamma() int {
-	switch n := r.unary(); {
-	case n >= maxBits:
-		r.fail()
-	case n > 0:
-		return 1<<n | r.bits(n)
+	if r.peek()&1 != 0 {
+		r.at++
+		return 1
 	}
-	return 1
+	n := r.unary()
+	if n >= maxBits {
+		r.fail()
+		return 1
+	}
+	return 1<<n | r.bits(n)
 }

@@ -108,7 +108,7 @@ func (b *Builder) AddSegment(s *Segment) (keys [][]byte) {
 	words, sum := s.key(wordBlock), 0
 	s.index.scan(s.key(rowBlock), s.key(wordBlock+1), func(key, block []byte) bool {
 		keys, sum = append(keys, slices.Clone(key)), addChecksum(sum, block)
-		return !bytes.HasPrefix(key, words) || s.eachWord(block, addList)
+		return !bytes.HasPrefix(key, words) || s.eachWord(block, nil, addList)
 	})
 	s.index.require(sum == s.checksum)
 	return keys

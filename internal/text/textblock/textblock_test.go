@@ -164,3 +164,18 @@ func FuzzIndex(f *testing.F) {
 		}
 	})
 }
+
+func BenchmarkSegment_AppendLists(b *testing.B) {
+	r, rows, words := rand.New(rand.NewPCG(1, 1)), rowWords{}, []string(nil)
+	for id := range 25 {
+		rows[fmt.Sprint(id)] = map[string]int{}
+		for range 15 {
+			word := strings.Map(func(rune) rune { return 'a' + r.Int32N(26) }, "........."[r.IntN(8):])
+			rows[fmt.Sprint(id)][word], words = 1, append(words, word)
+		}
+	}
+	s := blocks{}.pack(b, rows, false).Segments[0]
+	for i := 0; b.Loop(); i++ {
+		s.AppendLists(nil, words[i%len(words)], nil)
+	}
+}

@@ -2,6 +2,7 @@ package textblock
 
 import (
 	"bytes"
+	"math"
 	"math/bits"
 	"slices"
 	"strings"
@@ -19,7 +20,7 @@ const (
 )
 
 // gapCode returns the best Rice parameter for the gaps between n of a segment's rows.
-func gapCode(rows, n int) int { return max(bits.Len(uint((rows-n)/n))-1, 0) }
+func gapCode(rows, n int) int { return max(bits.Len32(uint32(rows-n)/uint32(n))-1, 0) }
 
 // wordWriter writes blocks of sorted words with their postings.
 type wordWriter struct {
@@ -79,60 +80,76 @@ func commonPrefix[S string | []byte](a, b S) (n int) {
 	return n
 }
 
-// eachWord calls visit for the words of a block until it returns false, and reports whether it got
-// to the end. The arguments are valid during the call.
-func (s *Segment) eachWord(block []byte, visit func(word []byte, l List) bool) bool {
+// eachWord calls visit for the words of a block from one on, until it returns false. It reports
+// whether it got to the end. The arguments are valid during the call.
+func (s *Segment) eachWord(block, from []byte, visit func(word []byte, l List) bool) bool {
 	x, head := s.index, byteReader{rest: block}
 	words := head.number()
 	in := bitReader{buf: head.rest}
 	x.word = x.word[:0]
+	// A word that shares more than so many bytes with the previous one is below from as well.
+	matched := math.MaxInt
 	for range words {
-		x.word = in.word(x.word)
-		l := List{Segment: s, Row: -1, Left: in.gamma()}
-		if !x.require(l.Left <= s.Rows) {
+		word, skipped := in.word(x.word, matched)
+		n := in.gamma()
+		if x.word = word; !x.require(n <= s.Rows) {
 			return false
 		}
-		l.code = gapCode(s.Rows, l.Left)
-		if l.in = in.skipList(l.Left, l.code); !x.require(!in.failed()) || !visit(x.word, l) {
+		code := gapCode(s.Rows, n)
+		switch start := in.skipList(n, code); {
+		case !x.require(!in.failed()):
+			return false
+		case skipped:
+		case bytes.Compare(word, from) < 0:
+			matched = commonPrefix(word, from)
+		case visit(word, List{Segment: s, Row: -1, Left: n, code: code, in: bitReader{in.buf, start}}):
+			matched = math.MaxInt
+		default:
 			return false
 		}
 	}
 	return x.require(words > 0)
 }
 
-// word reads the word that follows previous, which it overwrites.
-func (r *bitReader) word(previous []byte) []byte {
+// word reads the word that follows previous, which it overwrites. If they share more than most
+// bytes, it skips the word and returns previous.
+func (r *bitReader) word(previous []byte, most int) (word []byte, skipped bool) {
 	shared, size, flags := r.rice(sharedCode), r.rice(suffixCode), r.bits(2)
-	if shared > len(previous) {
-		r.fail()
-		return previous
-	}
-	word, width, first := previous[:shared], 8, 0
+	width, first := 8, 0
 	if flags&2 != 0 {
 		width, first = letterBits, 'a'
 	}
+	if shared > most {
+		r.at += size * width
+		return previous, true
+	}
+	if shared > len(previous) {
+		r.fail()
+		return previous, true
+	}
+	word = previous[:shared]
 	for range size {
 		word = append(word, byte(first+r.bits(width)))
 	}
 	if flags&1 != 0 {
 		word = append(word, formMark...)
 	}
-	return word
+	return word, false
 }
 
-// skipList moves past n postings, and returns a reader of them.
-func (r *bitReader) skipList(n, code int) (list bitReader) {
+// skipList moves past n postings, and returns where they start.
+func (r *bitReader) skipList(n, code int) (start int) {
 	if n > shortList {
 		size := r.gamma()
-		list, r.at = *r, r.at+size
-		return list
+		r.at += size
+		return r.at - size
 	}
-	list = *r
+	start = r.at
 	for range n {
 		r.rice(code)
 		r.gamma()
 	}
-	return list
+	return start
 }
 
 // List iterates over the rows of a segment that have a word, in the order of their hashes. A copy
@@ -168,9 +185,9 @@ func (s *Segment) AppendLists(dst []List, word string, accept func(word []byte) 
 	lo, hi := append(s.key(wordBlock), word...), s.key(wordBlock+1)
 	s.index.scan(lo, hi, func(_, block []byte) bool {
 		var kept []byte
-		return s.eachWord(block, func(found []byte, l List) bool {
+		return s.eachWord(block, wanted, func(found []byte, l List) bool {
 			if !bytes.HasPrefix(found, wanted) {
-				return bytes.Compare(found, wanted) < 0
+				return false
 			}
 			if accept == nil && len(found) == len(wanted) || accept != nil && accept(found) {
 				if kept == nil {
