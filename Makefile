@@ -374,7 +374,7 @@ bench-ageing: build s3-server ## measure team chat with MESSAGES= old messages i
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^ageing$$' -messages $(MESSAGES) $(BENCH_AGEING)
 
 .PHONY: bench-search
-bench-search: build ## measure word search over 100,000 messages beside PostgreSQL, and inserts with a full-text index
+bench-search: build ## measure word search over 100,000 messages beside PostgreSQL
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^search$$'
 
 .PHONY: bench-mysql

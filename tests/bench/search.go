@@ -10,27 +10,27 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	kalam "github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/e2e/demo"
 )
 
-// searchBench is a server with the same messages in the tables indexed and plain, for one user.
+// searchBench is a server with one user's messages in the table indexed.
 type searchBench struct {
 	*bench
 	server   *server
 	db       *kalam.Client
 	messages []demo.Message
-	rows     map[string]int // by table
+	rows     int
 }
 
-// search measures word search beside PostgreSQL with a GIN index, and inserts into a table with
-// a full-text index beside those into a table without one.
+// search measures word search beside PostgreSQL with a GIN index.
 func (b *bench) search(ctx context.Context) (err error) {
 	path, whole := demo.Find(".")
 	if !whole {
 		fmt.Fprintln(b.notes, "search: repeating the sample of 500 messages; set KALAM_DATA")
 	}
-	s := &searchBench{bench: b, rows: map[string]int{}}
+	s := &searchBench{bench: b}
 	if s.messages, err = demo.Read(path); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (b *bench) search(ctx context.Context) (err error) {
 	}
 	const columns = " (id BIGINT PRIMARY KEY, content TEXT NOT NULL)" + hot
 	s.server, err = b.setUp(ctx, []string{
-		"CREATE USER TABLE bench.plain" + columns, "CREATE USER TABLE bench.indexed" + columns,
+		"CREATE USER TABLE bench.indexed" + columns,
 		"CREATE FULLTEXT INDEX words ON bench.indexed (content)",
 	})
 	if err != nil {
@@ -53,44 +53,28 @@ func (b *bench) search(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.db.Close()) }()
-	for _, table := range []string{"plain", "indexed"} {
-		for size := b.million / 10; s.rows[table] < size; {
-			if err := s.insert(ctx, table, min(200, size-s.rows[table])); err != nil {
-				return err
-			}
+	for size := b.million / 10; s.rows < size; {
+		if err := s.insert(ctx, min(200, size-s.rows)); err != nil {
+			return err
 		}
 	}
-	if err := s.compareSearches(ctx); err != nil {
+	if err := retry.Sleep(ctx, packInterval); err != nil {
 		return err
 	}
-	return s.compareInserts(ctx)
+	return s.compareSearches(ctx)
 }
 
 func (s *searchBench) content(id int) string { return s.messages[id%len(s.messages)].Content }
 
-func (s *searchBench) insert(ctx context.Context, table string, n int) error {
+func (s *searchBench) insert(ctx context.Context, n int) error {
 	var params []any
 	for range n {
-		params = append(params, s.rows[table], s.content(s.rows[table]))
-		s.rows[table]++
+		params = append(params, s.rows, s.content(s.rows))
+		s.rows++
 	}
 	_, err := s.db.Query(ctx,
-		"INSERT INTO bench."+table+" VALUES (?, ?)"+strings.Repeat(", (?, ?)", n-1), params...)
+		"INSERT INTO bench.indexed VALUES (?, ?)"+strings.Repeat(", (?, ?)", n-1), params...)
 	return err
-}
-
-func (s *searchBench) compareInserts(ctx context.Context) error {
-	for _, n := range []int{1, 100} {
-		into := func(table string) side {
-			return side{table, s.server.PID(), func(int) error { return s.insert(ctx, table, n) }}
-		}
-		err := s.compareSides(ctx, Figure{Name: fmt.Sprint("search_insert_", n), Durability: "sync",
-			Conditions: fmt.Sprintf("messages per statement: %d", n)}, into("indexed"), into("plain"))
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (s *searchBench) compareSearches(ctx context.Context) (err error) {
@@ -129,7 +113,7 @@ func (s *searchBench) compareSearches(ctx context.Context) (err error) {
 			return err
 		}}
 		err := s.compareSides(ctx, Figure{Name: "search_" + kind.name, Durability: "none",
-			Conditions: fmt.Sprintf("top 10 of %d messages for any of %d words", s.rows["indexed"],
+			Conditions: fmt.Sprintf("top 10 of %d messages for any of %d words", s.rows,
 				kind.words)}, own, other)
 		if err != nil {
 			return err
@@ -146,7 +130,7 @@ func (s *searchBench) fillPostgres(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	_, err = conn.CopyFrom(ctx, pgx.Identifier{"messages"}, []string{"id", "content"},
-		pgx.CopyFromSlice(s.rows["indexed"], func(id int) ([]any, error) {
+		pgx.CopyFromSlice(s.rows, func(id int) ([]any, error) {
 			return []any{id, s.content(id)}, nil
 		}))
 	if err != nil {

@@ -148,9 +148,6 @@ func (l *lookup) liveQueries() []Measurement {
 func (l *lookup) storage() []Measurement {
 	million := thousands(l.Million)
 	return []Measurement{
-		{"full-text index",
-			"CPU time for an INSERT of 100 messages, relative to a table without the index",
-			l.format("search_insert_100_cpu_ratio/1", "×")},
 		{"many users",
 			million + " signed-in users with a row each: memory after the inserts; time to start",
 			l.format(usersMemory, "MiB") + "; " + l.format(usersStart, "s")},
