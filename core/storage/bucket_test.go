@@ -32,6 +32,7 @@ type bucketFixture struct {
 
 	segmentRequests atomic.Int64
 	silent          atomic.Bool
+	silentRoom      atomic.Bool // only room5
 	meeting         atomic.Pointer[meeting]
 }
 
@@ -71,6 +72,10 @@ func (f *bucketFixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if strings.HasSuffix(r.URL.Path, ".parquet") {
+		if f.silentRoom.Load() && strings.Contains(r.URL.Path, "room5") {
+			<-r.Context().Done()
+			return
+		}
 		if n, m := f.segmentRequests.Add(1), f.meeting.Load(); m != nil && n >= m.first {
 			if n == m.last {
 				close(m.met)
@@ -194,6 +199,16 @@ func TestS3_goesSilent_packages(t *testing.T) {
 	})
 	f.DB.ProbeStorages(t.Context())
 	f.Want(root, "", "SELECT id FROM system.storages WHERE status = 'failing'")
+}
+
+func TestS3_oneFileGoesSilent_packages(t *testing.T) {
+	t.Parallel()
+	f := newBucketFixture(t, 10, 0)
+	f.Opts.Limits.StatementTimeout = 14 * time.Second // less than three silences
+	f.restart()
+	f.silentRoom.Store(true)
+	f.Fails(alice, fault.StorageUnavailable, "SELECT SUM(CRC32(body)) FROM chat.groups.t")
+	f.Want(alice, "a", "SELECT body FROM chat.room9.t WHERE id = 1")
 }
 
 // backUpAndTry returns the result of a new backup's scheduled trial, and its number of requests.

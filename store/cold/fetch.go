@@ -89,11 +89,13 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 		return nil
 	}
 	f.pauseIfDistant(ctx)
-	if columns != nil ||
-		len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered {
-		return r.fetchSparingly(ctx, f, key, rest, columns)
-	}
-	return r.fetchBlocks(ctx, f, key, rest, missing)
+	return r.stalled.try(key, func() error {
+		if columns != nil ||
+			len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered {
+			return r.fetchSparingly(ctx, f, key, rest, columns)
+		}
+		return r.fetchBlocks(ctx, f, key, rest, missing)
+	})
 }
 
 // firstBlock returns the block of the first row of a sorted list, and the rows in it.
@@ -331,7 +333,11 @@ func (r *Reader) open(ctx context.Context, v *store.View, p store.Partition, u i
 		fair.Pause(ctx) // waiting for a storage is not running time
 		if wait == nil {
 			defer r.files.release(key)
-			return r.openFirst(ctx, v, p, u, key)
+			err := r.stalled.try(key, func() (err error) {
+				f, err = r.openFirst(ctx, v, p, u, key)
+				return err
+			})
+			return f, err
 		}
 		select {
 		case <-wait: // it is there, or was not to be opened

@@ -59,6 +59,8 @@ type Reader struct {
 	meter  meter
 
 	preloads *fair.Slots // one is held for each owner that is being preloaded
+
+	stalled stalledFiles
 }
 
 // NewReader returns a Reader.

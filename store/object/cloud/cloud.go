@@ -251,7 +251,8 @@ func (c *cloud) readAt(ctx context.Context, path string, p []byte, off int64) (
 	}
 	for try := 1; ; try++ {
 		n, size, err = c.readOnce(ctx, path, p, off)
-		lost := errors.Is(err, errBroken) && (n > 0 || !errors.Is(err, errSlow)) && ctx.Err() == nil
+		givesUp := errors.Is(err, errSlow) && (n == 0 || try > 1) // each silence takes seconds
+		lost := errors.Is(err, errBroken) && !givesUp && ctx.Err() == nil
 		if !lost || try >= c.opts.Attempts {
 			break
 		}
