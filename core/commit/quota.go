@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/internal/text/textblock"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/manifest"
@@ -33,6 +34,9 @@ type ownerChange struct {
 	refusable bool
 	// restoredBytes is the part of amount that an undo writes.
 	restoredBytes int64
+	// reindexedBytes is the part of amount that packed full-text indexes take for updates that don't
+	// enlarge their rows. The old words are freed later, but an owner must be able to cut text.
+	reindexedBytes int64
 }
 
 // context returns the context in which to charge the change.
@@ -153,10 +157,13 @@ func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerCh
 			if err != nil {
 				return nil, err
 			}
+			grows := one.Op != row.Update || change.Bytes > 0
 			change.Bytes += indexes
 			c.amount = c.amount.Plus(change)
 			if one.Origin != nil && one.Origin.Kind == row.ByUndo {
 				c.restoredBytes += change.Bytes
+			} else if !grows && indexes > 0 {
+				c.reindexedBytes += min(indexes, recentBytes(one))
 			}
 		}
 	}
@@ -164,10 +171,11 @@ func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerCh
 }
 
 // exemptRestored lets an undo pass while the owner has one byte left. The versions that it restores
-// are still charged, and the owner can't free them. Usage can at most double in this way.
+// are still charged, and the owner can't free them. Usage can at most double in this way. It
+// exempts reindexedBytes too.
 func exemptRestored(all []ownerChange) []ownerChange {
 	for i := range len(all) {
-		if exempt := all[i].restoredBytes - 1; exempt > 0 {
+		if exempt := max(all[i].restoredBytes-1, 0) + all[i].reindexedBytes; exempt > 0 {
 			all[i].amount.Bytes -= exempt
 			all = append(all, ownerChange{owner: all[i].owner, amount: quota.Amount{Bytes: exempt}})
 		}
@@ -213,6 +221,16 @@ func (w *Writer) indexGrowth(v *store.View, one *writeset.Write) (int64, error) 
 		return 0, err
 	}
 	return quota.IndexGrowth(v, part, &c)
+}
+
+// recentBytes returns the size of a write's entries in packed full-text indexes.
+func recentBytes(one *writeset.Write) (size int64) {
+	for _, e := range one.Entries {
+		if textblock.IsRecent(e.Index) {
+			size += int64(len(e.Key(one.User, one.PK)) + len(e.Value(one.PK)))
+		}
+	}
+	return size
 }
 
 // currentSize returns the size of the row that a write replaces or deletes.

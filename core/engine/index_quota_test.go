@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -55,4 +56,17 @@ func testQuotaChargeIndexes(t *testing.T, format string) {
 	b.Run(root, "DROP INDEX words ON chat.notes")
 	wantRoomAsShown("DROP INDEX")
 	b.Run(alice, insert, "d", distinctWords(5000), 4)
+}
+
+func TestQuota_shorterTextFitsInPackedIndex(t *testing.T) {
+	t.Parallel()
+	b := openSearch(t, notesWithTextKey, engine.Options{UserLimits: limit.Limits{Bytes: 50_000, ChargeIndexes: true}}, packed)
+	for id := range 9 {
+		b.Run(alice, insertNote, fmt.Sprint(id), distinctWords(1000))
+		b.pack()
+	}
+	b.Fails(alice, fault.QuotaExceeded, "UPDATE chat.notes SET body = CONCAT(body, body)")
+	b.Run(alice, "UPDATE chat.notes SET body = SUBSTRING(body, 5)")
+	b.pack()
+	b.Run(alice, insertNote, "more", "cat")
 }
