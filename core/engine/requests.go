@@ -165,7 +165,7 @@ func (e *Engine) openStatements(context.Context) (err error) {
 		Node: e.self.Node, Slow: e.opts.SlowStatements, Logger: e.opts.Logger,
 	})
 	e.settler = &fulltext.Settler{Tables: e.tables, Catalog: e.catalog, Cold: e.cold,
-		Memory: e.memory, Quotas: quotas}
+		Memory: e.memory, Quotas: quotas, Logger: e.opts.Logger}
 	e.settler.UseNodes(e.nodes)
 	parts := all.Parts{
 		Tables: e.tables, Machine: e.machine, Catalog: e.catalog, SQL: e.sql, Gen: e.gen, Hub: e.hub,

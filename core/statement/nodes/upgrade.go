@@ -84,6 +84,9 @@ func (p *nodes) upgradeStores(ctx context.Context) (string, error) {
 			count++
 		}
 	}
+	if count == 0 {
+		return "all stores already have the newest format", nil
+	}
 	return fmt.Sprintf("%d of %d stores were upgraded to a newer format", count, len(nodes)), nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -45,6 +46,7 @@ type Settler struct {
 	Tables  *system.Tables
 	Catalog *catalog.Catalog
 	Cold    table.Cold
+	Logger  *slog.Logger
 	// A row stays pending while its owner lacks the memory or the quota for its entries.
 	Memory *memory.Budget
 	Quotas quota.Ledgers

@@ -103,7 +103,11 @@ func (s *Settler) Convert(ctx context.Context) error {
 		}
 		out, err := replica.Propose(ctx, s.Tables.Log, &command.Command{Shard: in.shard,
 			Clock: s.Tables.Clock.Now(), Indexes: []command.Index{{Table: in.table.ID, Index: mark}}})
-		return cmp.Or(err, out.Err)
+		if err = cmp.Or(err, out.Err); err == nil && s.Logger != nil {
+			s.Logger.Info("converted a full-text index", "table", in.table.FullName(),
+				"index", in.index.Name, "shard", in.shard)
+		}
+		return err
 	})
 }
 
