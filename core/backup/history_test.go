@@ -75,8 +75,8 @@ func TestRestore_startsTheHistoryAnew(t *testing.T) {
 				s.job(backUpAll + " " + kind)
 			}
 			for _, pack := range packs(t, place, "") {
-				if head, err := os.ReadFile(pack); err != nil || !bytes.HasPrefix(head, []byte("KALAMPAK\x03")) {
-					t.Errorf("release 0.3 would accept %s: %.12q, %v", pack, head, err)
+				if head, err := os.ReadFile(pack); err != nil || !bytes.HasPrefix(head, []byte("KALAMPAK\x04")) {
+					t.Errorf("an earlier release would accept %s: %.12q, %v", pack, head, err)
 				}
 			}
 			const rows = "1 abc, 3 a"

@@ -176,7 +176,7 @@ var optionFixtures = []fixture{
 		rows: [3]string{"'[1,0]'", "NULL", "'[0,1]'"}},
 	{name: "attachments", elements: "v FILE, PRIMARY KEY (n)", columns: "v", rows: [3]string{"$file", "NULL", "$file"}},
 	{name: "stored", elements: "v INT, PRIMARY KEY (n)", columns: "v", rows: numbers,
-		options: "STORAGE = 'other', USE_USER_STORAGE = true, FLUSH_POLICY = 'rows:1000,interval:3600', " +
+		options: "STORAGE = 'other', USE_USER_STORAGE = true, FLUSH_POLICY = 'rows:1000,interval:3600,keep:20', " +
 			"DELETED_RETENTION = '1d', CODEC = 'msgpack'"},
 	{name: "retained", elements: "v INT, made DATETIME DEFAULT NOW(), PRIMARY KEY (n)", columns: "v", rows: numbers,
 		options: "RETAIN = '90d', RETAIN_BY = 'made', FLUSH_POLICY = 'none'"},
