@@ -47,7 +47,9 @@ func openSearch(t *testing.T, schema string, o engine.Options, format string) *s
 	return b
 }
 
-func openNotes(t *testing.T) *searchBench { return openSearch(t, notesWithTitle, engine.Options{}, packed) }
+func openNotes(t *testing.T) *searchBench {
+	return openSearch(t, notesWithTitle, engine.Options{}, packed)
+}
 
 // settle indexes all appended text.
 func (b *searchBench) settle() {
