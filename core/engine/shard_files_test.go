@@ -182,6 +182,42 @@ func testClusterFilesFollowTheirShard(t *testing.T) {
 		"[1 1 app.user_files (user 'u1') ]")
 }
 
+// testClusterLingeringUpload ends a request after another node has received the same bytes again.
+func testClusterLingeringUpload(t *testing.T, ns *nodes) {
+	ns.addPeople()
+	ctx, id, second := t.Context(), person(0), ns.open[2].Files()
+	for _, finished := range []bool{false, true} {
+		name := fmt.Sprint("finished ", finished)
+		upload, err := second.Begin(ctx, id, appFile(name), int64(len(name)))
+		noError(t, err)
+		body, sender := io.Pipe()
+		late := make(chan error)
+		go func() {
+			_, err := ns.open[1].Files().Append(ctx, id, upload.ID, 0, body)
+			body.Close()
+			late <- err
+		}()
+		_, err = io.WriteString(sender, name[:3])
+		noError(t, err)
+		_, err = second.Append(ctx, id, upload.ID, 0, strings.NewReader(name))
+		if noError(t, err); finished {
+			noError(t, second.Finish(ctx, id, upload.ID))
+		}
+		if sender.Close(); !fault.Is(<-late, fault.InUse) {
+			t.Errorf("%s: the late request was not refused", name)
+		}
+		noError(t, second.Finish(ctx, id, upload.ID))
+		for node, e := range ns.open {
+			wantDownload(t, e, id, name, name)
+			for _, path := range storedObjects(t, ns.dirs[node], upload.ID) {
+				if content, err := os.ReadFile(path); err == nil && string(content) != name {
+					t.Errorf("node %d has kept the piece %q", node, content)
+				}
+			}
+		}
+	}
+}
+
 // strand moves the objects of all nodes to one, as moves before release 0.4 could leave them.
 func (ns *nodes) strand(on ident.NodeID) {
 	for id, dir := range ns.dirs {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -40,6 +41,8 @@ type part struct {
 	Sum  []byte `json:"sha256,omitempty"`
 	// Blocks has a big-endian CRC-32C for each blockBytes. Releases before 0.4 stored none.
 	Blocks []byte `json:"crc32c,omitempty"`
+	// Attempt is part of the path, so that a request that lingers on another node can't overwrite it.
+	Attempt string `json:"attempt,omitempty"`
 }
 
 // copyOf returns the object with a number as nodes send it each other.
@@ -51,7 +54,23 @@ func (o *objects) copyOf(n int) cold.Copy {
 
 // path returns the path of the object with a number.
 func (o *objects) path(n int) string {
-	return o.Base + "-" + strconv.Itoa(n) + keyspace.ObjectSuffix
+	return partPath(o.baseOf(o.Parts[n].Attempt), n)
+}
+
+// baseOf returns the start of the path of an attempt's object.
+func (o *objects) baseOf(attempt string) string {
+	if attempt == "" {
+		return o.Base
+	}
+	return o.Base + "-" + attempt
+}
+
+func partPath(base string, n int) string {
+	return base + "-" + strconv.Itoa(n) + keyspace.ObjectSuffix
+}
+
+func (o *objects) hasAttempt(attempt string) bool {
+	return slices.ContainsFunc(o.Parts, func(p part) bool { return p.Attempt == attempt })
 }
 
 // pieceBytes is what one object holds at most: what a crash may lose of an upload.
@@ -97,6 +116,7 @@ func (b *body) cut() error {
 
 // piece is what one object takes of a body: most bytes or, when time is over, least bytes.
 type piece struct {
+	attempt     string // see part.Attempt
 	most, least int64
 	until       time.Time // zero for no time
 	summed      bool      // with the sum of the object
@@ -131,7 +151,7 @@ func (o *objects) take(ctx context.Context, bucket object.Bucket, b *body, of pi
 		own = b.sum
 	}
 	var blocks blockSums
-	err := bucket.Put(ctx, o.path(len(o.Parts)), func(w io.Writer) error {
+	err := bucket.Put(ctx, partPath(o.baseOf(of.attempt), len(o.Parts)), func(w io.Writer) error {
 		to := io.MultiWriter(w, b.sum, &blocks)
 		if of.summed && b.size > 0 {
 			to = io.MultiWriter(to, own)
@@ -149,7 +169,7 @@ func (o *objects) take(ctx context.Context, bucket object.Bucket, b *body, of pi
 		return err
 	}
 	b.size += size
-	done := part{Size: size, Blocks: blocks.sums}
+	done := part{Size: size, Blocks: blocks.sums, Attempt: of.attempt}
 	if of.summed {
 		done.Sum = own.Sum(nil)
 	}

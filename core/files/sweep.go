@@ -289,7 +289,9 @@ func (f *Files) delete(ctx context.Context, o *objects) error {
 	for i := range o.Parts {
 		paths[i] = o.path(i)
 	}
-	if len(paths) == 0 {
+	// An attempt that was overtaken may have left a piece.
+	if len(paths) == 0 || o.Parts[len(paths)-1].Attempt != "" {
+		paths = nil
 		for info, err := range bucket.List(ctx, o.Base+"-") {
 			if err != nil {
 				return err

@@ -220,10 +220,11 @@ func (f *Files) tryAdvance(ctx context.Context, s ident.ShardID, a *advance) (dr
 			"the upload's size was already declared as %d bytes and can't be changed", u.Size)
 	case declares:
 		u.Size = a.Size
-	case u.Offset == a.Offset+a.Part.Size: // the answer was lost
+	case a.Part.Attempt == "" && u.Offset == a.Offset+a.Part.Size,
+		a.Part.Attempt != "" && d.hasAttempt(a.Part.Attempt): // the answer was lost
 		return d, nil
 	case u.Offset != a.Offset:
-		return draft{}, fault.New(fault.InUse, "another request is writing to this upload")
+		return draft{}, errOvertaken
 	default:
 		u.Offset, u.Sum = u.Offset+a.Part.Size, a.Sum
 		d.Parts = append(d.Parts, a.Part)
@@ -308,6 +309,9 @@ func (f *Files) Append(
 		before, respread := b.size, f.watchReplicas(id.Owner())
 		of := piece{most: mostPiece, least: max(leastPiece, u.Size/usualParts),
 			until: time.Now().Add(pieceTime)}
+		if of.attempt, err = f.newAttempt(ctx); err != nil {
+			return came, err
+		}
 		if err := f.take(ctx, id.Owner(), &d.objects, b, of); err != nil || b.size == before {
 			return came, err
 		}
@@ -319,7 +323,7 @@ func (f *Files) Append(
 			return came, err
 		}
 		added := d.copyOf(len(d.Parts) - 1)
-		d, err = f.advance(ctx, id, advance{ID: upload, Offset: before,
+		d, err = f.addPiece(ctx, id, &d.objects, advance{ID: upload, Offset: before,
 			Part: d.Parts[len(d.Parts)-1], Sum: state})
 		if err != nil {
 			return came, err

@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -10,6 +11,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/shardfiles"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/core/session"
 )
 
 // checkPieces ends an upload of which a piece was lost or damaged while it was unfinished. Its
@@ -56,4 +59,37 @@ func (f *Files) hasPieces(ctx context.Context, c *Content, all shardfiles.Conten
 	}
 	err = checks.Wait()
 	return !missing.Load(), err
+}
+
+// newAttempt returns a new part.Attempt, or "" if release 0.4 must be able to find the piece. A
+// single server needs none, since it runs the requests of an upload one at a time.
+func (f *Files) newAttempt(ctx context.Context) (string, error) {
+	if f.Tier.Peers == nil {
+		return "", nil
+	}
+	if active, err := upgrade.Release05.Active(ctx, f.Tables); !active || err != nil {
+		return "", err
+	}
+	return f.Gen.ULID(), nil
+}
+
+var errOvertaken = fault.New(fault.InUse, "another request is writing to this upload")
+
+// addPiece records a stored piece in its upload, or deletes it if it has certainly come too late.
+// In case of doubt, it is deleted with the upload or its file.
+func (f *Files) addPiece(ctx context.Context, id session.Identity, o *objects, a advance) (
+	draft, error,
+) {
+	if a.Part.Attempt == "" {
+		return f.advance(ctx, id, a)
+	}
+	// After the piece is sent, an ended upload would not say whether it has the piece.
+	d, err := f.advance(ctx, id, advance{ID: a.ID, Offset: unknownSize})
+	if err == nil && d.Ended == nil {
+		if d, err = f.advance(ctx, id, a); !fault.Is(err, fault.InUse) {
+			return d, err
+		}
+	}
+	late := draft{objects: objects{Storage: o.Storage, Base: o.baseOf(a.Part.Attempt)}}
+	return draft{}, errors.Join(cmp.Or(err, error(errOvertaken)), f.remove(ctx, &late))
 }
