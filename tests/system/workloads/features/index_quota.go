@@ -1,6 +1,7 @@
 package features
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,10 +10,15 @@ import (
 )
 
 const (
-	byteQuota = 256 << 10
-	// wordBytes is roughly what each word of indexQuota costs. It would be a tenth of that without
-	// the index, and nine times as much if the postings repeated the primary key.
-	wordBytes = 59
+	byteQuota   = 256 << 10
+	storedWords = 1000
+	// refusedWords would fit beside them if their index entries were free.
+	refusedWords = 7000
+	// wordBytes is roughly what each word of indexQuota costs, half of it in the index.
+	wordBytes = 43
+	// looseWordBytes is the cost before CLUSTER UPGRADE. It would be six times as much if the
+	// postings repeated the primary key.
+	looseWordBytes = 89
 )
 
 // chargesIndexes reports whether a scenario's servers have byteQuota and charge indexes against it.
@@ -34,35 +40,47 @@ func indexQuota(root *actor) script {
 	root.exec("CREATE TABLE @.pages (id VARCHAR(600) PRIMARY KEY, body TEXT)")
 	root.once("CREATE FULLTEXT INDEX words ON @.pages (body) WITH (language = 'none')")
 	first, second := strings.Repeat("a", 500), strings.Repeat("b", 500)
-	// text returns distinct words that take a percentage of the quota.
-	text := func(percent, variant int) string {
+	// text returns distinct words that are too random to compress.
+	text := func(count, variant int) string {
 		var words strings.Builder
-		for n := range byteQuota * percent / 100 / wordBytes {
-			fmt.Fprintf(&words, "%c%04d ", 'a'+variant%26, n)
+		for n := range count {
+			sum := sha256.Sum256(fmt.Append(nil, variant, n))
+			for _, b := range sum[:10] {
+				words.WriteRune('α' + rune(b%16))
+			}
+			words.WriteByte(' ')
 		}
 		return words.String()
 	}
 	const insert = "INSERT INTO @.pages VALUES ('%s', '%s')"
-	ana.once(insert, first, text(30, 0))
+	ana.once(insert, first, text(storedWords, 0))
 	updates := 0
 	return script{
 		during: func() {
 			if updates < root.phase {
 				updates++
-				ana.exec("UPDATE @.pages SET body = '%s' WHERE id = '%s'", text(30, updates), first)
+				ana.exec("UPDATE @.pages SET body = '%s' WHERE id = '%s'",
+					text(storedWords, updates), first)
 			}
 		},
 		after: func() {
+			// Packing the index changes the usage for some seconds.
+			root.await(1, "SELECT COUNT(*) FROM system.usage WHERE namespace = '@' AND "+
+				"LEAST(ABS(hot_bytes / %d - 1), ABS(hot_bytes / %d - 1)) < 0.15",
+				storedWords*wordBytes, storedWords*looseWordBytes)
 			for _, n := range root.env.Members() {
-				_, err := ana.at(n).try(insert, second, text(85, 0))
-				used := root.field(ana.at(n).exec("SHOW USAGE"), "hot_bytes")
-				if !harness.HasCode(err, "QUOTA_EXCEEDED") || !strings.Contains(err.Error(), " "+used+" of ") {
-					root.failf("an insert on node %d: got %v, want QUOTA_EXCEEDED with %s bytes in use",
-						n.ID, err, used)
-				}
+				root.eventually(func() error {
+					_, err := ana.at(n).try(insert, second, text(refusedWords, 0))
+					if !harness.HasCode(err, "QUOTA_EXCEEDED") {
+						root.failf("an insert on node %d: got %v, want QUOTA_EXCEEDED", n.ID, err)
+					}
+					used := root.field(ana.at(n).exec("SHOW USAGE"), "hot_bytes")
+					if !strings.Contains(fmt.Sprint(err), " "+used+" of ") {
+						return fmt.Errorf("node %d shows %s bytes in use, but: %w", n.ID, used, err)
+					}
+					return nil
+				})
 			}
-			root.returns(30, "SELECT ROUND(hot_bytes * 100 DIV %d, -1) FROM system.usage "+
-				"WHERE namespace = '@'", byteQuota)
 		},
 	}
 }
