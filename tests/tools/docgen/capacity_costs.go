@@ -23,7 +23,8 @@ var (
 		"`BenchmarkLog/10` in `core/audit`, before release 0.2"}
 	sync = cost{"slowest fdatasync of 4,000 bytes", 0.136, "ms",
 		"the test machine, before release 0.2"}
-	keyDisk = cost{"local disk per cold row", 60, "B", "assumed"}
+	keyDisk = cost{"local disk per cold row", 187, "B",
+		"[team chat](../reference/benchmarks.md#years-of-history), with both of its indexes"}
 )
 
 const threeNodes = "three nodes on one machine, before release 0.2"
