@@ -71,11 +71,13 @@ func TestExport_open(t *testing.T) {
 func TestExport_readmeCommands(t *testing.T) {
 	t.Parallel()
 	s := testkit.Start(t)
-	ns, alice := s.Namespace(t), s.User(t, "alice")
+	ns := s.Namespace(t)
+	name := "alice_" + ns // on a shared server, the export of "alice" would have other tests' namespaces
+	alice := s.User(t, name)
 	testkit.Must(t, s.Root(), "CREATE TABLE "+ns+".notes (id INT PRIMARY KEY, v TEXT)")
 	testkit.Must(t, s.Root(), "CREATE TABLE "+ns+".chat (id INT PRIMARY KEY, who TEXT, v TEXT) WITH (AUTHOR = 'who')")
 	testkit.Must(t, s.Root(), "CREATE GROUP '"+ns+"' WITH (name = 'Ann''s trip')")
-	testkit.Must(t, s.Root(), "ALTER GROUP '"+ns+"' ADD MEMBER 'alice'")
+	testkit.Must(t, s.Root(), "ALTER GROUP '"+ns+"' ADD MEMBER '"+name+"'")
 	testkit.Must(t, alice, "INSERT INTO "+ns+".notes VALUES (1, 'her note')")
 	testkit.Must(t, alice, "INSERT INTO "+ns+"."+ns+".chat (id, v) VALUES (1, 'her message')")
 	testkit.Binary(t, "kalamdb-server") // which kalam finds beside itself
@@ -91,7 +93,7 @@ func TestExport_readmeCommands(t *testing.T) {
 		}
 		return string(out)
 	}
-	kalam("export", "--as", "alice", "alice.zip")
+	kalam("export", "--as", name, "alice.zip")
 	z, err := zip.OpenReader(filepath.Join(home, "alice.zip"))
 	if err != nil {
 		t.Fatal(err)
@@ -108,14 +110,14 @@ func TestExport_readmeCommands(t *testing.T) {
 
 	got := kalam(commands[0][1], "alice.zip", "--format", "csv", "-c",
 		"SELECT who, v FROM "+ns+"."+ns+".chat; SELECT name FROM system.groups")
-	if !strings.Contains(got, "alice,her message") || !strings.Contains(got, "Ann's trip") {
+	if !strings.Contains(got, name+",her message") || !strings.Contains(got, "Ann's trip") {
 		t.Errorf("%s shows %s", commands[0][0], got)
 	}
 	testkit.Must(t, alice, "DELETE FROM "+ns+".notes")
-	if got := kalam(commands[1][1], "alice.zip", "--as", "alice"); !strings.Contains(got, "written in groups were left out") {
+	if got := kalam(commands[1][1], "alice.zip", "--as", name); !strings.Contains(got, "written in groups were left out") {
 		t.Errorf("%s says %s", commands[1][0], got)
 	}
-	if got := kalam("--as", "alice", "-c", "SELECT v FROM "+ns+".notes"); !strings.Contains(got, "her note") {
+	if got := kalam("--as", name, "-c", "SELECT v FROM "+ns+".notes"); !strings.Contains(got, "her note") {
 		t.Errorf("after %s she has %s", commands[1][0], got)
 	}
 }
