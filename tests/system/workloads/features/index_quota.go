@@ -11,14 +11,14 @@ import (
 
 const (
 	byteQuota   = 256 << 10
-	storedWords = 1000
-	// refusedWords would fit beside them if their index entries were free.
-	refusedWords = 7000
+	storedWords = 800
+	// refusedWords fit alone, and would fit beside them if their index entries were free.
+	refusedWords = 1450
 	// wordBytes is roughly what each word of indexQuota costs, half of it in the index.
-	wordBytes = 43
-	// looseWordBytes is the cost before CLUSTER UPGRADE. It would be six times as much if the
+	wordBytes = 125
+	// looseWordBytes is the cost before CLUSTER UPGRADE. It would be four times as much if the
 	// postings repeated the primary key.
-	looseWordBytes = 89
+	looseWordBytes = 170
 )
 
 // chargesIndexes reports whether a scenario's servers have byteQuota and charge indexes against it.
@@ -45,7 +45,7 @@ func indexQuota(root *actor) script {
 		var words strings.Builder
 		for n := range count {
 			sum := sha256.Sum256(fmt.Append(nil, variant, n))
-			for _, b := range sum[:10] {
+			for _, b := range sum[:30] {
 				words.WriteRune('α' + rune(b%16))
 			}
 			words.WriteByte(' ')
@@ -66,7 +66,7 @@ func indexQuota(root *actor) script {
 		after: func() {
 			// Packing the index changes the usage for some seconds.
 			root.await(1, "SELECT COUNT(*) FROM system.usage WHERE namespace = '@' AND "+
-				"LEAST(ABS(hot_bytes / %d - 1), ABS(hot_bytes / %d - 1)) < 0.15",
+				"LEAST(ABS(hot_bytes / %d - 1), ABS(hot_bytes / %d - 1)) < 0.08",
 				storedWords*wordBytes, storedWords*looseWordBytes)
 			for _, n := range root.env.Members() {
 				root.eventually(func() error {
