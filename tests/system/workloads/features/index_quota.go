@@ -15,7 +15,7 @@ const (
 	// refusedWords fit alone, and would fit beside them if their index entries were free.
 	refusedWords = 1450
 	// wordBytes is roughly what each word of indexQuota costs, half of it in the index.
-	wordBytes = 125
+	wordBytes = 130
 	// looseWordBytes is the cost before CLUSTER UPGRADE. It would be four times as much if the
 	// postings repeated the primary key.
 	looseWordBytes = 170
