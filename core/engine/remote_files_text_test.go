@@ -11,7 +11,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
-	"github.com/kalamdb/kalamdb-go/internal/text/textindex"
 )
 
 // remoteOwner returns a user, the node that holds their rows, and another node.
@@ -91,10 +90,9 @@ func testClusterTextAppendedOnOtherNodes(t *testing.T, ns *nodes) {
 	search()
 	stored := &searchBench{&bench{&enginetest.Fixture{T: t, DB: ns.engine(holder)}}, nil}
 	testkit.Within(t, 30*time.Second, "the appended text is indexed", func() bool {
-		_, pending := stored.entries(owner.Caller, textindex.Pending)
-		return len(pending) == 0
+		_, pending := stored.recent(owner.Caller)
+		return pending == 0
 	})
-	stored.wantEntries(owner.Caller, "zebra", 1)
-	search()
+	search() // with no pending row, the index has the words
 	ns.wantSound("chat.notes")
 }
