@@ -61,6 +61,15 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	// The last nodes of a previous run may take seconds to stop, and still hold their ports.
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
 	defer func() { err = errors.Join(err, c.Stop()) }()
 	if err := startNodes(ctx, c, dir, args); err != nil {
 		return err
