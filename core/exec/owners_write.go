@@ -95,6 +95,9 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	if err := r.x.Reader.Lead(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.checkStoredHints(ctx); err != nil {
+		return nil, err
+	}
 	var identified *command.Request
 	if request != nil {
 		release, err := r.x.Commits.Claim(ctx, request)

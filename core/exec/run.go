@@ -326,6 +326,9 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 			if err := r.awaitOwnerJobs(ctx); err != nil {
 				return "", err
 			}
+			if err := r.checkStoredHints(ctx); err != nil {
+				return "", err
+			}
 			message, err := s.Change(ctx, c)
 			r.told, r.warnings = c.Once, c.Warnings
 			return message, err
@@ -543,8 +546,11 @@ func (r *run) plan(ctx context.Context, s *reading.State) (*result.Result, error
 		case failed != nil:
 			return nil, failed
 		case renewed:
-			return r.x.SQL.Run(ctx, r.st, r.env(s))
+			res, err = r.x.SQL.Run(ctx, r.st, r.env(s))
 		}
+	}
+	if err == nil && res.HintWarnings != nil {
+		r.warnings = &res.HintWarnings
 	}
 	return res, err
 }

@@ -69,7 +69,7 @@ func (x *execution) fail(err error) error {
 // start runs a write, or opens the rows of a query.
 func (x *execution) start() error {
 	p := x.plan
-	x.result.SetsInsertID = p.statement.SetsInsertID
+	x.result.SetsInsertID, x.result.HintWarnings = p.statement.SetsInsertID, p.statement.HintWarnings
 	if x.result.SetsInsertID && (x.Env.MySQL == nil || x.Env.InProcedure) {
 		return bind.ErrSetsInsertID()
 	}

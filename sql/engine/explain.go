@@ -42,6 +42,9 @@ func (e *Engine) Explain(ctx context.Context, st *dialect.Statement, env *result
 			return err
 		}
 		steps = append(c.Explain(&x.Execution, x.plan.query, x.plan.statement.Exprs()), totals...)
+		for _, warning := range x.plan.statement.HintWarnings {
+			steps = append(steps, result.Step{Text: "Warning: " + warning})
+		}
 		return cmp.Or(x.Err(), x.Close())
 	})
 	if err != nil {

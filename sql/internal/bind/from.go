@@ -24,7 +24,8 @@ type fromClause struct {
 	outer *scope
 	// deleted lists the qualifiers with which WHERE names _deleted; "" stands for none. These
 	// tables show their deleted rows.
-	deleted []string
+	deleted  []string
+	straight bool // SELECT STRAIGHT_JOIN
 }
 
 // from binds a table expression. left holds the tables before it, which LATERAL can read.
@@ -45,6 +46,7 @@ func (b *binder) tableExpr(t syntax.Table, c *fromClause, left relation) relatio
 	case *syntax.TableName:
 		if t.CTE != nil {
 			b.asOf(t) // which refuses it
+			b.ignoreHints(t)
 			return b.cteRelation(t)
 		}
 		return b.table(t, c)
@@ -65,6 +67,7 @@ func (b *binder) tableExpr(t syntax.Table, c *fromClause, left relation) relatio
 
 func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 	if v := b.lookUpView(name); v != nil {
+		b.ignoreHints(name)
 		return b.view(name, v)
 	}
 	def, err := b.lookUpTable(name)
@@ -94,6 +97,7 @@ func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 		b.fail(t.Pos, err)
 		return relation{node: b.oneRow()}
 	}
+	t.Hints = b.indexHints(name.Hints, t.Stored())
 	if name.Alias.Name != "" {
 		return b.tableRelation(t, "")
 	}
@@ -282,7 +286,7 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	if b.Err() != nil {
 		return left
 	}
-	op := &rel.Join{}
+	op := &rel.Join{Straight: j.Straight || c.straight}
 	using := b.usingColumns(j, left, right)
 	b.noteNaturalJoin(j, left, using)
 	for _, pair := range using {

@@ -17,7 +17,8 @@ import (
 func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *query {
 	sel := q.Select
 	s := &scope{parent: outer, windowDefs: sel.Windows, hasGroupBy: len(sel.GroupBy) > 0}
-	clause := &fromClause{outer: outer, deleted: deletedQualifiers(sel.Where, nil)}
+	clause := &fromClause{outer: outer, deleted: deletedQualifiers(sel.Where, nil),
+		straight: sel.Straight}
 	s.from = b.from(sel.From, clause, relation{})
 	b.lockingClause(sel, s)
 	node := b.where(s, sel.Where)

@@ -45,6 +45,8 @@ type Join struct {
 	Kind  JoinKind
 	On    []*expr.Expr
 	Nulls []int // physical: the registers to clear for a left row without a match
+	// Straight is set for STRAIGHT_JOIN: the right input is read after all tables of the left.
+	Straight bool
 }
 
 // HashLookup is a physical operator that is restarted many times, and returns the rows of

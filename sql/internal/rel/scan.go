@@ -28,6 +28,8 @@ type Table struct {
 	InView  bool // a view reads it; Pos is that of the view's name
 	Remote  bool // the rows come from another node, in no order that a plan can choose
 
+	Hints Hints
+
 	// AsOf is the time at which the rows are read, or nil for the present. It implies Deleted.
 	AsOf *expr.Expr
 

@@ -30,6 +30,8 @@ type Statement struct {
 	SessionCalls []syntax.Ident
 	// Warnings are about the text of a query, whatever rows it reads.
 	Warnings []string
+	// HintWarnings are about index hints. Unlike Warnings, they never make stored SQL fail.
+	HintWarnings []string
 	// SetsInsertID is set if one of them is LAST_INSERT_ID(expr).
 	SetsInsertID bool
 	// SearchesFiles is set if a call of FILE_URL has to search for the owner of an id.

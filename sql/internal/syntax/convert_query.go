@@ -134,7 +134,8 @@ func (c *converter) selectBody(s *ast.Select, q *Query) {
 		c.after[c.closing[0]] == nestedAlias { // a join or a comma follows the parentheses
 		c.fail(c.syntaxError(c.next(0)))
 	}
-	out := &Select{Distinct: s.QueryOpts.Distinct, ForUpdate: locks(s.Lock)}
+	out := &Select{Distinct: s.QueryOpts.Distinct, Straight: s.QueryOpts.StraightJoinHint,
+		ForUpdate: locks(s.Lock)}
 	if out.ForUpdate {
 		for _, name := range s.Lock.Tables {
 			out.LockOf = append(out.LockOf, c.tableName(name))

@@ -45,7 +45,7 @@ func (c *converter) join(t *ast.JoinTableExpr) *Join {
 	}
 	out.On = c.condition(t.Condition.On, out.Using)
 	kind, natural := strings.CutPrefix(t.Join, "natural ")
-	out.Natural = natural
+	out.Natural, out.Straight = natural, t.Join == ast.StraightJoinStr
 	switch word, _, _ := strings.Cut(kind, " "); word {
 	case "left":
 		out.Kind = LeftJoin
@@ -70,6 +70,7 @@ func (c *converter) aliasedTable(t *ast.AliasedTableExpr) Table {
 	}
 	out := c.tableName(name)
 	out.Alias = c.ident(t.As.String())
+	out.Hints = c.indexHints(out)
 	if t.AsOf != nil {
 		out.AsOf = c.expr(t.AsOf.Time)
 	}

@@ -200,8 +200,8 @@ func (p *parser) cutDeleteAlias() {
 	if p.isKeyword(first, "AS") {
 		alias++
 	}
-	if p.isWord(alias) && !reserved[p.word(alias)] &&
-		(alias+1 == len(p.tokens) || p.is(alias+1, "WHERE", "ORDER", "LIMIT", "RETURNING")) {
+	if next := p.skipHints(alias + 1); p.isWord(alias) && !reserved[p.word(alias)] &&
+		(next == len(p.tokens) || p.is(next, "WHERE", "ORDER", "LIMIT", "RETURNING")) {
 		p.alias, p.out[first], p.out[alias] = alias, "", ""
 	}
 }

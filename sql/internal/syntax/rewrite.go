@@ -291,9 +291,8 @@ func (r *rewriter) contextualKeyword(i int, word string) (last int, ok bool) {
 	case r.isQuantifier(i):
 		r.operator(i, marker(i)+" |")
 	case word == "ROW" && beforeParen && !r.is(i-1, "INTO"): // optional wherever it is allowed
-	case r.is(i, "USE", "FORCE", "IGNORE") && r.is(i+1, "INDEX", "KEY") &&
-		r.kind(i+2) == dialect.LeftParen && r.closing[i+2] < len(r.tokens):
-		return r.closing[i+2], true // index hints are ignored
+	case r.skipHints(i) > i:
+		return r.skipHints(i) - 1, true
 	case g.window && r.startsFrame(i):
 		g.frame = true
 		r.operator(i, word)

@@ -52,6 +52,7 @@ type CTE struct {
 // Select is a SELECT without WITH, ORDER BY and LIMIT.
 type Select struct {
 	Distinct  bool
+	Straight  bool // SELECT STRAIGHT_JOIN
 	Items     []Item
 	From      Table // nil without FROM, and for DUAL
 	Where     Expr
@@ -111,6 +112,7 @@ type TableName struct {
 	Alias     Ident
 	CTE       *CTE // the CTE that the name refers to, or nil
 	AsOf      Expr // the time of AS OF, or nil
+	Hints     []IndexHint
 }
 
 // Derived is a query in FROM.
@@ -136,6 +138,7 @@ const (
 type Join struct {
 	Kind        JoinKind
 	Natural     bool
+	Straight    bool // STRAIGHT_JOIN
 	Left, Right Table
 	On          Expr
 	Using       []Ident

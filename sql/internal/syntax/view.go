@@ -71,10 +71,11 @@ func (l *tokenList) nesting(i int) int {
 	return 0
 }
 
-// endsTable reports whether token i is the first after a table and its alias.
+// endsTable reports whether token i is the first after a table, its alias and its hints.
 func (l *tokenList) endsTable(i int) bool {
 	return l.kind(i) == dialect.Comma || l.kind(i) == dialect.RightParen ||
-		l.kind(i-1) != dialect.Dot && l.is(i, "NATURAL", "INNER", "CROSS", "LEFT", "RIGHT", "FULL",
-			"JOIN", "STRAIGHT_JOIN", "ON", "USING", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER",
-			"LIMIT", "UNION", "EXCEPT", "INTERSECT")
+		l.kind(i-1) != dialect.Dot && !l.is(i-1, "FOR") &&
+			l.is(i, "NATURAL", "INNER", "CROSS", "LEFT", "RIGHT", "FULL",
+				"JOIN", "STRAIGHT_JOIN", "ON", "USING", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER",
+				"LIMIT", "UNION", "EXCEPT", "INTERSECT")
 }
