@@ -397,6 +397,11 @@ bench-history: build ## measure and write only the figures of HISTORY and undo i
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-history docs/reference/benchmarks-history.json
 	go run ./tests/tools/docgen
 
+.PHONY: bench-plans
+bench-plans: build ## measure and write only the figures of chat products' queries in docs/reference/benchmarks.md (needs MySQL 8.4: make mysqld)
+	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record-plans docs/reference/benchmarks-plans.json
+	go run ./tests/tools/docgen
+
 .PHONY: bench-apps pocketbase
 pocketbase:
 	@$(call gotool,internal/tools/pocketbase,base,pocketbase)
@@ -405,7 +410,7 @@ bench-apps: build former-server pocketbase ## measure and write only the example
 	    -six-nodes $(BENCH_DOCS) -record-apps docs/reference/benchmarks-apps.json
 	go run ./tests/tools/docgen
 
-bench-docs: build bench-retrieval bench-history bench-apps ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 17 minutes on an idle machine (needs PostgreSQL, MariaDB, sysbench and Python)
+bench-docs: build bench-retrieval bench-history bench-apps bench-plans ## measure and write the figures of the README and docs/reference/benchmarks.md, in about 20 minutes on an idle machine (needs PostgreSQL, MariaDB, MySQL, sysbench and Python)
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server $(BENCH_DOCS) -record docs/reference/benchmarks.json
 	go run ./tests/tools/docgen
 

@@ -59,7 +59,7 @@ type bench struct {
 	appsOptions     appsOptions
 	ageingOptions   ageingOptions
 
-	recordFile, retrievalFile, historyFile, appsFile string // at most one is set
+	recordFile, retrievalFile, historyFile, appsFile, plansFile string // at most one is set
 }
 
 func main() {
@@ -93,6 +93,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return b.recordHistory(ctx, b.historyFile)
 	case b.appsFile != "":
 		return b.recordApps(ctx, b.appsFile)
+	case b.plansFile != "":
+		return b.recordPlans(ctx, b.plansFile)
 	}
 	return b.run(ctx)
 }
@@ -121,6 +123,8 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 		"run the part history, and save its figures in this file")
 	flags.StringVar(&b.appsFile, "record-apps", "",
 		"run the part apps, and save its figures in this file")
+	flags.StringVar(&b.plansFile, "record-plans", "",
+		"run the part plans, and save its figures in this file")
 	flags.StringVar(&b.former, "former", "", "capacity, apps: another release's server to compare")
 	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
 	b.appsOptions.register(flags)
@@ -131,7 +135,7 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 		return nil, err
 	}
 	files := slices.DeleteFunc(
-		[]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile}, isEmpty)
+		[]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile, b.plansFile}, isEmpty)
 	switch {
 	case len(files) > 0 && b.only.String()+b.loads.String() != "":
 		return nil, errors.New("-record chooses the parts and loads itself; remove -only and -load")
@@ -203,6 +207,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"rescue", b.rescue, true},
 		{"flows", b.flows, true},
 		{"sql", b.app, true},
+		{"plans", b.plans, true},
 		{"sysbench", b.sysbench, true},
 		{"search", b.search, true},
 		{"vectors", b.vectors, true},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
@@ -108,6 +109,20 @@ func (b *bench) recordApps(ctx context.Context, path string) error {
 	run.Former, run.PocketBase = former, strings.TrimPrefix(pocketBase.Main.Version, "v")
 	run.Seconds, run.Members = b.duration.Seconds(), o.members
 	return run.WriteApps(path)
+}
+
+// recordPlans measures the part plans, and saves its figures.
+func (b *bench) recordPlans(ctx context.Context, path string) error {
+	run, err := b.runPart(ctx, (*bench).plans)
+	if err != nil {
+		return err
+	}
+	run.Seconds = b.duration.Seconds()
+	run.MySQL, err = programVersion(ctx, cmp.Or(os.Getenv("KALAM_MYSQLD"), "mysqld"), 2)
+	if err != nil {
+		return err
+	}
+	return run.WritePlans(path)
 }
 
 // runPart returns the figures of a part that has a data file of its own.

@@ -84,6 +84,22 @@ func TestRun_Summarize(t *testing.T) {
 	}
 }
 
+func TestRun_Plans(t *testing.T) {
+	r := results.Run{Figures: map[string]float64{
+		"plans_hot_a_kalamdb": 32, "plans_hot_a_mysql": 1, "plans_hot_b_kalamdb": 1,
+		"plans_hot_b_mysql": 2, "plans_hot_c_kalamdb": 2, "plans_hot_c_mysql": 4,
+		"plans_cold_a_kalamdb": 1,
+	}}
+	s, err := r.Plans("hot")
+	if err != nil || results.Number(s.Mean) != "2.0" || s.Median != 0.5 || s.Faster != 2 ||
+		s.Worst.Query != "a" {
+		t.Errorf("got %+v, %v", s, err)
+	}
+	if err := r.WritePlans(filepath.Join(t.TempDir(), "run.json")); err == nil {
+		t.Error("a run without one of MySQL's figures was written")
+	}
+}
+
 func TestNumber(t *testing.T) {
 	for f, want := range map[float64]string{
 		0.104: "0.10", 2: "2.0", 6.394: "6.4", 9.97: "10", 99.7: "100", 293.94: "294", 8191.6: "8,190",

@@ -25,6 +25,7 @@ type Run struct {
 	// The versions of the other programs.
 	PostgreSQL string `json:"postgresql,omitempty"`
 	MariaDB    string `json:"mariadb,omitempty"`
+	MySQL      string `json:"mysql,omitempty"`
 	Sysbench   string `json:"sysbench,omitempty"`
 	PocketBase string `json:"pocketbase,omitempty"`
 	Former     string `json:"former,omitempty"` // the previous release

@@ -112,4 +112,22 @@ func appsTable(root string) (string, error) {
 			run.Former, run.PocketBase) + trialWarning(run), err
 }
 
+func plansTable(root string) (string, error) {
+	run, err := results.Read(filepath.Join(root, results.PlansFile))
+	if err != nil {
+		return "", err
+	}
+	var lines []string
+	for _, tier := range []string{"hot", "cold"} {
+		s, err := run.Plans(tier)
+		if err != nil {
+			return "", err
+		}
+		lines = append(lines, fmt.Sprintf("%s|%s|%s|%d of %d|%s (`%s`)", tier, ratio(s.Mean),
+			ratio(s.Median), s.Faster, s.Queries, results.Number(s.Worst.Ratio()), s.Worst.Query))
+	}
+	return rows(1, "rows|geometric mean|median|cheaper than in MySQL|the worst", lines...) +
+		fmt.Sprintf("\n%s,\nwith MySQL %s.\n", measuredOn(run), run.MySQL), nil
+}
+
 func bullets(list []string) string { return "* " + strings.Join(list, "\n* ") + "\n" }

@@ -35,6 +35,10 @@ func figureBlocks(root string) (map[string][]block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.AppsFile, err)
 	}
+	plans, err := plansTable(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.PlansFile, err)
+	}
 	return map[string][]block{
 		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
@@ -44,7 +48,7 @@ func figureBlocks(root string) (map[string][]block, error) {
 		"docs/reference/benchmarks.md": {
 			{"run", runDescription(run)}, {"comparisons", comparisonTable(bench.Comparisons)},
 			{"measurements", measurementTable(bench.Measurements)}, {"retrieval", retrieval},
-			{"history", history}, {"apps", apps},
+			{"history", history}, {"apps", apps}, {"plans", plans},
 		},
 		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
 		"README.md": {
