@@ -54,6 +54,12 @@ func (b *binder) aggregateCall(c *syntax.Call, s *scope) *expr.Expr {
 		return b.fail(c.Pos, unsupported("aggregate function %s is not supported in %s",
 			name, owner.clause))
 	}
+	if call.Name == "min" || call.Name == "max" { // see orderByInstants
+		if stored := builtin.WithoutSessionZone(call.Args[0]); stored != call.Args[0] {
+			call.Args[0], call.Type = stored, stored.Type
+			return builtin.InSessionZone(b.Builder, callResult(b.addAggregate(owner, call)))
+		}
+	}
 	return callResult(b.addAggregate(owner, call))
 }
 

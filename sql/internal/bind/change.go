@@ -68,6 +68,7 @@ func (b *binder) change(ch *syntax.Change, returning []syntax.Item) {
 	if len(order) == 0 {
 		q.node = b.inKeyOrder(q.node, s)
 	}
+	orderByInstants(order)
 	b.sortAndLimit(q, order, ch.Limit, ch.Offset)
 	if b.out.Root = q.node; w.Joined {
 		b.out.Root = b.computeAssignments(q.node, w)

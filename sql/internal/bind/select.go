@@ -53,6 +53,10 @@ func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *que
 		node = b.inKeyOrder(node, s)
 	}
 
+	if !grouped && !sel.Distinct {
+		orderByInstants(order)
+	}
+
 	// later points to every expression that is evaluated after the aggregation.
 	later := laterExprs(s, &having, order)
 	if grouped {
@@ -76,6 +80,14 @@ func (b *binder) selectQuery(q *syntax.Query, outer *scope, outermost bool) *que
 	out.node = b.computeItems(node, s, rel.OrderExprs(order), later)
 	b.sortAndLimit(out, order, q.Limit, q.Offset)
 	return out
+}
+
+// orderByInstants makes TIMESTAMP columns sort as in MySQL and in their indexes. That differs from
+// the order of their local times only in the hour that repeats when the clocks go back.
+func orderByInstants(order []rel.Order) {
+	for i := range order {
+		order[i].Expr = builtin.WithoutSessionZone(order[i].Expr)
+	}
 }
 
 func (b *binder) where(s *scope, condition syntax.Expr) *rel.Node {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/value"
+	"github.com/kalamdb/kalamdb-go/sql/internal/builtin"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 )
@@ -19,6 +20,13 @@ type columnConstraint struct {
 func constraintsOf(c *expr.Expr, t *rel.Table) (list []columnConstraint) {
 	independent := func(e *expr.Expr) bool { return !e.Volatile && !readsTable(e.Free, t) }
 	add := func(operand *expr.Expr, constraint rel.Constraint) {
+		if stored := builtin.WithoutSessionZone(operand); stored != operand &&
+			constraint.Subquery == nil {
+			operand = stored
+			if c.Op != expr.OpIsNull {
+				constraint.Values = instantsFor(constraint.Cmp, constraint.Values)
+			}
+		}
 		column, approximate, ok := columnOf(operand, t, constraint.Cmp)
 		if operand.Type.Folded() && c.Op != expr.OpIsNull && c.Op != expr.OpNot {
 			return // compared by its bytes, but indexed by its keys
@@ -43,14 +51,31 @@ func constraintsOf(c *expr.Expr, t *rel.Table) (list []columnConstraint) {
 		for i, operand := range c.Args {
 			add(operand, rel.Constraint{Cmp: expr.Eq, Subquery: c.Sub, Column: i})
 		}
-	case c.Op == expr.OpIsNull && c.Args[0].Op == expr.OpColumn:
+	case c.Op == expr.OpIsNull && isColumn(c.Args[0]):
 		add(c.Args[0], rel.Constraint{Cmp: expr.NullSafeEq, Values: []*expr.Expr{expr.Null(expr.Type{})}})
-	case c.Op == expr.OpNot && c.Args[0].Op == expr.OpIsNull && c.Args[0].Args[0].Op == expr.OpColumn:
+	case c.Op == expr.OpNot && c.Args[0].Op == expr.OpIsNull && isColumn(c.Args[0].Args[0]):
 		add(c.Args[0].Args[0], rel.Constraint{Cmp: expr.Ne})
 	case c.Op == expr.OpColumn: // a boolean
 		add(c, rel.Constraint{Cmp: expr.Eq, Values: []*expr.Expr{expr.Const(value.NewBool(true))}})
 	}
 	return list
+}
+
+func isColumn(e *expr.Expr) bool { return builtin.WithoutSessionZone(e).Op == expr.OpColumn }
+
+// instantsFor converts the local times that a TIMESTAMP is compared with. Where the clocks change,
+// the result admits more rows than the comparison does.
+func instantsFor(op expr.Cmp, times []*expr.Expr) (instants []*expr.Expr) {
+	for _, local := range times {
+		first, last := builtin.Instants(local)
+		if op&expr.Lt == 0 {
+			instants = append(instants, first)
+		}
+		if op&expr.Gt == 0 {
+			instants = append(instants, last)
+		}
+	}
+	return instants
 }
 
 func readsTable(regs expr.Set, t *rel.Table) bool {
