@@ -51,7 +51,7 @@ var operatorQueries = []struct {
 	{true, "SELECT 1, 1 INTERSECT SELECT conversation_id, id FROM messages"},
 	{true, "SELECT 0, 0 EXCEPT ALL SELECT conversation_id, id FROM messages"},
 	{true, "SELECT (1, 'x') IN (SELECT conversation_id, body FROM messages)"},
-	{true, "WITH c AS (SELECT body FROM messages) SELECT (SELECT MIN(body) FROM c), (SELECT MAX(body) FROM c)"},
+	{true, "WITH c AS (SELECT body FROM messages LIMIT 1000000) SELECT (SELECT MIN(body) FROM c), (SELECT MAX(body) FROM c)"},
 	{true, "WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 3000) SELECT MAX(n) FROM r"},
 	{true, "SELECT COUNT(d.body) FROM (SELECT 1 n UNION SELECT 2) o LEFT JOIN (SELECT id, body FROM messages LIMIT 5000) d ON d.id = o.n"},
 	{true, "SELECT SUM(x) FROM JSON_TABLE(CONCAT('[', REPEAT('1,          ', 9000), '1]'), '$[*]' COLUMNS (x INT PATH '$')) j"},

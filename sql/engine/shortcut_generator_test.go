@@ -44,7 +44,7 @@ func (g *shortcutGenerator) row(id int, f string) string {
 }
 
 func (g *shortcutGenerator) source() string {
-	return g.any("a", "a", "a", "a", "b", "b", "some", "casts", "fixed", "totals", "joined")
+	return g.any("a", "a", "a", "a", "b", "b", "some", "casts", "fixed", "totals", "joined", "common", "chained")
 }
 
 func (g *shortcutGenerator) column() string {
@@ -140,6 +140,18 @@ func (g *shortcutGenerator) anyCondition(table string, depth int) string {
 
 // next returns a statement, and whether the order of its rows is defined.
 func (g *shortcutGenerator) next() (sql string, ordered bool) {
+	sql, ordered = g.withoutCTEs()
+	if strings.Contains(sql, "common") || strings.Contains(sql, "chained") {
+		sql = shortcutCTEs + sql
+	}
+	return sql, ordered
+}
+
+const shortcutCTEs = "WITH base AS (SELECT * FROM a WHERE id <> 3), " +
+	"common AS (SELECT id, n + 0 n, d, s, e, day, f FROM base), " +
+	"chained AS (SELECT p.id, q.n, q.d, 'a' s, p.e, q.day, p.f FROM common p LEFT JOIN common q ON q.id = p.n) "
+
+func (g *shortcutGenerator) withoutCTEs() (sql string, ordered bool) {
 	g.args = nil
 	if g.one(8) {
 		return g.write(), false

@@ -87,7 +87,7 @@ func testShortcutsKeepResults(t *testing.T, small bool) {
 			for _, s := range []expr.Shortcuts{expr.AllShortcuts, pick(g.generator, each...)} {
 				// A write fails if it meets text that is no number, and a plan may not read that row.
 				want, _, otherErr := without[s].effect(sql, ordered, g.args)
-				if failed := err != nil || otherErr != nil; got != want && !failed || failed && sql[0] == 'S' {
+				if failed := err != nil || otherErr != nil; got != want && !failed || failed && strings.TrimPrefix(sql, shortcutCTEs)[0] == 'S' {
 					t.Fatalf("round %d: %s with %v\n%s%s, %v\nwithout the shortcuts %b:\n%s%s, %v", round, sql,
 						g.args, w.planOf(sql, g.args), got, err, s, without[s].planOf(sql, g.args), want, otherErr)
 				}

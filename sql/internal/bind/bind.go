@@ -40,6 +40,10 @@ type binder struct {
 	// values from. It is nil except in TableColumns.
 	operands map[int][]*expr.Expr
 
+	copying     bool  // a CTE is being bound again; see mergedQuery
+	copiedBytes int64 // reserved for such copies
+	reusedBytes int64 // of the CTEs whose first binding has been used
+
 	matches        []*expr.Expr // the different calls of MATCH
 	fullJoins      int
 	literalsPinned bool

@@ -7,8 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 )
 
-// boundCTE is a common table expression. One that is used once and is not recursive becomes
-// a derived table; any other is stored, so that a chain of CTEs is never planned exponentially.
+// boundCTE is a common table expression. It becomes a derived table if it is used once or can be
+// copied for each use. Otherwise, or if it is recursive, it is stored.
 type boundCTE struct {
 	query  *query
 	stored *rel.CTE
@@ -17,17 +17,26 @@ type boundCTE struct {
 
 	binding  bool // references are to the rows of the previous round
 	selfRefs int
+
+	// For binding a copy.
+	outer     *scope
+	assigning bool
+	bytes     int64 // including those of the CTEs that it uses
+	used      bool
 }
 
 func (b *binder) with(list []*syntax.CTE, outer *scope) {
 	for _, def := range list {
-		c := &boundCTE{}
+		c := &boundCTE{outer: outer, assigning: b.Assigning}
 		b.ctes[def] = c
 		if def.Recursive {
 			b.recursiveCTE(def, c, outer)
 			continue
 		}
-		if c.query = b.query(def.Query, outer, false); def.Refs > 1 {
+		before := b.Used() + b.reusedBytes
+		c.query = b.query(def.Query, outer, false)
+		c.bytes = min(b.Used()+b.reusedBytes-before, maxCopiedBytes+1)
+		if def.Refs > 1 && !b.reserveCopies(c, def.Refs) {
 			rows := [][]*expr.Expr{exprsOf(c.query.columns)}
 			c.types = b.unifyColumns(rows)
 			c.stored = &rel.CTE{Name: def.Name.Name, Regs: regsOf(c.types)}
@@ -48,7 +57,7 @@ func (b *binder) cteRelation(name *syntax.TableName) relation {
 			"not refer to it, followed by UNION or UNION ALL", def.Name.Written))
 		return relation{node: b.oneRow()}
 	case c.stored == nil:
-		return b.derived(c.query, alias, def.Columns, false)
+		return b.derived(b.mergedQuery(def, c), alias, def.Columns, false)
 	case c.binding:
 		c.selfRefs++
 	}

@@ -8,6 +8,7 @@ type Shortcuts uint16
 const (
 	BlindAppends    Shortcuts = 1 << iota // CONCAT to one row, without reading it
 	OptionalFilters                       // see [Builder.Simplify]
+	MergedCTEs                            // a copy of a CTE for each use
 	LikeRanges                            // a range for the prefix of a pattern
 	KeyRanges                             // reading a part of the primary key or of an index
 	IndexOrder                            // instead of sorting
