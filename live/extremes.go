@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
+	"github.com/kalamdb/kalamdb-go/sql/predicate"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -50,15 +51,15 @@ func (k *extremes) keep(
 
 // seek finds the extreme of a cell.
 func (k *extremes) seek(ctx context.Context, g *glance, i int) error {
-	path, err := usablePath(g.view, g.rows, g.query, g.query.Groups.Extremes[i])
-	if err != nil {
-		return err
+	read := func(path *predicate.Path, budget int) (bool, error) {
+		k.values[i], k.stale[i] = value.NullValue, false
+		return g.matching(ctx, path, 1, budget,
+			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) {
+				k.offer(g, i, vals)
+				return !path.Sorted || k.values[i].IsNull(), nil
+			})
 	}
-	k.values[i], k.stale[i] = value.NullValue, false
-	return g.matching(ctx, path, 1, func(_ []byte, _ row.Record, vals []value.Value) (bool, error) {
-		k.offer(g, i, vals)
-		return !path.Sorted || k.values[i].IsNull(), nil
-	})
+	return g.readBest(ctx, g.query.Groups.Extremes[i], 1, read)
 }
 
 // offer makes a row's value the extreme of a cell, unless that is beyond it.

@@ -288,12 +288,10 @@ func (k *groups) take(g *glance, changes *table.Changes, im *images) error {
 
 // each gives visit the rows that match.
 func (g *glance) each(ctx context.Context, visit func(vals []value.Value) error) error {
-	path, err := usablePath(g.view, g.rows, g.query, g.query.Path)
-	if err != nil {
-		return err
-	}
-	return g.matching(ctx, path, 0, func(_ []byte, _ row.Record, vals []value.Value) (bool, error) {
-		return true, visit(vals)
+	// No path is ordered, so only one is read.
+	return g.readBest(ctx, g.query.Path, 0, func(path *predicate.Path, budget int) (bool, error) {
+		return g.matching(ctx, path, 0, budget,
+			func(_ []byte, _ row.Record, vals []value.Value) (bool, error) { return true, visit(vals) })
 	})
 }
 

@@ -24,9 +24,31 @@ type rowIterator interface {
 type seekableRows interface {
 	rowIterator
 	Seek(table.Span)
-	Need(table.Need)
+	Key() []byte
 	Err() error
 }
+
+// primaryRows is a walk over the primary key.
+type primaryRows struct{ *table.Rows }
+
+// Key returns the current primary key.
+func (r primaryRows) Key() []byte { return r.PK() }
+
+// indexKeys is a walk over an index that reads no rows.
+type indexKeys struct{ *table.Entries }
+
+// Record returns an empty record.
+func (indexKeys) Record() row.Record { return row.Record{} }
+
+// ownerRows are one owner's rows of a table in a view.
+type ownerRows struct {
+	rows table.Table
+	view *store.View
+	user ident.UserID
+}
+
+func (g *glance) ownerRows() ownerRows  { return ownerRows{g.rows, g.view, g.user} }
+func (r *reading) ownerRows() ownerRows { return ownerRows{r.rows, r.view, r.user} }
 
 // usablePath returns a path if a view can read it, and otherwise the query's range of primary keys.
 func usablePath(
@@ -60,19 +82,46 @@ type pathRows struct {
 	seekableRows
 	left    []table.Span
 	reverse bool
+	headers bool
+	prefix  int // bytes of each key that a merge skips
 }
 
-// openPath starts a walk. wanted is about how many rows will be read, or 0 for all.
-func openPath(ctx context.Context, v *store.View, rows table.Table, owner ident.UserID,
-	path *predicate.Path, wanted int,
-) *pathRows {
-	p := &pathRows{left: path.Spans, reverse: path.Reverse}
-	if path.Index == nil {
-		p.seekableRows = rows.Scan(ctx, v, owner, p.nextSpan())
-	} else {
-		p.seekableRows = rows.RowsByIndex(ctx, v, owner, path.Index.ID, p.nextSpan())
+// keysOnly is the number of rows that a walk wants if it needs only their primary keys.
+const keysOnly = -1
+
+// openPath starts a walk. wanted is about how many rows will be read, 0 for all, or keysOnly.
+func (o ownerRows) openPath(ctx context.Context, path *predicate.Path, wanted int) rowIterator {
+	if path.Prefixes == nil {
+		return o.openSpans(ctx, path, path.Spans, wanted)
 	}
-	p.Need(table.Need{Rows: wanted})
+	if wanted > 0 {
+		wanted = wanted/len(path.Prefixes) + 1
+	}
+	merged := &mergedRows{}
+	for _, prefix := range path.Prefixes {
+		spans := clipSpans(path.Spans, table.Span{Lo: prefix, Hi: row.PrefixEnd(prefix)})
+		p := o.openSpans(ctx, path, spans, wanted)
+		p.prefix, merged.all = len(prefix), append(merged.all, p)
+	}
+	return merged
+}
+
+func (o ownerRows) openSpans(
+	ctx context.Context, path *predicate.Path, spans []table.Span, wanted int,
+) *pathRows {
+	p := &pathRows{left: spans, reverse: path.Reverse, headers: wanted == keysOnly}
+	switch {
+	case path.Index == nil:
+		rows := o.rows.Scan(ctx, o.view, o.user, p.nextSpan())
+		rows.Need(table.Need{Rows: max(wanted, 0)})
+		p.seekableRows = primaryRows{rows}
+	case wanted == keysOnly:
+		p.seekableRows = indexKeys{o.rows.ScanIndex(o.view, o.user, path.Index.ID, p.nextSpan())}
+	default:
+		rows := o.rows.RowsByIndex(ctx, o.view, o.user, path.Index.ID, p.nextSpan())
+		rows.Need(table.Need{Rows: wanted})
+		p.seekableRows = rows
+	}
 	return p
 }
 
@@ -85,7 +134,7 @@ func (p *pathRows) nextSpan() (s table.Span) {
 	default:
 		s, p.left = p.left[0], p.left[1:]
 	}
-	s.Reverse = p.reverse
+	s.Reverse, s.Headers = p.reverse, p.headers
 	return s
 }
 
@@ -103,39 +152,40 @@ func (p *pathRows) Next() bool {
 // open starts a walk over a path. It reads the branches instead if they find few enough rows.
 func (g *glance) open(ctx context.Context, path *predicate.Path, wanted int) (rowIterator, error) {
 	if path.Branches != nil {
-		keys := keyList{rows: g.rows, view: g.view, user: g.user,
+		keys := keyList{ownerRows: g.ownerRows(),
 			span: table.Span{Reverse: path.Reverse}, most: g.hub.opts.ScanRows}
-		if err := keys.addFound(path, wanted); err != nil {
+		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, err
 		}
 		if !keys.tooMany {
 			return keys.open(ctx, true, wanted), nil
 		}
 	}
-	return openPath(ctx, g.view, g.rows, g.user, path, wanted), nil
+	return g.ownerRows().openPath(ctx, path, wanted), nil
 }
 
-// matching calls visit with the rows of a path that match, until it returns false.
-func (g *glance) matching(ctx context.Context, path *predicate.Path, wanted int,
+// matching calls visit with the rows of a path that match, until it returns false. done is false if
+// it gave up after reading budget rows.
+func (g *glance) matching(ctx context.Context, path *predicate.Path, wanted, budget int,
 	visit func(pk []byte, rec row.Record, vals []value.Value) (bool, error),
-) (err error) {
+) (done bool, err error) {
 	rows, err := g.open(ctx, path, wanted)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	var decoded []value.Value
 	for n, more := 1, true; more && rows.Next(); n++ {
-		if n%ctxEvery == 0 && fair.Yield(ctx) != nil {
-			return ctx.Err()
+		if n > budget || n%ctxEvery == 0 && fair.Yield(ctx) != nil {
+			return false, ctx.Err()
 		}
 		match := false
 		if decoded, match, err = g.match(rows.Record(), decoded); err == nil && match {
 			more, err = visit(rows.PK(), rows.Record(), asRead(g.query.Table, decoded))
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return true, nil
 }

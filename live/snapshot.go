@@ -21,6 +21,8 @@ type snapshot struct {
 	next  []byte    // the first primary key of the next page; nil for the start
 	scans bool      // the query's index has too many keys to sort, so the table is scanned
 
+	choice pageChoice
+
 	// With LastRows a walk down the keys first finds where the rows begin.
 	seeking bool
 	none    bool   // none are shown: the last one only tells where others begin
@@ -125,7 +127,7 @@ func (r *reading) page(ctx context.Context) error {
 		r.began(snap.seq)
 	}
 	full := len(p.rows) >= r.sub.opts.BatchSize || p.bytes >= opts.BatchBytes
-	p.next, p.scans = next, snap.scans
+	p.next, p.scans, p.choice = next, snap.scans, snap.choice
 	if next != nil && !full {
 		*snap = p
 		return nil
@@ -176,6 +178,7 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		if n%yieldEvery == 0 && fair.Yield(ctx) != nil {
 			return nil, ctx.Err()
 		}
+		r.sub.snap.choice.budget--
 		goOn := true
 		rec, found, err := r.asOf(r.sub.snap.seq, rows.PK(), rows.Record())
 		if err == nil && found && rec.Seq >= r.expired {
@@ -187,7 +190,7 @@ func (r *reading) walk(ctx context.Context, span table.Span, wanted int,
 		switch {
 		case err != nil:
 			return nil, err
-		case goOn && n < r.sub.hub.opts.ScanRows:
+		case goOn && n < r.sub.hub.opts.ScanRows && r.sub.snap.choice.budget > 0:
 		default:
 			return boundAfter(rows.PK(), span.Reverse), nil
 		}

@@ -7,9 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/predicate"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
@@ -24,18 +22,19 @@ import (
 func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 	rows rowIterator, rest []byte, err error,
 ) {
-	path, err := usablePath(r.view, r.rows, r.query, r.query.Path)
+	path, err := r.choosePath(ctx, span, wanted)
+	if err == nil {
+		path, err = usablePath(r.view, r.rows, r.query, path)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if path.Index == nil && path.Branches == nil {
-		within := &predicate.Path{Spans: clipSpans(path.Spans, span), Reverse: span.Reverse}
-		return openPath(ctx, r.view, r.rows, r.user, within, 0), nil, nil
+		return r.ownerRows().openPath(ctx, clipPath(path, span), 0), nil, nil
 	}
 	if snap := r.sub.snap; !snap.scans {
-		keys := keyList{rows: r.rows, view: r.view, user: r.user, span: span,
-			most: r.sub.hub.opts.ScanRows}
-		if err := keys.addFound(path, wanted); err != nil {
+		keys := keyList{ownerRows: r.ownerRows(), span: span, most: r.sub.hub.opts.ScanRows}
+		if err := keys.addFound(ctx, path, wanted); err != nil {
 			return nil, nil, err
 		}
 		indexed := len(keys.list)
@@ -47,6 +46,28 @@ func (r *reading) openSpan(ctx context.Context, span table.Span, wanted int) (
 		}
 	}
 	return r.rows.Scan(ctx, r.view, r.user, span), nil, nil
+}
+
+// inKeyOrder reports whether a snapshot's path finds its rows in the order of the primary key.
+func inKeyOrder(path *predicate.Path) bool {
+	return path.Branches == nil && (path.Index == nil || path.KeyPrefix != nil || path.Prefixes != nil)
+}
+
+// clipPath restricts such a path to a span of primary keys. An index may also find the key span.Hi.
+func clipPath(path *predicate.Path, span table.Span) *predicate.Path {
+	clipped := &predicate.Path{Index: path.Index, Prefixes: path.Prefixes, Reverse: span.Reverse}
+	prefixes := path.Prefixes
+	if path.Index == nil {
+		clipped.Spans = clipSpans(path.Spans, span)
+	} else if prefixes == nil {
+		prefixes = [][]byte{path.KeyPrefix}
+	}
+	for _, prefix := range prefixes {
+		within := table.Span{Lo: slices.Concat(prefix, span.Lo),
+			Hi: row.PrefixEnd(slices.Concat(prefix, span.Hi))}
+		clipped.Spans = append(clipped.Spans, clipSpans(path.Spans, within)...)
+	}
+	return clipped
 }
 
 // clipSpans returns the parts of spans that are within another.
@@ -67,9 +88,7 @@ func clipSpans(spans []table.Span, within table.Span) (clipped []table.Span) {
 
 // keyList collects the primary keys of a span whose rows may have matched at a snapshot's seq.
 type keyList struct {
-	rows    table.Table
-	view    *store.View
-	user    ident.UserID
+	ownerRows
 	span    table.Span
 	most    int // entries or changes to read
 	list    [][]byte
@@ -89,62 +108,36 @@ func (k *keyList) add(pk []byte) {
 }
 
 // addFound adds the keys of a path through an index, or of a path's branches.
-func (k *keyList) addFound(path *predicate.Path, wanted int) (err error) {
+func (k *keyList) addFound(ctx context.Context, path *predicate.Path, wanted int) error {
 	if path.Branches == nil {
-		return k.addIndexed(path, wanted)
+		return k.addKeys(ctx, path, wanted)
 	}
 	for _, branch := range path.Branches {
-		if branch.Index == nil {
-			err = k.addPrimary(branch.Spans)
-		} else {
-			err = k.addIndexed(branch, 0)
-		}
+		err := k.addKeys(ctx, branch, 0)
 		if k.tooMany = k.tooMany || len(k.list) > k.most; err != nil || k.tooMany {
-			break
-		}
-	}
-	return err
-}
-
-func (k *keyList) addPrimary(spans []table.Span) error {
-	read := 0
-	for _, s := range clipSpans(spans, k.span) {
-		rows := k.rows.Headers(k.view, k.user, s)
-		for ; !k.tooMany && rows.Next(); read++ {
-			if !rows.Present().Deleted {
-				k.add(rows.PK())
-			}
-			k.tooMany = read >= k.most
-		}
-		if err := rows.Close(); err != nil || k.tooMany {
 			return err
 		}
 	}
 	return nil
 }
 
-func (k *keyList) addIndexed(path *predicate.Path, wanted int) error {
-	spans, enough := path.Spans, math.MaxInt
-	if prefix := path.KeyPrefix; prefix != nil { // the entries are in the order of their keys
-		spans = clipSpans(spans, table.Span{Lo: slices.Concat(prefix, k.span.Lo),
-			Hi: row.PrefixEnd(slices.Concat(prefix, k.span.Hi))})
-		enough = min(max(wanted+1, minPageKeys), k.most)
-	}
-	entries := k.rows.ScanIndex(k.view, k.user, path.Index.ID, table.Span{Hi: []byte{}})
-	read := 0
-	for _, s := range spans {
-		s.Reverse = k.span.Reverse
-		for entries.Seek(s); entries.Next(); read++ {
-			if k.tooMany = read >= k.most && path.KeyPrefix == nil; k.tooMany {
-				return entries.Close()
-			}
-			if k.add(entries.PK()); len(k.list) == enough {
-				k.last = k.list[enough-1]
-				return entries.Close()
-			}
+func (k *keyList) addKeys(ctx context.Context, path *predicate.Path, wanted int) error {
+	most, enough := k.most, math.MaxInt
+	if inKeyOrder(path) {
+		if path = clipPath(path, k.span); path.Index != nil { // never a branch, so it can stop early
+			most, enough = math.MaxInt, min(max(wanted+1, minPageKeys), k.most)
 		}
 	}
-	return entries.Close()
+	keys := k.openPath(ctx, path, keysOnly)
+	for read := 0; !k.tooMany && k.last == nil && keys.Next(); read++ {
+		if k.tooMany = read >= most; !keys.Record().Deleted {
+			k.add(keys.PK())
+		}
+		if len(k.list) == enough {
+			k.last = k.list[enough-1]
+		}
+	}
+	return keys.Close()
 }
 
 func (k *keyList) addChanged(ctx context.Context, r *reading) error {

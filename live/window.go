@@ -181,22 +181,29 @@ func newEntry(q *predicate.Query, pk []byte, sort string, rec row.Record, vals [
 	return e, nil
 }
 
-// fill reads the window from the table. It stops once the order of the path shows that no later row
-// can belong in it.
+// fill reads the window from the table.
 func (w *window) fill(ctx context.Context, g *glance) error {
-	path, err := usablePath(g.view, g.rows, g.query, g.query.Path)
-	if err != nil {
-		return err
-	}
+	w.rows = nil
+	return g.readBest(ctx, g.query.Path, w.full, func(path *predicate.Path, budget int) (bool, error) {
+		for _, e := range w.rows { // of the previous attempt
+			g.memory.Shrink(e.size())
+		}
+		return w.fillFrom(ctx, g, path, budget)
+	})
+}
+
+// fillFrom reads up to budget rows of a path. It stops once the path's order shows that no later
+// row can belong in the window.
+func (w *window) fillFrom(ctx context.Context, g *glance, path *predicate.Path, budget int) (
+	done bool, err error,
+) {
 	w.rows, w.whole = make([]*entry, 0, min(w.full, 2*maxReserve)), true
 	wanted := 0
 	if path.Sorted || path.Rank != nil {
 		wanted = w.full + 1
 	}
 	var rank, lastRank []byte
-	err = g.matching(ctx, path, wanted, func(pk []byte, rec row.Record, vals []value.Value) (
-		_ bool, err error,
-	) {
+	visit := func(pk []byte, rec row.Record, vals []value.Value) (_ bool, err error) {
 		if path.Rank != nil {
 			rank, lastRank = lastRank, rank
 			if rank, err = path.Rank(rank[:0], vals); err != nil {
@@ -210,9 +217,10 @@ func (w *window) fill(ctx context.Context, g *glance) error {
 			w.order(g)
 		}
 		return !path.Sorted || !w.overflows(), err
-	})
+	}
+	done, err = g.matching(ctx, path, wanted, budget, visit)
 	w.order(g)
-	return err
+	return done, err
 }
 
 // overflows reports whether fill has found more rows than the window stores.

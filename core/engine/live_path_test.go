@@ -58,9 +58,11 @@ var (
 	pathIndexes = []string{"n", "n, conv", "n, conv, id", "topic", "topic(1), n DESC", "conv, n", "n DESC, d", "d", "id"}
 	pathFilters = []string{"TRUE", "n = 2", "n IN (1, 4)", "n > 2", "n IS NULL", "n = 3 AND conv = 1 AND id > 2",
 		"topic = 'b'", "topic = 'a' AND n < 4", "conv = 2", "id IN (1, 7)", "(conv, id) IN ((1, 1), (2, 7))", "n = NULL",
-		"(n = 2 OR conv = 1)", "(n = 4 OR topic = 'b' OR conv = 2 AND id = 7)"}
+		"(n = 2 OR conv = 1)", "(n = 4 OR topic = 'b' OR conv = 2 AND id = 7)",
+		"conv IN (1, 2)", "n IN (0, 2, 3) AND conv IN (1, 2)", "topic IN ('a', 'B') AND n > 0", "(n = 1 OR n IS NULL) AND d > 0",
+		"id > 1 AND (n = 2 AND topic = 'a' OR conv = 1 AND n < 3)"}
 	pathOrders = []string{"conv, id", "conv DESC, id DESC", "n, conv, id", "n DESC, conv, id", "n DESC, conv DESC, id DESC",
-		"n DESC, d, conv, id", "topic, conv, id", "d DESC, conv, id", "id, conv"}
+		"n DESC, d, conv, id", "topic, conv, id", "d DESC, conv, id", "id, conv", "id DESC, n, conv"}
 )
 
 // Snapshots are read in small pages between the writes, so that their indexes are newer than they.

@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// pathPlanner chooses the keys that a live query over one table reads.
+// pathPlanner compiles the ways in which a live query over one table can find its rows.
 type pathPlanner struct {
 	*execution
 	builder *expr.Builder
@@ -32,64 +32,67 @@ func (p pathPlanner) choosePaths(q *predicate.Query, program *rowProgram, order 
 		q.Path = p.windowPath(q.Window, program, order)
 		return
 	}
-	q.Path, _ = p.path(p.query.conditions, nil, 0)
+	q.Path = p.path(opt.LiveRead{Filters: p.query.conditions, Paged: q.Groups == nil})
 	if q.Groups != nil && len(q.Groups.Keys) == 0 {
 		q.Groups.Extremes = p.extremePaths(q.Groups.Cells)
 	}
 }
 
-// path returns the path for some conditions, and the number of terms of order that it provides.
-func (p pathPlanner) path(conditions []*expr.Expr, order []rel.Order, limit int) (
-	path *predicate.Path, sorted int,
-) {
-	s, sorted := p.liveOptimizer().LivePath(p.query.table, conditions, order, p.query.computed, limit)
-	path = &predicate.Path{Index: s.Index, Spans: p.spans(&s, s.Ranges), Reverse: s.Reverse,
-		Sorted: len(order) > 0 && sorted == len(order)}
-	if n := columnsBeforeKey(&s); n > 0 && len(path.Spans) == 1 {
-		path.KeyPrefix = p.spans(&s, []rel.Range{s.Ranges[0][:n]})[0].Lo
-	}
-	if s.Index == nil && s.Ranges == nil && !s.Table.Deleted && !(s.Few && len(order) > 0) {
-		for _, b := range p.liveOptimizer().LiveUnion(p.query.table, conditions) {
-			branch := &predicate.Path{Index: b.Index, Spans: p.spans(&b, b.Ranges)}
-			path.Branches = append(path.Branches, branch)
-		}
-	}
-	return path, sorted
+func (p pathPlanner) accesses(read opt.LiveRead) []opt.LiveAccess {
+	read.Table, read.Definitions = p.query.table, p.query.computed
+	return p.liveOptimizer().LivePaths(read)
 }
 
-func (p pathPlanner) spans(s *rel.Scan, ranges []rel.Range) (spans []table.Span) {
+// path returns the most promising path for a read, with the others as its alternatives.
+func (p pathPlanner) path(read opt.LiveRead) *predicate.Path {
+	return p.compile(read, p.accesses(read))[0]
+}
+
+// compile returns the path of each access. The first has the others as its alternatives.
+func (p pathPlanner) compile(read opt.LiveRead, list []opt.LiveAccess) (paths []*predicate.Path) {
+	for _, a := range list {
+		path := &predicate.Path{Index: a.Index, Spans: p.spans(a, a.Ranges), Reverse: a.Reverse,
+			Sorted: len(read.Order) > 0 && a.Sorted == len(read.Order)}
+		if prefixes := p.prefixes(a); len(prefixes) > 1 {
+			path.Prefixes = prefixes
+		} else if len(prefixes) == 1 && read.Paged {
+			path.KeyPrefix = prefixes[0]
+		}
+		for _, branch := range a.Branches {
+			path.Branches = append(path.Branches, p.compile(opt.LiveRead{}, branch)[0])
+		}
+		paths = append(paths, path)
+	}
+	if len(paths) > 1 {
+		paths[0].Alternatives = paths[1:]
+	}
+	return paths
+}
+
+// prefixes returns the encoded values of the first a.Prefix key columns.
+func (p pathPlanner) prefixes(a opt.LiveAccess) (prefixes [][]byte) {
+	if a.Prefix == 0 {
+		return nil
+	}
+	ranges := make([]rel.Range, len(a.Ranges))
+	for i, r := range a.Ranges {
+		ranges[i] = r[:a.Prefix]
+	}
+	for _, span := range p.spans(a, ranges) {
+		prefixes = append(prefixes, span.Lo)
+	}
+	return prefixes
+}
+
+func (p pathPlanner) spans(s opt.LiveAccess, ranges []rel.Range) (spans []table.Span) {
 	c := expr.Compiler{Layout: expr.Layout{Regs: p.builder.NumRegs()}}
-	keys := scan.CompileRanges(&c, s.Table.Def, s.KeyColumns, ranges, nil)
+	keys := scan.CompileRanges(&c, p.query.table.Def, s.KeyColumns, ranges, nil)
 	keys.OfIndex(s.Index)
 	p.Start(c.Layout)
 	for _, span := range keys.Spans(&p.Frame, &scan.SpanBuffer{}) {
 		spans = append(spans, table.Span{Lo: bytes.Clone(span.Lo), Hi: bytes.Clone(span.Hi)})
 	}
 	return spans
-}
-
-// columnsBeforeKey returns n if a scan fixes the first n columns of an index, and the primary key
-// follows them as it is. Otherwise it returns 0.
-func columnsBeforeKey(s *rel.Scan) int {
-	if s.Index == nil || len(s.Ranges) != 1 {
-		return 0
-	}
-	key := s.Table.Def.PrimaryKey
-	for i, constraints := range s.Ranges[0] {
-		n := i + 1
-		if !slices.ContainsFunc(constraints, func(c rel.Constraint) bool { return c.IsSingle() }) ||
-			n+len(key) > len(s.KeyColumns) {
-			break
-		}
-		follows := slices.Equal(s.KeyColumns[n:n+len(key)], key)
-		for j := range key {
-			follows = follows && s.Index.Part(n+j) == ddl.IndexPart{}
-		}
-		if follows {
-			return n
-		}
-	}
-	return 0
 }
 
 func (p pathPlanner) windowPath(
@@ -99,11 +102,15 @@ func (p pathPlanner) windowPath(
 	for _, column := range p.query.table.Key() {
 		total = append(total, rel.Order{Expr: column, Desc: w.Reverse, ByKey: column.Type.Folded()})
 	}
-	path, sorted := p.path(p.query.conditions, total, max(w.Offset+w.Limit, 1))
-	if terms := order[:min(sorted, len(order))]; !path.Sorted && len(terms) > 0 {
-		path.Rank = p.query.orderKey(program, terms)
+	read := opt.LiveRead{Filters: p.query.conditions, Order: total}
+	list := p.accesses(read)
+	paths := p.compile(read, list)
+	for i, path := range paths {
+		if terms := order[:min(list[i].Sorted, len(order))]; !path.Sorted && len(terms) > 0 {
+			path.Rank = p.query.orderKey(program, terms)
+		}
 	}
-	return path
+	return paths[0]
 }
 
 // extremePaths returns the path of each cell, or nil unless all are extremes that one seek finds.
@@ -117,8 +124,9 @@ func (p pathPlanner) extremePaths(cells []predicate.Cell) (paths []*predicate.Pa
 			conditions = append(slices.Clip(conditions), expr.Not(expr.IsNull(column)))
 		}
 		order := []rel.Order{{Expr: column, Desc: cell.Call == predicate.Greatest}}
-		path, _ := p.path(conditions, order, 1)
-		if !path.Sorted {
+		path := p.path(opt.LiveRead{Filters: conditions, Order: order})
+		if !path.Sorted &&
+			!slices.ContainsFunc(path.Alternatives, func(a *predicate.Path) bool { return a.Sorted }) {
 			return nil
 		}
 		paths = append(paths, path)

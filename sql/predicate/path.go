@@ -21,4 +21,9 @@ type Path struct {
 	// Branches, if not nil, are searches for the branches of an OR, which may find a row twice. They
 	// can be read in place of Spans, which then are of the primary key.
 	Branches []*Path
+	// Prefixes, if not nil, divide Spans into parts whose rows must be merged by the rest of their
+	// keys. In a query of kind Rows, that rest starts with the primary key.
+	Prefixes [][]byte
+	// Alternatives find the same rows. Which path is the cheapest depends on the owner's data.
+	Alternatives []*Path
 }

@@ -39,10 +39,8 @@ func (e *explainer) live(ctx context.Context, c *statement.Call, query string) (
 		add("reads without following", tableNames(q.Rerun.Reads))
 	}
 	add("key", liveKey(q))
-	if q.Path != nil && q.Path.Index != nil {
-		add("index", q.Path.Index.Shown())
-	} else if q.Path != nil && q.Path.Branches != nil {
-		add("index", branchNames(q.Path.Branches))
+	if p := q.Path; p != nil && (p.Index != nil || p.Branches != nil || p.Alternatives != nil) {
+		add("index", indexNames(p))
 	}
 	add("change costs", e.hub.Cost(q))
 	if spec.Reader || q.Rerun != nil && len(q.Rerun.Members) > 0 {
@@ -120,12 +118,24 @@ func livePolicy(q *predicate.Query) string {
 		"behave the same", live.Replay, live.Conflate)
 }
 
-func branchNames(branches []*predicate.Path) string {
-	names := make([]string, len(branches))
-	for i, b := range branches {
-		if names[i] = "PRIMARY"; b.Index != nil {
-			names[i] = b.Index.Shown()
+// indexNames lists the indexes of a path and its alternatives, as in "room or (PRIMARY, tag)".
+func indexNames(first *predicate.Path) string {
+	var choices []string
+	for _, p := range append([]*predicate.Path{first}, first.Alternatives...) {
+		var branches []string
+		for _, b := range p.Branches {
+			branches = append(branches, indexNames(b))
 		}
+		name := strings.Join(branches, ", ")
+		switch {
+		case p.Index != nil:
+			name = p.Index.Shown()
+		case branches == nil:
+			name = result.KeyIndex
+		case first.Alternatives != nil:
+			name = "(" + name + ")"
+		}
+		choices = append(choices, name)
 	}
-	return strings.Join(names, ", ")
+	return strings.Join(choices, " or ")
 }
