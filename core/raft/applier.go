@@ -204,6 +204,9 @@ func (r *Log) flush() error {
 	for g, index := range o.index {
 		o.batch.Put(g.part, []byte(keyIndex), binary.BigEndian.AppendUint64(nil, index))
 	}
+	for _, d := range r.finished {
+		r.audience.Hear(d.e.commands, d.outs)
+	}
 	if err := r.db.Commit(o.batch, false); err != nil {
 		return err
 	}
@@ -211,7 +214,6 @@ func (r *Log) flush() error {
 		g.applied.Store(index)
 	}
 	for _, d := range r.finished {
-		r.audience.Hear(d.e.commands, d.outs)
 		if len(d.outs) > 0 {
 			r.clock.Observe(d.outs[len(d.outs)-1].Seq)
 			r.opts.Applied(d.g.shard, d.e.commands, d.outs)

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -20,7 +19,7 @@ type Audience struct {
 	db      *store.DB
 	publish func(ident.ShardID, clock.Seq, []live.Change)
 	news    News
-	counts  []atomic.Uint64 // of Changes, by shard
+	counts  []changeCount   // by shard
 	changed shardChanges    // used by who tells only
 	cuts    []ident.ShardID // likewise
 }
@@ -31,7 +30,7 @@ func NewAudience(
 ) *Audience {
 	return &Audience{
 		db: db, publish: publish,
-		counts: make([]atomic.Uint64, store.MaxShards+2),
+		counts: make([]changeCount, store.MaxShards+2),
 	}
 }
 
@@ -62,7 +61,7 @@ func (n *News) Tell() {
 }
 
 // Changes is that of Log.
-func (a *Audience) Changes(s ident.ShardID) uint64 { return a.counts[s].Load() }
+func (a *Audience) Changes(s ident.ShardID) uint64 { return a.counts[s].load(a.db, s) }
 
 // Await is that of Log, over the Machine that applies the commands. It also ends when
 // closing is closed.
@@ -123,8 +122,23 @@ func (s *shardChanges) reset() {
 	clear(s.at)
 }
 
-// Hear gathers what commands of the batch changed, in the order of the batch.
+// Hear collects the changes of the batch's commands, in order. Call it before the batch is
+// committed, or Changes lags behind the views until Tell.
 func (a *Audience) Hear(cs []*command.Command, outs []apply.Outcome) {
+	a.announce(cs, outs)
+	a.collect(cs, outs)
+}
+
+// announce is the part of Hear that precedes the commit. It may run during an earlier batch's Tell.
+func (a *Audience) announce(cs []*command.Command, outs []apply.Outcome) {
+	for i := range outs {
+		if len(outs[i].Changes) > 0 {
+			a.counts[cs[i].Shard].announce(outs[i].Seq)
+		}
+	}
+}
+
+func (a *Audience) collect(cs []*command.Command, outs []apply.Outcome) {
 	for i, out := range outs {
 		if out.Cut { // it has a batch of its own
 			a.cuts = append(a.cuts, cs[i].Shard)
@@ -137,7 +151,7 @@ func (a *Audience) Hear(cs []*command.Command, outs []apply.Outcome) {
 
 // Replaced is told that all of a shard has become another.
 func (a *Audience) Replaced(s ident.ShardID) {
-	a.counts[s].Add(1)
+	a.counts[s].reset()
 	a.news.Tell()
 }
 
@@ -151,7 +165,7 @@ func (a *Audience) Tell() {
 	}
 	a.cuts = nil
 	for _, c := range a.changed.list {
-		a.counts[c.shard].Add(1)
+		a.counts[c.shard].advance(c.last)
 		a.publish(c.shard, c.last, c.changes)
 	}
 }

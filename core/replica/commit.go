@@ -111,6 +111,7 @@ func (l *Local) add(f *flight, p *proposal) {
 	}
 	if f.err == nil {
 		p.outs, f.err = l.machine.Apply(f.batch, f.view, p.cs)
+		l.audience.announce(p.cs, p.outs)
 	}
 	for i := range p.outs { // so that the clock is after every acknowledged change, as in a cluster
 		l.clock.Observe(p.outs[i].Seq)
@@ -185,7 +186,7 @@ func (l *Local) finish(f *flight) {
 	<-l.room         // which has this batch's token, so it does not block
 	if err == nil {
 		for _, p := range f.group {
-			l.audience.Hear(p.cs, p.outs)
+			l.audience.collect(p.cs, p.outs)
 		}
 		l.audience.Tell()
 	}

@@ -30,9 +30,8 @@ type Log interface {
 	// Await returns once readers see all that shard s has applied up to seq. When
 	// ctx ends before, it returns its error.
 	Await(ctx context.Context, s ident.ShardID, seq clock.Seq) error
-	// Changes returns a number that grows with each batch that changes rows of a
-	// shard: after readers see it, and before it is answered. What was read since
-	// the number was taken is what an answered write has left while it stays.
+	// Changes returns a number that grows as soon as a view shows changed rows of a shard. Rows
+	// that were read after a call are up to date for as long as it returns the same number.
 	Changes(s ident.ShardID) uint64
 	// Barrier returns once readers on this node see all that was answered, by
 	// whatever node, before the call on the shards. It fails with NO_QUORUM when

@@ -1,16 +1,20 @@
 package system_test
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -19,6 +23,11 @@ import (
 
 // open returns the tables of a new store.
 func open(t *testing.T) *system.Tables {
+	t.Helper()
+	return openWith(t, replica.Options{})
+}
+
+func openWith(t *testing.T, o replica.Options) *system.Tables {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -33,7 +42,7 @@ func open(t *testing.T) *system.Tables {
 	must(err)
 	ck, err := replica.NewClock(db, time.Now)
 	must(err)
-	log, err := replica.NewLocal(db, m, ck, replica.Options{})
+	log, err := replica.NewLocal(db, m, ck, o)
 	must(err)
 	t.Cleanup(func() { must(log.Close()) })
 	c := &command.Command{Shard: ident.SystemShard, Clock: ck.Now()}
@@ -124,4 +133,51 @@ func TestAccounts_tellsWhatIsStored(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The log reports a batch shard by shard, so the first report comes when the account is visible but
+// its shard has not been reported.
+func TestAccounts_areAsNewAsAnyView(t *testing.T) {
+	var during func()
+	tables := openWith(t, replica.Options{Publish: func(s ident.ShardID, _ clock.Seq, _ []live.Change) {
+		if during != nil && s != ident.SystemShard {
+			during()
+		}
+	}})
+	accounts, err := system.NewAccounts(tables)
+	if err = errors.Join(err, tables.On(2).Tell(t.Context(), catalog.KeptAudit)); err != nil {
+		t.Fatal(err)
+	}
+	if u, _, err := accounts.Account("alice"); u != nil || err != nil {
+		t.Fatalf("before there is one: %v, %v", u, err)
+	}
+	held := &heldLog{Log: tables.Log}
+	holding := &system.Tables{DB: tables.DB, Log: held, Clock: tables.Clock}
+	if err := errors.Join(holding.On(2).Put(t.Context(), catalog.KeptAudit, "a", 1, 0),
+		holding.Put(t.Context(), catalog.KeptUsers, "alice", &ddl.User{ID: "alice"}, 0)); err != nil {
+		t.Fatal(err)
+	}
+	var found *ddl.User
+	during = func() { found, _, err = accounts.Account("alice") }
+	before := tables.Log.Changes(ident.SystemShard)
+	if _, err := tables.Log.ProposeAll(t.Context(), held.commands); err != nil {
+		t.Fatal(err)
+	}
+	if found == nil || err != nil {
+		t.Errorf("the visible account is %v, %v", found, err)
+	}
+	if n := tables.Log.Changes(ident.SystemShard) - before; n != 1 {
+		t.Errorf("the batch was counted %d times", n)
+	}
+}
+
+// heldLog collects commands instead of proposing them.
+type heldLog struct {
+	replica.Log
+	commands []*command.Command
+}
+
+func (l *heldLog) Propose(_ context.Context, c *command.Command) (apply.Outcome, error) {
+	l.commands = append(l.commands, c)
+	return apply.Outcome{}, nil
 }

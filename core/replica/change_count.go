@@ -1,0 +1,65 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// changeCount is Log.Changes for one shard.
+//
+// The store publishes a batch before the log can count it. In between, a request could find a row
+// in a view, and then miss it in a cache that the count validates. Counting before the commit would
+// be wrong too: the cache would store the old row under the new count. So the log announces a batch
+// before it commits, and until the batch is counted, a reader checks whether it is visible.
+type changeCount struct {
+	count     atomic.Uint64
+	announced atomic.Int64               // the seq of the last change that was staged
+	counted   atomic.Int64               // the seq up to which count includes all changes
+	checked   atomic.Pointer[store.View] // a view whose changes are counted; only compared
+	mu        sync.Mutex                 // held to change counted
+}
+
+func (c *changeCount) load(db *store.DB, s ident.ShardID) uint64 {
+	if c.announced.Load() <= c.counted.Load() {
+		return c.count.Load()
+	}
+	v := db.View()
+	defer v.Release()
+	if part, ok := db.Partition(keyspace.Shard(s)); ok && c.checked.Load() != v {
+		applied, err := apply.AppliedSeq(v, part)
+		if err != nil {
+			return c.count.Add(1) // the caller then reads the store, and reports its errors
+		}
+		c.advance(applied)
+		c.checked.Store(v)
+	}
+	return c.count.Load()
+}
+
+// announce is called before the change at seq can become visible.
+func (c *changeCount) announce(seq clock.Seq) { c.announced.Store(int64(seq)) }
+
+// advance counts the visible changes up to seq, unless they are counted already.
+func (c *changeCount) advance(seq clock.Seq) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if int64(seq) > c.counted.Load() {
+		c.count.Add(1)
+		c.counted.Store(int64(seq))
+	}
+}
+
+// reset counts the replacement of the whole shard, whose seqs may now be lower.
+func (c *changeCount) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count.Add(1)
+	c.announced.Store(0)
+	c.counted.Store(0)
+}
