@@ -16,8 +16,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
-// A command.Unchanged is checked against the history, so it costs what has changed since the read,
-// not what was read:
+// A command.Unchanged is checked against the history, so it costs little unless the owner's rows of
+// the table have changed since the read:
 //
 //  1. The change index gives the primary keys that were written after the read. Standing intents
 //     add theirs, because they may have been validated already.
@@ -29,6 +29,7 @@ import (
 // verdict depends on the order in which keys are found.
 
 // maxValidatedKeys bounds the keys that the conditions of one command examine. Beyond it they fail.
+// Large conditions may together examine readset.MaxEntries index entries more.
 const maxValidatedKeys = 100_000
 
 var errTooManyKeys = errors.New("apply: too many keys to validate")
@@ -47,6 +48,7 @@ type readValidator struct {
 
 	staged   map[keyspace.Name][][]byte // see stagedKeys
 	examined int
+	extra    int // keys that large conditions have added to maxValidatedKeys
 }
 
 // checkReads refuses a command whose reads are out of date.
@@ -161,22 +163,29 @@ func (r *readValidator) evaluate(t table.Table, w *command.Write) (Outcome, erro
 	if err != nil || !complete {
 		return readChanged, err
 	}
-	if overlaps, err := r.overlaps(t, w.User, read.Keys, changed); overlaps || err != nil {
+	if overlaps, err := r.overlaps(t, w.User, read, changed); overlaps || err != nil {
 		return readChanged, err
 	}
+	if len(r.intents) == 0 {
+		return Outcome{}, nil
+	}
 	clear(changed)
+	cover := read.Keys.Cover()
 	for _, c := range r.intents {
 		for i := range c.Writes {
 			other := &c.Writes[i]
 			if other.Table != w.Table || !changes(other.Op) || other.User != w.User && !read.AnyOwner {
 				continue
 			}
-			if changed[string(other.PK)] = struct{}{}; addsEntryTo(read.Keys, other) {
+			if changed[string(other.PK)] = struct{}{}; addsEntryTo(cover, other) {
 				return locked, nil
 			}
 		}
 	}
-	if overlaps, err := r.overlaps(t, w.User, read.Keys, changed); overlaps || err != nil {
+	if overlaps, err := r.overlaps(t, w.User, read, changed); overlaps || err != nil {
+		if read.Large && errors.Is(err, errTooManyKeys) {
+			return locked, nil // another order of the keys might have found an overlap first
+		}
 		return locked, err
 	}
 	return Outcome{}, nil
@@ -231,9 +240,9 @@ func (r *readValidator) recentOwners(w *command.Write) (owners []ident.UserID, e
 
 // overlaps reports whether writes of the given primary keys have changed what was read.
 func (r *readValidator) overlaps(
-	t table.Table, owner ident.UserID, read readset.Keys, changed map[string]struct{},
+	t table.Table, owner ident.UserID, read readset.Condition, changed map[string]struct{},
 ) (bool, error) {
-	if len(changed) == 0 || len(read) == 0 {
+	if len(changed) == 0 || len(read.Keys) == 0 {
 		return len(changed) > 0, nil
 	}
 	keys := make([][]byte, 0, len(changed))
@@ -241,7 +250,10 @@ func (r *readValidator) overlaps(
 		keys = append(keys, []byte(key))
 	}
 	slices.SortFunc(keys, bytes.Compare)
-	for _, span := range read {
+	if read.Large {
+		r.extra = min(r.extra+read.Keys.Entries(), readset.MaxEntries)
+	}
+	for _, span := range read.Keys {
 		if span.Index == 0 {
 			at, _ := slices.BinarySearchFunc(keys, span.Lo, bytes.Compare)
 			if at < len(keys) && span.Contains(keys[at]) {
@@ -269,13 +281,11 @@ func (r *readValidator) overlaps(
 }
 
 // addsEntryTo reports whether a write adds an entry to a span of a secondary index.
-func addsEntryTo(read readset.Keys, w *command.Write) bool {
+func addsEntryTo(read readset.Cover, w *command.Write) bool {
 	for _, e := range w.Add {
 		key := e.Key(w.User, w.PK)[len(row.IndexPrefix(w.User, e.Index, 0)):]
-		for _, span := range read {
-			if span.Index == e.Index && span.Contains(key) {
-				return true
-			}
+		if read.Contains(e.Index, key) {
+			return true
 		}
 	}
 	return false
@@ -301,7 +311,7 @@ func (r *readValidator) scan(
 	p store.Partition, span store.Range, f func(key, val []byte) (bool, error),
 ) (err error) {
 	visit := func(key, val []byte) (bool, error) {
-		if r.examined++; r.examined > maxValidatedKeys {
+		if r.examined++; r.examined > maxValidatedKeys+r.extra {
 			return false, errTooManyKeys
 		}
 		return f(key, val)

@@ -132,3 +132,27 @@ func TestUnchanged_boundsItsWork(t *testing.T) {
 		t.Errorf("%+v", outs)
 	}
 }
+
+func TestUnchanged_largeConditionsHaveAnAllowance(t *testing.T) {
+	x := newIndexed(t)
+	const entries = 1999 // with the one change, a condition examines 2,000 keys
+	fill := writes()
+	for i := range entries {
+		w := put(row.Insert, fmt.Sprint(i), 0)
+		w.Add = []row.Entry{{Index: plain, Columns: []byte("a")}}
+		fill.Writes = append(fill.Writes, w)
+	}
+	one := unchanged(x.commit(fill)[0].Seq)
+	x.must(x.commit(writes(put(row.Insert, "other", 0)))[0].Err)
+	for large, most := range map[bool]int{false: 50, true: 175} {
+		one.Writes[0].Payload = readset.Condition{Large: large,
+			Keys: readset.Keys{{Index: plain, Lo: []byte("a"), Entries: entries}}}.Append(nil)
+		if err := command.Release04.Allow(one); (err != nil) != large {
+			t.Errorf("large is %t, and release 0.4 gives %v", large, err)
+		}
+		outs := x.commit(writes(slices.Repeat(one.Writes, most)...), writes(slices.Repeat(one.Writes, most+1)...))
+		if outs[0].Err != nil || outs[1].Err == nil {
+			t.Errorf("large is %t: %+v", large, outs)
+		}
+	}
+}

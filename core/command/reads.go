@@ -1,6 +1,9 @@
 package command
 
-import "github.com/kalamdb/kalamdb-go/store/row"
+import (
+	"github.com/kalamdb/kalamdb-go/internal/records/readset"
+	"github.com/kalamdb/kalamdb-go/store/row"
+)
 
 // Unchanged is the operation of a Write that is only a condition: no row of its table and user has
 // changed after the seq Expect, among the keys in Payload. It needs the format Release04, and comes
@@ -19,6 +22,15 @@ const (
 func (c *Command) hasReadMarks() bool {
 	for i := range c.Writes {
 		if op := c.Writes[i].Op; op == MarkRead || op == Unread {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Command) hasLargeReads() bool {
+	for i := c.FirstUnchanged(); i < len(c.Writes); i++ {
+		if readset.IsLarge(c.Writes[i].Payload) {
 			return true
 		}
 	}

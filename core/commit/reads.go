@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/internal/records/readset"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -22,6 +23,10 @@ import (
 
 // What policies and definers' procedures have read becomes conditions of the commit; see
 // docs/adr/0065-validated-reads.md.
+
+// maxExactReadBytes is the size of a commit's reads from which further ones cover all rows, unless
+// they are small.
+const maxExactReadBytes = 1 << 20
 
 // dateReads adds reads to dst, with the state that they had in v.
 func (w *Writer) dateReads(
@@ -37,11 +42,22 @@ func (w *Writer) dateReads(
 		}
 		target := r.Target
 		target.Since = since
+		if !r.IsSmall() && dst.Bytes() > maxExactReadBytes {
+			dst.Add(target)
+			continue
+		}
 		keys, err := w.countEntries(v, r)
 		if err != nil {
 			return err
 		}
-		dst.Add(target, keys...)
+		if len(keys) == 0 {
+			dst.Add(target)
+		}
+		for _, s := range keys { // a large range is scanned once, however many statements read it
+			if s.Entries <= readset.FewEntries || !dst.Implies(target, s) {
+				dst.Add(target, s)
+			}
+		}
 	}
 	return nil
 }
@@ -137,18 +153,21 @@ func (w *Writer) countEntries(v *store.View, r *readset.Read) (readset.Keys, err
 	if !ok {
 		return nil, nil // the table was dropped, so the condition fails
 	}
-	keys, total := slices.Clone(r.Keys), 0
+	keys, total, unscanned := slices.Clone(r.Keys), 0, 0
+	fits := func() bool { return total <= readset.MaxEntries && unscanned <= readset.FewEntries }
 	for i := range keys {
 		s := &keys[i]
 		if s.Index == 0 {
 			continue
 		}
 		entries := table.Table{Part: part}.ScanIndex(v, r.Owner, s.Index, table.Span{Lo: s.Lo, Hi: s.Hi})
-		for s.Entries = 0; total <= readset.MaxEntries && entries.Next(); total++ {
-			s.Entries++
+		for s.Entries = 0; fits() && entries.Next(); total++ {
+			if s.Entries++; !s.Scanned {
+				unscanned++
+			}
 		}
 		err := errors.Join(entries.Err(), entries.Close())
-		if err != nil || total > readset.MaxEntries {
+		if err != nil || !fits() {
 			return nil, err
 		}
 	}
@@ -194,9 +213,11 @@ func (w *Writer) withReads(cs []*command.Command, reads *readset.Set) []*command
 		if at < 0 {
 			at, cs = len(cs), append(cs, &command.Command{Shard: r.Shard, Clock: w.Clock.Now()})
 		}
+		large := r.Keys.Entries() > readset.FewEntries &&
+			upgrade.Release(w.Machine.CommandVersion()) >= upgrade.Release05
 		cs[at].Writes = append(cs[at].Writes, command.Write{
 			Table: r.Table, Schema: r.Schema, Op: command.Unchanged, User: r.Owner, Expect: r.Since,
-			Payload: readset.Condition{AnyOwner: r.AnyOwner, Keys: r.Keys}.Append(nil),
+			Payload: readset.Condition{AnyOwner: r.AnyOwner, Large: large, Keys: r.Keys}.Append(nil),
 		})
 	}
 	return cs

@@ -151,6 +151,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"IDsWhileSeqsAreAhead":        testClusterIDsWhileSeqsAreAhead,
 	"Joining":                     testClusterJoining,
 	"KillQueryOfAnotherNode":      testClusterKillQueryOfAnotherNode,
+	"LargeRanges":                 testClusterLargeRanges,
 	"LeadersFollowTheLoad":        testClusterLeadersFollowTheLoad,
 	"LiveInbox":                   testClusterLiveInbox,
 	"MaintenanceAsFlows":          testClusterMaintenanceAsFlows,

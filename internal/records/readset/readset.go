@@ -16,13 +16,24 @@ import (
 
 // Limits of one [Keys], beyond which it covers all rows.
 const (
-	maxSpans     = 256
-	maxSpanBytes = 32 << 10
+	maxSpans     = 4096
+	maxSpanBytes = 32 << 10  // the bounds of one span
+	maxKeyBytes  = 512 << 10 // those of all spans
 )
 
 // MaxEntries bounds the index entries that one condition covers, since a shard may have to scan
-// them. A larger read is validated like one of all the owner's rows.
-const MaxEntries = 1024
+// them. A larger read is validated like one of all the owner's rows. It is also a command's
+// allowance for Condition.Large, and so a part of the command format.
+const MaxEntries = 250_000
+
+// FewEntries is the number of index entries that are cheap enough to scan for any read.
+const FewEntries = 1024
+
+// Limits of [Read.IsSmall].
+const (
+	fewSpans    = 256
+	fewKeyBytes = 32 << 10
+)
 
 // Estimates of the memory of a Read and of a Span, without keys.
 const (
@@ -32,8 +43,11 @@ const (
 
 // Span is a range [Lo, Hi) of the keys of an index. An empty Hi is the end.
 type Span struct {
-	Index  ident.IndexID // 0 for the primary key
-	Lo, Hi []byte
+	Index ident.IndexID // 0 for the primary key
+	// Scanned is set if the reader has visited all entries, so that counting them costs less than
+	// the read did. It is not encoded.
+	Scanned bool
+	Lo, Hi  []byte
 	// Entries is the number of entries that a secondary index had in the range.
 	Entries int
 }
@@ -58,13 +72,27 @@ type Target struct {
 // Keys lists spans. Without any, it covers all rows.
 type Keys []Span
 
+// Entries returns the sum of the spans' entries.
+func (k Keys) Entries() (n int) {
+	for i := range k {
+		n += k[i].Entries
+	}
+	return n
+}
+
 // Read is what was read of a target.
 type Read struct {
 	Target
-	Keys Keys
+	Keys Keys // sorted by their bounds
 
 	keyBytes int
 }
+
+// Bytes estimates the memory of the read's spans.
+func (r *Read) Bytes() int { return r.keyBytes + len(r.Keys)*spanBytes }
+
+// IsSmall reports whether the spans are few enough to keep for every statement of a transaction.
+func (r *Read) IsSmall() bool { return len(r.Keys) <= fewSpans && r.keyBytes <= fewKeyBytes }
 
 // Set holds the reads of a statement or transaction. The zero value is empty. It is not safe for
 // concurrent use.
@@ -106,11 +134,11 @@ func (s *Set) Add(t Target, spans ...Span) {
 		r = &Read{Target: t}
 		s.byTarget[t], s.reads, s.bytes = r, append(s.reads, r), s.bytes+readBytes
 	}
-	s.bytes -= r.keyBytes + len(r.Keys)*spanBytes
+	s.bytes -= r.Bytes()
 	if !r.extend(spans) {
 		r.Keys, r.keyBytes = nil, 0
 	}
-	s.bytes += r.keyBytes + len(r.Keys)*spanBytes
+	s.bytes += r.Bytes()
 }
 
 // extend adds spans, and returns false if the read has to cover all rows instead.
@@ -119,20 +147,33 @@ func (r *Read) extend(spans []Span) bool {
 		if len(span.Lo) == 0 && len(span.Hi) == 0 || r.AnyOwner && span.Index != 0 {
 			return false
 		}
-		if slices.ContainsFunc(r.Keys, func(known Span) bool {
-			return known.Index == span.Index && bytes.Equal(known.Lo, span.Lo) &&
-				bytes.Equal(known.Hi, span.Hi)
-		}) {
+		at, known := slices.BinarySearchFunc(r.Keys, span, compareBounds)
+		if known {
+			r.Keys[at].Scanned = r.Keys[at].Scanned || span.Scanned
 			continue
 		}
-		if r.keyBytes += len(span.Lo) + len(span.Hi); len(r.Keys) == maxSpans ||
-			r.keyBytes > maxSpanBytes {
+		size := len(span.Lo) + len(span.Hi)
+		if r.keyBytes += size; len(r.Keys) == maxSpans || size > maxSpanBytes ||
+			r.keyBytes > maxKeyBytes {
 			return false
 		}
 		span.Lo, span.Hi = bytes.Clone(span.Lo), bytes.Clone(span.Hi)
-		r.Keys = append(r.Keys, span)
+		r.Keys = slices.Insert(r.Keys, at, span)
 	}
 	return len(spans) > 0
+}
+
+// Implies reports whether the set has a span with the same bounds and number of entries, as of
+// t.Since or earlier. If that one is unchanged, so is this one.
+func (s *Set) Implies(t Target, span Span) bool {
+	return slices.ContainsFunc(s.All(), func(r *Read) bool {
+		earlier := t
+		if earlier.Since = min(t.Since, r.Since); r.Target != earlier {
+			return false
+		}
+		at, found := slices.BinarySearchFunc(r.Keys, span, compareBounds)
+		return found && r.Keys[at].Entries == span.Entries
+	})
 }
 
 // Merge adds the reads of another set.
@@ -145,13 +186,31 @@ func (s *Set) Merge(other *Set) {
 // Condition is the part of a Read that a command carries as a payload.
 type Condition struct {
 	AnyOwner bool
-	Keys     Keys
+	// Large lets the shard scan the spans' entries on top of its usual limit. It excludes AnyOwner,
+	// and needs the command format of release 0.5.
+	Large bool
+	Keys  Keys
 }
+
+// The first byte of a condition.
+const (
+	oneOwner byte = iota
+	anyOwner
+	oneOwnerLarge
+)
+
+// IsLarge returns Condition.Large of an encoded condition.
+func IsLarge(b []byte) bool { return len(b) > 0 && b[0] == oneOwnerLarge }
 
 // Append appends the encoding of c; see docs/format/command.md.
 func (c Condition) Append(dst []byte) []byte {
-	if dst = append(dst, 0); c.AnyOwner {
-		dst[len(dst)-1] = 1
+	switch {
+	case c.AnyOwner:
+		dst = append(dst, anyOwner)
+	case c.Large:
+		dst = append(dst, oneOwnerLarge)
+	default:
+		dst = append(dst, oneOwner)
 	}
 	for _, s := range c.Keys {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Index)), uint64(s.Entries))
@@ -163,10 +222,10 @@ func (c Condition) Append(dst []byte) []byte {
 
 // ParseCondition decodes a condition, whose keys alias b.
 func ParseCondition(b []byte) (c Condition, ok bool) {
-	if len(b) == 0 || b[0] > 1 {
+	if len(b) == 0 || b[0] > oneOwnerLarge {
 		return c, false
 	}
-	c.AnyOwner, b, ok = b[0] == 1, b[1:], true
+	c.AnyOwner, c.Large, b, ok = b[0] == anyOwner, IsLarge(b), b[1:], true
 	number := func(most int) int {
 		n, size := binary.Uvarint(b)
 		if size <= 0 || n > uint64(most) {

@@ -17,7 +17,8 @@ type spanProgress uint8
 const (
 	notRecording spanProgress = iota
 	spanBegun
-	spanHasRow // a row of it has been loaded
+	spanHasRow    // a row of it has been loaded
+	spanValidated // it is in Env.Validated already; see leaveValidatedSpan
 )
 
 // HasOneOwner reports whether the source is one user's or group's rows, in the execution's view.
@@ -39,6 +40,10 @@ func (s *Source) ownTarget() readset.Target {
 // leaveSpan records the current span. It must be called before the cursor's iterators move on.
 func (c *Cursor) leaveSpan() {
 	if c.progress == notRecording {
+		return
+	}
+	if c.progress == spanValidated {
+		c.leaveValidatedSpan()
 		return
 	}
 	hasRow := c.progress == spanHasRow
@@ -69,6 +74,7 @@ func (c *Cursor) isOnStoredRow() bool {
 func (c *Cursor) addOwnRead(searched, read readset.Span, hasRow bool) {
 	s := c.owner
 	own, target := s.env.OwnReads, s.ownTarget()
+	read.Scanned = true
 	own.Add(target, read)
 	if s.ReadsTarget || hasRow && (s.Changed || s.Table.Locked) {
 		own.Exclusive.Add(target, searched)

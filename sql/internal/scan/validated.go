@@ -38,8 +38,22 @@ func (s *Source) target(shard ident.ShardID, owner ident.UserID) readset.Target 
 }
 
 func (c *Cursor) recordSpan(s Span) {
-	if c.frame.Env.ValidatesReads {
-		c.owner.RecordRead(c.readSpan(s))
+	if !c.frame.Env.ValidatesReads {
+		return
+	}
+	span := c.readSpan(s)
+	span.Scanned = c.spec.KeyOrder // which collects all entries first
+	if c.owner.RecordRead(span); span.Index != 0 && !span.Scanned {
+		c.progress = spanValidated
+	}
+}
+
+// leaveValidatedSpan marks the current span as scanned if the cursor has reached its end.
+func (c *Cursor) leaveValidatedSpan() {
+	if c.progress = notRecording; !c.open && c.frame.Env.ValidatesReads {
+		span := c.readSpan(c.span)
+		span.Scanned = true
+		c.owner.RecordRead(span)
 	}
 }
 

@@ -3,6 +3,7 @@ package transaction
 import (
 	"context"
 	"errors"
+	"hash/maphash"
 	"slices"
 	"sync"
 
@@ -33,9 +34,14 @@ const (
 	maxClaims = 256
 	// maxOutdated bounds how often a statement starts over because its ranges have changed.
 	maxOutdated = 3
-	// claimedRowBytes estimates the memory of an element of rangeClaim.rows, without its key.
-	claimedRowBytes = 50
+	// maxClaimBytes is the memory of a transaction's claims from which further ones cover all rows,
+	// unless they are small.
+	maxClaimBytes = 4 << 20
+	// claimedRowBytes is the size of an element of rangeClaim.rows.
+	claimedRowBytes = 8
 )
+
+var claimSeed = maphash.MakeSeed()
 
 // rowsID names one owner's rows of a table.
 type rowsID struct {
@@ -45,31 +51,29 @@ type rowsID struct {
 
 // rangeClaim is what one statement has read of some rows. It is immutable.
 type rangeClaim struct {
-	lock locktable.Key       // which its transaction holds
-	keys readset.Keys        // none for all rows
-	rows map[string]struct{} // the primary keys in the spans of secondary indexes
+	lock locktable.Key // which its transaction holds
+	keys readset.Cover // none for all rows
+	// rows has the sorted hashes of the primary keys in the spans of secondary indexes. A collision
+	// only causes a needless wait.
+	rows []uint64
 }
 
 func (c *rangeClaim) id() rowsID { return rowsID{c.lock.Table, c.lock.Owner} }
 
 // isChangedBy reports whether a write to the claim's rows would fail its validation.
 func (c *rangeClaim) isChangedBy(w *writeset.Write) bool {
-	if _, found := c.rows[string(w.PK)]; found || len(c.keys) == 0 {
+	_, found := slices.BinarySearch(c.rows, maphash.Bytes(claimSeed, w.PK))
+	if found || len(c.keys) == 0 || c.keys.Contains(0, w.PK) {
 		return true
 	}
-	for i := range c.keys {
-		span := &c.keys[i]
-		if span.Index == 0 && span.Contains(w.PK) {
-			return true
-		}
-		for _, e := range w.Entries {
-			if e.Index == span.Index &&
-				span.Contains(e.Key(w.User, w.PK)[len(row.IndexPrefix(w.User, e.Index, 0)):]) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(w.Entries, func(e row.Entry) bool {
+		return c.keys.Contains(e.Index, e.Key(w.User, w.PK)[len(row.IndexPrefix(w.User, e.Index, 0)):])
+	})
+}
+
+// equals reports whether two claims of one transaction delay the same writes.
+func (c *rangeClaim) equals(o *rangeClaim) bool {
+	return c.lock == o.lock && slices.Equal(c.rows, o.rows) && c.keys.Equal(o.keys)
 }
 
 // runningCommit is a commit on its way through the log. It is immutable.
@@ -178,9 +182,12 @@ func (l *Locks) lockSpans(s *reading.State) error {
 		return nil
 	}
 	for _, r := range l.own.Exclusive.All() {
-		t := l.lockable(s, r)
-		for i := 0; t != nil && i < max(len(r.Keys), 1); i++ {
-			bounds := readset.Condition{Keys: r.Keys[i:min(i+1, len(r.Keys))]}.Append(nil)
+		t, keys := l.lockable(s, r), r.Keys
+		if !r.IsSmall() {
+			keys = nil // all such searches share one lock
+		}
+		for i := 0; t != nil && i < max(len(keys), 1); i++ {
+			bounds := readset.Condition{Keys: keys[i:min(i+1, len(keys))]}.Append(nil)
 			req := t.request(locktable.Span, bounds, locktable.Exclusive)
 			if l.holder.Try(req) == locktable.Blocked {
 				return l.startOver(new(req))
@@ -223,13 +230,22 @@ func (l *Locks) claim(ctx context.Context, s *reading.State, r *readset.Read) er
 	}
 	req := t.request(locktable.Ranges, []byte(tx.id), locktable.Exclusive)
 	l.holder.Try(req) // others only ask for it once it is held
-	c := &rangeClaim{lock: req.Key, keys: slices.Clone(r.Keys)}
-	bytes, err := c.loadRows(s.View, r)
-	if err != nil {
+	c := &rangeClaim{lock: req.Key}
+	var err error
+	switch {
+	case tx.locking.claimBytes < maxClaimBytes:
+		err = c.narrow(s.View, r, readset.MaxEntries)
+	case r.IsSmall():
+		err = c.narrow(s.View, r, readset.FewEntries)
+	}
+	if err != nil || slices.ContainsFunc(tx.locking.claims, c.equals) {
 		return err
 	}
 	tx.locking.claims = append(tx.locking.claims, c)
-	tx.locking.claimBytes += bytes + lockBytes
+	tx.locking.claimBytes += lockBytes
+	if len(c.keys) > 0 {
+		tx.locking.claimBytes += int64(r.Bytes() + cap(c.rows)*claimedRowBytes)
+	}
 	for _, commit := range l.state.Manager.ranges.addClaim(c) {
 		if !commit.changes(c) {
 			continue
@@ -244,25 +260,24 @@ func (l *Locks) claim(ctx context.Context, s *reading.State, r *readset.Read) er
 	return nil
 }
 
-// loadRows sets c.rows, and returns their memory. If there are too many, it widens the claim to all
-// rows, as the validation does.
-func (c *rangeClaim) loadRows(v *store.View, r *readset.Read) (bytes int64, err error) {
+// narrow limits a claim of all rows to the spans of a read, unless they have too many entries.
+func (c *rangeClaim) narrow(v *store.View, r *readset.Read, maxEntries int) error {
 	part, found := v.Partition(r.Partition)
-	c.rows = make(map[string]struct{})
-	count := 0
-	for _, s := range r.Keys {
+	keys := r.Keys.Cover()
+	var rows []uint64
+	for _, s := range keys {
 		if s.Index == 0 || !found {
 			continue
 		}
 		entries := table.Table{Part: part}.ScanIndex(v, r.Owner, s.Index, table.Span{Lo: s.Lo, Hi: s.Hi})
-		for ; count <= readset.MaxEntries && entries.Next(); count++ {
-			c.rows[string(entries.PK())] = struct{}{}
-			bytes += int64(len(entries.PK()) + claimedRowBytes)
+		for len(rows) <= maxEntries && entries.Next() {
+			rows = append(rows, maphash.Bytes(claimSeed, entries.PK()))
 		}
-		if err := errors.Join(entries.Err(), entries.Close()); err != nil || count > readset.MaxEntries {
-			c.keys, c.rows = nil, nil
-			return 0, err
+		if err := errors.Join(entries.Err(), entries.Close()); err != nil || len(rows) > maxEntries {
+			return err
 		}
 	}
-	return bytes, nil
+	slices.Sort(rows)
+	c.keys, c.rows = keys, rows
+	return nil
 }
