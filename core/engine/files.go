@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/flush"
 	"github.com/kalamdb/kalamdb-go/core/internal/files/filelink"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/retention"
@@ -86,7 +87,7 @@ func (e *Engine) openFlushes(ctx context.Context) error {
 	e.shardWork = job.NewParts(e.nodes, e.log, e.catalog)
 	flusher := &flush.Flusher{
 		DB: e.db, Catalog: e.catalog, Tier: e.cold, Held: e.held, Parts: e.shardWork,
-		Machine: e.machine, Policy: policy, Now: e.opts.Now,
+		Wiring: wiring.Flush{Machine: e.machine}, Policy: policy, Now: e.opts.Now,
 	}
 	e.retention = &retention.Keeper{
 		DB: e.db, Catalog: e.catalog, Machine: e.machine, Log: e.log,

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -61,7 +62,7 @@ func (e *Engine) openOwners(context.Context) error {
 		Quotas: *e.quotas.ledgers.Load(), Board: e.exec.Board, Sessions: e.sessions,
 		Logger: e.opts.Logger, Flows: e.flowService, Topics: e.topicService, Reload: e.follow,
 		ForgetCached: e.sql.ForgetOwners, EvictExpired: e.retention.EvictExpired,
-		PurgeWords: e.settler.PurgeOwner,
+		Wiring: wiring.Owners{PurgeWords: e.settler.PurgeOwner},
 	}
 	if e.InCluster() {
 		owners.Renew = e.self.Log

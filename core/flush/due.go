@@ -144,10 +144,10 @@ var errNeedsScan = fault.New(fault.Unsupported, "the changed owners can't be lis
 func (f *shardFlush) changedOwners(ctx context.Context, since clock.Seq) (
 	map[ident.UserID]bool, error,
 ) {
-	if f.Machine == nil {
+	if f.Wiring.Machine == nil {
 		return nil, errNeedsScan
 	}
-	journal, err := f.Machine.Journal(f.job.Shard)
+	journal, err := f.Wiring.Machine.Journal(f.job.Shard)
 	if err != nil {
 		return nil, err
 	}

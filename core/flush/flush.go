@@ -9,8 +9,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
-	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/cold"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -26,8 +26,8 @@ type Flusher struct {
 	Parts   *job.Parts
 	Policy  Policy
 	Now     func() time.Time
-	// Machine has the journals that list changed owners. Without it, flushes read more.
-	Machine *apply.Machine
+	// Wiring has the services of newer features. Only package engine can set it.
+	Wiring wiring.Flush
 
 	largeOwners ownerCache
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/core/internal/limits/quota"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/limit"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -66,8 +67,8 @@ type Parts struct {
 	ForgetCached func([]ident.UserID)
 	// EvictExpired, if set, removes the expired rows of streams from the shards that this node leads.
 	EvictExpired func(context.Context) error
-	// PurgeWords, if set, removes what full-text indexes still have of an owner's earlier rows.
-	PurgeWords func(context.Context, ident.UserID) error
+	// Wiring has the services of newer features. Only package engine can set it.
+	Wiring wiring.Owners
 	// Tell has all backups know who was erased, as a restore elsewhere asks them.
 	Tell func(context.Context) error
 

@@ -45,8 +45,8 @@ type rewritten struct {
 func (o *Owners) rewrite(ctx context.Context, w *job.Work, owners ...ident.UserID) (
 	places []receipt.Place, err error,
 ) {
-	for i := 0; o.PurgeWords != nil && i < len(owners); i++ {
-		if err := o.PurgeWords(ctx, owners[i]); err != nil {
+	for i := 0; o.Wiring.PurgeWords != nil && i < len(owners); i++ {
+		if err := o.Wiring.PurgeWords(ctx, owners[i]); err != nil {
 			return nil, err
 		}
 	}

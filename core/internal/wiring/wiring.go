@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/live"
 )
@@ -27,6 +28,18 @@ type Accounts struct {
 	Signup *signup.Service
 	// OnSignIn is the setting auth.on_sign_in.
 	OnSignIn string
+}
+
+// Flush has the services of flush jobs.
+type Flush struct {
+	// Machine has the journals that list changed owners. Without it, flushes read more.
+	Machine *apply.Machine
+}
+
+// Owners has the services for exports, imports and erasures.
+type Owners struct {
+	// PurgeWords removes the words of an owner's earlier rows from full-text indexes.
+	PurgeWords func(context.Context, ident.UserID) error
 }
 
 // Flows has the services that flows and topics get in engine.Host.
