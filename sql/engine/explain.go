@@ -62,11 +62,15 @@ func (x *execution) analyze(began time.Time) ([]result.Step, error) {
 	if !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	return []result.Step{
+	totals := []result.Step{
 		{Text: fmt.Sprintf("Rows: %d", rows)},
 		{Text: fmt.Sprintf("Rows read: %d", x.RowsRead)},
-		{Text: fmt.Sprintf("Time: %.3f ms", float64(time.Since(began).Microseconds())/1000)},
-	}, nil
+	}
+	if x.KeysRead > 0 {
+		totals = append(totals, result.Step{Text: fmt.Sprintf("Keys counted or merged: %d", x.KeysRead)})
+	}
+	milliseconds := float64(time.Since(began).Microseconds()) / 1000
+	return append(totals, result.Step{Text: fmt.Sprintf("Time: %.3f ms", milliseconds)}), nil
 }
 
 // Description is the interface of a statement.

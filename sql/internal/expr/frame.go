@@ -31,12 +31,19 @@ type Frame struct {
 	// Execution is the *run.Execution that the frame belongs to, through which subqueries run.
 	Execution any
 	RowsRead  int64 // stored rows read so far
+	// KeysRead counts the keys that were read without their rows, to choose a plan or to merge.
+	KeysRead int64
+	// Steps counts other work that takes about as long as reading a row, such as a seek.
+	Steps int64
 	// MaxRowsRead is the max_join_size of a MySQL session's query, or 0 for no limit.
 	MaxRowsRead int64
 	// ColdFetches counts the lookups by primary key that had to read a cold file.
 	ColdFetches int
 	// Warnings describes the first failed conversions of a query, each once.
 	Warnings []string
+
+	// Paused is set while operators return from a call of Next that has used up its work.
+	Paused bool
 
 	err               error
 	fuel              int32 // ticks until the context is checked again
@@ -99,6 +106,12 @@ func (f *Frame) Attempt(work func()) bool {
 	succeeded := f.err == nil
 	f.err = nil
 	return succeeded
+}
+
+// Work returns the work so far, in rows read. It is the same in every run on the same data.
+func (f *Frame) Work() int64 {
+	const keysPerRow = 4
+	return f.RowsRead + f.Steps + f.KeysRead/keysPerRow
 }
 
 // Used returns the bytes that the statement holds.

@@ -2,7 +2,7 @@ package expr
 
 // Shortcuts is a set of ways to get a statement's result with less work than its definition takes.
 // Each is derived from the bound plan, and can be turned off so that tests can compare the results.
-type Shortcuts uint16
+type Shortcuts uint32
 
 // The shortcuts.
 const (
@@ -21,6 +21,8 @@ const (
 	SimplerJoins                          // an inner join or anti-join for a left join
 	SortBeforeJoin                        // joining only the rows within a LIMIT
 	IndexedExprs                          // the hidden column of an index for its expression
+	Choices                               // among plans, when the statement runs
+	MergedRanges                          // instead of sorting the rows of several ranges
 
 	AllShortcuts Shortcuts = 1<<iota - 1
 )

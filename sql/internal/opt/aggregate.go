@@ -3,12 +3,11 @@ package opt
 import (
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 )
 
-func (o *Optimizer) aggregate(n *rel.Node, op *rel.Aggregate, req request) planned {
+func (o *Optimizer) aggregate(n *rel.Node, op *rel.Aggregate, req request) candidates {
 	below := readingOnly(n, op.Keys)
 	if len(op.Keys) == 0 || op.Rollup != nil {
 		below = never
@@ -19,24 +18,25 @@ func (o *Optimizer) aggregate(n *rel.Node, op *rel.Aggregate, req request) plann
 	sub := request{filters: req.filters, need: req.need.Union(expr.FreeIn(agg.Exprs()...)),
 		repeated: req.repeated}
 
-	var p planned
+	var list candidates
+	var order []rel.Order
 	if op.Rollup != nil {
-		sort := &rel.Sort{OrderBy: rel.Ascending(op.Keys)}
-		p, agg.Streaming = o.plan(o.node(sort, input), sub), true
+		list = o.candidates(o.node(&rel.Sort{OrderBy: rel.Ascending(op.Keys)}, input), sub)
 	} else {
-		var order []rel.Order
 		order, sub.limit = o.groupOrder(input, op.Keys, &agg, req)
-		var seeks bool
-		if p, seeks = o.extremes(input, &agg, order, sub); !seeks {
+		if list = o.extremes(input, &agg, order, sub); list == nil {
 			sub.order, sub.orderCost, sub.limit = order, hashCost, sub.limit*rowsPerGroup
-			p = o.plan(input, sub)
-			agg.Streaming = p.sorted == len(order)
+			list = o.candidates(input, sub)
 		}
-		// A hash table returns its groups in the order in which they first occurred.
-		p.sorted = min(p.sorted, commonTerms(req.order, order))
 	}
-	p.skips, agg.Carry = false, carried(p.node, req.need.Union(expr.FreeIn(op.Keys...)))
-	return o.filter(o.over(p, &agg), above)
+	return list.each(func(p planned) planned {
+		physical := agg
+		physical.Streaming = p.skips || p.sorted >= len(order)
+		physical.Carry = carried(p.node, req.need.Union(expr.FreeIn(op.Keys...)))
+		// A hash table returns its groups in the order in which they first occurred.
+		p.sorted, p.skips, p.ties = min(p.sorted, commonTerms(req.order, order)), false, nil
+		return o.filter(o.over(p, &physical), above)
+	})
 }
 
 // groupOrder returns an order of the keys that makes the rows of each group adjacent. It is
@@ -119,66 +119,77 @@ const maxSeeks = 4
 // extremes plans the input of an aggregation that has only MIN and MAX of columns, or no calls
 // at all. If indexes allow, it reads just the row with each extreme of each group. The
 // aggregation itself stays the same, since it finds the same extremes among fewer rows.
-func (o *Optimizer) extremes(input *rel.Node, agg *rel.Aggregate, groups []rel.Order, req request) (
-	p planned, ok bool,
-) {
+// It returns nil if no candidate can skip rows.
+func (o *Optimizer) extremes(
+	input *rel.Node, agg *rel.Aggregate, groups []rel.Order, req request,
+) candidates {
 	_, _, single := singleTable(input)
 	if !single || len(agg.Calls) > maxSeeks || o.opts.Locks || !o.may(expr.GroupSeeks) {
-		return p, false
+		return nil
 	}
 	if len(agg.Calls) == 0 {
 		req.order, req.groupTerms = groups, len(groups)
-		p = o.plan(input, req)
-		agg.Streaming = p.skips
-		return p, p.skips
+		return o.candidates(input, req).ifAnySkips()
 	}
 	var branches []*rel.Node
+	var p planned
 	for _, call := range agg.Calls {
 		if call.Name != "min" && call.Name != "max" || call.Args[0].Op != expr.OpColumn ||
 			call.Key != nil && call.Key.KeyedColumn() == nil {
-			return p, false
+			return nil
 		}
-		if p, ok = o.extreme(input, call.Args[0], call.Name == "max", groups, req); !ok {
-			return p, false
+		list := o.extreme(input, call.Args[0], call.Name == "max", groups, req)
+		if list == nil || len(agg.Calls) == 1 {
+			return list
 		}
+		p = o.choose(list, req.need)
 		branches = append(branches, p.node)
 	}
-	if agg.Streaming = len(branches) == 1 || len(groups) == 0; len(branches) > 1 {
-		p = planned{node: o.node(&rel.SetOp{}, branches...), probes: p.probes}
+	return candidates{{node: o.node(&rel.SetOp{}, branches...), probes: p.probes}}
+}
+
+func (list candidates) ifAnySkips() candidates {
+	if slices.ContainsFunc(list, func(p planned) bool { return p.skips }) {
+		return list
 	}
-	return p, true
+	return nil
 }
 
 // extreme plans the rows that have the least or greatest value of a column in each group.
 func (o *Optimizer) extreme(
 	input *rel.Node, column *expr.Expr, greatest bool, groups []rel.Order, req request,
-) (p planned, ok bool) {
+) candidates {
 	last := rel.Order{Expr: column, Desc: greatest, ByKey: column.Type.Folded()}
 	if len(groups) == 0 {
 		req.order, req.limit = []rel.Order{last}, 1
 		if !column.NotNull {
 			req.filters = append(slices.Clip(req.filters), expr.Not(expr.IsNull(column)))
 		}
-		p = o.plan(input, req)
-		return o.over(p, &rel.Limit{Count: expr.Const(value.NewBigInt(1))}), p.sorted == 1
+		return o.candidates(input, req).each(func(p planned) planned {
+			if p.skips = p.sorted == 1; p.skips {
+				return o.firstRow(p)
+			}
+			return p
+		}).ifAnySkips()
 	}
 	opposed := groups[0].Desc != greatest
 	if !greatest && !column.NotNull || opposed && req.limit > 0 { // NULL sorts first
-		return p, false
+		return nil
 	}
 	req.order, req.groupTerms = append(slices.Clone(groups), last), len(groups)
 	for i := range req.order {
 		req.order[i].Desc = greatest
 	}
-	p = o.plan(input, req)
-	p.sorted = commonTerms(groups, req.order)
-	return p, p.skips
+	return o.candidates(input, req).each(func(p planned) planned {
+		p.sorted = min(p.sorted, commonTerms(groups, req.order))
+		return p
+	}).ifAnySkips()
 }
 
 // isComputed reports whether a grouping key is neither a column nor the key of a folded one.
 func isComputed(key *expr.Expr) bool { return rel.GroupTerm(key).Expr.Op != expr.OpColumn }
 
-func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned {
+func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) candidates {
 	above := req.split(readingOnly(n, op.Keys))
 	input, wanted := n.Inputs[0], req.order
 	req.need, req.keyOrder, req.groupTerms = req.need.Union(expr.FreeIn(op.Keys...)), false, 0
@@ -190,11 +201,19 @@ func (o *Optimizer) distinct(n *rel.Node, op *rel.Distinct, req request) planned
 			rows = input.Inputs[0]
 		}
 		order, sub.limit = o.groupOrder(rows, op.Keys, nil, req)
-		if p, ok := o.extremes(rows, &rel.Aggregate{}, order, sub); ok {
-			p.sorted, p.skips = commonTerms(wanted, order), false
-			return o.filter(p, above)
+		if list := o.extremes(rows, &rel.Aggregate{}, order, sub); list != nil {
+			return list.each(func(p planned) planned {
+				if !p.skips {
+					p = o.over(p, op)
+				}
+				p.sorted, p.skips, p.ties = min(p.sorted, commonTerms(wanted, order)), false, nil
+				return o.filter(p, above)
+			})
 		}
 	}
 	req.limit *= rowsPerGroup
-	return o.filter(o.over(o.plan(input, req), op), above)
+	return o.candidates(input, req).each(func(p planned) planned {
+		p.ties = nil
+		return o.filter(o.over(p, op), above)
+	})
 }

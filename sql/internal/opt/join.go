@@ -14,6 +14,7 @@ type member struct {
 	// optional is set for the right side of a LEFT JOIN, which has its own conditions.
 	optional bool
 	on       []*expr.Expr
+	after    expr.Set // the registers of the members that STRAIGHT_JOIN puts before it
 }
 
 // joinGraph is a tree of inner and left joins, as a list of inputs that can be reordered.
@@ -38,6 +39,11 @@ func (g *joinGraph) add(n *rel.Node) {
 		g.add(n.Inputs[0])
 		g.members = append(g.members, member{node: n.Inputs[1], optional: true, on: op.On})
 		g.need = g.need.Union(expr.FreeIn(op.On...))
+	}
+	for i, m := range g.members {
+		if ok && op.Straight && m.node != n && m.node.Out.Overlaps(n.Inputs[1].Out) {
+			g.members[i].after = m.after.Union(n.Inputs[0].Out)
+		}
 	}
 	g.need = g.need.Union(n.Free)
 }
@@ -67,7 +73,7 @@ func rejectsNulls(conditions []*expr.Expr, regs expr.Set) bool {
 
 // ready reports whether a member can be joined once the given registers are set.
 func (g *joinGraph) ready(m member, set expr.Set, first bool) bool {
-	needs := m.node.Free.Union(expr.FreeIn(m.on...)).Minus(m.node.Out)
+	needs := m.node.Free.Union(expr.FreeIn(m.on...)).Union(m.after).Minus(m.node.Out)
 	return !(m.optional && first) && !needs.Overlaps(g.all.Minus(set))
 }
 
@@ -89,15 +95,16 @@ func (g *joinGraph) applicable(conditions []*expr.Expr, set expr.Set) (now, late
 type joinOrder struct {
 	members    []int
 	ordered    bool // the first member is read in the requested order
+	single     bool // only the last member may have several rows, so no other order is better
 	rows, cost float64
 }
 
 // maxExhaustiveStarts is the number of members up to which each is tried as the first one.
 const maxExhaustiveStarts = 10
 
-func (o *Optimizer) join(n *rel.Node, req request) planned {
+func (o *Optimizer) join(n *rel.Node, req request) candidates {
 	if op, _ := n.Op.(*rel.Join); op.Kind == rel.FullJoin {
-		return o.fullJoin(n, op, req)
+		return candidates{o.fullJoin(n, op, req)}
 	}
 	g := &joinGraph{conditions: slices.Clone(req.filters), all: n.Out,
 		simplifies: o.may(expr.SimplerJoins)}
@@ -129,7 +136,49 @@ func (o *Optimizer) join(n *rel.Node, req request) planned {
 			orders[i].cost += orders[i].rows * req.orderCost
 		}
 	}
-	return o.nestedLoops(g, slices.MinFunc(orders, byCost), req)
+	slices.SortStableFunc(orders, byCost)
+	list, firsts := o.nestedLoops(g, orders[0], req), []int{orders[0].members[0]}
+	if n.Volatile || orders[0].single || !g.countable() {
+		return list
+	}
+	for _, order := range orders[1:] {
+		if len(firsts) < maxCandidates && o.keepsRivals() && !slices.Contains(firsts, order.members[0]) {
+			list, firsts = append(list, o.nestedLoops(g, order, req)...), append(firsts, order.members[0])
+		}
+	}
+	return list
+}
+
+// countable reports whether the sizes of all members that could come first can be compared.
+func (g *joinGraph) countable() bool {
+	return !slices.ContainsFunc(g.members, func(m member) bool {
+		t, _, ok := singleTable(m.node)
+		return ok && !m.optional && (!t.Countable() || t.Def.Bare != nil)
+	})
+}
+
+// orderIn returns an order with the columns of other members replaced by those of n that the join
+// makes equal to them.
+func (g *joinGraph) orderIn(n *rel.Node, order []rel.Order) []rel.Order {
+	order = slices.Clone(order)
+	for _, c := range g.conditions {
+		if c.Op != expr.OpCompare || c.Cmp != expr.Eq || !g.simplifies {
+			continue
+		}
+		for side, own := range c.Args {
+			other := c.Args[1-side]
+			if own.Op != expr.OpColumn || other.Op != expr.OpColumn || !n.Out.Has(own.Index) ||
+				n.Out.Has(other.Index) || !own.Type.IsExact() || !other.Type.IsExact() {
+				continue
+			}
+			for i := range order {
+				if order[i].Expr.Index == other.Index {
+					order[i].Expr = own
+				}
+			}
+		}
+	}
+	return order
 }
 
 func (o *Optimizer) startWith(g *joinGraph, first int, req request) joinOrder {
@@ -138,13 +187,14 @@ func (o *Optimizer) startWith(g *joinGraph, first int, req request) joinOrder {
 	req.need = g.need
 	e := o.estimate(m.node, req)
 	return joinOrder{members: []int{first}, rows: e.rows, cost: e.setup + e.cost,
-		ordered: e.sorted > 0}
+		ordered: e.sorted > 0, single: e.single}
 }
 
 // withOrder returns the same sequence of members with the first one read in the requested
 // order, which lets the join stop early.
 func (o *Optimizer) withOrder(g *joinGraph, start, order joinOrder, req request) (joinOrder, bool) {
 	first := g.members[start.members[0]].node
+	req.order = g.orderIn(first, req.order)
 	if req.keepOrderOf(first); len(req.order) == 0 {
 		return order, false
 	}
@@ -163,7 +213,7 @@ func (o *Optimizer) complete(g *joinGraph, order joinOrder) joinOrder {
 	set := g.members[order.members[0]].node.Out
 	_, conditions := g.applicable(g.conditions, set)
 	for len(order.members) < len(g.members) {
-		best, bestRows, bestCost := -1, 0.0, 0.0
+		best, bestRows, bestCost, single, bestLinked := -1, 0.0, 0.0, false, false
 		for i, m := range g.members {
 			if slices.Contains(order.members, i) || !g.ready(m, set, false) {
 				continue
@@ -177,14 +227,18 @@ func (o *Optimizer) complete(g *joinGraph, order joinOrder) joinOrder {
 				e.rows = max(e.rows, 1)
 			}
 			rows, cost := order.rows*e.rows, e.setup+max(order.rows, 1)*e.cost
-			if best < 0 || cost+rows*seekCost < bestCost+bestRows*seekCost {
-				best, bestRows, bestCost = i, rows, cost
+			// However small a table looks by the schema, a cross product with it comes last.
+			linked := e.single || expr.FreeIn(filters...).Union(m.node.Free).Overlaps(set)
+			if best < 0 || linked && !bestLinked ||
+				linked == bestLinked && cost+rows*seekCost < bestCost+bestRows*seekCost {
+				best, bestRows, bestCost, single, bestLinked = i, rows, cost, e.single || m.optional, linked
 			}
 		}
 		set = set.Union(g.members[best].node.Out)
 		_, conditions = g.applicable(conditions, set)
 		order = joinOrder{members: append(slices.Clip(order.members), best), rows: bestRows,
-			cost: order.cost + bestCost}
+			cost: order.cost + bestCost, single: order.single &&
+				(single || len(order.members)+1 == len(g.members))}
 	}
 	return order
 }
@@ -194,6 +248,7 @@ type estimate struct {
 	rows, cost float64 // each time that it is read
 	setup      float64 // once
 	sorted     int
+	single     bool // at most one row is read
 }
 
 func (o *Optimizer) estimate(n *rel.Node, req request) estimate {
@@ -204,8 +259,10 @@ func (o *Optimizer) estimate(n *rel.Node, req request) estimate {
 	var all estimate
 	if t, filters, ok := singleTable(n); ok {
 		req.filters = slices.Concat(filters, req.filters)
-		if a := o.choosePath(t, req); a.probes || !req.repeated {
-			return estimate{rows: a.rows, cost: a.cost, sorted: a.sorted}
+		if list := o.accesses(t, req); !req.repeated || slices.ContainsFunc(list, isProbe) {
+			a := list[0]
+			return estimate{rows: a.rows, cost: a.cost, sorted: a.sorted,
+				single: a.scan.Point && a.seeks == 1}
 		}
 		a := o.choosePath(t, request{filters: slices.Concat(filters, c.local), need: req.need})
 		all = estimate{rows: a.rows, cost: a.cost}
@@ -225,8 +282,7 @@ func (o *Optimizer) estimate(n *rel.Node, req request) estimate {
 }
 
 // nestedLoops plans the members in the given order.
-func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) planned {
-	var p planned
+func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) (list candidates) {
 	var set expr.Set
 	conditions := g.conditions
 	for i, number := range order.members {
@@ -242,19 +298,21 @@ func (o *Optimizer) nestedLoops(g *joinGraph, order joinOrder, req request) plan
 		sub := request{filters: now, need: need, repeated: req.repeated || i > 0}
 		switch {
 		case i == 0:
-			if order.ordered {
-				sub.order, sub.orderCost, sub.limit = req.order, req.orderCost, req.limit
+			if order.ordered || req.limit > 0 {
+				sub.order, sub.orderCost, sub.limit = g.orderIn(m.node, req.order), req.orderCost, req.limit
 				sub.keepOrderOf(m.node)
 			}
-			p = o.plan(m.node, sub)
+			list = o.candidates(m.node, sub)
 		case m.optional:
 			sub.filters, sub.need = m.on, need.Union(expr.FreeIn(now...))
-			p = o.filter(o.loop(g.outerJoinKind(m, now), p, m.node, sub), now)
+			list.each(func(p planned) planned {
+				return o.filter(o.loop(g.outerJoinKind(m, now), p, m.node, sub), now)
+			})
 		default:
-			p = o.loop(rel.InnerJoin, p, m.node, sub)
+			list.each(func(p planned) planned { return o.loop(rel.InnerJoin, p, m.node, sub) })
 		}
 	}
-	return p
+	return list
 }
 
 // outerJoinKind returns AntiJoin if the conditions above a left join reject every match, by

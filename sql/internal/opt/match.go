@@ -81,18 +81,29 @@ func leadingScore(req request, definitions map[int]*expr.Expr, input *rel.Node) 
 }
 
 // scanByScore plans to read a table in descending order of req.score, so that a LIMIT reads only
-// the best rows. other is the best access without that order.
-func (o *Optimizer) scanByScore(t *rel.Table, other access, req request) (p planned, ok bool) {
-	if other.keys < matchRows || !o.searches(req.score, t) {
-		return p, false
+// the best rows. others are the accesses without that order. It returns nil if they are better.
+func (o *Optimizer) scanByScore(t *rel.Table, others []access, req request) candidates {
+	narrow := others[0].keys < matchRows
+	if narrow && (others[0].scan.Point || !o.keepsRivals()) || !o.searches(req.score, t) {
+		return nil
 	}
+	list := o.scansBy(slices.DeleteFunc(others, func(a access) bool {
+		return a.scan.Ranges == nil && a.keys >= matchRows
+	}), req)
+	if narrow {
+		return append(list, o.bestMatchesFirst(t, req))
+	}
+	return slices.Insert(list, 0, o.bestMatchesFirst(t, req))
+}
+
+func (o *Optimizer) bestMatchesFirst(t *rel.Table, req request) planned {
 	a := accessByMatch(t, req.score, request{})
 	a.scan.ByScore, a.sorted = true, 1
-	p = o.scanBy(a, req)
+	p := o.scanBy(a, req)
 	if slices.ContainsFunc(req.filters, func(c *expr.Expr) bool {
 		return o.requiresMatch(c, req.score)
 	}) {
-		return p, true
+		return p
 	}
 	unmatched := expr.Comparison(expr.Eq, req.score, zeroScore, expr.FloatDomain)
 	rest := request{filters: append(slices.Clone(req.filters), unmatched), need: req.need}
@@ -100,5 +111,5 @@ func (o *Optimizer) scanByScore(t *rel.Table, other access, req request) (p plan
 		rest.order, rest.orderCost, rest.keyOrder = rel.Ascending(t.Key()), sortCost, true
 	}
 	p.node = o.node(&rel.SetOp{}, p.node, o.scanBy(o.choosePath(t, rest), rest).node)
-	return p, true
+	return p
 }

@@ -22,8 +22,12 @@ func (o *Optimizer) useVectorIndex(n *rel.Node, sort *rel.Sort) *rel.Node {
 	first, input := sort.OrderBy[0], n.Inputs[0]
 	terms := []*expr.Expr{first.Expr}
 	var between []rel.Op
-	for ; len(input.Inputs) > 0; input = input.Inputs[len(input.Inputs)-1] {
+	for next := 0; len(input.Inputs) > 0; input = input.Inputs[next] {
+		next = len(input.Inputs) - 1
 		switch op := input.Op.(type) {
+		case *rel.Choice: // the vector index competes with the best single path by itself
+			next = max(0, slices.IndexFunc(input.Inputs, func(n *rel.Node) bool { return n.Inputs == nil }))
+			continue
 		case *rel.HashLookup: // the array replaces a cache of the scan's rows
 			if len(op.Keys) > 0 || len(input.Inputs) == 1 {
 				return n

@@ -8,11 +8,15 @@
 // # No statistics
 //
 // One plan serves an owner with ten rows and one with a million, so statistics would mislead.
-// Costs come from the schema alone (see cost.go). The decision that depends most on the data,
-// whether to probe an index or to build a hash table, is left to run time: every join is a
-// nested loop, and its inner side is a [rel.HashLookup] that starts by probing and switches
-// once hashing has paid off. Correlated subqueries use the same operator. That makes them
-// semi-joins and anti-joins without unnesting, and a probe that stops at LIMIT stays a probe.
+// Costs come from the schema alone (see cost.go), and only rank the candidates. Whatever depends on
+// the data is left to run time:
+//
+//   - A [rel.Choice] holds the access paths or join orders of which each is the best for some data.
+//     A statement with one obvious path has none.
+//   - Every join is a nested loop, and its inner side is a [rel.HashLookup] that starts by probing
+//     and switches once hashing has paid off. Correlated subqueries use the same operator. That
+//     makes them semi-joins and anti-joins without unnesting, and a probe that stops at LIMIT stays
+//     a probe.
 package opt
 
 import (
@@ -26,7 +30,7 @@ import (
 
 // Options describe what a plan may use.
 type Options struct {
-	// Usable reports whether an index is complete.
+	// Usable reports whether an index is complete; see scan.Source.IndexComplete.
 	Usable func(*rel.Table, *ddl.Index) bool
 	// Locks is set if the statement locks the rows that it reads, so it must read no others.
 	Locks bool
@@ -44,15 +48,17 @@ type Optimizer struct {
 	frame     *expr.Frame
 	opts      Options
 	sizes     map[*rel.Node]float64
-	semiJoins map[*expr.Expr]*expr.Expr // so that a subquery is planned once
+	semiJoins map[*expr.Expr]*expr.Expr  // so that a subquery is planned once
+	setups    map[*expr.Subquery]float64 // see setupCost
 	// depthPlannedTwice counts the enclosing derived tables that are planned twice.
 	depthPlannedTwice int
+	planSize          int // see maxPlanSize
 }
 
 // New returns an Optimizer. It charges its time and memory to f, and reports errors there.
 func New(f *expr.Frame, opts Options) *Optimizer {
 	return &Optimizer{frame: f, opts: opts, sizes: make(map[*rel.Node]float64),
-		semiJoins: make(map[*expr.Expr]*expr.Expr)}
+		semiJoins: make(map[*expr.Expr]*expr.Expr), setups: make(map[*expr.Subquery]float64)}
 }
 
 // Plan returns the physical plan for a query whose consumer reads the given registers.
@@ -69,7 +75,15 @@ func (o *Optimizer) Subquery(sub *expr.Subquery) *rel.Node {
 	if p, ok := o.distinctValues(sub, req); ok {
 		return p.node
 	}
-	return o.plan(rel.PlanOf(sub), req).node
+	list := o.candidates(rel.PlanOf(sub), req)
+	if len(list) > 1 && req.limit == 1 {
+		list.each(o.firstRow)
+	}
+	return o.choose(list, req.need).node
+}
+
+func (o *Optimizer) firstRow(p planned) planned {
+	return o.over(p, &rel.Limit{Count: expr.Const(value.NewBigInt(1))})
 }
 
 // Step returns the physical plan for the recursive part of a CTE, which runs once per round.
@@ -109,12 +123,15 @@ type planned struct {
 	skips  bool // it returns only one row per group, as requested
 	// probes is set if it searches an index for values that are set outside of it.
 	probes bool
+	// ties is the order of the rows that agree on the sorted terms, as far as it is known.
+	ties []rel.Order
 }
 
 func (o *Optimizer) may(s expr.Shortcuts) bool { return o.opts.Without&s == 0 }
 
 func (o *Optimizer) node(op rel.Op, inputs ...*rel.Node) *rel.Node {
 	n := rel.New(op, inputs...)
+	o.planSize += operatorSize
 	o.frame.Grow(rel.NodeBytes(n))
 	return n
 }
@@ -125,9 +142,9 @@ func (o *Optimizer) over(p planned, op rel.Op) planned {
 	return p
 }
 
-func (o *Optimizer) plan(n *rel.Node, req request) planned {
+func (o *Optimizer) planOperator(n *rel.Node, req request) candidates {
 	if !o.frame.Poll() {
-		return planned{node: n}
+		return candidates{{node: n}}
 	}
 	top := req.top
 	req.top = nil
@@ -139,7 +156,7 @@ func (o *Optimizer) plan(n *rel.Node, req request) planned {
 		for i, c := range op.Conditions {
 			req.filters[i] = o.toIn(c)
 		}
-		return o.plan(n.Inputs[0], req)
+		return o.candidates(n.Inputs[0], req)
 	case *rel.Project:
 		return o.project(n, op, req)
 	case *rel.Derived, *rel.CTEScan:
@@ -151,15 +168,15 @@ func (o *Optimizer) plan(n *rel.Node, req request) planned {
 	case *rel.Distinct:
 		return o.distinct(n, op, req)
 	case *rel.Window:
-		return o.window(n, op, req)
+		return candidates{o.window(n, op, req)}
 	case *rel.Sort:
 		return o.sort(n, op, req, top)
 	case *rel.Limit:
-		return o.limit(n, op, req)
+		return candidates{o.limit(n, op, req)}
 	case *rel.SetOp:
-		return o.setOp(n, op, req)
+		return candidates{o.setOp(n, op, req)}
 	}
-	return o.filter(planned{node: n}, req.filters)
+	return candidates{o.filter(planned{node: n}, req.filters)}
 }
 
 // filter applies conditions to the rows of p.
@@ -265,7 +282,7 @@ func substitute(c *expr.Expr, definitions map[int]*expr.Expr) *expr.Expr {
 	return out
 }
 
-func (o *Optimizer) project(n *rel.Node, op *rel.Project, req request) planned {
+func (o *Optimizer) project(n *rel.Node, op *rel.Project, req request) candidates {
 	definitions := make(map[int]*expr.Expr, len(op.Items))
 	for _, item := range op.Items {
 		definitions[item.Reg] = item.Expr
@@ -278,11 +295,12 @@ func (o *Optimizer) project(n *rel.Node, op *rel.Project, req request) planned {
 	req.order = byCollatedColumns(req.order, definitions)
 	req.score = leadingScore(req, definitions, n.Inputs[0])
 	req.keepOrderOf(n.Inputs[0])
-	p := o.plan(n.Inputs[0], req)
-	if len(used.Items) > 0 {
-		p = o.over(p, used)
-	}
-	return o.filter(p, above)
+	return o.candidates(n.Inputs[0], req).each(func(p planned) planned {
+		if len(used.Items) > 0 {
+			p = o.over(p, used)
+		}
+		return o.filter(p, above)
+	})
 }
 
 func (o *Optimizer) setOp(n *rel.Node, op *rel.SetOp, req request) planned {

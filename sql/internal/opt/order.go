@@ -21,9 +21,9 @@ func commonTerms(a, b []rel.Order) int {
 // carried returns the registers of an input that an operator must store for each row.
 func carried(input *rel.Node, need expr.Set) []int { return need.Intersect(input.Out) }
 
-func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit) planned {
-	if p, ok := o.sortBeforeJoin(n, op, req, top); ok {
-		return p
+func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit) candidates {
+	if list := o.sortBeforeJoin(n, op, req, top); list != nil {
+		return list
 	}
 	above := req.split(func(c *expr.Expr) *expr.Expr { return c })
 	provided := commonTerms(req.order, op.OrderBy)
@@ -35,21 +35,41 @@ func (o *Optimizer) sort(n *rel.Node, op *rel.Sort, req request, top *rel.Limit)
 		req.orderCost = topCost
 	}
 	req.need = req.need.Union(expr.FreeIn(op.Exprs()...))
-	p := o.plan(n.Inputs[0], req)
-	if p.sorted < len(op.OrderBy) {
-		sort := &rel.Sort{OrderBy: op.OrderBy, Presorted: p.sorted, Top: top,
-			Carry: carried(p.node, req.need)}
-		p.node = o.useVectorIndex(o.node(sort, p.node), sort)
+	list := o.candidates(n.Inputs[0], req)
+	ties := list.tieBreakers(op.OrderBy)
+	if regs := expr.FreeIn(rel.OrderExprs(ties)...); !regs.SubsetOf(req.need) {
+		req.need = req.need.Union(regs)
+		list = o.candidates(n.Inputs[0], req)
 	}
-	p.sorted = provided
-	return o.filter(p, above)
+	return list.each(func(p planned) planned {
+		if p.sorted < len(op.OrderBy) {
+			sort := &rel.Sort{OrderBy: slices.Concat(op.OrderBy, ties), Presorted: p.sorted, Top: top,
+				Carry: carried(p.node, req.need)}
+			p.node = o.useVectorIndex(o.node(sort, p.node), sort)
+		}
+		p.sorted = provided
+		return o.filter(p, above)
+	})
+}
+
+// tieBreakers returns the terms with which a sort orders ties like the candidates that need none.
+// SQL leaves their order open, but pages with OFFSET would repeat rows if it changed with the plan.
+func (list candidates) tieBreakers(order []rel.Order) []rel.Order {
+	i := slices.IndexFunc(list, func(p planned) bool { return p.sorted > 0 })
+	if i < 0 || list.alike() {
+		return nil
+	}
+	unsorted := list[i].node.Out.Minus(expr.FreeIn(rel.OrderExprs(order)...))
+	return slices.DeleteFunc(slices.Clone(list[i].ties), func(term rel.Order) bool {
+		return !unsorted.Has(term.Expr.Index)
+	})
 }
 
 // sortBeforeJoin plans ORDER BY ... LIMIT over a left join whose right side affects neither the
 // order nor the filters. Each left row yields at least one row, so only the first ones are joined.
 func (o *Optimizer) sortBeforeJoin(
 	n *rel.Node, op *rel.Sort, req request, top *rel.Limit,
-) (p planned, ok bool) {
+) candidates {
 	input, filter := n.Inputs[0], &rel.Filter{}
 	if f, ok := input.Op.(*rel.Filter); ok {
 		input, filter = input.Inputs[0], f
@@ -58,23 +78,25 @@ func (o *Optimizer) sortBeforeJoin(
 	if !ok || join.Kind != rel.LeftJoin || top == nil || req.filters != nil || n.Volatile ||
 		o.opts.Locks || !o.may(expr.SortBeforeJoin) ||
 		expr.FreeIn(slices.Concat(filter.Conditions, op.Exprs())...).Overlaps(input.Inputs[1].Out) {
-		return p, false
+		return nil
 	}
 	left, right, inner := input.Inputs[0], input.Inputs[1], request{filters: join.On,
 		need: req.need, repeated: true}
 	req.need = req.need.Union(expr.FreeIn(join.On...)).Union(right.Free)
-	p = o.sort(o.node(op, o.node(filter, left)), op, req, top)
-	return o.loop(rel.LeftJoin, p, right, inner), true
+	return o.sort(o.node(op, o.node(filter, left)), op, req, top).each(func(p planned) planned {
+		return o.loop(rel.LeftJoin, p, right, inner)
+	})
 }
 
 func (o *Optimizer) limit(n *rel.Node, op *rel.Limit, req request) planned {
 	above := req.split(never)
-	p := o.plan(limitHybrid(n.Inputs[0], op), request{need: req.need, limit: o.limitRows(op),
+	list := o.candidates(limitHybrid(n.Inputs[0], op), request{need: req.need, limit: o.limitRows(op),
 		top: op, repeated: req.repeated})
+	p := o.choose(list.each(func(p planned) planned { return o.over(p, op) }), req.need)
 	if sort, ok := n.Inputs[0].Op.(*rel.Sort); ok {
 		p.sorted = commonTerms(req.order, sort.OrderBy)
 	}
-	return o.filter(o.over(p, op), above)
+	return o.filter(p, above)
 }
 
 // limitRows estimates the rows that a LIMIT reads. Its value at planning time is only a hint:

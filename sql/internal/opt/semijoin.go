@@ -12,7 +12,7 @@ import (
 // first turned into IN where that may help, and back into EXISTS if the scan did not use them.
 
 // toIn rewrites the condition EXISTS (SELECT ... WHERE y = x AND c) as x IN (SELECT y ... WHERE
-// c), if an index finds few rows for c.
+// c), if an index finds few rows for c, or if it can be turned back.
 func (o *Optimizer) toIn(c *expr.Expr) *expr.Expr {
 	if c.Op != expr.OpExists || o.opts.Locks || !o.may(expr.SemiJoins) {
 		return c
@@ -24,7 +24,8 @@ func (o *Optimizer) toIn(c *expr.Expr) *expr.Expr {
 	parts := classify(filters, t.Regs())
 	l := &parts.lookup
 	if len(l.Keys) == 0 || len(parts.residual) > 0 || !expr.FreeIn(l.Probes...).SubsetOf(c.Sub.Free) ||
-		o.choosePath(t, request{filters: parts.local}).keys > rowsPerValue {
+		o.choosePath(t, request{filters: parts.local}).keys > rowsPerValue &&
+			!o.searchesOuterValues(t, filters) {
 		return c
 	}
 	rows := o.node(&rel.Filter{Conditions: parts.local}, o.node(&rel.Scan{Table: t}))
@@ -106,25 +107,20 @@ func (o *Optimizer) exists(plan *rel.Node, conditions ...*expr.Expr) *expr.Expr 
 	return expr.New(expr.Expr{Op: expr.OpExists, Type: expr.Bool, NotNull: true, Sub: sub})
 }
 
-// probeForFewRows turns the subqueries of IN that would read much of a table into probes, if the
-// other filters leave few rows of t. Otherwise such a subquery would supply the keys of t.
-func (o *Optimizer) probeForFewRows(t *rel.Table, filters []*expr.Expr) []*expr.Expr {
-	probing := filters
-	for i, c := range filters {
-		if c.Op != expr.OpAny || len(c.Sub.Free) > 0 {
-			continue
-		}
-		inner, own, ok := singleTable(rel.PlanOf(c.Sub))
-		if ok && o.choosePath(inner, request{filters: own}).keys > rowsPerValue {
-			probing = slices.Clone(probing)
-			probing[i] = o.semiJoin(c)
+// canProbe reports whether a condition is an IN whose subquery can be searched for each row,
+// instead of supplying the keys.
+func (o *Optimizer) canProbe(c *expr.Expr) bool { return c.Op == expr.OpAny && o.semiJoin(c) != c }
+
+// setupCost returns the cost of collecting the values of such a subquery.
+func (o *Optimizer) setupCost(sub *expr.Subquery) float64 {
+	if o.setups[sub] == 0 {
+		o.setups[sub] = subqueryRows
+		if t, filters, ok := singleTable(rel.PlanOf(sub)); ok {
+			a := o.choosePath(t, request{filters: filters})
+			o.setups[sub] = a.cost + a.keys*buildCost
 		}
 	}
-	if slices.Equal(probing, filters) ||
-		o.choosePath(t, request{filters: probing}).keys > rowsPerValue {
-		return filters
-	}
-	return probing
+	return o.setups[sub]
 }
 
 // distinctValues plans the subquery of IN with one seek for each value, if an index that has
@@ -134,7 +130,8 @@ func (o *Optimizer) distinctValues(sub *expr.Subquery, req request) (p planned, 
 		return p, false
 	}
 	order, _ := o.groupOrder(rel.PlanOf(sub), sub.Columns, nil, req)
-	if p, ok = o.extremes(rel.PlanOf(sub), &rel.Aggregate{}, order, req); ok {
+	if list := o.extremes(rel.PlanOf(sub), &rel.Aggregate{}, order, req); list != nil {
+		p, ok = o.choose(list, req.need), true
 		p.node.Walk(func(n *rel.Node) {
 			if s, isScan := n.Op.(*rel.Scan); isScan && s.GroupPrefix == len(s.KeyColumns) {
 				ok = false
@@ -152,10 +149,16 @@ func (o *Optimizer) toExists(c *expr.Expr) *expr.Expr {
 	}
 	if len(c.Sub.Free) == 0 {
 		t, filters, ok := singleTable(plan)
-		if !ok || o.opts.Locks || !o.choosePath(t,
-			request{filters: slices.Concat(filters, equalities)}).probes {
+		if !ok || o.opts.Locks || !o.searchesOuterValues(t, slices.Concat(filters, equalities)) {
 			return c
 		}
 	}
 	return o.exists(plan, equalities...)
 }
+
+// searchesOuterValues reports whether an index of t can be searched for values of an outer row.
+func (o *Optimizer) searchesOuterValues(t *rel.Table, filters []*expr.Expr) bool {
+	return slices.ContainsFunc(o.accesses(t, request{filters: filters}), isProbe)
+}
+
+func isProbe(a access) bool { return a.probes }

@@ -62,8 +62,14 @@ type HashLookup struct {
 	// Patience is the number of lookups before the first input is read at all.
 	Patience int
 	// Pace is how many rows of the first input are read per lookup. If it is 0, they are all
-	// read at once. A lookup that had to read a cold file counts as many.
+	// read at once. A lookup that had to read a cold file, or rejected many rows, counts as many.
 	Pace int
+}
+
+// Choice is a physical operator whose inputs are plans for the same result. Each time that it is
+// opened, it returns the rows of the one that suits the data. The first input is preferred.
+type Choice struct {
+	Carry []int // the registers that are stored for each row of a trial
 }
 
 // Aggregate groups rows. Besides the results of its calls, it returns the first row of each

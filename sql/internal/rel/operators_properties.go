@@ -19,6 +19,9 @@ func (p *Project) Exprs() (list []*expr.Expr) {
 }
 
 // Exprs implements Op.
+func (*Choice) Exprs() []*expr.Expr { return nil }
+
+// Exprs implements Op.
 func (*Derived) Exprs() []*expr.Expr { return nil }
 
 // Exprs implements Op.
@@ -62,6 +65,9 @@ func (t *JSONTable) Exprs() []*expr.Expr { return []*expr.Expr{t.Doc} }
 // Exprs implements Op.
 func (s *Scan) Exprs() []*expr.Expr {
 	list := slices.Clone(s.Filters)
+	if s.Match != nil {
+		list = append(list, s.Match)
+	}
 	if s.Nearest != nil {
 		list = append(list, s.Nearest.Query)
 	}
@@ -117,6 +123,7 @@ func (d *Derived) outputs() ([]int, bool)   { return d.Regs, false }
 func (*Join) outputs() ([]int, bool)        { return nil, true }
 func (*HashLookup) outputs() ([]int, bool)  { return nil, true }
 func (w *Window) outputs() ([]int, bool)    { return callRegs(w.Calls), true }
+func (*Choice) outputs() ([]int, bool)      { return nil, true }
 func (*Sort) outputs() ([]int, bool)        { return nil, true }
 func (*Limit) outputs() ([]int, bool)       { return nil, true }
 func (*Distinct) outputs() ([]int, bool)    { return nil, true }

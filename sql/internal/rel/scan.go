@@ -44,6 +44,13 @@ func (t *Table) Stored() *ddl.Table {
 	return t.Def
 }
 
+// Countable reports whether the keys of the table's owners can be counted before they are read. For
+// ns.groups.t, the groups on this node stand for all.
+func (t *Table) Countable() bool {
+	return t.Def.Kind != ddl.SystemTable && !t.Remote && !t.InKeyRanges &&
+		t.Owner != syntax.AllOwners && t.Owner != syntax.GroupMembers
+}
+
 // First returns the register of the first column.
 func (t *Table) First() int { return t.Columns[0].Index }
 
@@ -94,6 +101,10 @@ type Scan struct {
 	// GroupPrefix, if not 0, returns only the first matching row for each value of so many
 	// leading key columns, and skips the others.
 	GroupPrefix int
+	// Merged returns the rows of all ranges, and of all groups of ns.groups.t, in the order of the
+	// key columns after the first MergePrefix.
+	Merged      bool
+	MergePrefix int
 
 	// Match, if set, is a call of MATCH. Only the rows that it finds are read, in the order of the
 	// primary key, or by descending score if ByScore is set. Index and Ranges are then nil.
@@ -103,6 +114,8 @@ type Scan struct {
 	Filters []*expr.Expr
 	Needed  expr.Set // the registers that the operators above read
 	Few     bool     // the operators above probably stop after a few rows
+	// SemiJoins is set if a filter searches, for each row, a table that could also supply the keys.
+	SemiJoins bool
 	// Suggestion lists the columns of an index that would avoid reading or sorting all rows.
 	Suggestion []string
 	// Nearest, if set, makes the scan use a vector index. The path above is then its fallback.

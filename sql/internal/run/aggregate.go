@@ -107,6 +107,9 @@ func (it *hashAggregate) Next() bool {
 			return false
 		}
 	}
+	if f.Paused {
+		return false
+	}
 	if it.at = max(it.at, 0); it.at == it.firstRows.len || !f.Tick() {
 		it.release()
 		return false
@@ -187,7 +190,7 @@ func (it *streamAggregate) readGroup() bool {
 	}
 	if it.setAside {
 		restore(f, it.carry, it.nextRow)
-		it.inGroup = false
+		it.inGroup, it.setAside = false, false
 		it.addRow()
 	}
 	differing := -1 // the first key that differs; -1 at the end
@@ -200,6 +203,9 @@ func (it *streamAggregate) readGroup() bool {
 		if differing < 0 {
 			it.addRow()
 		}
+	}
+	if f.Paused {
+		return false
 	}
 	it.setAside, it.ended = differing >= 0, differing < 0
 	save(f, it.carry, it.nextRow)

@@ -54,6 +54,9 @@ func (e *explainer) node(n *rel.Node, depth int) {
 	}
 	e.add(step, depth)
 	switch op := n.Op.(type) {
+	case *rel.Choice:
+		e.choice(n, depth+1)
+		return
 	case *rel.Scan:
 		cold, ok, err := e.c.scans[n].ColdStep(&e.x.Frame, &e.x.Sources[op.Table.Number])
 		if e.x.Fail(err); ok {
@@ -147,6 +150,8 @@ func (e *explainer) describe(n *rel.Node) string {
 		count, offset := limit.eval(f)
 		e.x.Fail(f.Err())
 		return result.LimitText(count, offset)
+	case *rel.Choice:
+		return fmt.Sprintf("Cheapest of %d plans", len(n.Inputs))
 	case *rel.Distinct:
 		return "Distinct"
 	case *rel.SetOp:
@@ -247,6 +252,7 @@ func (e *explainer) scan(op *rel.Scan) result.Step {
 	}{
 		{op.Covering, ", index only"}, {op.KeyOrder &&
 			!op.Point, ", in key order"}, {op.GroupPrefix > 0, ", one row per group"},
+		{op.Merged, ", merged"},
 	} {
 		if note.applies {
 			step.Text += note.text

@@ -38,6 +38,8 @@ func (it *loopIterator) Next() bool {
 			if it.matched = true; it.op.Kind != rel.AntiJoin {
 				return true
 			}
+		} else if it.frame.Paused {
+			return false
 		}
 		if it.inRow = false; !it.matched && it.op.Kind != rel.InnerJoin {
 			for _, reg := range it.op.Nulls {
@@ -61,10 +63,11 @@ type lookupIterator struct {
 	build, probe Iterator
 	optional     bool // an error while building only drops the table
 
+	pacer   pacer // of build
 	bound   bindings
 	state   lookupState
 	lookups int
-	fetches int // cold fetches of the probe plan since the last fill
+	credit  int64 // work that the next fills may do
 	table   keyTable
 	rows    rowBuffer
 	// The rows of a key form a list, in the order of the input.
@@ -88,7 +91,7 @@ func (c *Compiler) hashLookup(n *rel.Node, op *rel.HashLookup, inputs []factory)
 	return func(x *Execution) Iterator {
 		it := &lookupIterator{frame: &x.Frame, op: op, free: n.Inputs[0].Free, keys: keys, probes: probes,
 			optional: optional, rows: rowBuffer{regs: op.Carry}}
-		it.build = &lazyIterator{x: x, new: inputs[0]}
+		it.build = &lazyIterator{x: x, new: inputs[0], pacer: &it.pacer}
 		if len(inputs) > 1 {
 			it.probe = inputs[1](x)
 		}
@@ -96,12 +99,20 @@ func (c *Compiler) hashLookup(n *rel.Node, op *rel.HashLookup, inputs []factory)
 	}
 }
 
-// sharesResults reports whether a plan has a subquery or a stored CTE. Other plans use their
-// results too, so an error that leaves one incomplete can't be ignored.
+// sharesResults reports whether a plan has a subquery, a stored CTE or a word search. Other plans
+// use their results too, so an error that leaves one incomplete can't be ignored.
 func sharesResults(plan *rel.Node) (shares bool) {
 	plan.Walk(func(n *rel.Node) {
 		_, stored := n.Op.(*rel.CTEScan)
 		shares = shares || stored || rel.Subqueries(n.Op.Exprs()...) != nil
+		for _, e := range n.Op.Exprs() {
+			if e != nil {
+				e.Walk(func(e *expr.Expr) bool {
+					shares = shares || e.Match() != nil
+					return !shares
+				})
+			}
+		}
 	})
 	return shares
 }
@@ -110,7 +121,7 @@ func (it *lookupIterator) Open() {
 	f := it.frame
 	if it.bound.update(f, it.free) {
 		it.clear(waiting)
-		it.lookups, it.fetches = 0, 0
+		it.lookups, it.credit = 0, 0
 	}
 	if it.lookups++; it.state == waiting && it.lookups > it.op.Patience {
 		it.state = building
@@ -143,11 +154,16 @@ const rowsPerFetch = 2048
 // fill adds the next rows of the build plan to the table.
 func (it *lookupIterator) fill() {
 	f := it.frame
-	rows := it.op.Pace * (1 + it.fetches*rowsPerFetch)
-	it.fetches = 0
-	for n := 0; rows == 0 || n < rows; n++ {
+	if it.op.Pace > 0 {
+		it.pacer.until = max(1, f.Work()+int64(it.op.Pace)+it.credit)
+		defer func() { it.credit = it.pacer.until - f.Work() }()
+	}
+	for {
 		if !it.build.Next() {
-			it.state = complete
+			if !f.Paused {
+				it.state = complete
+			}
+			f.Paused = false
 			return
 		}
 		key := it.table.find(f, it.keys)
@@ -177,10 +193,11 @@ func (it *lookupIterator) fill() {
 }
 
 func (it *lookupIterator) Next() bool {
-	if it.state != complete {
-		before := it.frame.ColdFetches
+	if f := it.frame; it.state != complete {
+		fetches, before := f.ColdFetches, f.Work()
 		found := it.probe.Next()
-		it.fetches += it.frame.ColdFetches - before
+		work := f.Work() - before // above 1 if rows were rejected
+		it.credit += work/2 + int64(f.ColdFetches-fetches)*rowsPerFetch
 		return found
 	}
 	if it.at < 0 || !it.frame.Tick() {
@@ -188,19 +205,21 @@ func (it *lookupIterator) Next() bool {
 	}
 	it.rows.load(it.frame, int(it.at))
 	it.at = it.next[it.at]
+	it.frame.Steps++
 	return true
 }
 
 // lazyIterator creates an iterator only if it is ever opened.
 type lazyIterator struct {
 	Iterator
-	x   *Execution
-	new factory
+	x     *Execution
+	new   factory
+	pacer *pacer
 }
 
 func (it *lazyIterator) Open() {
 	if it.Iterator == nil {
-		it.Iterator = it.new(it.x)
+		it.Iterator = it.x.newUnder(it.pacer, it.new)
 	}
 	it.Iterator.Open()
 }

@@ -14,6 +14,8 @@
 //  4. Errors go to the frame. Next then returns false as it does at the end, so a caller must
 //     check Frame.Err before it trusts a result.
 //  5. Every loop ticks, and everything stored in proportion to the input is charged.
+//  6. Next also returns false with Frame.Paused set, but only to operators for which canPause is
+//     true. They must return at once, and continue in the next call.
 //
 // Compiled plans are immutable. All state belongs to an [Execution].
 package run
@@ -45,7 +47,9 @@ type Execution struct {
 	// Vectors has the arrays of vector indexes. It may be nil.
 	Vectors *vector.Cache
 
-	cursors *scanIterator // a list
+	cursors *scanIterator   // a list
+	choices *choiceIterator // a list
+	pacer   *pacer          // of the iterators that are being created
 	stats   map[*rel.Node]*stats
 	files   *fileSearch // nil until OpenFileSearch
 }
@@ -66,6 +70,9 @@ func (x *Execution) Close() (err error) {
 	for ; x.cursors != nil; x.cursors = x.cursors.next {
 		err = errors.Join(err, x.cursors.cursor.Close())
 	}
+	for it := x.choices; it != nil; it = it.next {
+		err = errors.Join(err, it.close())
+	}
 	return err
 }
 
@@ -83,8 +90,8 @@ type factory func(x *Execution) Iterator
 
 // IndexUse is a secondary index that a plan reads.
 type IndexUse struct {
-	Table int // position in the statement's tables
-	Index *ddl.Index
+	Table int        // position in the statement's tables
+	Index *ddl.Index // nil for a merge of groups; see scan.Source.IndexComplete
 }
 
 // Compiler compiles the queries and expressions of one statement.
@@ -138,10 +145,14 @@ func (c *Compiler) node(n *rel.Node) factory {
 	if c.frame.Err() != nil {
 		return nil
 	}
+	create := c.operator(n, inputs)
 	if c.opts.Analyze {
-		return measured(n, c.operator(n, inputs))
+		create = measured(n, create)
 	}
-	return c.operator(n, inputs)
+	if !canPause(n.Op) {
+		return func(x *Execution) Iterator { return x.newUnder(nil, create) }
+	}
+	return create
 }
 
 func (c *Compiler) operator(n *rel.Node, inputs []factory) factory {
@@ -159,6 +170,8 @@ func (c *Compiler) operator(n *rel.Node, inputs []factory) factory {
 		return nestedLoop(op, inputs[0], inputs[1])
 	case *rel.HashLookup:
 		return c.hashLookup(n, op, inputs)
+	case *rel.Choice:
+		return c.choice(n, op, inputs)
 	case *rel.Aggregate:
 		return c.aggregate(n, op, inputs[0])
 	case *rel.Window:

@@ -48,6 +48,9 @@ func (it *unionIterator) Next() bool {
 			}
 			return true
 		}
+		if it.frame.Paused {
+			return false
+		}
 		if it.at++; it.at < len(it.inputs) {
 			it.inputs[it.at].Open()
 		}

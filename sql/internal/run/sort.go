@@ -68,6 +68,7 @@ type sortIterator struct {
 
 	rows    rowBuffer
 	entries []sortEntry
+	arrived int // rows of the input
 	at      int
 }
 
@@ -85,14 +86,16 @@ func (c *Compiler) sort(op *rel.Sort, input factory) factory {
 
 func (it *sortIterator) Open() {
 	it.rows.reset(it.frame)
-	it.entries, it.at = it.entries[:0], -1
+	it.entries, it.arrived, it.at = it.entries[:0], 0, -1
 	it.input.Open()
 }
 
 func (it *sortIterator) Next() bool {
 	if it.at < 0 {
+		if it.read(); it.frame.Paused {
+			return false
+		}
 		it.at = 0
-		it.read()
 		it.addEntries()
 		slices.SortFunc(it.entries, it.compare)
 	}
@@ -111,14 +114,14 @@ func (it *sortIterator) read() {
 		count, offset := it.top.eval(f)
 		limit = count + offset
 	}
-	for arrival := 0; it.input.Next(); arrival++ {
-		if int64(arrival) < limit {
+	for ; it.input.Next(); it.arrived++ {
+		if int64(it.arrived) < limit {
 			if !it.rows.add(f) {
 				return
 			}
 			continue
 		}
-		if int64(arrival) == limit {
+		if int64(it.arrived) == limit {
 			it.addEntries()
 			for i := len(it.entries) / 2; i >= 0; i-- {
 				it.siftDown(i)
@@ -130,7 +133,7 @@ func (it *sortIterator) read() {
 			return // so do all further rows
 		case compareCurrent(f, it.keys, row) < 0:
 			it.rows.replace(f, last.row)
-			last.arrival = arrival
+			last.arrival = it.arrived
 			it.siftDown(0)
 		}
 	}

@@ -17,6 +17,7 @@ type scanIterator struct {
 	// gate holds the filters that read none of the table's columns.
 	gate, filter expr.Test
 	skipsGroups  bool
+	pacer        *pacer
 	next         *scanIterator
 }
 
@@ -27,6 +28,9 @@ func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
 	}
 	if index != nil && !slices.Contains(c.Indexes, IndexUse{t.Number, index}) {
 		c.Indexes = append(c.Indexes, IndexUse{t.Number, index})
+	}
+	if op.Merged && t.Def.Bare != nil {
+		c.Indexes = append(c.Indexes, IndexUse{Table: t.Number})
 	}
 	ranges := scan.CompileRanges(&c.Compiler, t.Stored(), op.KeyColumns, op.Ranges, c.valueList)
 	ranges.OfIndex(op.Index)
@@ -46,7 +50,7 @@ func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
 	gate, filter := c.TestAll(once), c.TestAll(perRow)
 	return func(x *Execution) Iterator {
 		it := &scanIterator{frame: &x.Frame, gate: gate, filter: filter,
-			skipsGroups: op.GroupPrefix > 0, next: x.cursors}
+			skipsGroups: op.GroupPrefix > 0, pacer: x.pacer, next: x.cursors}
 		it.cursor.Init(&x.Frame, spec, &x.Sources[t.Number])
 		x.cursors = it
 		return it
@@ -54,6 +58,9 @@ func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
 }
 
 func (it *scanIterator) Open() {
+	pacer := it.pacer.running()
+	it.cursor.Trial = pacer != nil && pacer.trial
+	it.frame.Steps++
 	if it.gate == nil || it.gate(it.frame) {
 		it.cursor.Start()
 	} else {
@@ -62,7 +69,7 @@ func (it *scanIterator) Open() {
 }
 
 func (it *scanIterator) Next() bool {
-	for it.cursor.Next() {
+	for pacer := it.pacer.running(); !pacer.pauses(it.frame) && it.cursor.Next(); {
 		if (it.filter == nil || it.filter(it.frame)) && it.cursor.LockRow() {
 			complete := it.cursor.Complete()
 			if it.skipsGroups {

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 
@@ -19,6 +20,9 @@ import (
 // Cursor reads the rows of a scan into the table's registers. It can be restarted many times,
 // and keeps its iterators in between. It reports errors to the frame, and must be closed.
 type Cursor struct {
+	// Trial, if set before Start, makes the scan lock and record nothing; see Source.TracksReads.
+	Trial bool
+
 	frame  *expr.Frame
 	spec   *Spec
 	source *Source
@@ -28,6 +32,7 @@ type Cursor struct {
 	regs   []value.Value // of the stored table's columns and the system columns
 
 	matches *matchQueue // nil unless the scan has a Match
+	merger  *merger     // nil unless the scan is Merged
 
 	buffer   SpanBuffer
 	spans    []Span
@@ -69,7 +74,7 @@ func (c *Cursor) Init(f *expr.Frame, spec *Spec, source *Source) {
 // that the scan's ranges depend on.
 func (c *Cursor) Start() {
 	c.leaveSpan()
-	c.open, c.batch, c.at, c.skipTo = false, nil, 0, nil
+	c.open, c.batch, c.at, c.skipTo, c.lockKey = false, nil, 0, nil, nil
 	if c.spec.Match != nil {
 		c.startMatches()
 		return
@@ -80,6 +85,10 @@ func (c *Cursor) Start() {
 	}
 	if c.source.restricted {
 		c.spans = c.source.restrict(c.spans)
+	}
+	if c.spec.Merged {
+		c.startMerge()
+		return
 	}
 	if c.source.others != nil {
 		c.startOthers()
@@ -97,6 +106,9 @@ func (c *Cursor) Stop() {
 	c.open, c.batch, c.left, c.groups, c.at = false, nil, nil, nil, math.MaxInt
 	if c.matches != nil {
 		c.matches.rows = nil
+	}
+	if c.merger != nil {
+		c.merger.runs = nil
 	}
 	if c.others != nil {
 		c.others.next, c.others.records = nil, nil
@@ -149,7 +161,7 @@ func (c *Cursor) nextSpan() bool {
 	c.leaveSpan()
 	for len(c.left) == 0 {
 		if len(c.groups) == 0 {
-			return c.nextMatches() || c.nextOther()
+			return c.nextMatches() || c.nextMerged() || c.nextOther()
 		}
 		c.frame.Fail(c.reader.close())
 		c.owner, c.groups, c.left = c.groups[0], c.groups[1:], c.spans
@@ -176,36 +188,23 @@ func (c *Cursor) begin(s Span) bool {
 	case !c.spec.Reverse && bytes.Compare(c.skipTo, s.Lo) > 0:
 		s.Lo = c.skipTo
 	}
-	if s.Hi != nil && bytes.Compare(s.Lo, s.Hi) >= 0 {
+	if s.isEmpty() {
 		return false
 	}
-	c.awaitKey(s)
-	c.recordSpan(s)
-	if c.span = s; c.owner.recordsOwnReads() {
-		c.progress = spanBegun
+	if c.span = s; !c.Trial {
+		c.awaitKey(s)
+		if c.recordSpan(s); c.owner.recordsOwnReads() {
+			c.progress = spanBegun
+		}
 	}
 	c.seek(s)
 	if c.overlaid {
-		c.pending, c.ahead, c.ended = c.pendingIn(s), false, false
+		c.pending, c.ahead, c.ended = c.owner.pendingIn(c.spec, s), false, false
 		if c.spec.Reverse {
 			slices.Reverse(c.pending)
 		}
 	}
 	return true
-}
-
-// pendingIn returns the transaction's rows in a span, in ascending order.
-func (c *Cursor) pendingIn(s Span) (held []writeset.Held) {
-	set, id := c.source.Overlay(), c.spec.Table.Stored().ID
-	if c.spec.Index != nil {
-		return set.HeldIn(id, c.owner.Owner, c.spec.Index.ID, s.Lo, s.Hi)
-	}
-	for _, w := range set.Range(id, c.owner.Owner, s.Lo, s.Hi) {
-		if Exists(w) {
-			held = append(held, writeset.Held{Key: w.PK, Write: w})
-		}
-	}
-	return held
 }
 
 // advance moves to the next stored or pending row of the span.
@@ -251,7 +250,7 @@ func (c *Cursor) load() bool {
 		pk = c.storedPK()
 	}
 	switch {
-	case !spec.locks, c.owner.temporary:
+	case !spec.locks, c.owner.temporary, c.Trial:
 	case f.Env.LockRow != nil:
 		if c.lockKey, c.lockSeq = pk, rec.Seq; rec.Deleted || c.write != nil {
 			c.lockKey = nil
@@ -305,5 +304,8 @@ func (c *Cursor) nextSystemRow() bool {
 // Close releases the cursor's iterators.
 func (c *Cursor) Close() error {
 	c.leaveSpan()
+	if c.merger != nil {
+		return errors.Join(c.reader.close(), c.merger.walker.close())
+	}
 	return c.reader.close()
 }

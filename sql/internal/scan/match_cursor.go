@@ -66,10 +66,7 @@ func (c *Cursor) startMatches() {
 		c.matches = &matchQueue{byScore: spec.ByScore, reverse: spec.Reverse}
 	}
 	q, search := c.matches, c.source.Search(f, spec.Match.Match(), spec.query(f).Str())
-	q.rows, q.owners = q.rows[:0], []*Source{c.source}
-	if spec.Table.Def.Bare != nil {
-		q.owners = c.source.Groups
-	}
+	q.rows, q.owners = q.rows[:0], c.source.localOwners()
 	q.found = make([]*matches, len(q.owners))
 	q.queued = slices.Repeat([]float64{math.Inf(1)}, len(q.owners))
 	search.bestFirst = spec.ByScore

@@ -71,7 +71,8 @@ func (c *Cursor) need() table.Need {
 	if spec.GroupPrefix > 0 {
 		n.Rows = 1
 	}
-	if len(spec.conditions) > 0 && !spec.locks {
+	// A trial whose keys were not counted must be able to pause between rejected rows.
+	if len(spec.conditions) > 0 && !spec.locks && !(c.Trial && spec.Few) {
 		n.ColdFilter = func() *row.Filter { return spec.ColdFilter(c.frame) }
 	}
 	n.Batches = !c.overlaid && !spec.locks && spec.GroupPrefix == 0
@@ -152,18 +153,14 @@ func (c *Cursor) beginInKeyOrder() {
 	var keys [][]byte
 	size := 0
 	for _, s := range c.left {
-		c.awaitKey(s)
-		c.recordSpan(s)
 		c.seekEntries(table.Span{Lo: s.Lo, Hi: s.Hi})
 		before := len(keys)
 		for c.entries.Next() && f.Tick() && f.Reserve(&c.keyBytes, size) {
 			keys, size = append(keys, bytes.Clone(c.entries.PK())), size+len(c.entries.PK())+2*sliceBytes
 		}
-		if c.owner.recordsOwnReads() {
-			c.addOwnRead(c.readSpan(s), c.readSpan(s), len(keys) > before)
-		}
+		c.recordWholeSpan(s, len(keys) > before)
 		if f.Fail(c.entries.Err()); c.overlaid {
-			for _, h := range c.pendingIn(s) {
+			for _, h := range c.owner.pendingIn(c.spec, s) {
 				c.pending = append(c.pending, writeset.Held{Key: h.Write.PK, Write: h.Write})
 			}
 		}
@@ -176,6 +173,17 @@ func (c *Cursor) beginInKeyOrder() {
 	})
 	slices.SortFunc(c.pending, func(a, b writeset.Held) int { return bytes.Compare(a.Key, b.Key) })
 	c.mode, c.keyed = bySortedKeys, store.RowsByKey(f.Ctx, f.Env.View, c.owner.Owner, keys, c.need())
+}
+
+// recordWholeSpan records a span whose keys are read apart from their rows.
+func (c *Cursor) recordWholeSpan(s Span, hasRow bool) {
+	if c.Trial {
+		return
+	}
+	c.awaitKey(s)
+	if c.recordSpan(s); c.owner.recordsOwnReads() {
+		c.addOwnRead(c.readSpan(s), c.readSpan(s), hasRow)
+	}
 }
 
 // nextStored moves to the next stored record or batch of the span, including deleted records.

@@ -196,8 +196,12 @@ func (s *Source) openPartition() error {
 	return nil
 }
 
-// IndexComplete reports whether an index may be read in the execution's view.
+// IndexComplete reports whether an index may be read in the execution's view. For nil, it reports
+// whether the keys of all owners are on this node, which a merge of groups needs.
 func (s *Source) IndexComplete(x *ddl.Index) (bool, error) {
+	if x == nil {
+		return s.others == nil, nil
+	}
 	if s.temporary {
 		return true, nil
 	}
@@ -233,6 +237,29 @@ func (s *Source) Pending(pk []byte) *writeset.Write {
 		return set.Lookup(s.Table.Stored().ID, s.Owner, pk)
 	}
 	return nil
+}
+
+// pendingIn returns the overlay's rows in a span of a scan's path, in ascending order.
+func (s *Source) pendingIn(spec *Spec, span Span) (held []writeset.Held) {
+	set, id := s.Overlay(), s.Table.Stored().ID
+	switch {
+	case set == nil:
+		return nil
+	case spec.Index != nil:
+		return set.HeldIn(id, s.Owner, spec.Index.ID, span.Lo, span.Hi)
+	}
+	for _, w := range set.Range(id, s.Owner, span.Lo, span.Hi) {
+		if Exists(w) {
+			held = append(held, writeset.Held{Key: w.PK, Write: w})
+		}
+	}
+	return held
+}
+
+// TracksReads reports whether reading the source locks rows, waits for locks or records ranges.
+func (s *Source) TracksReads() bool {
+	return s.Table.Locked || s.env.ValidatesReads || s.recordsOwnReads() ||
+		s.Changed && s.env.AwaitKey != nil
 }
 
 // Exists reports whether a write leaves a row behind.

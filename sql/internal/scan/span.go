@@ -16,6 +16,8 @@ type Span struct {
 	Whole  bool // Lo is a value for every key column, and the span has no other key
 }
 
+func (s Span) isEmpty() bool { return s.Hi != nil && bytes.Compare(s.Lo, s.Hi) >= 0 }
+
 // Ranges computes the spans that a scan reads. It is immutable.
 type Ranges struct {
 	types  []*ddl.Type // of the key columns
@@ -26,6 +28,7 @@ type Ranges struct {
 // columnRange holds the constraints on one key column: a list of values, or else bounds.
 type columnRange struct {
 	equal  *bound
+	also   []*bound // other single values, as in room = r.id AND room = 7
 	bounds []bound
 }
 
@@ -56,6 +59,8 @@ func CompileRanges(c *expr.Compiler, def *ddl.Table, keyColumns []int, ranges []
 					b.list = subquery(k.Subquery, k.Column)
 				}
 				switch column := &columns[i]; {
+				case k.IsSingle() && column.equal != nil && len(column.equal.values) == 1:
+					column.also = append(column.also, &b)
 				case k.IsSingle() || k.IsEquality() && column.equal == nil:
 					column.equal = &b
 				case len(k.Values) == 1 || k.Cmp == expr.Ne:
@@ -122,6 +127,11 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 			b.addBounded(f, r.types[i], column.bounds)
 			return
 		}
+		for _, other := range column.also {
+			if !bytes.Equal(b.singleKey(f, r.types[i], column.equal), b.singleKey(f, r.types[i], other)) {
+				return
+			}
+		}
 		values := b.keyValues(f, r.types[i], column.equal)
 		if len(b.prefixes) > 1 && len(values) > 1 && len(b.prefixes)*len(values) > maxProduct {
 			b.addPrefixes(false)
@@ -140,6 +150,14 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 		b.prefixes, b.next = b.next, b.prefixes
 	}
 	b.addPrefixes(len(columns) == len(r.types))
+}
+
+// singleKey returns the encoded value of an equality with one, or nil if the column can't have it.
+func (b *SpanBuffer) singleKey(f *expr.Frame, t *ddl.Type, equal *bound) []byte {
+	if values := b.keyValues(f, t, equal); len(values) > 0 {
+		return b.key(nil, values[0])
+	}
+	return nil
 }
 
 // keyValues returns the values of the column that an equality admits.
@@ -184,7 +202,7 @@ func (b *SpanBuffer) addBounded(f *expr.Frame, t *ddl.Type, bounds []bound) {
 				b.narrow(&s, prefix, t, k, k.values[0](f))
 			}
 		}
-		if s.Hi == nil || bytes.Compare(s.Lo, s.Hi) < 0 {
+		if !s.isEmpty() {
 			b.spans = append(b.spans, s)
 		}
 	}

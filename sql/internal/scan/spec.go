@@ -70,7 +70,7 @@ func Compile(c *expr.Compiler, s *rel.Scan, ranges *Ranges, constraints map[int]
 	}
 	if s.Match != nil {
 		spec.query = c.Compile(s.Match.Args[0])
-	} else if def.HasColdTier() && s.Index == nil && !s.Point {
+	} else if def.HasColdTier() && s.Index == nil && !s.Point && !s.Merged {
 		spec.compileConditions(c, constraints)
 	}
 	spec.compileGroup(c, constraints[0])
