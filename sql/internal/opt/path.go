@@ -124,22 +124,3 @@ func (p *path) covers(t *rel.Table, need expr.Set) bool {
 	}
 	return true
 }
-
-// LivePath returns the cheapest way to read whole rows of t, and how many terms of an order it
-// provides. The terms may be registers that are computed by definitions. limit is the number of
-// rows that are needed, or 0 for all.
-func (o *Optimizer) LivePath(
-	t *rel.Table, filters []*expr.Expr, order []rel.Order, definitions map[int]*expr.Expr, limit int,
-) (scan rel.Scan, sorted int) {
-	a := o.choosePath(t, request{filters: filters, need: t.Regs(), limit: float64(limit),
-		order: byCollatedColumns(order, definitions), orderCost: topCost})
-	return a.scan, a.sorted
-}
-
-// LiveUnion returns searches that together find all rows which pass the filters, or nil.
-func (o *Optimizer) LiveUnion(t *rel.Table, filters []*expr.Expr) (scans []rel.Scan) {
-	for _, b := range o.unionBranches(t, request{filters: filters, need: t.Regs()}) {
-		scans = append(scans, b.scan)
-	}
-	return scans
-}

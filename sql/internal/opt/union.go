@@ -78,10 +78,3 @@ func (o *Optimizer) unionOf(a access) planned {
 	}
 	return planned{node: o.node(&rel.SetOp{}, nodes...), probes: a.probes}
 }
-
-func (o *Optimizer) unionBranches(t *rel.Table, req request) []unionBranch {
-	if list := o.unions(t, req); list != nil {
-		return list[0].branches
-	}
-	return nil
-}
