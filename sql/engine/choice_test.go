@@ -28,7 +28,7 @@ func TestChoice_readsFewRows(t *testing.T) {
 		"SELECT * FROM posts WHERE room IN (0, 1, 2) ORDER BY id DESC LIMIT 20":                            20,
 		"SELECT * FROM posts WHERE id IN (SELECT post FROM mentions) ORDER BY id LIMIT 5":                  30,
 		"SELECT p.* FROM posts p JOIN mentions n ON post = id WHERE who = 0 ORDER BY id DESC LIMIT 5":      80,
-		"SELECT p.* FROM posts p JOIN mentions n ON post = id WHERE who = 0 AND room = 21 AND account = 0": 100,
+		"SELECT p.* FROM posts p JOIN mentions n ON post = id WHERE who = 0 AND room = 20 AND account = 0": 100,
 		"SELECT r.id, p.id FROM rooms r LEFT JOIN posts p ON p.id = r.seen AND body = 'none'":              200,
 		"UPDATE posts SET body = '' WHERE account = 0 AND room = 41":                                       20,
 		"DELETE FROM posts WHERE account = 1 AND room = 0":                                                 50,
@@ -87,6 +87,7 @@ func TestChoice_errorOfARivalDoesNotFailTheStatement(t *testing.T) {
 
 func TestChoice_trialsLockNothing(t *testing.T) {
 	w := fixedSkewedWorld(t).begin()
+	w.run("UPDATE posts SET account = 0 WHERE account = 1")
 	locked := 0
 	w.env.Lock = func(*ddl.Table, ident.UserID, []byte, clock.Seq) { locked++ }
 	res := w.run("SELECT id FROM posts WHERE account = 0 AND room = 1 ORDER BY id DESC LIMIT 3 FOR UPDATE")
