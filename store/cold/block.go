@@ -76,6 +76,9 @@ func (r *Reader) CachedBlock(p store.Partition, at row.Place) *table.Block {
 		if b, ok := r.blocks.get(rowsKey(key, at.Ordinal/f.rows)); ok {
 			return &b.Block
 		}
+		if b, ok := r.rows.get(rowsKey(key, at.Ordinal)); ok {
+			return &b.Block
+		}
 	}
 	return nil
 }

@@ -10,11 +10,12 @@ import (
 type cache[K comparable, V any] struct {
 	most int64
 
-	mu    sync.Mutex
-	bytes int64
-	order list.List // of *cached[K, V], the latest used first
-	byKey map[K]*list.Element
-	read  map[K]chan struct{} // what is being read; closed when it was
+	mu       sync.Mutex
+	bytes    int64
+	reserved int64     // of most, for another cache
+	order    list.List // of *cached[K, V], the latest used first
+	byKey    map[K]*list.Element
+	read     map[K]chan struct{} // what is being read; closed when it was
 }
 
 type cached[K comparable, V any] struct {
@@ -77,7 +78,20 @@ func (c *cache[K, V]) put(k K, v V, bytes int64) {
 		return
 	}
 	c.byKey[k] = c.order.PushFront(&cached[K, V]{k, v, bytes})
-	for c.bytes += bytes; c.bytes > c.most; {
+	c.bytes += bytes
+	c.evictLocked()
+}
+
+// reserve sets how many bytes of the budget are used elsewhere. They must not exceed it.
+func (c *cache[K, V]) reserve(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reserved = bytes
+	c.evictLocked()
+}
+
+func (c *cache[K, V]) evictLocked() {
+	for c.bytes+c.reserved > c.most {
 		c.removeLocked(c.order.Back().Value.(*cached[K, V]).key)
 	}
 }

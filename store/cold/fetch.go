@@ -75,7 +75,13 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 		left = left[len(rows):]
 		b, ok := r.blocks.get(rowsKey(key, number))
 		if !ok {
-			rest, missing = append(rest, rows...), append(missing, number)
+			before := len(rest)
+			if rest, err = r.takeSingleRows(f, key, rows, rest); err != nil {
+				return err
+			}
+			if len(rest) > before {
+				missing = append(missing, number)
+			}
 			continue
 		}
 		for _, w := range rows {
@@ -90,12 +96,27 @@ func (r *Reader) fetch(ctx context.Context, v *store.View, p store.Partition, u 
 	}
 	f.pauseIfDistant(ctx)
 	return r.stalled.try(key, func() error {
-		if columns != nil ||
-			len(missing) > scatteredBlocks && len(rest) < len(missing)*int(f.rows)/scattered {
+		if columns != nil {
 			return r.fetchSparingly(ctx, f, key, rest, columns)
 		}
-		return r.fetchBlocks(ctx, f, key, rest, missing)
+		return r.fetchComplete(ctx, f, key, rest, missing)
 	})
+}
+
+// fetchComplete reads all columns of rows that are not cached. numbers are their blocks.
+func (r *Reader) fetchComplete(
+	ctx context.Context, f *file, key fileKey, list []wanted, numbers []uint32,
+) (err error) {
+	sparse := len(list) < len(numbers)*int(f.rows)/scattered
+	if sparse && len(numbers) > scatteredBlocks {
+		err = r.fetchSparingly(ctx, f, key, list, nil)
+	} else {
+		err = r.fetchBlocks(ctx, f, key, list, numbers)
+	}
+	if err == nil && sparse {
+		r.cacheSingleRows(f, key, list)
+	}
+	return err
 }
 
 // firstBlock returns the block of the first row of a sorted list, and the rows in it.

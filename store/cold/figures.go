@@ -33,11 +33,12 @@ type Figures struct {
 func (r *Reader) Figures() Figures {
 	open, held := r.files.size()
 	_, rows := r.blocks.size()
+	_, single := r.rows.size()
 	return Figures{
 		Fetches: r.meter.fetches.Load(), RowsFetched: r.meter.rows.Load(),
 		RowsCached: r.meter.hits.Load(), RowsRead: r.meter.read.Load(),
 		BytesRead: r.meter.bytes.Load(), FilesOpened: r.meter.opened.Load(),
-		OpenFiles: int64(open), CacheBytes: held + rows,
+		OpenFiles: int64(open), CacheBytes: held + rows + single,
 		Scans: r.meter.scans.Load(), SegmentsRead: r.meter.scanned.Load(),
 		SegmentsPruned: r.meter.prunedByKey.Load(), GroupsRead: r.meter.groups.Load(),
 		GroupsPruned: r.meter.prunedByStats.Load(), RowsScanned: r.meter.rowsScanned.Load(),

@@ -53,6 +53,7 @@ type Reader struct {
 	opts   Options
 	files  *cache[fileKey, *file]
 	blocks *cache[blockKey, *block]
+	rows   *cache[blockKey, *block]  // by ordinal; see scattered.go
 	missed *cache[missKey, struct{}] // see repeats
 	notes  *cache[uint64, *notes]    // by file.serial
 	serial atomic.Uint64             // of the last file
@@ -69,6 +70,7 @@ func NewReader(o Options) *Reader {
 		opts:   o,
 		files:  newCache[fileKey, *file](o.FileBytes),
 		blocks: newCache[blockKey, *block](o.CacheBytes),
+		rows:   newCache[blockKey, *block](o.CacheBytes / singleRowsShare),
 		missed: newCache[missKey, struct{}](o.CacheBytes / 2),
 		notes:  newCache[uint64, *notes](notesBytes),
 
