@@ -1,6 +1,7 @@
 package run
 
 import (
+	"math"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/sql/internal/expr"
@@ -169,6 +170,9 @@ func (c *Compiler) limit(op *rel.Limit, input factory) factory {
 
 func (it *limitIterator) Open() {
 	if it.left, it.skip = it.rows.eval(it.frame); it.left > 0 {
+		if s, ok := it.input.(*scanIterator); ok {
+			s.cursor.Wanted = int32(min(it.left+it.skip, math.MaxInt32))
+		}
 		it.input.Open()
 	}
 }

@@ -22,6 +22,8 @@ import (
 type Cursor struct {
 	// Trial, if set before Start, makes the scan lock and record nothing; see Source.TracksReads.
 	Trial bool
+	// Wanted, if not 0, is the number of cold rows of an index to fetch at first.
+	Wanted int32
 
 	frame  *expr.Frame
 	spec   *Spec

@@ -70,6 +70,8 @@ func (c *Cursor) need() table.Need {
 	n := table.Need{Columns: spec.ids, Values: true, Transient: true}
 	if spec.GroupPrefix > 0 {
 		n.Rows = 1
+	} else if spec.Index != nil {
+		n.Rows = int(c.Wanted)
 	}
 	// A trial whose keys were not counted must be able to pause between rejected rows.
 	if len(spec.conditions) > 0 && !spec.locks && !(c.Trial && spec.Few) {
