@@ -46,11 +46,14 @@ func TestEngine_Explain(t *testing.T) {
   Range of chat.messages by PRIMARY: conversation = 1, backward, filter UPPER(content) = 'X'|` +
 			`chat.messages range PRIMARY conversation = 1`},
 		{"a join by key", `SELECT r.name FROM chat.messages m JOIN chat.rooms r
-			ON r.id = m.conversation WHERE m.conversation > 5`, `Join|
-  Range of chat.messages by PRIMARY: conversation > 5|chat.messages range PRIMARY conversation > 5
-  Hash lookup: r.id = m.conversation; uses its first input until it has stored the second|
-    Row of chat.rooms by PRIMARY: id = m.conversation|chat.rooms lookup PRIMARY id = m.conversation
-    All rows of chat.rooms|chat.rooms scan  `},
+			ON r.id = m.conversation WHERE m.conversation > 5`, `Cheapest of 2 plans|
+  Candidate: m by PRIMARY, then r by PRIMARY|
+    Join|
+      Range of chat.messages by PRIMARY: conversation > 5|chat.messages range PRIMARY conversation > 5
+      Hash lookup: r.id = m.conversation; uses its first input until it has stored the second|
+        Row of chat.rooms by PRIMARY: id = m.conversation|chat.rooms lookup PRIMARY id = m.conversation
+        All rows of chat.rooms|chat.rooms scan  ` + `
+  Candidate: scan of r by PRIMARY, then m by PRIMARY|`},
 		{"groups", `SELECT conversation, COUNT(*), MAX(id) FROM chat.messages
 			WHERE conversation > 0 GROUP BY conversation ORDER BY conversation DESC`, `Sort: messages.conversation DESC|
   Group adjacent rows by messages.conversation: COUNT(*), MAX(messages.id)|

@@ -93,7 +93,8 @@ func TestEngine_selectAroundLargeGroups(t *testing.T) {
 		for range 20 {
 			b.invite(bob, strings.Repeat("x", 200_000))
 		}
-		const order = " ORDER BY id DESC LIMIT 50"
+		b.Run(alice, inboxSQL+" ORDER BY id DESC LIMIT 50") // merged by key, so nothing is sorted
+		const order = " ORDER BY _seq DESC LIMIT 50"
 		if _, err := b.DB.Query(t.Context(), alice, inboxSQL+order); !fault.Is(err, fault.RateLimitExceeded) {
 			t.Errorf("selecting whole rows gives %v", err)
 		}

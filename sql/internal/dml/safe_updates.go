@@ -17,12 +17,9 @@ func (s *statement) checkSafeUpdate() error {
 		s.limited || s.query == nil {
 		return nil
 	}
-	byKey := make(map[*rel.Table]bool)
-	noteScans(s.query.Node, byKey)
-	for _, ok := range byKey {
-		if !ok && !slices.ContainsFunc(s.constants, func(t expr.Test) bool { return !t(&s.x.Frame) }) {
-			return errUnsafeUpdate
-		}
+	if !readsByKey(s.query.Node) &&
+		!slices.ContainsFunc(s.constants, func(t expr.Test) bool { return !t(&s.x.Frame) }) {
+		return errUnsafeUpdate
 	}
 	return s.x.Err()
 }
@@ -46,15 +43,16 @@ var errUnsafeUpdate = fault.New(fault.InvalidSQL, "safe update mode is on, and t
 	"reads a table without a WHERE clause that uses a key; add one or a LIMIT, or run "+
 	"SET sql_safe_updates = 0").WithMySQL(fault.MySQLUnsafeUpdate)
 
-// noteScans records for each table of a physical plan, apart from its subqueries, whether it is
-// filtered by a key. The inner side of a join may have a full scan beside such a one.
-func noteScans(n *rel.Node, byKey map[*rel.Table]bool) {
-	if scan, ok := n.Op.(*rel.Scan); ok {
-		byKey[scan.Table] = byKey[scan.Table] || opt.FiltersByKey(scan)
+// readsByKey reports whether a physical plan can read each of its tables, apart from those of its
+// subqueries, with a filter on a key.
+func readsByKey(n *rel.Node) bool {
+	switch op := n.Op.(type) {
+	case *rel.Scan:
+		return opt.FiltersByKey(op)
+	case *rel.Choice, *rel.HashLookup: // whose inputs are alternatives
+		return slices.ContainsFunc(n.Inputs, readsByKey)
 	}
-	for _, input := range n.Inputs {
-		noteScans(input, byKey)
-	}
+	return !slices.ContainsFunc(n.Inputs, func(input *rel.Node) bool { return !readsByKey(input) })
 }
 
 // hasLimit reports whether the logical plan of an UPDATE or DELETE has a LIMIT of its own.
