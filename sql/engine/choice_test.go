@@ -77,8 +77,9 @@ func TestChoice_pagesWithTiesRepeatNoRow(t *testing.T) {
 
 func TestChoice_errorOfARivalDoesNotFailTheStatement(t *testing.T) {
 	w := fixedSkewedWorld(t)
-	const rest = " sender = 1 ORDER BY sent, id LIMIT 5"
-	w.same("SELECT id FROM posts WHERE 9223372036854775806 + sender > 0 AND"+rest, w, "SELECT id FROM posts WHERE"+rest)
+	for _, rest := range []string{" sender = 1 ORDER BY sent, id LIMIT 5", " sender = 0 AND account = 1"} {
+		w.same("SELECT id FROM posts WHERE 9223372036854775806 + sender > 0 AND"+rest, w, "SELECT id FROM posts WHERE"+rest)
+	}
 
 	// The favorite returns the rows in key order, where the smaller union would have to sort them.
 	const wide = "SELECT * FROM posts WHERE account = 0 AND (room = 0 OR sender = 1)"

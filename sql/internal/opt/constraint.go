@@ -209,3 +209,28 @@ func (o *Optimizer) ranges(t *rel.Table, p *path, filters []*expr.Expr) (ranges 
 func (o *Optimizer) KeyRanges(t *rel.Table, filters []*expr.Expr) []rel.Range {
 	return o.ranges(t, primaryPath(t.Stored()), filters)
 }
+
+// ConstraintsFirst returns filters in the order of their evaluation. Those that an index could
+// search for come first. So whichever index is chosen, the others see the same rows, and can't fail
+// on a row that another index would have skipped.
+func ConstraintsFirst(t *rel.Table, filters []*expr.Expr) []*expr.Expr {
+	var constraints, others []*expr.Expr
+	for _, c := range filters {
+		switch {
+		case c.Volatile:
+			return filters
+		case !c.HasSubquery && isConstraint(c, t):
+			constraints = append(constraints, c)
+		default:
+			others = append(others, c)
+		}
+	}
+	return append(constraints, others...)
+}
+
+func isConstraint(c *expr.Expr, t *rel.Table) bool {
+	if c.Op == expr.OpAnd || c.Op == expr.OpOr {
+		return !slices.ContainsFunc(c.Args, func(e *expr.Expr) bool { return !isConstraint(e, t) })
+	}
+	return constraintsOf(c, t) != nil
+}

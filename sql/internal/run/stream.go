@@ -41,7 +41,7 @@ func (c *Compiler) scan(n *rel.Node, op *rel.Scan) factory {
 	}
 	c.scans[n] = spec
 	var once, perRow []*expr.Expr
-	for _, e := range op.Filters {
+	for _, e := range opt.ConstraintsFirst(t, op.Filters) {
 		if e.Volatile || e.HasSubquery || e.Free.Overlaps(n.Out) {
 			perRow = append(perRow, e)
 		} else {
