@@ -7,26 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
-	"github.com/kalamdb/kalamdb-go/commons/wire"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
 )
 
@@ -145,12 +138,18 @@ func (f *flags) open(ctx context.Context, name, folder string) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
 	}
-	s, err := startServer(ctx, folder)
+	log, err := os.Create(filepath.Join(folder, "server.log"))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.stop()) }()
-	f.url, f.user, f.as, f.ownServer = s.url, "root", e.Owner, true
+	defer func() { err = errors.Join(err, log.Close()) }()
+	s, err := localserver.Start(ctx,
+		localserver.Options{DataDir: filepath.Join(folder, "data"), Log: log})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	f.url, f.user, f.as, f.ownServer = s.URL, "root", e.Owner, true
 	if err := f.fill(ctx, name, &e); err != nil {
 		return err
 	}
@@ -203,112 +202,4 @@ func (f *flags) fill(ctx context.Context, name string, e *exported) error {
 	}
 	_, err = c.Do(ctx, client.Request{SQL: "DROP NAMESPACE " + inbox + " CASCADE"})
 	return err
-}
-
-// localServer is a server that this command has started.
-type localServer struct {
-	url   string
-	cmd   *exec.Cmd
-	ended chan error
-}
-
-// startTime is how long the server may take to start, and to stop.
-const startTime = time.Minute
-
-// startServer starts the server that lies beside this program, or that the system finds.
-func startServer(ctx context.Context, folder string) (*localServer, error) {
-	binary, err := findServer()
-	if err != nil {
-		return nil, err
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	if err := l.Close(); err != nil {
-		return nil, err
-	}
-	log, err := os.Create(filepath.Join(folder, "server.log"))
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close() // the server has its own
-	cmd := exec.Command(binary)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = folder, log, log
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "KALAMDB_") // of another server
-	}), "KALAMDB_SERVER_HOST=127.0.0.1",
-		"KALAMDB_SERVER_PORT="+strconv.Itoa(port),
-		"KALAMDB_STORAGE_DATA_DIR="+filepath.Join(folder, "data"))
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", binary, err)
-	}
-	s := &localServer{url: "http://127.0.0.1:" + strconv.Itoa(port), cmd: cmd,
-		ended: make(chan error, 1)}
-	go func() { s.ended <- cmd.Wait() }() // ended by stop
-	if err := s.wait(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("%w; see the server's log in %s",
-			err, log.Name()), s.stop())
-	}
-	return s, nil
-}
-
-func findServer() (string, error) {
-	name := "kalamdb-server"
-	if runtime.GOOS == "windows" {
-		name += ".exe"
-	}
-	if self, err := os.Executable(); err == nil {
-		beside := filepath.Join(filepath.Dir(self), name)
-		if _, err := os.Stat(beside); err == nil {
-			return beside, nil
-		}
-	}
-	found, err := exec.LookPath(name)
-	if err != nil {
-		return "", fmt.Errorf("cannot find %s next to kalam or in PATH; install it", name)
-	}
-	return found, nil
-}
-
-// wait returns once the server serves statements.
-func (s *localServer) wait(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url+wire.PathReady, nil)
-		if err != nil {
-			return err
-		}
-		if res, err := http.DefaultClient.Do(r); err == nil {
-			_, _ = io.Copy(io.Discard, res.Body) // what it says does not matter
-			if res.Body.Close(); res.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
-		select {
-		case <-tick.C:
-		case err := <-s.ended:
-			s.ended <- err
-			return fmt.Errorf("the server exited during startup: %w", err)
-		case <-ctx.Done():
-			return errors.New("the server did not start within a minute")
-		}
-	}
-}
-
-// stop ends the server and returns once it has.
-func (s *localServer) stop() error {
-	if err := s.cmd.Process.Signal(os.Interrupt); err != nil { // as on Windows
-		_ = s.cmd.Process.Kill() // it has ended already
-	}
-	select {
-	case <-s.ended:
-		return nil
-	case <-time.After(startTime):
-		return s.cmd.Process.Kill()
-	}
 }
