@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +35,15 @@ func (c *Resolver) CheckOrigin(r *http.Request) error {
 }
 
 // Allowed reports whether an origin is one of the allowed ones.
-func (c *Resolver) Allowed(origin string) bool { return slices.Contains(c.AllowedOrigins, origin) }
+func (c *Resolver) Allowed(origin string) bool {
+	return slices.Contains(c.AllowedOrigins, origin) ||
+		slices.Contains(c.AllowedOrigins, anyLocalOrigin) && localOrigin.MatchString(origin)
+}
+
+// anyLocalOrigin, in the allowed origins, stands for all that match localOrigin.
+const anyLocalOrigin = "loopback"
+
+var localOrigin = regexp.MustCompile(`^https?://(localhost|127\.0\.0\.1|\[::1\])(:[0-9]+)?$`)
 
 // toldOrigins are the refused origins that the log has, so that each is there once. No
 // more than mostTold are: anybody can send one.
@@ -62,6 +71,9 @@ var ownPorts = map[string]string{"http": "80", "https": "443"}
 // write scheme, host and a port that is not the scheme's own, in small letters
 // (https://html.spec.whatwg.org/multipage/browsers.html#ascii-serialisation-of-an-origin).
 func CheckAllowed(origin string) error {
+	if origin == anyLocalOrigin {
+		return nil
+	}
 	u, err := url.Parse(origin)
 	if err != nil || u.Scheme == "" || u.Hostname() == "" || strings.Contains(origin, "*") {
 		return fmt.Errorf("%q is not an origin such as https://app.example.com", origin)

@@ -60,3 +60,18 @@ func TestResolver_CheckOrigin(t *testing.T) {
 		t.Error("development opens the server to others")
 	}
 }
+
+func TestResolver_Allowed_loopback(t *testing.T) {
+	if err := caller.CheckAllowed("loopback"); err != nil {
+		t.Fatal(err)
+	}
+	c := &caller.Resolver{AllowedOrigins: []string{"loopback"}}
+	for origin, want := range map[string]bool{
+		"http://localhost:5174": true, "https://127.0.0.1": true, "http://[::1]:3000": true,
+		"http://localhost.example": false, "http://localhost:1@a.example": false, "null": false,
+	} {
+		if c.Allowed(origin) != want {
+			t.Errorf("%s: want %v", origin, want)
+		}
+	}
+}

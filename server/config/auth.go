@@ -77,7 +77,8 @@ var authSettings = []Setting{
 		field: func(c *Config) any { return &c.Auth.TrustedUserHeader }},
 	{Section: "auth", Key: "allowed_origins",
 		Doc: "Origins, such as https://app.example.com, from which browsers may call the server. " +
-			"The server's own origin is always allowed.",
+			"The server's own origin is always allowed. " +
+			"For development, the word loopback allows pages on every port of localhost.",
 		field: func(c *Config) any { return &c.Auth.AllowedOrigins }},
 	{Section: "auth", Key: "user_groups", Default: "false",
 		Doc: "Whether ordinary users can create groups, with ids that the server generates. The " +
