@@ -49,7 +49,7 @@ func (r *release) archive(p platform, b binaries) error {
 	return r.write(name+".tar.xz", data)
 }
 
-// shared returns the manual and the completions of the shell.
+// shared returns the shell's manual and completions, and the client for its templates.
 func (r *release) shared(zsh string) tree {
 	t := tree{}
 	for name, page := range r.common.manuals {
@@ -57,6 +57,7 @@ func (r *release) shared(zsh string) tree {
 			t["share/man/man1/"+name] = page
 		}
 	}
+	t.include("share/kalamdb", r.common.client)
 	t.add("share/bash-completion/completions/kalam", r.common.bash)
 	t.add(zsh+"/_kalam", r.common.zsh)
 	t.add("share/fish/vendor_completions.d/kalam.fish", r.common.fish)

@@ -25,6 +25,7 @@ type common struct {
 	readme, settings       []byte
 	manuals                tree // by file name, such as kalam.1
 	monitoring             tree // alert rules and a dashboard
+	client                 tree // the npm package, which kalam init copies into projects
 	bash, zsh, fish, power []byte
 }
 

@@ -77,13 +77,13 @@ func run(args []string) (err error) {
 	if r.common, err = r.describe(); err != nil {
 		return err
 	}
+	if r.common.client, err = r.npm(); err != nil {
+		return err
+	}
 	for _, p := range all {
 		if err := r.pack(p, slices.Contains(whole, p)); err != nil {
 			return fmt.Errorf("%s: %w", p, err)
 		}
-	}
-	if err := r.npm(); err != nil {
-		return err
 	}
 	if err := r.wheel(); err != nil {
 		return err

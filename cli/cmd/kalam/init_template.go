@@ -6,18 +6,31 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 )
 
-// assistantFiles holds the template "assistant". A leading _ in a name stands for a dot, so that
-// the template's .gitignore doesn't hide its .env from this repository.
-//
-//go:embed all:project/assistant
-var assistantFiles embed.FS
+var (
+	// templates has a folder for each template. A leading _ in a name stands for a dot, so that a
+	// template's .gitignore doesn't hide its .env from this repository.
+	//
+	//go:embed all:project/assistant all:project/react
+	templates embed.FS
+
+	// agentsGuide is the AGENTS.md of every project. tests/clients/templates runs its examples.
+	//
+	//go:embed project/AGENTS.md
+	agentsGuide string
+)
+
+// templateIntros has the first lines that kalam init prints for each template.
+var templateIntros = map[string]string{
+	"react": "Created a React app with sign-in and shared lists.\n",
+	"assistant": "Created an assistant. Put your OpenAI key in its file .env, which git ignores.\n" +
+		"That file also shows how to use Ollama, which needs no key.\n",
+}
 
 // templateFile is a file of a template, with the path that it gets in the project.
 type templateFile struct {
@@ -28,15 +41,18 @@ type templateFile struct {
 // initTemplate writes a template into dir. It writes all files or none, because they depend on each
 // other: with another .gitignore, the API key could be committed.
 func initTemplate(name, dir string) error {
-	if name != "assistant" {
-		return usageError{fmt.Errorf("there is no template %q; use --template assistant", name)}
+	intro, ok := templateIntros[name]
+	if !ok {
+		return usageError{fmt.Errorf("there is no template %q; use react or assistant", name)}
 	}
-	files, err := readTemplate(assistantFiles, "project/assistant", dir)
+	files, err := readTemplate(templates, "project/"+name, dir)
 	if err != nil {
 		return err
 	}
+	files = append(files, templateFile{filepath.Join(dir, "AGENTS.md"), agentsGuide, 0o644})
+	vendored := filepath.Join(dir, "vendor", clientPackage)
 	// Other migrations would clash with the template's, whatever their names.
-	paths := []string{filepath.Join(dir, migrationsDir)}
+	paths := []string{filepath.Join(dir, migrationsDir), vendored}
 	for _, file := range files {
 		paths = append(paths, file.path)
 	}
@@ -46,13 +62,22 @@ func initTemplate(name, dir string) error {
 		}
 		if _, err := os.Lstat(path); err == nil {
 			return fault.New(fault.AlreadyExists, "%s already exists, so nothing was written; name "+
-				"a new directory, as in kalam init --template assistant my-app", path)
+				"a new directory, as in kalam init --template %s my-app", path, name)
 		}
+	}
+	switch client, err := readClientPackage(); {
+	case errors.Is(err, errNoClientPackage):
+		intro += "\nThis kalam came without the TypeScript client. Download kalamdb-client-VERSION.tgz\n" +
+			"from https://github.com/kalamdb/kalamdb-go/releases, and save it as " + vendored + ".\n"
+	case err != nil:
+		return cannotInit(err)
+	default:
+		files = append(files, templateFile{vendored, string(client), 0o644})
 	}
 	if err := createFiles(files); err != nil {
 		return cannotInit(err)
 	}
-	_, err = fmt.Print(assistantSteps(dir))
+	_, err = fmt.Print(intro, templateSteps(dir))
 	return err
 }
 
@@ -91,46 +116,14 @@ func createFiles(files []templateFile) error {
 	return nil
 }
 
-// assistantSteps returns the commands that get a new assistant running.
-func assistantSteps(dir string) string {
-	enter := ""
+// templateSteps returns the command that gets a new app running.
+func templateSteps(dir string) string {
+	command := quotePath(os.Args[0]) + " dev"
 	if dir != "." {
-		enter = "  cd " + quotePath(dir) + "\n"
+		command += " " + quotePath(dir)
 	}
-	binDir := "."
-	if program, err := os.Executable(); err == nil {
-		binDir = filepath.Dir(program)
-		if _, err := exec.LookPath("kalam"); err != nil { // npm run dev calls it
-			enter = "  export PATH=" + quotePath(binDir) + ":\"$PATH\"\n" + enter
-		}
-	}
-	return fmt.Sprintf(`Created an assistant. Its whole back end is %s.
-
-1. Put your OpenAI key in %s, which git ignores. That file also shows
-   how to use Ollama, which needs no key.
-
-2. Start the server:
-
-%s  kalamdb-server --config %s
-
-3. In another terminal, start the app, and open http://localhost:5173:
-
-%[3]s  npm install %[5]s
-  npm run dev
-`, filepath.Join(dir, migrationsDir, "0001_assistant.sql"), filepath.Join(dir, ".env"), enter,
-		configFile, clientPackage(binDir))
-}
-
-// clientPackage returns the argument with which npm installs the TypeScript client, which is a file
-// of the release. make puts it in bin or bin/dist, and a download is usually beside the archive.
-func clientPackage(binDir string) string {
-	for _, relative := range []string{".", "dist", "..", "../.."} {
-		dir := filepath.Join(binDir, relative)
-		if found, _ := fs.Glob(os.DirFS(dir), "kalamdb-client-*.tgz"); len(found) == 1 {
-			return quotePath(filepath.Join(dir, found[0]))
-		}
-	}
-	return "path/to/kalamdb-client-VERSION.tgz   # from the release, or from make client"
+	return "\nStart it, and open the address that Vite prints:\n\n  " + command +
+		"\n\nIts whole back end is schema.sql, and AGENTS.md explains how to change it.\n"
 }
 
 // quotePath returns a path as an argument for a shell.

@@ -44,3 +44,13 @@ func TestNPM_runsWhatItsReadmeSays(t *testing.T) {
 	}
 	quickstart.NewPage(t).Follow(t, p, map[string]string{"/": block("index.html"), "/kalamdb.min.js": string(script)})
 }
+
+func TestNPM_isCopiedIntoNewProjects(t *testing.T) {
+	client := packages(t, "kalamdb-client-*.tgz")
+	if len(client) == 0 {
+		t.Skip("skipped: the package for npm, which make dist leaves out where npm is missing")
+	}
+	p := quickstart.Unpacked(t, unpack(t, native(t, "kalamdb-*-linux-ARCH.tar.xz")))
+	p.Type(t, "bin/kalam init --template react app")
+	p.Type(t, "cmp app/vendor/kalamdb-client.tgz '"+client[0]+"'")
+}

@@ -4,11 +4,11 @@ import { createOfflineClient } from "@kalamdb/client/offline";
 import { Kysely } from "kysely";
 import type { Database, Procedures } from "./schema";
 
-const url: string = import.meta.env.KALAM_URL ?? (import.meta.env.DEV ? "http://localhost:8080" : location.origin);
+const url: string = import.meta.env.VITE_KALAM_URL ?? location.origin;
 
 /** This client saves the login on the device, so a guest keeps their rows after a reload. */
 export const db = createOfflineClient({ url, namespace: "app" });
 
-// Queries and calls are checked against schema.ts, which `npm run setup` generates.
+// Queries and calls are checked against schema.ts, which `kalam dev` generates.
 export const q = new Kysely<Database>({ dialect: new KalamDialect(db) });
 export const call = procedures<Procedures>(db);

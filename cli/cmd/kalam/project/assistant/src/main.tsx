@@ -3,6 +3,7 @@ import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App";
 import { db } from "./db";
+import "./schema"; // reloads the page when kalam dev has changed the schema
 import "./style.css";
 
 createRoot(document.getElementById("root")!).render(

@@ -1,0 +1,3 @@
+export function Problem({ error }: { error: Error | undefined }) {
+  return error && <p role="alert">{error.message}</p>;
+}
