@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -11,7 +12,8 @@ import (
 )
 
 // TypeScriptModule reads a namespace, or all of them, and returns the module of kalam schema ts:
-// the interfaces of TypeScript, then Database for Kysely, and Procedures. It doesn't import Kysely.
+// the interfaces of TypeScript, then Database and Schema for Kysely, and Procedures. It doesn't
+// import Kysely.
 func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (string, error) {
 	namespace = strings.ToLower(namespace)
 	tables, noTables := Read(ctx, c, namespace)
@@ -26,14 +28,15 @@ func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (
 	if err != nil {
 		return "", err
 	}
-	if noTables != nil && len(relations)+len(procedures) == 0 {
+	ofApp := func(r relation) bool { return r.namespace != "system" }
+	if noTables != nil && !slices.ContainsFunc(relations, ofApp) && len(procedures) == 0 {
 		return "", noTables
 	}
 	// Tables are named first, so that one called "database" keeps the name of its interface.
 	text, taken := tableInterfaces(tables, namespace == "")
 	m := module{taken: taken, int64: free(taken, "_Int64"), column: free(taken, "ColumnType")}
 	m.WriteString(text)
-	m.writeDatabase(relations, namespace != "")
+	m.writeDatabase(relations, namespace)
 	m.writeProcedures(procedures)
 	return m.String(), nil
 }
@@ -78,29 +81,58 @@ func orNull(text string, nullable bool) string {
 	return text
 }
 
-// writeDatabase writes the interface for Kysely. With plain, it also has names without a namespace.
-func (m *module) writeDatabase(relations []relation, plain bool) {
+// writeDatabase writes the interfaces for Kysely. The relations in namespace also get plain names.
+func (m *module) writeDatabase(relations []relation, namespace string) {
 	m.printf("\n/** What a column returns, and what an INSERT and an UPDATE take for it. */\n"+
 		"export type %s<S, I, U> = { readonly __select__: S; readonly __insert__: I; "+
 		"readonly __update__: U };\n", m.column)
 	name := free(m.taken, "Database")
 	m.printf("\n/** The tables and views, for Kysely. For a client with `bigint: \"bigint\"`, use "+
 		"%s<bigint>. */\nexport interface %[1]s<%s = string> {\n", name, m.int64)
+	keysByOwners := map[string][]string{}
 	for _, r := range relations {
 		full := literal(r.namespace + "." + r.name)
 		m.writeRelation(full, r)
-		if plain {
-			m.printf("  %s: %s<%s>[%s];\n", property(r.name), name, m.int64, full)
+		keysByOwners[r.owners] = append(keysByOwners[r.owners], full)
+		columns := fmt.Sprintf("%s<%s>[%s]", name, m.int64, full)
+		if r.namespace == namespace {
+			m.printf("  %s: %s;\n", property(r.name), columns)
+			keysByOwners[r.owners] = append(keysByOwners[r.owners], literal(r.name))
 		}
-		if r.ofGroups {
-			r.readOnly = true
-			owner := relationColumn{Column: Column{Name: "_owner", Type: "TEXT", Comment: "the group's id"}}
-			r.columns = append([]relationColumn{owner}, r.columns...)
-			// Kysely drops the third part of a name, and no namespace has a slash.
-			m.writeRelation(literal(r.namespace+"/groups."+r.name), r)
+		// Kysely drops the third part of a name, and no namespace has a slash.
+		key := func(owners string) string { return literal(r.namespace + "/" + owners + "." + r.name) }
+		if r.owners == "users" || r.owners == "both" {
+			m.printf("  %s: %s;\n", key("user"), columns)
+		}
+		if r.owners == "groups" || r.owners == "both" {
+			m.writeRelation(key("groups"), r.withOwner("the group's id"))
+		}
+		if r.profiles {
+			m.writeRelation(key("members"), r.withOwner("the user's id"))
+			m.printf("  %s: %s<%s>[%s];\n", key("all"), name, m.int64, key("members"))
+			keysByOwners["groups"] = append(keysByOwners["groups"], key("members"))
 		}
 	}
-	m.WriteString("}\n")
+	m.printf("}\n\n/** For `queryBuilder` of @kalamdb/client/kysely. */\n"+
+		"export interface %s<%s = string> {\n  tables: %s<%[2]s>;\n",
+		free(m.taken, "Schema"), m.int64, name)
+	m.printf("  groupsOnly:%s;\n  usersOnly:%s;\n}\n",
+		union(keysByOwners["groups"]), union(keysByOwners["users"]))
+}
+
+// union returns a union type with each member on its own line.
+func union(members []string) string {
+	if len(members) == 0 {
+		return " never"
+	}
+	return "\n    | " + strings.Join(members, "\n    | ")
+}
+
+// withOwner returns the read-only relation that has the rows of several owners.
+func (r relation) withOwner(comment string) relation {
+	owner := relationColumn{Column: Column{Name: "_owner", Type: "TEXT", Comment: comment}}
+	r.readOnly, r.columns = true, append([]relationColumn{owner}, r.columns...)
+	return r
 }
 
 func (m *module) writeRelation(key string, r relation) {

@@ -45,7 +45,7 @@ const mangleCache = Object.fromEntries([
   ...underscored.map((name, i) => [name, `_${String.fromCharCode("a".charCodeAt(0) + i)}`]),
 ]);
 
-for (const file of readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts"))) {
+for (const file of readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts") && !name.endsWith(".d.ts"))) {
   const text = readFileSync(`src/${file}`, "utf8");
   // Applications may extend Client, and a short name could collide with one of theirs.
   const own = dirname(file) === "." && file !== "client.ts" ? privateNames(ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true)) : [];

@@ -21,7 +21,7 @@ import { DevicePush, type Push } from "./push.js";
 import type { DownloadOptions, QueryOptions, Result, Statement, StatementOptions } from "./requests.js";
 import type { Subscription } from "./subscription.js";
 import { totpOf, type Proof, type Totp } from "./totp.js";
-import { resolveQueries, resolveQuery, type Results, type Returned, type TypedEvent, type TypedQuery } from "./typed.js";
+import { resolveQueries, resolveQuery, type Pending, type Results, type Returned, type TypedEvent, type TypedQuery } from "./typed.js";
 import { arrayReader, encodeExactly, rowReader, type Param, type Row } from "./values.js";
 import { confirms, type DoctorReport, type User, type WireResult } from "./wire.js";
 
@@ -289,7 +289,7 @@ export class Client {
   }
 
   /** Starts a live query from a typed query, such as one that Kysely has built. */
-  live<T>(query: TypedQuery<T>, onRows: OnRows<T>, options?: Omit<LiveOptions, "params">): Stop;
+  live<T>(query: TypedQuery<T>, onRows: OnRows<Pending<T>>, options?: Omit<LiveOptions, "params">): Stop;
   /**
    * Starts a live query. Calls `onRows` with the complete result, first with the current rows and
    * then after commits that change them. Returns a function that stops the query; its `loadOlder`
@@ -301,7 +301,7 @@ export class Client {
    * stop();
    */
   live<T = Row>(sql: string, onRows: OnRows<T>, options?: LiveOptions): Stop;
-  live<T>(query: string | TypedQuery<T>, onRows: OnRows<T>, options: LiveOptions = {}): Stop {
+  live<T>(query: string | TypedQuery<T>, onRows: OnRows<Pending<T>>, options: LiveOptions = {}): Stop {
     const [sql, merged] = resolveQuery(query, options);
     const live = this.startLive(sql, onRows as OnRows<Row>, merged);
     return Object.assign(() => live.stop(), {

@@ -21,7 +21,7 @@ export { procedures, type CallBuilder, type TypedCall } from "./procedures.js";
 export type { Push, PushOptions } from "./push.js";
 export type { DownloadOptions, QueryOptions, Result, Statement } from "./requests.js";
 export type { Proof, Totp } from "./totp.js";
-export type { Scope, TypedEvent, TypedQuery } from "./typed.js";
+export type { Pending, RowOf, Scope, TypedEvent, TypedQuery } from "./typed.js";
 export type { UploadOptions } from "./upload.js";
 export type { BigIntMode, Param, Row, Value } from "./values.js";
 export type { Append, Column, DoctorReport, Finding, Json, RowChange, User } from "./wire.js";

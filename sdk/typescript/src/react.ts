@@ -8,4 +8,5 @@ export {
   useInbox, useLive, usePresence, useSuspenseLive, type UseInboxOptions, type UseLiveOptions, type UsePresenceOptions,
 } from "./react/live.js";
 export { useProfile, useProfiles, type ProfileResult, type ProfilesResult, type UseProfileOptions } from "./react/profiles.js";
+export { useQuery, type QueryResult, type UseQueryOptions } from "./react/query.js";
 export { useMutation, useWrites, type MutationResult, type TypedMutationResult, type WritesResult } from "./react/writes.js";

@@ -16,6 +16,12 @@ export interface TypedQuery<T> {
   execute(): Promise<T[]>;
 }
 
+/** The row type of a query, or of a function that returns one: `RowOf<typeof query>`. */
+export type RowOf<Q> = Q extends TypedQuery<infer T> ? T : Q extends (...args: never) => TypedQuery<infer T> ? T : never;
+
+/** A row of a live query or list. An offline client sets `_pending` while the row shows a write that is still queued. */
+export type Pending<T> = T & { _pending?: boolean };
+
 /** `T`, or `never` if it is Kysely's summary of a write without RETURNING, which has no rows. */
 export type Returned<T> =
   T extends { numInsertedOrUpdatedRows: bigint | undefined } | { numUpdatedRows: bigint } | { numDeletedRows: bigint } ? never : T;

@@ -4,6 +4,9 @@ import { MysqlQueryCompiler, PrimitiveValueListNode, RawNode, ValueNode, type Bi
   type SchemableIdentifierNode, type UpdateQueryNode, type ValueListNode } from "kysely";
 import type { Scope } from "../typed.js";
 
+/** The SQL for the words that can follow a slash in a table's name. In quotes, each would be a user's id. */
+const ownerKeywords = new Map([["groups", "groups"], ["members", "@members"], ["user", "user"], ["all", "*"]]);
+
 export class Compiler extends MysqlQueryCompiler {
   constructor(private readonly scope: Scope | undefined) {
     super();
@@ -20,7 +23,8 @@ export class Compiler extends MysqlQueryCompiler {
     // A column's name can't include the owner.
     const inColumn = this.nodeStack.at(-3)?.kind === "ReferenceNode";
     for (const [i, name] of (inColumn && parts.length > 1 ? [] : parts).entries()) {
-      if (i === 1 && name === "groups") this.append(name); // in quotes, it would be a user's id
+      const keyword = i === 1 && (name === "groups" || node.schema!.name.includes("/")) && ownerKeywords.get(name);
+      if (keyword) this.append(keyword);
       else this.visitNode({ kind: "IdentifierNode", name } as typeof node.identifier);
       this.append(".");
     }

@@ -1,5 +1,5 @@
 /** A dialect for Kysely, the typed query builder. `kalam schema ts` generates the types for it. */
-import { DialectAdapterBase, sql, type DatabaseIntrospector, type Dialect, type DialectAdapter, type Driver, type Kysely,
+import { DialectAdapterBase, Kysely, sql, type DatabaseIntrospector, type Dialect, type DialectAdapter, type Driver, type Expression,
   type QueryCompiler, type RawBuilder } from "kysely";
 import type { Client } from "../client.js";
 import { KalamError } from "../errors.js";
@@ -46,6 +46,30 @@ export class KalamDialect implements Dialect {
   }
 }
 
+/** The shape of the interface `Schema` from `kalam schema ts`. */
+export interface SchemaTypes {
+  tables: object;
+  groupsOnly: string;
+  usersOnly: string;
+}
+
+/** Builds queries for one group's rows. It lacks the tables in which only users have rows. */
+export type GroupBuilder<S extends SchemaTypes> = Kysely<Omit<S["tables"], S["usersOnly"]>>;
+
+/** Builds queries outside a group. It lacks the tables that need one. */
+export interface QueryBuilder<S extends SchemaTypes> extends Kysely<Omit<S["tables"], S["groupsOnly"]>> {
+  /** Returns a builder whose queries run in a group. It is cheap enough to call in each render. */
+  group(id: string): GroupBuilder<S>;
+}
+
+/** Returns a Kysely instance with which a forgotten group is a compile error: `queryBuilder<Schema>(db)`. */
+export function queryBuilder<S extends SchemaTypes>(client: Client, scope: Omit<Scope, "group"> = {}): QueryBuilder<S> {
+  const create = <Tables>(own: Scope): Kysely<Tables> => new Kysely({ dialect: new KalamDialect(client, own) });
+  return Object.assign(create<Omit<S["tables"], S["groupsOnly"]>>(scope), {
+    group: (group: string): GroupBuilder<S> => create({ ...scope, group }),
+  });
+}
+
 class Adapter extends DialectAdapterBase {
   override get supportsReturning(): boolean {
     return true;
@@ -64,4 +88,14 @@ class Adapter extends DialectAdapterBase {
 export function json(value: Json): RawBuilder<Json[]> {
   // The type is one that every JSON column accepts.
   return sql`cast(${JSON.stringify(value)} as json)`;
+}
+
+/** Returns a value for a FILE column: the file that has this name in the request's option `files`. */
+export function file(name: string): RawBuilder<string> {
+  return sql`file(${sql.lit(name)})`;
+}
+
+/** Returns a signed path on the server for the file in a FILE column. It is valid for an hour by default. */
+export function fileUrl<T extends string | null>(column: Expression<T>, seconds?: number): RawBuilder<string | Extract<T, null>> {
+  return seconds === undefined ? sql`file_url(${column})` : sql`file_url(${column}, ${seconds})`;
 }

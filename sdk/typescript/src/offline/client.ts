@@ -11,7 +11,7 @@ import type { Live, LiveOptions, OnRows } from "../live.js";
 import { groupFor, type ClientOptions } from "../options.js";
 import type { DownloadOptions, QueryOptions, Result, Statement, StatementOptions } from "../requests.js";
 import type { Subscription } from "../subscription.js";
-import { resolveQuery, type Returned, type TypedEvent, type TypedQuery } from "../typed.js";
+import { resolveQuery, type Pending, type Returned, type TypedEvent, type TypedQuery } from "../typed.js";
 import { encodeExactly, type Param, type Row } from "../values.js";
 import { warn } from "../warn.js";
 import type { Json } from "../wire.js";
@@ -187,6 +187,8 @@ export class OfflineClient extends Client {
     return Object.assign(queued.then(() => ended), { id, stored, key: keyed });
   }
 
+  /** Like `mutateLatest(key, intervalMs, sql, params, options)`, for a typed query. */
+  mutateLatest<T>(key: string, intervalMs: number, query: TypedQuery<T>, options?: MutateOptions): Promise<Result<Returned<T>>>;
   /**
    * Like `mutate`, but limited as by `coalesce`: only the latest write of a `key` is queued, once per
    * interval. It is stored on the device while it waits, so it survives the page. After a reload it
@@ -195,7 +197,12 @@ export class OfflineClient extends Client {
    * @example
    * await db.mutateLatest("draft", 5000, "REPLACE INTO chat.drafts VALUES (1, $1)", ["hel"]);
    */
-  async mutateLatest<T = Row>(key: string, intervalMs: number, sql: string, params?: Param[], options?: MutateOptions): Promise<Result<T>> {
+  mutateLatest<T = Row>(key: string, intervalMs: number, sql: string, params?: Param[], options?: MutateOptions): Promise<Result<T>>;
+  async mutateLatest<T>(
+    key: string, intervalMs: number, query: string | TypedQuery<T>, second?: Param[] | MutateOptions, third?: MutateOptions,
+  ): Promise<Result<T>> {
+    const [sql, { params, ...options }] = resolveQuery<MutateOptions>(query,
+      (typeof query === "string" ? { ...third, params: second } : { ...second }) as MutateOptions);
     const record = recordOf(newID(), [sql, params, options], this.settings, (temporary) => this.session?.outbox.realKeys.get(temporary));
     const { epoch, loading } = this.auth;
     if (loading) await loading;
@@ -277,7 +284,7 @@ export class OfflineClient extends Client {
    */
   list<T = Row>(sql: string, onRows: OnListRows<T>, options?: ListOptions): List;
   /** Loads a typed query in pages, such as one that Kysely has built. */
-  list<T>(query: TypedQuery<T>, onRows: OnListRows<T>, options?: Omit<ListOptions, "params">): List;
+  list<T>(query: TypedQuery<T>, onRows: OnListRows<Pending<T>>, options?: Omit<ListOptions, "params">): List;
   list<T>(query: string | TypedQuery<T>, onRows: OnListRows<T>, options: ListOptions = {}): List {
     const [sql, merged] = resolveQuery(query, options);
     const list = new PagedList(this.host, this, sql, onRows as OnListRows<Row>, merged);

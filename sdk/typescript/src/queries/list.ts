@@ -1,7 +1,7 @@
 import { asError, type KalamError } from "../errors.js";
 import type { OfflineClient } from "../offline/client.js";
 import type { List, ListOptions, ListState } from "../offline/list.js";
-import type { TypedQuery } from "../typed.js";
+import type { Pending, TypedQuery } from "../typed.js";
 import type { Param, Row } from "../values.js";
 import { Observer, type Query } from "./observer.js";
 import { seedOf, type PreloadedOption } from "./preloaded.js";
@@ -31,7 +31,7 @@ const noPages = { hasOlder: false, hasNewer: false, stored: false, incomplete: f
 
 /** Returns a query that is loaded in pages, like the offline client's `list`. Equal lists share their pages. */
 export function listQuery<T = Row>(client: OfflineClient, sql: string, params?: Param[], options?: ListQueryOptions): Query<ListResult<T>>;
-export function listQuery<T>(client: OfflineClient, query: TypedQuery<T>, options?: ListQueryOptions): Query<ListResult<T>>;
+export function listQuery<T>(client: OfflineClient, query: TypedQuery<T>, options?: ListQueryOptions): Query<ListResult<Pending<T>>>;
 export function listQuery<T>(client: OfflineClient, ...args: unknown[]): Query<ListResult<T>> {
   return observeList<T>(client, args);
 }

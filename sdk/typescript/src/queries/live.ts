@@ -1,7 +1,7 @@
 import type { Client } from "../client.js";
 import type { KalamError } from "../errors.js";
 import type { LiveOptions, LiveState, Stop } from "../live.js";
-import type { TypedQuery } from "../typed.js";
+import type { Pending, TypedQuery } from "../typed.js";
 import type { Param, Row } from "../values.js";
 import { Observer, type Query } from "./observer.js";
 import { seedOf, type PreloadedOption } from "./preloaded.js";
@@ -37,7 +37,7 @@ interface RunningLive {
 
 /** Returns a live query. Equal queries of one client use one subscription. */
 export function liveQuery<T = Row>(client: Client, sql: string, params?: Param[], options?: LiveQueryOptions): Query<LiveResult<T>>;
-export function liveQuery<T>(client: Client, query: TypedQuery<T>, options?: LiveQueryOptions): Query<LiveResult<T>>;
+export function liveQuery<T>(client: Client, query: TypedQuery<T>, options?: LiveQueryOptions): Query<LiveResult<Pending<T>>>;
 export function liveQuery<T>(client: Client, ...args: unknown[]): Query<LiveResult<T>> {
   return observeLive<T>(client, args);
 }

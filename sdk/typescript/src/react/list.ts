@@ -1,6 +1,6 @@
 // Hooks for lists.
 import { observeList, type ListQueryOptions, type ListResult } from "../queries/list.js";
-import type { TypedQuery } from "../typed.js";
+import type { Pending, TypedQuery } from "../typed.js";
 import type { Param, Row } from "../values.js";
 import { useOfflineClient } from "./context.js";
 import { useObserver, useSuspenseObserver } from "./observe.js";
@@ -9,7 +9,7 @@ import { useObserver, useSuspenseObserver } from "./observe.js";
 export type UseListOptions = ListQueryOptions;
 
 /** Like `useList(sql, params, options)`, for a query from a builder such as Kysely. */
-export function useList<T>(query: TypedQuery<T>, options?: UseListOptions): ListResult<T>;
+export function useList<T>(query: TypedQuery<T>, options?: UseListOptions): ListResult<Pending<T>>;
 /**
  * Loads a query in pages while the component is mounted, and keeps all loaded rows live.
  *
@@ -23,7 +23,7 @@ export function useList<T>(...args: unknown[]): ListResult<T> {
 }
 
 /** Like {@link useList}, but suspends until the first rows arrive, and throws the error that ends the list. */
-export function useSuspenseList<T>(query: TypedQuery<T>, options?: UseListOptions): ListResult<T>;
+export function useSuspenseList<T>(query: TypedQuery<T>, options?: UseListOptions): ListResult<Pending<T>>;
 export function useSuspenseList<T = Row>(sql: string, params?: Param[], options?: UseListOptions): ListResult<T>;
 export function useSuspenseList<T>(...args: unknown[]): ListResult<T> {
   const client = useOfflineClient();

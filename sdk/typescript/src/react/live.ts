@@ -6,7 +6,7 @@ import { asError, type KalamError } from "../errors.js";
 import { newID } from "../ids.js";
 import { observeInbox, type InboxQueryOptions, type InboxResult } from "../queries/inbox.js";
 import { observeLive, type LiveQueryOptions, type LiveResult } from "../queries/live.js";
-import type { TypedQuery } from "../typed.js";
+import type { Pending, TypedQuery } from "../typed.js";
 import { encodeParam, type Param, type Row } from "../values.js";
 import { demand, Provided, useGeneration } from "./context.js";
 import { useObserver, useSuspenseObserver } from "./observe.js";
@@ -15,8 +15,8 @@ import { useObserver, useSuspenseObserver } from "./observe.js";
 export type UseLiveOptions = LiveQueryOptions;
 
 /** Like `useLive(sql, params, options)`, for a query from a builder such as Kysely. */
-export function useLive<T>(query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<T>;
-export function useLive<T>(client: Client, query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<T>;
+export function useLive<T>(query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<Pending<T>>;
+export function useLive<T>(client: Client, query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<Pending<T>>;
 /** Like `useLive(sql, params, options)`, but uses the given client instead of a `KalamProvider`. */
 export function useLive<T = Row>(
   client: Client, sql: string, params?: Param[], options?: UseLiveOptions): LiveResult<T>;
@@ -39,8 +39,8 @@ export function useLive<T>(...args: unknown[]): LiveResult<T> {
 }
 
 /** Like {@link useLive}, but suspends until the first rows arrive, and throws the error that ends the query. */
-export function useSuspenseLive<T>(query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<T>;
-export function useSuspenseLive<T>(client: Client, query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<T>;
+export function useSuspenseLive<T>(query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<Pending<T>>;
+export function useSuspenseLive<T>(client: Client, query: TypedQuery<T>, options?: UseLiveOptions): LiveResult<Pending<T>>;
 export function useSuspenseLive<T = Row>(client: Client, sql: string, params?: Param[], options?: UseLiveOptions): LiveResult<T>;
 export function useSuspenseLive<T = Row>(sql: string, params?: Param[], options?: UseLiveOptions): LiveResult<T>;
 export function useSuspenseLive<T>(...args: unknown[]): LiveResult<T> {
