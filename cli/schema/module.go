@@ -36,7 +36,7 @@ func TypeScriptModule(ctx context.Context, c *client.Client, namespace string) (
 	text, taken := tableInterfaces(tables, namespace == "")
 	m := module{taken: taken, int64: free(taken, "_Int64"), column: free(taken, "ColumnType")}
 	m.WriteString(text)
-	m.writeDatabase(relations, namespace)
+	m.writeDatabase(withFileTables(relations), namespace)
 	m.writeProcedures(procedures)
 	return m.String(), nil
 }

@@ -69,6 +69,9 @@ test("generated types cover members, groups, files and pending rows, and refuse 
   assert.deepEqual([live, members, own, all].map((rows) => rows.map(({ name }) => name).join()), ["Ana", "Ana", "Ana", "Ana,Ben"]);
   assert.deepEqual([cards[0]._owner, groups[0].id, roles[0].role, files[0].id], ["g", "g", "writer", cards[0].photo]);
   for (const path of Object.values(links[0])) assert.equal(await (await fetch(server.url + path)).text(), "pixels");
+  await consumer.kalam(server, "kalam schema ts --namespace app --out later.ts");
+  const database = (name) => consumer.read(name).split("interface Database")[1];
+  assert.equal(database("app.ts"), database("later.ts"), "the types of user_files before and after the first upload");
 
   consumer.write("checks.ts", `import type { Role, RowOf, TypedQuery } from "@kalamdb/client";
 import { file } from "@kalamdb/client/kysely";
