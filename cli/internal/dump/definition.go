@@ -30,97 +30,39 @@ type foreignKey struct {
 }
 
 const (
-	quotedName    = "`(?:[^`]|``)*`"
-	quotedString  = `'(?:[^'\\]|''|\\(?s:.))*'`
-	listOfNames   = `\(((?:` + quotedName + `(?:, )?)+)\)`
-	sqlComment    = `/\*(?s:.*?)\*/|(?:#|--[ \t]).*`
-	doubleQuoted  = `"(?:[^"]|"")*"`
-	opaqueOrPunct = quotedName + "|" + quotedString + "|" + doubleQuoted + "|" + sqlComment + "|[(),;]"
+	quotedName  = sqltext.QuotedName
+	listOfNames = `\(((?:` + quotedName + `(?:, )?)+)\)`
 )
 
 var (
-	tokenPattern      = regexp.MustCompile(opaqueOrPunct)
 	namePattern       = regexp.MustCompile(quotedName)
 	foreignKeyPattern = regexp.MustCompile(`^CONSTRAINT (` + quotedName + `) FOREIGN KEY ` +
 		listOfNames + ` REFERENCES (?:(` + quotedName + `)\.)?(` + quotedName + `) ` + listOfNames +
 		`(.*) ENFORCED$`)
 )
 
-// split splits SQL at a comma or semicolon outside of quotes, comments and parentheses.
-func split(sql, separator string) (parts []string) {
-	depth, start := 0, 0
-	for _, at := range tokenPattern.FindAllStringIndex(sql, -1) {
-		switch token := sql[at[0]:at[1]]; {
-		case token == "(":
-			depth++
-		case token == ")":
-			depth--
-		case token == separator && depth == 0:
-			parts, start = append(parts, strings.Trim(sql[start:at[0]], " \n")), at[1]
-		}
-	}
-	return append(parts, strings.Trim(sql[start:], " \n"))
-}
-
-// cutParentheses splits SQL around its first parentheses. Without any, before is all of it.
-func cutParentheses(sql string) (before, inside, after string) {
-	depth, start := 0, 0
-	for _, at := range tokenPattern.FindAllStringIndex(sql, -1) {
-		switch sql[at[0]:at[1]] {
-		case "(":
-			if depth++; depth == 1 {
-				start = at[0]
-			}
-		case ")":
-			if depth--; depth == 0 {
-				return sql[:start], sql[start+1 : at[0]], sql[at[1]:]
-			}
-		}
-	}
-	return sql, "", ""
-}
-
-// escapeLineEnds escapes the line ends in the strings of a statement.
-func escapeLineEnds(sql string) string {
-	return tokenPattern.ReplaceAllStringFunc(sql, func(token string) string {
-		if token[0] == '\'' {
-			return sqltext.OneLine(token)
-		}
-		return token
-	})
-}
-
-// namesIn returns the names that stand in backticks.
-func namesIn(sql string) []string {
-	names := namePattern.FindAllString(sql, -1)
-	for i, name := range names {
-		names[i] = strings.ReplaceAll(name[1:len(name)-1], "``", "`")
-	}
-	return names
-}
-
 func parseDefinition(sql string) (*definition, error) {
-	statements := split(escapeLineEnds(sql), ";")
-	head, body, rest := cutParentheses(statements[0])
+	statements := sqltext.Split(sqltext.EscapeLineEnds(sql), ";")
+	head, body, rest := sqltext.CutParentheses(statements[0])
 	words := strings.Fields(head)
 	if len(words) < 4 || body == "" {
 		return nil, fault.New(fault.Unsupported, "cannot read the definition %q; upgrade kalam",
 			fault.Excerpt(sql, 60))
 	}
 	d := &definition{kind: words[1], head: head, rules: statements[1:]}
-	for _, element := range split(body, ",") {
+	for _, element := range sqltext.Split(body, ",") {
 		m := foreignKeyPattern.FindStringSubmatch(element)
 		if m == nil {
 			d.elements = append(d.elements, element)
 			continue
 		}
-		d.foreignKeys = append(d.foreignKeys, foreignKey{text: element, name: namesIn(m[1])[0],
-			columns: namesIn(m[2]), parentNamespace: strings.Join(namesIn(m[3]), ""),
-			parent: namesIn(m[4])[0], parentColumns: namesIn(m[5]), actions: m[6]})
+		d.foreignKeys = append(d.foreignKeys, foreignKey{text: element, name: sqltext.NamesIn(m[1])[0],
+			columns: sqltext.NamesIn(m[2]), parentNamespace: strings.Join(sqltext.NamesIn(m[3]), ""),
+			parent: sqltext.NamesIn(m[4])[0], parentColumns: sqltext.NamesIn(m[5]), actions: m[6]})
 	}
-	suffix, options, _ := cutParentheses(rest)
+	suffix, options, _ := sqltext.CutParentheses(rest)
 	if d.suffix = strings.TrimSuffix(suffix, " WITH "); options != "" {
-		d.options = split(options, ",")
+		d.options = sqltext.Split(options, ",")
 	}
 	return d, nil
 }

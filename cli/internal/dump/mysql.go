@@ -119,8 +119,8 @@ func (m *mysql) readColumns(ctx context.Context, t *table) error {
 
 // mysqlType returns the type for a column of a row that has so many bytes left.
 func mysqlType(from *tablescan.Column, free int) mysqlColumn {
-	c := mysqlColumn{name: from.Name, typ: escapeLineEnds(from.Type)}
-	_, argument, _ := cutParentheses(from.Type)
+	c := mysqlColumn{name: from.Name, typ: sqltext.EscapeLineEnds(from.Type)}
+	_, argument, _ := sqltext.CutParentheses(from.Type)
 	length, _ := strconv.Atoi(argument) // 0 without one
 	switch name := from.TypeName(); name {
 	case "TEXT", "VARCHAR", "FILE":
@@ -157,7 +157,7 @@ func mysqlCollation(name string) string {
 // addDefault adds the default from a row of SHOW FULL COLUMNS.
 func (m *mysql) addDefault(t *table, c *mysqlColumn, row client.Row) {
 	extra, value := tablescan.Field(row, "Extra"), tablescan.Field(row, "Default")
-	_, digits, _ := cutParentheses(c.typ)
+	_, digits, _ := sqltext.CutParentheses(c.typ)
 	now, isTime := "CURRENT_TIMESTAMP("+digits+")", strings.HasPrefix(c.typ, "DATETIME")
 	isExpression := strings.Contains(extra, "DEFAULT_GENERATED")
 	large := c.typ == "JSON" || c.unit > 0 && c.length == 0
@@ -183,7 +183,7 @@ func (m *mysql) addDefault(t *table, c *mysqlColumn, row client.Row) {
 }
 
 func isLiteral(sql string) bool {
-	return strings.HasPrefix(sql, "'") && tokenPattern.FindString(sql) == sql
+	return strings.HasPrefix(sql, "'") && sqltext.TokenPattern.FindString(sql) == sql
 }
 
 // find returns columns by their names, after _owner if withOwner. It returns nil if one is missing.

@@ -173,7 +173,7 @@ func (n *native) createViews(ctx context.Context) error {
 		}
 		delete(texts, name)
 		for _, other := range n.views {
-			if _, pending := texts[other]; pending && readsView(text, other) {
+			if _, pending := texts[other]; pending && sqltext.ReadsView(text, other) {
 				create(other)
 			}
 		}
@@ -183,11 +183,4 @@ func (n *native) createViews(ctx context.Context) error {
 		create(name)
 	}
 	return nil
-}
-
-// readsView reports whether a name follows the first FROM of a query, in a place where a table can.
-func readsView(query, view string) bool {
-	name := regexp.QuoteMeta(strings.ReplaceAll(view, "`", "``"))
-	return regexp.MustCompile(`(?is)\bFROM\b(?:.*(?:\bFROM|\bJOIN|[,.(]))?\s*` + "`?" + name +
-		`(?:[^\pL\pN_]|$)`).MatchString(query)
 }

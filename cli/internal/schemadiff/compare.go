@@ -1,0 +1,276 @@
+package schemadiff
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// Schema changes are not transactional, so a migration can stop after any statement. At each such
+// point, a table allows users no more than it does in the old schema or in the new one:
+//
+//   - A new table with rules, keys or listeners is created with CHECK (FALSE). It stays empty until
+//     that is dropped at the end.
+//   - An existing table gets a policy with CHECK (FALSE) while its rules are incomplete.
+//   - SELECT and EXECUTE, which neither of them covers, are revoked first and granted last.
+//
+// Running all restrictions before all permissions was rejected. A rule can't name a column before
+// that exists, and the server doesn't rename a column while a policy uses it.
+const closedName = "kalam_closed"
+
+// phase orders the steps. Within a phase they keep the order in which they were added.
+type phase int
+
+const (
+	phaseNamespaces phase = iota
+	phaseClose
+	phaseDetach // policies, keys, flows and sources that would block a change
+	phaseVacate // drops that free a name, and renames
+	phaseModels
+	phaseAlter
+	phaseCreate
+	phaseFiles // after the tables, which may raise the HISTORY of user_files
+	phaseKeys
+	phaseViews
+	phaseRules
+	phasePrograms // procedures, flows, topics and webhooks
+	phaseOpen
+	phaseDrop
+	phaseCount
+)
+
+type comparison struct {
+	Plan
+	phases  [phaseCount][]Step
+	changes []*tableChange
+	err     error // the first refusal
+}
+
+// Compare returns the plan that turns one schema into another. It follows the renames in order,
+// and ignores those that don't lead from a removed name to an added one.
+func Compare(from, to *Schema, renames []Rename) (*Plan, error) {
+	c := &comparison{Plan: Plan{from: from, to: to}}
+	c.pairTables(renames)
+	c.namespaces()
+	c.models()
+	for _, t := range c.changes {
+		c.alterTable(t)
+	}
+	for _, t := range c.changes {
+		c.detachKeys(t)
+		c.detachPolicies(t)
+	}
+	c.programs()
+	c.topics()
+	for _, t := range c.changes {
+		c.finishTable(t)
+	}
+	c.drops()
+	if c.err != nil {
+		return nil, c.err
+	}
+	c.Steps = slices.Concat(c.phases[:]...)
+	return &c.Plan, nil
+}
+
+func (c *comparison) emit(p phase, id objectID, sql string, losses ...string) {
+	s := Step{SQL: sql, Loss: strings.Join(losses, "; "), Line: c.to.lines[id]}
+	if (id.kind == kindView || id.kind == kindFlow) && strings.HasPrefix(sql, "CREATE") {
+		s.Namespace = id.namespace
+	}
+	c.phases[p] = append(c.phases[p], s)
+}
+
+func (c *comparison) refuse(id objectID, format string, args ...any) {
+	c.err = cmp.Or(c.err, c.to.errorAt(c.to.lines[id], fault.New(fault.Unsupported, format, args...)))
+}
+
+func (c *comparison) namespaces() {
+	for _, o := range c.to.all(kindNamespace) {
+		old, head := c.from.byID[o.id], o.id.typed()
+		if o.strict {
+			head += " STRICT"
+		}
+		switch {
+		case old == nil:
+			c.emit(phaseNamespaces, o.id, "CREATE "+head+with(changedOptions(nil, o.options)))
+			continue
+		case old.strict && !o.strict:
+			c.refuse(o.id, "%s is STRICT, which can't be undone; add STRICT to CREATE NAMESPACE", o.id)
+		case old.strict != o.strict:
+			c.emit(phaseNamespaces, o.id, "ALTER "+head)
+		}
+		if set := changedOptions(old.options, o.options); set != nil {
+			c.emit(phaseNamespaces, o.id, "ALTER "+o.id.typed()+" SET ("+commas(set)+")")
+		}
+	}
+}
+
+// models uses ALTER, because CREATE OR REPLACE would remove a secret that was set by hand.
+func (c *comparison) models() {
+	for _, o := range c.to.all(kindModel) {
+		old := cmp.Or(c.from.byID[o.id], new(object))
+		changed := func(option string) bool { return old.options[option] != o.options[option] }
+		set := changedOptions(old.options, o.options)
+		if o.hasSecret && (!old.hasSecret || changed("url")) {
+			set = append(set, "secret = ?")
+		}
+		var losses []string
+		for _, t := range c.from.all(kindTable) {
+			if strings.Contains(t.text, "` USING "+o.id.sql()) &&
+				slices.ContainsFunc([]string{"api", "name", "options"}, changed) {
+				losses = append(losses, fmt.Sprintf("clears the vectors of %s in %s", o.id, t.id))
+			}
+		}
+		if old.options == nil {
+			c.emit(phaseModels, o.id, "CREATE "+o.id.typed()+with(set))
+		} else if set != nil {
+			c.emit(phaseModels, o.id, "ALTER "+o.id.typed()+" SET ("+commas(set)+")", losses...)
+		}
+		c.grantExecute(old, o)
+	}
+}
+
+func (c *comparison) grantExecute(old, o *object) {
+	if list := without(old.grantees, o.grantees); len(list) > 0 {
+		c.emit(phaseClose, o.id, "REVOKE EXECUTE ON "+o.id.typed()+" FROM "+commas(list))
+	}
+	if list := without(o.grantees, old.grantees); len(list) > 0 {
+		c.emit(phaseOpen, o.id, "GRANT EXECUTE ON "+o.id.typed()+" TO "+commas(list))
+	}
+}
+
+// programs creates and replaces views, procedures, flows and webhooks.
+func (c *comparison) programs() {
+	done := make(map[*object]bool)
+	var define func(o *object, p phase)
+	define = func(o *object, p phase) {
+		if done[o] {
+			return
+		}
+		done[o] = true
+		old := cmp.Or(c.from.byID[o.id], new(object))
+		c.grantExecute(old, o)
+		if c.losesTable(old.trigger) {
+			c.drop(phaseDetach, o.id)
+			old = new(object)
+		}
+		for _, other := range c.to.all(o.id.kind) {
+			if !done[other] && o.uses(other) {
+				define(other, p)
+			}
+		}
+		if old.text == "" {
+			c.emit(p, o.id, "CREATE "+o.text)
+		} else if old.text != o.text || old.trigger != o.trigger {
+			c.emit(p, o.id, "CREATE OR REPLACE "+o.text)
+		}
+	}
+	for _, o := range c.to.objects {
+		switch o.id.kind {
+		case kindView:
+			define(o, phaseViews)
+		case kindProcedure, kindFlow, kindWebhook:
+			define(o, phasePrograms)
+		}
+	}
+}
+
+// uses reports whether a view or flow may depend on another.
+func (o *object) uses(other *object) bool {
+	return strings.Contains(strings.ToLower(o.text), other.id.name) &&
+		(o.id.kind == kindFlow || o.id.kind == kindView && sqltext.ReadsView(o.text, other.id.name))
+}
+
+// isSource reports whether a flow's trigger or a topic's source ends with a table's name.
+func isSource(source string, table objectID) bool {
+	return strings.HasSuffix(" "+source, " "+table.path())
+}
+
+// losesTable reports whether the table of a trigger or source is dropped or renamed. It closes a
+// renamed one, so that users make no changes while nothing listens.
+func (c *comparison) losesTable(source string) bool {
+	for _, t := range c.changes {
+		if t.vanishes() && isSource(source, t.oldID) {
+			t.closeEarly = t.closeEarly || t.to != nil
+			return true
+		}
+	}
+	return false
+}
+
+func (c *comparison) topics() {
+	for _, o := range c.to.all(kindTopic) {
+		old := c.from.byID[o.id]
+		if old != nil && old.text != o.text {
+			c.drop(phaseDetach, o.id)
+			old = nil
+		}
+		if old == nil {
+			c.emit(phasePrograms, o.id, "CREATE "+o.text)
+			old = new(object)
+		}
+		alter, dropped := "ALTER "+o.id.typed(), make(map[string]bool)
+		for _, s := range old.sources {
+			p, loses := phasePrograms, c.losesTable(s.Table)
+			if dropped[s.Table] || !loses && slices.ContainsFunc(o.sources, s.isPartOf) {
+				continue
+			}
+			if dropped[s.Table] = true; loses {
+				p = phaseDetach
+			}
+			c.emit(p, o.id, alter+" DROP SOURCE "+parseID(kindTable, s.Table).sql(),
+				fmt.Sprintf("%s misses the changes of %s while that is not its source", o.id, s.Table))
+		}
+		for _, s := range o.sources {
+			if !dropped[s.Table] && slices.ContainsFunc(old.sources, s.isPartOf) {
+				continue
+			}
+			if s.Where != "" {
+				s.Where = " WHERE " + s.Where
+			}
+			c.emit(phasePrograms, o.id, fmt.Sprintf("%s ADD SOURCE %s ON %s%s WITH (payload = '%s')",
+				alter, parseID(kindTable, s.Table).sql(), commas(s.On), s.Where, s.Payload))
+		}
+	}
+}
+
+func (s topicSource) isPartOf(other topicSource) bool {
+	return s.Table == other.Table && s.Where == other.Where && s.Payload == other.Payload &&
+		len(without(s.On, other.On)) == 0
+}
+
+// contents has what is lost when a definition is dropped.
+var contents = map[string]string{kindNamespace: "everything in it", kindTable: "all its rows",
+	kindFlow: "its unfinished runs and secrets", kindTopic: "its messages and consumer groups",
+	kindModel: "its secret", kindWebhook: "its secret"}
+
+func (c *comparison) drop(p phase, id objectID) {
+	sql := "DROP " + id.typed()
+	if id.kind == kindNamespace {
+		sql += " CASCADE"
+	}
+	if lost := contents[id.kind]; lost != "" {
+		c.emit(p, id, sql, fmt.Sprintf("drops %s with %s", id, lost))
+	} else {
+		c.emit(p, id, sql)
+	}
+}
+
+// drops removes all but tables, which finishTable has dropped before their namespaces and models.
+func (c *comparison) drops() {
+	for _, o := range slices.Backward(c.from.objects) {
+		switch kind := o.id.kind; {
+		case kind == kindTable || c.to.byID[o.id] != nil:
+		case kind == kindFlow, kind == kindTopic, kind == kindWebhook,
+			kind == kindView && c.to.byID[o.id.as(kindTable)] != nil:
+			c.drop(phaseDetach, o.id)
+		default:
+			c.drop(phaseDrop, o.id)
+		}
+	}
+}

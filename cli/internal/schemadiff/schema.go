@@ -1,0 +1,200 @@
+// Package schemadiff computes the statements that turn one schema into another. It compares the
+// definitions that servers report, so it depends on the format of SHOW CREATE, but not on how a
+// schema was written. The comment in compare.go explains the order of the statements.
+//
+// Load, Empty, Restore and Rehearse delete everything on their server, which must be a temporary
+// one. The package starts no goroutines.
+package schemadiff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// The kinds of definitions.
+const (
+	kindNamespace = "namespace"
+	kindTable     = "table"
+	kindView      = "view"
+	kindProcedure = "procedure"
+	kindFlow      = "flow"
+	kindTopic     = "topic"
+	kindModel     = "model"
+	kindWebhook   = "webhook"
+)
+
+// objectID identifies a definition. Its names are in lower case. A namespace has no name, and
+// models, webhooks and some topics have no namespace.
+type objectID struct{ kind, namespace, name string }
+
+func parseID(kind, path string) objectID {
+	if kind == kindNamespace {
+		return objectID{kind, path, ""}
+	}
+	if namespace, name, ok := strings.Cut(strings.ToLower(path), "."); ok {
+		return objectID{kind, namespace, name}
+	}
+	return objectID{kind, "", strings.ToLower(path)}
+}
+
+func (id objectID) path() string { return strings.Trim(id.namespace+"."+id.name, ".") }
+
+func (id objectID) String() string { return id.kind + " " + id.path() }
+
+func (id objectID) sql() string {
+	if id.namespace == "" || id.name == "" {
+		return sqltext.Ident(id.path())
+	}
+	return sqltext.Ident(id.namespace) + "." + sqltext.Ident(id.name)
+}
+
+// typed returns the kind and the name as SQL, as in VIEW `app`.`v`.
+func (id objectID) typed() string { return strings.ToUpper(id.kind) + " " + id.sql() }
+
+func (id objectID) as(kind string) objectID { return objectID{kind, id.namespace, id.name} }
+
+// object is one definition.
+type object struct {
+	id        objectID
+	text      string            // what follows CREATE; for a table, all of SHOW CREATE TABLE
+	options   map[string]string // of a namespace or model, as SQL
+	grantees  []string          // of a procedure or model
+	trigger   string            // of a flow
+	sources   []topicSource
+	table     *table
+	hasSecret bool // of a model
+	strict    bool // of a namespace
+}
+
+// topicSource is an element of system.topics.sources.
+type topicSource struct {
+	On                    []string
+	Table, Where, Payload string
+}
+
+// fingerprint is equal for equal definitions. Secrets don't count, since they may be set by hand.
+func (o *object) fingerprint() string {
+	if o.table != nil {
+		return fmt.Sprintf("%#v", *o.table)
+	}
+	return fmt.Sprintf("%q %q %q %q %q %t", o.text, o.options, o.grantees, o.trigger, o.sources,
+		o.strict)
+}
+
+// Schema is the definitions on a server. The zero value is empty.
+type Schema struct {
+	// Warnings has the server's warnings during Load, each with its file and line.
+	Warnings []string
+
+	objects []*object // tables are in the order of their creation
+	byID    map[objectID]*object
+	file    string
+	lines   map[objectID]int
+}
+
+func (s *Schema) add(o *object) {
+	if s.byID == nil {
+		s.byID = make(map[objectID]*object)
+	}
+	s.objects, s.byID[o.id] = append(s.objects, o), o
+}
+
+func (s *Schema) all(kind string) []*object {
+	return slices.DeleteFunc(slices.Clone(s.objects), func(o *object) bool { return o.id.kind != kind })
+}
+
+// Namespaces returns the names of the namespaces.
+func (s *Schema) Namespaces() (names []string) {
+	for _, o := range s.all(kindNamespace) {
+		names = append(names, o.id.namespace)
+	}
+	return names
+}
+
+// Only returns the definitions in some namespaces, and those that belong to none.
+func (s *Schema) Only(namespaces []string) *Schema {
+	part := &Schema{file: s.file, lines: s.lines}
+	for _, o := range s.objects {
+		if o.id.namespace == "" || slices.Contains(namespaces, o.id.namespace) {
+			part.add(o)
+		}
+	}
+	return part
+}
+
+// WithModelsOf returns s with another schema's definitions of the models that both have. Comparing
+// from the result keeps the options that ALTER MODEL has set since that schema was applied.
+func (s *Schema) WithModelsOf(other *Schema) *Schema {
+	merged := &Schema{file: s.file, lines: s.lines}
+	for _, o := range s.objects {
+		if o.id.kind == kindModel {
+			o = cmp.Or(other.byID[o.id], o)
+		}
+		merged.add(o)
+	}
+	return merged
+}
+
+// Differences describes how b differs from a, with one sentence for each definition.
+func Differences(a, b *Schema) (list []string) {
+	for _, o := range a.objects {
+		if other := b.byID[o.id]; other == nil {
+			list = append(list, o.id.String()+" is missing")
+		} else if o.fingerprint() != other.fingerprint() {
+			list = append(list, o.id.String()+" differs")
+		}
+	}
+	for _, o := range b.objects {
+		if a.byID[o.id] == nil {
+			list = append(list, o.id.String()+" was added")
+		}
+	}
+	return list
+}
+
+// errorAt puts the file and line before an error's message, unless line is 0.
+func (s *Schema) errorAt(line int, err error) error {
+	if line == 0 {
+		return err
+	}
+	f := fault.From(err)
+	return fault.New(f.Code, "%s:%d: %s", s.file, line, f.Message)
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// without returns the elements of a that are not in b.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
+}
+
+// mentions reports whether SQL has one of the names or keywords, which are in lower case.
+func mentions(sql string, names ...string) bool {
+	return len(names) > 0 && len(without(names, sqltext.Words(sql))) < len(names)
+}
+
+func commas(list []string) string { return strings.Join(list, ", ") }
+
+// changedOptions returns assignments that turn one set of options into another.
+func changedOptions(from, to map[string]string) (list []string) {
+	for _, name := range append(sortedKeys(to), without(sortedKeys(from), sortedKeys(to))...) {
+		if from[name] != to[name] {
+			list = append(list,
+				sqltext.IdentIfNeeded(name)+" = "+cmp.Or(to[name], tableDefaults[name], "''"))
+		}
+	}
+	return list
+}
+
+func with(options []string) string {
+	if len(options) == 0 {
+		return ""
+	}
+	return " WITH (" + commas(options) + ")"
+}

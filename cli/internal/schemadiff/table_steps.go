@@ -1,0 +1,117 @@
+package schemadiff
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+)
+
+// detachKeys drops the foreign keys that would block a change of either of their tables.
+func (c *comparison) detachKeys(t *tableChange) {
+	if t.from == nil {
+		return
+	}
+	var drops []string
+	for _, name := range sortedKeys(t.from.foreignKeys) {
+		k := t.from.foreignKeys[name]
+		at := slices.IndexFunc(c.changes, func(p *tableChange) bool {
+			return p.from != nil && p.from.id == k.parent
+		})
+		if at < 0 {
+			continue
+		}
+		parent, stays := c.changes[at], t.to != nil && t.to.foreignKeys[name] == k
+		blocks := func(t *tableChange, columns string) bool {
+			return t.to == nil || mentions(columns, t.retyped...) ||
+				!stays && (t.dropsKey || mentions(columns, t.removed...))
+		}
+		if !blocks(t, k.columns) && !blocks(parent, k.parentColumns) {
+			continue
+		}
+		drops = append(drops, "DROP FOREIGN KEY "+sqltext.Ident(name))
+		delete(t.from.foreignKeys, name)
+		if t.to == nil {
+			continue
+		}
+		for _, next := range t.to.foreignKeys {
+			if next.parent == k.parent {
+				t.closeEarly, parent.closeEarly = true, true
+			}
+		}
+	}
+	c.emitAlter(phaseDetach, t.oldID, drops)
+}
+
+// finishTable adds all other steps for a table.
+func (c *comparison) finishTable(t *tableChange) {
+	if t.to == nil || t.recreated {
+		if t.closeEarly {
+			c.close(phaseClose, t.oldID, t.from)
+		}
+		if t.recreated || c.to.byID[t.oldID.as(kindView)] != nil {
+			c.drop(phaseVacate, t.oldID)
+		} else if t.from.kind != "" {
+			c.drop(phaseDrop, t.oldID)
+		}
+	}
+	switch {
+	case t.to == nil:
+		return
+	case t.from == nil || t.recreated:
+		c.createTable(t)
+	default:
+		c.updateTable(t)
+	}
+	id, from, to := t.to.id, t.from.foreignKeys, t.to.foreignKeys
+	same := func(name string) bool { return from[name] == to[name] }
+	var actions []string // in one statement, so that an old key holds until the new one is verified
+	for _, name := range slices.DeleteFunc(sortedKeys(from), same) {
+		actions = append(actions, "DROP FOREIGN KEY "+sqltext.Ident(name))
+	}
+	for _, name := range slices.DeleteFunc(sortedKeys(to), same) {
+		actions = append(actions, "ADD "+to[name].sql(name))
+	}
+	c.emitAlter(phaseKeys, id, actions)
+	c.emitAlter(phaseRules, id, t.dropIndexes)
+	c.changeRules(t)
+}
+
+func (c *comparison) updateTable(t *tableChange) {
+	id, p := t.to.id, phaseAlter
+	if t.from.name != t.to.name {
+		c.emit(phaseVacate, id, "RENAME TABLE "+t.from.name+" TO "+t.to.name)
+	}
+	if t.to.kind == "" {
+		p = phaseFiles
+		if c.from.byID[id] == nil && len(t.actions)+len(t.addIndexes) > 0 {
+			// This grants nothing new, but creates the table if there has been no upload.
+			c.emit(phaseNamespaces, id, "GRANT SELECT ON "+id.sql()+" TO user")
+		}
+	}
+	c.emitAlter(p, id, t.actions, t.losses...)
+	if t.actions == nil {
+		c.emitAlter(p, id, t.addIndexes, t.losses...)
+	} else {
+		c.emitAlter(p, id, t.addIndexes)
+	}
+}
+
+// createTable creates a table, and sets t.from to the result.
+func (c *comparison) createTable(t *tableChange) {
+	created := t.to.clone()
+	*t = tableChange{oldID: created.id, from: created, to: t.to, isNew: true}
+	created.grants, created.policies, created.closedByPolicy = nil, nil, false
+	maps.DeleteFunc(created.foreignKeys, func(_ string, k foreignKey) bool {
+		return slices.ContainsFunc(c.changes, func(p *tableChange) bool {
+			return p.from == nil && p.to.id == k.parent // it is created later
+		})
+	})
+	listens := func(o *object) bool {
+		return isSource(o.trigger, created.id) ||
+			slices.ContainsFunc(o.sources, func(s topicSource) bool { return isSource(s.Table, created.id) })
+	}
+	created.closedByCheck = created.closedByCheck || len(t.to.grants)+len(t.to.policies) > 0 ||
+		len(created.foreignKeys) < len(t.to.foreignKeys) || slices.ContainsFunc(c.to.objects, listens)
+	c.emit(phaseCreate, created.id, created.createSQL())
+}

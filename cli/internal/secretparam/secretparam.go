@@ -1,0 +1,52 @@
+// Package secretparam keeps the secrets of models and webhooks out of SQL files. A file has a
+// parameter in the secret's place, and an environment variable has its value.
+package secretparam
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"regexp"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+var (
+	mentionsSecret = regexp.MustCompile(`(?is)^(?:create|alter)\b.*\bsecret\b`)
+	// secretClause matches the words of a statement, joined by NUL.
+	secretClause = regexp.MustCompile(strings.ReplaceAll(`(?s)^(?:create|alter) (?:or replace )?`+
+		`(model|webhook) (?:if not exists )?'?(\w+)'? (?:verify [^ ]+|.*? [(,]) secret (?:= )?([^ ]+)`,
+		" ", `\x00`))
+)
+
+// Find returns the variable for the secret in a statement, such as KALAM_MODEL_CHAT_SECRET, or ""
+// if it sets none. literal is true if the statement has the value instead of a parameter.
+func Find(sql string) (variable string, literal bool) {
+	if !mentionsSecret.MatchString(sql) {
+		return "", false
+	}
+	m := secretClause.FindStringSubmatch(strings.Join(sqltext.Words(sql), "\x00"))
+	if m == nil || m[3] == "''" {
+		return "", false
+	}
+	return strings.ToUpper("kalam_" + m[1] + "_" + m[2] + "_secret"), m[3] != "?" && m[3] != "$1"
+}
+
+// Params returns the parameters to send with a statement. Most statements have none.
+func Params(sql string, getenv func(string) string) ([]any, error) {
+	variable, literal := Find(sql)
+	if variable == "" || literal {
+		return nil, nil
+	}
+	if value := getenv(variable); value != "" {
+		return []any{value}, nil
+	}
+	return nil, fault.New(fault.InvalidParameter,
+		"the statement needs a secret; set the environment variable %s", variable)
+}
+
+// Random replaces the environment for a temporary server. Every kind of webhook accepts its values.
+func Random(string) string {
+	return "whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text()))
+}
