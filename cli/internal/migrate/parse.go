@@ -52,7 +52,7 @@ func trimLines(text string) string {
 }
 
 func parseFile(number int64, name string, data []byte) (*File, error) {
-	text, err := decode(name, data)
+	text, err := Decode(name, data)
 	if err != nil {
 		return nil, err
 	}
@@ -61,9 +61,9 @@ func parseFile(number int64, name string, data []byte) (*File, error) {
 	return f, nil
 }
 
-// decode returns a file as UTF-8 with LF line ends, so that a checkout on another system has the
+// Decode returns a file as UTF-8 with LF line ends, so that a checkout on another system has the
 // same checksum and writes the same values.
-func decode(name string, data []byte) (string, error) {
+func Decode(name string, data []byte) (string, error) {
 	text, ok := string(data), true
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
