@@ -252,7 +252,8 @@ var systemTables = []*ddl.Table{
 		columnDef{"name", value.Text, "name of the namespace"},
 		columnDef{"options", value.JSON, "options from the WITH clause"},
 		columnDef{"created_at", value.Timestamp, "when it was created"},
-		columnDef{"created_by", value.Text, "user who created it"}),
+		columnDef{"created_by", value.Text, "user who created it"},
+		columnDef{"strict", value.Bool, "whether new definitions get the defaults of STRICT"}),
 	systemTable(system.Nodes, "Nodes of the cluster, as seen by this node. A single server appears "+
 		"as node 1.", 2,
 		columnDef{"node", value.Int32, "node number; never reused"},

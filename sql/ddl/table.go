@@ -332,6 +332,8 @@ type Namespace struct {
 	Options   map[string]string `json:"options,omitempty"`
 	Created   time.Time         `json:"created"`
 	CreatedBy ident.UserID      `json:"created_by,omitempty"`
+	// Strict gives new definitions safe defaults. It has no effect on existing ones.
+	Strict bool `json:"strict,omitempty"`
 	// Restore identifies the restore that created the namespace, if any. RestoredAs is
 	// the point in time that was restored.
 	Restore    string    `json:"restore,omitempty"`

@@ -36,7 +36,7 @@ func (p *parser) alterTable() (Kind, Node, error) {
 		}
 		if !p.acceptKind(Comma) && !p.startsTableOption() {
 			n.Actions = append(n.Actions, p.foreignKeyActions()...)
-			n.CollationWarnings, n.Capitals = p.collationWarnings, p.capitals
+			n.CollationWarnings, n.Capitals, n.Ignored = p.collationWarnings, p.capitals, p.ignored
 			return p.complete(AlterTable, n)
 		}
 	}

@@ -15,7 +15,7 @@ var defaultFuncs = map[string]ddl.Func{
 	string(ddl.FuncSnowflake): ddl.FuncSnowflake, string(ddl.FuncUUIDv7): ddl.FuncUUIDv7,
 	string(ddl.FuncULID): ddl.FuncULID, string(ddl.FuncNow): ddl.FuncNow,
 	"CURRENT_TIMESTAMP": ddl.FuncNow, "LOCALTIME": ddl.FuncNow, "LOCALTIMESTAMP": ddl.FuncNow,
-	string(ddl.FuncCurrentUserID): ddl.FuncCurrentUserID,
+	string(ddl.FuncCurrentUserID): ddl.FuncCurrentUserID, "CURRENT_USER": ddl.FuncCurrentUserID,
 }
 
 // defaultValue consumes a literal, a function, NULL, or an expression in parentheses. It checks
@@ -40,14 +40,15 @@ func (b *tableBuilder) enclosedDefault(t ddl.Type) (*ddl.Default, error) {
 	for b.acceptKind(LeftParen) {
 		parens++
 	}
-	first := b.i
+	// (CURRENT_USER()) stays an expression, as released, which also fits other types than text.
+	first, isCurrentUser := b.i, b.is("CURRENT_USER")
 	d, err := b.defaultTerm(t)
 	literal := b.i > first && b.toks[b.i-1].Kind != Identifier && b.toks[b.i-1].Kind != LeftParen
 	for parens > 0 && b.acceptKind(RightParen) {
 		parens--
 	}
 	switch {
-	case parens > 0:
+	case parens > 0, isCurrentUser:
 	case err != nil && literal:
 		return nil, err
 	case err == nil && (d.Func != ddl.FuncNow || t.Kind == value.Null || d.Validate(t) == nil):
@@ -117,10 +118,10 @@ func (b *tableBuilder) defaultWord(t ddl.Type) (*ddl.Default, error) {
 }
 
 // defaultArguments consumes (), or the digits of a second in NOW(6). Only the
-// standard's CURRENT_TIMESTAMP may go without parentheses.
+// standard's CURRENT_TIMESTAMP and CURRENT_USER may go without parentheses.
 func (b *tableBuilder) defaultArguments(f ddl.Func, word string) error {
 	if !b.acceptKind(LeftParen) {
-		if f == ddl.FuncNow && word != string(ddl.FuncNow) {
+		if f == ddl.FuncNow && word != string(ddl.FuncNow) || word == "CURRENT_USER" {
 			return nil
 		}
 		return b.failExpected("() after " + word)

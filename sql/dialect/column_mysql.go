@@ -119,6 +119,9 @@ func (r *textRules) warnings() (list []string) {
 func (b *columnBuilder) applyRules() {
 	t := &b.c.Type
 	if t.Kind != value.Text && t.Kind != value.Enum && !b.rules.enforced {
+		if b.rules.collation != "" {
+			b.ignored = append(b.ignored, "COLLATE has no effect on "+b.c.Name+", which is not text")
+		}
 		return
 	}
 	t.Collation, t.Collated = b.rules.resolved(), b.rules.enforced

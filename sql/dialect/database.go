@@ -25,7 +25,7 @@ func (p *parser) acceptMySQLDatabase() bool {
 	return ok
 }
 
-// createDatabase reads [IF NOT EXISTS] name [options] of CREATE DATABASE.
+// createDatabase reads [IF NOT EXISTS] name [STRICT] [options] of CREATE DATABASE.
 func (p *parser) createDatabase() (_ Kind, _ Node, err error) {
 	n := &ast.CreateNamespace{IfNotExists: p.ifNotExists()}
 	if p.acceptMySQLDatabase() { // a dump of all databases has this statement
@@ -33,6 +33,7 @@ func (p *parser) createDatabase() (_ Kind, _ Node, err error) {
 	} else if n.Name, err = p.ownNamespace(); err != nil {
 		return 0, nil, err
 	}
+	n.Strict = p.accept("STRICT")
 	n.Options = map[string]string{ddl.OptionCompatibility: ddl.CompatibilityMySQL}
 	if err := p.databaseOptions(n.Options); err != nil {
 		return 0, nil, err

@@ -62,13 +62,18 @@ func (p *parser) references(k *ddl.AddForeignKey) error {
 	for err == nil {
 		switch {
 		case p.accept("MATCH"): // MySQL ignores it too
+			if !p.is("SIMPLE") {
+				p.ignored = append(p.ignored, "MATCH has no effect on a foreign key")
+			}
 			p.next()
 		case p.accept("ON", "DELETE"):
 			k.OnDelete, err = p.referentialAction()
 		case p.is("ON", "UPDATE") && !p.isNow(2) && p.accept("ON", "UPDATE"):
 			k.OnUpdate, err = p.referentialAction()
 		default:
-			k.NotEnforced = p.accept("NOT", "ENFORCED")
+			if k.NotEnforced = p.accept("NOT", "ENFORCED"); k.NotEnforced {
+				p.ignored = append(p.ignored, "a foreign key that is NOT ENFORCED is not stored")
+			}
 			k.Enforced = !k.NotEnforced && p.accept("ENFORCED")
 			p.foreignKeys = append(p.foreignKeys, k)
 			return nil

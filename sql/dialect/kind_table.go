@@ -84,10 +84,10 @@ var kinds = [kindEnd]KindInfo{
 		Example: "EXPLAIN SELECT * FROM chat.messages WHERE id > 1"},
 
 	CreateNamespace: {Area: areaNamespace, Text: "CREATE NAMESPACE", Who: whoDBA, Class: Schema,
-		Form:    "CREATE NAMESPACE [IF NOT EXISTS] n [WITH (k = 'v', ...)]",
-		Example: "CREATE NAMESPACE IF NOT EXISTS chat WITH (team = 'web')"},
+		Form:    "CREATE NAMESPACE [IF NOT EXISTS] n [STRICT] [WITH (k = 'v', ...)]",
+		Example: "CREATE NAMESPACE IF NOT EXISTS chat STRICT WITH (team = 'web')"},
 	AlterNamespace: {Area: areaNamespace, Text: "ALTER NAMESPACE", Who: whoDBA, Class: Schema,
-		Form:    "ALTER NAMESPACE n SET (k = 'v', ...)",
+		Form:    "ALTER NAMESPACE n STRICT | SET (k = 'v', ...)",
 		Example: "ALTER NAMESPACE chat SET (team = 'mobile')"},
 	DropNamespace: {Area: areaNamespace, Text: "DROP NAMESPACE", Who: whoDBA, Class: Schema,
 		Form:    "DROP NAMESPACE [IF EXISTS] n [RESTRICT | CASCADE]",

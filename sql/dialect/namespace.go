@@ -12,11 +12,13 @@ func (p *parser) createNamespace() (Kind, Node, error) {
 	if n.Name, err = p.ownNamespace(); err != nil {
 		return 0, nil, err
 	}
+	n.Strict = p.accept("STRICT")
 	if p.accept(wordWith) {
 		if n.Options, err = p.namespaceOptions(); err != nil {
 			return 0, nil, err
 		}
 	}
+	n.Strict = n.Strict || p.accept("STRICT")
 	return p.complete(CreateNamespace, n)
 }
 
@@ -26,8 +28,11 @@ func (p *parser) alterNamespace() (Kind, Node, error) {
 	if n.Name, err = p.ownNamespace(); err != nil {
 		return 0, nil, err
 	}
-	if err = p.expect("SET"); err != nil {
-		return 0, nil, err
+	if n.Strict = p.accept("STRICT"); n.Strict {
+		return p.complete(AlterNamespace, n)
+	}
+	if !p.accept("SET") {
+		return 0, nil, p.failExpected("SET or STRICT")
 	}
 	at := p.i
 	if n.Set, err = p.namespaceOptions(); err != nil {

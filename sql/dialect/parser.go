@@ -23,6 +23,7 @@ type parser struct {
 	foreignKeys []*ddl.AddForeignKey // that the statement has declared so far
 	// collationWarnings apply only if the table turns out not to enforce collations.
 	collationWarnings []string
+	ignored           []string // see ast.CreateTable.Ignored
 	// capitals maps the unquoted names of new columns to their spelling, if it has capitals.
 	capitals map[string]string
 	// queryColumns is nil except in [Statement.WithQueryColumns].

@@ -198,7 +198,7 @@ func (b *tableBuilder) tableOption(o option) error {
 		return err
 	case optOwners:
 		owners, err := ddl.ParseOwners(o.value)
-		b.n.Owners = owners
+		b.n.Owners, b.n.OwnersStated = owners, true
 		return err
 	case optReaders:
 		readers, err := ddl.ParseReaders(o.value)

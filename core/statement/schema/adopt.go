@@ -40,6 +40,9 @@ func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
 			return err
 		}
 	}
+	if err := s.admitStrict(ctx, a.Namespaces...); err != nil {
+		return err
+	}
 	made := 0
 	_, err := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
 		if err := in.free(a); err != nil {

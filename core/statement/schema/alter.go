@@ -135,6 +135,13 @@ func (s *steps) alterOrBeginRewrite(ctx context.Context, c *statement.Call, n *a
 func (s *steps) planAlter(ctx context.Context, c *statement.Call, t *ddl.Table, n *ast.AlterTable) (
 	*ddl.Table, ddl.RowWork, error,
 ) {
+	strict := s.isStrict(t.Namespace)
+	if strict {
+		var err error
+		if n, err = strictAlter(c, t, *n); err != nil {
+			return nil, 0, err
+		}
+	}
 	env := &result.Env{
 		Gen: s.Gen, Now: s.Now(), Caller: c.ID.Caller, Role: c.ID.Role, User: c.ID.Acting(),
 	}
@@ -147,7 +154,11 @@ func (s *steps) planAlter(ctx context.Context, c *statement.Call, t *ddl.Table, 
 	if err != nil {
 		return nil, 0, err
 	}
-	warnOfKeys(c, next, n.Actions)
+	ignored := keyWarnings(next, n.Actions)
+	if strict && ignored != nil {
+		return nil, 0, refuseIgnored(c, t.Namespace, ignored...)
+	}
+	warn(c, ignored...)
 	warnOfLanguages(c, t, next)
 	s.chooseClauseCollations(t, next)
 	if retyped, err := s.typeIndexExpressions(ctx, t, next); err != nil {

@@ -244,22 +244,23 @@ func (s *steps) checkUnreferenced(c *statement.Call, verb string, tables ...*ddl
 	return nil
 }
 
-// warnOfKeys adds the warnings about actions on keys and counters that have no effect in next.
-func warnOfKeys(c *statement.Call, next *ddl.Table, actions []ddl.Action) {
+// keyWarnings returns the warnings about actions on keys and counters that have no effect in next.
+func keyWarnings(next *ddl.Table, actions []ddl.Action) (list []string) {
 	for _, action := range actions {
 		switch action := action.(type) {
 		case *ddl.AddForeignKey:
 			if warning := action.Warning(next); warning != "" {
-				warn(c, warning)
+				list = append(list, warning)
 			}
 		case *ddl.SetCounter:
 			if next.Counter() < 0 {
-				warn(c, ddl.NoCounterWarning)
+				list = append(list, ddl.NoCounterWarning)
 			} else if action.Start <= 1 {
-				warn(c, "AUTO_INCREMENT never lowers a counter; TRUNCATE TABLE starts it again")
+				list = append(list, "AUTO_INCREMENT never lowers a counter; TRUNCATE TABLE starts it again")
 			}
 		}
 	}
+	return list
 }
 
 // orphanError returns the error for a row that violates a new foreign key of t.

@@ -17,7 +17,12 @@ func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 	if n.Like == nil {
 		declared := *n // the parsed statement may be shared
 		declared.KeepCapitals = keep
-		if t, warnings, err = declared.TableIn(ns); err == nil {
+		if ns.Strict {
+			t, err = strictTable(c, declared, ns)
+		} else {
+			t, warnings, err = declared.TableIn(ns)
+		}
+		if err == nil {
 			applyWholeSeconds(c, t)
 		}
 		return t, warnings, err

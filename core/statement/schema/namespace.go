@@ -27,6 +27,10 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 	case err != nil:
 		return "", err
 	case exists && n.IfNotExists:
+		if n.Strict && !old.Strict {
+			warn(c, fmt.Sprintf("namespace %s exists and is not STRICT; to change that for later "+
+				"definitions, run ALTER NAMESPACE %[1]s STRICT", n.Name))
+		}
 		return fmt.Sprintf("namespace %s already exists", n.Name), nil
 	case exists:
 		return "", fault.New(fault.AlreadyExists, "namespace %s already exists", n.Name).
@@ -34,6 +38,10 @@ func (s *steps) createNamespace(ctx context.Context, c *statement.Call, n *ast.C
 	}
 	doc := ddl.Namespace{
 		Name: n.Name, Options: maps.Clone(n.Options), Created: s.Now().UTC(), CreatedBy: c.ID.Caller,
+		Strict: n.Strict,
+	}
+	if err := s.admitStrict(ctx, &doc); err != nil {
+		return "", err
 	}
 	normalizeCompatibility(c, doc.Options)
 	err = s.Put(ctx, catalog.KeptNamespaces, string(n.Name), doc, 0)
@@ -54,6 +62,10 @@ func (s *steps) alterNamespace(ctx context.Context, c *statement.Call, n *ast.Al
 		return "", err
 	case seq == 0:
 		return "", statement.NoNamespace(name)
+	}
+	doc.Strict = doc.Strict || n.Strict
+	if err := s.admitStrict(ctx, &doc); err != nil {
+		return "", err
 	}
 	if doc.Options == nil {
 		doc.Options = make(map[string]string)

@@ -52,6 +52,9 @@ func (s *steps) createView(ctx context.Context, c *statement.Call, n *ast.Create
 	if err != nil {
 		return "", err
 	}
+	if err := refuseIgnored(c, ns); err != nil && s.isStrict(ns) {
+		return "", err
+	}
 	var doc ddl.Namespace
 	seq, err := s.Get(catalog.KeptNamespaces, string(ns), &doc)
 	switch {

@@ -44,7 +44,7 @@ func (s mysqlShow) createTable(ctx context.Context, c *statement.Call, n *ast.Sh
 		return createTable(ctx, c, n) // which explains that it has no definition
 	}
 	return textRow("Table", t.Shown(),
-		"Create Table", s.lister(c).CreateTable(t, quoting(c))), nil
+		"Create Table", s.lister(c).CreateTable(withStatedOwners(c, t), quoting(c))), nil
 }
 
 func createView(_ context.Context, c *statement.Call, n *ast.ShowCreateView) (

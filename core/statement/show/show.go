@@ -99,6 +99,18 @@ func described(t *ddl.Table) *statement.Answer {
 	return &statement.Answer{Columns: cols, Rows: result.Given(ddl.Describe(t))}
 }
 
+// withStatedOwners returns t for display. In a STRICT namespace, a definition without OWNERS would
+// mean 'users', so 'both' is spelled out.
+func withStatedOwners(c *statement.Call, t *ddl.Table) *ddl.Table {
+	ns, ok := c.Rights().Catalog.Namespace(t.Namespace)
+	if !ok || !ns.Strict || !t.PerUser() || t.Owners != ddl.BothOwners {
+		return t
+	}
+	shown := *t
+	shown.Owners = "both"
+	return &shown
+}
+
 func createTable(_ context.Context, c *statement.Call, n *ast.ShowCreateTable) (
 	*statement.Answer, error,
 ) {
@@ -115,7 +127,7 @@ func createTable(_ context.Context, c *statement.Call, n *ast.ShowCreateTable) (
 			{Name: "table_name", Kind: value.Text}, {Name: "create_table", Kind: value.Text},
 		},
 		Rows: result.Given([][]value.Value{
-			{value.NewText(t.Shown()), value.NewText(ddl.ShowCreate(t))},
+			{value.NewText(t.Shown()), value.NewText(ddl.ShowCreate(withStatedOwners(c, t)))},
 		}),
 	}, nil
 }

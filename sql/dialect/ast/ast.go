@@ -35,20 +35,22 @@ type Named interface {
 	Object() string
 }
 
-// CreateNamespace is CREATE NAMESPACE [IF NOT EXISTS] n [WITH (k = 'v', ...)].
+// CreateNamespace is CREATE NAMESPACE [IF NOT EXISTS] n [STRICT] [WITH (k = 'v', ...)].
 type CreateNamespace struct {
 	Name        ident.NamespaceID
 	IfNotExists bool
 	Options     map[string]string // lower-case keys; nil without WITH
+	Strict      bool              `json:",omitempty"`
 }
 
 // Object returns the name of the namespace.
 func (n *CreateNamespace) Object() string { return string(n.Name) }
 
-// AlterNamespace is ALTER NAMESPACE n SET (k = 'v', ...).
+// AlterNamespace is ALTER NAMESPACE n STRICT | SET (k = 'v', ...).
 type AlterNamespace struct {
-	Name ident.NamespaceID
-	Set  map[string]string // lower-case keys; never empty
+	Name   ident.NamespaceID
+	Set    map[string]string // lower-case keys; empty only with Strict
+	Strict bool              `json:",omitempty"`
 }
 
 // Object returns the name of the namespace.
@@ -104,6 +106,10 @@ type CreateTable struct {
 	Comment       string
 
 	Owners ddl.Owners `json:",omitempty"` // per-user tables only
+	// OwnersStated distinguishes OWNERS = 'both' from no option.
+	OwnersStated bool `json:"-"`
+	// Ignored describes the clauses without effect that are not in the statement's warnings.
+	Ignored []string `json:"-"`
 
 	// Retain and RetainBy are zero if rows never expire; see [ddl.Table].
 	Retain   time.Duration  `json:",omitempty"`
@@ -215,6 +221,8 @@ type AlterTable struct {
 	Actions  []ddl.Action
 	// CollationWarnings apply unless the table enforces collations.
 	CollationWarnings []string `json:",omitempty"`
+	// Ignored is as in [CreateTable].
+	Ignored []string `json:"-"`
 	// Capitals is as in [CreateTable], and applies to a table with KeepCapitals.
 	Capitals map[string]string `json:"-"`
 }

@@ -17,6 +17,9 @@ func CreateDatabase(n *ddl.Namespace, ifNotExists bool, q Quoting) string {
 	if ifNotExists {
 		name = "/*!32312 IF NOT EXISTS*/ " + name
 	}
+	if n.Strict {
+		name += " STRICT"
+	}
 	if !n.MySQL() {
 		return "CREATE NAMESPACE " + name
 	}
