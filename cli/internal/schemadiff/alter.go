@@ -53,6 +53,9 @@ func (c *comparison) alterTable(t *tableChange) {
 	if from == nil || to == nil {
 		return
 	}
+	if from.kind == "" {
+		c.raiseFileHistory(from)
+	}
 	rebuilt := from.kind != to.kind || from.collation != to.collation
 	if rebuilt && from.kind != streamKind {
 		c.refuse(to.id, "the kind or default collation of %s can't be changed; add a table with "+
@@ -71,6 +74,10 @@ func (c *comparison) alterTable(t *tableChange) {
 		}
 	}
 	first = append(first, t.alterIndexes()...)
+	if from.closedByCheck && len(t.removed) > 0 {
+		first = append(first, "DROP CHECK "+closedName)
+		t.act("ADD " + to.closingCheck())
+	}
 	sameCheck := func(name string) bool {
 		return from.checks[name] == to.checks[name] && !mentions(from.checks[name], t.removed...)
 	}

@@ -110,6 +110,8 @@ func (c *comparison) namespaces() {
 	}
 }
 
+var origin = pattern(`'\w+://[^/']*`)
+
 // models uses ALTER, because CREATE OR REPLACE would remove a secret that was set by hand.
 func (c *comparison) models() {
 	for _, o := range c.to.all(kindModel) {
@@ -118,6 +120,9 @@ func (c *comparison) models() {
 		set := changedOptions(old.options, o.options)
 		if o.hasSecret && (!old.hasSecret || changed("url")) {
 			set = append(set, "secret = ?")
+		} else if old.hasSecret &&
+			origin.FindString(old.options["url"]) != origin.FindString(o.options["url"]) {
+			set = append(set, "secret = ''") // it belongs to the old host
 		}
 		var losses []string
 		for _, t := range c.from.all(kindTable) {
@@ -188,7 +193,7 @@ func (o *object) uses(other *object) bool {
 
 // isSource reports whether a flow's trigger or a topic's source ends with a table's name.
 func isSource(source string, table objectID) bool {
-	return strings.HasSuffix(" "+source, " "+table.path())
+	return !strings.HasPrefix(source, "schedule ") && strings.HasSuffix(" "+source, " "+table.path())
 }
 
 // losesTable reports whether the table of a trigger or source is dropped or renamed. It closes a

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
@@ -81,13 +82,21 @@ func (t columnType) holds(other columnType) bool {
 		len(without(other.labels, t.labels)) == 0
 }
 
+// period returns the duration in a table option, or 0 if it has none.
+func period(option string) time.Duration {
+	d, err := units.ParseDuration(strings.Trim(option, "'"))
+	if err != nil {
+		return 0
+	}
+	return d
+}
+
 // markShorterPeriods records the options that make the server delete something sooner.
 func (t *tableChange) markShorterPeriods() {
 	from, to := t.from.options, t.to.options
 	mayShrink := func(option string) bool {
-		old, errOld := units.ParseDuration(strings.Trim(from[option], "'"))
-		next, errNext := units.ParseDuration(strings.Trim(to[option], "'"))
-		return from[option] != to[option] && (errOld != nil || errNext != nil || next < old)
+		return from[option] != to[option] &&
+			(from[option] == "" || period(to[option]) < period(from[option]))
 	}
 	if to["RETAIN"] != "" && (mayShrink("RETAIN") || from["RETAIN_BY"] != to["RETAIN_BY"]) {
 		t.lose("deletes the rows of %s that are older than %s", t.oldID, to["RETAIN"])

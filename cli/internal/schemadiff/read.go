@@ -61,11 +61,12 @@ func Read(ctx context.Context, c *client.Client) (*Schema, error) {
 			if err != nil {
 				return nil, explain(err, "cannot read %s", o.id)
 			}
-			if o.table == nil || !o.table.isAutomatic() {
+			if o.table == nil || o.id.name != eventsTable || !o.table.has("id_hash") {
 				s.add(o)
 			}
 		}
 	}
+	s.normalizeFiles()
 	return s, nil
 }
 
@@ -79,6 +80,8 @@ func errFormat(text string) error {
 		fault.Excerpt(text, 60))
 }
 
+var procedureGrant = pattern(`(.*);\nGRANT EXECUTE ON PROCEDURE .* TO ([a-z, ]+)$`)
+
 func readCreate(ctx context.Context, c *client.Client, o *object) error {
 	result, err := c.Query(ctx, "SHOW CREATE "+o.id.typed())
 	if err != nil {
@@ -91,8 +94,10 @@ func readCreate(ctx context.Context, c *client.Client, o *object) error {
 		o.table, err = parseTable(o.id, o.text)
 		return err
 	}
-	text, grantees, _ := strings.Cut(o.text, ";\nGRANT EXECUTE ON "+o.id.typed()+" TO ")
-	o.text, o.grantees = strings.TrimPrefix(text, "CREATE "), sortedList(grantees)
+	o.text = strings.TrimPrefix(o.text, "CREATE ")
+	if m := procedureGrant.FindStringSubmatch(o.text); m != nil && o.id.kind == kindProcedure {
+		o.text, o.grantees = m[1], sortedList(m[2])
+	}
 	return nil
 }
 

@@ -152,16 +152,6 @@ func (c *comparison) detachPolicies(t *tableChange) {
 // disturbs reports whether the words of a policy of t may refer to something that changes.
 func (c *comparison) disturbs(t *tableChange, words []string) bool {
 	has := func(names ...string) bool { return len(without(names, words)) < len(names) }
-	for views := c.from.all(kindView); ; {
-		at := slices.IndexFunc(views, func(v *object) bool { return has(v.id.name) })
-		if at < 0 {
-			break
-		}
-		if next := c.to.byID[views[at].id]; next == nil || next.text != views[at].text {
-			return true
-		}
-		words, views = append(words, sqltext.Words(views[at].text)...), slices.Delete(views, at, at+1)
-	}
 	return slices.ContainsFunc(c.changes, func(other *tableChange) bool {
 		named := has(other.oldID.name)
 		return named && other.vanishes() || (named || other == t) &&

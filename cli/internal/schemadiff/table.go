@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	filesTable  = "user_files"
 	eventsTable = "webhook_events"
 	streamKind  = "STREAM"
 )
@@ -159,24 +158,6 @@ func (t *table) addPart(part string) (known bool) {
 	return true
 }
 
-// removeBuiltInParts leaves only what the schema has added to user_files, so that it doesn't
-// matter whether the first upload has created the table yet.
-func (t *table) removeBuiltInParts() {
-	t.kind, t.primaryKey, t.collation = "", "", ""
-	t.columns = append([]column(nil), t.columns[t.position("metadata")+1:]...)
-	delete(t.indexes, "path")
-	delete(t.indexes, "sha256")
-	for _, name := range []string{"AUTHOR", "USE_USER_STORAGE", "COMMENT"} {
-		delete(t.options, name)
-	}
-}
-
-// isAutomatic reports whether the server creates this very table when it needs it.
-func (t *table) isAutomatic() bool {
-	return t.id.name == eventsTable && t.has("id_hash") ||
-		t.kind == "" && fmt.Sprint(*t) == fmt.Sprint(*emptyTable(t.id))
-}
-
 func (t *table) clone() *table {
 	c := *t
 	c.columns, c.indexes, c.checks = slices.Clone(t.columns), maps.Clone(t.indexes), maps.Clone(t.checks)
@@ -208,6 +189,12 @@ func (t *table) columnNames() (names []string) {
 
 func (t *table) hasOwners() bool { return t.kind != "SHARED" && t.options["SCOPE"] != "'namespace'" }
 
+// closingCheck returns a constraint that no row meets. It has to name a column without EMBED.
+func (t *table) closingCheck() string {
+	at := slices.IndexFunc(t.columns, func(c column) bool { return c.formula() == "" })
+	return "CONSTRAINT " + closedName + " CHECK (FALSE AND " + t.columns[max(at, 0)].label + " IS NULL)"
+}
+
 // createSQL returns CREATE TABLE, without the rules.
 func (t *table) createSQL() string {
 	var parts []string
@@ -227,7 +214,7 @@ func (t *table) createSQL() string {
 		parts = append(parts, t.foreignKeys[name].sql(name))
 	}
 	if t.closedByCheck {
-		parts = append(parts, "CONSTRAINT "+closedName+" CHECK (FALSE)")
+		parts = append(parts, t.closingCheck())
 	}
 	options := changedOptions(nil, t.options)
 	if t.hasOwners() && t.options["OWNERS"] == "" { // a STRICT namespace has another default

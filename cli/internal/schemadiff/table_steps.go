@@ -84,7 +84,7 @@ func (c *comparison) updateTable(t *tableChange) {
 	}
 	if t.to.kind == "" {
 		p = phaseFiles
-		if c.from.byID[id] == nil && len(t.actions)+len(t.addIndexes) > 0 {
+		if len(t.from.grants) == 0 && len(t.actions)+len(t.addIndexes) > 0 {
 			// This grants nothing new, but creates the table if there has been no upload.
 			c.emit(phaseNamespaces, id, "GRANT SELECT ON "+id.sql()+" TO user")
 		}

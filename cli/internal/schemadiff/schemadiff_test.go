@@ -1,0 +1,146 @@
+package schemadiff_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
+	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		check(t, err)
+		return value
+	}
+}
+
+// server starts a temporary server.
+func server(t *testing.T) *client.Client {
+	t.Setenv("PATH", filepath.Dir(testkit.Binary(t, "kalamdb-server"))+string(os.PathListSeparator)+os.Getenv("PATH"))
+	s := must(localserver.Temporary(t.Context(), t.TempDir()))(t)
+	t.Cleanup(func() { check(t, s.Close()) })
+	return s.Root
+}
+
+func load(t *testing.T, c *client.Client, text string) *schemadiff.Schema {
+	t.Helper()
+	return must(schemadiff.Load(t.Context(), c, "schema.sql", text))(t)
+}
+
+func query(t *testing.T, c *client.Client, sql string) string {
+	t.Helper()
+	var b strings.Builder
+	for _, result := range must(c.Exec(t.Context(), sql))(t).Results {
+		for _, row := range result.Rows {
+			for i := range row.Len() {
+				b.WriteString(row.Text(i) + "|")
+			}
+			b.WriteString("\n")
+		}
+	}
+	return b.String()
+}
+
+const header = "CREATE NAMESPACE app; USE app;\n"
+
+// variants returns a schema with the left and with the right side of each [old|new].
+func variants(text string) (from, to string) {
+	choice := regexp.MustCompile(`\[(.*?)\|(.*?)\]`)
+	return header + choice.ReplaceAllString(text, "$1"), header + choice.ReplaceAllString(text, "$2")
+}
+
+func TestCompare_marks_losses(t *testing.T) {
+	c := server(t)
+	const table = "CREATE TABLE t (id INT PRIMARY KEY, "
+	for _, tc := range [][2]string{
+		{table + "a [INT|BIGINT], b VARCHAR([5|9]), c DECIMAL([5,1|7,2]), d ENUM('a'[|, 'b']), e TIME[(3)|])", ""},
+		{table + "a INT[|, b INT UNIQUE]) WITH (HISTORY = '[1d|30d]')", ""},
+		{"[|CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY); REVOKE ALL ON t FROM user]", ""},
+		{"[|CREATE TABLE t (who TEXT PRIMARY KEY) WITH (AUTHOR = 'who'); REVOKE ALL ON t FROM user]", ""},
+		{table + "a FILE) WITH (HISTORY = '[1d|2d]')", ""},
+		{table + "a FILE) WITH (HISTORY = '[2d|36h]')", "history of table app.user_files"},
+		{table + "a INT[, b INT|])", "drops column app.t.b"},
+		{table + "a [BIGINT|INT])", "converts"},
+		{table + "a INT[| UNSIGNED])", "converts"},
+		{table + "a [TEXT|VARCHAR(9)])", "converts"},
+		{table + "a DECIMAL([5,2|9,1]))", "converts"},
+		{table + "a DATETIME[|(0)])", "converts"},
+		{table + "a ENUM('a'[, 'b'|]))", "converts"},
+		{table + "a INT[| AS (id + 1)])", "replaces the values"},
+		{table + "a INT) WITH (HISTORY = '[30d|1d]')", "shortens"},
+		{table + "a INT) [WITH (HISTORY = '1d')|]", "shortens"},
+		{table + "a INT[|, INDEX ((a + 1))]) WITH (HISTORY = '1d')", "clears its history"},
+		{table + "a DATE) [|WITH (RETAIN = '9d', RETAIN_BY = 'a')]", "deletes the rows"},
+		{table + "a INT[, b DATE) WITH (RETAIN = '9d', RETAIN_BY = 'b'|])", "drops column"},
+		{"[CREATE TABLE t (a INT)|]", "drops table app.t"},
+		{"CREATE STREAM TABLE t (id INT PRIMARY KEY) WITH (TTL = '[9s|5s]')", "drops table"},
+		{"CREATE TOPIC app.n PARTITIONS [1|2]", "its messages"},
+		{"CREATE FLOW f ON RUN DO (WAIT '[1m|2m]')", ""},
+		{"[CREATE FLOW f ON RUN DO (WAIT '1m')|]", "unfinished runs"},
+	} {
+		from, to := variants(tc[0])
+		plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), nil))(t)
+		got, err := strings.Join(plan.Losses(), "; "), plan.Rehearse(t.Context(), c)
+		if err != nil || !strings.Contains(got, tc[1]) || tc[1] == "" && got != "" {
+			t.Errorf("%s: losses %q, error %v; want %q", tc[0], got, err, tc[1])
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	c := server(t)
+	for _, tc := range [][2]string{
+		{"CREATE TABLE t (a INT);\n[|INSERT INTO t VALUES (1)]", `^schema.sql:3: .*seed.sql`},
+		{"[|CREATE USER 'table']", `:2: .*seed.sql`},
+		{"[|CREATE TABLE t AS SELECT 1 AS a]", `leave out the rows`},
+		{"[|ALTER FLOW f PAUSE]", `leave out ALTER FLOW`},
+		{"[|DROP TABLE IF EXISTS t]", `only the result`},
+		{"[|/* open]", `inside a comment`},
+		{"[|CREATE WEBHOOK secret VERIFY github SECRET 'hunter2' CALL p]", `KALAM_WEBHOOK_SECRET_SECRET$`},
+		{"[|CREATE MODEL m WITH (api = 'openai', secret='hunter2')]", `KALAM_MODEL_M_SECRET$`},
+		{"CREATE TABLE t (\na INT,\nb [INT|IMT])", `^schema.sql:4: `},
+		{"CREATE [USER|SHARED] TABLE t (a INT)", `:2: the kind`},
+		{"CREATE TABLE t (a INT[|, b INT NOT NULL])", `:2: .*needs a DEFAULT`},
+		{"CREATE NAMESPACE b [STRICT|]", `can't be undone`},
+	} {
+		from, text := variants(tc[0])
+		var plan *schemadiff.Plan
+		to, err := schemadiff.Load(t.Context(), c, "schema.sql", text)
+		if err == nil {
+			plan, err = schemadiff.Compare(load(t, c, from), to, nil)
+		}
+		if err == nil {
+			err = plan.Rehearse(t.Context(), c)
+		}
+		if err == nil || !regexp.MustCompile(tc[1]).MatchString(fault.From(err).Message) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want %s", tc[0], err, tc[1])
+		}
+	}
+}
+
+func TestRead_ignores_what_users_create(t *testing.T) {
+	c := server(t)
+	want := load(t, c, header+"CREATE TABLE t (id INT PRIMARY KEY)")
+	query(t, c, `CREATE USER 'ana'; GRANT SELECT ON app.user_files TO user;
+  EXECUTE AS USER 'ana' (CREATE FLOW app.mine ON INSERT OF app.t DO (WAIT '1m'))`)
+	if list := schemadiff.Differences(want, must(schemadiff.Read(t.Context(), c))(t)); list != nil {
+		t.Error(list)
+	}
+}
