@@ -17,6 +17,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/flows/internal/pushclient"
 	"github.com/kalamdb/kalamdb-go/internal/outbound"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/webpush"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 )
@@ -88,7 +89,7 @@ func (p *pushSender) checkEndpoint(ctx context.Context, endpoint string) error {
 	var addresses []netip.Addr
 	if literal, err := netip.ParseAddr(u.Hostname()); err == nil {
 		addresses = append(addresses, literal)
-	} else {
+	} else if !drill.On() {
 		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		defer cancel()
 		addresses, _ = net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/ast"
@@ -186,8 +187,10 @@ func (r *Registry) try(ctx context.Context, def *ddl.Storage) (notice string, er
 	if err != nil {
 		return "", err
 	}
-	if err := object.Make(location); err != nil {
-		return "", err
+	if !drill.On() {
+		if err := object.Make(location); err != nil {
+			return "", err
+		}
 	}
 	err = r.briefly(ctx, def, r.claim)
 	def.Claimed, def.Foreign = err == nil, errors.Is(err, errForeign)

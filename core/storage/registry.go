@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/store/object"
@@ -57,6 +58,8 @@ type Registry struct {
 	seal  sealer
 	local *opened
 	began time.Time // when the Registry was opened, by the clock of the system
+
+	substitutes sync.Map // by object.Location; see openForDrill
 
 	mu     sync.Mutex
 	opened map[ident.StorageID]*opened // those with rows, as they were last used
@@ -209,6 +212,9 @@ func (r *Registry) bucketOf(ctx context.Context, def *ddl.Storage) (object.Bucke
 	}
 	options := r.Objects
 	options.Retried = r.meter(def.ID).retried
+	if drill.On() {
+		return r.openForDrill(ctx, location, credentials, options)
+	}
 	return object.Open(ctx, location, credentials, options)
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 )
 
 // maxHeaderBytes limits the headers of a response.
@@ -100,7 +101,7 @@ func newPool(named bool) *http.Transport {
 		}
 		return err
 	}}
-	return &http.Transport{DialContext: dialer.DialContext, TLSHandshakeTimeout: time.Minute,
+	return &http.Transport{DialContext: drill.Guard(dialer), TLSHandshakeTimeout: time.Minute,
 		MaxIdleConns: 256, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
 		MaxResponseHeaderBytes: maxHeaderBytes, ForceAttemptHTTP2: true,
 		// Without pings, all calls would keep using a dead HTTP/2 connection.

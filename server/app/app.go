@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/schedule"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/config"
@@ -76,6 +77,10 @@ func Run(ctx context.Context, opts Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, logs.close()) }()
 	log := logs.Logger
+	if opts.Config.Server.Drill {
+		defer drill.Begin()()
+		log.Warn("server.drill is on: no calls, mail or pushes are sent, and storages are not changed")
+	}
 	site, err := openSite(opts.Config, log)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ type Server struct {
 	ShutdownTimeout time.Duration
 	IdleTimeout     time.Duration
 	PublicDir       string // absolute after Load, "" for none
+	Drill           bool
 }
 
 // API is the shape of answers.
@@ -39,6 +40,11 @@ var serverSettings = []Setting{
 		Doc: "Folder with a built front end. The server serves its files at /, and index.html for " +
 			"the app's own routes. The console is then served only on console.port.",
 		field: func(c *Config) any { return &c.Server.PublicDir }},
+	{Section: "server", Key: "drill", Default: "false",
+		Doc: "Whether this server is a rehearsal. It then sends no HTTP call, mail or push, and only " +
+			"reads the storages outside its data directory. With the memory engine, it replaces " +
+			"them with empty ones.",
+		field: func(c *Config) any { return &c.Server.Drill }},
 
 	{Section: "api", Key: "include_took", Default: "true",
 		Doc:   "Whether responses include the field took, the elapsed time in milliseconds.",

@@ -57,6 +57,9 @@ func (l *Loaded) validate(in Input) error {
 			"mcp.scope must be names separated by spaces, in ASCII without quotes or backslashes"},
 		{c.MCP.Scope != "" && len(c.Auth.Issuers) == 0,
 			"mcp.scope applies only to tokens of outside providers; add one to auth.issuers, or unset it"},
+		{c.Server.Drill && (c.Cluster.On() || len(c.TLS.Auto) > 0 || c.Storage.Engine == EngineRedis),
+			"server.drill can't be used with cluster.node, tls.auto or the redis engine, which " +
+				"connect to other servers; remove those settings"},
 		{hasPort(c.Server.Host),
 			"server.host must not include a port; set the port in server.port"},
 		{c.Storage.Durability == DurabilityInterval && c.Storage.SyncInterval <= 0,

@@ -49,8 +49,9 @@ type Options struct {
 
 // Server is a running server.
 type Server struct {
-	URL  string
-	Root *client.Client // closed by Close
+	URL      string
+	Password string         // of root
+	Root     *client.Client // closed by Close
 
 	cmd      *exec.Cmd
 	stdin    io.Closer
@@ -62,9 +63,10 @@ type Server struct {
 func Start(ctx context.Context, o Options) (*Server, error) { return start(ctx, o, "") }
 
 // Temporary starts an empty server that keeps everything in memory and makes no outside call. It
-// accepts the definitions that the project's settings allow; see Options.Project.
-func Temporary(ctx context.Context, project string) (*Server, error) {
-	return start(ctx, Options{Project: project, Env: temporarySettings}, rand.Text())
+// accepts the definitions that the project's settings allow; see Options.Project and Options.Env.
+func Temporary(ctx context.Context, project string, env ...string) (*Server, error) {
+	env = slices.Concat(env, temporarySettings)
+	return start(ctx, Options{Project: project, Env: env}, rand.Text())
 }
 
 // start starts a server. If password is empty, the server keeps root's in its data directory.
@@ -181,6 +183,7 @@ func (s *Server) connect(dataDir, password string) (err error) {
 		}
 		password = strings.TrimSpace(string(saved))
 	}
+	s.Password = password
 	s.Root, err = client.New(client.Options{URL: s.URL, User: system.RootUser, Password: password})
 	return err
 }

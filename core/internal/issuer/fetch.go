@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 )
 
 // Limits of one fetch, which includes discovery.
@@ -47,6 +50,8 @@ func newFetcher(c *Config) *fetcher {
 	f.acceptsIssuer = func(iss string) bool { return iss == c.Issuer }
 	f.client = &http.Client{
 		Transport: &http.Transport{
+			DialContext:            drill.Guard(new(net.Dialer)),
+			ForceAttemptHTTP2:      true,
 			Proxy:                  http.ProxyFromEnvironment,
 			DisableKeepAlives:      true, // fetches are minutes apart
 			TLSHandshakeTimeout:    fetchTimeout,

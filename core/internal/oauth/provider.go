@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 )
 
 // Limits of the requests to a provider.
@@ -74,7 +76,9 @@ func newProvider(ctx context.Context, c Config, o Options) (p *Provider, err err
 		redeeming: make(chan struct{}, maxRedeeming),
 		client: &http.Client{
 			Transport: &http.Transport{
-				Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
+				DialContext:       drill.Guard(new(net.Dialer)),
+				ForceAttemptHTTP2: true,
+				Proxy:             http.ProxyFromEnvironment, DisableKeepAlives: true,
 				TLSHandshakeTimeout: redeemTimeout, MaxResponseHeaderBytes: maxHeaderBytes,
 			},
 			// A redirect would take the client's secret or the user's token elsewhere.

@@ -19,6 +19,7 @@ import (
 	"github.com/wneessen/go-mail"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 )
 
 // SMTP is a mail server. It is safe for concurrent use; each message gets its own connection.
@@ -147,7 +148,7 @@ func hasLongLine(body string) bool {
 func (s *SMTP) dial(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: mail.DefaultTimeout}
 	address := net.JoinHostPort(s.host, strconv.Itoa(s.port))
-	conn, err := dialer.DialContext(ctx, "tcp", address)
+	conn, err := drill.Guard(&dialer)(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
