@@ -70,6 +70,7 @@ func run(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	started := false
+	cmd.AddCommand(testServerCommand(&started))
 	cmd.AddCommand(verifyCommand(&started), clusterCommand(&started), manCommand())
 	cmd.AddCommand(schemaCommand(&started), importCommand(&started), filesCommand(&started))
 	cmd.AddCommand(exportCommand(&started), openCommand(&started), receiptCommand(&started))
