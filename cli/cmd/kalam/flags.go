@@ -91,7 +91,7 @@ func (f *flags) settle(h *home) error {
 		return fmt.Errorf("read %s: %w", h.path(settingsFile), err)
 	}
 	f.user = cmp.Or(f.user, s.User, system.RootUser)
-	f.url = cmp.Or(f.url, os.Getenv(urlVariable), s.URL, client.DefaultURL)
+	f.url = cmp.Or(f.url, os.Getenv(urlVariable), s.URL, devURL(), client.DefaultURL)
 	if !f.ownServer {
 		f.ca = cmp.Or(f.ca, s.CA)
 	}

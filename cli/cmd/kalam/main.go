@@ -72,6 +72,7 @@ func run(args []string) int {
 	started := false
 	cmd.AddCommand(testServerCommand(&started))
 	cmd.AddCommand(verifyCommand(&started), clusterCommand(&started), manCommand())
+	cmd.AddCommand(devCommand(&started))
 	cmd.AddCommand(schemaCommand(&started), importCommand(&started), filesCommand(&started))
 	cmd.AddCommand(exportCommand(&started), openCommand(&started), receiptCommand(&started))
 	cmd.AddCommand(backupCommand(&started), restoreCommand(&started), dumpCommand(&started))

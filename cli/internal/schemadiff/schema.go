@@ -128,19 +128,6 @@ func (s *Schema) Only(namespaces []string) *Schema {
 	return part
 }
 
-// WithModelsOf returns s with another schema's definitions of the models that both have. Comparing
-// from the result keeps the options that ALTER MODEL has set since that schema was applied.
-func (s *Schema) WithModelsOf(other *Schema) *Schema {
-	merged := &Schema{file: s.file, lines: s.lines}
-	for _, o := range s.objects {
-		if o.id.kind == kindModel {
-			o = cmp.Or(other.byID[o.id], o)
-		}
-		merged.add(o)
-	}
-	return merged
-}
-
 // Differences describes how b differs from a, with one sentence for each definition.
 func Differences(a, b *Schema) (list []string) {
 	for _, o := range a.objects {

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/dev"
+)
+
+// devCommand returns the command that runs a project. started is set once its command line was
+// understood.
+func devCommand(started *bool) *cobra.Command {
+	o := dev.Options{Out: os.Stdout}
+	cmd := &cobra.Command{
+		Use:   "dev [DIR]",
+		Short: "run a project's server and app, and apply schema.sql on each save",
+		Long: "Starts a server for the project in DIR (default: the current directory), with its data\n" +
+			"in .kalam/dev. It applies schema.sql, and on a new database seed.sql. If there is a\n" +
+			"package.json, it also writes the TypeScript types and runs the dev script.\n\n" +
+			"Each save of schema.sql is applied completely or not at all, and keeps the rows. It asks\n" +
+			"before it drops data, and whether a change is a rename.",
+		Example: "  kalam dev my-app\n  kalam dev --reset",
+		Args:    usageArgs,
+		PreRun:  func(*cobra.Command, []string) { *started = true },
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.Port < 0 || o.Port > 65535 {
+				return usageError{fmt.Errorf("--port must be from 1 to 65535, not %d", o.Port)}
+			}
+			if o.Project, err = filepath.Abs(filepath.Join(args...)); err != nil {
+				return err
+			}
+			if term.IsTerminal(int(os.Stdin.Fd())) && dev.InForeground() {
+				o.Answers = typedLines()
+			}
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGQUIT)
+			defer stop()
+			return dev.Run(ctx, o)
+		},
+	}
+	set := cmd.Flags()
+	set.BoolVar(&o.Reset, "reset", false, "delete the data in .kalam/dev first")
+	set.IntVar(&o.Port, "port", 0, "port of the server (default server.port, or the next free one)")
+	set.StringVar(&o.Types, "types", "",
+		"file for the TypeScript types, relative to DIR (default src/schema.ts)")
+	set.BoolVar(&o.NoApp, "no-app", false, "do not install packages or run the dev script")
+	return cmd
+}
+
+// typedLines returns the lines of standard input. It holds one, and drops more. Its goroutine ends
+// with the process, because a read from a terminal can't be cancelled.
+func typedLines() <-chan string {
+	lines := make(chan string, 1)
+	go func() {
+		defer close(lines)
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			select {
+			case lines <- in.Text():
+			default:
+			}
+		}
+	}()
+	return lines
+}
+
+// devURL returns the address of the kalam dev that runs for the current folder, or "".
+func devURL() string {
+	dir, err := os.Getwd()
+	if err != nil {
+		return "" // a deleted folder is in no project
+	}
+	return dev.RunningURL(dir)
+}

@@ -1,0 +1,392 @@
+package main_test
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+const devSchema = `CREATE NAMESPACE app STRICT;
+USE app;
+CREATE TABLE a (id INT PRIMARY KEY, old TEXT);
+CREATE TABLE notes (id INT PRIMARY KEY, title VARCHAR(20), stars INT);
+`
+
+const devSeed = `USE app;
+\as ana
+INSERT INTO a VALUES (1, 'precious');
+INSERT INTO notes VALUES (1, 'same', NULL), (2, 'same', 5);
+`
+
+// devProject is a folder in which a test runs kalam dev.
+type devProject struct {
+	t        testing.TB
+	dir, log string
+	env      []string
+	port     int
+	tty      *os.File // nil for no terminal
+	keyboard *os.File
+	cmd      *exec.Cmd
+	seen     int // bytes of the log that await has returned
+}
+
+func newDevProject(t testing.TB) *devProject {
+	home := t.TempDir()
+	p := &devProject{t: t, dir: filepath.Join(home, "my app"), log: filepath.Join(home, "log"), port: testkit.FreePort(t)}
+	p.env = []string{"HOME=" + home, "npm_config_update_notifier=false",
+		"PATH=" + filepath.Dir(testkit.Binary(t, "kalamdb-server")) + ":" + os.Getenv("PATH")}
+	p.save("kalamdb.toml", fmt.Sprintf("[server]\nport = %d\n", p.port))
+	p.save("schema.sql", devSchema)
+	p.save("seed.sql", devSeed)
+	t.Cleanup(func() {
+		if p.cmd != nil {
+			p.stop(syscall.SIGINT)
+		}
+		if t.Failed() {
+			log, _ := os.ReadFile(p.log)
+			t.Logf("kalam dev printed:\n%s", log)
+		}
+	})
+	return p
+}
+
+func (p *devProject) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *devProject) path(name string) string { return filepath.Join(p.dir, name) }
+
+// save replaces a file by a rename, as many editors do.
+func (p *devProject) save(name, text string) {
+	p.must(os.MkdirAll(filepath.Dir(p.path(name)), 0o700))
+	p.must(os.WriteFile(p.path(name+"~"), []byte(text), 0o600))
+	p.must(os.Rename(p.path(name+"~"), p.path(name)))
+}
+
+// edit saves devSchema with replacements.
+func (p *devProject) edit(oldNew ...string) {
+	p.save("schema.sql", strings.NewReplacer(oldNew...).Replace(devSchema))
+}
+
+func (p *devProject) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(testkit.Binary(p.t, "kalam"), args...)
+	cmd.Dir, cmd.Env = p.dir, p.env
+	return cmd
+}
+
+func (p *devProject) start(args ...string) string {
+	p.t.Helper()
+	log, err := os.Create(p.log)
+	p.must(err)
+	defer log.Close()
+	p.cmd, p.seen = p.command(append([]string{"dev"}, args...)...), 0
+	if p.cmd.Stdout, p.cmd.Stderr = log, log; p.tty != nil {
+		p.cmd.Stdin = p.tty
+	}
+	p.must(p.cmd.Start())
+	return p.await("database ready")
+}
+
+// stop signals kalam dev alone, and waits until no process works in the project's folder.
+func (p *devProject) stop(signal syscall.Signal) {
+	p.t.Helper()
+	cmd := p.cmd
+	p.cmd = nil
+	p.must(cmd.Process.Signal(signal))
+	if err := cmd.Wait(); err != nil && signal != syscall.SIGKILL {
+		p.t.Error(err)
+	}
+	testkit.Eventually(p.t, "no process is left", func() bool {
+		links, _ := filepath.Glob("/proc/*/cwd")
+		return !slices.ContainsFunc(links, func(link string) bool {
+			dir, _ := os.Readlink(link)
+			return dir == p.dir
+		})
+	})
+}
+
+// await returns the new output up to the next match of a pattern.
+func (p *devProject) await(pattern string) (text string) {
+	p.t.Helper()
+	re := regexp.MustCompile("(?s)^.*?(?:" + pattern + ")")
+	testkit.Eventually(p.t, "kalam dev prints "+pattern, func() bool {
+		log, _ := os.ReadFile(p.log)
+		text = re.FindString(string(log[p.seen:]))
+		return text != ""
+	})
+	p.seen += len(text)
+	return text
+}
+
+func (p *devProject) answer(question, line string) {
+	p.t.Helper()
+	p.await(question + `.*?\[y/n\]`)
+	_, err := p.keyboard.WriteString(line + "\n")
+	p.must(err)
+}
+
+func (p *devProject) contains(text, want string) {
+	p.t.Helper()
+	if !strings.Contains(text, want) {
+		p.t.Fatalf("want %q in:\n%s", want, text)
+	}
+}
+
+// want runs kalam in the project's folder, as in a second terminal.
+func (p *devProject) want(printed string, args ...string) {
+	p.t.Helper()
+	out, _ := p.command(args...).CombinedOutput()
+	p.contains(string(out), printed)
+}
+
+func (p *devProject) wantRow(table, row string) {
+	p.t.Helper()
+	p.want(row, "--as", "ana", "--format", "ndjson", "-c", "SELECT * FROM app."+table)
+}
+
+func TestKalam_dev_applies_saves_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.start("--types", "db/types.ts")
+	p.edit("stars INT", "stars INT, likes INT DEFAULT 7")
+	p.await("applied schema.sql")
+	p.wantRow("notes", `"stars":5,"likes":7`)
+	p.contains(read(t, p.path("db/types.ts")), "likes")
+
+	p.edit("TABLE notes", "TABEL notes")
+	p.await("schema.sql:4: .*nothing was changed")
+	p.must(os.Truncate(p.path("schema.sql"), 0))
+	p.await("schema.sql is empty.*nothing was changed")
+	p.must(os.Remove(p.path("schema.sql")))
+	p.await("schema.sql.*nothing was changed")
+	p.edit()
+	p.await("likes.*terminal.*nothing was changed")
+	p.wantRow("notes", `"likes":7`)
+
+	p.want("", "-c", "ALTER TABLE app.notes DROP COLUMN likes")
+	p.edit()
+	p.await("schema.sql is up to date")
+	p.stop(syscall.SIGTERM)
+	p.contains(p.start(), "schema.sql is up to date\ndatabase ready")
+	p.edit("old TEXT", "newer TEXT")
+	p.await("add the line app.a.old=newer.*nothing was changed")
+	p.save(".kalam/renames", "app.a.old=newer\n")
+	p.edit("old TEXT", "newer TEXT")
+	p.await("applied schema.sql")
+	p.wantRow("a", `"newer":"precious"`)
+}
+
+func TestKalam_dev_runs_a_new_project_as_the_guide_says_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.must(os.Remove(p.path("schema.sql")))
+	p.want("kalam init", "dev")
+	p.want("kalam dev", "init")
+	_, seed, _ := strings.Cut(read(t, "../../../docs/start/dev.md"), "```sql seed.sql\n")
+	seed, _, _ = strings.Cut(seed, "```")
+	p.save("seed.sql", seed)
+	p.save("mine.ts", "// mine")
+	p.contains(p.start("--types", "mine.ts"), "kalam did not generate")
+	p.wantRow("messages", "hello")
+}
+
+func TestKalam_dev_secrets_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	host := fmt.Sprintf("localhost:%d", p.port)
+	env := "KALAMDB_FLOWS_HOSTS=" + host + "\nKALAM_MODEL_M_SECRET=key\n"
+	p.save(".env", env)
+	p.save("schema.sql", devSchema+`CREATE PROCEDURE p(body JSON) DO (SELECT 1);
+		CREATE WEBHOOK h VERIFY stripe SECRET ? CALL p;
+		CREATE MODEL m WITH (api = 'openai', url = 'http://`+host+`', name = 'first', secret = ?);`)
+	p.contains(p.start(), "KALAM_WEBHOOK_H_SECRET")
+	p.save(".env", env+"KALAM_WEBHOOK_H_SECRET=whsec_a_long_enough_secret")
+	p.await("applied seed.sql")
+	p.stop(syscall.SIGINT)
+	p.contains(p.start(), "is up to date\ndatabase ready")
+	p.save(".env", env+"KALAM_WEBHOOK_H_SECRET=' padded '") // the refusal shows that it is sent
+	p.await("cannot use KALAM_WEBHOOK_H_SECRET")
+}
+
+func TestKalam_dev_changes_nothing_if_the_rows_do_not_fit_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.keyboard, p.tty = openTerminal(t)
+	p.start()
+	for _, columns := range []string{"title VARCHAR(20), stars INT NOT NULL", "title VARCHAR(20) UNIQUE, stars INT",
+		"title VARCHAR(20), stars INT CHECK (stars < 3)", "title INT, stars INT", "title VARCHAR(20), stars INT, more INT NOT NULL",
+	} {
+		p.edit("title VARCHAR(20), stars INT", columns, "old TEXT", "added BOOLEAN")
+		for {
+			text := p.await(`\[y/n\]|nothing was changed`)
+			if !strings.HasSuffix(text, "]") {
+				p.contains(text, "schema.sql:4: ")
+				break
+			}
+			_, err := p.keyboard.WriteString(map[bool]string{true: "n\n", false: "y\n"}[strings.Contains(text, "renamed")])
+			p.must(err)
+		}
+		p.wantRow("a", `{"id":1,"old":"precious"}`)
+	}
+	p.edit()
+	p.await("schema.sql is up to date")
+}
+
+func TestKalam_dev_asks_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	p.keyboard, p.tty = openTerminal(t)
+	p.want("0001_init.sql", "migrate", "diff", "init")
+	p.start()
+	p.edit(", old TEXT", "")
+	p.answer("app.a.old", "n")
+	p.await("nothing was changed")
+
+	p.edit("old TEXT", "typo TEXT")
+	p.await(`renamed.*\[y/n\]`)
+	p.edit("old TEXT", "newer TEXT")
+	p.answer("saved again.*renamed to newer", "y")
+	p.await("applied schema.sql")
+	p.edit("old TEXT", "newest TEXT")
+	p.answer("renamed to newest", "y")
+	p.await("applied schema.sql")
+	p.edit("old TEXT", "newest TEXT", "TABLE a ", "TABLE b ")
+	p.answer("renamed to b", "y")
+	p.await("applied schema.sql")
+	p.wantRow("b", `"newest":"precious"`)
+	p.want("0002_names.sql", "migrate", "diff", "names")
+	if text := read(t, p.path("migrations/0002_names.sql")); strings.Contains(text, "DROP") {
+		t.Errorf("the renames were lost:\n%s", text)
+	}
+
+	p.edit(", old TEXT", "", "TABLE a ", "TABLE b ")
+	p.answer("app.b.newest", "y")
+	p.await("applied schema.sql")
+	p.wantRow("b", `{"id":1}`)
+}
+
+func TestKalam_dev_seed_and_reset_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	seed := "CREATE USER 'ana' WITH PASSWORD 'wonderland' ROLE user;\n" + devSeed
+	p.save("seed.sql", seed+"INSERT INTO a\n  VALUES (1, 'again');\n")
+	p.contains(p.start(), "seed.sql:6: ")
+	p.save("seed.sql", seed)
+	p.await("applied seed.sql")
+	p.save("seed.sql", strings.Replace(seed, "precious", "fresh", 1))
+	p.await("--reset")
+	p.want("already running", "dev", "--reset")
+	p.wantRow("a", "precious")
+	p.stop(syscall.SIGKILL)
+
+	p.save("data/keep", "mine")
+	p.must(os.Symlink(p.path("data"), p.path(".kalam/dev/link")))
+	p.start("--reset")
+	p.wantRow("a", "fresh")
+	p.stop(syscall.SIGHUP)
+	p.must(os.Rename(p.path(".kalam/dev"), p.path("moved")))
+	p.must(os.Symlink(p.path("moved"), p.path(".kalam/dev")))
+	p.want("is a link", "dev", "--reset")
+	p.must(os.Remove(p.path(".kalam/dev")))
+	p.save(".kalam/dev/keep", "mine")
+	p.want("neither uses nor deletes", "dev", "--reset")
+	for _, name := range []string{"data/keep", ".kalam/dev/keep", "moved/data/root_password"} {
+		read(t, p.path(name))
+	}
+}
+
+func TestKalam_dev_settings_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	p.must(err)
+	defer busy.Close()
+	port := strconv.Itoa(busy.Addr().(*net.TCPAddr).Port)
+	config := "[server]\nhost = '0.0.0.0'\nport = " + port + "\npublic_dir = 'dist'\n[backup]\nschedule = '0 3 * * *'\nstorage = 'safe'\n"
+	p.save("kalamdb.toml", config)
+	p.want("is in use", "dev", "--port", port)
+	p.contains(p.start(), "is not free")
+	url := strings.TrimPrefix(p.await(`localhost:\d+`), " at ")
+	p.save("kalamdb.toml", config+"[auth]\nnonsense = 1\n")
+	p.await("nonsense")
+	p.wantRow("a", "precious")
+	p.save("kalamdb.toml", config+"[auth]\nallowed_origins = ['https://app.example']\n")
+	p.await("schema.sql is up to date")
+	for origin, want := range map[string]bool{"http://localhost:5199": true, "https://app.example": true, "https://other.example": false} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/v1/api/sql", nil)
+		p.must(err)
+		req.Header.Set("Origin", origin)
+		resp, err := http.DefaultClient.Do(req)
+		p.must(err)
+		p.must(resp.Body.Close())
+		if got := resp.StatusCode != http.StatusForbidden; got != want {
+			t.Errorf("%s: %s", origin, resp.Status)
+		}
+	}
+}
+
+func TestKalam_dev_runs_the_app_packages(t *testing.T) {
+	if _, err := exec.LookPath("npm"); err != nil {
+		t.Skip("npm is not installed")
+	}
+	t.Parallel()
+	p := newDevProject(t)
+	p.env = append(p.env, "npm_config_offline=true")
+	p.save("package.json", `{"scripts": {"dev": "kalam dev && sh app.sh"}}`)
+	p.save("app.sh", `trap "" TERM; tail -f /dev/null & echo "app at $VITE_KALAM_URL"; wait`)
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
+		p.start()
+		p.await(fmt.Sprintf("npm install.*already running.*app at http://localhost:%d", p.port))
+		p.stop(signal)
+	}
+	p.contains(read(t, p.path("src/schema.ts")), "stars")
+}
+
+// BenchmarkDevSave measures the time from a save of team chat's schema until the database serves
+// it and the types are written.
+func BenchmarkDevSave(b *testing.B) {
+	p := newDevProject(b)
+	example := func(name string) string {
+		text, err := os.ReadFile("../../../examples/team-chat/" + name)
+		p.must(err)
+		p.save(name, string(text))
+		return string(text)
+	}
+	example("kalamdb.toml")
+	example("seed.sql")
+	schema := example("schema.sql")
+	p.contains(p.start("--port", strconv.Itoa(p.port), "--types", "schema.ts"), "applied seed.sql")
+	for _, change := range []struct{ name, sql string }{
+		{"column", "ALTER TABLE messages ADD c%d INT;\n"},
+		{"table with rules", "CREATE TABLE t%d (id INT PRIMARY KEY); REVOKE DELETE ON t%[1]d FROM user;\n"},
+	} {
+		b.Run(change.name, func(b *testing.B) {
+			var times []time.Duration
+			for b.Loop() {
+				schema += fmt.Sprintf(change.sql, len(schema))
+				start := time.Now()
+				p.save("schema.sql", schema)
+				p.await("applied schema.sql")
+				times = append(times, time.Since(start))
+			}
+			slices.Sort(times)
+			b.ReportMetric(float64(times[len(times)/2].Milliseconds()), "median-ms")
+			b.ReportMetric(float64(times[len(times)-1].Milliseconds()), "max-ms")
+		})
+	}
+}

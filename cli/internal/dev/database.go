@@ -1,0 +1,167 @@
+package dev
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
+)
+
+// database is the project's server. It listens on the port that apps know only while its schema is
+// complete, and otherwise on a private one.
+type database struct {
+	project string
+	dir     *dataDir
+	log     io.Writer
+
+	port   int
+	env    []string
+	server *localserver.Server // nil while it is stopped
+	public bool
+}
+
+func (d *database) url() string { return "http://localhost:" + strconv.Itoa(d.port) }
+
+// configure reads the settings, and restarts the server on a private port. The first call chooses
+// the public port; see Options.Port.
+func (d *database) configure(ctx context.Context, port int) error {
+	settings, err := localserver.Settings(d.project)
+	if err != nil {
+		return err
+	}
+	var origins []string
+	var publicDir string
+	var configured int
+	for name, to := range map[string]any{
+		"auth.allowed_origins": &origins, "server.public_dir": &publicDir, "server.port": &configured,
+	} {
+		if err := json.NewDecoder(strings.NewReader(settings[name])).Decode(to); err != nil {
+			return fmt.Errorf("read the setting %s: %w", name, err)
+		}
+	}
+	d.env = []string{"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=500ms",
+		"KALAMDB_AUTH_ALLOWED_ORIGINS=" + strings.Join(append(origins, "loopback"), ",")}
+	if !exists(publicDir) { // the app has not been built yet
+		d.env = append(d.env, "KALAMDB_SERVER_PUBLIC_DIR=")
+	}
+	if d.port == 0 {
+		if err := d.choosePort(cmp.Or(port, configured, 8080), port != 0); err != nil {
+			return err
+		}
+	}
+	return d.restart(ctx, false)
+}
+
+func (d *database) choosePort(wanted int, exactly bool) error {
+	const attempts = 100
+	for d.port = wanted; !isFree(d.port); d.port++ {
+		if exactly || d.port == wanted+attempts {
+			return fmt.Errorf("port %d is in use or not permitted; stop the program that uses it, "+
+				"or pass another --port", wanted)
+		}
+	}
+	if d.port != wanted {
+		fmt.Fprintf(d.log, "warning: port %d is not free, so the database uses %d; the dev script "+
+			"and kalam in the project's folder follow it\n", wanted, d.port)
+	}
+	return os.WriteFile(d.dir.path("url"), []byte(d.url()), 0o600)
+}
+
+// isFree also tries to connect, because listening succeeds beside a program on ::1, and on macOS
+// beside one on all addresses.
+func isFree(port int) bool {
+	l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+	if err != nil || l.Close() != nil {
+		return false
+	}
+	conn, err := net.DialTimeout("tcp", "localhost:"+strconv.Itoa(port), time.Second)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err != nil
+}
+
+// publish makes the database reachable for apps.
+func (d *database) publish(ctx context.Context) error {
+	if d.public {
+		return nil
+	}
+	if err := d.stop(); err != nil {
+		return err
+	}
+	if err := d.dir.rollBack(); err != nil {
+		return err
+	}
+	return d.restart(ctx, true)
+}
+
+func (d *database) restart(ctx context.Context, public bool) (err error) {
+	if err := cmp.Or(d.stop(), ctx.Err()); err != nil {
+		return err
+	}
+	o := localserver.Options{Project: d.project, DataDir: d.dir.path("data"), Env: d.env,
+		Log: problemLog{d.log}}
+	if public {
+		o.Port = d.port
+	}
+	d.server, err = localserver.Start(ctx, o)
+	d.public = public && err == nil
+	return err
+}
+
+func (d *database) stop() (err error) {
+	if d.server != nil {
+		err = d.server.Close()
+	}
+	d.server, d.public = nil, false
+	return err
+}
+
+// atomically runs a change of several statements. If it fails, the next publish undoes it, as does
+// the next start after a crash.
+//
+// Schema changes can't be in a transaction, and whether they succeed depends on the rows, so
+// neither a rehearsal on empty tables nor reverse statements would do. Instead, the data directory
+// is copied while the server is stopped. The change then runs on a private port, so an app never
+// sees half of it, such as a REVOKE without its GRANT, and has no write that could be rolled back.
+func (d *database) atomically(ctx context.Context, change func() error) error {
+	if err := d.stop(); err != nil {
+		return err
+	}
+	if err := d.dir.snapshot(); err != nil {
+		return err
+	}
+	if err := d.restart(ctx, false); err != nil {
+		return err
+	}
+	if err := change(); err != nil {
+		return errors.Join(err, d.stop())
+	}
+	return d.dir.commit()
+}
+
+// problemLog passes on the server's warnings and errors.
+type problemLog struct{ out io.Writer }
+
+var (
+	routineLine = regexp.MustCompile(`^(time=\S+ level=INFO|kalamdb-server: )`)
+	logTime     = regexp.MustCompile(`^time=\S+ `)
+)
+
+// Write takes one line.
+func (l problemLog) Write(line []byte) (n int, err error) {
+	if !routineLine.Match(line) {
+		_, err = fmt.Fprintf(l.out, "server: %s", logTime.ReplaceAll(line, nil))
+	}
+	return len(line), err
+}

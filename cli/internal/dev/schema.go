@@ -1,0 +1,158 @@
+package dev
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
+	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
+	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
+	"github.com/kalamdb/kalamdb-go/cli/internal/secretparam"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/cli/schema"
+	"github.com/kalamdb/kalamdb-go/cli/shell"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+)
+
+// applySchema gives the database the definitions in schema.sql. The report is empty if that failed.
+func (s *session) applySchema(ctx context.Context) (report string, err error) {
+	text, err := s.readSQL(schemaFile)
+	if err != nil {
+		return "", err
+	}
+	wanted, err := schemadiff.Load(ctx, s.scratch.Root, schemaFile, text)
+	if err != nil {
+		return "", err
+	}
+	if len(wanted.Namespaces()) == 0 {
+		return "", errors.New(schemaFile + " is empty; start it with CREATE NAMESPACE app STRICT;")
+	}
+	for _, warning := range wanted.Warnings {
+		s.printf("warning: %s", warning)
+	}
+	current, err := schemadiff.Read(ctx, s.db.server.Root)
+	if err != nil {
+		return "", err
+	}
+	plan, answered, err := s.agreeOnPlan(ctx, current, wanted)
+	if err != nil {
+		return "", err
+	}
+	if plan.Getenv, err = s.getenv(); err != nil {
+		return "", err
+	}
+	if err := s.applyPlan(ctx, plan); err != nil {
+		return "", err
+	}
+	s.applied = wanted
+	for _, r := range answered {
+		err = cmp.Or(err, schemadiff.RecordRename(s.Project, r))
+	}
+	return describe(plan, current), cmp.Or(err, s.setSecrets(ctx, plan.Getenv))
+}
+
+func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan) error {
+	apply := func() error { return plan.Apply(ctx, s.db.server.Root) }
+	if len(plan.Steps) <= 1 { // a single statement is atomic
+		return apply()
+	}
+	return s.db.atomically(ctx, apply)
+}
+
+// describe lists the statements of an applied plan, unless they have created the whole schema.
+func describe(plan *schemadiff.Plan, before *schemadiff.Schema) string {
+	if len(plan.Steps) == 0 {
+		return schemaFile + " is up to date"
+	}
+	report := "applied " + schemaFile + " at " + time.Now().Format(time.TimeOnly)
+	if len(before.Namespaces()) > 0 {
+		for _, step := range plan.Steps {
+			report += "\n  " + shell.Printable(fault.Excerpt(oneLine(step.SQL), 110))
+		}
+	}
+	return report
+}
+
+func oneLine(sql string) string { return strings.Join(strings.Fields(sql), " ") }
+
+var secretVariable = regexp.MustCompile(`^KALAM_(MODEL|WEBHOOK)_(\w+)_SECRET$`)
+
+// setSecrets sends the secrets that the schema refers to. A plan would miss a new value, because
+// the server does not reveal the old one.
+func (s *session) setSecrets(ctx context.Context, getenv func(string) string) error {
+	whole, err := schemadiff.Compare(new(schemadiff.Schema), s.applied, nil)
+	if err != nil {
+		return err
+	}
+	for _, step := range whole.Steps {
+		variable, _ := secretparam.Find(step.SQL)
+		m := secretVariable.FindStringSubmatch(variable)
+		if m == nil || getenv(variable) == "" {
+			continue
+		}
+		sql := "ALTER MODEL " + sqltext.Ident(m[2]) + " SET (secret = ?)"
+		if m[1] == "WEBHOOK" {
+			sql = strings.Replace(step.SQL, "CREATE", "CREATE OR REPLACE", 1)
+		}
+		if _, err := s.db.server.Root.Exec(ctx, sql, getenv(variable)); err != nil {
+			return fmt.Errorf("cannot use %s: %w", variable, err)
+		}
+	}
+	return nil
+}
+
+// getenv returns a function that looks in the environment and in .env.
+func (s *session) getenv() (func(string) string, error) {
+	env, err := localserver.Environ(s.Project)
+	values := make(map[string]string)
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		values[name] = value
+	}
+	return func(name string) string { return values[name] }, err
+}
+
+// writeTypes writes the file even if it is unchanged. A page that imports it then reloads, which
+// restarts the live queries that an earlier schema has refused.
+func (s *session) writeTypes(ctx context.Context) error {
+	if s.Types == "" && !exists(filepath.Join(s.Project, packageFile)) {
+		return nil
+	}
+	namespace := ""
+	if all := s.applied.Namespaces(); len(all) == 1 {
+		namespace = all[0]
+	}
+	text, err := schema.TypeScriptModule(ctx, s.db.server.Root, namespace)
+	if err != nil {
+		return fmt.Errorf("the types were not written: %w", err)
+	}
+	path := cmp.Or(s.Types, "src/schema.ts")
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(s.Project, path)
+	}
+	if old, _ := os.ReadFile(path); len(old) > 0 && !generatedTypes.Match(old) {
+		return fmt.Errorf("the types were not written, because kalam did not generate %s; delete "+
+			"it, or name another file with --types", path)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(text), 0o644)
+}
+
+var generatedTypes = regexp.MustCompile(`^\W*//.*kalam schema ts`)
+
+func (s *session) readSQL(name string) (string, error) {
+	data, err := os.ReadFile(filepath.Join(s.Project, name))
+	if err != nil {
+		return "", err
+	}
+	return migrate.Decode(name, data)
+}
