@@ -68,6 +68,7 @@ func (c *comparison) alterTable(t *tableChange) {
 		t.copies, t.dropsKey = true, true
 		if from.primaryKey != "" {
 			first = append(first, "DROP PRIMARY KEY")
+			delete(from.indexes, "primary_prefix") // it is dropped with the key
 		}
 		if to.primaryKey != "" {
 			t.act("ADD " + to.primaryKey)
@@ -135,7 +136,8 @@ func (t *tableChange) defineColumns() {
 	for i, col := range t.to.columns {
 		old, position := t.from.column(col.name), ""
 		switch {
-		case len(unplaced) == 0 || unplaced[0] == col.name:
+		case len(unplaced) > 0 && unplaced[0] == col.name:
+		case len(unplaced) == 0 && t.to.primaryKey != "": // otherwise my_row_id has to stay last
 		case i > 0:
 			position = " AFTER " + t.to.columns[i-1].label
 		case t.to.kind == "":

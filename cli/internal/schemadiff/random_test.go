@@ -62,7 +62,7 @@ func (s *randomSchema) edit() (renames []schemadiff.Rename) {
 		key := keys[s.rand.IntN(len(keys))]
 		from := "app." + s.names[key]
 		if table, _, isColumn := strings.Cut(key, "."); isColumn {
-			from = "app." + s.names[table] + "." + s.names[key]
+			from = "app." + cmp.Or(s.names[table], table) + "." + s.names[key]
 		}
 		s.names[key] = fmt.Sprint(strings.TrimRight(s.names[key], "0123456789"), s.rand.Uint32())
 		renames = append(renames, schemadiff.Rename{From: from, To: s.names[key]})

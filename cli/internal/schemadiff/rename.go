@@ -164,6 +164,22 @@ func (c *comparison) updateKeys(parent objectID, update func(*foreignKey)) {
 func (c *comparison) renameTable(t *tableChange, id objectID) {
 	c.updateKeys(t.oldID, func(k *foreignKey) { k.parent = id })
 	t.from.id = id
+	if c.from.byID[parseID(kindNamespace, id.namespace)].options["compatibility"] == "'mysql'" {
+		t.from.checks = replacePrefix(t.from.checks, t.oldID.name+"_chk_", id.name+"_chk_")
+		t.from.foreignKeys = replacePrefix(t.from.foreignKeys, t.oldID.name+"_ibfk_", id.name+"_ibfk_")
+	}
+}
+
+// replacePrefix renames generated constraints, which follow their table under MySQL's rules.
+func replacePrefix[V any](constraints map[string]V, old, next string) map[string]V {
+	renamed := make(map[string]V)
+	for name, constraint := range constraints {
+		if number, ok := strings.CutPrefix(name, old); ok {
+			name = next + number
+		}
+		renamed[name] = constraint
+	}
+	return renamed
 }
 
 // renameColumn changes an old definition as the server will. Expressions don't follow a rename.

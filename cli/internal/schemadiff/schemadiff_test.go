@@ -91,6 +91,10 @@ func TestCompare_marks_losses(t *testing.T) {
 		{table + "a INT[, b DATE) WITH (RETAIN = '9d', RETAIN_BY = 'b'|])", "drops column"},
 		{"[CREATE TABLE t (a INT)|]", "drops table app.t"},
 		{"CREATE STREAM TABLE t (id INT PRIMARY KEY) WITH (TTL = '[9s|5s]')", "drops table"},
+		{"CREATE FLOW f ON RUN [|AS USER 'bot'] DO (WAIT '1m')", ""},
+		{"CREATE NAMESPACE b [|STRICT]; CREATE TABLE b.t (a INT)", ""},
+		{"CREATE PROCEDURE `order`() DO (SELECT [1|2]); CREATE VIEW `select` (n) AS SELECT [1|2]", ""},
+		{"CREATE TABLE t (a TEXT, b INT, PRIMARY KEY (a(5)[|, b]))", ""},
 		{"CREATE TOPIC app.n PARTITIONS [1|2]", "its messages"},
 		{"CREATE FLOW f ON RUN DO (WAIT '[1m|2m]')", ""},
 		{"[CREATE FLOW f ON RUN DO (WAIT '1m')|]", "unfinished runs"},
@@ -100,6 +104,24 @@ func TestCompare_marks_losses(t *testing.T) {
 		got, err := strings.Join(plan.Losses(), "; "), plan.Rehearse(t.Context(), c)
 		if err != nil || !strings.Contains(got, tc[1]) || tc[1] == "" && got != "" {
 			t.Errorf("%s: losses %q, error %v; want %q", tc[0], got, err, tc[1])
+		}
+	}
+}
+
+func TestCompare_renames(t *testing.T) {
+	c := server(t)
+	for _, tc := range [][2]string{
+		{"CREATE TABLE t ([a|b] INT[|, a TEXT])", "app.t.a=b"},
+		{"CREATE TABLE [t|u] (a INT); [|CREATE TABLE t (b INT); REVOKE ALL ON t FROM user]", "app.t=u"},
+		{"CREATE TABLE t ([Title|`Full Name`] TEXT PRIMARY KEY); REVOKE UPDATE ([title|`full name`]) ON t FROM user", "app.t.title=full name"},
+		{"CREATE NAMESPACE m WITH (compatibility = 'mysql'); CREATE TABLE m.[t|u] (id INT PRIMARY KEY CHECK (id > 0), " +
+			"up INT, FOREIGN KEY (up) REFERENCES m.[t|u] (id))", "m.t=u"},
+	} {
+		from, to := variants(tc[0])
+		renames := []schemadiff.Rename{must(schemadiff.ParseRename(tc[1]))(t)}
+		plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), renames))(t)
+		if err := plan.Rehearse(t.Context(), c); err != nil || plan.Losses() != nil || len(plan.Renamed) != 1 {
+			t.Errorf("%s: error %v in\n%s", tc[0], err, plan.Script())
 		}
 	}
 }
