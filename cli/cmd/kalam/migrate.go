@@ -24,7 +24,7 @@ type migrateFlags struct {
 	project string
 	assume  string
 
-	dryRun, allowDataLoss bool
+	dryRun, allowDataLoss, skipChecks bool
 }
 
 // migrateCommand returns the command that applies migrations. started is set once its command line
@@ -65,7 +65,9 @@ func migrateCommand(started *bool) *cobra.Command {
 	cmd.Flags().StringVar(&f.assume, "assume", "",
 		"treat the statement at which the last run stopped as applied or not-applied")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false,
-		"print the pending statements and check them for data loss, without running them")
+		"rehearse the pending statements on a temporary copy of the schema, and change nothing")
+	cmd.Flags().BoolVar(&f.skipChecks, "skip-checks", false,
+		"don't check the syntax first, rehearse, or look for drift")
 	cmd.Flags().BoolVar(&f.allowDataLoss, "allow-data-loss", false,
 		"drop other owners' values even if a write has moved only your own")
 	cmd.AddCommand(status)
@@ -104,11 +106,16 @@ func (f *migrateFlags) with(ctx context.Context, args []string,
 	}
 	defer c.Close() // it has no subscriptions
 	m, err := migrate.New(ctx, migrate.Options{Client: c, Project: f.project, Out: os.Stdout,
-		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss})
+		Warnings: os.Stderr, AllowDataLoss: f.allowDataLoss, SkipChecks: f.skipChecks})
 	if err != nil {
 		return err
 	}
-	return do(ctx, m, files)
+	err = do(ctx, m, files)
+	if failed := new(migrate.StatementError); errors.As(err, &failed) {
+		fmt.Fprintln(os.Stderr, failed)
+		return reported{err}
+	}
+	return err
 }
 
 func exists(path string) bool {
@@ -127,10 +134,6 @@ func (f *migrateFlags) apply(
 		return err
 	}
 	n, err := m.Apply(ctx, files, migrate.Assumption(f.assume))
-	if failed := new(migrate.StatementError); errors.As(err, &failed) {
-		fmt.Fprintln(os.Stderr, failed)
-		return reported{err}
-	}
 	if err != nil {
 		return err
 	}

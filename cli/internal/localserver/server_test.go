@@ -113,7 +113,7 @@ func TestStart_ignores_the_settings_of_production_system(t *testing.T) {
 // Each case also runs without the drill, to show that it would make a call.
 func TestTemporary_makes_no_outside_call_system(t *testing.T) {
 	const model = "CREATE MODEL m WITH (api = 'openai', url = 'http://{mock}', name = 'm', dimensions = 2);"
-	const failed = "SELECT COUNT(*) > 0 FROM system.flow_runs WHERE status IN ('failed', 'completed')"
+	const failed = "SELECT COUNT(*) FROM system.flow_runs WHERE status IN ('failed', 'completed')"
 	const bucket = `CREATE STORAGE bucket TYPE s3 WITH (uri = 's3://bucket/p?region=r&path_style=true&endpoint=http://{mock}',
 		credentials = '{"access_key_id": "a", "secret_access_key": "b"}');`
 	const pushKeys = `"keys": {"auth": "AAAAAAAAAAAAAAAAAAAAAA",
@@ -124,11 +124,11 @@ func TestTemporary_makes_no_outside_call_system(t *testing.T) {
 			until: failed},
 		"model": {sql: model + "CREATE TABLE a.t (id INT PRIMARY KEY, s TEXT, v VECTOR(2) EMBED s USING m); INSERT INTO a.t (id, s) VALUES (1, 'x')",
 			failing: "SELECT EMBED('m', 'x')"},
-		"push": {request: `POST /v1/api/push {"endpoint": "https://{mock}/p", ` + pushKeys + "}",
+		"push": {config: "[flows]\npush_hosts = ['{mock}']", request: `POST /v1/api/push {"endpoint": "https://{mock}/p", ` + pushKeys + "}",
 			sql: "CREATE FLOW a.f ON RUN DO (PUSH TO USER 'root' BODY 'x') WITH (retries = 0); RUN FLOW a.f", until: failed},
-		"backup": {sql: bucket + "BACKUP DATABASE TO STORAGE 'bucket'", until: "SELECT COUNT(*) > 0 FROM system.backups"},
+		"backup": {sql: bucket + "BACKUP DATABASE TO STORAGE 'bucket'", until: "SELECT COUNT(*) FROM system.backups"},
 		"mail": {config: "[auth]\nsignup = true\n[mail]\nurl = 'smtp://{mock}'\nfrom = 'a@example.com'\nlink = 'http://{mock}/{token}'",
-			request: `POST /v1/api/auth/signup {"email": "b@example.com", "password": "a long enough password"}`},
+			request: `POST /v1/api/auth/signup {"user": "ben", "email": "b@example.com", "password": "a long enough password"}`},
 		"issuer": {config: "[[auth.issuers]]\nname = 'i'\nissuer = 'http://{mock}'\naudience = 'a'", request: "POST /v1/api/sql {}"},
 	} {
 		for _, drill := range []bool{false, true} {
@@ -163,7 +163,7 @@ func TestTemporary_makes_no_outside_call_system(t *testing.T) {
 					}
 				}
 				testkit.Eventually(t, "the attempt to call", func() bool {
-					return connections.Load() > 0 || drill && (c.until == "" || run(t, s, c.until) == "true")
+					return connections.Load() > 0 || drill && (c.until == "" || run(t, s, c.until) != "0")
 				})
 				must(0, s.Close())
 				if n := connections.Load(); drill && n > 0 {

@@ -18,6 +18,8 @@ type StatementError struct {
 	Err       error // its position counts from the start of Statement
 	// MayBeApplied is true if the statement may have failed because its work was done before.
 	MayBeApplied bool
+	// NotBegun is true if a check found the failure before the run applied anything.
+	NotBegun bool
 }
 
 // Error returns several lines: the server's error, where it happened, and what to do.
@@ -35,6 +37,8 @@ func (e *StatementError) Error() string {
 	case cause.Position > 0 && cause.Position <= len(text) &&
 		strings.HasPrefix(text[cause.Position-1:], "\u00a0"):
 		advice = "The marked character is a no-break space; replace it with a plain one."
+	case e.NotBegun:
+		advice = "Nothing was applied. Fix the statement, or pass --skip-checks if it is correct."
 	case e.MayBeApplied:
 		advice += "\nIf its work is already done, skip it with kalam migrate --assume applied."
 	}

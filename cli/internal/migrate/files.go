@@ -1,6 +1,7 @@
 // Package migrate applies numbered SQL files to a database once each, and records them in a SHARED
-// table. It uses only ordinary SQL, and starts no goroutines. The comment in step.go explains how
-// it resumes after a crash, and why concurrent runs need no lock.
+// table. It uses only ordinary SQL. Its checks start temporary servers, and stop them before they
+// return. The comment in step.go explains how it resumes after a crash, and why concurrent runs
+// need no lock.
 package migrate
 
 import (

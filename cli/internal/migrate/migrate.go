@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -27,7 +28,7 @@ const (
 	AssumeNotApplied Assumption = "not-applied"
 )
 
-// Options configure a Migrator. All but AllowDataLoss are required.
+// Options configure a Migrator. Client, Project and the writers are required.
 type Options struct {
 	Client  *client.Client
 	Project string
@@ -35,6 +36,10 @@ type Options struct {
 	Out, Warnings io.Writer
 	// AllowDataLoss runs statements that destroy values which a write has moved only for the caller.
 	AllowDataLoss bool
+	// SkipChecks leaves out the check of syntax, the rehearsal and the search for drift.
+	SkipChecks bool
+	// Getenv returns the secrets of models and webhooks. The default is os.Getenv.
+	Getenv func(name string) string
 }
 
 // Migrator applies files to one database. It is not safe for concurrent use, but any number of
@@ -61,6 +66,9 @@ func New(ctx context.Context, o Options) (*Migrator, error) {
 		return nil, fault.New(fault.PermissionDenied,
 			"migrations require the role dba, but %q has the role %s; log in with --user", user, role)
 	}
+	if o.Getenv == nil {
+		o.Getenv = os.Getenv
+	}
 	return &Migrator{Options: o, history: history{o.Client, o.Project}, user: user}, nil
 }
 
@@ -79,7 +87,7 @@ func (m *Migrator) Status(ctx context.Context, files []*File) ([]Entry, error) {
 // Apply applies the files that are not applied yet, and returns how many it completed. It applies
 // nothing if the status of any file is a problem. A failed statement returns a *StatementError.
 func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) (int, error) {
-	applied := 0
+	applied, checked := 0, false
 	m.guard = nil
 	for {
 		pending, err := m.pending(ctx, files)
@@ -92,6 +100,12 @@ func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) 
 			}
 			assume = ""
 			continue
+		}
+		if !checked {
+			if err := m.check(ctx, files, pending, false); err != nil {
+				return 0, err
+			}
+			checked = true
 		}
 		if m.guard == nil && len(pending) > 0 {
 			if m.guard, err = m.newGuard(ctx, files, pending, false); err != nil {
@@ -113,11 +127,11 @@ func (m *Migrator) Apply(ctx context.Context, files []*File, assume Assumption) 
 	}
 }
 
-// DryRun prints the statements that Apply would run, and returns the number of their files. It
-// warns and stops as Apply would with the present rows, and changes nothing.
+// DryRun prints and rehearses the statements that Apply would run, and returns the number of their
+// files. It warns and stops as Apply would with the present rows, and changes nothing.
 func (m *Migrator) DryRun(ctx context.Context, files []*File) (int, error) {
 	pending, err := m.pending(ctx, files)
-	if err != nil || len(pending) == 0 {
+	if err != nil {
 		return 0, err
 	}
 	g, err := m.newGuard(ctx, files, pending, true)
@@ -140,7 +154,7 @@ func (m *Migrator) DryRun(ctx context.Context, files []*File) (int, error) {
 			stop = cmp.Or(stop, g.check(ctx, s))
 		}
 	}
-	return len(pending), stop
+	return len(pending), cmp.Or(stop, m.check(ctx, files, pending, true))
 }
 
 // pending returns the entries that remain to be applied, or the first problem.

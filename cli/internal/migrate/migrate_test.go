@@ -231,9 +231,9 @@ func testFailedStatement(t *testing.T, s *testkit.Server) {
 	p.want("", "no-break space")
 	p.remove("3.sql") // it had no effect
 	p.wantStatus("applied, applied")
-	p.write("4.sql", "INSERT INTO {ns}.t VALUES (4); CREATE NAMESPACE {ns}; SELEC 1")
+	p.write("4.sql", "INSERT INTO {ns}.t VALUES (4); CREATE NAMESPACE {ns}; SELECT nope")
 	p.want("", "--assume applied")
-	p.want(migrate.AssumeApplied, "INVALID_SQL")
+	p.want(migrate.AssumeApplied, "COLUMN_NOT_FOUND")
 	p.write("4.sql", "INSERT INTO {ns}.t VALUES (4); CREATE NAMESPACE {ns};")
 	p.want("", "")
 	p.want(migrate.AssumeApplied, "remove --assume")

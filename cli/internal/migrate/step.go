@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/secretparam"
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/cli/shell"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -60,13 +61,11 @@ func (s *step) fitsInTransaction() bool {
 		s.verb()) && !allOwners.MatchString(s.statements[0].Text)
 }
 
+func (s *step) tokens() tokens { return tokenize(s.statements[0].Text).unwrap() }
+
 // mayStartJob reports whether a job_id in the step's result names a job that the step started.
 func (s *step) mayStartJob() bool {
-	t := tokenize(s.statements[0].Text)
-	if t.is(0, "execute") {
-		t = t.inParentheses()
-	}
-	if _, target := t.write(); isAllOwners(target) {
+	if _, target := s.tokens().write(); isAllOwners(target) {
 		return true
 	}
 	switch s.verb() {
@@ -125,18 +124,12 @@ func (m *Migrator) runStep(ctx context.Context, f *File, r record) (record, erro
 func (m *Migrator) commitWith(ctx context.Context, f *File, s *step, next record) (
 	*StatementError, error,
 ) {
-	const separator = "\n;\n" // a statement may end with a comment
 	parts := slices.Clone(s.statements)
 	if !s.isTransaction() {
 		parts = []shell.Statement{{Text: "BEGIN"}, parts[0], {Text: "COMMIT"}}
 	}
 	parts = slices.Insert(parts, 1, shell.Statement{Text: m.history.saveSQL(next)})
-	texts := make([]string, len(parts))
-	for i, st := range parts {
-		texts[i] = st.Text
-	}
-	rs, err := m.Client.Do(ctx, client.Request{SQL: strings.Join(texts, separator),
-		Namespace: s.namespace})
+	rs, err := m.Client.Do(ctx, client.Request{SQL: join(parts), Namespace: s.namespace})
 	if err == nil {
 		if len(rs.Results) != len(parts) {
 			return nil, fault.New(fault.Internal, "the server returned %d results for %d statements",
@@ -148,6 +141,21 @@ func (m *Migrator) commitWith(ctx context.Context, f *File, s *step, next record
 	if err = m.history.explain(ctx, next, err); errors.Is(err, errOvertaken) {
 		return nil, err
 	}
+	return locate(err, f, s, parts), nil
+}
+
+const separator = "\n;\n" // a statement may end with a comment
+
+func join(parts []shell.Statement) string {
+	texts := make([]string, len(parts))
+	for i, st := range parts {
+		texts[i] = st.Text
+	}
+	return strings.Join(texts, separator)
+}
+
+// locate finds the statement of a step at which a request with the text join(parts) failed.
+func locate(err error, f *File, s *step, parts []shell.Statement) *StatementError {
 	cause, offset := fault.From(err), 0
 	located := *cause
 	located.Position = 0
@@ -160,13 +168,17 @@ func (m *Migrator) commitWith(ctx context.Context, f *File, s *step, next record
 		}
 		offset += len(st.Text) + len(separator)
 	}
-	return failure, nil
+	return failure
 }
 
 // send runs the step that r has a request id for. resent is true if another run recorded the id.
 func (m *Migrator) send(ctx context.Context, f *File, r record, resent bool) (record, error) {
 	s := &f.steps[r.StepsDone]
-	rs, err := m.sendUntilAnswered(ctx, client.Request{SQL: s.statements[0].Text,
+	params, err := secretparam.Params(s.statements[0].Text, m.Getenv)
+	if err != nil {
+		return r, &StatementError{File: f.Name, Statement: s.statements[0], Err: err}
+	}
+	rs, err := m.sendUntilAnswered(ctx, client.Request{SQL: s.statements[0].Text, Params: params,
 		Namespace: s.namespace, RequestID: r.RequestID, Retry: resent})
 	failure := &StatementError{File: f.Name, Statement: s.statements[0], Err: err,
 		MayBeApplied: resent || fault.Is(err, fault.AlreadyExists)}

@@ -29,7 +29,7 @@ func tokenize(sql string) (list tokens) {
 		if m[2] >= 0 {
 			continue
 		}
-		t := steps.Token{Kind: cmp.Or(tokenKinds[sql[m[0]]], steps.Operator)}
+		t := steps.Token{Kind: cmp.Or(tokenKinds[sql[m[0]]], steps.Operator), Start: m[0], End: m[1]}
 		t.Value = strings.ToLower(sqltext.Unquote(sql[m[0]:m[1]])) // a string keeps its quotes
 		if m[4] >= 0 {
 			t.Kind = steps.Identifier
@@ -118,6 +118,15 @@ func (t tokens) inParentheses() tokens {
 	return t[:t.index(")")]
 }
 
+// unwrap returns the statement inside EXECUTE ... (...), or else t.
+func (t tokens) unwrap() tokens {
+	if !t.is(0, "execute") {
+		return t
+	}
+	t = t.inParentheses()
+	return t[:t.index(";")]
+}
+
 var writeVerbs = []string{"insert", "replace", "update", "delete"}
 
 // write returns the verb of a statement that writes rows, and the first name after it. The verb is
@@ -138,3 +147,20 @@ func (t tokens) write() (verb string, target []string) {
 
 // isAllOwners reports whether a name has the form ns.*.t.
 func isAllOwners(path []string) bool { return len(path) == 3 && path[1] == "*" }
+
+// definedKind returns the kind of thing that a statement creates, changes or drops, such as "table"
+// or "grant". It returns "" for other statements.
+func (t tokens) definedKind() string {
+	if t.is(0, "grant", "revoke") {
+		return "grant"
+	}
+	if !t.is(0, "create", "alter", "drop", "rename") {
+		return ""
+	}
+	if t.is(1, "user") && t.is(2, "table") {
+		return "table"
+	}
+	t = t[t.index("namespace", "database", "schema", "table", "tables", "index", "view", "policy",
+		"procedure", "flow", "topic", "model", "webhook", "storage", "user", "group"):]
+	return t.word()
+}

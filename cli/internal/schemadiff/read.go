@@ -40,7 +40,11 @@ var builtInNamespaces = []string{"system", "information_schema", "mysql", histor
 
 // Read returns a server's definitions, except for its own, the history of migrations, and the
 // flows of users. It requires the role dba.
-func Read(ctx context.Context, c *client.Client) (*Schema, error) {
+func Read(ctx context.Context, c *client.Client) (*Schema, error) { return ReadNamed(ctx, c, nil) }
+
+// ReadNamed is Read for the namespaces in names, and for the definitions in names that belong to no
+// namespace. If names is nil, it reads all.
+func ReadNamed(ctx context.Context, c *client.Client, names map[string]bool) (*Schema, error) {
 	s := new(Schema)
 	for _, l := range listings() {
 		result, err := c.Query(ctx, l.query)
@@ -51,6 +55,7 @@ func Read(ctx context.Context, c *client.Client) (*Schema, error) {
 			o := &object{id: parseID(l.kind, row.Text(0)), options: make(map[string]string)}
 			switch {
 			case slices.Contains(builtInNamespaces, o.id.namespace),
+				names != nil && !names[cmp.Or(o.id.namespace, o.id.name)],
 				l.kind == kindModel && row.IsNull("api"): // a column names a model that is missing
 				continue
 			case l.read != nil:

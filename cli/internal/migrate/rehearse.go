@@ -1,0 +1,153 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
+	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
+	"github.com/kalamdb/kalamdb-go/cli/internal/secretparam"
+	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/text/units"
+)
+
+// copiedSettings selects the settings that decide what a statement means or whether it is accepted.
+const copiedSettings = `SELECT name, value FROM system.settings WHERE name IN ('mysql.exact',
+	'flows.hosts', 'flows.push_hosts', 'limits.body_size', 'limits.sql_size', 'limits.sql_tokens',
+	'limits.statements', 'live.history_retention')`
+
+// onTemporary calls do with a silent Migrator for an empty temporary server.
+func (m *Migrator) onTemporary(ctx context.Context, do func(temp *Migrator) error) error {
+	res, err := m.Client.Query(ctx, copiedSettings)
+	if err != nil {
+		return err
+	}
+	var env []string
+	for _, row := range res.Rows {
+		name := strings.ToUpper(strings.ReplaceAll(row.Text(0), ".", "_"))
+		env = append(env, "KALAMDB_"+name+"="+row.Text(1))
+	}
+	server, err := localserver.Temporary(ctx, "", env...)
+	if err != nil {
+		return err
+	}
+	temp := &Migrator{Options: Options{Client: server.Root, Out: io.Discard, Warnings: io.Discard}}
+	if err = m.copyStorages(ctx, server.Root); err == nil {
+		err = do(temp)
+	}
+	return errors.Join(err, server.Close())
+}
+
+// copyStorages lets tables name the database's storages. A temporary server keeps them in memory.
+func (m *Migrator) copyStorages(ctx context.Context, temp *client.Client) error {
+	res, err := m.Client.Query(ctx, "SELECT id FROM system.storages WHERE id <> 'local'")
+	for i := 0; err == nil && i < len(res.Rows); i++ {
+		_, err = temp.Exec(ctx, fmt.Sprintf("CREATE STORAGE %s TYPE filesystem WITH (uri = %s)",
+			sqltext.Ident(res.Rows[i].Text(0)),
+			sqltext.String(filepath.Join(os.TempDir(), fmt.Sprint("kalam-unused-", i)))))
+	}
+	return err
+}
+
+// copySchema creates a part of the database's schema on temp, or all if the part needs the rest.
+func (m *Migrator) copySchema(ctx context.Context, temp *client.Client, part *schemadiff.Schema,
+) error {
+	if schemadiff.Restore(ctx, temp, part) != nil {
+		all, err := schemadiff.Read(ctx, m.Client)
+		if err != nil {
+			return err
+		}
+		if err := schemadiff.Restore(ctx, temp, all); err != nil {
+			return err
+		}
+	}
+	_, err := temp.Exec(ctx, createHistory)
+	return err
+}
+
+// try runs a step without recording it.
+func (m *Migrator) try(ctx context.Context, f *File, s *step) *StatementError {
+	params, _ := secretparam.Params(s.statements[0].Text, secretparam.Random) // it has every name
+	rs, err := m.Client.Do(ctx,
+		client.Request{SQL: join(s.statements), Params: params, Namespace: s.namespace})
+	if err == nil {
+		if m.show(f, s, rs); s.mayStartJob() {
+			err = m.awaitJobs(ctx, rs)
+		}
+	}
+	if err != nil {
+		return locate(err, f, s, s.statements)
+	}
+	return nil
+}
+
+// defines reports whether a step changes a definition, or an account or storage that one may name.
+func (s *step) defines() bool { return s.verb() != "INSERT" && s.tokens().definedKind() != "" }
+
+// usesData reports whether a step works on what a copy of the schema lacks, such as rows or users.
+func (s *step) usesData() bool {
+	return slices.Contains([]string{"", "user", "group", "storage"}, s.tokens().definedKind())
+}
+
+// wouldFail reports whether a step's failure on a copy of the schema would also happen on the
+// database.
+func (s *step) wouldFail(err error) bool {
+	switch fault.CodeOf(err) {
+	case fault.InvalidSQL, fault.TableNotFound, fault.ColumnNotFound, fault.NamespaceNotFound:
+		return true
+	case fault.Unsupported:
+		return s.isTransaction() || s.fitsInTransaction() || !s.usesData()
+	case fault.UserNotFound, fault.GroupNotFound, fault.ForeignKeyViolation:
+		return false
+	}
+	return !s.usesData() && !isTemporary(err)
+}
+
+// rehearse runs the pending steps on a copy of the schema. For a real run, it only looks for
+// invalid SQL in definitions, because any other failure can be skipped with --assume applied.
+func (m *Migrator) rehearse(ctx context.Context, actual *schemadiff.Schema, files []*File,
+	pending []Entry, dryRun bool,
+) error {
+	return m.onTemporary(ctx, func(temp *Migrator) error {
+		if err := m.copySchema(ctx, temp.Client, actual); err != nil {
+			return fmt.Errorf("cannot copy the schema: %w", err)
+		}
+		if dryRun {
+			temp.Warnings = m.Warnings
+		}
+		passed := 0
+		for f, s := range eachStep(files, pending, false) {
+			at := fmt.Sprintf("line %d of %s", s.line(), f.Name)
+			if s.verb() == "RESTORE" {
+				return fmt.Errorf("they may depend on what %s restores", at)
+			}
+			if !dryRun && !s.defines() {
+				continue
+			}
+			switch failure := temp.try(ctx, f, s); {
+			case failure == nil:
+				passed += len(s.statements)
+			case fault.Is(failure, fault.InvalidSQL), dryRun && s.wouldFail(failure):
+				failure.NotBegun = true
+				return failure
+			case !s.usesData() && !fault.Is(failure, fault.AlreadyExists):
+				return fmt.Errorf("%s fails on a copy of the schema: %w", at, failure.Err)
+			case dryRun:
+				m.noteUnchecked(at+" fails on the copy, which lacks the rows and accounts", failure.Err)
+			}
+		}
+		if dryRun {
+			m.printf("rehearsed %s on a temporary copy of the schema, without its rows",
+				units.Count(passed, "statement"))
+		}
+		return nil
+	})
+}
