@@ -85,6 +85,9 @@ func errFormat(text string) error {
 		fault.Excerpt(text, 60))
 }
 
+// createHead includes the creator of a view, who has no effect on it.
+var createHead = pattern(`CREATE (?:ALGORITHM=.*? SQL SECURITY INVOKER )?`)
+
 var procedureGrant = pattern(`(.*);\nGRANT EXECUTE ON PROCEDURE .* TO ([a-z, ]+)$`)
 
 func readCreate(ctx context.Context, c *client.Client, o *object) error {
@@ -99,7 +102,7 @@ func readCreate(ctx context.Context, c *client.Client, o *object) error {
 		o.table, err = parseTable(o.id, o.text)
 		return err
 	}
-	o.text = strings.TrimPrefix(o.text, "CREATE ")
+	o.text = createHead.ReplaceAllString(o.text, "")
 	if m := procedureGrant.FindStringSubmatch(o.text); m != nil && o.id.kind == kindProcedure {
 		o.text, o.grantees = m[1], sortedList(m[2])
 	}

@@ -166,3 +166,13 @@ func TestRead_ignores_what_users_create(t *testing.T) {
 		t.Error(list)
 	}
 }
+
+func TestRehearse_with_a_broken_view(t *testing.T) {
+	c := server(t)
+	from, to := variants("CREATE TABLE t ([a|b] INT); CREATE VIEW v AS SELECT [a|b] FROM t;[ALTER TABLE t RENAME COLUMN a TO b|]")
+	plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), nil))(t)
+	check(t, plan.Rehearse(t.Context(), c))
+	if !strings.Contains(plan.Script(), "CREATE OR REPLACE VIEW") {
+		t.Errorf("the view depends on its creator:\n%s", plan.Script())
+	}
+}
