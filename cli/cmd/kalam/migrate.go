@@ -70,7 +70,7 @@ func migrateCommand(started *bool) *cobra.Command {
 		"don't check the syntax first, rehearse, or look for drift")
 	cmd.Flags().BoolVar(&f.allowDataLoss, "allow-data-loss", false,
 		"drop other owners' values even if a write has moved only your own")
-	cmd.AddCommand(status)
+	cmd.AddCommand(status, migrateDiffCommand(started))
 	return cmd
 }
 

@@ -1,0 +1,46 @@
+package main_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kalamdb/kalamdb-go/internal/testkit"
+)
+
+func TestKalam_migrate_diff(t *testing.T) {
+	t.Parallel()
+	k, dir := newKalam(t, "PATH="+filepath.Dir(testkit.Binary(t, "kalamdb-server"))), t.TempDir()
+	k.want(2, "", "expected a name", "", "migrate", "diff", "../x", dir)
+	diff := func(code int, stdout, stderr string, flags ...string) {
+		t.Helper()
+		k.want(code, stdout, stderr, "", append([]string{"migrate", "diff", "edit", dir}, flags...)...)
+	}
+	save := func(table string) {
+		writeFile(t, filepath.Join(dir, "schema.sql"), "\ufeffCREATE NAMESPACE app STRICT;\r\nUSE app;\r\nCREATE TABLE "+table+
+			";\r\nCREATE PROCEDURE paid(e JSON) DO (\r\nSELECT 1);\r\nCREATE WEBHOOK pay VERIFY github SECRET ? CALL paid")
+	}
+	diff(1, "", "whole schema in schema.sql")
+	save("notes (id INT PRIMARY KEY, body TEXT)")
+	diff(0, "0001_edit.sql", "")
+	diff(0, "already match", "")
+
+	save("notes (id INT PRIMARY KEY, words TEXT)")
+	diff(1, "", "--rename app.notes.body=words")
+	diff(1, "", "matches nothing", "--rename", "app.notes.bdy=words", "--allow-drop")
+	diff(0, "0002_edit.sql with 1 statement", "", "--rename", "app.notes.body=words")
+
+	save("memos (id INT PRIMARY KEY, title TEXT)")
+	writeFile(t, filepath.Join(dir, ".kalam", "renames"), "app.notes.words=a\napp.notes=memos\napp.memos.a=title\n")
+	diff(0, "0003_edit.sql with 2 statements", "")
+
+	save("memos (id INT PRIMARY KEY, title TEXT, n INT NOT NULL)")
+	diff(1, "", "schema.sql:3: ")
+	save("memos (id INT PRIMARY KEY)")
+	diff(1, "", "--allow-drop")
+	diff(0, "0004_edit.sql", "drops column app.memos.title", "--allow-drop")
+	if text := read(t, filepath.Join(dir, "migrations", "0004_edit.sql")); !strings.Contains(text, "-- LOSES DATA") {
+		t.Errorf("the loss is not marked:\n%s", text)
+	}
+	diff(0, "already match", "")
+}
