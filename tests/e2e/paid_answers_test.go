@@ -40,7 +40,11 @@ func newPaidWorkspace(t *testing.T) *paidWorkspace {
 	model := httptest.NewServer(http.HandlerFunc(w.serveModel))
 	t.Cleanup(model.Close)
 	mocked := strings.NewReplacer("https://api.openai.com", model.URL, "api.openai.com", model.Listener.Addr().String())
-	settings := regexp.MustCompile(`KALAMDB_\S+`).FindAllString(mocked.Replace(paidAnswersBlock(t, "server")), -1)
+	var settings []string
+	setting := regexp.MustCompile(`\[(\w+)\]\n(\w+) = \W*([\w.:]+)`)
+	for _, m := range setting.FindAllStringSubmatch(mocked.Replace(paidAnswersBlock(t, "kalamdb.toml")), -1) {
+		settings = append(settings, strings.ToUpper("KALAMDB_"+m[1]+"_"+m[2])+"="+m[3])
+	}
 	w.server = testkit.Start(t, settings...)
 	w.server.Process(t)
 	w.root, w.ana, w.ben = w.server.Root(), w.server.User(t, "ana"), w.server.User(t, "ben")

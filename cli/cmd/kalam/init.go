@@ -22,11 +22,14 @@ const configFile = "kalamdb.toml"
 var (
 	//go:embed project/kalamdb.toml
 	projectConfig string
+	//go:embed project/schema.sql
+	projectSchema string
 	//go:embed project/0001_init.sql
 	firstMigration string
 )
 
-const projectIgnores = "# The database, which includes root's password.\n/data/\n"
+const projectIgnores = "# Databases, which include root's password, and secrets.\n" +
+	"/.kalam/\n/data/\n.env\n"
 
 // initCommand returns the command that writes a new project. started is set once its command line
 // was understood.
@@ -34,9 +37,9 @@ func initCommand(started *bool) *cobra.Command {
 	var template string
 	cmd := &cobra.Command{
 		Use:   "init [DIR]",
-		Short: "start a project with a server config and a first migration",
-		Long: "Writes kalamdb.toml, migrations/0001_init.sql and .gitignore into DIR (default: the\n" +
-			"current directory). Existing files are never changed.\n\n" +
+		Short: "start a project with a server config and a schema",
+		Long: "Writes kalamdb.toml, schema.sql, its migration, AGENTS.md and .gitignore into DIR\n" +
+			"(default: the current directory). Existing files are never changed.\n\n" +
 			"With --template assistant, it writes a complete chat assistant: a schema and a React app\n" +
 			"with guests, streamed answers, memory, a tool and credits.",
 		Example: "  kalam init my-app\n  kalam init --template assistant my-app",
@@ -66,18 +69,24 @@ func initProject(dir string) error {
 	if err != nil {
 		return cannotInit(err)
 	}
-	// A second first migration would clash with the existing one.
+	// The example would clash with an existing schema or migration.
 	hasMigrations := slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return e.IsDir() || strings.EqualFold(filepath.Ext(e.Name()), ".sql")
 	})
+	schema := filepath.Join(dir, "schema.sql")
+	withExample := !hasMigrations && !exists(schema)
+	if hasMigrations {
+		fmt.Printf("kept     %s, which already has files\n", migrations)
+	}
 	wroteAny := false
 	for _, file := range []struct{ path, text, ifKept string }{
 		{filepath.Join(dir, configFile), projectConfig, ""},
+		{schema, projectSchema, ""},
+		{filepath.Join(dir, "AGENTS.md"), agentsGuide, ""},
 		{filepath.Join(migrations, "0001_init.sql"), firstMigration, ""},
-		{filepath.Join(dir, ".gitignore"), projectIgnores, "; make sure that it lists /data/"},
+		{filepath.Join(dir, ".gitignore"), projectIgnores, "; check that it lists /data/ and .env"},
 	} {
-		if hasMigrations && file.text == firstMigration {
-			fmt.Printf("kept     %s, which already has files\n", migrations)
+		if !withExample && (file.text == firstMigration || file.text == projectSchema) {
 			continue
 		}
 		switch err := createFile(file.path, file.text, 0o644); {
@@ -92,9 +101,9 @@ func initProject(dir string) error {
 	}
 	if !wroteAny {
 		return fault.New(fault.AlreadyExists, "a project already exists in %s, so nothing was "+
-			"written; apply its schema with kalam migrate, or name another directory", dir)
+			"written; run it with kalam dev, or name another directory", dir)
 	}
-	_, err = fmt.Print(nextSteps(dir, !hasMigrations))
+	_, err = fmt.Print(nextSteps(dir, withExample))
 	return err
 }
 
@@ -119,18 +128,17 @@ var plainPath = regexp.MustCompile(`^[\w./:\\-]+$`)
 
 // nextSteps returns the commands that get a new project running.
 func nextSteps(dir string, withExample bool) string {
-	config, migrate := filepath.Join(dir, configFile), "kalam migrate"
-	if !plainPath.MatchString(dir) {
-		config, dir = `"`+config+`"`, `"`+dir+`"`
+	text := "\nStart the database:\n\n"
+	if !exists(filepath.Join(dir, "schema.sql")) {
+		text = "\nCopy the definitions in your migrations to schema.sql, and start the database:\n\n"
 	}
-	if dir != "." {
-		migrate += " " + dir
+	if text += "  kalam dev"; dir != "." {
+		text += " " + quotePath(dir)
 	}
-	text := "\nStart the server:\n\n  kalamdb-server --config " + config +
-		"\n\nIn another terminal, create the tables:\n\n  " + migrate + "\n"
+	text += "\n"
 	if withExample {
 		text += `
-Write a message as ana, and see that ben does not have it:
+In another terminal, write a message as ana, and see that ben does not have it:
 
   kalam --as ana -c "INSERT INTO app.messages (content) VALUES ('hello')"
   kalam --as ana -c "SELECT * FROM app.messages"
@@ -141,6 +149,5 @@ Watch ana's messages arrive, until you press Ctrl-C:
   kalam --as ana -c '\subscribe SELECT * FROM app.messages'
 `
 	}
-	return text + "\nTo change the schema, add a file with the next number to " + migrationsDir +
-		", and migrate again.\n"
+	return text + "\nTo change the schema, edit schema.sql and save it.\n"
 }

@@ -14,7 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/cli/client"
 	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 )
 
 // database is the project's server. It listens on the port that apps know only while its schema is
@@ -28,6 +30,7 @@ type database struct {
 	env    []string
 	server *localserver.Server // nil while it is stopped
 	public bool
+	login  *client.Tokens
 }
 
 func (d *database) url() string { return "http://localhost:" + strconv.Itoa(d.port) }
@@ -39,6 +42,7 @@ func (d *database) configure(ctx context.Context, port int) error {
 	if err != nil {
 		return err
 	}
+	d.login = nil // auth.jwt_secret may have changed
 	var origins []string
 	var publicDir string
 	var configured int
@@ -114,8 +118,17 @@ func (d *database) restart(ctx context.Context, public bool) (err error) {
 	if public {
 		o.Port = d.port
 	}
-	d.server, err = localserver.Start(ctx, o)
-	d.public = public && err == nil
+	if d.server, err = localserver.Start(ctx, o); err != nil {
+		return err
+	}
+	d.public = public
+	// Root stays logged in, because checking a password takes longer than the restart.
+	root, err := client.New(client.Options{URL: d.server.URL, User: system.RootUser,
+		Password: d.server.Password, Saved: d.login, OnTokens: func(t client.Tokens) { d.login = &t },
+		RequestTimeout: -1}) // a rewrite of many rows may take long
+	if err == nil {
+		err, d.server.Root = d.server.Root.Close(), root
+	}
 	return err
 }
 

@@ -74,13 +74,18 @@ func describe(plan *schemadiff.Plan, before *schemadiff.Schema) string {
 	report := "applied " + schemaFile + " at " + time.Now().Format(time.TimeOnly)
 	if len(before.Namespaces()) > 0 {
 		for _, step := range plan.Steps {
-			report += "\n  " + shell.Printable(fault.Excerpt(oneLine(step.SQL), 110))
+			sql := step.SQL
+			if head, _, cut := strings.Cut(sql, "\n"); cut && strings.HasPrefix(sql, "CREATE") {
+				sql = strings.TrimSuffix(head, " (")
+			}
+			if !strings.Contains(sql, "kalam_closed") { // a guard that the plan removes again
+				sql = strings.Join(strings.Fields(strings.ReplaceAll(sql, "`", "")), " ")
+				report += "\n  " + shell.Printable(fault.Excerpt(sql, 110))
+			}
 		}
 	}
 	return report
 }
-
-func oneLine(sql string) string { return strings.Join(strings.Fields(sql), " ") }
 
 var secretVariable = regexp.MustCompile(`^KALAM_(MODEL|WEBHOOK)_(\w+)_SECRET$`)
 

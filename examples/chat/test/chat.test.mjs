@@ -1,12 +1,12 @@
 // @ts-check
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { binaries, end, freePort, password, Server, until } from "../../../sdk/typescript/test/server.mjs";
+import { DevServer } from "../../../sdk/typescript/test/dev.mjs";
+import { binaries, freePort, until } from "../../../sdk/typescript/test/server.mjs";
 import { browser, noBrowser } from "./browser.mjs";
 
 const example = fileURLToPath(new URL("..", import.meta.url));
@@ -14,18 +14,16 @@ const tutorial = readFileSync(new URL("../../../docs/start/first-app.md", import
 
 /** Makes a checkout that has the example only, with the ports of this test in place of those of the tutorial. */
 async function checkout(t) {
-  const root = mkdtempSync(join(tmpdir(), "kalamdb-chat-"));
-  t.after(() => rmSync(root, { recursive: true, force: true }));
+  const server = await DevServer.create(t), root = server.dir;
   const url = `http://localhost:${await freePort()}`;
-  const settings = Object.fromEntries([...tutorial.matchAll(/(KALAMDB_\w+)=(\S+)/g)].map((m) => m.slice(1)));
-  const server = await Server.start(t, { ...settings, KALAMDB_AUTH_ALLOWED_ORIGINS: url });
   const here = (text) => text
     .replaceAll("http://localhost:8080", server.url)
+    .replace('"prestart"', '"unused"') // the client is built already
     .replaceAll("listen(3000", `listen(${new URL(url).port}`);
 
   const chat = join(root, "examples/chat");
   mkdirSync(chat, { recursive: true });
-  for (const name of readdirSync(example).filter((name) => /\.(sql|html|m?js|json)$/.test(name))) {
+  for (const name of readdirSync(example).filter((name) => /\.(sql|toml|html|m?js|json)$/.test(name))) {
     writeFileSync(join(chat, name), here(readFileSync(join(example, name), "utf8")));
   }
   symlinkSync(join(example, "node_modules"), join(chat, "node_modules"));
@@ -37,19 +35,16 @@ async function checkout(t) {
     const block = tutorial.match(new RegExp(`\`\`\`sh ${name}\n(.*?)\`\`\``, "s"))?.[1] ?? assert.fail(`no ${name}`);
     const script = block.replaceAll("bin/kalam ", `bin/kalam --url ${server.url} `);
     const { status, stdout, stderr } = spawnSync("sh", ["-ec", script], { cwd: root, encoding: "utf8",
-      env: { PATH: process.env.PATH, HOME: root, KALAM_PASSWORD: password } });
+      env: { PATH: process.env.PATH, HOME: root } });
     assert.equal(status, 0, `${block}\n${stderr}`);
     return stdout;
   };
-  return { chat, server, type, url };
+  return { server, type, url };
 }
 
 test("the app does what its tutorial says", { skip: noBrowser }, async (t) => {
-  const { chat, server, type, url } = await checkout(t);
-  type("schema");
-
-  const app = spawn(process.execPath, ["server.mjs"], { cwd: chat, stdio: "inherit" });
-  t.after(() => end(app));
+  const { server, type, url } = await checkout(t);
+  await server.run(tutorial.match(/^bin\/kalam dev (.*)/m)?.[1]);
   await until(() => fetch(url).then((answer) => answer.ok, () => false), "the page");
   const open = await browser(t);
   const signUp = async (name) => {

@@ -1,9 +1,10 @@
 // Plays the page that docs/start/group-chat.md shows, with its schema and its settings.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { execSync } from "node:child_process";
+import { readFileSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
-import { freePort, Server, until } from "../../../sdk/typescript/test/server.mjs";
+import { DevServer } from "../../../sdk/typescript/test/dev.mjs";
+import { until } from "../../../sdk/typescript/test/server.mjs";
 import { browser, noBrowser } from "./browser.mjs";
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), "utf8");
@@ -16,20 +17,12 @@ async function enter(page, label, text) {
 }
 
 test("the manual's group chat", { skip: noBrowser }, async (t) => {
-  const port = await freePort();
-  const url = `http://localhost:${port}`;
-  const settings = block("server").replace("http://localhost:3000", url).match(/KALAMDB_\w+=\S+/g);
-  const server = await Server.start(t, Object.fromEntries(settings.map((s) => s.split("="))));
-  // The first tutorial leaves its server running for this one.
-  assert.ok(read("../../../docs/start/first-app.md").includes(block("server").match(/KALAMDB_\w+=\S+/g).join(" ")));
-  await server.sql(read("../schema.sql"));
-  await server.sql(block("schema.sql"));
-  const files = createServer((request, response) => {
-    if (request.url === "/") response.end(block("index.html").replace("http://localhost:8080", server.url));
-    else if (request.url.endsWith(".js")) response.end(read(`..${request.url}`));
-    else response.writeHead(404).end();
-  }).listen(port, "localhost");
-  t.after(() => files.close().closeAllConnections());
+  const server = await DevServer.create(t), { url } = server;
+  symlinkSync(new URL("../node_modules", import.meta.url), `${server.dir}/node_modules`);
+  execSync(block("folder"), { cwd: server.dir });
+  for (const name of ["kalamdb.toml", "schema.sql"]) server.write(name, block(name));
+  await server.run();
+  server.write("public/index.html", block("index.html"));
 
   const open = await browser(t);
   async function logIn(name, { address = url, isNew = true } = {}) {

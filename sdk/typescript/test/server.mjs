@@ -93,6 +93,7 @@ export async function end(process, signal = "SIGTERM", within = patience) {
 export class Server {
   url = "";
   binary = "kalamdb-server";
+  password = password;
 
   static async start(t, env = {}, flags = [], port = undefined) {
     const s = new Server();
@@ -147,7 +148,7 @@ export class Server {
   async sql(sql, as) {
     const headers = {
       "Content-Type": "application/json",
-      Authorization: `Basic ${Buffer.from(`root:${password}`).toString("base64")}`,
+      Authorization: `Basic ${Buffer.from(`root:${this.password}`).toString("base64")}`,
     };
     if (as) headers["X-USER-ID"] = as;
     const r = await fetch(`${this.url}/v1/api/sql`, {

@@ -32,7 +32,7 @@ export async function startApp(t, env = {}, providerSettings = {}) {
     KALAMDB_MAIL_URL: mail.url, KALAMDB_MAIL_FROM: "notes@example.com", KALAMDB_MAIL_LINK: `${url}/account#{token}`,
     ...env,
   }, ["--config", join(folder.dir, "kalamdb.toml")], port);
-  await folder.kalam(server, "kalam -f schema.sql");
+  await folder.kalam(server, `kalam migrate diff init; ${guide(".env").trim()} kalam migrate`);
   return {
     url, server, folder, provider, mail, push,
     connect(options) {
@@ -56,7 +56,7 @@ export function payment(user, cents) {
 }
 
 export function stripeHeaders(payload, options) {
-  const secret = /SECRET '(\w+)'/.exec(guide("schema.sql"))[1];
+  const secret = /SECRET=(\w+)/.exec(guide(".env"))[1];
   return { "Stripe-Signature": Stripe.webhooks.generateTestHeaderString({ payload, secret, ...options }) };
 }
 

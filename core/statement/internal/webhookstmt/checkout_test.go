@@ -34,7 +34,7 @@ func TestWebhook_recipesCreditASessionOnce(t *testing.T) {
 	t.Parallel()
 	wallets := recipe(t, "# Incoming webhooks")
 	unassigned := wallets + recipe(t, "### Payments without a user")
-	publicApp, _, _ := strings.Cut(sqlInPage(t, "start/public-app.md", "## The schema"), "CREATE FLOW")
+	publicApp, _, _ := strings.Cut(sqlInPage(t, "start/public-app.md", "## The schema"), "CREATE WEBHOOK")
 	for _, c := range []struct{ name, schema, table string }{
 		{"wallets", wallets, "app.alice.wallets"},
 		{"the public app", publicApp, "app.alice.credits"},
