@@ -1,5 +1,5 @@
-// Package dev is kalam dev: it runs a project's server and app, and keeps the database in step with
-// schema.sql. Finding the difference is the job of package schemadiff.
+// Package dev runs a project's server and app, and applies each save of its schema.
+// Finding the difference is the job of package schemadiff.
 //
 // A save takes effect completely or not at all; see database.atomically. Data is dropped only after
 // a confirmation. Run owns two goroutines, for the file watcher and the app, and waits for both.

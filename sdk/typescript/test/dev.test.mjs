@@ -49,18 +49,20 @@ for (const restarts of [false, true]) {
   test(`live queries go on after ${restarts ? "several changes at once" : "each single change"}`, async (t) => {
     const { dev, clients } = await open(t);
     const views = clients.flatMap((db) => ["SELECT * FROM notes", "SELECT * FROM notes ORDER BY id LIMIT 2", "SELECT id FROM notes",
-      "SELECT COUNT(*) AS n FROM notes", "SELECT * FROM best", "SELECT * FROM app.@groups.notes",
+      "SELECT COUNT(*) AS n FROM notes", "SELECT * FROM best", "SELECT * FROM app.groups.notes",
       "SELECT a.* FROM notes a JOIN notes b ON a.id = b.id + 1"].map((sql) => watch(db, sql)));
     const allCurrent = () => Promise.all(views.map((isCurrent) => isCurrent()));
     await allCurrent();
+    dev.write(".kalam/renames", "app.notes.title=heading\n");
     let schema = first, id = 10;
-    const policy = "CREATE POLICY p ON notes FOR SELECT TO writer USING (id <> 1);";
+    const policy = "CREATE POLICY p ON notes FOR UPDATE TO writer USING (id <> 1);";
     for (const [name, from, to, confirmed] of [
       ["an added column", "spare INT", "spare INT, likes INT DEFAULT 7"],
       ["a dropped column", "spare INT,", "", "ALTER TABLE app.notes DROP COLUMN spare"],
-      ["a renamed column", "title", "heading", "ALTER TABLE app.notes RENAME COLUMN title TO heading"],
+      ["a renamed column", "title", "heading"],
       ["a rewrite", "DEFAULT 7", "DEFAULT 7, twice INT AS (id * 2) STORED"],
       ["another type", "stars INT", "stars BIGINT NOT NULL"],
+      ["a conversion", "stars BIGINT NOT NULL DEFAULT 3", "stars DOUBLE", "ALTER TABLE app.notes MODIFY stars DOUBLE"],
       ["a revoked right", "-- more", "REVOKE DELETE ON notes FROM writer;\n-- more"],
       ["a new policy", "-- more", `${policy}\n-- more`],
       ["a changed policy", "id <> 1", "id <> 2"],
