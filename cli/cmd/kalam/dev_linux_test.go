@@ -368,7 +368,7 @@ func BenchmarkDevSave(b *testing.B) {
 		return string(text)
 	}
 	example("kalamdb.toml")
-	example("seed.sql")
+	p.save("seed.sql", "")
 	schema := example("schema.sql")
 	p.contains(p.start("--port", strconv.Itoa(p.port), "--types", "schema.ts"), "applied seed.sql")
 	for _, change := range []struct{ name, sql string }{
