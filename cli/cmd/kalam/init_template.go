@@ -67,8 +67,8 @@ func initTemplate(name, dir string) error {
 	}
 	switch client, err := readClientPackage(); {
 	case errors.Is(err, errNoClientPackage):
-		intro += "\nThis kalam came without the TypeScript client. Download kalamdb-client-VERSION.tgz\n" +
-			"from https://github.com/kalamdb/kalamdb-go/releases, and save it as " + vendored + ".\n"
+		intro += "\nThis kalam came without the TypeScript client. Download its .tgz file from\n" +
+			"https://github.com/kalamdb/kalamdb-go/releases, and save it as " + vendored + ".\n"
 	case err != nil:
 		return cannotInit(err)
 	default:

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { browser, noBrowser } from "../../../examples/chat/test/browser.mjs";
 import { createClient } from "../../../sdk/typescript/dist/index.js";
 import { freePort, Server, until } from "../../../sdk/typescript/test/server.mjs";
-import { Project } from "./project.mjs";
+import { Project } from "../templates/project.mjs";
 import { apiKey, startProvider } from "./provider.mjs";
 
 test("the assistant template", { skip: noBrowser }, async (t) => {

@@ -1,19 +1,30 @@
 // A project made by kalam init, in which the test runs the commands of the guide.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { binaries, end, password } from "../../../sdk/typescript/test/server.mjs";
+import { binaries, end, freePort, patience, until } from "../../../sdk/typescript/test/server.mjs";
+
+/** A folder with the layout of a release's archive, made of the built programs and client. */
+const release = mkdtempSync(join(tmpdir(), "kalamdb-release-"));
+process.once("exit", () => rmSync(release, { recursive: true, force: true }));
+for (const name of ["kalam", "kalamdb-server"]) cpSync(join(binaries, name), join(release, "bin", name), { dereference: true });
+const packed = execFileSync("npm", ["pack", "--ignore-scripts", "--loglevel=error", "--pack-destination", release],
+  { cwd: join(import.meta.dirname, "../../../sdk/typescript"), encoding: "utf8" });
+mkdirSync(join(release, "share/kalamdb"), { recursive: true });
+renameSync(join(release, packed.trim()), join(release, "share/kalamdb/kalamdb-client.tgz"));
 
 export class Project {
-  dir = mkdtempSync(join(tmpdir(), "kalamdb-assistant-"));
+  dir = mkdtempSync(join(tmpdir(), "kalamdb-project-"));
   /** The environment has what npm needs, but not the developer's own key, provider or server. */
   env = {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(OPENAI_|KALAM|NODE_TEST)|_MODEL$/.test(name))),
-    PATH: binaries + delimiter + process.env.PATH,
-    KALAM_PASSWORD: password,
+    PATH: join(release, "bin") + delimiter + process.env.PATH,
+    NO_COLOR: "1",
+    npm_config_prefer_offline: "true",
+    npm_config_audit: "false",
   };
 
   /** @param {import("node:test").TestContext} t */
@@ -41,6 +52,22 @@ export class Project {
     for (const stream of [started.child.stdout, started.child.stderr]) stream.on("data", (text) => (started.output += text));
     this.children.push(started.child);
     return started;
+  }
+
+  /**
+   * Starts kalam dev on a free port. `prints` waits for a pattern in its output, and returns the first group.
+   * @param {string[]} args
+   */
+  async dev(...args) {
+    const started = this.start("kalam", "dev", "--port", String(await freePort()), ...args);
+    const prints = (pattern) => until(() => started.output.match(pattern) ?? assert.equal(started.child.exitCode, null), pattern, 4 * patience)
+      .then((match) => match[1], (error) => assert.fail(`${error.message} in\n${started.output}`));
+    return Object.assign(started, {
+      prints,
+      url: await prints(/database ready at (http:[/\w.:]+\d)/),
+      appUrl: () => prints(/Local:\s+(http:\S+)\//),
+      stop: () => end(started.child),
+    });
   }
 
   /**
