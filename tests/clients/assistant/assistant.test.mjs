@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { browser, noBrowser } from "../../../examples/chat/test/browser.mjs";
 import { createClient } from "../../../sdk/typescript/dist/index.js";
-import { freePort, Server, until } from "../../../sdk/typescript/test/server.mjs";
+import { freePort, password, Server, until } from "../../../sdk/typescript/test/server.mjs";
 import { Project } from "../templates/project.mjs";
 import { apiKey, startProvider } from "./provider.mjs";
 
@@ -25,31 +25,55 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   const appPort = await freePort();
   const appUrl = `http://localhost:${appPort}`;
   await project.run(0, "kalam", "init", "--template", "assistant");
-  const config = project.read("kalamdb.toml").replace("localhost:11434", provider.host).replace("5173", appPort);
-  project.write("kalamdb.toml", config.replace("# public_dir", "public_dir"));
-  project.write("dist/index.html", "not built yet");
-  const server = await Server.start(t, { KALAMDB_AUTH_JWT_SECRET: undefined }, ["--config", join(project.dir, "kalamdb.toml")]);
-  project.env.KALAM_URL = server.url;
-  const setup = (wantCode) => project.run(wantCode, "npm", "run", "setup");
+  const edit = (path, from, to) => project.write(path, project.read(path).replaceAll(from, to));
+  edit("kalamdb.toml", '"api.openai.com", "localhost:11434"', `"${provider.host}"`);
+  for (const path of ["schema.sql", "migrations/0001_init.sql"]) edit(path, "https://api.openai.com", `http://${provider.host}`);
+  const open = await browser(t);
 
-  await step("the setup says what is missing", async () => {
-    assert.match(await setup(1), /npm install path\/to\/kalamdb-client/);
-    const client = join(import.meta.dirname, "../../../sdk/typescript");
-    await project.run(0, "npm", "install", "--install-links", "--ignore-scripts", "--prefer-offline", "--no-audit", client);
-    assert.match(await setup(1), /needs a model. Put your key in the file .env[^]*ollama pull/);
-    project.write(".env", `OPENAI_BASE_URL=http://localhost:${provider.host.split(":")[1]}/v1\n`);
-    assert.match(await setup(1), /host must be in kalamdb.toml/);
-    project.write(".env", `OPENAI_BASE_URL=http://${provider.host}/v1\nOPENAI_API_KEY=sk-wrong-key\n`);
-    assert.match(await setup(1), /Incorrect API key[^]*Check the key/);
+  await step("kalam dev says what is missing", async () => {
+    async function fails(message) {
+      const started = project.start("kalam", "dev", "--port", String(await freePort()));
+      await started.prints(message);
+      await started.stop();
+    }
+    await fails(/KALAM_MODEL_CHAT_SECRET/);
+    edit(".env", "SECRET=", "SECRET=sk-wrong-key");
+    edit("kalamdb.toml", provider.host, "localhost:11434");
+    await fails(/schema.sql:\d+.*flows.hosts/);
+    edit("kalamdb.toml", "localhost:11434", provider.host);
+    await fails(/Incorrect API key[^]*Check the key/);
   });
 
-  await step("the types are current, and the development server hands out no secret", async () => {
-    const types = project.read("src/schema.ts");
-    project.write(".env", `OPENAI_BASE_URL=http://${provider.host}/v1\nOPENAI_API_KEY=${apiKey}\n`);
-    assert.doesNotMatch(await setup(0), /warning/i);
-    assert.equal(project.read("src/schema.ts"), types, "the template's src/schema.ts is outdated");
+  await step("with kalam dev, a saved prompt applies to the next answer", async () => {
+    edit(".env", "sk-wrong-key", apiKey);
+    const dev = await project.dev();
+    const page = await open(await dev.appUrl());
+    await page.sees("Credits: 100");
+    assert.doesNotMatch(dev.output, /warning/i);
+    dev.output = "";
+    edit("schema.sql", "Be brief.", "Be kind.");
+    await dev.prints(/answer/);
+    const call = await ask(page, "Hello");
+    assert.match(call.body.messages[0].content, /Be kind/);
+    call.finish("Welcome.");
+    await page.sees("Welcome.");
+    await page.send("Page.close");
+    await dev.stop();
+  });
 
-    project.start("node_modules/.bin/vite", "--port", String(appPort));
+  // The other steps use a server as in production, with the migrations.
+  edit("kalamdb.toml", /# (?=public_dir|allowed_origins)/g, "");
+  edit("kalamdb.toml", "https://app.example.com", appUrl);
+  project.write("dist/index.html", "not built yet");
+  const server = await Server.start(t, { KALAMDB_AUTH_JWT_SECRET: undefined }, ["--config", join(project.dir, "kalamdb.toml")]);
+  Object.assign(project.env, {
+    KALAM_URL: server.url, KALAM_PASSWORD: password, KALAM_MODEL_CHAT_SECRET: apiKey, KALAM_MODEL_EMBEDDER_SECRET: apiKey,
+  });
+  const migrate = () => project.run(0, "kalam", "migrate");
+
+  await step("the migrations apply, and the development server hands out no secret", async () => {
+    assert.doesNotMatch(await migrate(), /warning/i);
+    project.start("env", `VITE_KALAM_URL=${server.url}`, "node_modules/.bin/vite", "--port", String(appPort));
     await until(() => fetch(appUrl).then(({ ok }) => ok, () => false), "the page");
     project.write("data/root_password", "secret");
     for (const path of ["/.env", "/data/root_password"]) assert.equal((await fetch(appUrl + path)).status, 403, path);
@@ -58,7 +82,6 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   // To save time, the first guest uses the development server while the app is built for the second.
   const built = project.run(0, "npm", "run", "build");
   built.catch(() => undefined); // it is awaited below
-  const open = await browser(t);
   let ana = await open(appUrl);
   async function ask(page, question) {
     await until(() => page.run(() => !document.querySelector("[aria-busy=true]")), "the end of the last answer");
@@ -172,7 +195,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
   });
 
   await step("a turn whose run was cancelled is refunded in the end", async () => {
-    const expire = project.read("migrations/0001_assistant.sql").match(/FLOW app.expire .*/)[0];
+    const expire = project.read("schema.sql").match(/FLOW app.expire .*/)[0];
     await server.sql(`CREATE OR REPLACE ${expire.replace("'1h'", "'1s'")}`);
     await server.sql("ALTER FLOW app.expire PAUSE");
     await ask(ana, "This one is cancelled");
@@ -187,7 +210,7 @@ test("the assistant template", { skip: noBrowser }, async (t) => {
     await server.kill();
     rmSync(join(server.dir, "data"), { recursive: true });
     await server.run();
-    await setup(0);
+    await migrate();
     await ana.send("Page.close");
     ana = await open(appUrl, ana);
     await hasCredits(ana, 100);

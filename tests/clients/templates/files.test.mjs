@@ -41,6 +41,7 @@ for (const name of ["react", "assistant"]) {
   test(`the template ${name} matches its schema, and works in a teammate's clone`, async (t) => {
     const project = new Project(t);
     await project.run(0, "kalam", "init", "--template", name);
+    project.write(".env", "KALAM_MODEL_CHAT_SECRET=unused\nKALAM_MODEL_EMBEDDER_SECRET=unused\n");
     if (process.env.KALAM_REWRITE) await rewrite(project, name);
     await checkMigrations(project);
     assert.equal(project.read("src/schema.ts"), await generateTypes(project), `src/schema.ts is outdated; ${advice}`);

@@ -16,6 +16,32 @@ const packed = execFileSync("npm", ["pack", "--ignore-scripts", "--loglevel=erro
 mkdirSync(join(release, "share/kalamdb"), { recursive: true });
 renameSync(join(release, packed.trim()), join(release, "share/kalamdb/kalamdb-client.tgz"));
 
+/** A running program. */
+class Command {
+  output = "";
+  #closed = false;
+
+  /** @param {import("node:child_process").ChildProcess} child */
+  constructor(child) {
+    this.child = child.once("close", () => (this.#closed = true));
+    for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (this.output += text));
+  }
+
+  /**
+   * Waits for a pattern in the output, long enough for npm install, and returns the match.
+   * @param {RegExp} pattern
+   */
+  prints(pattern) {
+    return until(() => this.output.match(pattern) ?? assert.ok(!this.#closed, `it ended without ${pattern}`), pattern, 2 * patience)
+      .catch((error) => assert.fail(`${error.message} in\n${this.output}`));
+  }
+
+  /** Waits for the address that Vite prints. */
+  appUrl = async () => (await this.prints(/Local:\s+(http:\S+\d)\//))[1];
+
+  stop = () => end(this.child);
+}
+
 export class Project {
   dir = mkdtempSync(join(tmpdir(), "kalamdb-project-"));
   /** The environment has what npm needs, but not the developer's own key, provider or server. */
@@ -46,28 +72,21 @@ export class Project {
     writeFileSync(join(this.dir, name), text);
   }
 
-  /** @type {(program: string, ...args: string[]) => { child: import("node:child_process").ChildProcess, output: string }} */
+  /** @type {(program: string, ...args: string[]) => Command} */
   start(program, ...args) {
-    const started = { child: spawn(program, args, { cwd: this.dir, env: this.env }), output: "" };
-    for (const stream of [started.child.stdout, started.child.stderr]) stream.on("data", (text) => (started.output += text));
-    this.children.push(started.child);
-    return started;
+    const command = new Command(spawn(program, args, { cwd: this.dir, env: this.env }));
+    this.children.push(command.child);
+    return command;
   }
 
   /**
-   * Starts kalam dev on a free port. `prints` waits for a pattern in its output, and returns the first group.
+   * Starts kalam dev on a free port, and waits for its database.
    * @param {string[]} args
    */
   async dev(...args) {
-    const started = this.start("kalam", "dev", "--port", String(await freePort()), ...args);
-    const prints = (pattern) => until(() => started.output.match(pattern) ?? assert.equal(started.child.exitCode, null), pattern, 4 * patience)
-      .then((match) => match[1], (error) => assert.fail(`${error.message} in\n${started.output}`));
-    return Object.assign(started, {
-      prints,
-      url: await prints(/database ready at (http:[/\w.:]+\d)/),
-      appUrl: () => prints(/Local:\s+(http:\S+)\//),
-      stop: () => end(started.child),
-    });
+    const command = this.start("kalam", "dev", "--port", String(await freePort()), ...args);
+    await command.prints(/database ready at/);
+    return command;
   }
 
   /**

@@ -1,11 +1,12 @@
 -- The whole back end. In a USER table, each user has their own rows and can't see any others.
 CREATE NAMESPACE app STRICT;
+USE app;
 
--- `npm run dev` sets the key and the provider from .env. Users can't call the models themselves.
+-- The secrets come from .env. Users can't call the models themselves.
 CREATE MODEL chat WITH (api = 'openai', url = 'https://api.openai.com/v1',
-  name = 'gpt-4o-mini', max_tokens = 1000);
+  name = 'gpt-4o-mini', max_tokens = 1000, secret = ?);
 CREATE MODEL embedder WITH (api = 'openai', url = 'https://api.openai.com/v1',
-  name = 'text-embedding-3-small', dimensions = 384);
+  name = 'text-embedding-3-small', dimensions = 384, secret = ?);
 
 -- The conversation is also the memory: the server fills `meaning` from each question.
 CREATE USER TABLE app.turns (
