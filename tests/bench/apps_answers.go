@@ -84,9 +84,7 @@ func (s *appSite) streamedAnswer(ctx context.Context) error {
 
 // assistantAnswers measures ten concurrent answers in the assistant template.
 func (s *appSite) assistantAnswers(ctx context.Context) error {
-	const secret = " SET (secret = '" + modeltest.Secret + "')"
-	err := s.asRoot(ctx, "ALTER MODEL chat"+secret, "ALTER MODEL embedder"+secret,
-		"GRANT INSERT ON app.turns TO user") // for the earlier turns
+	err := s.asRoot(ctx, "GRANT INSERT ON app.turns TO user") // for the earlier turns
 	if err != nil {
 		return err
 	}

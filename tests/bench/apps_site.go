@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/kalamdb/kalamdb-go/internal/outbound/modelapi/modeltest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 	"github.com/kalamdb/kalamdb-go/tests/bench/results"
 )
@@ -25,7 +26,7 @@ var (
 	teamChat = exampleApp{"examples/team-chat", "chat",
 		[]string{"KALAMDB_AUTH_SIGNUP=true", "KALAMDB_AUTH_USER_GROUPS=true"}}
 	assistantApp = exampleApp{"cli/cmd/kalam/project/assistant", "app",
-		[]string{"KALAMDB_AUTH_GUESTS=true", "KALAMDB_MYSQL_EXACT=true"}}
+		[]string{"KALAMDB_AUTH_GUESTS=true"}}
 )
 
 const plainColumns = " (id BIGINT AUTO_INCREMENT PRIMARY KEY, text TEXT)"
@@ -62,6 +63,10 @@ func (r *appRelease) startApp(ctx context.Context, app exampleApp, nodes int) (
 			return s, err
 		}
 		mocked := origin.ReplaceAllString(string(sql), "http://"+r.model.Host)
+		mocked = strings.ReplaceAll(mocked, "secret = ?", "secret = '"+modeltest.Secret+"'")
+		if r.binary == r.former { // 0.4 lacks STRICT, and a migration spells out its defaults
+			mocked = strings.ReplaceAll(mocked, " STRICT;", ";")
+		}
 		if err := s.asRoot(ctx, mocked); err != nil {
 			return s, fmt.Errorf("%s: %w", file, err)
 		}

@@ -1,6 +1,5 @@
 -- The whole back end. In a USER table, each user has their own rows and can't see any others.
-CREATE NAMESPACE app STRICT;
-USE app;
+CREATE NAMESPACE app STRICT; USE app;
 
 -- The secrets come from .env. Users can't call the models themselves.
 CREATE MODEL chat WITH (api = 'openai', url = 'https://api.openai.com/v1',
