@@ -90,6 +90,7 @@ export interface Database<_Int64 = string> {
     done: ColumnType<boolean, boolean | undefined, boolean>;
   };
   notes: Database<_Int64>["app.notes"];
+  "app/user.notes": Database<_Int64>["app.notes"];
   "app.turns": {
     /** BIGINT */
     id: ColumnType<_Int64, string | number | bigint | undefined, string | number | bigint>;
@@ -109,6 +110,63 @@ export interface Database<_Int64 = string> {
     undone: ColumnType<boolean, boolean | undefined, boolean>;
   };
   turns: Database<_Int64>["app.turns"];
+  "app/user.turns": Database<_Int64>["app.turns"];
+  "app.user_files": {
+    /** TEXT */
+    id: ColumnType<string, string, string>;
+    /** TEXT */
+    path: ColumnType<string | null, string | null, string | null>;
+    /** TEXT */
+    name: ColumnType<string | null, string | null, string | null>;
+    /** TEXT */
+    content_type: ColumnType<string | null, string | null, string | null>;
+    /** BIGINT */
+    size: ColumnType<_Int64 | null, string | number | bigint | null, string | number | bigint | null>;
+    /** BIGINT */
+    uploaded: ColumnType<_Int64 | null, string | number | bigint | null, string | number | bigint | null>;
+    /** TEXT */
+    sha256: ColumnType<string | null, string | null, string | null>;
+    /** TEXT */
+    storage: ColumnType<string | null, string | null, string | null>;
+    /** TIMESTAMP */
+    created_at: ColumnType<string | null, string | Date | null, string | Date | null>;
+    /** TIMESTAMP */
+    updated_at: ColumnType<string | null, string | Date | null, string | Date | null>;
+    /** TEXT */
+    created_by: ColumnType<string | null, never, never>;
+    /** JSON */
+    metadata: ColumnType<import("@kalamdb/client").Json | null, boolean | number | import("@kalamdb/client").Json[] | { [name: string]: import("@kalamdb/client").Json } | null, boolean | number | import("@kalamdb/client").Json[] | { [name: string]: import("@kalamdb/client").Json } | null>;
+  };
+  user_files: Database<_Int64>["app.user_files"];
+  "app/user.user_files": Database<_Int64>["app.user_files"];
+  "app/groups.user_files": {
+    /** TEXT: the group's id */
+    _owner: ColumnType<string, { "is read-only": never }, never>;
+    /** TEXT */
+    id: ColumnType<string, { "is read-only": never }, never>;
+    /** TEXT */
+    path: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT */
+    name: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT */
+    content_type: ColumnType<string | null, { "is read-only": never }, never>;
+    /** BIGINT */
+    size: ColumnType<_Int64 | null, { "is read-only": never }, never>;
+    /** BIGINT */
+    uploaded: ColumnType<_Int64 | null, { "is read-only": never }, never>;
+    /** TEXT */
+    sha256: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT */
+    storage: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TIMESTAMP */
+    created_at: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TIMESTAMP */
+    updated_at: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT */
+    created_by: ColumnType<string | null, { "is read-only": never }, never>;
+    /** JSON */
+    metadata: ColumnType<import("@kalamdb/client").Json | null, { "is read-only": never }, never>;
+  };
   "app.wallet": {
     /** INT */
     id: ColumnType<number, number, number>;
@@ -116,6 +174,52 @@ export interface Database<_Int64 = string> {
     credits: ColumnType<number, number, number>;
   };
   wallet: Database<_Int64>["app.wallet"];
+  "app/user.wallet": Database<_Int64>["app.wallet"];
+  "system.group_members": {
+    /** TEXT: id of the group */
+    group_id: ColumnType<string, { "is read-only": never }, never>;
+    /** TEXT: id of the member */
+    user_id: ColumnType<string, { "is read-only": never }, never>;
+    /** ENUM('reader','writer','admin'): reader, writer or admin */
+    role: ColumnType<"reader" | "writer" | "admin", { "is read-only": never }, never>;
+    /** TIMESTAMP: when the user was added */
+    since: ColumnType<string, { "is read-only": never }, never>;
+    /** TEXT: user who added the member or last changed the role */
+    changed_by: ColumnType<string | null, { "is read-only": never }, never>;
+  };
+  "system.groups": {
+    /** TEXT: id of the group */
+    id: ColumnType<string, { "is read-only": never }, never>;
+    /** TEXT: display name */
+    name: ColumnType<string | null, { "is read-only": never }, never>;
+    /** ENUM('reader','writer','admin'): caller's role in the group; NULL if the caller is not a member */
+    role: ColumnType<"reader" | "writer" | "admin" | null, { "is read-only": never }, never>;
+    /** BIGINT: number of members */
+    members: ColumnType<_Int64 | null, { "is read-only": never }, never>;
+    /** BIGINT: number of members who are admins */
+    admins: ColumnType<_Int64 | null, { "is read-only": never }, never>;
+    /** TIMESTAMP: when it was created */
+    created_at: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT: user who created it */
+    created_by: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT: invite, open, or direct for a direct group */
+    join_policy: ColumnType<string | null, { "is read-only": never }, never>;
+    /** TEXT: other member of the caller's direct group; NULL otherwise, or if that user has left */
+    peer: ColumnType<string | null, { "is read-only": never }, never>;
+  };
+}
+
+/** For `queryBuilder` of @kalamdb/client/kysely. */
+export interface Schema<_Int64 = string> {
+  tables: Database<_Int64>;
+  groupsOnly: never;
+  usersOnly:
+    | "app.notes"
+    | "notes"
+    | "app.turns"
+    | "turns"
+    | "app.wallet"
+    | "wallet";
 }
 
 /** The procedures, for `procedures` of @kalamdb/client. */
