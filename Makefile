@@ -528,10 +528,15 @@ team-chat: build sdk-build examples/team-chat/node_modules ## start the example 
 	cd examples/team-chat && KALAM_BIN=$(abspath $(BIN)) npm start
 
 # The tests of chat build the client, which the others need too.
-example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the template assistant, in Chromium (needs Node 20, npm and Chromium)
+example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the templates, in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
-	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/assistant.test.mjs
+	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/assistant.test.mjs \
+	    tests/clients/templates/react.test.mjs tests/clients/templates/guide.test.mjs
+
+.PHONY: templates
+templates: build sdk-build ## check the templates' types, migrations and rules; KALAM_REWRITE=1 generates their files again (needs Node 20 and npm)
+	KALAM_TEST_BINARIES=$(abspath $(BIN)) node sdk/typescript/test/run.mjs tests/clients/templates/files.test.mjs
 
 PYTHON := $(CURDIR)/.cache/python/bin
 .PHONY: python-tools
@@ -545,7 +550,7 @@ python: build lint-python ## check the Python package and test it against a serv
 	$(PYTEST)
 
 .PHONY: lint-clients lint-python lint-site smoke-typescript smoke-python smoke-mysql smoke-browser
-lint-clients: lint-python lint-site sdk-build examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
+lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_modules ## run the linters and type checkers of the clients, examples and Python scripts (needs Node 20, npm and Python 3.11)
 	@$(MAKE) -s -C tests/clients/mysqlclients lint
 	cd examples/team-chat && npm run -s check
 	cd examples/chat && npm install --no-fund --no-audit --loglevel=error && npx tsc
