@@ -14,7 +14,7 @@ const firstRows = (sql, options) => new Promise((resolve, onError) => {
 const [{ id }] = await run("ana", "INSERT INTO cards (title) VALUES ('Plan') RETURNING id");
 
 test("rules and flows", async () => {
-  await server.root.query(`CREATE TABLE alerts (note TEXT PRIMARY KEY);
+  await server.root.exec(`CREATE TABLE alerts (note TEXT PRIMARY KEY);
     CREATE FLOW app.alert ON UPDATE OF app.cards DO (EXECUTE AS USER NEW.creator (INSERT INTO app.user.alerts VALUES (NEW.title)))`);
   const comment = `INSERT INTO comments (card, body) VALUES (${id}, 'Yes')`;
   await run("rita", comment);
@@ -35,7 +35,7 @@ test("rules and flows", async () => {
 });
 
 test("a secret ballot, with one vote each", async () => {
-  await server.root.query(`
+  await server.root.exec(`
     CREATE TABLE votes (card BIGINT, author TEXT, PRIMARY KEY (card, author)) WITH (OWNERS = 'groups', AUTHOR = 'author');
     REVOKE ALL ON votes FROM reader, writer;
     CREATE PROCEDURE vote(choice BIGINT) COMMIT ON RETURN DO (
