@@ -222,7 +222,7 @@ func (s *agedSite) measureReads(ctx context.Context) error {
 		return err
 	}
 	return s.measureRead("search", users[sampledUsers:], func(u chatUser) error {
-		found, err := s.post(ctx, u, s.in("", findMessagesSQL, "+fix*"))
+		found, err := s.post(ctx, u, s.in("", findMessagesSQL, "+fix*", "+fix*"))
 		if err == nil && len(found.Rows) == 0 {
 			err = errors.New(`no message has the word "fix"; use other -data`)
 		}

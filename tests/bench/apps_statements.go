@@ -3,35 +3,33 @@ package main
 import "time"
 
 // The statements of team chat's screens, including those that the TypeScript client builds for
-// them. The tests compare this file with the apps and the client.
+// them. The tests compare this file with the apps and the client, and team chat's
+// schema.test.mjs compares it with the SQL that Kysely compiles.
 const (
-	selectMessagesSQL = `
-  SELECT m.id, m.sender, m.sent_at, m.text, m.image, m.thread, m.edited, m.assistant, m.imported,
-    (SELECT COUNT(*) FROM messages r WHERE r.thread = m.id) AS replies,
-    (SELECT JSON_ARRAYAGG(JSON_OBJECT('emoji', x.emoji, 'who', x.who))
-      FROM reactions x WHERE x.message = m.id) AS reactions
-  FROM messages m`
-	timelineSQL  = selectMessagesSQL + " WHERE ( m.thread IS NULL) AND " // a range of ids follows
+	selectMessagesSQL = "select `m`.`id`, `m`.`sender`, `m`.`sent_at`, `m`.`text`, `m`.`image`, " +
+		"`m`.`thread`, `m`.`edited`, `m`.`assistant`, `m`.`imported`, " +
+		"(select count(*) as `n` from `messages` as `r` where `r`.`thread` = `m`.`id`) as `replies`, " +
+		"(select json_arrayagg(json_object('emoji', `x`.`emoji`, 'who', `x`.`who`)) as `list` " +
+		"from `reactions` as `x` where `x`.`message` = `m`.`id`) as `reactions` from `messages` as `m`"
+	timelineSQL  = selectMessagesSQL + " where ( `m`.`thread` is null) AND " // a range of ids follows
 	inboxSQL     = "SELECT * FROM `chat`.groups.`messages`"
 	marksSQL     = "SELECT group_id, id FROM `chat`.`read_marks`"
-	receiptsSQL  = "SELECT who, message FROM receipts WHERE who <> $1"
-	reactionsSQL = "SELECT message, emoji, who FROM reactions WHERE who = $1"
+	receiptsSQL  = "select `who`, `message` from `receipts` where `who` <> ?"
+	reactionsSQL = "select `message`, `emoji`, `who` from `reactions` where `who` = ?"
 	presenceSQL  = "SELECT * FROM presence"
 	profileSQL   = "SELECT * FROM `chat`.`%s`.`profiles`"
 
-	findMessagesSQL = `
-  SELECT _owner AS room, id, thread, sender, sent_at, assistant, imported,
-    SNIPPET(text, $1, 140) AS passage
-  FROM chat.groups.messages WHERE MATCH (text) AGAINST ($1 IN BOOLEAN MODE)
-  ORDER BY sent_at DESC, id DESC LIMIT 51`
+	findMessagesSQL = "select `_owner` as `room`, `id`, `thread`, `sender`, `sent_at`, " +
+		"`assistant`, `imported`, snippet(`text`, ?, 140) as `passage` from `chat`.groups.`messages` " +
+		"where match (`text`) against (? in boolean mode) order by `sent_at` desc, `id` desc limit 51"
 
-	sendSQL   = "INSERT INTO messages (text, thread) VALUES ($1, $2) RETURNING `id`"
+	sendSQL   = "insert into `messages` (`text`, `thread`) values (?, ?) RETURNING `id`"
 	enterSQL  = "REPLACE INTO presence (`typing`) VALUES (?) RETURNING *"
 	typingSQL = "UPDATE presence SET `typing` = ? WHERE `id` = ?"
 	markSQL   = "INSERT INTO `chat`.`read_marks` (group_id, id) VALUES (?, ?) " +
 		"ON DUPLICATE KEY UPDATE id = GREATEST(id, VALUES(id))"
-	receiptSQL = "INSERT INTO receipts (message) VALUES ($1) " +
-		"ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))"
+	receiptSQL = "insert into `receipts` (`message`) values (?) " +
+		"on duplicate key update `message` = greatest(message, values(message))"
 )
 
 // The assistant's statements.

@@ -53,16 +53,19 @@ func kysely(sql string) string {
 func TestApps_sendTheBenchmarksStatements(t *testing.T) {
 	const marks = "`chat`.`read_marks`"
 	for file, fragments := range map[string][]string{
-		chatSource + "App.tsx":               {`useInbox<Message>("messages", { marks: "read_marks"`},
-		chatSource + "account/Person.tsx":    {`useProfile<Profile>("profiles", user)`},
-		chatSource + "messages/sql.ts":       {"`" + selectMessagesSQL + "`;", `"` + with(sendSQL, "RETURNING `id`", `";`)},
-		chatSource + "search/query.ts":       {with(findMessagesSQL, "51", "${maxHits + 1}`"), "maxHits = 50"},
-		chatSource + "messages/Timeline.tsx": {`"` + reactionsSQL + `",`},
-		chatSource + "messages/useMessages.ts": {
-			with(timelineSQL, selectMessagesSQL, "`${selectMessages}", "(", "", "IS NULL) AND", `${thread ? "= $1" : "IS NULL"}`) + "`;",
-			`useList<Message>(sql, params, { group, key: "m.id" })`,
+		chatSource + "App.tsx":            {`useInbox<Message>("messages", { marks: "read_marks"`},
+		chatSource + "account/Person.tsx": {`useProfile<Profile>("profiles", user)`},
+		chatSource + "messages/sql.ts": {
+			with(timelineSQL, selectMessagesSQL, "selectMessages(group)", "where ( `m`.`thread` is null) AND",
+				`.where("m.thread", thread ? "=" : "is", thread);`),
 		},
-		chatSource + "rooms/*.ts*": {`"` + receiptsSQL + `",`, "`" + receiptSQL + "`", `("presence", { typing },`},
+		chatSource + "search/useSearch.ts":     {"useQuery(findMessages(query),"},
+		chatSource + "messages/Composer.tsx":   {"db.mutate(sendMessage("},
+		chatSource + "messages/Timeline.tsx":   {"useLive(ownReactions(group, me))"},
+		chatSource + "messages/useMessages.ts": {"query = timeline(group, thread);", `useList(query, { key: "m.id" })`},
+		chatSource + "rooms/*.ts*": {
+			"useLive(receiptsOfOthers(group, me),", "saveReceipt(group, newest))", `("presence", { typing },`,
+		},
 
 		assistantSource + "App.tsx":      {kysely(walletSQL) + ")", with(openWalletSQL, "CALL", `call("`, "()", `", [])`)},
 		assistantSource + "Chat.tsx":     {kysely(turnsSQL) + ";"},

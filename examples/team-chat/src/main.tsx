@@ -1,13 +1,11 @@
 import "@fontsource-variable/inter";
 import "./ui/base.css";
-import { createOfflineClient } from "@kalamdb/client/offline";
 import { KalamProvider } from "@kalamdb/client/react";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./App";
+import { db } from "./db";
 import "./ui/touch.css"; // last, because it overrides the other styles
-
-const db = createOfflineClient({ url: import.meta.env.VITE_KALAM_URL ?? location.origin, namespace: "chat" });
 
 createRoot(document.getElementById("root")!).render(
   <StrictMode>

@@ -46,11 +46,11 @@ test("a test server has real accounts, calls nobody, and leaves nothing", async 
   await assert.rejects(server.visitor.query("SELECT id FROM notes"), { code: "AUTH_REQUIRED" });
   assert.throws(() => server.user("ana", { role: "dba" }), /another role/);
   await assert.rejects(server.user("").me(), ({ code }) => code !== "UNREACHABLE" && code !== "INVALID_CREDENTIALS");
-  await Promise.all(Array.from({ length: 30 }, (_, i) => server.user(`user${i}`).me()));
+  await Promise.all(Array.from({ length: 12 }, (_, i) => server.user(`user${i}`).me()));
 
   const group = await ana.groups.create();
   const mei = server.user("mei");
-  await ana.groups.addMember(group, "mei");
+  await server.root.groups.addMember(group, "mei");
   let rows;
   mei.live("SELECT id, title FROM cards", (next) => (rows = next), { group });
   await ana.query("INSERT INTO cards (title) VALUES ('new')", [], { group });

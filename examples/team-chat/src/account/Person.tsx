@@ -1,12 +1,12 @@
-import { useClient, useProfile } from "@kalamdb/client/react";
+import type { Pending } from "@kalamdb/client";
+import { fileUrl } from "@kalamdb/client/kysely";
+import { useProfile } from "@kalamdb/client/react";
 import type { CSSProperties } from "react";
+import { q } from "../db";
+import type { Profiles } from "../schema";
 import { useLink } from "../ui/useLink";
 
-export interface Profile {
-  name: string;
-  avatar: string | null;
-  _pending?: boolean;
-}
+export type Profile = Pending<Profiles>;
 
 /** A user's name, which follows their profile. All components share one live query for each user. */
 export function Name({ user }: { user: string }) {
@@ -14,13 +14,13 @@ export function Name({ user }: { user: string }) {
 }
 
 export function Avatar({ user }: { user: string }) {
-  const db = useClient();
   const { profile } = useProfile<Profile>("profiles", user);
   const { url } = useLink(profile?._pending ? null : profile?.avatar, async () => {
-    const { rows } = await db.query<{ path: string }>(
-      "SELECT FILE_URL(avatar) AS path FROM chat.*.profiles WHERE _owner = $1",
-      [user],
-    );
+    const rows = await q
+      .selectFrom("chat/all.profiles")
+      .select(({ ref }) => fileUrl(ref("avatar")).as("path"))
+      .where("_owner", "=", user)
+      .execute();
     return `${import.meta.env.VITE_KALAM_URL ?? ""}${rows[0]?.path}&w=160`;
   });
   const name = profile?.name ?? user;

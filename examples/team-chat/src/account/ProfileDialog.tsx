@@ -1,5 +1,7 @@
+import { file } from "@kalamdb/client/kysely";
 import { useAuth, useMutation, useProfile, useWrites } from "@kalamdb/client/react";
 import { useState, type SubmitEvent } from "react";
+import { q } from "../db";
 import { Dialog } from "../ui/Dialog";
 import { Problem } from "../ui/states";
 import { useAction } from "../ui/useAction";
@@ -17,17 +19,20 @@ export function ProfileDialog({ me, onEditEmail, onClose }: Props) {
   const { pending, refused, unknown } = useWrites();
   const { profile } = useProfile<Profile>("profiles", me);
   const [name, setName] = useState(profile?.name ?? me);
-  const saveName = useMutation(
-    profile ? "UPDATE profiles SET name = $1 WHERE id = 1" : "INSERT INTO profiles (name) VALUES ($1)",
-  );
-  const savePhoto = useMutation("REPLACE INTO profiles (id, name, avatar) VALUES (1, $1, FILE('photo'))");
   const [photo, setPhoto] = useState<File>();
+  const saveProfile = useMutation(
+    (name: string) => {
+      if (photo) return q.replaceInto("profiles").values({ id: 1, name, avatar: file("photo") });
+      if (profile) return q.updateTable("profiles").set({ name }).where("id", "=", 1);
+      return q.insertInto("profiles").values({ name });
+    },
+    photo && { files: { photo } },
+  );
   const { error, run } = useAction();
 
   function save(event: SubmitEvent) {
     event.preventDefault();
-    if (photo) void savePhoto.mutate([name.trim()], { files: { photo } });
-    else void saveName.mutate([name.trim()]);
+    void saveProfile.mutate(name.trim());
     onClose();
   }
 

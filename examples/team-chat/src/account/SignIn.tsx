@@ -1,5 +1,6 @@
 import { useAuth, useMutation } from "@kalamdb/client/react";
 import { useState } from "react";
+import { q } from "../db";
 import { useRoute } from "../route";
 import { Problem } from "../ui/states";
 import { useAction } from "../ui/useAction";
@@ -13,14 +14,14 @@ export function SignIn({ onWarning }: { onWarning: (warning: string | undefined)
   const { invite } = useRoute();
   const [isNew, setIsNew] = useState(Boolean(invite));
   const [forgot, setForgot] = useState(false);
-  const createProfile = useMutation("INSERT INTO profiles (id, name) VALUES (1, $1)");
+  const createProfile = useMutation((name: string) => q.insertInto("profiles").values({ id: 1, name }));
   const { busy, error, run, submit, reset } = useAction();
 
   const onSubmit = submit(async (field) => {
     if (!isNew) return auth.login(field("user"), field("password"));
     const { warnings } = await auth.signup(field("user"), field("password"), field("email") || undefined);
     onWarning(warnings[0]);
-    return createProfile.mutate([field("name").trim()]);
+    return createProfile.mutate(field("name").trim());
   });
 
   function show(change: () => void) {

@@ -6,7 +6,7 @@ import { IconButton } from "../ui/IconButton";
 import { Problem } from "../ui/states";
 import { imageTypes } from "../ui/useLink";
 import { Editor } from "./Editor";
-import { sendImage, sendText } from "./sql";
+import { sendMessage } from "./sql";
 
 const maxImageSize = 10 * 2 ** 20; // the image travels with the INSERT, and a request holds 16 MiB
 
@@ -46,7 +46,7 @@ export function Composer({ label, thread, onSend, children }: Props) {
     if (isEmpty) return;
     // The message shows at once, and is sent when there is a network. <Status> reports a refusal.
     const upload = image && { files: { image }, preview: { image: image.name } };
-    const write = db.mutate(image ? sendImage : sendText, [text.trim(), thread], { group, ...upload });
+    const write = db.mutate(sendMessage(group, text.trim(), thread, Boolean(image)), upload);
     write.catch(() => undefined);
     // A message that can't even be queued, such as a link to an unsent one, returns to the editor.
     write.key.catch((reason: Error) => {

@@ -2,6 +2,7 @@ import { useMutation } from "@kalamdb/client/react";
 import { CheckCheck, Clock, MessageSquare, Pencil, Sparkles, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { Avatar, Name } from "../account/Person";
+import { q } from "../db";
 import { useRoom } from "../rooms/RoomContext";
 import { href, navigate } from "../route";
 import { IconButton } from "../ui/IconButton";
@@ -10,7 +11,7 @@ import { Editor } from "./Editor";
 import { Markdown } from "./Markdown";
 import { Picture } from "./Picture";
 import { ReactionPicker, Reactions } from "./Reactions";
-import { editText, isUnsent, type Message } from "./sql";
+import { editMessage, isUnsent, type Message } from "./sql";
 
 interface Props {
   message: Message;
@@ -28,21 +29,21 @@ const timeFormat = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 export function MessageRow({ message, continued, inThread, isLast, isTarget, myReactions, seenBy }: Props) {
   const { group, position, me, isAdmin } = useRoom();
   const [draft, setDraft] = useState<string>();
-  const edit = useMutation(editText, { group });
-  const remove = useMutation("DELETE FROM messages WHERE id = $1", { group });
+  const edit = useMutation(editMessage);
+  const remove = useMutation(() => q.group(group).deleteFrom("messages").where("id", "=", message.id));
   const { id, sender, assistant } = message;
   const replies = Number(message.replies);
   const isSaved = !message._pending;
   const thread = { ...position, thread: id };
 
   function saveDraft() {
-    if (draft?.trim() && draft !== message.text) void edit.mutate([draft.trim(), id]);
+    if (draft?.trim() && draft !== message.text) void edit.mutate(group, id, draft.trim());
     setDraft(undefined);
   }
 
   function confirmDelete() {
     if (confirm(replies > 0 ? "Delete this message and its replies?" : "Delete this message?"))
-      void remove.mutate([id]);
+      void remove.mutate();
   }
 
   return (

@@ -1,4 +1,5 @@
 import { useMutation } from "@kalamdb/client/react";
+import { q } from "../db";
 import { useRoom } from "../rooms/RoomContext";
 import type { Message } from "./sql";
 
@@ -11,9 +12,12 @@ const choices = ["👍", "❤️", "😂", "🎉", "✅"];
 
 function useToggle({ message, mine }: Props): (emoji: string) => void {
   const { group, me } = useRoom();
-  const add = useMutation("REPLACE INTO reactions (message, emoji, who) VALUES ($1, $2, $3)", { group });
-  const remove = useMutation("DELETE FROM reactions WHERE message = $1 AND emoji = $2 AND who = $3", { group });
-  return (emoji) => void (mine.includes(emoji) ? remove : add).mutate([message.id, emoji, me]);
+  const toggle = useMutation((emoji: string) => {
+    const room = q.group(group);
+    if (!mine.includes(emoji)) return room.replaceInto("reactions").values({ message: message.id, emoji });
+    return room.deleteFrom("reactions").where("message", "=", message.id).where("emoji", "=", emoji).where("who", "=", me);
+  });
+  return (emoji) => void toggle.mutate(emoji);
 }
 
 export function ReactionPicker(props: Props) {

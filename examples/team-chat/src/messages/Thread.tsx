@@ -20,7 +20,7 @@ interface Props {
 
 export function Thread({ id, target, inRoom, roomIncomplete }: Props) {
   const { group, position } = useRoom();
-  const { rows, state, loading, error } = useLive<Message>(`${selectMessages} WHERE m.id = $1`, [id], { group });
+  const { rows, state, loading, error } = useLive(selectMessages(group).where("m.id", "=", id));
   // The query starts again when a temporary id becomes the real one. The composer must stay mounted meanwhile.
   const shown = useRef<Message>(undefined);
   const parent = (shown.current = inRoom ?? rows[0] ?? (loading ? shown.current : undefined));

@@ -6,7 +6,7 @@ import { Empty, Loading, Problem } from "../ui/states";
 import { useAction } from "../ui/useAction";
 import { useOffline } from "../ui/useOffline";
 import { MessageRow } from "./MessageRow";
-import { isUnsent, type Message, type Receipt } from "./sql";
+import { isUnsent, ownReactions, type Message, type Receipt } from "./sql";
 import { useScroll } from "./useScroll";
 import "./messages.css";
 
@@ -58,11 +58,7 @@ export function Timeline({ list, parent, knownEmpty, target, receipts = [], onAt
   const paging = useAction();
   const rows = parent && !list.hasOlder ? [parent, ...list.rows] : list.rows;
   // The user's own reactions have their own plain query, in which a write shows at once, even offline.
-  const mine = useLive<{ message: string; emoji: string }>(
-    "SELECT message, emoji, who FROM reactions WHERE who = $1",
-    [me],
-    { group },
-  );
+  const mine = useLive(ownReactions(group, me));
 
   const stored = rows.filter((message) => !isUnsent(message));
   const seen = receipts.map(({ who, message }) => ({

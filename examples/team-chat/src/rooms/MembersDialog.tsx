@@ -1,8 +1,9 @@
-import type { Conversation, Role } from "@kalamdb/client";
+import type { Conversation } from "@kalamdb/client";
 import { useClient, useLive } from "@kalamdb/client/react";
 import { Link } from "lucide-react";
 import { useEffect, useState } from "react";
 import { Avatar, Name } from "../account/Person";
+import { q } from "../db";
 import { href, navigate } from "../route";
 import { Dialog } from "../ui/Dialog";
 import { Problem } from "../ui/states";
@@ -19,9 +20,8 @@ export function MembersDialog({ room, here, onClose }: Props) {
   const { groups } = useClient();
   const { group, me, isAdmin } = useRoom();
   const { error, run } = useAction();
-  const members = useLive<{ user_id: string; role: Role }>(
-    "SELECT user_id, role FROM system.group_members WHERE group_id = $1 ORDER BY user_id",
-    [group],
+  const members = useLive(
+    q.selectFrom("system.group_members").select(["user_id", "role"]).where("group_id", "=", group).orderBy("user_id"),
   );
 
   // The server lets an admin leave only if another admin stays, so the last member deletes the room.

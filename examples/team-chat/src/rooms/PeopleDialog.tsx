@@ -1,30 +1,26 @@
-import { useClient } from "@kalamdb/client/react";
-import { useEffect, useState } from "react";
+import { useClient, useQuery } from "@kalamdb/client/react";
+import { useState } from "react";
 import { Avatar } from "../account/Person";
+import { q } from "../db";
 import { navigate } from "../route";
 import { Dialog } from "../ui/Dialog";
 import { Problem } from "../ui/states";
 import { useAction } from "../ui/useAction";
 
-const findPeople = `SELECT _owner AS id, name FROM chat.*.profiles
-  WHERE _owner <> CURRENT_USER() AND (name ILIKE $1 OR _owner ILIKE $1) ORDER BY name LIMIT 8`;
+const findPeople = (pattern: string) =>
+  q
+    .selectFrom("chat/all.profiles")
+    .select(["_owner as id", "name"])
+    .where("_owner", "<>", q.fn<string>("current_user"))
+    .where((e) => e("name", "ilike", pattern).or("_owner", "ilike", pattern))
+    .orderBy("name")
+    .limit(8);
 
 export function PeopleDialog({ onClose }: { onClose: () => void }) {
   const db = useClient();
   const [search, setSearch] = useState("");
-  const [people, setPeople] = useState<{ id: string; name: string }[]>();
+  const people = useQuery(findPeople(`%${search.trim()}%`), { keepPrevious: true });
   const { error, run } = useAction();
-
-  useEffect(() => {
-    let current = true;
-    run(async () => {
-      const { rows } = await db.query<{ id: string; name: string }>(findPeople, [`%${search.trim()}%`]);
-      if (current) setPeople(rows);
-    });
-    return () => {
-      current = false;
-    };
-  }, [search]);
 
   const writeTo = (user: string) =>
     run(async () => {
@@ -39,10 +35,10 @@ export function PeopleDialog({ onClose }: { onClose: () => void }) {
         placeholder="Search people"
         onChange={(event) => setSearch(event.target.value)}
       />
-      <Problem error={error} />
-      {people?.length === 0 && <p className="muted">Nobody has that name.</p>}
+      <Problem error={error ?? people.error} />
+      {!people.loading && !people.error && people.rows.length === 0 && <p className="muted">Nobody has that name.</p>}
       <ul className="list">
-        {people?.map(({ id, name }) => (
+        {people.rows.map(({ id, name }) => (
           <li key={id}>
             <Avatar user={id} />
             <span className="grow">

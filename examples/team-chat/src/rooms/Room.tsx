@@ -4,12 +4,13 @@ import { ArrowLeft, Hash, Users } from "lucide-react";
 import { useState } from "react";
 import { Avatar, Name } from "../account/Person";
 import { Composer } from "../messages/Composer";
-import type { Message, Receipt } from "../messages/sql";
+import { receiptsOfOthers, type Message } from "../messages/sql";
 import { Thread } from "../messages/Thread";
 import { Timeline } from "../messages/Timeline";
 import { useMessages } from "../messages/useMessages";
 import { useThreadKey } from "../messages/useThreadKey";
 import { navigate, type Route } from "../route";
+import type { Presence } from "../schema";
 import { IconButton } from "../ui/IconButton";
 import { Empty, Problem } from "../ui/states";
 import { MembersDialog } from "./MembersDialog";
@@ -36,11 +37,8 @@ export function Room({ me, room, route, markRead }: Props) {
 
   const messages = useMessages(group, null, message);
   // These are the receipts of the other members, so the user's own writes never belong in them.
-  const receipts = useLive<Receipt>("SELECT who, message FROM receipts WHERE who <> $1", [me], {
-    group,
-    optimistic: false,
-  });
-  const presence = usePresence<{ who: string; typing: boolean }>(
+  const receipts = useLive(receiptsOfOthers(group, me), { optimistic: false });
+  const presence = usePresence<Presence & { who: string }>(
     "presence",
     { typing },
     { group, intervalMs: typingInterval(people) },

@@ -1,9 +1,8 @@
 import { useConnection, useWrites } from "@kalamdb/client/react";
 import { CircleAlert, CloudOff, TriangleAlert } from "lucide-react";
 import { useEffect } from "react";
-import { textOf } from "../messages/sql";
+import { tableOf, textOf } from "../messages/sql";
 import { explain } from "../ui/states";
-import { saveReceipt } from "./useReading";
 
 /** Shows a lost connection, a failing store, and the writes that did not get through, so that no text is lost. */
 export function Status() {
@@ -14,8 +13,8 @@ export function Status() {
 
   // A delayed receipt may be sent after the user has left its room, and then does not matter.
   useEffect(() => {
-    for (const { id, statements, error } of refused) {
-      if (error.code === "GROUP_NOT_FOUND" && statements[0]?.sql === saveReceipt) void dismiss(id);
+    for (const write of refused) {
+      if (write.error.code === "GROUP_NOT_FOUND" && tableOf(write) === "receipts") void dismiss(write.id);
     }
   }, [refused]);
 

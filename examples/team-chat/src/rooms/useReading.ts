@@ -1,11 +1,8 @@
 import type { Conversation } from "@kalamdb/client";
 import { useConnection, useOfflineClient, type InboxResult } from "@kalamdb/client/react";
 import { useEffect, useSyncExternalStore } from "react";
-import type { Message } from "../messages/sql";
+import { saveReceipt, type Message } from "../messages/sql";
 import { useAction } from "../ui/useAction";
-
-export const saveReceipt = `INSERT INTO receipts (message) VALUES ($1)
-    ON DUPLICATE KEY UPDATE message = GREATEST(message, VALUES(message))`;
 
 function onVisibilityChange(listener: () => void): () => void {
   document.addEventListener("visibilitychange", listener);
@@ -30,7 +27,7 @@ export function useReading(
     run(() => markRead(room.group, newest, { intervalMs }));
     const { group } = room;
     // <Status> reports a refusal.
-    db.mutateLatest(`receipt ${group}`, intervalMs, saveReceipt, [newest], { group }).catch(() => undefined);
+    db.mutateLatest(`receipt ${group}`, intervalMs, saveReceipt(group, newest)).catch(() => undefined);
   }, [newest, atEnd, visible, connected]);
   useEffect(() => () => db.flushCoalesced(), [db]);
   return { error };

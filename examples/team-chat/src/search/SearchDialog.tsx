@@ -21,7 +21,7 @@ const dateFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium" });
 
 export function SearchDialog({ typed, onType, conversations, onClose }: Props) {
   const query = toQuery(typed);
-  const { hits, error, busy, offline, retry } = useSearch(query);
+  const { rows: hits, error, loading: busy, offline, refetch } = useSearch(query);
 
   function open({ currentTarget }: MouseEvent<HTMLAnchorElement>) {
     // A link to the current address changes nothing, but the user may have scrolled away since.
@@ -32,7 +32,7 @@ export function SearchDialog({ typed, onType, conversations, onClose }: Props) {
   }
 
   function content() {
-    if (offline && (busy || !hits)) {
+    if (offline && (busy || error || !query)) {
       return (
         <Empty icon={CloudOff} title="Search needs a connection">
           It will start when you are back online.
@@ -46,15 +46,15 @@ export function SearchDialog({ typed, onType, conversations, onClose }: Props) {
         </Empty>
       );
     }
-    if (busy && !hits?.length) return <Loading />;
+    if (busy && !hits.length) return <Loading />;
     if (error) {
       return (
-        <Empty icon={CircleAlert} title="The search failed" action={<button onClick={retry}>Try again</button>}>
+        <Empty icon={CircleAlert} title="The search failed" action={<button onClick={refetch}>Try again</button>}>
           {explain(error)}
         </Empty>
       );
     }
-    if (!hits?.length) {
+    if (!hits.length) {
       return (
         <Empty icon={SearchX} title="No messages found">
           Check the spelling, or try fewer words.

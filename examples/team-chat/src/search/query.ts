@@ -1,18 +1,24 @@
-import type { Message } from "../messages/sql";
+import type { RowOf } from "@kalamdb/client";
+import { sql } from "kysely";
+import { q } from "../db";
+import type { Authorship } from "../messages/sql";
 
-export interface Hit extends Pick<Message, "id" | "thread" | "sender" | "sent_at" | "assistant" | "imported"> {
-  room: string;
-  /** Escaped HTML, with <mark> around the words that were found. */
-  passage: string;
-}
+/** `passage` is escaped HTML, with <mark> around the words that were found. */
+export type Hit = RowOf<typeof findMessages>;
 
 export const maxHits = 50;
 
 // Scores from different rooms can't be compared, so the newest messages come first.
-export const findMessages = `
-  SELECT _owner AS room, id, thread, sender, sent_at, assistant, imported, SNIPPET(text, $1, 140) AS passage
-  FROM chat.groups.messages WHERE MATCH (text) AGAINST ($1 IN BOOLEAN MODE)
-  ORDER BY sent_at DESC, id DESC LIMIT ${maxHits + 1}`;
+export const findMessages = (query: string) =>
+  q
+    .selectFrom("chat/groups.messages")
+    .select(["_owner as room", "id", "thread", "sender", "sent_at", "assistant", "imported"])
+    .select(({ ref }) => sql<string>`snippet(${ref("text")}, ${query}, 140)`.as("passage"))
+    .where(({ ref }) => sql<boolean>`match (${ref("text")}) against (${query} in boolean mode)`)
+    .orderBy("sent_at", "desc")
+    .orderBy("id", "desc")
+    .limit(sql.lit(maxHits + 1))
+    .$narrowType<Authorship>();
 
 /**
  * Returns a boolean query that needs every word, of which the last may be unfinished: `ship thu` becomes
