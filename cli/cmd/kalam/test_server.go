@@ -8,15 +8,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/kalamdb/kalamdb-go/cli/client"
+	"github.com/kalamdb/kalamdb-go/cli/internal/dev"
 	"github.com/kalamdb/kalamdb-go/cli/internal/localserver"
 	"github.com/kalamdb/kalamdb-go/cli/internal/migrate"
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
-	"github.com/kalamdb/kalamdb-go/cli/shell"
 )
 
 // testServerCommand returns the command that startTestServer of @kalamdb/client/testing runs.
@@ -86,9 +84,6 @@ func seedTestServer(ctx context.Context, server *localserver.Server, project str
 	if err != nil {
 		return err
 	}
-	return session(ctx, shell.New(shell.Options{Lines: shell.NewText(strings.NewReader(text), nil),
-		Out: io.Discard, Err: os.Stderr, Target: shell.Target{URL: server.URL},
-		Connect: func(_ context.Context, t shell.Target) (*client.Client, error) {
-			return server.Root.Acting(t.As, nil)
-		}}))
+	_, err = dev.RunSeed(ctx, server, text)
+	return err
 }
