@@ -1,0 +1,2 @@
+-- Generated from schema.sql by kalam migrate diff.
+ALTER NAMESPACE `chat` STRICT;
