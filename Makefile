@@ -531,6 +531,7 @@ team-chat: build sdk-build examples/team-chat/node_modules ## start the example 
 example: build examples/team-chat/node_modules ## play the examples chat and team-chat, and the templates, in Chromium (needs Node 20, npm and Chromium)
 	cd examples/chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
 	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm test
+	cd examples/team-chat && KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) npm run test:schema
 	KALAM_TEST_BINARIES=$(CURDIR)/$(BIN) node sdk/typescript/test/run.mjs tests/clients/assistant/assistant.test.mjs \
 	    tests/clients/templates/react.test.mjs tests/clients/templates/guide.test.mjs
 
