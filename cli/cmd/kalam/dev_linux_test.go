@@ -358,7 +358,9 @@ func TestKalam_dev_runs_the_app_packages(t *testing.T) {
 }
 
 // BenchmarkDevSave measures the time from a save of team chat's schema until the database serves
-// it and the types are written.
+// it and the types are written:
+//
+//	go test ./cli/cmd/kalam -run '^$' -bench DevSave -benchtime 10x
 func BenchmarkDevSave(b *testing.B) {
 	p := newDevProject(b)
 	example := func(name string) string {
@@ -372,8 +374,8 @@ func BenchmarkDevSave(b *testing.B) {
 	schema := example("schema.sql")
 	p.contains(p.start("--port", strconv.Itoa(p.port), "--types", "schema.ts"), "applied seed.sql")
 	for _, change := range []struct{ name, sql string }{
-		{"column", "ALTER TABLE messages ADD c%d INT;\n"},
-		{"table with rules", "CREATE TABLE t%d (id INT PRIMARY KEY); REVOKE DELETE ON t%[1]d FROM user;\n"},
+		{"column", "ALTER TABLE chat.messages ADD c%d INT;\n"},
+		{"table with rules", "CREATE TABLE chat.t%d (id INT PRIMARY KEY); REVOKE DELETE ON chat.t%[1]d FROM user;\n"},
 	} {
 		b.Run(change.name, func(b *testing.B) {
 			var times []time.Duration

@@ -40,9 +40,10 @@ func initCommand(started *bool) *cobra.Command {
 		Short: "start a project with a server config and a schema",
 		Long: "Writes kalamdb.toml, schema.sql, its migration, AGENTS.md and .gitignore into DIR\n" +
 			"(default: the current directory). Existing files are never changed.\n\n" +
+			"With --template react, it writes a small typed app with sign-in and a shared group.\n" +
 			"With --template assistant, it writes a complete chat assistant: a schema and a React app\n" +
 			"with guests, streamed answers, memory, a tool and credits.",
-		Example: "  kalam init my-app\n  kalam init --template assistant my-app",
+		Example: "  kalam init my-app\n  kalam init --template react my-app",
 		Args:    usageArgs,
 		PreRun:  func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,7 +57,7 @@ func initCommand(started *bool) *cobra.Command {
 			return initProject(dir)
 		},
 	}
-	cmd.Flags().StringVar(&template, "template", "", "complete app to start from: assistant")
+	cmd.Flags().StringVar(&template, "template", "", "complete app to start from: react or assistant")
 	return cmd
 }
 

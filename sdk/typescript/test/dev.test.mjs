@@ -55,7 +55,7 @@ for (const restarts of [false, true]) {
     await allCurrent();
     dev.write(".kalam/renames", "app.notes.title=heading\n");
     let schema = first, id = 10;
-    const policy = "CREATE POLICY p ON notes FOR UPDATE TO writer USING (id <> 1);";
+    const policy = "CREATE POLICY p ON notes FOR UPDATE CHECK (NEW.id <> 1);";
     for (const [name, from, to, confirmed] of [
       ["an added column", "spare INT", "spare INT, likes INT DEFAULT 7"],
       ["a dropped column", "spare INT,", "", "ALTER TABLE app.notes DROP COLUMN spare"],
