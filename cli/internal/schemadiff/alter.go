@@ -132,7 +132,8 @@ func (t *tableChange) removeColumns() {
 
 // defineColumns adds, changes and moves columns.
 func (t *tableChange) defineColumns() {
-	unplaced := slices.DeleteFunc(t.from.columnNames(), func(name string) bool { return !t.to.has(name) })
+	unplaced := slices.DeleteFunc(t.from.columnNames(),
+		func(name string) bool { return !t.to.has(name) })
 	for i, col := range t.to.columns {
 		old, position := t.from.column(col.name), ""
 		switch {

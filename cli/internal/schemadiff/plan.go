@@ -3,7 +3,6 @@ package schemadiff
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/client"
@@ -98,27 +97,6 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return nil
-}
-
-// Rehearse puts the old schema on a temporary server, and calls Verify.
-func (p *Plan) Rehearse(ctx context.Context, c *client.Client) error {
-	if Restore(ctx, c, p.from) == nil {
-		return p.Verify(ctx, c)
-	}
-	// After a plan has stopped halfway, views and other dependants may name columns that are gone.
-	tables := new(Schema)
-	for _, o := range slices.Concat(p.from.all(kindNamespace), p.from.all(kindModel),
-		p.from.all(kindTable)) {
-		tables.add(o)
-	}
-	if err := Restore(ctx, c, tables); err != nil {
-		return explain(err, "cannot copy the present schema")
-	}
-	plan, err := Compare(tables, p.to, p.Renamed)
-	if err != nil {
-		return err
-	}
-	return plan.Verify(ctx, c)
 }
 
 // Verify applies the plan to a temporary server that has the old schema, and checks the result.

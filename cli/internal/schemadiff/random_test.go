@@ -145,8 +145,9 @@ func testRandomEdits(t *testing.T, stream uint64, rounds int) {
 			fail("the rows are\n%s\nwant\n%s", got, rows)
 		}
 		if round%5 == 0 {
-			if err := plan.Rehearse(ctx, scratch); err != nil {
-				fail("rehearsal: %v", err)
+			check(t, schemadiff.Restore(ctx, scratch, from))
+			if list := schemadiff.Differences(to, must(schemadiff.Read(ctx, scratch))(t)); list != nil {
+				fail("after Restore: %v", list)
 			}
 		}
 	}

@@ -148,8 +148,8 @@ func readModel(o *object, row client.Row) (err error) {
 }
 
 // flowHead matches a flow's statement, which is stored as written, up to the word ON.
-var flowHead = regexp.MustCompile(`(?i)^(?:/\*(?s:.*?)\*/|(?:--|#).*|"[^"]*"|` + sqltext.QuotedName +
-	`|(?s:.))*?\bON\b`)
+var flowHead = regexp.MustCompile(`(?i)^(?:/\*(?s:.*?)\*/|(?:--|#).*|"[^"]*"|` +
+	sqltext.QuotedName + `|(?s:.))*?\bON\b`)
 
 func readFlow(o *object, row client.Row) error {
 	head := flowHead.FindString(row.Text(1))
@@ -161,7 +161,8 @@ func readFlow(o *object, row client.Row) error {
 }
 
 func readTopic(o *object, row client.Row) error {
-	o.text = fmt.Sprintf("%s PARTITIONS %s WITH (order = '%s')", o.id.typed(), row.Text(1), row.Text(2))
+	o.text = fmt.Sprintf("%s PARTITIONS %s WITH (order = '%s')",
+		o.id.typed(), row.Text(1), row.Text(2))
 	err := json.Unmarshal([]byte(row.Text(3)), &o.sources)
 	for _, source := range o.sources {
 		slices.Sort(source.On)

@@ -2,7 +2,7 @@
 // definitions that servers report, so it depends on the format of SHOW CREATE, but not on how a
 // schema was written. The comment in compare.go explains the order of the statements.
 //
-// Load, Empty, Restore and Rehearse delete everything on their server, which must be a temporary
+// Load, Empty and Restore delete everything on their server, which must be a temporary
 // one. The package starts no goroutines.
 package schemadiff
 
@@ -106,7 +106,8 @@ func (s *Schema) add(o *object) {
 }
 
 func (s *Schema) all(kind string) []*object {
-	return slices.DeleteFunc(slices.Clone(s.objects), func(o *object) bool { return o.id.kind != kind })
+	return slices.DeleteFunc(slices.Clone(s.objects),
+		func(o *object) bool { return o.id.kind != kind })
 }
 
 // Namespaces returns the names of the namespaces.

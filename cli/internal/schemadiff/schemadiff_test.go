@@ -100,8 +100,9 @@ func TestCompare_marks_losses(t *testing.T) {
 		{"[CREATE FLOW f ON RUN DO (WAIT '1m')|]", "unfinished runs"},
 	} {
 		from, to := variants(tc[0])
-		plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), nil))(t)
-		got, err := strings.Join(plan.Losses(), "; "), plan.Rehearse(t.Context(), c)
+		target := load(t, c, to)
+		plan := must(schemadiff.Compare(load(t, c, from), target, nil))(t)
+		got, err := strings.Join(plan.Losses(), "; "), plan.Verify(t.Context(), c)
 		if err != nil || !strings.Contains(got, tc[1]) || tc[1] == "" && got != "" {
 			t.Errorf("%s: losses %q, error %v; want %q", tc[0], got, err, tc[1])
 		}
@@ -119,8 +120,9 @@ func TestCompare_renames(t *testing.T) {
 	} {
 		from, to := variants(tc[0])
 		renames := []schemadiff.Rename{must(schemadiff.ParseRename(tc[1]))(t)}
-		plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), renames))(t)
-		if err := plan.Rehearse(t.Context(), c); err != nil || plan.Losses() != nil || len(plan.Renamed) != 1 {
+		target := load(t, c, to)
+		plan := must(schemadiff.Compare(load(t, c, from), target, renames))(t)
+		if err := plan.Verify(t.Context(), c); err != nil || plan.Losses() != nil || len(plan.Renamed) != 1 {
 			t.Errorf("%s: error %v in\n%s", tc[0], err, plan.Script())
 		}
 	}
@@ -149,7 +151,7 @@ func TestRefusals(t *testing.T) {
 			plan, err = schemadiff.Compare(load(t, c, from), to, nil)
 		}
 		if err == nil {
-			err = plan.Rehearse(t.Context(), c)
+			err = plan.Verify(t.Context(), c)
 		}
 		if err == nil || !regexp.MustCompile(tc[1]).MatchString(fault.From(err).Message) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %s", tc[0], err, tc[1])
@@ -167,11 +169,12 @@ func TestRead_ignores_what_users_create(t *testing.T) {
 	}
 }
 
-func TestRehearse_with_a_broken_view(t *testing.T) {
+func TestCompare_repairs_a_broken_view(t *testing.T) {
 	c := server(t)
 	from, to := variants("CREATE TABLE t ([a|b] INT); CREATE VIEW v AS SELECT [a|b] FROM t;[ALTER TABLE t RENAME COLUMN a TO b|]")
-	plan := must(schemadiff.Compare(load(t, c, from), load(t, c, to), nil))(t)
-	check(t, plan.Rehearse(t.Context(), c))
+	target := load(t, c, to)
+	plan := must(schemadiff.Compare(load(t, c, from), target, nil))(t)
+	check(t, plan.Verify(t.Context(), c))
 	if !strings.Contains(plan.Script(), "CREATE OR REPLACE VIEW") {
 		t.Errorf("the view depends on its creator:\n%s", plan.Script())
 	}

@@ -160,7 +160,8 @@ func (t *table) addPart(part string) (known bool) {
 
 func (t *table) clone() *table {
 	c := *t
-	c.columns, c.indexes, c.checks = slices.Clone(t.columns), maps.Clone(t.indexes), maps.Clone(t.checks)
+	c.columns, c.indexes, c.checks = slices.Clone(t.columns), maps.Clone(t.indexes),
+		maps.Clone(t.checks)
 	c.foreignKeys, c.options = maps.Clone(t.foreignKeys), maps.Clone(t.options)
 	c.grants, c.policies = maps.Clone(t.grants), maps.Clone(t.policies)
 	return &c
@@ -187,12 +188,15 @@ func (t *table) columnNames() (names []string) {
 	return names
 }
 
-func (t *table) hasOwners() bool { return t.kind != "SHARED" && t.options["SCOPE"] != "'namespace'" }
+func (t *table) hasOwners() bool {
+	return t.kind != "SHARED" && t.options["SCOPE"] != "'namespace'"
+}
 
 // closingCheck returns a constraint that no row meets. It has to name a column without EMBED.
 func (t *table) closingCheck() string {
 	at := slices.IndexFunc(t.columns, func(c column) bool { return c.formula() == "" })
-	return "CONSTRAINT " + closedName + " CHECK (FALSE AND " + t.columns[max(at, 0)].label + " IS NULL)"
+	return "CONSTRAINT " + closedName + " CHECK (FALSE AND " +
+		t.columns[max(at, 0)].label + " IS NULL)"
 }
 
 // createSQL returns CREATE TABLE, without the rules.

@@ -19,7 +19,8 @@ var (
 	// TokenPattern matches quoted text, comments, parentheses, commas and semicolons.
 	TokenPattern  = regexp.MustCompile(opaqueOrPunct)
 	quotedPattern = regexp.MustCompile(QuotedName)
-	wordPattern   = regexp.MustCompile("(" + sqlComment + `|\B--.*)|` + opaqueOrPunct + `|[\pL\pN_$]+|\S`)
+	wordPattern   = regexp.MustCompile("(" + sqlComment + `|\B--.*)|` + opaqueOrPunct +
+		`|[\pL\pN_$]+|\S`)
 )
 
 // Words returns the tokens of SQL in lower case, without comments. Only strings keep their quotes.
