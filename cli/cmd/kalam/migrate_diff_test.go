@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
+	"github.com/kalamdb/kalamdb-go/internal/testkit/blackbox"
 )
 
 func TestKalam_migrate_diff(t *testing.T) {
@@ -43,4 +44,11 @@ func TestKalam_migrate_diff(t *testing.T) {
 		t.Errorf("the loss is not marked:\n%s", text)
 	}
 	diff(0, "already match", "")
+
+	s := testkit.Start(t)
+	s.Process(t)
+	k.env = append(k.env, "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
+	k.want(1, "", "KALAM_WEBHOOK_PAY_SECRET", "", "migrate", filepath.Join(dir, "migrations"))
+	k.env = append(k.env, "KALAM_WEBHOOK_PAY_SECRET=a long secret for this test")
+	k.want(0, "4 migrations applied", "", "", "migrate", filepath.Join(dir, "migrations"))
 }
