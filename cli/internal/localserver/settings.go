@@ -25,7 +25,7 @@ var localSettings = []string{
 
 // temporarySettings leave a server with one port and no files.
 var temporarySettings = []string{
-	"KALAMDB_STORAGE_ENGINE=memory",
+	"KALAMDB_STORAGE_ENGINE=memory", "KALAMDB_SERVER_DRILL=true",
 	"KALAMDB_SERVER_PUBLIC_DIR=", "KALAMDB_CONSOLE_PORT=0", "KALAMDB_MYSQL_ENABLED=false",
 	"KALAMDB_AUTH_TRUSTED_USER_HEADER=false", "KALAMDB_AUTH_EMAIL_CODES=false",
 	"KALAMDB_SERVER_SHUTDOWN_TIMEOUT=100ms",
