@@ -60,6 +60,9 @@ func run(t *testing.T, s *localserver.Server, sql string) string {
 		t.Fatalf("%s: %v", sql, err)
 	}
 	if rows := rs.Results[len(rs.Results)-1].Rows; len(rows) > 0 {
+		if id, err := rows[0].String("job_id"); err == nil {
+			return id
+		}
 		return rows[0].Text(0)
 	}
 	return ""
@@ -150,7 +153,8 @@ func TestTemporary_makes_no_outside_call_system(t *testing.T) {
 					r.Header.Set("Content-Type", "application/json")
 					if r.SetBasicAuth("root", s.Password); name == "issuer" {
 						encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(fill(text))) }
-						r.Header.Set("Authorization", "Bearer "+encode(`{"alg":"RS256","kid":"k"}`)+"."+encode(`{"iss":"http://{mock}"}`)+".AAAA")
+						r.Header.Set("Authorization", "Bearer "+encode(`{"alg":"RS256","kid":"k"}`)+"."+
+							encode(`{"iss":"http://{mock}","sub":"s","aud":"a","exp":4102444800}`)+".AAAA")
 					}
 					res := must(http.DefaultClient.Do(r))
 					t.Logf("%s %.200s", res.Status, must(io.ReadAll(res.Body)))
@@ -204,7 +208,10 @@ func TestDrill_changes_no_storage_system(t *testing.T) {
 	if got := run(t, s, "SELECT id FROM a.t"); got != "7" {
 		t.Errorf("the restore gave %q", got)
 	}
-	if job(s, backup+" PATH 'new'"); !slices.Equal(files(), before) {
+	if res, err := s.Root.Query(t.Context(), backup+" PATH 'new'"); err == nil {
+		run(t, s, "WAIT FOR JOB '"+must(res.Rows[0].String("job_id"))+"'")
+	}
+	if !slices.Equal(files(), before) {
 		t.Errorf("the drill changed %v to %v", before, files())
 	}
 }

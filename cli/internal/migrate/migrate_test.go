@@ -269,7 +269,9 @@ func testUnknownOutcome(t *testing.T, s *testkit.Server) {
 		p := newProject(t, s, fmt.Sprint("unknown_", delivers))
 		const text = "CREATE NAMESPACE {ns};\nCREATE TABLE {ns}.lost (id INT PRIMARY KEY);\nINSERT INTO {ns}.lost VALUES (1)"
 		p.write("1.sql", text)
-		conn := &dyingConn{delivers: delivers, diesAt: func(body string) bool { return strings.Contains(body, ".lost") }}
+		conn := &dyingConn{delivers: delivers, diesAt: func(body string) bool {
+			return strings.Contains(body, ".lost") && !strings.Contains(body, `"read_only":true`)
+		}}
 		if err := p.apply(conn, io.Discard, ""); !errors.Is(err, client.ErrUnreachable) {
 			t.Fatal(err)
 		}
