@@ -117,10 +117,10 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if err != nil {
 		return nil, dispatch.Locate(err, &stmts[0], 1)
 	}
-	if sub.Whole {
-		whole := *spec.Query // which others share
-		whole.Whole = true
-		spec.Query = &whole
+	if sub.Whole || r.notedOwners().groupTable != nil {
+		own := *spec.Query // which others share
+		own.Whole, own.Warnings = own.Whole || sub.Whole, r.withGroupWarning(own.Warnings)
+		spec.Query = &own
 	}
 	spec.ID, spec.Owner, spec.SQL, spec.Options = sub.ID, id.Caller, query, opts
 	if spec.OfGroups = spec.User == ident.EveryGroup && sub.Of == ""; spec.OfGroups {

@@ -39,6 +39,7 @@ type ownerPlan struct {
 	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
 	jobSource    bulk.Source    // of that job, if it inserts
 	ownTable     *ddl.Table     // see noteOwnTable
+	groupTable   *ddl.Table     // see groupCheckingRights
 }
 
 // noteOwners returns the run's ownerPlan for changing it.

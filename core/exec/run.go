@@ -195,6 +195,9 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
+		if r.owners != nil && r.st.Kind.Info().Class != dialect.Schema { // a definition runs later
+			res.Warnings = r.withGroupWarning(res.Warnings)
+		}
 		if r.st.Kind == dialect.TruncateTable && !r.seesTemporary() {
 			warnOfTruncate(r.id, res)
 		}
@@ -357,20 +360,20 @@ func (r *run) dispatch(ctx context.Context, emit Sink) error {
 // env is what package sql sees of the run, on a state that the caller keeps.
 func (r *run) env(s *reading.State) *result.Env {
 	all := &struct { // one allocation
-		rights access.Rights
+		rights groupCheckingRights
 		groups joined
 		roles  cachedGroups
 	}{groups: r.joined(s)}
 	all.roles.groups = all.groups.groups
-	all.rights = r.rightsWith(s, &all.roles)
-	env, rights := new(r.x.Env), &all.rights
+	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
+	env, rights := new(r.x.Env), &all.rights.Rights
 	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
 	if r.filling != 0 {
 		env.Catalog = s.Catalog.WithUnfinished(r.filling)
 	}
 	env.Cold = remoteshard.Cold(s.View, env.Cold)
 	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
-	env.Rights, env.System = rights, r.x.System(rights, s)
+	env.Rights, env.System = &all.rights, r.x.System(rights, s)
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
 	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0
 	env.Group, env.Named, env.Groups = r.id.Group, rights.Named, &all.groups

@@ -257,7 +257,7 @@ func (s *strangerAccess) addProcedure(d *procedure.Definition) {
 		note = "fails: " + err.Error()
 	} else if program.Invoker {
 		note = "runs with the caller's rights"
-	} else if !d.CommitOnReturn && program.RewardsRollback() {
+	} else if !d.CommitOnReturn && program.RewardsRollback(false) {
 		warning = "a caller can see the outcome in a transaction, and then roll back"
 	}
 	if d.AdmitsVisitors() {

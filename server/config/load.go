@@ -108,6 +108,7 @@ func (l *Loaded) readFile(in Input) error {
 	path := in.File
 	if path == "" {
 		path = filepath.Join(in.Home, FileName)
+		l.warnOfIgnoredFile(filepath.Join(in.Dir, FileName), path)
 	}
 	path = absolute(path, in.Dir)
 	text, err := os.ReadFile(path)
@@ -125,6 +126,18 @@ func (l *Loaded) readFile(in Input) error {
 		l.sources[s.Name()], l.lines[s.Name()] = FromFile, line
 		return s.set(&l.Config, text)
 	})
+}
+
+// warnOfIgnoredFile warns if the working folder has a config file that is not the default one.
+func (l *Loaded) warnOfIgnoredFile(path, defaultPath string) {
+	found, err := os.Stat(path)
+	if err != nil {
+		return
+	}
+	if used, err := os.Stat(defaultPath); err != nil || !os.SameFile(found, used) {
+		l.Warnings = append(l.Warnings, fmt.Sprintf("%s is ignored, because the server looks only next "+
+			"to its binary; to use it, start with --config %s", path, FileName))
+	}
 }
 
 // Kubernetes sets variables in every container for each Service of its namespace

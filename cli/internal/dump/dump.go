@@ -62,6 +62,7 @@ type dumper struct {
 // schema describes the namespace.
 type schema struct {
 	options string // as JSON
+	strict  bool
 	tables  []*table
 	views   []string
 	text    string // of all definitions, to detect a change
@@ -135,7 +136,7 @@ func (d *dumper) readSchema(ctx context.Context) (s schema, _ error) {
 		return s, fault.New(fault.PermissionDenied, "a dump requires the role dba, because no other "+
 			"role can read all rows; for your own rows, use kalam export")
 	}
-	found, err := d.Client.Query(ctx, "SELECT options FROM system.namespaces WHERE name = ?",
+	found, err := d.Client.Query(ctx, "SELECT * FROM system.namespaces WHERE name = ?",
 		strings.ToLower(d.Namespace))
 	if err != nil {
 		return s, err
@@ -144,7 +145,14 @@ func (d *dumper) readSchema(ctx context.Context) (s schema, _ error) {
 		return s, fault.New(fault.NamespaceNotFound, "there is no namespace %q to dump; run SHOW "+
 			"NAMESPACES to list them", d.Namespace)
 	}
-	s.options = found.Rows[0].Text(0)
+	for i, c := range found.Columns {
+		switch c.Name {
+		case "options":
+			s.options = found.Rows[0].Text(i)
+		case "strict": // from release 0.5
+			s.strict = found.Rows[0].Text(i) == "true"
+		}
+	}
 	list, err := d.Client.Query(ctx, "SHOW FULL TABLES FROM "+sqltext.Ident(d.Namespace))
 	if err != nil {
 		return s, err

@@ -116,6 +116,9 @@ func (n *native) end(ctx context.Context) error {
 			}
 		}
 	}
+	if n.strict { // last, because some definitions may be older than that
+		n.printf("ALTER NAMESPACE %s STRICT;\n", sqltext.Ident(n.Namespace))
+	}
 	return nil
 }
 

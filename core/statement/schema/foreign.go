@@ -92,6 +92,11 @@ func (s *steps) checkParent(c *statement.Call, before, next *ddl.Table, k *ddl.F
 	if !isNew {
 		return link.CheckValuesKept(before, next)
 	}
+	if s.isStrict(next.Namespace) {
+		if err := checkStrictKey(c, link); err != nil {
+			return err
+		}
+	}
 	for i, at := range link.ChildColumns {
 		if (at == next.AuthorColumn()) != (link.ParentColumns[i] == parent.AuthorColumn()) {
 			warn(c, fmt.Sprintf("foreign key %s has an AUTHOR column on only one side; ERASE USER "+

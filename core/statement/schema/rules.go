@@ -49,6 +49,9 @@ func (s *steps) changeRules(ctx context.Context, c *statement.Call, n *ast.Chang
 		return "", err
 	}
 	warn(c, ruleWarnings(s.Catalog.Snapshot(), next, action)...)
+	if grant, ok := action.(*ddl.SetGrants); ok && grant.Allow && s.isStrict(t.Namespace) {
+		warn(c, idleGrantWarnings(t, grant)...)
+	}
 	if next == t {
 		return fmt.Sprintf("the rules of table %s are unchanged", t.FullName()), nil
 	}

@@ -2,7 +2,9 @@ package schema
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -94,4 +96,47 @@ func refuseIgnored(c *statement.Call, ns ident.NamespaceID, ignored ...string) e
 	}
 	return fault.New(fault.Unsupported, "namespace %s is STRICT, so remove the clause that would be "+
 		"ignored: %s", ns, ignored[0])
+}
+
+// checkStrictKey checks a new foreign key of a table in a STRICT namespace.
+func checkStrictKey(c *statement.Call, link *ddl.Link) error {
+	k, child, parent := link.Key, link.Child, link.Parent
+	acts := func(a ddl.ReferentialAction) bool { return a != "" && a != ddl.NoAction }
+	// A mysqldump, which skips keys, may have one from before the namespace became strict.
+	if parent.Kind != child.Kind && (acts(k.OnDelete) || acts(k.OnUpdate)) && !skipsKeys(c) {
+		return refuseIgnored(c, child.Namespace, "ON DELETE and ON UPDATE have no effect on a foreign "+
+			"key from a USER table to the SHARED table "+parent.FullName())
+	}
+	if child.Owners != parent.Owners && child.Owners != ddl.BothOwners &&
+		parent.Owners != ddl.BothOwners {
+		warn(c, fmt.Sprintf("foreign key %s links the rows of one owner, but %s is for %s and %s for "+
+			"%s; give both tables the same OWNERS", k.Name, child.FullName(), child.Owners,
+			parent.FullName(), parent.Owners))
+	}
+	return nil
+}
+
+// idleGrantWarnings reports a GRANT of privileges that a grantee already has in t, if it leaves out
+// writes that they also have. Its author probably expects those to be forbidden.
+func idleGrantWarnings(t *ddl.Table, grant *ddl.SetGrants) (warnings []string) {
+	for _, g := range grant.Grantees {
+		idle := t.Owners.Admits(g)
+		listed := []ddl.Privilege{ddl.SelectPrivilege}
+		for _, p := range grant.Privileges {
+			had := t.Grant(g, p.Privilege)
+			idle, listed = idle && had.Allowed && len(had.Except) == 0, append(listed, p.Privilege)
+		}
+		var others []string
+		for _, p := range ddl.Privileges() {
+			if !slices.Contains(listed, p) && t.Grant(g, p).Any() {
+				others = append(others, string(p))
+			}
+		}
+		if idle && others != nil {
+			warnings = append(warnings, fmt.Sprintf("this GRANT restricts nothing: %s already has these "+
+				"privileges, and also %s; to forbid those, run REVOKE %[2]s ON %s FROM %[1]s", g,
+				strings.Join(others, ", "), t.SQLName()))
+		}
+	}
+	return warnings
 }

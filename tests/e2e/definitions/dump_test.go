@@ -43,6 +43,25 @@ func (d *database) roundTripDump(want state) {
 	loaded.expect("a dump", "app", want)
 }
 
+func TestDump_strictNamespace(t *testing.T) {
+	s := testkit.Start(t)
+	s.Process(t) // the names are fixed, so the server must be the test's own
+	d := &database{T: t, root: s.Root(), home: t.TempDir()}
+	d.run(d.root, "CREATE NAMESPACE app; CREATE TABLE app.a (id INT PRIMARY KEY); ALTER NAMESPACE app STRICT; "+
+		"CREATE TABLE app.b (id INT PRIMARY KEY REFERENCES a (id), s TEXT COLLATE utf8mb4_general_ci)")
+	show := func() string {
+		return fmt.Sprint(d.run(d.root, "SHOW CREATE DATABASE app"), d.run(d.root, "SHOW CREATE TABLE app.a"),
+			d.run(d.root, "SHOW CREATE TABLE app.b"))
+	}
+	want := show()
+	d.asRoot().kalam("dump", "app", "--out", "app.sql")
+	d.run(d.root, "DROP NAMESPACE app CASCADE")
+	d.asRoot().kalam("-f", "app.sql")
+	if got := show(); got != want || !strings.Contains(got, "STRICT") {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestDump_loadsIntoMySQL_packages(t *testing.T) {
 	server, err := mariadb.StartMySQL(t.Context(), []string{"--skip-log-bin", "--innodb-flush-method=nosync"}, nil)
 	if errors.Is(err, mariadb.ErrNoMySQL) {

@@ -17,8 +17,9 @@ var (
 
 // RewardsRollback reports whether a caller could gain from running the program in a transaction
 // that they then roll back or hold open: it writes with the definer's rights, and also reveals what
-// it reads, draws a random value or checks a deadline. It judges by the text alone.
-func (p *Program) RewardsRollback() bool {
+// it reads, draws a random value or checks a deadline. It judges by the text alone. With strict,
+// INSERT ... RETURNING counts too, since a default or an existing row may supply its values.
+func (p *Program) RewardsRollback(strict bool) bool {
 	return p.Writes && !p.Invoker && slices.ContainsFunc(p.Steps, func(s Step) bool {
 		u := plan.Summarize(s.SQL).Uses()
 		switch {
@@ -29,6 +30,6 @@ func (p *Program) RewardsRollback() bool {
 		case s.Raises:
 			return u.CallsAny(timeFunctions...)
 		}
-		return u.Reads || u.Returns && s.Statement.Kind != dialect.Insert
+		return u.Reads || u.Returns && (strict || s.Statement.Kind != dialect.Insert)
 	})
 }

@@ -301,7 +301,7 @@ func TestInformationSchema_keepsItsColumnsOnOtherProtocols(t *testing.T) {
 		c.Run(enginetest.Root, "USE d; "+tables)
 		c.Want(enginetest.Root, "def d v VIEW VIEW", tables)
 	}
-	for sql, columns := range map[string]int{"SHOW DATABASES": 4, "SHOW INDEX FROM d.p": 6, "DESCRIBE d.p": 7, "DESCRIBE d.v": 7,
+	for sql, columns := range map[string]int{"SHOW DATABASES": 5, "SHOW INDEX FROM d.p": 6, "DESCRIBE d.p": 7, "DESCRIBE d.v": 7,
 		"SELECT * FROM information_schema.columns": 15, "SELECT * FROM information_schema.mysql_columns": 22, "SHOW FULL TABLES FROM d": 2} {
 		if got := len(c.Run(enginetest.Root, sql).Columns); got != columns {
 			t.Errorf("%s has %d columns, want %d", sql, got, columns)

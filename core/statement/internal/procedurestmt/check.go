@@ -115,7 +115,8 @@ func warnOfRollback(c *statement.Call, d *procedure.Definition) error {
 		return nil
 	}
 	program, err := d.Compile()
-	if err != nil || !program.RewardsRollback() {
+	ns, ok := c.Rights().Catalog.Namespace(d.Namespace)
+	if err != nil || !program.RewardsRollback(ok && ns.Strict) {
 		return err
 	}
 	warn(c, fmt.Sprintf("a user can call %s in a transaction, see the "+

@@ -47,6 +47,7 @@ var all = map[string]func(*actor) script{
 	"sockets":      sockets,
 	"storages":     storages,
 	"streams":      streams,
+	"strict":       strictNamespaces,
 	"temporary":    temporaryTables,
 	"topics":       topics,
 	"topic_repair": topicRepair,
