@@ -43,8 +43,9 @@ func TestStrict_storesWhatCouldBeSpelledOut(t *testing.T) {
 		"CREATE TABLE t (a TEXT)~; ALTER TABLE t ADD b TEXT" + ci + "!, CHANGE a c TEXT" + ci + "!",
 		"CREATE TABLE t (a TEXT" + ci + "!)~ AS SELECT 'x' AS a, 'y' AS b",
 		"CREATE STREAM TABLE t (id INT PRIMARY KEY) TTL '1m'~",
-		"CREATE STREAM TABLE t (id INT PRIMARY KEY) TTL '1m' SCOPE 'shared'",
-		"CREATE SHARED TABLE t (a TEXT)",
+		"CREATE STREAM TABLE t (id INT PRIMARY KEY) TTL '1m' SCOPE 'namespace'",
+		"CREATE TABLE t" + ci + "!~ AS SELECT 'y' AS b",
+		"CREATE SHARED TABLE t (a TEXT COLLATE utf8mb4_0900_bin!)",
 		"CREATE TABLE t (a TEXT) WITH (OWNERS = 'both')",
 		"CREATE TABLE t LIKE old.p",
 		"CREATE TABLE t LIKE app.g",
@@ -63,7 +64,7 @@ func TestStrict_storesWhatCouldBeSpelledOut(t *testing.T) {
 			got, shown := define("app", strings.NewReplacer("!", "", "~", "").Replace(sql))
 			reloaded, _ := define("app", shown)
 			// MySQL's form adds DEFAULT NULL, and quotes the names in expressions.
-			plain := strings.NewReplacer(" DEFAULT NULL", "", "`", "", "LOWER", "lower").Replace
+			plain := strings.NewReplacer(" DEFAULT NULL", "", "`", "", `"`, "").Replace
 			if got != want || plain(reloaded) != plain(want) {
 				t.Errorf("%s: got %s, after reloading %s, want %s", sql, got, reloaded, want)
 			}

@@ -147,6 +147,14 @@ func deriveDefinition(
 		}
 	}
 	complete, err = c.Statement.WithQueryColumns(columns)
+	if err == nil && ns.Strict && !ns.MySQL() && complete.Collation == "" {
+		for i := range columns { // STRICT enforces only the collations that were declared
+			if typ := &columns[i].Type; !typ.Collated {
+				typ.Collation = ""
+			}
+		}
+		complete, err = c.Statement.WithQueryColumns(columns)
+	}
 	return complete, q, err
 }
 

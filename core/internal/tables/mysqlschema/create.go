@@ -108,7 +108,7 @@ func (q Quoting) column(t *ddl.Table, c *ddl.Column) string {
 	collation := typ.CollationName()
 	ownCollation := collation != "" && collation != t.CollationName() && !typ.File
 	// Outside a table that enforces collations, the column must ask for it.
-	enforced := ownCollation && typ.Collated && !t.Collated
+	enforced := typ.Collated && !t.Collated && !typ.File
 	if ownCollation && !enforced {
 		parts = append(parts, "CHARACTER SET", ddl.Charset(collation), "COLLATE", collation)
 	}
