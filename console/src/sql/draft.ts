@@ -5,7 +5,7 @@ import { session } from "../lib/session";
 import { readStored, writeStored } from "../lib/storage";
 import { bare } from "./scan";
 
-export const newTableSql = `CREATE NAMESPACE IF NOT EXISTS app;
+export const newTableSql = `CREATE NAMESPACE IF NOT EXISTS app STRICT;
 
 CREATE TABLE app.notes (
   id      BIGINT AUTO_INCREMENT PRIMARY KEY,

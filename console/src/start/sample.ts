@@ -25,13 +25,13 @@ const group: Owner = { kind: "group", id: sampleGroup };
 const note = (id: string, text: string): string => messageSql(id, { kind: "user", id }, text);
 
 export const createSampleSql = [
-  "CREATE NAMESPACE sample",
+  "CREATE NAMESPACE sample STRICT",
   `CREATE TABLE ${sampleTable} (
   id      BIGINT AUTO_INCREMENT PRIMARY KEY,
   sender  TEXT,
   text    TEXT NOT NULL,
   sent_at TIMESTAMP NOT NULL DEFAULT NOW()
-) WITH (AUTHOR = 'sender', COMMENT = ${literal(sampleComment)})`,
+) WITH (OWNERS = 'both', AUTHOR = 'sender', COMMENT = ${literal(sampleComment)})`,
   `CREATE GROUP IF NOT EXISTS '${sampleGroup}' WITH (name = 'Book club')`,
   `ALTER GROUP '${sampleGroup}' ADD MEMBER 'alice' ROLE admin`,
   `ALTER GROUP '${sampleGroup}' ADD MEMBER 'bob'`,
