@@ -145,12 +145,10 @@ func (d *dumper) readSchema(ctx context.Context) (s schema, _ error) {
 		return s, fault.New(fault.NamespaceNotFound, "there is no namespace %q to dump; run SHOW "+
 			"NAMESPACES to list them", d.Namespace)
 	}
-	for i, c := range found.Columns {
-		switch c.Name {
-		case "options":
-			s.options = found.Rows[0].Text(i)
-		case "strict": // from release 0.5
-			s.strict = found.Rows[0].Text(i) == "true"
+	s.options = found.Rows[0].Text(1)
+	if row := found.Rows[0]; row.Has("strict") { // from release 0.5
+		if s.strict, err = row.Bool("strict"); err != nil {
+			return s, err
 		}
 	}
 	list, err := d.Client.Query(ctx, "SHOW FULL TABLES FROM "+sqltext.Ident(d.Namespace))
