@@ -45,10 +45,10 @@ type Frame struct {
 	// Paused is set while operators return from a call of Next that has used up its work.
 	Paused bool
 
-	err               error
-	fuel              int32 // ticks until the context is checked again
 	forked            bool
 	failedConversions uint8
+	fuel              int32 // ticks until the context is checked again
+	err               error
 	used              int64 // bytes held
 	charged           int64 // bytes charged to Env.Memory; at least used
 }

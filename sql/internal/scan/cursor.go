@@ -20,11 +20,6 @@ import (
 // Cursor reads the rows of a scan into the table's registers. It can be restarted many times,
 // and keeps its iterators in between. It reports errors to the frame, and must be closed.
 type Cursor struct {
-	// Trial, if set before Start, makes the scan lock and record nothing; see Source.TracksReads.
-	Trial bool
-	// Wanted, if not 0, is the number of cold rows of an index to fetch at first.
-	Wanted int32
-
 	frame  *expr.Frame
 	spec   *Spec
 	source *Source
@@ -42,6 +37,10 @@ type Cursor struct {
 	span     Span   // the current one
 	open     bool
 	progress spanProgress
+	// Trial, if set before Start, makes the scan lock and record nothing; see Source.TracksReads.
+	Trial bool
+	// Wanted, if not 0, is the number of cold rows of an index to fetch at first.
+	Wanted int32
 	// skipTo excludes the keys before it in the direction of the scan.
 	skipTo []byte
 
@@ -49,19 +48,19 @@ type Cursor struct {
 	decoder
 
 	// The transaction's writes are merged with the stored rows.
-	overlaid bool
 	pending  []writeset.Held
 	write    *writeset.Write // the current row, if it is pending
-	ahead    bool            // reader is on a row that has not been returned
-	ended    bool            // reader has no more rows in the span
+	overlaid bool
+	ahead    bool // reader is on a row that has not been returned
+	ended    bool // reader has no more rows in the span
+
+	loaded bool
+	system [][]value.Value // the rows of a system table, if loaded
+	at     int             // the next row of system or of a batch
 
 	// The current row, until it is locked; see LockRow.
 	lockKey []byte
 	lockSeq clock.Seq
-
-	system [][]value.Value // the rows of a system table
-	loaded bool
-	at     int // the next row of system or of a batch
 }
 
 // Init prepares a cursor for its first Start.
