@@ -52,6 +52,7 @@ var boundedQueries = []struct {
 	{1, "SELECT body FROM messages WHERE 5 = 0 OR id = 5"},
 	{1, "SELECT body FROM messages WHERE id = COALESCE(5, id) AND sent = IFNULL(NULL, sent)"},
 	{3, "SELECT body FROM messages WHERE id IN (7, 5, 9, 5, NULL, 1.5)"},
+	{2, "SELECT body FROM messages WHERE id IN (1, 2, 3, 4, 5) AND id IN (5, 6)"},
 	{2, "SELECT emoji FROM reactions WHERE (message_id, user_id) IN ((10, 2), (20, 4))"},
 	{9, "SELECT body FROM messages WHERE id < 5 OR id > 2995"},
 	{160, "SELECT body FROM messages WHERE sender_id = 2 OR conversation_id = 4"},

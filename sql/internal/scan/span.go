@@ -29,6 +29,7 @@ type Ranges struct {
 type columnRange struct {
 	equal  *bound
 	also   []*bound // other single values, as in room = r.id AND room = 7
+	lists  []*bound // other lists of values, if equal is one
 	bounds []bound
 }
 
@@ -62,7 +63,9 @@ func CompileRanges(c *expr.Compiler, def *ddl.Table, keyColumns []int, ranges []
 				case k.IsSingle() && column.equal != nil && len(column.equal.values) == 1:
 					column.also = append(column.also, &b)
 				case k.IsSingle() || k.IsEquality() && column.equal == nil:
-					column.equal = &b
+					column.equal, column.lists = &b, nil
+				case k.IsEquality() && len(column.equal.values) != 1:
+					column.lists = append(column.lists, &b)
 				case len(k.Values) == 1 || k.Cmp == expr.Ne:
 					column.bounds = append(column.bounds, b)
 				}
@@ -127,12 +130,7 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 			b.addBounded(f, r.types[i], column.bounds)
 			return
 		}
-		for _, other := range column.also {
-			if !bytes.Equal(b.singleKey(f, r.types[i], column.equal), b.singleKey(f, r.types[i], other)) {
-				return
-			}
-		}
-		values := b.keyValues(f, r.types[i], column.equal)
+		values := b.fewestValues(f, r.types[i], column)
 		if len(b.prefixes) > 1 && len(values) > 1 && len(b.prefixes)*len(values) > maxProduct {
 			b.addPrefixes(false)
 			return
@@ -150,6 +148,22 @@ func (r *Ranges) addSpans(f *expr.Frame, b *SpanBuffer, columns []columnRange) {
 		b.prefixes, b.next = b.next, b.prefixes
 	}
 	b.addPrefixes(len(columns) == len(r.types))
+}
+
+// fewestValues returns the values of the column's narrowest equality, or none if two conflict.
+func (b *SpanBuffer) fewestValues(f *expr.Frame, t *ddl.Type, column *columnRange) []value.Value {
+	equal := column.equal
+	for _, other := range column.also {
+		if !bytes.Equal(b.singleKey(f, t, equal), b.singleKey(f, t, other)) {
+			return nil
+		}
+	}
+	for _, other := range column.lists {
+		if len(b.keyValues(f, t, other)) < len(b.keyValues(f, t, equal)) {
+			equal = other
+		}
+	}
+	return b.keyValues(f, t, equal)
 }
 
 // singleKey returns the encoded value of an equality with one, or nil if the column can't have it.
