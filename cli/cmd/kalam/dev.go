@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/signal"
@@ -36,8 +35,8 @@ func devCommand(started *bool) *cobra.Command {
 			if o.Project, err = filepath.Abs(filepath.Join(args...)); err != nil {
 				return err
 			}
-			if term.IsTerminal(int(os.Stdin.Fd())) && dev.InForeground() {
-				o.Answers = typedLines()
+			if term.IsTerminal(int(os.Stdin.Fd())) {
+				o.Terminal = os.Stdin
 			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGQUIT)
 			defer stop()
@@ -51,22 +50,6 @@ func devCommand(started *bool) *cobra.Command {
 		"file for the TypeScript types, relative to DIR (default src/schema.ts)")
 	set.BoolVar(&o.NoApp, "no-app", false, "do not install packages or run the dev script")
 	return cmd
-}
-
-// typedLines returns the lines of standard input. It holds one, and drops more. Its goroutine ends
-// with the process, because a read from a terminal can't be cancelled.
-func typedLines() <-chan string {
-	lines := make(chan string, 1)
-	go func() {
-		defer close(lines)
-		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-			select {
-			case lines <- in.Text():
-			default:
-			}
-		}
-	}()
-	return lines
 }
 
 // devURL returns the address of the kalam dev that runs for the current folder, or "".

@@ -170,6 +170,8 @@ func TestKalam_dev_applies_saves_system(t *testing.T) {
 
 	p.edit("TABLE notes", "TABEL notes")
 	p.await("schema.sql:4: .*nothing was changed")
+	p.edit("old TEXT", "old\u00a0TEXT")
+	p.await("schema.sql:3: .*no-break space.*nothing was changed")
 	p.must(os.Truncate(p.path("schema.sql"), 0))
 	p.await("schema.sql is empty.*nothing was changed")
 	p.must(os.Remove(p.path("schema.sql")))
@@ -253,6 +255,8 @@ func TestKalam_dev_asks_system(t *testing.T) {
 	p.keyboard, p.tty = openTerminal(t)
 	p.want("0001_init.sql", "migrate", "diff", "init")
 	p.start()
+	_, err := p.keyboard.WriteString("y\ny\n") // too early to count
+	p.must(err)
 	p.edit(", old TEXT", "")
 	p.answer("app.a.old", "n")
 	p.await("nothing was changed")

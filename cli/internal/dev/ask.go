@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/schemadiff"
 )
@@ -76,26 +78,46 @@ func (s *session) confirmLosses(ctx context.Context, plan *schemadiff.Plan) erro
 
 // ask waits for yes or no. A save withdraws the question.
 func (s *session) ask(ctx context.Context, question string) (bool, error) {
-	for s.Answers != nil {
-		select {
-		case <-s.Answers: // typed before the question
-		default:
+	// Discard what was typed before the question.
+	for line, err := s.typedLine(); line != "" || err != nil; line, err = s.typedLine() {
+		if err != nil {
+			return false, err
 		}
-		s.printf("%s [y/n]", question)
+	}
+	s.printf("%s [y/n]", question)
+	for {
 		select {
 		case <-ctx.Done():
 			return false, ctx.Err()
 		case s.files = <-s.saves:
 			return false, errSavedAgain
-		case line, open := <-s.Answers:
-			switch line = strings.ToLower(strings.TrimSpace(line)); {
-			case !open:
-				s.Answers = nil
-			case readVersions(s.Project) != s.files: // the save is about to be reported
-			case line == "y" || line == "yes" || line == "n" || line == "no":
-				return line[0] == 'y', nil
-			}
+		case <-time.After(pollInterval):
+		}
+		line, err := s.typedLine()
+		switch answer := strings.ToLower(strings.TrimSpace(line)); {
+		case err != nil:
+			return false, err
+		case line == "" || readVersions(s.Project) != s.files: // that save is about to be reported
+		case slices.Contains([]string{"y", "yes", "n", "no"}, answer):
+			return answer[0] == 'y', nil
+		default:
+			s.printf("type y or n")
 		}
 	}
-	return false, errNoTerminal
+}
+
+// typedLine returns "" rather than wait for a line, because a read could not be cancelled.
+func (s *session) typedLine() (string, error) {
+	if s.Terminal == nil {
+		return "", errNoTerminal
+	}
+	if ready, err := hasInput(s.Terminal); !ready {
+		return "", err
+	}
+	line := make([]byte, 4096)
+	n, err := s.Terminal.Read(line)
+	if errors.Is(err, io.EOF) {
+		err = errors.New("the question was not answered")
+	}
+	return string(line[:n]), err
 }

@@ -37,8 +37,8 @@ type Options struct {
 	NoApp   bool   // don't run the dev script
 	// Out gets all messages and the app's output. It must be safe for concurrent use.
 	Out io.Writer
-	// Answers delivers the lines that the user types. It is nil if there is no terminal.
-	Answers <-chan string
+	// Terminal is where the user answers questions, or nil.
+	Terminal *os.File
 }
 
 func (o *Options) printf(format string, args ...any) { fmt.Fprintf(o.Out, format+"\n", args...) }

@@ -52,8 +52,18 @@ func runTree(cmd *exec.Cmd) error {
 	return err
 }
 
-// InForeground reports whether this process can read its terminal without being suspended.
-func InForeground() bool {
-	group, err := unix.IoctlGetInt(syscall.Stdin, unix.TIOCGPGRP)
-	return err != nil || group == syscall.Getpgrp() // only the controlling terminal suspends
+// hasInput reports whether a terminal can be read without waiting. It fails in a background job,
+// which a read would suspend.
+func hasInput(terminal *os.File) (bool, error) {
+	fd := int(terminal.Fd())
+	if group, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP); err == nil && group != syscall.Getpgrp() {
+		return false, errNoTerminal
+	}
+	var set unix.FdSet
+	set.Set(fd)
+	n, err := unix.Select(fd+1, &set, nil, nil, new(unix.Timeval))
+	if errors.Is(err, unix.EINTR) {
+		return hasInput(terminal)
+	}
+	return n > 0, err
 }

@@ -33,5 +33,13 @@ func runTree(cmd *exec.Cmd) error {
 	return cmd.Run()
 }
 
-// InForeground reports whether this process can read its terminal without being suspended.
-func InForeground() bool { return true }
+// hasInput reports whether a key was pressed. A read then waits for the rest of the line.
+func hasInput(*os.File) (bool, error) {
+	if err := keyPressed.Find(); err != nil {
+		return false, err
+	}
+	pressed, _, _ := keyPressed.Call() // it can't fail
+	return int32(pressed) != 0, nil
+}
+
+var keyPressed = windows.NewLazySystemDLL("msvcrt.dll").NewProc("_kbhit")

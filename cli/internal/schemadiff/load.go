@@ -67,6 +67,10 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 		results, err := Step{Namespace: namespace, SQL: st.Text}.run(ctx, c, secretparam.Random)
 		if err != nil {
 			before := st.Text[:min(max(fault.From(err).Position-1, 0), len(st.Text))]
+			if rest, _, _ := strings.Cut(st.Text[len(before):], "\n"); fault.Is(err, fault.InvalidSQL) &&
+				strings.Contains(rest, "\u00a0") {
+				err = explain(err, "the line has a no-break space, which may be the cause")
+			}
 			return nil, s.errorAt(st.Line+strings.Count(before, "\n"), err)
 		}
 		for _, warning := range results.Warnings {
