@@ -145,7 +145,13 @@ func (c *comparison) grantExecute(old, o *object) {
 		c.emit(phaseClose, o.id, "REVOKE EXECUTE ON "+o.id.typed()+" FROM "+commas(list))
 	}
 	if list := without(o.grantees, old.grantees); len(list) > 0 {
-		c.emit(phaseOpen, o.id, "GRANT EXECUTE ON "+o.id.typed()+" TO "+commas(list))
+		p := phaseOpen
+		// An invoker's procedure opens nothing, and CREATE FLOW warns of a tool without a grant.
+		head, _, _ := strings.Cut(strings.Join(sqltext.Words(o.text), "\x00"), "\x00do\x00")
+		if strings.Contains(head, "\x00security\x00invoker") {
+			p = phasePrograms
+		}
+		c.emit(p, o.id, "GRANT EXECUTE ON "+o.id.typed()+" TO "+commas(list))
 	}
 }
 
@@ -159,7 +165,7 @@ func (c *comparison) programs() {
 		}
 		done[o] = true
 		old := cmp.Or(c.from.byID[o.id], new(object))
-		c.grantExecute(old, o)
+		defer c.grantExecute(old, o) // after its CREATE
 		if c.losesTable(old.trigger) {
 			c.drop(phaseDetach, o.id)
 			old = new(object)

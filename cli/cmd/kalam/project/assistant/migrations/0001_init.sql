@@ -40,6 +40,7 @@ REVOKE INSERT, UPDATE, DELETE ON `app`.`wallet` FROM user;
 CREATE PROCEDURE app.add_note(note TEXT) SQL SECURITY INVOKER COMMENT 'Adds a note or task to the list.'
   DO (INSERT INTO notes (title) VALUES (note) RETURNING title);
 
+GRANT EXECUTE ON PROCEDURE `app`.`add_note` TO user;
 CREATE PROCEDURE app.ask(prompt TEXT) COMMIT ON RETURN DO (
   RAISE 'Please wait for the answer.' WHEN (SELECT state FROM turns ORDER BY id DESC LIMIT 1) = 'pending';
   RAISE 'Please shorten the question to 2,000 characters.' WHEN CHAR_LENGTH(prompt) > 2000;
@@ -78,7 +79,6 @@ CREATE FLOW `app`.`answer` ON INSERT OF app.turns WHEN NEW.state = 'pending' DO 
 ) WITH (concurrency = 500, retries = 3, timeout = '2m');
 
 CREATE FLOW `app`.`expire` ON INSERT OF app.turns DO (WAIT '1h'; CALL app.settle(NEW.id, 'failed', 0));
-GRANT EXECUTE ON PROCEDURE `app`.`add_note` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`ask` TO user;
 GRANT EXECUTE ON PROCEDURE `app`.`open_wallet` TO user;
 ALTER TABLE `app`.`turns` DROP CHECK kalam_closed;
