@@ -289,7 +289,7 @@ func TestKalam_dev_seed_and_reset_system(t *testing.T) {
 	p := newDevProject(t)
 	seed := "CREATE USER 'ana' WITH PASSWORD 'wonderland' ROLE user;\n" + devSeed
 	p.save("seed.sql", seed+"INSERT INTO a\n  VALUES (1, 'again');\n")
-	p.contains(p.start(), "seed.sql:6: ")
+	p.contains(p.start(), "seed.sql:7: ")
 	p.save("seed.sql", seed)
 	p.await("applied seed.sql")
 	p.save("seed.sql", strings.Replace(seed, "precious", "fresh", 1))
