@@ -51,6 +51,7 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 			return err
 		}
 	}
+	unlimited := ctx
 	if len(pending) == 0 && !dryRun {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, upToDateTime)
@@ -66,6 +67,11 @@ func (m *Migrator) check(ctx context.Context, files []*File, pending []Entry, dr
 			failed = errors.New("it takes too long; kalam migrate --dry-run has no time limit")
 		}
 		m.noteUnchecked("drift from the history was not checked", failed)
+		if failed != nil {
+			if err := m.warnOfLostNamespaces(unlimited, eachStep(files, pending, true)); err != nil {
+				return err
+			}
+		}
 	}
 	if len(pending) == 0 {
 		return nil
@@ -115,6 +121,35 @@ func (m *Migrator) readSchema(ctx context.Context, files []*File, pending []Entr
 		return nil, errors.New("another run is in progress or was interrupted")
 	}
 	return schema, cmp.Or(err, failed)
+}
+
+// warnOfLostNamespaces finds the most common drift without a temporary server.
+func (m *Migrator) warnOfLostNamespaces(ctx context.Context, done iter.Seq2[*File, *step]) error {
+	var names []string
+	for _, s := range done {
+		if verb := s.verb(); verb != "CREATE" && verb != "DROP" {
+			continue
+		}
+		if t := s.tokens().after("create", "drop"); t.accept("namespace", "database", "schema") {
+			t.skip("if", "not", "exists")
+			name := t.word()
+			names = slices.DeleteFunc(names, func(n string) bool { return n == name })
+			if s.verb() == "CREATE" {
+				names = append(names, name)
+			}
+		}
+	}
+	for _, name := range names {
+		res, err := m.Client.Query(ctx, "SELECT 1 FROM system.namespaces WHERE name = $1", name)
+		if err != nil {
+			return err
+		}
+		if len(res.Rows) == 0 {
+			fmt.Fprintf(m.Warnings, "warning: namespace %s is missing, although an applied migration "+
+				"created it; see \"Drift\" in docs/data/migrations.md\n", shell.Printable(name))
+		}
+	}
+	return nil
 }
 
 // warnOfDrift compares the database with what the applied steps define on an empty server.

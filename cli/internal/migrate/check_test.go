@@ -66,6 +66,10 @@ func TestMigrator_checks_syntax_without_a_local_server_system(t *testing.T) {
 	p.want("", "")
 	p.wantOutput("drift from the history was not checked", "inside procedures")
 	p.wantValue("SELECT credits FROM {ns}.wallet", "3")
+
+	testkit.Must(t, p.server.Root(), "DROP WEBHOOK paid; DROP NAMESPACE syntax CASCADE")
+	p.want("", "")
+	p.wantOutput("namespace syntax is missing")
 }
 
 func TestMigrator_rehearses_and_finds_drift_system(t *testing.T) {
