@@ -125,7 +125,8 @@ func TestTemporary_makes_no_outside_call_system(t *testing.T) {
 		"flow": {sql: "CREATE FLOW a.f ON RUN DO (HTTP GET 'http://{mock}') WITH (retries = 0); RUN FLOW a.f", until: failed},
 		"scheduled flow": {sql: "CREATE FLOW a.f ON SCHEDULE '* * * * *' DO (HTTP GET 'http://{mock}') WITH (retries = 0); RUN FLOW a.f",
 			until: failed},
-		"model": {sql: model + "CREATE TABLE a.t (id INT PRIMARY KEY, s TEXT, v VECTOR(2) EMBED s USING m); INSERT INTO a.t (id, s) VALUES (1, 'x')",
+		"model": {sql: model + "CREATE TABLE a.t (id INT PRIMARY KEY, s TEXT, v VECTOR(2) EMBED s USING m);" +
+			"INSERT INTO a.t (id, s) VALUES (1, 'x')",
 			failing: "SELECT EMBED('m', 'x')"},
 		"push": {config: "[flows]\npush_hosts = ['{mock}']", request: `POST /v1/api/push {"endpoint": "https://{mock}/p", ` + pushKeys + "}",
 			sql: "CREATE FLOW a.f ON RUN DO (PUSH TO USER 'root' BODY 'x') WITH (retries = 0); RUN FLOW a.f", until: failed},
