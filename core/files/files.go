@@ -184,6 +184,22 @@ func (f *Files) table(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, er
 	return t, nil
 }
 
+// closedOption is the option of a new namespace whose migration has yet to create the rules of
+// user_files. The migration can't close that table itself, since the first upload creates it.
+const closedOption = "kalam_closed"
+
+// tableForUploads is like table, but fails if the namespace is closed.
+func (f *Files) tableForUploads(ctx context.Context, ns ident.NamespaceID) (*ddl.Table, error) {
+	if _, err := f.table(ctx, ns); err != nil { // which brings the catalog up to date
+		return nil, err
+	}
+	if n, ok := f.Catalog.Snapshot().Namespace(ns); ok && n.Options[closedOption] != "" {
+		return nil, fault.New(fault.PermissionDenied, "namespace %s accepts no files until its "+
+			"migration is complete (option %s); run kalam migrate", ns, closedOption)
+	}
+	return f.table(ctx, ns) // with the rules that preceded the opening
+}
+
 // who returns an identity as it is sent to other nodes: whoever has the request ends it in time.
 func who(id session.Identity) session.Identity {
 	id.ExpiresAt = time.Time{}

@@ -96,7 +96,7 @@ func (f *Files) beginHere(
 	if b.Keep {
 		return f.keepHere(ctx, s, b, emit)
 	}
-	t, err := f.table(ctx, b.Namespace)
+	t, err := f.tableForUploads(ctx, b.Namespace)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 //   - A new table with rules, keys or listeners is created with CHECK (FALSE). It stays empty until
 //     that is dropped at the end.
 //   - An existing table gets a policy with CHECK (FALSE) while its rules are incomplete.
+//   - A new namespace that changes user_files gets an option that refuses uploads until the end.
 //   - SELECT and EXECUTE, which neither of them covers, are revoked first and granted last.
 //
 // Running all restrictions before all permissions was rejected. A rule can't name a column before
@@ -97,7 +98,13 @@ func (c *comparison) namespaces() {
 		}
 		switch {
 		case old == nil:
-			c.emit(phaseNamespaces, o.id, "CREATE "+head+with(changedOptions(nil, o.options)))
+			options := changedOptions(nil, o.options)
+			if c.to.byID[objectID{kindTable, o.id.namespace, filesTable}] != nil &&
+				o.options[closedName] == "" {
+				options = append(options, closedName+" = 'true'")
+				c.emit(phaseOpen, o.id, "ALTER "+o.id.typed()+" SET ("+closedName+" = '')")
+			}
+			c.emit(phaseNamespaces, o.id, "CREATE "+head+with(options))
 			continue
 		case old.strict && !o.strict:
 			c.refuse(o.id, "%s is STRICT, which can't be undone; add STRICT to CREATE NAMESPACE", o.id)

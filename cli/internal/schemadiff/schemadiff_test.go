@@ -179,3 +179,21 @@ func TestCompare_repairs_a_broken_view(t *testing.T) {
 		t.Errorf("the view depends on its creator:\n%s", plan.Script())
 	}
 }
+
+func TestCompare_new_namespace_accepts_no_upload_before_its_rules(t *testing.T) {
+	c := server(t)
+	target := load(t, server(t), header+"CREATE POLICY small ON user_files FOR INSERT CHECK (NEW.size < 3)")
+	query(t, c, "CREATE USER 'ana'")
+	upload := func(content string) error {
+		files := c.Files(client.FilesOptions{Namespace: "app", As: "ana"})
+		_, err := files.Put(t.Context(), content, strings.NewReader(content), client.PutOptions{})
+		return err
+	}
+	for i, step := range must(schemadiff.Compare(new(schemadiff.Schema), target, nil))(t).Steps {
+		if err := upload("large"); i > 0 && !fault.Is(err, fault.PermissionDenied) {
+			t.Errorf("an upload before %s: %v", step.SQL, err)
+		}
+		query(t, c, step.SQL)
+	}
+	check(t, upload("ok"))
+}
