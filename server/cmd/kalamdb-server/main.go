@@ -209,7 +209,7 @@ func serve(opts app.Options) error {
 	opts.Reload = reload
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	stopWithStdin(stop)
+	defer stopWithStdin(stop)()
 	force, ended := make(chan struct{}), make(chan struct{})
 	opts.Force = force
 	watched := make(chan struct{})
