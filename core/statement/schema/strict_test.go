@@ -70,7 +70,7 @@ func TestStrict_storesWhatCouldBeSpelledOut(t *testing.T) {
 			}
 		}
 	}
-	connectMySQL(f).OK("1", "CREATE TEMPORARY TABLE tmp (a TEXT"+ci+") AS SELECT 'x' AS a; SELECT a = 'X' FROM tmp")
+	connectMySQL(f).OK("true", "CREATE TEMPORARY TABLE tmp (a TEXT"+ci+") AS SELECT 'x' AS a; SELECT a = 'X' FROM tmp")
 	f.Run(ana, "SELECT * FROM app.user_files")
 	f.Want(enginetest.Root, "both", "SELECT owners FROM system.tables WHERE name = 'user_files'")
 }
@@ -181,6 +181,7 @@ func TestOwners_warnsOfForgottenGroup(t *testing.T) {
 
 func TestDefault_currentUser(t *testing.T) {
 	f := openStrict(t)
-	f.Run(enginetest.Root, "CREATE TABLE app.t (id INT, a TEXT DEFAULT CURRENT_USER(), b TEXT DEFAULT CURRENT_USER, c TEXT DEFAULT (CURRENT_USER()))")
+	f.Run(enginetest.Root,
+		"CREATE TABLE app.t (id INT, a TEXT DEFAULT CURRENT_USER(), b TEXT DEFAULT CURRENT_USER, c TEXT DEFAULT (CURRENT_USER()))")
 	f.Want(ana, "ana ana ana", "INSERT INTO app.t (id) VALUES (1) RETURNING a, b, c")
 }
