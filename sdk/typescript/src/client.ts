@@ -23,6 +23,7 @@ import type { Subscription } from "./subscription.js";
 import { totpOf, type Proof, type Totp } from "./totp.js";
 import { resolveQueries, resolveQuery, type Pending, type Results, type Returned, type TypedEvent, type TypedQuery } from "./typed.js";
 import { arrayReader, encodeExactly, rowReader, type Param, type Row } from "./values.js";
+import { serverWarnings } from "./warn.js";
 import { confirms, type DoctorReport, type User, type WireResult } from "./wire.js";
 
 /** Sends requests to one server as one user. Create one with {@link createClient}. */
@@ -581,7 +582,7 @@ export class Client {
       rowCount: r.row_count,
       message: r.message ?? "",
       seq: r.seq ?? "",
-      warnings: [...warnings, ...(r.warnings ?? [])],
+      warnings: [...warnings, ...serverWarnings(r.warnings)],
     };
   }
 }

@@ -5,6 +5,7 @@ import { groupFor } from "./options.js";
 import { leftGroup, Place } from "./place.js";
 import type { Link, Tenant } from "./tenant.js";
 import { decoder, encodeParam, type Row, type Value } from "./values.js";
+import { serverWarnings } from "./warn.js";
 import type { Column, Frame, Json, WireRow } from "./wire.js";
 
 /** The changes of one commit that are held back until it is whole, at most. */
@@ -181,7 +182,7 @@ export class Subscription implements Tenant {
     switch (f.type) {
       case "subscription_ack":
         this.failures = 0;
-        this.noted = f.warnings ?? [];
+        this.noted = serverWarnings(f.warnings);
         this.noteOmitted(f);
         altered = this.adopt(f) && this.ready;
         this.onAccepted?.(altered);

@@ -71,4 +71,11 @@ test("plain requests", async (t) => {
     for (let i = 0; i < 2; i++) await db.query("SELECT 1 FROM app.m WHERE id IN ($1)", [[2 ** 60]], { group: undefined });
     assert.deepEqual(mock.calls.map(({ arguments: [text] }) => /2\^53|group is undefined/.exec(text)[0]), ["2^53", "group is undefined"]);
   });
+
+  await t.test("a forgotten group is reported on the console", async (t) => {
+    const { mock } = t.mock.method(console, "warn", () => undefined);
+    await server.sql("CREATE TABLE app.cards (id INT PRIMARY KEY) WITH (OWNERS = 'groups')");
+    await createClient({ url: server.url, auth: { user: "ana", password: secret } }).query("SELECT * FROM app.cards");
+    assert.match(mock.calls[0].arguments[0], /app.cards has OWNERS = 'groups'/);
+  });
 });
