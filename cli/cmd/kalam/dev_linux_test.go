@@ -207,6 +207,22 @@ func TestKalam_dev_runs_a_new_project_as_the_guide_says_system(t *testing.T) {
 	p.wantRow("messages", "hello")
 }
 
+func TestKalam_dev_warnings_and_restart_system(t *testing.T) {
+	t.Parallel()
+	p := newDevProject(t)
+	const unenforced = "USE app; CREATE NAMESPACE b; CREATE TABLE b.t (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES b.t (id));"
+	p.edit("USE app;", unenforced)
+	p.contains(p.start(), "warning: schema.sql:2")
+	p.edit("USE app;", "\n"+unenforced, "old TEXT)", "old TEXT) WITH (OWNERS = 'groups')")
+	text := p.await("applied schema.sql")
+	if p.contains(text, "users still have rows"); strings.Contains(text, "warning: schema.sql") {
+		t.Errorf("a warning was repeated: %s", text)
+	}
+	p.must(p.cmd.Process.Kill())
+	_ = p.cmd.Wait() // reports the signal
+	p.start()
+}
+
 func TestKalam_dev_secrets_system(t *testing.T) {
 	t.Parallel()
 	p := newDevProject(t)

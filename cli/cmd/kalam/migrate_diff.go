@@ -103,6 +103,9 @@ func (d *migrationDiff) run(ctx context.Context) (err error) {
 	if err := d.acceptLosses(plan); err != nil {
 		return err
 	}
+	for _, warning := range slices.Concat(plan.Precautions, plan.Warnings) {
+		fmt.Fprintln(os.Stderr, "warning:", shell.Printable(warning))
+	}
 	if len(plan.Steps) == 0 {
 		fmt.Println("the migrations already match schema.sql; nothing was written")
 	} else if err := d.write(plan, files); err != nil {

@@ -35,7 +35,7 @@ func TestKalam_migrate_diff(t *testing.T) {
 	writeFile(t, filepath.Join(dir, ".kalam", "renames"), "app.notes.words=a\napp.notes=memos\napp.memos.a=title\n")
 	diff(0, "0003_edit.sql with 2 statements", "")
 
-	save("memos (id INT PRIMARY KEY, title TEXT, n INT NOT NULL)")
+	save("memos (id INT PRIMARY KEY, title TEXT, n IMT)")
 	diff(1, "", "schema.sql:3: ")
 	save("memos (id INT PRIMARY KEY)")
 	diff(1, "", "--allow-drop")
@@ -51,4 +51,32 @@ func TestKalam_migrate_diff(t *testing.T) {
 	k.want(1, "", "KALAM_WEBHOOK_PAY_SECRET", "", "migrate", filepath.Join(dir, "migrations"))
 	k.env = append(k.env, "KALAM_WEBHOOK_PAY_SECRET=a long secret for this test")
 	k.want(0, "4 migrations applied", "", "", "migrate", filepath.Join(dir, "migrations"))
+}
+
+func TestKalam_migrate_diff_stops_halfway(t *testing.T) {
+	t.Parallel()
+	s, dir := testkit.Start(t), t.TempDir()
+	s.Process(t)
+	k := newKalam(t, "PATH="+filepath.Dir(testkit.Binary(t, "kalamdb-server")), "KALAM_PASSWORD="+blackbox.RootPassword, "KALAM_URL="+s.URL)
+	const schema = `CREATE NAMESPACE app STRICT; USE app; CREATE TABLE top (k INT PRIMARY KEY);
+CREATE TABLE p (id INT PRIMARY KEY, k INT, FOREIGN KEY (k) REFERENCES top (k) ON DELETE CASCADE);
+CREATE TABLE t (id INT PRIMARY KEY, body TEXT, FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE);
+CREATE PROCEDURE del() DO (DELETE FROM top); GRANT EXECUTE ON PROCEDURE del TO user;
+CREATE FLOW f ON RUN DO (SELECT body FROM t)`
+	migrations := filepath.Join(dir, "migrations")
+	writeFile(t, filepath.Join(dir, "schema.sql"), schema)
+	k.want(0, "0001", "", "", "migrate", "diff", "a", dir)
+	k.want(0, "applied", "", "", "migrate", migrations)
+	k.want(0, "", "", "", "-c", `CREATE USER 'ana'; INSERT INTO app."ana".top VALUES (1);
+INSERT INTO app."ana".p VALUES (1, 1); INSERT INTO app."ana".t VALUES (1, '')`)
+	writeFile(t, filepath.Join(dir, "schema.sql"),
+		strings.NewReplacer("id INT", "id BIGINT", "body", "words", "TEXT", "TEXT, n INT NOT NULL").Replace(schema))
+	k.want(0, "0002", "RETRY FLOW app.f CURRENT VERSION", "", "migrate", "diff", "b", dir, "--rename", "app.t.body=words")
+	k.want(1, "", "writes: app.top, app.p, app.t. To open", "", "migrate", migrations)
+	k.want(1, "", "PERMISSION_DENIED", "", "--as", "ana", "-c", "CALL app.del()")
+
+	path := filepath.Join(migrations, "0002_b.sql") // follow the comment
+	writeFile(t, path, strings.NewReplacer(": UPDATE", "\nUPDATE", "= ...", "= 1;").Replace(read(t, path)))
+	k.want(0, "applied", "", "", "migrate", migrations)
+	k.want(0, "", "", "", "--as", "ana", "-c", "CALL app.del()")
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // These names are described in docs/format/dev.md.
@@ -78,7 +79,7 @@ func (d *dataDir) prepare(reset bool) error {
 	}
 	if f, err := os.Open(d.path("data", "LOCK")); err == nil {
 		defer f.Close() // it was only read
-		if free, err := tryLock(f, true); !free {
+		if free, err := awaitLock(f); !free {
 			return cmp.Or(err, fmt.Errorf("a server still uses %s; try again once it has stopped", d.root))
 		}
 	}
@@ -93,6 +94,16 @@ func (d *dataDir) prepare(reset bool) error {
 		return err
 	}
 	return d.rollBack() // a change may have been interrupted
+}
+
+// awaitLock gives the server of a killed kalam dev time to stop.
+func awaitLock(f *os.File) (bool, error) {
+	const patience = 5 * time.Second
+	for start := time.Now(); ; time.Sleep(pollInterval) {
+		if free, err := tryLock(f, true); free || err != nil || time.Since(start) > patience {
+			return free, err
+		}
+	}
 }
 
 // RunningURL returns the address of the kalam dev that runs in dir or a folder above it, or "".

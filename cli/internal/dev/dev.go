@@ -49,6 +49,7 @@ type session struct {
 	db      *database
 	scratch *localserver.Server // schema.sql is tried here first
 	applied *schemadiff.Schema
+	warned  []string // the warnings about the last schema.sql, without their lines
 
 	saves      chan versions
 	files      versions    // of the save that is being applied

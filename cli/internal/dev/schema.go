@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,9 +35,7 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 	if len(wanted.Namespaces()) == 0 {
 		return "", errors.New(schemaFile + " is empty; start it with CREATE NAMESPACE app STRICT;")
 	}
-	for _, warning := range wanted.Warnings {
-		s.printf("warning: %s", warning)
-	}
+	s.warnOfNew(wanted.Warnings)
 	current, err := schemadiff.Read(ctx, s.db.server.Root)
 	if err != nil {
 		return "", err
@@ -52,10 +51,27 @@ func (s *session) applySchema(ctx context.Context) (report string, err error) {
 		return "", err
 	}
 	s.applied = wanted
+	for _, warning := range plan.Warnings {
+		if !slices.Contains(s.warned, warning) {
+			s.printf("warning: %s", shell.Printable(warning))
+		}
+	}
 	for _, r := range answered {
 		err = cmp.Or(err, schemadiff.RecordRename(s.Project, r))
 	}
 	return describe(plan, current), cmp.Or(err, s.setSecrets(ctx, plan.Getenv))
+}
+
+// warnOfNew prints the warnings that the previous save did not have, even on another line.
+func (s *session) warnOfNew(warnings []string) {
+	var texts []string
+	for _, warning := range warnings {
+		_, text, _ := strings.Cut(warning, ": ")
+		if texts = append(texts, text); !slices.Contains(s.warned, text) {
+			s.printf("warning: %s", warning)
+		}
+	}
+	s.warned = texts
 }
 
 func (s *session) applyPlan(ctx context.Context, plan *schemadiff.Plan) error {

@@ -20,6 +20,8 @@ type StatementError struct {
 	MayBeApplied bool
 	// NotBegun is true if a check found the failure before the run applied anything.
 	NotBegun bool
+
+	closed string // describes the tables that the file has left closed
 }
 
 // Error returns several lines: the server's error, where it happened, and what to do.
@@ -41,6 +43,9 @@ func (e *StatementError) Error() string {
 		advice = "Nothing was applied. Fix the statement, or pass --skip-checks if it is correct."
 	case e.MayBeApplied:
 		advice += "\nIf its work is already done, skip it with kalam migrate --assume applied."
+	}
+	if e.closed != "" {
+		advice += "\n" + shell.Printable(e.closed)
 	}
 	return fmt.Sprintf("%s\nstopped at line %d of %s. %s",
 		shell.Explain(cause, text), e.Statement.Line, shell.Printable(e.File), advice)

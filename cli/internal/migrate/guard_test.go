@@ -125,6 +125,12 @@ func testFollowsAdvice(t *testing.T, s *testkit.Server) {
 		t.Errorf("the output names no dependant:\n%s", out)
 	}
 
+	p = withOwners(t, s, "repaired", "ana")
+	p.write("1.sql", "USE {ns};\n"+moveAll+dropName+"CREATE OR REPLACE PROCEDURE move() DO (SELECT 1);")
+	if p.want("", ""); strings.Contains(p.out.String(), "repaired.move (step s) is now invalid") {
+		t.Errorf("a warning about what the file replaces:\n%s", p.out.String())
+	}
+
 	p = withOwners(t, s, "later", "ana")
 	p.write("1.sql", "USE {ns};\n"+copyOwn+"RENAME TABLE people TO old;")
 	p.want("", "")

@@ -183,6 +183,9 @@ func (m *Migrator) applyFile(ctx context.Context, f *File, r record) (err error)
 	for r.State != stateApplied && err == nil {
 		r, err = m.runStep(ctx, f, r)
 	}
+	if failure := new(StatementError); errors.As(err, &failure) {
+		failure.closed = m.describeClosed(ctx, f)
+	}
 	return err
 }
 

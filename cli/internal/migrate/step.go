@@ -385,7 +385,9 @@ func (m *Migrator) checkNotRunning(ctx context.Context, r record) error {
 // show prints a step's warnings and rows. A row may hold an API key, which is returned only once.
 func (m *Migrator) show(f *File, s *step, rs *client.Results) {
 	for _, warning := range rs.Warnings {
-		m.warn(f, s, warning)
+		if !f.repairs(s, warning) {
+			m.warn(f, s, warning)
+		}
 	}
 	for _, res := range rs.Results {
 		for _, row := range res.Rows[:min(len(res.Rows), maxShownRows)] {

@@ -20,10 +20,13 @@ type tableChange struct {
 	actions, losses         []string // of the main ALTER TABLE, which is atomic
 	addIndexes, dropIndexes []string // actions for after it
 	removed, added, retyped []string // columns; a renamed one is both removed and added
+	required                []column // added as nullable, and made NOT NULL afterwards
 
 	copies     bool // the server has to copy the rows
 	dropsKey   bool // the main statement drops an index or the primary key
-	recreated  bool // it is a stream that can't be altered
+	recreated  bool // it has another kind, or is a stream that can't be altered
+	displaced  bool // it is dropped, and another table takes its name
+	lacksKey   bool // a write to it could break a detached foreign key
 	isNew      bool // from is the result of CREATE TABLE
 	closeEarly bool // users must not write from the start of the migration
 }
@@ -57,12 +60,12 @@ func (c *comparison) alterTable(t *tableChange) {
 		c.raiseFileHistory(from)
 	}
 	rebuilt := from.kind != to.kind || from.collation != to.collation
-	if rebuilt && from.kind != streamKind {
-		c.refuse(to.id, "the kind or default collation of %s can't be changed; add a table with "+
+	if rebuilt && from.kind == to.kind && from.kind != streamKind {
+		c.refuse(to.id, "the default collation of %s can't be changed; add a table with "+
 			"another name, copy the rows in a migration of your own, and then remove this one", to.id)
 	}
 	t.removeColumns()
-	t.defineColumns()
+	t.defineColumns(c.from.likeMySQL(to.id.namespace))
 	var first []string // actions that release the columns
 	if from.primaryKey != to.primaryKey {
 		t.copies, t.dropsKey = true, true
@@ -99,7 +102,7 @@ func (c *comparison) alterTable(t *tableChange) {
 	}
 	t.actions = append(first, t.actions...)
 	t.markShorterPeriods()
-	t.recreated = from.kind == streamKind && (rebuilt || t.copies ||
+	t.recreated = from.kind != to.kind || from.kind == streamKind && (rebuilt || t.copies ||
 		from.options["TTL"] != to.options["TTL"] || from.options["SCOPE"] != to.options["SCOPE"])
 }
 
@@ -107,6 +110,11 @@ func (c *comparison) alterTable(t *tableChange) {
 func (t *tableChange) removeColumns() {
 	dropped := without(t.from.columnNames(), t.to.columnNames())
 	t.removed = slices.Clone(dropped)
+	for i, name := range dropped {
+		if name, ok := strings.CutPrefix(name, displacedPrefix); ok {
+			dropped[i], t.removed = name, append(t.removed, name)
+		}
+	}
 	for _, r := range t.renames {
 		t.removed, t.added = append(t.removed, r.From), append(t.added, r.To)
 	}
@@ -114,8 +122,8 @@ func (t *tableChange) removeColumns() {
 		if !mentions(col.formula(), t.removed...) {
 			continue
 		}
-		name := col.name
-		if at := slices.Index(t.added, name); at >= 0 {
+		name := strings.TrimPrefix(col.name, displacedPrefix)
+		if at := slices.Index(t.added, col.name); at >= 0 {
 			name = t.renames[at].From
 		}
 		t.act("MODIFY COLUMN " + sqltext.Ident(name) + " " + col.typ + col.collation())
@@ -130,8 +138,8 @@ func (t *tableChange) removeColumns() {
 	}
 }
 
-// defineColumns adds, changes and moves columns.
-func (t *tableChange) defineColumns() {
+// defineColumns adds, changes and moves columns. Under MySQL's rules, every type has a default.
+func (t *tableChange) defineColumns(likeMySQL bool) {
 	unplaced := slices.DeleteFunc(t.from.columnNames(),
 		func(name string) bool { return !t.to.has(name) })
 	for i, col := range t.to.columns {
@@ -154,6 +162,10 @@ func (t *tableChange) defineColumns() {
 			mentions(col.rest, "auto_increment") && !mentions(old.rest, "auto_increment")
 		switch old.label {
 		case "":
+			if !likeMySQL && col.needsValue() && !mentions(t.to.primaryKey, col.name) {
+				t.required = append(t.required, col)
+				col.rest = strings.Replace(col.rest, " NOT NULL", "", 1)
+			}
 			t.act("ADD COLUMN " + col.sql() + position)
 			t.added = append(t.added, col.name)
 			t.copies = t.copies || strings.Contains(col.rest, " DEFAULT (")

@@ -18,6 +18,7 @@ import (
 //   - An existing table gets a policy with CHECK (FALSE) while its rules are incomplete.
 //   - A new namespace that changes user_files gets an option that refuses uploads until the end.
 //   - SELECT and EXECUTE, which neither of them covers, are revoked first and granted last.
+//   - While a foreign key is detached, so is EXECUTE on the procedures that could break it.
 //
 // Running all restrictions before all permissions was rejected. A rule can't name a column before
 // that exists, and the server doesn't rename a column while a policy uses it.
@@ -30,7 +31,8 @@ const (
 	phaseNamespaces phase = iota
 	phaseClose
 	phaseDetach // policies, keys, flows and sources that would block a change
-	phaseVacate // drops that free a name, and renames
+	phaseVacate // drops that free a name
+	phaseRename
 	phaseModels
 	phaseAlter
 	phaseCreate
@@ -48,7 +50,8 @@ type comparison struct {
 	Plan
 	phases  [phaseCount][]Step
 	changes []*tableChange
-	err     error // the first refusal
+	revoked []objectID // procedures that nobody may call until the end
+	err     error      // the first refusal
 }
 
 // Compare returns the plan that turns one schema into another. It follows the renames in order,
@@ -65,6 +68,7 @@ func Compare(from, to *Schema, renames []Rename) (*Plan, error) {
 		c.detachKeys(t)
 		c.detachPolicies(t)
 	}
+	c.closePrograms()
 	c.programs()
 	c.topics()
 	for _, t := range c.changes {
@@ -85,6 +89,8 @@ func (c *comparison) emit(p phase, id objectID, sql string, losses ...string) {
 	}
 	c.phases[p] = append(c.phases[p], s)
 }
+
+func (c *comparison) last(p phase) *Step { return &c.phases[p][len(c.phases[p])-1] }
 
 func (c *comparison) refuse(id objectID, format string, args ...any) {
 	c.err = cmp.Or(c.err, c.to.errorAt(c.to.lines[id], fault.New(fault.Unsupported, format, args...)))
@@ -148,14 +154,16 @@ func (c *comparison) models() {
 }
 
 func (c *comparison) grantExecute(old, o *object) {
+	if slices.Contains(c.revoked, o.id) {
+		old = new(object)
+	}
 	if list := without(old.grantees, o.grantees); len(list) > 0 {
 		c.emit(phaseClose, o.id, "REVOKE EXECUTE ON "+o.id.typed()+" FROM "+commas(list))
 	}
 	if list := without(o.grantees, old.grantees); len(list) > 0 {
 		p := phaseOpen
 		// An invoker's procedure opens nothing, and CREATE FLOW warns of a tool without a grant.
-		head, _, _ := strings.Cut(strings.Join(sqltext.Words(o.text), "\x00"), "\x00do\x00")
-		if strings.Contains(head, "\x00security\x00invoker") {
+		if o.isInvoker() {
 			p = phasePrograms
 		}
 		c.emit(p, o.id, "GRANT EXECUTE ON "+o.id.typed()+" TO "+commas(list))
@@ -186,6 +194,7 @@ func (c *comparison) programs() {
 			c.emit(p, o.id, "CREATE "+o.text)
 		} else if old.text != o.text || old.trigger != o.trigger {
 			c.emit(p, o.id, "CREATE OR REPLACE "+o.text)
+			c.warnOfWaitingRuns(old)
 		}
 	}
 	for _, o := range c.to.objects {

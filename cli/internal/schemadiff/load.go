@@ -59,7 +59,7 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 		return nil, err
 	}
 	namespace := ""
-	for _, st := range statements {
+	for i, st := range statements {
 		words := strings.Join(sqltext.Words(st.Text), " ")
 		if reason := refusal(st.Text, words); reason != "" {
 			return nil, s.errorAt(st.Line, fault.New(fault.Unsupported, "%s", reason))
@@ -71,6 +71,9 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 				strings.Contains(rest, "\u00a0") {
 				err = explain(err, "the line has a no-break space, which may be the cause")
 			}
+			if mentions(st.Text, "references") {
+				err = explainOrder(err, statements[i+1:])
+			}
 			return nil, s.errorAt(st.Line+strings.Count(before, "\n"), err)
 		}
 		for _, warning := range results.Warnings {
@@ -81,6 +84,8 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 		} else if m := createWords.FindStringSubmatch(words); m != nil {
 			s.lines[objectID{m[1], cmp.Or(m[2], namespace), m[3]}] = st.Line
 			s.lines[objectID{m[1], m[2], m[3]}] = st.Line // it may belong to no namespace
+		} else if m := indexWords.FindStringSubmatch(words); m != nil {
+			s.lines[objectID{kindTable, cmp.Or(m[2], namespace), m[3]}.index(m[1])] = st.Line
 		}
 	}
 	read, err := Read(ctx, c)
@@ -91,6 +96,20 @@ func Load(ctx context.Context, c *client.Client, file, text string) (*Schema, er
 	return s, nil
 }
 
+// explainOrder adds advice if a foreign key's table is missing because it is defined later.
+func explainOrder(err error, later []shell.Statement) error {
+	f := fault.From(err)
+	for _, st := range later {
+		m := createWords.FindStringSubmatch(strings.Join(sqltext.Words(st.Text), " "))
+		if m != nil && m[1] == kindTable && f.Code == fault.TableNotFound &&
+			strings.Contains(strings.ToLower(f.Message), m[2]+"."+m[3]+",") {
+			return fault.New(f.Code, "table %s is not defined until line %d; move it up, or add the "+
+				"foreign key below it with ALTER TABLE", m[3], st.Line)
+		}
+	}
+	return err
+}
+
 // These match the words of a statement, joined by spaces.
 var (
 	createWords = pattern(`create (?:\w+ ){0,2}?(table|view|procedure|flow|topic|model|webhook) ` +
@@ -98,6 +117,7 @@ var (
 	definitionWords = pattern(`(?:use|grant|revoke|(?:create|alter) (?:or replace )?` +
 		`(?:(?:user |shared |stream )?table|(?:unique |fulltext |vector )?index|namespace|database|` +
 		`schema|view|algorithm|sql security|policy|procedure|flow|topic|model|webhook)) `)
+	indexWords  = pattern(`create (?:\w+ )?index (?:if not exists )?(\S+) on (?:(\S+) \. )?(\S+)`)
 	tableWords  = pattern(`(create|alter) (?:\w+ )?(table|index) `)
 	quotedNames = regexp.MustCompile(sqltext.QuotedName + `|"[^"]*"`)
 )

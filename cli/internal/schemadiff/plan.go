@@ -16,6 +16,7 @@ type Step struct {
 	Namespace string // in which it must run, or "" for any
 	SQL       string
 	Loss      string // describes the data that it can lose, or is ""
+	Note      string // advice for whoever runs it, or ""
 	Line      int    // of the definition in the schema file, or 0
 }
 
@@ -27,6 +28,10 @@ type Plan struct {
 	Questions []Rename
 	// Renamed has the given renames that apply.
 	Renamed []Rename
+	// Warnings has what to do after the change. Apply adds the server's warnings.
+	Warnings []string
+	// Precautions has what to do first on a database that is in use.
+	Precautions []string
 	// Getenv returns the secrets for Apply. If it is nil, they are random.
 	Getenv func(string) string
 
@@ -47,6 +52,10 @@ func (p *Plan) Losses() (losses []string) {
 func (p *Plan) Script() string {
 	var b strings.Builder
 	namespace, explained := "", false
+	comment := func(text string) { fmt.Fprintln(&b, "--", strings.Join(strings.Fields(text), " ")) }
+	for _, text := range p.Precautions {
+		comment("NOTE: " + text)
+	}
 	for _, s := range p.Steps {
 		if s.Namespace != "" && s.Namespace != namespace {
 			namespace = s.Namespace
@@ -57,7 +66,10 @@ func (p *Plan) Script() string {
 			fmt.Fprintf(&b, "-- %s refuses writes until a table's rules are complete.\n", closedName)
 		}
 		if s.Loss != "" {
-			fmt.Fprintf(&b, "-- LOSES DATA: %s\n", strings.Join(strings.Fields(s.Loss), " "))
+			comment("LOSES DATA: " + s.Loss)
+		}
+		if s.Note != "" {
+			comment("NOTE: " + s.Note)
 		}
 		if variable, _ := secretparam.Find(s.SQL); variable != "" {
 			fmt.Fprintf(&b, "-- The secret comes from the environment variable %s.\n", variable)
@@ -91,9 +103,19 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client) error {
 		}
 	}
 	for _, s := range p.Steps {
-		if _, err := s.run(ctx, c, getenv); err != nil {
+		results, err := s.run(ctx, c, getenv)
+		if err != nil {
+			if s.Note != "" {
+				err = fault.New(fault.CodeOf(err), "%s; %s", fault.From(err).Message, s.Note)
+			}
 			return p.to.errorAt(s.Line, explain(err, "cannot run %s",
 				fault.Excerpt(strings.Join(strings.Fields(s.SQL), " "), 120)))
+		}
+		for _, warning := range results.Warnings {
+			// Later steps repair these, and Load has reported what is invalid in the result.
+			if !strings.Contains(warning, " is now invalid: ") {
+				p.Warnings = append(p.Warnings, warning)
+			}
 		}
 	}
 	return nil

@@ -63,15 +63,68 @@ func RecordedRenames(project string) (renames []Rename, _ error) {
 	return renames, nil
 }
 
-// follow returns the last name of a table or column, and the renames that lead there. parents has
-// the paths that its namespace or table has had.
-func follow(renames []Rename, parents []string, name string) (_ string, used []Rename) {
+// follow applies renames in order to the old names in a namespace or table, which has had the
+// paths in parents. It returns the renames that lead from each old name to a wanted one, and the
+// old names whose owners were dropped, since a rename took their place.
+func (c *comparison) follow(renames []Rename, parents, names []string, wanted func(string) bool) (
+	used map[string][]Rename, displaced []string,
+) {
+	used = make(map[string][]Rename)
+	now, taken := slices.Clone(names), make(map[string]bool)
 	for _, r := range renames {
-		if parent, ok := strings.CutSuffix(r.From, "."+name); ok && slices.Contains(parents, parent) {
-			name, used = r.To, append(used, r)
+		at := slices.IndexFunc(now, func(name string) bool {
+			parent, ok := strings.CutSuffix(r.From, "."+name)
+			return ok && name != "" && name != r.To && slices.Contains(parents, parent)
+		})
+		if at < 0 {
+			continue
+		}
+		if taken[now[at]] && wanted(now[at]) { // a=b and b=a may be meant as an exchange
+			c.refuse(objectID{}, nameTaken, r.From, r.To)
+		}
+		if other := slices.Index(now, r.To); other >= 0 {
+			now[other], taken[r.To], displaced = "", true, append(displaced, names[other])
+		}
+		now[at], used[names[at]] = r.To, append(used[names[at]], r)
+	}
+	for i, name := range names {
+		if !wanted(now[i]) {
+			delete(used, name)
 		}
 	}
-	return name, used
+	return used, displaced
+}
+
+// displacedPrefix marks the old name of a dropped table or column, so that it is not mistaken for
+// the one that takes the name. It never reaches the server.
+const displacedPrefix = "\x00"
+
+// followTables returns the renames of each table, and marks the displaced tables.
+func (c *comparison) followTables(renames []Rename) map[objectID][]Rename {
+	byTable := make(map[objectID][]Rename)
+	for _, namespace := range c.from.Namespaces() {
+		tables := make(map[string]*tableChange)
+		for _, t := range c.changes {
+			if t.oldID.namespace == namespace {
+				tables[t.oldID.name] = t
+			}
+		}
+		used, displaced := c.follow(renames, []string{namespace}, sortedKeys(tables),
+			func(name string) bool { return c.to.byID[objectID{kindTable, namespace, name}] != nil })
+		for _, name := range displaced {
+			t, id := tables[name], objectID{kindTable, namespace, displacedPrefix + name}
+			c.updateKeys(t.oldID, func(k *foreignKey) { k.parent = id })
+			t.from.id, t.displaced = id, true
+		}
+		for _, name := range sortedKeys(used) {
+			id, next := tables[name].oldID, used[name][len(used[name])-1].To
+			if other := tables[next]; other != nil && next != name && !other.displaced {
+				c.refuse(other.oldID, nameTaken, id.path(), next)
+			}
+			byTable[id] = used[name]
+		}
+	}
+	return byTable
 }
 
 // pairTables finds the new definition of each table, and the possible renames.
@@ -80,17 +133,19 @@ func (c *comparison) pairTables(renames []Rename) {
 	for _, o := range c.from.all(kindTable) {
 		c.changes = append(c.changes, &tableChange{oldID: o.id, from: o.table.clone()})
 	}
+	used := c.followTables(renames)
 	for _, t := range c.changes {
-		id, paths := t.oldID, []string{t.oldID.path()}
-		name, used := follow(renames, []string{id.namespace}, id.name)
-		for _, r := range used {
-			paths = append(paths, id.namespace+"."+r.To)
-		}
-		if next := (objectID{kindTable, id.namespace, name}); next != id && c.to.byID[next] != nil {
-			if c.from.byID[next] != nil || paired[next] {
-				c.refuse(next, nameTaken, id.path(), name)
+		id, paths, renames := t.from.id, []string{t.oldID.path()}, slices.Clone(renames)
+		for _, r := range used[t.oldID] {
+			id.name = r.To
+			paths, c.Renamed = append(paths, id.path()), append(c.Renamed, r)
+			for i, earlier := range renames[:slices.Index(renames, r)] {
+				if c.from.byID[id] != nil && id != t.oldID && strings.HasPrefix(earlier.From, id.path()+".") {
+					renames[i] = Rename{} // it was about a column of the displaced table
+				}
 			}
-			id, c.Renamed = next, append(c.Renamed, used...)
+		}
+		if id != t.from.id {
 			c.renameTable(t, id)
 		}
 		if o := c.to.byID[id]; o != nil {
@@ -105,7 +160,8 @@ func (c *comparison) pairTables(renames []Rename) {
 			continue
 		}
 		for _, t := range c.changes {
-			if t.to == nil && t.oldID.namespace == o.id.namespace && t.from.kind == o.table.kind {
+			if t.to == nil && !t.displaced && t.oldID.namespace == o.id.namespace &&
+				t.from.kind == o.table.kind {
 				c.ask(Rename{t.oldID.path(), o.id.name}, slices.Equal(t.from.columns, o.table.columns))
 			}
 		}
@@ -117,8 +173,9 @@ func (c *comparison) pairTables(renames []Rename) {
 	}
 }
 
-const nameTaken = "cannot rename %s to %s, because that name is in use; free it in an earlier " +
-	"migration, or remove the rename from the command or from " + RenamesFile
+const nameTaken = "cannot rename %s to %s, because another rename uses one of these names; make " +
+	"one rename per migration (see the command and " + RenamesFile + "), and exchange two names " +
+	"through a third"
 
 func (c *comparison) ask(r Rename, likely bool) {
 	if likely {
@@ -129,11 +186,16 @@ func (c *comparison) ask(r Rename, likely bool) {
 }
 
 func (c *comparison) pairColumns(t *tableChange, renames []Rename, paths []string) {
+	byColumn, displaced := c.follow(renames, paths, t.from.columnNames(), t.to.has)
+	for _, old := range displaced {
+		c.renameColumn(t.from, old, column{name: displacedPrefix + old})
+	}
 	for _, old := range t.from.columnNames() {
-		name, used := follow(renames, paths, old)
-		if name == old || !t.to.has(name) {
+		used := byColumn[old]
+		if used == nil || used[len(used)-1].To == old {
 			continue
 		}
+		name := used[len(used)-1].To
 		if t.from.has(name) {
 			c.refuse(t.to.id, nameTaken, t.oldID.path()+"."+old, name)
 		}
@@ -142,7 +204,8 @@ func (c *comparison) pairColumns(t *tableChange, renames []Rename, paths []strin
 	}
 	for _, old := range t.from.columns {
 		for _, next := range t.to.columns {
-			if !t.to.has(old.name) && !t.from.has(next.name) {
+			if !t.to.has(old.name) && !t.from.has(next.name) &&
+				!strings.HasPrefix(old.name, displacedPrefix) {
 				c.ask(Rename{t.oldID.path() + "." + old.name, next.name}, old.typ == next.typ)
 			}
 		}
@@ -164,7 +227,7 @@ func (c *comparison) updateKeys(parent objectID, update func(*foreignKey)) {
 func (c *comparison) renameTable(t *tableChange, id objectID) {
 	c.updateKeys(t.oldID, func(k *foreignKey) { k.parent = id })
 	t.from.id = id
-	if c.from.byID[parseID(kindNamespace, id.namespace)].options["compatibility"] == "'mysql'" {
+	if c.from.likeMySQL(id.namespace) {
 		t.from.checks = replacePrefix(t.from.checks, t.oldID.name+"_chk_", id.name+"_chk_")
 		t.from.foreignKeys = replacePrefix(t.from.foreignKeys, t.oldID.name+"_ibfk_", id.name+"_ibfk_")
 	}

@@ -103,7 +103,8 @@ func (c *comparison) changeRules(t *tableChange) {
 		return !strings.HasPrefix(sql, "REVOKE") && !strings.HasPrefix(sql, "CREATE POLICY")
 	})
 	altered := len(t.actions)+len(t.dropIndexes) > 0 ||
-		c.from.byID[id] == nil || !maps.Equal(c.from.byID[id].table.foreignKeys, t.to.foreignKeys)
+		t.vanishes() || c.from.byID[id] == nil ||
+		!maps.Equal(c.from.byID[id].table.foreignKeys, t.to.foreignKeys)
 	revokePhase, rulePhase := phaseClose, phaseRules
 	switch {
 	case t.isNew:

@@ -59,6 +59,9 @@ func (id objectID) typed() string { return strings.ToUpper(id.kind) + " " + id.s
 
 func (id objectID) as(kind string) objectID { return objectID{kind, id.namespace, id.name} }
 
+// index identifies an index of a table, to find its line.
+func (id objectID) index(name string) objectID { return id.as("index " + strings.ToLower(name)) }
+
 // object is one definition.
 type object struct {
 	id        objectID
@@ -114,6 +117,23 @@ func (s *Schema) all(kind string) []*object {
 func (s *Schema) Namespaces() (names []string) {
 	for _, o := range s.all(kindNamespace) {
 		names = append(names, o.id.namespace)
+	}
+	return names
+}
+
+func (s *Schema) likeMySQL(namespace string) bool {
+	o := s.byID[parseID(kindNamespace, namespace)]
+	return o != nil && o.options["compatibility"] == "'mysql'"
+}
+
+// Closed returns the tables that an unfinished migration has closed.
+func (s *Schema) Closed() (names []string) {
+	for _, o := range s.objects {
+		if o.table != nil && (o.table.closedByCheck || o.table.closedByPolicy) {
+			names = append(names, o.id.path())
+		} else if o.options[closedName] != "" {
+			names = append(names, o.id.path()+"."+filesTable)
+		}
 	}
 	return names
 }

@@ -60,6 +60,8 @@ func query(t *testing.T, c *client.Client, sql string) string {
 
 const header = "CREATE NAMESPACE app; USE app;\n"
 
+const strict = "ALTER NAMESPACE app STRICT; " // enforces foreign keys
+
 // variants returns a schema with the left and with the right side of each [old|new].
 func variants(text string) (from, to string) {
 	choice := regexp.MustCompile(`\[(.*?)\|(.*?)\]`)
@@ -89,6 +91,9 @@ func TestCompare_marks_losses(t *testing.T) {
 		{table + "a INT[|, INDEX ((a + 1))]) WITH (HISTORY = '1d')", "clears its history"},
 		{table + "a DATE) [|WITH (RETAIN = '9d', RETAIN_BY = 'a')]", "deletes the rows"},
 		{table + "a INT[, b DATE) WITH (RETAIN = '9d', RETAIN_BY = 'b'|])", "drops column"},
+		{table + "a INT[|, b INT NOT NULL UNIQUE, c TEXT NOT NULL])", ""},
+		{"CREATE STREAM TABLE t (id INT PRIMARY KEY[|, b INT NOT NULL]) WITH (TTL = '9s')", ""},
+		{strict + "CREATE [USER|SHARED] TABLE p (a INT PRIMARY KEY); CREATE [USER|SHARED] TABLE t (a INT, FOREIGN KEY (a) REFERENCES p (a))", "drops table app.p"},
 		{"[CREATE TABLE t (a INT)|]", "drops table app.t"},
 		{"CREATE STREAM TABLE t (id INT PRIMARY KEY) WITH (TTL = '[9s|5s]')", "drops table"},
 		{"CREATE FLOW f ON RUN [|AS USER 'bot'] DO (WAIT '1m')", ""},
@@ -140,8 +145,7 @@ func TestRefusals(t *testing.T) {
 		{"[|CREATE WEBHOOK secret VERIFY github SECRET 'hunter2' CALL p]", `KALAM_WEBHOOK_SECRET_SECRET$`},
 		{"[|CREATE MODEL m WITH (api = 'openai', secret='hunter2')]", `KALAM_MODEL_M_SECRET$`},
 		{"CREATE TABLE t (\na INT,\nb [INT|IMT])", `^schema.sql:4: `},
-		{"CREATE [USER|SHARED] TABLE t (a INT)", `:2: the kind`},
-		{"CREATE TABLE t (a INT[|, b INT NOT NULL])", `:2: .*needs a DEFAULT`},
+		{strict + "[|CREATE TABLE t (a INT, FOREIGN KEY (a) REFERENCES p (a));]\nCREATE TABLE p (a INT PRIMARY KEY)", `:2: .*line 3; move it up`},
 		{"CREATE NAMESPACE b [STRICT|]", `can't be undone`},
 	} {
 		from, text := variants(tc[0])
@@ -196,4 +200,48 @@ func TestCompare_new_namespace_accepts_no_upload_before_its_rules(t *testing.T) 
 		query(t, c, step.SQL)
 	}
 	check(t, upload("ok"))
+}
+
+func TestCompare_rename_takes_a_dropped_name(t *testing.T) {
+	c := server(t)
+	const both, tables = "INSERT INTO t VALUES (1, 2)", "INSERT INTO b VALUES (1); INSERT INTO c VALUES (2)"
+	for _, tc := range []struct{ schema, rows, renames, table, loss string }{
+		{"CREATE TABLE t ([b INT UNIQUE CHECK (b > 0), c|b] INT UNIQUE)", both, "t.c=b", "t", "column app.t.b "},
+		{"CREATE TABLE t ([b INT, c|d] INT)", both, "t.c=b t.b=d", "t", "column app.t.b "},
+		{strict + "[CREATE TABLE c (a INT PRIMARY KEY);|] CREATE TABLE b (a INT PRIMARY KEY);" +
+			"CREATE TABLE k (a INT, FOREIGN KEY (a) REFERENCES b (a))", tables, "c=b", "b", "table app.b "},
+		{"CREATE TABLE t (b INT, c INT)", both, "t.c=b t.b=c", "", ""},
+	} {
+		var renames []schemadiff.Rename
+		for text := range strings.FieldsSeq(tc.renames) {
+			renames = append(renames, must(schemadiff.ParseRename("app."+text))(t))
+		}
+		from, to := variants(tc.schema)
+		target := load(t, c, to)
+		plan, err := schemadiff.Compare(load(t, c, from), target, renames)
+		if tc.loss == "" {
+			if err == nil {
+				t.Errorf("an exchange was accepted:\n%s", plan.Script())
+			}
+			continue
+		}
+		check(t, err)
+		query(t, c, "USE app;"+tc.rows)
+		check(t, plan.Verify(t.Context(), c))
+		got := query(t, c, "SELECT * FROM app."+tc.table)
+		if !strings.HasPrefix(got, "2|") || len(plan.Losses()) != 1 || !strings.Contains(plan.Losses()[0], tc.loss) {
+			t.Errorf("got %q after\n%s", got, plan.Script())
+		}
+	}
+}
+
+func TestApply_reports_the_line_of_an_index(t *testing.T) {
+	c := server(t)
+	from, to := variants("CREATE TABLE t (a INT);\n[|CREATE UNIQUE INDEX One ON t (a)]")
+	target := load(t, c, to)
+	plan := must(schemadiff.Compare(load(t, c, from), target, nil))(t)
+	query(t, c, "INSERT INTO app.t VALUES (1), (1)")
+	if err := plan.Apply(t.Context(), c); err == nil || !strings.Contains(err.Error(), "schema.sql:3: ") {
+		t.Error(err)
+	}
 }

@@ -53,6 +53,12 @@ func (c column) formula() string {
 	return embedClause.FindString(rest)
 }
 
+// needsValue reports whether existing rows would have no valid value for a new column.
+func (c column) needsValue() bool {
+	return c.formula() == "" && mentions(c.rest, "not") &&
+		!mentions(c.rest, "default", "auto_increment")
+}
+
 func (c column) collation() string { return collateClause.FindString(c.rest) }
 
 type index struct{ kind, parts string }

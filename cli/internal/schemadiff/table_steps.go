@@ -1,6 +1,7 @@
 package schemadiff
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -23,7 +24,7 @@ func (c *comparison) detachKeys(t *tableChange) {
 		}
 		parent, stays := c.changes[at], t.to != nil && t.to.foreignKeys[name] == k
 		blocks := func(t *tableChange, columns string) bool {
-			return t.to == nil || mentions(columns, t.retyped...) ||
+			return t.to == nil || t.recreated || mentions(columns, t.retyped...) ||
 				!stays && (t.dropsKey || mentions(columns, t.removed...))
 		}
 		if !blocks(t, k.columns) && !blocks(parent, k.parentColumns) {
@@ -36,7 +37,8 @@ func (c *comparison) detachKeys(t *tableChange) {
 		}
 		for _, next := range t.to.foreignKeys {
 			if next.parent == k.parent {
-				t.closeEarly, parent.closeEarly = true, true
+				c.closeForKey(t)
+				c.closeForKey(parent)
 			}
 		}
 	}
@@ -49,7 +51,7 @@ func (c *comparison) finishTable(t *tableChange) {
 		if t.closeEarly {
 			c.close(phaseClose, t.oldID, t.from)
 		}
-		if t.recreated || c.to.byID[t.oldID.as(kindView)] != nil {
+		if t.recreated || t.displaced || c.to.byID[t.oldID.as(kindView)] != nil {
 			c.drop(phaseVacate, t.oldID)
 		} else if t.from.kind != "" {
 			c.drop(phaseDrop, t.oldID)
@@ -80,7 +82,7 @@ func (c *comparison) finishTable(t *tableChange) {
 func (c *comparison) updateTable(t *tableChange) {
 	id, p := t.to.id, phaseAlter
 	if t.from.name != t.to.name {
-		c.emit(phaseVacate, id, "RENAME TABLE "+t.from.name+" TO "+t.to.name)
+		c.emit(phaseRename, id, "RENAME TABLE "+t.from.name+" TO "+t.to.name)
 	}
 	if t.to.kind == "" {
 		p = phaseFiles
@@ -90,11 +92,34 @@ func (c *comparison) updateTable(t *tableChange) {
 		}
 	}
 	c.emitAlter(p, id, t.actions, t.losses...)
-	if t.actions == nil {
-		c.emitAlter(p, id, t.addIndexes, t.losses...)
-	} else {
-		c.emitAlter(p, id, t.addIndexes)
+	for _, col := range t.required {
+		c.emitAlter(p, id, []string{"MODIFY COLUMN " + col.sql()})
+		c.last(p).Note = fmt.Sprintf("if %s has rows, give %s a DEFAULT in the schema, or fill it just "+
+			"before this statement of the migration: UPDATE %s SET %s = ...", id.path(), col.name,
+			t.to.allRows(), col.label)
 	}
+	losses := t.losses
+	if t.actions != nil {
+		losses = nil
+	}
+	var inTable []string
+	for _, action := range t.addIndexes {
+		if line := c.to.lines[id.index(sqltext.NamesIn(action)[0])]; line > 0 {
+			c.emitAlter(p, id, []string{action}, losses...)
+			c.last(p).Line, losses = line, nil
+		} else {
+			inTable = append(inTable, action)
+		}
+	}
+	c.emitAlter(p, id, inTable, losses...)
+}
+
+// allRows returns the name that covers the rows of all owners.
+func (t *table) allRows() string {
+	if t.hasOwners() {
+		return sqltext.Ident(t.id.namespace) + ".*." + sqltext.Ident(t.id.name)
+	}
+	return t.id.sql()
 }
 
 // createTable creates a table, and sets t.from to the result.
@@ -104,7 +129,7 @@ func (c *comparison) createTable(t *tableChange) {
 	created.grants, created.policies, created.closedByPolicy = nil, nil, false
 	maps.DeleteFunc(created.foreignKeys, func(_ string, k foreignKey) bool {
 		return slices.ContainsFunc(c.changes, func(p *tableChange) bool {
-			return p.from == nil && p.to.id == k.parent // it is created later
+			return (p.from == nil || p.recreated) && p.to.id == k.parent // it is created later
 		})
 	})
 	listens := func(o *object) bool {
