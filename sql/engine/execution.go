@@ -21,7 +21,7 @@ type execution struct {
 	engine  *Engine
 	text    *syntax.Text
 	plan    *plan
-	culprit syntax.Culprit
+	culprit *syntax.Culprit // nil for a cached query, which keeps its execution small
 	// lacksIndex is set if the plan had to do without an index, so that it is not worth caching.
 	lacksIndex bool
 
@@ -39,6 +39,14 @@ func (e *Engine) newExecution(ctx context.Context, env *result.Env) *execution {
 	x.Ctx, x.Env, x.Limits, x.Sources = ctx, env, e.limits, x.firstSource[:0]
 	x.Vectors = e.vectors
 	return x
+}
+
+// blame returns the description of the part of the statement that an error is about.
+func (x *execution) blame() *syntax.Culprit {
+	if x.culprit == nil {
+		x.culprit = new(syntax.Culprit)
+	}
+	return x.culprit
 }
 
 // guard calls work and turns a panic into an error. After an error, the execution is closed.
@@ -60,7 +68,7 @@ func (x *execution) fail(err error) error {
 	closing := x.Execution.Close()
 	f := fault.From(cmp.Or(err, closing))
 	if x.text != nil {
-		f = x.text.Locate(f, x.Env.Params, x.culprit)
+		f = x.text.Locate(f, x.Env.Params, *x.blame())
 	}
 	x.Fail(f)
 	return f
@@ -96,7 +104,7 @@ func (x *execution) start() error {
 	if p.write != nil {
 		x.result.Columns = x.columns(p.write.Returning)
 		defer x.noteAssignedInsertID()
-		return cmp.Or(p.write.Run(&x.Execution, x.text.Cells, &x.result, &x.culprit), x.Execution.Close())
+		return cmp.Or(p.write.Run(&x.Execution, x.text.Cells, &x.result, x.blame()), x.Execution.Close())
 	}
 	if x.Env.MySQL != nil {
 		x.MaxRowsRead = x.Env.MySQL.MaxJoinSize

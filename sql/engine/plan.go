@@ -256,7 +256,7 @@ func (x *execution) bind() (*expr.Builder, *rel.Statement, error) {
 	x.Sources = x.Sources[:0]
 	b := &expr.Builder{Frame: &x.Frame, Without: x.engine.without}
 	st := bind.Statement(b, x.text, tree, x.open)
-	x.culprit.Name = st.Culprit
+	x.blame().Name = st.Culprit
 	if err := x.checkLocking(st.Locks); err != nil {
 		return nil, nil, err
 	}
