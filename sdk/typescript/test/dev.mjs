@@ -7,6 +7,8 @@ import { binaries, end, freePort, Server, serverTimeouts, until } from "./server
 
 export class DevServer extends Server {
   /** Makes a project that is not running yet. */
+  dir = "";
+
   static async create(t) {
     const s = new DevServer();
     s.dir = mkdtempSync(join(tmpdir(), "kalamdb-dev-"));

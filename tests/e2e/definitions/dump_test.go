@@ -43,7 +43,7 @@ func (d *database) roundTripDump(want state) {
 	loaded.expect("a dump", "app", want)
 }
 
-func TestDump_strictNamespace(t *testing.T) {
+func TestDump_strictNamespace_system(t *testing.T) {
 	s := testkit.Start(t)
 	s.Process(t) // the names are fixed, so the server must be the test's own
 	d := &database{T: t, root: s.Root(), home: t.TempDir()}
