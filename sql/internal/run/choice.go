@@ -50,6 +50,7 @@ type candidatePlan struct {
 	counts   int      // scans that the estimate counts
 	regs     expr.Set // all that it sets, apart from its subqueries
 	rowWork  float64  // the least work for one row of the result, with a margin
+	joins    bool
 	// optional is set if an error only disqualifies the candidate. It may come from a row that the
 	// favorite doesn't read, or from a sort that the favorite doesn't need.
 	optional bool
@@ -78,6 +79,9 @@ const (
 	// made for each row of another table, so the budget is smaller then.
 	firstBudget, repeatedBudget = 32, 2
 	budgetGrowth                = 1.125
+	// rivalJoinShare is the part of the budget for trying another join order. Orders often cost
+	// about the same, and each would then double the work.
+	rivalJoinShare = 0.5
 	// maxHeldRows is the number of rows with which a trial wins before its end.
 	maxHeldRows = 1024
 	// The parts of candidatePlan.rowWork.
@@ -90,7 +94,7 @@ func (c *Compiler) choice(n *rel.Node, op *rel.Choice, inputs []factory) factory
 		e := estimator{Compiler: c}
 		plans[i] = candidatePlan{new: inputs[i], estimate: e.of(in, usage{}), regs: allOutputs(in),
 			rowWork: rowWork(in), optional: i > 0 && !sharesResults(in)}
-		plans[i].counts = e.counters
+		plans[i].counts, plans[i].joins = e.counters, e.joins
 	}
 	return func(x *Execution) Iterator {
 		it := &choiceIterator{x: x, node: n, pacer: pacer{trial: true, outer: x.pacer},
@@ -219,6 +223,9 @@ func (it *choiceIterator) fits(c *candidate, budget float64, begins bool) (won b
 		if c.totals.keysCounted += x.KeysRead - before; work > allowed || e.exact {
 			return work <= allowed
 		}
+	}
+	if c.joins && c != &it.candidates[it.first] {
+		budget *= rivalJoinShare
 	}
 	return c.spent < budget && it.attempt(c, func() { won = it.try(c, budget) }) && won
 }

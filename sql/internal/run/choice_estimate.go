@@ -48,6 +48,7 @@ type usage struct {
 type estimator struct {
 	*Compiler
 	counters int
+	joins    bool // the candidate has an inner join
 }
 
 func (e *estimator) of(n *rel.Node, u usage) *estimate {
@@ -88,7 +89,7 @@ func (e *estimator) of(n *rel.Node, u usage) *estimate {
 // ofJoin counts the first table, and those that are hashed at once. Only a trial shows how many
 // rows the others have for each row.
 func (e *estimator) ofJoin(n *rel.Node, join *rel.Join, u usage) *estimate {
-	u.joined = true
+	u.joined, e.joins = true, e.joins || join.Kind == rel.InnerJoin
 	left := e.of(n.Inputs[0], u)
 	if left.exact = false; left.once || join.Kind != rel.InnerJoin { // which every order has
 		return left
