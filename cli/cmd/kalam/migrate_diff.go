@@ -103,7 +103,7 @@ func (d *migrationDiff) run(ctx context.Context) (err error) {
 	if err := d.acceptLosses(plan); err != nil {
 		return err
 	}
-	for _, warning := range slices.Concat(plan.Precautions, plan.Warnings) {
+	for _, warning := range plan.Warnings {
 		fmt.Fprintln(os.Stderr, "warning:", shell.Printable(warning))
 	}
 	if len(plan.Steps) == 0 {

@@ -94,7 +94,7 @@ func describe(plan *schemadiff.Plan, before *schemadiff.Schema) string {
 			if head, _, cut := strings.Cut(sql, "\n"); cut && strings.HasPrefix(sql, "CREATE") {
 				sql = strings.TrimSuffix(head, " (")
 			}
-			if !strings.Contains(sql, "kalam_closed") { // a guard that the plan removes again
+			if !schemadiff.IsGuard(sql) {
 				sql = strings.Join(strings.Fields(strings.ReplaceAll(sql, "`", "")), " ")
 				report += "\n  " + shell.Printable(fault.Excerpt(sql, 110))
 			}

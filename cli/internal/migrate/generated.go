@@ -30,12 +30,11 @@ func (f *File) repairs(s *step, warning string) bool {
 // describeClosed says what a failed file has left closed, or returns "".
 func (m *Migrator) describeClosed(ctx context.Context, f *File) string {
 	if !slices.ContainsFunc(f.steps, func(s step) bool {
-		return strings.Contains(s.statements[0].Text, "kalam_closed")
+		return schemadiff.IsGuard(s.statements[0].Text)
 	}) {
 		return ""
 	}
-	const advice = " To open them, complete the migration: its last statements remove kalam_closed " +
-		"and grant EXECUTE again."
+	const advice = " To open them, complete the migration."
 	s, err := schemadiff.Read(ctx, m.Client)
 	if err != nil {
 		return "Tables may still be closed to users' writes; the check failed: " + err.Error() + "." +

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/sqltext"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 )
 
 // Schema changes are not transactional, so a migration can stop after any statement. At each such
@@ -18,7 +19,7 @@ import (
 //   - An existing table gets a policy with CHECK (FALSE) while its rules are incomplete.
 //   - A new namespace that changes user_files gets an option that refuses uploads until the end.
 //   - SELECT and EXECUTE, which neither of them covers, are revoked first and granted last.
-//   - While a foreign key is detached, so is EXECUTE on the procedures that could break it.
+//   - While a foreign key is detached, its tables are locked for flows and services too.
 //
 // Running all restrictions before all permissions was rejected. A rule can't name a column before
 // that exists, and the server doesn't rename a column while a policy uses it.
@@ -50,8 +51,7 @@ type comparison struct {
 	Plan
 	phases  [phaseCount][]Step
 	changes []*tableChange
-	revoked []objectID // procedures that nobody may call until the end
-	err     error      // the first refusal
+	err     error // the first refusal
 }
 
 // Compare returns the plan that turns one schema into another. It follows the renames in order,
@@ -68,7 +68,7 @@ func Compare(from, to *Schema, renames []Rename) (*Plan, error) {
 		c.detachKeys(t)
 		c.detachPolicies(t)
 	}
-	c.closePrograms()
+	c.lockTables()
 	c.programs()
 	c.topics()
 	for _, t := range c.changes {
@@ -117,7 +117,17 @@ func (c *comparison) namespaces() {
 		case old.strict != o.strict:
 			c.emit(phaseNamespaces, o.id, "ALTER "+head)
 		}
-		if set := changedOptions(old.options, o.options); set != nil {
+		var set []string
+		for _, option := range changedOptions(old.options, o.options) {
+			switch name, _, _ := strings.Cut(option, " "); name {
+			case migrationlock.Option: // see lockTables
+			case closedName:
+				c.emit(phaseOpen, o.id, "ALTER "+o.id.typed()+" SET ("+option+")")
+			default:
+				set = append(set, option)
+			}
+		}
+		if set != nil {
 			c.emit(phaseNamespaces, o.id, "ALTER "+o.id.typed()+" SET ("+commas(set)+")")
 		}
 	}
@@ -154,9 +164,6 @@ func (c *comparison) models() {
 }
 
 func (c *comparison) grantExecute(old, o *object) {
-	if slices.Contains(c.revoked, o.id) {
-		old = new(object)
-	}
 	if list := without(old.grantees, o.grantees); len(list) > 0 {
 		c.emit(phaseClose, o.id, "REVOKE EXECUTE ON "+o.id.typed()+" FROM "+commas(list))
 	}

@@ -30,8 +30,6 @@ type Plan struct {
 	Renamed []Rename
 	// Warnings has what to do after the change. Apply adds the server's warnings.
 	Warnings []string
-	// Precautions has what to do first on a database that is in use.
-	Precautions []string
 	// Getenv returns the secrets for Apply. If it is nil, they are random.
 	Getenv func(string) string
 
@@ -53,9 +51,6 @@ func (p *Plan) Script() string {
 	var b strings.Builder
 	namespace, explained := "", false
 	comment := func(text string) { fmt.Fprintln(&b, "--", strings.Join(strings.Fields(text), " ")) }
-	for _, text := range p.Precautions {
-		comment("NOTE: " + text)
-	}
 	for _, s := range p.Steps {
 		if s.Namespace != "" && s.Namespace != namespace {
 			namespace = s.Namespace

@@ -134,8 +134,12 @@ func (s *Schema) Closed() (names []string) {
 		} else if o.options[closedName] != "" {
 			names = append(names, o.id.path()+"."+filesTable)
 		}
+		for _, name := range o.lockedTables() {
+			names = append(names, o.id.path()+"."+name)
+		}
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Only returns the definitions in some namespaces, and those that belong to none.

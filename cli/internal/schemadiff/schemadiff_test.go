@@ -245,3 +245,37 @@ func TestApply_reports_the_line_of_an_index(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
+	c, scratch := server(t), server(t)
+	from, to := variants(strict + `CREATE SHARED TABLE p (a [INT|TEXT] PRIMARY KEY);
+  CREATE SHARED TABLE k (a [INT|TEXT], FOREIGN KEY (a) REFERENCES p (a));
+  CREATE PROCEDURE clear() DO (STEP d DELETE FROM app.p)`)
+	target := load(t, scratch, to)
+	old := load(t, c, from)
+	query(t, c, "INSERT INTO app.p VALUES (1); INSERT INTO app.k (a) VALUES (1)")
+	query(t, c, "CREATE USER 'backend' WITH PASSWORD 'a long password' ROLE service")
+	service := must(client.New(client.Options{URL: c.URL(), User: "backend", Password: "a long password"}))(t)
+	defer service.Close()
+	query(t, service, "INSERT INTO app.p VALUES (2)")
+	locked := 0
+	// Comparing again after each step shows that a resumed migration keeps the lock.
+	for steps := must(schemadiff.Compare(old, target, nil))(t).Steps; len(steps) > 0; {
+		query(t, c, steps[0].SQL)
+		_, err := c.Exec(t.Context(), "CALL app.clear()")
+		if err == nil {
+			t.Fatalf("the parent was deleted after %s", steps[0].SQL)
+		} else if strings.Contains(err.Error(), "kalam_locked") {
+			locked++
+		}
+		if _, err := service.Exec(t.Context(), "DELETE FROM app.p"); err == nil {
+			t.Fatalf("a service deleted the parent after %s", steps[0].SQL)
+		}
+		query(t, c, "UPDATE app.k SET a = a")
+		steps = must(schemadiff.Compare(must(schemadiff.Read(t.Context(), c))(t), target, nil))(t).Steps
+	}
+	query(t, c, "DELETE FROM app.k; CALL app.clear()")
+	if locked < 3 {
+		t.Errorf("the table was locked after %d steps", locked)
+	}
+}

@@ -157,6 +157,18 @@ func TestRetain_foreignKeys(t *testing.T) {
 	s.Want(root, "0", "SELECT COUNT(*) FROM app.*.t")
 }
 
+func TestRetain_waitsForMigration(t *testing.T) {
+	s := start(t)
+	s.Run(root, "CREATE TABLE app.t (at DATE) WITH"+retain+"; INSERT INTO app.t VALUES ('2020-01-01')")
+	s.Run(root, "ALTER NAMESPACE app SET (kalam_locked = 'other,t')")
+	s.expire(1)
+	s.Want(root, "1", "SELECT COUNT(*) FROM app.t")
+	s.Run(root, "ALTER NAMESPACE app SET (kalam_locked = '')")
+	s.move(time.Hour)
+	s.expire(2)
+	s.Want(root, "0", "SELECT COUNT(*) FROM app.t")
+}
+
 func TestRetain_restore(t *testing.T) {
 	s := start(t)
 	s.Run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+t.TempDir()+"')")

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/gather"
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/rowbatch"
 	"github.com/kalamdb/kalamdb-go/core/job"
+	"github.com/kalamdb/kalamdb-go/internal/storedsql/migrationlock"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/dialect/quote"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -82,6 +83,11 @@ func (j *Jobs) expireOwner(ctx context.Context, t *ddl.Table, part store.Partiti
 		now, ok := j.Catalog.Snapshot().TableByID(t.ID)
 		if !ok || now.Version != t.Version || now.FullName() != t.FullName() {
 			return 0, errAltered
+		}
+		if ns, ok := j.Catalog.Snapshot().Namespace(t.Namespace); ok {
+			if err := migrationlock.Check(ns.Options, string(t.Name)); err != nil {
+				return 0, fault.New(fault.InUse, "%s", fault.From(err).Message) // until the next job
+			}
 		}
 		n, err := j.Exec(ctx, owner, sql, params)
 		if err != nil {
