@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/retention"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store"
@@ -89,6 +90,7 @@ func (e *Engine) openLog(ctx context.Context) (err error) {
 			e.members.ShardReplaced(s)
 		},
 	}, func(o replica.GroupOptions) (member.Log, error) {
+		ctx := nodenet.With(ctx, nodenet.Of(e.opts.Cluster.Credentials))
 		log, err := backend.OpenGroups(ctx, e.db, e.machine, e.clock, o)
 		e.log = log
 		return log, err

@@ -82,7 +82,9 @@ func (r *Log) Vanish() {
 const WireMagic = wireMagic
 
 // Wire makes the transport between nodes.
-func Wire(t TLS, l *slog.Logger) config.TransportFactory { return wireFactory{tls: t, log: l} }
+func Wire(ctx context.Context, t TLS, l *slog.Logger) config.TransportFactory {
+	return wireFactory{life: ctx, tls: t, log: l}
+}
 
 // ReadWire takes what came on a connection until something is wrong or it ends.
 func ReadWire(b []byte) error {

@@ -222,7 +222,7 @@ func (r *Log) openHost() error {
 	if err := renameHost(dir, host); err != nil {
 		return err
 	}
-	c := hostConfig(r.opts)
+	c := hostConfig(r.life, r.opts)
 	c.NodeHostDir, c.RaftEventListener = dir, (*listener)(r)
 	c.Expert.TransportFactory = inboundFilter{c.Expert.TransportFactory, r}
 	if r.host, err = newCheckedHost(c); errors.Is(err, wal.ErrDamaged) {
@@ -237,13 +237,13 @@ func (r *Log) openHost() error {
 // all groups, so that they share syncs, and as many steps run at a time as there are
 // processors on a small machine. Its files are small: entries go soon, with whole files,
 // and in large ones they are rewritten until then.
-func hostConfig(o Options) config.NodeHostConfig {
+func hostConfig(ctx context.Context, o Options) config.NodeHostConfig {
 	logDB := config.GetTinyMemLogDBConfig()
 	logDB.Shards = 1
 	logDB.KVWriteBufferSize = writeBufferBytes
 	logDB.KVTargetFileSizeBase = 4 << 20
 	logDB.KVTargetFileSizeMultiplier = 1
-	wire := wireFactory{tls: o.TLS, log: o.Logger}
+	wire := wireFactory{life: ctx, tls: o.TLS, log: o.Logger}
 	var factory config.TransportFactory = wire
 	if o.Alone {
 		factory = standInFactory{wire}

@@ -20,6 +20,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 )
 
 // How nodes exchange the messages and snapshots of the library. Its own transport writes
@@ -52,15 +53,11 @@ const (
 	acceptPause  = 100 * time.Millisecond // when the machine has no more sockets
 )
 
-// keepAlive finds out that the other end of a silent connection is gone.
-var keepAlive = net.KeepAliveConfig{
-	Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3,
-}
-
 // wireFactory has the library use a transport.
 type wireFactory struct {
-	tls TLS
-	log *slog.Logger
+	life context.Context // selects the network
+	tls  TLS
+	log  *slog.Logger
 }
 
 // Create implements config.TransportFactory.
@@ -104,7 +101,7 @@ func (*transport) Name() string { return "kalamdb" }
 // Start implements raftio.ITransport.
 func (t *transport) Start() error {
 	var err error
-	if t.listener, err = net.Listen("tcp", t.address); err != nil {
+	if t.listener, err = nodenet.Listen(t.life, t.address); err != nil {
 		return err
 	}
 	t.wg.Go(t.accept)
@@ -325,8 +322,7 @@ func (t *transport) GetSnapshotConnection(
 func (t *transport) dial(ctx context.Context, target string) (*connection, error) {
 	within, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	d := net.Dialer{KeepAliveConfig: keepAlive}
-	c, err := d.DialContext(within, "tcp", target)
+	c, err := nodenet.Dial(within, nodenet.From(t.life), target)
 	if err != nil {
 		return nil, err
 	}

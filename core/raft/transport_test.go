@@ -33,7 +33,7 @@ type received struct {
 func newReceiver(t testing.TB, address string, secure raft.TLS) *received {
 	t.Helper()
 	r := &received{batches: make(chan raftpb.MessageBatch, 16), chunks: make(chan raftpb.Chunk, 16)}
-	f := raft.Wire(secure, slog.New(slog.DiscardHandler))
+	f := raft.Wire(t.Context(), secure, slog.New(slog.DiscardHandler))
 	r.ITransport = f.Create(config.NodeHostConfig{RaftAddress: address},
 		func(b raftpb.MessageBatch) { r.batches <- b },
 		func(c raftpb.Chunk) bool { r.chunks <- c; return c.ChunkId != 99 })

@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/schedule"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/front"
@@ -164,7 +165,7 @@ func ignoreClosed(err error) error {
 // listen takes the port that a setting names.
 func listen(ctx context.Context, host string, port int, setting string) (net.Listener, error) {
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	l, err := nodenet.Listen(ctx, addr)
 	if err != nil {
 		variable := config.EnvPrefix + strings.ToUpper(strings.ReplaceAll(setting, ".", "_"))
 		return nil, fault.Wrap(fault.InUse, err,

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/server/config"
 	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 	"github.com/kalamdb/kalamdb-go/server/peer"
@@ -60,7 +61,7 @@ func openNode(
 	if addr == "" {
 		addr = n.self.API
 	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	l, err := nodenet.Listen(ctx, addr)
 	if err != nil {
 		return nil, fault.Wrap(fault.InUse, err, "can't listen on %s for other nodes; free the "+
 			"port or change cluster.api: %v", addr, err)
@@ -68,6 +69,7 @@ func openNode(
 	secure := n.credentials.Server()
 	secure.NextProtos = []string{"h2", "http/1.1"} // the first for calls that last
 	n.listener = tls.NewListener(l, secure)
+	nodenet.Bind(requests, n.credentials)
 	n.clients = peer.NewClients(n.credentials)
 	n.calls = nodecalls.NewServer(requests, n.answer, log)
 	n.http = &http.Server{

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/server/internal/nodecalls"
 )
 
@@ -37,6 +38,7 @@ const (
 // Clients sends requests to nodes. It is safe for concurrent use.
 type Clients struct {
 	credentials *cluster.Credentials
+	network     nodenet.Network
 	silence     time.Duration // after which a node that works for this one is given up
 	shared      *nodecalls.Client
 
@@ -55,7 +57,7 @@ type way struct {
 func NewClients(c *cluster.Credentials) *Clients {
 	return &Clients{
 		credentials: c, silence: deadTime, shared: nodecalls.NewClient(c),
-		nodes: make(map[way]*http.Transport),
+		network: nodenet.Of(c), nodes: make(map[way]*http.Transport),
 	}
 }
 
@@ -68,7 +70,9 @@ func (c *Clients) by(w way) *http.Transport {
 	t, ok := c.nodes[w]
 	if !ok {
 		t = &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: dialTime}).DialContext,
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return nodenet.Dial(ctx, c.network, address)
+			},
 			TLSClientConfig:     c.credentials.Client(w.node),
 			TLSHandshakeTimeout: dialTime, IdleConnTimeout: idleTime,
 			MaxIdleConnsPerHost: idleMost, DisableCompression: true,

@@ -2,16 +2,15 @@ package peer
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"net"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
@@ -61,19 +60,7 @@ func (c *Clients) LiveQueries(ctx context.Context, at cluster.Node, owner ident.
 	return list, json.NewDecoder(res.Body).Decode(&list)
 }
 
-// aliveness has the system notice within some 11 s that a machine has gone without a
-// word, though nothing is sent to it.
-var aliveness = net.KeepAliveConfig{
-	Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
-}
-
 // Connect returns a connection of its own to a node, which the caller closes.
 func (c *Clients) Connect(ctx context.Context, to cluster.Node) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*dialTime)
-	defer cancel()
-	d := tls.Dialer{
-		NetDialer: &net.Dialer{Timeout: dialTime, KeepAliveConfig: aliveness},
-		Config:    c.credentials.Client(to.ID),
-	}
-	return d.DialContext(ctx, "tcp", to.API)
+	return nodenet.DialTLS(ctx, c.network, to.API, c.credentials.Client(to.ID), dialTime)
 }

@@ -2,7 +2,6 @@ package nodecalls
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
+	"github.com/kalamdb/kalamdb-go/internal/transport/nodenet"
 )
 
 const (
@@ -31,6 +31,7 @@ var errDialTimeout = errors.New("the node did not accept a connection in time")
 // Client sends calls to other nodes. It is safe for concurrent use.
 type Client struct {
 	credentials *cluster.Credentials
+	network     nodenet.Network
 	dials       sync.WaitGroup
 
 	mu     sync.Mutex
@@ -52,7 +53,9 @@ type connection struct {
 // NewClient returns a Client that identifies itself with the credentials. Call [Client.Close] to
 // release it.
 func NewClient(c *cluster.Credentials) *Client {
-	return &Client{credentials: c, nodes: make(map[ident.NodeID]*connection)}
+	return &Client{
+		credentials: c, network: nodenet.Of(c), nodes: make(map[ident.NodeID]*connection),
+	}
 }
 
 // Call is remote.Wire's, except that it may return ErrNotCarried.
@@ -129,7 +132,9 @@ func (c *Client) connectionTo(ctx context.Context, to cluster.Node) *connection 
 	n.cancel = cancel
 	c.dials.Go(func() {
 		n.conn, n.err = mux.DialStreams(dialing, "https://"+to.API+path,
-			func(ctx context.Context) (net.Conn, error) { return c.dialTLS(ctx, to) })
+			func(ctx context.Context) (net.Conn, error) {
+				return nodenet.DialTLS(ctx, c.network, to.API, c.credentials.Client(to.ID), dialStepTimeout)
+			})
 		cancel()
 		if errors.Is(n.err, mux.ErrNoUpgrade) {
 			n.retryAt = time.Now().Add(upgradeRetry)
@@ -140,21 +145,6 @@ func (c *Client) connectionTo(ctx context.Context, to cluster.Node) *connection 
 		}
 	})
 	return n
-}
-
-func (c *Client) dialTLS(ctx context.Context, to cluster.Node) (net.Conn, error) {
-	socket, err := (&net.Dialer{Timeout: dialStepTimeout}).DialContext(ctx, "tcp", to.API)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialStepTimeout)
-	defer cancel()
-	secure := tls.Client(socket, c.credentials.Client(to.ID))
-	if err := secure.HandshakeContext(ctx); err != nil {
-		socket.Close()
-		return nil, err
-	}
-	return secure, nil
 }
 
 // Close closes each connection after its last call. Further calls are not carried.
