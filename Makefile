@@ -46,7 +46,7 @@ GOBUILD  := go build -ldflags "$(LDFLAGS)"
 # in _system or _packages to leave the first tier. These packages leave it as a whole.
 E2E_PKGS      := tests/release/olddata tests/e2e cli/cmd/kalam
 PROCESS_PKGS  := tests/system/cluster tests/system/crash core/raft tests/e2e/erased tests/system/noisy tests/e2e/demo tests/clients/foreign/folder
-SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS)
+SYSTEM_PKGS   := $(E2E_PKGS) $(PROCESS_PKGS) tests/system/simulated
 PACKAGES_PKGS := tests/system/bucket tests/system/emulators tests/clients/official tests/release/packages tests/release/tagrelease
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2). With
 # -v as $(3), the name must not end so.
@@ -440,6 +440,14 @@ bench-cluster: build ## measure the capacity of clusters against one server of t
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time $(BENCHTIME) -only '^capacity$$' -nodes 3,6,9 \
 	    -former "$$(ls $(CURDIR)/.cache/release-$(RELEASE_03)/kalamdb-server)" $(BENCH_CLUSTER)
 
+.PHONY: recovery bench-recovery
+recovery = go run ./tests/bench -bin $(BIN)/kalamdb-server -python $(PYTHON)/python
+recovery: build sdk-build python-tools ## check how soon the three clients recover from faults of the network, in 5 minutes (needs root, Node 20 and Python 3.11)
+	@$(recovery) -only '^recovery$$'
+bench-recovery: build sdk-build python-tools ## run recovery, and write its figures in docs/reference/benchmarks.md
+	@$(recovery) -record-recovery docs/reference/benchmarks-recovery.json
+	go run ./tests/tools/docgen
+
 .PHONY: bench-replication
 bench-replication: build ## measure three nodes: idle cost, inserts, failover and catching up; BENCH_REPLICATION= has flags
 	@go run ./tests/bench -bin $(BIN)/kalamdb-server -time 10s -only '^replication$$' $(BENCH_REPLICATION)
@@ -472,7 +480,11 @@ SYSTEM_SERVERS := $(BIN)/kalamdb-server-failpoint former-server s3-server
 soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER) \
     go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
 DURATION ?= 30m
-.PHONY: scenarios soak replay
+.PHONY: simulated scenarios soak replay
+SIMULATED ?=
+simulated: $(GOTESTSUM) ## check a cluster's recovery from long outages in simulated time; SIMULATED= has flags
+	@$(IN_MEMORY) $(call gotest,simulated) -count=1 $(call select,./tests/system/simulated) $(SIMULATED)
+
 scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenarios, and check their coverage
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,scenarios) -count=1 $(call select,./tests/system,,TestSoak)
 

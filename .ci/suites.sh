@@ -1,6 +1,6 @@
 # The suites, in the order in which they run. Each is a target of the Makefile.
 
-servers='e2e rolling scenarios race-quick'
+servers='e2e rolling simulated scenarios race-quick'
 # With SAMPLE, as in the gate, these run only a share of their tests.
 sampled='go-processes go-cluster go-long race-slow race-raft race-cluster'
 
@@ -14,7 +14,7 @@ packages='mysqld go-packages short-bucket emulators test-release short-bench off
     sdk test-console example providers nextjs mysql-clients python native-packages'
 all="verify lint-clients test $system $packages
     test-six-nodes mysql-clients-oracle mysql-suites real-model moving verify-uploads
-    crash-files crash-flows fuzz noisy slow-bucket soak"
+    crash-files crash-flows fuzz noisy recovery slow-bucket soak"
 
 # required_programs SUITE prints the programs without which a suite is skipped.
 required_programs() {
@@ -23,7 +23,7 @@ required_programs() {
     race*) echo "${CC:-cc}" ;;
     official) echo cargo ;;
     native-packages) echo xz ;;
-    lint-clients) echo python3 npm ;;
+    lint-clients | recovery) echo python3 npm ;;
     python | smoke-python | smoke-mysql | site | real-model | mysql-suites) echo python3 ;;
     sdk | smoke-typescript | duckdb | emulators | verify-uploads) echo node npm ;;
     test-console | smoke-browser | example | providers | nextjs | test-six-nodes) echo node npm chromium ;;

@@ -20,6 +20,8 @@ var scenarios = []struct {
 		faults: "kill partition pause failpoint full-disk one-way clock kill-all"},
 	{nodes: 6, workloads: "model features", faults: "isolate split leave", exact: true},
 	{nodes: 3, workloads: "model features", faults: "release release move-leader"},
+	{nodes: 3, workloads: "consistency",
+		faults: "forget one-link long-partition new-address one-port long-one-way overlap"},
 	{nodes: 1, workloads: "model live", faults: "join replace"},
 	{nodes: 3, workloads: "consistency", faults: "restart isolate pause-leader delay loss", exact: true},
 	{nodes: 3, workloads: "consistency", faults: "failpoint:split_cut"},
@@ -50,7 +52,7 @@ func TestScenarios(t *testing.T) {
 		}
 		slots <- struct{}{}
 		wg.Go(func() {
-			r.run(t, harness.Scenario{Seed: seed + uint64(i), Nodes: s.nodes, Engine: s.engine,
+			r.run(t, harness.Scenario{Seed: seed + uint64(i), Nodes: s.nodes, Engine: s.engine, Brief: true,
 				Workloads: list[string](s.workloads), Faults: list[harness.Fault](s.faults), MySQLExact: s.exact})
 			<-slots
 		})

@@ -51,10 +51,9 @@ func checkSoakFlags() error {
 	}
 	s := harness.Scenario{Nodes: *nodes, Engine: *engine, MySQLExact: *exact,
 		Faults: list[harness.Fault](cmp.Or(*faultNames, "none"))}
-	if s.Nodes == 0 && s.Has(harness.MoveLeader) {
-		s.Nodes = harness.Replicas
+	if s.Nodes = cmp.Or(*nodes, 1); s.Validate() != nil { // some faults need a cluster
+		s.Nodes = cmp.Or(*nodes, harness.Replicas)
 	}
-	s.Nodes = cmp.Or(s.Nodes, 1)
 	return s.Validate()
 }
 
@@ -129,7 +128,9 @@ func randomScenario(seed uint64, attempt int) harness.Scenario {
 		return s
 	}
 	s.Nodes = cmp.Or(*nodes, []int{1, 1, 3, 3, 6}[random.IntN(5)])
-	faults := harness.Faults()
+	faults := slices.DeleteFunc(harness.Faults(), func(f harness.Fault) bool {
+		return harness.Scenario{Nodes: max(1, s.Nodes), Faults: []harness.Fault{f}}.Validate() != nil
+	})
 	switch random.IntN(4) {
 	case 0: // most shards lose all their first replicas only after several such changes
 		faults = []harness.Fault{harness.Join, harness.Leave, harness.Leave, harness.Replace}

@@ -85,8 +85,13 @@ func Dial(ctx context.Context, base string, header http.Header) (*Socket, error)
 	if err != nil {
 		return nil, err
 	}
+	return Upgrade(ctx, conn, u.Host, header)
+}
+
+// Upgrade is Dial on an open connection, which it closes after an error.
+func Upgrade(ctx context.Context, conn net.Conn, host string, header http.Header) (*Socket, error) {
 	s := &Socket{conn: conn, r: bufio.NewReaderSize(conn, 1024)}
-	if err := s.upgrade(ctx, u.Host, header); err != nil {
+	if err := s.upgrade(ctx, host, header); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -35,9 +35,11 @@ func HasCode(err error, codes ...string) bool {
 
 // Eventually calls try until it succeeds. It returns the last error if that takes too long.
 func Eventually(ctx context.Context, try func() error) error {
-	for deadline := time.Now().Add(Patience); ; {
+	for began := time.Now(); ; {
 		err := try()
-		if err == nil || time.Now().After(deadline) || retry.Sleep(ctx, 2*retryPause) != nil {
+		// Polling slows down, so that it does not starve the work that it waits for.
+		waited := time.Since(began)
+		if err == nil || waited > Patience || retry.Sleep(ctx, max(2*retryPause, waited/20)) != nil {
 			return err
 		}
 	}

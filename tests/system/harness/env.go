@@ -128,7 +128,7 @@ func (e *Env) Members() []*Node { return slices.Clone(*e.members.Load()) }
 // Host returns the address at which the nodes reach listeners of this process.
 func (e *Env) Host() string {
 	if e.network != nil {
-		return e.network.host(hostPort)
+		return e.network.host(Clients)
 	}
 	return "127.0.0.1"
 }

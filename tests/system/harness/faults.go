@@ -22,7 +22,7 @@ import (
 // the link to its clients, and a change of members first makes it a cluster.
 type Fault string
 
-// The faults.
+// The faults. Each outage.Kind is one too.
 const (
 	None        Fault = "none"
 	Kill        Fault = "kill"         // a node crashes, and sometimes again while it starts
@@ -39,6 +39,7 @@ const (
 	OneWay      Fault = "one-way"      // a node's links are cut in one direction
 	Delay       Fault = "delay"        // a node's links are slow
 	Loss        Fault = "loss"         // a node's links lose packets
+	NewAddress  Fault = "new-address"  // a node vanishes, and starts at another address
 	MoveLeader  Fault = "move-leader"  // an operator moves leaders and truncates the logs
 	Split       Fault = "split"        // the shards are doubled; a node may crash meanwhile
 	Join        Fault = "join"         // a node joins
@@ -48,7 +49,7 @@ const (
 )
 
 var (
-	networkFaults    = []Fault{Partition, Isolate, OneWay, Delay, Loss}
+	networkFaults    = append([]Fault{Partition, Isolate, OneWay, Delay, Loss}, outageFaults()...)
 	membershipFaults = []Fault{Join, Leave, Replace}
 )
 
@@ -193,6 +194,8 @@ func (s strike) run(ctx context.Context) error {
 		return s.replace(ctx)
 	case Release:
 		return s.changeRelease(ctx, s.phase, n)
+	default:
+		return s.causeOutage(ctx)
 	}
 	return nil
 }
@@ -202,7 +205,7 @@ const longestElection = 2 * time.Second
 
 // pauseLeader pauses the leader of a shard until the others have gone on without it.
 func (s strike) pauseLeader(ctx context.Context, holds string) error {
-	if err := s.settle(ctx); err != nil {
+	if err := s.Settle(ctx); err != nil {
 		return err
 	}
 	rows, err := s.Client("pause", "").Rows(ctx,
@@ -235,7 +238,7 @@ func (s strike) heal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.settle(ctx)
+	return s.Settle(ctx)
 }
 
 // checkRunning returns an error if a member has exited by itself.
@@ -321,7 +324,7 @@ func (s strike) damageLinks() {
 		}
 	}
 	if len(others) == 0 || s.fault == Isolate {
-		others = append(others, hostPort)
+		others = append(others, Clients)
 	}
 	outgoing := s.rand.IntN(2) == 0
 	for _, other := range others {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,10 +25,14 @@ type network struct {
 	ports []*port
 	links map[[2]int]*link
 	wg    sync.WaitGroup
+	firewall
+
+	owners  [256]atomic.Int32 // the node of each alias, by its last number; 0 for none
+	aliases int               // handed out so far
 }
 
-// hostPort is the number of the host's own device; the nodes have theirs.
-const hostPort = 0
+// The last numbers of the addresses that newAlias hands out in turn. A node's id is below them.
+const firstAlias, lastAlias = 128, 253
 
 // port is a device.
 type port struct {
@@ -74,7 +79,8 @@ func newNetwork(nodes int, seed uint64) (*network, error) {
 	}
 	w := &network{
 		name: fmt.Sprint("kn", number), links: map[[2]int]*link{},
-		net: fmt.Sprintf("10.%d.%d", number/256, number%256),
+		net:      fmt.Sprintf("10.%d.%d", number/256, number%256),
+		firewall: firewall{known: map[[2]endpoint]bool{}},
 	}
 	for id := range nodes + 1 {
 		if err := w.addPort(id); err != nil {
@@ -107,7 +113,7 @@ func newNetwork(nodes int, seed uint64) (*network, error) {
 }
 
 func (w *network) host(id int) string {
-	if id == hostPort {
+	if id == Clients {
 		return w.net + ".254"
 	}
 	return fmt.Sprintf("%s.%d", w.net, id)
@@ -135,7 +141,7 @@ func (w *network) addPort(id int) error {
 	w.ports = append(w.ports, &port{os.NewFile(uintptr(fd), name), id})
 	in := func(args ...string) []string { return args }
 	var lines [][]string
-	if id != hostPort {
+	if id != Clients {
 		lines = append(lines, in("ip", "netns", "add", name),
 			in("ip", "link", "set", name, "netns", name))
 		in = func(args ...string) []string { return append(w.inside(id), args...) }
@@ -151,6 +157,23 @@ func (w *network) addPort(id int) error {
 	return nil
 }
 
+// newAlias gives a node a second address. Packets to its previous alias are lost from now on.
+func (w *network) newAlias(id int) (string, error) {
+	number := firstAlias + w.aliases
+	if w.aliases++; number > lastAlias {
+		return "", errors.New("the network has no address left; use fewer phases")
+	}
+	for i := range w.owners {
+		w.owners[i].CompareAndSwap(int32(id), 0)
+	}
+	w.owners[number].Store(int32(id))
+	add := exec.Command("ip", "-n", w.space(id), "addr", "add", w.host(number), "dev", w.space(id))
+	if out, err := add.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%v: %w: %s", add, err, out)
+	}
+	return w.host(number), nil
+}
+
 // read hands on what comes out of a device, until it is closed.
 func (w *network) read(p *port) {
 	buf := make([]byte, mtu+100)
@@ -164,9 +187,11 @@ func (w *network) read(p *port) {
 		}
 		to := int(buf[19])
 		if to == 254 {
-			to = hostPort
+			to = Clients
+		} else if owner := w.owners[to].Load(); owner != 0 {
+			to = int(owner)
 		}
-		if l, ok := w.links[[2]int{p.id, to}]; ok {
+		if l, ok := w.links[[2]int{p.id, to}]; ok && w.allows(p.id, to, buf[:n]) {
 			l.put(append([]byte(nil), buf[:n]...))
 		}
 	}
@@ -220,7 +245,7 @@ func (w *network) close() error {
 	}
 	w.wg.Wait()
 	for _, p := range w.ports {
-		if p.id == hostPort {
+		if p.id == Clients {
 			continue
 		}
 		if out, err := exec.Command("ip", "netns", "del", w.space(p.id)).CombinedOutput(); err != nil {

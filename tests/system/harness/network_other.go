@@ -10,7 +10,7 @@ import (
 var errNotHere = errors.New("only on Linux")
 
 // network is of Linux only; see there.
-type network struct{}
+type network struct{ firewall }
 
 // condition is how a link is.
 type condition struct {
@@ -19,12 +19,11 @@ type condition struct {
 	delay time.Duration
 }
 
-const hostPort = 0
-
 func newNetwork(int, uint64) (*network, error)   { return nil, errNotHere }
 func (w *network) host(int) string               { return "" }
 func (w *network) inside(int) []string           { return nil }
 func (w *network) set(from, to int, c condition) {}
+func (w *network) newAlias(int) (string, error)  { return "", errNotHere }
 func (w *network) heal()                         {}
 func (w *network) close() error                  { return nil }
 

@@ -29,6 +29,7 @@ type Node struct {
 	MySQL   string // host and port
 	DataDir string
 
+	ip        string // for clients; Host may be a name that only the nodes know
 	mysqlPort int
 	disk      string // the folder that holds DataDir
 	mounted   bool
@@ -46,20 +47,26 @@ func (e *Env) newNode() (n *Node, err error) {
 	if e.network != nil {
 		host = e.network.host(id)
 	}
+	if n.ip = host; e.Has(NewAddress) {
+		host = fmt.Sprintf("node%d.test", id)
+	}
 	if n.Node, err = blackbox.NewNode(id, host); err != nil {
 		return nil, err
 	}
 	if n.mysqlPort, err = blackbox.FreePort(); err != nil {
 		return nil, err
 	}
-	n.URL = "http://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
-	n.MySQL = net.JoinHostPort(n.Host, strconv.Itoa(n.mysqlPort))
+	n.URL = "http://" + net.JoinHostPort(n.ip, strconv.Itoa(n.Port))
+	n.MySQL = net.JoinHostPort(n.ip, strconv.Itoa(n.mysqlPort))
 	n.disk = filepath.Join(e.Dir, fmt.Sprint("node", n.ID))
 	n.DataDir = filepath.Join(n.disk, "data")
 	e.created = append(e.created, n)
 	if err = os.Mkdir(n.disk, 0o700); err == nil && e.Has(FullDisk) {
 		err = smallDisk(n.disk, diskBytes)
 		n.mounted = err == nil
+	}
+	if err == nil && e.Has(NewAddress) {
+		err = e.assignAddress(n)
 	}
 	return n, err
 }
@@ -75,7 +82,8 @@ func (n *Node) logFile() string { return n.disk + ".log" }
 
 // configure makes the node a member of a cluster from its next start. nodes includes n.
 func (n *Node) configure(nodes []*Node, join bool) {
-	n.cluster = append(clusterOf(nodes).Settings(n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join))
+	n.cluster = append(clusterOf(nodes).Settings(n.ID), fmt.Sprint("KALAMDB_CLUSTER_JOIN=", join),
+		"KALAMDB_CLUSTER_ADVERTISE_URL="+n.URL)
 }
 
 // launch starts a node's process, and does not wait until it serves.
@@ -86,7 +94,7 @@ func (e *Env) launch(n *Node, extra ...string) (err error) {
 
 func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 	env := []string{
-		"KALAMDB_SERVER_HOST=" + n.Host, fmt.Sprint("KALAMDB_MYSQL_PORT=", n.mysqlPort),
+		"KALAMDB_SERVER_HOST=" + n.ip, fmt.Sprint("KALAMDB_MYSQL_PORT=", n.mysqlPort),
 		"KALAMDB_STORAGE_ENGINE=" + cmp.Or(e.Engine, "pebble"),
 		fmt.Sprint("FAILPOINT_CLOCK=", n.ahead+time.Duration(e.ahead.Load())),
 	}
@@ -100,11 +108,14 @@ func (e *Env) options(n *Node, extra ...string) blackbox.Options {
 		env = append(env, e.redis.Env()...)
 	}
 	command := []string{n.binary}
+	if e.Has(NewAddress) {
+		command = append(e.withHosts(), command...)
+	}
 	if e.network != nil {
-		command = append(e.network.inside(n.ID), n.binary)
+		command = append(e.network.inside(n.ID), command...)
 	}
 	return blackbox.Options{
-		Binary: command[0], Args: command[1:], Host: n.Host, Port: n.Port, DataDir: n.DataDir,
+		Binary: command[0], Args: command[1:], Host: n.ip, Port: n.Port, DataDir: n.DataDir,
 		LogFile: n.logFile(), Env: slices.Concat(env, n.cluster, e.settings, extra),
 		DefaultTimeouts: true,
 	}

@@ -23,6 +23,8 @@ type Scenario struct {
 	Faults    []Fault  `json:"faults"` // one for each phase
 	// MySQLExact sets mysql.exact.
 	MySQLExact bool `json:"mysql_exact,omitempty"`
+	// Brief ends each step of an outage as soon as the cluster has worked around it.
+	Brief bool `json:"brief,omitempty"`
 
 	// Shrink sets these for a workload that numbers its sequences and their steps.
 	Only int   `json:"only,omitempty"` // the only sequence to run, from 1; 0 runs all
@@ -57,6 +59,8 @@ func (s Scenario) Validate() error {
 		return errors.New("the engine redis needs a single server")
 	case s.Has(MoveLeader) && s.Nodes == 1:
 		return errors.New("the fault move-leader needs more than one node")
+	case s.Has(outageFaults()...) && s.Nodes < Replicas:
+		return fmt.Errorf("the faults %v need at least %d nodes", outageFaults(), Replicas)
 	}
 	return nil
 }

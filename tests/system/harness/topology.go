@@ -32,7 +32,7 @@ func (e *Env) found(ctx context.Context, count int) (err error) {
 	claims := blackbox.AccessClaims(blackbox.RootUser, e.Now().Add(time.Second))
 	claims.Role, claims.ExpiresAt = "dba", e.Now().Add(24*time.Hour).Unix()
 	e.token = "Bearer " + blackbox.Sign(claims, blackbox.JWTSecret)
-	return e.settle(ctx)
+	return e.Settle(ctx)
 }
 
 // ReplaceServers kills all nodes and starts an empty single server. It is for Hooks.Finish.
@@ -57,8 +57,8 @@ func (e *Env) startNodes(ctx context.Context, nodes ...*Node) error {
 	return nil
 }
 
-// settle waits until all shards are on their nodes and have their wanted leaders.
-func (e *Env) settle(ctx context.Context) error {
+// Settle waits until all shards are on their nodes and have their wanted leaders.
+func (e *Env) Settle(ctx context.Context) error {
 	nodes := slices.DeleteFunc(e.Members(), func(n *Node) bool { return n.cluster == nil })
 	root := func(id int) *blackbox.Client { return e.Root(e.created[id-1]) }
 	return clusterOf(nodes).Settle(ctx, Patience, root)
@@ -91,7 +91,7 @@ func (e *Env) grow(ctx context.Context, count int) error {
 			return err
 		}
 	}
-	return e.settle(ctx)
+	return e.Settle(ctx)
 }
 
 // addNode announces a new node with a statement that ends in its address, and starts it.
@@ -187,13 +187,13 @@ func (e *Env) upgrade(ctx context.Context) error {
 			return err
 		}
 	}
-	err := errors.Join(e.settle(ctx), e.operate(ctx, "CLUSTER UPGRADE"))
+	err := errors.Join(e.Settle(ctx), e.operate(ctx, "CLUSTER UPGRADE"))
 	e.upgraded.Store(err == nil)
 	return err
 }
 
 // moveLeader hands the system tables to a node, truncates the logs and spreads the leaders again.
 func (e *Env) moveLeader(ctx context.Context, n *Node) error {
-	return errors.Join(e.operate(ctx, "CLUSTER TRANSFER LEADER OF 0 TO %d", n.ID), e.settle(ctx),
+	return errors.Join(e.operate(ctx, "CLUSTER TRANSFER LEADER OF 0 TO %d", n.ID), e.Settle(ctx),
 		e.operate(ctx, "CLUSTER SNAPSHOT"), e.operate(ctx, "CLUSTER REBALANCE"))
 }
