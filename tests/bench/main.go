@@ -50,7 +50,7 @@ type bench struct {
 	notes    io.Writer // what was skipped, for people
 
 	vectorRows []int  // the sizes of the part vectors
-	python     string // the interpreter for the part retrieval
+	python     string // the interpreter for the parts retrieval and recovery
 	nodes      []int  // the cluster sizes of the parts capacity and replication
 
 	former string // another release's server, for the parts capacity and apps
@@ -59,7 +59,8 @@ type bench struct {
 	appsOptions     appsOptions
 	ageingOptions   ageingOptions
 
-	recordFile, retrievalFile, historyFile, appsFile, plansFile string // at most one is set
+	// At most one of these is set.
+	recordFile, retrievalFile, historyFile, appsFile, plansFile, recoveryFile string
 }
 
 func main() {
@@ -69,6 +70,8 @@ func main() {
 		err = serveCrowd(args[1], os.Stdin, os.Stdout)
 	case len(args) == 2 && args[0] == bareArg:
 		err = runBareNode(args[1], os.Stdin, os.Stdout)
+	case len(args) >= 3 && args[0] == recoveryArg:
+		err = runRecoveryClient(context.Background(), args[1:], os.Stdin, os.Stdout)
 	default:
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 		err = run(ctx, args, os.Stdout)
@@ -95,6 +98,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return b.recordApps(ctx, b.appsFile)
 	case b.plansFile != "":
 		return b.recordPlans(ctx, b.plansFile)
+	case b.recoveryFile != "":
+		return b.recordRecovery(ctx, b.recoveryFile)
 	}
 	return b.run(ctx)
 }
@@ -125,6 +130,8 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 		"run the part apps, and save its figures in this file")
 	flags.StringVar(&b.plansFile, "record-plans", "",
 		"run the part plans, and save its figures in this file")
+	flags.StringVar(&b.recoveryFile, "record-recovery", "",
+		"run the part recovery, and save its figures in this file")
 	flags.StringVar(&b.former, "former", "", "capacity, apps: another release's server to compare")
 	flags.StringVar(&b.python, "python", "python3", "a Python with the packages of sdk/python")
 	b.appsOptions.register(flags)
@@ -134,8 +141,8 @@ func parseFlags(args []string, out, notes io.Writer) (*bench, error) {
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	files := slices.DeleteFunc(
-		[]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile, b.plansFile}, isEmpty)
+	files := slices.DeleteFunc([]string{b.recordFile, b.retrievalFile, b.historyFile, b.appsFile,
+		b.plansFile, b.recoveryFile}, isEmpty)
 	switch {
 	case len(files) > 0 && b.only.String()+b.loads.String() != "":
 		return nil, errors.New("-record chooses the parts and loads itself; remove -only and -load")
@@ -217,6 +224,7 @@ func (b *bench) run(ctx context.Context) error {
 		{"ageing", b.ageing, true},
 		{"capacity", b.capacity, true},
 		{"replication", b.replication, true},
+		{"recovery", b.recovery, true},
 	}
 	for _, p := range parts {
 		if !b.only.MatchString(p.name) || p.large && b.only.String() == "" {

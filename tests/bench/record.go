@@ -125,6 +125,15 @@ func (b *bench) recordPlans(ctx context.Context, path string) error {
 	return run.WritePlans(path)
 }
 
+// recordRecovery measures the part recovery, and saves its figures even if they miss an aim.
+func (b *bench) recordRecovery(ctx context.Context, path string) error {
+	run, err := b.runPart(ctx, (*bench).recovery)
+	if err != nil && !errors.Is(err, errMissedAim) {
+		return err
+	}
+	return errors.Join(err, run.WriteRecovery(path))
+}
+
 // runPart returns the figures of a part that has a data file of its own.
 func (b *bench) runPart(ctx context.Context, measure func(*bench, context.Context) error) (
 	results.Run, error,
