@@ -481,9 +481,10 @@ soak = KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_FORMER_SERVER=$(FORMER_SERVER
     go test ./tests/system -vet=off -count=1 -v -timeout 0 -run TestSoak
 DURATION ?= 30m
 .PHONY: simulated scenarios soak replay
+# Simulated time costs a third as much on one processor.
 SIMULATED ?=
 simulated: $(GOTESTSUM) ## check a cluster's recovery from long outages in simulated time; SIMULATED= has flags
-	@$(IN_MEMORY) $(call gotest,simulated) -count=1 $(call select,./tests/system/simulated) $(SIMULATED)
+	@$(IN_MEMORY) $(call gotest,simulated) -count=1 -cpu 1 $(call select,./tests/system/simulated) $(SIMULATED)
 
 scenarios: $(SYSTEM_SERVERS) $(GOTESTSUM) ## run the system test's fixed scenarios, and check their coverage
 	@KALAM_FORMER_SERVER=$(FORMER_SERVER) $(call gotest,scenarios) -count=1 $(call select,./tests/system,,TestSoak)

@@ -49,7 +49,7 @@ func (s strike) causeOutage(ctx context.Context) error {
 	}
 	length := time.Minute + s.upTo(20*time.Second) // with the recovery, well below Patience
 	if s.Brief {
-		length = 0
+		length = longestElection
 	}
 	return c.Run(ctx, c.Draw(outage.Kind(s.fault), length, s.rand))
 }

@@ -23,7 +23,7 @@ type Scenario struct {
 	Faults    []Fault  `json:"faults"` // one for each phase
 	// MySQLExact sets mysql.exact.
 	MySQLExact bool `json:"mysql_exact,omitempty"`
-	// Brief ends each step of an outage as soon as the cluster has worked around it.
+	// Brief shortens outages to seconds, or to the time that the cluster needs to work around them.
 	Brief bool `json:"brief,omitempty"`
 
 	// Shrink sets these for a workload that numbers its sequences and their steps.

@@ -87,18 +87,17 @@ func (c *Cluster) step(ctx context.Context, p *probe, s Step) error {
 	if c.Network.Cut(s.Cut); s.Forget {
 		c.Network.Forget()
 	}
-	check := func() error {
-		return c.within(ctx, "working around the fault", AfterFault, func(ctx context.Context) error {
+	for {
+		err := c.within(ctx, "working around the fault", AfterFault, func(ctx context.Context) error {
 			return errors.Join(p.serves(ctx, s.Serving), p.reportsCutOff(ctx, s.CutOff))
 		})
+		if err == nil {
+			err = retry.Sleep(ctx, min(AfterFault, time.Until(end)))
+		}
+		if err != nil || !time.Now().Before(end) {
+			return err
+		}
 	}
-	if err := check(); err != nil || !time.Now().Before(end) {
-		return err
-	}
-	if err := retry.Sleep(ctx, time.Until(end)); err != nil {
-		return err
-	}
-	return check()
 }
 
 func (c *Cluster) within(
