@@ -99,7 +99,7 @@ func bareCluster(b *testing.B) (hosts []*dragonboat.NodeHost) {
 		members[i+1] = testkit.FreeAddress(b)
 	}
 	for i := range uint64(3) {
-		host, err := dragonboat.NewNodeHost(raft.HostConfig(raft.Options{
+		host, err := dragonboat.NewNodeHost(raft.HostConfig(context.Background(), raft.Options{
 			Advertise: members[i+1], Dir: filepath.Join(dir, fmt.Sprint(i)), RTT: 100 * time.Millisecond,
 		}))
 		check(b, err)

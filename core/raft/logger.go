@@ -3,9 +3,9 @@ package raft
 import (
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/lni/dragonboat/v4/logger"
 )
@@ -13,13 +13,20 @@ import (
 // The library has one logger for the process. It says a lot that is of no use to who
 // runs a server, so what it calls information is debugging here.
 var (
-	libraryLogger atomic.Pointer[slog.Logger]
+	libraryLogger atomic.Pointer[libraryLog]
 	setFactory    sync.Once
 )
 
+const repeatInterval = 5 * time.Minute
+
+type libraryLog struct {
+	*slog.Logger
+	logged sync.Map // of time.Time, by format; formats are constants, so they are few
+}
+
 // useLogger sends what the library says to a logger, the last one that was given.
 func useLogger(l *slog.Logger) {
-	libraryLogger.Store(l)
+	libraryLogger.Store(&libraryLog{Logger: l})
 	setFactory.Do(func() {
 		logger.SetLoggerFactory(func(name string) logger.ILogger { return raftLogger(name) })
 	})
@@ -41,16 +48,29 @@ func (r raftLogger) Infof(format string, args ...any) {
 
 // Warningf implements logger.ILogger.
 func (r raftLogger) Warningf(format string, args ...any) {
-	if strings.Contains(format, "dropped read index") { // for each retry, while there is no leader
+	if r == "raft" { // each step of each election, and each retry that finds no leader
 		r.Infof(format, args...)
 		return
 	}
-	libraryLogger.Load().Info(library, r.about(), text, said{format, args})
+	r.limited(libraryLogger.Load().Info, format, args)
 }
 
 // Errorf implements logger.ILogger.
 func (r raftLogger) Errorf(format string, args ...any) {
-	libraryLogger.Load().Warn(library, r.about(), text, said{format, args})
+	r.limited(libraryLogger.Load().Warn, format, args)
+}
+
+// limited logs one message of a kind in each repeatInterval, and the others at the debug level. In
+// an outage, the library repeats itself for every shard and attempt.
+func (r raftLogger) limited(log func(string, ...any), format string, args []any) {
+	logged, now := &libraryLogger.Load().logged, time.Now()
+	last, repeated := logged.LoadOrStore(format, now)
+	if repeated &&
+		(now.Sub(last.(time.Time)) < repeatInterval || !logged.CompareAndSwap(format, last, now)) {
+		r.Infof(format, args...)
+		return
+	}
+	log(library, r.about(), text, said{format, args})
 }
 
 // Panicf implements logger.ILogger: what the library can't go on with ends the process.

@@ -9,8 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"runtime"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -35,7 +33,7 @@ const (
 	maxWireFrame = 256 << 20
 	// keptBuffer is how much of a buffer stays for the next frame.
 	keptBuffer = 1 << 20
-	// writePiece is what is written within writeTimeout.
+	// writePiece is what is written within a timeout, so that a slow link works.
 	writePiece = 64 << 10
 )
 
@@ -43,13 +41,15 @@ const (
 const (
 	wireMessages = 1 // raftpb.MessageBatch
 	wireChunk    = 2 // raftpb.Chunk, a piece of a snapshot
+	// These are empty, and only on connections with heartbeats.
+	wireHeartbeat = 3
+	wireEnd       = 4 // of a snapshot
 )
 
-// Bounds of a connection: the other end is taken for gone behind them.
 const (
-	dialTimeout  = 3 * time.Second        // with the handshake
-	writeTimeout = 30 * time.Second       // of a piece: a slow link is one that works
-	closeTimeout = time.Minute            // for what the system still has to send
+	handshakeTimeout = 3 * time.Second
+	// stallTimeout bounds the wait for a receiver that is alive but takes nothing.
+	stallTimeout = 5 * time.Minute
 	acceptPause  = 100 * time.Millisecond // when the machine has no more sockets
 )
 
@@ -87,6 +87,8 @@ type transport struct {
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
 
+	lostSince sync.Map // of time.Time, by the address of a node that can't be reached
+
 	listener net.Listener
 	closing  chan struct{}
 	wg       sync.WaitGroup
@@ -116,11 +118,12 @@ func (t *transport) Close() error {
 		err = t.listener.Close()
 	}
 	t.mu.Lock()
-	for c := range t.open {
-		_ = c.Close() // whoever reads from it ends
-	}
+	open := t.open
 	t.open = nil
 	t.mu.Unlock()
+	for c := range open {
+		_ = c.Close() // its reader ends
+	}
 	t.wg.Wait()
 	return err
 }
@@ -130,7 +133,7 @@ func (t *transport) accept() {
 		c, err := t.listener.Accept()
 		switch {
 		case err == nil:
-			t.serve(c)
+			t.serve(nodenet.Watch(c, nodenet.PauseLimit))
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -145,10 +148,7 @@ func (t *transport) accept() {
 }
 
 // serve takes what comes on a connection, in a goroutine.
-func (t *transport) serve(c net.Conn) {
-	if t.tls.Server != nil {
-		c = tls.Server(c, t.tls.Server)
-	}
+func (t *transport) serve(c *nodenet.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
@@ -171,8 +171,12 @@ func (t *transport) serve(c net.Conn) {
 }
 
 // answer reads from a connection until it ends, and tells why it did.
-func (t *transport) answer(c net.Conn) error {
-	if err := c.SetReadDeadline(time.Now().Add(dialTimeout)); err != nil {
+func (t *transport) answer(socket *nodenet.Conn) error {
+	var c net.Conn = socket
+	if t.tls.Server != nil {
+		c = tls.Server(socket, offerHeartbeats(t.tls.Server))
+	}
+	if err := c.SetReadDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	var magic [len(wireMagic)]byte
@@ -184,6 +188,19 @@ func (t *transport) answer(c net.Conn) error {
 	}
 	if err := c.SetReadDeadline(time.Time{}); err != nil {
 		return err
+	}
+	if hasHeartbeats(c) {
+		socket.ExpectHeartbeats(nil)
+		ended := make(chan struct{})
+		defer close(ended)
+		t.wg.Go(func() {
+			sendHeartbeats(ended, func() (err error) {
+				if !socket.Silent() {
+					_, err = c.Write([]byte{wireHeartbeat})
+				}
+				return err
+			})
+		})
 	}
 	return t.read(c)
 }
@@ -240,208 +257,11 @@ func (t *transport) take(kind byte, payload []byte) error {
 		if !t.chunks(chunk) {
 			return fault.New(fault.MalformedRequest, "unexpected snapshot chunk")
 		}
+	case wireHeartbeat:
+	case wireEnd:
+		return io.EOF
 	default:
 		return fault.New(fault.MalformedRequest, "unknown frame kind %d", kind)
 	}
 	return nil
-}
-
-// GetConnection implements raftio.ITransport. The library has several streams of messages to
-// a node; they share a connection.
-func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IConnection, error) {
-	if c := t.join(target, nil); c != nil {
-		return stream{t, target, c}, nil
-	}
-	c, err := t.dial(ctx, target)
-	if err != nil {
-		return nil, err
-	}
-	return stream{t, target, t.join(target, c)}, nil
-}
-
-// join returns the connection to a node that works, with one more user. Where there is none
-// it is made; nil when that is nil, too.
-func (t *transport) join(target string, made *connection) *connection {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c := t.links[target]
-	switch {
-	case c != nil && !c.broken():
-		if made != nil {
-			made.close() // another stream was faster
-		}
-	case made == nil:
-		return nil
-	default:
-		c = made
-		t.links[target] = c
-	}
-	c.users++
-	return c
-}
-
-// stream is one of the users of a connection.
-type stream struct {
-	t      *transport
-	target string
-	c      *connection
-}
-
-// SendMessageBatch implements raftio.IConnection. A batch that another stream is about to
-// write may be lost without an error, which is that of the next one then: the library sends
-// again what is not answered.
-func (s stream) SendMessageBatch(batch raftpb.MessageBatch) error {
-	return s.c.send(wireMessages, &batch, batch.SizeUpperLimit())
-}
-
-// Close implements raftio.IConnection.
-func (s stream) Close() {
-	s.t.mu.Lock()
-	defer s.t.mu.Unlock()
-	if s.c.users--; s.c.users > 0 {
-		return
-	}
-	s.c.close()
-	if s.t.links[s.target] == s.c {
-		delete(s.t.links, s.target)
-	}
-}
-
-// GetSnapshotConnection implements raftio.ITransport.
-func (t *transport) GetSnapshotConnection(
-	ctx context.Context, target string,
-) (raftio.ISnapshotConnection, error) {
-	c, err := t.dial(ctx, target)
-	if err != nil {
-		return nil, err
-	}
-	return snapshotConnection{c}, nil
-}
-
-// dial connects to a node. The connection ends with ctx.
-func (t *transport) dial(ctx context.Context, target string) (*connection, error) {
-	within, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	c, err := nodenet.Dial(within, nodenet.From(t.life), target)
-	if err != nil {
-		return nil, err
-	}
-	if t.tls.Client != nil {
-		host, _, err := net.SplitHostPort(target)
-		if err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		secure := tls.Client(c, t.tls.Client(host))
-		if err := secure.HandshakeContext(within); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		c = secure
-	}
-	out := &connection{Conn: c, out: []byte(wireMagic)}
-	out.room.L = &out.mu
-	out.stop = context.AfterFunc(ctx, func() { _ = c.Close() }) // lets go of a write
-	return out, nil
-}
-
-// connection sends to one node. Who sends while nobody writes writes for all.
-type connection struct {
-	net.Conn
-	stop  func() bool
-	users int // guarded by the transport's mutex
-
-	mu      sync.Mutex
-	room    sync.Cond // told when something was written
-	out     []byte    // frames that are to be written
-	spare   []byte    // for the next ones
-	writing bool
-	err     error // of the first write that failed
-}
-
-func (c *connection) close() {
-	c.stop()
-	_ = c.Conn.Close() // what was not sent is sent again on another connection
-}
-
-func (c *connection) broken() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.err != nil
-}
-
-// send adds a frame, of at most so many bytes, to what is written. It waits while too much
-// is not.
-func (c *connection) send(kind byte, m raftpb.Marshaler, most int) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.writing && c.err == nil && len(c.out) > keptBuffer {
-		c.room.Wait()
-	}
-	if c.err != nil {
-		return c.err
-	}
-	begin := len(c.out)
-	c.out = slices.Grow(c.out, wireHeader+most)
-	n, err := m.MarshalTo(c.out[begin+wireHeader : cap(c.out)])
-	if err != nil {
-		return err
-	}
-	c.out = c.out[:begin+wireHeader+n]
-	c.out[begin] = kind
-	binary.BigEndian.PutUint32(c.out[begin+1:], uint32(n))
-	if c.writing {
-		return nil
-	}
-	c.writing = true
-	c.mu.Unlock()
-	runtime.Gosched() // others who are about to send do so before the write
-	c.mu.Lock()
-	for len(c.out) > 0 && c.err == nil {
-		c.flush()
-	}
-	c.writing = false
-	return c.err
-}
-
-// flush writes what there is, without the lock.
-func (c *connection) flush() {
-	buf := c.out
-	c.out, c.spare = c.spare[:0], nil
-	c.mu.Unlock()
-	err := c.write(buf)
-	c.mu.Lock()
-	c.err = err
-	if cap(buf) <= 2*keptBuffer {
-		c.spare = buf
-	}
-	c.room.Broadcast()
-}
-
-// write writes all of a buffer as long as it gets on.
-func (c *connection) write(buf []byte) error {
-	for piece := range slices.Chunk(buf, writePiece) {
-		if err := c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-			return err
-		}
-		if _, err := c.Write(piece); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// snapshotConnection sends one snapshot.
-type snapshotConnection struct{ *connection }
-
-// SendChunk implements raftio.ISnapshotConnection.
-func (c snapshotConnection) SendChunk(chunk raftpb.Chunk) error {
-	return c.send(wireChunk, &chunk, chunk.Size())
-}
-
-// Close implements raftio.ISnapshotConnection. It waits until the other end has taken all.
-func (c snapshotConnection) Close() {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil &&
-		c.SetReadDeadline(time.Now().Add(closeTimeout)) == nil {
-		_, _ = io.Copy(io.Discard, c.Conn) // whatever ends it
-	}
-	c.close()
 }

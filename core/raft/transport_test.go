@@ -32,8 +32,13 @@ type received struct {
 
 func newReceiver(t testing.TB, address string, secure raft.TLS) *received {
 	t.Helper()
+	return startReceiver(t.Context(), t, address, secure)
+}
+
+func startReceiver(ctx context.Context, t testing.TB, address string, secure raft.TLS) *received {
+	t.Helper()
 	r := &received{batches: make(chan raftpb.MessageBatch, 16), chunks: make(chan raftpb.Chunk, 16)}
-	f := raft.Wire(t.Context(), secure, slog.New(slog.DiscardHandler))
+	f := raft.Wire(ctx, secure, slog.New(slog.DiscardHandler))
 	r.ITransport = f.Create(config.NodeHostConfig{RaftAddress: address},
 		func(b raftpb.MessageBatch) { r.batches <- b },
 		func(c raftpb.Chunk) bool { r.chunks <- c; return c.ChunkId != 99 })

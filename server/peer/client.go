@@ -70,9 +70,7 @@ func (c *Clients) by(w way) *http.Transport {
 	t, ok := c.nodes[w]
 	if !ok {
 		t = &http.Transport{
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				return nodenet.Dial(ctx, c.network, address)
-			},
+			DialContext:         c.dial,
 			TLSClientConfig:     c.credentials.Client(w.node),
 			TLSHandshakeTimeout: dialTime, IdleConnTimeout: idleTime,
 			MaxIdleConnsPerHost: idleMost, DisableCompression: true,
@@ -87,6 +85,14 @@ func (c *Clients) by(w way) *http.Transport {
 		c.nodes[w] = t
 	}
 	return t
+}
+
+func (c *Clients) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	socket, err := nodenet.Dial(ctx, c.network, address)
+	if err != nil {
+		return nil, err
+	}
+	return socket, nil
 }
 
 // Send sends a request to a node. The error is a *remote.Untouched when the node did not see
@@ -133,6 +139,7 @@ func (c *Clients) Greet(ctx context.Context, to cluster.Node, mine cluster.Greet
 	}
 	res, err := c.to(to.ID).RoundTrip(r)
 	if err != nil {
+		c.to(to.ID).CloseIdleConnections() // they may be dead too, and each would cost a greeting
 		return none, err
 	}
 	defer res.Body.Close()

@@ -7,13 +7,18 @@ import (
 	"time"
 )
 
-const dialTimeout = time.Second
+// dialTimeout includes the name lookup.
+const dialTimeout = 2 * time.Second
 
-// Dial connects to a node.
-func Dial(ctx context.Context, n Network, address string) (net.Conn, error) {
+// Dial connects to a node. The connection closes itself after SilenceLimit of silence.
+func Dial(ctx context.Context, n Network, address string) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return n.Dial(ctx, address)
+	socket, err := n.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return Watch(socket, SilenceLimit), nil
 }
 
 // DialTLS is [Dial] with a handshake, which may take as long as timeout.

@@ -1,4 +1,7 @@
-// Package nodenet opens all sockets between the nodes of a cluster. It lies below TLS.
+// Package nodenet opens all sockets between the nodes of a cluster. It lies below TLS, and closes
+// connections that go silent. It does not dial again; its callers do that when they next send.
+//
+// No goroutine outlives a call. Each [Conn] has a timer until it is closed.
 package nodenet
 
 import (
