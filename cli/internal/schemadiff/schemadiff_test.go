@@ -248,7 +248,7 @@ func TestApply_reports_the_line_of_an_index(t *testing.T) {
 
 func TestCompare_no_delete_passes_a_detached_key(t *testing.T) {
 	c, scratch := server(t), server(t)
-	from, to := variants(strict + `CREATE SHARED TABLE p (a [INT|TEXT] PRIMARY KEY);
+	from, to := variants(strict + `CREATE SHARED TABLE p (a [INT|TEXT] PRIMARY KEY) WITH (ACCESS = 'restricted');
   CREATE SHARED TABLE k (a [INT|TEXT], FOREIGN KEY (a) REFERENCES p (a));
   CREATE PROCEDURE clear() DO (STEP d DELETE FROM app.p)`)
 	target := load(t, scratch, to)
