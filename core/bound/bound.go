@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/writeset"
@@ -84,6 +85,10 @@ type Parts struct {
 	Most    int // rows of one session
 	// Delete runs a DELETE of one row for its owner, as the server.
 	Delete func(ctx context.Context, owner ident.UserID, sql string, params []value.Value) error
+	// Select likewise runs a query for one value, which is NULL without a row. It is nil for a single
+	// server, where nobody can bind a row during its removal.
+	Select func(ctx context.Context, owner ident.UserID, sql string, params []value.Value) (
+		value.Value, error)
 }
 
 // Rows are the bound rows of all sessions. They are safe for concurrent use.
@@ -91,10 +96,12 @@ type Rows struct {
 	Parts
 	mu   sync.Mutex
 	rows map[key]*binding
+
+	failed chan struct{} // has a token when a removal is to be retried
 }
 
 // New returns Rows, of which none is bound.
-func New(p Parts) *Rows { return &Rows{Parts: p} }
+func New(p Parts) *Rows { return &Rows{Parts: p, failed: make(chan struct{}, 1)} }
 
 // Session is the end to which rows are bound.
 type Session struct {
@@ -242,7 +249,7 @@ func (x *Rows) store(ctx context.Context, keys []key, authors map[key]ident.User
 }
 
 // Unbind removes the rows that are bound to the session, one after another. Those that it
-// can't remove are when the database is opened again.
+// can't remove are left to [Rows.Unbind], or to the next start.
 func (s *Session) Unbind(ctx context.Context) (err error) {
 	x := s.all
 	ctx, cancel := context.WithTimeout(ctx, unbindTimeout)
@@ -261,25 +268,36 @@ func (s *Session) Unbind(ctx context.Context) (err error) {
 		x.give(k, nil)
 		x.mu.Unlock()
 	}
+	if err != nil {
+		select {
+		case x.failed <- struct{}{}:
+		default:
+		}
+	}
 	return err
 }
 
-// Recover removes the rows that were bound by sessions of this node before it was
-// started. What a session binds meanwhile is its own.
+// Recover removes the rows that were bound by sessions of this node that have
+// ended. What a session binds meanwhile is its own.
 func (x *Rows) Recover(ctx context.Context) error {
 	keys, err := x.storedFor(x.isThisNode)
 	if err != nil {
 		return err
 	}
-	before := x.Session() // which had them
-	x.mu.Lock()
+	// One at a time, so that a shard that is down keeps nobody from binding the other rows again.
 	for _, k := range keys {
-		if x.rows[k.key] == nil { // else it was bound again
-			x.give(k.key, &binding{session: &before, author: k.Author})
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
+		ended := x.Session()
+		x.mu.Lock()
+		if x.rows[k.key] == nil { // else it was bound again
+			x.give(k.key, &binding{session: &ended, author: k.Author})
+		}
+		x.mu.Unlock()
+		err = cmp.Or(err, ended.Unbind(ctx))
 	}
-	x.mu.Unlock()
-	return before.Unbind(ctx)
+	return err
 }
 
 // RemoveAbandoned removes the rows that are bound to the sessions of dead nodes. If such a node was
@@ -323,7 +341,7 @@ func (x *Rows) remove(
 		return err
 	}
 	if t, ok := x.Catalog.Snapshot().TableByID(k.Table); ok && t.State == ddl.Ready {
-		err := x.deleteRow(ctx, t, k, author)
+		err := x.deleteRow(ctx, t, k, author, nodes)
 		if err != nil && !fault.Is(err, fault.TableNotFound) {
 			return err
 		}
@@ -338,7 +356,9 @@ func (x *Rows) remove(
 	return err
 }
 
-func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key, author ident.UserID) error {
+func (x *Rows) deleteRow(
+	ctx context.Context, t *ddl.Table, k key, author ident.UserID, nodes func(ident.NodeID) bool,
+) error {
 	pk, err := hex.DecodeString(k.PK)
 	if err != nil {
 		return err
@@ -366,9 +386,32 @@ func (x *Rows) deleteRow(ctx context.Context, t *ddl.Table, k key, author ident.
 	if owner == "" {
 		owner = ident.UserID("system")
 	}
-	sql := fmt.Sprintf("DELETE FROM %s.%s WHERE %s", quoteName(string(t.Namespace)),
+	from := fmt.Sprintf("FROM %s.%s WHERE %s", quoteName(string(t.Namespace)),
 		quoteName(string(t.Name)), strings.Join(where, " AND "))
-	return errors.Join(x.Delete(ctx, owner, sql, params), ctx.Err())
+	if x.Select == nil {
+		return errors.Join(x.Delete(ctx, owner, "DELETE "+from, params), ctx.Err())
+	}
+	// The client may bind the row on another node while any of these steps waits. That node stores its
+	// document before the row, so a version that was read before the check is not from that node.
+	for ctx.Err() == nil {
+		version, err := x.Select(ctx, owner, "SELECT _seq "+from, params)
+		if err != nil || version.IsNull() {
+			return err
+		}
+		if err := x.Log.Barrier(ctx, ident.SystemShard); err != nil {
+			return err
+		}
+		var row stored
+		_, err = x.Get(catalog.KeptBound, k.name(), &row)
+		if err != nil || !nodes(cmp.Or(row.Node, x.Log.Node())) {
+			return err
+		}
+		err = x.Delete(ctx, owner, "DELETE "+from+" AND _seq = ?", append(params, version))
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 func quoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
@@ -376,21 +419,22 @@ func quoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", 
 // unbindEvery is how often Unbind tries again.
 const unbindEvery = time.Second
 
-// Unbind is Recover for a node of a cluster, which may have to wait for others. It tries until
-// that has worked or ctx has ended.
+// Unbind is Recover for a node of a cluster, which may have to wait for others. It runs at once
+// and after each failed removal, until ctx ends.
 func (x *Rows) Unbind(ctx context.Context, logger *slog.Logger) {
-	tick := time.NewTicker(unbindEvery)
-	defer tick.Stop()
-	for {
+	for failing := false; ; {
 		err := x.Recover(ctx)
-		if err == nil || ctx.Err() != nil {
-			return
+		if err != nil && !failing && ctx.Err() == nil {
+			logger.Warn("could not remove the rows bound to previous connections; will retry",
+				"error", err)
 		}
-		logger.Warn("could not remove the rows bound to previous connections; will retry",
-			"error", err)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if failing = err != nil; !failing {
+			select {
+			case <-x.failed:
+			case <-ctx.Done():
+			}
+		}
+		if retry.Sleep(ctx, unbindEvery) != nil {
 			return
 		}
 	}

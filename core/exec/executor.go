@@ -8,6 +8,8 @@ package exec
 
 import (
 	"context"
+	"errors"
+	"io"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -164,6 +166,9 @@ func New(parts Parts, limits Limits) *Executor {
 		Tables: parts.Reader.Tables, Catalog: parts.Reader.Catalog,
 		Most: limits.BoundRows, Delete: x.delete,
 	})
+	if !parts.Reader.Alone() {
+		x.bound.Select = x.selectValue
+	}
 	x.transactions = transaction.Manager{
 		Reader: parts.Reader, Commits: parts.Commits, Memory: parts.Memory, Gen: parts.Env.Gen,
 		MySQLExact: parts.MySQLExact, Now: parts.Now, Limits: transaction.Limits{
@@ -185,6 +190,31 @@ func New(parts Parts, limits Limits) *Executor {
 func (x *Executor) delete(
 	ctx context.Context, user ident.UserID, sql string, params []value.Value,
 ) error {
+	return x.runForOwner(ctx, user, sql, params, discard)
+}
+
+// selectValue implements bound.Parts.Select.
+func (x *Executor) selectValue(
+	ctx context.Context, user ident.UserID, sql string, params []value.Value,
+) (value.Value, error) {
+	found := value.NullValue
+	err := x.runForOwner(ctx, user, sql, params, func(r *dispatch.Result) error {
+		for {
+			row, err := r.Rows.Next(ctx)
+			if errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			found = row[0]
+		}
+	})
+	return found, err
+}
+
+func (x *Executor) runForOwner(
+	ctx context.Context, user ident.UserID, sql string, params []value.Value, sink dispatch.Sink,
+) error {
 	id := session.Identity{Caller: user, Role: ident.RoleSystem}
 	g, ofGroup := user.Group()
 	if ofGroup {
@@ -194,7 +224,7 @@ func (x *Executor) delete(
 	if x.sessions.Router != nil {
 		run = x.sessions.Router.Run
 	}
-	err := run(ctx, id, dispatch.Request{SQL: sql, Params: params}, discard)
+	err := run(ctx, id, dispatch.Request{SQL: sql, Params: params}, sink)
 	if ofGroup && fault.Is(err, fault.GroupNotFound) {
 		return nil // they go with the group
 	}
