@@ -162,7 +162,7 @@ func (e *Engine) begin(starting context.Context) error {
 		e.follower.Again()
 		unbind := func(ctx context.Context) { e.exec.Unbind(ctx, e.opts.Logger) }
 		serve = append(e.self.Begin(e.jobs, e.exec.Recover), unbind, e.follower.Serve)
-		serve = append(serve, e.storages.AdoptClaims)
+		serve = append(serve, e.storages.AdoptClaims, e.watchLiveness)
 	} else {
 		if err := e.repairSplits(starting); err != nil {
 			return err

@@ -100,7 +100,7 @@ func (e *Engine) openBulkJobs() {
 func (e *Engine) serveOwners() {
 	var holds func(ident.ShardID) bool
 	if e.InCluster() {
-		holds = e.log.Holds
+		holds = e.getsChanges
 	}
 	e.members.Connect(e.catalog, e.nodes, holds, e.opts.Logger)
 	e.exec.ServeOwners(exec.OwnerServices{

@@ -59,6 +59,12 @@ func (r *Rows) lacksMajority(voters []ident.NodeID) bool {
 		!r.Watch.Routes.MajorityAnswers(voters)
 }
 
+// stalled reports whether one of the nodes responds, but gets no changes of a shard.
+func (r *Rows) stalled(s ident.ShardID, nodes ...ident.NodeID) bool {
+	return r.Watch != nil && r.Watch.Routes != nil &&
+		slices.ContainsFunc(nodes, func(n ident.NodeID) bool { return r.Watch.Routes.Stalled(n, s) })
+}
+
 // zone returns the zone that a node reports, or else its stored one.
 func (r *Rows) zone(n *member.Node) string {
 	if r.Watch != nil && r.Watch.Routes != nil {
@@ -76,7 +82,7 @@ func (r *Rows) heard(n *member.Node) (answers, release, last value.Value) {
 		return value.NewBool(watch == nil), value.NullValue, value.NullValue
 	}
 	h := watch.Heard(n.ID)
-	answers = value.NewBool(h.Err == nil)
+	answers = value.NewBool(h.Err == nil && !r.stalled(ident.SystemShard, n.ID))
 	if h.Err == nil && h.Last.IsZero() {
 		answers = value.NullValue // it was not asked yet
 	}
@@ -116,6 +122,8 @@ func (r *Rows) shards() (rows [][]value.Value, err error) {
 		} else if !slices.Equal(sh.Has, sh.Wanted) || sh.Unconfirmed ||
 			!slices.Equal(sh.NonVoting, sh.Followers) {
 			state = "moving"
+		} else if r.stalled(sh.ID, sh.Has...) {
+			state = "stalled"
 		}
 		rows = append(rows, []value.Value{
 			result.Int(int(sh.ID)), result.Text(holds), now, value.NewBigInt(int64(term)),

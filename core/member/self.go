@@ -309,8 +309,10 @@ func (s *Self) CaughtUp(ctx context.Context) bool {
 	if s.member != nil && s.member.Rejected() != nil {
 		return false
 	}
-	follows := slices.DeleteFunc(s.follows(), s.lostMajority)
-	return caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
+	follows := slices.DeleteFunc(s.follows(), s.routes.Down)
+	stalled := func(shard ident.ShardID) bool { return s.routes.Stalled(s.Node, shard) }
+	return s.routes.CutOff() == nil && !slices.ContainsFunc(follows, stalled) &&
+		caughtUp(ctx, s.Log, follows, s.QuorumTimeout)
 }
 
 // follows is Log.Follows, with the shared shard also if this node has it without a vote.
@@ -326,17 +328,6 @@ func (s *Self) follows() []ident.ShardID {
 		list = append(list, shared)
 	}
 	return list
-}
-
-// lostMajority reports whether half or more of the nodes that have a shard give no answer.
-func (s *Self) lostMajority(shard ident.ShardID) bool {
-	holders, away := s.Holders(shard), 0
-	for _, n := range holders {
-		if !s.Answers(n.ID) {
-			away++
-		}
-	}
-	return 2*away >= len(holders)
 }
 
 // OnLeader has f told, until cancel is called, when another node leads a shard. f is not to

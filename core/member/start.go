@@ -43,12 +43,15 @@ func Await(ctx context.Context, log replica.Log, logger *slog.Logger) error {
 	}
 }
 
-// catchUpTime bounds the wait of caughtUp.
-const catchUpTime = time.Second
+// How long caughtUp waits, and how often it polls.
+const (
+	catchUpTime = time.Second
+	catchUpPoll = 10 * time.Millisecond
+)
 
 // caughtUp reports whether this node has what the leaders of its shards have, or did within
 // patience; and whether it hears of the leader of the system group. It asks, and waits for up
-// to a second.
+// to a second. It uses no barrier, which would earn this node a lease that writes must wait for.
 func caughtUp(ctx context.Context, log replica.Log, follows []ident.ShardID,
 	patience time.Duration,
 ) bool {
@@ -57,12 +60,15 @@ func caughtUp(ctx context.Context, log replica.Log, follows []ident.ShardID,
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	if log.Barrier(ctx, follows...) == nil {
-		return true
+	began := time.Now()
+	for _, s := range follows {
+		log.Fresh(s, 0) // asks all leaders at once
 	}
 	for _, s := range follows {
-		if !log.Fresh(s, patience) {
-			return false
+		for !log.Fresh(s, patience+time.Since(began)) {
+			if retry.Sleep(ctx, catchUpPoll) != nil {
+				return false
+			}
 		}
 	}
 	return true

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"testing"
 	"time"
 
@@ -61,11 +60,8 @@ type lagging struct {
 
 func (l lagging) Follows() []ident.ShardID { return []ident.ShardID{l.shard} }
 
-func (l lagging) Barrier(_ context.Context, shards ...ident.ShardID) error {
-	if slices.Contains(shards, l.shard) {
-		return fault.New(fault.NoQuorum, "no answer in time")
-	}
-	return nil
+func (l lagging) Barrier(context.Context, ...ident.ShardID) error {
+	panic("a probe must not use a barrier, which earns the node a lease")
 }
 
 func (l lagging) Fresh(s ident.ShardID, _ time.Duration) bool { return s != l.shard }

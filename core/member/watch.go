@@ -99,12 +99,12 @@ func (w *Watch) Peers() int {
 	return len(w.heard)
 }
 
-// Away returns how many members give no answer.
+// Away returns how many members give no answer, or get no changes of the system tables.
 func (w *Watch) Away() (away int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, h := range w.heard {
-		if h.Err != nil {
+	for n, h := range w.heard {
+		if h.Err != nil || w.Routes != nil && w.Routes.Stalled(n, ident.SystemShard) {
 			away++
 		}
 	}

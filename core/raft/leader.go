@@ -2,6 +2,8 @@ package raft
 
 import (
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/lni/dragonboat/v4/raftio"
 
@@ -17,6 +19,8 @@ type leadership struct {
 	told     bool         // OnLeader was told; false makes the leader loop tell it
 	installs bool         // OnInstalled is to be told
 	turn     replica.News // of another leader
+
+	silentChecks atomic.Int32 // since the last contact with the leader; see contact.go
 }
 
 // leaders tells hooks, in a goroutine of its own.
@@ -35,6 +39,9 @@ func (r *Log) Leader(s ident.ShardID) (ident.NodeID, uint64) {
 	}
 	g.leaderMu.Lock()
 	defer g.leaderMu.Unlock()
+	if g.silentChecks.Load() >= lostAfterChecks {
+		return 0, g.term
+	}
 	return g.leader, g.term
 }
 
@@ -51,6 +58,7 @@ func (l *listener) LeaderUpdated(info raftio.LeaderInfo) {
 	}
 	g.leaderMu.Lock()
 	g.leader, g.term, g.told = nodeOf(info.LeaderID), info.Term, false
+	g.silentChecks.Store(0)
 	g.leaderMu.Unlock()
 	if info.LeaderID != raftio.NoLeader {
 		g.turn.Tell()
@@ -66,9 +74,14 @@ func (r *Log) wakeLeaders() {
 }
 
 func (r *Log) leaderLoop() {
+	check := time.NewTicker(contactCheckTicks * r.opts.RTT)
+	defer check.Stop()
 	for {
 		select {
 		case <-r.wake:
+		case <-check.C:
+			r.checkContacts()
+			continue
 		case <-r.closing:
 			return
 		}

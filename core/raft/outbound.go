@@ -57,7 +57,11 @@ func (c filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	if len(batch.Requests) == 0 {
 		return nil
 	}
-	return c.IConnection.SendMessageBatch(batch)
+	err := c.IConnection.SendMessageBatch(batch)
+	if err == nil {
+		c.r.noteResponses(batch.Requests)
+	}
+	return err
 }
 
 // keepMessages filters a list in place. Unlike slices.DeleteFunc, it lets keep change a message,

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/exec"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/live"
@@ -117,7 +118,22 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 	if err != nil {
 		return nil, false, err
 	}
+	if l, ok := f.r.opts.Places.(liveness); ok {
+		if err := l.CutOff(); err != nil {
+			return nil, false, err
+		}
+	}
+	if shard := f.likelyShard(id); !f.stay && f.r.stalled(shard) { // opening it here would time out
+		source, err = f.relay(ctx, &replica.Elsewhere{Shard: shard}, id, sub, tries)
+		if !fault.Is(err, fault.NotLeader) { // else it may need another shard
+			return source, true, err
+		}
+	}
 	here, err := f.r.opts.Here.Subscribe(ctx, id, sub)
+	if err == nil && f.r.stalled(here.Shard()) {
+		here.Close(live.Moved)
+		err = replica.NotHere(here.Shard())
+	}
 	e := elsewhere(err)
 	switch {
 	case err == nil && here.OfGroups():
@@ -128,19 +144,51 @@ func (f *follower) place(ctx context.Context, sub exec.Subscription, tries int) 
 	case e == nil, f.stay, f.r.opts.Wire == nil:
 		return nil, false, err
 	}
+	source, err = f.relay(ctx, e, id, sub, tries)
+	return source, true, err
+}
+
+// liveness is a Places that knows which replicas miss changes. core/engine.Engine is one.
+type liveness interface {
+	CutOff() error
+	Stalled(ident.NodeID, ident.ShardID) bool
+}
+
+func (r *Router) stalled(s ident.ShardID) bool {
+	l, ok := r.opts.Places.(liveness)
+	return ok && r.opts.Wire != nil && l.Stalled(r.opts.Places.NodeID(), s)
+}
+
+// likelyShard guesses the shard of the live query without compiling it.
+func (f *follower) likelyShard(id session.Identity) ident.ShardID {
+	switch last := f.last(); {
+	case last != nil:
+		return last.Shard()
+	case f.r.opts.DB == nil:
+		return ident.SystemShard
+	case f.sub.Of != "":
+		return f.r.layout().Of(f.sub.Of.Owner())
+	}
+	return f.r.layout().Of(id.Owner())
+}
+
+// relay opens the live query on another node. Each try picks the next one.
+func (f *follower) relay(
+	ctx context.Context, e *replica.Elsewhere, id session.Identity, sub exec.Subscription, tries int,
+) (live.Follower, error) {
 	nodes, timeout := Candidates(f.r.opts.Places, e), f.r.opts.Timeout
 	if len(nodes) == 0 {
-		return nil, true, GaveUp(f.r.opts.Places, timeout, e, nil)
+		return nil, GaveUp(f.r.opts.Places, timeout, e, nil)
 	}
 	s, err := f.stream(ctx, nodes[tries%len(nodes)], id, sub)
 	var said *fault.Error
 	switch {
 	case err == nil:
-		return s, true, nil
+		return s, nil
 	case !errors.As(err, &said): // the node was not reached
 		err = GaveUp(f.r.opts.Places, timeout, e, err)
 	}
-	return nil, true, err
+	return nil, err
 }
 
 // identity returns who follows now.

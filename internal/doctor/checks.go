@@ -112,7 +112,8 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	// The term is 0 if only nodes of release 0.3 have the shard, which don't report its leader.
 	rows, err := s.Query(ctx, "SELECT SUM(leader IS NULL AND (held OR term > 0)), "+
-		"SUM(state NOT IN ('ready', 'unavailable')) FROM system.shards")
+		"SUM(state NOT IN ('ready', 'unavailable', 'stalled')), SUM(state = 'stalled') "+
+		"FROM system.shards")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -120,6 +121,12 @@ func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Statements fail on %s without a leader.", units.Count(n, "shard")),
 			Do:   "See docs/operate/monitoring.md#kalamdbnoleader."})
+	}
+	if n := number(rows[0][2]); n > 0 {
+		found = append(found, Finding{Urgency: Urgent,
+			What: fmt.Sprintf("A running node gets no changes of %s.", units.Count(n, "shard")),
+			Do:   "Check both ports between the nodes. See docs/operate/cluster.md#cluster-health.",
+			SQL:  "SELECT shard, leader, replicas FROM system.shards WHERE state = 'stalled'"})
 	}
 	if n := number(rows[0][1]); n > 0 {
 		found = append(found, Finding{Urgency: Hint,

@@ -225,6 +225,9 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 		if leader == 0 && (db.Holds(s) || term > 0) { // else no replica has reported yet
 			h.Status = wire.Degraded
 		}
+		if slices.ContainsFunc(db.Holders(s), func(n cluster.Node) bool { return db.Stalled(n.ID, s) }) {
+			h.Status = wire.Degraded
+		}
 		leads[leader]++
 		h.Shards = append(h.Shards, wire.ClusterShard{
 			Shard: uint16(s), Leader: uint16(leader), Term: term, Held: db.Holds(s),
@@ -233,7 +236,7 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 	nodes := db.Holders(ident.SystemShard)
 	slices.SortFunc(nodes, func(a, b cluster.Node) int { return cmp.Compare(a.ID, b.ID) })
 	for _, n := range nodes {
-		answers := db.Answers(n.ID)
+		answers := db.Answers(n.ID) && !db.Stalled(n.ID, ident.SystemShard)
 		if !answers {
 			h.Status = wire.Degraded
 		}

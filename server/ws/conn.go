@@ -168,7 +168,10 @@ func (c *conn) finish(err error) {
 	closeAccounts(c.outboxMemory)
 	c.outbox, c.outboxMemory = nil, nil
 	c.mu.Unlock()
+	// Departing is slow during an outage, and a browser reconnects only once the socket is closed.
+	slow := time.AfterFunc(lingerTime, c.cut)
 	c.depart(c.id) // nobody else is left who uses it
+	slow.Stop()
 	if err != nil && !errors.Is(err, errBroken) {
 		c.linger()
 	}

@@ -1,12 +1,16 @@
 package ws
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"log/slog"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/engine"
 	"github.com/kalamdb/kalamdb-go/core/session"
+	"github.com/kalamdb/kalamdb-go/internal/retry"
 	"github.com/kalamdb/kalamdb-go/server/caller"
 	"github.com/kalamdb/kalamdb-go/sql/dialect"
 )
@@ -15,7 +19,10 @@ import (
 const (
 	maxOnDisconnect      = 16
 	maxOnDisconnectBytes = 16 << 10
-	onDisconnectTime     = 10 * time.Second
+	onDisconnectTime     = time.Minute // for all statements, with their retries
+	onDisconnectPause    = time.Second
+	// maxRetrying bounds the ended connections that wait for an outage to end. Others try once.
+	maxRetrying = 100_000
 )
 
 // checkOnDisconnect refuses statements that could not be run when the client
@@ -52,18 +59,12 @@ func (c *conn) depart(who session.Identity) {
 	ctx, cancel := context.WithTimeout(c.srv.ctx, onDisconnectTime)
 	defer cancel()
 	log := c.srv.opts.Logger.With("peer", c.peer, "user", who.Caller)
-	if len(c.onDisconnect) > 0 {
+	for _, sql := range c.onDisconnect {
 		if err := c.srv.opts.Callers.Auth.Current(who); err != nil {
 			log.Info("on_disconnect was not run", "error", err)
-			c.onDisconnect = nil
+			break
 		}
-	}
-	for _, sql := range c.onDisconnect {
-		req := engine.Request{
-			SQL: sql, Namespace: c.namespace, Remote: caller.Address(c.peer),
-		}
-		err := c.srv.opts.Engine.Execute(ctx, who, req, func(*engine.Result) error { return nil })
-		if err != nil {
+		if err := c.runOnDisconnect(ctx, who, sql); err != nil {
 			log.Info("a statement of on_disconnect failed", "error", err)
 		}
 	}
@@ -72,9 +73,44 @@ func (c *conn) depart(who session.Identity) {
 		return
 	}
 	if err := c.session.Unbind(c.srv.ctx); err != nil {
-		log.Warn("failed to remove the rows bound to a connection; they will be removed at the "+
-			"next start", "error", err)
+		level := slog.LevelWarn
+		if isOutage(err) { // the node logs that once for all connections
+			level = slog.LevelDebug
+		}
+		log.Log(ctx, level, "failed to remove the rows bound to a connection; they will be removed later",
+			"error", err)
 	}
 	c.session.Close()
 	c.session, c.binds = nil, false
+}
+
+func isOutage(err error) bool {
+	code := fault.CodeOf(err)
+	return code == fault.NoQuorum || code == fault.NotLeader || code == fault.ForwardFailed
+}
+
+// runOnDisconnect retries a statement during an outage. Its request id makes it take effect once.
+func (c *conn) runOnDisconnect(ctx context.Context, who session.Identity, sql string) error {
+	req := engine.Request{
+		SQL: sql, Namespace: c.namespace, Remote: caller.Address(c.peer), RequestID: rand.Text(),
+	}
+	mayRetry := c.srv.retrying.Add(1) <= maxRetrying
+	defer c.srv.retrying.Add(-1)
+	for {
+		err := cmp.Or(c.srv.opts.Callers.Auth.Current(who), c.srv.cutOff())
+		if err == nil {
+			err = c.srv.opts.Engine.Execute(ctx, who, req, func(*engine.Result) error { return nil })
+			req.Retry = true
+		}
+		if err == nil || !isOutage(err) || !mayRetry {
+			return err
+		}
+		select {
+		case <-time.After(retry.Jitter(onDisconnectPause)):
+		case <-c.srv.stopped:
+			return err
+		case <-ctx.Done():
+			return err
+		}
+	}
 }

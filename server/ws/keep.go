@@ -36,13 +36,24 @@ func (s *Server) keep() {
 			s.mu.Lock()
 			conns := s.listLocked()
 			s.mu.Unlock()
+			cutOff := s.cutOff()
 			for i, c := range conns {
+				if cutOff != nil && c.needsCluster() {
+					c.close(cutOff)
+				}
 				if c.look(now); i%lookPiece == 0 {
 					runtime.Gosched() // thousands of them would hold up what is due now
 				}
 			}
 		}
 	}
+}
+
+// needsCluster reports whether the client relies on more than the answers to its requests.
+func (c *conn) needsCluster() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.subs) > 0 || c.stateful
 }
 
 // look ends, warns or pings the connection, as is due. It does not block.

@@ -101,6 +101,8 @@ type Server struct {
 	stopped chan struct{}  // closed by shut: ends the keeper
 	wg      sync.WaitGroup // the keeper and the readers
 	writers writeQueue
+	// retrying counts the connections that retry a statement of on_disconnect.
+	retrying atomic.Int64
 
 	mu     sync.Mutex
 	conns  map[*conn]struct{}
@@ -240,11 +242,23 @@ func (s *Server) admit(r *http.Request) (id session.Identity, login bool, err er
 	if closed {
 		return id, false, fault.New(fault.ShuttingDown, "the server is shutting down; reconnect")
 	}
+	// Clients back off from a refused upgrade, but not from a connection that opens and then ends.
+	if err := s.cutOff(); err != nil {
+		return id, false, err
+	}
 	if offersToken(r) || !s.opts.Callers.HasCredentials(r) {
 		return id, false, nil
 	}
 	id, err = s.opts.Callers.Identify(r)
 	return id, err == nil, err
+}
+
+// cutOff is engine.Engine.CutOff, if the engine has that method.
+func (s *Server) cutOff() error {
+	if node, ok := s.opts.Engine.(interface{ CutOff() error }); ok {
+		return node.CutOff()
+	}
+	return nil
 }
 
 var errUpgrade = fault.New(fault.MalformedRequest,

@@ -15,7 +15,7 @@ func (s *Server) Sessions() (all []activity.Session) {
 	s.mu.Unlock()
 	for _, c := range conns {
 		c.mu.Lock()
-		id, known := c.id, c.known && !c.revoked
+		id, known := c.id, c.known && !c.revoked && !c.broken
 		c.mu.Unlock()
 		if !known {
 			continue

@@ -13,6 +13,10 @@ import (
 )
 
 func (c *conn) subscribe(who session.Identity, msg []byte) (string, error) {
+	if err := c.srv.cutOff(); err != nil {
+		c.close(err) // after an error, the client would retry on this connection
+		return "", nil
+	}
 	var m wire.Subscribe
 	if err := c.read(msg, &m); err != nil {
 		return "", err

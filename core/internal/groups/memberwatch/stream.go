@@ -205,6 +205,9 @@ func (w *Watcher) serve(
 	var snapshot *catalog.Snapshot
 	var tables []ident.TableID
 	for w.peers.serving.Err() == nil {
+		if w.peers.holds != nil && !w.peers.holds(s) {
+			return fault.New(fault.NotLeader, "this node no longer gets the changes of shard %d", s)
+		}
 		w.mu.Lock()
 		b := batch{Reset: st.reset, Changes: slices.Collect(maps.Keys(st.pending))}
 		st.reset = false

@@ -15,13 +15,16 @@ type peer struct {
 	responding  context.Context // ends when it stops responding
 	stop        context.CancelFunc
 
-	report  *cluster.Report // its latest; nil for release 0.3
-	leaders map[ident.ShardID]leadership
+	report     *cluster.Report // its latest; nil for release 0.3
+	leaders    map[ident.ShardID]leadership
+	reportedAt time.Time
 }
 
 type leadership struct {
 	node ident.NodeID
 	term uint64
+	// leaderlessFor is the time that the consecutive reports without a leader span.
+	leaderlessFor time.Duration
 }
 
 // answers is true for a node that has not been greeted yet, whose entry is nil.
@@ -143,7 +146,13 @@ func (t *Table) Observe(n ident.NodeID, r *cluster.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peerLocked(n)
-	p.report, p.leaders = r, leaders
+	for s, now := range leaders {
+		if before, ok := p.leaders[s]; ok && now.node == 0 && before.node == 0 {
+			now.leaderlessFor = before.leaderlessFor + time.Since(p.reportedAt)
+			leaders[s] = now
+		}
+	}
+	p.report, p.leaders, p.reportedAt = r, leaders, time.Now()
 }
 
 // parseLeaders decodes Report.Leaders. They are only hints, so it skips a malformed rest.
@@ -154,6 +163,6 @@ func parseLeaders(b []byte) map[ident.ShardID]leadership {
 		if b = cutUvarints(b, fields[:]); b == nil {
 			return leaders
 		}
-		leaders[ident.ShardID(fields[0])] = leadership{ident.NodeID(fields[1]), fields[2]}
+		leaders[ident.ShardID(fields[0])] = leadership{node: ident.NodeID(fields[1]), term: fields[2]}
 	}
 }

@@ -72,6 +72,9 @@ type Table struct {
 
 	mu    sync.RWMutex
 	peers map[ident.NodeID]*peer
+	// The numbers of consecutive checks with these findings; see liveness.go.
+	leaderlessChecks map[ident.ShardID]int
+	isolatedChecks   int
 }
 
 type cachedPlacement struct {
@@ -199,6 +202,8 @@ func (t *Table) Holders(s ident.ShardID) []cluster.Node {
 	rank := func(n cluster.Node) int {
 		switch {
 		case !t.peers[n.ID].answers():
+			return 3
+		case n.ID != leader && t.peers[n.ID].lostLeader(s):
 			return 2
 		case n.ID != leader:
 			return 1
