@@ -57,6 +57,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/cli/internal/connpool"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/transport/mux"
 )
 
 // Sentinel errors, for use with [errors.Is].
@@ -80,6 +81,9 @@ type Options struct {
 	// with their credentials. The client uses one when the cluster names it as the leader for a
 	// user or group, and retries at URL if that fails. It ignores all other addresses, and follows
 	// no redirects from these. If URL is https, they must be too.
+	//
+	// If the list includes URL, statements, logins and the WebSocket move to the next node in it
+	// when theirs is down or cut off.
 	NodeURLs []string
 
 	// User and Password are the credentials for logging in. If Basic is set, they are
@@ -181,7 +185,8 @@ type Options struct {
 	// is 256 MiB.
 	MaxResponseBytes int64
 	// PingInterval is how often the client pings an open WebSocket. It drops the
-	// connection after two unanswered pings. The default is 20 s.
+	// connection after two unanswered pings. The default is 20 s, or 3 s on a connection that
+	// follows a hint or can move to one of NodeURLs.
 	PingInterval time.Duration
 	// QueueSize is the number of events that a Subscription buffers for its reader. The
 	// default is 1024.
@@ -195,7 +200,7 @@ func (o Options) withDefaults() Options {
 	o.MinBackoff = cmp.Or(o.MinBackoff, 100*time.Millisecond)
 	o.MaxBackoff = max(cmp.Or(o.MaxBackoff, 10*time.Second), o.MinBackoff)
 	o.MaxResponseBytes = cmp.Or(o.MaxResponseBytes, 256<<20)
-	o.PingInterval = cmp.Or(o.PingInterval, 20*time.Second)
+	o.PingInterval = cmp.Or(o.PingInterval, defaultPingInterval)
 	o.QueueSize = cmp.Or(o.QueueSize, 1024)
 	return o
 }
@@ -249,6 +254,9 @@ func New(opts Options) (*Client, error) {
 		c.pool = connpool.Acquire(server, transport)
 	}
 	c.hints.allow(nodeURLs, c.http, transport)
+	if own, ok := mux.ParseNodeURL(opts.URL); ok {
+		c.hints.home = c.hints.allowed[own.String()]
+	}
 	c.auth = newLogin(c)
 	c.live = newLive(c)
 	return c, nil

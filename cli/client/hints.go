@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -41,10 +42,13 @@ type hint struct {
 // the same shard, so they share an entry. The client's own user is "".
 type hintCache struct {
 	allowed map[string]*endpoint // by normalized URL; not changed after New
+	listed  []*endpoint          // the same, in the application's order
 
 	mu          sync.RWMutex
 	byOwner     map[string]hint
 	pausedUntil map[string]time.Time // by node
+	// home replaces Options.URL if that is a listed node, and is nil otherwise.
+	home *endpoint
 }
 
 func parseNodeURLs(texts []string, server *url.URL) (urls []*url.URL, err error) {
@@ -78,6 +82,7 @@ func (h *hintCache) allow(urls []*url.URL, client *http.Client, transport *http.
 		if h.allowed[e.url] != nil {
 			continue
 		}
+		h.listed = append(h.listed, e)
 		if h.allowed[e.url] = e; transport != nil {
 			e.pool = connpool.Acquire(u, transport)
 		}
@@ -102,9 +107,27 @@ func (h *hintCache) get(owner string) hint {
 	defer h.mu.RUnlock()
 	found := h.byOwner[owner]
 	if until, ok := h.pausedUntil[found.node]; ok && time.Now().Before(until) {
-		return hint{}
+		found = hint{}
 	}
+	found.direct = cmp.Or(found.direct, h.home)
 	return found
+}
+
+// atHome is get for logins and WebSockets, which don't go to a hinted URL.
+func (h *hintCache) atHome() hint {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return hint{direct: h.home}
+}
+
+// socketHint returns where to open a WebSocket. Most subscriptions are for the client's own user or
+// group.
+func (c *Client) socketHint() hint {
+	via := c.hints.atHome()
+	if via.direct == nil {
+		via.node = c.hints.get(c.ownerOf(new(Request))).node
+	}
+	return via
 }
 
 // learn stores the hint in the response to a call, or forgets the owner's if there is none.
@@ -148,11 +171,14 @@ func (h *hintCache) failed(used hint, err error) error {
 	if _, untrusted := distrust(err); untrusted && used.direct != nil {
 		err = fault.Wrap(fault.ForwardFailed, ErrUnreachable, "%s", fault.From(err).Message)
 	}
-	if used.node == "" || !errors.Is(err, ErrUnreachable) && !restarting(err) {
+	if used == (hint{}) || !errors.Is(err, ErrUnreachable) && !restarting(err) {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.home != nil && used.direct == h.home {
+		h.home = h.listed[(slices.Index(h.listed, h.home)+1)%len(h.listed)]
+	}
 	if h.pausedUntil == nil {
 		h.pausedUntil = make(map[string]time.Time)
 	}

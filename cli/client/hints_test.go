@@ -197,10 +197,56 @@ func TestHints_goWithTheSocket(t *testing.T) {
 	if _, err := c.Query(t.Context(), "SELECT 1"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.dialWith(t.Context(), wire.PathWS, "token"); !fault.Is(err, fault.PermissionDenied) {
+	if _, err := c.dialWith(t.Context(), wire.PathWS, "token", c.socketHint()); !fault.Is(err, fault.PermissionDenied) {
 		t.Fatal(err)
 	}
 	if got := <-hints; got != "2" {
 		t.Errorf("the socket's hint is %q", got)
+	}
+}
+
+func TestHints_distinguishSilentFromSlowNodes(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string][]string{"slow": {"node 2"}, "silent": {"node 2", "base retry"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, probed, routes := &hintServers{t: t}, make(chan struct{}, 9), http.NewServeMux()
+			routes.HandleFunc(wire.PathLive, func(http.ResponseWriter, *http.Request) {
+				if name == "silent" {
+					<-t.Context().Done()
+				}
+				probed <- struct{}{}
+			})
+			routes.Handle(wire.PathSQL, s.handler("node", func(w http.ResponseWriter, r *http.Request) {
+				for range 2 {
+					select {
+					case <-probed:
+					case <-t.Context().Done():
+					}
+				}
+				selfHinting(w, r)
+			}))
+			node := httptest.NewServer(routes)
+			t.Cleanup(node.Close)
+			c := s.client(Options{URL: s.start("base", hinting("2", node.URL)).URL,
+				NodeURLs: []string{node.URL}, RequestTimeout: -1})
+			s.send(c, Request{}, "base")
+			s.send(c, Request{}, want...)
+		})
+	}
+}
+
+func TestHints_leaveAListedURL(t *testing.T) {
+	s := &hintServers{t: t}
+	one := s.start("one", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprint(w, `{"status":"error","error":{"code":"NO_QUORUM","retryable":true}}`)
+	})
+	two := s.start("two", hinting("", ""))
+	c := s.client(Options{URL: one.URL, NodeURLs: []string{two.URL, one.URL}})
+	s.send(c, Request{}, "one", "two retry")
+	s.send(c, Request{}, "two")
+	if got := c.socketHint().direct.url; got != two.URL {
+		t.Errorf("a WebSocket would go to %s, want %s", got, two.URL)
 	}
 }

@@ -77,6 +77,8 @@ func (c *Client) send(ctx context.Context, ca *call, out any) error {
 		}
 		if ca.usesHints {
 			ca.hint = c.hints.get(ca.owner)
+		} else if ca.path == wire.PathLogin || ca.path == wire.PathRefresh {
+			ca.hint = c.hints.atHome()
 		}
 		var wait time.Duration
 		if err = c.checkFeatures(ctx, ca, attempt > 1); err == nil {
@@ -172,6 +174,11 @@ func (c *Client) attempt(
 	ctx context.Context, ca *call, token string, body []byte, isRetry bool, out any,
 ) (time.Duration, error) {
 	to := c.endpointOf(ca)
+	if ca.hint.direct != nil {
+		var stop func()
+		ctx, stop = ca.hint.direct.watch(ctx)
+		defer stop()
+	}
 	if to.pool != nil && ca.path == wire.PathSQL && ca.body != nil {
 		switch resp, err := c.postPooled(ctx, to.pool, ca, token, body, isRetry); {
 		case err == nil:

@@ -41,6 +41,8 @@ type live struct {
 	pings  int    // sent since the server was heard last
 	bearer string // the token this connection goes by
 	renew  bool   // the server says that bearer expires soon
+
+	silentAt time.Time // when a connection was last dropped for unanswered pings
 }
 
 func newLive(c *Client) *live {
@@ -204,8 +206,8 @@ func (l *live) reconnects(err error) bool {
 
 // serve opens a connection and reads it until it ends.
 func (l *live) serve(ctx context.Context) (opened bool, err error) {
-	epoch := l.c.auth.epoch.Load()
-	conn, token, err := l.c.dial(ctx, wire.PathWS+"?feature=append")
+	epoch, via := l.c.auth.epoch.Load(), l.c.socketHint()
+	conn, token, err := l.c.dial(ctx, wire.PathWS+"?feature=append", via)
 	if err != nil {
 		return false, err
 	}
@@ -220,11 +222,11 @@ func (l *live) serve(ctx context.Context) (opened bool, err error) {
 	defer writer.Wait()
 	defer stop()
 	defer conn.CloseNow()
-	writer.Go(func() { l.write(ctx, conn, epoch) })
+	writer.Go(func() { l.write(ctx, conn, epoch, via) })
 	for {
 		_, data, err := conn.Read(ctx)
 		if err != nil {
-			return true, l.c.broken(ctx, err)
+			return true, l.c.hints.failed(via, l.c.broken(ctx, err))
 		}
 		if err := l.receive(ctx, data); err != nil {
 			return true, err

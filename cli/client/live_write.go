@@ -15,8 +15,8 @@ import (
 // connection and renews its token, until ctx ends or the connection breaks.
 // It closes a connection that it finds broken, which ends the reader. It also
 // closes it when the login's epoch is no longer the given one.
-func (l *live) write(ctx context.Context, conn *websocket.Conn, epoch uint64) {
-	ping := time.NewTicker(l.c.opts.PingInterval)
+func (l *live) write(ctx context.Context, conn *websocket.Conn, epoch uint64, via hint) {
+	ping := time.NewTicker(l.pingInterval(via))
 	defer ping.Stop()
 	for {
 		messages, again := l.due(time.Now())
@@ -39,6 +39,7 @@ func (l *live) write(ctx context.Context, conn *websocket.Conn, epoch uint64) {
 		case <-l.wake:
 		case <-retry.C:
 		case <-ping.C:
+			ping.Reset(l.pingInterval(via))
 			if !l.probe() {
 				_ = conn.CloseNow()
 			}
@@ -81,6 +82,7 @@ func (l *live) probe() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pings >= maxPings {
+		l.silentAt = time.Now()
 		return false
 	}
 	l.pings++

@@ -25,7 +25,7 @@ type Socket struct {
 
 // Socket opens a WebSocket as the Client's user. The caller must close it.
 func (c *Client) Socket(ctx context.Context) (*Socket, error) {
-	conn, _, err := c.dial(ctx, wire.PathWS)
+	conn, _, err := c.dial(ctx, wire.PathWS, c.socketHint())
 	if err != nil {
 		return nil, err
 	}
@@ -100,38 +100,41 @@ func (c *Client) broken(ctx context.Context, err error) error {
 
 // dial opens a connection as the Client's user, renewing the token once when
 // the server refuses it. It returns the token that it went by.
-func (c *Client) dial(ctx context.Context, path string) (*websocket.Conn, string, error) {
+func (c *Client) dial(ctx context.Context, path string, via hint) (*websocket.Conn, string, error) {
 	rejected := ""
 	for {
 		token, err := c.credentials(ctx, &call{}, rejected)
 		if err != nil {
 			return nil, "", err
 		}
-		conn, err := c.dialWith(ctx, path, token)
+		conn, err := c.dialWith(ctx, path, token, via)
 		if c.auth.replaces(err) && rejected == "" {
 			rejected = token
 			continue
 		}
-		return conn, token, err
+		return conn, token, c.hints.failed(via, err)
 	}
 }
 
-func (c *Client) dialWith(ctx context.Context, path, token string) (*websocket.Conn, error) {
+func (c *Client) dialWith(
+	ctx context.Context, path, token string, via hint,
+) (*websocket.Conn, error) {
 	opening, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	header := http.Header{}
 	c.identify(header, token)
-	if node := c.hints.get(c.ownerOf(new(Request))).node; node != "" {
-		header.Set(wire.HeaderNode, node) // most subscriptions are for the client's own user or group
+	if via.node != "" {
+		header.Set(wire.HeaderNode, via.node)
 	}
-	conn, resp, err := websocket.Dial(opening, c.opts.URL+path,
-		&websocket.DialOptions{HTTPClient: c.http, HTTPHeader: header})
+	to := c.endpointOf(&call{hint: via})
+	conn, resp, err := websocket.Dial(opening, to.url+path,
+		&websocket.DialOptions{HTTPClient: to.http, HTTPHeader: header})
 	if err == nil {
 		conn.SetReadLimit(c.opts.MaxResponseBytes)
 		return conn, nil
 	}
 	if resp == nil || resp.StatusCode < http.StatusBadRequest {
-		return nil, c.unreachable(ctx, err)
+		return nil, c.unreachableAt(ctx, to.url, err)
 	}
 	body, _ := io.ReadAll(resp.Body) // in memory: the library keeps its first KiB
 	return nil, readAnswer(resp.StatusCode, body, nil)

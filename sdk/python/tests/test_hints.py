@@ -23,6 +23,8 @@ class Servers:
         self.running: list[ThreadingHTTPServer] = []
         self.attempts: list[str] = []
         self.ids: set[str] = set()
+        self.probes = threading.Semaphore(0)
+        self.ended = threading.Event()
 
     def start(self, name: str, status: int = 200, body: str = SUCCESS, **headers: str) -> str:
         """Return the URL of a new server. With the status 0, it closes without a response."""
@@ -36,11 +38,24 @@ class Servers:
                 servers.ids.add(request["request_id"])
                 self.do_GET()
 
+            def do_HEAD(self) -> None:
+                if name == "silent":
+                    servers.ended.wait()
+                    return
+                self.send_response_only(503)
+                self.send_header("Connection", "close")
+                self.end_headers()
+                servers.probes.release()
+
             def do_GET(self) -> None:
                 words = name, self.headers["X-Kalam-Node"], self.headers["X-Retry"] and "retry"
                 servers.attempts.append(" ".join(filter(None, words)))
                 self.close_connection = True
-                if status:
+                for _ in range(3 if name == "slow" else 0):
+                    assert servers.probes.acquire(timeout=60)
+                if name == "silent":
+                    servers.ended.wait()
+                elif status:
                     self.send_response_only(status)
                     self.send_header("Connection", "close")
                     for field, value in {**headers, "Content-Length": str(len(body))}.items():
@@ -68,6 +83,7 @@ class Servers:
 def servers() -> Iterator[Servers]:
     servers = Servers()
     yield servers
+    servers.ended.set()
     for server in servers.running:
         server.shutdown()
         server.server_close()
@@ -102,6 +118,27 @@ async def test_falls_back_to_its_url(servers: Servers, connect: Connect) -> None
         await servers.write(db, "base")
         await servers.write(db, "node 2", "base retry")
         await servers.write(db, "base")
+
+
+async def test_waits_for_a_slow_node_but_not_a_silent_one(
+    servers: Servers, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kalamdb._transport.PROBE_EVERY", 0.05)
+    for name, retries in ("slow", []), ("silent", ["base retry"]):
+        node = servers.start(name)
+        db = connect(servers.hinting("base", node), token="token", node_urls=[node], timeout=3600)
+        await servers.write(db, "base")
+        await servers.write(db, f"{name} 2", *retries)
+
+
+async def test_leaves_a_listed_url(servers: Servers, connect: Connect) -> None:
+    nodes = [servers.start("one", 503, STOPPING), servers.start("two")]
+    db = connect(nodes[0], token="token", node_urls=nodes)
+    await servers.write(db, "one", "two retry")
+    await servers.write(db, "two")
+    with Client(nodes[0], token="token", node_urls=nodes) as other, pytest.raises(KalamError):
+        next(iter(other.live("SELECT * FROM t")))  # the fake servers have no WebSocket
+    assert servers.attempts == ["one", "two"]
 
 
 def test_a_socket_repeats_the_hint(servers: Servers) -> None:

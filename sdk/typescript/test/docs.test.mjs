@@ -47,7 +47,7 @@ test("the examples in doc comments type-check", async (t) => {
   const consumer = Consumer.linked(t);
   symlinkSync(join(root, "node_modules/@types"), join(consumer.dir, "node_modules/@types"));
   consumer.write("examples.tsx", `import { createClient, KalamError } from "@kalamdb/client";
-    import { directFetch } from "@kalamdb/client/cluster";
+    import { clusterOptions, directFetch } from "@kalamdb/client/cluster";
     import { createOfflineClient, keyValueStore, type OfflineClient } from "@kalamdb/client/offline";
     import { KalamProvider, useAuth, useClient, useConnection, useInbox, useList, useLive, useMutation, usePresence,
       useProfile, useProfiles, useQuery, useWrites } from "@kalamdb/client/react";

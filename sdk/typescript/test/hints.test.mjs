@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { test } from "node:test";
-import { directFetch } from "../dist/cluster.js";
+import { clusterOptions, directFetch } from "../dist/cluster.js";
 import { createClient } from "../dist/index.js";
 
 const success = JSON.stringify({ status: "success", results: [{ schema: [], rows: [], row_count: 1 }] });
@@ -15,8 +15,9 @@ const connect = (url, options) => createClient({ url, auth: { token: "token" }, 
 /** Returns functions that start fake servers, and that check which attempts of a write they see. */
 function servers(t) {
   const attempts = [];
-  const start = async (name, respond) => {
+  const start = async (name, respond, probed = (response) => response.end()) => {
     const server = createServer(async (request, response) => {
+      if (request.url === "/healthz") return probed(response);
       const { "x-kalam-node": node, "x-retry": retry } = request.headers;
       attempts.push({ line: [name, node, retry && "retry"].filter(Boolean).join(" "), id: (await json(request)).request_id });
       respond(response);
@@ -129,4 +130,38 @@ test("directFetch is refused in React Native, which follows redirects", (t) => {
   t.after(() => (before ? Object.defineProperty(globalThis, "navigator", before) : delete globalThis.navigator));
   Object.defineProperty(globalThis, "navigator", { value: { product: "ReactNative" }, configurable: true });
   assert.throws(() => directFetch(["https://db1.example.com"]), { code: "UNSUPPORTED" });
+});
+
+test("a write waits for a slow node, but not for a silent one", { timeout: 50_000 }, async (t) => {
+  await Promise.all([["node 2"], ["node 2", "base retry"]].map(async (want, silent) => {
+    const { start, send } = servers(t);
+    let waiting, probes = 0;
+    const node = await start("node", (response) => waiting = response, (response) => {
+      if (!silent) response.writeHead(503).end();
+      if (++probes === 2) selfHinting(waiting);
+    });
+    const db = connect(await start("base", hinting("2", node)), { fetch: directFetch([node]) });
+    await send(db, {}, "base");
+    await send(db, {}, ...want);
+  }));
+});
+
+test("clusterOptions moves statements and sockets to the next node", async (t) => {
+  const { start, send } = servers(t);
+  const nodes = [
+    await start("one", (response) => response.writeHead(503).end('{"status":"error","error":{"code":"NO_QUORUM","retryable":true}}')),
+    await start("two", hinting()),
+  ];
+  const sockets = [];
+  const options = clusterOptions(nodes, { WebSocket: class { constructor(url) { sockets.push(Object.assign(this, { url })); } } });
+  const db = connect(options.url, options);
+  await send(db, {}, "one", "two retry");
+  await send(db, {}, "two");
+  for (const node of [nodes[1], nodes[0]]) {
+    new options.WebSocket();
+    assert.equal(sockets.at(-1).url, `${node.replace("http", "ws")}/v1/ws`);
+    sockets.at(-1).onerror();
+    sockets.at(-1).onclose();
+  }
+  for (const list of [[], ["https://db1", "http://db2"]]) assert.throws(() => clusterOptions(list), /https/);
 });

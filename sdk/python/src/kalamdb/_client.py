@@ -57,7 +57,8 @@ class _BaseClient:
                 the role service or dba.
             node_urls: The `cluster.advertise_url` of the nodes to which statements may go
                 directly, with their credentials. If one fails, the client retries at `url`. If
-                that has https, they must too.
+                that has https, they must too. If the list includes `url`, statements, logins and
+                live queries move to the next node in it when theirs is down or cut off.
         """
         endpoint = Endpoint(
             url, user, password, token, timeout, retry_for, ssl_context, check_user, node_urls, code

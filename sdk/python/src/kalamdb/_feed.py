@@ -10,7 +10,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus, WebSocketExce
 
 from kalamdb._changes import Commit, EventAssembler, Snapshot
 from kalamdb._errors import KalamError, decode_error, new_error, unreachable
-from kalamdb._hints import NODE_HEADER
+from kalamdb._hints import NODE_HEADER, Hint
 from kalamdb._runtime import Socket
 from kalamdb._transport import ATTEMPTS_BEFORE_CONTACT, REFUSED_TOKEN, Transport, backoff
 from kalamdb._values import Params, check_params, encode_json
@@ -18,6 +18,8 @@ from kalamdb._values import Params, check_params, encode_json
 _log = logging.getLogger("kalamdb")
 
 PING_INTERVAL = 20.0  # seconds of silence before a ping, and again before giving up
+QUICK_PING_INTERVAL = 4.0  # where another node could take over
+_QUICK_PING_PAUSE = 60.0  # after an unanswered ping, as a large message on a slow link can cause
 _ID = "1"
 
 # The error code, the explanation and whether to resume, by the reason in `unsubscribed`.
@@ -64,6 +66,9 @@ class Feed:
         self._connect_at = 0.0
         self._check_at = 0.0
         self._pinged = False
+        self._silent_at = -math.inf
+        self._url = transport.endpoint.url
+        self._hint: Hint | None = None
 
     async def next(self, deadline: float = math.inf) -> Snapshot | Commit:
         """Return the next event. Raise TimeoutError at the deadline, in time.monotonic."""
@@ -103,6 +108,7 @@ class Feed:
         if self._ended():
             return
         endpoint = self._transport.endpoint
+        endpoint.hints.failed(self._hint, error.code, self._url)
         self._failures += 1
         if error.code in REFUSED_TOKEN and endpoint.renewable and not self._token_refused:
             self._token_refused = True
@@ -138,12 +144,13 @@ class Feed:
         except ConnectionClosed as cause:
             raise self._close_error(cause) from cause
         if text is not None:
-            self._check_at, self._pinged = time.monotonic() + PING_INTERVAL, False
+            self._check_at, self._pinged = time.monotonic() + self._ping_interval(), False
             self._received = text
             return await self._deliver(text)
         if time.monotonic() >= self._check_at:
             if self._pinged:
-                raise unreachable(self._transport.endpoint.url, TimeoutError("no reply to a ping"))
+                self._silent_at = time.monotonic()
+                raise unreachable(self._url, TimeoutError("no reply to a ping"))
             await self._ping(socket)
         return None
 
@@ -158,8 +165,13 @@ class Feed:
         self._received = None
         return self._handle(json.loads(text))
 
+    def _ping_interval(self) -> float:
+        can_move = self._hint or self._transport.endpoint.hints.home
+        quick = can_move and time.monotonic() - self._silent_at > _QUICK_PING_PAUSE
+        return QUICK_PING_INTERVAL if quick else PING_INTERVAL
+
     async def _ping(self, socket: Socket) -> None:
-        self._check_at, self._pinged = time.monotonic() + PING_INTERVAL, True
+        self._check_at, self._pinged = time.monotonic() + self._ping_interval(), True
         try:
             await socket.send('{"type":"ping"}')
         except ConnectionClosed as cause:
@@ -171,19 +183,22 @@ class Feed:
         await self._authenticate(renew=self._token_refused)
         subscription = {**self._query, "options": self.assembler.resume()}
         self._outbox.append({"type": "subscribe", "subscription": subscription})
-        url = f"ws{endpoint.url.removeprefix('http')}/v1/ws"
+        home = endpoint.hints.home
+        self._url = home or endpoint.url
+        self._hint = None if home else endpoint.hints.get(self._transport.owner)
+        url = f"ws{self._url.removeprefix('http')}/v1/ws"
         headers = {"X-Types": "own"}
-        if hint := endpoint.hints.get(self._transport.owner):
-            headers[NODE_HEADER] = hint.node
+        if self._hint:
+            headers[NODE_HEADER] = self._hint.node
         try:
             self._socket = await self._transport.runtime.connect(url, headers)
         except (OSError, WebSocketException) as cause:
-            error = unreachable(endpoint.url, cause)
+            error = unreachable(self._url, cause)
             if isinstance(cause, InvalidStatus):
                 error.retryable = cause.response.status_code in (429, 502, 503, 504)
             raise error from cause
         endpoint.reached = True
-        self._check_at, self._pinged = time.monotonic() + PING_INTERVAL, False
+        self._check_at, self._pinged = time.monotonic() + self._ping_interval(), False
 
     async def _authenticate(self, renew: bool) -> None:
         self._token = await self._transport.token(self._token if renew else None)
@@ -225,4 +240,4 @@ class Feed:
             reason = json.loads(closed.rcvd.reason if closed.rcvd else "")
             return new_error(reason["code"], reason.get("message", ""), reason["reconnect"])
         except (ValueError, LookupError, TypeError):
-            return unreachable(self._transport.endpoint.url, closed)
+            return unreachable(self._url, closed)

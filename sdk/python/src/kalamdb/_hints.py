@@ -45,7 +45,7 @@ class Hints:
     def __init__(self, url: str, node_urls: Iterable[str]) -> None:
         if isinstance(node_urls, str):
             raise TypeError("node_urls must be a list of URLs, not a string")
-        self._allowed: set[str] = set()
+        self._allowed: list[str] = []
         for text in node_urls:
             node_url = _normalize(text)
             if node_url is None:
@@ -54,7 +54,10 @@ class Hints:
                 )
             if url.startswith("https:") and not node_url.startswith("https:"):
                 raise ValueError(f"{node_url} would get credentials without TLS; use https")
-            self._allowed.add(node_url)
+            if node_url not in self._allowed:
+                self._allowed.append(node_url)
+        self.home = url if url in self._allowed else None
+        """Replaces the client's URL if that is a listed node."""
         self._by_owner: dict[str, Hint] = {}
         self._paused_until: dict[str, float] = {}  # by node, in time.monotonic
 
@@ -75,7 +78,11 @@ class Hints:
             self._by_owner.clear()
         self._by_owner[owner] = Hint(node, url if url in self._allowed else None)
 
-    def failed(self, hint: Hint, code: str) -> None:
+    def failed(self, hint: Hint | None, code: str, url: str | None = None) -> None:
         """Avoid the node for a while if an error's code suggests that it is down or cut off."""
-        if code in _NODE_FAILURES:
+        if code not in _NODE_FAILURES:
+            return
+        if url is not None and url == self.home:
+            self.home = self._allowed[(self._allowed.index(url) + 1) % len(self._allowed)]
+        if hint is not None:
             self._paused_until[hint.node] = time.monotonic() + PAUSE

@@ -19,7 +19,7 @@ import threading
 import time
 import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any, BinaryIO, Protocol, TypeAlias, TypeVar
 
 import httpx
@@ -77,6 +77,11 @@ class Runtime(Protocol):
 
     async def send(self, request: httpx.Request, sink: BinaryIO | None) -> httpx.Response:
         """Send a request. The body of a successful response goes to the sink, if there is one."""
+
+    async def send_watched(
+        self, request: httpx.Request, probe: httpx.Request, every: float
+    ) -> httpx.Response:
+        """Send a request, and probes while it waits. Give it up if a probe gets no response."""
 
     def stream(self, source: BinaryIO) -> Any:
         """Return the rest of a file as the content of a request."""
@@ -174,6 +179,21 @@ class AsyncRuntime:
         finally:
             await response.aclose()
         return response
+
+    async def send_watched(
+        self, request: httpx.Request, probe: httpx.Request, every: float
+    ) -> httpx.Response:
+        sending = asyncio.create_task(self.send(request, None))
+        try:
+            while not (await asyncio.wait([sending], timeout=every))[0]:
+                await self.send(probe, None)
+        except httpx.RequestError:
+            if not sending.done():
+                raise
+        finally:
+            sending.cancel()
+            await asyncio.gather(sending, return_exceptions=True)
+        return sending.result()
 
     async def stream(self, source: BinaryIO) -> AsyncIterator[bytes]:
         while chunk := await asyncio.to_thread(source.read, _CHUNK_SIZE):
@@ -288,6 +308,30 @@ class BlockingRuntime:
         finally:
             response.close()
         return response
+
+    async def send_watched(
+        self, request: httpx.Request, probe: httpx.Request, every: float
+    ) -> httpx.Response:
+        sending: Future[httpx.Response] = Future()
+
+        def send() -> None:
+            try:
+                sending.set_result(run_blocking(self.send(request, None)))
+            except Exception as error:
+                sending.set_exception(error)
+
+        # A blocked read can't be interrupted. If it is given up, its timeout ends the thread.
+        try:
+            threading.Thread(target=send, name="kalamdb", daemon=True).start()
+        except RuntimeError:  # as in an atexit handler
+            send()
+        try:
+            while not wait([sending], every).done:
+                await self.send(probe, None)
+        except httpx.RequestError:
+            if not sending.done():
+                raise
+        return sending.result()
 
     def stream(self, source: BinaryIO) -> Any:
         return iter(lambda: source.read(_CHUNK_SIZE), b"")

@@ -28,6 +28,9 @@ _NOT_WORTH_RETRYING = frozenset({"STATEMENT_TIMEOUT", "CANCELLED", "ACCOUNT_LOCK
 # Until the server has responded once, the URL may be wrong, so the client gives up early.
 ATTEMPTS_BEFORE_CONTACT = 4
 _CONNECT_TIMEOUT = 10.0
+_LOGIN_PATHS = ("/v1/api/auth/login", "/v1/api/auth/refresh")
+PROBE_EVERY = 2.0
+PROBE_TIMEOUT = 5.0
 _RENEW_AHEAD = 30.0
 _LABEL_TRUST = 5.0  # seconds for which the server's support of labels is remembered
 RECHECK_AFTER = 1.0  # seconds for which an answer of the token function counts for live queries
@@ -41,6 +44,12 @@ def backoff(failures: int) -> float:
 def new_request_id() -> str:
     """Return a unique id. It starts with the time, because increasing ids make writes cheaper."""
     return f"{time.time_ns():016x}{secrets.token_hex(8)}"
+
+
+def _probe(url: str) -> httpx.Request:
+    """Return the request that distinguishes a slow statement from a machine that has vanished."""
+    timeout = httpx.Timeout(PROBE_TIMEOUT).as_dict()
+    return httpx.Request("HEAD", f"{url}/healthz", extensions={"timeout": timeout})
 
 
 def _token_owner(token: str) -> object:
@@ -290,6 +299,8 @@ class Transport:
                 sink.truncate()
             hint = endpoint.hints.get(self.owner) if hinted else None
             direct_url = hint.url if hint else None
+            if hinted or path in _LOGIN_PATHS:
+                direct_url = direct_url or endpoint.hints.home
             fields.pop(NODE_HEADER, None)
             if hint:
                 fields[NODE_HEADER] = hint.node
@@ -304,9 +315,13 @@ class Transport:
             try:
                 if feature:
                     await self._require(feature, failures > 0)
-                response = await self.runtime.send(request, sink)
+                if direct_url is None:
+                    response = await self.runtime.send(request, sink)
+                else:
+                    probe = _probe(direct_url)
+                    response = await self.runtime.send_watched(request, probe, PROBE_EVERY)
             except KalamError as unchecked:
-                error, hint = unchecked, None
+                error, hint, direct_url = unchecked, None, None
             except httpx.LocalProtocolError:  # its message may contain the token
                 raise ValueError("a token, id or other header has an invalid character") from None
             except httpx.RequestError as cause:
@@ -321,8 +336,7 @@ class Transport:
                 retry_after = response.headers.get("Retry-After", "")
                 wait = float(retry_after) if retry_after.isdecimal() else 0.0
 
-            if hint:
-                endpoint.hints.failed(hint, error.code)
+            endpoint.hints.failed(hint, error.code, direct_url)
             if error.code in REFUSED_TOKEN and token and endpoint.renewable and refused is None:
                 refused = token
                 continue
