@@ -15,9 +15,12 @@ import (
 // Clients is the number of this process in the network, where the nodes have their ids.
 const Clients = 0
 
-// recoverySlack is added to the aims of package outage, because several scenarios share the
-// processors. Waiting for TCP's retransmissions after a long outage still takes longer.
-const recoverySlack = 25 * time.Second
+// These are added to the aims of package outage, because several scenarios share the processors.
+const (
+	recoverySlack = 25 * time.Second
+	briefSlack    = 80 * time.Second // for CI on any machine; TCP gives up a connection later still
+	copyingTime   = 30 * time.Second // nodes retry fetching files every 15 s, and count them every 5 s
+)
 
 // outageFaults returns the faults after which the time to recover is checked.
 func outageFaults() []Fault {
@@ -36,7 +39,7 @@ func (s strike) causeOutage(ctx context.Context) error {
 		return err
 	}
 	c := &outage.Cluster{Nodes: map[int]outage.Node{}, Network: s.network, Slack: recoverySlack,
-		Logf: s.Logf}
+		Copying: copyingTime, Logf: s.Logf}
 	for _, n := range s.Members() {
 		root := s.Root(n)
 		c.Nodes[n.ID] = outage.Node{Root: root, Raft: n.Raft, API: n.API,
@@ -44,12 +47,12 @@ func (s strike) causeOutage(ctx context.Context) error {
 				return blackbox.Dial(ctx, n.URL, root.Header())
 			}}
 	}
-	if s.fault == NewAddress {
-		return c.RunEvent(ctx, func() error { return s.Relocate(s.node) })
-	}
 	length := time.Minute + s.upTo(20*time.Second) // with the recovery, well below Patience
 	if s.Brief {
-		length = longestElection
+		length, c.Slack = longestElection, briefSlack
+	}
+	if s.fault == NewAddress {
+		return c.RunEvent(ctx, func() error { return s.Relocate(s.node) })
 	}
 	return c.Run(ctx, c.Draw(outage.Kind(s.fault), length, s.rand))
 }

@@ -36,6 +36,7 @@ type Cluster struct {
 	Nodes   map[int]Node
 	Network Network
 	Slack   time.Duration // is added to the aims
+	Copying time.Duration // is added for health, which also waits for the files that a node missed
 	Logf    func(format string, args ...any)
 }
 
@@ -51,7 +52,7 @@ func (c *Cluster) Run(ctx context.Context, steps []Step) error {
 			}
 		}
 		c.Network.Cut(nil)
-		return c.within(ctx, "recovery", AfterHealing, p.recovered)
+		return p.recovers(ctx, "recovery", AfterHealing)
 	})
 }
 
@@ -61,7 +62,7 @@ func (c *Cluster) RunEvent(ctx context.Context, event func() error) error {
 		if err := event(); err != nil {
 			return err
 		}
-		return c.within(ctx, "recovery", AfterFault, p.recovered)
+		return p.recovers(ctx, "recovery", AfterFault)
 	})
 }
 
@@ -75,7 +76,7 @@ func (c *Cluster) withProbe(ctx context.Context, f func(*probe) error) error {
 	for id := range c.Nodes {
 		wg.Go(func() { p.watch(ctx, id) })
 	}
-	if err := c.within(ctx, "service before the outage", timelimit.Patience, p.recovered); err != nil {
+	if err := p.recovers(ctx, "service before the outage", timelimit.Patience); err != nil {
 		return err
 	}
 	return f(p)

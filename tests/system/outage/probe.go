@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,14 +41,20 @@ type delivery struct {
 	user string
 }
 
-// recovered waits until all nodes serve, and say so.
-func (p *probe) recovered(ctx context.Context) error {
-	if err := p.serves(ctx, p.ids()); err != nil {
+// recovers returns an error unless all nodes serve in time, and say so.
+func (p *probe) recovers(ctx context.Context, what string, aim time.Duration) error {
+	allReport := func(ctx context.Context, path, want string) error {
+		return eachEventually(ctx, p.ids(), func(id int) error { return p.expect(ctx, id, path, want) })
+	}
+	healthyBy := time.Now().Add(aim + p.Copying)
+	err := p.within(ctx, what, aim, func(ctx context.Context) error {
+		return cmp.Or(p.serves(ctx, p.ids()), allReport(ctx, "/readyz", "200 OK"))
+	})
+	if err != nil {
 		return err
 	}
-	return eachEventually(ctx, p.ids(), func(node int) error {
-		return errors.Join(p.expect(ctx, node, "/readyz", "200 OK"),
-			p.expect(ctx, node, healthPath, `"status":"healthy"`))
+	return p.within(ctx, "then health", time.Until(healthyBy), func(ctx context.Context) error {
+		return allReport(ctx, healthPath, `"status":"healthy"`)
 	})
 }
 
