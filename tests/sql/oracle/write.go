@@ -1,6 +1,9 @@
 package oracle
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Fill returns an INSERT of up to n rows. Rows with duplicate keys are ignored.
 func (g *Generator) Fill(t *Table, n int) *Statement {
@@ -182,7 +185,15 @@ func (g *Generator) writeJoin(s *Statement, t *Table) {
 	var targets, assignments []*node
 	for _, target := range s.Writes {
 		targets = append(targets, seq(target.Name))
-		if free := freeColumns(target); len(free) > 0 {
+		free := freeColumns(target)
+		if g.portable && len(s.Writes) > 1 { // MariaDB joins further rows with the changed value
+			seq(join, where).walk(func(n *node) {
+				free = slices.DeleteFunc(free, func(c *column) bool {
+					return strings.Contains(n.text, target.Name+"."+c.name)
+				})
+			})
+		}
+		if len(free) > 0 {
 			// A row may match several others, so its new value depends only on itself.
 			c := pick(g, free)
 			value := g.assigned(tableScope(target, target.Name).local(), c)
