@@ -51,6 +51,6 @@ func TestNPM_isCopiedIntoNewProjects(t *testing.T) {
 		t.Skip("skipped: the package for npm, which make dist leaves out where npm is missing")
 	}
 	p := quickstart.Unpacked(t, unpack(t, native(t, "kalamdb-*-linux-ARCH.tar.xz")))
-	p.Type(t, "bin/kalam init --template react app")
+	p.Type(t, "PATH=$PWD/bin kalam init --template react app")
 	p.Type(t, "cmp app/vendor/kalamdb-client.tgz '"+client[0]+"'")
 }
