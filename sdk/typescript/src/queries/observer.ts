@@ -121,10 +121,13 @@ export class Observer<D extends Loadable, S extends Running, A> implements Query
     if (this.skipped) return;
     if (Date.now() - cache.confirmedAt < confirmedMs) this.confirmed = true;
     if (this.seed && this.select() === this.seed.data) return;
-    const thrownAt = cache.find(source)?.thrownAt;
-    const query = cache.lease(source, thrownAt !== undefined && Date.now() - thrownAt > rethrowMs);
+    const query = cache.lease(source, cache.find(source)?.thrown?.expired === true);
     if (query.status === "failed") {
-      query.thrownAt ??= Date.now();
+      if (!query.thrown) {
+        const thrown = query.thrown = { expired: false };
+        // Unlike the clock, a timer can't advance between a render and its immediate repetition.
+        setTimeout(() => (thrown.expired = true), rethrowMs);
+      }
       throw query.data.error;
     }
     if (query.status !== "pending" && this.trusted) return;

@@ -41,8 +41,8 @@ export class SharedQuery<D extends Loadable = Loadable, S extends Running = Runn
   status: "pending" | "stored" | "current" | "failed" = "pending";
   /** Set once the query has had to wait, for example for a connection. */
   delayed = false;
-  /** When the error was first thrown to an error boundary. */
-  thrownAt: number | undefined;
+  /** Set once the error was thrown to an error boundary. */
+  thrown: { expired: boolean } | undefined;
   /** Ends the query while it has no subscribers. */
   expiry: ReturnType<typeof setTimeout> | undefined;
   private next: { promise: Promise<void>; resolve(): void } | undefined;
@@ -59,7 +59,7 @@ export class SharedQuery<D extends Loadable = Loadable, S extends Running = Runn
   start(): void {
     if (this.running) return;
     this.status = "pending";
-    this.thrownAt = undefined;
+    this.thrown = undefined;
     let failed = false;
     try {
       const running = this.source.start({
