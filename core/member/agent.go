@@ -61,6 +61,7 @@ type Agent struct {
 	moved   map[ident.ShardID]time.Time // when it last asked to lead
 
 	skipped  map[ident.ShardID][]ident.ShardID // by the last repair of each Unrepaired shard
+	steady   map[ident.ShardID]*steadyGroup
 	balancer leaderBalancer
 }
 
@@ -161,7 +162,11 @@ func (a *Agent) leads(s ident.ShardID) bool {
 
 // direct is the next step of who leads a group.
 func (a *Agent) direct(ctx context.Context, nodes []Node, shards []Shard, s *Shard) error {
+	if a.skipsSteady(s) {
+		return nil
+	}
 	m, err := a.Groups.Members(ctx, s.ID)
+	a.checkSteady(s, m)
 	if err != nil {
 		return err
 	}

@@ -96,3 +96,30 @@ func TestAgent_confirmsFilesOfNewVoters(t *testing.T) {
 		t.Errorf("after the confirmation, the shard is %+v", s)
 	}
 }
+
+func (fixedVoters) Leader(ident.ShardID) (ident.NodeID, uint64) { return 1, 1 }
+
+func TestAgent_skipsSteady(t *testing.T) {
+	type ids = []ident.NodeID
+	a, s := new(Agent), &Shard{ID: 1, Wanted: ids{1, 2}, Has: ids{1, 2}}
+	expectReads := func(voters ids, want int) {
+		t.Helper()
+		a.Groups = fixedVoters{nodes: voters}
+		reads := 0
+		for range recheckLooks {
+			if !a.skipsSteady(s) {
+				m, _ := a.Groups.Members(t.Context(), s.ID)
+				a.checkSteady(s, m)
+				reads++
+			}
+		}
+		if reads != want {
+			t.Errorf("voters %v of %v were read %d times, want %d", voters, s.Wanted, reads, want)
+		}
+	}
+	expectReads(ids{1, 3}, recheckLooks)
+	expectReads(ids{1, 2}, steadyLooks+2)
+	expectReads(ids{1, 2}, 1)
+	s.Wanted = ids{1, 3}
+	expectReads(ids{1, 2}, recheckLooks)
+}
