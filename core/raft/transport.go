@@ -66,7 +66,7 @@ func (f wireFactory) Create(
 ) raftio.ITransport {
 	return &transport{wireFactory: f, address: c.GetListenAddress(), messages: messages,
 		chunks: chunks, closing: make(chan struct{}), open: make(map[net.Conn]struct{}),
-		links: make(map[string]*connection)}
+		links: make(map[string]*connection), tick: time.Duration(c.RTTMillisecond) * time.Millisecond}
 }
 
 // Validate implements config.TransportFactory.
@@ -83,6 +83,7 @@ func (wireFactory) Validate(address string) bool {
 // goroutine, which hands what comes to the library; they end in Close.
 type transport struct {
 	wireFactory
+	tick     time.Duration
 	address  string
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler

@@ -152,3 +152,18 @@ func TestTransport_heartbeats(t *testing.T) {
 		check(t, n.messages.SendMessageBatch(batchOf(1)))
 	})
 }
+
+func TestTransport_idleGroups(t *testing.T) {
+	t.Parallel()
+	runRelayed(t, "they share a batch, which a read overtakes", true, func(t *testing.T, n relayedNode) {
+		<-n.batches
+		for _, read := range []uint64{0, 0, 0, 7} {
+			check(t, n.messages.SendMessageBatch(raftpb.MessageBatch{
+				Requests: []raftpb.Message{{Type: raftpb.Heartbeat, Hint: read}},
+			}))
+		}
+		if first, second := <-n.batches, <-n.batches; first.Requests[0].Hint != 7 || len(second.Requests) != 3 {
+			t.Errorf("got %v, then %v", first, second)
+		}
+	})
+}

@@ -30,15 +30,16 @@ func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IC
 		}
 	}
 	made, err := t.dial(ctx, target)
-	if err != nil {
+	c := t.join(target, made) // another stream may have connected meanwhile
+	switch {
+	case c == nil:
 		report(err)
 		return nil, err
-	}
-	c := t.join(target, made)
-	if c == made {
+	case c == made:
 		c.start(nil, report)
-	} else {
-		made.close() // another stream was faster
+		c.goroutines.Go(func() { c.sendHeld(t.tick / holdsPerTick) })
+	case made != nil:
+		made.close()
 	}
 	return stream{t, target, c}, nil
 }
@@ -72,6 +73,9 @@ type stream struct {
 // write may be lost without an error, which is that of the next one then: the library sends
 // again what is not answered.
 func (s stream) SendMessageBatch(batch raftpb.MessageBatch) error {
+	if s.c.hold(batch) {
+		return nil
+	}
 	return s.c.send(wireMessages, &batch, batch.SizeUpperLimit())
 }
 
@@ -114,7 +118,7 @@ func (t *transport) dial(ctx context.Context, target string) (*connection, error
 	}
 	c := &connection{
 		Conn: socket, socket: socket, timeout: nodenet.PauseLimit, ended: make(chan struct{}),
-		out: []byte(wireMagic),
+		out: []byte(wireMagic), holding: make(chan struct{}, 1),
 	}
 	if t.tls.Client != nil {
 		within, cancel := context.WithTimeout(ctx, handshakeTimeout)
@@ -149,6 +153,8 @@ type connection struct {
 	room    sync.Cond // told when something was written
 	out     []byte    // frames that are to be written
 	spare   []byte    // for the next ones
+	held    raftpb.MessageBatch
+	holding chan struct{} // has a token when held is no longer empty
 	writing bool
 	err     error // of the first read or write that failed
 }

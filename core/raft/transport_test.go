@@ -39,7 +39,7 @@ func startReceiver(ctx context.Context, t testing.TB, address string, secure raf
 	t.Helper()
 	r := &received{batches: make(chan raftpb.MessageBatch, 16), chunks: make(chan raftpb.Chunk, 16)}
 	f := raft.Wire(ctx, secure, slog.New(slog.DiscardHandler))
-	r.ITransport = f.Create(config.NodeHostConfig{RaftAddress: address},
+	r.ITransport = f.Create(config.NodeHostConfig{RaftAddress: address, RTTMillisecond: 100},
 		func(b raftpb.MessageBatch) { r.batches <- b },
 		func(c raftpb.Chunk) bool { r.chunks <- c; return c.ChunkId != 99 })
 	check(t, r.Start())

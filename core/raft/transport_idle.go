@@ -1,0 +1,65 @@
+package raft
+
+import (
+	"time"
+
+	"github.com/lni/dragonboat/v4/raftpb"
+)
+
+// On each tick, the library hands over the heartbeats of idle groups a few at a time. Each batch
+// costs two system calls and wakes the receiver's workers, which often visit every group then.
+// So those that no request waits for are held briefly and sent as one batch. Other messages may
+// overtake them, which Raft allows.
+
+const (
+	holdsPerTick = 20   // a message is held for this fraction of Options.RTT
+	maxHeld      = 4096 // messages; further ones are sent at once
+)
+
+// canWait reports whether m is a heartbeat or its response, and serves neither a read nor a lease.
+func canWait(m *raftpb.Message) bool {
+	return (m.Type == raftpb.Heartbeat || m.Type == raftpb.HeartbeatResp) &&
+		m.Hint == 0 && m.HintHigh == 0 && len(m.Entries) == 0
+}
+
+// hold copies a batch for sendHeld if all of it can wait, and reports whether it did.
+func (c *connection) hold(batch raftpb.MessageBatch) bool {
+	for i := range batch.Requests {
+		if !canWait(&batch.Requests[i]) {
+			return false
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil || len(c.held.Requests) >= maxHeld {
+		return false
+	}
+	if len(c.held.Requests) == 0 {
+		select {
+		case c.holding <- struct{}{}:
+		default:
+		}
+	}
+	batch.Requests = append(c.held.Requests, batch.Requests...)
+	c.held = batch
+	return true
+}
+
+// sendHeld sends held messages after a delay, until the connection ends.
+func (c *connection) sendHeld(delay time.Duration) {
+	var batch raftpb.MessageBatch
+	for {
+		select {
+		case <-c.holding:
+		case <-c.ended:
+			return
+		}
+		<-time.After(delay)
+		c.mu.Lock()
+		batch, c.held.Requests = c.held, batch.Requests[:0]
+		c.mu.Unlock()
+		if c.send(wireMessages, &batch, batch.SizeUpperLimit()) != nil {
+			return // the library gets the error with its next batch
+		}
+	}
+}
