@@ -21,13 +21,13 @@ func TestExamine_advisesValidSQL_system(t *testing.T) {
 	t.Parallel()
 	r, err := doctor.Examine(t.Context(), patient(map[string][][]string{
 		"backup_trials_failed": {{"1"}}, "backup_shipping_delay_seconds": {{"90"}}, "erasure_age_seconds": {{"7200"}},
-		"'unavailable')) FROM system.shards": {{"0", "1"}},
-		"system.backups":                     {{"failed", "1", "", "", "s3", "b2"}, {"completed", "1", "", "", "s3", "b1"}},
-		"system.settings":                    {{"backup.storage", "safe"}, {"server.host", "localhost"}},
-		"system.flows":                       {{"chat.welcome", "its table is gone"}},
-		"system.flow_dead_letters":           {{"chat.welcome", "2", "7-3-922597592561352704"}},
-		"system.topic_dead_letters":          {{"chat.news", `it's\`, "1"}},
-		"system.slow_queries":                {{"DELETE FROM t", "1", "2000", "alice", "", "12:00", "0", "DELETE", "root", ""}},
+		"'stalled') FROM system.shards": {{"0", "1", "1"}},
+		"system.backups":                {{"failed", "1", "", "", "s3", "b2"}, {"completed", "1", "", "", "s3", "b1"}},
+		"system.settings":               {{"backup.storage", "safe"}, {"server.host", "localhost"}},
+		"system.flows":                  {{"chat.welcome", "its table is gone"}},
+		"system.flow_dead_letters":      {{"chat.welcome", "2", "7-3-922597592561352704"}},
+		"system.topic_dead_letters":     {{"chat.news", `it's\`, "1"}},
+		"system.slow_queries":           {{"DELETE FROM t", "1", "2000", "alice", "", "12:00", "0", "DELETE", "root", ""}},
 	}))
 	if err != nil {
 		t.Fatal(err)

@@ -228,7 +228,7 @@ func TestExamine_rights(t *testing.T) {
 
 // TestExamine_noQuorum reports what it can find out when the replicated tables can't be read.
 func TestExamine_noQuorum(t *testing.T) {
-	s := patient(map[string][][]string{"'unavailable')) FROM system.shards": {{"6", "0"}}})
+	s := patient(map[string][][]string{"'stalled') FROM system.shards": {{"6", "0", "0"}}})
 	query := s.Query
 	s.Query = func(ctx context.Context, sql string) ([][]string, error) {
 		if strings.Contains(sql, "system.jobs") || strings.Contains(sql, "system.flows") {

@@ -57,7 +57,7 @@ func TestTable_liveness(t *testing.T) {
 			one, two, three := open(1, tt.one), open(2, tt.two), open(3, tt.three)
 			after := func(d time.Duration) (found string) {
 				for range d / routing.CheckEvery {
-					time.Sleep(routing.CheckEvery)
+					<-time.After(routing.CheckEvery)
 					two.Observe(1, one.Report())
 					two.Observe(3, three.Report())
 					two.Check()
@@ -72,7 +72,7 @@ func TestTable_liveness(t *testing.T) {
 				}
 				return found
 			}
-			time.Sleep(time.Minute) // a pause of the process
+			<-time.After(time.Minute) // a pause of the process
 			if found := after(3 * time.Second); found != "" {
 				t.Errorf("%s: found %q during an election", name, found)
 			}
