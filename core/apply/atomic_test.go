@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
 	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/memkv"
 	"github.com/kalamdb/kalamdb-go/store/row"
@@ -32,6 +33,11 @@ func shardsOf(register string) (list []ident.ShardID) {
 		list = append(list, ident.ShardID(c-'0'))
 	}
 	return list
+}
+
+// ownerOf returns who has a register on a shard. Some registers share an owner.
+func ownerOf(register string, s ident.ShardID) ident.UserID {
+	return ident.UserID(fmt.Sprint("u", (slices.Index(registers, register)+int(s))%3))
 }
 
 // node is a machine with its store.
@@ -82,7 +88,7 @@ func accounts(s ident.ShardID) keyspace.Name {
 func (n *node) read(v *store.View, s ident.ShardID, register string) (number int, seq clock.Seq) {
 	n.t.Helper()
 	part, _ := n.db.Partition(accounts(s))
-	rec, _, err := table.Table{Part: part}.Peek(v, "u", []byte(register))
+	rec, _, err := table.Table{Part: part}.Peek(v, ownerOf(register, s), []byte(register))
 	n.must(err)
 	number, err = strconv.Atoi(string(rec.Payload))
 	n.must(err)
@@ -111,6 +117,7 @@ type cluster struct {
 	number        int
 	latest        map[string]int // what was decided last to be committed
 	commits       int
+	blocked       int // rows that readers did not wait for
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -124,7 +131,7 @@ func newCluster(t *testing.T) *cluster {
 		for _, reg := range registers {
 			if slices.Contains(shardsOf(reg), s) {
 				w := put(row.Insert, reg, 0)
-				w.Payload = []byte("0")
+				w.User, w.Payload = ownerOf(reg, s), []byte("0")
 				c.propose(&command.Command{Shard: s, Writes: []command.Write{w}})
 			}
 		}
@@ -168,7 +175,7 @@ func (c *cluster) begin() {
 	for _, s := range shardsOf(reg) {
 		_, seq := c.lead.read(v, s, reg)
 		w := put(row.Update, reg, seq)
-		w.Payload = []byte(strconv.Itoa(c.number))
+		w.User, w.Payload = ownerOf(reg, s), []byte(strconv.Itoa(c.number))
 		tr.todo = append(tr.todo, &command.Command{Shard: s, Writes: []command.Write{w},
 			Prepare: &command.Prepare{Tx: tr.tx}})
 	}
@@ -245,12 +252,25 @@ func (c *cluster) look() {
 			c.follow(0, 1)
 		}
 	}
+	var scope readscope.Scope
+	own := readscope.Rows{Shard: set[0], Owner: ownerOf(registers[c.r.IntN(4)], set[0])}
+	if c.r.IntN(2) == 0 {
+		scope.Add(own)
+		look.Restrict(&scope)
+	}
 	v := c.settled(look)
+	if scope.Blocks(own) {
+		c.t.Fatalf("%v is in the scope, but blocked", own)
+	}
 	defer v.Release()
 	for _, reg := range registers {
 		seen := -1
 		for _, s := range shardsOf(reg) {
 			if !slices.Contains(set, s) {
+				continue
+			}
+			if scope.Blocks(readscope.Rows{Shard: s, Owner: ownerOf(reg, s)}) {
+				c.blocked++
 				continue
 			}
 			number, _ := c.replica.read(v, s, reg)
@@ -318,8 +338,8 @@ func TestTransactions_Model(t *testing.T) {
 			c.churn()
 		}
 	}
-	if c.commits < 100 {
-		t.Fatalf("only %d transactions were committed", c.commits)
+	if c.commits < 100 || c.blocked < 20 {
+		t.Fatalf("only %d transactions were committed, and %d rows blocked", c.commits, c.blocked)
 	}
 	for s := ident.ShardID(0); s <= 3; s++ {
 		c.recover(s, 100)

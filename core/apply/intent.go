@@ -99,10 +99,12 @@ func (s *shard) addIntent(tx command.Tx, val []byte) error {
 	return nil
 }
 
+var errIntent = fault.New(fault.Corruption, "a prepared transaction record is damaged")
+
 // parseIntent returns the command of a stored intent, which aliases val.
 func parseIntent(val []byte) (*command.Command, error) {
 	if len(val) < 8 {
-		return nil, fault.New(fault.Corruption, "a prepared transaction record is damaged")
+		return nil, errIntent
 	}
 	return command.Parse(val[8:])
 }
@@ -226,7 +228,7 @@ func (m *Machine) Intents(v *store.View, id ident.ShardID) (list []Intent, err e
 	err = each(v, s.part, keyIntent, func(key, val []byte) error {
 		tx, ok := command.ParseTx(key[1:])
 		if !ok || len(val) < 8 {
-			return fault.New(fault.Corruption, "a prepared transaction record is damaged")
+			return errIntent
 		}
 		list = append(list, Intent{Tx: tx, Seq: clock.Seq(binary.BigEndian.Uint64(val))})
 		return nil

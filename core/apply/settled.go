@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
 	"github.com/kalamdb/kalamdb-go/store"
 )
 
@@ -29,13 +30,25 @@ import (
 // decision, at which all parts were prepared. Barriers taken since then show each
 // part or its intent, and a Look waits for the intents that stand when it first
 // looks. It does not wait for those that come later, so it ends.
+//
+// A Look with a scope does not wait for an intent whose owners are all outside the scope. Instead,
+// the scope blocks these owners, and the reader must take another view before it reads one. Both
+// arguments hold with "the rows of owner o on Q" for "Q": if the transaction writes them, its
+// intent on Q names o, so the reader has either waited for it or does not read them. Resolving an
+// intent changes nothing of other owners. It also records its request, so a reader waits for the
+// intents that have its own request id. The wait for Q to apply s remains, since only the intent
+// shows the owners; it needs no decision.
 
 // Look is one read of some shards. It is used by one goroutine.
 type Look struct {
 	m      *Machine
 	shards []ident.ShardID
 	upTo   map[ident.ShardID]clock.Seq // intents up to these are waited for; nil before the first look
+	scope  *readscope.Scope            // nil for all owners
 }
+
+// Restrict makes the Look wait only for the intents in a scope. It is for the engine.
+func (l *Look) Restrict(scope *readscope.Scope) { l.scope = scope }
 
 // Wait tells what a view lacks: it is to be looked again once readers see the shard
 // at the seq.
@@ -81,6 +94,9 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 	if l.upTo == nil {
 		l.upTo = applied
 	}
+	if l.scope != nil {
+		l.scope.BeginView()
+	}
 	var waits []Wait
 	for _, id := range l.shards {
 		needed := clock.Seq(0) // of this shard, by the others
@@ -102,13 +118,35 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 	return waits, nil
 }
 
-// stands reports whether an intent that was prepared up to a seq stands on a shard.
+// maxSkippedIntent is the size in bytes above which an intent is waited for whatever its owners
+// are, because each read of the shard would have to decode it.
+const maxSkippedIntent = 1 << 20
+
+// stands reports whether a shard has an intent in the scope that was prepared up to a seq.
 func (l *Look) stands(v *store.View, id ident.ShardID, b books, upTo clock.Seq) (bool, error) {
 	if b.standing == 0 {
 		return false, nil
 	}
-	list, err := l.m.Intents(v, id)
-	return slices.ContainsFunc(list, func(i Intent) bool { return i.Seq <= upTo }), err
+	part, err := l.m.Partition(id)
+	if err != nil {
+		return false, err
+	}
+	found := false
+	err = each(v, part, keyIntent, func(_, val []byte) error {
+		switch {
+		case len(val) < 8:
+			return errIntent
+		case found || clock.Seq(binary.BigEndian.Uint64(val)) > upTo:
+			return nil
+		case l.scope == nil || len(val) > maxSkippedIntent:
+			found = true
+			return nil
+		}
+		c, err := parseIntent(slices.Clone(val))
+		found = err != nil || !l.scope.Skip(c)
+		return err
+	})
+	return found, err
 }
 
 // books is what a shard says of transactions: the number of intents that stand, and

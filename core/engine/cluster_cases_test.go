@@ -121,6 +121,10 @@ var sharedClusterCases = map[int]map[string]func(*testing.T, *nodes){
 
 // ownClusterCases start their own clusters.
 var ownClusterCases = map[string]func(*testing.T){
+	"BrokenLink":                  testClusterBrokenLink,
+	"SignUpWithoutAShard":         testClusterSignUpWithoutAShard,
+	"UndecidedTransaction":        testClusterUndecidedTransaction,
+	"WritesOnStaleRows":           testClusterWritesOnStaleRows,
 	"AuditsActsForOthers":         testClusterAuditsActsForOthers,
 	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
 	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,

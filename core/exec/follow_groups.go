@@ -49,8 +49,8 @@ func (r *run) openMembers(s *reading.State, id string) (ident.UserID, error) {
 		return "", err
 	}
 	t := groupwatch.Members
-	if reads := s.Reads(); reads != nil {
-		if err := reads(t, t.ShardIn(s.View.Layout(), g.Owner()), false); err != nil {
+	if s.Reads() != nil {
+		if err := s.OpenOwner(t, t.ShardIn(s.View.Layout(), g.Owner()), g.Owner(), false); err != nil {
 			return "", err
 		}
 	}

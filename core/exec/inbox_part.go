@@ -17,13 +17,24 @@ func (r *run) liveEnv(s *reading.State) *result.Env {
 	if r.of == nil || *r.of == "" || env.Reads == nil {
 		return env
 	}
-	reads, layout := env.Reads, env.Layout()
-	ofUser, ofGroup := layout.Of(r.id.User()), layout.Of(r.of.Owner())
+	part := inboxPart{s, env.Layout().Of(r.id.User()), env.Layout().Of(r.of.Owner())}
+	env.Replica = part
 	env.Reads = func(t *ddl.Table, shard ident.ShardID, write bool) error {
-		if shard == ofUser {
-			shard = ofGroup
-		}
-		return reads(t, shard, write)
+		return part.OpenOwner(t, shard, "", write)
 	}
 	return env
+}
+
+// inboxPart opens the group's shard in place of the user's.
+type inboxPart struct {
+	*reading.State
+	ofUser, ofGroup ident.ShardID
+}
+
+// OpenOwner implements result.Replica.
+func (p inboxPart) OpenOwner(t *ddl.Table, s ident.ShardID, owner ident.UserID, write bool) error {
+	if s == p.ofUser {
+		s = p.ofGroup
+	}
+	return p.State.OpenOwner(t, s, owner, write)
 }

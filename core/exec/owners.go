@@ -63,7 +63,7 @@ func (r *run) notedOwners() ownerPlan {
 func (x *Executor) ServeOwners(s OwnerServices) {
 	x.owners = s
 	x.gather = gather.New(gather.Options{DB: x.Env.DB, Cold: x.Env.Cold, Catalog: x.Reader.Catalog,
-		Nodes: s.Nodes, Log: x.Reader.Log, Rights: x.rightsIn})
+		Nodes: s.Nodes, Log: x.Reader.Log, Machine: x.Reader.Machine, Rights: x.rightsIn})
 }
 
 // rightsIn returns a caller's rights in a view, outside any statement.
@@ -83,7 +83,8 @@ func (x *Executor) requireOwners() error {
 var _ result.Owners = joined{}
 
 func (j joined) statement(env *result.Env, t *ddl.Table) gather.Statement {
-	return gather.Statement{Env: env, Rights: j.run.rights(j.state), Table: t, InView: j.state.InView}
+	return gather.Statement{Env: env, Rights: j.run.rights(j.state), Table: t, InView: j.state.InView,
+		State: j.state}
 }
 
 // OpenOwners implements result.Owners.
@@ -146,8 +147,8 @@ func (j joined) OpenProfile(ctx context.Context, env *result.Env, t *ddl.Table, 
 	// A live query runs where its rows are, so Env.Reads has to send it there.
 	shard := t.ShardIn(env.Layout(), user)
 	local := j.run.of != nil || env.Reads == nil || j.state.InView(shard)
-	if local && env.Reads != nil {
-		if err := env.Reads(t, shard, false); err != nil {
+	if local {
+		if err := env.ReadsOwner(t, user, false); err != nil {
 			return nil, false, err
 		}
 	}

@@ -190,7 +190,7 @@ func (r *run) tryCall(
 func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.State) error) (
 	*reading.State, error,
 ) {
-	st := reading.Statement{Owner: r.id.Owner(), Text: "CALL " + key,
+	st := reading.Statement{Owner: r.id.Owner(), Text: "CALL " + key, RequestID: r.req.RequestID,
 		AllowRemote: r.allowsRemote(), Forwardable: r.isForwardable()}
 	if tx := r.session.Tx; tx != nil {
 		st.Frozen = tx.Reads
@@ -206,7 +206,7 @@ func (r *run) onCallState(ctx context.Context, key string, plan func(*reading.St
 		if needsOwn {
 			own = s.View.Layout().Of(st.Owner)
 		}
-		if err := s.Require(ident.SystemShard, own); err != nil {
+		if err := s.RequireOwner(st.Owner, ident.SystemShard, own); err != nil {
 			return err
 		}
 		return plan(s)

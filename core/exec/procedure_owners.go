@@ -108,8 +108,5 @@ func (j joined) OpenOwnerValue(env *result.Env, t *ddl.Table, number int, write 
 		}
 		c.writeRefusal = missing
 	}
-	if env.Reads == nil {
-		return noOwner, nil
-	}
-	return noOwner, env.Reads(t, t.ShardIn(env.Layout(), noOwner), write)
+	return noOwner, env.ReadsOwner(t, noOwner, write)
 }

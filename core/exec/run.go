@@ -89,6 +89,8 @@ type run struct {
 	embeddings *embeddings       // shared with nested runs; nil refuses EMBED
 	embedder   result.Embeddings // the run itself, for result.Env.Embeddings to point to
 
+	guess guessState
+
 	// These are set while the statement is planned.
 	owners    *ownerPlan  // nil for most statements; see notedOwners
 	validated readset.Set // see result.Env.Validated
@@ -367,7 +369,7 @@ func (r *run) env(s *reading.State) *result.Env {
 	all.roles.groups = all.groups.groups
 	all.rights = groupCheckingRights{r.rightsWith(s, &all.roles), r}
 	env, rights := new(r.x.Env), &all.rights.Rights
-	env.Catalog, env.View, env.Reads = s.Catalog, s.View, s.Reads()
+	env.Catalog, env.View, env.Reads, env.Replica = s.Catalog, s.View, s.Reads(), s
 	if r.filling != 0 {
 		env.Catalog = s.Catalog.WithUnfinished(r.filling)
 	}
@@ -519,7 +521,7 @@ func (r *run) onState(ctx context.Context, plan func(*reading.State) error) (
 ) {
 	st := reading.Statement{
 		Owner: r.id.Owner(), Namespace: r.req.Namespace, Text: r.st.Text, Age: r.staleness(),
-		Inserts: r.x.row(r.st).inserts,
+		RequestID: r.req.RequestID, Inserts: r.x.row(r.st).inserts || r.guess != noGuess,
 	}
 	st.AllowRemote, st.Forwardable = r.allowsRemote(), r.isForwardable()
 	if tx := r.session.Tx; tx != nil {

@@ -27,7 +27,7 @@ func (r *run) begin(ctx context.Context, emit Sink) error {
 		return fault.New(fault.InvalidSQL,
 			"a transaction is already open; end it with COMMIT or ROLLBACK first")
 	}
-	reads, err := r.x.Reader.Freeze(ctx, r.id)
+	reads, err := r.x.Reader.FreezeFor(ctx, r.id, r.req.RequestID)
 	if err != nil {
 		return err
 	}

@@ -76,9 +76,17 @@ func (r *run) writeInTurn(ctx context.Context, request *commit.Request) (*Result
 	defer turn.End()
 	wait := r.x.transactions.CommitWait(r.locks)
 	defer wait.End()
+	r.guess = r.initialGuess()
+	defer func() { r.guess = noGuess }()
 	for left := tries; left >= 0; {
 		r.overtaken = false
 		res, err := r.tryWrite(ctx, request, turn, wait)
+		if res == nil && r.guess == guessing {
+			r.guess = guessFailed
+			if mayComeFromOldRows(err) {
+				continue
+			}
+		}
 		if res != nil || err != nil {
 			return res, err
 		}
@@ -112,7 +120,7 @@ func (r *run) tryWrite(
 			}
 		}
 		planned, err = r.plan(ctx, s)
-		if err == nil && s.Guessed() && tells(planned) {
+		if err == nil && s.Guessed() && !r.acceptGuess(s, planned) {
 			return errors.Join(reading.ErrAgain, planned.Rows.Close())
 		}
 		return err
@@ -207,11 +215,6 @@ func (r *run) tryWrite(
 		r.assumed = true
 	}
 	return nil, nil
-}
-
-// tells reports whether a write says by its answer what it has found in its table.
-func tells(planned *result.Result) bool {
-	return planned.Resolves || planned.Writes == nil || planned.Writes.Len() == 0
 }
 
 // keepInserted notes what LAST_INSERT_ID() of the session's next statements tells.

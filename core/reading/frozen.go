@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/group"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/member"
 	"github.com/kalamdb/kalamdb-go/core/replica"
@@ -28,6 +29,8 @@ type Frozen struct {
 	failed   map[ident.ShardID]error
 
 	ownOnly bool // it was not meant to have other shards than those of a user and their groups
+
+	scope readscope.Scope // blocks the rows of the transactions that were not waited for
 
 	// View consists of these, and keeps them open. late are the shards that Reader.widen has added.
 	local *store.View
@@ -55,6 +58,27 @@ const remoteWait = 3 * time.Second
 // Freeze returns the state that a transaction of a caller reads, which has all that was
 // answered before.
 func (r *Reader) Freeze(ctx context.Context, id session.Identity) (*Frozen, error) {
+	return r.freeze(ctx, id, readscope.Scope{All: true})
+}
+
+// othersWait is how long BEGIN waits for the unfinished transactions of other owners.
+const othersWait = replica.Patience / 3
+
+// FreezeFor is Freeze for a state that is read through Read. If the caller acts for a user or in a
+// group, it waits only briefly for the unfinished transactions of other owners. Statements that
+// open those owners then fail with TRANSACTION_CONFLICT.
+func (r *Reader) FreezeFor(ctx context.Context, id session.Identity, requestID string) (
+	*Frozen, error,
+) {
+	return r.freeze(ctx, id, readscope.Scope{
+		Initial:   [2]readscope.Rows{r.rowsOf(id.Owner()), r.rowsOf(id.User())},
+		RequestID: requestID, All: id.Acting() == "" && id.Group == "",
+	})
+}
+
+func (r *Reader) freeze(ctx context.Context, id session.Identity, scope readscope.Scope) (
+	*Frozen, error,
+) {
 	if r.alone {
 		at, before := r.Clock.Time(), r.Catalog.Snapshot()
 		return &Frozen{View: r.DB.View(), At: at, catalog: before}, nil
@@ -65,7 +89,7 @@ func (r *Reader) Freeze(ctx context.Context, id session.Identity) (*Frozen, erro
 		return nil, err
 	}
 	for {
-		f, err := r.freezeShards(ctx, local, remote)
+		f, err := r.freezeShards(ctx, local, remote, scope)
 		if err != nil {
 			return nil, err
 		}
@@ -85,21 +109,36 @@ func (r *Reader) Freeze(ctx context.Context, id session.Identity) (*Frozen, erro
 	}
 }
 
-func (r *Reader) freezeShards(ctx context.Context, local, remote []ident.ShardID) (
-	_ *Frozen, err error,
-) {
-	f := new(Frozen)
+func (r *Reader) freezeShards(
+	ctx context.Context, local, remote []ident.ShardID, scope readscope.Scope,
+) (_ *Frozen, err error) {
+	f := &Frozen{scope: scope}
 	if f.caughtUp, f.failed, err = r.catchUpAll(ctx, local); err != nil {
 		return nil, err
 	}
 	r.openRemote(ctx, f, remote)
 	defer func() { f.far.release() }()
-	if f.local, err = r.settledView(ctx, r.Machine.Look(f.caughtUp...), f.far); err != nil {
+	if f.local, err = r.settleFrozen(ctx, f); err != nil {
 		return nil, err
 	}
 	defer f.local.Release()
 	f.View, f.At = remoteshard.Join(context.WithoutCancel(ctx), f.local, f.far), r.Clock.Time()
 	return f, nil
+}
+
+// settleFrozen first waits for all intents, because a transaction can't take another view when it
+// meets a blocked owner, and nearly all intents end within milliseconds.
+func (r *Reader) settleFrozen(ctx context.Context, f *Frozen) (*store.View, error) {
+	look := r.Machine.Look(f.caughtUp...)
+	if !f.scope.All {
+		soon, cancel := context.WithTimeout(ctx, othersWait)
+		defer cancel()
+		if v, err := r.settledView(soon, look, f.far); err == nil || soon.Err() == nil {
+			return v, err
+		}
+		look.Restrict(&f.scope)
+	}
+	return r.settledView(ctx, look, f.far)
 }
 
 // openRemote adds snapshots of shards to f, or the reasons why there are none.

@@ -50,17 +50,20 @@ func (r *Reader) needed(st *Statement) (list []ident.ShardID) {
 	return slices.DeleteFunc(list, func(s ident.ShardID) bool { return !r.Log.Holds(s) })
 }
 
-// noteNeed remembers which shards a statement has read.
-func (r *Reader) noteNeed(st *Statement, shards []ident.ShardID) {
+// noteNeed remembers which shards a statement has read, except those that only a wrong guess made
+// it wait for: the next guess may be right.
+func (r *Reader) noteNeed(st *Statement, shards, refuted []ident.ShardID) {
 	if st.Text == "" || len(st.Text) > maxNeedText {
 		return
 	}
 	var now need
 	own := r.DB.Layout().Of(st.Owner)
 	for _, s := range shards {
-		if s == own {
+		switch {
+		case slices.Contains(refuted, s):
+		case s == own:
 			now.own = true
-		} else {
+		default:
 			now.others = append(now.others, s)
 		}
 	}

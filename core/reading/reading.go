@@ -39,6 +39,9 @@ type Reader struct {
 	alone    bool
 	needs    *needs        // of texts; in a cluster
 	followed atomic.Uint64 // applied seq of the system tables that the catalogue has
+
+	passed        atomic.Pointer[passedBarriers]
+	firstBarriers atomic.Uint64 // counts the entries ever made in passed
 }
 
 // New returns a Reader.

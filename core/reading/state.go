@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	tables "github.com/kalamdb/kalamdb-go/core/system"
@@ -33,8 +34,8 @@ type Statement struct {
 	Namespace ident.NamespaceID // in use
 	Text      string            // under which the shards that it reads are remembered; "" for never
 	Age       time.Duration     // what is read may be that old; 0 for not at all
-	// Inserts says that rows are added: what the plan takes for granted of their
-	// table is checked when they are applied, so that they need no barrier.
+	RequestID string            // of the client, or ""
+	// Inserts lets the plan open the table that it writes without a barrier; see State.Guessed.
 	Inserts bool
 	Frozen  *Frozen // of its transaction; nil for none
 
@@ -62,7 +63,10 @@ type waited struct {
 	shards  []ident.ShardID // that the view is behind a barrier of
 	missing []ident.ShardID
 
-	// blind says that a table may be inserted into without a barrier. skipped are
+	scope   readscope.Scope
+	blocked bool // the plan has opened rows that the scope blocks
+
+	// blind says that a table may be written without a barrier. skipped are
 	// the shards for which that was made use of.
 	blind   bool
 	skipped []ident.ShardID
@@ -70,6 +74,9 @@ type waited struct {
 	parsed  bool // the query engine has worked on it, which is worth remembering
 
 	validated bool // see State.ValidateReads
+
+	refuted        []ident.ShardID // were skipped by a plan that then failed
+	barriersBefore uint64          // Reader.firstBarriers before the view was taken
 }
 
 // plannings bounds how often a statement is planned because something was
@@ -95,11 +102,17 @@ func (s *State) Reads() func(t *ddl.Table, shard ident.ShardID, write bool) erro
 }
 
 func (s *State) opened(t *ddl.Table, shard ident.ShardID, write bool) error {
+	return s.open(t, readscope.Rows{Shard: shard}, write)
+}
+
+func (s *State) open(t *ddl.Table, rows readscope.Rows, write bool) error {
 	if t.Kind == ddl.SystemTable && !catalog.Replicated(system.Table(t.Name)) {
 		return nil
 	}
-	w := s.waited
+	w, shard := s.waited, rows.Shard
 	switch {
+	case w.mustAwait(rows):
+		return ErrAgain
 	case slices.Contains(w.shards, shard):
 		return s.fenced(t, shard)
 	case write && w.blind && s.reader.Log.Holds(shard):
@@ -142,7 +155,7 @@ func (s *State) Parse() error {
 	if w == nil {
 		return nil
 	}
-	if len(w.missing) > 0 || w.old {
+	if len(w.missing) > 0 || w.old || w.blocked {
 		return ErrAgain
 	}
 	w.parsed = true
@@ -162,10 +175,6 @@ func (s *State) Renew() (renewed bool, err error) {
 	return true, nil
 }
 
-// Guessed reports whether rows are to be inserted that no barrier was waited for. What the
-// plan has found of their table may be old then.
-func (s *State) Guessed() bool { return s.waited != nil && len(s.waited.skipped) > 0 }
-
 // Read has plan read a state that has all that was answered before, by whatever node, and
 // returns it. In a cluster plan may be called several times: what it has done before counts
 // for nothing.
@@ -176,7 +185,8 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		return r.readAlone(st.Frozen, plan)
 	}
 	w := &waited{st: *st, blind: st.Inserts, shards: r.needed(st)}
-	for range plannings {
+	for attempt := range plannings {
+		w.scope.All = attempt >= plannings/2 // or each view might block another of many owners
 		s := &State{reader: r, waited: w}
 		err := s.begin(ctx)
 		if store.IsMoved(err) { // a shard is ahead of this node's layout, or behind it
@@ -192,7 +202,7 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 		again, err := s.judge(ctx, err)
 		if !again && err == nil {
 			if w.parsed {
-				r.noteNeed(st, w.shards)
+				r.noteNeed(st, w.shards, w.refuted)
 			}
 			return s, nil
 		}
@@ -207,10 +217,10 @@ func (r *Reader) Read(ctx context.Context, st *Statement, plan func(*State) erro
 // begin takes the catalogue and, behind the barriers, a view.
 func (s *State) begin(ctx context.Context) error {
 	r, w := s.reader, s.waited
-	w.old, w.missing, w.skipped, w.validated = false, nil, nil, false
+	w.old, w.missing, w.skipped, w.validated, w.blocked = false, nil, nil, false, false
 	s.Catalog = r.Catalog.Snapshot()
 	if f := w.st.Frozen; f != nil {
-		w.shards, w.blind = f.caughtUp, false
+		w.shards, w.blind, w.scope = f.caughtUp, false, f.scope
 		s.View = f.viewFor(ctx)
 		return nil
 	}
@@ -221,6 +231,10 @@ func (s *State) begin(ctx context.Context) error {
 	if err := r.barrier(ctx, w.st.Age, local...); err != nil {
 		return err
 	}
+	if w.st.Age == 0 {
+		r.noteBarriers(s.Catalog, local)
+	}
+	w.barriersBefore = r.firstBarriers.Load()
 	far, err := r.openAll(ctx, remote)
 	if err != nil {
 		return err
@@ -236,6 +250,9 @@ func (s *State) begin(ctx context.Context) error {
 	if w.st.Age > 0 {
 		look = r.Machine.LookStale(w.shards...)
 	}
+	w.scope.Initial = [2]readscope.Rows{r.rowsOf(w.st.Owner), {Shard: r.DB.Layout().Shared()}}
+	w.scope.RequestID = w.st.RequestID
+	look.Restrict(&w.scope)
 	v, err := r.settledView(ctx, look, far)
 	if err != nil {
 		return err
@@ -262,13 +279,15 @@ func (s *State) begin(ctx context.Context) error {
 func (s *State) judge(ctx context.Context, err error) (again bool, _ error) {
 	r, w := s.reader, s.waited
 	switch {
+	case w.blocked && w.st.Frozen != nil:
+		return false, errBlocked
 	case len(w.missing) > 0 && w.st.Frozen != nil && w.validated &&
 		!slices.ContainsFunc(w.missing, func(id ident.ShardID) bool { return !r.CanReach(id) }):
 		err := r.widen(ctx, w.st.Frozen, w.missing)
 		return err == nil, err
 	case len(w.missing) > 0 && w.st.Frozen != nil:
 		return false, r.absent(w.st.Frozen, w.missing[0])
-	case len(w.missing) > 0:
+	case len(w.missing) > 0, w.blocked:
 		w.shards = append(w.shards, w.missing...)
 		return true, nil
 	case w.old:
@@ -276,7 +295,7 @@ func (s *State) judge(ctx context.Context, err error) (again bool, _ error) {
 	case err == nil:
 		return false, nil
 	case len(w.skipped) > 0:
-		w.blind = false
+		w.blind, w.refuted = false, w.skipped
 		w.shards = append(w.shards, w.skipped...)
 		return true, nil
 	case w.st.Frozen != nil && remoteshard.IsLost(s.View):

@@ -70,16 +70,11 @@ func (n *Nodes) HolderOfMost(shards []ident.ShardID) (node ident.NodeID, held []
 	if len(shards) == 0 {
 		return 0, nil
 	}
-	byNode := make(map[ident.NodeID][]ident.ShardID)
-	for i, s := range shards {
-		for _, holder := range n.opts.Candidates(s) {
-			if i == 0 || byNode[holder.ID] != nil {
-				byNode[holder.ID] = append(byNode[holder.ID], s)
-			}
-		}
-	}
 	equals := 0
-	for holder, list := range byNode {
+	for holder, list := range n.ByHolder(shards) {
+		if list[0] != shards[0] {
+			continue
+		}
 		if len(list) > len(held) {
 			equals = 0
 		}
@@ -90,4 +85,15 @@ func (n *Nodes) HolderOfMost(shards []ident.ShardID) (node ident.NodeID, held []
 		}
 	}
 	return node, held
+}
+
+// ByHolder returns, for each node that is worth trying, those of the shards that it has.
+func (n *Nodes) ByHolder(shards []ident.ShardID) map[ident.NodeID][]ident.ShardID {
+	byNode := make(map[ident.NodeID][]ident.ShardID)
+	for _, s := range shards {
+		for _, holder := range n.opts.Candidates(s) {
+			byNode[holder.ID] = append(byNode[holder.ID], s)
+		}
+	}
+	return byNode
 }

@@ -207,12 +207,12 @@ const retryDecide = 20 * time.Millisecond
 func (c *Coordinator) decide(ctx context.Context, d command.Decide) (*apply.Decision, error) {
 	d.Resolved = c.takeResolved()
 	for again := false; ; again = true {
-		out, err := c.log.Propose(ctx, &command.Command{
-			Shard: ident.SystemShard, Clock: c.clock.Now(), Decide: &d,
-		})
+		leader, _ := c.log.Leader(ident.SystemShard)
+		relay := again || leader == 0 || !d.Commit // only Recover decides to abort
+		out, err := c.proposeDecision(ctx, &d, relay)
 		if err == nil && out.Err == nil {
 			c.clock.Observe(out.Seq)
-			if again && d.Commit && out.Decision.Forgotten {
+			if relay && d.Commit && out.Decision.Forgotten {
 				return nil, fault.New(fault.NoQuorum,
 					"the record of the transaction's outcome is no longer available")
 			}

@@ -166,9 +166,7 @@ func (c *Coordinator) forget(ctx context.Context) error {
 	if len(list) == 0 {
 		return nil
 	}
-	out, err := c.log.Propose(ctx, &command.Command{
-		Shard: ident.SystemShard, Clock: c.clock.Now(), Decide: &command.Decide{Resolved: list},
-	})
+	out, err := c.proposeDecision(ctx, &command.Decide{Resolved: list}, true)
 	if err == nil {
 		err = out.Err
 	}

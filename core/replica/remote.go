@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 
+	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/command"
 )
@@ -31,4 +32,23 @@ func (c *Coordinator) proposeAnywhere(ctx context.Context, part *command.Command
 		return c.remote.Propose(ctx, part)
 	}
 	return out, err
+}
+
+// decisionRelay is a Remote that has another node propose a command.Decide.
+type decisionRelay interface {
+	RelayDecision(ctx context.Context, c *command.Command) (_ apply.Outcome, ok bool)
+}
+
+// proposeDecision proposes to the system shard. A replica can do that only over its own link to the
+// leader, so with relay, other nodes are asked first. A decision may safely be repeated.
+func (c *Coordinator) proposeDecision(ctx context.Context, d *command.Decide, relay bool) (
+	apply.Outcome, error,
+) {
+	cmd := &command.Command{Shard: ident.SystemShard, Clock: c.clock.Now(), Decide: d}
+	if r, ok := c.remote.(decisionRelay); ok && relay && !c.leads(ident.SystemShard) {
+		if out, ok := r.RelayDecision(ctx, cmd); ok {
+			return out, nil
+		}
+	}
+	return c.log.Propose(ctx, cmd)
 }

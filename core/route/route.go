@@ -190,10 +190,10 @@ func (r *Router) Run(
 	var err error
 	if p := req.Progress; p != nil && p.Elsewhere != nil { // its session has tried this node
 		err, p.Elsewhere = p.Elsewhere, nil
+	} else if p == nil && req.Session == nil { // a session forwards its own requests
+		req.Progress = new(sessionwire.Progress)
+		err = r.runAroundBrokenLink(ctx, id, &req, sink)
 	} else {
-		if p == nil && req.Session == nil { // a session forwards its own requests
-			req.Progress = new(sessionwire.Progress)
-		}
 		err = r.opts.Here.Run(ctx, id, req, sink)
 	}
 	e := elsewhere(err)

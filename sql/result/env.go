@@ -70,8 +70,10 @@ type Env struct {
 	AssignedInsertID *uint64
 	// Reads is asked before rows of t on a shard are read or, with write, changed.
 	// An error of it ends the planning. nil allows all.
-	Reads  func(t *ddl.Table, s ident.ShardID, write bool) error
-	Params []value.Value
+	Reads func(t *ddl.Table, s ident.ShardID, write bool) error
+	// Replica, if not nil, refines Reads.
+	Replica Replica
+	Params  []value.Value
 	// Memory is charged for the memory that the execution takes; nil charges nothing. The caller
 	// releases what is still charged when the execution ends.
 	Memory *memory.Account
@@ -178,7 +180,7 @@ func (env *Env) Open(t *ddl.Table, named ident.UserID, write bool) (owner ident.
 	case env.Named == nil || named == env.Caller || named == env.User:
 		owner = named
 	default:
-		if err = env.reads(t, named, false); err == nil { // a group is on the shard of its id
+		if err = env.ReadsOwner(t, named, false); err == nil { // a group is on the shard of its id
 			owner, err = env.Named(named)
 		}
 	}
@@ -186,7 +188,7 @@ func (env *Env) Open(t *ddl.Table, named ident.UserID, write bool) (owner ident.
 		return "", err
 	}
 	if _, ok := owner.Group(); ok { // who belongs to it is read from the same state
-		if err := env.reads(t, owner, write); err != nil {
+		if err := env.ReadsOwner(t, owner, write); err != nil {
 			return "", err
 		}
 		return owner, env.Rights.CheckTable(t, owner, write)
@@ -194,7 +196,7 @@ func (env *Env) Open(t *ddl.Table, named ident.UserID, write bool) (owner ident.
 	if err := env.Rights.CheckTable(t, owner, write); err != nil {
 		return "", err
 	}
-	return owner, env.reads(t, owner, write)
+	return owner, env.ReadsOwner(t, owner, write)
 }
 
 // OpenGroups returns the owners of the rows of t that ns.groups.t means, once the state that is
@@ -207,7 +209,7 @@ func (env *Env) OpenGroups(t *ddl.Table) (owners []ident.UserID, err error) {
 	}
 	user, err := env.CurrentUser()
 	if err == nil {
-		err = env.reads(t, user, false) // which has the list
+		err = env.ReadsOwner(t, user, false) // which has the list
 	}
 	if err != nil {
 		return nil, err
@@ -217,7 +219,7 @@ func (env *Env) OpenGroups(t *ddl.Table) (owners []ident.UserID, err error) {
 		return nil, err
 	}
 	for _, g := range groups { // all of them, so that they are waited for at once
-		if missing := env.reads(t, g.Owner(), false); missing != nil {
+		if missing := env.ReadsOwner(t, g.Owner(), false); missing != nil {
 			err = missing
 		}
 	}
@@ -239,9 +241,21 @@ func (env *Env) OpenGroups(t *ddl.Table) (owners []ident.UserID, err error) {
 	return owners, nil
 }
 
-func (env *Env) reads(t *ddl.Table, owner ident.UserID, write bool) error {
+// Replica is a state that may be behind other nodes. An error of its methods ends the planning.
+type Replica interface {
+	// OpenOwner is Env.Reads for the rows of one owner. It is called only if that is not nil.
+	OpenOwner(t *ddl.Table, s ident.ShardID, owner ident.UserID, write bool) error
+	// RequireCurrent fails if a table that was opened for writing may have outdated rows.
+	RequireCurrent() error
+}
+
+// ReadsOwner is Reads for the rows of one owner.
+func (env *Env) ReadsOwner(t *ddl.Table, owner ident.UserID, write bool) error {
 	if env.Reads == nil {
 		return nil
+	}
+	if env.Replica != nil {
+		return env.Replica.OpenOwner(t, t.ShardIn(env.Layout(), owner), owner, write)
 	}
 	return env.Reads(t, t.ShardIn(env.Layout(), owner), write)
 }

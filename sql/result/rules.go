@@ -47,7 +47,7 @@ func (env *Env) LoadGroupRole() (err error) {
 	if !ok || env.Group == "" || env.User == "" {
 		return nil
 	}
-	if err = env.reads(anyUserTable, env.Group.Owner(), false); err == nil {
+	if err = env.ReadsOwner(anyUserTable, env.Group.Owner(), false); err == nil {
 		env.GroupRole, err = roles.Role(env.Group, env.User)
 	}
 	return err

@@ -16,7 +16,7 @@ func (env *Env) OpenView(v *ddl.View) error {
 	// No shard is told when a view changes, so a node of a cluster must have the newest catalogue.
 	definitions, err := env.Catalog.Table(system.Namespace, string(system.Namespaces))
 	if err == nil {
-		err = env.reads(definitions, "", false)
+		err = env.ReadsOwner(definitions, "", false)
 	}
 	if rights, ok := env.Rights.(viewRights); err == nil && ok && !rights.MaySeeView(v) {
 		return env.Catalog.Missing(v.Namespace, string(v.Name))

@@ -17,6 +17,11 @@ import (
 // change runs an UPDATE or DELETE. It first collects what its query finds, and then reads the
 // whole rows by key, so that the query can use indexes and need not decode other columns.
 func (s *statement) change() error {
+	if !s.oneKey {
+		if err := s.requireCurrent(); err != nil {
+			return err
+		}
+	}
 	f := &s.x.Frame
 	var found []value.Value // the registers of Carry, row after row
 	for _, t := range s.targets {

@@ -16,14 +16,13 @@ type countBlock struct {
 	generated  uint64 // the last value given out
 }
 
-// openCounter makes an upsert wait for its shard now. A plan that did not wait would be discarded,
+// openCounter makes an upsert wait for its shard now. A plan that did not wait may be discarded,
 // together with the values that it has taken.
 func (w *writer) openCounter() error {
-	env := w.x.Env
-	if w.counter < 0 || env.Reads == nil || !w.res.Resolves || w.def.Kind == ddl.TemporaryTable {
+	if w.counter < 0 || !w.res.Resolves || w.def.Kind == ddl.TemporaryTable {
 		return nil
 	}
-	return env.Reads(w.def, w.def.ShardIn(env.Layout(), w.source.Owner), false)
+	return w.requireCurrent()
 }
 
 // nextCount returns the counter's value for the current row.

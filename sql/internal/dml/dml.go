@@ -43,6 +43,8 @@ type Plan struct {
 	appendKey, pieces []expr.Eval
 	// blind is set for an INSERT that reads nothing, and so need not look up its keys.
 	blind bool
+	// oneKey is set for an UPDATE or DELETE that reads nothing but one primary key.
+	oneKey bool
 	// limited is set for an UPDATE or DELETE with LIMIT.
 	limited bool
 	// constants are the terms of their WHERE that read no column.
@@ -77,6 +79,7 @@ func Compile(c *run.Compiler, st *rel.Statement, check Checker, openPolicy OpenP
 			p.constants = constantConditions(c, st.Root)
 		}
 		p.query = c.Query(st.Root, expr.FreeIn(st.Exprs()...).Union(expr.SetOf(w.Carry...)))
+		p.oneKey = len(st.Tables) == 1 && readsOneKey(p.query.Node)
 	}
 	for _, values := range w.Rows {
 		p.rows = append(p.rows, compileValues(c, values))

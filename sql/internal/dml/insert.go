@@ -142,14 +142,22 @@ func (in *inserter) insertGiven() (err error) {
 }
 
 func (in *inserter) insertOrResolve(pk []byte) error {
-	action := in.Conflict.Action
+	before := in.set.Len()
 	conflicts, err := in.conflicts(pk)
 	if err == nil {
 		err = in.checkSameIDs(conflicts)
 	}
-	switch {
-	case err != nil:
+	if err == nil {
+		err = in.resolve(pk, conflicts)
+	}
+	if err != nil || !in.res.Resolves {
 		return err
+	}
+	return in.checkResolved(pk, conflicts, before)
+}
+
+func (in *inserter) resolve(pk []byte, conflicts []*storedRow) error {
+	switch action := in.Conflict.Action; {
 	case action == rel.Replace:
 		return in.replace(pk, conflicts)
 	case len(conflicts) == 0:

@@ -46,10 +46,8 @@ func readNotes(f *expr.Frame, label string) (notes []storedNote, err error) {
 func notesWith(f *expr.Frame, owner ident.UserID, prefix string) (notes []storedNote, err error) {
 	env, like := f.Env, tableOf(owner)
 	shard := like.ShardIn(env.Layout(), owner)
-	if env.Reads != nil {
-		if err := env.Reads(like, shard, false); err != nil {
-			return nil, err
-		}
+	if err := env.ReadsOwner(like, owner, false); err != nil {
+		return nil, err
 	}
 	err = catalog.KeptLabels.On(shard).Of(owner).Between(env.DB, env.View, prefix, labels.End(prefix),
 		false, func(_ string, seq clock.Seq, decode func(any) error) error {

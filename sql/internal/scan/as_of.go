@@ -28,10 +28,8 @@ const timeLayout = "2006-01-02T15:04:05.000Z"
 func (s *Source) OpenOwner(env *result.Env, t *rel.Table, owner ident.UserID) error {
 	*s = Source{Table: t, Owner: owner, env: env}
 	def := t.Stored()
-	if env.Reads != nil {
-		if err := env.Reads(def, def.ShardIn(env.Layout(), owner), false); err != nil {
-			return err
-		}
+	if err := env.ReadsOwner(def, owner, false); err != nil {
+		return err
 	}
 	if err := env.Rights.CheckTable(def, owner, t.Write); err != nil {
 		return err

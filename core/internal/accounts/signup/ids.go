@@ -91,9 +91,17 @@ func (s *Service) checkAccounts(id ident.UserID) error {
 }
 
 // checkOwners refuses an id if anything is stored for a user or group with any spelling of it. The
-// spellings hash to different shards, so it asks the leaders of all of them.
+// spellings hash to different shards, so it searches all of them. The id's own shard needs a
+// leader, because the account would get the rows that are stored there.
 func (s *Service) checkOwners(ctx context.Context, id ident.UserID) error {
-	shards := slices.Insert(s.parts.Tables.DB.Layout().Users(), 0, ident.SystemShard)
+	layout := s.parts.Tables.DB.Layout()
+	own := layout.Of(id)
+	others := slices.DeleteFunc(layout.Users(), func(s ident.ShardID) bool { return s == own })
+	shards, err := s.searchOtherShards(ctx, id, others)
+	if err != nil {
+		return err
+	}
+	shards = append(shards, ident.SystemShard, own)
 	return s.ownerInShard.Each(ctx, shards, string(id), func(ident.ShardID, bool) error {
 		return errTaken(id)
 	})

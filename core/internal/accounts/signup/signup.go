@@ -116,10 +116,11 @@ type Service struct {
 	opts     Options
 	onSignIn *webhook.Call // nil without Options.OnSignIn
 
-	ownerInShard *remote.Func[string, bool]
-	emails       *emailIndex
-	creating     semaphore // avoids needless conflicts between the sign-ups of this node
-	resetting    semaphore // and between its reset requests
+	ownerInShard    *remote.Func[string, bool]
+	ownerInReplicas *remote.Func[replicaSearch, ident.ShardID]
+	emails          *emailIndex
+	creating        semaphore // avoids needless conflicts between the sign-ups of this node
+	resetting       semaphore // and between its reset requests
 
 	signUps, mailRequests *ratelimit.Buckets // by client
 	resets, verifications *ratelimit.Buckets // by recipient
@@ -183,6 +184,7 @@ func New(p Parts, o Options) (*Service, error) {
 		}
 	}
 	s.ownerInShard = remote.New(p.Nodes, "similar owner", s.findOwnerHere)
+	s.ownerInReplicas = remote.New(p.Nodes, "similar owner in replicas", s.searchReplicas)
 	return s, nil
 }
 

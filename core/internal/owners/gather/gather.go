@@ -19,6 +19,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/remote"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -36,6 +37,7 @@ type Options struct {
 	Catalog *catalog.Catalog
 	Nodes   *remote.Nodes
 	Log     replica.Log
+	Machine *apply.Machine
 	// Rights returns a caller's rights in a view.
 	Rights func(session.Identity, *store.View) *access.Rights
 }

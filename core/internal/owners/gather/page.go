@@ -8,6 +8,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
+	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/outbound/readahead"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
@@ -73,6 +75,18 @@ func (p *page) size() (n int) {
 	return n + entryBytes
 }
 
+// settledView returns a view with the committed transactions of some owners, or with nil of all.
+func (r *Reader) settledView(ctx context.Context, s ident.ShardID, owners []ident.UserID) (
+	*store.View, error,
+) {
+	look, scope := r.opts.Machine.Look(s), readscope.Scope{All: owners == nil}
+	for _, owner := range owners {
+		scope.Add(readscope.Rows{Shard: s, Owner: owner})
+	}
+	look.Restrict(&scope)
+	return replica.SettledView(ctx, r.opts.DB, r.opts.Log, look)
+}
+
 func (r *Reader) servePage(
 	ctx context.Context, s ident.ShardID, req pageRequest, emit func(page) error,
 ) error {
@@ -84,9 +98,12 @@ func (r *Reader) servePage(
 	if !ok {
 		return errTableGone("a table")
 	}
-	b.view = r.opts.DB.View()
+	var err error
+	if b.view, err = r.settledView(ctx, s, req.Owners); err != nil {
+		return err
+	}
 	b.rights = r.opts.Rights(req.Who, b.view)
-	var err error = store.ErrMoved
+	err = store.ErrMoved
 	l := b.view.Layout()
 	if req.Owners != nil || l.SameOwners(l.WithCount(max(req.Shards, l.Initial)), s) {
 		err = b.build(readahead.WithWindow(ctx, &readahead.Window{Following: b.following}))

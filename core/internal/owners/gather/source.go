@@ -1,6 +1,7 @@
 package gather
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -19,6 +20,10 @@ type Statement struct {
 	Table  *ddl.Table
 	// InView reports whether a shard can be read from Env.View.
 	InView func(ident.ShardID) bool
+	// State is the reading.State of Env.
+	State interface {
+		IsBlocked(ident.ShardID, ident.UserID) bool
+	}
 }
 
 // source is a set of owners in one execution. It is used by one goroutine.
@@ -70,12 +75,16 @@ func (r *Reader) Members(st Statement, g ident.GroupID) (result.OwnerSource, err
 	if err := s.listMembers(); err != nil {
 		return nil, err
 	}
-	used := make(map[ident.ShardID]bool)
-	for _, member := range s.listed {
-		used[s.shardOf(member)] = true
+	used, err := make(map[ident.ShardID]bool), st.Env.Reads(s.Table, ident.SystemShard, false)
+	for _, member := range s.listed { // like catchUp, but for these owners only
+		shard := s.shardOf(member)
+		if s.inView[shard] && (!used[shard] || st.State.IsBlocked(shard, member)) {
+			err = cmp.Or(err, st.Env.ReadsOwner(s.Table, member, false))
+		}
+		used[shard] = true
 	}
 	s.shards = slices.DeleteFunc(s.shards, func(shard ident.ShardID) bool { return !used[shard] })
-	return s, s.catchUp()
+	return s, err
 }
 
 // Remote opens the rows of owners whose shards are not in the view.

@@ -159,7 +159,7 @@ func (l *Locks) prepareTransaction(ctx context.Context) (err error) {
 	// A read-only caller takes no locks, so it gets a snapshot instead of those of SERIALIZABLE.
 	case h.Options.Snapshot, h.ID.ReadOnly && h.Options.TableLock != 0 && kind == dialect.Select:
 		if tx.locking.snapshot == nil {
-			tx.locking.snapshot, err = m.Reader.Freeze(ctx, h.ID)
+			tx.locking.snapshot, err = m.Reader.FreezeFor(ctx, h.ID, "")
 		}
 		l.snapshot = tx.locking.snapshot
 	case kind == dialect.Commit:
@@ -168,7 +168,7 @@ func (l *Locks) prepareTransaction(ctx context.Context) (err error) {
 		}
 	case h.Statement.Node != nil && kind.Info().Class != dialect.Transaction:
 		var newest *reading.Frozen
-		if newest, err = m.Reader.Freeze(ctx, h.ID); err == nil {
+		if newest, err = m.Reader.FreezeFor(ctx, h.ID, ""); err == nil {
 			tx.replaceReads(newest)
 		}
 	}

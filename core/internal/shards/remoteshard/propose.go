@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -78,16 +79,17 @@ type outcome struct {
 	Seq      clock.Seq        `json:"seq,omitempty"`
 	Result   []byte           `json:"result,omitempty"`
 	Violated *apply.Violation `json:"violated,omitempty"`
+	Decision *apply.Decision  `json:"decision,omitempty"`
 }
 
 func outcomeOf(o apply.Outcome) outcome {
 	return outcome{detail.Encode(o.Err), o.Stale, o.Reread, o.Locked, o.Repeat, o.Refused, o.Seq,
-		o.Result, o.Violated}
+		o.Result, o.Violated, o.Decision}
 }
 
 func (o outcome) applied() apply.Outcome {
 	out := apply.Outcome{Stale: o.Stale, Reread: o.Reread, Locked: o.Locked, Repeat: o.Repeat,
-		Refused: o.Refused, Seq: o.Seq, Result: o.Result, Violated: o.Violated}
+		Refused: o.Refused, Seq: o.Seq, Result: o.Result, Violated: o.Violated, Decision: o.Decision}
 	if o.Error != nil {
 		out.Err = detail.Decode(o.Error)
 	}
@@ -113,6 +115,28 @@ func (s *Shards) Propose(ctx context.Context, c *command.Command) (out apply.Out
 	s.opts.Clock.Observe(out.Seq)
 	return out, err
 }
+
+// RelayDecision has another node propose a command.Decide, and reports whether one has returned the
+// decision. Those of release 0.4 don't. It leaves the caller time to propose the command itself.
+func (s *Shards) RelayDecision(ctx context.Context, c *command.Command) (apply.Outcome, bool) {
+	nodes := slices.DeleteFunc(s.opts.Candidates(c.Shard), func(n cluster.Node) bool {
+		return n.ID == s.opts.Log.Node()
+	})
+	propose := remote.Call{Func: callPropose, Data: c.Append(nil), Repeatable: always}
+	for _, node := range nodes[:min(len(nodes), 2)] { // one broken link spares one of two nodes
+		var out apply.Outcome
+		soon, cancel := context.WithTimeout(ctx, relayTimeout)
+		err := call(soon, s.opts.Wire, node, propose, struct{}{},
+			func(o outcome, _ []byte) { out = o.applied() })
+		if cancel(); err == nil && out.Decision != nil {
+			return out, true
+		}
+	}
+	return apply.Outcome{}, false
+}
+
+// relayTimeout is how long RelayDecision waits for each node.
+const relayTimeout = time.Second
 
 func (s *Shards) servePropose(
 	ctx context.Context, _ struct{}, data []byte, respond func(outcome, []byte) error,

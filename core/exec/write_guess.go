@@ -1,0 +1,53 @@
+package exec
+
+import (
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/reading"
+	"github.com/kalamdb/kalamdb-go/sql/dialect"
+	"github.com/kalamdb/kalamdb-go/sql/result"
+)
+
+// guessState controls whether a write that reads its rows is planned without a barrier. It gets one
+// such attempt, which counts only if it commits; see docs/adr/0117-waiting-only-where-needed.md.
+type guessState uint8
+
+const (
+	noGuess guessState = iota
+	mayGuess
+	guessing // the current attempt has read rows without a barrier
+	guessFailed
+)
+
+func (r *run) initialGuess() guessState {
+	if r.req.Step == nil && r.req.Beside == nil && len(r.req.Attached) == 0 &&
+		(r.x.row(r.st).inserts || r.st.Kind == dialect.Update || r.st.Kind == dialect.Delete) {
+		return mayGuess
+	}
+	return noGuess
+}
+
+// acceptGuess reports whether a plan that has skipped a barrier may be proposed.
+func (r *run) acceptGuess(s *reading.State, planned *result.Result) bool {
+	switch {
+	case planned.Writes == nil || planned.Writes.Len() == 0: // no commit would check the result
+		return false
+	case r.x.row(r.st).inserts && !planned.Resolves:
+		return true
+	case r.guess != mayGuess || s.MayLagCatalog():
+		return false
+	}
+	r.guess = guessing
+	return true
+}
+
+// mayComeFromOldRows reports whether a commit was refused for a reason that current rows may lack.
+// A conflict is not one: it is returned only after the commit has waited for a lock.
+func mayComeFromOldRows(err error) bool {
+	switch fault.CodeOf(err) {
+	case fault.FileNotFound, fault.InUse:
+		return true
+	case fault.TransactionConflict:
+		return false
+	}
+	return !mayBeCommitted(err)
+}
