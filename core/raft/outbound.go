@@ -22,20 +22,40 @@ type outboundFilter struct {
 func (f outboundFilter) GetConnection(ctx context.Context, target string) (
 	raftio.IConnection, error,
 ) {
-	c, err := f.ITransport.GetConnection(ctx, target)
+	connect := func() (raftio.IConnection, error) { return f.ITransport.GetConnection(ctx, target) }
+	c, err := connect()
 	if err != nil {
 		return nil, err
 	}
-	return filteredConnection{c, f.r}, nil
+	return &filteredConnection{c, f.r, connect}, nil
 }
 
 type filteredConnection struct {
 	raftio.IConnection
-	r *Log
+	r       *Log
+	connect func() (raftio.IConnection, error)
+}
+
+// replaceBroken reconnects before a batch would be lost. The library would learn of the failure
+// from that batch, separately for each of its streams, and each lost vote costs an election. A
+// batch whose write failed is never sent again, because it may have arrived.
+func (c *filteredConnection) replaceBroken() error {
+	if s, ok := c.IConnection.(stream); !ok || !s.c.broken() {
+		return nil
+	}
+	fresh, err := c.connect()
+	if err == nil {
+		c.Close()
+		c.IConnection = fresh
+	}
+	return err
 }
 
 // SendMessageBatch implements raftio.IConnection.
-func (c filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
+func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
+	if err := c.replaceBroken(); err != nil {
+		return err
+	}
 	var heartbeats []raftpb.Message
 	batch.Requests = keepMessages(batch.Requests, func(m *raftpb.Message) bool {
 		g := c.r.group(ident.ShardID(m.ShardID - 1))

@@ -123,6 +123,8 @@ func (c *Conn) check() {
 	var silent bool
 	if heartbeats {
 		silent = !c.received.Swap(false) && c.reading.Load()
+	} else if simulated, ok := c.Conn.(interface{ Unacknowledged() bool }); ok {
+		silent = simulated.Unacknowledged()
 	} else {
 		silent = isTCP && unacknowledged(socket)
 	}

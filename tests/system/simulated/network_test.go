@@ -26,8 +26,7 @@ const (
 	queuedWrites = 4096 // in each direction of a connection; further writes block
 )
 
-// network connects hosts in memory. It has no keep-alive probes, so the servers have to notice
-// silence by themselves.
+// network connects hosts in memory.
 type network struct {
 	life context.Context // ends all connections
 	wg   sync.WaitGroup
@@ -61,20 +60,22 @@ type route struct {
 	number int
 }
 
-// await waits until an attempt gets through. That needs both directions, for the acknowledgement.
+// loses reports whether a packet or its acknowledgement would be lost.
+func (w *network) loses(r route) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cut.Has(r.From, r.To, r.Port) || w.cut.Has(r.To, r.From, 0) ||
+		r.From != clients && r.number <= w.forgotten
+}
+
+// await waits until an attempt gets through.
 func (w *network) await(ctx context.Context, r route, pause time.Duration) error {
-	for ; ; pause = min(2*pause, longestPause) {
-		w.mu.Lock()
-		lost := w.cut.Has(r.From, r.To, r.Port) || w.cut.Has(r.To, r.From, 0) ||
-			r.From != clients && r.number <= w.forgotten
-		w.mu.Unlock()
-		if !lost {
-			return nil
-		}
+	for ; w.loses(r); pause = min(2*pause, longestPause) {
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // carry copies one direction of a connection, and then its end.
@@ -127,7 +128,7 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	accepted, far := net.Pipe()
 	from := addressOf(h.id, r.number)
 	select {
-	case l.backlog <- conn{accepted, to, from}:
+	case l.backlog <- conn{accepted, to, from, h.network, r}:
 	case <-l.closed:
 		return nil, refused
 	case <-ctx.Done():
@@ -135,7 +136,7 @@ func (h host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	h.carry(r, near, far)
 	h.carry(r, far, near)
-	return conn{dialled, from, to}, nil
+	return conn{dialled, from, to, h.network, r}, nil
 }
 
 func (h host) Listen(_ context.Context, address string) (net.Listener, error) {
@@ -150,7 +151,12 @@ func (h host) Listen(_ context.Context, address string) (net.Listener, error) {
 type conn struct {
 	net.Conn
 	local, remote netip.AddrPort
+	network       *network
+	route         route
 }
+
+// Unacknowledged tells nodenet what the kernel would, from its data and keep-alive probes.
+func (c conn) Unacknowledged() bool { return c.network.loses(c.route) }
 
 func (c conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
 func (c conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
