@@ -344,7 +344,8 @@ var systemTables = []*ddl.Table{
 			"node that should lead the shard when the cluster is healthy; it changes with the load"},
 		columnDef{"state", value.Text,
 			"ready; moving while replicas or votes move; unavailable if it has no leader and no " +
-				"majority of its voters responds; or recovering after CLUSTER RECOVER"},
+				"majority of its voters responds; stalled if a running replica has lost contact " +
+				"with the leader; or recovering after CLUSTER RECOVER"},
 		columnDef{"held", value.Bool, "whether the node that you are querying can read the shard"},
 		columnDef{"missing_files", value.Int64,
 			"copies of segments, uploads and exports that the responding replicas lack"},
