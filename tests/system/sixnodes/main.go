@@ -23,6 +23,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 
@@ -39,6 +40,13 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) (err error) {
+	if os.Getenv("KALAM_STOP_WITH_STDIN") != "" { // kalam wants a temporary server of its own
+		self, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		return syscall.Exec(filepath.Join(self, "../../kalamdb-server"), os.Args, os.Environ())
+	}
 	var command []string
 	dir := os.Getenv("KALAMDB_STORAGE_DATA_DIR")
 	if len(args) > 1 && args[0] == "--" {
