@@ -124,7 +124,8 @@ export class Observer<D extends Loadable, S extends Running, A> implements Query
     const query = cache.lease(source, cache.find(source)?.thrown?.expired === true);
     if (query.status === "failed") {
       if (!query.thrown) {
-        const thrown = query.thrown = { expired: false };
+        const thrown = { expired: false };
+        query.thrown = thrown;
         // Unlike the clock, a timer can't advance between a render and its immediate repetition.
         setTimeout(() => (thrown.expired = true), rethrowMs);
       }
