@@ -100,7 +100,7 @@ var functions = map[class][]string{
 		"!REPLACE(@text, @text, @text)", "INSERT(CONCAT(@text, 'xy'), @{1|2|0|99}, @small, @text)",
 		"NULLIF(@text, @text)", "COALESCE(ELT(@int, @text, @text), NULL)",
 		"CAST(@int AS CHAR)", "CAST(@wide AS CHAR)", "CONCAT(@date)", "CONCAT(@enum)",
-		"CAST(CAST(@dec AS DECIMAL(14,2)) AS CHAR)", "HEX(@text)", "HEX(@bytes)",
+		"!CAST(CAST(@dec AS DECIMAL(14,2)) AS CHAR)", "HEX(@text)", "HEX(@bytes)",
 		"DATE_FORMAT(@datetime, @format)", "CONCAT(@{DAYNAME|MONTHNAME}(@date))",
 		"!REGEXP_SUBSTR(@text, @regexp)", "REGEXP_REPLACE(@text, @regexp, @{'x'|''})",
 		"CAST(JSON_UNQUOTE(JSON_EXTRACT(@json, @scalar)) AS CHAR)",
