@@ -130,4 +130,25 @@ func plansTable(root string) (string, error) {
 		fmt.Sprintf("\n%s,\nwith MySQL %s.\n", measuredOn(run), run.MySQL), nil
 }
 
+func recoveryTable(root string) (string, error) {
+	run, err := results.Read(filepath.Join(root, results.RecoveryFile))
+	if err != nil {
+		return "", err
+	}
+	var lines []string
+	for _, e := range results.RecoveryEvents {
+		seconds, err := run.Recovery(e)
+		if err != nil {
+			return "", err
+		}
+		line := fmt.Sprintf("%s|%s|%v s", e.Label, e.Until, e.Aim)
+		for _, s := range seconds {
+			line += fmt.Sprintf("|%.1f s", s)
+		}
+		lines = append(lines, line)
+	}
+	return rows(2, "event|until|aim|"+strings.Join(results.RecoveryClients, "|"), lines...) +
+		"\n" + measuredOn(run) + ".\n", nil
+}
+
 func bullets(list []string) string { return "* " + strings.Join(list, "\n* ") + "\n" }

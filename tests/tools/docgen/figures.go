@@ -39,6 +39,10 @@ func figureBlocks(root string) (map[string][]block, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", results.PlansFile, err)
 	}
+	recovery, err := recoveryTable(root)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", results.RecoveryFile, err)
+	}
 	return map[string][]block{
 		"docs/operate/capacity.md": {
 			{"capacity", capacityTable(measured)}, {"needs", needTable(measured, bench)},
@@ -48,7 +52,7 @@ func figureBlocks(root string) (map[string][]block, error) {
 		"docs/reference/benchmarks.md": {
 			{"run", runDescription(run)}, {"comparisons", comparisonTable(bench.Comparisons)},
 			{"measurements", measurementTable(bench.Measurements)}, {"retrieval", retrieval},
-			{"history", history}, {"apps", apps}, {"plans", plans},
+			{"history", history}, {"apps", apps}, {"plans", plans}, {"recovery", recovery},
 		},
 		"docs/reference/benchmarks.svg": {{wholeFile, chart(bench.Comparisons)}},
 		"README.md": {
