@@ -43,18 +43,16 @@ func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
 	if err := s.admitStrict(ctx, a.Namespaces...); err != nil {
 		return err
 	}
-	made := 0
-	_, err := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
+	if len(a.Tables) == 0 {
+		if err := s.free(a); err != nil {
+			return err
+		}
+	}
+	made, err := s.changeEach(ctx, a.Tables, func(in *steps, ctx context.Context, t *ddl.Table) error {
 		if err := in.free(a); err != nil {
-			return "", err
+			return err
 		}
-		for _, t := range a.Tables {
-			if err := in.prepare(ctx, t); err != nil {
-				return "", err
-			}
-			made++
-		}
-		return "", nil
+		return in.prepare(ctx, t)
 	})
 	defer func() {
 		for _, t := range a.Tables {
@@ -73,17 +71,24 @@ func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
 		a.BrokenPolicies = s.brokenPolicies(ctx, a.Tables)
 		return nil
 	}
-	_, undo := s.change(context.WithoutCancel(ctx), func(ctx context.Context, in *steps) (
-		string, error,
-	) {
-		for _, t := range a.Tables[:made] {
-			if err := in.finishDrop(ctx, t); err != nil {
-				return "", err
-			}
-		}
-		return "", nil
-	})
+	_, undo := s.changeEach(context.WithoutCancel(ctx), a.Tables[:made], (*steps).finishDrop)
 	return errors.Join(err, undo)
+}
+
+// changeEach takes a turn for each table, so that a large restore does not hold up other changes.
+// It returns the number of tables that it has completed.
+func (s *Schema) changeEach(ctx context.Context, tables []*ddl.Table,
+	f func(*steps, context.Context, *ddl.Table) error,
+) (int, error) {
+	for i, t := range tables {
+		_, err := s.change(ctx, func(ctx context.Context, in *steps) (string, error) {
+			return "", f(in, ctx, t)
+		})
+		if err != nil {
+			return i, err
+		}
+	}
+	return len(tables), nil
 }
 
 // Taken is the error of a namespace that can't be adopted since there is one of its name.
@@ -93,7 +98,7 @@ func Taken(n ident.NamespaceID) error {
 }
 
 // free refuses tables and namespaces whose names are taken, and tables that need an upgrade.
-func (s *steps) free(a *Adoption) error {
+func (s *Schema) free(a *Adoption) error {
 	if a.Hidden {
 		return nil
 	}
