@@ -71,7 +71,7 @@ func (e *Engine) openRemoteShards(ctx context.Context) error {
 		DB: e.db, Machine: e.machine, Clock: e.clock, Log: e.log, Coordinator: e.self.Log.Coordinator(),
 		Cold: e.cold, Nodes: e.nodes, Wire: c.Calls, Admit: e.room.Admit,
 		Candidates: e.self.Watch.Routes.Candidates, HasMajority: e.self.Watch.Routes.HasMajority,
-		Patience: c.QuorumTimeout, Memory: e.memory,
+		Patience: c.QuorumTimeout, Memory: e.memory, Stalled: e.Stalled,
 	}))
 	e.closers = append(e.closers, e.remote.Load().Close)
 	return nil

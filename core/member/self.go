@@ -209,7 +209,7 @@ func (s *Self) Open(ctx context.Context, o replica.GroupOptions,
 
 // connectRoutes lets the log consult the routing table, and invalidate it.
 func (s *Self) connectRoutes(o *replica.GroupOptions) {
-	o.Lost, o.Recovery = s.routes.Lost, s.routes.Recovery
+	o.Lost, o.Recovery, o.Stalled = s.routes.Lost, s.routes.Recovery, s.routes.StaysStalled
 	nodes, shards := catalog.KeptNodes.Table().ID, catalog.KeptShards.Table().ID
 	publish, installed := o.Publish, o.OnInstalled
 	o.Publish = func(shard ident.ShardID, applied clock.Seq, changes []live.Change) {

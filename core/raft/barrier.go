@@ -232,6 +232,10 @@ func (g *group) readIndex() error {
 		if waits {
 			g.r.begin(func() { g.awaitLate(rs, began, late) })
 		}
+		if stalled := g.r.opts.Stalled; stalled != nil && stalled(g.shard) {
+			return fault.New(fault.NoQuorum, "cannot read shard %d because this node has lost "+
+				"contact with its leader; use another node, or try again later", g.shard)
+		}
 		if time.Now().After(deadline) {
 			return fault.New(fault.NoQuorum,
 				"cannot read shard %d because a majority of its nodes is not responding; try "+

@@ -78,7 +78,8 @@ func (c *filteredConnection) SendMessageBatch(batch raftpb.MessageBatch) error {
 		return nil
 	}
 	err := c.IConnection.SendMessageBatch(batch)
-	if err == nil {
+	// A silent socket accepts writes for seconds before it is closed.
+	if s, ok := c.IConnection.(stream); err == nil && (!ok || !s.c.socket.Silent()) {
 		c.r.noteResponses(batch.Requests)
 	}
 	return err

@@ -1,6 +1,7 @@
 package reading
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -192,15 +193,15 @@ func (r *Reader) CatchUpShards(ctx context.Context, id session.Identity) (
 func (r *Reader) catchUpAll(ctx context.Context, shards []ident.ShardID) (
 	caughtUp []ident.ShardID, failed map[ident.ShardID]error, err error,
 ) {
-	if err := r.Log.Barrier(ctx, shards...); err == nil || ctx.Err() != nil {
-		return shards, nil, err
-	}
 	errs := make([]error, len(shards))
 	var wg sync.WaitGroup
 	for i, s := range shards {
 		wg.Go(func() { errs[i] = r.Log.Barrier(ctx, s) })
 	}
 	wg.Wait()
+	if err := cmp.Or(errs...); err == nil || ctx.Err() != nil {
+		return shards, nil, err
+	}
 	failed = make(map[ident.ShardID]error)
 	for i, s := range shards {
 		if errs[i] != nil {

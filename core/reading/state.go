@@ -110,8 +110,10 @@ func (s *State) open(t *ddl.Table, rows readscope.Rows, write bool) error {
 		return nil
 	}
 	w, shard := s.waited, rows.Shard
+	// No cross-shard transaction changes a definition or drops an account, so the barrier suffices.
+	onlyDefinition := shard == ident.SystemShard && t.Kind != ddl.SystemTable
 	switch {
-	case w.mustAwait(rows):
+	case !onlyDefinition && w.mustAwait(rows):
 		return ErrAgain
 	case slices.Contains(w.shards, shard):
 		return s.fenced(t, shard)

@@ -16,7 +16,7 @@ func (s *State) InView(shard ident.ShardID) bool {
 	case w.st.Frozen != nil:
 		return false
 	}
-	return s.reader.alone || s.reader.Log.Holds(shard)
+	return s.reader.alone || s.reader.Log.Holds(shard) && !s.reader.Remote.Stalled(shard)
 }
 
 // ValidateReads says that the commit will validate all that is read from now on. It can do that

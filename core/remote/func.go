@@ -140,7 +140,7 @@ func (f *Func[A, R]) On(ctx context.Context, node ident.NodeID, args A) (list []
 			return f.here(ctx, ident.SystemShard, args, take)
 		})
 	} else {
-		_, err = f.call(ctx, node, nil, args, take)
+		_, err = f.call(ctx, node, false, nil, args, take)
 	}
 	var lost *lostError
 	if errors.As(err, &lost) {
@@ -272,12 +272,15 @@ func (e *lostError) Error() string { return e.err.Error() }
 func (f *Func[A, R]) on(ctx context.Context, node ident.NodeID, shards []ident.ShardID, args A,
 	take func(event[R]) error,
 ) (done int, err error) {
+	if relay := f.nodes.relayFor(shards[0]); relay != 0 {
+		return f.call(ctx, relay, true, shards[:1], args, take)
+	}
 	switch node {
 	case 0:
 		return 0, &lostError{errors.New("no leader is known")}
 	case f.nodes.opts.Log.Node():
 	default:
-		return f.call(ctx, node, shards, args, take)
+		return f.call(ctx, node, false, shards, args, take)
 	}
 	for _, s := range shards {
 		err := f.nodes.whileLed(ctx, s, func(ctx context.Context) error {
@@ -306,9 +309,9 @@ func (f *Func[A, R]) here(
 	})
 }
 
-// call runs f on another node.
-func (f *Func[A, R]) call(ctx context.Context, node ident.NodeID, shards []ident.ShardID, args A,
-	take func(event[R]) error,
+// call runs f on another node, or through it if it is a relay.
+func (f *Func[A, R]) call(ctx context.Context, node ident.NodeID, isRelay bool,
+	shards []ident.ShardID, args A, take func(event[R]) error,
 ) (done int, err error) {
 	to, err := f.nodes.find(node)
 	if err != nil {
@@ -322,7 +325,11 @@ func (f *Func[A, R]) call(ctx context.Context, node ident.NodeID, shards []ident
 	whole := false
 	c := &Call{Func: f.name, Shards: shards, Term: f.nodes.opts.Term(), Args: raw}
 	c.Repeatable = func() bool { return len(shards) > 0 }
-	err = f.nodes.opts.Wire.Call(ctx, to, c, func(s *Step) error {
+	send := f.nodes.opts.Wire.Call
+	if isRelay {
+		send = f.nodes.callThrough
+	}
+	err = send(ctx, to, c, func(s *Step) error {
 		if s.Error != nil {
 			failed = detail.Decode(s.Error)
 			return failed

@@ -136,10 +136,12 @@ func NewNodes(o Options) *Nodes {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Nodes{
+	n := &Nodes{
 		opts: o, funcs: make(map[string]handler), whole: make(map[string]Handler),
 		ends: make(map[int]context.CancelFunc),
 	}
+	n.Handle(funcRelay, n.serveRelay)
+	return n
 }
 
 // Close ends the functions that run for other nodes, which go on elsewhere, and returns

@@ -78,7 +78,10 @@ type GroupOptions struct {
 	// shard's latest recovery. Both are called for every message.
 	Lost     func(ident.NodeID) bool
 	Recovery func(ident.ShardID) Recovery
-	Logger   *slog.Logger
+	// Stalled, if not nil, reports whether this node's replica has long been without a leader that
+	// others have. A barrier then fails without waiting for Timeout. It must not block.
+	Stalled func(ident.ShardID) bool
+	Logger  *slog.Logger
 
 	// Again is after how long an entry without an answer is proposed again; 0 means 1 s.
 	Again time.Duration

@@ -23,8 +23,7 @@ func (r Rows) overlaps(other Rows) bool {
 		(r.Owner == "" || other.Owner == "" || r.Owner.Shown() == other.Owner.Shown())
 }
 
-// Scope is the part of the database that a read waits for. It always includes the system shard.
-// Only Blocks is safe for concurrent use.
+// Scope is the part of the database that a read waits for. Only Blocks is safe for concurrent use.
 type Scope struct {
 	// Initial are the rows that are likely to be read. An array saves an allocation.
 	Initial [2]Rows
@@ -45,7 +44,7 @@ func (s *Scope) BeginView() { s.skipped = nil }
 
 // Skip reports whether an intent is outside the scope, and if so blocks its rows.
 func (s *Scope) Skip(intent *command.Command) bool {
-	if s.All || intent.Shard == ident.SystemShard || intent.Request != nil && s.RequestID != "" &&
+	if s.All || intent.Request != nil && s.RequestID != "" &&
 		strings.HasSuffix(intent.Request.ID, "\x00"+s.RequestID) {
 		return false
 	}

@@ -20,13 +20,13 @@ func TestScope_Skip(t *testing.T) {
 		"a group with the reader's id": {1, ident.GroupID("ana").Owner(), "17", false},
 		"rows without an owner":        {1, "", "17", false},
 		"the same request":             {1, "cy", "7", false},
-		"the system shard":             {0, "cy", "17", false},
+		"the system shard":             {0, "", "17", true},
 	} {
-		s := readscope.Scope{RequestID: "7"}
+		s := readscope.Scope{RequestID: "7", Initial: [2]readscope.Rows{{Shard: 2}, {Shard: 3}}}
 		s.Add(readscope.Rows{Shard: 1, Owner: "ana"})
 		skips := s.Skip(&command.Command{Shard: c.shard, Writes: []command.Write{{User: "bo"}, {User: c.owner}},
 			Request: &command.Request{ID: "ana\x00\x001\x00" + c.request}})
-		if skips != c.skips || skips && !s.Blocks(readscope.Rows{Shard: 1}) {
+		if skips != c.skips || skips && !s.Blocks(readscope.Rows{Shard: c.shard}) {
 			t.Errorf("%s: skipped is %v in %+v", name, skips, s)
 		}
 	}

@@ -59,6 +59,8 @@ type Options struct {
 	Candidates func(ident.ShardID) []cluster.Node
 	// HasMajority reports whether most voters of a shard respond.
 	HasMajority func(ident.ShardID) bool
+	// Stalled is routing.Table.Stalled, or nil.
+	Stalled func(ident.NodeID, ident.ShardID) bool
 	// Patience is how long a shard is waited for when none of its nodes accepts a call. The
 	// default is 10 seconds.
 	Patience time.Duration
@@ -231,4 +233,9 @@ func isUntouched(err error) bool {
 func isTransient(err error) bool {
 	_, lost := errors.AsType[noResponse](err)
 	return lost || isUntouched(err) || fault.CodeOf(err).Info().Retryable
+}
+
+// Stalled reports whether this node's replica of a user shard misses changes that others have.
+func (s *Shards) Stalled(shard ident.ShardID) bool {
+	return s.canOpen(shard) && s.opts.Stalled != nil && s.opts.Stalled(s.opts.Log.Node(), shard)
 }

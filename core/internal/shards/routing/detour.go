@@ -27,3 +27,28 @@ func (w watchedWire) Detour(user, shared ident.ShardID) ident.NodeID {
 	}
 	return 0
 }
+
+// Relay returns a voter that is in contact with a shard's leader while this node is not, or 0.
+func (w watchedWire) Relay(s ident.ShardID) ident.NodeID {
+	t := w.table
+	if leader, _ := t.Leader(s); leader != 0 && t.Answers(leader) {
+		return 0
+	}
+	voters, lost := t.voters(s), t.lostLeader(s)
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, n := range voters {
+		p := t.peers[n.ID]
+		if p == nil || n.ID == t.opts.Self || !p.answers() {
+			continue
+		}
+		leader := p.leaders[s].node
+		if leader == 0 || leader == t.opts.Self {
+			continue
+		}
+		if _, silent := p.report.Silent[leader]; !silent && (lost || !t.peers[leader].answers()) {
+			return n.ID
+		}
+	}
+	return 0
+}

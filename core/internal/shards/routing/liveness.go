@@ -34,24 +34,42 @@ var errCutOff = fault.New(fault.NoQuorum, "this node is cut off from its cluster
 
 // Check samples the state of all shards.
 func (t *Table) Check() {
-	var leaderless []ident.ShardID
+	var leaderless, stalled []ident.ShardID
 	isolated := false
 	for s := ident.SystemShard; s <= t.opts.LastShard(); s++ {
 		if t.lacksLeader(s) {
 			leaderless = append(leaderless, s)
+			if t.isLed(s) {
+				stalled = append(stalled, s)
+			}
 		}
 		isolated = isolated || t.onlyOthersReach(s)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	checks := make(map[ident.ShardID]int)
-	for _, s := range leaderless {
-		checks[s] = t.leaderlessChecks[s] + 1
-	}
-	t.leaderlessChecks = checks
+	t.leaderlessChecks = countCheck(t.leaderlessChecks, leaderless)
+	t.stalledChecks = countCheck(t.stalledChecks, stalled)
 	if t.isolatedChecks++; !isolated {
 		t.isolatedChecks = 0
 	}
+}
+
+// countCheck increments the counts of some shards, and drops the others.
+func countCheck(before map[ident.ShardID]int, shards []ident.ShardID) map[ident.ShardID]int {
+	checks := make(map[ident.ShardID]int)
+	for _, s := range shards {
+		checks[s] = before[s] + 1
+	}
+	return checks
+}
+
+// StaysStalled is Stalled for this node, except for the first seconds after a partition has healed
+// or a majority has returned, when the replica is about to find its leader.
+func (t *Table) StaysStalled(s ident.ShardID) bool {
+	t.mu.RLock()
+	checks := t.stalledChecks[s]
+	t.mu.RUnlock()
+	return checks >= lostAfter && t.lacksLeader(s)
 }
 
 // replicaLeader returns the leader of this node's replica, if there is a replica.

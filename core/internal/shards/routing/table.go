@@ -74,6 +74,7 @@ type Table struct {
 	peers map[ident.NodeID]*peer
 	// The numbers of consecutive checks with these findings; see liveness.go.
 	leaderlessChecks map[ident.ShardID]int
+	stalledChecks    map[ident.ShardID]int // those of them during which another replica had a leader
 	isolatedChecks   int
 }
 
