@@ -29,6 +29,7 @@ export GOFLAGS := -buildvcs=false -trimpath -tags=$(TAGS) $(GCFLAGS) \
     '-toolexec=$(COLLECT_LESS)' $(if $(filter yes,$(PGO)),'-pgo=$(CURDIR)/$(PROFILE)')
 
 PKGS      := $(MODULES:%=./%/...)
+TEST_FILES = --include='*_test.go' --exclude-dir=node_modules $(MODULES)
 BIN       := bin
 JOBS      ?= 2
 FUZZTIME  ?= 200000x
@@ -51,7 +52,7 @@ PACKAGES_PKGS := tests/system/bucket tests/system/emulators tests/clients/offici
 # testdirs lists the folders with a test whose name ends in $(1), without the folders in $(2). With
 # -v as $(3), the name must not end so.
 testdirs = $(addprefix ./,$(filter-out $(2),$(sort $(patsubst %/,%,$(dir $(shell \
-    grep -roE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*' --include='*_test.go' $(MODULES) | \
+    grep -roE '^func (Test|Fuzz|Example)[A-Za-z0-9_]*' $(TEST_FILES) | \
     grep $(3) -E '($(1))$$' | cut -d : -f 1))))))
 # The slowest packages start first, so that the run does not end by waiting for one of them.
 SLOW_PKGS  := core/engine server/ws flows core/backup
@@ -225,7 +226,7 @@ verify: $(CHECKS:%=verify-%) ## check formatting, linters, exported names and ge
 fix: $(CHECKS:%=fix-%) ## fix what verify finds, where a program can
 
 verify-fmt:
-	@bad=$$(gofmt -l $(MODULES) packaging); \
+	@bad=$$(gofmt -l $(MODULES) packaging | grep -v /node_modules/); \
 	if [ -n "$$bad" ]; then echo "not formatted (make fix-fmt):"; echo "$$bad"; exit 1; fi
 fix-fmt:
 	gofmt -w $(MODULES) packaging
@@ -310,7 +311,7 @@ fix-docs:
 # A number of inputs and not a time: a target that is stopped by the clock may
 # fail with "context deadline exceeded" and nothing found (golang/go#75804).
 fuzz: ## run every fuzz target for FUZZTIME (default 200000x, that many inputs)
-	@set -e; for f in $$(grep -rlE '^func Fuzz' --include='*_test.go' $(MODULES)); do \
+	@set -e; for f in $$(grep -rlE '^func Fuzz' $(TEST_FILES)); do \
 	    for t in $$(sed -nE 's/^func (Fuzz[A-Za-z0-9_]+)\(.*/\1/p' $$f); do \
 	        echo "$$t in $$(dirname $$f)"; \
 	        go test -run '^$$' -fuzz "^$$t\$$" -fuzztime $(FUZZTIME) ./$$(dirname $$f); \
@@ -318,7 +319,7 @@ fuzz: ## run every fuzz target for FUZZTIME (default 200000x, that many inputs)
 	done
 
 random: ## run the random tests COUNT= times (default 20) from new seeds
-	@set -e; for f in $$(grep -rlE '(testkit|storetest)\.Seed\(' --include='*_test.go' $(MODULES)); do dirname $$f; done \
+	@set -e; for f in $$(grep -rlE '(testkit|storetest)\.Seed\(' $(TEST_FILES)); do dirname $$f; done \
 	    | sort -u | while read -r d; do \
 	    names=$$(.ci/seeded-tests $$d); \
 	    KALAM_SEED=new go test -vet=off -timeout 2h -count $(COUNT) -run "^($$names)\$$" ./$$d; \

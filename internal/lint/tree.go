@@ -80,7 +80,7 @@ func Load(fsys fs.FS) ([]*File, error) {
 
 func skipDir(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") ||
-		name == "testdata" || name == "bin"
+		name == "testdata" || name == "bin" || name == "node_modules"
 }
 
 func load(fsys fs.FS, fset *token.FileSet, p string) (*File, error) {
