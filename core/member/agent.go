@@ -63,6 +63,7 @@ type Agent struct {
 	skipped  map[ident.ShardID][]ident.ShardID // by the last repair of each Unrepaired shard
 	steady   map[ident.ShardID]*steadyGroup
 	balancer leaderBalancer
+	broken   brokenLinks
 }
 
 // Pace of an Agent.
@@ -125,6 +126,7 @@ func (a *Agent) Look(ctx context.Context) (first error) {
 			first = err
 		}
 	}
+	a.checkLinks()
 	for i := range shards {
 		s := &shards[i]
 		switch {
@@ -305,7 +307,7 @@ func (a *Agent) removeReplica(ctx context.Context, s ident.ShardID, n ident.Node
 func (a *Agent) lead(ctx context.Context, s *Shard) error {
 	me := a.Groups.Node()
 	now := a.Now()
-	if s.Leader != me || !s.votes(me) || now.Sub(a.moved[s.ID]) < transferLooks*a.interval() {
+	if !a.shouldLead(s) || !s.votes(me) || now.Sub(a.moved[s.ID]) < transferLooks*a.interval() {
 		return nil
 	}
 	if err := a.Groups.Barrier(ctx, s.ID); err != nil {

@@ -1,0 +1,45 @@
+package member
+
+import "github.com/kalamdb/kalamdb-go/commons/ident"
+
+// A replica gets a shard's changes only over its own link to the leader. While links are broken,
+// the best connected voter therefore leads in place of the wanted one. Nothing is stored, so the
+// leaders return once the links work.
+
+// brokenLinkLooks is the number of looks for which links must be broken before leaders move. Nodes
+// also disagree for a moment whenever one of them stops or starts.
+const brokenLinkLooks = 10
+
+type brokenLinks struct {
+	byNode map[ident.NodeID]int
+	looks  int // consecutive ones that have found any
+}
+
+func (a *Agent) checkLinks() {
+	if a.routes == nil {
+		return
+	}
+	a.broken.byNode = a.routes.BrokenLinks()
+	if a.broken.looks++; len(a.broken.byNode) == 0 {
+		a.broken.looks = 0
+	}
+}
+
+// shouldLead reports whether this node should take over a shard from its current leader.
+func (a *Agent) shouldLead(s *Shard) bool {
+	me, broken := a.Groups.Node(), a.broken.byNode
+	if len(broken) == 0 {
+		return s.Leader == me
+	}
+	leader, _ := a.Groups.Leader(s.ID)
+	if s.Leader == me {
+		return broken[me] <= broken[leader]
+	}
+	best := leader
+	for _, n := range s.Has {
+		if s.votes(n) && s.wants(n) && a.routes.Answers(n) && broken[n] < broken[best] {
+			best = n
+		}
+	}
+	return best == me && a.broken.looks >= brokenLinkLooks
+}
