@@ -284,7 +284,7 @@ func (f *follower) seek(old live.Follower, why live.EndReason) {
 	if why != live.Moved {
 		sub.After, _ = old.(*live.Subscription)
 	}
-	source, err := f.open(f.ctx, sub, time.Time{})
+	source, err := f.reopen(old, sub)
 	f.mu.Lock()
 	closed := f.why
 	switch {
