@@ -53,7 +53,7 @@ func TestExamine_advisesValidSQL_system(t *testing.T) {
 			t.Errorf("%s: %v", f.SQL, err)
 		}
 	}
-	if sent != 10 {
+	if sent != 11 {
 		t.Errorf("%d statements in %+v", sent, r.Findings)
 	}
 }

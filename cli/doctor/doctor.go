@@ -55,7 +55,8 @@ type Report struct {
 // Examine runs all checks. A check that can't be done is reported as a finding, so the only error
 // is that of ctx.
 func Examine(ctx context.Context, s *Server) (*Report, error) {
-	r, err := doctor.Examine(ctx, (*doctor.Server)(s))
+	r, err := doctor.Examine(ctx, &doctor.Server{Query: s.Query, Metrics: s.Metrics,
+		Alarms: s.Alarms, Certificate: s.Certificate, Clock: s.Clock, Now: s.Now})
 	if err != nil {
 		return nil, err
 	}

@@ -110,7 +110,7 @@ func TestExamine(t *testing.T) {
 		{name: "one of three nodes", rows: map[string][][]string{"address FROM system.nodes": {
 			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "false", "v1")}},
 			want: []string{"urgent nodes: Node 2", "urgent nodes: Node 3",
-				"urgent nodes: The cluster has no quorum"}},
+				"urgent nodes: This node has no quorum"}},
 		{name: "two of three nodes", rows: map[string][][]string{"address FROM system.nodes": {
 			node("1", "true", "v1"), node("2", "false", "v1"), node("3", "true", "v1")}},
 			want: []string{"urgent nodes: Node 2 (db2)", "urgent nodes: If one more node fails"}},
@@ -237,7 +237,7 @@ func TestExamine_noQuorum(t *testing.T) {
 		return query(ctx, sql)
 	}
 	want := []string{"urgent shards: Statements fail on 6 shards without a leader.",
-		"urgent files, jobs, flows, models: Not checked, because the cluster has no quorum."}
+		"urgent files, jobs, flows, models: Not checked, because this node can't reach a shard's leader."}
 	if got := examine(t, s); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -105,7 +105,7 @@ func (t *Tier) Spread(ctx context.Context, s ident.ShardID, c Copy) error {
 	sent, err := t.send(ctx, s, others, need, c)
 	if sent < need {
 		return fault.New(fault.StorageUnavailable, "the cold tier file %s was copied to %d other "+
-			"nodes, but needs %d (%v); it will be retried; start the nodes that are down",
+			"nodes, but needs %d (%v); it will be retried; check the nodes and network",
 			c.Path, sent, need, err)
 	}
 	return nil

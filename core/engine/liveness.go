@@ -6,6 +6,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/routing"
 	"github.com/kalamdb/kalamdb-go/internal/retry"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 	"github.com/kalamdb/kalamdb-go/live"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -24,6 +25,14 @@ func (e *Engine) CutOff() error {
 // the leader for several seconds. It is false if the shard has no leader at all.
 func (e *Engine) Stalled(n ident.NodeID, s ident.ShardID) bool {
 	return e.InCluster() && e.self.Watch.Routes.Stalled(n, s)
+}
+
+// Faults returns the stalled replicas and broken links that this node knows of. It does not block.
+func (e *Engine) Faults() contact.Faults {
+	if !e.InCluster() {
+		return contact.Faults{}
+	}
+	return e.self.Watch.Routes.Faults()
 }
 
 // getsChanges reports whether this node has a replica of a shard that is not stalled.

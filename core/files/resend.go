@@ -72,6 +72,6 @@ func (f *Files) ResendAttached(ctx context.Context, owner ident.UserID, sums []s
 func notReplicated(err error) error {
 	// The cause is not wrapped, because some causes make the server run the statement again.
 	return fault.New(fault.StorageUnavailable, "the statement was committed, but its file may not "+
-		"be on a majority of the replicas yet (%v); start the nodes that are down, and repeat the "+
+		"be on a majority of the replicas yet (%v); check the nodes and network, and repeat the "+
 		"statement only with the same request_id", err)
 }

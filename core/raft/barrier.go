@@ -238,8 +238,8 @@ func (g *group) readIndex() error {
 		}
 		if time.Now().After(deadline) {
 			return fault.New(fault.NoQuorum,
-				"cannot read shard %d because a majority of its nodes is not responding; try "+
-					"again later, or start the nodes that are down", g.shard)
+				"cannot read shard %d because this node can't reach its leader or a majority; "+
+					"try again later or on another node, and run kalam doctor", g.shard)
 		}
 	}
 }

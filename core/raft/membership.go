@@ -323,8 +323,8 @@ func (r *Log) change(
 			return err
 		case ctx.Err() != nil:
 			return fault.New(fault.NoQuorum,
-				"a majority of the nodes of shard %d is not responding; the change may still "+
-					"take effect, so check system.shards before you retry", s)
+				"this node can't reach the leader or a majority of shard %d; the change "+
+					"may still take effect, so check system.shards before you retry", s)
 		case late:
 			timeouts++
 		case errors.Is(err, dragonboat.ErrShardNotFound):

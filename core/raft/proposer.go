@@ -105,14 +105,14 @@ func (g *group) enqueue(ctx context.Context, p *proposal, late <-chan time.Time)
 
 func nothingWritten(s ident.ShardID) error {
 	return fault.New(fault.NoQuorum,
-		"a majority of the nodes of shard %d did not respond in time; nothing was written, so "+
-			"retry the statement later", s)
+		"this node did not reach the leader or a majority of shard %d in time; "+
+			"nothing was written, so retry the statement later", s)
 }
 
 func maybeWritten(s ident.ShardID) error {
 	return fault.New(fault.NoQuorum,
-		"a majority of the nodes of shard %d did not respond in time; the write may still "+
-			"commit, so retry with the same request_id or check whether it did", s)
+		"this node did not reach the leader or a majority of shard %d in time; the write "+
+			"may still commit, so retry with the same request_id or check whether it did", s)
 }
 
 // carriage is an entry on its way from the proposer to its application here.

@@ -161,7 +161,7 @@ func (r *Reader) openRemote(ctx context.Context, f *Frozen, shards []ident.Shard
 			continue
 		}
 		f.failed[s] = fault.New(fault.NoQuorum, "no node that has shard %d responded when the "+
-			"transaction began; start the nodes that are down, and run the transaction again", s)
+			"transaction began; check the nodes and network, and run the transaction again", s)
 	}
 }
 

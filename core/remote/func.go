@@ -249,7 +249,7 @@ func (f *Func[A, R]) group(
 		left = slices.DeleteFunc(left, func(s ident.ShardID) bool { return s == failed })
 		if cuts > mostCuts || time.Since(heard) > f.patience {
 			absent = fault.New(fault.NoQuorum,
-				"shard %d has no reachable leader (%v); start the nodes that are down",
+				"shard %d has no reachable leader (%v); check the nodes and network",
 				failed, lost.err)
 			continue
 		}

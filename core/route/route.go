@@ -327,8 +327,8 @@ func GaveUp(p Places, timeout time.Duration, e *replica.Elsewhere, last error) e
 	leader, _ := p.Leader(e.Shard)
 	switch {
 	case leader == 0:
-		return fault.New(fault.NoQuorum, "shard %d has no known leader after %s; start the nodes "+
-			"that are down, and send the request again", e.Shard, timeout)
+		return fault.New(fault.NoQuorum, "shard %d has no known leader after %s; check the nodes "+
+			"and network, and send the request again", e.Shard, timeout)
 	case fault.Is(last, fault.RateLimitExceeded):
 		return fault.From(last)
 	case last == nil:

@@ -1997,6 +1997,9 @@ components:
         revision: {type: string}
         api_version: {type: string}
         features: {type: array, items: {type: string}, description: The request fields of newer releases that every node observes.}
+        cut_off: {type: boolean, description: The responding node is cut off from its cluster.}
+        stalled: {type: array, items: {$ref: "#/components/schemas/StalledReplica"}}
+        broken_links: {type: array, items: {$ref: "#/components/schemas/BrokenLink"}}
         root_password_file: {type: string, description: Only for callers on the same host.}
         alarms:
           type: array
@@ -2019,7 +2022,22 @@ components:
         node: {type: integer, description: The responding node.}
         nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
         shards: {type: array, items: {$ref: "#/components/schemas/ClusterShard"}}
+        cut_off: {type: boolean, description: The responding node is cut off from its cluster.}
+        stalled: {type: array, items: {$ref: "#/components/schemas/StalledReplica"}}
+        broken_links: {type: array, items: {$ref: "#/components/schemas/BrokenLink"}}
         took: {$ref: "#/components/schemas/Took"}
+    StalledReplica:
+      type: object
+      required: [shard, node]
+      properties:
+        shard: {type: integer}
+        node: {type: integer, description: A running node that has lost contact with the shard's leader.}
+    BrokenLink:
+      type: object
+      required: [from, to]
+      properties:
+        from: {type: integer}
+        to: {type: integer, description: A running node whose port for requests the other can't reach.}
     ClusterNode:
       type: object
       required: [node, answers, leads]

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/text/units"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
 // checks are done in this order. Of two findings that are as urgent the earlier one comes first.
@@ -69,32 +70,38 @@ func damage(ctx context.Context, s *Server) (found []Finding, err error) {
 }
 
 func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
-	rows, err := s.Query(ctx, "SELECT node, state, answers, COALESCE(version, ''), address "+
+	rows, err := s.Query(ctx, "SELECT node, state, answers, COALESCE(version, ''), api_address "+
 		"FROM system.nodes WHERE state <> 'gone' ORDER BY node")
 	if err != nil || len(rows) < 2 {
 		return nil, err
 	}
-	away, versions := 0, map[string]bool{}
+	away, running, versions := 0, 0, map[string]bool{}
 	for _, r := range rows {
-		if isTrue(r[2]) {
+		faults := contactFindings(s.Faults, r[0], r[4])
+		found = append(found, faults...)
+		switch {
+		case isTrue(r[2]):
 			versions[r[3]] = true
-			continue
+		case len(faults) > 0:
+			running++
+		default:
+			away++
+			found = append(found, Finding{Urgency: Urgent,
+				What: fmt.Sprintf("Node %s (%s) is not responding.", r[0], r[4]),
+				Do: "If it is running, check the network. Otherwise start it, or replace it. " +
+					"See docs/operate/recovery.md#replacing-a-dead-node."})
 		}
-		away++
-		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("Node %s (%s) is not responding.", r[0], r[4]),
-			Do:   "Start it, or replace it. See docs/operate/recovery.md#replacing-a-dead-node."})
 	}
 	switch spare := (len(rows) - 1) / 2; {
 	case away > spare:
 		found = append(found, Finding{Urgency: Urgent,
-			What: fmt.Sprintf("The cluster has no quorum: %d of its %d nodes can't be reached.",
+			What: fmt.Sprintf("This node has no quorum: it can't reach %d of the %d nodes.",
 				away, len(rows)),
 			Do: "See docs/operate/monitoring.md#kalamdbnoleader."})
-	case away > 0 && away == spare:
+	case away+running >= max(spare, 1):
 		found = append(found, Finding{Urgency: Urgent,
-			What: "If one more node fails, the cluster loses its quorum.",
-			Do:   "Don't restart any other node until all nodes are back up."})
+			What: "If one more node fails, the cluster may lose its quorum.",
+			Do:   "Don't restart any other node until all nodes respond."})
 	}
 	if len(versions) > 1 {
 		found = append(found, Finding{Urgency: Soon, What: "The nodes are running different releases.",
@@ -109,11 +116,41 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 	return found, nil
 }
 
+// contactFindings describes the faults of a node that is known to be running.
+func contactFindings(f contact.Faults, node, address string) (found []Finding) {
+	const see = "See docs/operate/cluster.md#cluster-health."
+	var from, stalled []string
+	for _, l := range f.BrokenLinks {
+		if fmt.Sprint(l.To) == node {
+			from = append(from, fmt.Sprint("node ", l.From))
+		}
+	}
+	for _, r := range f.Stalled {
+		if fmt.Sprint(r.Node) == node {
+			stalled = append(stalled, fmt.Sprint("shard ", r.Shard))
+		}
+	}
+	if len(from) > 0 {
+		found = append(found, Finding{Urgency: Urgent,
+			What: fmt.Sprintf("Node %s is running, but %s can't reach it at %s.",
+				node, strings.Join(from, " and "), address),
+			Do: "Check the network and the firewalls between them. " + see})
+	}
+	if len(stalled) > 0 {
+		found = append(found, Finding{Urgency: Urgent,
+			What: fmt.Sprintf("Node %s is running, but has lost contact with the leader of %s.",
+				node, strings.Join(stalled, ", ")),
+			Do: "Check the replication port of both nodes (address in system.nodes). " + see})
+	}
+	return found
+}
+
 func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 	// The term is 0 if only nodes of release 0.3 have the shard, which don't report its leader.
-	rows, err := s.Query(ctx, "SELECT SUM(leader IS NULL AND (held OR term > 0)), "+
-		"SUM(state NOT IN ('ready', 'unavailable', 'stalled')), SUM(state = 'stalled') "+
-		"FROM system.shards")
+	rows, err := s.Query(ctx,
+		"SELECT SUM(leader IS NULL AND (held OR term > 0) AND state <> 'stalled'), "+
+			"SUM(state NOT IN ('ready', 'unavailable', 'stalled')), SUM(state = 'stalled') "+
+			"FROM system.shards")
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -122,7 +159,7 @@ func shards(ctx context.Context, s *Server) (found []Finding, err error) {
 			What: fmt.Sprintf("Statements fail on %s without a leader.", units.Count(n, "shard")),
 			Do:   "See docs/operate/monitoring.md#kalamdbnoleader."})
 	}
-	if n := number(rows[0][2]); n > 0 {
+	if n := number(rows[0][2]); n > 0 && len(s.Faults.Stalled) == 0 { // else nodes reports them
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("A running node gets no changes of %s.", units.Count(n, "shard")),
 			Do:   "Check both ports between the nodes. See docs/operate/cluster.md#cluster-health.",

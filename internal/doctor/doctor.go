@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
 // Urgency is how soon something has to be done.
@@ -43,6 +44,7 @@ type Server struct {
 	// Metrics has what GET /metrics tells, the series of one name summed up; nil where it is off.
 	Metrics map[string]float64
 	Alarms  []wire.Alarm
+	Faults  contact.Faults
 	// Certificate is what it shows to its clients, nil for one that speaks http.
 	Certificate *x509.Certificate
 	Clock       time.Duration // how far its clock is ahead of ours
@@ -109,8 +111,8 @@ func addSkipped(all []Finding, about string, err error) []Finding {
 		f.Urgency, f.What = Hint, "Not checked, because your role doesn't have access."
 		f.Do = "Log in as a dba for a full report."
 	case fault.Is(err, fault.NoQuorum):
-		f.What = "Not checked, because the cluster has no quorum."
-		f.Do = "Start the nodes that are down, then run kalam doctor again."
+		f.What = "Not checked, because this node can't reach a shard's leader."
+		f.Do = "Check the nodes and the network between them, then run kalam doctor again."
 	}
 	at := slices.IndexFunc(all, func(other Finding) bool { return other.What == f.What })
 	if at < 0 {

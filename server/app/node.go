@@ -225,9 +225,6 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 		if leader == 0 && (db.Holds(s) || term > 0) { // else no replica has reported yet
 			h.Status = wire.Degraded
 		}
-		if slices.ContainsFunc(db.Holders(s), func(n cluster.Node) bool { return db.Stalled(n.ID, s) }) {
-			h.Status = wire.Degraded
-		}
 		leads[leader]++
 		h.Shards = append(h.Shards, wire.ClusterShard{
 			Shard: uint16(s), Leader: uint16(leader), Term: term, Held: db.Holds(s),
@@ -244,7 +241,7 @@ func clusterHealth(ctx context.Context, db *engine.Engine) wire.ClusterHealth {
 			Node: uint16(n.ID), Answers: answers, Leads: leads[n.ID],
 		})
 	}
-	if db.MissingFiles() > 0 {
+	if db.MissingFiles() > 0 || db.Faults().Any() {
 		h.Status = wire.Degraded
 	}
 	if h.Status == wire.Healthy && !db.CaughtUp(ctx) { // it waits for a second

@@ -46,7 +46,7 @@ func (a *API) doctor(x *exchange) error {
 		return err
 	}
 	server := &doctor.Server{
-		Now: time.Now(),
+		Now: time.Now(), Faults: x.faults(),
 		Query: func(ctx context.Context, sql string) ([][]string, error) {
 			return x.queryText(ctx, id, sql)
 		},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/wire"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 	"github.com/kalamdb/kalamdb-go/server/reply"
 )
 
@@ -75,5 +76,12 @@ func (a *API) healthcheck(w http.ResponseWriter, r *http.Request) {
 	if parts != nil {
 		a.tellState(&answer, parts, r)
 	}
-	a.sent(r, reply.JSON(w, status, answer, reply.NoTook))
+	var faults contact.Faults
+	if behind {
+		faults = parts.faults()
+	}
+	a.sent(r, reply.JSON(w, status, struct {
+		wire.HealthResponse
+		contact.Faults
+	}{answer, faults}, reply.NoTook))
 }

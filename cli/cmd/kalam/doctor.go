@@ -165,6 +165,15 @@ func (f *flags) patient(ctx context.Context, c *client.Client) (*doctor.Server, 
 	if err != nil {
 		return nil, err
 	}
+	err = get(wire.PathCluster, func(resp *http.Response) error {
+		if resp.StatusCode != http.StatusOK { // a single server
+			return nil
+		}
+		return json.NewDecoder(resp.Body).Decode(&s.Faults)
+	})
+	if err != nil {
+		return nil, err
+	}
 	return s, get(wire.PathMetrics, func(resp *http.Response) error {
 		if resp.StatusCode != http.StatusOK {
 			return nil

@@ -95,7 +95,7 @@ func (m *Manager) tryReplicas(
 		}
 	}
 	return fault.New(fault.NoQuorum, "no node that has shard %d accepted the statement within %s "+
-		"(%v); start the nodes that are down, and send it again", shard, hostSearchTime, last)
+		"(%v); check the nodes and network, and send it again", shard, hostSearchTime, last)
 }
 
 // lostHost is the error of a session whose host is gone.

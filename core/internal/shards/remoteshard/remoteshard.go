@@ -213,7 +213,7 @@ func (s *Shards) onHolder(ctx context.Context, shard ident.ShardID, mayRetry fun
 		}
 		if time.Now().After(deadline) {
 			return fault.New(fault.NoQuorum, "no node that has shard %d responded within %s (%v); "+
-				"start the nodes that are down, and run the statement again", shard, s.opts.Patience, last)
+				"check the nodes and network, and run the statement again", shard, s.opts.Patience, last)
 		}
 		if err := retry.Sleep(ctx, retryPause); err != nil {
 			return fault.From(err)

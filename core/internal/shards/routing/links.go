@@ -1,9 +1,11 @@
 package routing
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
 // BrokenLinks counts, for each node, the running nodes that it can't greet or that can't greet it.
@@ -11,6 +13,18 @@ import (
 func (t *Table) BrokenLinks() map[ident.NodeID]int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
+	links, counts := t.failingLinksLocked(), make(map[ident.NodeID]int)
+	for _, l := range links {
+		if l.From < l.To || !slices.Contains(links, contact.Link{From: l.To, To: l.From}) {
+			counts[l.From]++
+			counts[l.To]++
+		}
+	}
+	return counts
+}
+
+// failingLinksLocked returns the links on which a running node does not respond to greetings.
+func (t *Table) failingLinksLocked() (links []contact.Link) {
 	own := make(map[ident.NodeID]int64)
 	silentTo := map[ident.NodeID]map[ident.NodeID]int64{t.opts.Self: own}
 	for n, p := range t.peers {
@@ -27,15 +41,12 @@ func (t *Table) BrokenLinks() map[ident.NodeID]int {
 			missedBy[n]++
 		}
 	}
-	counts := make(map[ident.NodeID]int)
 	for from, silent := range silentTo {
 		for to := range silent {
-			_, mutual := silentTo[to][from]
-			if running := missedBy[to] < len(silentTo); running && (!mutual || from < to) {
-				counts[from]++
-				counts[to]++
+			if missedBy[to] < len(silentTo) {
+				links = append(links, contact.Link{From: from, To: to})
 			}
 		}
 	}
-	return counts
+	return links
 }

@@ -49,16 +49,17 @@ func (t *Table) Check() {
 	defer t.mu.Unlock()
 	t.leaderlessChecks = countCheck(t.leaderlessChecks, leaderless)
 	t.stalledChecks = countCheck(t.stalledChecks, stalled)
+	t.linkChecks = countCheck(t.linkChecks, t.failingLinksLocked())
 	if t.isolatedChecks++; !isolated {
 		t.isolatedChecks = 0
 	}
 }
 
-// countCheck increments the counts of some shards, and drops the others.
-func countCheck(before map[ident.ShardID]int, shards []ident.ShardID) map[ident.ShardID]int {
-	checks := make(map[ident.ShardID]int)
-	for _, s := range shards {
-		checks[s] = before[s] + 1
+// countCheck increments the counts of some keys, and drops the others.
+func countCheck[K comparable](before map[K]int, keys []K) map[K]int {
+	checks := make(map[K]int)
+	for _, k := range keys {
+		checks[k] = before[k] + 1
 	}
 	return checks
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/cluster"
 	"github.com/kalamdb/kalamdb-go/core/replica"
+	"github.com/kalamdb/kalamdb-go/internal/transport/contact"
 )
 
 // Placement is the stored part of the table. It is not changed once it has been loaded.
@@ -75,6 +76,7 @@ type Table struct {
 	// The numbers of consecutive checks with these findings; see liveness.go.
 	leaderlessChecks map[ident.ShardID]int
 	stalledChecks    map[ident.ShardID]int // those of them during which another replica had a leader
+	linkChecks       map[contact.Link]int
 	isolatedChecks   int
 }
 
