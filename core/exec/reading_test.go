@@ -11,7 +11,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/apply"
 	"github.com/kalamdb/kalamdb-go/core/auth"
+	"github.com/kalamdb/kalamdb-go/core/command"
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/replica"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -52,6 +54,18 @@ func (b *behind) Barrier(ctx context.Context, shards ...ident.ShardID) error {
 		}
 	}
 	return nil
+}
+
+// Propose orders a command after the other node's earlier writes, as a real log does.
+func (b *behind) Propose(ctx context.Context, c *command.Command) (apply.Outcome, error) {
+	b.mu.Lock()
+	late := b.late[c.Shard]
+	delete(b.late, c.Shard)
+	b.mu.Unlock()
+	for _, f := range late {
+		f()
+	}
+	return b.Log.Propose(ctx, c)
 }
 
 func (b *behind) Fresh(ident.ShardID, time.Duration) bool { return !b.old }
