@@ -58,8 +58,10 @@ func (c *Coordinator) RecoverBy(now func() time.Time) { c.standing.now = now }
 
 // Run calls Recover at an interval until ctx ends.
 func (c *Coordinator) Run(ctx context.Context, every time.Duration, logger *slog.Logger) {
+	var logged time.Time
 	for retry.Sleep(ctx, every) == nil {
-		if err := c.Recover(ctx); err != nil && ctx.Err() == nil {
+		if err := c.Recover(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > time.Minute {
+			logged = time.Now()
 			logger.Warn("failed to resolve transactions that lost their coordinator; will retry",
 				"error", err)
 		}

@@ -21,6 +21,8 @@ const (
 	// setRight is how far a clock is set back that was wrong: what was planned by it counts no
 	// more. Less is a correction.
 	setRight = 3 * time.Hour
+	// logEvery is how often a task that keeps failing is logged.
+	logEvery = 5 * time.Minute
 )
 
 // task is an entry at work. What has no lock belongs to its goroutine.
@@ -31,6 +33,7 @@ type task struct {
 	now    func() time.Time
 	from   time.Time // due was planned then
 	due    time.Time
+	logged time.Time     // when a repeated failure was last logged
 	has    Change        // what it goes by
 	asked  bool          // it is to run whatever its times say
 	change chan struct{} // has a token when wanted is another
@@ -185,7 +188,10 @@ func (t *task) tell(ctx context.Context, began time.Time, ran bool, err error) {
 		t.state.Error = err.Error()
 	}
 	t.mu.Unlock()
-	if err != nil {
+	if err != nil && (level == slog.LevelWarn || began.Sub(t.logged).Abs() >= logEvery) {
+		if t.logged = (time.Time{}); level == slog.LevelError {
+			t.logged = began
+		}
 		t.opts.Logger.Log(ctx, level, "a scheduled task failed; will retry", "name", t.Name,
 			"at", t.due, "error", err)
 	}
