@@ -60,3 +60,26 @@ func (g *group) beginCut(ctx context.Context) error {
 	}
 	return nil
 }
+
+// A replica that gets a snapshot then needs all entries since its start. If these were cut, it
+// would need the next snapshot, and might never catch up with a busy shard.
+const (
+	keepLogTicks = 100 // in units of Options.RTT, beyond the time that the snapshot took
+	keepLogLimit = 16  // times Options.SnapshotBytes, at which the log is cut anyway
+)
+
+// keepLog postpones automatic cuts until some time after the returned function is called.
+func (g *group) keepLog() (sent func()) {
+	began := time.Now()
+	g.sending.Add(1)
+	return func() {
+		g.keepUntil.Store(new(time.Now().Add(time.Since(began) + keepLogTicks*g.r.opts.RTT)))
+		g.sending.Add(-1)
+	}
+}
+
+func (g *group) keepsLog() bool {
+	sending, until := g.sending.Load() > 0, g.keepUntil.Load()
+	return (sending || until != nil && time.Now().Before(*until)) &&
+		g.size.Load() < keepLogLimit*g.r.opts.SnapshotBytes
+}

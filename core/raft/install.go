@@ -177,7 +177,7 @@ func (g *group) cutLog() {
 	if entries < g.r.opts.SnapshotEntries && size < g.r.opts.SnapshotBytes {
 		return
 	}
-	if !g.cutting.CompareAndSwap(false, true) {
+	if g.keepsLog() || !g.cutting.CompareAndSwap(false, true) {
 		return
 	}
 	begun := g.r.begin(func() {

@@ -345,3 +345,23 @@ func failInInstall(t *testing.T, step int64) {
 	}
 	c.same(1)
 }
+
+func TestRaft_keepsTheLogAfterASnapshot(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.options = func(o *raft.Options) { o.SnapshotEntries, o.RTT = 10, 200*time.Millisecond }
+	first, second := c.start(1, raft.Members{1: c.members[1]}), c.start(2, nil)
+	check(t, first.propose(&command.Command{Shard: 1, Fences: []command.Fence{c.fence(1)}}).Err)
+	first.fill(1, 0, 20)
+	_, err := first.log.Cut(t.Context(), 1, 0)
+	check(t, err)
+	c.admit(1, second, false)
+	c.same(1)
+	const writes = 60
+	for i := range writes {
+		first.fill(1, 100+i, 101+i)
+	}
+	if kept := first.log.Figures(1).Entries; kept < writes {
+		t.Errorf("the leader has kept %d of the %d entries that follow the snapshot", kept, writes)
+	}
+}

@@ -18,6 +18,9 @@ type machineState struct {
 	size    atomic.Int64  // bytes applied since the log was cut
 	cutting atomic.Bool   // the log is being cut
 	count   atomic.Uint64 // entries likewise
+
+	sending   atomic.Int32              // snapshots on their way to other replicas
+	keepUntil atomic.Pointer[time.Time] // see keepsLog
 }
 
 func (g *group) grew(bytes int) {
@@ -116,6 +119,7 @@ func (m stateMachine) PrepareSnapshot() (any, error) {
 func (m stateMachine) SaveSnapshot(ctx any, w io.Writer, stop <-chan struct{}) error {
 	v := ctx.(*store.View)
 	defer v.Release()
+	defer m.g.keepLog()()
 	return m.g.writeSnapshot(v, w, stop)
 }
 
