@@ -128,7 +128,7 @@ func (r *embedder) values() *map[result.EmbeddingKey]value.Value {
 
 // Require implements result.Embeddings.
 func (r *embedder) Require(env *result.Env, keys []result.EmbeddingKey) error {
-	if (*run)(r).notedOwners().jobTable != nil {
+	if (*run)(r).owners.jobTable != nil {
 		return fault.New(fault.Unsupported, "EMBED is not supported in a write to the rows of all "+
 			"owners; get the vector with SELECT EMBED(...), and pass it as a parameter")
 	}

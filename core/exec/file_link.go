@@ -52,7 +52,7 @@ func (s *linkSigner) checkGrant(env *result.Env, l *result.FileLink) error {
 	if err != nil || files.Rules == nil {
 		return err
 	}
-	if slices.Contains((*run)(s).notedOwners().remoteGroups, l.Owner) {
+	if slices.Contains((*run)(s).owners.remoteGroups, l.Owner) {
 		// The role is on another node, so the download checks it.
 		return nil
 	}
@@ -70,7 +70,7 @@ func (s *linkSigner) belongsToCaller(env *result.Env, owner ident.UserID) (bool,
 	g, ofGroup := owner.Group()
 	switch {
 	case owner == caller.User(), owner == caller.Owner(),
-		slices.Contains(s.stepOf.caller.notedOwners().remoteGroups, owner):
+		slices.Contains(s.stepOf.caller.owners.remoteGroups, owner):
 		return true, nil
 	case !ofGroup || caller.Acting() == "":
 		return false, nil

@@ -117,7 +117,7 @@ func (x *Executor) subscribe(ctx context.Context, id session.Identity, sub Subsc
 	if err != nil {
 		return nil, dispatch.Locate(err, &stmts[0], 1)
 	}
-	if sub.Whole || r.notedOwners().groupTable != nil {
+	if sub.Whole || r.owners.groupTable != nil {
 		own := *spec.Query // which others share
 		own.Whole, own.Warnings = own.Whole || sub.Whole, r.withGroupWarning(own.Warnings)
 		spec.Query = &own

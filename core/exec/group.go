@@ -83,7 +83,7 @@ func (j joined) List() (ids []ident.GroupID, err error) {
 	}
 	switch of := j.run.of; {
 	case of == nil:
-		noted := j.run.noteOwners()
+		noted := &j.run.owners
 		noted.remoteGroups = nil
 		err = j.Joined(j.view, j.run.id.User(), func(g ident.GroupID, _ time.Time) error {
 			if j.isRemote(g) {

@@ -24,7 +24,7 @@ func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write
 			r = r.stepOf.caller
 		}
 		if r.id.Group == "" && owner == r.id.User() {
-			r.noteOwners().groupTable = t
+			r.owners.groupTable = t
 		}
 	}
 	return g.Rights.CheckTable(t, owner, write)
@@ -32,7 +32,7 @@ func (g *groupCheckingRights) CheckTable(t *ddl.Table, owner ident.UserID, write
 
 // withGroupWarning adds the warning about a forgotten group, if there is one, to a copy of a list.
 func (r *run) withGroupWarning(warnings []string) []string {
-	t := r.notedOwners().groupTable
+	t := r.owners.groupTable
 	if t == nil {
 		return warnings
 	}

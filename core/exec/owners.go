@@ -42,22 +42,6 @@ type ownerPlan struct {
 	groupTable   *ddl.Table     // see groupCheckingRights
 }
 
-// noteOwners returns the run's ownerPlan for changing it.
-func (r *run) noteOwners() *ownerPlan {
-	if r.owners == nil {
-		r.owners = new(ownerPlan)
-	}
-	return r.owners
-}
-
-// notedOwners returns a copy of the run's ownerPlan, without allocating one.
-func (r *run) notedOwners() ownerPlan {
-	if r.owners == nil {
-		return ownerPlan{}
-	}
-	return *r.owners
-}
-
 // ServeOwners enables the table names that refer to other owners. Call it before the first
 // statement. REQUIRES: s.Nodes answers no calls yet.
 func (x *Executor) ServeOwners(s OwnerServices) {
@@ -127,13 +111,13 @@ func (j joined) isRemote(g ident.GroupID) bool {
 }
 
 func (j joined) openRemoteGroups(st gather.Statement) (result.OwnerSource, error) {
-	if len(j.run.notedOwners().remoteGroups) == 0 {
+	if len(j.run.owners.remoteGroups) == 0 {
 		return nil, nil
 	}
 	if err := st.Rights.CheckOwners(st.Table, result.JoinedGroups, false); err != nil {
 		return nil, err
 	}
-	return j.run.x.gather.Remote(st, result.JoinedGroups, j.run.notedOwners().remoteGroups)
+	return j.run.x.gather.Remote(st, result.JoinedGroups, j.run.owners.remoteGroups)
 }
 
 // OpenProfile implements result.Owners.

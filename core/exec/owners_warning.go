@@ -20,7 +20,7 @@ import (
 func (r *run) noteOwnTable(t *ddl.Table, owner ident.UserID) {
 	if r.id.Role == ident.RoleDBA && r.id.As == "" && owner == r.id.Caller &&
 		t.Kind == ddl.UserTable && !t.ListsFiles() {
-		r.noteOwners().ownTable = t
+		r.owners.ownTable = t
 	}
 }
 
@@ -37,7 +37,7 @@ func (r *run) warnOfOwnRows(
 		rows.read(ctx)
 	}
 	found := !errors.Is(rows.err, io.EOF) || len(rows.ahead) > 0 && rowsRead() > 0
-	t := r.notedOwners().ownTable
+	t := r.owners.ownTable
 	if !found && !r.isOnlyOwner(s, t) && !plan.Summarize(r.st.Text).NamesOwner() {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%s is a USER table, so this read only the "+
 			"rows of %s; read those of all users and groups from %s.*.%s, or one owner's from "+

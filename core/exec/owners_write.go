@@ -44,7 +44,7 @@ func (j joined) OpenTarget(env *result.Env, t *ddl.Table) (*table.Span, error) {
 				"job, so it cannot be part of a transaction or procedure, or store files; send it by "+
 				"itself")
 		}
-		r.noteOwners().jobTable = t
+		r.owners.jobTable = t
 		return nil, nil
 	}
 	inserts := r.x.row(r.st).inserts
@@ -73,7 +73,7 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 		return 0, nil, fault.New(fault.Unsupported, "rows for all owners can't be bound to a "+
 			"connection; name one owner")
 	}
-	r.noteOwners().jobSource = tables.AsSource()
+	r.owners.jobSource = tables.AsSource()
 	return 0, nil, nil
 }
 
@@ -118,7 +118,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	if s := r.req.MySQL; s != nil {
 		zone, collation = s.TimeZone, s.Collation
 	}
-	noted := r.notedOwners()
+	noted := r.owners
 	origin, err := r.origin(nil)
 	if err != nil {
 		return nil, err

@@ -53,6 +53,7 @@ type run struct {
 	readsProfile bool
 	// opensTemporary is set during planning if a temporary table is used.
 	opensTemporary bool
+	guess          guessState
 
 	memory   memory.Account   // open while the statement runs
 	deadline deadline.Context // unused in a nested run
@@ -89,10 +90,8 @@ type run struct {
 	embeddings *embeddings       // shared with nested runs; nil refuses EMBED
 	embedder   result.Embeddings // the run itself, for result.Env.Embeddings to point to
 
-	guess guessState
-
 	// These are set while the statement is planned.
-	owners    *ownerPlan  // nil for most statements; see notedOwners
+	owners    ownerPlan
 	validated readset.Set // see result.Env.Validated
 	own       readset.Own // see result.Env.OwnReads
 }
@@ -197,7 +196,8 @@ func (r *run) doWithin(ctx context.Context, sink dispatch.Sink) error {
 		if r.warnings != nil {
 			res.Warnings = slices.Concat(res.Warnings, *r.warnings)
 		}
-		if r.owners != nil && r.st.Kind.Info().Class != dialect.Schema { // a definition runs later
+		// A definition runs later.
+		if r.owners.groupTable != nil && r.st.Kind.Info().Class != dialect.Schema {
 			res.Warnings = r.withGroupWarning(res.Warnings)
 		}
 		if r.st.Kind == dialect.TruncateTable && !r.seesTemporary() {
@@ -455,7 +455,7 @@ func (r *run) read(ctx context.Context, emit Sink) error {
 	out := &Result{Columns: res.Columns, InsertID: res.Counts.InsertID,
 		Generated: res.Counts.Generated}
 	out.Rows = &timed{Rows: res.Rows, ctx: ctx, run: r, warnings: res.Warnings, out: out}
-	if r.notedOwners().ownTable != nil {
+	if r.owners.ownTable != nil {
 		r.warnOfOwnRows(ctx, s, out, res.RowsRead)
 	}
 	err = emit(out)

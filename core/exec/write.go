@@ -128,7 +128,7 @@ func (r *run) tryWrite(
 	if err != nil {
 		return nil, err
 	}
-	if first == nil && r.notedOwners().jobTable != nil {
+	if first == nil && r.owners.jobTable != nil {
 		// startJob may wait for jobs, and those may wait until older views are released.
 		err := planned.Rows.Close()
 		if s.Release(); err != nil {
