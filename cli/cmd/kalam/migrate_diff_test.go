@@ -72,8 +72,8 @@ INSERT INTO app."ana".p VALUES (1, 1); INSERT INTO app."ana".t VALUES (1, '')`)
 	writeFile(t, filepath.Join(dir, "schema.sql"),
 		strings.NewReplacer("id INT", "id BIGINT", "body", "words", "TEXT", "TEXT, n INT NOT NULL").Replace(schema))
 	k.want(0, "0002", "RETRY FLOW app.f CURRENT VERSION", "", "migrate", "diff", "b", dir, "--rename", "app.t.body=words")
-	k.want(1, "", "writes: app.top, app.p, app.t. To open", "", "migrate", migrations)
-	k.want(1, "", "PERMISSION_DENIED", "", "--as", "ana", "-c", "CALL app.del()")
+	k.want(1, "", "writes: app.p, app.t, app.top. To open", "", "migrate", migrations)
+	k.want(1, "", "table top accepts no writes while a migration", "", "--as", "ana", "-c", "CALL app.del()")
 
 	path := filepath.Join(migrations, "0002_b.sql") // follow the comment
 	writeFile(t, path, strings.NewReplacer(": UPDATE", "\nUPDATE", "= ...", "= 1;").Replace(read(t, path)))
