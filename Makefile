@@ -572,6 +572,9 @@ lint-clients: lint-python lint-site sdk-build templates examples/team-chat/node_
 lint-python: python-tools
 	cd sdk/python && $(PYTHON)/ruff check . && $(PYTHON)/ruff format --check . && \
 	    $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy
+	cd sdk/python && f=../../tests/bench/recovery.py && $(PYTHON)/ruff check --config pyproject.toml $$f && \
+	    $(PYTHON)/ruff format --check --config pyproject.toml $$f && \
+	    MYPYPATH=src $(PYTHON)/mypy --cache-dir $(PYTHON)/../mypy $$f
 
 smoke-typescript: build sdk-build ## run the TypeScript client's tests of queries and live queries
 	cd sdk/typescript && KALAM_TEST_BINARIES=$(abspath $(BIN)) KALAM_TEST_JOBS=$(JOBS) \
