@@ -17,6 +17,9 @@ const (
 	maxLookupSlots    = 1 << 20
 	// slotsPerSet is the number of slots that can hold a given key's value.
 	slotsPerSet = 4
+	// missesPerSlot is how many reads of missing keys reserve one slot. Most such keys are about to
+	// be inserted, but a few, like the mark of a dropped group, are read by every request.
+	missesPerSlot = 16
 )
 
 // lookupCache has the values that snapshots have recently found by key. Pebble builds an iterator
@@ -35,9 +38,8 @@ const (
 // write and no later one, and one may use the value that the other has read. Nothing depends on the
 // order in which readers fill a slot, so there are no locks.
 //
-// Missing keys are not cached, since most of them are about to be inserted. Writes don't fill the
-// cache either, since most of them are history and index entries that nobody looks up. The first
-// read of a key only reserves a slot, so keys that are read once are never copied.
+// Writes don't fill the cache, since most of them are history and index entries that nobody looks
+// up. The first read of a key only reserves a slot, so keys that are read once are never copied.
 type lookupCache struct {
 	seed         maphash.Seed
 	sets         [][slotsPerSet]lookupSlot
@@ -54,6 +56,7 @@ type lookupSlot struct {
 // lookupEntry is immutable.
 type lookupEntry struct {
 	key, value []byte
+	found      bool
 	snapshot   uint64 // the number of the snapshot that it was read from
 }
 
@@ -95,11 +98,11 @@ type lookup struct {
 	snapshot uint64
 }
 
-// find returns the key's value in the snapshot with the given number, if it is cached. The caller
-// must not modify it. Otherwise the caller reads the key, and passes what it finds to keep.
-func (c *lookupCache) find(snapshot uint64, key []byte) (value []byte, cached bool, l lookup) {
+// find returns the key's entry in the snapshot with the given number, if it is cached.
+// Otherwise the caller reads the key, and passes what it finds to keep.
+func (c *lookupCache) find(snapshot uint64, key []byte) (*lookupEntry, lookup) {
 	hash, set, lastWrite := c.locate(key)
-	l = lookup{hash: hash, snapshot: snapshot}
+	l := lookup{hash: hash, snapshot: snapshot}
 	var entry *lookupEntry
 	for i := range set {
 		if set[i].hash.Load() == hash {
@@ -110,24 +113,25 @@ func (c *lookupCache) find(snapshot uint64, key []byte) (value []byte, cached bo
 	}
 	written := max(lastWrite.Load(), c.rangeDeleted.Load())
 	if written > snapshot {
-		return nil, false, l
+		return nil, l
 	}
 	if entry != nil && written <= entry.snapshot && bytes.Equal(entry.key, key) {
-		return entry.value, true, l
+		return entry, l
 	}
 	l.set = set
-	return nil, false, l
+	return nil, l
 }
 
-// keep reserves a slot for a key that was found, or copies its value there if it has one.
-func (l lookup) keep(key, value []byte) {
+// keep reserves a slot for a key, or copies its value there if it has one.
+func (l lookup) keep(key, value []byte, found bool) {
 	size := len(key) + len(value)
 	switch {
 	case l.set == nil || size > maxLookupBytes:
+	case l.slot == nil && !found && rand.IntN(missesPerSlot) != 0:
 	case l.slot == nil:
 		l.set[rand.IntN(slotsPerSet)].hash.Store(l.hash)
 	default:
 		both := append(append(make([]byte, 0, size), key...), value...)
-		l.slot.entry.Store(&lookupEntry{both[:len(key)], both[len(key):], l.snapshot})
+		l.slot.entry.Store(&lookupEntry{both[:len(key)], both[len(key):], found, l.snapshot})
 	}
 }

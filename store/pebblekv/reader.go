@@ -57,13 +57,16 @@ type snapshot struct {
 }
 
 func (s *snapshot) Get(key []byte) ([]byte, bool, error) {
-	value, cached, l := s.lookups.find(s.number, key)
-	if cached {
-		return bytes.Clone(value), true, nil
+	cached, l := s.lookups.find(s.number, key)
+	if cached != nil && !cached.found {
+		return nil, false, nil
+	}
+	if cached != nil {
+		return bytes.Clone(cached.value), true, nil
 	}
 	value, found, err := s.reader.Get(key)
-	if found {
-		l.keep(key, value)
+	if err == nil {
+		l.keep(key, value, found)
 	}
 	return value, found, err
 }

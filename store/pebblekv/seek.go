@@ -39,11 +39,13 @@ func (i *iterator) Find(key []byte) ([]byte, bool) {
 	if i.finds++; i.snapshot == nil || i.finds > maxCachedFinds {
 		return i.moveTo(key)
 	}
-	value, found, l := i.snapshot.lookups.find(i.snapshot.number, key)
-	if !found {
-		if value, found = i.moveTo(key); found {
-			l.keep(key, value)
-		}
+	cached, l := i.snapshot.lookups.find(i.snapshot.number, key)
+	if cached != nil {
+		return cached.value, cached.found
+	}
+	value, found := i.moveTo(key)
+	if found { // otherwise the read may have failed
+		l.keep(key, value, true)
 	}
 	return value, found
 }
