@@ -77,22 +77,19 @@ func LookKeys() [][]byte {
 // Settled tells what has to come before the shards may be read: nothing when v can be
 // read as it is. The read calls it again with a newer view once it has waited.
 func (l *Look) Settled(v *store.View) ([]Wait, error) {
-	applied := make(map[ident.ShardID]clock.Seq, len(l.shards))
 	books := make(map[ident.ShardID]books, len(l.shards))
 	for _, id := range l.shards {
 		s, err := l.m.shard(id)
 		if err != nil {
 			return nil, err
 		}
-		if applied[id], err = AppliedSeq(v, s.part); err != nil {
-			return nil, err
-		}
 		if books[id], err = readBooks(v, s.part); err != nil {
 			return nil, err
 		}
 	}
-	if l.upTo == nil {
-		l.upTo = applied
+	first := l.upTo == nil
+	if first {
+		l.upTo = make(map[ident.ShardID]clock.Seq)
 	}
 	if l.scope != nil {
 		l.scope.BeginView()
@@ -103,16 +100,30 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 		for _, other := range l.shards {
 			needed = max(needed, books[other].deps[id])
 		}
-		if applied[id] < needed {
+		if needed == 0 && books[id].standing == 0 {
+			continue // usual; the applied seq changes too often to be cached
+		}
+		part, err := l.m.Partition(id)
+		if err != nil {
+			return nil, err
+		}
+		applied, err := AppliedSeq(v, part)
+		if err != nil {
+			return nil, err
+		}
+		if first {
+			l.upTo[id] = applied
+		}
+		if applied < needed {
 			waits = append(waits, Wait{id, needed})
 			continue
 		}
-		stands, err := l.stands(v, id, books[id], max(needed, l.upTo[id]))
+		stands, err := l.stands(v, part, books[id], max(needed, l.upTo[id]))
 		if err != nil {
 			return nil, err
 		}
 		if stands {
-			waits = append(waits, Wait{id, applied[id] + 1}) // its end takes a seq
+			waits = append(waits, Wait{id, applied + 1}) // its end takes a seq
 		}
 	}
 	return waits, nil
@@ -123,16 +134,12 @@ func (l *Look) Settled(v *store.View) ([]Wait, error) {
 const maxSkippedIntent = 1 << 20
 
 // stands reports whether a shard has an intent in the scope that was prepared up to a seq.
-func (l *Look) stands(v *store.View, id ident.ShardID, b books, upTo clock.Seq) (bool, error) {
+func (l *Look) stands(v *store.View, part store.Partition, b books, upTo clock.Seq) (bool, error) {
 	if b.standing == 0 {
 		return false, nil
 	}
-	part, err := l.m.Partition(id)
-	if err != nil {
-		return false, err
-	}
 	found := false
-	err = each(v, part, keyIntent, func(_, val []byte) error {
+	err := each(v, part, keyIntent, func(_, val []byte) error {
 		switch {
 		case len(val) < 8:
 			return errIntent
