@@ -58,7 +58,7 @@ func examine(t *testing.T, s *doctor.Server) (lines []string) {
 
 func TestExamine(t *testing.T) {
 	node := func(id, answers, version string) []string {
-		return []string{id, "member", answers, version, "db" + id}
+		return []string{id, "member", answers, version, "db" + id, "raft" + id}
 	}
 	for _, tt := range []struct {
 		name    string

@@ -70,14 +70,14 @@ func damage(ctx context.Context, s *Server) (found []Finding, err error) {
 }
 
 func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
-	rows, err := s.Query(ctx, "SELECT node, state, answers, COALESCE(version, ''), api_address "+
-		"FROM system.nodes WHERE state <> 'gone' ORDER BY node")
+	rows, err := s.Query(ctx, "SELECT node, state, answers, COALESCE(version, ''), api_address, "+
+		"address FROM system.nodes WHERE state <> 'gone' ORDER BY node")
 	if err != nil || len(rows) < 2 {
 		return nil, err
 	}
 	away, running, versions := 0, 0, map[string]bool{}
 	for _, r := range rows {
-		faults := contactFindings(s.Faults, r[0], r[4])
+		faults := contactFindings(s.Faults, r[0], r[4], r[5])
 		found = append(found, faults...)
 		switch {
 		case isTrue(r[2]):
@@ -117,7 +117,7 @@ func nodes(ctx context.Context, s *Server) (found []Finding, err error) {
 }
 
 // contactFindings describes the faults of a node that is known to be running.
-func contactFindings(f contact.Faults, node, address string) (found []Finding) {
+func contactFindings(f contact.Faults, node, address, raftAddress string) (found []Finding) {
 	const see = "See docs/operate/cluster.md#cluster-health."
 	var from, stalled []string
 	for _, l := range f.BrokenLinks {
@@ -134,7 +134,8 @@ func contactFindings(f contact.Faults, node, address string) (found []Finding) {
 		found = append(found, Finding{Urgency: Urgent,
 			What: fmt.Sprintf("Node %s is running, but %s can't reach it at %s.",
 				node, strings.Join(from, " and "), address),
-			Do: "Check the network and the firewalls between them. " + see})
+			Do: fmt.Sprintf("Check the network and the firewalls between them, also for replication "+
+				"at %s. %s", raftAddress, see)})
 	}
 	if len(stalled) > 0 {
 		found = append(found, Finding{Urgency: Urgent,

@@ -54,7 +54,8 @@ func TestReports_partialFaults(t *testing.T) {
 		wantReport(t, one, health, `{"shard":1,"node":3}`, "!broken_links", "!cut_off")
 		wantReport(t, one, doctor, "Node 3 is running, but has lost contact", "!replace it")
 		cut(outage.Between(1, 3))
-		wantReport(t, one, doctor, "Node 3 is running, but node 1 can", "!replace it", "!without a leader")
+		wantReport(t, one, doctor, "Node 3 is running, but node 1 can", "!replace it", "!without a leader",
+			fmt.Sprint(":", three.API), fmt.Sprint(":", three.Raft))
 		cut(outage.Between(3, 1, 2))
 		wantReport(t, one, doctor, "replace it", "!Node 3 is running")
 		cut(nil)
