@@ -167,3 +167,8 @@ def test_hints_are_bounded_and_pause(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kalamdb._hints.PAUSE", 0.0)
     hints.failed(hint, "NO_QUORUM")
     assert hints.get(last) == hint
+
+
+def test_finds_its_url_in_the_list_however_it_is_spelled() -> None:
+    for url in "https://DB1", "https://db1:443":
+        assert Hints(url, [url, "https://db2"]).home == "https://db1"

@@ -56,7 +56,8 @@ class Hints:
                 raise ValueError(f"{node_url} would get credentials without TLS; use https")
             if node_url not in self._allowed:
                 self._allowed.append(node_url)
-        self.home = url if url in self._allowed else None
+        home = _normalize(url)
+        self.home = home if home in self._allowed else None
         """Replaces the client's URL if that is a listed node."""
         self._by_owner: dict[str, Hint] = {}
         self._paused_until: dict[str, float] = {}  # by node, in time.monotonic
