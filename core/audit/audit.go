@@ -9,8 +9,8 @@
 // first acts of a minute for many users are stored as one document, and read as rows. A
 // crash loses the last second of them; see docs/adr/0007-audit-log.md.
 //
-// Whoever owns a Log calls Flush once a second, and FlushLast at the end. It is safe for
-// concurrent use.
+// Whoever owns a Log calls Resume first, Flush once a second, and FlushLast at the end. It is safe
+// for concurrent use.
 package audit
 
 import (
@@ -79,6 +79,8 @@ type Log struct {
 	newest  *remote.Func[ask, Entry]
 	erases  *remote.Func[ident.UserID, int64]
 	alone   bool // FlushLast has found no majority any more
+
+	pendingPath string // set by Resume, if there is a data directory
 }
 
 // New returns a Log, which other nodes may ask, too.
@@ -94,17 +96,22 @@ func New(p Parts) *Log {
 // Act counts an act. It blocks only when too much waits to be written, until
 // that is done. Time and Count of e are set here.
 func (l *Log) Act(ctx context.Context, e Entry) {
-	now := l.Now()
-	a := act{now.Unix() / 60, e.Actor, e.ActingFor, e.Kind, e.Object, e.Outcome, e.Remote}
-	g := l.ledgers.Of(ident.SystemShard)
-	if e.ActingFor != "" {
-		g = l.ledgers.Of(l.Tables.DB.Layout().Of(e.ActingFor))
-	}
-	if g.add(a, count{first: now, requestID: e.RequestID, n: 1}) {
+	e.Time, e.Count = l.Now(), 1
+	if g, tooMuch := l.add(e); tooMuch {
 		if err := g.flush(ctx); err != nil {
 			l.Logger.Error("could not write the audit log; will retry", "error", err)
 		}
 	}
+}
+
+// add counts an entry in the ledger of its shard.
+func (l *Log) add(e Entry) (g *ledger, tooMuch bool) {
+	a := act{e.Time.Unix() / 60, e.Actor, e.ActingFor, e.Kind, e.Object, e.Outcome, e.Remote}
+	g = l.ledgers.Of(ident.SystemShard)
+	if e.ActingFor != "" {
+		g = l.ledgers.Of(l.Tables.DB.Layout().Of(e.ActingFor))
+	}
+	return g, g.add(a, count{first: e.Time, requestID: e.RequestID, n: e.Count})
 }
 
 // shards returns those that have entries: the system shard and the user shards.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
 )
 
 // RecordFile is the file of a data directory that says to which cluster it belongs.
@@ -119,7 +120,7 @@ func (r Record) write(dir string) error {
 	r.Format = recordVersion
 	raw, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
-		err = replaceFile(filepath.Join(dir, RecordFile), append(raw, '\n'))
+		err = atomicfile.Write(filepath.Join(dir, RecordFile), append(raw, '\n'))
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "write %s", filepath.Join(dir, RecordFile))
@@ -133,27 +134,4 @@ func (r Record) clone() Record {
 		r.Peers = make(map[ident.NodeID]string)
 	}
 	return r
-}
-
-// replaceFile writes a file that only its owner reads, whole or not at all.
-func replaceFile(name string, text []byte) error {
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
 )
 
 // Raft is safe only while no node forgets an entry or a vote. A node on an older copy of its disk
@@ -95,7 +96,7 @@ func (s *standing) save(now int64) error {
 		err = os.MkdirAll(filepath.Dir(s.path), 0o700)
 	}
 	if err == nil {
-		err = replaceFile(s.path, append(raw, '\n'))
+		err = atomicfile.Write(s.path, append(raw, '\n'))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

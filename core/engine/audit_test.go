@@ -3,6 +3,8 @@ package engine_test
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -309,5 +311,58 @@ func testClusterAuditsActsForOthers(t *testing.T) {
 	ns.stop(1)
 	if group, apart := storedAudits(t, ns.dirs[1], ns.shards); group > 3 || apart == 0 {
 		t.Errorf("the system group keeps %d entries, and shards of users %d", group, apart)
+	}
+}
+
+func testClusterAuditSurvivesStop(t *testing.T) {
+	ns := startNodesWith(t, 3, 3)
+	ns.untilPlaced(5)
+	last := ns.leader(ident.SystemShard)%3 + 1 // a leader would keep the entry in its Raft log
+	for _, n := range ns.list {
+		if n.ID != last {
+			ns.stop(n.ID)
+		}
+	}
+	id := service
+	id.As = "ann"
+	ns.must(last, id, "SELECT 1")
+	ns.stop(last)
+	if _, err := os.Stat(filepath.Join(ns.dirs[last], "AUDIT")); err != nil {
+		t.Error(err)
+	}
+	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
+	ns.until(last, root, "SELECT kind FROM system.audit_log WHERE acting_for = 'ann'", "[SELECT ]")
+}
+
+func TestEngine_resumesSavedAuditEntries(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	entry := `{"actor":"app","kind":"SELECT","outcome":"success","count":3,"time":"` +
+		time.Now().Add(-time.Minute).Format(time.RFC3339) + `","acting_for":`
+	save := func(text string) {
+		if err := os.WriteFile(filepath.Join(dir, "AUDIT"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run := func(sql string) string {
+		b := open(t, dir, engine.Options{})
+		got, err := b.DB.Query(t.Context(), root, sql)
+		if err = errors.Join(err, b.DB.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(texts(got.Rows))
+	}
+	run("ERASE USER 'ben'")
+	save(`{"format":2}`)
+	for range 2 { // a refusal keeps the file
+		if _, err := enginetest.Open(dir, engine.Options{}); !fault.Is(err, fault.Corruption) {
+			t.Fatalf("a newer format: %v", err)
+		}
+	}
+	save(`{"format":1,"entries":[` + entry + `"ann"},` + entry + `"ben"}]}`)
+	for range 2 {
+		if got := run("SELECT acting_for, count FROM system.audit_log WHERE actor = 'app'"); got != "[ann|3]" {
+			t.Errorf("got %s, want only ann's entry, once", got)
+		}
 	}
 }

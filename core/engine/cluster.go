@@ -58,7 +58,13 @@ func (e *Engine) openNodes(context.Context) error {
 	e.audit = audit.New(audit.Parts{
 		Tables: e.tables, Nodes: e.nodes, Gen: e.gen, Now: e.opts.Now, Logger: e.opts.Logger,
 	})
-	return nil
+	return e.audit.Resume(func(owner ident.UserID) (clock.Seq, error) {
+		last, err := e.erasures.Last(owner)
+		if last == nil || err != nil {
+			return 0, err
+		}
+		return last.UpTo(), nil // includes an erasure in progress
+	})
 }
 
 // openRemoteShards lets statements use the shards that this node does not hold.

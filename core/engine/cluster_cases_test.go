@@ -125,6 +125,8 @@ var ownClusterCases = map[string]func(*testing.T){
 	"SignUpWithoutAShard":         testClusterSignUpWithoutAShard,
 	"UndecidedTransaction":        testClusterUndecidedTransaction,
 	"WritesOnStaleRows":           testClusterWritesOnStaleRows,
+	"AuditSurvivesStop":           testClusterAuditSurvivesStop,
+	"StreamResumesElsewhere":      testClusterStreamResumesElsewhere,
 	"AuditsActsForOthers":         testClusterAuditsActsForOthers,
 	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
 	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,

@@ -11,6 +11,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/core/internal/atomicfile"
 )
 
 // The library keeps its files in a folder with the name of the machine and refuses
@@ -55,7 +56,7 @@ func renameHost(dir, host string) error {
 	label.Hostname = host
 	body, err := label.Marshal()
 	if err == nil {
-		err = replaceFile(path, append(sumOfLabel(body), body...))
+		err = atomicfile.Write(path, append(sumOfLabel(body), body...))
 	}
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "write the label of the Raft log")
@@ -66,21 +67,4 @@ func renameHost(dir, host string) error {
 func sumOfLabel(b []byte) []byte {
 	sum := md5.Sum(b)
 	return append([]byte(nil), sum[labelSum:]...)
-}
-
-// replaceFile writes a file so that a crash leaves the old one or the new one.
-func replaceFile(path string, b []byte) error {
-	draft := path + ".new"
-	f, err := os.OpenFile(draft, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(draft, path)
 }

@@ -38,7 +38,8 @@ var subjects = map[string][]subject{
 	},
 	"live": {{"Packages", "."}},
 	"core": {
-		{"Opening a database", "engine backend internal/wiring internal/enginetest internal/upgrade"},
+		{"Opening a database", "engine backend internal/wiring internal/enginetest internal/upgrade " +
+			"internal/atomicfile"},
 		{"Requests", "exec session reading bound internal/request"},
 		{"Statements", "statement"},
 		{"The write path", "commit command replica apply feed"},
