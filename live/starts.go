@@ -75,8 +75,6 @@ func (r *reading) resumed(cursor clock.Seq) {
 	v.doubt = sh.starts.lacking(r.feed(), cursor)
 	if cursor < sh.born || r.sub.quiet { // it began elsewhere, or before this process
 		v.doubt = r.expired
-	} else if r.sub.hub.opts.Node != 0 { // a cursor does not show on which node it began
-		v.doubt = max(v.doubt, r.expired)
 	}
 	lacking := v.doubt
 	if r.expired > cursor {

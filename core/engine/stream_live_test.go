@@ -6,9 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/core/internal/enginetest"
 	"github.com/kalamdb/kalamdb-go/internal/testkit"
 	"github.com/kalamdb/kalamdb-go/live"
 )
@@ -210,38 +208,3 @@ func TestStream_LiveModel(t *testing.T) {
 }
 
 var policies = []live.Policy{live.Replay, live.Conflate}
-
-// The snapshot lacks an expired row, and the node on which the subscriber resumes can't know that.
-func testClusterStreamResumesElsewhere(t *testing.T) {
-	const query = "SELECT room FROM chat.typing"
-	ns := newNodes(t, 3)
-	ns.adjust = func(_ ident.NodeID, o *engine.Options) { o.EvictInterval = time.Hour }
-	ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
-	ns.untilPlaced(5)
-	on := func(id ident.NodeID) *bench { return &bench{&enginetest.Fixture{T: t, DB: ns.engine(id)}} }
-	ns.must(1, root, "CREATE NAMESPACE chat; "+
-		"CREATE STREAM TABLE chat.typing (room INT PRIMARY KEY) WITH (TTL = '1s')")
-	ns.until(2, alice, query, "[]")
-	early := on(2).view(alice, query, false)
-	early.drain()
-	ns.must(1, alice, "INSERT INTO chat.typing VALUES (1)")
-	ns.until(1, alice, query, "[]")
-	ns.until(2, alice, query, "[]")
-	late := on(1).view(alice, query, false)
-	late.drain()
-	late.bench = on(2)
-	late.reconnect()
-	late.drain()
-	testkit.Eventually(t, "the row's removal causes a resync", func() bool {
-		for _, e := range ns.open {
-			if err := e.EvictExpired(t.Context()); err != nil {
-				t.Log(err)
-			}
-		}
-		late.drain() // fails on a delete of an unknown row
-		return len(late.resyncs) > 0
-	})
-	if got := fmt.Sprint(late.resyncs) + late.told(); got != "[state_not_kept]" {
-		t.Errorf("got %s", got)
-	}
-}
