@@ -174,7 +174,11 @@ func (f *flags) start(ctx context.Context) error {
 			}
 			defer file.Close() // it was only read
 		}
-		scripts = append(scripts, shell.Script{Name: name, Lines: shell.NewText(file, nil)})
+		lines, err := scriptLines(name, file)
+		if err != nil {
+			return err
+		}
+		scripts = append(scripts, shell.Script{Name: name, Lines: lines})
 	}
 	who, err := f.identity(home)
 	if err != nil {
@@ -193,15 +197,12 @@ func (f *flags) start(ctx context.Context) error {
 		o.Params = append(o.Params, p)
 	}
 	o.Lines, o.Scripts = shell.NewText(os.Stdin, nil), scripts
-	return session(ctx, shell.New(o))
-}
-
-// openScript opens a file of statements.
-func openScript(name string) (*os.File, error) {
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory, but -f needs a file", name)
+	if !scripted {
+		if o.Lines, err = scriptLines("standard input", os.Stdin); err != nil {
+			return err
+		}
 	}
-	return os.Open(name)
+	return session(ctx, shell.New(o))
 }
 
 // terminalWidth returns the width of standard output, or 0 if it is not a terminal.

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/dump"
 )
 
 func TestKalam_runs_repeated_scripts_in_order(t *testing.T) {
@@ -24,6 +26,7 @@ func TestKalam_runs_repeated_scripts_in_order(t *testing.T) {
 		return name
 	}
 	one, bad := file("one.sql", "\ufeff\n\nSELECT 1"), file("bad.sql", "\ufeff\nBAD;")
+	const cut, end = dump.Header + "\r\nSELECT 1;\r\n", dump.Trailer + "\r\n"
 	for _, c := range []struct {
 		args       []string
 		code       int
@@ -37,6 +40,10 @@ func TestKalam_runs_repeated_scripts_in_order(t *testing.T) {
 		{[]string{"-f", one, "-f", bad, "-f", one}, 1, "1", "line 2"},
 		{[]string{"-f", one, "-f", bad}, 1, "1", "stopped in " + bad},
 		{[]string{"-f", one, "-f", filepath.Join(dir, "missing.sql")}, 2, "", "no such file"},
+		{[]string{"-f", file("two.sql", cut+end+cut+end+"SELECT 2")}, 0, "112", ""},
+		{[]string{"-f", one, "-f", file("cut.sql", "\ufeff"+cut)}, 1, "", "nothing was loaded"},
+		{[]string{"-f", file("first.sql", cut+"SEL"+cut+end)}, 1, "", "cut short"},
+		{[]string{"-f", file("letter.sql", cut+"SELECT '\xc3")}, 1, "", "cut short"},
 		{[]string{"-f", dir}, 2, "", dir + " is a directory"},
 		{[]string{"-f", "", "-c", "SELECT 1"}, 0, "1", ""},
 		{[]string{"-f", file("crlf.sql", "SELECT 'a\r\nb';\r\n")}, 0, "4", ""},
@@ -45,6 +52,12 @@ func TestKalam_runs_repeated_scripts_in_order(t *testing.T) {
 		rows := strings.NewReplacer(`{"n":`, "", "}\n", "").Replace(out)
 		if code != c.code || rows != c.rows || !strings.Contains(errs, c.errs) {
 			t.Errorf("kalam %q: exit %d\nstdout %s\nstderr %s", c.args, code, out, errs)
+		}
+	}
+	for _, args := range [][]string{nil, {"-f", "-"}} { // a pipe; the cut statement must not run
+		out, errs, code := k.run(cut+"SELECT 2", append(args, "--format", "ndjson")...)
+		if code != 1 || out != `{"n":1}`+"\n" || !strings.Contains(errs, "a part of it was loaded") {
+			t.Errorf("kalam %q: exit %d\nstdout %s\nstderr %s", args, code, out, errs)
 		}
 	}
 }

@@ -25,6 +25,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/system"
 )
 
+// Header is the first line of a dump.
+const Header = "-- KalamDB dump. It is complete only if its last line says so."
+
 // Trailer is the last line of a complete dump.
 const Trailer = "-- Dump completed"
 
@@ -220,7 +223,7 @@ func (d *dumper) noteOldDefinitions(ctx context.Context) error {
 }
 
 func (d *dumper) write(ctx context.Context) error {
-	d.printf("-- KalamDB dump. It is complete only if its last line says so.\n")
+	d.printf("%s\n", Header)
 	d.note("Left out: accounts, the members of groups, files, procedures, flows, topics, " +
 		"webhooks, models, deleted rows, old versions, and the rows of dropped users and groups.")
 	if d.filesHistory != "" {
