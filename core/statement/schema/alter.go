@@ -160,6 +160,7 @@ func (s *steps) planAlter(ctx context.Context, c *statement.Call, t *ddl.Table, 
 	}
 	warn(c, ignored...)
 	warnOfLanguages(c, t, next)
+	warnOfMinutes(c, next)
 	s.chooseClauseCollations(t, next)
 	if retyped, err := s.typeIndexExpressions(ctx, t, next); err != nil {
 		return nil, 0, err

@@ -87,6 +87,7 @@ func (s *steps) defineTable(ctx context.Context, c *statement.Call, n *ast.Creat
 	}
 	warnOfAuthorPrefixes(c, nil, t)
 	warnOfLanguages(c, nil, t)
+	warnOfMinutes(c, t)
 	if err := s.checkForeignKeys(c, nil, t); err != nil {
 		return nil, "", err
 	}
