@@ -212,13 +212,21 @@ func (a *API) detach(x *exchange, id session.Identity, req *engine.Request) {
 func isRefusal(err error) bool {
 	return err != nil && slices.Contains([]fault.Code{
 		fault.PermissionDenied, fault.InvalidSQL, fault.InvalidParameter, fault.QuotaExceeded,
-		fault.UserNotFound, fault.GroupNotFound,
+		fault.UserNotFound, fault.GroupNotFound, fault.NamespaceNotFound, fault.TableNotFound,
+		fault.ColumnNotFound, fault.AlreadyExists, fault.DuplicateKey,
 	}, fault.CodeOf(err))
 }
 
-// imports reports whether a request may start an import.
-func imports(req *engine.Request) bool {
+// mayHaveImported reports whether a request may have started an import, given the number of its
+// results and its error.
+func mayHaveImported(req *engine.Request, answered int, failure error) bool {
 	statements, err := req.Statements()
+	if isRefusal(failure) {
+		if answered == 0 {
+			return false
+		}
+		statements = statements[:min(answered, len(statements))]
+	}
 	return fault.Is(err, fault.PayloadTooLarge) || // the server's limits may be higher
 		slices.ContainsFunc(statements, func(s dialect.Statement) bool {
 			return s.Kind == dialect.ImportUserData

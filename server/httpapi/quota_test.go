@@ -49,6 +49,8 @@ func TestQuota_formsArchivesAndUploads(t *testing.T) {
 	sendForm(t, s, http.StatusOK, "SELECT 1", 300, 600)
 	sendForm(t, s, http.StatusConflict, "INSERT INTO chat.posts VALUES (1, FILE('x'))", 900)
 	sendForm(t, s, http.StatusForbidden, "IMPORT USER DATA FROM FILE('x') AS 'bob'", 900)
+	sendForm(t, s, http.StatusConflict,
+		"SELECT 1; INSERT INTO chat.posts VALUES (1, NULL); IMPORT USER DATA FROM FILE('x')", 900)
 
 	sendForm(t, s, http.StatusOK, "INSERT INTO chat.posts VALUES (2, FILE('x'))", 1000)
 	sendForm(t, s, http.StatusTooManyRequests, "SELECT 1", 1)

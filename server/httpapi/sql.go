@@ -33,13 +33,13 @@ func (a *API) sql(x *exchange) error {
 	}
 	defer x.memory.Close()
 	id, req, warnings, err := a.readSQL(x)
-	answered := false
+	answered := 0 // statements
 	if err == nil {
 		enc.Charge(x.Memory, payerOf(id))
 		// Capturing req would move it to the heap.
 		ctx, atomic, dryRun := x.r.Context(), req.Atomic, req.DryRun
 		err = x.execute(ctx, id, req, func(res *engine.Result) error {
-			answered = true
+			answered++
 			if dryRun && res.Kind == dialect.Rollback {
 				return enc.SetChanges(ctx, res)
 			}
@@ -51,7 +51,7 @@ func (a *API) sql(x *exchange) error {
 		})
 	}
 	// An import reads its archive after the request has ended, so the files of one stay for an hour.
-	if len(req.Attached) > 0 && (!answered && isRefusal(err) || !imports(&req)) {
+	if len(req.Attached) > 0 && !mayHaveImported(&req, answered, err) {
 		a.detach(x, id, &req)
 	}
 	status := http.StatusOK
