@@ -122,7 +122,7 @@ func TestAsOf(t *testing.T) {
 	h.Fails(alice, fault.InvalidParameter, query+"NULL")
 	h.failsWith(alice, fault.Unsupported, "SET (HISTORY", "SELECT * FROM chat.plain AS OF TIMESTAMP NOW()")
 	h.Fails(alice, fault.InvalidSQL, "UPDATE chat.lists AS OF TIMESTAMP NOW() SET name = 'x'")
-	h.Fails(root, fault.Unsupported, "SELECT * FROM chat.*.lists AS OF TIMESTAMP NOW()")
+	h.Want(root, "alice 2 gone", "SELECT * FROM chat.*.lists AS OF TIMESTAMP $1 WHERE id > 1", then)
 
 	h.move(29 * 24 * time.Hour)
 	if err := h.DB.TrimHistory(t.Context()); err != nil {

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -38,6 +39,7 @@ type ownerPlan struct {
 	remoteGroups []ident.UserID // of ns.groups.t, which are read from other nodes
 	jobTable     *ddl.Table     // that the statement changes for all owners, by starting a job
 	jobSource    bulk.Source    // of that job, if it inserts
+	jobNow       time.Time      // of that job, if it has AS OF
 	ownTable     *ddl.Table     // see noteOwnTable
 	groupTable   *ddl.Table     // see groupCheckingRights
 }
@@ -92,6 +94,9 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 		return nil, err
 	}
 	if set == result.AllOwners {
+		if step := j.run.req.Step; step != nil {
+			st.Changed = step.Table()
+		}
 		return x.gather.All(st)
 	}
 	if env.Group == "" {
@@ -102,6 +107,27 @@ func (j joined) OpenOwners(_ context.Context, env *result.Env, t *ddl.Table, set
 		return nil, err
 	}
 	return x.gather.Members(st, env.Group)
+}
+
+// OpenPast is called by the query engine for each table with AS OF. all is nil except for ns.*.t.
+func (j joined) OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource,
+	asOf clock.Seq,
+) error {
+	r := j.run
+	if r.owners.jobNow = env.Now; all == nil {
+		return nil
+	}
+	if r.req.Step != nil {
+		return gather.ReadAsOf(ctx, all, asOf, &r.req.Step.Owner)
+	}
+	if at := asOf.Time(); r.owners.jobTable != nil && at.After(env.Now) && at.After(env.ReadAt) {
+		return fault.New(fault.ValueOutOfRange, "a write for all owners runs as a job, and would see "+
+			"later changes; give AS OF a time before now")
+	}
+	if err := upgrade.Release05.Require(ctx, r.x.Reader.Tables, "AS OF for all owners"); err != nil {
+		return err
+	}
+	return gather.ReadAsOf(ctx, all, asOf, nil)
 }
 
 // isRemote reports whether ns.groups.t reads a group from another node.

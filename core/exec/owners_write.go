@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/internal/owners/bulk"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/dispatch"
 	"github.com/kalamdb/kalamdb-go/core/internal/request/sysvar"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/internal/fair"
 	"github.com/kalamdb/kalamdb-go/internal/records/labels"
@@ -77,6 +78,14 @@ func (j joined) OpenInsert(env *result.Env, target, source *ddl.Table, byOwner, 
 	return 0, nil, nil
 }
 
+// CheckJoinedWrite is called by the query engine for an UPDATE or DELETE with a join.
+func (j joined) CheckJoinedWrite(ctx context.Context) error {
+	if j.run.owners.jobTable == nil {
+		return nil
+	}
+	return upgrade.Release05.Require(ctx, j.run.x.Reader.Tables, "a join in a write for all owners")
+}
+
 func (j joined) openStep(env *result.Env, tables bulk.Tables) (*table.Span, error) {
 	step := j.run.req.Step
 	if step.Owner == "" { // the query engine checks the owner of each row
@@ -130,6 +139,7 @@ func (r *run) startJob(ctx context.Context, request *commit.Request) (*Result, e
 	rec, err := r.x.owners.Jobs.Start(ctx, kind, noted.jobTable, &bulk.Statement{By: r.id,
 		SQL: r.st.Text, Namespace: r.req.Namespace, Params: r.req.Params,
 		JSONParams: r.req.JSONParams, Source: noted.jobSource, TimeZone: zone, Collation: collation,
+		Now: noted.jobNow,
 	}, identified)
 	if err == nil && kind == bulk.Insert && noted.jobSource.Table == 0 {
 		// It has one step for each shard. Scripts expect their next statement to see the rows.

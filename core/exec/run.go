@@ -375,6 +375,9 @@ func (r *run) env(s *reading.State) *result.Env {
 	}
 	env.Cold = remoteshard.Cold(s.View, env.Cold)
 	env.Now, env.ReadAt = r.x.Now(), r.x.Reader.Clock.Time()
+	if step := r.req.Step; step != nil && !step.Now.IsZero() {
+		env.Now = step.Now
+	}
 	env.Rights, env.System = &all.rights, r.x.System(rights, s)
 	env.Caller, env.Role, env.User = r.id.Caller, r.id.Role, r.id.Acting()
 	env.Claims, env.InProcedure = r.id.Claims, r.req.Depth > 0

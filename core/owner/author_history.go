@@ -48,7 +48,7 @@ func (w *writtenBy) history(ctx context.Context) (int64, error) {
 	if hasAuthorKey(w.t) && !w.KeepKeys {
 		return h.replaceKeys(ctx)
 	}
-	if hasAuthorKey(w.t) && w.Name != "" && mayHaveOrigins(w.t) {
+	if hasAuthorKey(w.t) && w.Name != "" && w.t.HasColdTier() {
 		if err := h.hideOldKeys(ctx); err != nil {
 			return 0, err
 		}

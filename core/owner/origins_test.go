@@ -173,6 +173,8 @@ func TestHistory_afterTheAuthorWasReplaced(t *testing.T) {
 				b.Run(root, "CREATE TABLE app."+name+" (id INT, who TEXT, v TEXT, PRIMARY KEY ("+key+
 					")) WITH (AUTHOR = 'who', HISTORY = '30d')")
 			}
+			b.Run(root, "CREATE TABLE app.recent (who TEXT PRIMARY KEY) WITH (AUTHOR = 'who')")
+			b.Run(inRoom(leaver), "INSERT INTO app.recent VALUES (DEFAULT)")
 			inBoth := func(id engine.Identity, label, format string) {
 				for _, name := range []string{"plain", "keyed"} {
 					b.labelled(id, label+" "+name, fmt.Sprintf(format, "app."+name))
@@ -193,6 +195,8 @@ func TestHistory_afterTheAuthorWasReplaced(t *testing.T) {
 			rows := func(format string) string { return strings.ReplaceAll(format, "%", alias) }
 			b.Want(roomAdmin, rows("1 % ab\n2 % ab\n3 % a"), query+"plain AS OF TIMESTAMP $1", before)
 			b.Fails(roomAdmin, fault.ValueOutOfRange, query+"keyed AS OF TIMESTAMP $1", before)
+			b.Want(root, rows("1 % ab\n2 % ab\n3 % a"), query+"*.plain AS OF TIMESTAMP $1", before)
+			b.Fails(root, fault.ValueOutOfRange, "SELECT * FROM app.*.recent AS OF TIMESTAMP $1", before)
 			if all := b.Rows(roomAdmin, "SHOW CHANGES"); strings.Contains(all, leaver) {
 				t.Errorf("the changes have the id:\n%s", all)
 			}
@@ -230,6 +234,7 @@ func TestReuse_inheritsNoLabels(t *testing.T) {
 	b.wantOrigins(own, "", "")
 	b.wantOrigins(inRoom(leaver), "NULL dropped", "")
 	b.Fails(own, fault.ValueOutOfRange, "SELECT * FROM app.t AS OF TIMESTAMP $1", before)
+	b.Want(root, "room 1", "SELECT * FROM app.*.t AS OF TIMESTAMP $1", before)
 	b.Fails(inRoom(leaver), fault.NotFound, "UNDO CHANGES LABEL 'turn'")
 
 	// The same label is a new one. Old notes would refuse its undo, or hide the group from it.

@@ -35,7 +35,7 @@ func (x *execution) openPast() error {
 				"'2027-01-05 10:00:00'", quote.String(fault.Excerpt(given.Text(), 64)))
 		}
 		x.Sources[i].RefusesRedacted = x.plan.write != nil
-		if err := x.Sources[i].ReadAsOf(time.UnixMicro(at.Int())); err != nil {
+		if err := x.Sources[i].ReadAsOf(x.Ctx, time.UnixMicro(at.Int())); err != nil {
 			return fault.From(err).At(0, x.text.Offset(x.Sources[i].Table.Pos))
 		}
 	}

@@ -42,9 +42,10 @@ func (b *binder) checkPastTables() {
 	}
 }
 
-// requireHistory checks a table that has been opened for AS OF.
+// requireHistory checks a table that has been opened for AS OF. ns.*.t needs no HISTORY, since it
+// also reads the versions that are kept for live queries.
 func requireHistory(t *rel.Table) error {
-	if t.AsOf == nil {
+	if t.AsOf == nil || t.Owner == syntax.AllOwners && t.Stored().HasColdTier() {
 		return nil
 	}
 	return t.Stored().RequireHistory()

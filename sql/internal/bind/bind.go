@@ -45,6 +45,7 @@ type binder struct {
 	reusedBytes int64 // of the CTEs whose first binding has been used
 
 	matches        []*expr.Expr // the different calls of MATCH
+	conditions     []*expr.Expr // all that have been bound, also in subqueries
 	fullJoins      int
 	literalsPinned bool
 	locksAll       bool // there is a FOR UPDATE without OF

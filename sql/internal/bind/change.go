@@ -35,7 +35,6 @@ func (b *binder) change(ch *syntax.Change, returning []syntax.Item) {
 	if s.from = b.from(ch.From, &fromClause{}, relation{}); b.Err() != nil {
 		return
 	}
-	addTargetOwner(&s.from)
 	byName := make(map[*syntax.TableName]*rel.Target)
 	var first *source
 	for _, name := range targets {
@@ -125,7 +124,7 @@ func (b *binder) changedTables(
 func (b *binder) tableWithColumn(column syntax.Ident, tables []*syntax.TableName) string {
 	var found []string
 	for _, name := range tables {
-		if b.lookUpView(name) != nil { // it cannot be written
+		if b.lookUpView(name) != nil || name.AsOf != nil { // it cannot be written
 			continue
 		}
 		def, err := b.lookUpTable(name)

@@ -98,10 +98,15 @@ func (b *binder) table(name *syntax.TableName, c *fromClause) relation {
 		return relation{node: b.oneRow()}
 	}
 	t.Hints = b.indexHints(name.Hints, t.Stored())
-	if name.Alias.Name != "" {
-		return b.tableRelation(t, "")
+	namespace := ""
+	if name.Alias.Name == "" {
+		namespace = cmp.Or(name.Namespace, string(def.Namespace))
 	}
-	return b.tableRelation(t, cmp.Or(name.Namespace, string(def.Namespace)))
+	from := b.tableRelation(t, namespace)
+	if w := b.out.Write; write && w != nil && (w.Kind == rel.Update || w.Kind == rel.Delete) {
+		addTargetOwner(&from)
+	}
+	return from
 }
 
 // otherCatalogues are the schemas in which other databases describe themselves.
@@ -292,6 +297,7 @@ func (b *binder) join(j *syntax.Join, c *fromClause, before relation) relation {
 	for _, pair := range using {
 		op.On = append(op.On, b.Compare(expr.Eq, left.columns[pair[0]].expr, right.columns[pair[1]].expr))
 	}
+	b.conditions = append(b.conditions, op.On...)
 	if j.On != nil {
 		both.node = b.node(&rel.Join{}, left.node, right.node)
 		op.On = b.condition(j.On, &scope{parent: c.outer, from: both, clause: "ON"}).Terms(expr.OpAnd)
@@ -369,7 +375,7 @@ func (b *binder) usingColumns(j *syntax.Join, left, right relation) (pairs [][2]
 		case l == nil || r == nil:
 			b.fail(name.Pos, fault.New(fault.ColumnNotFound,
 				"column %s of USING must exist on both sides of the join", name.Written))
-		case l.hidden || r.hidden:
+		case (l.hidden || r.hidden) && name.Name != system.ColOwner:
 			b.fail(name.Pos, unsupported("USING (%s) is not supported for system columns; write "+
 				"the condition with ON", name.Name))
 		default:

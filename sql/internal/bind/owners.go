@@ -25,7 +25,7 @@ var targetOwner = &expr.Func{Name: system.ColOwner, Total: true,
 // addTargetOwner gives the target of a write to ns.*.t the column _owner.
 func addTargetOwner(from *relation) {
 	src := from.sources[0]
-	if t := src.table; t == nil || !t.Write || t.Owner != syntax.AllOwners {
+	if src.table.Owner != syntax.AllOwners {
 		return
 	}
 	src.columns = append(src.columns, &column{name: system.ColOwner, label: system.ColOwner,
@@ -49,8 +49,8 @@ func (b *binder) checkAllOwnersWrite(ch *syntax.Change, w *rel.Write, returning 
 	}
 	def, pos := target.Table.Def, target.Table.Pos
 	switch {
-	case w.Joined:
-		refuse(pos, "it cannot join tables; use a subquery")
+	case len(w.Targets) > 1:
+		refuse(pos, "it cannot change several tables; use one statement for each")
 	case ch.OrderBy != nil || ch.Limit != nil:
 		refuse(pos, "it cannot have ORDER BY or LIMIT; select the rows with WHERE")
 	case returning:
@@ -61,12 +61,40 @@ func (b *binder) checkAllOwnersWrite(ch *syntax.Change, w *rel.Write, returning 
 	for _, t := range b.out.Tables {
 		switch {
 		case t == target.Table:
-		case t.Def.ID == def.ID:
-			refuse(t.Pos, "it cannot read the table that it changes; select the keys first")
+		case t.Def.ID == def.ID && t.AsOf == nil:
+			refuse(t.Pos, "it cannot read the table that it changes, except AS OF a time; select the "+
+				"keys first")
 		case t.Def.PerUser() && t.Owner != syntax.AllOwners:
-			refuse(t.Pos, "its subqueries must name a per-user table as ns.*.t; match the "+
+			refuse(t.Pos, "it must name a per-user table as ns.*.t; match the "+
 				"owners by the column _owner")
+		case t.Def.ID == def.ID && !b.equates(t.Columns[0], isTargetOwner),
+			t.Def.PerUser() && w.Joined && !b.equates(t.Columns[0], func(*expr.Expr) bool { return true }):
+			b.fail(t.Pos, unsupported("the statement could mix the rows of different owners; match them "+
+				"with %s._owner = %s._owner, in a join or a correlated subquery", t.Alias, target.Table.Alias))
 		}
 	}
 	return true
+}
+
+func isTargetOwner(e *expr.Expr) (found bool) {
+	e.Walk(func(e *expr.Expr) bool {
+		found = found || e.Func == targetOwner
+		return !found
+	})
+	return found
+}
+
+// equates reports whether any condition of the statement has a term column = x, for an x that other
+// accepts. It finds forgotten conditions, and is no basis for a plan.
+func (b *binder) equates(column *expr.Expr, other func(*expr.Expr) bool) bool {
+	for _, condition := range b.conditions {
+		for _, c := range condition.Terms(expr.OpAnd) {
+			if c.Op == expr.OpCompare && (c.Cmp == expr.Eq || c.Cmp == expr.NullSafeEq) &&
+				(c.Args[0].Free.Has(column.Index) && other(c.Args[1]) ||
+					c.Args[1].Free.Has(column.Index) && other(c.Args[0])) {
+				return true
+			}
+		}
+	}
+	return false
 }

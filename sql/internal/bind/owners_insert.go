@@ -44,9 +44,6 @@ func (b *binder) finishOwnersInsert(w *rel.Write) {
 	for _, t := range b.out.Tables {
 		switch {
 		case t == target:
-		case t.Def.ID == target.Def.ID:
-			refuse(t.Pos, "it cannot read the table that it changes; skip existing rows with "+
-				"INSERT IGNORE")
 		case t.Def.PerUser() && t.Owner != syntax.AllOwners:
 			refuse(t.Pos, "it must name a per-user table as ns.*.t; select owners by the column _owner")
 		}
@@ -62,9 +59,29 @@ func (b *binder) finishOwnersInsert(w *rel.Write) {
 			refuse(target.Pos, "its LIMIT needs an ORDER BY; add one, or select the rows with WHERE")
 		}
 	}
+	for _, t := range b.out.Tables {
+		if t != target && t.Def.ID == target.Def.ID && t.AsOf == nil && !b.readsSameRow(w.Owners, t) {
+			refuse(t.Pos, "it cannot read the table that it changes, except AS OF a time, or by the "+
+				"_owner and primary key of such a row; skip existing rows with INSERT IGNORE")
+		}
+	}
 	if volatile { // each shard evaluates it, and a row must belong to exactly one
 		refuse(target.Pos, "its rows and owners cannot be chosen at random; store them in a table first")
 	}
+}
+
+// readsSameRow reports whether t is the present state of the source's past row, as in WHERE NOT
+// EXISTS. No earlier step of the job has inserted that row.
+func (b *binder) readsSameRow(o *rel.OwnersInsert, t *rel.Table) bool {
+	if !o.ByOwner || o.Source.AsOf == nil || o.Source.Def.ID != t.Def.ID || t.Def.Bare == nil {
+		return false
+	}
+	for i, past := range o.Source.Key() {
+		if !b.equates(t.Key()[i], func(e *expr.Expr) bool { return e.Free.Has(past.Index) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasUnorderedLimit reports whether a query's rows may depend on the node that runs it.

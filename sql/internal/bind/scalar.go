@@ -52,6 +52,7 @@ func (b *binder) condition(e syntax.Expr, s *scope) *expr.Expr {
 	if _, watched := b.pipeOperands[e]; watched {
 		b.pipeOperands[e] = bound
 	}
+	b.conditions = append(b.conditions, bound)
 	return b.Truth(bound)
 }
 

@@ -119,6 +119,9 @@ func (o *Optimizer) join(n *rel.Node, req request) candidates {
 			starts = append(starts, o.startWith(g, i, request{repeated: req.repeated}))
 		}
 	}
+	if i := slices.IndexFunc(starts, g.startsWithJobTarget); i >= 0 {
+		starts = starts[i : i+1]
+	}
 	byCost := func(a, b joinOrder) int { return cmp.Compare(a.cost, b.cost) }
 	if len(g.members) > maxExhaustiveStarts {
 		starts = []joinOrder{slices.MinFunc(starts, byCost)}

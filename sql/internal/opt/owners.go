@@ -48,3 +48,10 @@ func (a *access) narrowToOwners(filters []*expr.Expr) {
 		a.rows = min(a.rows, a.keys)
 	}
 }
+
+// startsWithJobTarget reports whether a join starts with the target of a write to ns.*.t. Each step
+// of the job reads a small part of that table, but would read all of any other that came first.
+func (g *joinGraph) startsWithJobTarget(order joinOrder) bool {
+	t, _, ok := singleTable(g.members[order.members[0]].node)
+	return ok && t.Write && t.Owner == syntax.AllOwners
+}

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"context"
 	"errors"
 	"math"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
+	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
@@ -59,10 +61,28 @@ func (s *Source) now() time.Time {
 	return s.env.Now
 }
 
+// pastOpener is implemented by a result.Groups that can read the past of ns.*.t.
+type pastOpener interface {
+	// OpenPast is called for each table with AS OF. all is nil unless the table is ns.*.t. Otherwise
+	// it checks the caller's rights and the history, and makes other nodes send past records.
+	OpenPast(ctx context.Context, env *result.Env, all result.OwnerSource, asOf clock.Seq) error
+}
+
 // ReadAsOf makes scans return the rows as they were at the end of a millisecond.
-func (s *Source) ReadAsOf(at time.Time) error {
+func (s *Source) ReadAsOf(ctx context.Context, at time.Time) error {
 	def := s.Table.Stored()
+	s.asOf = clock.SeqAt(at.Add(time.Millisecond)) - 1
+	if at.Equal(s.env.Now.Truncate(time.Microsecond)) {
+		s.asOf = math.MaxInt64 // NOW(6) means the present, even if seqs are ahead of it after a crash
+	}
+	isFuture := at.After(s.now().Add(clockTolerance))
+	opener, hasOpener := s.env.Groups.(pastOpener)
 	switch {
+	case s.Table.Owner == syntax.AllOwners && isFuture:
+		return fault.New(fault.ValueOutOfRange, "the time of AS OF, %s, is in the future; check its "+
+			"time zone", at.UTC().Format(timeLayout))
+	case s.Table.Owner == syntax.AllOwners && hasOpener:
+		return opener.OpenPast(ctx, s.env, s.others, s.asOf)
 	case s.CurrentOnly:
 		return fault.New(fault.PermissionDenied, "READERS shows only the current rows of table %s; "+
 			"remove AS OF", def.FullName())
@@ -71,7 +91,7 @@ func (s *Source) ReadAsOf(at time.Time) error {
 			"once; name one owner, as in %s.\"id\".%s", def.FullName(), def.Namespace, def.Name)
 	case s.Table.Def.Bare != nil:
 		for _, group := range s.Groups {
-			if err := group.ReadAsOf(at); err != nil {
+			if err := group.ReadAsOf(ctx, at); err != nil {
 				return err
 			}
 		}
@@ -83,14 +103,13 @@ func (s *Source) ReadAsOf(at time.Time) error {
 	if err != nil {
 		return err
 	}
-	s.asOf = clock.SeqAt(at.Add(time.Millisecond)) - 1
-	if at.Equal(s.env.Now.Truncate(time.Microsecond)) {
-		s.asOf = math.MaxInt64 // NOW(6) means the present, even if seqs are ahead of it after a crash
-	}
-	if s.asOf < start || at.After(s.now().Add(clockTolerance)) {
+	if s.asOf < start || isFuture {
 		return fault.New(fault.ValueOutOfRange, "the history of table %s does not include %s; use a "+
 			"time between %s and now", def.FullName(), at.UTC().Format(timeLayout),
 			start.Time().UTC().Format(timeLayout))
+	}
+	if hasOpener {
+		return opener.OpenPast(ctx, s.env, nil, s.asOf)
 	}
 	return nil
 }

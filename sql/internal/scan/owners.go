@@ -187,7 +187,7 @@ func (c *Cursor) nextOther() bool {
 	}
 	f.Fail(c.reader.close())
 	o.current = Source{Table: c.source.Table, Owner: rows.Owner, env: c.source.env,
-		CurrentOnly: rows.Visibility == result.CurrentRows}
+		asOf: c.source.asOf, CurrentOnly: rows.Visibility == result.CurrentRows}
 	c.owner, o.records = &o.current, rows.Records
 	if rows.Records == nil {
 		f.Fail(o.current.openStore())

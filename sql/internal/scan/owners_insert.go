@@ -37,7 +37,7 @@ func (s *Source) OpenInsert(o *rel.OwnersInsert, sources []Source) (
 	}
 	sources[o.Source.Number].restricted, sources[o.Source.Number].keys = o.ByKey, keys
 	for _, t := range o.OneOwner {
-		owner := &Source{Table: t, env: s.env}
+		owner := &Source{Table: t, env: s.env, asOf: sources[t.Number].asOf}
 		if err := owner.SetOwner(s.env.Target); err != nil {
 			return 0, false, err
 		}

@@ -83,6 +83,8 @@ type Statement struct {
 	TimeZone   string // of a MySQL session; "" for UTC
 	Collation  string // see result.MySQLSession
 	Source     Source // of an INSERT, for Start
+	// Now is NOW() for all steps of a statement with AS OF. If it is zero, each step has its own.
+	Now time.Time
 }
 
 // Options are the dependencies of Jobs. The functions are not called before the first job.
@@ -130,6 +132,7 @@ const (
 	paramByOwner     = "by_owner"
 	paramTimeZone    = "time_zone"
 	paramCollation   = "collation"
+	paramNow         = "now"
 	paramTransfer    = "transfer"
 	paramRole        = "role"
 	paramAccountRole = "account_role" // when the job was started; a token may claim another
@@ -168,6 +171,9 @@ func (j *Jobs) Start(
 	}
 	if st.Collation != "" {
 		params[paramCollation] = st.Collation
+	}
+	if !st.Now.IsZero() {
+		params[paramNow] = st.Now.UTC().Format(time.RFC3339Nano)
 	}
 	size := len(st.SQL)
 	for i, p := range st.Params {
@@ -291,6 +297,11 @@ func (j *Jobs) statementOf(r *job.Request) (*Statement, error) {
 			r.Owner)
 	case string(account.Role) != r.Params[paramAccountRole]:
 		st.By.Role = account.Role
+	}
+	if now := r.Params[paramNow]; now != "" {
+		if st.Now, err = time.Parse(time.RFC3339Nano, now); err != nil {
+			return nil, fault.Wrap(fault.Corruption, err, "decode the time of the job")
+		}
 	}
 	for n := 1; ; n++ {
 		encoded, ok := r.Params["$"+strconv.Itoa(n)]

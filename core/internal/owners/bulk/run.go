@@ -184,8 +184,11 @@ func (r *shardRun) storeSummary(ctx context.Context) error {
 func (r *shardRun) changeOwners(ctx context.Context, emit func(summary) error) error {
 	for last := ident.UserID(""); ; {
 		owners, err := r.nextOwners(last)
-		if err != nil || len(owners) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(owners) == 0 {
+			return r.checkHistory(ctx)
 		}
 		last = owners[len(owners)-1]
 		st, err := r.statementOf(r.request) // again, because the sender's role may change
@@ -206,6 +209,19 @@ func (r *shardRun) changeOwners(ctx context.Context, emit func(summary) error) e
 			return err
 		}
 	}
+}
+
+// checkHistory ends an INSERT with AS OF by a step without rows, which fails if the history has
+// expired meanwhile. The job would not otherwise notice owners whose deleted rows were all purged.
+func (r *shardRun) checkHistory(ctx context.Context) error {
+	if r.request.Kind != Insert || r.request.Params[paramNow] == "" || r.done.Failed > 0 {
+		return nil
+	}
+	st, err := r.statementOf(r.request)
+	if err == nil {
+		_, err = r.changeOwner(ctx, st, "")
+	}
+	return err
 }
 
 // nextOwners returns the next few owners. It holds no view while their rows are changed.
@@ -242,7 +258,7 @@ func (r *shardRun) changeOwner(ctx context.Context, st *Statement, owner ident.U
 			err = fault.New(fault.Internal, "a step of the job panicked: %v", p)
 		}
 	}()
-	step := &Step{Owner: owner, shard: r, limit: stepRows}
+	step := &Step{Owner: owner, Now: st.Now, shard: r, limit: stepRows}
 	for {
 		err := r.opts.Run(ctx, st, step)
 		switch code := fault.CodeOf(err); {

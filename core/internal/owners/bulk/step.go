@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
@@ -41,6 +42,7 @@ func OwnerOf(document []byte) (ident.UserID, error) {
 // plans the statement, and Checkpoint before it proposes the writes.
 type Step struct {
 	Owner ident.UserID // "" for all owners of the shard
+	Now   time.Time    // see Statement
 
 	shard *shardRun
 	limit int    // of rows
@@ -56,6 +58,9 @@ func (s *Step) name() string { return s.shard.key + "/" + digest(string(s.Owner)
 
 // Shard returns the shard whose rows the step changes.
 func (s *Step) Shard() ident.ShardID { return s.shard.id }
+
+// Table returns the table that the step changes.
+func (s *Step) Table() ident.TableID { return s.shard.request.TableID }
 
 // Tables are the tables of a statement, as it was planned for a step.
 type Tables struct {
@@ -93,7 +98,7 @@ func (s *Step) Open(v *store.View, t Tables, writable bool) (*table.Span, error)
 		keys.Lo = s.after.Next
 	}
 	finished := s.stored != 0 && s.after.Next == nil
-	if s.after.Next = nil; finished || !writable {
+	if s.after.Next = nil; finished || !writable || t.ByOwner && s.Owner == "" { // see checkHistory
 		return nil, nil
 	}
 	if !t.ByKey {

@@ -2,10 +2,12 @@ package gather
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/readscope"
@@ -37,6 +39,7 @@ type pageRequest struct {
 	Columns []ident.ColumnID `json:"columns"`
 	Deleted bool             `json:"deleted,omitempty"`
 	Shards  int              `json:"shards,omitempty"` // of users, in the caller's layout
+	AsOf    clock.Seq        `json:"as_of,omitempty"`
 }
 
 // keyRange is the keys from Lo to below Hi. A nil Hi is the end.
@@ -103,6 +106,7 @@ func (r *Reader) servePage(
 		return err
 	}
 	b.rights = r.opts.Rights(req.Who, b.view)
+	b.history = shardHistory{b.view, b.def, s, req.AsOf}
 	err = store.ErrMoved
 	l := b.view.Layout()
 	if req.Owners != nil || l.SameOwners(l.WithCount(max(req.Shards, l.Initial)), s) {
@@ -117,11 +121,12 @@ func (r *Reader) servePage(
 
 // pageBuilder reads one page from a view.
 type pageBuilder struct {
-	req    *pageRequest
-	def    *ddl.Table
-	view   *store.View
-	rows   table.Table
-	rights *access.Rights
+	req     *pageRequest
+	def     *ddl.Table
+	view    *store.View
+	rows    table.Table
+	rights  *access.Rights
+	history shardHistory
 
 	page         page
 	bytes, steps int
@@ -134,6 +139,11 @@ func (b *pageBuilder) build(ctx context.Context) (err error) {
 	req := b.req
 	if err := b.rights.CheckOwners(b.def, req.Set, false); err != nil {
 		return err
+	}
+	if req.AsOf != 0 {
+		if err := cmp.Or(checkPastRights(b.rights, b.def), b.history.checkShard()); err != nil {
+			return err
+		}
 	}
 	listed := req.Owners[max(slices.Index(req.Owners, req.From.Owner), 0):]
 	from := req.From
@@ -161,7 +171,7 @@ func (b *pageBuilder) build(ctx context.Context) (err error) {
 
 // addOwner adds an owner's records from a key on, until the page is full.
 func (b *pageBuilder) addOwner(ctx context.Context, from position) error {
-	visible, err := b.rights.Visibility(b.def, b.req.Set, from.Owner)
+	visible, err := b.history.visibility(b.rights, b.req.Set, from.Owner)
 	if err != nil || visible == result.NoRows {
 		return err
 	}
@@ -183,14 +193,26 @@ func (b *pageBuilder) addOwner(ctx context.Context, from position) error {
 
 func (b *pageBuilder) addSpan(ctx context.Context, out *ownerRows, s keyRange) error {
 	rows := b.rows.Scan(ctx, b.view, out.Owner, table.Span{Lo: s.Lo, Hi: s.Hi})
-	rows.Need(table.Need{Columns: b.req.Columns})
+	if b.req.AsOf == 0 { // an old version may be derived from the whole present record
+		rows.Need(table.Need{Columns: b.req.Columns})
+	}
 	for rows.Next() {
 		if b.full() && b.added {
 			b.page.Next = &position{out.Owner, bytes.Clone(rows.PK())}
 			break
 		}
 		b.steps, b.added = b.steps+1, true
-		if rec := rows.Record(); !rec.Deleted || b.req.Deleted && out.Visibility != result.CurrentRows {
+		rec := rows.Record()
+		if b.req.AsOf != 0 {
+			past, found, err := b.rows.AsOf(b.view, out.Owner, rows.PK(), rec, b.req.AsOf)
+			if err != nil {
+				return errors.Join(err, rows.Close())
+			}
+			if rec = past; !found || rec.Deleted {
+				continue
+			}
+		}
+		if !rec.Deleted || b.req.Deleted && out.Visibility != result.CurrentRows {
 			out.Records = append(out.Records, row.AppendRecord(nil, rec))
 			b.bytes += entryBytes + len(rec.Payload)
 		}

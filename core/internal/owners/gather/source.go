@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
@@ -18,6 +19,8 @@ type Statement struct {
 	Env    *result.Env
 	Rights *access.Rights
 	Table  *ddl.Table
+	// Changed is the table that the statement changes as a step of a job, or 0.
+	Changed ident.TableID
 	// InView reports whether a shard can be read from Env.View.
 	InView func(ident.ShardID) bool
 	// State is the reading.State of Env.
@@ -33,6 +36,8 @@ type source struct {
 	set    result.OwnerSet
 	inView []bool          // by shard; fixed, because shards move while a statement runs
 	shards []ident.ShardID // that are read from the view
+
+	asOf clock.Seq // 0 for the present; see ReadAsOf
 
 	group  ident.GroupID  // whose members are read
 	listed []ident.UserID // the owners, unless set is AllOwners; members are listed on demand
@@ -150,6 +155,10 @@ func (s *source) candidates(ids []string) (owners []ident.UserID, err error) {
 	for _, id := range ids {
 		user, err := ident.ParseUserID(id)
 		if err != nil { // no owner has such an id
+			continue
+		}
+		if target := s.Env.Target; s.Table.ID == s.Changed && id == target.Shown() {
+			owners = append(owners, target) // and not a user or group that has the same id
 			continue
 		}
 		if s.set == result.AllOwners {

@@ -105,7 +105,7 @@ func (w *walk) next(ctx context.Context) (rows result.OwnerRows, ok bool, err er
 			return rows, false, nil
 		}
 		if rows.Owner != "" && err == nil {
-			rows.Visibility, err = w.Rights.Visibility(w.Table, w.set, rows.Owner)
+			rows.Visibility, err = w.history(w.shardOf(rows.Owner)).visibility(w.Rights, w.set, rows.Owner)
 			if rows.Visibility != result.NoRows && err == nil {
 				return rows, true, nil
 			}
@@ -143,7 +143,7 @@ func (w *walk) fetch(ctx context.Context) error {
 	part, q := &w.parts[0], w.query
 	req := pageRequest{Who: w.Rights.ID, Table: w.Table.ID, Set: w.set, Owners: part.owners,
 		From: part.from, Index: q.Index, Columns: q.Columns, Deleted: q.Deleted,
-		Shards: w.Env.Layout().Count}
+		Shards: w.Env.Layout().Count, AsOf: w.asOf}
 	for _, s := range q.Spans {
 		req.Spans = append(req.Spans, keyRange{s.Lo, s.Hi})
 	}

@@ -87,11 +87,13 @@ func (h *historyTest) during() {
 		h.undo(p, h.turns[max(len(h.turns)-1-h.random(6), 0)])
 	}
 	h.checkRandomPast(h.ana)
+	h.checkPastOfAllOwners(h.root)
 }
 
 func (h *historyTest) after() {
 	for _, n := range h.root.env.Members() {
 		h.checkRandomPast(h.ana.at(n))
+		h.checkPastOfAllOwners(h.root.at(n))
 		h.ana.at(n).showsChanges("@_ana", h.turns[h.random(len(h.turns))])
 	}
 	for _, p := range []protocol{overHTTP, overSocket, overMySQL} {
@@ -121,6 +123,36 @@ func (h *historyTest) last() {
 		h.checkRows(h.ana, p.rows, p.clause())
 	}
 	h.undo(overHTTP, h.turns[len(h.turns)-1])
+	h.repairAllOwners()
+}
+
+func (h *historyTest) checkPastOfAllOwners(dba *actor) {
+	if len(h.past) == 0 || !h.root.env.Upgraded() {
+		return
+	}
+	p := h.past[h.random(len(h.past))]
+	var want []string
+	for i := 0; i < len(h.tables); i += 2 { // the notes, in the order of their owners
+		if rows := p.rows.in(h.tables[i]); rows != "" {
+			want = append(want, rows)
+		}
+	}
+	dba.returns(strings.Join(want, ", "), "SELECT id, body FROM @.*.notes %s ORDER BY _owner, id",
+		p.clause())
+}
+
+// repairAllOwners takes back a wrong UPDATE and a wrong DELETE, with one statement each.
+func (h *historyTest) repairAllOwners() {
+	if len(h.past) == 0 || !h.root.env.Upgraded() {
+		return
+	}
+	root, before := h.root, h.past[len(h.past)-1].clause()
+	root.runJob("UPDATE @.*.notes SET body = 'oops'")
+	root.runJob("DELETE FROM @.*.tasks")
+	root.runJob("UPDATE @.*.notes n JOIN @.*.notes %s o USING (_owner, id) SET n.body = o.body",
+		before)
+	root.runJob("INSERT IGNORE INTO @.*.tasks SELECT * FROM @.*.tasks %s", before)
+	h.checkRows(h.ana, h.rows, "")
 }
 
 // checkRows compares all tables with the model, in one query.
