@@ -30,6 +30,8 @@ type erasedAuthors struct {
 	columns map[*target][]ident.ColumnID // empty if nobody was erased since the full backup
 	rekeyed sync.Map                     // has the sumKey of each owner with a replaced key
 
+	reusedEarlier map[ident.UserID]*ddl.User // see findEarlierReuses
+
 	copiesElsewhere bool // other nodes may have copies of deleted segments
 }
 
@@ -37,7 +39,7 @@ type erasedAuthors struct {
 // column that has become the AUTHOR since.
 func (f *filling) findAuthors() error {
 	f.authors.columns = make(map[*target][]ident.ColumnID)
-	tags, erased := make(map[string]bool), len(f.gone.reused) > 0
+	tags, erased := make(map[string]bool), len(f.gone.reused)+len(f.authors.reusedEarlier) > 0
 	for i := range f.gone.erased.Erased {
 		if e := &f.gone.erased.Erased[i]; f.isAfterBackup(e) {
 			erased = true
@@ -100,16 +102,29 @@ func (f *filling) aliases(t *target, seq clock.Seq) redact.Func {
 		if v.Kind() != value.Text || !slices.Contains(f.authors.columns[t], column) {
 			return v
 		}
-		u := ident.UserID(v.Str())
-		e := f.gone.erased.Covering(u, seq)
-		if reused, ok := f.gone.reused[u]; ok && seq <= reused && (e == nil || reused < e.UpTo()) {
-			return value.NewText(idReuse(reused).Author())
+		left := f.departureOf(ident.UserID(v.Str()), seq)
+		e, erased := left.(*erasure.Erasure)
+		if left == nil || erased && (!f.isAfterBackup(e) || f.keptKeys(t.was, column, e)) {
+			return v
 		}
-		if e != nil && f.isAfterBackup(e) && !f.keptKeys(t.was, column, e) {
-			return value.NewText(e.Author())
-		}
-		return v
+		return value.NewText(left.Author())
 	}
+}
+
+// departureOf returns how the user who had an id at a seq has left since, or nil.
+func (f *filling) departureOf(u ident.UserID, seq clock.Seq) departure {
+	reused := f.gone.reused[u]
+	covered := seq <= reused
+	if next := f.authors.reusedEarlier[u]; next != nil && !seq.Time().After(next.Created) {
+		reused, covered = next.Reused, true
+	}
+	switch e := f.gone.erased.Covering(u, seq); {
+	case covered && reused != 0 && (e == nil || reused < e.UpTo()):
+		return idReuse(reused)
+	case e != nil:
+		return e
+	}
+	return nil
 }
 
 // keptKeys reports whether an erasure before the restored time left a key column as it was, because
@@ -302,7 +317,7 @@ func (f *filling) replaceInGroup(
 			f.note(t, g, pk, row.Record{Deleted: true})
 		}
 		if changed || moves {
-			rec.Payload, rec.Run = bytes.Clone(rec.Payload), 0
+			rec.Payload = bytes.Clone(rec.Payload)
 			f.note(t, g, newPK, rec)
 		}
 		if f.late.count >= lateRows || f.late.bytes >= lateBytes {

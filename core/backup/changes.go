@@ -23,6 +23,13 @@ const (
 	changeErased   = 1 // all that the owner had in the table up to the seq is gone
 	changeRun      = 2 // text was appended several times; the record has all of it
 	changeShipment = 4 // no change: those that follow came with the shipment that ends at the seq
+	changeLogged   = 8 // the pack also has the change's entry, or it needs none
+
+	// Items of the history, which eachChange leaves out.
+	changeEntry   = 16 // the key is a change entry, and the record, if any, what it overwrote
+	changeStart   = 32 // the key is a restored.History of the table
+	changeRekeyed = 64 // the seq is that of the owner's table.RekeyedNote
+	changeHistory = changeEntry | changeStart | changeRekeyed
 )
 
 // changeFrame collects changes of an owner's rows in a table.
@@ -34,9 +41,11 @@ type changeFrame struct {
 	from  table.Table
 	buf   []byte
 	runs  map[string]*run // by primary key: texts that grow
-	vals  []value.Value
-	files []kept // contents that the changes in buf refer to
+	files []kept          // contents that the changes in buf refer to
 	err   error
+
+	logged bool        // the entries of changes are added too
+	last   table.Entry // that was added; its PK is not valid
 }
 
 // run is a text to which something was appended several times, with no other change of its row
@@ -49,6 +58,11 @@ type run struct {
 
 func (f *changeFrame) change(c *table.Changes) error {
 	e := c.Entry()
+	if f.logged {
+		if err := f.addEntry(e); err != nil {
+			return err
+		}
+	}
 	if e.Op == row.Append {
 		if f.runs == nil {
 			f.runs = make(map[string]*run)
@@ -113,20 +127,23 @@ func (f *changeFrame) version(pk []byte, rec *row.Record) error {
 	if ok, err := f.filter(f.def, f.owner, pk, rec); !ok || err != nil {
 		return err
 	}
-	if f.def.ListsFiles() && !rec.Deleted {
-		if f.vals == nil {
-			f.vals = make([]value.Value, len(f.def.Columns))
-		}
-		sum, err := contentOf(f.def, rec, f.vals)
-		if err != nil {
-			return err
-		}
-		if sum != "" {
-			f.files = append(f.files, kept{f.owner, sum})
-		}
+	if err := f.addContent(rec); err != nil {
+		return err
 	}
 	f.add(0, rec.Seq, pk, *rec, nil)
 	return f.err
+}
+
+// addContent adds the content of a version, if it is that of a file.
+func (f *changeFrame) addContent(rec *row.Record) error {
+	if !f.def.ListsFiles() || rec.Deleted {
+		return nil
+	}
+	sum, err := contentOf(f.def, rec, make([]value.Value, len(f.def.Columns)))
+	if sum != "" {
+		f.files = append(f.files, kept{f.owner, sum})
+	}
+	return err
 }
 
 // storeFiles uploads the contents of the files that were added.
@@ -182,6 +199,9 @@ func (f *changeFrame) endRuns() error {
 
 // add adds a change: flags, seq, primary key, record, marks of a run.
 func (f *changeFrame) add(flags byte, seq clock.Seq, pk []byte, rec row.Record, marks []byte) {
+	if f.logged {
+		flags |= changeLogged
+	}
 	f.buf = binary.AppendUvarint(append(f.buf, flags), uint64(seq))
 	f.buf = appendBytes(f.buf, pk)
 	if flags&changeErased == 0 {
@@ -236,22 +256,39 @@ func (c *changed) at(until clock.Seq, def *ddl.Table) (rec row.Record, ok bool, 
 	if c.rec.Schema > def.Version {
 		return rec, false, errLaterSchema(def)
 	}
-	s, err := schemaOf(def, &c.rec)
-	if err != nil {
-		return rec, false, err
-	}
 	old := c.rec
 	old.Run = c.run
-	vals := make([]value.Value, len(s.IDs))
-	if err := s.Decode(old.Before(seq, length), vals); err != nil {
-		return rec, false, err
+	rec, err = storable(def, old.Before(seq, length))
+	return rec, err == nil, err
+}
+
+// storable encodes a result of row.Record.Before, which still has the text of the whole run.
+func storable(def *ddl.Table, rec row.Record) (row.Record, error) {
+	s, err := schemaOf(def, &rec)
+	if err != nil {
+		return rec, err
 	}
-	payload, err := s.Encode(vals)
-	return row.Record{Seq: seq, Schema: s.Version, Codec: s.Codec, Payload: payload}, true, err
+	vals := make([]value.Value, len(s.IDs))
+	if err := s.Decode(rec, vals); err != nil {
+		return rec, err
+	}
+	rec = row.Record{Seq: rec.Seq, Schema: s.Version, Codec: s.Codec, Run: rec.Run}
+	rec.Payload, err = s.Encode(vals)
+	return rec, err
 }
 
 // eachChange calls f with the changes in a frame.
 func (b *backup) eachChange(body []byte, f func(*changed) error) error {
+	return b.eachItem(body, func(c *changed) error {
+		if c.flags&changeHistory != 0 {
+			return nil
+		}
+		return f(c)
+	})
+}
+
+// eachItem is eachChange with the items of the history.
+func (b *backup) eachItem(body []byte, f func(*changed) error) error {
 	r := fields{b: body}
 	for len(r.b) > 0 {
 		c := changed{flags: r.byte(), seq: clock.Seq(r.uint()), pk: r.bytes()}
@@ -266,8 +303,7 @@ func (b *backup) eachChange(body []byte, f func(*changed) error) error {
 			if r.bad {
 				break
 			}
-			var err error
-			if c.rec, err = row.ParseRecord(raw); err != nil {
+			if err := c.rec.Parse(raw); err != nil && (len(raw) > 0 || c.flags&changeHistory == 0) {
 				return err
 			}
 		}

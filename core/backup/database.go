@@ -52,10 +52,16 @@ func (r *restoring) whole(ctx context.Context) error {
 		Also: webhooks.after(procedures.after(flows.definitions)),
 		Fill: func(ctx context.Context) error {
 			f := r.filling(ctx, was, is)
+			if err := r.keepHistory(f); err != nil {
+				return err
+			}
 			if err := r.fillWithoutErased(ctx, f); err != nil {
 				return err
 			}
 			if err := errors.Join(r.deleteErasedSegments(f), f.contents(), f.listings()); err != nil {
+				return err
+			}
+			if err := r.restoreHistory(f); err != nil {
 				return err
 			}
 			if f.lost > 0 {

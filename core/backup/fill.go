@@ -43,6 +43,7 @@ type filling struct {
 	late   late
 	newest newestRows
 
+	history   *history // nil unless it is restored
 	authors   erasedAuthors
 	groupRows groupRows
 
@@ -229,7 +230,7 @@ func (w *placer) row(t *target, u ident.UserID, key, val []byte) error {
 	if err != nil {
 		return err
 	}
-	if rec.Run != 0 { // which goes on with changes that are not there
+	if rec.Run != 0 && w.history == nil { // which goes on with changes that are not there
 		rec.Run = 0
 		val = row.AppendRecord(nil, rec)
 	}

@@ -26,7 +26,7 @@ func (n *newestRows) add(b *batch) {
 }
 
 // beginHistories makes the history of each partition begin no earlier than its newest row. Rows
-// keep their seqs but not their old versions, so AS OF would otherwise leave out those from a
+// keep their seqs but may lack old versions, so AS OF would otherwise leave out those from a
 // server whose clock was ahead of this one's.
 func (f *filling) beginHistories() error {
 	for _, t := range f.tables {

@@ -55,7 +55,7 @@ func (s *server) wantNewHistory(table, lost, rows string) {
 	s.check(table)
 }
 
-func TestRestore_startsTheHistoryAnew(t *testing.T) {
+func TestRestore_onlyACopyStartsTheHistoryAnew(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"", "INCREMENTAL", "CONTINUOUS"} {
 		t.Run("backup "+kind, func(t *testing.T) {
@@ -86,13 +86,15 @@ func TestRestore_startsTheHistoryAnew(t *testing.T) {
 			}
 			other := start(t, place, engine.Options{Shards: 2})
 			other.job("RESTORE DATABASE FROM STORAGE safe")
-			other.refuses(fault.NotFound, undoTurn)
-			other.wantNewHistory("n.t", middle, rows)
-
 			s.run(root, "DROP NAMESPACE n CASCADE")
 			s.job("RESTORE NAMESPACE n FROM STORAGE safe")
-			s.refuses(fault.Unsupported, undoTurn)
-			s.wantNewHistory("n.t", middle, rows)
+			for _, restored := range []*server{s, other} {
+				restored.expect(user("alice"), "SELECT * FROM n.t", rows)
+				restored.expect(user("alice"), asOf("n.t", middle), "1 ab, 3 a")
+				restored.run(user("alice"), undoTurn)
+				restored.expect(user("alice"), "SELECT * FROM n.t", "")
+				restored.check("n.t")
+			}
 		})
 	}
 }

@@ -70,7 +70,9 @@ func (f *filling) change(t *target, u ident.UserID, c *changed) error {
 	if rec.Schema > t.was.Version && !rec.Deleted {
 		return errLaterSchema(t.was)
 	}
-	rec.Run = 0
+	if f.history == nil {
+		rec.Run = 0
+	}
 	pk, _, err := f.replaceAuthors(t, u, c.pk, &rec)
 	if err != nil {
 		return err
@@ -107,6 +109,9 @@ func (f *filling) note(t *target, u ident.UserID, pk []byte, rec row.Record) {
 
 // erase removes what an owner had in a table up to a seq.
 func (f *filling) erase(t *target, u ident.UserID, upTo clock.Seq) error {
+	if k := (sumKey{t.was.ID, u}); f.history != nil {
+		f.history.removed[k] = max(f.history.removed[k], upTo)
+	}
 	if err := f.apply(); err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (s *sample) noteChanges(b *backup, at *spot, body []byte) error {
 		!b.through().Truncate(time.Millisecond).After(s.last.Rows) {
 		return nil
 	}
-	if at.kind == frameChanges {
+	if at.kind == frameChanges && b.Kind != Full {
 		s.changed[ident.UserID(at.key)] = true
 	}
 	if at.kind != framePairs {

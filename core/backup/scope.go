@@ -73,6 +73,8 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return t.includesRun(k.Table, name, rec), nil
 	case k.Sealed != storedstate.NoSecrets && k.Restore == storedstate.NotRestored:
 		return true, editDocument(k.Table, name, rec, func(doc jsonFields) { delete(doc, k.Sealed) })
+	case t.Namespace != "" && k.Table == catalog.KeptLabels:
+		return true, t.hideOtherTable(name, rec)
 	case t.Namespace == "" || k.Owner == storedstate.Server || k.Owner.InKey():
 		return true, nil
 	case k.Owner == storedstate.Topic:

@@ -34,6 +34,8 @@ type taking struct {
 	pace   func(context.Context)
 	rows   int64
 
+	withHistory bool // see history_take.go
+
 	storedRuns map[string]bool   // ids of the unfinished runs in the pack
 	runShards  [][]ident.ShardID // where a run may be, by the shard in its id
 
@@ -252,7 +254,7 @@ func (t *taking) writePack(name string, fill func() error) (int64, error) {
 	if barrier, err := apply.StoredBarrier(t.DB); err != nil {
 		return 0, err
 	} else if upgrade.Release(barrier) >= upgrade.Release05 {
-		version = packVersion05
+		version, t.withHistory = packVersion05, t.Owner == ""
 	}
 	size, err := t.to.writePack(t.ctx, name, &t.About, version, func(w *packWriter) error {
 		t.w = w

@@ -325,11 +325,15 @@ func (t *taking) writePart(key shardPart, state partState, saved bool) error {
 		(!saved || t.delta.unsaved.After(from.Time())) {
 		t.addHole(key.Part, gone)
 	}
-	if t.delta.shown[def.ID] {
-		from = 0
-		if err := f.restoredRows(gone); err != nil {
-			return err
-		}
+	needed, err := t.historyAfter(def)
+	if f.logged = needed < clock.MaxSeq; f.logged && err == nil {
+		err = f.addRekeyed()
+	}
+	if t.delta.shown[def.ID] && err == nil {
+		from, err = 0, f.restoredRows(gone)
+	}
+	if err != nil {
+		return err
 	}
 	if err := f.changesAfter(max(from, gone)); err != nil {
 		return err
@@ -357,6 +361,11 @@ func (f *changeFrame) changesAfter(from clock.Seq) (err error) {
 // restoredRows adds the rows that a table had when it became visible: the versions that are older
 // than the owner's first change, but for those up to gone.
 func (f *changeFrame) restoredRows(gone clock.Seq) (err error) {
+	if f.logged {
+		if err := f.addStart(0); err != nil {
+			return err
+		}
+	}
 	first := clock.MaxSeq
 	changes := f.from.Changes(f.ctx, f.view, f.owner, gone)
 	defer func() { err = errors.Join(err, changes.Close()) }()
@@ -365,17 +374,12 @@ func (f *changeFrame) restoredRows(gone clock.Seq) (err error) {
 		if first = min(first, e.Seq); e.Op == row.Insert || e.Prev >= first {
 			continue
 		}
-		raw, found, err := f.view.Get(f.from.Part, row.VersionKey(f.owner, e.PK, e.Prev))
-		if err == nil && !found {
-			err = fault.New(fault.Corruption, "the history of %s is missing a row version",
-				f.from.Part.Name)
+		before, _, err := changes.Images()
+		if err == nil && e.Op == row.Append {
+			*before, err = f.beforeAppend(e, *before)
 		}
-		if err != nil {
-			return err
-		}
-		before, err := row.ParseRecord(raw)
 		if err == nil {
-			err = f.version(e.PK, &before)
+			err = f.version(e.PK, before)
 		}
 		if err != nil {
 			return err
@@ -387,11 +391,24 @@ func (f *changeFrame) restoredRows(gone clock.Seq) (err error) {
 	rows := f.from.Scan(f.ctx, f.view, f.owner, table.Span{})
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for rows.Next() {
-		if rec := rows.Record(); !rec.Deleted && rec.Seq < first {
+		if rec := rows.Record(); (!rec.Deleted || f.withHistory) && rec.Seq < first {
 			if err := f.version(rows.PK(), &rec); err != nil {
 				return err
 			}
 		}
 	}
 	return errors.Join(changes.Err(), rows.Err())
+}
+
+// beforeAppend returns the record that an append has extended, given its image. A restored history
+// may begin within a run, where that record is not stored.
+func (f *changeFrame) beforeAppend(e table.Entry, image row.Record) (row.Record, error) {
+	raw, found, err := f.view.Get(f.from.Part, row.VersionKey(f.owner, e.PK, e.Prev))
+	switch {
+	case err != nil:
+		return image, err
+	case found:
+		return row.ParseRecord(raw)
+	}
+	return storable(f.def, image)
 }

@@ -52,6 +52,9 @@ func (t *taking) table(def *ddl.Table, p store.Partition) error {
 	if err := t.pairs(def, p, def.Indexes); err != nil {
 		return err
 	}
+	if err := t.writeHistory(def, p); err != nil {
+		return err
+	}
 	if def.ListsFiles() {
 		if err := t.contents(def, p); err != nil {
 			return err
@@ -118,10 +121,11 @@ func (t *taking) spans(def *ddl.Table, indexes []ddl.Index) (list []span) {
 	return list
 }
 
-// pairs adds the pairs of a partition, but for deleted rows.
+// pairs adds the pairs of a partition, and then the deleted rows of a table.
 func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) error {
 	f := &pairFrame{taking: t, table: def.ID, part: p}
 	sums := &sums{taking: t, table: def.ID}
+	withDeleted := make(map[ident.UserID]bool)
 	for _, s := range t.spans(def, indexes) {
 		it := t.view.Scan(p, store.Range{Lo: s.lo, Hi: s.hi})
 		for it.Next() && f.err == nil {
@@ -131,6 +135,9 @@ func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) e
 			}
 			if u, pk, err := row.SplitKey(key); err == nil {
 				rec, err := row.ParseRecord(val)
+				if rec.Deleted && t.withHistory {
+					withDeleted[u] = true
+				}
 				ok := err == nil && !rec.Deleted
 				if ok {
 					ok, err = t.filter(def, u, pk, &rec)
@@ -154,6 +161,11 @@ func (t *taking) pairs(def *ddl.Table, p store.Partition, indexes []ddl.Index) e
 	}
 	if err := f.flush(); err != nil || def.Kind == ddl.SystemTable {
 		return err
+	}
+	for _, u := range slices.Sorted(maps.Keys(withDeleted)) {
+		if err := t.writeDeleted(def, p, u); err != nil {
+			return err
+		}
 	}
 	return sums.flush()
 }

@@ -112,17 +112,15 @@ func (r *Reader) ReadOf(ctx context.Context, s ident.ShardID, from clock.Seq, li
 			page.Next = found.list[i-1].Seq
 			break
 		}
-		c, err := found.list[i].change(ctx, v)
-		if err != nil {
-			return page, err
-		}
-		filled, err := c.onlyFillsVectors(cat)
+		at := &found.list[i]
+		c := Change{Table: at.t, Owner: at.owner, Seq: at.Seq}
+		edited, err := c.Load(ctx, v, at.from, cat)
 		if err != nil {
 			return page, err
 		}
 		if visible, err := c.hideReplacedAuthor(v, p); err != nil {
 			return page, err
-		} else if visible && !filled {
+		} else if visible && edited {
 			page.Changes = append(page.Changes, c)
 		}
 		for _, image := range []*row.Record{c.Old, c.New} {
@@ -173,7 +171,7 @@ type walk struct {
 // spot is where a change is.
 type spot struct {
 	walk
-	table.Entry
+	Seq clock.Seq
 }
 
 // collect adds the oldest changes, up to a seq.
@@ -187,23 +185,28 @@ func (w walk) collect(
 		if e.Seq > upTo || !to.takes(e.Seq) {
 			break
 		}
-		e.PK = slices.Clone(e.PK)
-		to.add(spot{w, e})
+		to.add(spot{w, e.Seq})
 	}
 	return changes.Err()
 }
 
-// change reads the row as it was before and after.
-func (s *spot) change(ctx context.Context, v *store.View) (c Change, err error) {
-	c = Change{Table: s.t, Owner: s.owner, Seq: s.Seq, Op: s.Op, PK: s.PK, Origin: s.Origin}
-	changes := s.from.Changes(ctx, v, s.owner, s.Seq-1)
+// Load reads the rest of a change whose Table, Owner and Seq are set. edited is false if the change
+// is gone, or only gave vectors to columns with EMBED.
+func (c *Change) Load(ctx context.Context, v *store.View, from table.Table, cat *catalog.Snapshot) (
+	edited bool, err error,
+) {
+	changes := from.Changes(ctx, v, c.Owner, c.Seq-1)
 	defer func() { err = errors.Join(err, changes.Close()) }()
-	if !changes.Next() {
-		return c, changes.Err()
+	if !changes.Next() || changes.Entry().Seq != c.Seq {
+		return false, changes.Err()
 	}
+	e := changes.Entry()
+	c.Op, c.PK, c.Origin = e.Op, slices.Clone(e.PK), e.Origin
 	c.Old, c.New, err = changes.Images()
-	if s.t.Kind == ddl.SystemTable && fault.Is(err, fault.Corruption) {
-		return c, nil // an erasure has removed a version, and nobody is to hear of it
+	if c.Table.Kind == ddl.SystemTable && fault.Is(err, fault.Corruption) {
+		return true, nil // an erasure has removed a version, and nobody is to hear of it
+	} else if err != nil {
+		return false, err
 	}
 	if c.New != nil && c.New.Deleted {
 		c.New = nil
@@ -211,7 +214,8 @@ func (s *spot) change(ctx context.Context, v *store.View) (c Change, err error) 
 	if c.Old != nil && c.Old.Deleted {
 		c.Old = nil
 	}
-	return c, err
+	filled, err := c.onlyFillsVectors(cat)
+	return !filled, err
 }
 
 // oldest keeps the changes with the lowest seqs, limit at most, the highest of them first.

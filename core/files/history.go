@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -19,7 +20,8 @@ func (f *Files) historyOf(v *store.View, owner ident.UserID, n *labels.FileNote,
 	*ddl.Table, error,
 ) {
 	t, ok := f.Catalog.Snapshot().TableByID(n.Table)
-	if !ok || t.State != ddl.Ready || t.History == 0 || f.Now().Sub(seq.Time()) > t.History {
+	if !ok || t.State != ddl.Ready && t.State != ddl.Creating || // a restore is filling it
+		t.History == 0 || f.Now().Sub(cmp.Or(n.At, seq).Time()) > t.History {
 		return nil, nil
 	}
 	part, ok := v.Partition(t.Partition(v.Layout().Of(owner)))

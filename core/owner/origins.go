@@ -72,10 +72,10 @@ func (s originStore) onAllShards(ctx context.Context, f shardCounter, of ownerda
 func mayHaveOrigins(t *ddl.Table) bool { return t.History > 0 || t.HadHistory }
 
 // tablesWithOrigins returns the tables whose changes may have authors, including those that a
-// rewrite has replaced and not yet removed.
+// restore is filling, or that a rewrite has replaced and not yet removed.
 func (o *Owners) tablesWithOrigins() (list []*ddl.Table) {
 	for _, t := range o.Catalog.Snapshot().All() {
-		if t.State == ddl.Ready && mayHaveOrigins(t) {
+		if (t.State == ddl.Ready || t.State == ddl.Creating) && mayHaveOrigins(t) {
 			list = append(list, t)
 		}
 		if r := t.Rewrite; r != nil && r.Previous != nil && mayHaveOrigins(r.Previous) {

@@ -26,6 +26,8 @@ type FileNote struct {
 	Sum   string        `json:"sha256"`
 	Size  int64         `json:"size"`
 	Table ident.TableID `json:"table"`
+	// At is set by a restore to the seq that the note had originally.
+	At clock.Seq `json:"at,omitempty"`
 }
 
 // FileNoteName returns an unused name for a note about the content of a file.

@@ -74,6 +74,8 @@ type Note struct {
 	Owner ident.UserID  `json:"owner,omitempty"` // "" for SHARED tables
 	// Statement is a kind of statement whose change an undo leaves in place; see BeyondRows.
 	Statement string `json:"statement,omitempty"`
+	// At is set by a restore to the seq that the note had originally.
+	At clock.Seq `json:"at,omitempty"`
 }
 
 // BeyondRows returns the note for a statement that changes something other than rows. It has the

@@ -39,7 +39,7 @@ func readNotes(f *expr.Frame, label string) (notes []storedNote, err error) {
 		notes = append(notes, own...)
 	}
 	// The oldest note of each table is the one that matters.
-	slices.SortStableFunc(notes, func(a, b storedNote) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortStableFunc(notes, func(a, b storedNote) int { return cmp.Compare(a.At, b.At) })
 	return notes, nil
 }
 
@@ -51,7 +51,7 @@ func notesWith(f *expr.Frame, owner ident.UserID, prefix string) (notes []stored
 	}
 	err = catalog.KeptLabels.On(shard).Of(owner).Between(env.DB, env.View, prefix, labels.End(prefix),
 		false, func(_ string, seq clock.Seq, decode func(any) error) error {
-			notes = append(notes, storedNote{storedWith: owner, seq: seq})
+			notes = append(notes, storedNote{labels.Note{At: seq}, owner, seq}) // a restored one has At
 			if !f.Tick() || !f.Grow(changeBytes) {
 				return f.Err()
 			}

@@ -113,7 +113,7 @@ func checkNote(f *expr.Frame, label string, n *storedNote) error {
 		return refusal(fault.Unsupported, label, "it changed table %s, which had no HISTORY"+byHand,
 			n.Name)
 	case labels.Elsewhere:
-		if n.seq.Time().Before(f.Env.Now.Add(-f.Env.Catalog.LongestHistory() - labels.RefreshAfter)) {
+		if n.At.Time().Before(f.Env.Now.Add(-f.Env.Catalog.LongestHistory() - labels.RefreshAfter)) {
 			return refusal(fault.ValueOutOfRange, label, "it was first used before the history of "+
 				"any table begins"+byHand)
 		}
@@ -160,9 +160,9 @@ func reversalsIn(f *expr.Frame, label string, n *storedNote) (list []*Reversal, 
 		return nil, err
 	}
 	// The note has a later seq than the changes of its commit, but the same millisecond.
-	if clock.SeqAt(n.seq.Time()) <= l.removed {
+	if clock.SeqAt(n.At.Time()) <= l.removed {
 		return nil, refusal(fault.ValueOutOfRange, label, "it was used at %s, but the history of "+
-			"table %s now begins at %s", value.NewTimestamp(n.seq.Time()).Text(), def.FullName(),
+			"table %s now begins at %s", value.NewTimestamp(n.At.Time()).Text(), def.FullName(),
 			value.NewTimestamp((l.removed + 1).Time()).Text())
 	}
 	changes, err := l.newest(label, f.Env.Author(), -1)

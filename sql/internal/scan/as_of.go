@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/internal/records/restored"
 	"github.com/kalamdb/kalamdb-go/sql/internal/rel"
 	"github.com/kalamdb/kalamdb-go/sql/internal/syntax"
 	"github.com/kalamdb/kalamdb-go/sql/result"
@@ -41,8 +43,14 @@ func (s *Source) OpenOwner(env *result.Env, t *rel.Table, owner ident.UserID) er
 
 // RemovedHistory returns the seq up to which the owner's changes have expired or can't be read.
 func (s *Source) RemovedHistory() (clock.Seq, error) {
-	removed, err := s.Store.HistoryFloor(s.env.View, s.Owner)
-	return max(removed, clock.SeqAt(s.now().Add(-s.Table.Stored().History))-1), err
+	removed, err1 := s.Store.HistoryFloor(s.env.View, s.Owner)
+	original, err2 := s.restoredHistory()
+	removed = max(removed, original.Removed)
+	return max(removed, clock.SeqAt(s.now().Add(-s.Table.Stored().History))-1), cmp.Or(err1, err2)
+}
+
+func (s *Source) restoredHistory() (restored.History, error) {
+	return restored.Parse(s.env.View.Get(s.Store.Part, row.MetaKey(restored.Counter)))
 }
 
 // HistoryStart returns the earliest seq as of which the owner's rows can be read.
@@ -50,7 +58,9 @@ func (s *Source) HistoryStart() (clock.Seq, error) {
 	removed, err1 := s.RemovedHistory()
 	begun, err2 := s.Store.Begun(s.env.View)
 	erased, err3 := s.Store.ErasedUpTo(s.env.View, s.Owner)
-	return max(removed, begun, erased, s.Table.Stored().Since), errors.Join(err1, err2, err3)
+	original, err4 := s.restoredHistory()
+	begun = cmp.Or(original.Begun, max(begun, s.Table.Stored().Since))
+	return max(removed, begun, erased), errors.Join(err1, err2, err3, err4)
 }
 
 // now returns the later of the statement's time and that of the clock which gives out seqs.

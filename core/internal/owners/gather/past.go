@@ -9,9 +9,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/access"
+	"github.com/kalamdb/kalamdb-go/internal/records/restored"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 	"github.com/kalamdb/kalamdb-go/sql/result"
 	"github.com/kalamdb/kalamdb-go/store"
+	"github.com/kalamdb/kalamdb-go/store/row"
 	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
@@ -89,8 +91,9 @@ func (h shardHistory) checkShard() error {
 	}
 	trimmed, err1 := rows.Trimmed(h.view)
 	begun, err2 := rows.Begun(h.view)
-	start := max(trimmed, begun, h.def.Since)
-	if err := cmp.Or(err1, err2); err != nil || h.asOf >= start {
+	original, err3 := restored.Parse(h.view.Get(rows.Part, row.MetaKey(restored.Counter)))
+	start := max(trimmed, original.Removed, cmp.Or(original.Begun, max(begun, h.def.Since)))
+	if err := cmp.Or(err1, err2, err3); err != nil || h.asOf >= start {
 		return err
 	}
 	return fault.New(fault.ValueOutOfRange, "%s; use a later time, or restore the table from a backup",
