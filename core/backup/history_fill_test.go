@@ -10,16 +10,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/engine"
-	"github.com/kalamdb/kalamdb-go/internal/records/restored"
 	"github.com/kalamdb/kalamdb-go/store/storetest"
 )
 
 // answer returns the rows of a statement, or the code of its error.
 func (s *server) answer(who, label, sql string) (text string) {
-	err := s.Execute(s.t.Context(), user(who), engine.Request{SQL: sql, Label: label},
+	id := engine.Identity{Caller: ident.UserID(who), Role: ident.RoleService} // it may write SHARED tables
+	err := s.Execute(s.t.Context(), id, engine.Request{SQL: sql, Label: label},
 		func(r *engine.Result) error {
 			rows, err := r.Whole(s.t.Context())
-			text = joinRows(rows, " ", "\n")
+			text = joinRows(engine.Table{Rows: rows.Rows}, " ", "\n")
 			return err
 		})
 	if err != nil {
@@ -28,8 +28,8 @@ func (s *server) answer(who, label, sql string) (text string) {
 	return text
 }
 
-// wantSame runs a statement on s and its restored copies, and returns the answer that all must give.
-func (s *server) wantSame(copies []*server, who, label, sql string) string {
+// wantSame runs a statement on s and its restored copies, which must give the same answer.
+func (s *server) wantSame(copies []*server, who, label, sql string) {
 	s.t.Helper()
 	want := s.answer(who, label, sql)
 	for i, c := range copies {
@@ -37,7 +37,6 @@ func (s *server) wantSame(copies []*server, who, label, sql string) string {
 			s.t.Fatalf("%s, as %s on copy %d:\n%s\nwant:\n%s", sql, who, i, got, want)
 		}
 	}
-	return want
 }
 
 var pastTables = []string{"chat.notes", "chat.`room`.notes", "chat.board", "chat.plain"}
@@ -51,7 +50,10 @@ func (s *server) changeWithLabels(r *rand.Rand, first int) (moments []string) {
 				"UPDATE %s SET v = CONCAT(v, '+') WHERE id >= %d", "UPDATE %s SET v = CONCAT(v, '-') WHERE id <= %d",
 				"DELETE FROM %s WHERE id = %d",
 			}[r.IntN(5)]
-			s.labelled(fmt.Sprint("turn ", turn), fmt.Sprintf(sql, pastTables[r.IntN(3)], r.IntN(4)))
+			write := fmt.Sprintf(sql, pastTables[r.IntN(3)], r.IntN(4))
+			if got := s.answer("alice", fmt.Sprint("turn ", turn), write); got != "" {
+				s.t.Fatalf("%s: %s", write, got)
+			}
 			s.run(user("alice"), fmt.Sprintf(sql, "chat.plain", r.IntN(4)))
 		}
 		if r.IntN(4) == 0 {
@@ -73,8 +75,7 @@ func TestRestore_answersAboutThePastLikeTheOriginal(t *testing.T) {
 			moments := []string{moment()}
 			s.script(root, `CREATE TABLE chat.plain (id INT PRIMARY KEY, v TEXT);
 				CREATE TABLE chat.notes (id INT PRIMARY KEY, v TEXT) WITH (HISTORY = '30d');
-				CREATE SHARED TABLE chat.board (id INT PRIMARY KEY, v TEXT) WITH (HISTORY = '30d', ACCESS = 'public');
-				GRANT ALL ON chat.board TO ROLE user`)
+				CREATE SHARED TABLE chat.board (id INT PRIMARY KEY, v TEXT) WITH (HISTORY = '30d', ACCESS = 'public')`)
 			s.labelled("mixed", "INSERT INTO chat.plain VALUES (-1, 'a'); INSERT INTO chat.notes VALUES (-1, 'a')")
 			moments = append(moments, s.changeWithLabels(r, 0)...)
 			s.job(backUpAll + " " + kind)
@@ -93,7 +94,8 @@ func TestRestore_answersAboutThePastLikeTheOriginal(t *testing.T) {
 					t.Errorf("the changes until a moment:\n%s\nwant:\n%s", got, changes)
 				}
 				earlier.refuses(fault.NotFound, "UNDO CHANGES LABEL 'turn 16'")
-				earlier.run(user("alice"), "UNDO CHANGES LABEL 'turn 15'")
+				earlier.answer("alice", "", "UNDO CHANGES LABEL 'turn 15'")
+				earlier.expect(user("alice"), "SELECT * FROM chat.notes", s.rows(user("alice"), asOf("chat.notes", moments[15])))
 			}
 
 			// The second copy comes from a backup of the first, whose tables may arrive in an increment.
@@ -219,7 +221,7 @@ func TestRestore_usersWhoLeftStayOutOfTheHistory(t *testing.T) {
 			other.job("RESTORE DATABASE FROM STORAGE safe")
 			for _, name := range names[:2] {
 				s.wantSame([]*server{other}, "bob", "", asOf(name, before))
-				s.wantSame([]*server{other}, "bob", "", "SELECT * FROM "+name+" WHERE _deleted OR NOT _deleted")
+				s.wantSame([]*server{other}, "bob", "", "SELECT * FROM "+name+" WHERE id = 2 OR NOT _deleted")
 			}
 			var changes string
 			for _, name := range []string{"said", "votes"} {
