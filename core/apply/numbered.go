@@ -91,6 +91,10 @@ func (s *shard) rememberNumbered(b *store.Batch, v *store.View, r *command.Reque
 	if !ok {
 		return nil
 	}
+	return s.putNumber(b, v, n, r.Hash)
+}
+
+func (s *shard) putNumber(b *store.Batch, v *store.View, n numbered, hash uint64) error {
 	others, _, err := b.Get(v, s.part, n.key)
 	if err != nil {
 		return err
@@ -99,7 +103,7 @@ func (s *shard) rememberNumbered(b *store.Batch, v *store.View, r *command.Reque
 		others = slices.Concat(others[:at], others[at+clientSize:])
 	}
 	bucket := make([]byte, 0, clientSize+len(others))
-	for _, field := range []uint64{n.client, n.number, r.Hash} {
+	for _, field := range []uint64{n.client, n.number, hash} {
 		bucket = binary.BigEndian.AppendUint64(bucket, field)
 	}
 	bucket = append(bucket, others...)

@@ -8,6 +8,9 @@ import (
 // place stages what a table had elsewhere, as it is.
 func (s *shard) place(b *store.Batch, v *store.View, c *command.Command) (Outcome, error) {
 	p := c.Place
+	if p.Table == 0 {
+		return s.restoreRequests(b, v, c)
+	}
 	t := s.tables[p.Table]
 	if t == nil || t.fence.Dropped {
 		return replan, nil

@@ -3,6 +3,9 @@ package auth
 import (
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
 
@@ -21,4 +24,33 @@ func (s *Service) markSeen(u *ddl.User) (changed bool) {
 		u.Guest = s.renewedGuest(before)
 	}
 	return u.Guest != before
+}
+
+// parseRestored is parse for a token of a database that this one was restored from. It also returns
+// the key, which limits the accounts. Such a token never enters the cache of checked ones.
+func (s *Service) parseRestored(text, typ string) (*claims, ident.UserID, *guestkeys.Key, error) {
+	source, ok := s.accounts.(interface {
+		RestoredKeys() ([]guestkeys.Key, error)
+	})
+	if !ok {
+		return nil, "", nil, errToken
+	}
+	keys, err := source.RestoredKeys()
+	if err != nil {
+		return nil, "", nil, err
+	}
+	for _, key := range keys {
+		c := new(claims)
+		err := s.checkToken(text, c, key.Secret)
+		// An access token opens nothing, but this code makes the client use its refresh token.
+		if fault.Is(err, fault.TokenExpired) || err == nil && typ == typAccess {
+			return nil, "", nil, errExpired
+		}
+		id, badID := ident.ParseUserID(c.Subject)
+		if err == nil && badID == nil && c.Type == typRefresh && c.Login != "" {
+			c.Started = min(c.Started, key.Restored.Unix())
+			return c, id, &key, nil
+		}
+	}
+	return nil, "", nil, errToken
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
 	"github.com/kalamdb/kalamdb-go/internal/identity/tokenclaim"
@@ -215,6 +216,10 @@ func (s *Service) AwaitNewTokens(ctx context.Context, u *ddl.User) error {
 // token ends with that.
 func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 	c, id, err := s.parse(token, typRefresh)
+	var restoredKey *guestkeys.Key
+	if err == error(errToken) {
+		c, id, restoredKey, err = s.parseRestored(token, typRefresh)
+	}
 	if err != nil {
 		return Tokens{}, err
 	}
@@ -223,6 +228,10 @@ func (s *Service) Refresh(ctx context.Context, token string) (Tokens, error) {
 	next := c.Refresh
 	err = s.change(ctx, id, func(u *ddl.User, seq clock.Seq) (changed bool) {
 		account = u
+		if restoredKey != nil && !restoredKey.Opens(u) {
+			refused = errToken
+			return false
+		}
 		if refused = s.void(c, u, seq); refused != nil {
 			return false
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/passwordhash"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/session"
@@ -78,7 +79,7 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	def(&o.AccessTTL, 15*time.Minute)
-	def(&o.RefreshTTL, 30*24*time.Hour)
+	def(&o.RefreshTTL, guestkeys.DefaultRefreshTTL)
 	def(&o.LockFor, time.Minute)
 	def(&o.BasicCredentialCache, time.Minute)
 	if o.Now == nil {

@@ -92,7 +92,7 @@ func (s *Service) parse(text, typ string) (*claims, ident.UserID, error) {
 	}
 	if !known {
 		c = new(claims)
-		if err := s.checkToken(text, c); err != nil {
+		if err := s.checkToken(text, c, s.keys); err != nil {
 			return nil, "", err
 		}
 	}
@@ -107,15 +107,14 @@ func (s *Service) parse(text, typ string) (*claims, ident.UserID, error) {
 	return c, id, nil
 }
 
-func (s *Service) checkToken(text string, c *claims) error {
+func (s *Service) checkToken(text string, c *claims, keys any) error {
 	token, err := jwt.ParseWithClaims(text, c,
-		func(*jwt.Token) (any, error) { return s.keys, nil },
+		func(*jwt.Token) (any, error) { return keys, nil },
 		jwt.WithValidMethods([]string{algorithm}), jwt.WithExpirationRequired(),
 		jwt.WithTimeFunc(s.opts.Now), jwt.WithLeeway(time.Second))
 	switch {
 	case errors.Is(err, jwt.ErrTokenExpired) && !errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return fault.New(fault.TokenExpired,
-			"the token has expired; get a new one from /v1/api/auth/refresh or log in again")
+		return errExpired
 	case err != nil:
 		return errToken
 	}
@@ -138,6 +137,9 @@ func (s *Service) checkToken(text string, c *claims) error {
 	return nil
 }
 
+var errExpired = fault.New(fault.TokenExpired,
+	"the token has expired; get a new one from /v1/api/auth/refresh or log in again")
+
 var errToken = fault.New(fault.InvalidCredentials, "the token is not valid; log in again")
 
 // Verify checks an access token or an API key. A token that was signed with the server's own
@@ -153,6 +155,9 @@ func (s *Service) Verify(ctx context.Context, token string) (session.Identity, e
 		}
 	}
 	c, id, err := s.parse(token, typAccess)
+	if err == error(errToken) {
+		_, _, _, err = s.parseRestored(token, typAccess) // always an error
+	}
 	if err != nil {
 		return session.Identity{}, s.explainRefusal(token, err)
 	}

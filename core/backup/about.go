@@ -70,6 +70,9 @@ type About struct {
 	// Exact says that a restore may stop at any moment in it: the parts of a transaction over
 	// several shards have one time.
 	Exact bool `json:"exact,omitempty"`
+	// Counters is set if the backup has AUTO_INCREMENT counters and, for a database, request ids,
+	// budgets of models and changed schedules.
+	Counters bool `json:"counters,omitempty"`
 	// TableSum is 1 plus the sum of the ids of the scope's tables; 0 in backups of release 0.2.
 	TableSum uint64 `json:"table_sum,omitempty"`
 	// FlowRuns is set if the backup has the unfinished runs and dead letters of flows.

@@ -26,6 +26,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/exec"
 	"github.com/kalamdb/kalamdb-go/core/files"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
+	"github.com/kalamdb/kalamdb-go/core/internal/wiring"
 	"github.com/kalamdb/kalamdb-go/core/job"
 	"github.com/kalamdb/kalamdb-go/core/owner"
 	"github.com/kalamdb/kalamdb-go/core/remote"
@@ -34,6 +35,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/core/storage"
 	"github.com/kalamdb/kalamdb-go/core/system"
+	"github.com/kalamdb/kalamdb-go/internal/outbound/drill"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
 )
@@ -83,6 +85,8 @@ type Parts struct {
 	UpgradedTo03 func() bool
 	// Remote reads and writes the shards of other nodes. It is nil for a single server.
 	Remote *remoteshard.Shards
+	// Wiring is set by the engine. Other callers leave it zero.
+	Wiring wiring.Backups
 }
 
 // Backups makes and restores backups. It is safe for concurrent use. It owns the goroutines that
@@ -130,6 +134,7 @@ const (
 	paramBackup  = "backup"
 	paramRestore = "restore"
 	paramWarning = "warning" // for the message of a restore
+	paramEmpty   = "empty"   // set if the server was empty when the restore was requested
 	paramID      = "id"      // of a restore, which is the same for all attempts; a ULID
 )
 
@@ -176,6 +181,9 @@ func folder(path string) (string, error) {
 func (b *Backups) at(ctx context.Context, id ident.StorageID, folder string, write bool) (
 	*place, error,
 ) {
+	if write && b.readOnly(id) {
+		return nil, drill.Refuse("change the backups in storage " + string(id))
+	}
 	bucket, err := b.Storages.ForBackups(ctx, id, write)
 	if err != nil {
 		return nil, err
@@ -183,6 +191,12 @@ func (b *Backups) at(ctx context.Context, id ident.StorageID, folder string, wri
 	state, _ := b.folders.LoadOrStore(location{id, folder}, &folderState{turn: make(turn, 1)})
 	return &place{Bucket: bucket, Storage: id, Folder: folder, key: b.opts.Key,
 		folderState: state.(*folderState)}, nil
+}
+
+// readOnly reports whether a drill prevents writes to a storage. The registry enforces that; this
+// only keeps work from starting that would fail, and be retried for ever.
+func (b *Backups) readOnly(id ident.StorageID) bool {
+	return drill.On() && id != ident.LocalStorage && b.DB.Dir() != ""
 }
 
 // folderState is what this process shares among all users of a place.

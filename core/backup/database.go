@@ -10,6 +10,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/expiry"
 	"github.com/kalamdb/kalamdb-go/core/statement/schema"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -87,7 +88,13 @@ func (r *restoring) whole(ctx context.Context) error {
 			if err := webhooks.prepare(ctx); err != nil {
 				return err
 			}
-			return flows.prepare(ctx)
+			if err := flows.prepare(ctx); err != nil {
+				return err
+			}
+			if err := r.restoreGuestKeys(ctx); err != nil {
+				return err
+			}
+			return r.restoreRequests(ctx)
 		}}
 	if err := r.Adopt(ctx, adoption); err != nil {
 		return err
@@ -102,11 +109,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err := errors.Join(flows.writePositions(ctx), r.Follow()); err != nil {
 		r.notef("the server may need a restart to load the restored flows and topics (%v)", err)
 	}
-	if r.Scope == (Scope{}) {
-		r.notef("backups don't contain jobs, exports, unfinished uploads or changes to the schedules " +
-			"of system flows; tokens need the same auth.jwt_secret as before; continuous backups must " +
-			"be started again")
-	}
+	r.noteOmissions(is)
 	if r.added[catalog.KeptUsers] > 0 {
 		r.notef("the restored accounts have the passwords, second factors and suspensions of that " +
 			"time, so repeat any later ACCOUNT LOCK; root's credentials are not restored")
@@ -114,6 +117,23 @@ func (r *restoring) whole(ctx context.Context) error {
 	r.w.Say("%s restored as of %s: %d tables with %d row versions%s%s", r.Scope, formatTime(r.as),
 		len(is), r.w.Rows(), r.counts(), r.warnings())
 	return nil
+}
+
+// noteOmissions names the kinds of state that no backup has, and those that an older one lacks.
+func (r *restoring) noteOmissions(tables []*ddl.Table) {
+	older := slices.ContainsFunc(r.links, func(b *backup) bool { return !b.Counters })
+	if older && slices.ContainsFunc(tables, func(t *ddl.Table) bool { return t.Counter() >= 0 }) {
+		r.notef("a backup from before release 0.5 has no AUTO_INCREMENT counters, so the ids of " +
+			"deleted rows may be used again")
+	}
+	if r.Scope != (Scope{}) {
+		return
+	}
+	if older {
+		r.notef("a backup from before release 0.5 has no request ids, budgets of models or changes " +
+			"to the schedules of system flows")
+	}
+	r.noteNames("left out", storedstate.LeftOut())
 }
 
 // redefine adapts the namespaces to this server, and returns the tables adapted likewise.
@@ -194,6 +214,7 @@ func (r *restoring) counts() (text string) {
 		{catalog.KeptTopics, "topics"}, {catalog.KeptErasures, "erasures"},
 		{catalog.KeptProcedures, "procedures"}, {catalog.KeptOpenRuns, "unfinished or failed runs"},
 		{catalog.KeptWebhooks, "webhooks"}, {catalog.KeptModels, "models"},
+		{catalog.KeptSchedules, "schedules of system flows"},
 	} {
 		if n := r.added[c.of]; n > 0 {
 			text += fmt.Sprintf(", %d %s", n, c.noun)

@@ -231,6 +231,10 @@ func (r *restoring) unnamed(k *catalog.Kept, key docKey, rec row.Record) ([]byte
 // flows don't take it for a new one. The next change of the document drops the mark. A guest
 // counts as seen now, so that those of an old backup don't expire at once.
 func markRestored(k *catalog.Kept, key docKey, rec row.Record, now time.Time) ([]byte, error) {
+	if k == catalog.KeptSchedules { // a higher count would repeat an old RUN FLOW
+		err := editDocument(k, nameOf(key.pk), &rec, func(doc jsonFields) { delete(doc, "runs") })
+		return rec.Payload, err
+	}
 	if k != catalog.KeptUsers && k != catalog.KeptMembers {
 		return rec.Payload, nil
 	}

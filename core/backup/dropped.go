@@ -202,7 +202,7 @@ func (b *Backups) saveDropped(ctx context.Context, l *openLineage, dropped apply
 		if err := t.w.frame(what, binary.AppendUvarint(nil, uint64(witness))); err != nil {
 			return err
 		}
-		return t.writeParts(nil)
+		return errors.Join(t.writeParts(nil), t.writeCounters())
 	})
 	return err
 }

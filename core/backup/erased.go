@@ -314,10 +314,14 @@ func (r *restoring) fillWithoutErased(ctx context.Context, f *filling) error {
 	if err := f.fill(); err != nil {
 		return err
 	}
-	if found, err := r.addNewErasures(ctx); err != nil || !found {
+	found, err := r.addNewErasures(ctx)
+	if err != nil {
 		return err
 	}
 	f.gone = r.gone
+	if err := f.restoreCounters(); err != nil || !found {
+		return err
+	}
 	for _, t := range f.tables {
 		if !t.is.PerUser() {
 			continue

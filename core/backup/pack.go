@@ -55,6 +55,7 @@ const (
 	frameHoles     frameKind = 8  // periods whose changes were destroyed before a backup had them
 	frameShipments frameKind = 9  // the moments of the shipments that were merged, in a cluster
 	frameDropped   frameKind = 10 // the table or owner whose last changes the pack holds
+	frameGuestKeys frameKind = 15 // the secrets of tokens; only in an encrypted pack
 )
 
 // Flags of a frame.

@@ -68,6 +68,11 @@ func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 	if warning != "" {
 		params[paramWarning] = warning
 	}
+	if empty, err := b.isEmpty(); err != nil {
+		return job.Record{}, err
+	} else if empty {
+		params[paramEmpty] = "true"
+	}
 	return b.Jobs.Start(ctx, job.Request{Kind: job.Restore, Owner: r.By, Params: params})
 }
 

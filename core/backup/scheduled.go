@@ -24,7 +24,7 @@ func (b *Backups) Entries() []schedule.Entry {
 		Times: schedule.Every(b.opts.ShipInterval)}} // on every node, so that a former leader stops
 	all = append(all, schedule.Entry{Name: "tell backups who was erased",
 		Times: schedule.Every(15 * time.Second), Place: schedule.SystemLeader, Run: b.tellErasedIfDue})
-	if !b.opts.Times.IsZero() {
+	if !b.opts.Times.IsZero() && !b.readOnly(b.opts.To) {
 		all = append(all, schedule.Entry{Name: "back up", Flow: "backup", Times: b.opts.Times,
 			Place: schedule.SystemLeader, Retry: tryLook, Missed: schedule.CatchUp, Last: b.lastAsked,
 			Run: b.backUp})

@@ -71,7 +71,7 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return false, nil
 	case k.Owner == storedstate.EventOwner:
 		return t.includesRun(k.Table, name, rec), nil
-	case k.Sealed != storedstate.NoSecrets && k.Restore == storedstate.NotRestored:
+	case k.Sealed != storedstate.NoSecrets && k.Restore.Reason != "":
 		return true, editDocument(k.Table, name, rec, func(doc jsonFields) { delete(doc, k.Sealed) })
 	case t.Namespace != "" && k.Table == catalog.KeptLabels:
 		return true, t.hideOtherTable(name, rec)

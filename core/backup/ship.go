@@ -182,7 +182,7 @@ func (b *Backups) toShip() (list []*record, err error) {
 		if err != nil {
 			return nil, err
 		}
-		list = current(all)
+		list = slices.DeleteFunc(current(all), func(r *record) bool { return b.readOnly(r.Storage) })
 	}
 	b.ship.keepOnly(list)
 	return list, nil

@@ -44,6 +44,9 @@ type sidecar struct {
 // writeSidecar brings a sidecar up to date. With recheck it reads the object even if this process
 // has written the same content before.
 func (b *Backups) writeSidecar(ctx context.Context, at *place, s sidecar, recheck bool) error {
+	if b.readOnly(at.Storage) {
+		return nil
+	}
 	found, _ := b.sidecars.states.LoadOrStore(string(at.Storage)+"/"+s.name,
 		&sidecarState{busy: make(chan struct{}, 1)})
 	state := found.(*sidecarState)

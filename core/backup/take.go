@@ -58,6 +58,7 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 	if base != nil {
 		about.Base, about.From = base.ID, base.To
 	}
+	about.Counters = true
 	t := &taking{Backups: b, About: about, ctx: ctx, to: at, pool: at.newPool(ctx, base == nil),
 		pace: func(context.Context) {}, releaseFiles: sync.OnceFunc(b.Files.Hold())}
 	defer func() {
@@ -241,8 +242,10 @@ func (t *taking) store() (int64, error) {
 		fill = t.writeFull
 	}
 	return t.writePack(packName(&t.About), func() error {
-		if err := fill(); err != nil {
-			return err
+		for _, write := range []func() error{fill, t.writeCounters, t.writeRequests} {
+			if err := write(); err != nil {
+				return err
+			}
 		}
 		return t.writeMarks()
 	})
@@ -259,6 +262,9 @@ func (t *taking) writePack(name string, fill func() error) (int64, error) {
 	size, err := t.to.writePack(t.ctx, name, &t.About, version, func(w *packWriter) error {
 		t.w = w
 		if err := fill(); err != nil {
+			return err
+		}
+		if err := t.writeGuestKeys(); err != nil {
 			return err
 		}
 		if err := remoteshard.CheckLocal(t.view); err != nil {

@@ -10,10 +10,10 @@ import (
 // of indexes, the manifest. Whoever proposes it knows that nobody reads or writes the table yet, or
 // that no statement writes these keys. It gives no change, no history and no precondition.
 type Place struct {
-	Table ident.TableID
-	Rows  int64    // by how many the live rows become more, or fewer
-	Cold  int64    // likewise, of these those that are cold
-	Gone  [][]byte // keys of the partition that go, before others come
+	Table ident.TableID // or 0 for the pairs of apply.BackUpRequests
+	Rows  int64         // by how many the live rows become more, or fewer
+	Cold  int64         // likewise, of these those that are cold
+	Gone  [][]byte      // keys of the partition that go, before others come
 	Pairs []Pair
 }
 

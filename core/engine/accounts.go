@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/core/auth"
 	"github.com/kalamdb/kalamdb-go/core/erasure"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestcleanup"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/core/internal/issuer"
 	"github.com/kalamdb/kalamdb-go/core/internal/oauth"
@@ -21,13 +22,14 @@ import (
 
 // accountServices store accounts and check credentials.
 type accountServices struct {
-	accounts *system.Accounts
-	secrets  *secrets.Keeper
-	auth     *auth.Service
-	issuers  *issuer.Verifier
-	oauth    *oauth.Service
-	signup   *signup.Service
-	revoked  atomic.Pointer[[]func(ident.UserID)] // see OnRevoked
+	accounts  *system.Accounts
+	secrets   *secrets.Keeper
+	auth      *auth.Service
+	guestKeys *guestkeys.Ring
+	issuers   *issuer.Verifier
+	oauth     *oauth.Service
+	signup    *signup.Service
+	revoked   atomic.Pointer[[]func(ident.UserID)] // see OnRevoked
 }
 
 // Auth returns the service that checks credentials.
@@ -64,11 +66,23 @@ func (e *Engine) openAuth(ctx context.Context) (err error) {
 	if err := e.secrets.Reseal(ctx); err != nil {
 		return err
 	}
+	secret, err := e.secrets.Get(ctx, secrets.Tokens, o.JWTSecret)
+	if err != nil {
+		return err
+	}
+	e.guestKeys = &guestkeys.Ring{Tables: e.tables, RefreshTTL: o.RefreshTTL, Now: o.Now,
+		HasGuests: func(ctx context.Context) (bool, error) { return signup.HasGuests(ctx, e.signup) }}
+	for _, own := range append([]string{secret}, o.FormerJWTSecrets...) {
+		e.guestKeys.Own = append(e.guestKeys.Own, []byte(own))
+	}
 	e.auth, err = e.secrets.Auth(ctx, loginAccounts{e.accounts, e}, options, secrets.Configured{
-		Tokens: o.JWTSecret, FormerTokens: o.FormerJWTSecrets, Root: o.RootPassword,
+		Tokens: secret, FormerTokens: o.FormerJWTSecrets, Root: o.RootPassword,
 	})
 	return err
 }
+
+// RestoredKeys returns the signing secrets of the databases that this one was restored from.
+func (a loginAccounts) RestoredKeys() ([]guestkeys.Key, error) { return a.e.guestKeys.Restored() }
 
 // SignupOptions is the type of Options.Signup. Its fields are:
 //

@@ -354,3 +354,46 @@ func testClusterGrowingKeepsTheBackupChain(t *testing.T) {
 		t.Errorf("the storage has %s", got)
 	}
 }
+
+func testClusterRestoresRequestsAndGuests(t *testing.T) {
+	folder := t.TempDir()
+	open := func(size, shards int) *nodes {
+		ns := newNodes(t, size)
+		ns.shards, ns.replicas = shards, 1
+		ns.adjust = func(_ ident.NodeID, o *engine.Options) {
+			o.Backups.Key, o.JWTSecret, o.Signup.Guests = strings.Repeat("ab", 32), fmt.Sprintf("%032d", size), true
+		}
+		ns.each(func(id ident.NodeID) { ns.start(id, ns.list, false) })
+		ns.until(1, root, "SELECT COUNT(*) FROM system.shards WHERE state = 'ready'", fmt.Sprintf("[%d ]", shards+2))
+		ns.must(1, root, createSafe(folder))
+		return ns
+	}
+	send := func(ns *nodes, from, to int) {
+		for i := from; i < to; i++ {
+			sendNumbered(t, ns.engine(1), person(i), "c", 1, "INSERT INTO app.t VALUES (7), (NULL)", "")
+		}
+	}
+	old := open(3, 4)
+	old.must(1, root, "CREATE NAMESPACE app; CREATE TABLE app.t (id INT AUTO_INCREMENT PRIMARY KEY)")
+	guest, err := old.engine(2).Signup().CreateGuest(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n, kind := range []string{"", "INCREMENTAL"} {
+		send(old, 5*n, 5*n+5)
+		old.complete("DELETE FROM app.*.t WHERE id > 0")
+		old.complete("BACKUP DATABASE TO STORAGE safe " + kind)
+	}
+	ns := open(6, 6)
+	ns.complete("RESTORE DATABASE FROM STORAGE safe", "guests can refresh")
+	send(ns, 0, 10)
+	for i := range 10 {
+		ns.must(1, person(i), "INSERT INTO app.t VALUES (NULL)")
+	}
+	ns.expect(root, "SELECT COUNT(*), COUNT(IF(id > 8, 1, NULL)) FROM app.*.t", "[10 10 ]")
+	ns.each(func(id ident.NodeID) {
+		if _, err := ns.engine(id).Auth().Refresh(t.Context(), guest.RefreshToken); err != nil {
+			t.Errorf("node %d: %v", id, err)
+		}
+	})
+}

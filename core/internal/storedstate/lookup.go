@@ -40,10 +40,12 @@ func mustIndex(kinds []*Kind) map[ident.TableID][]*Kind {
 
 func (k *Kind) problem() string {
 	switch {
-	case k.Names == nil, k.Owner == 0, k.Since == 0, k.Backup == 0, k.Restore == 0, k.Export == 0,
+	case k.Names == nil, k.Owner == 0, k.Since == 0, k.Backup == 0, k.Export == 0,
 		k.Erasure == 0, k.Drop == 0, k.Split == 0, k.Sealed == "":
 		return "every field needs a value"
-	case k.Backup == NoBackup && k.Restore != NotRestored:
+	case (k.Restore.way == 0) == (k.Restore.Reason == ""):
+		return "it needs either a way to restore it or the reason why there is none"
+	case k.Backup == NoBackup && k.Restore.way != 0:
 		return "a restore needs a backup"
 	case k.Sealed != NoSecrets && (k.Restore == Copied || k.Restore == CopiedWithDatabase):
 		return "another server can't decrypt copied secrets"

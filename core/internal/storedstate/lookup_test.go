@@ -17,6 +17,10 @@ func TestMustIndex_refusesGaps(t *testing.T) {
 	if !refused(slices.DeleteFunc(slices.Clone(kinds), func(k *Kind) bool { return k.Table == catalog.KeptJobs })) {
 		t.Error("a table without a kind is accepted")
 	}
+	unexplained := *kinds[0]
+	if unexplained.Restore = lost("rows", ""); !refused(append(slices.Clone(kinds), &unexplained)) {
+		t.Error("a kind is left out of restores without a reason")
+	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Kind]()) {
 		k := *kinds[0]
 		reflect.ValueOf(&k).Elem().FieldByIndex(field.Index).SetZero()

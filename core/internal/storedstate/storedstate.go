@@ -72,15 +72,20 @@ const (
 	OwnerBackup
 )
 
-// Restore is how a kind returns from a backup.
-type Restore int
+// Restore is how a kind returns from a backup, or why it does not; see omissions.go.
+type Restore struct {
+	way int // 0 if it does not return
+	// Reason is why it does not. It is required then.
+	Reason string
+	// Loss names it in the result of a restore. It is "" if nobody can notice a loss.
+	Loss string
+}
 
 // The ways to restore.
-const (
-	NotRestored        Restore = iota + 1
-	Copied                     // unless it exists, in the order of the declarations
-	CopiedWithDatabase         // the same, but not by the restore of a namespace
-	Adapted                    // by its own code in core/backup
+var (
+	Copied             = Restore{way: 1} // unless it exists, in the order of the declarations
+	CopiedWithDatabase = Restore{way: 2} // the same, but not by the restore of a namespace
+	Adapted            = Restore{way: 3} // by its own code in core/backup
 )
 
 // Export is which exports of an owner have a kind.

@@ -13,6 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/accounts/guestkeys"
 	"github.com/kalamdb/kalamdb-go/core/internal/accounts/signup"
 	"github.com/kalamdb/kalamdb-go/live"
 )
@@ -49,4 +50,10 @@ type Flows struct {
 	ObserveCommits func(func(s ident.ShardID, applied clock.Seq, changes []live.Change))
 	// AskAllFlows calls Flows.Serve for the system shard on every node, and drops the responses.
 	AskAllFlows func(ctx context.Context, args json.RawMessage) error
+}
+
+// Backups has the services of backups and restores.
+type Backups struct {
+	// GuestKeys lets guests return after a restore.
+	GuestKeys *guestkeys.Ring
 }

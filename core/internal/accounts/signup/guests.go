@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/identity/principal"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store"
 )
 
 // Defaults of Options.
@@ -200,4 +201,17 @@ func (s *Service) mayHaveGeneratedIDs() (bool, error) {
 		return true, nil
 	}
 	return false, err
+}
+
+// HasGuests reports whether the database has a guest.
+func HasGuests(ctx context.Context, s *Service) (bool, error) {
+	if some, err := s.mayHaveGeneratedIDs(); !some || err != nil {
+		return false, err
+	}
+	has := false
+	err := s.emails.withCurrent(ctx, func(*store.View) error {
+		has = len(s.emails.guests) > 0
+		return nil
+	})
+	return has, err
 }

@@ -1,7 +1,9 @@
 package mention
 
 import (
+	"bytes"
 	"encoding/json"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/internal/detail"
@@ -43,6 +45,32 @@ func inJSON(doc any, user ident.UserID, inColumn bool) bool {
 			if inColumn && name == string(user) ||
 				(inColumn || !notUsers[name]) && inJSON(v, user, inColumn || name == "v") {
 				return true
+			}
+		}
+	}
+	return false
+}
+
+// AnyInResult is InResult for users who can only be recognized, such as those whose ids are hashed.
+func AnyInResult(result []byte, matches func(ident.UserID) bool) bool {
+	texts := []string{string(result)}
+	d := json.NewDecoder(bytes.NewReader(result))
+	for token, err := d.Token(); err == nil; token, err = d.Token() { // it need not be JSON
+		if text, ok := token.(string); ok {
+			texts = append(texts, text)
+		}
+	}
+	tried := make(map[string]bool)
+	for _, text := range texts {
+		for _, separators := range []string{"", `"`, "'", " ,;)"} {
+			isSeparator := func(r rune) bool { return strings.ContainsRune(separators, r) }
+			for word := range strings.FieldsFuncSeq(text, isSeparator) {
+				for _, id := range []string{word, strings.TrimRight(word, ".:")} {
+					if !tried[id] && matches(ident.UserID(id)) && InResult(result, ident.UserID(id)) {
+						return true
+					}
+					tried[id] = true
+				}
 			}
 		}
 	}

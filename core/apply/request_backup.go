@@ -1,0 +1,121 @@
+package apply
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/store"
+)
+
+// requestsAtOnce is how many records an increment reads in the order of their keys, in which one
+// call to a remote shard returns many.
+const requestsAtOnce = 4096
+
+// BackUpRequests calls f, in no order, with the keys by which a shard recognizes the requests that
+// succeeded after a seq. A value begins with a seq, and a command.Place for table 0 restores the
+// pair. It reads only records whose id wanted accepts. Neither function may keep its bytes.
+func BackUpRequests(v *store.View, p store.Partition, after clock.Seq, wanted func(id []byte) bool,
+	f func(key, val []byte) error,
+) error {
+	last, err := AppliedSeq(v, p)
+	if err != nil {
+		return err
+	}
+	record := func(key, val []byte) error {
+		r, err := parseRequest(val)
+		if err != nil || r.failed() || r.expired(last) || !wanted(key[len(keyRequest):]) {
+			return err
+		}
+		return f(key, val)
+	}
+	if (requestRecord{seq: after}).expired(last) { // so the records don't have all clients' numbers
+		return cmp.Or(each(v, p, keyClients, func(key, val []byte) error {
+			return f(key, append(binary.BigEndian.AppendUint64(nil, uint64(last)), val...))
+		}), each(v, p, keyRequest, record))
+	}
+	it := v.Scan(p, store.Range{Lo: expiryKey(after+1, ""), Hi: expiryKey(clock.MaxSeq, "")})
+	defer it.Close()
+	for {
+		var keys [][]byte
+		for len(keys) < requestsAtOnce && it.Next() {
+			if id := it.Key()[min(len(keyExpiry)+8, len(it.Key())):]; wanted(id) {
+				keys = append(keys, requestKey(string(id)))
+			}
+		}
+		slices.SortFunc(keys, bytes.Compare)
+		for _, key := range keys {
+			val, found, err := v.Get(p, key)
+			if err == nil && found {
+				err = record(key, val)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if len(keys) < requestsAtOnce {
+			return it.Err()
+		}
+	}
+}
+
+func (r requestRecord) failed() bool { return bytes.HasPrefix(r.result, []byte(`{"error":`)) }
+
+// restoreRequests merges pairs from BackUpRequests into the shard's own. It is idempotent.
+func (s *shard) restoreRequests(b *store.Batch, v *store.View, c *command.Command) (
+	out Outcome, err error,
+) {
+	for _, p := range c.Place.Pairs {
+		if len(p.Value) < 16 || !bytes.HasPrefix(p.Key, []byte(keyRequest)) &&
+			(!bytes.HasPrefix(p.Key, []byte(keyClients)) || len(p.Value)%clientSize != 8) {
+			return Outcome{Err: errRequest}, nil
+		}
+	}
+	s.last, s.dirty = s.next(c), true
+	for _, p := range c.Place.Pairs {
+		if id, ok := bytes.CutPrefix(p.Key, []byte(keyRequest)); ok {
+			err = cmp.Or(err, s.restoreRequest(b, v, string(id), p.Value))
+			continue
+		}
+		for at := len(p.Value) - clientSize; at > 0; at -= clientSize { // the oldest writer first
+			field := func(i int) uint64 { return binary.BigEndian.Uint64(p.Value[at+8*i:]) }
+			err = cmp.Or(err, s.restoreNumber(b, v, numbered{p.Key, field(0), field(1)}, field(2)))
+		}
+	}
+	return Outcome{Seq: s.last}, err
+}
+
+func (s *shard) restoreRequest(b *store.Batch, v *store.View, id string, val []byte) error {
+	r, _ := parseRequest(val) // restoreRequests has checked its length
+	_, clientID, _ := strings.Cut(id[len(senderOf(id)):], "\x00")
+	if n, ok := numberedOf(&command.Request{ID: id, Numbered: command.IsNumbered(clientID)}); ok {
+		if err := s.restoreNumber(b, v, n, r.hash); err != nil {
+			return err
+		}
+	}
+	stored, _, err := b.Get(v, s.part, requestKey(id))
+	if err != nil || r.expired(s.last) {
+		return err
+	}
+	// A retry that came before the restore has recorded an error, such as a missing table.
+	if here, missing := parseRequest(stored); missing != nil || here.failed() || here.seq < r.seq {
+		s.senders.add(id)
+		s.oldestRequest = min(s.oldestRequest, r.seq)
+		b.Put(s.part, requestKey(id), val)
+		b.Put(s.part, expiryKey(r.seq, id), nil)
+	}
+	return nil
+}
+
+func (s *shard) restoreNumber(b *store.Batch, v *store.View, n numbered, hash uint64) error {
+	bucket, _, err := b.Get(v, s.part, n.key)
+	at := n.find(bucket)
+	if err != nil || at >= 0 && binary.BigEndian.Uint64(bucket[at+8:]) >= n.number {
+		return err
+	}
+	return s.putNumber(b, v, n, hash)
+}
