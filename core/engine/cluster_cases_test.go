@@ -131,6 +131,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"BackupChainAfterGrowing":     testClusterGrowingKeepsTheBackupChain,
 	"BackupInOneNodesFolder":      testClusterBackupInOneNodesFolder,
 	"BackupKeepsTotals":           testClusterBackupKeepsTotals,
+	"RestoresRequestsAndGuests":   testClusterRestoresRequestsAndGuests,
 	"BackupOfRemoteShards":        testClusterBackupOfRemoteShards,
 	"BackupRestoresAShard":        testClusterRestoreShard,
 	"BoundRowsOfADeadNode":        testClusterBoundRowsOfADeadNode,
