@@ -69,7 +69,7 @@ func TestRestore_guests(t *testing.T) {
 	s := &server{f.DB, t}
 	s.run(root, "CREATE STORAGE safe TYPE filesystem WITH (uri = '"+safe+"')")
 	s.wantJob(restoreEverything, "completed", "guests can refresh")
-	s.run(root, fmt.Sprintf("ALTER USER '%s' IDENTIFIED BY 'a long password'", upgraded.User.ID))
+	s.run(root, fmt.Sprintf("ALTER USER '%s' SET PASSWORD 'a long password'", upgraded.User.ID))
 	s.run(root, fmt.Sprintf("ALTER USER '%s' ACCOUNT LOCK", locked.User.ID))
 	if err := s.Auth().LogoutEverywhere(ctx, user(string(revoked.User.ID))); err != nil {
 		t.Fatal(err)
@@ -175,7 +175,11 @@ func TestRestore_inDrill(t *testing.T) {
 	f.Fails(root, fault.PermissionDenied, "DROP BACKUP '"+backup+"'")
 	for _, s := range []*server{restored, {f.DB, t}} {
 		s.refuses(fault.PermissionDenied, backUpAll+" PATH 'new'")
-		s.refuses(fault.NotFound, "RUN FLOW system.backup")
+		for _, task := range s.Backups().Entries() {
+			if err := task.Run(t.Context()); err != nil {
+				t.Errorf("%s: %v", task.Name, err)
+			}
+		}
 		if message := s.wantJob("ERASE USER 'ann'", "completed"); strings.Contains(message, "could not") {
 			t.Error(message)
 		}

@@ -24,7 +24,7 @@ func (b *Backups) Entries() []schedule.Entry {
 		Times: schedule.Every(b.opts.ShipInterval)}} // on every node, so that a former leader stops
 	all = append(all, schedule.Entry{Name: "tell backups who was erased",
 		Times: schedule.Every(15 * time.Second), Place: schedule.SystemLeader, Run: b.tellErasedIfDue})
-	if !b.opts.Times.IsZero() && !b.readOnly(b.opts.To) {
+	if !b.opts.Times.IsZero() {
 		all = append(all, schedule.Entry{Name: "back up", Flow: "backup", Times: b.opts.Times,
 			Place: schedule.SystemLeader, Retry: tryLook, Missed: schedule.CatchUp, Last: b.lastAsked,
 			Run: b.backUp})
@@ -72,6 +72,10 @@ func (b *Backups) lastAsked(context.Context) (time.Time, error) {
 
 // backUp starts a scheduled backup, unless the last one is still being made, and drops old ones.
 func (b *Backups) backUp(ctx context.Context) error {
+	if b.readOnly(b.opts.To) {
+		b.Storages.Logger.Warn("server.drill is on, so the scheduled backup is skipped")
+		return nil
+	}
 	all, err := b.scheduled()
 	if err != nil {
 		return err
