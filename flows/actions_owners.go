@@ -4,7 +4,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/action"
-	"github.com/kalamdb/kalamdb-go/core/commit"
 	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/core/group"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -33,10 +32,7 @@ func (p *events) ownerAction(v *Version, c *feed.Change) (e event, ok bool, err 
 	}
 	e.About = record{"object": cellOf(value.NewID(string(user))),
 		"outcome": cellOf(value.NewText(string(Completed))), "detail": cellOf(value.NewText(role))}
-	part, err := t.Feed.Machine.Partition(t.id)
-	if err == nil {
-		e.Depth, err = commit.DepthAt(p.view, part, c.Seq)
-	}
+	e.Depth, err = p.depthAt(c.Seq)
 	return e, err == nil, err
 }
 
@@ -83,6 +79,9 @@ func (p *events) changedMember(name string, c *feed.Change) (
 	}
 	if err := catalog.KeptMembers.Decode(*doc, &m); err != nil || m.Restored && op == row.Insert {
 		return "", "", err
+	}
+	if p.restored != nil { // the restore checks the group and the user
+		return m.User, string(m.Role), nil
 	}
 	t := p.stream
 	if active, err := t.isActive(p.view, c.Owner); !active || err != nil {

@@ -26,6 +26,8 @@ const (
 type lastTime struct {
 	At  time.Time `json:"at"`
 	Run string    `json:"run"`
+	// RestoredFrom is the flow's number in its backup, until the first run after the restore.
+	RestoredFrom int `json:"restored_from,omitempty"`
 }
 
 const lastTimePrefix = "schedule/"
@@ -162,6 +164,9 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	}
 	e := event{Seq: clock.SeqAt(at), Action: scheduleAction, Time: at.UTC()}
 	r := f.run(runID(f, ident.SystemShard, e.Seq), e)
+	if last.RestoredFrom != 0 && e.Seq < f.Begun && f.Each == nil { // the old server may have run it
+		r.Restored = &restoredRun{ID: runID(&Flow{ID: last.RestoredFrom}, ident.SystemShard, e.Seq)}
+	}
 	if f.When != "" && f.Each == nil { // a round evaluates it for each owner
 		condition, err := f.conditionTable(&f.Version, nil)
 		holds := false
@@ -178,7 +183,8 @@ func (s *Service) startAt(ctx context.Context, f *Flow, at time.Time) (later boo
 	if err != nil {
 		return false, err
 	}
-	return false, s.Put(ctx, catalog.KeptCursors, lastTimeName(f.ID), lastTime{at, r.ID}, seq, w)
+	last = lastTime{At: at, Run: r.ID}
+	return false, s.Put(ctx, catalog.KeptCursors, lastTimeName(f.ID), last, seq, w)
 }
 
 // checkSchedule refuses an ON SCHEDULE source that can't be run.

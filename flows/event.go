@@ -3,9 +3,11 @@ package flows
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/action"
 	"github.com/kalamdb/kalamdb-go/core/commit"
@@ -22,6 +24,7 @@ type events struct {
 	stream     *stream
 	flow       *Flow
 	view       *store.View
+	restored   *restoredChange // replaces view in a restore
 	conditions map[*Version]*ddl.Table
 	source     *ddl.Table // of the conditions; a page may have changes from before and after a rewrite
 }
@@ -76,6 +79,9 @@ func (p *events) unlessStarted(r *run) (*run, error) {
 func (p *events) runOf(c *feed.Change) (*run, error) {
 	t, f := p.stream, p.flow
 	v, err := t.versionFor(f, c)
+	if p.restored != nil && errors.Is(err, errSuspended) { // the run is held instead
+		v, err = f.at(c.Seq), nil
+	}
 	if v == nil {
 		return nil, err
 	}
@@ -147,10 +153,7 @@ func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error
 	e = event{Shard: t.origin(c.Seq), Seq: c.Seq, Owner: c.Owner, Action: recent.Action(c.Op),
 		Time: c.Seq.Time().UTC()}
 	e.setOrigin(c.Origin)
-	part, err := t.Feed.Machine.Partition(t.id)
-	if err == nil {
-		e.Depth, err = commit.DepthAt(p.view, part, c.Seq)
-	}
+	e.Depth, err = p.depthAt(c.Seq)
 	n := len(c.Table.Columns)
 	rows = make([]value.Value, 2*n)
 	read := func(rec *row.Record, vals []value.Value) (record, error) {
@@ -167,6 +170,18 @@ func (p *events) eventOf(c *feed.Change) (e event, rows []value.Value, err error
 	e.New, ofNew = read(c.New, rows[:n])
 	e.Old, ofOld = read(c.Old, rows[n:])
 	return e, rows, cmp.Or(err, ofNew, ofOld)
+}
+
+// depthAt returns how many flows have led to a change.
+func (p *events) depthAt(seq clock.Seq) (int, error) {
+	if p.restored != nil {
+		return p.restored.depth, nil
+	}
+	part, err := p.stream.Feed.Machine.Partition(p.stream.id)
+	if err != nil {
+		return 0, err
+	}
+	return commit.DepthAt(p.view, part, seq)
 }
 
 // holds evaluates a condition, as conditionTable returns it, for an event and its rows.

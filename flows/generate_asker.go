@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/commons/value"
@@ -74,19 +75,25 @@ func (d *definitions) generatesFor(t *ddl.Table, owner ident.UserID) bool {
 // noteAsker stores the writer of a new run's change in the run, if it has a use for one. A replay
 // has none, or it would call tools a second time for one question.
 func (p *events) noteAsker(r *run) error {
-	t := p.stream
 	if !r.of.generates() || p.flow.replays(r.Event.Seq) {
 		return nil
 	}
-	part, err := t.Feed.Machine.Partition(t.id)
-	if err != nil {
-		return err
-	}
-	writer, err := commit.WriterAt(p.view, part, r.Event.Seq)
+	writer, err := p.writerAt(r.Event.Seq)
 	if writer != "" {
 		r.Outputs = map[string]record{askerOutput: {askerColumn: cellOf(value.NewID(string(writer)))}}
 	}
 	return err
+}
+
+func (p *events) writerAt(seq clock.Seq) (ident.UserID, error) {
+	if p.restored != nil {
+		return p.restored.writer, nil
+	}
+	part, err := p.stream.Feed.Machine.Partition(p.stream.id)
+	if err != nil {
+		return "", err
+	}
+	return commit.WriterAt(p.view, part, seq)
 }
 
 func (r *run) askerID() ident.UserID {

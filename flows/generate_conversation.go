@@ -92,11 +92,11 @@ func (g *generation) store(c *conversation, progressed bool) error {
 	return t.record(r)
 }
 
-// dropConversations removes the stored conversations from a copy of a run.
+// dropConversations removes the stored conversations and restored results from a copy of a run.
 func (r *run) dropConversations() {
 	r.Outputs = maps.Clone(r.Outputs)
 	maps.DeleteFunc(r.Outputs, func(name string, _ record) bool {
-		return strings.HasPrefix(name, conversationPrefix)
+		return strings.HasPrefix(name, conversationPrefix) || strings.HasPrefix(name, resultPrefix)
 	})
 }
 

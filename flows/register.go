@@ -134,7 +134,7 @@ func Query[Row any](ctx context.Context, r *Run, name, sql string, params ...any
 	rows []Row, err error,
 ) {
 	err = r.step(ctx, name, params, &rows, func(ctx context.Context) (any, error) {
-		if r.run.wroteBeforeRestore(name) {
+		if r.run.lostInRestore(name) {
 			return nil, errResultLost
 		}
 		all := []json.RawMessage{}

@@ -32,11 +32,11 @@ func (sh *shard) renewFlow(id int, f *Flow) {
 		return
 	}
 	old := sh.known.flow(id)
+	if err := sh.expectRestored(f, old == nil); err != nil {
+		sh.abort(err)
+	}
 	if old == nil {
 		sh.catchUp(f, f.Begun)
-		if err := sh.expectRestored(f); err != nil {
-			sh.abort(err)
-		}
 	} else if next := f.version(old.Number + 1); next != nil {
 		sh.catchUp(f, next.From)
 	}

@@ -272,7 +272,7 @@ func (t *stream) step(r *run, step *ast.FlowStep) (record, error) {
 		return t.waitForTime(ctx, r, id, step.UntilTime)
 	case step.Loop != nil:
 		return t.beginLoop(ctx, r, id, step.Loop.Query)
-	case r.Restored != nil && r.wroteBeforeRestore(r.stepKey()):
+	case r.Restored != nil && r.lostInRestore(r.stepKey()):
 		return lostResult(step.SQL), nil
 	case r.of.As == "" && altersGroup(step.SQL):
 		id.As = "" // the row's owner may not be a member yet
@@ -354,6 +354,9 @@ func (t *stream) sql(ctx context.Context, r *run, id session.Identity, text stri
 func (t *stream) execute(ctx context.Context, r *run, id session.Identity, step, sql string,
 	params []value.Value, sink exec.Sink,
 ) error {
+	if res := r.restoredResult(step); res != nil {
+		return sink(res)
+	}
 	req := exec.Request{SQL: sql, Params: params, Namespace: r.namespace(),
 		RequestID: "flow/" + r.ID + "/" + step, Depth: r.Event.Depth + 1}
 	return t.Run(ctx, id, req, func(res *exec.Result) error {

@@ -266,6 +266,9 @@ func (t *stream) loadRun(f *Flow, a *alarm) (err error) {
 		t.setAlarm(a)
 		return err
 	}
+	if f != nil && f.discards(r) {
+		r.markCancelled(t.Now())
+	}
 	if f == nil || r.kept == 0 || r.State == Failed { // dropped, erased, or it has had its turn
 		return nil
 	}

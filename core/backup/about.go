@@ -75,6 +75,10 @@ type About struct {
 	Counters bool `json:"counters,omitempty"`
 	// TableSum is 1 plus the sum of the ids of the scope's tables; 0 in backups of release 0.2.
 	TableSum uint64 `json:"table_sum,omitempty"`
+	// FlowPositions is set if the backup and its bases record which changes are pending.
+	FlowPositions bool `json:"flow_positions,omitempty"`
+	// Births has, for each shard that a split has added, the last seq that it has inherited.
+	Births map[ident.ShardID]clock.Seq `json:"births,omitempty"`
 	// FlowRuns is set if the backup has the unfinished runs and dead letters of flows.
 	FlowRuns bool `json:"flow_runs,omitempty"`
 }

@@ -108,6 +108,8 @@ type Backups struct {
 	folderCalls  folderCalls
 
 	listTask, checkTask tableTask
+
+	shippedFollowers sync.Map // *followers by namespace
 }
 
 // New returns Backups.

@@ -88,6 +88,7 @@ func (r *restoring) whole(ctx context.Context) error {
 			if err := webhooks.prepare(ctx); err != nil {
 				return err
 			}
+			flows.filled = f
 			if err := flows.prepare(ctx); err != nil {
 				return err
 			}

@@ -190,7 +190,7 @@ func (b *Backups) saveDropped(ctx context.Context, l *openLineage, dropped apply
 		return err
 	}
 	t, err := b.begin(ctx, at, About{ID: b.Gen.ULID(), Kind: Log, Scope: l.Scope},
-		&About{To: probe.From})
+		&About{To: probe.From, FlowPositions: true})
 	if err != nil {
 		return err
 	}

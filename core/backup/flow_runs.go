@@ -4,31 +4,60 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/feed"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
 )
 
 // A backup of a database or namespace has the documents of unfinished runs and dead letters. These
 // alone would repeat effects, because a run is not stored after each write: a server finds out from
-// its request records which writes were made. So a backup has two more kinds of documents, both
-// filed under catalog.KeptRuns:
-//
-//   - A write mark for each request record of a stored run. It has the seq of the write, so a
-//     restore to any moment finds exactly the marks of the writes that it restores.
-//   - The ended runs that have a parent, which may not have seen their result yet.
+// its request records which writes were made. So a backup also has marks, which are
+// documents filed under catalog.KeptRuns. A mark has the seq of the write that it describes, so a
+// restore to any moment finds exactly the marks of the writes that it restores.
 //
 // Storing the run with each write was rejected: it would double the cost of every step, and the two
 // are often in different shards.
 
-// markPrefix begins the name of a write mark. The id of the run, "/" and the step's key follow. The
-// document is the id of the caller, since a client can send any request id.
-const markPrefix = "write/"
+// The names of marks, besides positionsName and those of ended runs; see docs/format/flows.md.
+const (
+	// The id of the run, "/" and the step's key follow. The document is the id of the caller, since
+	// a client can send any request id.
+	markPrefix   = "write/"
+	resultPrefix = "result/" // likewise, with a stepResult
+	originMark   = "origin"  // with a changeOrigin
+	actionPrefix = "action/" // the name of a system table follows; with a feed.Change
+)
+
+// stepResult is the recorded result of a write that has returned rows.
+type stepResult struct {
+	Caller ident.UserID `json:"caller"`
+	Result string       `json:"result"`
+}
+
+// changeOrigin is the part of a request record that describes its changes to flows.
+type changeOrigin struct {
+	Shard   ident.ShardID `json:"shard"`
+	Changes int           `json:"changes"`
+	Depth   int           `json:"depth,omitempty"`
+	Writer  ident.UserID  `json:"writer,omitempty"`
+	last    clock.Seq
+}
+
+// endedRun returns the id in the name of an ended run's document. ok is false for a mark.
+func endedRun(name string) (id string, ok bool) {
+	_, id, ok = strings.Cut(name, "-")
+	return id, ok && !strings.Contains(name, "/")
+}
 
 // runNamePrefix returns how the name of a flow of a namespace starts in the JSON of a run.
 func runNamePrefix(ns ident.NamespaceID) []byte {
@@ -46,7 +75,9 @@ func (t *taking) includesRun(table *catalog.Kept, name string, rec *row.Record) 
 	case rec.Deleted:
 		return open
 	case !open && !bytes.Contains(rec.Payload, []byte(`"parent":"`)):
-		return false
+		w, err := table.Put(name, struct{}{}, 0) // only a parent needs more than the name
+		rec.Payload = w.Payload
+		return err == nil && t.FlowPositions
 	case open:
 		if t.storedRuns == nil {
 			t.storedRuns = make(map[string]bool)
@@ -71,7 +102,7 @@ func stepOfRequest(id []byte) (caller, run, key []byte, ok bool) {
 type runID struct {
 	flow   int
 	shard  ident.ShardID
-	seq    string
+	seq    clock.Seq
 	suffix string
 }
 
@@ -82,82 +113,149 @@ func parseRunID(id string) (r runID, ok bool) {
 	}
 	flow, ofFlow := strconv.Atoi(parts[0])
 	shard, ofShard := strconv.ParseUint(parts[1], 10, 16)
-	return runID{flow, ident.ShardID(shard), parts[2], parts[3]}, cmp.Or(ofFlow, ofShard) == nil
+	seq, ofSeq := strconv.ParseInt(parts[2], 10, 64)
+	return runID{flow, ident.ShardID(shard), clock.Seq(seq), parts[3]},
+		cmp.Or(ofFlow, ofShard, ofSeq) == nil
 }
 
-// wasStored reports whether a run had a document at a moment that the backup covers.
-func (t *taking) wasStored(id string) (bool, error) {
-	if t.storedRuns[id] || t.From == nil {
-		return t.storedRuns[id], nil
-	}
-	r, ok := parseRunID(id)
-	if !ok || int(r.shard) >= len(t.To) {
-		return false, nil
-	}
-	if t.runShards == nil {
-		t.runShards = make([][]ident.ShardID, len(t.To))
-	}
-	if t.runShards[r.shard] == nil { // a run moves with its owner
-		t.runShards[r.shard] = withDescendants(t.view.Layout(), r.shard)
-	}
-	for _, s := range t.runShards[r.shard] {
-		if seq, err := catalog.KeptOpenRuns.On(s).Seq(t.DB, t.view, id); seq > 0 || err != nil {
-			return seq > 0, err
-		}
-	}
-	return false, nil
+// mayResume reports whether a run may be unfinished at a moment that the backup covers.
+func (t *taking) mayResume(id string) bool {
+	r, _ := parseRunID(id)
+	f := t.followers.flows[r.flow]
+	return t.storedRuns[id] ||
+		f != nil && (t.From != nil || t.FlowPositions && t.positions.precede(f, r))
 }
 
-// writeMarks adds the write marks. The documents of runs must have been added.
+// writeMarks adds the marks. The documents of runs must have been added.
 func (t *taking) writeMarks() error {
-	if !t.FlowRuns || t.From == nil && len(t.storedRuns) == 0 {
+	if !t.FlowRuns || len(t.followers.flows)+len(t.followers.topics) == 0 {
 		return nil
 	}
 	f := &changeFrame{taking: t, table: catalog.KeptRuns.Table().ID}
-	for s := range t.To {
-		var after clock.Seq
-		if t.From != nil {
-			after = t.from(ident.ShardID(s))
+	for _, s := range t.view.Layout().All() {
+		err := f.addWrites(s)
+		if err == nil && t.FlowPositions {
+			err = errors.Join(f.addPositions(s), f.addOrigins(s), f.addActions(s))
 		}
-		if err := f.addMarks(ident.ShardID(s), after); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return f.flush()
 }
 
+func (f *changeFrame) addMark(name string, seq clock.Seq, doc any) error {
+	// Only a client's request id can make an invalid name.
+	if w, err := catalog.KeptRuns.Put(name, doc, 0); err == nil {
+		f.add(0, seq, w.PK,
+			row.Record{Seq: seq, Schema: w.Table.Version, Codec: w.Table.Codec, Payload: w.Payload}, nil)
+		f.rows-- // a mark is not a row
+	}
+	return f.err
+}
+
 // requestsPerRest is how many request records a backup looks at before it may rest.
 const requestsPerRest = 4096
 
-func (f *changeFrame) addMarks(s ident.ShardID, after clock.Seq) error {
+// scanRequests is apply.EachRequest for the records that the base lacks, with rests.
+func (f *changeFrame) scanRequests(s ident.ShardID, after clock.Seq, wanted func(id []byte) bool,
+	do func(id []byte, seq clock.Seq, result []byte) error,
+) error {
 	part, err := f.Machine.Partition(s)
-	if err != nil {
+	if err != nil || len(f.followers.flows) == 0 {
 		return err
 	}
+	if f.From != nil {
+		after = f.taking.from(s)
+	}
 	seen := 0
-	wanted := func(id []byte) (stored bool) {
+	err = apply.EachRequest(f.view, part, after, func(id []byte) bool {
 		if seen++; seen%requestsPerRest == 0 {
 			f.pace(f.ctx)
 			f.err = cmp.Or(f.err, f.ctx.Err())
 		}
-		if _, run, _, ok := stepOfRequest(id); ok && f.err == nil {
-			stored, f.err = f.wasStored(string(run))
-		}
-		return stored
+		return f.err == nil && wanted(id)
+	}, do)
+	return cmp.Or(err, f.err)
+}
+
+// addWrites adds the marks of the writes that steps have made in a shard.
+func (f *changeFrame) addWrites(s ident.ShardID) error {
+	wanted := func(id []byte) bool {
+		_, run, _, ok := stepOfRequest(id)
+		return ok && f.mayResume(string(run))
 	}
-	err = apply.EachRequest(f.view, part, after, wanted, func(id []byte, seq clock.Seq, result []byte,
-	) error {
+	return f.scanRequests(s, 0, wanted, func(id []byte, seq clock.Seq, result []byte) (err error) {
 		if bytes.HasPrefix(result, []byte(`{"error":`)) {
 			return nil
 		}
 		caller, run, key, _ := stepOfRequest(id)
-		w, err := catalog.KeptRuns.Put(markPrefix+string(run)+"/"+string(key), string(caller), 0)
-		if err != nil {
-			return nil // only a client's request id can be an invalid name
+		step := string(run) + "/" + string(key)
+		if f.FlowPositions && bytes.Contains(result, []byte(`"returned":`)) {
+			err = f.addMark(resultPrefix+step, seq, stepResult{ident.UserID(caller), string(result)})
 		}
-		f.add(0, seq, w.PK,
-			row.Record{Seq: seq, Schema: w.Table.Version, Codec: w.Table.Codec, Payload: w.Payload}, nil)
-		return f.err
+		return cmp.Or(err, f.addMark(markPrefix+step, seq, string(caller)))
 	})
-	return cmp.Or(err, f.err)
+}
+
+// addOrigins adds the depths and writers of the changes in a shard that may be pending.
+func (f *changeFrame) addOrigins(s ident.ShardID) error {
+	after := f.To[s]
+	for _, flow := range f.followers.flows {
+		after = min(after, f.positions.ofFlow(flow, s))
+	}
+	wanted := func(id []byte) bool { // root replaces authors by aliases
+		_, _, _, ofStep := stepOfRequest(id)
+		return ofStep || f.followers.needWriters || bytes.HasPrefix(id, []byte(system.RootUser+"\x00"))
+	}
+	return f.scanRequests(s, after, wanted, func(_ []byte, seq clock.Seq, result []byte) error {
+		var o changeOrigin
+		if json.Unmarshal(result, &o) != nil || o.Changes == 0 { // not all results are objects
+			return nil
+		}
+		if o.Shard = f.positions.origin(s, seq); f.leaving(o.Writer) {
+			o.Writer = ""
+		}
+		return f.addMark(originMark, seq, o)
+	})
+}
+
+// addActions adds the changes of accounts or members in a shard that may be pending.
+func (f *changeFrame) addActions(s ident.ShardID) error {
+	def := catalog.KeptMembers.Table()
+	if s == ident.SystemShard {
+		def = catalog.KeptUsers.Table()
+	}
+	after, err := f.pendingFrom(def, s)
+	if err != nil || after == clock.MaxSeq || f.Namespace != "" {
+		return err
+	}
+	p, ok := f.view.Partition(def.Partition(s))
+	add := func(owner ident.UserID) (err error) {
+		changes := table.Table{Part: p}.Changes(f.ctx, f.view, owner, after)
+		defer func() { err = errors.Join(err, changes.Close()) }()
+		for err == nil && changes.Next() {
+			e := changes.Entry()
+			c := feed.Change{Owner: owner, Seq: e.Seq, Op: e.Op, PK: e.PK}
+			c.Old, c.New, err = changes.Images()
+			if fault.Is(err, fault.Corruption) { // an erasure has removed a version
+				err = nil
+			} else if err == nil && !f.leaving(ident.UserID(nameOf(string(e.PK)))) {
+				err = f.addMark(actionPrefix+string(def.Name), e.Seq, c)
+			}
+		}
+		return cmp.Or(err, changes.Err())
+	}
+	switch {
+	case !ok:
+		return nil
+	case f.From == nil:
+		return f.owners(p, add)
+	}
+	for key := range f.delta.parts {
+		if key.Table == def.ID && key.shard == s && err == nil {
+			err = add(key.Owner)
+		}
+	}
+	return err
 }

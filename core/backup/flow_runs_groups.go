@@ -2,8 +2,6 @@ package backup
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -11,38 +9,34 @@ import (
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 )
 
-// adoptGroupRuns gives the runs of each group to the group that has its id on this server, which
-// also gets its rows. Otherwise flows would discard the runs that are older than that group. Runs
-// whose group was already dropped in the backup stay as they are.
-func (s *runSet) adoptGroupRuns(ctx context.Context) error {
-	begun, err := s.groupStarts()
-	if err != nil {
-		return err
+// adoption returns when the group that has the id of a run's group on this server was created, if
+// that was after the run's event, or else 0. That group gets the rows, but flows would discard runs
+// that are older than it. A run whose group was already dropped in the backup stays as it is.
+func (s *runSet) adoption(ctx context.Context, r *storedRun) (clock.Seq, error) {
+	owner := r.Event.Owner
+	if start, ok := s.oldGroups[owner]; !ok || max(r.Event.Seq, r.Event.Adopted) < start {
+		return 0, nil
 	}
-	v, err := s.openView(ctx, s.allShards()...)
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	s.adopted = make(map[*storedRun]clock.Seq)
-	missing := make(map[string]bool)
-	for _, r := range s.runs {
-		id, _ := r.Event.Owner.Group()
-		if start, ok := begun[r.Event.Owner]; !ok || max(r.Event.Seq, r.Event.Adopted) < start {
-			continue
+	if _, known := s.newGroups[owner]; !known {
+		v, err := s.openView(ctx, s.DB.Layout().Of(owner))
+		if err != nil {
+			return 0, err
 		}
+		defer v.Release()
+		id, _ := owner.Group()
 		switch g, err := (group.Reader{DB: s.DB}).Find(v, id); {
 		case err != nil:
-			return err
+			return 0, err
 		case g == nil:
-			missing[string(id)] = true
-		case g.Begun > r.Event.Seq:
-			s.adopted[r] = g.Begun
+			s.newGroups[owner], s.missingGroups = 0, append(s.missingGroups, string(id))
+		default:
+			s.newGroups[owner] = g.Begun
 		}
 	}
-	s.noteNames("warning: the runs of these groups are discarded, because the groups don't exist (to "+
-		"keep them, create the groups and restore again)", slices.Collect(maps.Keys(missing)))
-	return nil
+	if s.newGroups[owner] <= r.Event.Seq {
+		return 0, nil
+	}
+	return s.newGroups[owner], nil
 }
 
 // groupStarts returns the seq at which each group of the backup was created, by owner.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,6 +44,7 @@ type runHeader struct {
 	Version int
 	State   string
 	Parent  string
+	After   string
 	Event   struct {
 		Seq     clock.Seq
 		Owner   ident.UserID
@@ -52,6 +54,7 @@ type runHeader struct {
 	Restored struct {
 		ID      string
 		Written []string
+		Pending bool
 	}
 }
 
@@ -60,7 +63,7 @@ type storedRun struct {
 	runHeader
 	rec     row.Record
 	creator ident.UserID
-	child   *storedRun // the latest that has ended
+	built   json.RawMessage // replaces the payload of rec for the run of a pending change
 }
 
 // runSet holds the runs of one restore.
@@ -69,28 +72,55 @@ type runSet struct {
 	byOldID map[int]jsonObject // the definitions, which have their new numbers
 	runs    map[string]*storedRun
 	pages   []*storedRun
-	adopted map[*storedRun]clock.Seq   // see adoptGroupRuns
 	used    map[int]map[int]jsonObject // the versions that runs need, by the flow's old number
+
+	marks    map[string][]stepMark // by the id of the run
+	children map[string]*storedRun // the latest that has ended, by the id of its parent
+
+	oldPositions *positions
+	following    map[int]*pendingFlow // by the old number
+	ended        map[string]bool      // the ids of ended runs after the positions
+	origins      []changeOrigin       // sorted
+
+	oldGroups, newGroups map[ident.UserID]clock.Seq // when each was created; see adoption
+	missingGroups        []string
+
+	unwritten map[ident.ShardID][]writeset.Write
+	sizes     map[ident.ShardID]int
+}
+
+// stepMark is a write mark, or the result of that write.
+type stepMark struct {
+	stepResult
+	key string
+	seq clock.Seq
 }
 
 // restoreRuns writes the runs of the flows, and keeps only the past versions that they need.
-func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) error {
+func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) (err error) {
 	s := &runSet{flowSet: f, byOldID: byOldID, runs: make(map[string]*storedRun),
-		used: make(map[int]map[int]jsonObject)}
+		used: make(map[int]map[int]jsonObject), marks: make(map[string][]stepMark),
+		children: make(map[string]*storedRun), following: make(map[int]*pendingFlow),
+		ended: make(map[string]bool), newGroups: make(map[ident.UserID]clock.Seq),
+		unwritten: make(map[ident.ShardID][]writeset.Write), sizes: make(map[ident.ShardID]int)}
 	if !f.links[0].FlowRuns {
 		f.notef("the full backup was made before release 0.3 or before CLUSTER UPGRADE, so it lacks " +
 			"the unfinished runs and dead letters that flows had then")
 	}
-	if err := s.readOpen(); err != nil {
+	if s.oldPositions, err = s.chain.positions(); err != nil {
 		return err
 	}
-	if len(s.runs) > 0 {
-		if err := s.readProgress(); err != nil {
-			return err
-		}
-		if err := s.adoptGroupRuns(ctx); err != nil {
-			return err
-		}
+	if s.oldGroups, err = s.groupStarts(); err != nil {
+		return err
+	}
+	if err := errors.Join(s.readOpen(), s.findPendingFlows(ctx), s.readEnded()); err != nil {
+		return err
+	}
+	if err := s.eachMark(s.addProgress); err != nil {
+		return err
+	}
+	if err := s.write(ctx); err != nil {
+		return err
 	}
 	for id, flow := range byOldID {
 		past := slices.DeleteFunc(flow.objects("past"), func(v jsonObject) bool {
@@ -101,7 +131,38 @@ func (f *flowSet) restoreRuns(ctx context.Context, byOldID map[int]jsonObject) e
 			flow["past"], flow["restored_runs"] = past, true
 		}
 	}
-	return s.write(ctx)
+	return s.resumeSchedules()
+}
+
+// resumeSchedules has the schedules continue from their last times. With UNTIL they start now,
+// since the later times have had their runs.
+func (s *runSet) resumeSchedules() error {
+	const prefix = "schedule/"
+	docs, err := s.docs(catalog.KeptCursors)
+	if err != nil {
+		return err
+	}
+	for id, flow := range s.byOldID {
+		if cron, _ := flow["Cron"].(string); cron == "" || s.oldPositions == nil || !s.Until.IsZero() {
+			flow["scheduled"] = s.Now().UTC()
+			continue
+		}
+		last := jsonObject{"restored_from": id}
+		old := catalog.KeptCursors.Delete(fmt.Sprint(prefix, id), 0)
+		if rec, ok := docs[docKey{pk: string(old.PK)}]; ok {
+			if err := catalog.KeptCursors.Decode(rec, &last); err != nil {
+				return err
+			}
+		}
+		run, _ := last["run"].(string)
+		last["run"], _ = s.newID(run, "")
+		w, err := catalog.KeptCursors.Put(fmt.Sprint(prefix, flow["id"]), last, 0)
+		if err != nil {
+			return err
+		}
+		s.schedules = append(s.schedules, w)
+	}
+	return nil
 }
 
 // readOpen reads the runs and pages of the restored flows, except those of erased users.
@@ -152,20 +213,20 @@ func (s *runSet) admit(r *storedRun) bool {
 	return true
 }
 
-// readProgress adds the write marks and ended children to the runs. It does not collect them
-// first, because a long chain has those of many runs that have ended since.
-func (s *runSet) readProgress() error {
+// eachMark calls do with the marks and ended runs up to the restored moment. It does not collect
+// them, because a long chain has those of many runs that have ended since.
+func (c *chain) eachMark(do func(name string, rec row.Record) error) error {
 	k := catalog.KeptRuns
 	wanted := func(at *spot) bool {
 		return at.table == k.Table().ID && (at.kind == framePairs || at.kind == frameChanges)
 	}
-	return s.eachFrame(0, wanted, func(b *backup, at *spot, body []byte) error {
+	return c.eachFrame(0, wanted, func(b *backup, at *spot, body []byte) error {
 		if at.kind == frameChanges {
-			return b.eachChange(body, func(c *changed) error {
-				if c.seq > s.until || c.flags&changeErased != 0 {
+			return b.eachChange(body, func(ch *changed) error {
+				if ch.seq > c.until || ch.flags&changeErased != 0 {
 					return nil
 				}
-				return s.addProgress(c.pk, c.rec)
+				return do(nameOf(string(ch.pk)), ch.rec)
 			})
 		}
 		return b.eachPair(body, func(key, val []byte) error {
@@ -177,33 +238,64 @@ func (s *runSet) readProgress() error {
 			if err != nil {
 				return err
 			}
-			return s.addProgress(pk, rec)
+			return do(nameOf(string(pk)), rec)
 		})
 	})
 }
 
-func (s *runSet) addProgress(pk []byte, rec row.Record) error {
-	if mark, isMark := strings.CutPrefix(nameOf(string(pk)), markPrefix); isMark {
-		id, key, _ := strings.Cut(mark, "/")
-		r := s.runs[id]
-		if r == nil || r.rec.Seq.Time().Sub(rec.Seq.Time()) > markSlack {
-			return nil
-		}
-		var caller ident.UserID
-		err := catalog.KeptRuns.Decode(rec, &caller)
-		if caller == r.creator {
-			r.Restored.Written = append(r.Restored.Written, key)
+// addProgress notes a write or an ended child, if its run is unfinished.
+func (s *runSet) addProgress(name string, rec row.Record) error {
+	unfinished := func(id string) bool {
+		return s.runs[id] != nil || s.mayBePending(id) && !s.ended[id]
+	}
+	if _, ok := endedRun(name); ok {
+		child := &storedRun{rec: rec}
+		err := catalog.KeptRuns.Decode(rec, &child.runHeader)
+		last := s.children[child.Parent]
+		if unfinished(child.Parent) && (last == nil || last.rec.Seq < rec.Seq) {
+			s.children[child.Parent] = child
 		}
 		return err
 	}
-	child := &storedRun{rec: rec}
-	if err := catalog.KeptRuns.Decode(rec, &child.runHeader); err != nil {
-		return err
+	_, step, _ := strings.Cut(strings.Clone(name), "/")
+	id, key, _ := strings.Cut(step, "/")
+	r := s.runs[id]
+	if !unfinished(id) || r != nil && r.rec.Seq.Time().Sub(rec.Seq.Time()) > markSlack {
+		return nil
 	}
-	if r := s.runs[child.Parent]; r != nil && (r.child == nil || r.child.rec.Seq < rec.Seq) {
-		r.child = child
+	mark := stepMark{key: key, seq: rec.Seq}
+	var doc any = &mark.Caller
+	if strings.HasPrefix(name, resultPrefix) {
+		doc = &mark.stepResult
 	}
-	return nil
+	err := catalog.KeptRuns.Decode(rec, doc)
+	s.marks[id] = append(s.marks[id], mark)
+	return err
+}
+
+// applyMarks notes the steps whose writes are restored, and stores the rows that they returned,
+// unless these name an erased user.
+func (s *runSet) applyMarks(doc jsonObject, r *storedRun) {
+	for _, m := range s.marks[r.ID] {
+		if m.Caller != r.creator {
+			continue
+		}
+		r.Restored.Written = append(r.Restored.Written, m.key)
+		erased := func(text string) bool { return s.gone.at(m.seq)(ident.UserID(text)) }
+		if m.Result != "" && !slices.ContainsFunc(strings.Split(m.Result, `"`), erased) {
+			doc.setOutput("RESULT/"+m.key, map[string]any{
+				"v1":  jsonObject{"k": int(value.JSON), "t": m.Result},
+				"seq": jsonObject{"k": textKind, "t": m.seq.String()}})
+		}
+	}
+	slices.Sort(r.Restored.Written)
+}
+
+func (o jsonObject) setOutput(name string, values map[string]any) {
+	if o.object("outputs") == nil {
+		o["outputs"] = map[string]any{}
+	}
+	o.object("outputs")[name] = values
 }
 
 // newID returns the id and the shard that a run gets. Runs of different shards may come together
@@ -227,10 +319,13 @@ func (s *runSet) newID(old string, owner ident.UserID) (string, ident.ShardID) {
 	if len(id.suffix) != hashDigits {
 		id.suffix = fmt.Sprintf("%x", sha256.Sum256([]byte(old)))[:hashDigits]
 	}
-	return fmt.Sprintf("%d-%d-%s-%s", flow["id"], id.shard, id.seq, id.suffix), id.shard
+	return fmt.Sprintf("%d-%d-%d-%s", flow["id"], id.shard, id.seq, id.suffix), id.shard
 }
 
 func (r *storedRun) object() (jsonObject, error) {
+	if r.built != nil {
+		return parseObject(r.built)
+	}
 	var text json.RawMessage
 	if err := catalog.KeptOpenRuns.Decode(r.rec, &text); err != nil {
 		return nil, err
@@ -239,7 +334,9 @@ func (r *storedRun) object() (jsonObject, error) {
 }
 
 // document returns the write that restores a run or one of its pages.
-func (s *runSet) document(r, of *storedRun) (w writeset.Write, shard ident.ShardID, err error) {
+func (s *runSet) document(ctx context.Context, r, of *storedRun) (
+	w writeset.Write, shard ident.ShardID, err error,
+) {
 	doc, err := r.object()
 	if err != nil {
 		return w, 0, err
@@ -249,18 +346,30 @@ func (s *runSet) document(r, of *storedRun) (w writeset.Write, shard ident.Shard
 	doc["id"], doc["flow"] = id, s.byOldID[r.Flow]["id"]
 	if event := doc.object("event"); event != nil {
 		event["shard"] = shard
-		if seq := s.adopted[of]; seq != 0 {
+		if seq, err := s.adoption(ctx, of); err != nil {
+			return w, 0, err
+		} else if seq != 0 {
 			event["adopted"] = seq
 		}
 	}
 	if r.Parent != "" {
 		doc["parent"], _ = s.newID(r.Parent, r.Event.Owner)
 	}
-	slices.Sort(r.Restored.Written)
+	if r.After != "" {
+		doc["after"], _ = s.newID(r.After, r.Event.Owner)
+	}
+	if r.built != nil && r.State == "queued" && !s.Until.IsZero() {
+		// It ends before the restore, or ON ACTION 'flow' would report a failure.
+		doc["state"], doc["error"], doc["ended"] = "failed", heldError, s.Now().UTC().Add(-time.Second)
+	}
+	if doc["round"] != nil && r.State != "failed" {
+		s.notef("warning: a round of flow %s was under way, and becomes a dead letter", doc["name"])
+	}
+	s.applyMarks(doc, r)
 	doc["restored"] = jsonObject{"id": cmp.Or(of.Restored.ID, of.ID), "at": s.Now().UTC(),
-		"written": slices.Compact(r.Restored.Written)}
-	if r.child != nil {
-		if err := addChildResult(doc, r.child); err != nil {
+		"written": slices.Compact(r.Restored.Written), "pending": r.Restored.Pending}
+	if child := s.children[r.ID]; child != nil {
+		if err := addChildResult(doc, child); err != nil {
 			return w, 0, err
 		}
 	}
@@ -279,11 +388,8 @@ func addChildResult(parent jsonObject, child *storedRun) error {
 	if n := len(child.Steps); n > 0 {
 		maps.Copy(result, doc.object("outputs").object(child.Steps[n-1].Name))
 	}
-	if parent.object("outputs") == nil {
-		parent["outputs"] = map[string]any{}
-	}
 	hash := child.ID[strings.LastIndexByte(child.ID, '-')+1:]
-	parent.object("outputs")[child.State+"/"+hash] = result
+	parent.setOutput(child.State+"/"+hash, result)
 	return nil
 }
 
@@ -292,42 +398,47 @@ const runBytesAtOnce = 1 << 20
 
 // write stores the runs, and then their pages: a page without its run would be removed.
 func (s *runSet) write(ctx context.Context) error {
-	pending, sizes := make(map[ident.ShardID][]writeset.Write), make(map[ident.ShardID]int)
-	flush := func(shard ident.ShardID) error {
-		writes := pending[shard]
-		delete(pending, shard)
-		delete(sizes, shard)
-		if len(writes) == 0 {
-			return nil
+	for _, r := range append(slices.Collect(maps.Values(s.runs)), s.pages...) {
+		if id, _, _ := strings.Cut(r.ID, pageInfix); s.runs[id] != nil {
+			if err := s.put(ctx, r, s.runs[id]); err != nil {
+				return err
+			}
 		}
-		err := s.writeDocuments(ctx, catalog.KeptOpenRuns, shard, writes)
-		if fault.Is(err, fault.PayloadTooLarge) && len(writes) == 1 {
-			s.notef("run %s is too large for this server and is not restored", nameOf(string(writes[0].PK)))
-			return nil
-		}
+	}
+	if err := s.queuePending(ctx); err != nil {
 		return err
 	}
-	for _, r := range append(slices.Collect(maps.Values(s.runs)), s.pages...) {
-		id, _, _ := strings.Cut(r.ID, pageInfix)
-		if s.runs[id] == nil {
-			continue
-		}
-		w, shard, err := s.document(r, s.runs[id])
-		if err == nil && sizes[shard]+len(w.Payload) > runBytesAtOnce {
-			err = flush(shard)
-		}
-		if err != nil {
-			return err
-		}
-		pending[shard], sizes[shard] = append(pending[shard], w), sizes[shard]+len(w.Payload)
-	}
-	for shard := range pending {
-		if err := flush(shard); err != nil {
+	for shard := range s.unwritten {
+		if err := s.flush(ctx, shard); err != nil {
 			return err
 		}
 	}
 	s.added[catalog.KeptOpenRuns] = len(s.runs)
+	s.noteNames("warning: the runs of these groups are discarded, because the groups don't exist (to "+
+		"keep them, create the groups and restore again)", s.missingGroups)
 	return nil
+}
+
+// put adds a run or one of its pages to the next command of its shard.
+func (s *runSet) put(ctx context.Context, r, of *storedRun) error {
+	w, shard, err := s.document(ctx, r, of)
+	if err == nil && s.sizes[shard]+len(w.Payload) > runBytesAtOnce {
+		err = s.flush(ctx, shard)
+	}
+	s.unwritten[shard] = append(s.unwritten[shard], w)
+	s.sizes[shard] += len(w.Payload)
+	return err
+}
+
+func (s *runSet) flush(ctx context.Context, shard ident.ShardID) error {
+	writes := s.unwritten[shard]
+	s.unwritten[shard], s.sizes[shard] = nil, 0
+	err := s.writeDocuments(ctx, catalog.KeptOpenRuns, shard, writes)
+	if fault.Is(err, fault.PayloadTooLarge) && len(writes) == 1 {
+		s.notef("run %s is too large for this server and is not restored", nameOf(string(writes[0].PK)))
+		return nil
+	}
+	return err
 }
 
 // redactRun replaces the ids of users who were erased after a run was stored, as ERASE USER does:

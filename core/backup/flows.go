@@ -22,7 +22,7 @@ import (
 )
 
 // Flows and topics return with their namespace, in the command that makes its tables visible, and
-// see only later changes. They get new numbers: runs, cursors and messages are stored under the
+// read only later changes. They get new numbers: runs, cursors and messages are stored under the
 // number, and those of the dropped original may not have been removed yet.
 //
 // A namespace restored under another name gets none of them. Their statements name the original
@@ -37,6 +37,8 @@ type jsonObject map[string]any
 // flowSet holds the flows and topics of one restore.
 type flowSet struct {
 	*restoring
+	filled        *filling
+	schedules     []writeset.Write      // their last times
 	flows, topics map[string]jsonObject // by name
 	topicIDs      map[int]int           // the new number for each old one
 }
@@ -327,9 +329,9 @@ func (f *flowSet) writePositions(ctx context.Context) error {
 
 // definitions returns the writes that create the flows and topics as of now.
 func (f *flowSet) definitions(context.Context) (writes []writeset.Write, err error) {
-	now := f.Clock.Now()
+	now, writes := f.Clock.Now(), slices.Clone(f.schedules)
 	for name, flow := range f.flows {
-		flow["begun"], flow["from"], flow["scheduled"] = now, now, f.Now().UTC()
+		flow["begun"], flow["from"] = now, now
 		for _, replay := range []string{"replay", "replayed", "replayed_at"} {
 			delete(flow, replay)
 		}

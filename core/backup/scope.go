@@ -2,15 +2,12 @@ package backup
 
 import (
 	"encoding/json"
-	"errors"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/storedstate"
 	"github.com/kalamdb/kalamdb-go/core/statement/topics"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
 	"github.com/kalamdb/kalamdb-go/sql/ddl"
-	"github.com/kalamdb/kalamdb-go/store"
 	"github.com/kalamdb/kalamdb-go/store/row"
 )
 
@@ -69,6 +66,8 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return t.Scope == Scope{}, nil
 	case !t.backsUp(k) || t.excludes(owner):
 		return false, nil
+	case k.Table == catalog.KeptCursors && name == positionsName: // see addPositions
+		return false, nil
 	case k.Owner == storedstate.EventOwner:
 		return t.includesRun(k.Table, name, rec), nil
 	case k.Sealed != storedstate.NoSecrets && k.Restore.Reason != "":
@@ -79,8 +78,7 @@ func (t *taking) filter(def *ddl.Table, owner ident.UserID, pk []byte, rec *row.
 		return true, nil
 	case k.Owner == storedstate.Topic:
 		id, _, _, _ := topics.PlaceOf(name)
-		own, err := t.topicIDs()
-		return own[id], err
+		return t.followers.topics[id] != nil, nil
 	}
 	namespace, err := k.NamespaceOf(name, func(doc any) error { return k.Table.Decode(*rec, doc) })
 	if err == nil && namespace == t.Namespace && k.Table == catalog.KeptTables {
@@ -100,33 +98,4 @@ func editDocument(k *catalog.Kept, name string, rec *row.Record, edit func(jsonF
 	w, err := k.Put(name, doc, 0)
 	rec.Payload = w.Payload
 	return err
-}
-
-// findTopicIDs returns the numbers of the namespace's topics. It includes those that are only in
-// the history, because a restore can stop before a topic was dropped.
-func (t *taking) findTopicIDs() (map[int]bool, error) {
-	ids := make(map[int]bool)
-	p, _ := t.view.Partition(catalog.KeptTopics.Table().Partition(ident.SystemShard))
-	for _, space := range []func() (lo, hi []byte){row.RowSpace, row.VersionSpace} {
-		lo, hi := space()
-		it := t.view.Scan(p, store.Range{Lo: lo, Hi: hi})
-		for it.Next() {
-			var topic struct {
-				ID   int
-				Name string
-			}
-			rec, err := row.ParseRecord(it.Value())
-			if err == nil {
-				err = catalog.KeptTopics.Decode(rec, &topic)
-			}
-			if err != nil {
-				return nil, errors.Join(err, it.Close())
-			}
-			ids[topic.ID] = strings.HasPrefix(topic.Name, string(t.Namespace)+".")
-		}
-		if err := it.Close(); err != nil {
-			return nil, err
-		}
-	}
-	return ids, nil
 }

@@ -36,10 +36,9 @@ type taking struct {
 
 	withHistory bool // see history_take.go
 
-	storedRuns map[string]bool   // ids of the unfinished runs in the pack
-	runShards  [][]ident.ShardID // where a run may be, by the shard in its id
-
-	topicIDs func() (map[int]bool, error) // caches findTopicIDs
+	storedRuns map[string]bool // ids of the unfinished runs in the pack
+	followers  *followers      // nil without FlowRuns
+	positions  *positions      // nil without FlowPositions
 
 	releaseFiles func()
 	endReading   func() // nil for a full backup
@@ -83,6 +82,9 @@ func (b *Backups) begin(ctx context.Context, at *place, about About, base *About
 		t.pace = b.Tier.Pace(restTimes)
 	}
 	if err := t.survey(); err != nil {
+		return nil, err
+	}
+	if err := t.surveyPositions(base); err != nil {
 		return nil, err
 	}
 	// An erasure removes all history of a dropped table whose definition named the user. The
@@ -138,7 +140,6 @@ func (t *taking) survey() (err error) {
 	if t.defs, err = t.definitions(t.view); err != nil {
 		return err
 	}
-	t.topicIDs = sync.OnceValues(t.findTopicIDs)
 	t.TableSum = 1
 	for id, def := range t.defs {
 		if t.has(def) {

@@ -207,6 +207,11 @@ func (e *Earlier) Answer() (Answer, error) {
 	return first.answer(e.seq)
 }
 
+// RecordedAnswer returns the answer in the record of a single statement, which has that seq.
+func RecordedAnswer(result []byte, seq clock.Seq) (Answer, error) {
+	return (&Earlier{seq: seq, result: result}).Answer()
+}
+
 // answer returns the answer that was recorded. seq is that of the command's last write.
 func (o *outcome) answer(seq clock.Seq) (Answer, error) {
 	if o.Empty {

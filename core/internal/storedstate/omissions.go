@@ -26,8 +26,6 @@ var (
 	lostSecrets = lost("logins (unless auth.jwt_secret is the same)",
 		"a copy must not accept or sign the tokens of its original")
 
-	lostPositions = lost("changes that flows have not handled", "they are positions in old shards")
-
 	lostMessages = lost("messages and dead letters of topics", "backups have only the positions")
 )
 

@@ -1,0 +1,236 @@
+package backup
+
+import (
+	"errors"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/clock"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/keyspace"
+	"github.com/kalamdb/kalamdb-go/core/apply"
+	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
+	"github.com/kalamdb/kalamdb-go/sql/catalog"
+	"github.com/kalamdb/kalamdb-go/sql/ddl"
+	"github.com/kalamdb/kalamdb-go/store/row"
+	"github.com/kalamdb/kalamdb-go/store/table"
+)
+
+const (
+	// positionsName is a document of each shard. A backup appends the shard's number.
+	positionsName = "positions"
+	// lateFlow is how long the leader of a shard may pass changes without knowing of a new definition.
+	lateFlow = 30 * time.Second
+)
+
+// shardPositions is how far flows and topics have come in a shard; see docs/format/flows.md.
+type shardPositions struct {
+	Shards        int // how many the database had; only in backups
+	Seen          clock.Seq
+	Flows, Topics map[int]clock.Seq
+	Replays       map[int]int
+	Backlogs      map[int]struct {
+		Read   clock.Seq
+		Owners map[uint32]clock.Seq
+	}
+}
+
+// positions has the positions in all shards of the database that made a backup.
+type positions struct {
+	at     time.Time
+	layout keyspace.Layout
+	births map[ident.ShardID]clock.Seq
+	shards map[ident.ShardID]shardPositions
+}
+
+func newPositions(a *About, at time.Time) *positions {
+	return &positions{at, keyspace.Layout{Initial: int(a.sharedShard()) - 1, Count: len(a.To) - 2},
+		a.Births, make(map[ident.ShardID]shardPositions)}
+}
+
+// shardOf returns the shard that had an owner's rows.
+func (p *positions) shardOf(was *ddl.Table, owner ident.UserID) ident.ShardID {
+	if owner != "" {
+		return p.layout.Of(owner)
+	}
+	return was.ShardIn(p.layout, owner)
+}
+
+// origin returns the shard that made a change in the history of shard s.
+func (p *positions) origin(s ident.ShardID, seq clock.Seq) ident.ShardID {
+	for s > p.layout.Shared() && seq <= p.births[s] {
+		s, _ = p.layout.Parent(s)
+	}
+	return s
+}
+
+// ofTopic returns the seq after which a topic may not have been fed the changes of a shard.
+func (p *positions) ofTopic(id int, s ident.ShardID) clock.Seq {
+	if at, behind := p.shards[s].Topics[id]; behind {
+		return at
+	}
+	return p.shards[s].Seen
+}
+
+// ofFlow returns the seq after which the changes of a shard may lack their runs.
+func (p *positions) ofFlow(f *follower, s ident.ShardID) clock.Seq {
+	at, behind := p.shards[s].Flows[f.ID]
+	if !behind {
+		at = p.shards[s].Seen
+	}
+	return p.rewound(f, s, at)
+}
+
+// precede reports whether a flow's position is before the change of one of its runs.
+func (p *positions) precede(f *follower, r runID) bool {
+	return slices.ContainsFunc(withDescendants(p.layout, r.shard), func(s ident.ShardID) bool {
+		return p.origin(s, r.seq) == r.shard && p.ofFlow(f, s) < r.seq
+	})
+}
+
+// ofOwner is ofFlow for the changes of one owner.
+func (p *positions) ofOwner(f *follower, s ident.ShardID, owner ident.UserID) clock.Seq {
+	backlog, ok := p.shards[s].Backlogs[f.ID]
+	if !ok {
+		return p.ofFlow(f, s)
+	}
+	key := fnv.New32a()
+	key.Write([]byte(owner)) // a hash never returns an error
+	if at, lags := backlog.Owners[key.Sum32()]; lags {
+		backlog.Read = min(backlog.Read, at)
+	}
+	return p.rewound(f, s, backlog.Read)
+}
+
+// rewound adjusts a stored position for new versions and replays, as a shard's new leader does.
+func (p *positions) rewound(f *follower, s ident.ShardID, at clock.Seq) clock.Seq {
+	for _, from := range []clock.Seq{f.Begun, f.From} {
+		if p.at.Sub(from.Time()) < lateFlow {
+			at = min(at, from)
+		}
+	}
+	if f.Replay == 0 {
+		return max(at, f.Begun)
+	}
+	if f.Replay > p.shards[s].Replays[f.ID] {
+		at = min(at, f.Replayed)
+	}
+	return max(at, min(f.Begun, f.Replayed))
+}
+
+// surveyPositions sets t.followers, t.FlowPositions and the fields that depend on it.
+func (t *taking) surveyPositions(base *About) error {
+	barrier, err := apply.StoredBarrier(t.DB)
+	if err != nil || !t.FlowRuns {
+		return err
+	}
+	t.FlowPositions = upgrade.Release(barrier) >= upgrade.Release05 &&
+		(base == nil || base.FlowPositions)
+	if t.followers, err = t.findFollowers(); err != nil || !t.FlowPositions {
+		return err
+	}
+	t.Births = make(map[ident.ShardID]clock.Seq)
+	t.positions = newPositions(&t.About, t.At)
+	for _, s := range t.view.Layout().All() {
+		if s > t.sharedShard() {
+			state, err := t.view.SplitState(s)
+			if err != nil {
+				return err
+			}
+			t.Births[s] = state.Born
+		}
+		if t.From == nil {
+			stored := shardPositions{Shards: len(t.To)}
+			if _, err := catalog.KeptCursors.On(s).Get(t.DB, t.view, positionsName, &stored); err != nil {
+				return err
+			}
+			t.positions.shards[s] = stored
+		}
+	}
+	return nil
+}
+
+// pendingFrom returns the seq after which a flow or topic may need the changes of a table in a
+// shard, or clock.MaxSeq if none follows the table.
+func (t *taking) pendingFrom(def *ddl.Table, s ident.ShardID) (clock.Seq, error) {
+	from := clock.MaxSeq
+	if t.positions == nil {
+		return from, nil
+	}
+	for _, f := range t.followers.byTable[def.FullName()] {
+		if t.From != nil {
+			return t.from(s), nil
+		}
+		from = min(from, t.positions.ofFollower(f, s))
+	}
+	return from, nil
+}
+
+// ofFollower returns the position of a flow or topic.
+func (p *positions) ofFollower(f *follower, s ident.ShardID) clock.Seq {
+	if f.Sources == nil {
+		return p.ofFlow(f, s)
+	}
+	from := clock.MaxSeq
+	for _, source := range f.Sources {
+		from = min(from, p.rewound(&follower{Begun: source.Begun}, s, p.ofTopic(f.ID, s)))
+	}
+	return from
+}
+
+// addPositions adds the positions of a shard: in an increment, each version since the base.
+func (f *changeFrame) addPositions(s ident.ShardID) (err error) {
+	k, name := catalog.KeptCursors, positionsName+s.String()
+	if f.From == nil {
+		return f.addMark(name, 1, f.positions.shards[s])
+	}
+	p, changed := f.parts[shardOf{k.Table().ID, s}]
+	if !changed {
+		return nil
+	}
+	changes := table.Table{Part: p}.Changes(f.ctx, f.view, "", f.taking.from(s))
+	defer func() { err = errors.Join(err, changes.Close()) }()
+	for changes.Next() {
+		if nameOf(string(changes.Entry().PK)) != positionsName {
+			continue
+		}
+		stored := shardPositions{Shards: len(f.To)}
+		rec, err := changes.After()
+		if err == nil {
+			err = k.Decode(*rec, &stored)
+		}
+		if err == nil {
+			err = f.addMark(name, rec.Seq, stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return changes.Err()
+}
+
+// positions returns the positions at the restored moment, or nil if the backup has none.
+func (c *chain) positions() (*positions, error) {
+	if !c.last().FlowPositions {
+		return nil, nil
+	}
+	p := newPositions(&c.last().About, c.as)
+	return p, c.eachMark(func(name string, rec row.Record) error {
+		number, ok := strings.CutPrefix(name, positionsName)
+		if !ok {
+			return nil
+		}
+		var stored shardPositions
+		n, err := strconv.Atoi(number)
+		err = errors.Join(err, catalog.KeptRuns.Decode(rec, &stored))
+		for _, s := range p.layout.All() { // a later split has copied them
+			if ancestor(p.layout, s, ident.ShardID(stored.Shards-1)) == ident.ShardID(n) {
+				p.shards[s] = stored
+			}
+		}
+		return err
+	})
+}
