@@ -142,6 +142,8 @@ func (r *Rights) checkTable(t *ddl.Table, owner ident.UserID, write bool) error 
 			"role %s may only read server metrics, such as system.stats", r.ID.Role)
 	}
 	switch {
+	case t.DBAOnly && !r.MaySee(t):
+		return r.Catalog.Missing(t.Namespace, string(t.Name))
 	case t.PerUser():
 		if g, ok := owner.Group(); ok {
 			return r.checkGroup(g, write && !t.Writable(ddl.ReaderGrantee))
@@ -206,7 +208,7 @@ func sharedRights(role ident.Role, a ddl.Access) (read, write bool) {
 // MaySee reports whether the caller may know that a table exists.
 func (r *Rights) MaySee(t *ddl.Table) bool {
 	if t.Kind != ddl.SharedTable {
-		return true
+		return !t.DBAOnly || atLeast(r.ID.Role, ident.RoleDBA)
 	}
 	read, _ := sharedRights(r.ID.Role, t.Access)
 	return read

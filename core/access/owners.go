@@ -20,7 +20,7 @@ func (r *Rights) managesOwners() bool {
 // write, change it for all owners. Visibility then decides for each owner.
 func (r *Rights) CheckOwners(t *ddl.Table, set result.OwnerSet, write bool) error {
 	switch {
-	case r.ID.Role == ident.RoleMonitor:
+	case r.ID.Role == ident.RoleMonitor, !r.MaySee(t):
 		return r.checkTable(t, "", write)
 	case set == result.JoinedGroups, set == result.AllOwners && r.managesOwners():
 	case write:

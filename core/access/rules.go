@@ -38,7 +38,7 @@ func (r *Rights) Grantee(owner ident.UserID) (ddl.Grantee, error) {
 // InInbox reports whether ns.groups.t includes the rows of a group in which the caller has the
 // given role, which is "" for a non-member.
 func InInbox(id session.Identity, t *ddl.Table, g ident.GroupID, role ident.MemberRole) bool {
-	return role != "" &&
+	return role != "" && (!t.DBAOnly || Manages(id.Role)) &&
 		(t.Grant(ddl.Grantee(role), ddl.SelectPrivilege).Allowed || !BoundByRules(id, g.Owner()))
 }
 

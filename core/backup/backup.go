@@ -138,6 +138,8 @@ const (
 	paramWarning = "warning" // for the message of a restore
 	paramEmpty   = "empty"   // set if the server was empty when the restore was requested
 	paramID      = "id"      // of a restore, which is the same for all attempts; a ULID
+
+	paramBackupJob = "backup_job" // the job that a RESTORE TABLE waits for, or ""
 )
 
 // Kinds returns the kinds of jobs, which begin once of returns the Backups.

@@ -13,7 +13,7 @@ import (
 // detachCopies removes the foreign keys that would tie tables restored under another name to other
 // namespaces: a delete there would cascade into the copy, or be refused because of it.
 func (r *restoring) detachCopies(tables []*ddl.Table) error {
-	if r.As == "" || r.As == r.Scope.Namespace {
+	if !r.isCopy() {
 		return nil
 	}
 	shared, err := r.sharedTables()

@@ -40,6 +40,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.markCopies(is)
 	if err := r.detachCopies(is); err != nil {
 		return err
 	}
@@ -53,33 +54,7 @@ func (r *restoring) whole(ctx context.Context) error {
 		Also: webhooks.after(procedures.after(flows.definitions)),
 		Fill: func(ctx context.Context) error {
 			f := r.filling(ctx, was, is)
-			if err := r.keepHistory(f); err != nil {
-				return err
-			}
-			if err := r.fillWithoutErased(ctx, f); err != nil {
-				return err
-			}
-			if err := errors.Join(r.deleteErasedSegments(f), f.contents(), f.listings()); err != nil {
-				return err
-			}
-			if err := r.restoreHistory(f); err != nil {
-				return err
-			}
-			if f.lost > 0 {
-				r.notef("some files were not restored (%d in total), because their content was "+
-					"replaced before it was backed up", f.lost)
-			}
-			if err := r.documents(ctx); err != nil {
-				return err
-			}
-			if err := r.restoreModels(ctx); err != nil {
-				return err
-			}
-			r.noteReusedIDs()
-			if err := r.noteMissingGroups(f); err != nil {
-				return err
-			}
-			if err := r.noteNewerAccounts(f); err != nil {
+			if err := r.fillTables(ctx, f); err != nil {
 				return err
 			}
 			if err := procedures.prepare(); err != nil {
@@ -100,11 +75,7 @@ func (r *restoring) whole(ctx context.Context) error {
 	if err := r.Adopt(ctx, adoption); err != nil {
 		return err
 	}
-	r.noteNames("warning: these policies refuse every write that they check, until you restore the "+
-		"tables that they read or replace them", adoption.BrokenPolicies)
-	r.noteNames("warning: these foreign keys link a restored table with one outside the restore, and "+
-		"are enforced, but the existing rows were not checked",
-		keysToOtherTables(r.Catalog.Snapshot(), adoption.Tables))
+	r.noteUnchecked(adoption)
 	r.noteMissingNamespaces(spaces, is)
 	// The data is visible now. An error would make the job try again, and fail on its own tables.
 	if err := errors.Join(flows.writePositions(ctx), r.Follow()); err != nil {
@@ -118,6 +89,46 @@ func (r *restoring) whole(ctx context.Context) error {
 	r.w.Say("%s restored as of %s: %d tables with %d row versions%s%s", r.Scope, formatTime(r.as),
 		len(is), r.w.Rows(), r.counts(), r.warnings())
 	return nil
+}
+
+// fillTables restores the rows, history and files of tables, and the documents of the scope.
+func (r *restoring) fillTables(ctx context.Context, f *filling) error {
+	if err := r.keepHistory(f); err != nil {
+		return err
+	}
+	if err := r.fillWithoutErased(ctx, f); err != nil {
+		return err
+	}
+	if err := errors.Join(r.deleteErasedSegments(f), f.contents(), f.listings()); err != nil {
+		return err
+	}
+	if err := r.restoreHistory(f); err != nil {
+		return err
+	}
+	if f.lost > 0 {
+		r.notef("some files were not restored (%d in total), because their content was "+
+			"replaced before it was backed up", f.lost)
+	}
+	if err := r.documents(ctx); err != nil {
+		return err
+	}
+	if err := r.restoreModels(ctx); err != nil {
+		return err
+	}
+	r.noteReusedIDs()
+	if err := r.noteMissingGroups(f); err != nil {
+		return err
+	}
+	return r.noteNewerAccounts(f)
+}
+
+// noteUnchecked warns of the policies and foreign keys that depend on tables outside the restore.
+func (r *restoring) noteUnchecked(adoption *schema.Adoption) {
+	r.noteNames("warning: these policies refuse every write that they check, until you restore the "+
+		"tables that they read or replace them", adoption.BrokenPolicies)
+	r.noteNames("warning: these foreign keys link a restored table with one outside the restore, and "+
+		"are enforced, but the existing rows were not checked",
+		keysToOtherTables(r.Catalog.Snapshot(), adoption.Tables))
 }
 
 // noteOmissions names the kinds of state that no backup has, and those that an older one lacks.

@@ -161,8 +161,7 @@ func reportBetterPaths(r *Restore, closest map[string]restoreRange) (warning str
 		choices = append(choices, fmt.Sprintf("'%s' (%s, up to %s)",
 			strings.TrimSuffix(p.folder, "/"), scope, formatTime(p.to)))
 	}
-	isCopy := r.As != "" && r.As != r.Namespace
-	if isCopy && r.Until.IsZero() && !inDefault.IsZero() {
+	if r.isCopy() && r.Until.IsZero() && !inDefault.IsZero() {
 		return fmt.Sprintf("warning: the copy comes from the default path, but storage %s has a newer "+
 			"backup in %s; to use that, restore again with PATH", r.Storage,
 			strings.Join(choices, ", ")), nil

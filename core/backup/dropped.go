@@ -131,7 +131,7 @@ func (b *Backups) Unsaved(t *ddl.Table) (clock.Seq, error) {
 		from = min(from, clock.SeqAt(l.earliest))
 	}
 	n, ok := b.Catalog.Snapshot().Namespace(t.Namespace)
-	if (ok && n.Restore != "" || t.CopiedAt != 0) && t.Since >= from {
+	if (ok && n.Restore != "" || t.Restore != "" || t.CopiedAt != 0) && t.Since >= from {
 		from = 0 // restored and copied rows keep their old seqs
 	}
 	return from, err

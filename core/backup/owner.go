@@ -51,6 +51,8 @@ type rollback struct {
 	remarks []string        // about tables and columns, from the latest comparison
 
 	lostFiles map[string]bool // namespace:path of the files whose content no backup has
+	// missingGroups counts the groups whose files a RESTORE TABLE has left out.
+	missingGroups int
 
 	// exportOnlyChanged skips the export if the dry run only adds rows. Most owners of a lost shard
 	// have none.

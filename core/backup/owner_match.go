@@ -179,7 +179,7 @@ func (r *rollback) newerTables(cat *catalog.Snapshot, v *store.View, paired map[
 		}
 		n, ok := cat.Namespace(t.Namespace)
 		switch {
-		case !has || !ok:
+		case !has || !ok || t.DBAOnly:
 		case covered[t.Namespace] || complete && !n.Created.Before(r.as):
 			pairs, emptied = append(pairs, &tablePair{live: t}), append(emptied, t.FullName())
 		default:

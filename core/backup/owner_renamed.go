@@ -9,7 +9,7 @@ import (
 // nil. Restored copies in other namespaces don't count.
 func renamedTable(cat *catalog.Snapshot, was *ddl.Table) *ddl.Table {
 	for _, t := range cat.All() {
-		if t.State != ddl.Ready || t.Kind != ddl.UserTable ||
+		if t.State != ddl.Ready || t.Kind != ddl.UserTable || t.DBAOnly != was.DBAOnly ||
 			t.CreatedAs == nil && was.CreatedAs == nil ||
 			!t.Created.Equal(was.Created) || t.OriginalPath() != was.OriginalPath() {
 			continue

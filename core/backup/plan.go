@@ -26,6 +26,8 @@ type chainWanted struct {
 	asked  time.Time // if set, later backups don't count, except for continuous ones
 	// complete leaves out backups of one namespace.
 	complete bool
+	// anyMoment allows a moment inside a pack of a cluster, which may split transactions.
+	anyMoment bool
 }
 
 func (w *chainWanted) servedBy(s Scope) bool {
@@ -244,7 +246,7 @@ func (p *planner) chainTo(e *entry) (*chain, error) {
 		return c, err
 	}
 	last := c.last()
-	exact := last.Exact || p.Owner != "" // the rows of one owner are on one shard
+	exact := last.Exact || p.anyMoment || p.Owner != "" // the rows of one owner are on one shard
 	switch {
 	case exact && p.until.Equal(e.at):
 		p.extend(c, e)

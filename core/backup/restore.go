@@ -37,7 +37,16 @@ type Restore struct {
 	WithDroppedUsers bool `json:"with_dropped_users,omitempty"`
 	// Shard, unless it is 0, rolls back the users and groups of that shard. Scope must be zero.
 	Shard ident.ShardID `json:"shard,omitempty"`
+	// Table, if set, is the only table of the namespace to restore. AsTable is the name of its copy
+	// in the namespace As.
+	Table   ident.TableName `json:"table,omitempty"`
+	AsTable ident.TableName `json:"as_table,omitempty"`
+
+	anyMoment bool // see chainWanted
 }
+
+// isCopy reports whether a namespace or table is restored under another name.
+func (r *Restore) isCopy() bool { return r.AsTable != "" || r.As != "" && r.As != r.Namespace }
 
 // Restore starts a job that restores. It reports at once the mistakes that are quick to find.
 // Without a Path, it refuses with INVALID_PARAMETER if another path has a better restore point;
@@ -73,10 +82,19 @@ func (b *Backups) Restore(ctx context.Context, r Restore) (job.Record, error) {
 	} else if empty {
 		params[paramEmpty] = "true"
 	}
+	if r.Table != "" {
+		if params[paramBackupJob], err = b.prepareTableRestore(ctx, &r); err != nil {
+			return job.Record{}, err
+		}
+	}
 	return b.Jobs.Start(ctx, job.Request{Kind: job.Restore, Owner: r.By, Params: params})
 }
 
 func (b *Backups) checkRestore(ctx context.Context, r *Restore) error {
+	if r.Table != "" { // its moment may need a backup that is yet to be taken
+		_, err := b.chain(ctx, &Restore{Scope: r.Scope, Storage: r.Storage, Path: r.Path}, time.Time{})
+		return err
+	}
 	c, err := b.chain(ctx, r, time.Time{})
 	if err != nil || r.Owner != "" || r.Shard != 0 {
 		return err
@@ -118,7 +136,8 @@ func (b *Backups) chain(ctx context.Context, r *Restore, asked time.Time) (*chai
 	if err := b.shipUpTo(ctx, at, r.Until); err != nil {
 		return nil, err
 	}
-	c, err := b.findChain(ctx, at, chainWanted{Scope: r.Scope, until: r.Until, asked: asked})
+	c, err := b.findChain(ctx, at,
+		chainWanted{Scope: r.Scope, until: r.Until, asked: asked, anyMoment: r.anyMoment})
 	if err != nil {
 		return nil, b.explainMissing(ctx, at, r.Scope, err)
 	}
@@ -154,6 +173,9 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	if err := json.Unmarshal([]byte(w.Params[paramRestore]), &r); err != nil {
 		return fault.Wrap(fault.Corruption, err, "decode the parameters of the restore")
 	}
+	if r.Table != "" {
+		return b.restoreTable(ctx, &r, w)
+	}
 	if b.finishedBefore(w, &r) {
 		return b.Follow()
 	}
@@ -169,9 +191,6 @@ func (b *Backups) runRestore(ctx context.Context, w *job.Work) error {
 	run, err := b.newRestoring(ctx, c, r, w)
 	if err != nil {
 		return err
-	}
-	if warning := w.Params[paramWarning]; warning != "" {
-		run.notef("%s", warning)
 	}
 	if !r.VerifyOnly { // a restore writes past the quotas
 		defer b.Owners.Quotas.Reset()
@@ -224,6 +243,9 @@ func (b *Backups) newRestoring(ctx context.Context, c *chain, r Restore, w *job.
 	if c.as.Before(r.Until.Truncate(time.Millisecond)) {
 		run.notef("that is the last shipment before the requested time, since a cluster restores only " +
 			"whole shipments")
+	}
+	if warning := w.Params[paramWarning]; warning != "" {
+		run.notef("%s", warning)
 	}
 	run.gone.erased, err = b.erasures(ctx, c.place)
 	return run, err

@@ -149,11 +149,7 @@ func (w *Writer) measure(v *store.View, lists [][]writeset.Write) (all []ownerCh
 			if w.Quotas.Rows == nil {
 				continue
 			}
-			change, err := w.changeOf(v, one)
-			if err != nil {
-				return nil, err
-			}
-			indexes, err := w.indexGrowth(v, one)
+			change, indexes, err := w.growthOf(v, one)
 			if err != nil {
 				return nil, err
 			}
@@ -181,6 +177,28 @@ func exemptRestored(all []ownerChange) []ownerChange {
 		}
 	}
 	return all
+}
+
+// growthOf returns the results of changeOf and indexGrowth. A restored row of a copy was not
+// charged, so deleting it frees nothing, and changing it counts as an insert.
+func (w *Writer) growthOf(v *store.View, one *writeset.Write) (
+	c quota.Amount, indexes int64, err error,
+) {
+	if indexes, err = w.indexGrowth(v, one); err != nil {
+		return c, 0, err
+	}
+	if free := one.Table.UnchargedUpTo; free != 0 && one.Expect <= free {
+		switch one.Op {
+		case row.Delete:
+			return c, 0, nil
+		case row.Update:
+			insert := *one
+			insert.Op = row.Insert
+			one, indexes = &insert, max(indexes, 0)
+		}
+	}
+	c, err = w.changeOf(v, one)
+	return c, indexes, err
 }
 
 // changeOf returns what one write changes of its owner's usage.

@@ -133,6 +133,7 @@ var ownClusterCases = map[string]func(*testing.T){
 	"BackupKeepsTotals":           testClusterBackupKeepsTotals,
 	"RestoresRequestsAndGuests":   testClusterRestoresRequestsAndGuests,
 	"BackupOfRemoteShards":        testClusterBackupOfRemoteShards,
+	"BackupRestoresATable":        testClusterRestoreTable,
 	"BackupRestoresAShard":        testClusterRestoreShard,
 	"BoundRowsOfADeadNode":        testClusterBoundRowsOfADeadNode,
 	"CallerFacts":                 testClusterCallerFacts,

@@ -212,6 +212,26 @@ func testClusterBackupKeepsTotals(t *testing.T) {
 	ns.must(1, root, "DROP BACKUP '"+series+"'")
 }
 
+func testClusterRestoreTable(t *testing.T) {
+	ns := withRooms(t, t.TempDir())
+	ns.must(1, root, "ALTER TABLE app.t ADD COLUMN image FILE")
+	ns.complete("BACKUP DATABASE TO STORAGE safe")
+	const restore = "RESTORE TABLE app.t FROM STORAGE safe"
+	for _, accident := range []string{"TRUNCATE", "DROP"} {
+		for i := range people {
+			ns.must(1, person(i), "UPDATE app.t SET n = n + 1, image = (SELECT id FROM app.user_files)")
+		}
+		ns.refuses(restore, "has rows")
+		want := ns.must(1, root, fmt.Sprintf(sumOfAll, "app"))
+		ns.must(1, root, accident+" TABLE app.t")
+		for i := range people {
+			ns.must(1, person(i), "DELETE FROM app.user_files")
+		}
+		ns.complete(restore, fmt.Sprintf("restored too (%d in total)", people))
+		ns.expect(root, fmt.Sprintf(sumOfAll, "app"), want)
+	}
+}
+
 func testClusterRestoreShard(t *testing.T) {
 	ns := withRooms(t, t.TempDir())
 	ns.complete("BACKUP DATABASE TO STORAGE safe")

@@ -27,7 +27,7 @@ var kindsByEffect = map[effect][]dialect.Kind{
 		dialect.DropNamespace, dialect.TruncateTable, dialect.DropTable, dialect.DropUser,
 		dialect.DropGroup, dialect.ImportUserData, dialect.CopyUser, dialect.EraseUser,
 		dialect.DropBackup, dialect.RestoreDatabase, dialect.RestoreNamespace,
-		dialect.RestoreUserData, dialect.RestoreShard, dialect.DropTopic,
+		dialect.RestoreUserData, dialect.RestoreShard, dialect.RestoreTable, dialect.DropTopic,
 	},
 	changesOther: {
 		dialect.CreateNamespace, dialect.AlterNamespace, dialect.CreateUserTable,

@@ -178,6 +178,13 @@ type spot struct {
 func (w walk) collect(
 	ctx context.Context, v *store.View, after, upTo clock.Seq, to *oldest,
 ) (err error) {
+	if w.t.Restore != "" { // a reader that lags must not get the history that RESTORE TABLE brought
+		begun, err := w.from.Begun(v)
+		if err != nil {
+			return err
+		}
+		after = max(after, begun)
+	}
 	changes := w.from.Changes(ctx, v, w.owner, after)
 	defer func() { err = errors.Join(err, changes.Close()) }()
 	for changes.Next() {

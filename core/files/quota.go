@@ -73,7 +73,7 @@ func (f *Files) usageHere(
 			continue
 		}
 		id, size, sum := t.Column(ddl.FileID), t.Column(ddl.FileSize), t.Column(ddl.FileSum)
-		err := f.eachRow(ctx, v, t, s, owner, func(row []value.Value) {
+		err := f.eachChargedRow(ctx, v, t, s, owner, func(row []value.Value) {
 			if row[sum].IsNull() {
 				usage.Tables[t.ID] += uploads[row[id].Str()]
 			} else if !counted[row[sum].Str()] {
@@ -117,7 +117,7 @@ func (f *Files) eachDraft(
 	return err
 }
 
-func (f *Files) eachRow(ctx context.Context, v *store.View, t *ddl.Table, s ident.ShardID,
+func (f *Files) eachChargedRow(ctx context.Context, v *store.View, t *ddl.Table, s ident.ShardID,
 	owner ident.UserID, visit func([]value.Value),
 ) (err error) {
 	part, ok := f.DB.Partition(t.Partition(s))
@@ -129,7 +129,7 @@ func (f *Files) eachRow(ctx context.Context, v *store.View, t *ddl.Table, s iden
 	row := make([]value.Value, len(t.Columns))
 	for rows.Next() {
 		rec := rows.Record()
-		if rec.Deleted {
+		if rec.Deleted || rec.Seq <= t.UnchargedUpTo {
 			continue
 		}
 		reader, err := f.Catalog.Snapshot().Reader(t, rec.Schema)

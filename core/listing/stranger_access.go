@@ -120,7 +120,9 @@ func (s *strangerAccess) addNamespace(n *ddl.Namespace) {
 			&ddl.Table{Namespace: n.Name, Name: ddl.FilesTable, Kind: ddl.UserTable, Author: 1})
 	}
 	for _, t := range tables {
-		s.addTable(t)
+		if s.rights.MaySee(t) {
+			s.addTable(t)
+		}
 	}
 	for _, v := range s.rights.Views(n) {
 		s.addView(v)
@@ -130,9 +132,7 @@ func (s *strangerAccess) addNamespace(n *ddl.Namespace) {
 func (s *strangerAccess) addTable(t *ddl.Table) {
 	const read = string(ddl.SelectPrivilege)
 	if !t.PerUser() {
-		if s.rights.MaySee(t) {
-			s.add("table", t.FullName(), sharedRows, read, "", "")
-		}
+		s.add("table", t.FullName(), sharedRows, read, "", "")
 		return
 	}
 	for _, scope := range s.scopes {

@@ -32,7 +32,7 @@ type tableExport struct {
 func (o *Owners) tableExports(to *ownerdata.Export) (list []*tableExport, err error) {
 	for _, t := range to.Catalog.All() {
 		if !t.PerUser() || t.State != ddl.Ready || to.Author != "" && t.AuthorColumn() < 0 ||
-			!t.Grant(to.Grantee, ddl.SelectPrivilege).Allowed {
+			t.DBAOnly || !t.Grant(to.Grantee, ddl.SelectPrivilege).Allowed {
 			continue
 		}
 		part, ok := o.part(t, to.Owner)

@@ -99,6 +99,10 @@ func (m *tableImport) open(ctx context.Context, f *TableFile) error {
 		return fault.Wrap(fault.CodeOf(err), err, "create the table first; %s.sql in the export "+
 			"has the statement", strings.TrimSuffix(f.NDJSON, ".ndjson"))
 	}
+	if m.t.DBAOnly {
+		return fault.New(fault.PermissionDenied, "%s is a restored copy on this server, so nothing can "+
+			"be imported into it; ask a dba to drop it", m.t.FullName())
+	}
 	if !m.t.PerUser() {
 		return fault.New(fault.InvalidParameter, "%s is a %s table on this server, but the "+
 			"export has per-user rows for it; rename the table, or import into another server",

@@ -32,7 +32,7 @@ func exportGrantee(id session.Identity, owner ident.UserID) ddl.Grantee {
 func withheldTables(tables *catalog.Snapshot, grantees ...ddl.Grantee) (names []string) {
 	for _, t := range tables.All() {
 		lacks := func(g ddl.Grantee) bool { return !t.Grant(g, ddl.SelectPrivilege).Allowed }
-		if t.State == ddl.Ready && slices.ContainsFunc(grantees, lacks) {
+		if t.State == ddl.Ready && !t.DBAOnly && slices.ContainsFunc(grantees, lacks) {
 			names = append(names, t.FullName())
 		}
 	}

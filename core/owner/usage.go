@@ -166,9 +166,11 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 		cold[u] += quota.SegmentShare(e, e.Live)
 		return ctx.Err()
 	}
-	if owner == "" {
+	switch {
+	case t.UnchargedUpTo != 0: // a segment may mix restored and later rows, so each row adds its share
+	case owner == "":
 		err = manifest.All(v, part, "", add)
-	} else {
+	default:
 		err = manifest.Of(v, part, owner, func(e *manifest.Entry) error { return add(owner, e) })
 	}
 	if err != nil {
@@ -176,7 +178,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 	}
 	var history map[ident.UserID]int64
 	if t.History > 0 {
-		if history, err = versionBytes(ctx, v, part, owner); err != nil {
+		if history, err = versionBytes(ctx, v, part, owner, t.UnchargedUpTo); err != nil {
 			return err
 		}
 	}
@@ -187,6 +189,7 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 	if o.Quotas.Indexes {
 		charged = fulltext.Spaces(t.Indexes...)
 	}
+	var restored int64 // the owner's uncharged rows
 	tell := func() error {
 		u.Cold, u.Hot = cold[u.Owner], u.Hot+history[u.Owner]
 		if u.Rows == 0 && u.Hot == 0 {
@@ -196,6 +199,9 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 			size, err := quota.IndexBytes(v, part, u.Owner, index, ctx.Err)
 			if err != nil {
 				return err
+			}
+			if restored > 0 {
+				size = size / (u.Rows + restored) * u.Rows
 			}
 			u.Hot += size
 		}
@@ -219,13 +225,24 @@ func (o *Owners) usageIn(ctx context.Context, v *store.View, t *ddl.Table, part 
 			if err := errors.Join(tell(), ctx.Err()); err != nil {
 				return err
 			}
-			u = Usage{Owner: of, Namespace: t.Namespace, Table: t.Name}
+			u, restored = Usage{Owner: of, Namespace: t.Namespace, Table: t.Name}, 0
 		}
 		if err := rec.Parse(it.Value()); err != nil {
 			return err
 		}
 		if rec.Deleted || rec.Seq < expired {
 			continue
+		}
+		if rec.Seq <= t.UnchargedUpTo {
+			restored++
+			continue
+		}
+		if rec.Cold && t.UnchargedUpTo != 0 {
+			segment, _, err := manifest.Get(v, nil, part, of, rec.Place().Segment)
+			if err != nil {
+				return err
+			}
+			cold[of] += quota.SegmentShare(&segment, 1)
 		}
 		u.Rows++
 		u.Hot += int64(len(it.Key()) + len(it.Value()))

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	names "github.com/kalamdb/kalamdb-go/commons/system"
 	"github.com/kalamdb/kalamdb-go/sql/catalog"
@@ -24,16 +25,16 @@ func rowsOf(owner ident.UserID) (keys store.Range) {
 
 // versionBytes returns the size of the old versions of one owner, or of each for "". A version
 // counts as much as it did as a hot row, so overwriting a row charges exactly the new one.
-func versionBytes(ctx context.Context, v *store.View, part store.Partition, owner ident.UserID) (
-	map[ident.UserID]int64, error,
-) {
+func versionBytes(ctx context.Context, v *store.View, part store.Partition, owner ident.UserID,
+	after clock.Seq,
+) (map[ident.UserID]int64, error) {
 	var keys store.Range
 	if keys.Lo, keys.Hi = row.VersionSpace(); owner != "" {
 		keys.Lo = row.VersionPrefix(owner)
 		keys.Hi = row.PrefixEnd(keys.Lo)
 	}
 	const seqBytes = 8 // at the end of a version's key
-	return recordBytes(ctx, v, part, keys, seqBytes)
+	return recordBytes(ctx, v, part, keys, seqBytes, after)
 }
 
 // labelUsage emits the size of the label notes of one owner, or of each for "". They are no rows.
@@ -45,7 +46,7 @@ func (o *Owners) labelUsage(ctx context.Context, v *store.View, s ident.ShardID,
 	if !ok {
 		return nil
 	}
-	sizes, err := recordBytes(ctx, v, part, rowsOf(owner), 0)
+	sizes, err := recordBytes(ctx, v, part, rowsOf(owner), 0, 0)
 	if err != nil {
 		return err
 	}
@@ -58,16 +59,18 @@ func (o *Owners) labelUsage(ctx context.Context, v *store.View, s ident.ShardID,
 	return nil
 }
 
-// recordBytes sums up by owner the records in a range, except tombstones. It leaves out uncharged
-// bytes of each key.
+// recordBytes sums up by owner the records in a range that are later than after, except tombstones.
+// It leaves out uncharged bytes of each key.
 func recordBytes(
 	ctx context.Context, v *store.View, part store.Partition, keys store.Range, uncharged int,
+	after clock.Seq,
 ) (sizes map[ident.UserID]int64, err error) {
 	sizes = make(map[ident.UserID]int64)
 	it := v.Scan(part, keys)
 	var rec row.Record
 	for err == nil && it.Next() {
-		if err = cmp.Or(rec.Parse(it.Value()), ctx.Err()); err == nil && !rec.Deleted {
+		err = cmp.Or(rec.Parse(it.Value()), ctx.Err())
+		if err == nil && !rec.Deleted && rec.Seq > after {
 			owner, _ := row.OwnerOf(it.Key())
 			sizes[owner] += int64(len(it.Key()) - uncharged + len(it.Value()))
 		}

@@ -45,6 +45,10 @@ func (rename *RenameTable) apply(a *alteration) error {
 	case t.ListsFiles() || to.Name == FilesTable:
 		return fault.New(fault.Unsupported, "a table cannot be renamed from or to %s, because the "+
 			"server stores file records under that name", FilesTable)
+	case t.DBAOnly:
+		return fault.New(fault.Unsupported, "table %s is a restored copy that only a dba can use, so "+
+			"it cannot be renamed; copy its rows with INSERT ... SELECT, or empty the original and run "+
+			"RESTORE TABLE without AS", t.FullName())
 	case moves && t.Refers():
 		return fault.New(fault.Unsupported, "table %s cannot move to another namespace, because "+
 			"its FILE columns refer to the files of namespace %s", t.FullName(), t.Namespace)

@@ -203,6 +203,16 @@ type Table struct {
 	// CreatedAs is set once the table has been renamed; see [Table.OriginalPath].
 	CreatedAs *TablePath `json:"created_as,omitempty"`
 
+	// Restore identifies the RESTORE TABLE that created the table, if any. RestoredAs is the point
+	// in time that was restored.
+	Restore    string    `json:"restore,omitempty"`
+	RestoredAs time.Time `json:"restored_as,omitzero"`
+	// DBAOnly hides a per-user table from all other roles. It marks a copy by RESTORE TABLE ... AS.
+	DBAOnly bool `json:"dba_only,omitempty"`
+	// UnchargedUpTo is 0 except in a restored copy, whose row versions up to this seq don't count
+	// against quotas.
+	UnchargedUpTo clock.Seq `json:"uncharged_up_to,omitempty"`
+
 	// Bare is the underlying stored table if this definition came from
 	// [Table.OfGroups], and nil otherwise.
 	Bare *Table `json:"-"`

@@ -58,8 +58,8 @@ func (p *parser) backupPath() (string, error) {
 	return p.text("a path in the storage, such as 'backups/chat'")
 }
 
-// restore reads RESTORE DATABASE | NAMESPACE ns [AS ns2] | USER 'id' | SHARD n FROM STORAGE ...,
-// and RESTORE USER 'id', which gives back a dropped account.
+// restore reads RESTORE DATABASE | NAMESPACE ns [AS ns2] | TABLE t [AS t2] | USER 'id' | SHARD n
+// FROM STORAGE ..., and RESTORE USER 'id', which gives back a dropped account.
 func (p *parser) restore() (Kind, Node, error) {
 	p.next()
 	n, kind := &ast.Restore{}, RestoreDatabase
@@ -80,11 +80,16 @@ func (p *parser) restore() (Kind, Node, error) {
 			return p.complete(RestoreUser, &ast.RestoreUser{ID: id})
 		}
 		kind, n.User = RestoreUserData, string(id)
+	case p.accept("TABLE"):
+		kind = RestoreTable
+		if n.Table, err = p.table(true); err == nil && p.accept("AS") {
+			n.AsTable, err = p.table(true)
+		}
 	case p.accept("SHARD"):
 		kind = RestoreShard
 		n.Shard, err = p.userShard()
 	default:
-		err = p.failExpected("DATABASE, NAMESPACE, USER or SHARD")
+		err = p.failExpected("DATABASE, NAMESPACE, TABLE, USER or SHARD")
 	}
 	if err == nil {
 		err = p.expect("FROM", wordStorage)

@@ -163,6 +163,7 @@ const (
 	DropModel
 	ShowChanges
 	UndoChanges
+	RestoreTable
 	kindEnd
 )
 

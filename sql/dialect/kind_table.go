@@ -285,6 +285,10 @@ var kinds = [kindEnd]KindInfo{
 	RestoreNamespace: {Area: areaBackup, Text: "RESTORE NAMESPACE", Class: Work, Who: whoDBA,
 		Form:    "RESTORE NAMESPACE ns [AS ns2]" + restoreFrom,
 		Example: "RESTORE NAMESPACE chat AS before FROM STORAGE 'archive' UNTIL '2026-07-01 12:00:00'"},
+	RestoreTable: {Area: areaBackup, Text: "RESTORE TABLE", Class: Work, Who: whoDBA,
+		Form: "RESTORE TABLE [ns.]t [AS [ns.]t2] FROM STORAGE 'id' [PATH 'p'] [UNTIL 'timestamp'] " +
+			"[WITH DROPPED USERS]",
+		Example: "RESTORE TABLE chat.messages AS chat.messages_before FROM STORAGE 'archive'"},
 	RestoreUserData: {Area: areaBackup, Text: "RESTORE USER FROM", Class: Work, Who: whoDBA,
 		Form: "RESTORE USER 'id'" + restoreFrom, Example: "RESTORE USER 'alice' FROM STORAGE 'archive'"},
 	RestoreShard: {Area: areaBackup, Text: "RESTORE SHARD", Class: Work, Who: whoDBA,

@@ -167,6 +167,17 @@ func (env *Env) CurrentUser() (ident.UserID, error) {
 	return env.ActingUser()
 }
 
+// CheckVisible returns TABLE_NOT_FOUND for a per-user table that is hidden from the caller, whoever
+// owns the rows.
+func (env *Env) CheckVisible(t *ddl.Table) error {
+	if t.DBAOnly && env.Rights != nil {
+		if err := env.Rights.CheckTable(t, "", false); fault.Is(err, fault.TableNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
 // Open returns whose rows of t a name means, once the caller may read them or, with write,
 // change them, and once the state that is read has them; "" for a table that is not per user.
 // named is the id that stands in the name, "" for a plain one.
@@ -203,6 +214,9 @@ func (env *Env) Open(t *ddl.Table, named ident.UserID, write bool) (owner ident.
 // read has them. Groups that the caller does not belong to any more, or whose role
 // there lacks SELECT, are not among them.
 func (env *Env) OpenGroups(t *ddl.Table) (owners []ident.UserID, err error) {
+	if err := env.CheckVisible(t); err != nil {
+		return nil, err
+	}
 	if env.Groups == nil {
 		return nil, fault.New(fault.Unsupported,
 			"reading the rows of all groups is not supported here")

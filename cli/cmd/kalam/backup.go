@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -36,6 +37,18 @@ func (s *scope) sql() (of, at string, err error) {
 		return "USER " + sqltext.String(s.owner), at, nil
 	}
 	return "DATABASE", at, nil
+}
+
+// tableName quotes a table's name. One without a namespace is in that of --namespace.
+func (s *scope) tableName(name string) string {
+	ns, table, qualified := strings.Cut(name, ".")
+	if !qualified {
+		ns, table = s.namespace, name
+	}
+	if ns == "" {
+		return sqltext.Ident(table)
+	}
+	return sqltext.Ident(ns) + "." + sqltext.Ident(table)
 }
 
 // backupCommand returns the command that makes a backup. started is set once its command line was
@@ -82,7 +95,7 @@ func backupCommand(started *bool) *cobra.Command {
 func restoreCommand(started *bool) *cobra.Command {
 	var f flags
 	var s scope
-	var as, until string
+	var table, as, until string
 	var verify, withDropped bool
 	cmd := &cobra.Command{
 		Use:   "restore STORAGE",
@@ -91,10 +104,11 @@ func restoreCommand(started *bool) *cobra.Command {
 			"namespace is restored only if none with that name exists; use --as to restore it\n" +
 			"under another name. Restoring a user or group replaces their data, and saves the\n" +
 			"replaced data as an export. --path is required if another path has a newer\n" +
-			"backup than the default one.",
+			"backup than the default one. --table brings back a dropped or truncated table\n" +
+			"as it was just before, and never replaces one that has rows.",
 		Example: "  kalam restore archive\n  kalam restore archive --namespace chat --as chat_before " +
 			"--until '2026-07-01 12:00'\n  kalam restore archive --for alice\n" +
-			"  kalam restore archive --verify",
+			"  kalam restore archive --table chat.messages\n  kalam restore archive --verify",
 		Args:   usageArgs,
 		PreRun: func(*cobra.Command, []string) { *started = true },
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,10 +116,16 @@ func restoreCommand(started *bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if as != "" {
-				if s.namespace == "" {
-					return usageError{errors.New("--as requires --namespace")}
+			switch {
+			case table != "" && s.owner != "":
+				return usageError{errors.New("--table and --for cannot be used together")}
+			case table != "":
+				if of = "TABLE " + s.tableName(table); as != "" {
+					of += " AS " + s.tableName(as)
 				}
+			case as != "" && s.namespace == "":
+				return usageError{errors.New("--as requires --namespace or --table")}
+			case as != "":
 				of += " AS " + sqltext.Ident(as)
 			}
 			sql := "RESTORE " + of + " FROM STORAGE " + sqltext.String(args[0]) + at
@@ -123,7 +143,8 @@ func restoreCommand(started *bool) *cobra.Command {
 	}
 	f.addLogin(cmd)
 	s.add(cmd)
-	cmd.Flags().StringVar(&as, "as", "", "restore the namespace under this name")
+	cmd.Flags().StringVar(&table, "table", "", "only this table, as namespace.table")
+	cmd.Flags().StringVar(&as, "as", "", "restore the namespace or table under this name")
 	cmd.Flags().StringVar(&until, "until", "", "point in time to restore, in UTC or with an offset")
 	cmd.Flags().BoolVar(&withDropped, "with-dropped-users", false,
 		"give the data of dropped users to the accounts that have their ids now")

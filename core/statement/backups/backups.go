@@ -3,6 +3,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -27,6 +28,7 @@ func Statements(b func() *backup.Backups) statement.Table {
 		dialect.ShowBackups:      {Run: statement.Run(s.show), Who: access.DBA},
 		dialect.RestoreDatabase:  statement.StartsJob(access.DBA, s.restore),
 		dialect.RestoreNamespace: statement.StartsJob(access.DBA, s.restore),
+		dialect.RestoreTable:     statement.StartsJob(access.DBA, s.restore),
 		dialect.RestoreUserData:  statement.StartsJob(access.DBA, s.restore),
 		dialect.RestoreShard:     statement.StartsJob(access.DBA, s.restore),
 	}
@@ -75,11 +77,21 @@ func (s backups) restore(ctx context.Context, c *statement.Call, n *ast.Restore)
 	if err != nil {
 		return statement.Started{}, err
 	}
-	rec, err := s.of().Restore(ctx, backup.Restore{
+	r := backup.Restore{
 		Scope: backup.Scope{Namespace: n.Namespace, Owner: owner}, As: n.As,
 		Storage: n.Storage, Path: n.Path, Until: n.Until, VerifyOnly: n.VerifyOnly, By: c.ID.Caller,
 		WithDroppedUsers: n.WithDroppedUsers, Shard: n.Shard,
-	})
+		Table: n.Table.Name, AsTable: n.AsTable.Name,
+	}
+	if r.Table != "" {
+		if r.Namespace, err = c.In(n.Table.Namespace); err != nil {
+			return statement.Started{}, err
+		}
+	}
+	if r.AsTable != "" {
+		r.As = cmp.Or(n.AsTable.Namespace, r.Namespace)
+	}
+	rec, err := s.of().Restore(ctx, r)
 	if err != nil {
 		return statement.Started{}, err
 	}

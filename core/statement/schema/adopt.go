@@ -27,6 +27,9 @@ type Adoption struct {
 	// Also returns writes of system tables that are committed together with the tables becoming
 	// visible. It may be nil.
 	Also func(ctx context.Context) ([]writeset.Write, error)
+	// MayReplace, if set, lets the only table take the place of one with its name, unless it returns
+	// an error for that one. Writes to that table wait during the call.
+	MayReplace func(context.Context, *ddl.Table) error
 	// BrokenPolicies is set by Adopt. It describes the policies of Tables that can't be evaluated.
 	BrokenPolicies []string
 }
@@ -42,6 +45,9 @@ func (s *Schema) Adopt(ctx context.Context, a *Adoption) error {
 	}
 	if err := s.admitStrict(ctx, a.Namespaces...); err != nil {
 		return err
+	}
+	if a.MayReplace != nil {
+		return s.adoptTable(ctx, a)
 	}
 	if len(a.Tables) == 0 {
 		if err := s.free(a); err != nil {

@@ -1,7 +1,9 @@
 package schema
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/core/statement"
@@ -57,5 +59,28 @@ func newTable(c *statement.Call, n *ast.CreateTable, ns *ddl.Namespace) (
 	t.Indexes = slices.DeleteFunc(slices.Clone(source.Indexes), func(x ddl.Index) bool {
 		return x.Building
 	})
-	return t, nil, t.Validate()
+	return t, omittedRules(source), t.Validate()
+}
+
+// omittedRules returns a warning about the rules of source that LIKE does not copy, if it has any.
+func omittedRules(source *ddl.Table) []string {
+	var omitted []string
+	if source.Rules != nil && len(source.Rules.Grants) > 0 {
+		omitted = append(omitted, "its GRANTs and REVOKEs")
+	}
+	for _, p := range source.Policies() {
+		omitted = append(omitted, "policy "+p.Name)
+	}
+	for _, k := range source.ForeignKeys {
+		omitted = append(omitted, "foreign key "+k.Name)
+	}
+	if source.Readers != ddl.NoReaders {
+		omitted = append(omitted, "READERS")
+	}
+	if omitted == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("LIKE does not copy these rules of %s: %s; add those that the new "+
+		"table needs, as SHOW CREATE TABLE %[1]s lists them", source.FullName(),
+		strings.Join(omitted, ", "))}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
 	"github.com/kalamdb/kalamdb-go/core/internal/tables/rewrite"
@@ -209,12 +210,7 @@ func (r *rewriteRun) publish(ctx context.Context, in *steps, t *ddl.Table) (err 
 	if err := in.restateRewrite(ctx, t, func(r *ddl.Rewrite) { r.Paused = true }); err != nil {
 		return err
 	}
-	if err := r.Catalog.Refresh(); err != nil {
-		return err
-	}
-	paused := *t
-	paused.Version++
-	last, err := in.fence(ctx, &paused, false)
+	last, err := in.fencePaused(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -234,6 +230,16 @@ func (r *rewriteRun) publish(ctx context.Context, in *steps, t *ddl.Table) (err 
 		next.Since = last
 	}
 	return in.alter(ctx, t, next)
+}
+
+// fencePaused makes the shards refuse writes to a table that was just stored as paused.
+func (s *steps) fencePaused(ctx context.Context, t *ddl.Table) (last clock.Seq, err error) {
+	if err := s.Catalog.Refresh(); err != nil {
+		return 0, err
+	}
+	paused := *t
+	paused.Version++
+	return s.fence(ctx, &paused, false)
 }
 
 // stillAdmits repeats the checks of ALTER TABLE that depend on other objects, which may have

@@ -52,6 +52,10 @@ func (s *steps) changeRules(ctx context.Context, c *statement.Call, n *ast.Chang
 	if grant, ok := action.(*ddl.SetGrants); ok && grant.Allow && s.isStrict(t.Namespace) {
 		warn(c, idleGrantWarnings(t, grant)...)
 	}
+	if t.DBAOnly {
+		warn(c, fmt.Sprintf("%s is a restored copy that only a dba can use, so its rules apply only "+
+			"to a dba who acts for a user", t.FullName()))
+	}
 	if next == t {
 		return fmt.Sprintf("the rules of table %s are unchanged", t.FullName()), nil
 	}

@@ -2,6 +2,7 @@ package ast
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/commons/ident"
@@ -40,6 +41,8 @@ type Restore struct {
 	// WithDroppedUsers gives the data of dropped users to the accounts that have their ids now.
 	WithDroppedUsers bool
 	Shard            ident.ShardID // 0 for all shards
+	// Table is the table of RESTORE TABLE, and AsTable the name of its copy. Either may be zero.
+	Table, AsTable TableRef
 }
 
 // Object returns the namespace, user or group to back up, or "" for the whole database.
@@ -48,8 +51,11 @@ func (n *Backup) Object() string { return string(n.Namespace) + n.User }
 // Object returns the ID of the backup.
 func (n *DropBackup) Object() string { return n.ID }
 
-// Object returns the namespace, user, group or shard to restore, or "" for the whole database.
+// Object returns the namespace, table, owner or shard to restore, or "" for the whole database.
 func (n *Restore) Object() string {
+	if n.Table.Name != "" {
+		return strings.TrimPrefix(string(n.Table.Namespace)+"."+string(n.Table.Name), ".")
+	}
 	if n.Shard != 0 {
 		return "shard " + strconv.Itoa(int(n.Shard))
 	}

@@ -151,6 +151,9 @@ func (b *binder) lookUpTable(n *syntax.TableName) (*ddl.Table, error) {
 			"information_schema.columns, system.namespaces, system.tables, system.columns or "+
 			"system.indexes", written)
 	}
+	if err == nil {
+		err = b.Env.CheckVisible(def)
+	}
 	return def, err
 }
 

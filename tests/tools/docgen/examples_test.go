@@ -296,6 +296,8 @@ func (d *database) backupExamples() {
 	d.run("BACKUP DATABASE")
 	d.runWith("RESTORE NAMESPACE", exampleTime, d.exec("SELECT reaches FROM system.backups")["reaches"])
 	d.exec("DROP NAMESPACE before CASCADE")
+	d.run("RESTORE TABLE")
+	d.exec("DROP TABLE chat.messages_before")
 	d.runWith("RESTORE SHARD", "SHARD 2", fmt.Sprint("SHARD ", keyspace.ShardOf("alice", 2)))
 	backup := d.run("BACKUP NAMESPACE", "BACKUP USER")["id"]
 	d.run("SHOW BACKUPS", "RESTORE USER FROM")

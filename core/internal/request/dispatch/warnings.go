@@ -28,7 +28,7 @@ func startsDataJob(k dialect.Kind) bool {
 	switch k {
 	case dialect.ImportUserData, dialect.CopyUser, dialect.EraseUser, dialect.DropBackup,
 		dialect.RestoreDatabase, dialect.RestoreNamespace, dialect.RestoreUserData,
-		dialect.RestoreShard:
+		dialect.RestoreShard, dialect.RestoreTable:
 		return true
 	}
 	return false

@@ -24,6 +24,17 @@ func backups(root *actor) script {
 		ana.expect(101, "SELECT n FROM @_copy.total")
 		root.runJob("RESTORE USER '@_ana' FROM STORAGE @ PATH 'ana'")
 		ana.expect(1, "SELECT n FROM @.total")
+		root.runJob("RESTORE TABLE @.notes AS @.before FROM STORAGE @ PATH 'all'")
+		root.expect(1, "SELECT SUM(id) FROM @.*.before")
+		ana.refuses("TABLE_NOT_FOUND", "SELECT id FROM @.before")
+		root.runJob("BACKUP NAMESPACE @ TO STORAGE @ PATH 'table'")
+		ana.exec("CALL @.note(20)")
+		for _, accident := range []string{"TRUNCATE", "DROP"} {
+			root.once("%s TABLE @.notes", accident)
+			root.runJob("RESTORE TABLE @.notes FROM STORAGE @ PATH 'table'")
+			ana.expect(21, "SELECT n FROM @.total")
+			ana.refuses("PERMISSION_DENIED", "INSERT INTO @.notes VALUES (2)")
+		}
 		root.shows(id, "SHOW BACKUPS")
 		root.once("DROP BACKUP '%s'", id)
 		root.await("", "SELECT status FROM system.backups WHERE id = '%s'", id)

@@ -1,0 +1,236 @@
+package backup_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/commons/fault"
+	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/core/engine"
+	"github.com/kalamdb/kalamdb-go/core/limit"
+	"github.com/kalamdb/kalamdb-go/store/storetest"
+)
+
+const restoreMessages = "RESTORE TABLE chat.messages FROM STORAGE safe"
+
+func (s *server) wantCode(id engine.Identity, code fault.Code, sql string) string {
+	s.t.Helper()
+	_, err := s.Query(s.t.Context(), id, sql)
+	if !fault.Is(err, code) {
+		s.t.Errorf("%s as %s: %v, want %s", sql, id.Caller, err, code)
+	}
+	return fmt.Sprint(err)
+}
+
+func (s *server) wantChat(want string) {
+	s.t.Helper()
+	if got := s.all("chat"); got != want {
+		s.t.Fatalf("restored:\n%s\nwant:\n%s", got, want)
+	}
+	s.check("chat.messages")
+}
+
+// namedUntil returns the first UNTIL clause in a message.
+func namedUntil(message string) string {
+	return regexp.MustCompile(` UNTIL '[^']+'`).FindString(message)
+}
+
+func TestRestoreTable_undoesAnAccident(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"", "CONTINUOUS"} {
+		t.Run("backup "+kind, func(t *testing.T) {
+			r, place := storetest.Seed(t), t.TempDir()
+			s := start(t, place, engine.Options{})
+			s.schema()
+			s.run(root, "CREATE POLICY small ON chat.messages CHECK (id < 100)")
+			s.change(r, 60)
+			s.flushTable("chat.messages")
+			s.job("BACKUP DATABASE TO STORAGE safe " + kind)
+			for _, accident := range []string{"DROP TABLE chat.messages", "TRUNCATE TABLE chat.messages",
+				"DROP TABLE chat.messages; CREATE TABLE chat.messages (other TEXT PRIMARY KEY)"} {
+				s.change(r, 40)
+				s.wantCode(root, fault.NotEmpty, restoreMessages)
+				want := s.all("chat")
+				s.run(root, accident)
+				s.wantJob(restoreMessages, "completed", "just before")
+				s.wantChat(want)
+				if _, err := s.Query(t.Context(), user("bob"), "INSERT INTO chat.messages (id) VALUES (100)"); err == nil {
+					t.Errorf("the policy is gone after %s", accident)
+				}
+			}
+			want := s.all("chat")
+			s.run(root, "DROP TABLE chat.messages; TRUNCATE TABLE chat.rooms")
+			s.job("RESTORE TABLE chat.rooms FROM STORAGE safe")
+			if kind == "" {
+				s.job("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
+			} else {
+				s.ship()
+			}
+			other := start(t, place, engine.Options{}) // only the backups have the DROP
+			other.job("RESTORE DATABASE FROM STORAGE safe")
+			other.job(restoreMessages)
+			other.wantChat(want)
+		})
+	}
+}
+
+func TestRestoreTable_namesTheMoment(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), engine.Options{})
+	s.schema()
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	s.run(root, "INSERT INTO chat.messages (id) VALUES (1), (2); TRUNCATE TABLE chat.messages")
+	s.run(root, "INSERT INTO chat.messages (id) VALUES (3)")
+	until := namedUntil(s.wantCode(root, fault.NotEmpty, restoreMessages))
+	s.job("RESTORE TABLE chat.messages AS old FROM STORAGE safe" + until)
+	s.wantCount("chat.old", 2)
+	s.wantCode(root, fault.AlreadyExists, "RESTORE TABLE chat.messages AS old FROM STORAGE safe")
+	s.run(root, "DELETE FROM chat.messages")
+	s.wantJob(restoreMessages, "failed", "emptied by DELETE", until)
+	s.run(root, "DROP TABLE chat.messages")
+	s.wantJob(restoreMessages, "failed", "had no rows", until)
+	s.job(restoreMessages + until)
+	s.wantCount("chat.messages", 2)
+	s.wantJob("RESTORE TABLE chat.typo FROM STORAGE safe", "failed", "do not contain table chat.typo")
+	s.wantCode(root, fault.Unsupported, restoreMessages+" VERIFY ONLY")
+
+	s.run(root, "INSERT INTO chat.messages (id) VALUES (4); DROP TABLE chat.messages")
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	s.job(restoreMessages)
+	s.wantCount("chat.messages", 3)
+}
+
+func TestRestoreTable_keepsAConcurrentWrite(t *testing.T) {
+	t.Parallel()
+	r, s := storetest.Seed(t), start(t, t.TempDir(), engine.Options{})
+	s.schema()
+	s.run(root, "INSERT INTO chat.messages (id) VALUES (1)")
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	sql := restoreMessages + " UNTIL '" +
+		s.run(root, "SELECT CAST(reaches AS CHAR) FROM system.backups").Rows[0][0].Str() + "'"
+	took := time.Millisecond
+	for range 40 {
+		s.run(root, "TRUNCATE TABLE chat.messages")
+		row := s.run(root, sql).Rows[0]
+		began, delay := time.Now(), time.Duration(r.Int64N(int64(took)))
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			<-time.After(delay) // any step of the restore
+			if _, err := s.Query(t.Context(), user("bob"), "INSERT INTO chat.messages (id) VALUES (2)"); err != nil {
+				t.Error(err)
+			}
+		})
+		end := s.jobEnd(row[len(row)-1].Str())
+		took = time.Since(began)
+		wg.Wait()
+		s.wantCount("chat.bob.messages", 1)
+		if strings.Contains(end, "has rows, so") {
+			s.wantCount("chat.messages", 0)
+		} else {
+			s.wantCount("chat.messages", 1)
+		}
+	}
+}
+
+func TestRestoreTable_keysAndFiles(t *testing.T) {
+	t.Parallel()
+	s, alice := start(t, t.TempDir(), engine.Options{}), user("alice")
+	s.schema()
+	s.run(root, `CREATE TABLE chat.pins (id TEXT PRIMARY KEY, image FILE, message BIGINT,
+			FOREIGN KEY (message) REFERENCES chat.messages (id) ON DELETE CASCADE ENFORCED)`)
+	for _, path := range []string{"kept", "deleted", "reused", "unused"} {
+		s.put(path, "old "+path)
+	}
+	s.run(alice, `INSERT INTO chat.messages (id) VALUES (1);
+		INSERT INTO chat.pins SELECT path, id, 1 FROM chat.user_files WHERE path <> 'unused'`)
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	s.job("RESTORE TABLE chat.pins AS spare FROM STORAGE safe") // it holds no files
+	s.run(root, "DROP TABLE chat.pins")
+	s.run(alice, "DELETE FROM chat.user_files WHERE path <> 'kept'")
+	s.put("reused", "new")
+	s.wantJob("RESTORE TABLE chat.pins FROM STORAGE safe", "completed", "too (2 in total)", "not checked")
+	s.wantCount("chat.alice.user_files", 4)
+	s.wantFile("deleted", "old deleted")
+	s.wantFile("reused", "new")
+	id := s.run(alice, "SELECT image FROM chat.pins WHERE id = 'reused'").Rows[0][0].Str()
+	s.wantFile("restored/"+id+"/reused", "old reused")
+	s.wantCode(alice, fault.InUse, "DELETE FROM chat.user_files WHERE path = 'deleted'")
+	s.check("chat.user_files")
+	s.wantViolation("INSERT INTO chat.pins VALUES ('x', NULL, 404)")
+	s.run(alice, "DELETE FROM chat.messages")
+	s.wantCount("chat.alice.pins", 0)
+	s.wantCount("chat.alice.spare", 3)
+
+	s.job("BACKUP DATABASE TO STORAGE safe INCREMENTAL")
+	s.run(root, "DROP TABLE chat.user_files")
+	s.job("RESTORE TABLE chat.user_files FROM STORAGE safe")
+	s.awaitCleanup()
+	s.wantFile("reused", "new")
+}
+
+func TestRestoreTable_onlyADBAReadsTheCopy(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), engine.Options{})
+	s.schema()
+	s.run(root, `ALTER TABLE chat.messages SET (READERS = 'users'); INSERT INTO chat.rooms VALUES (1, 'a');
+		INSERT INTO chat.alice.messages (id) VALUES (1); INSERT INTO chat.room.messages (id) VALUES (1)`)
+	s.job("BACKUP DATABASE TO STORAGE safe")
+	s.job("RESTORE TABLE chat.messages AS old FROM STORAGE safe")
+	s.job("RESTORE TABLE chat.rooms AS old_rooms FROM STORAGE safe")
+	s.run(root, "CREATE VIEW chat.v AS SELECT id FROM chat.old; GRANT SELECT ON chat.old TO user, admin")
+	for _, id := range []engine.Identity{user("alice"), {Caller: "app", Role: ident.RoleService}} {
+		for _, name := range []string{"old", "alice.old", "room.old", "*.old", "groups.old", "v", "old_rooms"} {
+			s.run(root, "SELECT id FROM chat."+name) // caches the plan
+			s.wantCode(id, fault.TableNotFound, "SELECT id FROM chat."+name)
+		}
+		s.wantCode(id, fault.TableNotFound, "SHOW CREATE TABLE chat.old")
+	}
+	s.wantCode(engine.Identity{Caller: "app", Role: ident.RoleService}, fault.TableNotFound,
+		"CREATE POLICY peek ON chat.messages CHECK (id IN (SELECT id FROM old))")
+	s.wantCode(root, fault.Unsupported, "RENAME TABLE chat.old TO chat.other")
+	s.job("COPY USER 'alice' TO 'bob'") // by way of an export
+	s.job("RESTORE USER 'alice' FROM STORAGE safe")
+	s.wantCount("chat.*.old", 2)
+}
+
+func TestRestore_copyIsChargedOnlyForLaterWrites(t *testing.T) {
+	t.Parallel()
+	for table, restore := range map[string]string{"chat.old": "TABLE chat.messages", "old.messages": "NAMESPACE chat"} {
+		s := start(t, t.TempDir(), engine.Options{UserLimits: limit.Limits{Rows: 6}})
+		s.schema()
+		s.run(user("bob"), "INSERT INTO chat.messages (id) VALUES (1), (2), (3)")
+		s.flushTable("chat.messages")
+		s.job("BACKUP DATABASE TO STORAGE safe")
+		_, message := s.job("RESTORE " + restore + " AS old FROM STORAGE safe")
+		if strings.Contains(message, "users can read") != (table == "old.messages") {
+			t.Error(message)
+		}
+		s.run(user("bob"), "INSERT INTO chat.messages (id) VALUES (4)")
+		bobs := strings.Replace(table, ".", ".bob.", 1)
+		s.run(root, fmt.Sprintf(`INSERT INTO %s (id) VALUES (9); UPDATE %[1]s SET n = 1 WHERE id = 1;
+			DELETE FROM %[1]s WHERE id = 2`, bobs))
+		s.wantCode(user("bob"), fault.QuotaExceeded, "INSERT INTO chat.messages (id) VALUES (5)")
+		s.flushTable(table)
+		if has, err := s.Owners().Has(t.Context(), "bob"); err != nil || has.Rows != 6 {
+			t.Errorf("with %s, bob is charged for %+v, %v", table, has, err)
+		}
+	}
+}
+
+func TestRestoreTable_bringsTheHistory(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), engine.Options{})
+	s.script(root, createWithHistory)
+	s.run(user("alice"), "INSERT INTO n.t VALUES (1, 'a')")
+	s.job(backUpAll)
+	s.labelled("turn", "INSERT INTO n.t VALUES (2, 'b')")
+	s.run(root, "TRUNCATE TABLE n.t")
+	s.job("RESTORE TABLE n.t FROM STORAGE safe")
+	s.wantCount("n.alice.t", 2)
+	s.run(user("alice"), undoTurn)
+	s.wantCount("n.alice.t", 1)
+}
