@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/commons/clock"
 	"github.com/kalamdb/kalamdb-go/commons/fault"
 	"github.com/kalamdb/kalamdb-go/commons/ident"
+	"github.com/kalamdb/kalamdb-go/commons/value"
 	"github.com/kalamdb/kalamdb-go/core/command"
+	"github.com/kalamdb/kalamdb-go/core/internal/owners/redact"
 	"github.com/kalamdb/kalamdb-go/core/internal/shards/remoteshard"
 	"github.com/kalamdb/kalamdb-go/core/internal/upgrade"
 	"github.com/kalamdb/kalamdb-go/internal/records/restored"
@@ -27,6 +30,7 @@ type history struct {
 	starts  map[ident.TableID]restored.History // by the old ids
 	removed map[sumKey]clock.Seq               // up to which an owner's rows went without changes
 	rekeyed map[sumKey]clock.Seq               // see table.RekeyedNote
+	named   map[ident.UserID]bool              // owners and authors since the last checkErasures
 }
 
 // keepHistory prepares an empty filling for restoreHistory, if the backup has a history. A copy
@@ -36,7 +40,7 @@ func (r *restoring) keepHistory(f *filling) error {
 	if active && r.As == "" && r.links[0].version >= packVersion05 {
 		f.history = &history{&placer{filling: f, ctx: f.ctx, open: make(map[shardOf]*batch)}, r,
 			make(map[ident.TableID]restored.History), make(map[sumKey]clock.Seq),
-			make(map[sumKey]clock.Seq)}
+			make(map[sumKey]clock.Seq), make(map[ident.UserID]bool)}
 	}
 	return err
 }
@@ -48,7 +52,7 @@ func (r *restoring) restoreHistory(f *filling) error {
 	if h := f.history; h != nil {
 		for _, step := range []func() error{
 			h.findEarlierReuses, h.placeDeleted, h.placeRetained, f.beginHistories, h.restoreLabels,
-			h.restoreFileNotes,
+			h.restoreFileNotes, h.checkErasures,
 		} {
 			if err := step(); err != nil {
 				return err
@@ -89,17 +93,14 @@ func (h *history) start(id ident.TableID) restored.History {
 	return restored.History{Removed: slices.Max(h.links[0].To)}
 }
 
-// place calls do with the items of the wanted owners, and sends what it has put. An erasure that
-// runs meanwhile may miss some of that, so the restore then starts again.
+// place calls do with the items of the wanted owners, and sends what it has put.
 func (h *history) place(wanted func(*target, ident.UserID) bool,
 	do func(*target, ident.UserID, *changed) error,
 ) error {
-	_, err := h.restore.addNewErasures(h.ctx)
-	h.gone, h.rows = h.restore.gone, 0
-	if err := cmp.Or(err, h.findAuthors()); err != nil {
+	if err := cmp.Or(h.checkErasures(), h.findAuthors()); err != nil {
 		return err
 	}
-	err = h.eachFrame(0, func(s *spot) bool {
+	err := h.eachFrame(0, func(s *spot) bool {
 		t, u := h.tables[s.table], ident.UserID(s.key)
 		return s.kind == frameChanges && t != nil && h.of(u) && h.hasHistory(t) && wanted(t, u)
 	}, func(b *backup, s *spot, body []byte) error {
@@ -112,19 +113,41 @@ func (h *history) place(wanted func(*target, ident.UserID) bool,
 			return cmp.Or(do(t, u, c), h.ctx.Err())
 		})
 	})
-	if err := cmp.Or(err, h.flush()); err != nil || h.rows == 0 {
-		return err
+	return cmp.Or(err, h.flush(), h.checkErasures())
+}
+
+// checkErasures brings h.gone up to date. A new erasure may have missed what was written since the
+// last call, so the restore has to start again if that names the user.
+func (h *history) checkErasures() error {
+	_, err := h.restore.addNewErasures(h.ctx)
+	for u := range h.named {
+		if h.restore.gone.upTo(u) > h.gone.upTo(u) {
+			return fault.New(fault.TransactionConflict,
+				"a user was erased while their history was being restored; try again")
+		}
 	}
-	if found, err := h.restore.addNewErasures(h.ctx); err != nil || !found {
-		return err
+	h.gone = h.restore.gone
+	clear(h.named)
+	return err
+}
+
+// noteAuthor adds the AUTHOR of a group's record to h.named.
+func (h *history) noteAuthor(t *target, u ident.UserID, rec row.Record) error {
+	if _, isGroup := u.Group(); !isGroup || t.was.Author == 0 || len(rec.Payload) == 0 {
+		return nil
 	}
-	return fault.New(fault.TransactionConflict,
-		"a user was erased while old versions were being restored; try again")
+	_, err := redact.Record(t.was, &rec, func(c ident.ColumnID, v value.Value) value.Value {
+		if c == t.was.Author && v.Kind() == value.Text {
+			h.named[ident.UserID(strings.Clone(v.Str()))] = true
+		}
+		return v
+	})
+	return err
 }
 
 // putAt places pairs that belong to a change at seq.
 func (h *history) putAt(t *target, u ident.UserID, seq clock.Seq, pairs ...command.Pair) error {
-	h.rows++
+	h.named[u] = true
 	b := h.placer.at(t, u)
 	b.seq = max(b.seq, seq)
 	for _, p := range pairs[1:] {
@@ -179,7 +202,7 @@ func (h *history) placeTombstone(
 ) error {
 	pk, _, err1 := h.replaceAuthors(t, u, oldPK, &rec)
 	p, err2 := restoredPartition(v, t.is, t.is.ShardIn(v.Layout(), u))
-	if err := cmp.Or(err1, err2); err != nil {
+	if err := cmp.Or(err1, err2, h.noteAuthor(t, u, rec)); err != nil {
 		return err
 	}
 	_, live, err := table.Table{Part: p}.Peek(v, u, pk)
@@ -243,7 +266,7 @@ func (h *history) placeChange(t *target, u ident.UserID, c *changed) error {
 	}
 	pk, rekeyed, err1 := h.replaceAuthors(t, u, e.PK, &row.Record{Seq: c.seq})
 	_, _, err2 := h.replaceAuthors(t, u, e.PK, &c.rec)
-	if err := cmp.Or(err1, err2); err != nil {
+	if err := cmp.Or(err1, err2, h.noteAuthor(t, u, c.rec)); err != nil {
 		return err
 	}
 	if e.PK = pk; rekeyed {
@@ -251,6 +274,7 @@ func (h *history) placeChange(t *target, u ident.UserID, c *changed) error {
 	}
 	var pairs []command.Pair
 	if o := e.Origin; o != nil {
+		h.named[o.Author] = true
 		if left := h.departureOf(o.Author, c.seq); left != nil {
 			e.Origin = &row.Origin{Author: ident.UserID(left.Author()), Kind: o.Kind}
 		} else if o.Label != "" {

@@ -123,6 +123,7 @@ func (h *history) writeNotes(k *catalog.Kept, list []tableNote) error {
 		return cmp.Or(cmp.Compare(a.owner, b.owner), slices.Compare(a.names, b.names))
 	})
 	for _, n := range list {
+		h.named[n.owner] = true
 		s := h.DB.Layout().Shared()
 		if n.owner != "" {
 			s = h.DB.Layout().Of(n.owner)

@@ -106,7 +106,7 @@ func (h *historyTest) last() {
 	if root.hasLocalStorage() {
 		root.runJob("COMPACT TABLE @.notes")
 	}
-	if root.hasLocalStorage() { // a backup has rows, but no history
+	if root.hasLocalStorage() { // a copy has rows, but no history
 		root.createStorage("@")
 		root.runJob("BACKUP NAMESPACE @ TO STORAGE @ PATH 'all'")
 		root.runJob("RESTORE NAMESPACE @ AS @_copy FROM STORAGE @ PATH 'all'")
@@ -119,8 +119,11 @@ func (h *historyTest) last() {
 	if len(root.env.Members()) <= harness.Replicas { // with more, an erasure takes up to a minute
 		root.runJob("ERASE USER '@_ben'")
 	}
-	for _, p := range h.past {
-		h.checkRows(h.ana, p.rows, p.clause())
+	h.checkPast()
+	if root.hasLocalStorage() {
+		root.once("DROP NAMESPACE @ CASCADE")
+		root.runJob("RESTORE NAMESPACE @ FROM STORAGE @ PATH 'all'")
+		h.checkPast()
 	}
 	h.undo(overHTTP, h.turns[len(h.turns)-1])
 	h.repairAllOwners()
@@ -153,6 +156,12 @@ func (h *historyTest) repairAllOwners() {
 		before)
 	root.runJob("INSERT IGNORE INTO @.*.tasks SELECT * FROM @.*.tasks %s", before)
 	h.checkRows(h.ana, h.rows, "")
+}
+
+func (h *historyTest) checkPast() {
+	for _, p := range h.past {
+		h.checkRows(h.ana, p.rows, p.clause())
+	}
 }
 
 // checkRows compares all tables with the model, in one query.
